@@ -42,15 +42,19 @@ List all of its nodes, so that the clients are spread over them.
 --n, --r and --w accept lists, and every combination is measured. Alternatively, --matrix lists
 individual configurations, separated by spaces. A configuration is a comma-separated list of
 settings: n, sloppy (true or false), and r, w, pr, pw and dw (a number, one, quorum or all).
---matrix also accepts these names:
+r and w may also be local_quorum or each_quorum. --matrix also accepts these names:
 
   all      every R and W from 1 to N
   classic  R=1 W=1, majority quorums, R=1 W=N, and R=N W=1
+  zones    R=1 W=1, local quorums, R=local_quorum W=each_quorum, and majority quorums
   default  requests without quorum parameters
 
 With --r, --w or --local, the defaults change to --workload mixed:0.5, --keys 2000, two clients per
 node, --warm-up 500ms, --for 3s (plus 6s per fault), --staleness for 2s and --matrix classic. During
 a network partition, configurations with R+W>N are then also measured with strict quorums.
+
+With --zones, the default is --matrix zones, and --during partition cuts off the last zone. Stale
+reads are counted separately for the zone of the write and for the other zones.
 
 --matrix consistency measures four steps in one table, with the same changed defaults: eventual
 (R=1 W=1), session (R=1 W=1 with session tokens), quorum (majorities) and linearizable. It creates
@@ -72,6 +76,7 @@ See docs/measure/benchmark.md.`,
 		Example: `  cartwheel bench --local 3 --latency regions --during kill --report report.html
   cartwheel bench --local 5 --n 3,5 --r 1,quorum --w 1,quorum --latency zones
   cartwheel bench --local 5 --r 2 --w 2 --during partition
+  cartwheel bench --local 6 --zones 2 --latency 60ms --during partition
   cartwheel bench --local 3 --workload datatypes
   cartwheel bench --local 3 --matrix consistency --latency zones
 

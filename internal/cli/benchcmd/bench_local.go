@@ -15,6 +15,7 @@ import (
 	"cartwheel/internal/cli/devcmd"
 	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/cli/output"
+	results "cartwheel/internal/tools/bench/result"
 	"cartwheel/internal/tools/chaos/control"
 	"cartwheel/internal/tools/devcluster"
 )
@@ -22,7 +23,7 @@ import (
 const (
 	// maxLocalNodes is the size of the largest cluster that "bench --local" starts.
 	maxLocalNodes = 16
-	// localReplicas is the default N of that cluster.
+	// localReplicas is the default N of that cluster, unless it has zones.
 	localReplicas = 3
 )
 
@@ -40,7 +41,10 @@ func (o *benchOptions) prepareLocal(f *pflag.FlagSet) (err error) {
 	if o.local == 1 && len(o.cfg.During) > 0 {
 		return exit.Usagef("--during needs at least two nodes; use --local 3 or more")
 	}
-	if o.latency, err = control.ParsePreset(o.latency); err != nil {
+	if err := devcluster.CheckZones(o.zones, o.local); f.Changed("zones") && err != nil {
+		return exit.UsageError(err)
+	}
+	if o.latency, err = control.ParseLatency(o.latency, o.zones); err != nil {
 		return exit.Usagef("--latency: %v; for other delays, start \"cartwheel dev --chaos\" and use \"cartwheel chaos delay\"", err)
 	}
 	o.cfg.Local = true
@@ -48,6 +52,18 @@ func (o *benchOptions) prepareLocal(f *pflag.FlagSet) (err error) {
 		o.cfg.Targets = append(o.cfg.Targets, fmt.Sprintf("http://n%d", i+1))
 	}
 	return nil
+}
+
+// localCluster describes the cluster that --local starts.
+func (o *benchOptions) localCluster() results.Cluster {
+	if o.zones == 0 {
+		return results.Cluster{Members: o.local, N: localReplicas}
+	}
+	c := results.Cluster{Members: o.local, N: min(devcmd.ReplicasPerZone*o.zones, o.local), Zones: map[string]int{}}
+	for i := range o.local {
+		c.Zones[devcluster.Config{Zones: o.zones}.ZoneOf(i+1)]++
+	}
+	return c
 }
 
 // runLocalBench starts a temporary local cluster, runs the benchmark against it, and removes the
@@ -60,8 +76,8 @@ func runLocalBench(cmd *cobra.Command, o benchOptions) error {
 	var logs logTail
 	output.Warn(cmd.ErrOrStderr(), "starting %s", output.Plural(o.local, "local node"))
 	cluster, err := devcluster.StartCluster(cmd.Context(), devcluster.Config{
-		Program: program, Flags: devcmd.DefaultServeFlags(o.local, localReplicas),
-		Nodes: o.local, Chaos: true, Latency: o.latency, Out: io.Discard, Logs: &logs,
+		Program: program, Flags: devcmd.DefaultServeFlags(o.local, o.localCluster().N),
+		Nodes: o.local, Zones: o.zones, Chaos: true, Latency: o.latency, Out: io.Discard, Logs: &logs,
 	})
 	if err != nil {
 		logs.printOnFailure(cmd.ErrOrStderr(), err)

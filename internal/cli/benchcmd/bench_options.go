@@ -24,6 +24,7 @@ type benchOptions struct {
 	cfg     bench.Config
 	matrix  []string
 	local   int    // the number of nodes to start
+	zones   int    // the number of zones of the local cluster, or 0
 	latency string // the latency preset of the local cluster
 	json    string // the JSON output file, or "-" for standard output
 	html    string // the HTML report file
@@ -43,16 +44,18 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 		return pflag.NormalizedName(name)
 	})
 	f.IntVar(&o.local, "local", 0, "start and measure a temporary cluster with this many `nodes` on this machine")
-	f.StringVar(&o.latency, "latency", "", "latency `preset` for the --local cluster: "+strings.Join(control.Presets(), ", "))
+	f.IntVar(&o.zones, "zones", 0, "place the nodes of the --local cluster in 2 or 3 `zones`, with three replicas in each")
+	f.StringVar(&o.latency, "latency", "", "latency `preset` for the --local cluster: "+strings.Join(control.Presets(), ", ")+
+		"; with --zones also the round-trip time between zones")
 	f.StringSliceVar(&o.cfg.Targets, "target", nil, "comma-separated `URLs` of the nodes to send requests to (default: --endpoint)")
 	f.BoolVar(&o.cfg.RingAware, "ring-aware", false, "send each request straight to an owner of its key, if that member is reachable "+
-		"(default: true, except with --target, --during, --latency, --chaos or --workload indexes)")
+		"(default: true, except with --target, --during, --latency, --chaos, local_quorum or --workload indexes)")
 
 	f.IntSliceVarP(&o.cfg.N, "n", "n", nil, "replica `counts` (N) to measure, such as 3,5 (default: the cluster's N)")
-	f.StringSliceVarP(&o.cfg.R, "r", "r", nil, "read `quorums` to measure, such as 1,2,3 or one,quorum,all (default: quorum)")
+	f.StringSliceVarP(&o.cfg.R, "r", "r", nil, "read `quorums` to measure, such as 1,2,3 or one,local_quorum,each_quorum,quorum,all (default: quorum)")
 	f.StringSliceVarP(&o.cfg.W, "w", "w", nil, "write `quorums` to measure, each in combination with every read quorum")
 	f.StringArrayVar(&o.matrix, "matrix", []string{bench.MatrixDefault},
-		"`configurations` to measure instead of --r and --w, such as \"r=1,w=1 r=2,w=2\", classic, all or consistency")
+		"`configurations` to measure instead of --r and --w, such as \"r=1,w=1 r=2,w=2\", classic, all, zones or consistency")
 	f.StringSliceVar(&o.cfg.Quorums, "quorum", nil, "`kinds` of quorum to measure: sloppy, strict, or sloppy,strict (default: sloppy)")
 
 	workloads := strings.Join(append(workload.Names(), bench.CompareDataTypes, bench.CompareIndexes), ", ")
@@ -90,6 +93,8 @@ func (o *benchOptions) complete(f *pflag.FlagSet, remote *connect.Remote) (err e
 	switch {
 	case f.Changed("local"):
 		err = o.prepareLocal(f)
+	case f.Changed("zones"):
+		err = exit.Usagef("--zones needs --local, as in --local 6 --zones 2; for a running cluster with zones, use --matrix zones")
 	case f.Changed("latency"):
 		err = exit.Usagef("--latency needs --local; alternatively, start a cluster with \"cartwheel dev --latency\" and measure that cluster")
 	default:
@@ -101,22 +106,22 @@ func (o *benchOptions) complete(f *pflag.FlagSet, remote *connect.Remote) (err e
 	if err != nil {
 		return err
 	}
-	if f.Changed("ring-aware") {
-		o.cfg.TargetsOnly = !o.cfg.RingAware
-	} else {
-		// With these flags, the result depends on which nodes coordinate the requests.
-		choosesNodes := slices.ContainsFunc([]string{"target", "during", "latency", "chaos"}, f.Changed)
-		o.cfg.RingAware = !choosesNodes && o.cfg.Workload != bench.CompareIndexes
-	}
 	if !f.Changed("seed") {
 		o.cfg.Seed = rand.Uint64()
 	}
 	if f.Changed("matrix") || len(o.cfg.R)+len(o.cfg.W) == 0 {
 		o.cfg.Matrix = strings.Join(o.matrix, " ")
 	}
-	if (f.Changed("r") || f.Changed("w") || o.cfg.Local || o.cfg.ComparesSteps()) && o.cfg.Workload != bench.CompareDataTypes &&
-		o.cfg.Workload != bench.CompareIndexes {
+	comparesQuorums := f.Changed("r") || f.Changed("w") || o.cfg.Local || o.cfg.ComparesSteps() || o.cfg.UsesLocalQuorum()
+	if comparesQuorums && o.cfg.Workload != bench.CompareDataTypes && o.cfg.Workload != bench.CompareIndexes {
 		o.useComparisonDefaults(f)
+	}
+	if f.Changed("ring-aware") {
+		o.cfg.TargetsOnly = !o.cfg.RingAware
+	} else {
+		// With these flags, the result depends on which nodes coordinate the requests.
+		choosesNodes := slices.ContainsFunc([]string{"target", "during", "latency", "chaos"}, f.Changed) || o.cfg.UsesLocalQuorum()
+		o.cfg.RingAware = !choosesNodes && o.cfg.Workload != bench.CompareIndexes
 	}
 	if err := o.validate(f); err != nil {
 		return exit.Usagef("%v", errmsg.Plain(err))
@@ -149,7 +154,7 @@ const (
 
 // useComparisonDefaults replaces the defaults of the flags that were not given with values that
 // suit a comparison of quorums: a short mixed workload with few clients, a count of stale reads,
-// and the combinations of R and W in [bench.MatrixClassic].
+// and the combinations of R and W in [bench.MatrixClassic], or with --zones in [bench.MatrixZones].
 func (o *benchOptions) useComparisonDefaults(f *pflag.FlagSet) {
 	c := &o.cfg
 	unless := func(flag string, set func()) {
@@ -169,7 +174,11 @@ func (o *benchOptions) useComparisonDefaults(f *pflag.FlagSet) {
 		unless("clients", func() { c.Clients = comparisonClientsPerNode * len(c.Targets) })
 	}
 	unless("matrix", func() {
-		if len(c.R)+len(c.W) == 0 {
+		switch {
+		case len(c.R)+len(c.W) > 0:
+		case o.zones > 0:
+			c.Matrix = bench.MatrixZones
+		default:
 			c.Matrix = bench.MatrixClassic
 		}
 		c.AddStrict = !f.Changed("quorum") && slices.ContainsFunc(c.During, bench.SplitsNetwork)
@@ -182,7 +191,7 @@ func (o *benchOptions) validate(f *pflag.FlagSet) error {
 	// user has typed.
 	err := o.cfg.Validate()
 	if err == nil && o.cfg.Local {
-		err = o.cfg.ValidateFor(o.local, localReplicas)
+		err = o.cfg.ValidateFor(o.localCluster())
 	}
 	errs := []error{err, o.checkIndexFlags(f)}
 	for flag, values := range map[string][]string{"r": o.cfg.R, "w": o.cfg.W} {

@@ -49,7 +49,7 @@ func (c Config) groupByBucket(m Matrix, prefix string, cluster result.Cluster) (
 			continue
 		}
 		cells, err := m.Configurations(n)
-		errs = append(errs, err)
+		errs = append(errs, err, checkZones(cells, cluster))
 		s := bucketGroup{bucket: fmt.Sprintf("%s-n%d", prefix, n), n: n, configurations: cells, props: map[string]any{"allow_mult": false}}
 		if len(c.N) > 0 || n != defaultN {
 			s.props["n_val"] = n

@@ -46,7 +46,7 @@ type Config struct {
 	Staleness    bool
 	StalenessFor time.Duration
 	// RingAware sends each request of the load to an owner of its key, as far as the members are
-	// reachable at their advertised addresses. It cannot be combined with During.
+	// reachable at their advertised addresses. It cannot be combined with During or a local quorum.
 	RingAware bool
 	// TargetsOnly keeps a run that is not ring-aware from reading the status and the metrics of
 	// members that are not targets.
@@ -100,14 +100,14 @@ func (c Config) Validate() error {
 	return err
 }
 
-// ValidateFor is like Validate, and also checks that every configuration fits a cluster with the
-// given number of members and the default replication factor n.
-func (c Config) ValidateFor(members, n int) error {
+// ValidateFor is like Validate, and also checks that every configuration fits the members, the
+// default N and the zones of a cluster.
+func (c Config) ValidateFor(cluster result.Cluster) error {
 	p, err := c.parsePlan()
 	if err != nil {
 		return err
 	}
-	_, err = c.planGroups(p, "", result.Cluster{Members: members, N: n})
+	_, err = c.planGroups(p, "", cluster)
 	return err
 }
 
@@ -166,6 +166,7 @@ func (c Config) parsePlan() (p plan, err error) {
 		"and one to read through", len(c.Targets))
 	failIf(c.Prefix == "" || strings.ContainsFunc(c.Prefix, func(r rune) bool { return r <= ' ' || r == '/' }),
 		"--bucket-prefix %q must not be empty or contain spaces or slashes", c.Prefix)
+	failIf(c.RingAware && c.UsesLocalQuorum(), "--ring-aware cannot be combined with local_quorum, because it would send requests to other zones")
 	p.matrix, err = c.buildMatrix()
 	if errs = append(errs, err); err == nil {
 		errs = append(errs, c.checkN(p.matrix)...)

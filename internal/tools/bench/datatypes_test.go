@@ -73,7 +73,7 @@ func TestInvalidDataTypeRuns(t *testing.T) {
 		"cannot be combined with":      {Workload: CompareDataTypes, Rate: 5, For: time.Second},
 		"--elements -1: choose from 1": {Workload: "set-add", Elements: -1},
 	} {
-		if err := cfg.WithDefaults().ValidateFor(3, 3); err == nil || !strings.Contains(err.Error(), want) {
+		if err := cfg.WithDefaults().ValidateFor(threeNodes); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}

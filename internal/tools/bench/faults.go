@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,28 +26,41 @@ type fault struct {
 	reachable              []control.Node // the nodes that still accept client requests
 }
 
-// planFault returns the steps that inject and undo a kind of fault. The fault affects the last
-// node, or for "partition" the largest possible minority. The choice is the same for every
+// affectedNodes returns the nodes that a kind of fault affects. That is the last node, except that "partition" affects
+// the last zone, or the largest possible minority of a cluster without zones. The choice is the same for every
 // configuration, so that the results are comparable.
-func planFault(kind string, cluster control.State) fault {
-	all := cluster.Nodes
-	affected := 1
+func affectedNodes(kind string, cluster control.State) (names []string) {
+	count := 1
 	if kind == "partition" {
-		affected = max((len(all)-1)/2, 1)
+		if zones := cluster.Zones(); len(zones) > 1 {
+			return cluster.NodesIn(zones[len(zones)-1])
+		}
+		count = max((len(cluster.Nodes)-1)/2, 1)
 	}
-	var names []string
-	for _, n := range all {
+	for _, n := range cluster.Nodes[len(cluster.Nodes)-count:] {
 		names = append(names, n.Name)
 	}
-	others := names[:len(all)-affected]
-	f := fault{kind: kind, nodes: names[len(others):], reachable: all[:len(others)]}
+	return names
+}
+
+// planFault returns the steps that inject and undo a kind of fault.
+func planFault(kind string, cluster control.State) fault {
+	f := fault{kind: kind, nodes: affectedNodes(kind, cluster)}
+	var others []string
+	for _, n := range cluster.Nodes {
+		if !slices.Contains(f.nodes, n.Name) {
+			others = append(others, n.Name)
+			f.reachable = append(f.reachable, n)
+		}
+	}
 	switch kind {
 	case "kill":
 		f.injectSteps, f.undoSteps = control.NodeSteps("kill", f.nodes...), control.NodeSteps("start", f.nodes...)
 	case "pause":
 		f.injectSteps, f.undoSteps = control.NodeSteps("pause", f.nodes...), control.NodeSteps("resume", f.nodes...)
 	default:
-		f.injectSteps, f.undoSteps, f.reachable = control.PartitionSteps(f.nodes, others), control.HealSteps(), all
+		f.injectSteps, f.undoSteps = control.PartitionSteps(f.nodes, others), control.HealSteps()
+		f.reachable = cluster.Nodes
 	}
 	return f
 }

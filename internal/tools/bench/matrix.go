@@ -16,6 +16,8 @@ const (
 	MatrixAll = "all"
 	// MatrixClassic stands for R=1 W=1, majority quorums, R=1 W=N, and R=N W=1.
 	MatrixClassic = "classic"
+	// MatrixZones stands for R=1 W=1, local quorums, R=local_quorum W=each_quorum, and majority quorums.
+	MatrixZones = "zones"
 	// MatrixDefault sends no quorum parameters, so the bucket's properties apply.
 	MatrixDefault = "default"
 )
@@ -44,7 +46,7 @@ type matrixEntry struct {
 	result.Levels
 	setsSloppy    bool // the entry itself chooses sloppy or strict quorums
 	mayRepeat     bool // generated entry, so a duplicate is dropped instead of rejected
-	onlyIfOverlap bool // the entry is dropped unless R+W>N
+	onlyIfOverlap bool // the entry is dropped unless it has R+W>N or a zone quorum
 }
 
 // quorumParam refers to one quorum field of a result.Levels. It has the name of the request
@@ -62,26 +64,29 @@ func quorumParams(l *result.Levels) [5]quorumParam {
 }
 
 // checkQuorum returns an error unless value is "one", "quorum", "all", or a number from minimum to
-// MaxN. The value must be in lower case.
-func checkQuorum(value string, minimum int) error {
+// MaxN. The parameters r and w also accept the zone quorums. The value must be in lower case.
+func checkQuorum(param, value string, minimum int) error {
 	if n, err := strconv.Atoi(value); err == nil && n >= minimum && n <= MaxN || slices.Contains([]string{"one", "quorum", "all"}, value) {
 		return nil
 	}
-	return fmt.Errorf("use a number from %d to %d, one, quorum or all", minimum, MaxN)
+	if result.IsZoneQuorum(value) && (param == "r" || param == "w") {
+		return nil
+	}
+	return fmt.Errorf("use a number from %d to %d, one, quorum or all; r and w also accept local_quorum and each_quorum", minimum, MaxN)
 }
 
 // ParseMatrix parses a list of configurations that are separated by spaces, such as "r=1,w=2
-// R=2,W=2,pr=1,sloppy=false,n=5". The list may also contain the keywords "all", "classic" and
+// R=2,W=2,pr=1,sloppy=false,n=5". The list may also contain the keywords "all", "classic", "zones" and
 // "default". Letter case and spaces after commas are ignored. The error reports every invalid
 // entry.
 func ParseMatrix(text string) (m Matrix, err error) {
 	var errs []error
 	joined := strings.ReplaceAll(strings.Join(strings.Fields(strings.ToLower(text)), " "), ", ", ",")
 	for word := range strings.FieldsSeq(joined) {
-		s := matrixEntry{text: word, Levels: result.Levels{Sloppy: true}, mayRepeat: word == MatrixClassic}
+		s := matrixEntry{text: word, Levels: result.Levels{Sloppy: true}, mayRepeat: word == MatrixClassic || word == MatrixZones}
 		if word == MatrixConsistency {
 			errs = append(errs, errors.New("bench: --matrix consistency cannot be combined with other configurations"))
-		} else if word != MatrixAll && word != MatrixClassic && word != MatrixDefault {
+		} else if !slices.Contains([]string{MatrixAll, MatrixClassic, MatrixZones, MatrixDefault}, word) {
 			if err := s.parseFields(); err != nil {
 				errs = append(errs, fmt.Errorf("bench: --matrix %.60q: %w", word, err))
 			}
@@ -112,7 +117,7 @@ func (s *matrixEntry) parseFields() error {
 		case seen[name]:
 			return fmt.Errorf("%s is given twice; separate configurations with a space", name)
 		case at >= 0:
-			if err := checkQuorum(value, fields[at].minimum); err != nil {
+			if err := checkQuorum(name, value, fields[at].minimum); err != nil {
 				return fmt.Errorf("%s=%.60s: %w", name, value, err)
 			}
 			*fields[at].value = value
@@ -130,6 +135,9 @@ func (s *matrixEntry) parseFields() error {
 		}
 		seen[name] = true
 	}
+	if s.IsZoned() && (seen["pr"] || seen["pw"] || seen["dw"]) {
+		return errors.New("local_quorum and each_quorum cannot be measured with pr, pw or dw; to count only owners, use sloppy=false")
+	}
 	return nil
 }
 
@@ -140,7 +148,7 @@ func Combine(rs, ws []string) (m Matrix, err error) {
 	clean := func(flag string, values []string) (list []string) {
 		for _, v := range values {
 			v = strings.ToLower(strings.TrimSpace(v))
-			if err := checkQuorum(v, 1); err != nil {
+			if err := checkQuorum(flag, v, 1); err != nil {
 				errs = append(errs, fmt.Errorf("bench: --%s %.60q: %w", flag, v, err))
 			} else if !slices.Contains(list, v) {
 				list = append(list, v)
@@ -187,7 +195,7 @@ func (m Matrix) WithQuorums(kinds []string) (Matrix, error) {
 }
 
 // WithStrictCounterparts returns a matrix that adds a strict variant of each sloppy configuration
-// with R+W>N.
+// with R+W>N or with a zone quorum.
 func (m Matrix) WithStrictCounterparts() (out Matrix) {
 	for _, s := range m {
 		out = append(out, s)
@@ -198,7 +206,8 @@ func (m Matrix) WithStrictCounterparts() (out Matrix) {
 }
 
 // Configurations returns the configurations for the replication factor n, in the order of the
-// matrix and with numeric quorums. It returns nil if every entry is for another N. A quorum above n
+// matrix and with numbers for all but the zone quorums.
+// It returns nil if every entry is for another N. A quorum above n
 // is an error, and so is a configuration that the user has listed twice.
 func (m Matrix) Configurations(n int) (configurations []result.Levels, err error) {
 	var problems []string
@@ -220,7 +229,7 @@ func (m Matrix) Configurations(n int) (configurations []result.Levels, err error
 			switch repeated := slices.Contains(configurations, l); {
 			case repeated && !s.mayRepeat:
 				addProblem("%s: the configuration %s is listed twice", s.sourceFlag(""), ConfigurationName(l))
-			case !repeated && (quorumsOverlap(l) || !s.onlyIfOverlap):
+			case !repeated && (l.IsZoned() || quorumsOverlap(l, result.Cluster{}) || !s.onlyIfOverlap):
 				configurations = append(configurations, l)
 			}
 		}
@@ -242,11 +251,11 @@ func (s matrixEntry) sourceFlag(param string) string {
 }
 
 // expand returns the configurations that the entry stands for with the replication factor n. It
-// resolves keywords and symbolic quorums to numbers.
+// resolves keywords, and turns "one", "quorum" and "all" into numbers.
 func (s matrixEntry) expand(n int) (configurations []result.Levels) {
 	s.N = n
-	add := func(r, w int) {
-		s.R, s.W = strconv.Itoa(r), strconv.Itoa(w)
+	add := func(r, w any) {
+		s.R, s.W = fmt.Sprint(r), fmt.Sprint(w)
 		configurations = append(configurations, s.Levels)
 	}
 	switch s.text {
@@ -259,9 +268,14 @@ func (s matrixEntry) expand(n int) (configurations []result.Levels) {
 		add(majority(n), majority(n))
 		add(1, n)
 		add(n, 1)
+	case MatrixZones:
+		add(1, 1)
+		add(result.LocalQuorum, result.LocalQuorum)
+		add(result.LocalQuorum, result.EachQuorum)
+		add(majority(n), majority(n))
 	default:
 		for _, f := range quorumParams(&s.Levels) {
-			if *f.value != "" {
+			if *f.value != "" && !result.IsZoneQuorum(*f.value) {
 				*f.value = strconv.Itoa(quorumSize(*f.value, n))
 			}
 		}

@@ -122,7 +122,7 @@ func TestListsAndKindsOfQuorum(t *testing.T) {
 		{r: "1,2", w: "2", addStrict: true, want: "R=1 W=2; R=2 W=2; R=2 W=2 strict"},
 		{matrix: "r=1,sloppy=true r=2", quorums: "strict", want: "R=1; R=2 strict"},
 		{r: "4", w: "1,2", want: "bench: --r: R=4 is above N=3, the number of replicas"},
-		{r: "1", w: "0", want: `bench: --w "0": use a number from 1 to 16, one, quorum or all`},
+		{r: "1", w: "0", want: `bench: --w "0": use a number from 1 to 16, one, quorum or all; r and w also accept local_quorum and each_quorum`},
 		{r: "2", quorums: "loose", want: `bench: --quorum "loose": use sloppy, strict, or both separated by a comma`},
 		{r: "2", matrix: "all", want: "bench: --matrix cannot be combined with --r or --w; use one way to name the configurations"},
 	} {

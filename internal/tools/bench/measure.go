@@ -28,11 +28,13 @@ func timelineInterval(length time.Duration) time.Duration {
 
 // measureConfiguration runs the load with one combination of N, R and W. If the run injects faults,
 // it then waits for the cluster to recover. Finally it measures stale reads if Config.Staleness is
-// set. members is the number of nodes in the cluster.
-func (r *Run) measureConfiguration(ctx context.Context, s bucketGroup, members int, levels result.Levels) (cell result.Cell, err error) {
-	cell = result.Cell{Name: ConfigurationName(levels), Levels: levels, Overlap: quorumsOverlap(levels), Seconds: r.cfg.For.Seconds()}
-	cell.EffectiveR, cell.EffectiveW = effectiveQuorums(levels)
+// set.
+func (r *Run) measureConfiguration(ctx context.Context, s bucketGroup, cluster result.Cluster, levels result.Levels) (cell result.Cell, err error) {
+	cell = result.Cell{Name: ConfigurationName(levels), Levels: levels, Overlap: quorumsOverlap(levels, cluster), Seconds: r.cfg.For.Seconds()}
+	cell.EffectiveR, cell.EffectiveW = effectiveQuorums(levels, cluster)
+	cell.OverlapInZone = !cell.Overlap && quorumsOverlapInZone(levels)
 	access := r.cfg.bucketAccess(r.plan.addresses, s.bucket)
+	access.Zones = r.zones
 	access.GetQuery, access.PutQuery = QueryStrings(levels)
 	access, cell.Consistency = s.load.step.applyTo(access), string(s.load.step)
 	routed, err := r.routedAccess(ctx, access, s.n)
@@ -47,7 +49,7 @@ func (r *Run) measureConfiguration(ctx context.Context, s bucketGroup, members i
 	}
 	if r.cfg.Staleness {
 		r.setPhase("measuring stale reads")
-		if err := r.measureStaleness(ctx, access, members, &cell); err != nil {
+		if err := r.measureStaleness(ctx, access, cluster.Members, &cell); err != nil {
 			return cell, err
 		}
 	}

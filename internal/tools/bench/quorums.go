@@ -51,18 +51,30 @@ func majority(n int) int { return n/2 + 1 }
 // effectiveQuorums returns the numbers of replicas that a read and a write wait for, taking pr, pw
 // and dw into account. The benchmark's buckets have the default properties: r and w are a majority,
 // pr and pw are zero, and dw is at most w.
-func effectiveQuorums(l result.Levels) (reads, writes int) {
+// For a zone quorum, the number holds however the ring divides the owners of a key among the zones.
+func effectiveQuorums(l result.Levels, cluster result.Cluster) (reads, writes int) {
 	numberOr := func(level string, fallback int) int {
-		if v, err := strconv.Atoi(level); err == nil {
-			return v
+		switch level {
+		case "":
+			return fallback
+		case result.LocalQuorum:
+			return majority(fewestOwnersInZone(l.N, cluster))
+		case result.EachQuorum: // The majority of each zone is at least half a replica more than half of its owners.
+			return max(majority(l.N), (l.N+len(cluster.Zones)+1)/2)
 		}
-		return fallback
+		return quorumSize(level, l.N)
 	}
 	return max(numberOr(l.R, majority(l.N)), numberOr(l.PR, 0)), max(numberOr(l.W, majority(l.N)), numberOr(l.DW, 0), numberOr(l.PW, 0))
 }
 
-// quorumsOverlap reports whether R+W>N, so that every read quorum intersects every write quorum.
-func quorumsOverlap(l result.Levels) bool {
-	r, w := effectiveQuorums(l)
-	return r+w > l.N
+// quorumsOverlap reports whether every read quorum intersects every write quorum. That is the case if R+W>N, or if
+// both quorums include a majority of the same zone.
+func quorumsOverlap(l result.Levels, cluster result.Cluster) bool {
+	r, w := effectiveQuorums(l, cluster)
+	return r+w > l.N || quorumsOverlapInZone(l) && (l.R == result.EachQuorum || l.W == result.EachQuorum)
+}
+
+// quorumsOverlapInZone reports whether a read and a write that go to the same zone both need a majority of that zone.
+func quorumsOverlapInZone(l result.Levels) bool {
+	return result.IsZoneQuorum(l.R) && result.IsZoneQuorum(l.W)
 }

@@ -33,6 +33,7 @@ type Run struct {
 	faults       *faultInjector        // nil without a chaos controller
 	probes       []*availability.Probe // one for each fault, in the current bucket
 	routing      *load.Routing         // nil if the load goes to the targets
+	zones        map[string]string     // see load.Access.Zones
 	checkedRing  uint64                // the version of the ring whose members were checked for routing
 
 	createdBuckets []client.Bucket
@@ -143,6 +144,7 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 		r.faults.awaitRecovery = func(ctx context.Context) { r.awaitNodes(ctx, isServing) }
 		r.faults.describeDelays(&surveyed.cluster)
 	}
+	r.zones = r.zonesByAddress(surveyed)
 	if err := r.updateRouting(ctx); err != nil {
 		return nil, err
 	}
@@ -243,7 +245,7 @@ func (r *Run) measureAll(ctx context.Context, groups []bucketGroup, out *result.
 			r.withLock(func() {
 				r.progress.Cell, r.progress.Name, r.cellStart = r.progress.Cell+1, name, time.Now()
 			})
-			cell, err := r.measureConfiguration(ctx, s, out.Cluster.Members, l)
+			cell, err := r.measureConfiguration(ctx, s, out.Cluster, l)
 			r.withLock(func() { r.cellStart = time.Time{} })
 			if err != nil {
 				return fmt.Errorf("measure %s: %w", name, err)

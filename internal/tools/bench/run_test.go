@@ -433,7 +433,7 @@ func TestEffectiveQuorums(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r, w := effectiveQuorums(cells[0]); [2]int{r, w} != want {
+		if r, w := effectiveQuorums(cells[0], threeNodes); [2]int{r, w} != want {
 			t.Errorf("%s: R=%d W=%d, want %v", text, r, w, want)
 		}
 	}

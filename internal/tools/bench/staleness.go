@@ -19,11 +19,13 @@ func (r *Run) measureStaleness(ctx context.Context, access load.Access, members 
 	}
 	measured, err := staleness.Run(ctx, staleness.Config{
 		Access: access, N: cell.Levels.N, R: cell.EffectiveR, W: cell.EffectiveW, Members: members,
+		Zoned: cell.Levels.IsZoned(), Overlap: cell.Overlap,
 		Cycle: fromMicros(2 * ops[0].Latency.Mean), For: r.cfg.StalenessFor, Seed: r.cfg.Seed,
 	})
 	if err != nil {
 		return fmt.Errorf("measure stale reads: %w", err)
 	}
-	cell.Staleness, cell.StaleReads = measured, new(staleness.ImmediateStaleReads(measured))
+	cell.Staleness = measured
+	cell.StaleReads = new(staleness.ImmediateStaleReads(measured, access.Zones != nil))
 	return nil
 }

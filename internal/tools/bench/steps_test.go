@@ -13,7 +13,7 @@ func TestInvalidComparisonsOfSteps(t *testing.T) {
 		if cfg.Matrix == "" {
 			cfg.Matrix = MatrixConsistency
 		}
-		if err := cfg.WithDefaults().ValidateFor(3, 3); err == nil || !strings.Contains(err.Error(), "cannot be combined with") {
+		if err := cfg.WithDefaults().ValidateFor(threeNodes); err == nil || !strings.Contains(err.Error(), "cannot be combined with") {
 			t.Errorf("%+v: got %v", cfg, err)
 		}
 	}

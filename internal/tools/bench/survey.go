@@ -35,8 +35,10 @@ func (c Config) fetchStatus(ctx context.Context, n node) (*client.Cluster, error
 // survey is the description of the cluster that its nodes gave before the run.
 type survey struct {
 	cluster     result.Cluster
-	monitored   []node   // all reachable members: first the targets, then the others
-	unmonitored []string // the names of the other members that are up
+	monitored   []node            // all reachable members: first the targets, then the others
+	unmonitored []string          // the names of the other members that are up
+	targetNames []string          // the member behind each target
+	zones       map[string]string // the zone of each member, by name
 }
 
 // fetchStatuses reads the cluster status from several nodes concurrently. Both results are indexed
@@ -89,8 +91,13 @@ func (c Config) surveyCluster(ctx context.Context) (*survey, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	s := &survey{cluster: result.Cluster{Members: len(first.Members), N: first.N, Partitions: first.Partitions}}
+	s := &survey{cluster: result.Cluster{Members: len(first.Members), N: first.N, Partitions: first.Partitions, Zones: zoneSizes(first)}}
+	s.zones = map[string]string{}
+	for _, m := range first.Members {
+		s.zones[m.Name] = m.Zone
+	}
 	for i, v := range views {
+		s.targetNames = append(s.targetNames, v.Node)
 		s.addNode(nodes[i], v)
 		s.cluster.Problem = cmp.Or(s.cluster.Problem, clusterProblem(v))
 	}
@@ -132,12 +139,7 @@ func (s *survey) addNode(n node, v *client.Cluster) {
 	if s.hasNode(v.Node) {
 		return
 	}
-	n.Node = result.Node{Name: v.Node, URL: n.URL, Version: v.Version, Durability: v.Durability, Cores: v.Cores}
-	for _, m := range v.Members {
-		if m.Name == v.Node {
-			n.Zone = m.Zone
-		}
-	}
+	n.Node = result.Node{Name: v.Node, URL: n.URL, Version: v.Version, Durability: v.Durability, Cores: v.Cores, Zone: s.zones[v.Node]}
 	s.monitored = append(s.monitored, n)
 }
 

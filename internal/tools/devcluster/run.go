@@ -215,7 +215,7 @@ func (cfg Config) initialMembers() []member {
 // memberAt returns the member that uses port slot i, counting from 0.
 func (cfg Config) memberAt(i int) member {
 	name := fmt.Sprintf("n%d", i+1)
-	return member{name: name, zone: cfg.zoneOf(i + 1), http: cfg.slotAddr(i, 0), peer: cfg.slotAddr(i, 1), dir: filepath.Join(cfg.Data, name)}
+	return member{name: name, zone: cfg.ZoneOf(i + 1), http: cfg.slotAddr(i, 0), peer: cfg.slotAddr(i, 1), dir: filepath.Join(cfg.Data, name)}
 }
 
 // checkPortsFree returns an error if a port that the cluster needs is in use, before any node is

@@ -20,8 +20,8 @@ func CheckZones(zones, nodes int) error {
 	return nil
 }
 
-// zoneOf returns the zone of the node with the given number, or "" in a cluster without zones.
-func (cfg Config) zoneOf(node int) string {
+// ZoneOf returns the zone of the node with the given number, or "" in a cluster without zones.
+func (cfg Config) ZoneOf(node int) string {
 	if cfg.Zones == 0 {
 		return ""
 	}
@@ -35,7 +35,7 @@ func (cfg Config) checkStoredZones() error {
 		return nil
 	}
 	for _, m := range cfg.newestRing().Members {
-		if zone := cfg.zoneOf(numberOf(m.Name)); m.Zone != zone {
+		if zone := cfg.ZoneOf(numberOf(m.Name)); m.Zone != zone {
 			return fmt.Errorf("--zones %d does not match the cluster in %s, where %s is not in the zone %s; "+
 				"repeat the flags that created the cluster, or use a new directory", cfg.Zones, cfg.Data, m.Name, zone)
 		}

@@ -35,7 +35,11 @@ type localConfigResult struct {
 	}
 }
 
-type staleReads struct{ Stale, Reads int64 }
+type staleReads struct {
+	Stale, Reads int64
+	SameZone     *staleReads `json:"same_zone"`
+	OtherZone    *staleReads `json:"other_zone"`
+}
 
 // runLocalBench runs a benchmark that starts its own cluster, and checks that it leaves no data
 // behind.
@@ -131,4 +135,23 @@ func TestBenchShowsSloppyQuorumsInAPartition(t *testing.T) {
 	if sloppy.StaleReads.Stale == 0 || strict.StaleReads.Stale > 0 || strict.Writes.Succeeded == strict.Writes.Sent {
 		t.Errorf("sloppy: %+v, strict: %+v", sloppy, strict)
 	}
+}
+
+// With local quorums, reads see the writes of their own zone, and both zones serve requests while they are cut apart.
+func TestBenchShowsLocalQuorums(t *testing.T) {
+	t.Parallel()
+	for _, length := range []string{"3s", "12s", "30s"} { // On a busy machine, all probes of a short run may time out.
+		run, _ := runLocalBench(t, "bench", "--local", "4", "--zones", "2", "--latency", "60ms", "--during", "partition",
+			"--matrix", "r=local_quorum,w=local_quorum", "--for", length, "--rate", "20", "--clients", "4", "--keys", "50",
+			"--warm-up", "0s", "--staleness=false")
+		c := run.Cells[0]
+		same, other := c.Events[0].Availability.StaleReads.SameZone, c.Events[0].Availability.StaleReads.OtherZone
+		if c.Name != "N=4 R=local_quorum W=local_quorum" || c.Overlap || same.Stale > 0 || other.Stale != other.Reads {
+			t.Fatalf("got %+v, with the stale reads %+v in the same zone and %+v in the other zone", c, same, other)
+		}
+		if same.Reads > 0 && other.Reads > 0 {
+			return
+		}
+	}
+	t.Error("the zones did not serve local quorums during the partition")
 }

@@ -19,8 +19,6 @@ func newClientPool(access load.Access) *clientPool {
 	return &clientPool{access: access, idle: make([][]*load.Client, len(access.Targets))}
 }
 
-func (p *clientPool) nodeCount() int { return len(p.access.Targets) }
-
 // withClient lends do a client of the given node, and returns the client to the pool afterwards.
 func (p *clientPool) withClient(node int, do func(*load.Client) error) error {
 	c := p.takeClient(node)
@@ -41,9 +39,7 @@ func (p *clientPool) takeClient(node int) *load.Client {
 		p.idle[node] = p.idle[node][:last]
 		return c
 	}
-	single := p.access
-	single.Targets = single.Targets[node : node+1]
-	return single.Client(0)
+	return p.access.PinnedClient(node)
 }
 
 // close closes all connections. No client may be in use.

@@ -99,9 +99,13 @@ func (p *Probe) Run(ctx context.Context, access load.Access) *result.Availabilit
 		wg.Go(func() { counts.add(p.writeAndRead(ctx, nodes, i)) })
 	}
 	wg.Wait()
+	stale := result.NewStaleReads(counts.stale, counts.checked)
+	if access.Zones != nil {
+		stale.DivideByZone(counts.sameZoneStale, counts.sameZoneChecked)
+	}
 	return &result.Availability{
 		Deadline: float64(p.schedule.deadline / time.Microsecond),
-		Reads:    counts.reads, Writes: counts.writes, StaleReads: result.NewStaleReads(counts.stale, counts.checked),
+		Reads:    counts.reads, Writes: counts.writes, StaleReads: stale,
 	}
 }
 
@@ -109,12 +113,14 @@ func (p *Probe) Run(ctx context.Context, access load.Access) *result.Availabilit
 type outcome struct {
 	writeErr, readErr error
 	sawWrite          bool
+	sameZone          bool // the read went to the zone of the write
 }
 
 // writeAndRead runs the i-th probe: it writes the i-th key through one node and reads the key
 // through another node.
 func (p *Probe) writeAndRead(ctx context.Context, nodes *clientPool, i int) (o outcome) {
-	writer, reader := load.NodePair(i, nodes.nodeCount())
+	writer, reader, sameZone := nodes.access.ProbePair(i)
+	o.sameZone = sameZone
 	want := p.currentValue()
 	o.writeErr = nodes.withClient(writer, func(c *load.Client) error { return c.Put(ctx, p.keyName(i), want, nil) })
 	o.readErr = nodes.withClient(reader, func(c *load.Client) error {
@@ -133,6 +139,8 @@ type counts struct {
 	mu             sync.Mutex
 	reads, writes  result.Attempts
 	checked, stale int64
+
+	sameZoneChecked, sameZoneStale int64
 }
 
 // add counts the write and the read of one probe. The read is checked for staleness only if both
@@ -147,11 +155,18 @@ func (c *counts) add(o outcome) {
 	defer c.mu.Unlock()
 	countAttempt(&c.writes, o.writeErr)
 	countAttempt(&c.reads, o.readErr)
-	if o.writeErr == nil && o.readErr == nil {
-		c.checked++
-		if !o.sawWrite {
-			c.stale++
-		}
+	if o.writeErr != nil || o.readErr != nil {
+		return
+	}
+	var stale int64
+	if !o.sawWrite {
+		stale = 1
+	}
+	c.checked++
+	c.stale += stale
+	if o.sameZone {
+		c.sameZoneChecked++
+		c.sameZoneStale += stale
 	}
 }
 

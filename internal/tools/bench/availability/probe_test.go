@@ -203,3 +203,19 @@ func TestScheduleFitsIntoTheFault(t *testing.T) {
 		}
 	}
 }
+
+func TestProbeCountsStaleReadsByZone(t *testing.T) {
+	for isolated, want := range map[string]int64{"c": 0, "b": 200} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newFakeCluster()
+			defer c.wg.Wait()
+			c.isolated = isolated
+			access := c.access()
+			access.Zones = map[string]string{"a": "east", "b": "east", "c": "west"}
+			got := New("k", 3*time.Second).Run(t.Context(), access).StaleReads
+			if *got.SameZone != result.NewStaleReads(want, 200) || *got.OtherZone != result.NewStaleReads(got.Stale-want, 400) {
+				t.Errorf("%s is isolated: same zone %+v, other zone %+v", isolated, got.SameZone, got.OtherZone)
+			}
+		})
+	}
+}

@@ -67,6 +67,8 @@ type Access struct {
 	Timeout            time.Duration // timeout of one request; may expire up to 5% late
 	TLS                *tls.Config   // nil for plain HTTP
 	Token              string        // sent as a bearer token, if not empty
+	// Zones has the zone of each target by address. It is nil unless the probes count stale reads by zone.
+	Zones map[string]string
 	// Session makes each client send and keep a session token for each key.
 	Session bool
 	// Linearizable selects the bucket in [ConsistentType]. Writes then send no context, which would
@@ -123,6 +125,12 @@ func (a Access) Client(i int) *Client {
 		bucketType, path = ConsistentType, "/types/"+ConsistentType+path
 	}
 	return &Client{access: a, path: " " + path, bucketType: bucketType, target: i % len(a.Targets), link: link{in: bufio.NewReaderSize(nil, readBufferBytes)}}
+}
+
+// PinnedClient returns a client that uses only the target with the given index, even after a failure.
+func (a Access) PinnedClient(target int) *Client {
+	a.Targets = a.Targets[target : target+1]
+	return a.Client(0)
 }
 
 // Connect makes one attempt to connect, unless the client is already connected. After a failure,

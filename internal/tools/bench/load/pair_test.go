@@ -20,3 +20,18 @@ func TestNodePairCoversAllOrderedPairs(t *testing.T) {
 		}
 	}
 }
+
+func TestProbePairAlternatesBetweenZones(t *testing.T) {
+	for _, zones := range []string{"ababab", "aaabbb", "abcabcabc", "aabbb"} {
+		a := Access{Zones: map[string]string{}}
+		for i, zone := range zones {
+			a.Targets = append(a.Targets, string(rune('0'+i)))
+			a.Zones[a.Targets[i]] = string(zone)
+		}
+		for i := range 200 {
+			if w, r, same := a.ProbePair(i); w == r || same != (zones[w] == zones[r]) || same != (i%2 == 0) {
+				t.Fatalf("%s: probe %d writes at %d and reads at %d; same zone: %t", zones, i, w, r, same)
+			}
+		}
+	}
+}

@@ -40,7 +40,9 @@ func findMatrices(cells []result.Cell) (full []*matrix, others []*result.Cell) {
 		m.cells, m.rs, m.ws = append(m.cells, &cells[i]), appendUnique(m.rs, l.R), appendUnique(m.ws, l.W)
 	}
 	for _, m := range all {
-		if len(m.rs) < 2 || len(m.ws) < 2 || len(m.cells) != len(m.rs)*len(m.ws) {
+		// Zone quorums have no place on an axis of numbers.
+		zoned := slices.ContainsFunc(slices.Concat(m.rs, m.ws), result.IsZoneQuorum)
+		if zoned || len(m.rs) < 2 || len(m.ws) < 2 || len(m.cells) != len(m.rs)*len(m.ws) {
 			others = append(others, m.cells...)
 			continue
 		}
@@ -85,7 +87,7 @@ func quorumLabel(letter, value string) string {
 	if value == "" {
 		return letter + " default"
 	}
-	return letter + "=" + truncate(value, 8)
+	return letter + "=" + truncate(value, 12)
 }
 
 // faultFreeOp returns a configuration's results for one kind of operation. If the run had faults,

@@ -55,7 +55,8 @@ func Conclude(run *result.Run) *result.Conclusion {
 	default:
 		c.Findings = append(c.Findings, withoutRecommendation(ranked, failing))
 	}
-	c.Findings = append(c.Findings, durabilityWarning(run.Cells)...)
+	c.Findings = append(c.Findings, localQuorumFindings(ranked)...)
+	c.Findings = append(c.Findings, durabilityWarnings(run.Cells)...)
 	if unknown := filterCells(ranked, tooFewSamples); len(unknown) > 0 {
 		c.Findings = append(c.Findings, newFinding("Too few reads were sampled with %s. Increase --staleness-for to judge stale reads.",
 			namesOf(unknown)))
@@ -204,13 +205,17 @@ func toleratesNodeFaults(c *result.Cell) bool {
 	return !slices.ContainsFunc(c.Events, failedDuringNodeFault)
 }
 
-// durabilityWarning returns a warning that W=1 can lose acknowledged writes. It returns nil unless
-// some configuration has W=1 and N>1.
-func durabilityWarning(cells []result.Cell) []result.Finding {
-	if !slices.ContainsFunc(cells, func(c result.Cell) bool { return c.EffectiveW == 1 && c.Levels.N > 1 }) {
-		return nil
+// durabilityWarnings returns the warnings that W=1 and W=local_quorum can lose acknowledged writes, each only if some
+// configuration has that W and N>1.
+func durabilityWarnings(cells []result.Cell) (list []result.Finding) {
+	isLocal := func(c result.Cell) bool { return c.Levels.W == result.LocalQuorum && c.Levels.N > 1 }
+	if slices.ContainsFunc(cells, func(c result.Cell) bool { return c.EffectiveW == 1 && c.Levels.N > 1 && !isLocal(c) }) {
+		list = append(list, newFinding("With W=1, an acknowledged write may be on one disk only, and is lost if that disk fails."))
 	}
-	return []result.Finding{newFinding("With W=1, an acknowledged write may be on one disk only, and is lost if that disk fails.")}
+	if slices.ContainsFunc(cells, isLocal) {
+		list = append(list, newFinding("With W=local_quorum, an acknowledged write may be in one zone only, and is lost if that zone is lost."))
+	}
+	return list
 }
 
 // speedupFromStaleReads returns a finding on how much speed is gained by accepting stale reads. It
@@ -242,6 +247,8 @@ func speedupFromStaleReads(ranked, failing []*result.Cell, best *result.Cell) re
 func describeStaleReads(c *result.Cell) string {
 	counts := func(s result.StaleReads) string { return formatCount(s.Stale) + " of " + pluralize(s.Reads, "read") }
 	switch {
+	case freshInZone(c.StaleReads) && c.StaleReads.Stale > 0:
+		return counts(*c.StaleReads.OtherZone) + " right after a write in another zone were stale"
 	case c.StaleReads != nil && c.StaleReads.Stale > 0:
 		return counts(*c.StaleReads) + " right after a write were stale"
 	case otherStaleReads(c) > 0:

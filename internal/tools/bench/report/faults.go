@@ -54,12 +54,14 @@ func (f fault) whileClause() string {
 
 // faultTable returns a table with one row for each fault and configuration.
 func faultTable(run *result.Run) table {
-	t := table{Caption: "During faults", LeftColumns: 2,
-		Header: []string{"fault", "configuration", overlapColumn, "reads served", "writes served", staleColumn}}
+	t := table{Caption: "During faults", LeftColumns: 2}
 	for _, f := range faultsOf(run) {
 		for _, o := range f.observations {
-			t.Rows = append(t.Rows, []string{truncate(f.event.Name, 24) + " " + f.nodeNames(), cellName(o.cell), yesNo(o.cell.Overlap),
-				formatServed(o.Reads), formatServed(o.Writes), staleText(&o.StaleReads)})
+			names, entries := staleColumns(&o.StaleReads)
+			t.Header = append([]string{"fault", "configuration", overlapColumn, "reads served", "writes served"}, names...)
+			row := []string{truncate(f.event.Name, 24) + " " + f.nodeNames(), cellName(o.cell), overlapText(o.cell),
+				formatServed(o.Reads), formatServed(o.Writes)}
+			t.Rows = append(t.Rows, append(row, entries...))
 		}
 	}
 	return t
@@ -131,8 +133,9 @@ func (o observation) hadFailures() bool {
 // behaviour classifies an observation. Configurations with the same behaviour are described in one
 // sentence.
 type behaviour struct {
-	tooFew, stale bool
-	reads, writes failureExtent
+	tooFew, stale   bool
+	onlyAcrossZones bool // there were stale reads, but none in the zone of the write
+	reads, writes   failureExtent
 }
 
 // classify summarizes how a configuration behaved during a fault: whether any read was stale, and
@@ -142,7 +145,9 @@ func (o observation) classify() behaviour {
 	if o.Writes.Sent < result.MinSamples {
 		return behaviour{tooFew: true}
 	}
-	return behaviour{stale: o.StaleReads.Stale > 0, reads: failureExtentOf(o.Reads), writes: failureExtentOf(o.Writes)}
+	stale := o.StaleReads.Stale > 0
+	return behaviour{stale: stale, onlyAcrossZones: stale && freshInZone(&o.StaleReads),
+		reads: failureExtentOf(o.Reads), writes: failureExtentOf(o.Writes)}
 }
 
 // describeBehaviours returns one sentence for each group of configurations that behaved alike
@@ -183,6 +188,8 @@ func (b behaviour) describeGroup(group []observation) string {
 		text = "served no requests"
 	}
 	switch {
+	case b.onlyAcrossZones:
+		return text + ", with stale reads only across zones"
 	case b.stale:
 		return text + ", with stale reads"
 	case !slices.ContainsFunc(group, func(o observation) bool { return !o.StaleReads.Enough }):

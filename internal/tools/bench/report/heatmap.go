@@ -28,8 +28,16 @@ func comparisonMetrics(cells []result.Cell) []metric {
 			metric{id: "latency-p99-" + id, title: title + ", p99", format: formatMicros, lowerIsBetter: true,
 				value: func(c *result.Cell) float64 { return faultFreeOp(c, kind).Latency.P99 }})
 	}
+	addStale := func(id, title string, count func(*result.Cell) *result.StaleReads) {
+		list = append(list, metric{id: id, title: title, lowerIsBetter: true, format: wholePercent,
+			value: func(c *result.Cell) float64 { return staleShare(count(c)) }})
+	}
 	if hasStalenessResults(cells) {
-		list = append(list, metric{id: "fresh", title: "Stale reads right after a write", lowerIsBetter: true, value: staleShare, format: wholePercent})
+		addStale("fresh", "Stale reads right after a write", func(c *result.Cell) *result.StaleReads { return c.StaleReads })
+		if s := cells[0].StaleReads; s != nil && s.SameZone != nil {
+			addStale("fresh-same-zone", "Stale reads in the same zone", func(c *result.Cell) *result.StaleReads { return c.StaleReads.SameZone })
+			addStale("fresh-other-zone", "Stale reads in another zone", func(c *result.Cell) *result.StaleReads { return c.StaleReads.OtherZone })
+		}
 	}
 	return list
 }

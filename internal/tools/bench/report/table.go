@@ -20,11 +20,8 @@ type table struct {
 // IsNumeric reports whether the i-th column holds numbers, and is therefore aligned right.
 func (t table) IsNumeric(i int) bool { return i >= max(t.LeftColumns, 1) }
 
-// The summary table and the fault table share these column names.
-const (
-	overlapColumn = "R+W>N"
-	staleColumn   = "stale reads"
-)
+// overlapColumn names a column of the summary table and of the fault table.
+const overlapColumn = "R+W>N"
 
 // maxKinds is the number of kinds of operation whose latency columns fit into one line of a
 // terminal.
@@ -54,12 +51,13 @@ func summaryTable(run *result.Run) table {
 		t.Header = append(t.Header, "CPU/op")
 	}
 	if stale {
-		t.Header = append(t.Header, staleColumn)
+		names, _ := staleColumns(run.Cells[0].StaleReads)
+		t.Header = append(t.Header, names...)
 	}
 	for i := range run.Cells {
 		c := &run.Cells[i]
 		sum := faultFreeOp(c, kindAll)
-		row := []string{cellName(c), yesNo(c.Overlap), formatRate(sum.Rate)}
+		row := []string{cellName(c), overlapText(c), formatRate(sum.Rate)}
 		if len(separateKinds) == 0 {
 			row = append(row, formatMicros(sum.Latency.P50), formatMicros(sum.Latency.P99), formatMicros(sum.Latency.P999))
 		}
@@ -72,7 +70,8 @@ func summaryTable(run *result.Run) table {
 			row = append(row, formatMicros(cpuPerOp(c, c.Nodes...)))
 		}
 		if stale {
-			row = append(row, staleText(c.StaleReads))
+			_, entries := staleColumns(c.StaleReads)
+			row = append(row, entries...)
 		}
 		t.Rows = append(t.Rows, row)
 	}
@@ -89,13 +88,6 @@ func showsCPU(run *result.Run) bool { return !hasFaults(run) }
 
 func hasStalenessResults(cells []result.Cell) bool {
 	return slices.ContainsFunc(cells, func(c result.Cell) bool { return c.StaleReads != nil })
-}
-
-func yesNo(b bool) string {
-	if b {
-		return "yes"
-	}
-	return "no"
 }
 
 // staleText formats a count of stale reads, or returns a dash if stale reads were not measured.
@@ -131,6 +123,9 @@ func summaryNotes(run *result.Run) (list []string) {
 	if comparesSteps(run) {
 		list = append(list, stepsNote)
 	}
+	if slices.ContainsFunc(run.Cells, isZoned) {
+		list = append(list, zonesNote)
+	}
 	if hasFaults(run) {
 		list = append(list, "These figures were measured while no fault was in force.")
 	}
@@ -162,6 +157,9 @@ func describeSetup(run *result.Run) string {
 	parts := []string{pluralize(c.Members, "node")}
 	if c.Local {
 		parts[0] = pluralize(c.Members, "local node")
+	}
+	if len(c.Zones) > 1 {
+		parts[0] += " in " + pluralize(len(c.Zones), "zone")
 	}
 	if len(c.Links) > 0 {
 		parts = append(parts, "simulated round trips "+describeDelays(c.Links))

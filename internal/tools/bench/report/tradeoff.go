@@ -52,7 +52,7 @@ func tradeOffChart(run *result.Run) (chart, bool) {
 	}
 	stalest := 0.05
 	for _, c := range cells {
-		stalest = max(stalest, staleShare(c))
+		stalest = max(stalest, staleShare(c.StaleReads))
 	}
 	x, y := linearAxis(0, stalest, 4, tickPercent), logAxis(fastest/1.1, slowest*1.1, 8, tickMicros)
 	// Keep the markers at 0% off the edge of the panel.
@@ -73,13 +73,12 @@ func tradeOffChart(run *result.Run) (chart, bool) {
 		}}, true
 }
 
-// staleShare returns the share of stale reads right after a write, or NaN if there are too few
-// samples.
-func staleShare(c *result.Cell) float64 {
-	if c.StaleReads == nil || !c.StaleReads.Enough {
+// staleShare returns the share of stale reads, or NaN if s is nil or has too few samples.
+func staleShare(s *result.StaleReads) float64 {
+	if s == nil || !s.Enough {
 		return math.NaN()
 	}
-	return float64(c.StaleReads.Stale) / float64(c.StaleReads.Reads)
+	return float64(s.Stale) / float64(s.Reads)
 }
 
 // sharedNPrefix returns the common prefix of the configurations' names, such as "N=3 ", or "" if
@@ -99,11 +98,12 @@ func (p panel) drawScatter(cells []*result.Cell, prefix string, highlight bool) 
 	marks := make([]point, len(cells))
 	var taken []rectangle
 	for i, c := range cells {
-		marks[i] = p.position(staleShare(c), math.Log10(meanLatency(c)))
+		marks[i] = p.position(staleShare(c.StaleReads), math.Log10(meanLatency(c)))
 		taken = append(taken, rectangle{marks[i].x - markRadius, marks[i].y - markRadius, marks[i].x + markRadius, marks[i].y + markRadius})
 	}
 	for i, c := range cells {
-		text := truncate(strings.TrimPrefix(cellName(c), prefix), 28) + ": " + formatMicros(meanLatency(c))
+		name := strings.ReplaceAll(cellName(c), "_quorum", "") // The full words are too long for a label.
+		text := truncate(strings.TrimPrefix(name, prefix), 28) + ": " + formatMicros(meanLatency(c))
 		if i == 0 && highlight {
 			text += ", fastest without stale reads"
 		} else if c.StaleReads.Stale == 0 && firstStaleFault(c) != nil {
@@ -148,8 +148,12 @@ func (r rectangle) isInside(o rectangle) bool {
 // position is free.
 func placeLabel(mark point, width float64, area rectangle, taken []rectangle) (rectangle, bool) {
 	const gap, step = 22, 4
+	lefts := []float64{mark.x + gap, mark.x - gap - width}
+	if lefts[0]+width > area.right && lefts[1] < area.left { // The label fits on neither side, so it moves toward the marker.
+		lefts = []float64{math.Floor(area.right - width)}
+	}
 	for shift := 0.0; shift <= maxLabelShift*labelHeight; shift += step {
-		for _, left := range []float64{mark.x + gap, mark.x - gap - width} {
+		for _, left := range lefts {
 			for _, middle := range []float64{mark.y - shift, mark.y + shift} {
 				box := rectangle{left, middle - labelHeight/2, left + width, middle + labelHeight/2}
 				if box.isInside(area) && !slices.ContainsFunc(taken, box.intersects) {

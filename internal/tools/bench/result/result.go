@@ -89,6 +89,8 @@ type Cluster struct {
 	Members    int    `json:"members"`
 	N          int    `json:"n"` // the cluster's default n_val
 	Partitions int    `json:"partitions"`
+	// Zones has the number of members in each zone. It is empty unless every member has a zone.
+	Zones map[string]int `json:"zones,omitempty"`
 	// Durability is "fsync" or "os". If the nodes differ, it is a comma-separated list, in which
 	// "unknown" stands for members that did not report a setting. It is empty if no member did.
 	Durability string `json:"durability"`
@@ -148,11 +150,14 @@ type Cell struct {
 	// Consistency is eventual, session, quorum or linearizable in a run that compares these steps.
 	Consistency string `json:"consistency,omitempty"`
 	// EffectiveR and EffectiveW are the numbers of replicas that a read and a write wait for, with the bucket's defaults,
-	// pr, pw and dw taken into account. Overlap says whether their sum is greater than N.
+	// pr, pw and dw taken into account. For a zone quorum, they are the lowest numbers that the zones allow. Overlap says
+	// whether R+W>N, in the cluster or in the zone of each read, so that every read quorum intersects every write quorum.
 	EffectiveR int     `json:"effective_r"`
 	EffectiveW int     `json:"effective_w"`
 	Overlap    bool    `json:"r_plus_w_greater_than_n"`
 	Seconds    float64 `json:"seconds"` // measured time, without the warm-up
+	// OverlapInZone says that the quorums are certain to intersect only if the read and the write go to the same zone.
+	OverlapInZone bool `json:"r_plus_w_greater_than_n_only_in_zone,omitempty"`
 	// Ops starts with the total, named "all", followed by one entry for each kind of operation that
 	// occurred, in a fixed order.
 	Ops       []Op       `json:"ops"`
@@ -178,6 +183,16 @@ type StaleReads struct {
 	Stale  int64 `json:"stale"`
 	Reads  int64 `json:"reads"`
 	Enough bool  `json:"enough_samples"` // Reads >= MinSamples
+	// SameZone and OtherZone divide the counts by whether the read went to the zone that received the write. They are
+	// set only in a cluster with several zones, of which at least one has several members.
+	SameZone  *StaleReads `json:"same_zone,omitempty"`
+	OtherZone *StaleReads `json:"other_zone,omitempty"`
+}
+
+// DivideByZone sets SameZone to the given counts, and OtherZone to the rest.
+func (s *StaleReads) DivideByZone(stale, reads int64) {
+	s.SameZone = new(NewStaleReads(stale, reads))
+	s.OtherZone = new(NewStaleReads(s.Stale-stale, s.Reads-reads))
 }
 
 // NewStaleReads returns the given counts, with Enough set if there are at least MinSamples reads.
@@ -196,6 +211,18 @@ type Levels struct {
 	DW     string `json:"dw,omitempty"`
 	Sloppy bool   `json:"sloppy"`
 }
+
+// These are the zone quorums, which are values of R and W. All other values are numbers.
+const (
+	LocalQuorum = "local_quorum"
+	EachQuorum  = "each_quorum"
+)
+
+// IsZoneQuorum reports whether a value of R or W is a zone quorum.
+func IsZoneQuorum(value string) bool { return value == LocalQuorum || value == EachQuorum }
+
+// IsZoned reports whether R or W is a zone quorum.
+func (l Levels) IsZoned() bool { return IsZoneQuorum(l.R) || IsZoneQuorum(l.W) }
 
 // Op summarizes the operations of one kind.
 type Op struct {
@@ -306,6 +333,8 @@ type Staleness struct {
 	// Versions gives the share of reads that missed at most K versions (k-staleness), with K
 	// ascending from 0.
 	Versions []VersionLag `json:"versions"`
+	// SameZoneStale counts the stale reads of Times and Versions that went to the zone of the write.
+	SameZoneStale int64 `json:"same_zone_stale,omitempty"`
 }
 
 // Freshness counts the fresh reads among those that started about Delay after the write was
@@ -315,6 +344,9 @@ type Freshness struct {
 	Reads     int64   `json:"reads"`
 	Fresh     int64   `json:"fresh"`
 	Predicted float64 `json:"predicted"` // probability from 0 to 1; negative if there is no prediction
+	// SameZoneReads and SameZoneFresh are the parts of Reads and Fresh that went to the zone of the write.
+	SameZoneReads int64 `json:"same_zone_reads,omitempty"`
+	SameZoneFresh int64 `json:"same_zone_fresh,omitempty"`
 }
 
 // VersionLag counts, in Fresh, the reads that missed at most K acknowledged versions.

@@ -122,7 +122,7 @@ func resultStruct(t reflect.Type) (reflect.Type, bool) {
 func collectFields(t reflect.Type, found map[string]bool) {
 	for f := range t.Fields() {
 		found[t.Name()+"."+f.Name] = true
-		if inner, ok := resultStruct(f.Type); ok {
+		if inner, ok := resultStruct(f.Type); ok && inner != t {
 			collectFields(inner, found)
 		}
 	}

@@ -57,7 +57,7 @@
 // client reads a key of its own with r=all, about 200 times per second.
 //
 // The prediction is 1 if R+W>N, and with sessions. Otherwise it is -1 (unknown) if there are too
-// few samples.
+// few samples, or if R or W is a zone quorum.
 //
 // # Limits
 //

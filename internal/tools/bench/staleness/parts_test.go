@@ -44,7 +44,7 @@ func TestImmediateCountsOnlyReadsWithoutDelay(t *testing.T) {
 		{[]result.Freshness{later}, result.StaleReads{}},
 		{nil, result.StaleReads{}},
 	} {
-		if got := ImmediateStaleReads(&result.Staleness{Times: tc.times}); got != tc.want {
+		if got := ImmediateStaleReads(&result.Staleness{Times: tc.times}, false); got != tc.want {
 			t.Errorf("%+v: got %+v, want %+v", tc.times, got, tc.want)
 		}
 	}

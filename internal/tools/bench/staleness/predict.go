@@ -27,10 +27,11 @@ type predictor struct {
 }
 
 // newPredictor builds the model of one phase from the client latencies in t and the replica
-// latencies in s, and simulates it. It builds no model if R+W>N or if there are too few samples.
+// latencies in s, and simulates it. It builds no model if R+W>N, for zone quorums, or if there are too few samples.
 // The package comment explains how the one-way latencies are derived.
 func (r *run) newPredictor(t *tally, s samples) (f predictor) {
-	if f.alwaysFresh = r.R+r.W > r.N || r.Session; f.alwaysFresh || !s.hasEnough() {
+	f.alwaysFresh = r.R+r.W > r.N || r.Overlap || r.Session
+	if f.alwaysFresh || r.Zoned || !s.hasEnough() {
 		return f
 	}
 	half, localHalf := pbs.Half(pbs.Empirical(s.reads)), pbs.Half(pbs.Empirical(s.localReads))

@@ -26,6 +26,7 @@ const (
 type prober struct {
 	*run
 	writer, reader *load.Client
+	sameZone       bool // the writer and the reader are in the same zone
 	rng            *rand.Rand
 	wait           func(time.Duration) bool // returns false once the phase is over
 	*tally
@@ -39,11 +40,15 @@ func (r *run) runProbers(ctx context.Context, d time.Duration, count, groupSize 
 	defer cancel()
 	var wg sync.WaitGroup
 	wg.Go(func() { r.generateRemoteReads(ctx) })
+	newClient := r.Client
+	if r.Zones != nil {
+		newClient = r.PinnedClient // A client that failed over to another zone would be counted for the wrong zone.
+	}
 	probers := make([]*prober, count)
 	for i := range probers {
-		writer, reader := load.NodePair(i/groupSize, len(r.Targets))
+		writer, reader, sameZone := r.ProbePair(i / groupSize)
 		wait, release := r.Waiter(ctx, true)
-		p := &prober{run: r, writer: r.Client(writer), reader: r.Client(reader), wait: wait, tally: newTally(len(r.delays))}
+		p := &prober{run: r, writer: newClient(writer), reader: newClient(reader), sameZone: sameZone, wait: wait, tally: newTally(len(r.delays))}
 		p.rng = rand.New(rand.NewPCG(r.Seed, uint64(i)))
 		probers[i] = p
 		wg.Go(func() {
@@ -55,8 +60,12 @@ func (r *run) runProbers(ctx context.Context, d time.Duration, count, groupSize 
 	}
 	wg.Wait()
 	sum := newTally(len(r.delays))
+	sum.withinZone = newTally(len(r.delays))
 	for _, p := range probers {
 		sum.merge(p.tally)
+		if p.sameZone {
+			sum.withinZone.merge(p.tally)
+		}
 	}
 	return sum
 }

@@ -20,6 +20,9 @@ type Config struct {
 	// account, and W takes pw and dw into account.
 	N, R, W int
 	Members int // number of nodes in the cluster
+	// Zoned says that R or W is a zone quorum, which the model does not cover. Overlap says that every read quorum
+	// intersects every write quorum, as zone quorums may even without R+W>N.
+	Zoned, Overlap bool
 	// Cycle is the expected time of one write plus one read. A slower cluster gets more probers, so
 	// that it also yields enough samples. Cycle may be zero.
 	Cycle time.Duration
@@ -73,11 +76,17 @@ func proberCount(cycle time.Duration) int {
 const maxImmediateDelay = 50
 
 // ImmediateStaleReads counts the stale reads among those that were sent right after the write was acknowledged.
-func ImmediateStaleReads(s *result.Staleness) result.StaleReads {
-	if len(s.Times) == 0 || s.Times[0].Delay > maxImmediateDelay {
-		return result.NewStaleReads(0, 0)
+// If byZone is set, it also divides the counts by zone.
+func ImmediateStaleReads(s *result.Staleness, byZone bool) result.StaleReads {
+	var f result.Freshness
+	if len(s.Times) > 0 && s.Times[0].Delay <= maxImmediateDelay {
+		f = s.Times[0]
 	}
-	return result.NewStaleReads(s.Times[0].Reads-s.Times[0].Fresh, s.Times[0].Reads)
+	stale := result.NewStaleReads(f.Reads-f.Fresh, f.Reads)
+	if byZone {
+		stale.DivideByZone(f.SameZoneReads-f.SameZoneFresh, f.SameZoneReads)
+	}
+	return stale
 }
 
 // runPhases measures staleness first in time and then in versions, and fetches the nodes' latency
@@ -94,6 +103,7 @@ func (r *run) runPhases(ctx context.Context) (*result.Staleness, error) {
 	during := samplesBetween(first, second, r.N)
 	s := &result.Staleness{Writes: times.writes + missed.writes, Errors: maps.Clone(times.errors), Samples: during.totalCount(),
 		Times: r.timeResults(times, during), Versions: r.versionResults(missed, samplesBetween(second, third, r.N))}
+	s.SameZoneStale = times.withinZone.countStale() + missed.withinZone.countStale()
 	for kind, n := range missed.errors {
 		s.Errors[kind] += n
 	}
@@ -110,7 +120,8 @@ func (r *run) timeResults(t *tally, s samples) (all []result.Freshness) {
 	for i := range t.bins {
 		if b := &t.bins[i]; b.reads > 0 {
 			mean := toMicros(b.totalDelay) / float64(b.reads)
-			all = append(all, result.Freshness{Delay: mean, Reads: b.reads, Fresh: b.fresh, Predicted: f.freshProbability(b.delays)})
+			all = append(all, result.Freshness{Delay: mean, Reads: b.reads, Fresh: b.fresh, Predicted: f.freshProbability(b.delays),
+				SameZoneReads: t.withinZone.bins[i].reads, SameZoneFresh: t.withinZone.bins[i].fresh})
 		}
 	}
 	return all

@@ -288,3 +288,33 @@ func TestRunStopsOnCancellation(t *testing.T) {
 		c.wg.Wait()
 	})
 }
+
+// One node finds no keys. Its stale reads count for the same zone only if its zone has a second node.
+func TestCountsStaleReadsByZone(t *testing.T) {
+	for emptyNode, staleInZone := range map[int]bool{1: true, 2: false} {
+		c := &fakeCluster{putLatency: ms, latencies: samplesOf(0.2, 0, 1, func() float64 { return 2 })}
+		c.status = func(node int, r *http.Request) int {
+			if node == emptyNode && r.Method == http.MethodGet {
+				return http.StatusNotFound
+			}
+			return 0
+		}
+		c.measure(t, 50*ms, func(r *run) {
+			r.Zones = map[string]string{"0": "east", "1": "east", "2": "west"}
+			r.Zoned, r.delays = true, []time.Duration{0}
+		}, func(s *result.Staleness, err error) {
+			if err != nil {
+				t.Errorf("node %d: %v", emptyNode, err)
+				return
+			}
+			got := ImmediateStaleReads(s, true)
+			inBothPhases := s.SameZoneStale > got.SameZone.Stale
+			if got.Stale == 0 || got.SameZone.Reads == 0 || (got.SameZone.Stale > 0) != staleInZone || inBothPhases != staleInZone {
+				t.Errorf("node %d: same zone %+v and %d in both phases, other zone %+v", emptyNode, got.SameZone, s.SameZoneStale, got.OtherZone)
+			}
+			if s.Times[0].Predicted != noPrediction {
+				t.Errorf("zone quorums have the prediction %v", s.Times[0].Predicted)
+			}
+		})
+	}
+}

@@ -30,6 +30,18 @@ type tally struct {
 	missed     [maxK + 2]int64 // read counts by missed versions; the last is for more than maxK
 	errors     map[string]int64
 	gets, puts []float64 // request latencies in microseconds
+	withinZone *tally    // in the sum of a phase, the part of the probers that write and read in the same zone
+}
+
+// countStale returns the number of reads that missed an acknowledged write.
+func (t *tally) countStale() (stale int64) {
+	for _, b := range t.bins {
+		stale += b.reads - b.fresh
+	}
+	for _, reads := range t.missed[1:] {
+		stale += reads
+	}
+	return stale
 }
 
 // delayBin counts the reads whose actual delay was nearest to one of the intended delays.
