@@ -1,9 +1,10 @@
 # Functions that the scripts in this directory share. The scripts load this file with "source".
+# A script that needs two zones of three nodes, instead of N=3, passes the argument --zones.
 #
 # Loading it finds the nodes, heals the cluster, chooses a new key, and sets these variables:
 #
 #   all          the names of all nodes
-#   a, b, c      the names of the key's three owners
+#   a, b, c      the names of the key's first three owners
 #   others       the names of the remaining nodes, which can serve as fallback nodes
 #   path         the path of the key
 #
@@ -18,6 +19,12 @@ bucket=quorum-example
 key=cart-$$-$RANDOM
 path=/buckets/$bucket/keys/$key
 patience=120 # seconds after which a wait gives up
+if [[ ${1:-} == --zones ]]; then
+	replicas=6 dev_flags='--zones 2 --latency 60ms' layout='[.nodes[].zone] == ["z1", "z2", "z1", "z2", "z1", "z2"]'
+else
+	replicas=3 dev_flags='--nodes 4' layout=true
+fi
+advice="start one with \"cartwheel dev --chaos $dev_flags\""
 
 note() { printf '   %s\n' "$1"; }
 
@@ -81,7 +88,7 @@ start_node() {
 	chaos start "{\"node\":\"$1\"}"
 }
 
-# cut_links NODE PEER...: cuts the network links between a node and each of the peers.
+# cut_links NODE PEER...: cuts the network links between a node or zone and each of the peers.
 cut_links() {
 	local node=$1 peer
 	shift
@@ -156,8 +163,8 @@ store_everywhere() {
 	context=$(jq -r .context "$work/body")
 }
 
-# owners_respond: succeeds if each owner gets a response from all three owners.
-owners_respond() { ask_nodes "$path?r=3&pr=3&timeout=2000&format=json" "$a" "$b" "$c"; }
+# owners_respond: succeeds if a, b and c each get a response from all owners.
+owners_respond() { ask_nodes "$path?r=all&pr=all&timeout=2000&format=json" "$a" "$b" "$c"; }
 
 clean_up() {
 	local code=$?
@@ -166,7 +173,7 @@ clean_up() {
 	if ! (
 		heal
 		await 'the owners respond' owners_respond
-		request '204|404' -X DELETE "$(url "$a")$path?r=3&w=3&pw=3"
+		request '204|404' -X DELETE "$(url "$a")$path?r=all&w=all&pw=all"
 	); then
 		echo "${0##*/}: could not clean up; check the cluster with \"cartwheel chaos status\"" >&2
 		code=1
@@ -176,7 +183,8 @@ clean_up() {
 }
 
 state=$(fetch "$chaos_url/chaos") ||
-	fail "no cluster with fault injection responds at $chaos_url; start one with \"cartwheel dev --chaos --nodes 4\", or set CARTWHEEL_CHAOS"
+	fail "no cluster with fault injection responds at $chaos_url; $advice, or set CARTWHEEL_CHAOS"
+jq --exit-status "$layout" <<<"$state" >/dev/null || fail "this example needs a cluster with two zones of three nodes; $advice"
 addresses=$(jq -r '.nodes[] | "\(.name)=\(.http)"' <<<"$state")
 all=
 for entry in $addresses; do all="$all ${entry%%=*}"; done
@@ -187,7 +195,8 @@ heal
 await 'no membership change is in progress' holds_everywhere /cluster ".settled and (.members | length) == $(jq '.nodes | length' <<<"$state")"
 request 200 "$(explain_url "$first")"
 read -r n a b c others <<<"$(jq -r '"\(.n) " + (.preference | join(" "))' "$work/body")"
-[[ $n == 3 ]] || fail "these examples need N=3 and at least three nodes, but this cluster keeps $n replicas of a key"
+[[ $n == "$replicas" ]] || fail "this example needs a cluster that keeps $replicas replicas of a key, not $n; $advice"
+owners=$(jq -r '.preference[:.n] | (.[:-1] | join(", ")) + " and " + .[-1]' "$work/body")
 await 'the owners respond' owners_respond
 
 trap clean_up EXIT
@@ -196,4 +205,4 @@ trap 'exit 130' INT
 trap 'exit 141' PIPE
 trap 'exit 143' TERM
 
-echo "The key $key has N=3 replicas, on its owners $a, $b and $c."
+echo "The key $key has N=$n replicas, on its owners $owners."

@@ -68,9 +68,9 @@ func (l *Lab) StartDevAt(tb testing.TB, port int, flags ...string) *Dev {
 
 // StartChaosDev starts "cartwheel dev --chaos" with the given number of nodes, and waits until they
 // are ready.
-func (l *Lab) StartChaosDev(tb testing.TB, nodes int) *Dev {
+func (l *Lab) StartChaosDev(tb testing.TB, nodes int, flags ...string) *Dev {
 	tb.Helper()
-	d := l.StartDevAt(tb, l.AllocateDevPorts(tb, nodes), "--chaos", "--nodes", strconv.Itoa(nodes))
+	d := l.StartDevAt(tb, l.AllocateDevPorts(tb, nodes), append([]string{"--chaos", "--nodes", strconv.Itoa(nodes)}, flags...)...)
 	d.awaitReadyLine(tb)
 	return d
 }

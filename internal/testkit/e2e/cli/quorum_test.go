@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,24 +15,41 @@ import (
 // quorumExamples is the directory of the examples that need a cluster with fault injection.
 const quorumExamples = "quorum"
 
+const quorumReadme = "examples/" + quorumExamples + "/README.md"
+
+// quorumSession returns the steps of the README that need a cluster with zones, or else the other steps.
+func quorumSession(t *testing.T, zones bool) e2e.Session {
+	t.Helper()
+	e2e.RequireTools(t, "bash", "curl", "jq", "awk")
+	session, err := e2e.ParseSession(lab.ReadFile(t, quorumReadme))
+	session = slices.DeleteFunc(session, func(s e2e.Step) bool { return strings.Contains(s.Commands, "zones.sh") != zones })
+	if err != nil || len(session) == 0 {
+		t.Fatalf("%s has %d steps: %v", quorumReadme, len(session), err)
+	}
+	return session
+}
+
+func TestQuorumExampleWithZones(t *testing.T) {
+	t.Parallel()
+	session := quorumSession(t, true)
+	d := lab.StartChaosDev(t, 6, "--zones", "2", "--latency", "60ms")
+	for _, problem := range lab.RunScript(t, "", session, lab.Root, "CARTWHEEL_CHAOS=http://"+e2e.Addr(d.Port+e2e.ChaosOffset)) {
+		t.Errorf("%s, %s", quorumReadme, problem)
+	}
+}
+
 // TestQuorumExamples runs the scripts as their README shows them. Then it interrupts a script in the middle of its
 // faults, and checks that the cluster is healed.
 func TestQuorumExamples(t *testing.T) {
 	t.Parallel()
-	e2e.RequireTools(t, "bash", "curl", "jq", "awk")
-	document := "examples/" + quorumExamples + "/README.md"
-	session, err := e2e.ParseSession(lab.ReadFile(t, document))
-	if err != nil {
-		t.Fatalf("%s: %v", document, err)
-	}
-	session = append(session, e2e.Step{
+	session := append(quorumSession(t, false), e2e.Step{
 		Commands:  `bash -euc 'source examples/quorum/common.sh; pause_anti_entropy; cut_links $a $b; kill_node $c; kill -TERM $$' || echo "exit status $?"` + "\n",
 		WantTexts: []string{"cartwheel chaos kill", "exit status 143"},
 	})
 	d := lab.StartChaosDev(t, 4)
 	control := "http://" + e2e.Addr(d.Port+e2e.ChaosOffset)
 	for _, problem := range lab.RunScript(t, "", session, lab.Root, "CARTWHEEL_CHAOS="+control) {
-		t.Errorf("%s, %s", document, problem)
+		t.Errorf("%s, %s", quorumReadme, problem)
 	}
 
 	var state struct {
