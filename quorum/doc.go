@@ -25,6 +25,7 @@
 //
 //	coordinator.go         admission, limits and shutdown
 //	route.go               the owners and fallback nodes of a key
+//	zone.go                the route of a request with a local quorum, or a quorum in each zone
 //	level.go, tally.go     the quorum arithmetic
 //	peers.go, latency.go   latency estimates for hedged reads and for hints
 //	put_precheck.go        the read that precedes a retried write
@@ -97,6 +98,13 @@
 // version finds the write. A read with RepairBefore also stores its result in both placements. Each
 // request uses one [View] and starts only if that view's ring is still current.
 // [Coordinator.Drained] reports when all requests of the previous ring have finished.
+//
+// # Zones
+//
+// With [LevelLocalQuorum], all of the above applies to the owners and fallback nodes in the zone that
+// has received the request. A write also has slots for the owners in other zones, but these slots have
+// no vote. [LevelEachQuorum] needs a majority in every zone in addition to the cluster-wide quorums.
+// With either level, a fallback node stores hints only for the owners in its own zone.
 //
 // # Guarantees
 //

@@ -83,7 +83,7 @@ func (g *getOp) prepare(r *GetRequest) (err error) {
 		return err
 	}
 	core.route.lossy = r.Lossy
-	if core.quorums, err = r.resolveReadQuorums(len(core.route.owners)); err != nil {
+	if core.quorums, err = core.route.resolveRead(&r.Options); err != nil {
 		return err
 	}
 	// If the quorum has failed before any vote, the ring has too few members for it.

@@ -196,7 +196,8 @@ func (g *getCore) evaluateQuorum(calls []getCall) (_ []getCall, decided bool, er
 // because reading or repairing a replica withdraws its vote.
 func (g *getCore) currentOutcome() outcome {
 	t := g.countVotes()
-	return t.outcome()
+	_, inZones := g.countZones()
+	return inZones.and(t.outcome())
 }
 
 // tryRemainingOwners handles a read whose quorum is currently out of reach. It queries the
@@ -309,6 +310,9 @@ func (g *getCore) onTimer(buf []getCall, now time.Duration) ([]getCall, getStep)
 func (g *getCore) unsatisfiedError() *UnsatisfiedError {
 	t := g.countVotes()
 	s := t.failedQuorum()
+	if inZone, result := g.countZones(); result == quorumFailed {
+		s = inZone
+	}
 	t.quorums.r = 1
 	return &UnsatisfiedError{
 		Level: s.level, Got: s.got, Want: s.want, R1Suffices: s.level == "R" && t.outcome() == quorumMet,
@@ -319,5 +323,7 @@ func (g *getCore) unsatisfiedError() *UnsatisfiedError {
 // buildReceipt returns the receipt for the votes so far.
 func (g *getCore) buildReceipt() Receipt {
 	t := g.countVotes()
-	return g.route.completeReceipt(t.toReceipt())
+	receipt := t.toReceipt()
+	receipt.Zones = g.route.describeZones(g.hasReplyInZone)
+	return g.route.completeReceipt(receipt)
 }

@@ -78,10 +78,11 @@ func (g *getCore) sortOwners() {
 // quorums. It queries further owners first, and then fallback nodes for the owners that have failed
 // or are down.
 func (g *getCore) queryMoreReplicas(calls []getCall) []getCall {
-	// Query the owners that are up first.
+	// Query the owners that are up first. LevelEachQuorum queries them all, because a hedged read would cross zones again.
+	groups, _ := g.route.zoneGroups()
 	best := g.optimisticTally()
 	found := best.isFound()
-	for g.queried < g.upOwners && !found {
+	for g.queried < g.upOwners && (!found || groups != nil) {
 		g.queried++
 		calls = append(calls, g.startRead(g.queried-1, g.nextReadKind()))
 		best.values++

@@ -1,5 +1,7 @@
 package quorum
 
+import "slices"
+
 // readSlot summarizes the replies for one slot of a read, which come from the owner and from its
 // fallback nodes.
 //
@@ -114,6 +116,26 @@ func (g *getCore) countVotes() readTally {
 		t.awaitedOwners += empty
 	}
 	return t
+}
+
+// countZones returns the outcome of the majorities that LevelEachQuorum needs. Only the replies of owners count.
+func (g *getCore) countZones() (shortfall, outcome) {
+	groups, _ := g.route.zoneGroups()
+	return tallyZones(groups, "R", func(owner int) outcome {
+		s := g.summarizeSlot(slices.IndexFunc(g.replicas, func(c readReplica) bool { return int(c.member) == owner }))
+		if s.awaitsOwner {
+			return quorumPending
+		}
+		return finalVote(s.ownerReplied())
+	})
+}
+
+// hasReplyInZone reports whether the owner has replied, or a fallback node for it in the same zone.
+func (g *getCore) hasReplyInZone(owner int) bool {
+	return slices.ContainsFunc(g.replicas, func(c readReplica) bool {
+		hasReplied := c.state == stateFound || c.state == stateNotFound
+		return hasReplied && int(g.replicas[c.slot].member) == owner && g.route.sharesFallbacks(int(c.member), owner)
+	})
 }
 
 // optimisticTally counts the slots as if every pending read will find the key. queryMoreReplicas

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -26,7 +27,8 @@ func (c *Coordinator) writeBack(ctx context.Context, r *GetRequest, g *getOp) (G
 	} else if err != nil {
 		return GetResult{}, err
 	}
-	err := c.writeToOtherPlacement(ctx, g, &rt)
+	_, groups := rt.zoneGroups()
+	err := c.writeToOtherPlacement(ctx, g, &rt, groups)
 	c.stats.countResult(err)
 	if err != nil {
 		return GetResult{Receipt: g.result.Receipt}, err
@@ -35,9 +37,9 @@ func (c *Coordinator) writeBack(ctx context.Context, r *GetRequest, g *getOp) (G
 }
 
 // writeToOtherPlacement sends the result of a read to the owners in the other placement, and waits
-// until enough of them have acknowledged it to satisfy the read's quorums. It finishes the request
-// that writeBack has started.
-func (c *Coordinator) writeToOtherPlacement(ctx context.Context, g *getOp, rt *route) error {
+// until enough of them have acknowledged it to satisfy the read's quorums, including a majority in
+// each of the groups. It finishes the request that writeBack has started.
+func (c *Coordinator) writeToOtherPlacement(ctx context.Context, g *getOp, rt *route, groups []zoneGroup) error {
 	owners := len(g.core.route.other.owners)
 	// The request finishes when this function has returned and the last reply has arrived.
 	var remaining atomic.Int64
@@ -49,22 +51,32 @@ func (c *Coordinator) writeToOtherPlacement(ctx context.Context, g *getOp, rt *r
 	}
 	defer release()
 	defer c.markResponded()
-	replies := make(chan WriteReply, owners) // buffered, so that late replies never block
-	c.sendToOtherPlacement(g, func(w WriteReply) {
+	replies := make(chan writeBackReply, owners) // buffered, so that late replies never block
+	c.sendToOtherPlacement(g, func(w writeBackReply) {
 		replies <- w
 		release()
 	})
 	timedOut := time.After(g.core.deadline - c.peers.now())
 	quorums, _ := g.core.options.resolveReadQuorums(owners) // the read has already validated the levels
-	unsatisfied := &UnsatisfiedError{Level: "R", Want: min(quorums.ownersNeeded(), owners), Receipt: g.result.Receipt}
+	need := min(quorums.ownersNeeded(), owners)
+	unsatisfied := &UnsatisfiedError{Level: "R", Want: need, Receipt: g.result.Receipt}
+	acked := make([]int, 0, 8)
 	for range owners {
 		select {
 		case w := <-replies:
-			if w.Err != nil {
-				unsatisfied.Causes = append(unsatisfied.Causes, w.Err)
-			} else if unsatisfied.Got++; unsatisfied.Got == unsatisfied.Want {
+			if w.err != nil {
+				unsatisfied.Causes = append(unsatisfied.Causes, w.err)
+				continue
+			}
+			acked = append(acked, w.member)
+			short, result := tallyZones(groups, "R", func(owner int) outcome { return finalVote(slices.Contains(acked, owner)) })
+			if result == quorumMet {
+				short = shortfall{"R", len(acked), need}
+			}
+			if short.got >= short.want {
 				return nil
 			}
+			unsatisfied.Got, unsatisfied.Want = short.got, short.want
 		case <-timedOut:
 			return ErrTimeout
 		case <-ctx.Done():
@@ -76,19 +88,25 @@ func (c *Coordinator) writeToOtherPlacement(ctx context.Context, g *getOp, rt *r
 	return unsatisfied
 }
 
+type writeBackReply struct {
+	member int
+	err    error
+}
+
 // sendToOtherPlacement sends the result of a read to each owner in the other placement, and calls
 // done once per owner.
-func (c *Coordinator) sendToOtherPlacement(g *getOp, done func(WriteReply)) {
+func (c *Coordinator) sendToOtherPlacement(g *getOp, done func(writeBackReply)) {
 	to, object := &g.core.route, g.result.Object
 	m := Merge{
 		Target: to.target, Object: object, Encoded: c.encodeForMerge(object),
-		Budget: max(0, g.core.deadline-c.peers.now()) + budgetSlack, Done: done,
+		Budget: max(0, g.core.deadline-c.peers.now()) + budgetSlack,
 	}
 	for _, member := range to.other.owners {
 		if to.isForceRemoved(member) {
-			done(WriteReply{Err: errForceRemoved})
+			done(writeBackReply{member, errForceRemoved})
 			continue
 		}
+		m.Done = func(w WriteReply) { done(writeBackReply{member, w.Err}) }
 		to.view.Replicas[member].Merge(m)
 	}
 }

@@ -1,6 +1,37 @@
 package quorum
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
+
+// scope says in which zones a read or a write needs its replicas.
+type scope uint8
+
+const (
+	wholeCluster scope = iota // zones play no part
+	ownZone                   // only the zone that has received the request counts
+	everyZone                 // each zone must contribute a majority of its owners
+)
+
+func scopeOf(levels ...Level) scope {
+	switch {
+	case slices.Contains(levels, LevelEachQuorum):
+		return everyZone
+	case slices.Contains(levels, LevelLocalQuorum):
+		return ownZone
+	}
+	return wholeCluster
+}
+
+func (o *Options) readScope() scope  { return scopeOf(o.R, o.PR) }
+func (o *Options) writeScope() scope { return scopeOf(o.W, o.DW, o.PW) }
+
+// WritesLocally reports whether a write with these options counts only the zone that has received it.
+func (o *Options) WritesLocally() bool { return o.writeScope() == ownZone }
+
+// IsZoned reports whether l is LevelLocalQuorum or LevelEachQuorum.
+func (l Level) IsZoned() bool { return scopeOf(l) != wholeCluster }
 
 // readQuorums holds the consistency levels of one read as numbers of replicas. r is at least 1,
 // because a read must return the reply of some replica.
@@ -13,8 +44,8 @@ func (l readQuorums) ownersNeeded() int { return max(l.r, l.pr, l.nodeConfirms) 
 // even with w=0, so that no write is acknowledged before some replica has stored it.
 type writeQuorums struct{ w, pw, dw, nodeConfirms int }
 
-// resolve converts a level into a number of replicas. LevelQuorum and LevelAll refer to members,
-// which is the effective N. A numeric level is returned unchanged, and is a *LevelError if it
+// resolve converts a level into a number of replicas. The symbolic levels refer to members,
+// which is the number of owners in the route. A numeric level is returned unchanged, and is a *LevelError if it
 // exceeds the bucket's n_val n. A negative number is an error too. name is the level's name in the
 // error.
 //
@@ -26,7 +57,7 @@ type writeQuorums struct{ w, pw, dw, nodeConfirms int }
 //	4        a *LevelError
 func (l Level) resolve(name string, n, members int) (int, error) {
 	switch {
-	case l == LevelQuorum:
+	case l == LevelQuorum, l.IsZoned():
 		return members/2 + 1, nil
 	case l == LevelAll:
 		return members, nil
@@ -83,6 +114,10 @@ func (l Level) String() string {
 		return "quorum"
 	case LevelAll:
 		return "all"
+	case LevelLocalQuorum:
+		return "local_quorum"
+	case LevelEachQuorum:
+		return "each_quorum"
 	}
 	return fmt.Sprint(int(l))
 }

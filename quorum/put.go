@@ -18,7 +18,7 @@ import (
 //
 // Put returns when the quorums are met or can no longer be met, when the timeout expires, or when
 // ctx is done. Replica calls continue after Put has returned, so the write may become visible even
-// after an error. It is certainly not applied after a *LevelError, a *RefusedError, ErrNotReady,
+// after an error. It is certainly not applied after a *LevelError, a *ZoneError, a *RefusedError, ErrNotReady,
 // ErrOverloaded, an *UnsatisfiedError without Written, or an ErrClosed that rejected the request
 // before it started.
 //
@@ -121,11 +121,8 @@ func (p *putOp) resolveRoute() (err error) {
 		return err
 	}
 	p.core.route.lossy = r.Lossy
-	if p.core.quorums, err = r.resolveWriteQuorums(len(p.core.route.owners)); err != nil {
+	if p.core.quorums, err = p.core.route.resolveWrite(&r.Options, r.Zone); err != nil {
 		return err
-	}
-	if other := p.core.route.other; other != nil {
-		other.setQuorums(&r.Options)
 	}
 	// If the quorum has failed while all slots are open, the key has too few owners for it.
 	if t := p.emptyTally(); t.outcome() == quorumFailed {
@@ -204,9 +201,13 @@ func (p *putOp) chooseLocalSlot() int {
 	if i := slices.Index(coordinators, self); i >= 0 || !p.asFallback || !p.allowsFallbackCoordinator() {
 		return i
 	}
+	mayReplace := func(owner int) bool { return route.sharesFallbacks(owner, self) }
+	if i := slices.IndexFunc(route.owners, func(owner int) bool { return mayReplace(owner) && !route.isUp(owner) }); i >= 0 {
+		return i
+	}
 	// If all owners appear to be up, each of them has already failed to take the put, so any slot
 	// will do.
-	return max(0, slices.IndexFunc(route.owners, func(owner int) bool { return !route.isUp(owner) }))
+	return slices.IndexFunc(route.owners, mayReplace)
 }
 
 // buildWrite returns the write for the local replica. It disables request markers while some member

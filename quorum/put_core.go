@@ -31,7 +31,6 @@ type putCore struct {
 	ownersToSkip    int           // number of overloaded owners that sendToOwners may skip
 
 	slots            []writeSlot // one per member of route.writeOwners()
-	fallbacksUsed    int         // route.fallbacks[:fallbacksUsed] have been used or skipped
 	dotAssigned      bool
 	timerFiredEarly  bool          // the timer fired early, so onDotAssigned must set it again
 	localDone        bool          // the local store has committed or failed the write
@@ -64,7 +63,7 @@ func (p *putCore) start(now time.Duration) (wakeAt time.Duration) {
 			// An operator has removed this owner, so skip it and do not schedule a repair for it. A
 			// fallback node may still store a hint.
 			s.primary, s.missedReported = ackFailed, true
-			p.causes = append(p.causes, errForceRemoved)
+			p.addCause(len(p.slots), errForceRemoved)
 		}
 		p.slots = append(p.slots, s)
 	}
@@ -75,10 +74,17 @@ func (p *putCore) start(now time.Duration) (wakeAt time.Duration) {
 	}
 	// An owner can become unresponsive hintAfter after the object is sent. Set the timer for that
 	// time now, because onDotAssigned normally does not set it.
-	if len(p.route.fallbacks) > 0 || p.mayHintLocally() {
+	if len(p.route.allFallbacks()) > 0 || p.mayHintLocally() {
 		return now + p.hintAfter
 	}
 	return p.deadline
+}
+
+// addCause records the failure of a replica, unless its slot cannot be the cause of a failed quorum.
+func (p *putCore) addCause(slot int, err error) {
+	if p.route.hasVote(slot) {
+		p.causes = append(p.causes, err)
+	}
 }
 
 // coordinatesAsFallback reports whether the local replica stores the write as a hint for an owner.
@@ -128,7 +134,7 @@ func (p *putCore) onWriteReply(buf []putCall, call putCall, w WriteReply, now ti
 	}
 	needsFallback := w.Err != nil // a fallback node may have to take the write
 	if needsFallback {
-		p.causes = append(p.causes, w.Err)
+		p.addCause(call.slot, w.Err)
 	}
 	// The local store has finished, so sendToFallbacks may now report the owners that have missed
 	// the write.
@@ -199,7 +205,7 @@ func (p *putCore) finishStep(s putStep, hasCalls bool, now time.Duration, fromTi
 // if decided is true. When a quorum goes out of reach, evaluateQuorum starts failureGracePeriod by
 // moving respondBy. timedOut says that respondBy has passed, in which case the put always responds.
 func (p *putCore) evaluateQuorum(now time.Duration, timedOut bool) (decided bool, err error) {
-	t, result := p.countVotes(p.slots)
+	short, result := p.countVotes(p.slots)
 	switch result {
 	case quorumMet:
 		return true, nil
@@ -207,9 +213,9 @@ func (p *putCore) evaluateQuorum(now time.Duration, timedOut bool) (decided bool
 		if p.respondBy == p.deadline && now >= p.deadline {
 			return true, ErrTimeout // the replica calls timed out before the request's timer ran
 		}
-		// Fail if no call is in flight, or if the grace period has expired.
-		if p.pending == 0 || timedOut {
-			return true, p.unsatisfiedError(&t)
+		// Fail if no vote is in flight, or if the grace period has expired.
+		if !p.hasVotesInFlight() || timedOut {
+			return true, p.unsatisfiedError(short)
 		}
 		// Wait briefly for the calls in flight. If two of three owners have refused and the third
 		// has not replied yet, the client then sees "1/2" instead of "0/2".
@@ -220,9 +226,8 @@ func (p *putCore) evaluateQuorum(now time.Duration, timedOut bool) (decided bool
 	return timedOut, ErrTimeout
 }
 
-// unsatisfiedError returns the error that names the quorum that t has failed to reach.
-func (p *putCore) unsatisfiedError(t *writeTally) *UnsatisfiedError {
-	s := t.failedQuorum()
+// unsatisfiedError returns the error that names the quorum that the put has failed to reach.
+func (p *putCore) unsatisfiedError(s shortfall) *UnsatisfiedError {
 	return &UnsatisfiedError{
 		Level: s.level, Got: s.got, Want: s.want,
 		Written: p.dotAssigned, Receipt: p.buildReceipt(), Causes: slices.Clone(p.causes),
@@ -233,7 +238,9 @@ func (p *putCore) unsatisfiedError(t *writeTally) *UnsatisfiedError {
 // the owners that serve reads.
 func (p *putCore) buildReceipt() Receipt {
 	t := p.tallyPlacement(p.slots[:len(p.route.owners)], p.quorums)
-	return p.route.completeReceipt(t.toReceipt())
+	receipt := t.toReceipt()
+	receipt.Zones = p.route.describeZones(func(owner int) bool { return p.voteOf(p.slots, owner, writeQuorums{w: 1}) == quorumMet })
+	return p.route.completeReceipt(receipt)
 }
 
 // nextWakeTime returns the time of the put's next timed action, or 0 if there is none. That action
@@ -248,10 +255,10 @@ func (p *putCore) nextWakeTime(now time.Duration) (at time.Duration) {
 	// Wake up for an unresponsive member only if the put can then use a fallback node, an
 	// overloaded owner that it skipped, a local hint, or an owner that is down and was not
 	// contacted.
-	fallbackLeft := p.route.nextFallback(p.fallbacksUsed, p.route.view.Self) < len(p.route.fallbacks)
 	hasAlternative := !p.responded && p.hasSkippedOwners() || p.mayHintLocally()
 	for i := range p.slots {
-		s, hasFallback := &p.slots[i], fallbackLeft && p.route.mayUseFallback(i)
+		s := &p.slots[i]
+		_, hasFallback := p.nextFallback(i)
 		if !s.isUnfilled() || s.noMoreHints || !hasFallback && !hasAlternative && s.primary != ackUnsent {
 			continue
 		}

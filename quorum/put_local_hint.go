@@ -16,9 +16,10 @@ import (
 // PW requires real owners in both placements.
 
 // mayHintLocally reports whether a local hint could still help the write reach its quorums among
-// the next owners.
+// the next owners. It cannot help with LevelEachQuorum, which needs its copies in the owners' zones.
 func (p *putCore) mayHintLocally() bool {
-	return p.route.other != nil && p.route.other.isNext && p.sloppy && !p.responded
+	groups, _ := p.route.zoneGroups()
+	return groups == nil && p.route.other != nil && p.route.other.isNext && p.sloppy && !p.responded
 }
 
 // hintLocally appends calls that store hints on this node for next owners that have failed, are

@@ -34,6 +34,7 @@ type writeSlot struct {
 	owner          int           // the owner's member index
 	lastSentAt     time.Duration // when the latest call for this slot was sent
 	lastMember     int           // the member to which that call was sent
+	fallbacksUsed  int16         // one more than the index in route.allFallbacks of the slot's latest fallback node
 	pendingHints   int16         // number of hints that have had no reply yet
 	primary        ackState      // state of the write to the owner
 	localHint      ackState      // state of the local hint; see hintLocally
@@ -81,19 +82,19 @@ type putCall struct {
 const noMember = -1
 
 // countVotes tallies the slots and returns the outcome. During a membership change, a write needs
-// its quorums in both placements, because readers may use either of them. t is the tally that
-// determined the outcome, which the error message needs.
+// its quorums in both placements, because readers may use either of them. If the write has
+// failed, short is the quorum that the error message names.
 //
 // For example, W is 2, the current owners are n1 n2 n3, and the next owners are n1 n2 n4:
 //
 //	n1 and n2 have acknowledged   the quorum is met
 //	n1 and n3 have acknowledged   pending, because a read of n2 and n4 would miss the write
-func (p *putCore) countVotes(slots []writeSlot) (t writeTally, result outcome) {
-	t = p.tallyPlacement(slots[:len(p.route.owners)], p.quorums)
-	result = t.outcome()
+func (p *putCore) countVotes(slots []writeSlot) (short shortfall, result outcome) {
+	groups, otherGroups := p.route.zoneGroups()
+	short, result = p.countPlacement(slots[:len(p.route.owners)], p.quorums, groups)
 	other := p.route.other
 	if other == nil || result == quorumFailed {
-		return t, result
+		return short, result
 	}
 	var otherSlots []writeSlot
 	for i := range slots {
@@ -101,10 +102,55 @@ func (p *putCore) countVotes(slots []writeSlot) (t writeTally, result outcome) {
 			otherSlots = append(otherSlots, slots[i].withLocalHint())
 		}
 	}
-	if otherTally := p.tallyPlacement(otherSlots, other.quorums); otherTally.outcome() != quorumMet {
-		return otherTally, otherTally.outcome()
+	short, otherResult := p.countPlacement(otherSlots, other.quorums, otherGroups)
+	return short, result.and(otherResult)
+}
+
+// countPlacement is like countVotes for the slots of one placement, which must also have a majority in each of the groups.
+func (p *putCore) countPlacement(slots []writeSlot, quorums writeQuorums, groups []zoneGroup) (shortfall, outcome) {
+	level, need := "W", writeQuorums{w: 1}
+	if groups != nil && p.route.zones.ownersOnly {
+		level, need = "PW", writeQuorums{pw: 1}
 	}
-	return t, result
+	short, inZones := tallyZones(groups, level, func(owner int) outcome { return p.voteOf(slots, owner, need) })
+	t := p.tallyPlacement(slots, quorums)
+	result := inZones.and(t.outcome())
+	if result == quorumFailed && inZones != quorumFailed {
+		short = t.failedQuorum()
+	}
+	return short, result
+}
+
+// voteOf returns the outcome of the quorums need for the slot of one owner.
+func (p *putCore) voteOf(slots []writeSlot, owner int, need writeQuorums) outcome {
+	i := slices.IndexFunc(slots, func(s writeSlot) bool { return s.owner == owner })
+	t := p.tallyPlacement(slots[i:i+1], need)
+	return t.outcome()
+}
+
+// hasVotesInFlight reports whether a slot that counts towards a quorum has a call in flight.
+func (p *putCore) hasVotesInFlight() bool {
+	for i, s := range p.slots {
+		if p.route.hasVote(i) && (s.primary == ackPending || s.pendingHints > 0 || s.localHint == ackPending) {
+			return true
+		}
+	}
+	return false
+}
+
+// nextFallback returns the index in route.allFallbacks of the next fallback node for a slot, if there is one. That is another
+// node that is up and that no slot has used, because each fallback node fills at most one slot.
+func (p *putCore) nextFallback(slot int) (next int, ok bool) {
+	route, owner := &p.route, p.slots[slot].owner
+	for i := range p.slots {
+		if s := &p.slots[i]; route.sharesFallbacks(s.owner, owner) {
+			next = max(next, int(s.fallbacksUsed))
+		}
+	}
+	i := slices.IndexFunc(route.allFallbacks()[next:], func(m int) bool {
+		return m != route.view.Self && route.isUp(m) && route.sharesFallbacks(m, owner)
+	})
+	return next + i, i >= 0 && route.mayUseFallback(slot)
 }
 
 // tallyPlacement tallies the slots of one placement. All slots are open until the dot is assigned.
@@ -180,6 +226,10 @@ func (p *putCore) sendToOwners(calls []putCall, now time.Duration) []putCall {
 			s.primary, s.noMoreHints, s.skipped = ackFailed, true, true
 			continue
 		}
+		if !p.route.hasVote(i) && p.route.isOverloaded(s.owner) {
+			s.primary, s.noMoreHints = ackFailed, true // A local put never needs an owner in another zone.
+			continue
+		}
 		s.primary = ackPending
 		calls = append(calls, putCall{slot: i, member: s.owner, at: now})
 	}
@@ -211,15 +261,11 @@ func (p *putCore) sendToFallbacks(calls []putCall, now time.Duration) []putCall 
 		}
 		// Find the next fallback node, unless the slot takes no more hints or background
 		// replication has stopped.
-		next := len(p.route.fallbacks)
-		if !s.noMoreHints && now < p.followUpDeadline && p.route.mayUseFallback(i) {
-			next = p.route.nextFallback(p.fallbacksUsed, p.route.view.Self)
-		}
-		switch {
-		case next < len(p.route.fallbacks):
-			p.fallbacksUsed = next + 1 // each fallback node fills at most one slot
+		switch next, hasFallback := p.nextFallback(i); {
+		case hasFallback && !s.noMoreHints && now < p.followUpDeadline:
+			s.fallbacksUsed = int16(next + 1)
 			s.pendingHints++
-			s.lastSentAt, s.lastMember = now, p.route.fallbacks[next]
+			s.lastSentAt, s.lastMember = now, p.route.allFallbacks()[next]
 			calls = append(calls, putCall{slot: i, member: s.lastMember, hint: true, at: now})
 		case s.primary == ackUnsent:
 			// No fallback node is left, so contact the owner after all. Gossip may be wrong about

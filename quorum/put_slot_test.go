@@ -80,10 +80,9 @@ func TestTallyOfBothPlacements(t *testing.T) {
 			}
 			p.slots = append(p.slots, s)
 		}
-		decides, result := p.countVotes(p.slots)
+		s, result := p.countVotes(p.slots)
 		got := result.String()
 		if result == quorumFailed {
-			s := decides.failedQuorum()
 			got += fmt.Sprintf(" %s %d/%d", s.level, s.got, s.want)
 		}
 		if got != test.want {

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"cartwheel/internal/cluster"
@@ -20,6 +21,7 @@ type route struct {
 	owners    []int
 	fallbacks []int
 	other     *otherPlacement
+	zones     *zoning // nil unless the request has a level with zones
 	target    Target
 	lossy     bool         // the bucket uses last write wins
 	hold      cluster.Hold // held from startRequest until finishRequest
@@ -90,10 +92,36 @@ func (c *Coordinator) routeForRequest(key ring.Key, n int) (r route, err error) 
 	return r, nil
 }
 
+// resolveRead adapts the route to the scope of a read, and returns the read's quorums.
+func (r *route) resolveRead(o *Options) (readQuorums, error) {
+	if err := r.applyScope(o.readScope(), ""); err != nil {
+		return readQuorums{}, err
+	}
+	return o.resolveReadQuorums(len(r.owners))
+}
+
+// resolveWrite is like resolveRead for a write, and also sets the quorums of the other placement. zone is PutRequest.Zone.
+func (r *route) resolveWrite(o *Options, zone string) (writeQuorums, error) {
+	if err := r.applyScope(o.writeScope(), zone); err != nil {
+		return writeQuorums{}, err
+	}
+	if r.zones != nil {
+		r.zones.ownersOnly = o.PW == LevelQuorum || o.PW.IsZoned()
+	}
+	quorums, err := o.resolveWriteQuorums(len(r.owners))
+	if err == nil && r.other != nil {
+		r.other.setQuorums(o)
+	}
+	return quorums, err
+}
+
 // writeOwners returns the owners that receive a write, which includes the owners in both
-// placements. The slice is shared and must not be modified.
+// placements and in all zones. The slice is shared and must not be modified.
 func (r *route) writeOwners() []int {
-	if r.other != nil {
+	switch {
+	case r.zones != nil:
+		return r.zones.writeOwners
+	case r.other != nil:
 		return r.other.allOwners
 	}
 	return r.owners
@@ -101,7 +129,9 @@ func (r *route) writeOwners() []int {
 
 // mayUseFallback reports whether a fallback node may store a hint for the given index into
 // writeOwners. Next owners that are still receiving their data get local hints instead.
-func (r *route) mayUseFallback(slot int) bool { return slot < len(r.owners) || !r.other.isNext }
+func (r *route) mayUseFallback(slot int) bool {
+	return slot < len(r.owners) || r.zones != nil && slot < r.zones.readOwners || !r.other.isNext
+}
 
 // isForceRemoved reports whether an operator has force-removed the member. Such a member is never
 // contacted, regardless of what gossip reports.
@@ -161,6 +191,10 @@ func (r *route) completeReceipt(receipt Receipt) Receipt {
 // request contacts no replica, and Got is the number of owners.
 //
 // For example, w=3 in a cluster of two nodes fails with "W-value unsatisfied: 2/3".
-func (r *route) tooFewOwnersError(s shortfall, receipt Receipt) *UnsatisfiedError {
+func (r *route) tooFewOwnersError(s shortfall, receipt Receipt) error {
+	if zone := r.localZone(); zone != "" {
+		return zoneErrorf("%s=%d is larger than the key's %d owners in the zone %q, and a request with local_quorum counts only that zone",
+			strings.ToLower(s.level), s.want, len(r.owners), zone)
+	}
 	return &UnsatisfiedError{Level: s.level, Got: len(r.owners), Want: s.want, Receipt: receipt}
 }

@@ -84,6 +84,9 @@ type wideningReply struct {
 func (w *widening) run(ctx context.Context) (err error) {
 	for err = errRingChanged; err == errRingChanged; {
 		if w.route, err = w.c.routeForRequest(w.request.Key, w.request.N); err == nil {
+			err = w.route.applyScope(w.request.readScope(), "")
+		}
+		if err == nil {
 			err = w.c.startRequest(&w.route)
 		}
 	}
@@ -93,7 +96,7 @@ func (w *widening) run(ctx context.Context) (err error) {
 	w.remaining.Store(1)
 	defer w.release()
 	w.route.view = w.c.cfg.Trace(ctx, w.route.view)
-	w.replies = make(chan wideningReply, 2*len(w.route.writeOwners())+len(w.route.fallbacks))
+	w.replies = make(chan wideningReply, w.maxReplies())
 	err = w.search(ctx)
 	w.c.markResponded()
 	if w.quotaBytes > 0 {
@@ -107,6 +110,16 @@ func (w *widening) run(ctx context.Context) (err error) {
 	}
 	w.repairInBackground()
 	return nil
+}
+
+// maxReplies returns the number of reads in all rounds of search.
+func (w *widening) maxReplies() int {
+	rt := &w.route
+	n := 2*len(rt.writeOwners()) + len(rt.allFallbacks())
+	if rt.localZone() != "" {
+		n += len(rt.owners) + len(rt.fallbacks)
+	}
+	return n
 }
 
 // release ends one replica call, or run itself. The last of them finishes the request.
@@ -127,19 +140,27 @@ func (w *widening) search(ctx context.Context) error {
 	rt := &w.route
 	w.result.Session = SessionWidened
 	until := min(w.deadline, w.c.peers.now()+maxWideningTime)
+	patience := min(w.c.cfg.HintAfter, (until-w.c.peers.now())/2)
 
+	// A local read turns to other zones only for writes that its own zone cannot supply.
+	if rt.localZone() != "" {
+		owners := w.startRound(rt.owners, false, until)
+		hints := w.startRound(rt.fallbacks, true, until)
+		if err := w.await(ctx, w.c.peers.now()+patience/2, owners, hints); err != nil || w.isSatisfied() {
+			return err
+		}
+	}
 	// An unresponsive owner must not delay the fallback nodes, which probably have its hint.
 	first := w.startRound(rt.writeOwners(), false, until)
-	patience := min(w.c.cfg.HintAfter, (until-w.c.peers.now())/2)
 	if err := w.await(ctx, w.c.peers.now()+patience, first); err != nil || w.isSatisfied() {
 		return err
 	}
-	hints := w.startRound(rt.fallbacks, true, until)
+	hints := w.startRound(rt.allFallbacks(), true, until)
 	if err := w.await(ctx, until, first, hints); err != nil || w.isSatisfied() {
 		return err
 	}
 	last := first
-	if len(rt.fallbacks) > 0 {
+	if len(rt.allFallbacks()) > 0 {
 		if hints.unconfirmed > 0 && first.unconfirmed > 0 {
 			return ErrSessionUnsatisfied
 		}
@@ -251,10 +272,11 @@ func (w *widening) onReply(r wideningReply) error {
 // nodes that had a hint.
 func (w *widening) updateReceipt() {
 	owners, fallbacks := 0, 0
+	zone := w.route.localZone()
 	for member, digest := range w.digests {
 		if slices.Contains(w.route.owners, member) {
 			owners++
-		} else if digest != 0 {
+		} else if digest != 0 && (zone == "" || w.route.zoneOf(member) == zone) {
 			fallbacks++
 		}
 	}
@@ -296,7 +318,9 @@ func (w *widening) repairInBackground() {
 // repairBeforeResponse implements RepairBefore. It stores the result on a read quorum of the owners in
 // each placement, in the same way as writeBack.
 func (w *widening) repairBeforeResponse(ctx context.Context) error {
-	for _, placement := range []*otherPlacement{{owners: w.route.owners}, w.route.other} {
+	var groups [2][]zoneGroup
+	groups[0], groups[1] = w.route.zoneGroups()
+	for i, placement := range []*otherPlacement{{owners: w.route.owners}, w.route.other} {
 		if placement == nil {
 			continue
 		}
@@ -309,7 +333,7 @@ func (w *widening) repairBeforeResponse(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
-		if err := w.c.writeToOtherPlacement(ctx, g, &rt); err != nil {
+		if err := w.c.writeToOtherPlacement(ctx, g, &rt, groups[i]); err != nil {
 			return err
 		}
 	}

@@ -195,3 +195,39 @@ func (t *writeTally) toReceipt() Receipt {
 		Durable: t.durable, N: t.slots,
 	}
 }
+
+// and returns the outcome of a request that needs the quorums of both o and other.
+func (o outcome) and(other outcome) outcome {
+	if o == quorumMet || other == quorumFailed {
+		return other
+	}
+	return o
+}
+
+// tallyZones returns the outcome of needing a majority of the owners in each group. vote says whether an owner's slot has
+// been filled (quorumMet), may still be filled, or has failed. Unless every majority is met, short has the counts of a
+// group that determines the outcome, under the name level.
+func tallyZones(groups []zoneGroup, level string, vote func(owner int) outcome) (short shortfall, result outcome) {
+	result = quorumMet
+	for _, group := range groups {
+		var votes [quorumFailed + 1]int
+		for _, owner := range group.owners {
+			votes[vote(owner)]++
+		}
+		switch s := (shortfall{level, votes[quorumMet], len(group.owners)/2 + 1}); {
+		case s.got+votes[quorumPending] < s.want:
+			return s, quorumFailed
+		case s.got < s.want:
+			short, result = s, quorumPending
+		}
+	}
+	return short, result
+}
+
+// finalVote returns the vote of a slot that is no longer open.
+func finalVote(filled bool) outcome {
+	if filled {
+		return quorumMet
+	}
+	return quorumFailed
+}

@@ -18,6 +18,12 @@ type Level int
 const (
 	LevelQuorum Level = -1 // floor(N/2) + 1
 	LevelAll    Level = -2 // N
+	// LevelLocalQuorum is a majority of the owners in the zone of the node that has received the request. It makes the
+	// read or the write local, which means that all its other levels also count only that zone. The reads within a delete or
+	// an update are local only if R says so.
+	LevelLocalQuorum Level = -3
+	// LevelEachQuorum is a majority of the owners in every zone. It takes precedence over LevelLocalQuorum.
+	LevelEachQuorum Level = -4
 )
 
 // Options holds the settings of one request. The caller has already combined the bucket properties
@@ -86,15 +92,17 @@ type PutRequest struct {
 	Context     vclock.Clock     // the clock that the client has read, or nil for a blind write
 	RequestID   vclock.RequestID // identifies retries of this write; zero if it will not be retried
 	Attempt     int              // 1 for the client's first attempt, and so on; 0 if unknown
-	Deleted     bool
 	ContentType string
 	Meta        []vclock.Pair
 	Value       []byte // must not be modified after the call, because replica calls may outlast the put
 	Expiry      int64  // in Unix milliseconds, or 0 for no expiry
-	ReturnBody  bool   // return PutResult.Object even if the put is forwarded
+	Deleted     bool
+	ReturnBody  bool // return PutResult.Object even if the put is forwarded
 	// Update, if not nil, is an operation on a data type, which replaces Context, Deleted, ContentType,
 	// Meta and Value. The coordinator sets its RequestID, Retry and Expiry from the fields above.
 	Update *crdt.Update
+	// Zone is set by a coordinator that forwards a local put, and is the zone in which the client's request has arrived.
+	Zone string
 	Options
 }
 
@@ -142,6 +150,9 @@ type Receipt struct {
 	N         int    // the effective N, which is the number of owners
 	Ring      uint64 // the ring version that the request used
 	Lossy     bool   // the bucket uses last write wins
+	// Zones has the number of replicas that replied in each zone, such as "east:2,west:0", if the request has a level with
+	// zones. The names are sorted and query-escaped. The other counts of a local request, including N, cover only its zone.
+	Zones string
 }
 
 // Target identifies the object that a replica operation addresses.

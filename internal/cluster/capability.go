@@ -18,6 +18,7 @@ const (
 	CapBlobFiles                         // opens data directories with blob files
 	CapScanTime                          // accepts the coordinator's time in the page requests of lists and index queries
 	CapIndexesV2                         // accepts continuations that name their index, patterns that match bytes, and reports of paused builds
+	CapZoneQuorums                       // serves the levels local_quorum and each_quorum
 
 	capabilityCount
 )

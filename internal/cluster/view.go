@@ -68,7 +68,8 @@ func (v *View) Usable(member int) bool {
 }
 
 // BetterCoordinator returns the first usable owner of the named key. It returns false if this node is an owner, or if no
-// owner is usable.
+// owner is usable. If the key has an owner in this node's zone, only such an owner qualifies, because a client that moved
+// to another zone would change the meaning of local_quorum.
 func (v *View) BetterCoordinator(name string) (member int, ok bool) {
 	list := v.Ring.Preference(v.Ring.Partition(name))
 	// An owner at the lowest n_val is an owner in every bucket, so the common case needs no lookup of the bucket.
@@ -80,7 +81,13 @@ func (v *View) BetterCoordinator(name string) (member int, ok bool) {
 		n = v.N(name)
 	}
 	owners := list[:v.Ring.EffectiveN(n)]
-	if i := slices.IndexFunc(owners, v.Usable); i >= 0 && !slices.Contains(owners, v.Self) {
+	inZone := func(m int) bool {
+		zone := v.Ring.Members()[m].Zone
+		return v.Self >= 0 && zone != "" && zone == v.Ring.Members()[v.Self].Zone
+	}
+	anyZone := !slices.ContainsFunc(owners, inZone)
+	qualifies := func(m int) bool { return (anyZone || inZone(m)) && v.Usable(m) }
+	if i := slices.IndexFunc(owners, qualifies); i >= 0 && !slices.Contains(owners, v.Self) {
 		return owners[i], true
 	}
 	return 0, false

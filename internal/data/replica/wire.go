@@ -22,7 +22,7 @@ var errMalformed = errors.New("replica: malformed message")
 //
 //	read      flags [request-id] target                             -> [applied] digest or object
 //	merge     target object                                         -> durable
-//	forward   name options return-body as-fallback context write    -> result (wire_result.go)
+//	forward   name options [zone] return-body as-fallback context write -> result (wire_result.go)
 //	target    partition n for name
 //
 // decoder reads the fields that several of these messages share.
@@ -200,6 +200,9 @@ func encodeForward(p *quorum.PutRequest, asFallback bool) (payload []byte, tail 
 	b := make([]byte, 0, write.Size()-sharedBytes(write)+context.Size()+len(p.Key.Bucket)+len(p.Key.Key)+len(p.Key.Type)+48)
 	b = wire.AppendBytes(b, p.Key.Name())
 	b = appendOptions(b, p.Options)
+	if p.WritesLocally() {
+		b = wire.AppendBytes(b, p.Zone)
+	}
 	b = wire.AppendBool(b, p.ReturnBody)
 	b = wire.AppendBool(b, asFallback)
 	b = wire.AppendBytes(b, context.Append(nil))
@@ -211,7 +214,11 @@ func encodeForward(p *quorum.PutRequest, asFallback bool) (payload []byte, tail 
 func decodeForward(b []byte, budget time.Duration) (p quorum.PutRequest, asFallback bool, err error) {
 	r := newDecoder(b)
 	_, key := r.readKeyName()
-	p = quorum.PutRequest{Key: key, Options: r.readOptions(), ReturnBody: r.Bool()}
+	p = quorum.PutRequest{Key: key, Options: r.readOptions()}
+	if p.WritesLocally() {
+		p.Zone = r.Text()
+	}
+	p.ReturnBody = r.Bool()
 	asFallback = r.Bool()
 	p.Timeout = budget
 	context := cluster.ReadObject(&r.Reader, r.Bytes())
@@ -229,10 +236,37 @@ func decodeForward(b []byte, budget time.Duration) (p quorum.PutRequest, asFallb
 	return p, asFallback, nil
 }
 
+// The codes of the levels with zones are above maxInt, so that an older node refuses the put instead of misreading it.
+const (
+	codeLocalQuorum = maxInt + 2
+	codeEachQuorum  = maxInt + 3
+)
+
+func encodeLevel(l quorum.Level) uint64 {
+	switch l {
+	case quorum.LevelLocalQuorum:
+		return codeLocalQuorum
+	case quorum.LevelEachQuorum:
+		return codeEachQuorum
+	}
+	return uint64(l - quorum.LevelAll) // shifted, so that LevelAll encodes as 0
+}
+
+func (r *decoder) readLevel() quorum.Level {
+	switch code := r.Uint(codeEachQuorum); code {
+	case codeLocalQuorum:
+		return quorum.LevelLocalQuorum
+	case codeEachQuorum:
+		return quorum.LevelEachQuorum
+	default:
+		return quorum.Level(code) + quorum.LevelAll
+	}
+}
+
 func appendOptions(b []byte, o quorum.Options) []byte {
 	b = binary.AppendUvarint(b, uint64(o.N))
 	for _, l := range [...]quorum.Level{o.R, o.PR, o.W, o.PW, o.DW, o.NodeConfirms} {
-		b = binary.AppendUvarint(b, uint64(l-quorum.LevelAll)) // shifted, so that the lowest level encodes as 0
+		b = binary.AppendUvarint(b, encodeLevel(l))
 	}
 	b = wire.AppendBool(b, o.NotFoundOK)
 	b = wire.AppendBool(b, o.BasicQuorum)
@@ -242,7 +276,7 @@ func appendOptions(b []byte, o quorum.Options) []byte {
 }
 
 func (r *decoder) readOptions() quorum.Options {
-	level := func() quorum.Level { return quorum.Level(r.Uint(maxInt)) + quorum.LevelAll }
+	level := r.readLevel
 	return quorum.Options{
 		N: int(r.Uint(maxInt)), R: level(), PR: level(), W: level(), PW: level(), DW: level(), NodeConfirms: level(),
 		NotFoundOK: r.Bool(), BasicQuorum: r.Bool(), RepairBefore: r.Bool(), Sloppy: r.Bool(), Lossy: r.Bool(),

@@ -134,17 +134,36 @@ func decodeResult(b []byte) (res quorum.PutResult, err, malformed error) {
 	return res, err, r.End()
 }
 
+// These are the flags of a receipt.
+const (
+	flagLossy = 1
+	flagZones = 2 // the zones follow, which only a request with a zoned level causes
+)
+
 func appendReceipt(b []byte, c quorum.Receipt) []byte {
 	for _, n := range [...]int{c.Replicas, c.Primaries, c.Fallbacks, c.Durable, c.N} {
 		b = binary.AppendUvarint(b, uint64(n))
 	}
-	return wire.AppendBool(binary.AppendUvarint(b, c.Ring), c.Lossy)
+	b = binary.AppendUvarint(b, c.Ring)
+	var flags byte
+	if c.Lossy {
+		flags = flagLossy
+	}
+	if c.Zones == "" {
+		return append(b, flags)
+	}
+	return wire.AppendBytes(append(b, flags|flagZones), c.Zones)
 }
 
 func (r *decoder) readReceipt() quorum.Receipt {
 	n := func() int { return int(r.Uint(maxInt)) }
-	return quorum.Receipt{
-		Replicas: n(), Primaries: n(), Fallbacks: n(), Durable: n(), N: n(),
-		Ring: r.Uint(1<<64 - 1), Lossy: r.Bool(),
+	c := quorum.Receipt{Replicas: n(), Primaries: n(), Fallbacks: n(), Durable: n(), N: n(), Ring: r.Uint(1<<64 - 1)}
+	flags := r.Uint(flagLossy | flagZones)
+	c.Lossy = flags&flagLossy != 0
+	if flags&flagZones != 0 {
+		if c.Zones = r.Text(); c.Zones == "" {
+			r.Fail("empty zones")
+		}
 	}
+	return c
 }
