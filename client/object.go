@@ -135,6 +135,9 @@ type Receipt struct {
 	N         int    // the bucket's n_val, or the number of members if that is smaller
 	Ring      uint64 // the version of the coordinator's ring
 	Lossy     bool   // the bucket keeps one value per key, and discards concurrent writes
+	// Zones has the number of replicas that responded in each zone, such as "east:2,west:0", if the request used
+	// [LocalQuorum] or [EachQuorum]. With LocalQuorum, the counts above, including N, cover only the local zone.
+	Zones string
 	// Consistency is the request's named consistency level, if it had one.
 	Consistency string
 	// Resolved is the rule with which the server merged siblings into one value; see
@@ -198,6 +201,8 @@ func (r *Receipt) setField(name, value string) bool {
 			return false
 		}
 		r.Lossy = lossy
+	case "zones":
+		r.Zones = value
 	case "consistency":
 		r.Consistency = value
 	case "resolved":

@@ -129,3 +129,12 @@ func (q Quorum) queryParams() url.Values {
 func formatMillis(d time.Duration) string {
 	return strconv.FormatInt(int64((d+time.Millisecond-1)/time.Millisecond), 10)
 }
+
+// These values of R, W, DW and RW need a cluster with zones.
+const (
+	// LocalQuorum is a majority of the key's owners in the zone of the node that receives the request. A client that uses it
+	// should have only the nodes of one zone.
+	LocalQuorum = "local_quorum"
+	// EachQuorum is a majority of the key's owners in every zone.
+	EachQuorum = "each_quorum"
+)

@@ -113,6 +113,7 @@ func newBuckets(cfg Config, objectRoutes *objects.Group) *buckets.Group {
 	}
 	return buckets.New(buckets.Config{
 		Properties: cfg.Properties, Lister: cfg.Lister, Background: background, Objects: objectRoutes, Logger: cfg.Logger,
+		Ring:     cfg.Node.Ring,
 		NotReady: func() string { return cfg.Node.Status().NotReady },
 		Timeout:  min(cfg.Timeout, cfg.MaxTimeout),
 	})

@@ -29,6 +29,7 @@ import (
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
+	"cartwheel/ring"
 )
 
 // Properties reads and changes bucket properties. httpapi.Properties documents the methods.
@@ -47,6 +48,8 @@ type Config struct {
 	Background *Background
 	// Objects reads and shows the values of listed keys.
 	Objects *objects.Group
+	// Ring returns the current ring.
+	Ring func() *ring.Ring
 	// NotReady returns why the node cannot serve object requests, or "" if it can.
 	NotReady func() string
 	// Timeout limits each read and delete of a drop.

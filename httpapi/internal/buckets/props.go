@@ -6,8 +6,10 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
 	"cartwheel/ring"
@@ -104,6 +106,11 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 	// Apply repeats this check, but an invalid change must be reported before a bucket that is not empty.
 	if err := change.Check(g.cfg.Properties.Set()); err != nil {
 		return g.handlePropsError(c, key, err)
+	}
+	if name := change.SetsZonedQuorum(g.cfg.Properties.Set()); name != "" {
+		if slices.ContainsFunc(g.cfg.Ring().Members(), func(m ring.Member) bool { return m.Zone == "" && cluster.CountsForMajority(m) }) {
+			return g.handlePropsError(c, key, &props.InvalidError{Messages: map[string]string{name: "needs_a_zone_on_every_member"}})
+		}
 	}
 	if e := g.checkEmptyIfRequired(r, key, change); e != nil {
 		return e

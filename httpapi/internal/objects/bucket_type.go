@@ -36,6 +36,8 @@ func (q *Request) classifyType() *web.Error {
 		return nil
 	case q.Kind == keyops.OrdinaryType:
 		return notLinearizableError(q.Config.Properties.Set, q.Key.Type)
+	case q.params.hasZonedLevel():
+		return zonesInConsistentTypeError()
 	case q.Kind == keyops.ReservedType:
 		return q.markNotApplied(typeBeingCreatedError(q.Key.Type))
 	case q.Config.Linearizable == nil:

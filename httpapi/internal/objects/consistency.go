@@ -33,15 +33,21 @@ func (c consistency) receiptNote() string { return consistencyNotes[c] }
 
 // applyTo returns the bucket's properties with their quorums replaced by those of the preset.
 func (c consistency) applyTo(b props.Properties) props.Properties {
+	// A preset keeps the bucket's zones only if both r and w have them, because a majority of one zone need not overlap a
+	// majority of the cluster.
+	r, w := props.Majority, props.Majority
+	if b.R.IsZoned() && b.W.IsZoned() {
+		r, w = b.R, b.W
+	}
 	switch c {
 	case consistencyFast:
 		b.R, b.W, b.DW, b.RW = 1, 1, 1, 1
 		b.PR, b.PW = 0, 0
 	case consistencySafe:
-		b.R, b.W, b.DW, b.RW = props.Majority, props.Majority, props.Majority, props.Majority
+		b.R, b.W, b.DW, b.RW = r, w, w, w
 		b.PR, b.PW = 1, 1
 	case consistencyStrict:
-		b.R, b.W, b.DW, b.RW = props.Majority, props.Majority, props.Majority, props.Majority
+		b.R, b.W, b.DW, b.RW = r, w, w, w
 		b.PR, b.PW = props.Majority, props.Majority
 		b.SloppyQuorum = false
 	default:
@@ -62,9 +68,12 @@ func setConsistency(c *consistency, name, value string) string {
 	}
 	problem := name + " query parameter must be one of the following words: 'fast', 'default', 'safe' or 'strict'"
 	// Users of Cassandra write consistency=QUORUM or LOCAL_QUORUM.
-	word := strings.TrimPrefix(strings.ToLower(value), "local_")
-	if _, ok := props.ParseQuorum(word); ok {
+	word := strings.Replace(strings.ToLower(value), "local_one", "one", 1)
+	if q, ok := props.ParseQuorum(word); ok {
 		problem += "\nTo set the quorum directly, use r=" + word + " for a read and w=" + word + " for a write."
+		if q.IsZoned() {
+			problem += " Add consistency=strict to count only owners, as Cassandra does."
+		}
 		if word == "quorum" {
 			problem += " Both r=quorum and w=quorum are sloppy quorums, which count fallback nodes; the equivalent of Cassandra's QUORUM is consistency=strict."
 		}

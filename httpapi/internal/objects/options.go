@@ -8,27 +8,11 @@ import (
 	"cartwheel/quorum"
 )
 
-// toLevel converts a quorum from the representation of package props to that of package quorum.
-func toLevel(q props.Quorum) quorum.Level {
-	switch q {
-	case props.Majority:
-		return quorum.LevelQuorum
-	case props.All:
-		return quorum.LevelAll
-	}
-	return quorum.Level(q)
-}
+// toLevel converts a quorum of package props to a level of package quorum. The symbolic values of both types are equal.
+func toLevel(q props.Quorum) quorum.Level { return quorum.Level(q) }
 
 // fromLevel is the inverse of toLevel.
-func fromLevel(l quorum.Level) props.Quorum {
-	switch l {
-	case quorum.LevelQuorum:
-		return props.Majority
-	case quorum.LevelAll:
-		return props.All
-	}
-	return props.Quorum(l)
-}
+func fromLevel(l quorum.Level) props.Quorum { return props.Quorum(l) }
 
 // resolveOptions computes the coordinator's options. An explicit parameter takes precedence over
 // the consistency preset, and the preset over the bucket's properties. timeout is the default, and
@@ -37,7 +21,7 @@ func fromLevel(l quorum.Level) props.Quorum {
 func resolveOptions(p *params, b props.Properties, timeout, maxTimeout time.Duration) quorum.Options {
 	b = p.consistency.applyTo(b)
 	w := p.w.Or(toLevel(b.W))
-	return quorum.Options{
+	o := quorum.Options{
 		N:            b.NVal,
 		R:            p.r.Or(toLevel(b.R)),
 		PR:           p.pr.Or(toLevel(b.PR)),
@@ -53,6 +37,8 @@ func resolveOptions(p *params, b props.Properties, timeout, maxTimeout time.Dura
 		DataType:     b.DataType,
 		Timeout:      min(p.timeout.Or(timeout), maxTimeout),
 	}
+	alignWriteScope(&o, p.w.Or(p.dw.Value))
+	return o
 }
 
 // resolveDeleteOptions is like resolveOptions, but sets both R and W from rw unless the request has
@@ -61,8 +47,9 @@ func resolveDeleteOptions(p *params, b props.Properties, timeout, maxTimeout tim
 	o := resolveOptions(p, b, timeout, maxTimeout)
 	if !p.r.Set && !p.w.Set {
 		b = p.consistency.applyTo(b)
-		rw := p.rw.Or(toLevel(b.RW))
+		rw := p.rw.Or(toLevel(b.EffectiveRW()))
 		o.R, o.W, o.DW = rw, rw, durableWrites(p, b, rw)
+		alignWriteScope(&o, p.rw.Or(p.dw.Value))
 	}
 	return o
 }
@@ -84,13 +71,20 @@ func ParseOptions(query string, bucket props.Properties, timeout, maxTimeout tim
 		return quorum.Options{}, web.BadRequest(web.BadParameter, web.JoinProblems(problems))
 	}
 	if bucket.Consistent { // Every request needs a majority of the owners, whatever its parameters are.
+		if p.hasZonedLevel() {
+			return quorum.Options{}, zonesInConsistentTypeError()
+		}
 		p = params{consistency: consistencyStrict, notFoundOK: web.Optional[bool]{Value: true, Set: true}}
 	}
 	return resolveOptions(&p, bucket, timeout, maxTimeout), nil
 }
 
 // StrictDeleteOptions returns the quorum options of a delete with consistency=strict, in a bucket with
-// these properties.
+// these properties. If the bucket has local writes, the delete needs every zone, because it must find the values of all zones.
 func StrictDeleteOptions(bucket props.Properties, timeout time.Duration) quorum.Options {
-	return resolveDeleteOptions(&params{consistency: consistencyStrict}, bucket, timeout, timeout)
+	p := params{consistency: consistencyStrict}
+	if bucket.W.IsZoned() || bucket.DW.IsZoned() {
+		p.rw = web.Optional[quorum.Level]{Value: quorum.LevelEachQuorum, Set: true}
+	}
+	return resolveDeleteOptions(&p, bucket, timeout, timeout)
 }

@@ -103,6 +103,9 @@ func parseParams(raw string) (p params, problems []string) {
 			problems = append(problems, parameters[i].withCaseHint(problem, v.Value))
 		}
 	}
+	if problem := p.checkWriteScope(); problem != "" {
+		problems = append(problems, problem)
+	}
 	return p, problems
 }
 
@@ -124,6 +127,9 @@ func setLevel(o *web.Optional[quorum.Level], name, value string) string {
 	q, ok := props.ParseQuorum(value)
 	if !ok {
 		return name + " query parameter must be an integer or one of the following words: 'one', 'quorum' or 'all'"
+	}
+	if q.IsZoned() && (name == "pr" || name == "pw" || name == "node_confirms") {
+		return "only r, w, dw and rw accept " + value + "; combine such a parameter with " + name + "=quorum, or with consistency=strict"
 	}
 	*o = web.Optional[quorum.Level]{Value: toLevel(q), Set: true}
 	return ""

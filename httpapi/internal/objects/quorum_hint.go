@@ -58,6 +58,9 @@ func isBucketQuorum(p *params, level string) bool {
 
 // smallerWSuffices reports whether the replicas that a failed write reached satisfy everything except W and DW.
 func smallerWSuffices(e *quorum.UnsatisfiedError, o quorum.Options) bool {
+	if o.W.IsZoned() || o.DW.IsZoned() {
+		return false // The error has the counts of one zone, but a number would count all zones.
+	}
 	n := e.Receipt.N
 	return (e.Level == "W" || e.Level == "DW") && e.Got > 0 &&
 		replicasFor(o.PW, n) <= e.Receipt.Primaries && replicasFor(o.NodeConfirms, n) <= e.Got
@@ -66,7 +69,7 @@ func smallerWSuffices(e *quorum.UnsatisfiedError, o quorum.Options) bool {
 // replicasFor returns how many of n replicas a quorum requires.
 func replicasFor(l quorum.Level, n int) int {
 	switch l {
-	case quorum.LevelQuorum:
+	case quorum.LevelQuorum, quorum.LevelLocalQuorum, quorum.LevelEachQuorum:
 		return n/2 + 1
 	case quorum.LevelAll:
 		return n

@@ -95,16 +95,17 @@ func TestInvalidParametersAreExplained(t *testing.T) {
 	c := NewCluster(t)
 	a := c.NewAPI(t)
 	for query, hint := range map[string]string{
-		"r=4":                      "The quorum r=4 is larger than the bucket's number of replicas (n_val=3).",
-		"timeout=5s":               TimeoutHint + ".",
-		"timeout=5000000000":       "The timeout is out of range. Its unit is milliseconds, such as timeout=5000.",
-		"r=QUORUM":                 "The value must be in lower case: r=quorum.",
-		"consistency=Strict":       "The value must be in lower case: consistency=strict.",
-		"consistency=quorum":       "To set the quorum directly, use r=quorum for a read and w=quorum for a write." + sloppyHint,
-		"consistency=LOCAL_QUORUM": "To set the quorum directly, use r=quorum for a read and w=quorum for a write." + sloppyHint,
-		"consistency=ONE":          "To set the quorum directly, use r=one for a read and w=one for a write.",
-		"r=MOST":                   "",
-		"consistency=eventual":     "",
+		"r=4":                "The quorum r=4 is larger than the bucket's number of replicas (n_val=3).",
+		"timeout=5s":         TimeoutHint + ".",
+		"timeout=5000000000": "The timeout is out of range. Its unit is milliseconds, such as timeout=5000.",
+		"r=QUORUM":           "The value must be in lower case: r=quorum.",
+		"consistency=Strict": "The value must be in lower case: consistency=strict.",
+		"consistency=quorum": "To set the quorum directly, use r=quorum for a read and w=quorum for a write." + sloppyHint,
+		"consistency=LOCAL_QUORUM": "To set the quorum directly, use r=local_quorum for a read and w=local_quorum for a write." +
+			" Add consistency=strict to count only owners, as Cassandra does.",
+		"consistency=ONE":      "To set the quorum directly, use r=one for a read and w=one for a write.",
+		"r=MOST":               "",
+		"consistency=eventual": "",
 	} {
 		r := Do(a, "GET", "/buckets/b/keys/k?"+query, "")
 		_, rest, _ := strings.Cut(ReadText(t, r), "\n")

@@ -8,6 +8,7 @@ import (
 
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
+	"cartwheel/quorum"
 	"cartwheel/ring"
 )
 
@@ -105,6 +106,9 @@ func (q *Request) applyParams() {
 		q.Options = resolveDeleteOptions(&q.params, q.Bucket, cfg.Timeout, cfg.MaxTimeout)
 	} else {
 		q.Options = resolveOptions(&q.params, q.Bucket, cfg.Timeout, cfg.MaxTimeout)
+	}
+	if q.Action.IsWrite() && q.Options.WritesLocally() {
+		q.Options.R = q.params.r.Or(quorum.LevelLocalQuorum) // The reads within a local write must not wait for another zone either.
 	}
 }
 

@@ -119,14 +119,17 @@ func (op *Op) readBeforeWrite(ctx context.Context, why precheckReasons) (got quo
 }
 
 // precheckOptions returns the options of the read before a write that has the options o. To detect
-// a retry, the read uses at least a majority. It also repairs the replicas before it returns,
-// because one of them will probably assign the write's dot.
+// a retry, the read uses at least a majority of the owners that the write counts. It also repairs the
+// replicas before it returns, because one of them will probably assign the write's dot.
 func precheckOptions(o quorum.Options, why precheckReasons) quorum.Options {
 	if !why.idempotent {
 		return o
 	}
-	if o.R != quorum.LevelAll && int(o.R) <= o.N/2 {
+	if o.R == quorum.LevelLocalQuorum || o.R >= 0 && int(o.R) <= o.N/2 {
 		o.R = quorum.LevelQuorum
+		if o.WritesLocally() {
+			o.R = quorum.LevelLocalQuorum
+		}
 	}
 	o.RepairBefore = true
 	if why.onlyDetectsRetry() {

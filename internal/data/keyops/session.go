@@ -83,6 +83,9 @@ func (op *Op) catchUp(ctx context.Context, deadline time.Time) error {
 	}
 	// The client has asked for no read quorum, so any replica with the writes will do.
 	r.R, r.PR, r.NodeConfirms = 1, 0, 0
+	if r.WritesLocally() {
+		r.R = quorum.LevelLocalQuorum // R=1 could choose a replica in another zone.
+	}
 	r.NotFoundOK, r.RepairBefore = true, false
 	r.Timeout = time.Until(deadline)
 	got, err := op.Config.Coordinator.Get(ctx, r)

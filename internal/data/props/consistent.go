@@ -153,6 +153,9 @@ func (c Change) NeedsRingEntry(s *Set) (n int, needed bool, err error) {
 // violation as an error.
 func (c Change) checkConsistency(s *Set, invalid map[string]string) error {
 	now := s.Bucket(c.key.typ, c.key.bucket)
+	if name := c.SetsZonedQuorum(s); name != "" && (now.Consistent || c.Consistent()) {
+		invalid[name] = notWithConsistent
+	}
 	switch _, isGiven := c.values[consistentName]; {
 	case c.CreatesType(s) && c.Consistent():
 		if c.DataType() != crdt.None {

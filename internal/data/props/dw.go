@@ -16,13 +16,13 @@ const (
 )
 
 // EffectiveDW returns the dw of a write with the given w, if the request has no dw of its own. For a delete, w is
-// usually the bucket's rw. An explicit dw property applies as it is. Otherwise dw is the smaller of a majority and w.
-// The result is never 0, because a write must be stored on at least one replica.
+// usually the bucket's rw. An explicit dw property applies as it is. Otherwise dw is the smaller of a majority and w,
+// or w itself if w has zones. The result is never 0, because a write must be stored on at least one replica.
 //
 // The write path and the assessment of data loss must agree on this rule, so both call this method.
 func (p Properties) EffectiveDW(w Quorum) Quorum {
 	dw := p.DW
-	if p.DWFollowsW && w >= 0 && int(w) < p.NVal/2+1 {
+	if p.DWFollowsW && (w.IsZoned() || w >= 0 && int(w) < p.NVal/2+1) {
 		dw = w
 	}
 	if dw == 0 {

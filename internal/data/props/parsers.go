@@ -37,11 +37,12 @@ const (
 	notSettable  = "cannot_be_set"
 	nestedTooFar = "nested_too_deep"
 
-	notDataType     = "not_valid_datatype"
-	notChangeable   = "cannot_be_changed"
-	notWithDataType = "conflicts_with_datatype"
-	notPrecision    = "not_between_4_and_16"
-	notRaisable     = "cannot_be_raised"
+	notDataType       = "not_valid_datatype"
+	notChangeable     = "cannot_be_changed"
+	notWithDataType   = "conflicts_with_datatype"
+	notWithConsistent = "conflicts_with_consistent"
+	notPrecision      = "not_between_4_and_16"
+	notRaisable       = "cannot_be_raised"
 )
 
 var (
@@ -95,15 +96,20 @@ func positiveInt(limit int) parser[int] {
 }
 
 // quorumAtLeast returns a parser that accepts integers of at least lowest, and the strings "one",
-// "quorum", "all" and "default".
-func quorumAtLeast(lowest int) parser[Quorum] {
-	symbolic := oneOf(notQuorum, "one", "quorum", "all")
+// "quorum", "all", "default" and moreWords.
+func quorumAtLeast(lowest int, moreWords ...string) parser[Quorum] {
+	symbolic := oneOf(notQuorum, append([]string{"one", "quorum", "all"}, moreWords...)...)
 	return parser[Quorum]{func(v any) (json.RawMessage, string) {
 		if n, ok := asInteger(v); ok && n >= lowest {
 			return json.RawMessage(strconv.Itoa(n)), ""
 		}
 		return symbolic.normalize(v)
 	}, ParseQuorum}
+}
+
+// zonedQuorumAtLeast is like quorumAtLeast, but also accepts the quorums with zones. An older node treats those as unset.
+func zonedQuorumAtLeast(lowest int) parser[Quorum] {
+	return quorumAtLeast(lowest, "local_quorum", "each_quorum")
 }
 
 // oneOf returns a parser that accepts the given strings, and "default" to reset the property. It

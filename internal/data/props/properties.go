@@ -9,16 +9,18 @@ import (
 )
 
 // Quorum is the number of replicas that an operation needs. It is either a non-negative count, or
-// one of the symbolic values Majority and All. The name "one" stands for the count 1.
+// one of the symbolic values below. The name "one" stands for the count 1.
 type Quorum int
 
 // These symbolic quorums depend on the request's N.
 const (
-	Majority Quorum = -1 // "quorum": floor(N/2) + 1
-	All      Quorum = -2 // "all": N
+	Majority      Quorum = -1 // "quorum": floor(N/2) + 1
+	All           Quorum = -2 // "all": N
+	LocalMajority Quorum = -3 // "local_quorum": a majority of the owners in the zone that has received the request
+	EachMajority  Quorum = -4 // "each_quorum": a majority of the owners in every zone
 )
 
-// ParseQuorum parses a non-negative decimal number, or "one", "quorum" or "all". It returns false
+// ParseQuorum parses a non-negative decimal number, "one", or a symbolic quorum. It returns false
 // for anything else, including "default", which has no value of its own.
 func ParseQuorum(s string) (Quorum, bool) {
 	switch s {
@@ -28,6 +30,10 @@ func ParseQuorum(s string) (Quorum, bool) {
 		return Majority, true
 	case "all":
 		return All, true
+	case "local_quorum":
+		return LocalMajority, true
+	case "each_quorum":
+		return EachMajority, true
 	}
 	n, err := strconv.ParseUint(s, 10, 31)
 	return Quorum(n), err == nil

@@ -59,6 +59,9 @@ func ExplainError(err error) *Error {
 				"The quorum %s=%d is larger than the bucket's number of replicas (n_val=%[1]d).\n%[4]s",
 			level.N, strings.ToLower(level.Level), level.Value, hintOf(err)))
 	}
+	if zones, ok := errors.AsType[*quorum.ZoneError](err); ok {
+		return NewError(http.StatusBadRequest, BadParameter, zones.Text+"\n")
+	}
 	switch {
 	case errors.Is(err, quorum.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
 		return &Error{Status: http.StatusServiceUnavailable, Text: "request timed out\n"}

@@ -76,5 +76,8 @@ func FormatReceipt(r quorum.Receipt) string {
 	if r.Lossy {
 		b = append(b, " lossy=true"...)
 	}
+	if r.Zones != "" {
+		b = append(append(b, " zones="...), r.Zones...)
+	}
 	return string(b)
 }

@@ -148,13 +148,15 @@ func (s *Service) ApplyAll(ctx context.Context, changes []props.Change) error {
 	return s.markAlwaysExpiring(ctx, g, set, changes)
 }
 
-// checkCapabilities returns an error if c declares indexes or turns on the change feed while a member lacks that feature.
+// checkCapabilities returns an error if c turns on a feature that a member lacks.
 func (s *Service) checkCapabilities(c props.Change) error {
 	indexes, changes := c.Enables(s.Props.Set())
 	switch v := s.View(); {
 	case v == nil:
 	case indexes && !v.Supports(cluster.CapIndexes):
 		return fmt.Errorf("indexes cannot be declared while a member runs an older version: %w", props.ErrOlderMember)
+	case c.SetsZonedQuorum(s.Props.Set()) != "" && !v.Supports(cluster.CapZoneQuorums):
+		return fmt.Errorf("local_quorum and each_quorum cannot be set while a member runs an older version: %w", props.ErrOlderMember)
 	case changes && !v.Supports(cluster.CapChangeFeed):
 		return fmt.Errorf("the change feed cannot be turned on while a member runs an older version: %w", props.ErrOlderMember)
 	}

@@ -1,0 +1,40 @@
+package objects
+
+import (
+	"cartwheel/internal/server/web"
+	"cartwheel/quorum"
+)
+
+// zonesInConsistentTypeError is an error and not a warning, because the client relies on not waiting for another zone.
+func zonesInConsistentTypeError() *web.Error {
+	return web.BadRequest(web.BadParameter, "local_quorum and each_quorum are not available in a consistent bucket type, "+
+		"whose requests always need a majority of all owners; remove the parameter, or use an ordinary bucket type")
+}
+
+// hasZonedLevel reports whether the request itself names local_quorum or each_quorum.
+func (p *params) hasZonedLevel() bool {
+	return p.r.Value.IsZoned() || p.w.Value.IsZoned() || p.dw.Value.IsZoned() || p.rw.Value.IsZoned()
+}
+
+// spansZones reports whether a level is a word that asks for replicas in more than one zone.
+func spansZones(l quorum.Level) bool { return l < 0 && l != quorum.LevelLocalQuorum }
+
+// checkWriteScope returns an error message if the request asks for a write that is both local and not local.
+func (p *params) checkWriteScope() string {
+	w, dw := p.w.Or(p.rw.Value), p.dw.Value
+	if w == quorum.LevelLocalQuorum && spansZones(dw) || dw == quorum.LevelLocalQuorum && spansZones(w) {
+		return "dw=" + dw.String() + " cannot be combined with the write quorum " + w.String() +
+			", because a write with local_quorum counts only the local zone; omit dw"
+	}
+	return ""
+}
+
+// alignWriteScope lets the request's own level decide whether a write is local, if the other one of W and DW comes from the
+// bucket or a preset. own is the request's w, rw or dw.
+func alignWriteScope(o *quorum.Options, own quorum.Level) {
+	for _, l := range [...]*quorum.Level{&o.W, &o.DW} {
+		if own == quorum.LevelLocalQuorum && *l == quorum.LevelEachQuorum || spansZones(own) && *l == quorum.LevelLocalQuorum {
+			*l = own
+		}
+	}
+}
