@@ -63,6 +63,12 @@ func TestGuides(t *testing.T) {
 	})
 }
 
+func TestReadmeQuotesATestedProgram(t *testing.T) {
+	if program := codeBlocks(t, lab.ReadFile(t, "README.md"), "python")[0]; !strings.Contains(lab.ReadFile(t, clientsPage), program) {
+		t.Errorf("%s lacks the README's program:\n%s", clientsPage, program)
+	}
+}
+
 // codeBlocks returns the code blocks of one language in their order.
 func codeBlocks(t *testing.T, markdown, language string) (blocks []string) {
 	t.Helper()
