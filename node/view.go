@@ -90,6 +90,11 @@ func (n *Node) buildView(installed *ringState, gossipPeers []gossip.Peer, set *p
 	v.Unmarked = v.Unsupported.Has(cluster.CapRequestMarkers)
 	v.Levels, v.Placement = set.Levels(), set.Placement()
 	v.N = func(name string) int { return n.props.NValIn(set, name) }
+	v.LocalNVals = set.LocalNVals()
+	v.IsLocalBucket = func(name string) bool {
+		key, err := ring.ParseName(name)
+		return err == nil && set.Bucket(key.Type, key.Bucket).HasLocalWrites()
+	}
 	// Unlike Alive, this is a function, because a circuit breaker opens and closes without a new
 	// view.
 	v.Answers = func(member int) bool {

@@ -31,6 +31,15 @@ type View struct {
 	Levels    []int                 // every n_val in use, in ascending order
 	N         func(name string) int // the n_val of a key's bucket; nil means the cluster's default for all keys
 	Placement uint64                // a hash of all n_vals; nodes with the same hash and ring agree on all owners
+
+	LocalNVals    []int                  // the n_vals of the buckets with local writes, in ascending order
+	IsLocalBucket func(name string) bool // whether a key's bucket has local writes; required unless LocalNVals is empty
+}
+
+// HasLocalWrites reports whether a bucket with the given n_val lets a single zone acknowledge a write. name is the name of a
+// key in the bucket, or "" for any bucket.
+func (v *View) HasLocalWrites(name string, nVal int) bool {
+	return slices.Contains(v.LocalNVals, nVal) && (name == "" || v.IsLocalBucket(name))
 }
 
 // Supports reports whether every member that is up has the capability. Members that are down are

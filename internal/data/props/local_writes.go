@@ -1,0 +1,23 @@
+package props
+
+import "slices"
+
+// HasLocalWrites reports whether the properties let a single zone acknowledge a write or a delete.
+func (p Properties) HasLocalWrites() bool {
+	isLocal := func(w Quorum) bool {
+		levels := []Quorum{w, p.EffectiveDW(w)}
+		return slices.Contains(levels, LocalMajority) && !slices.Contains(levels, EachMajority)
+	}
+	return !p.Consistent && (isLocal(p.W) || isLocal(p.EffectiveRW()))
+}
+
+// LocalNVals returns the distinct n_vals of the types and buckets with local writes, in ascending order.
+func (s *Set) LocalNVals() (nVals []int) {
+	for _, e := range s.buckets {
+		if e.parsed.HasLocalWrites() && !slices.Contains(nVals, e.parsed.NVal) {
+			nVals = append(nVals, e.parsed.NVal)
+		}
+	}
+	slices.Sort(nVals)
+	return nVals
+}
