@@ -63,7 +63,7 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 	// Read the reap epoch before the objects, because a value may be deleted and reaped between
 	// being read and the end of this request.
 	reapEpoch := s.cfg.ReapEpoch(q.Partition)
-	sv := s.surveyPartition(ctx, v, q.Partition)
+	sv := s.surveyPartition(ctx, v, q.Partition, q.Bucket)
 	loss := sv.checkDataLoss()
 	if loss != nil && !q.Partial {
 		return nil, loss

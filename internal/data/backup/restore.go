@@ -171,7 +171,7 @@ func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, 
 		revive: r.Revive, foreign: r.report.Foreign, backupEpoch: backupEpoch,
 		now: time.Now(), stamp: r.clock.Now(0), randomID: rand.Uint64,
 	}
-	sv := r.surveyPartition(ctx, v, p)
+	sv := r.surveyPartition(ctx, v, p, r.Bucket)
 	// Undelivered hints can be ignored, because they merge with the restored objects later. Only a
 	// revived value could wrongly supersede them.
 	if !r.Revive {

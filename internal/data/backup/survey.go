@@ -23,6 +23,7 @@ var errDown = errors.New("the node is down")
 type survey struct {
 	view      *cluster.View
 	partition uint16
+	bucket    string // as in Query
 	states    []replicaState
 	excluded  []error // why the member's replica is not read, or nil
 	// unreadHints says why the hints that the member stores have not been read. It is nil if the
@@ -34,9 +35,9 @@ var errHintsPending = errors.New("hinted handoff has not finished")
 
 // surveyPartition collects the state of a partition from all members that are up, because any
 // member may store hints. The survey excludes the members that are down, fail or refuse.
-func (s *Service) surveyPartition(ctx context.Context, v *cluster.View, partition uint16) *survey {
+func (s *Service) surveyPartition(ctx context.Context, v *cluster.View, partition uint16, bucket string) *survey {
 	size := len(v.Alive)
-	sv := &survey{v, partition, make([]replicaState, size), make([]error, size), make([]error, size)}
+	sv := &survey{v, partition, bucket, make([]replicaState, size), make([]error, size), make([]error, size)}
 	var usable []int
 	for m := range size {
 		if v.Usable(m) {
@@ -124,6 +125,9 @@ func (s *survey) excludeFailed(errs []error) (anyFailed bool) {
 func (s *survey) readableOwners(n int) (members []int, shortfall string) {
 	all := s.view.Ring.Members()
 	cover := coverage.Of(s.view.Ring.ReadOwners(s.partition, n))
+	if s.view.HasLocalWrites(s.bucket, n) {
+		cover = coverage.OfZones(s.view.Ring, cover.Readable)
+	}
 	for _, m := range cover.Readable {
 		if s.excluded[m] != nil {
 			cover = cover.Without(m, fmt.Sprintf("member %s: %v", all[m].Name, s.excluded[m]))

@@ -4,6 +4,8 @@
 // its owner, or by a fallback node that stores a hint. Any half of the slots, rounded up, overlaps that majority. An owner
 // counts towards this half if it can be read, and if no reported hint for it is left unread.
 //
+// A local write (local_quorum) fills only a majority of one zone's slots, so [OfZones] applies the same rule to each zone.
+//
 // No rule can find the hints on unreachable members. Any member can be a fallback node, so two members behind a network
 // partition can acknowledge a write to any key. [Cover.IsCovered] accepts this risk, and [Cover.Choose] reports it.
 //
@@ -23,13 +25,16 @@ type Cover struct {
 	Required int      // the number of owners that must count
 	Problems []string // why owners do not count, for the user
 	counted  []int    // the readable owners without unread hints
+	zones    []zone   // the zones that must also be covered by themselves
 }
 
 // Of returns the cover in which all owners count. The owners are those of Ring.ReadOwners, because the other owners in a
 // membership change may lack objects.
 func Of(owners []int) Cover {
-	return Cover{Readable: owners, Required: (len(owners) + 1) / 2, counted: owners}
+	return Cover{Readable: owners, Required: half(owners), counted: owners}
 }
+
+func half(owners []int) int { return (len(owners) + 1) / 2 }
 
 // Without returns the cover in which an owner cannot be read.
 func (c Cover) Without(owner int, problem string) Cover {
@@ -49,20 +54,58 @@ func remove(members []int, member int) []int {
 }
 
 // IsCovered reports whether enough owners count.
-func (c Cover) IsCovered() bool { return len(c.counted) >= c.Required }
+func (c Cover) IsCovered() bool {
+	_, isCertain := c.Choose(0)
+	return isCertain
+}
 
 // Choose returns the fewest leading owners that have every acknowledged write. If no owners are certain to have them, it
 // returns all readable owners. otherHints is the number of further slots that hints may have filled: one for each
 // unreachable member that is not an owner, and one for each former owner with unread hints.
 func (c Cover) Choose(otherHints int) (owners []int, isCertain bool) {
-	if needed := c.Required + otherHints; needed <= len(c.counted) {
+	needed := c.Required + otherHints
+	if needed > len(c.counted) {
+		return c.Readable, false
+	}
+	if len(c.zones) == 0 {
 		return c.counted[:needed], true
 	}
-	return c.Readable, false
+	var forZones []int
+	for _, z := range c.zones {
+		chosen, ok := z.choose(c.counted, otherHints)
+		if !ok {
+			return c.Readable, false
+		}
+		forZones = append(forZones, chosen...)
+	}
+	further := needed - len(forZones)
+	for _, m := range c.counted {
+		if slices.Contains(forZones, m) {
+			owners = append(owners, m)
+		} else if further > 0 {
+			owners = append(owners, m)
+			further--
+		}
+	}
+	return owners, true
+}
+
+// HasZones reports whether Required owners may be too few, because each zone must be covered.
+func (c Cover) HasZones() bool { return len(c.zones) > 0 }
+
+// reasons returns the problems, and a sentence for each zone that is not covered.
+func (c Cover) reasons() []string {
+	reasons := slices.Clone(c.Problems)
+	for _, z := range c.zones {
+		if _, ok := z.choose(c.counted, 0); !ok {
+			reasons = append(reasons, "a write with local_quorum may exist only in zone "+z.name)
+		}
+	}
+	return reasons
 }
 
 // Reason joins the problems. Partitions with the same problems have the same reason.
-func (c Cover) Reason() string { return strings.Join(slices.Sorted(slices.Values(c.Problems)), "; ") }
+func (c Cover) Reason() string { return strings.Join(slices.Sorted(slices.Values(c.reasons())), "; ") }
 
 // Gaps holds the partitions in which a result may lack acknowledged writes.
 type Gaps map[uint16]Cover
@@ -74,7 +117,7 @@ func (g Gaps) Partitions() []uint16 { return slices.Sorted(maps.Keys(g)) }
 func (g Gaps) Reasons() (reasons []string) {
 	const maxReasons = 8
 	for _, c := range g {
-		reasons = append(reasons, c.Problems...)
+		reasons = append(reasons, c.reasons()...)
 	}
 	slices.Sort(reasons)
 	reasons = slices.Compact(reasons)

@@ -24,6 +24,7 @@
 // compared all replicas, and the reader has then read every log to its end: a write that only a lost log had is in
 // another log by then. The minority is that of the fewest owners that a key has had since the cursor, because new owners
 // do not log their copies. A watcher has caught up only if the lost and the unread logs together are such a minority.
+// In a bucket with local writes (local_quorum), the minority is that of the owners in the smallest zone.
 //
 // # Watchers and streams
 //

@@ -2,6 +2,7 @@ package feed
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -64,6 +65,9 @@ type keyReader struct {
 	concurrency int
 	maxBytes    int          // no further read is started beyond this size of the events
 	bytes       atomic.Int64 // the size of the events so far
+
+	// needsEachZone says that a majority of the owners may lack a local write, and that no log entry tells which member has it.
+	needsEachZone bool
 }
 
 // readKeys reads the keys of the changes in order, and sets their outcomes. It leaves the last ones unread if the group has
@@ -98,10 +102,18 @@ func (k *keyReader) readKey(ctx context.Context, c *change) outcome {
 	if k.bucket.Consistent {
 		return k.readLinearizable(ctx, key, c)
 	}
-	got, err := k.s.cfg.Get(ctx, quorum.GetRequest{Key: key, Options: quorum.Options{
+	req := quorum.GetRequest{Key: key, Options: quorum.Options{
 		N: k.bucket.NVal, R: quorum.LevelQuorum, PR: quorum.LevelQuorum, NotFoundOK: true,
 		Lossy: k.bucket.Lossy(), DataType: k.bucket.DataType, Timeout: readTimeout,
-	}})
+	}}
+	if k.needsEachZone {
+		req.R = quorum.LevelEachQuorum
+	}
+	got, err := k.s.cfg.Get(ctx, req)
+	if _, ok := errors.AsType[*quorum.ZoneError](err); ok { // A zone has no owner of the key, or a member has no zone.
+		req.R = quorum.LevelAll
+		got, err = k.s.cfg.Get(ctx, req)
+	}
 	if err != nil {
 		return outcome{err: err}
 	}

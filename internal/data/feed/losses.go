@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"cartwheel/internal/data/coverage"
+	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
 
@@ -34,6 +36,20 @@ func (c *cursor) losses() int {
 
 // toleratedLosses returns how many logs may be lost with n owners per key. A majority has logged each acknowledged write.
 func toleratedLosses(n int) int { return (n - 1) / 2 }
+
+// countOwners returns the number of owners per key, of which a majority has logged each acknowledged write. With local
+// writes, only the owners in one zone count.
+func countOwners(r *ring.Ring, bucket props.Properties) int {
+	owners := r.EffectiveN(bucket.NVal)
+	if !bucket.HasLocalWrites() {
+		return owners
+	}
+	if zone, inZone := coverage.SmallestZone(r, bucket.NVal); zone != "" {
+		// An even number has the same majority as the next odd number, for which toleratedLosses is exact.
+		return min(owners, inZone/2*2+1)
+	}
+	return owners
+}
 
 // updateOwners records the current number of owners per key, and reports whether that number has changed. For a new or
 // decoded cursor, it must be called before updateMembers.

@@ -45,6 +45,7 @@ type reader struct {
 	// The following fields are refreshed for each group.
 	view   *cluster.View
 	bucket props.Properties
+	owners int // the result of countOwners
 
 	polls       sync.WaitGroup
 	polled      chan pollResult
@@ -124,11 +125,15 @@ func (r *reader) refresh() error {
 	}
 	view := r.s.cfg.View()
 	isNewRing := r.view == nil || view.Ring != r.view.Ring
-	r.view, r.bucket = view, set.Bucket(r.scope.Type, r.scope.Bucket)
+	bucket := set.Bucket(r.scope.Type, r.scope.Bucket)
+	if isNewRing || bucket != r.bucket {
+		r.owners = countOwners(view.Ring, bucket)
+	}
+	r.view, r.bucket = view, bucket
 	if isNewRing {
 		r.updateMembers(view.Ring)
 	}
-	if r.cursor.updateOwners(view.Ring.EffectiveN(r.bucket.NVal)) {
+	if r.cursor.updateOwners(r.owners) {
 		r.isChanged = true
 	}
 	return checkLosses(r.cursor)
@@ -431,7 +436,9 @@ func (r *reader) readListed(ctx context.Context) (events []*Event) {
 	for i := range changes {
 		changes[i] = &change{key: r.listed[i]}
 	}
-	r.newKeyReader().readKeys(ctx, changes)
+	keys := r.newKeyReader()
+	keys.needsEachZone = r.bucket.HasLocalWrites()
+	keys.readKeys(ctx, changes)
 	r.noteOutcomes(changes)
 	for _, c := range changes {
 		if c.event == nil {

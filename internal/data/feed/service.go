@@ -231,7 +231,7 @@ func (s *Service) Watch(ctx context.Context, o Options) (*Watcher, error) {
 	if w.topic, err = s.enterTopic(scope); err != nil {
 		return nil, err
 	}
-	start.updateOwners(v.Ring.EffectiveN(set.Bucket(scope.Type, scope.Bucket).NVal))
+	start.updateOwners(countOwners(v.Ring, set.Bucket(scope.Type, scope.Bucket)))
 	start.updateMembers(v.Ring)
 	w.state, w.heartbeat = &group{cursor: start}, s.heartbeat.next()
 	if w.goal, err = s.locate(ctx, v, scope, start, isNew); err == nil {

@@ -95,6 +95,7 @@ type planner struct {
 	canWarn bool
 	// isLinearizable says that the bucket's writes never use fallback nodes, so that no hint matters.
 	isLinearizable bool
+	hasLocalWrites bool
 }
 
 type plan struct {
@@ -156,6 +157,9 @@ func (p *planner) cover(partition uint16, hinted []string, unreachable []int, as
 	owners := slices.Clone(p.ring.ReadOwners(partition, p.nVal))
 	slices.SortFunc(owners, func(a, b int) int { return p.rank(a) - p.rank(b) })
 	cover = coverage.Of(owners)
+	if p.hasLocalWrites {
+		cover = coverage.OfZones(p.ring, owners)
+	}
 	otherHints = len(hinted) + len(unreachable)
 	for _, m := range owners {
 		state, member := &p.members[m], &p.ring.Members()[m]

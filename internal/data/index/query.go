@@ -171,6 +171,7 @@ func (r *run) attempt(ctx context.Context, problems map[string]string) error {
 		}
 		return (m + r.turn) % len(members)
 	}}
+	p.hasLocalWrites = v.HasLocalWrites(r.bucketPrefix, r.target.nVal)
 	p.canWarn = r.query.Gaps != nil && (r.hasWarned || !r.hasHits)
 	plan := p.plan(false)
 	if len(plan.gaps) > 0 {

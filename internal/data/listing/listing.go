@@ -90,8 +90,8 @@ func formatRanges(list []uint16) string {
 
 func newIncompleteError(gaps coverage.Gaps, total int) *IncompleteError {
 	e := &IncompleteError{Partitions: gaps.Partitions(), Total: total, Reasons: gaps.Reasons()}
-	if required := gaps[e.Partitions[0]].Required; required > 1 {
-		e.Reasons = append(e.Reasons, fmt.Sprintf("a complete list needs %d owners of each partition", required))
+	if c := gaps[e.Partitions[0]]; c.Required > 1 && !c.HasZones() {
+		e.Reasons = append(e.Reasons, fmt.Sprintf("a complete list needs %d owners of each partition", c.Required))
 	}
 	return e
 }

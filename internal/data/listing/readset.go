@@ -54,9 +54,8 @@ func (s readSet) needsMerge() bool { return s.IsCovered() && !s.isEqual }
 
 // chooseReadSet decides which owners of a partition are read. hinted says whether the listing has
 // found hints in the partition.
-func chooseReadSet(members []ring.Member, owners []int, states []ReplicaState, n int, partition uint16, hinted bool) readSet {
-	cover := coverage.Of(owners)
-	for _, m := range owners {
+func chooseReadSet(members []ring.Member, cover coverage.Cover, states []ReplicaState, n int, partition uint16, hinted bool) readSet {
+	for _, m := range cover.Readable {
 		switch s, name := &states[m], members[m].Name; {
 		case s.Down:
 			cover = cover.Without(m, "member "+name+" is down")
@@ -99,7 +98,7 @@ func (r *run) chooseReadSets(v *cluster.View) {
 			for i, n := range r.nVals {
 				set := &r.readSets[p][i]
 				if round == 0 || set.needsMerge() {
-					*set = chooseReadSet(v.Ring.Members(), v.Ring.ReadOwners(uint16(p), n), r.states, n, uint16(p), hinted)
+					*set = chooseReadSet(v.Ring.Members(), r.fullCover(v, uint16(p), n), r.states, n, uint16(p), hinted)
 				}
 				differ = differ || set.needsMerge() && !hinted
 			}
@@ -108,6 +107,15 @@ func (r *run) chooseReadSets(v *cluster.View) {
 			break
 		}
 	}
+}
+
+// fullCover returns the cover of a partition in which all owners count.
+func (r *run) fullCover(v *cluster.View, partition uint16, n int) coverage.Cover {
+	owners := v.Ring.ReadOwners(partition, n)
+	if v.HasLocalWrites(r.bucketName, n) {
+		return coverage.OfZones(v.Ring, owners)
+	}
+	return coverage.Of(owners)
 }
 
 // refreshStates updates the members' replica states, with root hashes for the given n_vals. It

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
@@ -56,7 +57,7 @@ func TestChooseReadSet(t *testing.T) {
 		{"n=5, two left", []ReplicaState{at(1), down, at(1), down, down}, false, choice{required: 3}},
 	} {
 		owners := []int{0, 1, 2, 3, 4}[:len(c.standing)]
-		set := chooseReadSet(make([]ring.Member, 5), owners, c.standing, 3, 0, c.hinted)
+		set := chooseReadSet(make([]ring.Member, 5), coverage.Of(owners), c.standing, 3, 0, c.hinted)
 		got := choice{required: set.Required}
 		if set.needsMerge() {
 			got = all(set.Required, set.Readable...)

@@ -12,6 +12,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/ring"
 )
 
 // A run is the part of a listing that uses one ring version and one hint window. Each stream has a
@@ -25,7 +26,8 @@ type run struct {
 	nameRange   nameRange
 	view        *cluster.View
 
-	nVals []int // the n_vals whose owners are read
+	bucketName string // the name of the bucket's empty key, or "" in a listing of buckets
+	nVals      []int  // the n_vals whose owners are read
 	coveragePlan
 	hints   hintWindow
 	states  []ReplicaState
@@ -106,6 +108,9 @@ func (c *Coordinator) runWithView(
 		if len(r.nVals) == 0 {
 			r.nVals = []int{q.N}
 		}
+	}
+	if q.Bucket != "" {
+		r.bucketName = ring.Key{Type: q.Type, Bucket: q.Bucket}.Name()
 	}
 	r.assigned = make(map[uint16][]int)
 	r.chooseReadSets(v)
