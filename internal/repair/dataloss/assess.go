@@ -45,8 +45,9 @@ type Risk struct {
 // writeQuorum is the minimum that a bucket's properties require before a write is acknowledged.
 type writeQuorum struct {
 	nVal   int
-	nodes  int // number of distinct nodes
-	owners int // how many of these nodes must be owners; the others may be fallback nodes
+	nodes  int    // number of distinct nodes
+	owners int    // how many of these nodes must be owners; the others may be fallback nodes
+	zone   string // if set, only the nodes of this zone count
 }
 
 // quorumOf computes a bucket's write quorum, given the number of owners that each of its keys has
@@ -54,7 +55,7 @@ type writeQuorum struct {
 func quorumOf(b props.Properties, replicas int) writeQuorum {
 	resolve := func(q props.Quorum) int {
 		switch q {
-		case props.Majority:
+		case props.Majority, props.EachMajority, props.LocalMajority: // assessLocalWrites covers the smaller quorums of the zones.
 			return replicas/2 + 1
 		case props.All:
 			return replicas
@@ -64,7 +65,7 @@ func quorumOf(b props.Properties, replicas int) writeQuorum {
 	// A delete uses rw in place of w.
 	q := writeQuorum{nVal: b.NVal, owners: resolve(b.PW)}
 	copies := func(w props.Quorum) int { return max(resolve(w), resolve(b.EffectiveDW(w))) }
-	q.nodes = max(1, min(copies(b.W), copies(b.RW)), resolve(b.NodeConfirms), q.owners)
+	q.nodes = max(1, min(copies(b.W), copies(b.EffectiveRW())), resolve(b.NodeConfirms), q.owners)
 	if !b.SloppyQuorum {
 		q.owners = q.nodes
 	}
@@ -81,7 +82,11 @@ func quorumOf(b props.Properties, replicas int) writeQuorum {
 // and their fallback nodes. Assess therefore uses that placement, and does not count joining
 // members.
 func Assess(r *ring.Ring, buckets []props.Properties, earlier, lost []Copies) Risk {
-	a := assessment{ring: r, nodes: map[string]bool{}, affected: map[string]bool{}}
+	return newAssessment(r, earlier, lost).assess(buckets)
+}
+
+func newAssessment(r *ring.Ring, earlier, lost []Copies) *assessment {
+	a := &assessment{ring: r, nodes: map[string]bool{}, affected: map[string]bool{}}
 	for _, m := range r.Members() {
 		a.nodes[m.UUID] = m.Status != ring.StatusJoining
 		a.hasLeft = a.hasLeft || m.Status == ring.StatusLeft
@@ -99,9 +104,13 @@ func Assess(r *ring.Ring, buckets []props.Properties, earlier, lost []Copies) Ri
 			a.size++
 		}
 	}
+	return a
+}
+
+func (a *assessment) assess(buckets []props.Properties) Risk {
 	var quorums []writeQuorum
 	for _, b := range buckets {
-		quorums = append(quorums, quorumOf(b, len(previousOwners(r, 0, b.NVal))))
+		quorums = append(quorums, quorumOf(b, len(previousOwners(a.ring, 0, b.NVal))))
 	}
 	slices.SortFunc(quorums, func(x, y writeQuorum) int {
 		return cmp.Or(cmp.Compare(x.nVal, y.nVal), cmp.Compare(x.nodes, y.nodes), cmp.Compare(x.owners, y.owners))
@@ -111,6 +120,9 @@ func Assess(r *ring.Ring, buckets []props.Properties, earlier, lost []Copies) Ri
 		if res := a.assessQuorum(q); res.severity > worst.severity {
 			worst = res
 		}
+	}
+	if worst.severity == None {
+		worst = a.assessLocalWrites(buckets)
 	}
 	return worst.toRisk()
 }
@@ -132,6 +144,8 @@ type assessment struct {
 
 	// hasLeft is true if a member has left. It may still store hints, however few members remain.
 	hasLeft bool
+	// isRemoval is true if the loss can still be avoided.
+	isRemoval bool
 }
 
 // A finding describes the partitions with the highest severity for one write quorum.
@@ -146,22 +160,26 @@ type finding struct {
 func (a *assessment) assessQuorum(q writeQuorum) finding {
 	res := finding{quorum: q}
 	for p := range a.ring.Partitions() {
-		severity, names := a.assessPartition(uint16(p), q)
-		if severity > res.severity {
-			res = finding{quorum: q, severity: severity}
-		}
-		if severity == res.severity && severity > None {
-			res.partitions++
-			res.names = slices.Compact(slices.Sorted(slices.Values(append(res.names, names...))))
-		}
+		severity, names := a.assessPartition(uint16(p), previousOwners(a.ring, uint16(p), q.nVal), q)
+		res.add(q, severity, names)
 	}
 	return res
 }
 
+// add includes the result for one more partition.
+func (res *finding) add(q writeQuorum, severity Severity, names []string) {
+	if severity > res.severity {
+		*res = finding{quorum: q, severity: severity}
+	}
+	if severity == res.severity && severity > None {
+		res.partitions++
+		res.names = slices.Compact(slices.Sorted(slices.Values(append(res.names, names...))))
+	}
+}
+
 // assessPartition returns the severity for one partition and write quorum, and the names of the
 // members involved.
-func (a *assessment) assessPartition(p uint16, q writeQuorum) (Severity, []string) {
-	owners := previousOwners(a.ring, p, q.nVal)
+func (a *assessment) assessPartition(p uint16, owners []int, q writeQuorum) (Severity, []string) {
 	hasFallbacks := q.owners < q.nodes && (a.size > q.nVal || a.hasLeft)
 	lostRecords, lostHints := map[string]string{}, map[string]string{} // names by UUID
 	var ownerIsNew, fallbackIsNew bool
@@ -170,6 +188,9 @@ func (a *assessment) assessPartition(p uint16, q writeQuorum) (Severity, []strin
 			continue
 		}
 		i, member := a.ring.Index(c.Member)
+		if q.zone != "" && member && a.ring.Members()[i].Zone != q.zone {
+			continue
+		}
 		_, inScope := slices.BinarySearch(c.Scope.Partitions, p)
 		switch isOwner := member && slices.Contains(owners, i); {
 		case isOwner && (c.Scope.All || inScope):
@@ -225,6 +246,9 @@ func (res finding) toRisk() Risk {
 		needs := "only 1 node"
 		if res.quorum.nodes > 1 {
 			needs = fmt.Sprintf("%d nodes", res.quorum.nodes)
+		}
+		if res.quorum.zone != "" {
+			needs += " in zone " + res.quorum.zone + " if it uses local_quorum"
 		}
 		return Risk{Possible, fmt.Sprintf("acknowledged writes in %s may exist only on %s, because a write (n_val=%d) is acknowledged when it has reached %s",
 			where, names, res.quorum.nVal, needs)}

@@ -147,3 +147,38 @@ func TestMemberThatHasLeftMayHaveHints(t *testing.T) {
 		t.Errorf("with the default quorums: %+v", risk)
 	}
 }
+
+func TestAssessLocalWrites(t *testing.T) {
+	d := documentOf(8)
+	for i := range d.Members {
+		d.Members[i].Zone = []string{"east", "west"}[i/4]
+	}
+	r := ringOf(t, d)
+	local := func(b *props.Properties) { b.W = props.LocalMajority }
+	each := func(b *props.Properties) { b.W = props.EachMajority }
+	strict := func(b *props.Properties) { b.SloppyQuorum = false }
+	ownerAndHints := append(allDataOf("n1"), Copies{"n2", "n2", Scope{Hints: true}})
+	for name, c := range map[string]struct {
+		bucket          props.Properties
+		lost            []Copies
+		report, removal Severity
+	}{
+		"one member in each zone":      {bucket(6, local), allDataOf("n1 n5"), None, None},
+		"two members of a zone":        {bucket(6, local), allDataOf("n1 n2"), Possible, Possible},
+		"a whole zone":                 {bucket(6, local, strict), allDataOf("n1 n2 n3 n4"), Possible, Possible},
+		"an owner and a fallback node": {bucket(6, local), ownerAndHints, Possible, Possible},
+		"hints that do not count":      {bucket(6, local, strict), ownerAndHints, None, None},
+		"only requests are local":      {bucket(6), allDataOf("n1 n2"), None, Possible},
+		"each_quorum":                  {bucket(6, each), allDataOf("n1 n2"), None, Possible},
+		"a zone's only owner":          {bucket(3, local), allDataOf("n1"), Possible, Possible},
+		"the defaults":                 {bucket(3), allDataOf("n1"), None, None},
+	} {
+		for isRemoval, want := range map[bool]Severity{false: c.report, true: c.removal} {
+			a := newAssessment(r, nil, c.lost)
+			a.isRemoval = isRemoval
+			if got := a.assess([]props.Properties{c.bucket}); got.Severity != want {
+				t.Errorf("%s (removal: %v): %+v, want severity %d", name, isRemoval, got, want)
+			}
+		}
+	}
+}

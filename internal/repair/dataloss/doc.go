@@ -15,6 +15,7 @@
 // document lacks, this node is running on an old copy of its data directory.
 //
 //	assess.go    the rule, as a pure function
+//	zones.go     the rule for writes that a single zone acknowledges
 //	document.go  the document, and how two versions merge
 //	tracker.go   one node's copy of the document, and the events that change it
 package dataloss

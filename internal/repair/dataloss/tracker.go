@@ -213,7 +213,9 @@ func (t *Tracker) RemovalRisk(r *ring.Ring, uuids []string) Risk {
 	if len(lost) == 0 {
 		return Risk{}
 	}
-	return Assess(r, t.cfg.Buckets(), earlier, lost)
+	a := newAssessment(r, earlier, lost)
+	a.isRemoval = true
+	return a.assess(t.cfg.Buckets())
 }
 
 // Forced records that an operator has removed these members with --force, and has thereby accepted
