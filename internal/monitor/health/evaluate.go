@@ -98,6 +98,10 @@ func (e *evaluator) checkMember(m Member) {
 	case !m.Alive:
 		f.Kind, f.What = KindDown, e.describeState(m, "down")
 		f.Do = `start the node, and it will catch up automatically; if it is lost, replace it with "cartwheel serve --replace"`
+		if e.isZoneDown(m.Zone) {
+			f.Do = "no member of zone " + m.Zone + " can be reached, so check the network first, because that zone may still be serving clients; " +
+				"if the zone is lost, see docs/operate/data-centres.md"
+		}
 		if node, nameTaken := e.findReplacement(m.Name); node != "" {
 			f.Do = node + ` is waiting to replace it; run "cartwheel cluster status" to follow the progress`
 		} else if nameTaken {

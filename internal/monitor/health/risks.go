@@ -65,6 +65,7 @@ func Risks(c Cluster) []Finding {
 	rc.checkAccessControl()
 	rc.checkDataSafety()
 	rc.checkReplicaPlacement()
+	rc.checkLocalWrites()
 	rc.checkHostResources()
 	if v := SummarizeVersions(c); v.Mixed {
 		rc.add(Warning, "versions", "the members run different versions: "+v.Text, "finish the rolling upgrade, one member at a time")
@@ -131,10 +132,16 @@ func (rc *riskChecker) checkReplicaPlacement() {
 		rc.add(Warning, "replicas", fmt.Sprintf("the replication factor N is %d, so a key loses the majority of its replicas when a single owner is down", rc.N),
 			"run at least three members, and set n_val to 3 on each bucket while the bucket is still empty")
 	}
-	if replicas := min(rc.N, len(staying)); len(zones) < replicas {
+	replicas := min(rc.N, len(staying))
+	hasLocalWrites := len(rc.LocalWrites) > 0 // Several replicas in one zone are intended then.
+	switch a, b, isColocated := findColocatedPair(staying); {
+	case hasLocalWrites && len(zones) < 3:
+		rc.add(Warning, "zones", "the cluster has only "+humanize.Plural(len(zones), "zone")+
+			", so a zone failure can stop membership changes and all requests that need a majority", "spread the members over 3 zones")
+	case !hasLocalWrites && len(zones) < replicas:
 		rc.add(Warning, "zones", fmt.Sprintf("the %d replicas of each key are in only %s, so a zone failure affects several replicas",
 			replicas, humanize.Plural(len(zones), "zone")), fmt.Sprintf("spread the members over %d zones", replicas))
-	} else if a, b, found := findColocatedPair(staying); found && rc.N > 1 {
+	case isColocated && rc.N > 1:
 		rc.add(Warning, "machine",
 			"several members, including "+a.Name+" and "+b.Name+", run on the same machine ("+a.Host+"); if it fails, a key can lose several replicas",
 			"run each member on its own machine")

@@ -70,6 +70,8 @@ type Cluster struct {
 	Features FeatureUse
 	Members  []Member
 
+	LocalWrites []LocalWrites
+
 	DataLoss   []Incident // incidents that no operator has acknowledged, oldest first
 	Unrepaired []Incident // incidents after which the members have not been in sync yet
 }

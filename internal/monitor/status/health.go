@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/monitor/health"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -28,6 +29,7 @@ func (m *Monitor) Health(ctx context.Context) health.Summary {
 	}
 	c.Changing, c.N, c.Features = !local.Settled, r.N(), m.cfg.Features(r)
 	c.Paused = m.cfg.Membership().Throttle.Paused
+	c.LocalWrites = describeLocalWrites(m.cfg.View())
 	reports := m.collector.collectReports(ctx, local)
 	for _, i := range m.cfg.DataLoss.Unacknowledged() {
 		c.DataLoss = append(c.DataLoss, health.Incident{Member: i.Name, Time: i.Time, Description: i.String()})
@@ -37,6 +39,16 @@ func (m *Monitor) Health(ctx context.Context) health.Summary {
 	}
 	c.Members = m.describeMembers(r, local, reports)
 	return health.EvaluateWithRisks(c)
+}
+
+// describeLocalWrites finds the smallest zone for each n_val that buckets with local writes have.
+func describeLocalWrites(view *quorum.View) (list []health.LocalWrites) {
+	for _, nVal := range view.LocalNVals {
+		if zone, owners := coverage.SmallestZone(view.Ring, nVal); zone != "" {
+			list = append(list, health.LocalWrites{NVal: nVal, Zone: zone, Owners: owners})
+		}
+	}
+	return list
 }
 
 // describeMembers combines the ring, the local snapshot and the members' reports, which are keyed by
