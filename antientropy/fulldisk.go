@@ -31,7 +31,7 @@ func (p *placement) isCopying() bool { return p.view.Ring.Stage() == ring.StageC
 
 // canSkipCopy reports whether a membership change may proceed although this node has not received
 // all writes of a moving partition. That is safe if the node is already an owner, and the number of
-// live owners does not fall.
+// live owners does not fall, unless the local quorums of its zone depend on the copy.
 //
 // Every owner that leaves is then replaced by a new owner, which does receive all writes. So the
 // owners that lack a write after the change also lacked it before, and every read that had to find
@@ -44,7 +44,8 @@ func (p *placement) canSkipCopy(partition uint16) bool {
 		if !slices.Contains(next, p.view.Self) {
 			return false
 		}
-		return r.Gains(p.view.Self, partition, n) || len(next) < r.EffectiveN(n) || slices.ContainsFunc(next, dead)
+		return r.Gains(p.view.Self, partition, n) || len(next) < r.EffectiveN(n) || slices.ContainsFunc(next, dead) ||
+			p.breaksZoneMajority(partition, n)
 	})
 }
 

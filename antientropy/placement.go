@@ -78,14 +78,14 @@ func newPlacement(v *cluster.View, old *placement) *placement {
 }
 
 // isMoving reports whether a membership change is copying the partition, and this node is a next
-// owner for an n_val whose owners change.
+// owner for an n_val whose owners or their zones change.
 func (p *placement) isMoving(partition uint16) bool {
 	r := p.view.Ring
 	return r.Stage() == ring.StageCopying && slices.ContainsFunc(p.view.Levels, func(n int) bool {
 		next := r.Also().Owners(partition, n)
 		// Owners returns the next owners together with those that are leaving.
 		same := len(next) == r.EffectiveN(n) && len(next) == len(r.Owners(partition, n))
-		return !same && slices.Contains(next, p.view.Self)
+		return (!same || p.breaksZoneMajority(partition, n)) && slices.Contains(next, p.view.Self)
 	})
 }
 
