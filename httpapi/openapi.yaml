@@ -1237,12 +1237,12 @@ components:
     bucket: {name: bucket, in: path, required: true, schema: {type: string}}
     key: {name: key, in: path, required: true, schema: {type: string}}
     file: {name: file, in: path, required: true, schema: {type: string}}
-    r: {name: r, in: query, description: The number of replicas that must respond to a read., schema: {$ref: "#/components/schemas/Level"}}
+    r: {name: r, in: query, description: The number of replicas that must respond to a read., schema: {$ref: "#/components/schemas/ZonedLevel"}}
     pr: {name: pr, in: query, description: The number of replicas in the quorum that must be owners of the key rather than fallback nodes., schema: {$ref: "#/components/schemas/Level"}}
-    w: {name: w, in: query, description: The number of replicas that must acknowledge a write., schema: {$ref: "#/components/schemas/Level"}}
-    dw: {name: dw, in: query, description: "The number of replicas that must have stored the write. 0 is treated as 1. If neither the request nor the bucket sets `dw`, it is the smaller of `quorum` and `w` (or `rw` for a delete).", schema: {$ref: "#/components/schemas/Level"}}
+    w: {name: w, in: query, description: The number of replicas that must acknowledge a write., schema: {$ref: "#/components/schemas/ZonedLevel"}}
+    dw: {name: dw, in: query, description: "The number of replicas that must have stored the write. 0 is treated as 1. If neither the request nor the bucket sets `dw`, it is the smaller of `quorum` and `w` (or `rw` for a delete).", schema: {$ref: "#/components/schemas/ZonedLevel"}}
     pw: {name: pw, in: query, description: The number of replicas in the quorum that must be owners of the key rather than fallback nodes., schema: {$ref: "#/components/schemas/Level"}}
-    rw: {name: rw, in: query, description: Sets both `r` and `w` for a delete. It is ignored if `r` or `w` is given., schema: {$ref: "#/components/schemas/Level"}}
+    rw: {name: rw, in: query, description: Sets both `r` and `w` for a delete. It is ignored if `r` or `w` is given., schema: {$ref: "#/components/schemas/ZonedLevel"}}
     node_confirms: {name: node_confirms, in: query, description: The number of distinct nodes that must respond., schema: {$ref: "#/components/schemas/Level"}}
     notfound_ok: {name: notfound_ok, in: query, description: Whether a "not found" response from an owner counts toward `r`., schema: {$ref: "#/components/schemas/Switch"}}
     basic_quorum: {name: basic_quorum, in: query, description: "With `notfound_ok=false`, whether the read returns 404 as soon as a majority of the owners do not have the key.", schema: {$ref: "#/components/schemas/Switch"}}
@@ -1674,12 +1674,14 @@ components:
 
   schemas:
     Level: {description: "A number from 0 to `n_val`, or one of the listed words in lower case. `default` uses the bucket's setting.", anyOf: [{type: integer, minimum: 0}, {type: string, enum: [one, quorum, all, default]}]}
+    ZonedLevel: {description: "Like `Level`. `local_quorum` is a majority of the key's owners in the zone of the receiving node, and `each_quorum` is a majority in every zone.", anyOf: [{type: integer, minimum: 0}, {type: string, enum: [one, quorum, all, local_quorum, each_quorum, default]}]}
     Switch: {type: string, description: The value is case-insensitive., pattern: "^(?i:true|false|default)$"}
     Routes:
       type: object
       required: [ring_version, members, owners]
       additionalProperties: false
       properties:
+        local_quorums: {type: boolean, description: "Present if a bucket or type uses `local_quorum`, so that clients should not leave their zone."}
         ring_version: {type: integer}
         members:
           type: array
@@ -1707,13 +1709,13 @@ components:
         n_val: {type: integer, minimum: 1, maximum: 64}
         allow_mult: {$ref: "#/components/schemas/Bool"}
         last_write_wins: {$ref: "#/components/schemas/Bool"}
-        r: {$ref: "#/components/schemas/PropertyLevel"}
+        r: {$ref: "#/components/schemas/ZonedPropertyLevel"}
         pr: {$ref: "#/components/schemas/PropertyLevel"}
-        w: {$ref: "#/components/schemas/PropertyLevel"}
-        dw: {description: "If `dw` is not set, it is shown as `quorum`, but it never exceeds `w`. Set it to `default` to unset it.", anyOf: [{$ref: "#/components/schemas/PropertyLevel"}, {type: string, enum: [default]}]}
+        w: {$ref: "#/components/schemas/ZonedPropertyLevel"}
+        dw: {description: "If `dw` is not set, it is shown as `quorum`, but it never exceeds `w`. Set it to `default` to unset it.", anyOf: [{$ref: "#/components/schemas/ZonedPropertyLevel"}, {type: string, enum: [default]}]}
         dw_follows_w: {type: boolean, description: "A derived property that is true while neither the bucket nor its type sets `dw`. If a client sends it back as true together with `dw` as `quorum`, `dw` stays unset."}
         pw: {$ref: "#/components/schemas/PropertyLevel"}
-        rw: {$ref: "#/components/schemas/PropertyLevel"}
+        rw: {$ref: "#/components/schemas/ZonedPropertyLevel"}
         node_confirms: {$ref: "#/components/schemas/PropertyLevel"}
         notfound_ok: {$ref: "#/components/schemas/Bool"}
         basic_quorum: {$ref: "#/components/schemas/Bool"}
@@ -1726,6 +1728,7 @@ components:
         indexes: {description: "An object that maps up to 16 fields to their `IndexPointers`, or null to remove the declarations. A value that an older version has stored can be any JSON, and has no effect."}
         changes: {description: "How long the change feed keeps changes, in seconds or as a duration such as 24h. With 0, the feed is off. A value that an older version has stored can be any JSON, and has no effect."}
         hll_precision: {description: "With the data type `hll`, an integer from 4 to 16 (default 14) that can be lowered but never raised. Otherwise any value is stored, without effect."}
+    ZonedPropertyLevel: {anyOf: [{type: integer, minimum: 0}, {type: string, enum: [one, quorum, all, local_quorum, each_quorum]}]}
     PropertyLevel: {anyOf: [{type: integer, minimum: 0}, {type: string, enum: [one, quorum, all]}]}
     Bool: {description: "Responses always use a JSON boolean. Requests may also use the strings \"true\" and \"false\", or a number, where any number above 0 is true.", anyOf: [{type: boolean}, {type: string, enum: ["true", "false"]}, {type: integer}]}
     Names:

@@ -5,7 +5,9 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"net/http"
+	"slices"
 
+	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
 	"cartwheel/ring"
 )
@@ -24,6 +26,8 @@ type routesResponse struct {
 	RingVersion uint64        `json:"ring_version"`
 	Members     []routeMember `json:"members"`
 	Owners      [][]int       `json:"owners"` // by partition, as indices into Members
+	// LocalQuorums tells clients to stay with their endpoints, whose zone determines the quorums of some bucket.
+	LocalQuorums bool `json:"local_quorums,omitempty"`
 }
 
 type routeMember struct {
@@ -47,6 +51,9 @@ func (g *Group) getRoutes(c *web.Context, _ *http.Request) *web.Error {
 		return web.NotReady()
 	}
 	v := routesResponse{RingVersion: current.Version(), Owners: make([][]int, current.Partitions())}
+	v.LocalQuorums = slices.ContainsFunc(g.cfg.Properties.Set().InUse(), func(b props.Properties) bool {
+		return slices.Contains([]props.Quorum{b.R, b.W, b.DW, b.RW}, props.LocalMajority)
+	})
 	for _, m := range current.Members() {
 		now := s.Members[m.UUID]
 		member := routeMember{Name: m.Name, ID: memberID(current, m.UUID)}
