@@ -159,6 +159,8 @@
 // and sends the first attempt of each request for a key to an owner of that key. It does the same
 // for a batch if one member owns all of its keys. Retries and all other requests go to the endpoints.
 // So does a request for which no owner is usable, or for which the table is missing or stale.
+// A request with [LocalQuorum] must stay in the zone of the endpoints, so it is not routed. If the
+// table says that a bucket has such a quorum as a property, no request is routed.
 //
 // A member becomes usable when a background check has reached it, and stays usable until a request
 // to it fails. Unreachable addresses therefore delay no calls. On each new connection, the member

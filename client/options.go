@@ -11,6 +11,7 @@ import (
 //
 // R, PR, W, PW, DW, RW and NodeConfirms are a number such as "2", or one of "one", "quorum", "all"
 // and "default". NotFoundOK, BasicQuorum and SloppyQuorum are "true", "false" or "default".
+// R, W, DW and RW also accept [LocalQuorum] and [EachQuorum].
 //
 // If neither the request nor the bucket sets DW, it is the smaller of a quorum and W (RW for a
 // delete). Setting W to "1" is therefore enough to have a write acknowledged by a single replica.

@@ -80,6 +80,11 @@ func (b bucketInfo) kindOf(cl *call) RequestKind {
 	return WriteRequest
 }
 
+// hasLocalQuorum reports whether the call's own quorums tie it to the zone of the endpoints.
+func (cl *call) hasLocalQuorum() bool {
+	return slices.ContainsFunc([]string{"r", "w", "dw", "rw"}, func(name string) bool { return cl.query.Get(name) == LocalQuorum })
+}
+
 // usableOwners appends the usable members that own all keys of a call to dst, best first. It starts a refresh if one is
 // due. r may be nil.
 func (r *router) usableOwners(dst []int, cl *call) (*memberSet, []int) {
@@ -94,7 +99,7 @@ func (r *router) usableOwners(dst []int, cl *call) (*memberSet, []int) {
 	}
 	routes, members, stale, bucket := r.routes, r.members, r.stale, r.buckets[Bucket{key.Type, key.Bucket}]
 	r.mu.Unlock()
-	if routes == nil || stale {
+	if routes == nil || stale || routes.LocalQuorums || cl.hasLocalQuorum() {
 		return nil, nil
 	}
 	dst = routes.AppendCoordinators(dst, key, bucket.n, bucket.kindOf(cl))

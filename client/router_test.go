@@ -23,7 +23,9 @@ const ownerAddr = "127.0.0.1:19899"
 // routedNet has the endpoint "entry:80", and a member at ownerAddr that owns every key.
 type routedNet struct {
 	pipeNet
-	failsChecks atomic.Bool // the owner does not identify itself
+	failsChecks  atomic.Bool   // the owner does not identify itself
+	localQuorums atomic.Bool   // a bucket has a local quorum
+	quorum       client.Quorum // for checkPut
 
 	mu      sync.Mutex
 	failure http.HandlerFunc // if not nil, handles the owner's writes
@@ -36,7 +38,8 @@ func newRoutedNet(t *testing.T) *routedNet {
 	handler := func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/cluster/routes":
-			fmt.Fprint(w, `{"ring_version":1,"members":[{"name":"owner","id":"1","http":"`+ownerAddr+`","up":true}],"owners":[[0]]}`)
+			fmt.Fprint(w, `{"local_quorums":`, n.localQuorums.Load(),
+				`,"ring_version":1,"members":[{"name":"owner","id":"1","http":"`+ownerAddr+`","up":true}],"owners":[[0]]}`)
 		case "/cluster/identity":
 			if n.failsChecks.Load() {
 				w.WriteHeader(http.StatusServiceUnavailable)
@@ -70,7 +73,7 @@ func (n *routedNet) checkPut(t *testing.T, c *client.Client, failure http.Handle
 	n.mu.Lock()
 	n.failure, n.writes = failure, nil
 	n.mu.Unlock()
-	_, err := c.Put(t.Context(), key, client.Value{Body: []byte("v")}, client.PutOptions{})
+	_, err := c.Put(t.Context(), key, client.Value{Body: []byte("v")}, client.PutOptions{Quorum: n.quorum})
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err != nil || !slices.Equal(n.writes, want) {
@@ -118,4 +121,20 @@ func TestMembersAreDialedWithOlderHooks(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLocalQuorumsAreNotRouted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newRoutedNet(t)
+		httpClient, closeIdle := n.client()
+		t.Cleanup(closeIdle)
+		c := newClient(t, client.Config{Endpoints: []string{"http://entry:80"}, HTTPClient: httpClient, RingAware: true})
+		n.quorum.W = client.LocalQuorum
+		n.checkPut(t, c, nil, "entry:80")
+		n.quorum.W = ""
+		n.checkPut(t, c, nil, ownerAddr)
+		n.localQuorums.Store(true)
+		time.Sleep(time.Minute)
+		n.checkPut(t, c, nil, "entry:80")
+	})
 }

@@ -18,6 +18,8 @@ type Routes struct {
 	Members     []RouteMember `json:"members"`
 	// Owners has the owners of each partition as indices into Members, in the order of the preference list.
 	Owners [][]int `json:"owners"`
+	// LocalQuorums says that the properties of some bucket use [LocalQuorum], whose meaning depends on the coordinator's zone.
+	LocalQuorums bool `json:"local_quorums,omitempty"`
 }
 
 // RouteMember is one member in a routing table.

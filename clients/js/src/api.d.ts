@@ -47,7 +47,7 @@ export interface Session extends Database {
 
 /** An integer is a `bigint` only if a `number` could round it. */
 export type Integer = number | bigint;
-export type Quorum = number | "one" | "quorum" | "all" | (string & {});
+export type Quorum = number | "one" | "quorum" | "all" | "local_quorum" | "each_quorum" | (string & {});
 
 /** The client passes these values to the server unchanged. */
 export interface Quorums {

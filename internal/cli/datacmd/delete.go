@@ -69,7 +69,7 @@ See docs/develop/expiry-and-deletes.md and docs/develop/linearizable.md.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&opts.Context, "context", "", "context from an earlier get; only the values that the get returned are deleted")
-	f.StringVar(&opts.RW, "rw", "", "quorum for both the read and the write of the delete, unless --r or --w is set"+cmdutil.QuorumHelp)
+	f.StringVar(&opts.RW, "rw", "", "quorum for both the read and the write of the delete, unless --r or --w is set"+cmdutil.ZoneQuorumHelp)
 	f.BoolVarP(&verbose, "verbose", "v", false, "print the receipt, which shows how many replicas acknowledged the write")
 	addIfVersionFlag(f, &opts.IfVersion)
 	addRequestIDFlag(f, &opts.RequestID)

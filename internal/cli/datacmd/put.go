@@ -92,7 +92,7 @@ See docs/concepts/vector-clocks.md and docs/develop/linearizable.md.`,
 					return err
 				}
 				if obj.Version == 0 { // A consistent type has no siblings.
-					warnOfSiblings(cmd, c, key)
+					warnOfSiblings(cmd, c, key, obj.Receipt)
 				}
 				return nil
 			})
@@ -119,8 +119,12 @@ const siblingCheckTimeout = 2 * time.Second
 
 // hasSiblings reports whether a key has siblings. If the bucket's read quorum is not available, which is likely after a write
 // with --w 1, it reads a single replica. It returns false if that fails too.
-func hasSiblings(ctx context.Context, c *client.Client, key client.Key) bool {
-	for _, quorum := range []client.Quorum{{}, {R: "1", PR: "0", NodeConfirms: "0"}} {
+func hasSiblings(ctx context.Context, c *client.Client, key client.Key, written client.Receipt) bool {
+	var usual client.Quorum
+	if written.Zones != "" {
+		usual.R = client.LocalQuorum // The check must not make a local write wait for another zone.
+	}
+	for _, quorum := range []client.Quorum{usual, {R: "1", PR: "0", NodeConfirms: "0"}} {
 		attempt, cancel := context.WithTimeout(ctx, siblingCheckTimeout)
 		obj, err := c.Head(attempt, key, client.GetOptions{Quorum: quorum})
 		cancel()
@@ -136,8 +140,8 @@ func hasSiblings(ctx context.Context, c *client.Client, key client.Key) bool {
 
 // warnOfSiblings reads the key after a successful write, and warns if it has siblings. It prints
 // nothing if the read fails.
-func warnOfSiblings(cmd *cobra.Command, c *client.Client, key client.Key) {
-	if hasSiblings(cmd.Context(), c, key) {
+func warnOfSiblings(cmd *cobra.Command, c *client.Client, key client.Key, written client.Receipt) {
+	if hasSiblings(cmd.Context(), c, key, written) {
 		output.Warn(cmd.ErrOrStderr(), "cartwheel: %s now has siblings, because this write's context was missing or out of date; "+
 			`see "cartwheel get --help" for how to resolve them`, output.Printable(key.String()))
 	}

@@ -192,7 +192,8 @@ function parseReceipt(header) {
 export function describeReceipt({ receipt, elapsedMs }, kind) {
   if (!receipt) return "";
   const nodes = receipt.fallbacks ? `${plural(receipt.primaries, "owner")} and ${plural(receipt.fallbacks, "fallback node")}` : `${receipt.primaries} of ${plural(receipt.n, "replica")}`;
-  return `${kind === "read" ? "Read from" : "Acknowledged by"} ${nodes} in ${formatMillis(elapsedMs).replace(" ", "\u00a0")}.`;
+  const zones = receipt.zones ? ` (${String(receipt.zones).replace(/[:,]/g, "$& ")})` : "";
+  return `${kind === "read" ? "Read from" : "Acknowledged by"} ${nodes}${zones} in ${formatMillis(elapsedMs).replace(" ", "\u00a0")}.`;
 }
 
 /** @type {(response: ApiResponse) => import("./values.js").Value[]} Returns the value of a read, or the siblings in a multipart body. */

@@ -3,7 +3,7 @@
 import { curlCommand, decodeUTF8, describeFailure, describeReceipt, isLinearizable, sendRequest } from "./api.js";
 import { recordWrite } from "./causality.js";
 import { commandBox, h, memo } from "./dom.js";
-import { scheduleRender } from "./state.js";
+import { scheduleRender, zoneQuorums } from "./state.js";
 import { renderingOf } from "./values.js";
 
 /**
@@ -170,7 +170,7 @@ function optionFields(object) {
 
 /** @type {(replicas: number) => HTMLElement[]} The fields for W and DW. */
 export function quorumFields(replicas) {
-  const levels = ["", ...Array.from({ length: replicas }, (_, i) => String(i + 1)), "quorum", "all"];
+  const levels = ["", ...Array.from({ length: replicas }, (_, i) => String(i + 1)), "quorum", "all", ...zoneQuorums()];
   const select = (label, name, help) => {
     if (!levels.includes(quorums[name])) quorums[name] = "";
     return h("label", { title: help }, label, h("select", { name, onchange(event) { quorums[name] = event.currentTarget.value; scheduleRender(); } },

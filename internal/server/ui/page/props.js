@@ -5,7 +5,7 @@ import { BUILT_IN_TYPES, TYPE_LABELS } from "./datatypes.js";
 import { commandBox, h } from "./dom.js";
 import { scheduleRender } from "./state.js";
 
-const QUORUMS = ["one", "quorum", "all"], BOOLEANS = [true, false];
+const QUORUMS = ["one", "quorum", "all", "local_quorum", "each_quorum"], BOOLEANS = [true, false];
 
 /** For each property, its label and either its choices or the type of its input field. */
 const PROPERTIES = {

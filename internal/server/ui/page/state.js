@@ -82,3 +82,6 @@ export function setState(change) {
   Object.assign(state, change);
   scheduleRender();
 }
+
+/** @type {() => string[]} Returns the quorums that count zones, if the members have zones. */
+export const zoneQuorums = () => state.cluster?.members.some((m) => m.zone) ? ["local_quorum", "each_quorum"] : [];
