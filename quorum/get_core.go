@@ -324,6 +324,6 @@ func (g *getCore) unsatisfiedError() *UnsatisfiedError {
 func (g *getCore) buildReceipt() Receipt {
 	t := g.countVotes()
 	receipt := t.toReceipt()
-	receipt.Zones = g.route.describeZones(g.hasReplyInZone)
+	receipt.Zones = g.route.describeZones(receipt, g.hasReplyOf)
 	return g.route.completeReceipt(receipt)
 }

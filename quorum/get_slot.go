@@ -130,11 +130,10 @@ func (g *getCore) countZones() (shortfall, outcome) {
 	})
 }
 
-// hasReplyInZone reports whether the owner has replied, or a fallback node for it in the same zone.
-func (g *getCore) hasReplyInZone(owner int) bool {
+// hasReplyOf reports whether the owner has replied.
+func (g *getCore) hasReplyOf(owner int) bool {
 	return slices.ContainsFunc(g.replicas, func(c readReplica) bool {
-		hasReplied := c.state == stateFound || c.state == stateNotFound
-		return hasReplied && int(g.replicas[c.slot].member) == owner && g.route.sharesFallbacks(int(c.member), owner)
+		return int(c.member) == owner && (c.state == stateFound || c.state == stateNotFound)
 	})
 }
 

@@ -18,9 +18,9 @@ import (
 //
 // Put returns when the quorums are met or can no longer be met, when the timeout expires, or when
 // ctx is done. Replica calls continue after Put has returned, so the write may become visible even
-// after an error. It is certainly not applied after a *LevelError, a *ZoneError, a *RefusedError, ErrNotReady,
-// ErrOverloaded, an *UnsatisfiedError without Written, or an ErrClosed that rejected the request
-// before it started.
+// after an error. It is certainly not applied after a *LevelError, a *ZoneError, a *RefusedError,
+// ErrNotReady, ErrOverloaded, an *UnsatisfiedError without Written, or an ErrClosed that rejected
+// the request before it started.
 //
 // After an error, the Receipt holds as much as is known.
 func (c *Coordinator) Put(ctx context.Context, r PutRequest) (PutResult, error) {

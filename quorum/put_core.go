@@ -239,7 +239,7 @@ func (p *putCore) unsatisfiedError(s shortfall) *UnsatisfiedError {
 func (p *putCore) buildReceipt() Receipt {
 	t := p.tallyPlacement(p.slots[:len(p.route.owners)], p.quorums)
 	receipt := t.toReceipt()
-	receipt.Zones = p.route.describeZones(func(owner int) bool { return p.voteOf(p.slots, owner, writeQuorums{w: 1}) == quorumMet })
+	receipt.Zones = p.route.describeZones(receipt, func(owner int) bool { return p.voteOf(p.slots, owner, writeQuorums{w: 1}) == quorumMet })
 	return p.route.completeReceipt(receipt)
 }
 

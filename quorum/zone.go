@@ -164,8 +164,8 @@ func (r *route) hasVote(slot int) bool {
 	return slot < len(r.owners) || r.other != nil && slices.Contains(r.other.owners, r.writeOwners()[slot])
 }
 
-// describeZones returns the value of Receipt.Zones. hasReplied reports whether an owner's slot has a reply.
-func (r *route) describeZones(hasReplied func(owner int) bool) string {
+// describeZones returns the Zones of a tally's receipt. hasReplied reports whether an owner's slot has a reply.
+func (r *route) describeZones(tallied Receipt, hasReplied func(owner int) bool) string {
 	if r.zones == nil {
 		return ""
 	}
@@ -176,6 +176,9 @@ func (r *route) describeZones(hasReplied func(owner int) bool) string {
 			count++
 		}
 		replies[r.zoneOf(owner)] = count
+	}
+	if zone := r.localZone(); zone != "" {
+		replies[zone] = tallied.Replicas
 	}
 	fields := slices.Sorted(maps.Keys(replies))
 	for i, zone := range fields {

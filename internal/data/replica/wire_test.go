@@ -85,7 +85,12 @@ func TestForwardRoundTrip(t *testing.T) {
 	tombstone.Deleted, tombstone.Value, tombstone.Meta, tombstone.Context = true, []byte{}, nil, nil
 	strict := newForwardedPut()
 	strict.Sloppy = false
-	for _, p := range []quorum.PutRequest{newForwardedPut(), tombstone, strict} {
+	local := newForwardedPut()
+	local.R, local.W, local.Zone = quorum.LevelEachQuorum, quorum.LevelLocalQuorum, "east"
+	if encodeLevel(local.W) != 1<<31+2 || encodeLevel(local.R) != 1<<31+3 {
+		t.Error("the codes of the levels with zones have changed")
+	}
+	for _, p := range []quorum.PutRequest{newForwardedPut(), tombstone, strict, local} {
 		for _, want := range []bool{false, true} {
 			got, asFallback, err := decodeForward(transport.Join(encodeForward(&p, want)), time.Second)
 			if err != nil || !reflect.DeepEqual(got, p) || asFallback != want {
@@ -107,6 +112,7 @@ func TestResultRoundTrip(t *testing.T) {
 	for _, want := range []error{
 		quorum.ErrTimeout, quorum.ErrNotReady, quorum.ErrOverloaded, quorum.ErrClosed,
 		&quorum.UnsatisfiedError{Level: "PW", Got: 1, Want: 2, Written: true, Receipt: receipt},
+		&quorum.UnsatisfiedError{Level: "W", Want: 2, Receipt: quorum.Receipt{Lossy: true, Zones: "east:3,west:0"}},
 		&quorum.UnsatisfiedError{Level: "DW", Want: 1, Receipt: receipt, Causes: []error{
 			&quorum.RefusedError{Reason: quorum.StorageDown, Text: "the disk is full"},
 			&quorum.RefusedError{Reason: quorum.Unreachable, Text: "gone"},
