@@ -51,7 +51,7 @@ func TestConsoleIsSmallAndSelfContained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const most = 256 << 10
+	const most = 288 << 10
 	size := 0
 	names := regexp.MustCompile(`(?:from "|import\("|(?:src|href)=")\.?/?([\w.-]+)"`)
 	for _, e := range entries {

@@ -213,11 +213,16 @@ export function parseValues(response) {
       const colon = line.indexOf(":");
       if (colon > 0) headers.append(line.slice(0, colon), line.slice(colon + 1).trim());
     }
-    values.push({ tag: (headers.get("Etag") || "").replaceAll('"', ""), type: headers.get("Content-Type") || "", time: Date.parse(headers.get("Last-Modified")), expires: headers.get("X-Cartwheel-Expires"), meta: metadataHeaders(headers), data: response.data.slice(bodyStart, end) });
+    values.push({ tag: (headers.get("Etag") || "").replaceAll('"', ""), type: headers.get("Content-Type") || "", time: Date.parse(headers.get("Last-Modified")), expires: headers.get("X-Cartwheel-Expires"), meta: metadataHeaders(headers),
+      encoding: headers.get("Content-Encoding"), data: response.data.slice(bodyStart, end) });
     offset = end;
   }
   return values;
 }
 
-/** @type {(headers: Headers) => [string, string][]} Returns the headers with user metadata and index entries. */
-const metadataHeaders = (headers) => [...headers].filter(([name]) => /^x-riak-(meta|index)-/.test(name));
+/** @type {(headers: Headers) => [string, string][]} Returns the headers with user metadata, index terms and links. */
+function metadataHeaders(headers) {
+  const metadata = [...headers].filter(([name]) => /^x-riak-(meta|index)-/.test(name));
+  const links = headers.get("Link")?.match(/<[^>]*>; riaktag="[^"]*"/g);
+  return links ? [...metadata, ["link", links.join(", ")]] : metadata;
+}

@@ -3,6 +3,7 @@
 import { curlCommand, decodeUTF8, describeFailure, describeReceipt, isLinearizable, sendRequest } from "./api.js";
 import { recordWrite } from "./causality.js";
 import { commandBox, h, memo } from "./dom.js";
+import { isJSON, mergeMetadata, suggestMerge } from "./merge.js";
 import { scheduleRender, zoneQuorums } from "./state.js";
 import { renderingOf } from "./values.js";
 
@@ -19,6 +20,7 @@ import { renderingOf } from "./values.js";
  * @property {boolean} keepExpiry Whether a write without a TTL keeps the expiry time of the values that it replaces.
  * @property {boolean} blind Whether the write is sent without a context.
  * @property {boolean} crlf Whether the value has Windows line endings, which a textarea does not preserve.
+ * @property {boolean} [needsChoice] Whether the user must choose a sibling before anything can be written.
  * @property {boolean} [edited] Whether the user has changed the draft.
  * @property {string} [notEditable] Why the value cannot be edited as text.
  * @property {Blob} [file] The value to write instead of the text.
@@ -54,7 +56,7 @@ export const savedDraft = (path) => unsaved.get(path) || null;
 function newDraft(content, sources) {
   const notEditable = sources.some((value) => renderingOf(value).binary) ? "binary" : content.text.length > MAX_EDITED_CHARACTERS ? "too large" : "";
   const crlf = /\r\n/.test(content.text) && !/[^\r]\n/.test(content.text);
-  return { ...content, ...(notEditable && { text: "", origin: "", notEditable }), id: String(++draftsCreated), ttl: "", keepExpiry: true, blind: false, crlf };
+  return { ...content, ...(notEditable && !content.needsChoice && { text: "", origin: "", notEditable }), id: String(++draftsCreated), ttl: "", keepExpiry: true, blind: false, crlf };
 }
 
 /**
@@ -109,9 +111,10 @@ function buildRequest(object, method) {
   const { draft, read, path } = object, context = read.headers.get("X-Riak-Vclock"), url = isLinearizable(read) ? path : withQuorums(path);
   if (method === "DELETE") return { url, headers: context ? { "X-Riak-Vclock": context } : {} };
   const expires = draft.ttl ? `+${draft.ttl}` : draft.keepExpiry && currentExpiry(object);
+  const encoding = draft.file && !draft.file.name && draft.sibling.encoding; // A file without a name has the bytes of the sibling.
   const headers = {
-    "Content-Type": draft.type, ...(expires && { "X-Cartwheel-Expires": expires }),
-    ...Object.fromEntries(sourcesOf(object).flatMap((value) => value.meta)), ...(context && !draft.blind && { "X-Riak-Vclock": context }),
+    "Content-Type": draft.type, ...(expires && { "X-Cartwheel-Expires": expires }), ...(encoding && { "Content-Encoding": encoding }),
+    ...mergeMetadata(sourcesOf(object)), ...(context && !draft.blind && { "X-Riak-Vclock": context }),
   };
   return { url, headers, body: draft.notEditable ? draft.file || new Blob() : draft.text };
 }
@@ -140,11 +143,6 @@ function describeConflict(response) {
   if (response.status !== 412 || !isLinearizable(response)) return "";
   const version = response.headers.get("X-Cartwheel-Version");
   return `Nothing was changed, because the key ${version ? `now has version ${version}` : "no longer has a value"}. Refresh to see its current state, and then try again. Your edits are kept.`;
-}
-
-/** @type {(content: string) => boolean} */
-function isJSON(content) {
-  try { JSON.parse(content); return true; } catch { return false; }
 }
 
 /** @type {(object: OpenObject) => unknown} The textarea, or a file chooser for a value that cannot be edited as text. */
@@ -207,7 +205,12 @@ function actionButtons(object, canWrite) {
  * @returns {HTMLElement}
  */
 export function editorPanel(object) {
-  const { values, suggestion, headers, receipt } = object.read, draft = object.draft ||= newDraft(suggestion, values);
+  const { values, headers, receipt } = object.read;
+  object.draft ||= newDraft(suggestMerge(values), values);
+  const { draft } = object;
+  if (draft.needsChoice) {
+    return h("section", { class: "editor" }, h("h2", {}, "Merge the siblings"), h("p", {}, draft.origin), actionButtons(object, false));
+  }
   const validTTL = !draft.ttl || TTL_SYNTAX.test(draft.ttl), expiry = !draft.ttl && currentExpiry(object);
   const method = object.confirmingDelete ? "DELETE" : "PUT", { url, ...request } = buildRequest(object, method);
   const linearizableHelp = draft.blind ? "Without a context, the write overwrites any value." : "The write succeeds only if the key has not changed since you read it.";

@@ -5,7 +5,6 @@ import { causalityPanel } from "./causality.js";
 import { COUNTER_CONTENT_TYPE, fetchDataType, legacyCounter, readTyped } from "./datatypes.js";
 import { h, memo } from "./dom.js";
 import { chooseSibling, editorPanel, savedDraft } from "./editor.js";
-import { suggestMerge } from "./merge.js";
 import { fetchExplanation, replicasPanel } from "./replicas.js";
 import { scheduleRender, state } from "./state.js";
 import { typedPanel } from "./typed.js";
@@ -18,11 +17,23 @@ const EXPLAIN_INTERVAL = 1900;
 /** @type {import("./replicas.js").Quorums} These settings stay when the user opens another key. */
 const quorums = { mode: "read", r: 2, w: 2, strict: false };
 
+/**
+ * Reads the stored values of a key. The bucket's "resolve" rule would hide siblings that a write then replaces.
+ * @type {(path: string, query: string) => Promise<import("./api.js").ApiResponse & {resolveRule?: string}>}
+ */
+async function readSiblings(path, query) {
+  const options = { headers: { Accept: "multipart/mixed, */*;q=0.5" } };
+  const response = await sendRequest("GET", path + query, options);
+  const resolveRule = response.receipt?.resolved;
+  if (!resolveRule) return response;
+  return { ...await sendRequest("GET", `${path}${query ? `${query}&` : "?"}resolve=siblings`, options), resolveRule };
+}
+
 /** The state of the key that is open. A late response updates its own instance, never the next key's. */
 export class OpenObject {
   /**
    * The last successful read, or else the first failed one. The read of a data type has "typed" instead of values.
-   * @type {?(import("./api.js").ApiResponse & {values: import("./values.js").Value[], suggestion: import("./merge.js").Suggestion,
+   * @type {?(import("./api.js").ApiResponse & {values: import("./values.js").Value[], resolveRule?: string,
    *   typed?: ?import("./datatypes.js").TypedValue, versions?: ?string})}
    */
   read = null;
@@ -59,8 +70,8 @@ export class OpenObject {
     const ok = isConclusive(response);
     this.readError = ok ? "" : errorMessage(response);
     if (ok || !this.read) {
-      const read = { values: [], ...response, versions: versionsOf(this.explanation) };
-      Object.assign(this, { dataType, read: { ...read, suggestion: await suggestMerge(this.path + query, read) } });
+      this.dataType = dataType;
+      this.read = { values: [], ...response, versions: versionsOf(this.explanation) };
       if (!this.draft?.edited) this.draft = null;
     }
     scheduleRender();
@@ -76,7 +87,7 @@ export class OpenObject {
     const { dataType, failure } = this.dataType && !this.dataType.legacy ? this : await fetchDataType(this.place);
     if (failure) return failure;
     if (dataType) return { ...await readTyped(dataType, query), dataType };
-    const response = await sendRequest("GET", this.path + query, { headers: { Accept: "multipart/mixed, */*;q=0.5" } });
+    const response = await readSiblings(this.path, query);
     const values = response.status === 200 || response.status === 300 ? parseValues(response) : [], counter = legacyCounter(this.path);
     if (response.status === 404 && (this.wantsCounter || this.updater.isBlocked)) return { ...response, typed: {}, dataType: counter };
     if (this.place.type === "default" && values.length && values.every((value) => value.type === COUNTER_CONTENT_TYPE)) {
@@ -122,9 +133,9 @@ const isConclusive = ({ status }) => status > 0 && status < 500 && status !== 40
 
 /** @returns {string} */
 function describeRead() {
-  const { status, headers, receipt, typed, values: { length } } = object.read;
+  const { status, headers, receipt, resolveRule, typed, values: { length } } = object.read;
   if (typed?.value != null) return "";
-  if (receipt?.resolved) return `This key has siblings, which the read has merged with the rule “${receipt.resolved}”.`;
+  if (resolveRule && length > 1) return `This key has ${length} siblings, which other clients receive merged with the rule “${resolveRule}”.`;
   if (length && isLinearizable(object.read)) return `This key is linearizable, and has version ${headers.get("X-Cartwheel-Version")}.`;
   if (length) return length > 1 ? `This key has ${length} siblings.` : "This key has one value.";
   if (status !== 404 || !receipt && !typed) return `The key could not be read: ${errorMessage(object.read)}`;
@@ -139,7 +150,7 @@ const versionsOf = (explanation) => explanation && explanation.live.filter((vers
 /** @returns {boolean} Whether the replicas now have other values than the last read returned. */
 function hasChanged() {
   const { explanation, read } = object;
-  if (!explanation || !isConclusive(read) || read.receipt?.resolved) return false; // a resolved value matches none of the stored versions
+  if (!explanation || !isConclusive(read)) return false;
   if (object.dataType) return !object.updater.busy && read.versions != null && read.versions !== versionsOf(explanation);
   const visible = read.receipt?.lossy ? explanation.live.slice(-1) : explanation.live;
   const vtags = visible.filter((version) => !version.deleted).map((version) => version.vtag);

@@ -7,7 +7,8 @@ import { coordinatorOf } from "./replicas.js";
 import { colourClass } from "./state.js";
 
 /**
- * @typedef {{tag: string, type: string, time: number, expires: ?string, meta: [string, string][], data: Uint8Array}} Value A value from a read.
+ * @typedef {{tag: string, type: string, time: number, expires: ?string, meta: [string, string][], data: Uint8Array, encoding?: ?string}} Value
+ *   A value from a read. Only a sibling can have an encoding, because the browser decompresses a single value.
  * @typedef {{text: string, truncated?: boolean, binary?: boolean}} Rendering
  */
 

@@ -64,6 +64,7 @@ func TestConsoleDataBrowser(t *testing.T) {
 	p.awaitTextIn(cellSelector("user-10", "Expires"), "in 2 h")
 	p.changeProperties(node)
 	p.checkSingleReplica(node.HTTP)
+	p.checkMergedHeaders(node.HTTP)
 	p.expectNoBrowserErrors(failedRequestMessage)
 }
 
@@ -139,6 +140,9 @@ func (p *console) checkSingleReplica(address string) {
 	p.click("scores")
 	p.click("top")
 	p.awaitText("merged with the rule “max”")
+	p.awaitTextIn(".editor", "No merge is suggested")
+	p.WaitUntil("a disabled button", `document.querySelector(".editor .main").disabled`, e2e.ShortTimeout)
+	p.Screenshot("conflict")
 	p.awaitTextIn(".replicas", "Read with R = 1")
 	p.WaitUntil("no notice of a change", `!document.querySelector(".notice")`, e2e.ShortTimeout)
 }
@@ -148,5 +152,23 @@ func (p *console) expectExpiry(address, path string, ttl time.Duration) {
 	expires, err := time.Parse(time.RFC3339, p.mustSend(http.MethodGet, address, path, "").Get("X-Cartwheel-Expires"))
 	if left := time.Until(expires); err != nil || left > ttl || left < ttl-5*time.Minute {
 		p.t.Errorf("%s expires at %v (%v), want in %v", path, expires, err, ttl)
+	}
+}
+
+// checkMergedHeaders checks that a merge keeps the index terms and the links of all siblings.
+func (p *console) checkMergedHeaders(address string) {
+	const path = "/buckets/lists/keys/k"
+	items := []string{"milk", "eggs"}
+	for _, item := range items {
+		p.mustPut(address, path, item, "X-Riak-Index-item_bin", item, "Link", "</buckets/items/keys/"+item+`>; riaktag="has"`)
+	}
+	browser.Eval[string](p.Browser, `location.hash = "#/data/lists/k"`)
+	p.click("Resolve siblings")
+	p.awaitText("This key has one value.")
+	header := p.mustSend(http.MethodGet, address, path, "")
+	for _, item := range items {
+		if !strings.Contains(header.Get("X-Riak-Index-item_bin"), item) || !strings.Contains(header.Get("Link"), item) {
+			p.t.Errorf("the merge has dropped the term or the link %s: %v", item, header)
+		}
 	}
 }
