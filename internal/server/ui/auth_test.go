@@ -62,6 +62,7 @@ func TestSignInAndOut(t *testing.T) {
 	b.WaitUntil("the token in sessionStorage alone",
 		`sessionStorage.length === 1 && !localStorage.length && !document.cookie && !document.body.innerHTML.includes("reader")`, waitTimeout)
 	press(t, b, "Write")
+	press(t, b, "Replace")
 	expectOnPage("Permission denied: reader may only read b")
 
 	b.Navigate(s.URL+"/ui/?again#/data/b/picture", "header nav a")

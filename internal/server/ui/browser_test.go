@@ -127,7 +127,7 @@ const waitTimeout = time.Minute
 // press clicks the enabled button or link that has the given text.
 func press(t *testing.T, b *browser.Browser, label string) {
 	t.Helper()
-	find := fmt.Sprintf(`[...document.querySelectorAll("button, a")].find((e) => e.textContent === %q && !e.disabled)`, label)
+	find := fmt.Sprintf(`[...document.querySelectorAll("button, a")].find((e) => e.textContent === %q && !e.disabled && e.checkVisibility())`, label)
 	b.WaitUntil(label, find, waitTimeout)
 	browser.Eval[bool](b, find+".click() || true")
 }
@@ -166,12 +166,13 @@ func TestUnsavedTextIsKept(t *testing.T) {
 	press(t, b, "Refresh")
 	b.WaitUntil("the typed text while the node is down", hasTypedText+` && document.querySelector(".object .error")`, waitTimeout)
 	press(t, b, "Write")
+	expectText(b, "dialog", "The key has been written since you began to edit")
+	press(t, b, "Replace")
 	b.WaitUntil("the error of the write", `document.querySelector(".editor .error")?.textContent.startsWith("The node did not respond")`, waitTimeout)
 	n.withLock(func() { n.dead = false })
 	press(t, b, "Write")
+	press(t, b, "Replace")
 	b.WaitUntil("the write", `document.querySelector(".editor .done")`, waitTimeout)
-	browser.Eval[bool](b, `(window.second = [...document.querySelectorAll("button")].find((e) => e.textContent === "Delete…")).click() || true`)
-	b.WaitUntil("the confirmation button", `document.querySelector(".danger") && second.isConnected && second !== document.querySelector(".danger")`, waitTimeout)
 	n.withLock(func() {
 		v := n.values[path]
 		if v.body != "typed\r\ntwo\r\n" || v.header.Get("X-Riak-Vclock") != "c7" || v.header.Get("X-Riak-Meta-Owner") != "bert" {
@@ -196,6 +197,7 @@ func TestPropertiesShowCurrentValues(t *testing.T) {
 		  if (e.options) e.selectedIndex = 1; else e.value = 2;
 		  return e.dispatchEvent(new Event("change"));
 		})()`, control))
+		press(t, b, "Change")
 		b.WaitUntil("the rejection", fmt.Sprintf(`document.querySelector(".props .error")?.textContent === "The request failed with status 409: not now" &&
 		  document.activeElement.matches(".settings %s") && document.querySelector(".settings select").selectedIndex === 0 && document.querySelector(".settings input").value === "3"`, control), waitTimeout)
 	}

@@ -34,6 +34,7 @@ func TestLiveChangesResumeAndStayBounded(t *testing.T) {
 	press(t, b, "Watch changes")
 	expectText(b, ".live", "The change feed of this bucket is off.")
 	press(t, b, "Turn the feed on")
+	press(t, b, "Turn on")
 	expectText(b, ".live", "<b>anna", "Deleted or expired", "the latest 50 of 61 changes", "Some changes may be missing.")
 	b.WaitUntil("a bounded table", `document.querySelectorAll(".changes tbody tr").length === 50`, waitTimeout)
 }

@@ -140,6 +140,7 @@ func TestWriteOptions(t *testing.T) {
 	expectWrite := func(wantQuery, wantExpires string) {
 		t.Helper()
 		press(t, b, "Write")
+		press(t, b, "Replace")
 		writes++
 		expectText(b, ".editor .command", fmt.Sprint("X-Riak-Vclock: c", writes))
 		n.withLock(func() {

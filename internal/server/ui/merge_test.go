@@ -52,6 +52,7 @@ func TestConsoleShowsOnlyWhatTheNodeSent(t *testing.T) {
 		t.Errorf("the first sibling is shown as %q, want %q", got, indented)
 	}
 	press(t, b, "Resolve siblings")
+	press(t, b, "Replace")
 	expectText(b, ".editor .error", "another server returned status 204")
 
 	for key, want := range map[string]string{"page": "another server returned status 200", "login": "redirected", "gone": "404 page not found"} {

@@ -158,6 +158,20 @@ export function parseJSON(response) {
   try { return JSON.parse(decodeUTF8(response.data)); } catch { return null; }
 }
 
+/**
+ * Reads settings from which the console computes a change. It does not accept those of an isolated node, which may be outdated.
+ * @type {(...paths: string[]) => Promise<{bodies?: any[], error?: string}>}
+ */
+export async function readSettings(...paths) {
+  const responses = await Promise.all(paths.map((path) => sendRequest("GET", path)));
+  const failed = responses.find((response) => !parseJSON(response));
+  if (failed) return { error: `Nothing was changed, because the current settings could not be read: ${errorMessage(failed)}` };
+  if (responses.some((response) => response.headers.has("X-Cartwheel-Isolated"))) {
+    return { error: "Nothing was changed, because this node does not reach a majority of the members. Use the console of another node." };
+  }
+  return { bodies: responses.map(parseJSON) };
+}
+
 /** @type {(response: ?ApiResponse) => boolean} Whether the response is for a key of a consistent bucket type. */
 export const isLinearizable = (response) => response?.receipt?.consistency === "linearizable";
 

@@ -2,6 +2,7 @@
 
 import { bucketsPath, curlCommand, dataLink, errorMessage, recordWarning } from "./api.js";
 import { authHeaders, handleUnauthorized, session } from "./auth.js";
+import { confirmAction } from "./confirm.js";
 import { commandBox, h, table } from "./dom.js";
 import { formatCount, plural } from "./format.js";
 import { entryName, entryOf } from "./listing.js";
@@ -112,6 +113,12 @@ async function follow(target, method) {
   }
 }
 
+/** @type {(target: Feed, place: {type: string, bucket: string}) => Promise<void>} */
+async function turnOn(target, place) {
+  const details = ["The nodes will log every change of this bucket on disk for 24 hours. The feed stays on when you stop watching."];
+  if (await confirmAction({ title: "Turn the change feed on?", place, details, label: "Turn on" })) await follow(target, "POST");
+}
+
 /** @type {(place: import("./data.js").Place) => HTMLElement} */
 export function changesView({ type, bucket }) {
   const path = `${bucketsPath(type)}/${encodeURIComponent(bucket)}/changes`;
@@ -120,7 +127,7 @@ export function changesView({ type, bucket }) {
     feed = { path, changes: [], since: "now" };
   }
   const { changes, running, status, error, isOff } = feed, total = changes[0]?.number ?? 0;
-  const [label, onclick] = running ? ["Stop watching", stop] : isOff ? ["Turn the feed on", () => follow(feed, "POST")] : ["Watch changes", () => follow(feed, "GET")];
+  const [label, onclick] = running ? ["Stop watching", stop] : isOff ? ["Turn the feed on", () => turnOn(feed, { type, bucket })] : ["Watch changes", () => follow(feed, "GET")];
   const row = ({ number, time, key, text }) => ({
     attributes: { "data-key": number },
     cells: [entryName(entryOf(key), (name) => dataLink(type, bucket, name)), text, new Date(time).toLocaleTimeString("en-GB")],

@@ -2,6 +2,7 @@
 
 import { curlCommand, decodeUTF8, describeFailure, describeReceipt, isLinearizable, sendRequest } from "./api.js";
 import { recordWrite } from "./causality.js";
+import { confirmAction } from "./confirm.js";
 import { commandBox, h, memo } from "./dom.js";
 import { isJSON, mergeMetadata, suggestMerge } from "./merge.js";
 import { scheduleRender, zoneQuorums } from "./state.js";
@@ -21,6 +22,7 @@ import { renderingOf } from "./values.js";
  * @property {boolean} blind Whether the write is sent without a context.
  * @property {boolean} crlf Whether the value has Windows line endings, which a textarea does not preserve.
  * @property {boolean} [needsChoice] Whether the user must choose a sibling before anything can be written.
+ * @property {string[]} seenTags The ETags of the values that the key had when the draft was created.
  * @property {boolean} [edited] Whether the user has changed the draft.
  * @property {string} [notEditable] Why the value cannot be edited as text.
  * @property {Blob} [file] The value to write instead of the text.
@@ -51,12 +53,14 @@ export const savedDraft = (path) => unsaved.get(path) || null;
 /**
  * @param {import("./merge.js").Suggestion} content
  * @param {Value[]} sources The values that the content was made from.
+ * @param {Value[]} [seen] All values of the key.
  * @returns {Draft}
  */
-function newDraft(content, sources) {
+function newDraft(content, sources, seen = sources) {
   const notEditable = sources.some((value) => renderingOf(value).binary) ? "binary" : content.text.length > MAX_EDITED_CHARACTERS ? "too large" : "";
   const crlf = /\r\n/.test(content.text) && !/[^\r]\n/.test(content.text);
-  return { ...content, ...(notEditable && !content.needsChoice && { text: "", origin: "", notEditable }), id: String(++draftsCreated), ttl: "", keepExpiry: true, blind: false, crlf };
+  const seenTags = seen.map((value) => value.tag);
+  return { ...content, ...(notEditable && !content.needsChoice && { text: "", origin: "", notEditable }), id: String(++draftsCreated), ttl: "", keepExpiry: true, blind: false, crlf, seenTags };
 }
 
 /**
@@ -77,7 +81,7 @@ function editDraft(object, change) {
  */
 export function chooseSibling(object, sibling, label) {
   const previous = object.draft?.previous || (object.draft?.edited ? object.draft : undefined);
-  const draft = newDraft({ text: decodeUTF8(sibling.data), type: sibling.type, origin: `This is a copy of ${label}. You can edit it before you write it.` }, [sibling]);
+  const draft = newDraft({ text: decodeUTF8(sibling.data), type: sibling.type, origin: `This is a copy of ${label}. You can edit it before you write it.` }, [sibling], object.read.values);
   object.draft = { ...draft, sibling, previous, file: draft.notEditable && new Blob([sibling.data]) };
   if (previous) editDraft(object);
   scheduleRender();
@@ -119,15 +123,47 @@ function buildRequest(object, method) {
   return { url, headers, body: draft.notEditable ? draft.file || new Blob() : draft.text };
 }
 
+/** @typedef {Omit<import("./confirm.js").Question, "place">} Question */
+
+/** @type {Question} */
+export const DELETE_QUESTION = { title: "Delete this key?", details: ["A delete cannot be undone."], label: "Delete this key", destructive: true };
+
+/** @type {(ttl: string, dropsExpiry: boolean) => string} Says how a write changes the expiry time, or returns "". */
+export function describeExpiryChange(ttl, dropsExpiry) {
+  if (ttl) return `The whole value will expire after a TTL of ${ttl}.`;
+  return dropsExpiry ? "The value loses its current expiry time." : "";
+}
+
+/** @type {(object: OpenObject) => Question} */
+function writeQuestion(object) {
+  const { draft, read } = object, { values } = read;
+  const expiry = describeExpiryChange(draft.ttl, !draft.keepExpiry);
+  if (!values.length) return { title: "Create this key?", details: [expiry], label: "Create" };
+  if (draft.blind && !read.receipt?.lossy && !isLinearizable(read)) {
+    return { title: "Add a sibling?", details: ["The write has no context, so the key also keeps its current values.", expiry], label: "Add sibling" };
+  }
+  const hasNewValue = values.some((value) => !draft.seenTags.includes(value.tag));
+  return {
+    title: values.length > 1 ? `Replace all ${values.length} siblings?` : "Replace the value?", label: "Replace", destructive: true,
+    details: [
+      "Anything that the new value does not contain is lost.",
+      draft.sibling && values.length > 1 && "Only the chosen sibling keeps its metadata, index terms and links.",
+      hasNewValue && h("b", {}, "The key has been written since you began to edit, and your text may lack that change."),
+      expiry,
+    ],
+  };
+}
+
 /**
- * Sends the write or delete, and then reloads the object.
+ * Asks for a confirmation, sends the write or delete, and then reloads the object.
  * @param {OpenObject} object
  * @param {"PUT" | "DELETE"} method
  */
 async function submit(object, method) {
   const { path, explanation: before, draft: { blind, text: submitted } } = object, { url, headers, body } = buildRequest(object, method);
+  const question = method === "DELETE" ? DELETE_QUESTION : writeQuestion(object);
+  if (!await confirmAction({ ...question, place: object.place, command: curlCommand(method, url, { headers, body }) })) return;
   const response = await sendRequest(method, url, { headers, body }), ok = response.status === 204;
-  object.confirmingDelete = false;
   if (ok) {
     if (method === "PUT" && unsaved.get(path)?.text === submitted) unsaved.delete(path); // otherwise the user has typed more in the meantime
     if (!unsaved.has(path)) object.draft &&= { ...object.draft, edited: false };
@@ -188,11 +224,9 @@ export const checkbox = (checked, onchange, label, help) => h("label", { class: 
 function actionButtons(object, canWrite) {
   const { draft, outcome, read: { values } } = object;
   const button = (label, action, style, disabled) => h("button", { type: "button", class: style, disabled, onclick() { action(); scheduleRender(); } }, label);
-  const confirm = (confirming) => () => { object.confirmingDelete = confirming; };
   return h("div", { class: "actions" },
     button(values.length > 1 && !draft.blind ? "Resolve siblings" : "Write", () => submit(object, "PUT"), "main", !canWrite),
-    // Cancel takes the place of the Delete button, so a double click deletes nothing.
-    values.length > 0 && (object.confirmingDelete ? [button("Cancel", confirm(false)), button("Delete this key", () => submit(object, "DELETE"), "danger")] : button("Delete…", confirm(true))),
+    values.length > 0 && button("Delete…", () => submit(object, "DELETE")),
     !values.length && object.place.type === "default" && !object.read.receipt?.lossy && !draft.edited && button("Create a counter instead", () => object.chooseCounter(true), "quiet"),
     draft.previous ? button("Restore my changes", () => { object.draft = draft.previous; editDraft(object); }, "quiet")
       : draft.edited && button("Discard my changes", () => { unsaved.delete(object.path); object.draft = null; }, "quiet"),
@@ -212,7 +246,7 @@ export function editorPanel(object) {
     return h("section", { class: "editor" }, h("h2", {}, "Merge the siblings"), h("p", {}, draft.origin), actionButtons(object, false));
   }
   const validTTL = !draft.ttl || TTL_SYNTAX.test(draft.ttl), expiry = !draft.ttl && currentExpiry(object);
-  const method = object.confirmingDelete ? "DELETE" : "PUT", { url, ...request } = buildRequest(object, method);
+  const { url, ...request } = buildRequest(object, "PUT");
   const linearizableHelp = draft.blind ? "Without a context, the write overwrites any value." : "The write succeeds only if the key has not changed since you read it.";
   const contextHelp = isLinearizable(object.read) ? linearizableHelp : receipt?.lossy ? "In this bucket the last write wins, with or without a context."
     : draft.blind ? "Without a context, the write replaces nothing and adds a sibling."
@@ -228,5 +262,5 @@ export function editorPanel(object) {
       draft.keepExpiry ? `The new value expires on ${new Date(expiry).toLocaleString("en-GB")}.` : "The new value expires only if the bucket has a TTL."),
     headers.has("X-Riak-Vclock") && checkbox(!draft.blind, (checked) => { draft.blind = !checked; }, "Send the context (X-Riak-Vclock)", contextHelp),
     actionButtons(object, validTTL && !(draft.notEditable && !draft.file)),
-    commandBox(curlCommand(method, url, request)));
+    commandBox(curlCommand("PUT", url, request)));
 }

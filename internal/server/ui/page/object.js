@@ -49,7 +49,6 @@ export class OpenObject {
   explainedAt = 0;
   /** @type {?{ok: boolean, text: string}} The outcome of the last write or delete. */
   outcome = null;
-  confirmingDelete = false;
 
   /** @param {import("./data.js").Place} place */
   constructor(place) {

@@ -1,8 +1,10 @@
-// The panel that shows and edits the properties of a bucket or a bucket type. Each change is saved immediately.
+// The panel that shows and edits the properties of a bucket or a bucket type. Each change is saved as soon as the user confirms it.
 
-import { curlCommand, decodeUTF8, describeFailure, errorMessage, parseJSON, propsPath, sendRequest } from "./api.js";
+import { curlCommand, decodeUTF8, describeFailure, errorMessage, parseJSON, propsPath, readSettings, sendRequest } from "./api.js";
+import { confirmAction } from "./confirm.js";
 import { BUILT_IN_TYPES, TYPE_LABELS } from "./datatypes.js";
 import { commandBox, h } from "./dom.js";
+import { escapeInvisible } from "./format.js";
 import { scheduleRender } from "./state.js";
 
 const QUORUMS = ["one", "quorum", "all", "local_quorum", "each_quorum"], BOOLEANS = [true, false];
@@ -27,8 +29,28 @@ const PROPERTIES = {
 /** A data type fixes these properties, so the panel omits them. */
 const FIXED_BY_DATA_TYPE = ["allow_mult", "last_write_wins", "resolve", "require_context"];
 
+/** In a consistent type, these properties are fixed or have no effect. */
+const FIXED_BY_CONSISTENCY = ["n_val", "r", "w", "dw", "pr", "pw", "sloppy_quorum", "allow_mult", "last_write_wins", "resolve"];
+
+/** A reset leaves these properties alone. The last three cannot be reset. */
+const KEPT_BY_RESET = ["indexes", "changes", "name", "dw_follows_w", "hll_precision"];
+
+/** The value "default" makes a bucket inherit these properties again. Any other property must be given its type's value. */
+const ACCEPT_DEFAULT = ["r", "w", "rw", "dw", "pr", "pw", "node_confirms", "ttl", "resolve", "read_repair", "sync_on_write"];
+
+/** @typedef {{type: string, bucket: string}} Scope A bucket, or a bucket type if bucket is empty. */
+
 /** @type {(name: string) => boolean} */
-const isEditable = (name) => name in panel.props && !(panel.props.datatype && FIXED_BY_DATA_TYPE.includes(name));
+function isEditable(name) {
+  const { props } = panel;
+  if (props.datatype && FIXED_BY_DATA_TYPE.includes(name)) return false;
+  if (props.consistent && FIXED_BY_CONSISTENCY.includes(name)) return false;
+  // allow_mult=false has the same effect as last_write_wins, so the panel only offers to turn the latter off.
+  return name === "last_write_wins" ? !!props[name] : name in props;
+}
+
+/** @type {(duration?: string | number) => string} Formats the value of ttl or changes. It returns "" for zero. */
+export const durationLabel = (duration) => /[1-9]/.test(duration) ? String(duration).replace(/^\d+$/, "$&s") : "";
 
 /** @type {(props: Object<string, any>) => boolean} */
 export const keepsSiblings = (props) => props.allow_mult && !props.last_write_wins;
@@ -36,8 +58,8 @@ export const keepsSiblings = (props) => props.allow_mult && !props.last_write_wi
 /** @returns {?Object<string, any>} The properties that propsView has last shown, or null while they are loading. */
 export const currentProps = () => panel.props;
 
-/** @type {(name: string) => any} A node reports an unset dw as "quorum", although it then follows w. */
-const valueOf = (name) => name === "dw" && panel.props.dw_follows_w ? "default" : panel.props[name];
+/** @type {(props: Object<string, any>, name: string) => any} A node reports an unset dw as "quorum", although it then follows w. */
+const valueOf = (props, name) => name === "dw" && props.dw_follows_w ? "default" : props[name];
 
 /** @type {(response: import("./api.js").ApiResponse) => string} */
 const describeChangeFailure = (response) => response.status === 400 && decodeUTF8(response.data).includes("not_seconds_or_duration")
@@ -80,9 +102,70 @@ async function changeProps(method, body) {
 /** @type {(value: unknown) => string} */
 const choiceLabel = (value) => value === true ? "yes" : value === false ? "no" : value === "default" ? "follows w" : String(value);
 
-/** @type {(name: string, value: any, choices: string | unknown[]) => HTMLElement} The input or select that edits one property. */
-function propertyControl(name, value, choices) {
-  const label = PROPERTIES[name][0], save = (newValue) => changeProps("PUT", JSON.stringify({ props: { [name]: newValue } }));
+/** @type {(name: string, value: any) => string} Says how a new value of a property can lose data, or returns "". */
+function describeRisk(name, value) {
+  if (name === "allow_mult" && !value || name === "last_write_wins" && value) {
+    return "The last write will win. Concurrent writes are then lost without an error, and reads return only the newest of any existing siblings.";
+  }
+  if (name === "resolve" && value !== "siblings") return "Reads will merge siblings. Whatever the rule drops is lost when a client writes the merged value back.";
+  if (name === "ttl" && durationLabel(value)) return `Every value that is written from now on will expire after ${durationLabel(value)}.`;
+  return "";
+}
+
+/** @type {(name: string, from: any, to: any) => unknown[]} */
+const changeView = (name, from, to) => [
+  h("span", { class: "mono" }, escapeInvisible(name)), ` changes from “${choiceLabel(from)}” to “${choiceLabel(to)}”. `, h("b", {}, describeRisk(name, to))];
+
+/** @type {(place: Scope, name: string, from: any, to: any) => Promise<void>} */
+async function setProperty(place, name, from, to) {
+  const reach = place.bucket ? "all clients of this bucket" : "every bucket of this type that does not set the property itself";
+  const confirmed = await confirmAction({
+    title: `Change “${PROPERTIES[name][0]}”?`, place, label: "Change", destructive: !!describeRisk(name, to),
+    details: [changeView(name, from, to), `The change applies immediately to ${reach}.`],
+  });
+  if (confirmed) await changeProps("PUT", JSON.stringify({ props: { [name]: to } }));
+  scheduleRender();
+}
+
+/** @type {(props: Object<string, any>) => string} */
+const indexNames = (props) => escapeInvisible(Object.keys(props.indexes ?? {}).join(", ")) || "none";
+
+/**
+ * Gives a bucket the properties of its type. A DELETE would discard the bucket's indexes and the log of its change feed, even if
+ * both were declared again at once. Unless the user wants that, the reset is therefore a PUT of the properties that differ.
+ * @param {Scope} place
+ */
+async function resetProps(place) {
+  const view = location.hash;
+  const { bodies, error } = await readSettings(panel.path, propsPath(place.type, ""));
+  if (view !== location.hash) return;
+  if (error) {
+    Object.assign(panel, { message: error, ok: false });
+    return scheduleRender();
+  }
+  const [{ props }, { props: defaults }] = bodies;
+  const differs = (/** @type {string} */ name) => JSON.stringify(valueOf(props, name)) !== JSON.stringify(valueOf(defaults, name));
+  const names = Object.keys(defaults).filter((name) => !KEPT_BY_RESET.includes(name) && differs(name));
+  const copied = names.filter((name) => !ACCEPT_DEFAULT.includes(name));
+  const removeAll = h("input", { type: "checkbox" });
+  const details = [
+    ...names.map((name) => changeView(name, valueOf(props, name), valueOf(defaults, name))),
+    !names.length && "The standard properties already have their default values.",
+    h("label", { class: "check" }, removeAll, h("span", {}, "Also remove the bucket's own indexes, change feed and custom properties",
+      h("small", {}, `Queries of these indexes then fail, and the feed's log is discarded. Indexes: ${indexNames(props)}. Change feed: ${durationLabel(props.changes) || "off"}.`))),
+    place.type !== "default" && copied.length > 0 && `Without that option, these properties will not follow later changes of the bucket type: ${copied.join(", ")}.`,
+  ];
+  if (!await confirmAction({ title: "Reset the properties?", place, details, label: "Reset", destructive: true })) return;
+  if (removeAll.checked) return changeProps("DELETE");
+  const values = names.map((name) => [name, copied.includes(name) ? defaults[name] : "default"]);
+  await changeProps("PUT", JSON.stringify({ props: Object.fromEntries(values) }));
+}
+
+/** @type {(place: Scope, name: string) => HTMLElement} The input or select that edits one property. */
+function propertyControl(place, name) {
+  const [label, choices] = PROPERTIES[name];
+  const value = valueOf(panel.props, name);
+  const save = (newValue) => setProperty(place, name, value, newValue);
   // The control stays enabled during a request, because disabling it would remove the keyboard focus.
   if (typeof choices === "string") {
     const onchange = async ({ currentTarget: input }) => {
@@ -107,11 +190,15 @@ export function propsView(type, bucket) {
   if (panel.notFound && BUILT_IN_TYPES.has(type)) {
     return h("section", { class: "props" }, heading, h("p", { class: "soft" }, `The first update of a ${TYPE_LABELS[BUILT_IN_TYPES.get(type)]} creates this built-in bucket type.`));
   }
+  /** @type {(label: string, name: string, content: unknown) => HTMLElement[]} */
+  const row = (label, name, content) => [h("dt", {}, label, h("small", {}, name)), h("dd", {}, content)];
   return h("section", { class: "props" }, heading,
-    h("p", { class: "soft" }, dataType && `Each key is a ${TYPE_LABELS[dataType]}. `, "Changes take effect immediately."),
-    panel.props && h("dl", { class: "settings" }, Object.entries(PROPERTIES).filter(([name]) => isEditable(name)).map(([name, [label, choices]]) =>
-      [h("dt", {}, label, h("small", {}, name)), h("dd", {}, propertyControl(name, valueOf(name), choices))])),
+    h("p", { class: "soft" }, dataType && `Each key is a ${TYPE_LABELS[dataType]}. `, panel.props?.consistent && "Each key is linearizable. ", "A change takes effect when you confirm it."),
+    panel.props && h("dl", { class: "settings" },
+      Object.keys(PROPERTIES).filter(isEditable).map((name) => row(PROPERTIES[name][0], name, propertyControl({ type, bucket }, name))),
+      row("Secondary indexes", "indexes", indexNames(panel.props)),
+      row("Retention of the change feed", "changes", durationLabel(panel.props.changes) || "off")),
     panel.message && h("p", { class: panel.ok ? "done" : "error", role: "status" }, panel.message),
-    panel.props && bucket && h("div", { class: "actions" }, h("button", { type: "button", disabled: panel.busy, onclick: () => changeProps("DELETE") }, "Reset to defaults")),
+    panel.props && bucket && h("div", { class: "actions" }, h("button", { type: "button", disabled: panel.busy, onclick: () => resetProps({ type, bucket }) }, "Reset to defaults…")),
     commandBox(panel.lastCommand || curlCommand("GET", path)));
 }

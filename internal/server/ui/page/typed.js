@@ -48,6 +48,26 @@ function control(scope, name, initial) {
 const requestFor = ({ updater, fields }, operation, removes) =>
   updater.updateRequest(fields.reduceRight((inner, field) => `{"update":{${json(field)}:${inner}}}`, operation), removes);
 
+/** @type {(scope: Scope, operation: string) => import("./editor.js").Question} */
+function updateQuestion({ updater, fields }, operation) {
+  const { name } = updater.object.dataType;
+  const part = fields.length ? `the field “${shorten(fields.at(-1))}”` : `this ${TYPE_LABELS[name]}`;
+  const details = [
+    [/^-?\d+$/.test(operation) ? "The counter changes by " : "The operation is ", userText(operation), "."],
+    fields.at(-1)?.endsWith("_register") && "The new text replaces the current text.",
+    ["gset", "hll"].includes(name) && "The element cannot be removed again.",
+  ];
+  return { title: `Update ${part}?`, details, label: "Update" };
+}
+
+/** @type {(scope: Scope, noun: "element" | "field", name: string) => HTMLElement} The button that removes an entry of a set or map. */
+function removeButton(scope, noun, name) {
+  const operation = json({ remove: noun === "field" ? [name] : name });
+  const onclick = () => scope.updater.send(requestFor(scope, operation, true),
+    { title: `Remove this ${noun}?`, details: [userText(name)], label: `Remove ${noun}`, destructive: true });
+  return h("button", { type: "button", class: "quiet", "aria-label": `Remove the ${noun} ${shorten(name)}`, onclick }, "Remove…");
+}
+
 /**
  * Builds a form that sends an operation. While the user types, the curl command shows that operation.
  * @param {Scope} scope
@@ -65,7 +85,7 @@ function operationForm(scope, operationOf, cleared, ...children) {
   const onsubmit = (event) => {
     event.preventDefault();
     const operation = operationOf(event.currentTarget.elements, event.submitter?.value);
-    if (operation) updater.send(requestFor(scope, operation), clearing(scope, cleared));
+    if (operation) updater.send(requestFor(scope, operation), updateQuestion(scope, operation), clearing(scope, cleared));
   };
   return h("form", { class: "operation", oninput, onsubmit }, children);
 }
@@ -108,8 +128,11 @@ const registerView = (scope, text) => [userText(text),
   operationForm(scope, (inputs) => json(inputs.text.value), ["text"], textInput(scope, "text", "New text", { required: true }), h("button", {}, "Set"))];
 
 /** @type {(scope: Scope, enabled: boolean) => unknown} Disabling a flag is a removal, and so needs the context. */
-const flagView = (scope, enabled) => [h("span", { class: "mono" }, String(enabled)), h("div", { class: "operation" },
-  h("button", { type: "button", onclick: () => scope.updater.send(requestFor(scope, json(enabled ? "disable" : "enable"), enabled)) }, enabled ? "Disable" : "Enable"))];
+function flagView(scope, enabled) {
+  const operation = json(enabled ? "disable" : "enable");
+  const onclick = () => scope.updater.send(requestFor(scope, operation, enabled), updateQuestion(scope, operation));
+  return [h("span", { class: "mono" }, String(enabled)), h("div", { class: "operation" }, h("button", { type: "button", onclick }, enabled ? "Disable" : "Enable"))];
+}
 
 /**
  * Shows one page of the elements of a set or the fields of a map. A longer list gets a filter and buttons for paging.
@@ -137,10 +160,8 @@ function pagedList(scope, names, noun, rowOf) {
 
 /** @type {(scope: Scope, elements?: string[], growOnly?: boolean) => unknown} */
 function setView(scope, elements = [], growOnly = false) {
-  // The second click of a double click would hit the element that has moved up.
-  const remove = (element) => (event) => { if (event.detail < 2) scope.updater.send(requestFor(scope, json({ remove: element }), true)); };
   return [pagedList(scope, elements, "elements", (element) => h("li", {}, userText(element),
-    !growOnly && h("button", { type: "button", class: "quiet", "aria-label": `Remove ${shorten(element)}`, onclick: remove(element) }, "Remove"))), addElementForm(scope)];
+    !growOnly && removeButton(scope, "element", element))), addElementForm(scope)];
 }
 
 /** @type {(kind: string, item: Item) => string} Describes the size of a set or map. It returns "" for other kinds. */
@@ -154,8 +175,7 @@ function fieldRow(map, field, item) {
     h("div", { class: "field-name" }, userText(name), h("small", {}, kind),
       !!size && h("button", { type: "button", class: "quiet", "aria-expanded": String(expanded), onclick: () => setExpanded(!expanded) }, size)),
     expanded && h("div", { class: "item" }, VIEWS[kind](scope, item)),
-    h("div", { class: "actions" }, map.updater.confirmedButton(controlID(scope, "remove"),
-      { label: "Remove…", confirmLabel: "Remove field", style: "quiet", description: labelIn(scope, "Remove the field") }, () => requestFor(map, json({ remove: [field] }), true))));
+    h("div", { class: "actions" }, removeButton(map, "field", field)));
 }
 
 /** @type {Object<string, (text: string) => string>} For each kind, the operation that creates a field from the text that the user has entered. */

@@ -1,8 +1,9 @@
 // Sends the updates and deletes of a typed value. An update whose outcome is unknown keeps its request id until the user retries it.
 
 import { curlCommand, describeFailure, describeReceipt, sendRequest } from "./api.js";
+import { confirmAction } from "./confirm.js";
 import { commandBox, h } from "./dom.js";
-import { TTL_ADVICE, TTL_SYNTAX, checkbox, quorumFields, withQuorums } from "./editor.js";
+import { DELETE_QUESTION, TTL_ADVICE, TTL_SYNTAX, checkbox, describeExpiryChange, quorumFields, withQuorums } from "./editor.js";
 import { scheduleRender } from "./state.js";
 
 /**
@@ -30,8 +31,6 @@ export class Updater {
   ttl = "";
   keepExpiry = true;
   busy = false;
-  /** The id of the delete or removal that waits for a confirmation. */
-  confirming = "";
   /** @type {?(() => Request)} Builds the request that the user has last prepared or sent, for the curl command. */
   shown = null;
 
@@ -72,12 +71,16 @@ export class Updater {
   }
 
   /**
-   * Sends a new update, unless the previous one is unfinished.
+   * Asks for a confirmation and sends a new update, unless the previous one is unfinished.
    * @param {Request} request
+   * @param {import("./editor.js").Question} question
    * @param {() => void} [onApplied]
    */
-  send(request, onApplied) {
+  async send(request, question, onApplied) {
     if (this.busy || this.isBlocked) return;
+    const expiry = request.method === "POST" && describeExpiryChange(this.ttl, !this.keepExpiry && !!this.object.read.typed.expires);
+    const command = curlCommand(request.method, request.url, request);
+    if (!await confirmAction({ ...question, details: [...question.details, expiry], place: this.object.place, command })) return;
     this.shown = () => request;
     unfinished.set(this.object.path, { request, id: newRequestID(), attempts: 0, onApplied });
     this.#attempt();
@@ -89,7 +92,7 @@ export class Updater {
     if (this.busy || !update) return;
     const { method, url, headers, body } = nextAttempt(update);
     update.attempts++;
-    Object.assign(this, { busy: true, confirming: "" });
+    this.busy = true;
     scheduleRender();
     const response = await sendRequest(method, url, { headers, body }), { status } = response;
     const absent = method === "DELETE" && status === 404, ok = status === 200 || status === 204 || absent;
@@ -105,19 +108,6 @@ export class Updater {
     scheduleRender();
   }
 
-  /**
-   * Builds a button that asks for a confirmation. Cancel takes its place, so a double click deletes nothing.
-   * @param {string} id
-   * @param {{label: string, confirmLabel: string, style?: string, description?: string}} texts
-   * @param {() => Request} request
-   * @returns {unknown}
-   */
-  confirmedButton(id, { label, confirmLabel, style, description }, request) {
-    const choose = (confirming) => () => { Object.assign(this, { confirming, shown: confirming ? request : null }); scheduleRender(); };
-    return this.confirming !== id ? h("button", { type: "button", class: style, "aria-label": description, onclick: choose(id) }, label)
-      : [h("button", { type: "button", onclick: choose("") }, "Cancel"), h("button", { type: "button", class: "danger", onclick: () => this.send(request()) }, confirmLabel)];
-  }
-
   /** @returns {HTMLElement} The outcome of the last update, with the choices for an unknown outcome. */
   outcomeView() {
     const { outcome, path } = this.object;
@@ -130,7 +120,7 @@ export class Updater {
 
   /** @returns {HTMLElement} The button that deletes the key. */
   deleteButton() {
-    return h("div", { class: "actions" }, this.confirmedButton("key", { label: "Delete…", confirmLabel: "Delete this key" }, () => this.deleteRequest()));
+    return h("div", { class: "actions" }, h("button", { type: "button", onclick: () => this.send(this.deleteRequest(), DELETE_QUESTION) }, "Delete…"));
   }
 
   /** @returns {HTMLElement} The options of the updates, the button that deletes the key, and the curl command. */

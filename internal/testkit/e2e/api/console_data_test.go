@@ -3,6 +3,7 @@ package api
 import (
 	"fmt"
 	"net/http"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -56,6 +57,7 @@ func TestConsoleDataBrowser(t *testing.T) {
 	p.setField(".editor [name=w]", "1")
 	p.setField(".editor [name=dw]", "3")
 	p.click("Write")
+	p.confirm()
 	p.awaitTextIn(".editor .done", "Acknowledged by 3 of 3 replicas")
 	p.expectExpiry(node.HTTP, "/buckets/carts/keys/user-10", 2*time.Hour)
 	p.checkAppearance("key")
@@ -103,28 +105,50 @@ func (p *console) checkKeyTable() {
 	p.checkAppearance("keys")
 }
 
-// changeProperties sets and unsets dw, and sets the TTL, of the bucket "carts".
+// changeProperties sets and resets properties of the bucket "carts". A reset keeps the indexes and the feed by default.
 func (p *console) changeProperties(node *e2e.Node) {
 	p.t.Helper()
 	awaitProperty := func(name string, want any) {
 		p.t.Helper()
 		e2e.Eventually(p.t, e2e.ShortTimeout, "the property is changed", func() error {
 			var bucket struct{ Props map[string]any }
-			if node.GetJSON(p.t, "/buckets/carts/props", &bucket); bucket.Props[name] != want {
+			if node.GetJSON(p.t, "/buckets/carts/props", &bucket); !reflect.DeepEqual(bucket.Props[name], want) {
 				return fmt.Errorf("%s is %v, want %v", name, bucket.Props[name], want)
 			}
 			return nil
 		})
 	}
 	p.setField(".settings [data-key=dw]", "all")
+	p.confirm()
 	awaitProperty("dw", "all")
 	p.setField(".settings [data-key=dw]", "follows w")
+	p.confirm()
 	awaitProperty("dw_follows_w", true)
 	p.setField(".settings [data-key=ttl]", "7d")
+	p.confirm()
 	awaitProperty("ttl", "7d")
 	p.WaitUntil("the new TTL", `document.querySelector(".settings [data-key=ttl]").getAttribute("value") === "7d"`, e2e.ShortTimeout)
 	p.setField(".settings [data-key=ttl]", "soon")
+	p.confirm()
 	p.awaitTextIn(".props .error", "The TTL was not changed.")
+
+	p.mustPut(node.HTTP, "/buckets/carts/props", `{"props": {"allow_mult": false, "dw": "quorum", "changes": "1h", "indexes": {"total_int": "/total"}}}`,
+		"Content-Type", "application/json")
+	p.click("Reset to defaults…")
+	p.awaitTextIn("dialog", "ttl changes from “7d” to “0”", "total_int", "1h")
+	p.checkAppearance("reset")
+	p.confirm()
+	awaitProperty("allow_mult", true)
+	awaitProperty("dw_follows_w", true)
+	awaitProperty("ttl", 0.0)
+	awaitProperty("changes", "1h")
+	awaitProperty("indexes", map[string]any{"total_int": "/total"})
+
+	p.click("Reset to defaults…")
+	p.WaitUntil("the option", `document.querySelector("dialog input").click() || true`, e2e.ShortTimeout)
+	p.confirm()
+	awaitProperty("changes", nil)
+	awaitProperty("indexes", nil)
 }
 
 // checkSingleReplica opens a key whose bucket has fewer replicas than the default R and W, and resolves siblings on read.
@@ -164,6 +188,7 @@ func (p *console) checkMergedHeaders(address string) {
 	}
 	browser.Eval[string](p.Browser, `location.hash = "#/data/lists/k"`)
 	p.click("Resolve siblings")
+	p.confirm()
 	p.awaitText("This key has one value.")
 	header := p.mustSend(http.MethodGet, address, path, "")
 	for _, item := range items {

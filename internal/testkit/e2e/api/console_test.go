@@ -41,6 +41,20 @@ func (p *console) click(label string) {
 	browser.Eval[bool](p.Browser, "("+find+").click() || true")
 }
 
+// confirm accepts the dialog that precedes a change, and waits until the console has drawn its next frame.
+func (p *console) confirm() {
+	p.t.Helper()
+	p.WaitUntil("a dialog", `document.querySelector("dialog[open]")`, e2e.ShortTimeout)
+	browser.Eval[bool](p.Browser, `(() => {
+	  const dialog = document.querySelector("dialog[open]");
+	  window.isDrawn = false;
+	  dialog.addEventListener("close", () => requestAnimationFrame(() => { window.isDrawn = true; }));
+	  dialog.querySelector(".main, .danger").click();
+	  return true;
+	})()`)
+	p.WaitUntil("the next frame", "isDrawn", e2e.ShortTimeout)
+}
+
 // awaitText waits until the page contains the text.
 func (p *console) awaitText(text string) {
 	p.t.Helper()
@@ -111,6 +125,7 @@ func TestConsoleTour(t *testing.T) {
 	p.awaitText("<script>bread</script>")
 	p.checkAppearance("siblings")
 	p.click("Resolve siblings")
+	p.confirm()
 	p.awaitText("This key has one value.")
 	if r, err := client.Do(node, "GET", "?r=all", "", ""); err != nil || r.Status != 200 || r.Body != "milk\n<script>bread</script>\neggs" {
 		t.Errorf("after the merge: %+v, %v", r, err)

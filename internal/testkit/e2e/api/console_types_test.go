@@ -41,6 +41,7 @@ func (p *console) checkConflict(address string) {
 	p.awaitTextIn(".object", "has version "+version)
 	version = put()
 	p.click("Write")
+	p.confirm()
 	p.awaitTextIn(".editor .error", "Nothing was changed, because the key now has version "+version)
 }
 
@@ -57,11 +58,12 @@ func (p *console) openKey(key, bucketType, heading string) {
 	p.awaitTextIn(".typed h2", heading)
 }
 
-// submit clicks a button as soon as the previous update has finished.
+// submit clicks a button as soon as the previous update has finished, and confirms the update.
 func (p *console) submit(label string) {
 	p.t.Helper()
 	p.WaitUntil("the end of the previous update", `document.querySelector(".typed [aria-busy=false]")`, e2e.ShortTimeout)
 	p.click(label)
+	p.confirm()
 }
 
 // checkCounter creates a counter beyond 2^53 in a built-in type that does not exist yet, and retries
@@ -85,7 +87,7 @@ func (p *console) checkCounter() {
 	p.setField("[name=amount]", "2")
 	p.submit("Decrement")
 	p.awaitTextIn(".outcome", "the response was lost")
-	p.submit("Retry")
+	p.click("Retry")
 	p.awaitTextIn(".outcome", "Acknowledged")
 	p.awaitTextIn(".number", "9,007,199,254,740,991")
 
@@ -93,7 +95,6 @@ func (p *console) checkCounter() {
 	p.submit("Increment")
 	p.awaitTextIn(".outcome .error", "signed 64-bit integer")
 	p.submit("Delete…")
-	p.click("Delete this key")
 	p.awaitTextIn(".typed h2", "Create a counter")
 }
 
@@ -109,14 +110,15 @@ func (p *console) checkSet(address string) {
 	p.openKey("k", "sets", "201 elements")
 	p.awaitTextIn(".elements li", "<b>bold</b>")
 	p.WaitUntil("one page and no plain editor", `document.querySelectorAll(".elements li").length === 25 && !document.querySelector(".editor")`, e2e.ShortTimeout)
+	p.Screenshot("set")
 	p.setField("[name=filter]", "e199")
 	p.awaitTextIn(".paging", "1 to 1 of 1")
 
 	p.mustUpdate(address, path, `{"add":"e199"}`)
-	p.submit("Remove")
+	p.submit("Remove…")
 	p.awaitTextIn(".outcome", "Acknowledged")
 	p.awaitTextIn(".typed h2", "201 elements")
-	p.submit("Remove")
+	p.submit("Remove…")
 	p.awaitTextIn(".typed h2", "200 elements")
 }
 
@@ -134,7 +136,7 @@ func (p *console) checkMap(address string) {
 	p.awaitTextIn(".nested [data-key=city_register]", `"Oslo" 12`)
 	p.awaitTextIn(".typed .bar", "Expires")
 	p.checkAccessibility()
+	p.Screenshot("map")
 	p.submit("Remove…")
-	p.click("Remove field")
 	p.awaitTextIn(".nested .field-name", "1 field")
 }

@@ -1,0 +1,42 @@
+// The dialog in which the user confirms a change. Every action of the Data view that changes data or settings asks here first.
+
+import { commandBox, h } from "./dom.js";
+import { escapeInvisible } from "./format.js";
+
+/**
+ * @typedef {object} Question
+ * @property {string} title
+ * @property {{type: string, bucket: string, key?: string}} place What the action changes.
+ * @property {unknown[]} details The consequences, one for each paragraph. Empty entries are skipped.
+ * @property {string} label The text of the button that confirms.
+ * @property {boolean} [destructive] Whether data can be lost.
+ * @property {string} [command] The equivalent curl command.
+ */
+
+/** @type {(place: Question["place"]) => HTMLElement} */
+function placeView({ type, bucket, key }) {
+  const names = [["Bucket type", type !== "default" && type], ["Bucket", bucket], ["Key", key]].filter(([, name]) => name);
+  return h("dl", {}, names.map(([label, name]) => [h("dt", {}, label), h("dd", {}, h("bdi", {}, escapeInvisible(name)))]));
+}
+
+/** @type {(question: Question) => Promise<boolean>} Returns false if the user cancels or leaves the view, or if another dialog is open. */
+export async function confirmAction({ title, place, details, label, destructive, command }) {
+  if (document.querySelector("dialog[open]")) return false;
+  const cancel = () => dialog.close();
+  // The button may appear under the pointer, so the second click of a double click must not confirm.
+  const accept = (/** @type {MouseEvent} */ event) => { if (event.detail < 2) dialog.close("confirmed"); };
+  const dialog = h("dialog", { "aria-label": title },
+    h("h2", {}, title), placeView(place),
+    details.filter(Boolean).map((detail) => h("p", {}, detail)),
+    command && commandBox(command),
+    h("div", { class: "actions" },
+      h("button", { type: "button", autofocus: true, onclick: cancel }, "Cancel"),
+      h("button", { type: "button", class: destructive ? "danger" : "main", onclick: accept }, label)));
+  document.body.append(dialog);
+  dialog.showModal();
+  addEventListener("hashchange", cancel);
+  await new Promise((resolve) => { dialog.onclose = resolve; });
+  removeEventListener("hashchange", cancel);
+  dialog.remove();
+  return dialog.returnValue === "confirmed";
+}
