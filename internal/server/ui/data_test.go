@@ -161,3 +161,33 @@ func TestWriteOptions(t *testing.T) {
 	expectText(b, ".editor .command", "?w=1&dw=all", "X-Cartwheel-Expires: +1h30m")
 	expectWrite("w=1&dw=all", "+1h30m")
 }
+
+// A page of buckets continues from one type to the next, and names each type that cannot be listed.
+func TestBucketsOfAllTypesAreListed(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/types":
+			_, _ = io.WriteString(w, `{"types": ["default", "<i>broken", "sets"]}`)
+		case "/buckets":
+			_, _ = io.WriteString(w, `{"buckets": [`+strings.Repeat(`"b",`, 23)+`"b"]}`)
+		case "/types/<i>broken/buckets":
+			http.Error(w, "too few owners are up", http.StatusServiceUnavailable)
+		case "/types/sets/buckets":
+			if r.FormValue("continuation") == "more" {
+				_, _ = io.WriteString(w, `{"buckets": ["tags"]}`)
+			} else if r.FormValue("limit") == "1" {
+				_, _ = io.WriteString(w, `{"buckets": ["carts"], "continuation": "more"}`)
+			}
+		default:
+			(&fakeNode{nVal: 3}).ServeHTTP(w, r)
+		}
+	}))
+	defer s.Close()
+	b := browser.Open(t)
+	b.Navigate(s.URL+"/ui/#/data", "header nav")
+	expectText(b, "a[href='#/data/carts?type=sets']", "carts")
+	expectText(b, ".pager .error", "The buckets of the type “<i>broken” could not be listed: too few owners are up")
+	press(t, b, "Next")
+	expectText(b, row("tags"), "sets")
+	expectText(b, ".pager", "Buckets 26 to 26")
+}

@@ -1,16 +1,16 @@
 // The table of buckets, on which the Data view opens.
 
-import { bucketsPath, dataLink, getJSON, parseJSON, sendRequest } from "./api.js";
+import { bucketsPath, curlCommand, dataLink, errorMessage, getJSON, parseJSON, sendRequest } from "./api.js";
 import { BUILT_IN_TYPES, TYPE_LABELS } from "./datatypes.js";
 import { h, table } from "./dom.js";
-import { formatCount } from "./format.js";
-import { KeyCount, Listing, entryName, hasPath } from "./listing.js";
-import { keepsSiblings, propsView } from "./props.js";
+import { escapeInvisible, formatCount } from "./format.js";
+import { KeyCount, Listing, PAGE_SIZE, entryName, hasPath } from "./listing.js";
+import { durationLabel, keepsSiblings, propsView } from "./props.js";
 import { scheduleRender } from "./state.js";
 
 /** @type {import("./dom.js").Column[]} */
 const COLUMNS = [
-  { name: "Bucket" }, { name: "N / R / W", help: "Replicas per key, read quorum and write quorum" }, { name: "Concurrent writes" },
+  { name: "Bucket" }, { name: "Type" }, { name: "N / R / W", help: "Replicas per key, read quorum and write quorum" }, { name: "Concurrent writes" },
   { name: "TTL", help: "How long values live after they are written" }, { name: "Keys", numeric: true },
 ];
 
@@ -18,9 +18,50 @@ let type = "", types = [];
 /** @type {Listing} */
 let listing;
 
-/** @param {string} bucketType */
+/** The buckets of all types, one type after the other. A type that cannot be listed does not hide the other types. */
+class AllBuckets extends Listing {
+  /** @type {string[]} The types of the buckets on the current page. */
+  get #shownTypes() {
+    return [...new Set(this.entries?.map((entry) => entry.type))];
+  }
+
+  /**
+   * @param {"" | {remaining: string[], continuation: string}} position The continuation belongs to the first remaining type.
+   * @param {AbortSignal} signal
+   * @returns {Promise<import("./listing.js").Page>}
+   */
+  async fetchPage(position, signal) {
+    const entries = [], errors = [];
+    let { remaining, continuation = "" } = position || {};
+    if (!remaining) {
+      const response = await sendRequest("GET", "/types", { signal });
+      remaining = parseJSON(response)?.types;
+      if (!remaining) errors.push(`Only the default type is shown, because the bucket types could not be listed: ${errorMessage(response)}`);
+      remaining ??= ["default"];
+    }
+    while (remaining.length && entries.length < PAGE_SIZE && !signal.aborted) {
+      const [name] = remaining;
+      const page = await super.fetchPage(continuation, signal, {
+        path: bucketsPath(name), limit: PAGE_SIZE - entries.length, subject: `buckets of the type “${escapeInvisible(name)}”`, isBuiltIn: BUILT_IN_TYPES.has(name) });
+      entries.push(...page.entries.map((entry) => ({ ...entry, type: name })));
+      errors.push(...page.errors);
+      continuation = page.next || "";
+      if (!continuation) remaining = remaining.slice(1);
+    }
+    return { entries, errors, next: remaining.length > 0 && { remaining, continuation } };
+  }
+
+  /** @returns {string} */
+  command() {
+    const urls = ["/types", ...this.#shownTypes.map((name) => this.url("true", bucketsPath(name)))];
+    return urls.map((url) => curlCommand("GET", url)).join("\n");
+  }
+}
+
+/** @param {string} bucketType An address without a type has the type "default", and shows the buckets of all types. */
 export async function openBuckets(bucketType) {
-  if (bucketType !== type) listing = new Listing("buckets", bucketsPath(bucketType), loadDetails, BUILT_IN_TYPES.has(bucketType));
+  const BucketListing = bucketType === "default" ? AllBuckets : Listing;
+  if (bucketType !== type) listing = new BucketListing("buckets", bucketsPath(bucketType), loadDetails, BUILT_IN_TYPES.has(bucketType));
   type = bucketType;
   listing.load();
   types = [...new Set(["default", ...(await getJSON("/types"))?.types || [], ...BUILT_IN_TYPES.keys()])];
@@ -34,20 +75,28 @@ export async function openBuckets(bucketType) {
  */
 async function loadDetails(entry, signal) {
   if (!hasPath(entry)) return {};
-  const path = `${bucketsPath(type)}/${entry.encoded}`;
+  const path = `${bucketsPath(entry.type ?? type)}/${entry.encoded}`;
   return { props: parseJSON(await sendRequest("GET", `${path}/props`, { signal }))?.props, keys: new KeyCount(`${path}/keys?keys=count`) };
+}
+
+/** @type {(props: Object<string, any>) => string} */
+function describeConcurrentWrites(props) {
+  if (props.consistent) return "Linearizable";
+  if (props.datatype) return `Merged as a ${TYPE_LABELS[props.datatype]}`;
+  if (!keepsSiblings(props)) return "Last write wins";
+  return props.resolve && props.resolve !== "siblings" ? `Resolved on read (${props.resolve})` : "Kept as siblings";
 }
 
 /** @type {(entry: import("./listing.js").Entry) => import("./dom.js").Row} */
 function bucketRow(entry) {
   const { props, keys } = entry.details || {}, unknown = entry.details ? "–" : "…";
-  const conflicts = () => props.datatype ? `Merged as a ${TYPE_LABELS[props.datatype]}` : !keepsSiblings(props) ? "Last write wins" : props.resolve && props.resolve !== "siblings" ? `Resolved on read (${props.resolve})` : "Kept as siblings";
-  const ttl = () => !/[1-9]/.test(props.ttl) ? "None" : /^\d+$/.test(props.ttl) ? `${props.ttl}s` : props.ttl;
+  const bucketType = entry.type ?? type;
   return {
     attributes: { "data-key": entry.encoded },
     cells: [
-      entryName(entry, (name) => dataLink(type, name)),
-      ...(props ? [`${props.n_val} / ${props.r} / ${props.w}`, conflicts(), ttl()] : [unknown, unknown, unknown]),
+      entryName(entry, (name) => dataLink(bucketType, name)),
+      h("bdi", {}, escapeInvisible(bucketType)),
+      ...(props ? [`${props.n_val} / ${props.r} / ${props.w}`, describeConcurrentWrites(props), durationLabel(props.ttl) || "None"] : [unknown, unknown, unknown]),
       keys?.view("Count", formatCount) ?? unknown,
     ],
   };
@@ -56,7 +105,8 @@ function bucketRow(entry) {
 /** @returns {HTMLElement} */
 export function bucketsView() {
   const typeSelect = h("label", { class: "inline" }, "Bucket type",
-    h("select", { onchange(event) { location.hash = dataLink(event.currentTarget.value); } }, types.map((name) => h("option", { value: name, selected: name === type }, name))));
+    h("select", { onchange(event) { location.hash = dataLink(event.currentTarget.value); } },
+      types.map((name) => h("option", { value: name, selected: name === type }, name === "default" ? "All types" : name))));
   return h("div", { class: type !== "default" && "with-side" },
     h("section", { class: "listing" },
       h("div", { class: "bar" }, listing.toolbar(), types.length > 1 && typeSelect),

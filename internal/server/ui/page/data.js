@@ -40,7 +40,7 @@ export function dataView() {
 /** @returns {HTMLElement} */
 function breadcrumbs() {
   const { type, bucket, key } = place;
-  const steps = [[type === "default" ? "Buckets" : `Buckets of type ${type}`, dataLink(type)], [bucket, dataLink(type, bucket)], [key]].filter(([name]) => name);
+  const steps = [["Buckets", "#/data"], [type !== "default" && `Type ${type}`, dataLink(type)], [bucket, dataLink(type, bucket)], [key]].filter(([name]) => name);
   return h("h1", {}, steps.map(([name, href], i) => i === steps.length - 1 ? h("bdi", {}, escapeInvisible(name))
     : [h("a", { href }, h("bdi", {}, escapeInvisible(name))), h("span", { class: "separator" }, " / ")]));
 }

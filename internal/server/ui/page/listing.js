@@ -5,7 +5,7 @@ import { commandBox, h } from "./dom.js";
 import { escapeInvisible, formatCount } from "./format.js";
 import { scheduleRender } from "./state.js";
 
-const PAGE_SIZE = 25;
+export const PAGE_SIZE = 25;
 
 /** The number of rows whose details are requested at once. Browsers open six connections per host, and polling needs some of them. */
 const CONCURRENCY = 3;
@@ -15,6 +15,12 @@ const CONCURRENCY = 3;
  * @property {string} encoded The percent-encoded name, which preserves every byte.
  * @property {?string} name The name, or null if it is not valid UTF-8.
  * @property {any} [details] The result of the listing's loadDetails function, once it has arrived.
+ * @property {string} [type] The type of a bucket, in the list of all types.
+ *
+ * @typedef {object} Page
+ * @property {Entry[]} entries
+ * @property {any} [next] The continuation of the next page, if there is one.
+ * @property {string[]} errors Says what is missing from the page.
  */
 
 /** Aborts the requests for the page that is being loaded. Only one listing is visible at a time. */
@@ -48,9 +54,10 @@ export class Listing {
   /** @type {?Entry[]} The current page, or null until it has been loaded. */
   entries = null;
   prefix = "";
-  error = "";
+  /** @type {string[]} */
+  errors = [];
   loading = false;
-  /** @type {string[]} The continuation of each page from the first to the current one. */
+  /** @type {any[]} The continuation of each page from the first to the current one. */
   #pages = [""];
   /** The continuation of the next page, or "" on the last page. */
   #next = "";
@@ -68,28 +75,47 @@ export class Listing {
     this.isBuiltIn = isBuiltIn;
   }
 
-  /** @type {(query: string) => string} */
-  url(query) {
-    return `${this.path}?${this.kind}=${query}${this.prefix ? `&prefix=${encodeURIComponent(this.prefix)}` : ""}`;
+  /** @type {(query: string, path?: string) => string} */
+  url(query, path = this.path) {
+    return `${path}?${this.kind}=${query}${this.prefix ? `&prefix=${encodeURIComponent(this.prefix)}` : ""}`;
+  }
+
+  /**
+   * @param {any} continuation It is "" for the first page.
+   * @param {AbortSignal} signal
+   * @param {{path?: string, limit?: number, subject?: string, isBuiltIn?: boolean}} [source] The subject names the list in an error.
+   * @returns {Promise<Page>}
+   */
+  async fetchPage(continuation, signal, { path = this.path, limit = PAGE_SIZE, subject = this.kind, isBuiltIn = this.isBuiltIn } = {}) {
+    const query = `true&limit=${limit}&encoding=url${continuation && `&continuation=${encodeURIComponent(continuation)}`}`;
+    const response = await sendRequest("GET", this.url(query, path), { signal });
+    if (response.status === 404 && isBuiltIn) return { entries: [], errors: [] };
+    const body = parseJSON(response);
+    if (!body?.[this.kind]) return { entries: [], errors: [`The ${subject} could not be listed: ${errorMessage(response)}`] };
+    return { entries: body[this.kind].map(entryOf), next: body.continuation, errors: [] };
+  }
+
+  /** @returns {string} The curl command that lists the first page. */
+  command() {
+    return curlCommand("GET", this.url(`true&limit=${PAGE_SIZE}`));
   }
 
   /**
    * Loads a page, and then the details of its rows.
-   * @param {string[]} [pages] The continuations that lead to the page. By default the current page is loaded again.
+   * @param {any[]} [pages] The continuations that lead to the page. By default the current page is loaded again.
    */
   async load(pages = this.#pages) {
     cancelListing();
     const { signal } = controller, continuation = pages.at(-1);
-    Object.assign(this, { loading: true, error: "" });
+    Object.assign(this, { loading: true, errors: [] });
     scheduleRender();
-    const response = await sendRequest("GET", this.url(`true&limit=${PAGE_SIZE}&encoding=url${continuation && `&continuation=${encodeURIComponent(continuation)}`}`), { signal });
+    const { entries, next, errors } = await this.fetchPage(continuation, signal);
     if (signal.aborted) return;
-    const page = response.status === 404 && this.isBuiltIn ? { [this.kind]: [] } : parseJSON(response);
-    Object.assign(this, { loading: false, entries: page && page[this.kind].map(entryOf), error: page ? "" : `The ${this.kind} could not be listed: ${errorMessage(response)}` });
+    Object.assign(this, { loading: false, entries, errors });
     this.#pages = pages;
-    this.#next = page?.continuation || "";
+    this.#next = next || "";
     scheduleRender();
-    const queue = [...this.entries || []];
+    const queue = [...entries];
     await Promise.all(Array.from({ length: CONCURRENCY }, async () => {
       while (queue.length && !signal.aborted) {
         const entry = queue.shift(), details = await this.loadDetails(entry, signal);
@@ -124,11 +150,11 @@ export class Listing {
     const pageButton = (label, enabled, pages) => h("button", { type: "button", disabled: !enabled, onclick: () => this.loading || this.load(pages) }, label);
     return [
       h("div", { class: "bar pager" },
-        this.error ? h("p", { class: "error", role: "alert" }, this.error)
+        this.errors.length ? h("div", { class: "error", role: "alert" }, this.errors.map((error) => h("p", {}, error)))
           : h("p", { class: "soft", role: "status" }, this.loading ? "Loading…" : rows ? [range, extra] : empty),
         (first > 0 || !!this.#next) && h("div", { class: "actions" },
           pageButton("Previous", first > 0, this.#pages.slice(0, -1)), pageButton("Next", this.#next, [...this.#pages, this.#next]))),
-      commandBox(curlCommand("GET", this.url(`true&limit=${PAGE_SIZE}`))),
+      commandBox(this.command()),
     ];
   }
 }

@@ -160,7 +160,11 @@ func (p *console) checkSingleReplica(address string) {
 	}
 	p.click("Buckets")
 	p.WaitUntil("the new type", `document.querySelector("option[value=single]")`, e2e.ShortTimeout)
+	p.awaitTextIn(rowSelector("scores"), "single", "Resolved on read (max)")
+	p.Screenshot("all-types")
 	p.setField(".listing select", "single")
+	p.awaitTextIn(".props", "bucket type single", "n_val")
+	p.Screenshot("type")
 	p.click("scores")
 	p.click("top")
 	p.awaitText("merged with the rule “max”")
