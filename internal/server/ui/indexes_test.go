@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 
 	"cartwheel/internal/testkit/browser"
@@ -58,4 +59,39 @@ func TestWarningIsShownUntilAResponseHasNone(t *testing.T) {
 	enter(b, ".indexes [name=from]", "anna")
 	press(t, b, "Query")
 	b.WaitUntil("the warning to disappear", `!document.querySelector("#warnings p")`, waitTimeout)
+}
+
+// A new index joins the bucket's own declarations. It replaces none of them, and copies none from the bucket type.
+func TestAddedIndexKeepsOtherIndexes(t *testing.T) {
+	var isIsolated atomic.Bool
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if isIsolated.Load() {
+			w.Header().Set("X-Cartwheel-Isolated", "true")
+		}
+		switch {
+		case r.Method == http.MethodPut: // The console displays the body of a rejection.
+			w.WriteHeader(http.StatusBadRequest)
+			_, _ = io.Copy(w, r.Body)
+		case r.URL.Path == "/buckets/b/index":
+			_, _ = io.WriteString(w, `{"indexes":{"own_bin":{"from":["/a","/b"]},"type_bin":{"from":"/t","inherited":true}}}`)
+		default:
+			(&fakeNode{nVal: 3}).ServeHTTP(w, r)
+		}
+	}))
+	defer s.Close()
+	b := browser.Open(t)
+	b.Navigate(s.URL+"/ui/#/data/b", ".declared")
+	browser.Eval[bool](b, `document.querySelector(".indexes details").open = true`)
+	add := func(name, want string) {
+		t.Helper()
+		enter(b, ".indexes [name=field]", name)
+		enter(b, ".indexes [name=pointer]", "/<b>")
+		press(t, b, "Add index…")
+		press(t, b, "Add")
+		expectText(b, ".indexes .error", want)
+	}
+	add("new_int", `{"props":{"indexes":{"own_bin":["/a","/b"],"new_int":"/<b>"}}}`)
+	add("Own_bin", "already exists")
+	isIsolated.Store(true)
+	add("new_int", "does not reach a majority")
 }

@@ -1,6 +1,7 @@
-// The declared indexes of a bucket, and the form that queries them.
+// The declared indexes of a bucket, and the forms that query them and add an index.
 
-import { bucketsPath, curlCommand, dataLink, errorMessage, parseJSON, sendRequest } from "./api.js";
+import { bucketsPath, curlCommand, dataLink, describeFailure, errorMessage, parseJSON, propsPath, readSettings, sendRequest } from "./api.js";
+import { confirmAction } from "./confirm.js";
 import { commandBox, h, table } from "./dom.js";
 import { escapeInvisible } from "./format.js";
 import { entryName, entryOf } from "./listing.js";
@@ -14,6 +15,8 @@ const PAGE_SIZE = 25, RELOAD_INTERVAL_MS = 4000;
  * @property {Object<string, {from: string | string[], state: string, done?: number}>} indexes
  * @property {number} reloadAt
  * @property {string} [selected] The index that the form queries.
+ * @property {boolean} [isAdding] Whether a new index is being declared.
+ * @property {string} [addError] Why the last index could not be added.
  * @property {string} [error] Why the indexes could not be loaded.
  * @property {{url: string, hits?: string[][], next?: string, error?: string}} [page] A hit is a percent-encoded term and key.
  */
@@ -61,21 +64,78 @@ function hitsView({ type, bucket }) {
   ];
 }
 
-/** @type {(place: import("./data.js").Place) => HTMLElement | false} Shows nothing for a bucket without declared indexes. */
+/**
+ * Adds an index to the property "indexes". A PUT replaces the whole property, so it is read again just before the change.
+ * @param {import("./data.js").Place} place
+ * @param {string} name
+ * @param {string} pointer
+ * @returns {Promise<string>} Why the index was not added, or "".
+ */
+async function declareIndex({ type, bucket }, name, pointer) {
+  const path = propsPath(type, bucket);
+  const { bodies, error } = await readSettings(panel.path, path);
+  if (error) return error;
+  const [{ indexes }, { props }] = bodies;
+  if (Object.hasOwn(indexes, name)) return `The index ${name} already exists. Choose another name.`;
+  const stored = props.indexes ?? {};
+  if (typeof stored !== "object" || Object.keys(stored).some((other) => !Object.hasOwn(indexes, other.toLowerCase()))) {
+    return "Nothing was changed, because the property “indexes” has a value that is not in effect. If an older version stored that value, set it to null first.";
+  }
+  // A copy of an inherited declaration would outlive the declaration of the bucket type.
+  const own = Object.entries(indexes).filter(([, index]) => !index.inherited).map(([other, index]) => [other, index.from]);
+  const body = JSON.stringify({ props: { indexes: Object.fromEntries([...own, [name, pointer]]) } });
+  const response = await sendRequest("PUT", path, { headers: { "Content-Type": "application/json" }, body });
+  return response.status === 204 ? "" : describeFailure(response);
+}
+
+/** @type {(place: import("./data.js").Place, form: HTMLFormElement) => Promise<void>} */
+async function addIndex(place, form) {
+  const target = panel, name = form.elements.field.value.toLowerCase(), pointer = form.elements.pointer.value;
+  const details = [`The nodes will read every value of the bucket to index the field “${escapeInvisible(pointer)}”. Queries of the index fail until it is ready.`];
+  if (!await confirmAction({ title: `Add the index ${escapeInvisible(name)}?`, place, details, label: "Add" })) return;
+  Object.assign(target, { isAdding: true, addError: "" });
+  scheduleRender();
+  target.addError = await declareIndex(place, name, pointer);
+  target.isAdding = false;
+  if (!target.addError) form.reset();
+  await loadIndexes(target);
+}
+
+/** @type {(place: import("./data.js").Place) => HTMLElement} */
+function addIndexForm(place) {
+  const advice = "The name ends in _bin for strings, _int for integers, or _num for all numbers.";
+  /** @type {(label: string, attributes: import("./dom.js").Attributes) => HTMLElement} */
+  const field = (label, attributes) => h("label", {}, label, h("input", { required: true, autocomplete: "off", spellcheck: "false", ...attributes }));
+  /** @param {SubmitEvent} event */
+  function submit(event) {
+    event.preventDefault();
+    addIndex(place, event.currentTarget);
+  }
+  return h("details", {}, h("summary", {}, "Add an index"),
+    h("form", { class: "actions", onsubmit: submit },
+      field("Name", { name: "field", placeholder: "email_bin", pattern: ".+_(bin|int|num)", title: advice }),
+      field("JSON Pointer of the field", { name: "pointer", placeholder: "/email", pattern: "/.*", title: "A JSON Pointer starts with a slash." }),
+      h("button", { disabled: panel.isAdding }, "Add index…")),
+    h("small", {}, advice),
+    !!panel.addError && h("p", { class: "error", role: "alert" }, panel.addError));
+}
+
+/** @type {(place: import("./data.js").Place) => HTMLElement} */
 export function indexesView(place) {
   const path = `${bucketsPath(place.type)}/${encodeURIComponent(place.bucket)}/index`;
   if (path !== panel?.path) panel = { path, indexes: {}, reloadAt: 0 };
   if (Date.now() > panel.reloadAt) loadIndexes(panel);
-  if (panel.error) return h("p", { class: "soft" }, panel.error);
   const indexes = Object.entries(panel.indexes);
   const field = (name, label) => h("input", { name, placeholder: label, "aria-label": label, required: name === "from", autocomplete: "off" });
-  return indexes.length > 0 && h("section", { class: "listing indexes", "data-key": path },
+  return h("section", { class: "listing indexes", "data-key": path },
     h("h2", {}, "Secondary indexes"),
-    table("declared", [{ name: "Index" }, { name: "JSON Pointers" }, { name: "State" }], indexes.map(([name, { from, state, done = 0 }]) =>
+    !!panel.error && h("p", { class: "error" }, panel.error),
+    indexes.length > 0 && table("declared", [{ name: "Index" }, { name: "JSON Pointers" }, { name: "State" }], indexes.map(([name, { from, state, done = 0 }]) =>
       ({ cells: [name, escapeInvisible([from].flat().join(" ")), { ready: "Ready", unknown: "Unknown" }[state] ?? `Building, ${Math.floor(100 * done)}%`] }))),
-    h("form", { class: "actions", onsubmit },
+    indexes.length > 0 && h("form", { class: "actions", onsubmit },
       h("select", { name: "index", "aria-label": "Index", onchange: (event) => { panel.selected = event.currentTarget.value; } },
         indexes.map(([name]) => h("option", { selected: name === panel.selected }, name))),
       field("from", "Term, or lowest term"), field("to", "Highest term (optional)"), h("button", {}, "Query")),
-    panel.page && hitsView(place));
+    panel.page && hitsView(place),
+    addIndexForm(place));
 }

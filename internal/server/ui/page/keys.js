@@ -129,12 +129,15 @@ function keyRow(entry, showsSiblings) {
 export function keysView() {
   const properties = propsView(place.type, place.bucket), props = currentProps();
   if (!keyCount || countedEntries !== listing.entries) [keyCount, countedEntries] = [new KeyCount(listing.url("count")), listing.entries];
+  const hasOnlyTypedValues = props ? !!props.datatype : BUILT_IN_TYPES.has(place.type); // Such values have no index terms.
   return h("div", { class: "with-side" },
-    h("section", { class: "listing" },
-      listing.toolbar(),
-      listing.entries?.length > 0 && table("keys", COLUMNS, listing.entries.map((entry) => keyRow(entry, !props || keepsSiblings(props)))),
-      listing.footer("This bucket has no keys. To create one, enter its name in the form above.", keyCount.view("Count all", (keys) => ` of ${formatCount(keys)}`)),
-      indexesView(place),
+    h("div", { class: "stack" },
+      !hasOnlyTypedValues && indexesView(place),
+      h("section", { class: "listing" },
+        h("h2", {}, "Keys"),
+        listing.toolbar(),
+        listing.entries?.length > 0 && table("keys", COLUMNS, listing.entries.map((entry) => keyRow(entry, !props || keepsSiblings(props)))),
+        listing.footer("This bucket has no keys. To create one, enter its name in the form above.", keyCount.view("Count all", (keys) => ` of ${formatCount(keys)}`))),
       changesView(place)),
     properties);
 }

@@ -43,6 +43,9 @@ func TestConsoleDataBrowser(t *testing.T) {
 	p.checkAppearance("buckets")
 
 	p.click("carts")
+	p.addIndex("items_bin", "/items")
+	p.awaitTextIn(".declared", "items_bin", "Ready")
+	p.awaitTextIn(".settings", "items_bin")
 	p.checkKeyTable()
 	p.click("Next")
 	p.awaitTextIn(".pager", "Keys 26 to 30")
@@ -200,4 +203,13 @@ func (p *console) checkMergedHeaders(address string) {
 			p.t.Errorf("the merge has dropped the term or the link %s: %v", item, header)
 		}
 	}
+}
+
+func (p *console) addIndex(name, pointer string) {
+	p.t.Helper()
+	p.setField(".indexes [name=field]", name)
+	p.setField(".indexes [name=pointer]", pointer)
+	browser.Eval[bool](p.Browser, `document.querySelector(".indexes details").open = true`)
+	p.click("Add index…")
+	p.confirm()
 }
