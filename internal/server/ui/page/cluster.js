@@ -68,7 +68,7 @@ function memberRow(member, hints) {
     cells: [
       [link, member.zone ? h("span", { class: "zone" }, member.zone) : null, h("small", {}, member.http)],
       twoLines(stateBadge(stateOf(member)), up ? report.started && `uptime ${formatDuration(state.now - report.started)}` : report.seen && `seen ${formatDuration(state.now - report.seen)} ago`),
-      twoLines(`${(member.share * 100).toFixed(1)}%`, plural(member.partitions, "partition")),
+      twoLines(`${(member.share * 100).toFixed(1)}%`, plural(member.partitions, "replica")),
       formatCount(report.keys),
       twoLines(formatBytes(diskUsed(report)), report.disk_free != null && `${formatBytes(report.disk_free)} free`),
       twoLines(formatCount(report.repair?.hints_pending), hintDetail),

@@ -51,12 +51,13 @@ function heading(member, report) {
 /** @type {(member: Member, report: Report) => HTMLElement} */
 function keyFigures(member, report) {
   const up = isUp(member.name), incomingHints = hintsByOwner().get(member.name);
+  const allReplicas = state.cluster.members.reduce((sum, other) => sum + other.partitions, 0);
   const figure = (name, value, detail) => h("div", { "data-name": name }, h("dt", {}, name), h("dd", {}, h("b", {}, value), h("small", {}, detail || "")));
   return h("dl", { class: "figures" },
     figure("Keys", formatCount(report.keys), report.tombstones != null && `including ${plural(report.tombstones, "tombstone")}`),
     figure("Disk used", formatBytes(diskUsed(report)), report.disk_free != null && `${formatBytes(report.disk_free)} free`),
     figure("Hints stored", formatCount(report.repair?.hints_pending), incomingHints ? `${formatCount(incomingHints)} to receive` : "for other nodes"),
-    figure("Ownership", `${(member.share * 100).toFixed(1)}%`, `${formatCount(member.partitions)} of ${formatCount(state.cluster.partitions)} partitions`),
+    figure("Ownership", `${(member.share * 100).toFixed(1)}%`, `${formatCount(member.partitions)} of ${formatCount(allReplicas)} replicas`),
     figure("Memory", up ? formatBytes(report.memory) : "–", "resident"),
     figure("Uptime", up && report.started ? formatDuration(state.now - report.started) : "–"));
 }

@@ -46,7 +46,7 @@ function centreLines(highlighted) {
     return [[`Partition ${hoveredPartition}`, "head"], ...owners.map((name) => isUp(name) ? [name, "small"] : [`${name} (unavailable)`, "alarm"])];
   }
   const member = members.find((m) => m.name === highlighted);
-  if (member) return [[member.name, member.name.length > 5 ? "head" : "big"], [plural(member.partitions, "partition"), "small"]];
+  if (member) return [[member.name, member.name.length > 5 ? "head" : "big"], [plural(member.partitions, "replica"), "small"]];
   const unavailable = sortedMembers().filter((m) => !isUp(m.name));
   const lines = [[`${members.length - unavailable.length}/${members.length}`, "big"], ["nodes up", "small"]];
   if (!unavailable.length) return lines;

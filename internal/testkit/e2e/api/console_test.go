@@ -159,7 +159,7 @@ func (p *console) checkOutage(d *e2e.Dev) {
 	p.checkAppearance("down")
 	p.click("n1")
 	p.awaitTextIn(".heading", "n1 has been down")
-	p.awaitTextIn(".figures", "to receive")
+	p.awaitTextIn(".figures", "to receive", "of 768 replicas")
 	p.checkAppearance("node-down")
 	p.click("Nodes")
 	p.awaitTextIn(".members", "for n1")
