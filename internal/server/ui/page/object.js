@@ -66,6 +66,8 @@ export class OpenObject {
   async load(query = "") {
     const [{ dataType, ...response }] = await Promise.all([this.#fetch(query), this.inspectReplicas()]);
     if (response.status === 401) return false; // the key is read again after the user signs in
+    // The first inspection did not know N, so its quorums may have been too large.
+    if (!this.read && response.receipt?.n < Math.max(quorums.r, quorums.w)) await this.inspectReplicas(response);
     const ok = isConclusive(response);
     this.readError = ok ? "" : errorMessage(response);
     if (ok || !this.read) {
@@ -102,16 +104,19 @@ export class OpenObject {
     Object.assign(this, { wantsCounter, outcome: null }).load();
   }
 
-  /** Fetches the state of each replica from /cluster/explain. */
-  async inspectReplicas() {
+  /** @type {(read?: ?import("./api.js").ApiResponse) => Promise<void>} Fetches the state of each replica from /cluster/explain. */
+  async inspectReplicas(read = this.read) {
     this.explainedAt = Date.now();
-    this.explanation = await fetchExplanation(this.place, this.quorums());
+    this.explanation = await fetchExplanation(this.place, this.quorums(read));
     scheduleRender();
   }
 
-  /** @returns {import("./replicas.js").Quorums} The user's quorums, limited to N, because a node rejects larger ones. */
-  quorums() {
-    const n = Number(this.read?.receipt?.n ?? Infinity);
+  /**
+   * @param {?import("./api.js").ApiResponse} [read] The response that reports N.
+   * @returns {import("./replicas.js").Quorums} The user's quorums, limited to N, because a node rejects larger ones.
+   */
+  quorums(read = this.read) {
+    const n = Number(read?.receipt?.n ?? Infinity);
     return { ...quorums, r: Math.min(quorums.r, n), w: Math.min(quorums.w, n) };
   }
 }
@@ -177,5 +182,6 @@ export function objectView() {
     h("div", { class: "halves" },
       h("div", { class: "stack" }, editor,
         !dataType && !isLinearizable(read) && explanation?.live.length > 0 && memo([explanation, blind, state.nodes], () => causalityPanel(explanation, blind, !!read.receipt?.lossy))),
-      explanation && replicasPanel(explanation, object.quorums(), { path, dataType, linearizable: isLinearizable(read), draft: object.draft, setQuorums, read: (query) => object.load(query) })));
+      explanation && replicasPanel(explanation, object.quorums(), {
+        path, dataType, resolveRule: read.resolveRule, linearizable: isLinearizable(read), draft: object.draft, setQuorums, read: (query) => object.load(query) })));
 }

@@ -81,7 +81,7 @@ export const coordinatorOf = (dot) => [...state.nodes.values()].find((node) => n
  * Describes the outcome that the node predicts for a request.
  * @param {Explanation} explanation
  * @param {"read" | "write"} mode
- * @param {boolean} [joinsSiblings] Whether the key has a data type, whose siblings a read joins into one value.
+ * @param {boolean} [joinsSiblings] Whether a read joins the siblings into one value, as it does for a data type.
  * @returns {Prediction}
  */
 export function predictOutcome(explanation, mode, joinsSiblings) {
@@ -148,14 +148,15 @@ export function replicaDiagram({ owners, preference, live, partition }, { contac
  * @param {object} object
  * @param {string} object.path
  * @param {import("./datatypes.js").DataType} [object.dataType]
+ * @param {string} [object.resolveRule] The rule by which a read merges the siblings.
  * @param {boolean} [object.linearizable] Whether the key is in a consistent type, where quorums have no effect.
  * @param {?import("./editor.js").Draft} object.draft The value for the example of a write.
  * @param {(change: Partial<Quorums>) => void} object.setQuorums
  * @param {(query: string) => void} object.read
  * @returns {HTMLElement}
  */
-export function replicasPanel(explanation, { mode, r, w, strict }, { path, dataType, linearizable, draft, setQuorums, read }) {
-  const { n, partition, owners } = explanation, prediction = predictOutcome(explanation, mode, !!dataType);
+export function replicasPanel(explanation, { mode, r, w, strict }, { path, dataType, resolveRule, linearizable, draft, setQuorums, read }) {
+  const { n, partition, owners } = explanation, prediction = predictOutcome(explanation, mode, !!(dataType || resolveRule));
   const query = `?${mode === "read" ? `r=${r}` : `w=${w}`}${strictQuery(strict)}`;
   const slider = (name, value, sliderMode) => h("label", { class: "slider" }, h("span", {}, h("b", {}, `${name.toUpperCase()} = ${value}`), ` ${sliderMode} quorum`),
     h("input", { type: "range", min: 1, max: n, value, oninput: (event) => setQuorums({ [name]: Number(event.currentTarget.value), mode: sliderMode }) }));

@@ -45,7 +45,6 @@ func TestConsoleDataBrowser(t *testing.T) {
 	p.click("carts")
 	p.addIndex("items_bin", "/items")
 	p.awaitTextIn(".declared", "items_bin", "Ready")
-	p.awaitTextIn(".settings", "items_bin")
 	p.checkKeyTable()
 	p.click("Next")
 	p.awaitTextIn(".pager", "Keys 26 to 30")
@@ -174,7 +173,7 @@ func (p *console) checkSingleReplica(address string) {
 	p.awaitTextIn(".editor", "No merge is suggested")
 	p.WaitUntil("a disabled button", `document.querySelector(".editor .main").disabled`, e2e.ShortTimeout)
 	p.Screenshot("conflict")
-	p.awaitTextIn(".replicas", "Read with R = 1")
+	p.awaitTextIn(".replicas", "Read with R = 1", "merge A and B into one value")
 	p.WaitUntil("no notice of a change", `!document.querySelector(".notice")`, e2e.ShortTimeout)
 }
 

@@ -108,6 +108,9 @@ func (p *console) checkSet(address string) {
 	}
 	p.mustUpdate(address, path, `{"add_all":["<b>bold</b>"`+elements.String()+`]}`)
 	p.openKey("k", "sets", "201 elements")
+	if text := browser.Eval[string](p.Browser, "document.body.innerText"); strings.Contains(text, "would fail") {
+		p.t.Errorf("the console predicts a failed read on a healthy node: %s", text)
+	}
 	p.awaitTextIn(".elements li", "<b>bold</b>")
 	p.WaitUntil("one page and no plain editor", `document.querySelectorAll(".elements li").length === 25 && !document.querySelector(".editor")`, e2e.ShortTimeout)
 	p.Screenshot("set")
