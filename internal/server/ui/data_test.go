@@ -124,7 +124,7 @@ func TestKeyTableIsBounded(t *testing.T) {
 	expectText(b, row("k000"), "value of k000")
 	enter(b, ".toolbar input", "k")
 	press(t, b, "Filter")
-	expectText(b, ".pager .error", "The keys could not be listed: too few owners are up")
+	expectText(b, ".missing", "The keys could not be listed: too few owners are up")
 	b.WaitUntil("no outdated rows", `!document.querySelector(".keys")`, waitTimeout)
 }
 
@@ -186,7 +186,7 @@ func TestBucketsOfAllTypesAreListed(t *testing.T) {
 	b := browser.Open(t)
 	b.Navigate(s.URL+"/ui/#/data", "header nav")
 	expectText(b, "a[href='#/data/carts?type=sets']", "carts")
-	expectText(b, ".pager .error", "The buckets of the type “<i>broken” could not be listed: too few owners are up")
+	expectText(b, ".missing", "The buckets of the type “<i>broken” could not be listed: too few owners are up")
 	press(t, b, "Next")
 	expectText(b, row("tags"), "sets")
 	expectText(b, ".pager", "Buckets 26 to 26")

@@ -110,6 +110,7 @@ export function bucketsView() {
   return h("div", { class: type !== "default" && "with-side" },
     h("section", { class: "listing" },
       h("div", { class: "bar" }, listing.toolbar(), types.length > 1 && typeSelect),
+      listing.errorsView(),
       listing.entries?.length > 0 && table("buckets", COLUMNS, listing.entries.map(bucketRow)),
       listing.footer("There are no buckets yet. A bucket appears when you write its first key, which you can do with the form above.")),
     type !== "default" && propsView(type, ""));

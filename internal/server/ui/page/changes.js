@@ -133,8 +133,7 @@ export function changesView({ type, bucket }) {
     cells: [entryName(entryOf(key), (name) => dataLink(type, bucket, name)), text, new Date(time).toLocaleTimeString("en-GB")],
   });
   return h("section", { class: "listing live", "data-key": path },
-    h("h2", {}, "Live changes"),
-    h("div", { class: "actions" }, h("button", { type: "button", onclick }, label)),
+    h("div", { class: "bar" }, h("h2", {}, "Live changes"), h("button", { type: "button", onclick }, label)),
     isOff ? h("p", { class: "soft", role: "status" }, "The change feed of this bucket is off. Once it is on, the cluster keeps changes for 24 hours.")
       : error ? h("p", { class: "error", role: "alert" }, error) : !!running && h("p", { class: "soft", role: "status" }, status),
     total > 0 && table("changes", [{ name: "Key" }, { name: "Change" }, { name: "Received" }], changes.map(row)),

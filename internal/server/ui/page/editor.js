@@ -144,7 +144,7 @@ function writeQuestion(object) {
   }
   const hasNewValue = values.some((value) => !draft.seenTags.includes(value.tag));
   return {
-    title: values.length > 1 ? `Replace all ${values.length} siblings?` : "Replace the value?", label: "Replace", destructive: true,
+    title: values.length > 1 ? `Replace the ${values.length} siblings?` : "Replace the value?", label: "Replace", destructive: true,
     details: [
       "Anything that the new value does not contain is lost.",
       draft.sibling && values.length > 1 && "Only the chosen sibling keeps its metadata, index terms and links.",

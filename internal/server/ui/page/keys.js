@@ -133,11 +133,12 @@ export function keysView() {
   return h("div", { class: "with-side" },
     h("div", { class: "stack" },
       !hasOnlyTypedValues && indexesView(place),
+      changesView(place),
       h("section", { class: "listing" },
         h("h2", {}, "Keys"),
         listing.toolbar(),
+        listing.errorsView(),
         listing.entries?.length > 0 && table("keys", COLUMNS, listing.entries.map((entry) => keyRow(entry, !props || keepsSiblings(props)))),
-        listing.footer("This bucket has no keys. To create one, enter its name in the form above.", keyCount.view("Count all", (keys) => ` of ${formatCount(keys)}`))),
-      changesView(place)),
+        listing.footer("This bucket has no keys. To create one, enter its name in the form above.", keyCount.view("Count all", (keys) => ` of ${formatCount(keys)}`)))),
     properties);
 }

@@ -137,6 +137,11 @@ export class Listing {
       h("button", {}, "Filter"), h("button", { type: "button", onclick: () => this.load() }, "Refresh"));
   }
 
+  /** @returns {HTMLElement} Says what is missing from the page. */
+  errorsView() {
+    return h("div", { class: "error missing", role: "alert", hidden: !this.errors.length }, this.errors.map((error) => h("p", {}, error)));
+  }
+
   /**
    * Builds everything below the table: a message if there are no rows, the buttons for paging, and the curl command.
    * @param {string} emptyText The message for an empty list without a prefix.
@@ -150,8 +155,7 @@ export class Listing {
     const pageButton = (label, enabled, pages) => h("button", { type: "button", disabled: !enabled, onclick: () => this.loading || this.load(pages) }, label);
     return [
       h("div", { class: "bar pager" },
-        this.errors.length ? h("div", { class: "error", role: "alert" }, this.errors.map((error) => h("p", {}, error)))
-          : h("p", { class: "soft", role: "status" }, this.loading ? "Loading…" : rows ? [range, extra] : empty),
+        h("p", { class: "soft", role: "status" }, this.loading ? "Loading…" : rows ? [range, extra] : !this.errors.length && empty),
         (first > 0 || !!this.#next) && h("div", { class: "actions" },
           pageButton("Previous", first > 0, this.#pages.slice(0, -1)), pageButton("Next", this.#next, [...this.#pages, this.#next]))),
       commandBox(this.command()),

@@ -85,9 +85,9 @@ async function loadProps(path) {
   return !!props;
 }
 
-/** @type {(method: "PUT" | "DELETE", body?: string) => Promise<void>} Sets or resets properties, and then reloads them. */
-async function changeProps(method, body) {
-  const path = panel.path;
+/** @type {(place: Scope, method: "PUT" | "DELETE", body?: string) => Promise<void>} Sets or resets properties, and then reloads them. */
+async function changeProps({ type, bucket }, method, body) {
+  const path = propsPath(type, bucket);
   panel.busy = true;
   panel.lastCommand = curlCommand(method, path, { headers: body ? { "Content-Type": "application/json" } : {}, body });
   scheduleRender();
@@ -123,7 +123,7 @@ async function setProperty(place, name, from, to) {
     title: `Change “${PROPERTIES[name][0]}”?`, place, label: "Change", destructive: !!describeRisk(name, to),
     details: [changeView(name, from, to), `The change applies immediately to ${reach}.`],
   });
-  if (confirmed) await changeProps("PUT", JSON.stringify({ props: { [name]: to } }));
+  if (confirmed) await changeProps(place, "PUT", JSON.stringify({ props: { [name]: to } }));
   scheduleRender();
 }
 
@@ -152,13 +152,14 @@ async function resetProps(place) {
     ...names.map((name) => changeView(name, valueOf(props, name), valueOf(defaults, name))),
     !names.length && "The standard properties already have their default values.",
     h("label", { class: "check" }, removeAll, h("span", {}, "Also remove the bucket's own indexes, change feed and custom properties",
-      h("small", {}, `Queries of these indexes then fail, and the feed's log is discarded. Indexes: ${indexNames(props)}. Change feed: ${durationLabel(props.changes) || "off"}.`))),
+      h("small", {}, `Indexes: ${indexNames(props)}. Change feed: ${durationLabel(props.changes) || "off"}.`),
+      h("small", {}, "Queries of a removed index fail, and a removed feed loses its log."))),
     place.type !== "default" && copied.length > 0 && `Without that option, these properties will not follow later changes of the bucket type: ${copied.join(", ")}.`,
   ];
   if (!await confirmAction({ title: "Reset the properties?", place, details, label: "Reset", destructive: true })) return;
-  if (removeAll.checked) return changeProps("DELETE");
+  if (removeAll.checked) return changeProps(place, "DELETE");
   const values = names.map((name) => [name, copied.includes(name) ? defaults[name] : "default"]);
-  await changeProps("PUT", JSON.stringify({ props: Object.fromEntries(values) }));
+  await changeProps(place, "PUT", JSON.stringify({ props: Object.fromEntries(values) }));
 }
 
 /** @type {(place: Scope, name: string) => HTMLElement} The input or select that edits one property. */
