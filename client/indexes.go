@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -159,6 +160,13 @@ func (c *Client) DeclareIndex(ctx context.Context, scope IndexScope, name string
 		return fmt.Errorf("client: the index %q needs at least one JSON Pointer: %w", name, ErrBadRequest)
 	}
 	own, inherited, err := c.readDeclarations(ctx, scope, name)
+	if e, ok := errors.AsType[*StatusError](err); ok && e.Status == http.StatusNotFound && scope.wholeType {
+		// An empty change of a bucket creates a built-in type, and fails for any other missing type.
+		if err := c.SetProperties(ctx, Bucket{Type: scope.bucket.Type, Name: NewRequestID()}, map[string]any{}); err != nil {
+			return err
+		}
+		own, inherited, err = c.readDeclarations(ctx, scope, name)
+	}
 	if err != nil {
 		return err
 	}

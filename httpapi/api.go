@@ -70,9 +70,11 @@ func newRouter(cfg Config) *web.Router {
 	return web.NewRouter(web.Config{
 		Guard: cfg.Guard, Access: cfg.Access, ClientName: cfg.ClientName, Tracer: cfg.Tracer, Logger: cfg.Logger,
 		HasJoined: func() bool { return cfg.Node.Ring() != nil }, CheckMajority: cfg.CheckMajority,
-		HasType:            func(name string) bool { return cfg.Properties.Set().HasType(name) },
-		IsTypeBeingCreated: func(name string) bool { return cfg.Properties.Set().IsBeingCreated(name) },
-		MaxBodyBytes:       cfg.MaxBodies, MaxResponseBytes: cfg.MaxAnswers,
+		HasType:             func(name string) bool { return cfg.Properties.Set().HasType(name) },
+		IsTypeBeingCreated:  func(name string) bool { return cfg.Properties.Set().IsBeingCreated(name) },
+		IsTypeAutomatic:     func(name string) bool { return cfg.Properties.Set().IsAutomatic(name) },
+		LearnConsistentType: cfg.LearnConsistentType,
+		MaxBodyBytes:        cfg.MaxBodies, MaxResponseBytes: cfg.MaxAnswers,
 	})
 }
 

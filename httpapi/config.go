@@ -99,6 +99,9 @@ type Config struct {
 	// CreateBuiltInType creates a built-in bucket type, such as "counters", unless a type with that name
 	// exists. If it is nil, the type is created with Properties.Apply.
 	CreateBuiltInType func(ctx context.Context, name string) error
+	// LearnConsistentType returns nil once Properties has the built-in consistent type, or it is certain that no other node
+	// served that type when the call began. It may be nil.
+	LearnConsistentType func(context.Context) error
 	// CheckMajority is [status.Monitor.CheckMajority]. If it is nil, the node never considers itself isolated.
 	CheckMajority func(context.Context) error
 	// Scrub collects the scrub status of all members, until ctx is done. If now is true, each

@@ -111,8 +111,8 @@ func (n *Node) onRollback() {
 	n.log.Warn("this node's store is missing recent changes because it is an old copy or has lost data; " +
 		"the node serves no reads until anti-entropy has verified its partitions")
 	n.store.ResetDerived()
-	n.losses.AwaitRing(n.newestRingVersion.Load()) // The rollback may be detected before the current ring arrives.
-	if n.mayHaveConsistentTypes() {
+	n.losses.AwaitRing(n.newestRingVersion.Load())                       // The rollback may be detected before the current ring arrives.
+	if n.mayHaveConsistentTypes() || n.props.Set().HasAutomaticTypes() { // The very next ring may open the built-in type.
 		n.repair.antiEntropy.AwaitRing(n.newestRingVersion.Load())
 	}
 	n.recoverAllPartitions(dataloss.RolledBack, n.storeIncidentName())

@@ -12,6 +12,7 @@ import (
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/plan"
 	"cartwheel/internal/data/catchup"
+	"cartwheel/internal/data/props"
 	"cartwheel/internal/repair/rebalance"
 	"cartwheel/ring"
 )
@@ -47,6 +48,11 @@ func (n *Node) joinCluster(ctx context.Context, doc ring.Document) error {
 	// Until now the default n_val came from the flag, which only applies to a new cluster.
 	if err := n.props.Reopen(doc.N); err != nil {
 		return err
+	}
+	if n.bootstrapper.HasFounded(doc) {
+		if err := n.props.Merge(props.FlagNewCluster.Delta()); err != nil {
+			return err
+		}
 	}
 	reconfigurer, err := n.newReconfigurer()
 	if err != nil {

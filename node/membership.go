@@ -9,6 +9,7 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/data/props"
 	"cartwheel/internal/repair/rebalance"
 	"cartwheel/ring"
 )
@@ -17,7 +18,7 @@ import (
 func (n *Node) newReconfigurer() (*membership.Reconfigurer, error) {
 	return membership.NewReconfigurer(membership.ReconfigConfig{
 		Self: n.self.UUID, Chain: n.bootstrapper.Chain(), Store: n.dir, Call: n.peers.Call, Alive: n.isAlive, Progress: n.reportProgress, Logger: n.log,
-		RemovalRisk: n.removalRisk, CallAddr: n.peers.CallAddr,
+		RemovalRisk: n.removalRisk, CallAddr: n.peers.CallAddr, AnnouncedVersion: n.announcedRingVersion,
 		OnThrottle: func(p membership.Throttle) { n.repair.throttle.SetOperatorLimit(p.Paused, p.Rate) },
 		OnRing: func(doc ring.Document) {
 			if err := n.installRing(doc); err != nil {
@@ -38,11 +39,41 @@ func (n *Node) reportProgress(version uint64, allDrained bool) membership.Report
 
 // createConsistentType adds a consistent bucket type to the ring, and installs that ring.
 func (n *Node) createConsistentType(ctx context.Context, name string, nVal int) error {
+	return n.updateRing(func(r *membership.Reconfigurer) error { return r.CreateConsistentType(ctx, name, nVal) })
+}
+
+// openBuiltInType adds the built-in consistent type to the ring with the given version, and installs the decided ring.
+func (n *Node) openBuiltInType(ctx context.Context, version uint64) error {
+	return n.updateRing(func(r *membership.Reconfigurer) error { return r.OpenBuiltInType(ctx, version) })
+}
+
+// learnBuiltInType implements httpapi.Config.LearnConsistentType.
+func (n *Node) learnBuiltInType(ctx context.Context) error {
+	if set := n.props.Set(); set.HasType(ring.BuiltInConsistentType) || !set.HasFlag(props.FlagNewCluster) {
+		return nil
+	}
+	return n.updateRing(func(r *membership.Reconfigurer) error { return r.LearnBuiltInType(ctx) })
+}
+
+// announcedRingVersion returns the latest ring version that a member has announced through gossip, or 0.
+func (n *Node) announcedRingVersion(uuid string) uint64 {
+	if g := n.gossip.Load(); g != nil {
+		for _, p := range g.Peers() {
+			if p.UUID == uuid {
+				return p.RingVersion
+			}
+		}
+	}
+	return 0
+}
+
+// updateRing calls update, and then installs the latest saved ring.
+func (n *Node) updateRing(update func(*membership.Reconfigurer) error) error {
 	reconfigurer := n.reconfigurer.Load()
 	if reconfigurer == nil {
 		return rpc.ErrNoRing
 	}
-	if err := reconfigurer.CreateConsistentType(ctx, name, nVal); err != nil {
+	if err := update(reconfigurer); err != nil {
 		return err
 	}
 	// Another goroutine may have saved the new ring but not installed it yet.

@@ -154,7 +154,7 @@ func New(cfg Config) (*Node, error) {
 func (n *Node) openServices() error {
 	n.propSync = &propsync.Service{
 		Props: n.props, Gate: n.catchUpGate, Objects: n.store, View: n.clusterView, Gossip: n.gossip.Load, Call: n.peers.Call,
-		CreateConsistentType: n.createConsistentType,
+		CreateConsistentType: n.createConsistentType, OpenBuiltInType: n.openBuiltInType,
 	}
 	n.replicaStates = n.newReplicaStates()
 	n.lists = n.newListService()

@@ -33,6 +33,9 @@ func (n *Node) onMembersChanged() {
 		}
 	}
 	n.updateView()
+	if err := n.propSync.NoteOlderMembers(); err != nil {
+		n.log.Warn("could not record that a member runs an older release", "err", err)
+	}
 }
 
 // onPropsChanged updates the indexes and change logs after a change of the bucket properties, and also the view if

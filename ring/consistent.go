@@ -9,6 +9,9 @@ import (
 
 const maxConsistentTypes = 1000
 
+// BuiltInConsistentType is the name of the only consistent type that can be opened without a reservation.
+const BuiltInConsistentType = "consistent"
+
 // ErrTooManyConsistentTypes means that a document has no room for another consistent type.
 var ErrTooManyConsistentTypes = errors.New("the ring has the maximum of 1,000 consistent bucket types")
 
@@ -80,16 +83,29 @@ func (d Document) OpenReservation() Document {
 	return next
 }
 
+// OpenBuiltInType returns the next version of d, in which the built-in consistent type is open with the default number of
+// replicas. It fails in the same cases as [Document.ReserveConsistentType].
+func (d Document) OpenBuiltInType() (Document, error) {
+	next, err := d.ReserveConsistentType(BuiltInConsistentType, d.N)
+	for i := range next.ConsistentTypes {
+		next.ConsistentTypes[i].Open = true
+	}
+	return next, err
+}
+
 // DropReservation returns the next version of d, in which the reserved name is free again. Every version that changes the
 // members drops the reservation too, so a reservation never blocks such a change.
 func (d Document) DropReservation() Document { return d.nextVersion() }
 
 // CheckConsistentTypesOf returns an error if later, which is a later version of d, changes or removes a type that is open
-// in d. If later follows d directly, it may also open only the type that d has reserved.
+// in d. If later follows d directly, it may also open only the type that d has reserved, or the built-in type.
 func (d Document) CheckConsistentTypesOf(later Document) error {
 	added := make(map[ConsistentType]bool, len(later.ConsistentTypes))
 	for _, t := range later.ConsistentTypes {
 		added[t] = true
+	}
+	if _, isListed := d.ConsistentType(BuiltInConsistentType); !isListed {
+		delete(added, ConsistentType{Name: BuiltInConsistentType, N: d.N, Open: true})
 	}
 	for _, t := range d.ConsistentTypes {
 		if t.Open && !added[t] {

@@ -19,6 +19,7 @@ const (
 	CapScanTime                          // accepts the coordinator's time in the page requests of lists and index queries
 	CapIndexesV2                         // accepts continuations that name their index, patterns that match bytes, and reports of paused builds
 	CapZoneQuorums                       // serves the levels local_quorum and each_quorum
+	CapAutomaticTypes                    // claims the name of a built-in type before it gives that name another meaning
 
 	capabilityCount
 )

@@ -106,7 +106,7 @@ var explainRules = &web.QueryRules{Request: "this request", Private: true,
 // of a read and a write. The query parameters bucket, key and optionally type name the key.
 func (g *Group) getExplain(c *web.Context, r *http.Request) *web.Error {
 	key, e := web.QueryKey(r)
-	if e = cmp.Or(e, objects.CheckLinearizableGuard(g.cfg.Properties.Set, key.Type, r.URL.RawQuery), g.router.CheckType(key)); e != nil {
+	if e = cmp.Or(e, objects.CheckLinearizableGuard(g.cfg.Properties.Set, key.Type, r.URL.RawQuery), g.router.CheckTypeCreated(key)); e != nil {
 		return e
 	}
 	current := g.cfg.Node.Ring()

@@ -126,7 +126,7 @@ func (g *Group) newDrop(c *web.Context, r *http.Request) (*drop, *web.Error) {
 	if e != nil {
 		return nil, e
 	}
-	if e := g.router.CheckType(bucket); e != nil {
+	if e := g.router.CheckTypeCreated(bucket); e != nil {
 		return nil, e
 	}
 	q, err := url.ParseQuery(r.URL.RawQuery)

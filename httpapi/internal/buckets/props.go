@@ -41,7 +41,7 @@ func (g *Group) getProps(c *web.Context, r *http.Request) *web.Error {
 		return e
 	}
 	c.JSON(http.StatusOK, map[string]map[string]json.RawMessage{
-		"props": g.cfg.Properties.Set().JSON(key.Type, key.Bucket)})
+		"props": g.cfg.Properties.Set().WithAutomaticType(key.Type).JSON(key.Type, key.Bucket)})
 	return nil
 }
 
@@ -103,8 +103,12 @@ func (g *Group) deleteProps(c *web.Context, r *http.Request) *web.Error {
 // typo. It rejects a change that requires an empty bucket unless the bucket is empty (see
 // checkEmptyIfRequired).
 func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, change props.Change) *web.Error {
+	set := g.cfg.Properties.Set()
+	if key.Bucket != "" {
+		set = set.WithAutomaticType(key.Type)
+	}
 	// Apply repeats this check, but an invalid change must be reported before a bucket that is not empty.
-	if err := change.Check(g.cfg.Properties.Set()); err != nil {
+	if err := change.Check(set); err != nil {
 		return g.handlePropsError(c, key, err)
 	}
 	if name := change.SetsZonedQuorum(g.cfg.Properties.Set()); name != "" {

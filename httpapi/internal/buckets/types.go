@@ -24,6 +24,10 @@ func (g *Group) getTypeProps(c *web.Context, r *http.Request) *web.Error {
 	if e != nil {
 		return e
 	}
+	// A program may create its own type with a built-in name only if this request finds none.
+	if e := g.router.CheckTypeCreated(key); e != nil {
+		return e
+	}
 	c.JSON(http.StatusOK, map[string]map[string]json.RawMessage{
 		"props": g.cfg.Properties.Set().TypeJSON(key.Type)})
 	return nil

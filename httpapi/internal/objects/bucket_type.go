@@ -114,7 +114,7 @@ func (q *Request) markNotApplied(e *web.Error) *web.Error {
 	return e
 }
 
-// CreateType creates the request's built-in bucket type, if the caller may create bucket types. It then applies the
+// CreateType creates the request's built-in bucket type, if the caller may do so. It then applies the
 // bucket's properties again, because another client may have created the type at the same time.
 func (q *Request) CreateType() *web.Error {
 	if q.Kind == keyops.UncreatedType {
@@ -124,7 +124,7 @@ func (q *Request) CreateType() *web.Error {
 		return web.ExplainError(err)
 	}
 	want := q.Bucket.DataType
-	if e := q.createAsAdmin(fmt.Sprintf(`"datatype":%q`, want)); e != nil {
+	if e := q.createIfAllowed(fmt.Sprintf(`"datatype":%q`, want)); e != nil {
 		return e
 	}
 	switch got, err := q.DataType(); {
@@ -140,7 +140,7 @@ func (q *Request) CreateType() *web.Error {
 }
 
 func (q *Request) createConsistentType() *web.Error {
-	if e := q.createAsAdmin(`"consistent":true`); e != nil {
+	if e := q.createIfAllowed(`"consistent":true`); e != nil {
 		return q.markNotApplied(e)
 	}
 	switch q.Kind {
@@ -153,8 +153,26 @@ func (q *Request) createConsistentType() *web.Error {
 	return q.markNotApplied(typeBeingCreatedError(q.Key.Type))
 }
 
-// createAsAdmin has the steps that all built-in types share. property is the JSON member that defines the type.
-func (q *Request) createAsAdmin(property string) *web.Error {
+// createIfAllowed has the steps that all built-in types share. property is the JSON member that defines the type.
+func (q *Request) createIfAllowed(property string) *web.Error {
+	if e := q.authorizeCreation(property); e != nil {
+		return e
+	}
+	if e := q.group.cfg.CreateBuiltInType(q.r.Context(), q.Key.Type); e != nil {
+		return e
+	}
+	q.Kind = q.Config.KindOfType(q.Key)
+	q.LoadBucket()
+	q.applyParams()
+	return nil
+}
+
+// authorizeCreation requires the admin role unless the type is automatic, or another request has just created it. In an upgraded
+// cluster, a new type can rule out a downgrade.
+func (q *Request) authorizeCreation(property string) *web.Error {
+	if set := q.Config.Properties.Set(); set.IsAutomatic(q.Key.Type) || set.HasType(q.Key.Type) {
+		return nil
+	}
 	if e := q.c.Authorize(web.AdminCluster, q.r); e != nil {
 		e.Text = fmt.Sprintf("Permission denied: the built-in bucket type %s does not exist yet, and creating it requires the admin role "+
 			"for all buckets. Ask an administrator to create it once, with PUT /types/%[1]s/props and the body "+
@@ -162,12 +180,6 @@ func (q *Request) createAsAdmin(property string) *web.Error {
 		return e
 	}
 	q.c.AuditAsAdmin()
-	if e := q.group.cfg.CreateBuiltInType(q.r.Context(), q.Key.Type); e != nil {
-		return e
-	}
-	q.Kind = q.Config.KindOfType(q.Key)
-	q.LoadBucket()
-	q.applyParams()
 	return nil
 }
 

@@ -458,6 +458,15 @@ func TestBatchUpdates(t *testing.T) {
 	}
 }
 
+func TestAWriterCreatesAnAutomaticType(t *testing.T) {
+	g := NewAuthServer(t, auth.Require, 0)
+	if _, err := g.Table.Merge(props.FlagNewCluster.Delta()); err != nil {
+		t.Fatal(err)
+	}
+	WantResponse(t, g.DoAs("read", "POST", counterPath, "1", "Content-Type", "application/json"), 403, "-")
+	WantResponse(t, g.DoAs("write", "POST", counterPath, "1", "Content-Type", "application/json"), 204, "")
+}
+
 func TestOnlyAnAdminCreatesABuiltInType(t *testing.T) {
 	for _, request := range []struct {
 		target, body, contentType string

@@ -86,7 +86,7 @@ func (v acceptorState) applyBallot(doc ring.Document, s ballotRequest) (acceptor
 		a = &v.Split
 	}
 	if s.Value == nil {
-		granted = a.Prepare(s.Ballot)
+		granted = s.Ballot != (paxos.Ballot{}) && a.Prepare(s.Ballot) // The lowest ballot only reads the vote.
 	} else if next, err := ring.DecodeDocument(s.Value); err != nil || next.Cluster != doc.Cluster ||
 		next.Version != doc.Version+1 || next.Parent != parent ||
 		isSplit(doc, next) != s.Split || doc.CheckConsistentTypesOf(next) != nil {

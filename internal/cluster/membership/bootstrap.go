@@ -75,8 +75,9 @@ type Bootstrapper struct {
 	mu    sync.Mutex
 	state bootstrapState // guarded by mu; see lockState
 
-	waitReason atomic.Pointer[string] // what Run is waiting for
-	address    netip.AddrPort         // this node's resolved address; only Run uses it until Run returns
+	proposed   atomic.Pointer[ring.Document] // the latest initial ring that this process has decided or promised
+	waitReason atomic.Pointer[string]        // what Run is waiting for
+	address    netip.AddrPort                // this node's resolved address; only Run uses it until Run returns
 
 	// Only Run's goroutine uses these fields.
 	refreshed   time.Time // when refreshNames last resolved the names
@@ -114,6 +115,12 @@ func NewBootstrapper(cfg BootstrapConfig) (*Bootstrapper, error) {
 
 // Chain returns the chain that holds this node's ring.
 func (f *Bootstrapper) Chain() *Chain { return f.chain }
+
+// HasFounded reports whether this process has taken part in the bootstrap of the cluster that has the ring doc.
+func (f *Bootstrapper) HasFounded(doc ring.Document) bool {
+	proposed := f.proposed.Load()
+	return proposed != nil && proposed.Hash() == doc.Hash()
+}
 
 // lockState locks f.mu and copies the chain's current ring into the state, because the Reconfigurer
 // changes the ring once the node is running. The caller unlocks f.mu.
@@ -302,5 +309,6 @@ func (f *Bootstrapper) serveProposal(p proposal) promiseResponse {
 		return promiseResponse{Reason: fmt.Sprintf("save the accepted bootstrap proposal: %v", err)}
 	}
 	f.state.agreement.recordPromise(p)
+	f.proposed.Store(&p.Document)
 	return promiseResponse{Granted: true}
 }

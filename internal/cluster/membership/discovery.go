@@ -152,6 +152,7 @@ func (f *Bootstrapper) tryBootstrap(ctx context.Context) error {
 		}
 		return nil
 	}
+	f.proposed.Store(&p.Document)
 	if err := f.adoptRing(p.Document); err != nil {
 		return err
 	}

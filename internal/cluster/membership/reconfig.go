@@ -52,6 +52,9 @@ type ReconfigConfig struct {
 	OnThrottle func(Throttle)
 
 	Logger *slog.Logger // nil discards the log
+
+	// AnnouncedVersion returns the latest ring version that a member has announced, or 0. Only OpenBuiltInType needs it.
+	AnnouncedVersion func(uuid string) uint64
 }
 
 // Reconfigurer carries out membership changes, by agreeing with the other members on each next

@@ -12,8 +12,8 @@ type TypeKind uint8
 const (
 	OrdinaryType   TypeKind = iota // by the Coordinator, if the type exists
 	ConsistentType                 // by Config.Linearizable
-	// UncreatedType is the built-in consistent type before its creation. None of its keys has a value, because no node
-	// serves a consistent type until all members have learned its name.
+	// UncreatedType is the built-in consistent type before its creation. None of its keys has a value, provided that the
+	// caller has confirmed with a majority of the members that the type does not exist.
 	UncreatedType
 	ReservedType // a consistent type that is being created, and that other nodes may already serve
 )

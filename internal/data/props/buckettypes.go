@@ -28,8 +28,8 @@ const activeName = "active"
 // with a bucket, because no bucket has an empty name.
 func typeKey(typ string) bucketKey { return newKey(typ, "") }
 
-// isType reports whether k identifies a bucket type other than "default". An entry for the type
-// "default" can only come from another program. It is kept like any other entry, but has no effect.
+// isType reports whether k identifies a bucket type other than "default". The entry of the type
+// "default" holds only flags (see automatic.go).
 func (k bucketKey) isType() bool { return k.bucket == "" && k.typ != defaultType }
 
 // String describes the bucket or type for messages.

@@ -25,7 +25,7 @@ const (
 
 // BuiltInConsistentType is the name of the built-in consistent type. The first write to that type creates it, unless a type
 // with the name already exists.
-const BuiltInConsistentType = "consistent"
+const BuiltInConsistentType = ring.BuiltInConsistentType
 
 // ErrFixedNVal means that a change would give a consistent type, or one of its buckets, another n_val.
 var ErrFixedNVal = errors.New("the n_val of a consistent bucket type and of its buckets cannot be changed")
@@ -208,7 +208,9 @@ func (s *Set) EncodeForBackup() []byte {
 		}}
 	}
 	described, _ := s.merge(states)
-	return described.Encode()
+	withoutFlags := Set{buckets: maps.Clone(described.buckets)} // The flags describe only this cluster.
+	delete(withoutFlags.buckets, flagsKey)
+	return withoutFlags.Encode()
 }
 
 // savedAsConsistent reports whether the state of the bucket type typ in a backup describes a consistent type.

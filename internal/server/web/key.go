@@ -53,9 +53,17 @@ func CheckKeyLength(k ring.Key) *Error {
 		"the bucket type, bucket and key together are longer than the limit of "+strconv.Itoa(MaxNameBytes)+" bytes\n")
 }
 
-// CheckType returns a 404 error if the bucket type of k does not exist. While a consistent type is being
-// created the error is a 503, because a client could take a 404 for a key without a value.
+// CheckType is like CheckTypeCreated, but also accepts a built-in type that its first use creates.
 func (rt *Router) CheckType(k ring.Key) *Error {
+	if k.Type != ring.DefaultType && rt.cfg.IsTypeAutomatic != nil && rt.cfg.IsTypeAutomatic(k.Type) {
+		return nil
+	}
+	return rt.CheckTypeCreated(k)
+}
+
+// CheckTypeCreated returns a 404 error if the bucket type of k does not exist. While a consistent type is being
+// created the error is a 503, because a client could take a 404 for a key without a value.
+func (rt *Router) CheckTypeCreated(k ring.Key) *Error {
 	switch {
 	case k.Type == ring.DefaultType || rt.hasType(k.Type):
 		return nil

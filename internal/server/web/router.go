@@ -40,6 +40,10 @@ type Config struct {
 	HasType func(name string) bool
 	// IsTypeBeingCreated, if set, reports whether other members may already serve a bucket type that does not exist here.
 	IsTypeBeingCreated func(name string) bool
+	// IsTypeAutomatic, if set, reports whether a bucket type can be used although it has not been created yet.
+	IsTypeAutomatic func(name string) bool
+	// LearnConsistentType, if set, is called before a request for the data in the built-in consistent type. See httpapi.Config.
+	LearnConsistentType func(context.Context) error
 	// MaxBodyBytes and MaxResponseBytes are the sizes of the two memory budgets. Zero selects
 	// DefaultMaxBodyBytes and DefaultMaxResponseBytes.
 	MaxBodyBytes, MaxResponseBytes int64

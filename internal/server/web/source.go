@@ -1,6 +1,10 @@
 package web
 
-import "net/http"
+import (
+	"net/http"
+
+	"cartwheel/ring"
+)
 
 // This file keeps a node from answering for a cluster that it has not joined, or from which it is cut off.
 
@@ -32,12 +36,35 @@ func (c *Context) serveRoute(route *Route, r *http.Request) *Error {
 	if route.Source != FromNode && !rt.cfg.HasJoined() {
 		return c.notJoinedError(route.Op, r)
 	}
+	if route.Source == FromMembers {
+		if e := c.learnConsistentType(route.Op, r); e != nil {
+			return e
+		}
+	}
 	if route.Source == FromMetadata {
 		if err := rt.cfg.CheckMajority(r.Context()); err != nil {
 			c.MarkIsolated("This node " + err.Error() + ", so its response may be outdated, and the other members learn of its changes only later.")
 		}
 	}
 	return rt.Confirm(r, route.Handler(c, r))
+}
+
+// learnConsistentType keeps a node that has missed the creation of the built-in consistent type from reporting its keys as missing.
+func (c *Context) learnConsistentType(op *Op, r *http.Request) *Error {
+	learn := c.router.cfg.LearnConsistentType
+	typ, _ := DecodeSegment(c.PathVar("type")) // The handler rejects a malformed path.
+	if typ != ring.BuiltInConsistentType || learn == nil {
+		return nil
+	}
+	err := learn(r.Context())
+	if err == nil {
+		return nil
+	}
+	if op.Writes {
+		c.Header()[OutcomeHeader] = []string{OutcomeNotApplied}
+	}
+	return TryLater(Unavailable, notReadyPrefix+"it cannot tell whether the other members have the bucket type consistent ("+
+		err.Error()+"); try another node\n")
 }
 
 // MarkIsolated adds IsolatedHeader and a warning to the response.

@@ -66,8 +66,8 @@ func TestCreateConsistentType(t *testing.T) {
 		wantConsistentType(t, nodes, "a", 1)
 		wantConsistentType(t, nodes, "b", 1)
 		wantConsistentType(t, nodes, "consistent", 3)
-		if got := nodes[0].View().Ring.Version(); got != 9 {
-			t.Errorf("four types led to ring version %d, want two versions for each type", got)
+		if got := nodes[0].View().Ring.Version(); got != 8 {
+			t.Errorf("four types led to ring version %d, want one version for the built-in type and two for each other type", got)
 		}
 	})
 }
@@ -108,6 +108,7 @@ func TestConsistentTypeRacesWithOrdinaryType(t *testing.T) {
 		storeTypeLocally(nodes[2], "hidden", `{}`)
 		nodetest.WantContains(t, nodes[1].SetType(http.StatusBadRequest, "hidden", `{"consistent":true}`), `"consistent":"not_supported"`)
 		wantOrdinary("hidden")
+		turnOffAutomaticTypes(t, nodes) // Only an older release stores this name without a claim.
 		storeTypeLocally(nodes[2], "consistent", `{}`)
 		nodetest.Must(t, nodes[0].PropSync.CreateBuiltInType(t.Context(), "consistent"))
 		wantOrdinary("consistent")

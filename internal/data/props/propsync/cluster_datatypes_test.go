@@ -116,6 +116,7 @@ func TestConcurrentCreationsOfATypeAgree(t *testing.T) {
 func TestBuiltInTypesAreCreatedOnce(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := sortedByUUID(env.StartCluster(3, nodetest.TwoPartitions))
+		turnOffAutomaticTypes(t, nodes)
 		var calls atomic.Int64
 		var requests sync.WaitGroup
 		for _, m := range nodes {

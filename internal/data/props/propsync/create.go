@@ -164,13 +164,21 @@ func (s *Service) CreateBuiltInType(ctx context.Context, name string) error {
 		close(creation.done)
 	}()
 	// Other requests wait for the result, so the creation continues if this client disconnects.
-	switch ctx := context.WithoutCancel(ctx); {
-	case s.Set().HasType(name):
-	case change.Consistent():
-		err = s.createBuiltInConsistentType(ctx, change)
-	default:
-		_, err = s.createWithDataType(ctx, change)
+	creation.err = s.createBuiltIn(context.WithoutCancel(ctx), name, change)
+	return creation.err
+}
+
+// createBuiltIn applies the change that creates a built-in type, unless a type with the name exists.
+func (s *Service) createBuiltIn(ctx context.Context, name string, change props.Change) error {
+	if s.Set().HasType(name) {
+		return nil
 	}
-	creation.err = err
+	if change.Consistent() {
+		return s.createBuiltInConsistentType(ctx, change)
+	}
+	if err := s.createIfAutomatic(ctx, name); err != nil || s.Props.Set().HasType(name) {
+		return err
+	}
+	_, err := s.createWithDataType(ctx, change)
 	return err
 }

@@ -120,7 +120,7 @@ func (s *Service) decide(ctx context.Context, c props.Change) (isNew bool, err e
 	if err := checkMembers(v, s.Gossip().Peers()); err != nil {
 		return false, err
 	}
-	reserved, err := s.reserveOnAll(ctx, v, typ)
+	reserved, err := s.reserveOnAll(ctx, v, reserveRequest{Type: typ})
 	if err == nil {
 		isNew, err = s.commit(c, v.UUID(v.Self), members)
 	}
@@ -134,8 +134,8 @@ func (s *Service) decide(ctx context.Context, c props.Change) (isNew bool, err e
 
 // reserveOnAll reserves a name on all members, and merges the type from those that know the name.
 // It returns the members that have responded, even with an error for another member.
-func (s *Service) reserveOnAll(ctx context.Context, v *cluster.View, typ string) (responded []string, err error) {
-	for _, r := range reserveEndpoint.Broadcast(ctx, s.Call, rpc.AllMembers(v), reserveTimeout, reserveRequest{Type: typ}) {
+func (s *Service) reserveOnAll(ctx context.Context, v *cluster.View, req reserveRequest) (responded []string, err error) {
+	for _, r := range reserveEndpoint.Broadcast(ctx, s.Call, rpc.AllMembers(v), reserveTimeout, req) {
 		if r.Err != nil {
 			if err == nil {
 				err = describeFailure(v, r.Node, r.Err)

@@ -32,6 +32,7 @@ var reserveEndpoint = rpc.Endpoint[reserveRequest, reserveResponse]{
 type reserveRequest struct {
 	Type    string `json:"type"`
 	Release bool   `json:"release,omitempty"` // ends the sender's reservation instead
+	Claim   bool   `json:"claim,omitempty"`   // claims a built-in name instead; see automatic.go
 }
 
 type reserveResponse struct {
@@ -85,6 +86,9 @@ func (s *Service) lockName(ctx context.Context, typ, member string) error {
 
 // serveReserve responds with the type if this node knows it, and otherwise reserves its name.
 func (s *Service) serveReserve(ctx context.Context, from string, req reserveRequest) (reserveResponse, error) {
+	if req.Claim {
+		return s.serveClaim(req.Type)
+	}
 	if req.Release {
 		s.names.mu.Lock()
 		defer s.names.mu.Unlock()

@@ -27,6 +27,14 @@
 // The members agree on a consistent type as a part of the ring (see package membership). The type
 // exists from then on, and the node stores and pushes the other properties in the request like any
 // later change (consistent.go).
+//
+// # Automatic types
+//
+// In a cluster that never had a member of an older release, the built-in types need no agreement, because any other meaning
+// of their names does (automatic.go). A node creates a built-in data type by itself, and all nodes that do so create the same
+// type. A majority adds the built-in consistent type to the ring. Before a client's own type gets a built-in name, every member
+// durably records a claim of that name, and from then on no longer creates the type by itself. A member that has already done
+// so responds with its type instead, and the client's request becomes a change of that type.
 package propsync
 
 import (
@@ -69,6 +77,8 @@ type Service struct {
 	// CreateConsistentType adds a consistent type to the ring, as [membership.Reconfigurer] does, and
 	// returns nil once Props has that ring.
 	CreateConsistentType func(ctx context.Context, name string, n int) error
+	// OpenBuiltInType is [membership.Reconfigurer.OpenBuiltInType], and returns nil once Props has the decided ring.
+	OpenBuiltInType func(ctx context.Context, ringVersion uint64) error
 
 	names    reservations
 	builtIn  builtInCreations
@@ -101,9 +111,9 @@ func (s *Service) Set() *props.Set {
 // that every value in the bucket expires. It fails before the ring is known, because the node
 // reopens its properties at that point and would lose the change.
 //
-// The creation of a consistent type, or of a type with a data type, needs all members, and the error
-// otherwise wraps [props.ErrCannotCreate]. If the type turns out to exist, c is treated as a change of
-// that type.
+// The creation of a consistent type, or of a type with a data type, needs all members unless the type is
+// automatic. If it fails for lack of members, the error wraps [props.ErrCannotCreate]. If the type turns out to
+// exist, c is treated as a change of that type.
 func (s *Service) Apply(ctx context.Context, c props.Change) error {
 	return s.ApplyAll(ctx, []props.Change{c})
 }
@@ -116,17 +126,19 @@ func (s *Service) ApplyAll(ctx context.Context, changes []props.Change) error {
 		return rpc.ErrNoRing
 	}
 	for _, c := range changes {
-		creates := c.CreatesType(s.Props.Set())
-		if creates && len(changes) > 1 {
+		if c.CreatesType(s.Props.Set()) && len(changes) > 1 {
 			return errors.New("propsync: a bucket type cannot be created together with other changes")
 		}
 		if err := s.checkCapabilities(c); err != nil {
 			return err
 		}
+		if err := s.settleBuiltInName(ctx, c); err != nil {
+			return err
+		}
 		if err := s.openInRing(ctx, c); err != nil {
 			return err
 		}
-		if creates && c.DataType() != crdt.None {
+		if c.CreatesType(s.Props.Set()) && c.DataType() != crdt.None {
 			if isNew, err := s.createWithDataType(ctx, c); isNew || err != nil {
 				return err
 			}

@@ -20,7 +20,7 @@ type cluster struct {
 	admin *client.Client // prepares and checks the data, without a proxy
 }
 
-// startCluster starts a cluster, and creates the built-in bucket types, which is possible only while all members are up.
+// startCluster starts a cluster, and creates the built-in bucket types.
 func startCluster(t *testing.T) *cluster {
 	t.Helper()
 	c := &cluster{Dev: lab.StartDev(t, "--chaos", "--partitions", "16", "--durability", "os")}

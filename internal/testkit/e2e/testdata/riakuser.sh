@@ -222,9 +222,9 @@ curl -si -X DELETE $R/buckets/other/props
 # => HTTP/1.1 204 No Content
 curl -s $R/buckets/other/props
 # => "w":"quorum"
-curl -si $R/types/maps/buckets/b/keys/k
+curl -si $R/types/animals/buckets/b/keys/k
 # => HTTP/1.1 404 Not Found
-# => Unknown bucket type: maps
+# => Unknown bucket type: animals
 
 # Unsupported Riak features return 501, so that a client cannot mistake the response for an empty result.
 for path in solr/people/select riak/people/anna/_,_,1 buckets/people/keys/anna/people,_,1 luwak/x; do

@@ -1,0 +1,124 @@
+package propsync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/data/props"
+)
+
+// NoteOlderMembers turns off automatic types for good if a member runs a release without them.
+func (s *Service) NoteOlderMembers() error {
+	if s.View().Supports(cluster.CapAutomaticTypes) || !s.Props.Set().HasAutomaticTypes() {
+		return nil
+	}
+	return s.Props.Merge(props.FlagOlderMember.Delta())
+}
+
+// settleBuiltInName prepares a change that concerns a missing type with a built-in name. It creates the built-in type if
+// the change fits that type, and otherwise claims the name for the client's own type.
+func (s *Service) settleBuiltInName(ctx context.Context, c props.Change) error {
+	typ, _, _ := c.Target()
+	switch set := s.Props.Set(); {
+	case !props.IsBuiltInName(typ) || set.HasType(typ):
+		return nil
+	case !c.CreatesType(set):
+		return s.CreateBuiltInType(ctx, typ)
+	case !set.HasAutomaticTypes():
+		return nil
+	case c.FitsBuiltInType(set):
+		return s.createIfAutomatic(ctx, typ)
+	case c.Consistent(): // The ring's reservation has the effect of a claim.
+		return nil
+	}
+	if err := s.claimOnAll(ctx, typ); err != nil && !s.Props.Set().HasType(typ) {
+		return cannotCreate(typ, err.Error())
+	}
+	return nil
+}
+
+// createIfAutomatic creates an automatic type. If it returns nil and the type is still missing, the creation needs all members.
+func (s *Service) createIfAutomatic(ctx context.Context, typ string) error {
+	v, g := s.View(), s.Gossip()
+	if v == nil || g == nil {
+		return rpc.ErrNoRing
+	}
+	if !v.Supports(cluster.CapAutomaticTypes) {
+		return nil
+	}
+	delta, err := s.takeName(typ)
+	if delta == nil || err != nil {
+		return err
+	}
+	if typ != props.BuiltInConsistentType {
+		pushDelta(context.WithoutCancel(ctx), g, delta)
+		return nil
+	}
+	if err := s.OpenBuiltInType(ctx, v.Ring.Version()); err != nil {
+		return cannotCreate(typ, err.Error())
+	}
+	return nil
+}
+
+// takeName durably gives a name its built-in meaning on this node, and returns the delta that it has saved. The delta is nil
+// if the type is not automatic.
+func (s *Service) takeName(typ string) (delta []byte, err error) {
+	s.names.mu.Lock()
+	defer s.names.mu.Unlock()
+	if !s.Props.Set().IsAutomatic(typ) {
+		return nil, nil
+	}
+	if typ == props.BuiltInConsistentType {
+		delta = props.FlagConsistentProposed.Delta()
+		return delta, s.Props.Merge(delta)
+	}
+	c, err := props.BuiltInTypeChange(typ)
+	if err != nil {
+		return nil, err
+	}
+	return s.Props.Apply(c)
+}
+
+// claimOnAll stops all members from creating a built-in type automatically. If a member already has the type, this node has
+// it afterwards too.
+func (s *Service) claimOnAll(ctx context.Context, typ string) error {
+	v := s.View()
+	if v == nil {
+		return rpc.ErrNoRing
+	}
+	// A claim is never withdrawn, so none is made for a creation that is certain to fail.
+	for i, m := range v.Ring.Members() {
+		if !m.Dead && i != v.Self && !v.Alive[i] {
+			return fmt.Errorf("member %s is down, and the name of a built-in type can get another meaning only while all members are up; "+
+				"start that member, or choose another name", m.Name)
+		}
+	}
+	if _, err := s.reserveOnAll(ctx, v, reserveRequest{Type: typ, Claim: true}); err != nil {
+		return err
+	}
+	if !slices.Equal(rpc.AllMembers(v), rpc.AllMembers(s.View())) {
+		return errMembersChanged
+	}
+	return nil
+}
+
+// serveClaim responds with the type if this node knows it, and otherwise durably records the claim of its name.
+func (s *Service) serveClaim(typ string) (reserveResponse, error) {
+	if s.Gossip() == nil { // The node is about to reopen its properties, and could lose the claim.
+		return reserveResponse{}, rpc.ErrNoRing
+	}
+	s.names.mu.Lock()
+	defer s.names.mu.Unlock()
+	set := s.Props.Set()
+	if delta := set.EncodeType(typ); delta != nil {
+		return reserveResponse{Delta: delta}, nil
+	}
+	if typ == props.BuiltInConsistentType && set.HasFlag(props.FlagConsistentProposed) {
+		return reserveResponse{}, errors.New("a client has already used the built-in type with this name; choose another name")
+	}
+	return reserveResponse{}, s.Props.Merge(props.FlagClaimed(typ).Delta())
+}
