@@ -17,6 +17,9 @@ info:
     256 KiB return 431. An internal error returns 500. A node that is overloaded, starting or shutting down returns 503
     with `Retry-After`. If a request has several problems, the response reports the first problem that the node finds.
 
+    Every error is JSON if `Accept` ranks `application/json` above both `text/plain` and `multipart/mixed`. The message is
+    in the field `error`, except that invalid bucket properties have one field each.
+
     A node that requires tokens returns 401 with `WWW-Authenticate` if the request has no valid token. It returns 403 if
     the token's role or buckets do not allow the request, and 426 if the token was sent without TLS. Operations with an
     empty `security` list need no token. A client that exceeds its rate limit receives 429 with `Retry-After`.
@@ -1426,17 +1429,17 @@ components:
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
-      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/KeyError"}}}
     UnknownType:
       description: The bucket type does not exist.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
-      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/KeyError"}}}
     NotAcceptable:
       description: |
         The stored value does not match Accept, Accept-Charset or Accept-Encoding. To read siblings as JSON, use
         `format=json`.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, ETag: {$ref: "#/components/headers/ETag"}}
-      content: {text/plain: {}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/Error"}}}
     Stored:
       description: |
         The value was stored. With `returnbody`, this status means that the value is empty (the response then has the
@@ -1510,9 +1513,9 @@ components:
         application/json:
           schema:
             type: object
-            required: [type, error]
+            required: [error]
             additionalProperties: false
-            properties: {type: {$ref: "#/components/schemas/DataType"}, error: {type: string, const: notfound}}
+            properties: {type: {$ref: "#/components/schemas/DataType"}, error: {type: string, description: "`notfound` if the key has no value."}}
     Counter:
       description: The value of the counter as a decimal number, without a line break.
       headers:
@@ -1533,7 +1536,7 @@ components:
     CounterRedirect:
       description: The bucket type is `default`, which has only the counters at `Location`. Nothing was read or changed.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, Location: {schema: {type: string}}}
-      content: {text/plain: {}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/Error"}}}
     WrongDataType:
       description: |
         With 403, the bucket type has no data type, or the caller may not create the built-in type. With 409, the key
@@ -1544,7 +1547,7 @@ components:
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
-      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/KeyError"}}}
     NotPresent:
       description: The operation has no context and removes an element or field that does not exist. Nothing was changed.
       headers:
@@ -1552,19 +1555,19 @@ components:
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
-      content: {text/plain: {}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/Error"}}}
     ConditionFailed:
       description: The object does not satisfy the request's conditional headers. The status 409 can also mean that the object has too many siblings, or that its bucket has a data type and accepts no plain values. With the outcome `unknown`, it means that a linearizable key may have forgotten an earlier attempt of the write.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
-      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/KeyError"}}}
     ContextRequired:
       description: The bucket has `require_context`, a value exists, and the write has no context.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
-      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/KeyError"}}}
     Refused:
       description: The request is malformed or too large, and nothing was stored. The body explains what to change.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
-      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/KeyError"}}}
     Unsatisfied:
       description: |
         The quorum was not reached, the request timed out, or the node cannot serve requests at the moment. The body
@@ -1576,7 +1579,7 @@ components:
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         Retry-After: {$ref: "#/components/headers/RetryAfter"}
-      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/KeyError"}}}
     Error:
       description: An error with a message that describes the problem.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, Retry-After: {$ref: "#/components/headers/RetryAfter"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}}
@@ -1600,7 +1603,7 @@ components:
     IndexError:
       description: The request is invalid, the index is being built, or the result cannot be complete. The body names the cause.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, Retry-After: {$ref: "#/components/headers/RetryAfter"}}
-      content: {text/plain: {}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/Error"}}}
     OldBucket:
       description: The bucket's properties, its keys, or both.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
@@ -1700,6 +1703,9 @@ components:
           items: {type: array, items: {type: integer}}
     Receipt: {type: string, pattern: "^replicas=[0-9]+ primaries=[0-9]+ fallbacks=[0-9]+ durable=[0-9]+ n=[0-9]+ ring=[0-9]+( [a-z_]+=[^ ]+)*$"}
     Error: {type: object, required: [error], additionalProperties: false, properties: {error: {type: string, minLength: 1}}}
+    KeyError:
+      description: A `BatchAnswer` with `format=json`, and otherwise an `Error`.
+      anyOf: [{$ref: "#/components/schemas/BatchAnswer"}, {$ref: "#/components/schemas/Error"}]
     Properties: {type: object, required: [props], additionalProperties: false, properties: {props: {$ref: "#/components/schemas/Props"}}}
     Props:
       type: object

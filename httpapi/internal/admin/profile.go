@@ -42,16 +42,42 @@ func getProfile(c *web.Context, r *http.Request) *web.Error {
 	if n, err := strconv.Atoi(r.Form.Get("seconds")); r.Form.Has("seconds") && (err != nil || n < 1 || n > maxProfileSeconds) {
 		return web.BadRequest(web.BadParameter, "seconds must be between 1 and "+strconv.Itoa(maxProfileSeconds))
 	}
+	w := &profileWriter{Context: c}
 	switch {
 	case c.Head:
 		c.Header()["Content-Type"] = []string{"application/octet-stream"}
 		c.WriteHeader(http.StatusOK)
 	case name == "profile":
-		pprof.Profile(c, r)
+		pprof.Profile(w, r)
 	case name == "trace":
-		pprof.Trace(c, r)
+		pprof.Trace(w, r)
 	default:
-		pprof.Handler(name).ServeHTTP(c, r)
+		pprof.Handler(name).ServeHTTP(w, r)
+	}
+	if w.errorStatus != 0 {
+		c.Text(w.errorStatus, w.errorText.String())
 	}
 	return nil
+}
+
+// profileWriter holds back an error of package pprof, so that the client gets the error in the format that it has asked for.
+type profileWriter struct {
+	*web.Context
+	errorStatus int
+	errorText   strings.Builder
+}
+
+func (w *profileWriter) WriteHeader(status int) {
+	if status >= http.StatusBadRequest {
+		w.errorStatus = status
+		return
+	}
+	w.Context.WriteHeader(status)
+}
+
+func (w *profileWriter) Write(b []byte) (int, error) {
+	if w.errorStatus != 0 {
+		return w.errorText.Write(b)
+	}
+	return w.Context.Write(b)
 }

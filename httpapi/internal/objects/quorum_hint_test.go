@@ -129,7 +129,7 @@ func TestUnacceptableSiblingsPointToJSON(t *testing.T) {
 	a := NewCluster(t).NewAPI(t)
 	const key = "/buckets/b/keys/k"
 	WantResponse(t, Do(a, "PUT", key, "a", "Content-Type", "text/plain"), 204, "")
-	WantMatch(t, Do(a, "GET", key, "", "Accept", "application/json"), 406, `^the stored value's content type`)
+	WantMatch(t, Do(a, "GET", key, "", "Accept", "application/json"), 406, `^\{"error":"the stored value's content type`)
 	WantResponse(t, Do(a, "PUT", key, "b", "Content-Type", "text/plain"), 204, "")
 	WantMatch(t, Do(a, "GET", key, "", "Accept", "application/json"), 406, `has siblings.*\?format=json`)
 	WantMatch(t, Do(a, "GET", key+"?format=json", "", "Accept", "application/json"), 200, `"a".*"b"|"b".*"a"`)

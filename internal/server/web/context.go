@@ -39,14 +39,15 @@ type Context struct {
 	match         mux.RouteMatch // its Vars are never nil
 	start         time.Time
 	caller        caller
-	cors          bool      // CORS is enabled
-	origin        string    // the origin of the requesting page, if CORS allows it
-	audited       bool      // the handler has called AuditAsAdmin
-	counted       bool      // the request has been recorded in the metrics
-	status        int       // 0 until the header is written
-	unread        io.Reader // the rest of the body, if it must be discarded before the response
-	bodyBytes     int64     // bytes reserved from Router.BodyBudget
-	responseBytes int64     // bytes reserved from Router.ResponseBudget
+	header        http.Header // of the request
+	cors          bool        // CORS is enabled
+	origin        string      // the origin of the requesting page, if CORS allows it
+	audited       bool        // the handler has called AuditAsAdmin
+	counted       bool        // the request has been recorded in the metrics
+	status        int         // 0 until the header is written
+	unread        io.Reader   // the rest of the body, if it must be discarded before the response
+	bodyBytes     int64       // bytes reserved from Router.BodyBudget
+	responseBytes int64       // bytes reserved from Router.ResponseBudget
 
 	// These caches survive when the Context returns to the pool.
 	lastReceipt cachedReceipt
@@ -182,11 +183,15 @@ func (c *Context) Send(status int, body ...[]byte) {
 	}
 }
 
-// Text responds with plain text, which should end in a newline. If the request has format=json,
+// Text responds with plain text, which should end in a newline. If the request asks for JSON errors,
 // Text instead sends the text as the message of a JSON error.
 func (c *Context) Text(status int, text string) {
 	if c.FormatJSON {
 		c.sendErrorDocument(status, text)
+		return
+	}
+	if status >= http.StatusMultipleChoices && prefersJSON(HeaderValue(c.header, "Accept")) {
+		c.jsonError(status, strings.TrimSuffix(withoutRiakQuorumLine(text), "\n"))
 		return
 	}
 	c.Header()["Content-Type"] = []string{"text/plain"}

@@ -82,6 +82,15 @@ func MediaQuality(accept, media string) (q float64, closest int) {
 	})
 }
 
+// prefersJSON reports whether an Accept header asks for errors in JSON. Riak's clients and common HTTP libraries also list
+// JSON and yet read errors as text, but they rank multipart/mixed or text/plain at least as high.
+func prefersJSON(accept string) bool {
+	json, _ := MediaQuality(accept, "application/json")
+	text, _ := MediaQuality(accept, "text/plain")
+	multipart, _ := MediaQuality(accept, "multipart/mixed")
+	return json > max(text, multipart)
+}
+
 // TokenQuality returns the q-value that an Accept-Charset or Accept-Encoding header gives to a
 // token.
 func TokenQuality(list, token string) float64 {

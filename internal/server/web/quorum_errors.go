@@ -49,13 +49,23 @@ func ClassifyError(err error) (*Error, quorum.Receipt) {
 	return ExplainError(err), quorum.Receipt{}
 }
 
+// riakQuorumLine begins Riak's text for a quorum that exceeds the n_val. It names the write quorums even for a read.
+const riakQuorumLine = "Specified w/dw/pw/node_confirms values invalid for bucket n value of "
+
+// withoutRiakQuorumLine removes that misleading line from a message, for a client that is not one of Riak's.
+func withoutRiakQuorumLine(text string) string {
+	if strings.HasPrefix(text, riakQuorumLine) {
+		_, text, _ = strings.Cut(text, "\n")
+	}
+	return text
+}
+
 // ExplainError converts an error of the coordinator other than a missed quorum into a response
 // error. An unknown error becomes a 500.
 func ExplainError(err error) *Error {
 	if level, ok := errors.AsType[*quorum.LevelError](err); ok {
-		// The first line is Riak's text, which Riak also uses for reads.
 		return NewError(http.StatusBadRequest, BadParameter, fmt.Sprintf(
-			"Specified w/dw/pw/node_confirms values invalid for bucket n value of %d\n"+
+			riakQuorumLine+"%d\n"+
 				"The quorum %s=%d is larger than the bucket's number of replicas (n_val=%[1]d).\n%[4]s",
 			level.N, strings.ToLower(level.Level), level.Value, hintOf(err)))
 	}

@@ -90,6 +90,7 @@ func NewRouter(cfg Config) *Router {
 func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := rt.contexts.Get().(*Context)
 	c.ResponseWriter, c.start, c.Head, c.Op = w, time.Now(), r.Method == http.MethodHead, opOther
+	c.header = r.Header
 	c.unread = discardableBody(r)
 	defer c.finish(r)
 	c.cors = len(rt.cfg.Guard.CORSOrigins) > 0
