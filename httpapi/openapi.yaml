@@ -78,6 +78,7 @@ paths:
         - {$ref: "#/components/parameters/timeout"}
         - {$ref: "#/components/parameters/vtag"}
         - {$ref: "#/components/parameters/format"}
+        - {$ref: "#/components/parameters/inline_json"}
         - {$ref: "#/components/parameters/include_sketch"}
         - {$ref: "#/components/parameters/ifMatch"}
         - {$ref: "#/components/parameters/ifNoneMatch"}
@@ -116,6 +117,7 @@ paths:
         - {$ref: "#/components/parameters/asis"}
         - {$ref: "#/components/parameters/returnbody"}
         - {$ref: "#/components/parameters/format"}
+        - {$ref: "#/components/parameters/inline_json"}
         - {$ref: "#/components/parameters/timeout"}
         - {$ref: "#/components/parameters/context"}
         - {$ref: "#/components/parameters/requestId"}
@@ -278,6 +280,7 @@ paths:
         - {$ref: "#/components/parameters/values"}
         - {$ref: "#/components/parameters/resolve"}
         - {$ref: "#/components/parameters/include_sketch"}
+        - {$ref: "#/components/parameters/inline_json"}
         - {$ref: "#/components/parameters/listTimeout"}
       responses: &listAnswers
         "200": {$ref: "#/components/responses/Names"}
@@ -301,6 +304,7 @@ paths:
         - {$ref: "#/components/parameters/asis"}
         - {$ref: "#/components/parameters/returnbody"}
         - {$ref: "#/components/parameters/format"}
+        - {$ref: "#/components/parameters/inline_json"}
         - {$ref: "#/components/parameters/timeout"}
         - {$ref: "#/components/parameters/requestId"}
         - {$ref: "#/components/parameters/attempt"}
@@ -412,6 +416,7 @@ paths:
         - {$ref: "#/components/parameters/values"}
         - {$ref: "#/components/parameters/resolve"}
         - {$ref: "#/components/parameters/include_sketch"}
+        - {$ref: "#/components/parameters/inline_json"}
         - {$ref: "#/components/parameters/listTimeout"}
       responses:
         "200": {$ref: "#/components/responses/OldBucket"}
@@ -478,8 +483,9 @@ paths:
       summary: Apply an operation to a counter, set, map or HyperLogLog sketch.
       description: |
         The operation is applied as a whole or not at all. The first valid request in one of the built-in bucket types
-        (`counters`, `sets`, `gsets`, `maps` and `hlls`) creates that type, if the caller may create bucket types.
-        Conditional headers return 400, and a `Content-Type` other than `application/json` returns 406.
+        (`counters`, `sets`, `gsets`, `maps` and `hlls`) creates that type. In an upgraded cluster, that request needs
+        the admin role and all members. Conditional headers return 400. A `Content-Type` other than `application/json` returns
+        406, except for the type that `curl -d` sends.
       parameters: &dataTypeUpdate
         - {$ref: "#/components/parameters/w"}
         - {$ref: "#/components/parameters/dw"}
@@ -648,6 +654,7 @@ paths:
         - {$ref: "#/components/parameters/values"}
         - {$ref: "#/components/parameters/resolve"}
         - {$ref: "#/components/parameters/include_sketch"}
+        - {$ref: "#/components/parameters/inline_json"}
         - {$ref: "#/components/parameters/term_regex"}
         - {$ref: "#/components/parameters/max_results"}
         - {$ref: "#/components/parameters/indexContinuation"}
@@ -747,6 +754,7 @@ paths:
         of these headers returns 400.
       parameters: &batch
         - {$ref: "#/components/parameters/include_sketch"}
+        - {$ref: "#/components/parameters/inline_json"}
         - {$ref: "#/components/parameters/r"}
         - {$ref: "#/components/parameters/pr"}
         - {$ref: "#/components/parameters/w"}
@@ -1274,6 +1282,7 @@ components:
     returnvalue: {name: returnvalue, in: query, description: Return the value of the counter after the increment., schema: {type: string, enum: ["true", "false"]}}
     include_context: {name: include_context, in: query, description: "With `false`, the response omits the context of a set or map.", schema: {$ref: "#/components/schemas/Switch"}}
     include_sketch: {name: include_sketch, in: query, description: "With `true`, the JSON form of an hll includes its sketch.", schema: {$ref: "#/components/schemas/Switch"}}
+    inline_json: {name: inline_json, in: query, description: "With `true`, a JSON result has a JSON value unescaped in the field `json`, instead of in `value`.", schema: {$ref: "#/components/schemas/Switch"}}
     updateContext: {name: X-Riak-Vclock, in: header, description: An alternative to the member `context` of an operation on a set or map., schema: {type: string}}
     vtag: {name: vtag, in: query, description: Return only the sibling with this vtag., schema: {type: string}}
     format:
@@ -1891,6 +1900,7 @@ components:
           description: A string for a plain value. If the result has the field `type`, the value of that data type as JSON.
           anyOf: [{$ref: "#/components/schemas/BatchValue/properties/value"}, {$ref: "#/components/schemas/TypedValue/properties/value"}]
         base64: {$ref: "#/components/schemas/BatchValue/properties/base64"}
+        json: {$ref: "#/components/schemas/BatchValue/properties/json"}
     FeedLine:
       anyOf:
         - description: An event. It has the fields of a batch's get, except for `receipt` and `error`, and has values only with `values=true`.
@@ -1924,6 +1934,7 @@ components:
         meta: {type: object, additionalProperties: {type: string}}
         indexes: {type: object, additionalProperties: {type: array, items: {type: string}}}
         value: {type: string, description: Present if the value is valid UTF-8.}
+        json: {description: "With `inline_json=true`, a value that is valid JSON and has a JSON content type."}
         base64: {type: string, contentEncoding: base64}
     Stats:
       type: object

@@ -49,6 +49,14 @@ var advertisedResources = [...]struct{ name, path string }{
 	{"riak_kv_wm_stats", "/stats"},
 }
 
+// rootIntroduction precedes Riak's list of resources. Its lines are short, because most people see it in a terminal.
+const rootIntroduction = `<h1>Cartwheel</h1>
+<p>The web console is at <a href="ui/">/ui/</a>.</p>
+<p>The API is described in <a href="openapi.yaml">/openapi.yaml</a>.</p>
+<p>To store or read a value, send PUT or GET to /buckets/BUCKET/keys/KEY.</p>
+<p>Riak's clients look for these resources:</p>
+`
+
 // getRoot lists the resources as JSON or HTML. It always includes them in a Link header too, where
 // the Ruby client looks for them. Browsers are redirected to the web console.
 func (g *Group) getRoot(c *web.Context, r *http.Request) *web.Error {
@@ -77,7 +85,7 @@ func (g *Group) getRoot(c *web.Context, r *http.Request) *web.Error {
 		return nil
 	}
 	c.Header()["Content-Type"] = []string{"text/html"}
-	c.Send(http.StatusOK, []byte("<html><body><ul>"+page.String()+"</ul></body></html>\n"))
+	c.Send(http.StatusOK, []byte("<html><body>\n"+rootIntroduction+"<ul>"+page.String()+"</ul></body></html>\n"))
 	return nil
 }
 

@@ -60,7 +60,7 @@ func New(cfg Config) *Group { return &Group{cfg: cfg} }
 // RegisterRoutes adds the batch route. Its handler checks WriteBucket for each line that writes.
 func (g *Group) RegisterRoutes(rt *web.Router) {
 	g.router = rt
-	names := slices.Concat(objects.QuorumParams, []string{"rw", "returnbody", "resolve", "include_sketch"})
+	names := slices.Concat(objects.QuorumParams, []string{"rw", "returnbody", "resolve", "include_sketch", "inline_json"})
 	rt.AddTyped(web.Route{Method: http.MethodPost, Path: "/buckets/{bucket}/batch", Handler: g.postBatch,
 		Op: web.OpBatch, Permission: web.ReadBucket, Query: &web.QueryRules{Request: "a batch", Names: names}})
 }

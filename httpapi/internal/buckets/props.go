@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
-	"strings"
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/props"
@@ -73,7 +72,7 @@ func (g *Group) putProps(c *web.Context, r *http.Request) *web.Error {
 
 // readPropsBody checks the content type of a property change, and reads its body.
 func readPropsBody(c *web.Context, r *http.Request) ([]byte, *web.Error) {
-	if stored, _ := web.ParseContentType(web.HeaderValue(r.Header, "Content-Type")); !strings.EqualFold(strings.SplitN(stored, ";", 2)[0], "application/json") {
+	if !web.MayHaveJSONBody(r.Header) {
 		return nil, web.NewError(http.StatusUnsupportedMediaType, web.BadHeader, "Content-Type must be application/json")
 	}
 	body, err := web.ReadBody(c, r, maxPropsBytes)

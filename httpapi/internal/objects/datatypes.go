@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 
 	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/data/keyops"
@@ -118,14 +117,13 @@ func (q *Request) parseTargetWithTimeout(timeout web.Optional[string]) *web.Erro
 	return e
 }
 
-// checkOperationContentType rejects a body that is not declared as JSON. The status is 406, as in Riak.
+// checkOperationContentType rejects a body that is declared as something other than JSON. The status is 406, as in Riak.
 func checkOperationContentType(h http.Header) *web.Error {
-	media, _, _ := strings.Cut(web.HeaderValue(h, "Content-Type"), ";")
-	if strings.EqualFold(strings.TrimSpace(media), "application/json") {
+	if web.MayHaveJSONBody(h) {
 		return nil
 	}
 	return web.NewError(http.StatusNotAcceptable, web.BadHeader, "an operation on a data type must have the header "+
-		"Content-Type: application/json; with curl, use --json instead of -d, or add -H 'Content-Type: application/json'\n")
+		"Content-Type: application/json\n")
 }
 
 // redirectToCounter redirects a request for a data type in the default bucket type, which has only the counters of

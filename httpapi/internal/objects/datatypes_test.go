@@ -119,8 +119,8 @@ func TestRejectedUpdatesChangeNothing(t *testing.T) {
 		status        int
 		text          string
 	}{
-		{"POST " + setPath, add, "Content-Type: application/x-www-form-urlencoded", 406, "--json"},
-		{"POST " + setPath, add, "Content-Type: ", 406, "--json"},
+		{"POST " + setPath, add, "Content-Type: text/plain", 406, "application/json"},
+		{"POST " + setPath, add, "Content-Type: ", 406, "application/json"},
 		{"POST " + setPath, add, "Content-Encoding: gzip", 415, "uncompressed"},
 		{"POST " + setPath + "?returnbody=yes", add, "", 400, "returnbody query parameter must be true or false"},
 		{"GET " + setPath + "?include_context=1", "", "", 400, "include_context query parameter must be true or false"},

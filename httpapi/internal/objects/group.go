@@ -60,11 +60,11 @@ var (
 	QuorumParams = slices.Concat(writeParams, quorumParams, readParams)
 
 	readRules = &web.QueryRules{Request: "a read", Counterparts: map[string]string{"w": "r", "dw": "r", "pw": "pr"},
-		Names: slices.Concat(readParams, quorumParams, []string{"vtag", "resolve", "format", "include_sketch"})}
+		Names: slices.Concat(readParams, quorumParams, []string{"vtag", "resolve", "format", "include_sketch", "inline_json"})}
 	// Writes accept the read parameters, because some writes read the object first. For the other
 	// writes, warnUnusedByWrite reports these parameters.
 	writeRules = &web.QueryRules{Request: "a write", FormatNeedsReturnBody: true,
-		Names: slices.Concat(QuorumParams, []string{"returnbody", "resolve", "format"})}
+		Names: slices.Concat(QuorumParams, []string{"returnbody", "resolve", "format", "inline_json"})}
 	deleteRules = &web.QueryRules{Request: "a delete", Names: slices.Concat(QuorumParams, []string{"rw"})}
 )
 

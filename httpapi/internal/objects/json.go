@@ -49,7 +49,7 @@ func (q *Request) readAsJSON(h http.Header, vtag web.Optional[string]) *web.Erro
 // error only if the response budget is exhausted.
 func (q *Request) sendObjectJSON(status int) *web.Error {
 	c, v := q.c, &q.Result.View
-	doc := render.NewResult(v, c.ReceiptNotes, q.params.includeSketch)
+	doc := render.NewResult(v, c.ReceiptNotes, q.renderOptions())
 	if v.Exists() {
 		if e := reserveResponse(c, doc.ValueBytes); e != nil {
 			return e
@@ -96,4 +96,9 @@ func sendJSONLine(c *web.Context, status int, doc *render.Result) {
 	if doc.WriteStreamed(out) == nil {
 		_ = out.Flush()
 	}
+}
+
+// renderOptions returns the form of JSON results that the query asks for.
+func (q *Request) renderOptions() render.Options {
+	return render.Options{IncludeSketch: q.params.includeSketch, InlineJSON: q.params.inlineJSON}
 }

@@ -108,7 +108,7 @@ func (q *Request) RunLine(ctx context.Context, l *Line, timeout time.Duration, e
 func (q *Request) lineResult(err error) (result LineResult) {
 	done := &q.Result
 	if err == nil && (q.Action == keyops.Get || done.NotFound || q.ReturnBody && done.Exists()) {
-		result.Result = render.NewResult(&done.View, done.Notes, q.params.includeSketch)
+		result.Result = render.NewResult(&done.View, done.Notes, q.renderOptions())
 		result.Outcome = done.Outcome
 		if result.ValueBytes <= web.UncountedBytes {
 			return result

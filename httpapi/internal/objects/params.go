@@ -12,15 +12,15 @@ import (
 // params holds the query parameters of an object request. An unset parameter defaults to the
 // bucket's property.
 type params struct {
-	r, pr, w, dw, pw, rw, nodeConfirms web.Optional[quorum.Level]
-	basicQuorum, notFoundOK            web.Optional[bool]
-	repairBefore, sloppy               web.Optional[bool]
-	timeout                            web.Optional[time.Duration]
-	vtag                               web.Optional[string]
-	returnBody, includeSketch          bool
-	omitContext                        bool // include_context=false
-	consistency                        consistency
-	resolve                            web.Optional[props.Resolve]
+	r, pr, w, dw, pw, rw, nodeConfirms    web.Optional[quorum.Level]
+	basicQuorum, notFoundOK               web.Optional[bool]
+	repairBefore, sloppy                  web.Optional[bool]
+	timeout                               web.Optional[time.Duration]
+	vtag                                  web.Optional[string]
+	returnBody, includeSketch, inlineJSON bool
+	omitContext                           bool // include_context=false
+	consistency                           consistency
+	resolve                               web.Optional[props.Resolve]
 }
 
 // parameter describes one query parameter. apply parses the value into p, and returns an error
@@ -50,6 +50,7 @@ var parameters = [...]parameter{
 	{"read_repair", func(p *params, n, v string) string { return setRepair(&p.repairBefore, n, v) }},
 	{"returnbody", func(p *params, _, v string) string { p.returnBody = web.IsTrue(v); return "" }},
 	{"include_sketch", func(p *params, _, v string) string { p.includeSketch = web.IsTrue(v); return "" }},
+	{"inline_json", func(p *params, _, v string) string { p.inlineJSON = web.IsTrue(v); return "" }},
 	{"vtag", func(p *params, _, v string) string { p.vtag = web.Optional[string]{Value: v, Set: true}; return "" }},
 	{"consistency", func(p *params, n, v string) string { return setConsistency(&p.consistency, n, v) }},
 	{"resolve", func(p *params, n, v string) string { return setResolve(&p.resolve, n, v) }},

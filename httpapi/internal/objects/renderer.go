@@ -31,13 +31,13 @@ type Renderer struct {
 }
 
 // RendererParams lists the query parameters that NewRenderer reads.
-var RendererParams = []string{"resolve", "include_sketch"}
+var RendererParams = []string{"resolve", "include_sketch", "inline_json"}
 
 // NewRenderer returns a Renderer for a bucket, given the raw query of the request. It fails with 400 if one of
 // RendererParams is invalid, and with 503 if the node has no ring.
 func (g *Group) NewRenderer(typ, bucket, query string) (*Renderer, *web.Error) {
 	q := Request{Op: keyops.Op{Config: &g.cfg.Keys, Key: ring.Key{Type: typ, Bucket: bucket}}, group: g, realm: g.cfg.Node.Ring().Realm()}
-	var values [2]web.Optional[string]
+	var values [3]web.Optional[string]
 	if !web.QueryValues(query, RendererParams, values[:]) {
 		return nil, web.BadRequest(web.BadParameter, web.MalformedQuery)
 	}
@@ -47,6 +47,7 @@ func (g *Group) NewRenderer(typ, bucket, query string) (*Renderer, *web.Error) {
 		}
 	}
 	q.params.includeSketch = web.IsTrue(values[1].Value)
+	q.params.inlineJSON = web.IsTrue(values[2].Value)
 	q.Kind = q.Config.KindOfType(q.Key)
 	if q.Kind == keyops.ReservedType {
 		return nil, typeBeingCreatedError(typ)
@@ -67,10 +68,10 @@ func (r *Renderer) Render(key string, object vclock.Object, withValues bool) (re
 		return render.Result{}, err
 	}
 	if withValues {
-		return render.NewResult(&v, "", q.params.includeSketch), nil
+		return render.NewResult(&v, "", q.renderOptions()), nil
 	}
 	v.Typed = crdt.Value{}
-	result := render.NewResult(&v, "", false)
+	result := render.NewResult(&v, "", render.Options{})
 	result.OmitValues()
 	return result, nil
 }

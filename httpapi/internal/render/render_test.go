@@ -21,9 +21,9 @@ func TestStreamedLineEqualsEncodedOne(t *testing.T) {
 			v.Visible = append(v.Visible, vclock.Sibling{Value: []byte(value)})
 		}
 		v.MergedETag = `"tag"`
-		small := NewResult(&v, "", false)
+		small := NewResult(&v, "", Options{})
 		v.Object.Siblings = v.Visible // The size of the stored object decides whether a result is streamed.
-		large := NewResult(&v, "", false)
+		large := NewResult(&v, "", Options{})
 		var got strings.Builder
 		out := bufio.NewWriter(&got)
 		if err := errors.Join(large.WriteStreamed(out), out.Flush()); err != nil {

@@ -56,6 +56,9 @@ type ResultValue struct {
 	Indexes         map[string][]string `json:"indexes,omitempty"`
 	Value           *string             `json:"value,omitempty"`
 	Base64          []byte              `json:"base64,omitempty"`
+	JSON            json.RawMessage     `json:"json,omitempty"` // replaces Value; see Options.InlineJSON
+
+	isInline bool // the value belongs in the field "json", even if it is streamed
 }
 
 // Encode returns the result as one line of JSON. A result with streamed values needs WriteStreamed
@@ -91,8 +94,14 @@ func (r *Result) SetReceipt(receipt quorum.Receipt, notes string) {
 	}
 }
 
+// Options selects the form of the values in a result.
+type Options struct {
+	IncludeSketch bool // adds the sketch of an hll
+	InlineJSON    bool // shows a JSON value as itself instead of as a string
+}
+
 // NewResult returns the result of a read: 200 with a value, 300 with siblings, or 404.
-func NewResult(v *keyops.View, notes string, includeSketch bool) Result {
+func NewResult(v *keyops.View, notes string, o Options) Result {
 	r := Result{Key: v.Key.Key, Status: http.StatusOK, Context: v.Context, Version: v.Version, ValueBytes: v.Object.ValueBytes()}
 	r.SetReceipt(v.Receipt, notes)
 	r.RefreshAt = keyops.FormatExpiry(v.RefreshAt)
@@ -101,18 +110,18 @@ func NewResult(v *keyops.View, notes string, includeSketch bool) Result {
 		r.Status, r.Error, r.Deleted = http.StatusNotFound, "not found", v.IsDeleted()
 	case v.Typed.Type != crdt.None:
 		r.ETag = v.ETag()
-		r.typedJSON = appendTypedFields(nil, v.Typed, includeSketch)
+		r.typedJSON = appendTypedFields(nil, v.Typed, o.IncludeSketch)
 		r.ValueBytes += int64(len(r.typedJSON))
 		r.LastModified, r.Expires = HTTPDate(v.LastModified()), keyops.FormatExpiry(v.Typed.Expiry)
 	case len(v.Visible) == 1:
-		r.ETag, r.ResultValue = v.ETag(), r.convertSibling(&v.Visible[0])
+		r.ETag, r.ResultValue = v.ETag(), r.convertSibling(&v.Visible[0], o)
 		if v.MergedETag != "" {
 			r.VTag = ""
 		}
 	default:
 		r.Status, r.ETag = http.StatusMultipleChoices, v.ETag()
 		for i := range v.Visible {
-			r.Siblings = append(r.Siblings, r.convertSibling(&v.Visible[i]))
+			r.Siblings = append(r.Siblings, r.convertSibling(&v.Visible[i], o))
 		}
 	}
 	return r
@@ -120,17 +129,26 @@ func NewResult(v *keyops.View, notes string, includeSketch bool) Result {
 
 // convertSibling returns a sibling in the form of a result. If the object is large, it appends the
 // value to r.streamed instead of including it.
-func (r *Result) convertSibling(s *vclock.Sibling) ResultValue {
+func (r *Result) convertSibling(s *vclock.Sibling, o Options) ResultValue {
 	v := siblingMetadata(s)
+	v.isInline = o.InlineJSON && isJSONType(v.ContentType) && utf8.Valid(s.Value) && json.Valid(s.Value)
 	switch {
 	case r.ValueBytes > streamPieceBytes:
 		r.streamed = append(r.streamed, s.Value)
+	case v.isInline:
+		v.JSON = s.Value
 	case utf8.Valid(s.Value):
 		v.Value = new(string(s.Value))
 	default:
 		v.Base64 = s.Value
 	}
 	return v
+}
+
+// isJSONType reports whether a content type is application/json or has the suffix +json.
+func isJSONType(contentType string) bool {
+	media, _, _ := strings.Cut(strings.ToLower(contentType), ";")
+	return media == "application/json" || strings.HasSuffix(media, "+json")
 }
 
 // siblingMetadata returns a ResultValue with everything except the value itself.

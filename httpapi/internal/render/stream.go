@@ -28,14 +28,14 @@ func (r Result) writeStreamedMembers(out *bufio.Writer) {
 	r.Siblings = nil
 	writeMembers(out, r)
 	if siblings == nil {
-		writeValueField(out, r.streamed[0])
+		r.writeValue(out, r.streamed[0])
 		return
 	}
 	before := `,"siblings":[{`
 	for i, s := range siblings {
 		out.WriteString(before)
 		writeMembers(out, s)
-		writeValueField(out, r.streamed[i])
+		s.writeValue(out, r.streamed[i])
 		before = "},{"
 	}
 	out.WriteString("}]")
@@ -44,6 +44,20 @@ func (r Result) writeStreamedMembers(out *bufio.Writer) {
 // writeMembers writes a JSON object without its braces, so that more fields can follow.
 func writeMembers(out *bufio.Writer, object any) {
 	out.Write(bytes.TrimSuffix(jsonLine(object)[len("{"):], []byte("}\n")))
+}
+
+// writeValue writes a comma and the field that holds the streamed value of v.
+func (v *ResultValue) writeValue(out *bufio.Writer, value []byte) {
+	if !v.isInline {
+		writeValueField(out, value)
+		return
+	}
+	out.WriteString(`,"json":`)
+	for _, b := range value {
+		if b != '\n' && b != '\r' { // A result is one line, and JSON has line breaks only between its tokens.
+			out.WriteByte(b)
+		}
+	}
 }
 
 // writeValueField writes a comma and the JSON field "value", or "base64" if the value is not valid

@@ -133,6 +133,13 @@ func ParseContentType(v string) (stored string, ok bool) {
 	return media, true
 }
 
+// MayHaveJSONBody reports whether a request's Content-Type is JSON, or the type that "curl -d" gives to any body.
+func MayHaveJSONBody(h http.Header) bool {
+	media, _, _ := strings.Cut(HeaderValue(h, "Content-Type"), ";")
+	media = strings.TrimSpace(media)
+	return strings.EqualFold(media, "application/json") || strings.EqualFold(media, "application/x-www-form-urlencoded")
+}
+
 // IsToken reports whether s is a token as defined by RFC 9110, which is non-empty and has no
 // separators.
 func IsToken(s string) bool {

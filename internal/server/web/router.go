@@ -103,6 +103,7 @@ func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		r = r.WithContext(span.Into(r.Context()))
 		defer c.endSpan(span, r.Method)
 	}
+	c.warnPlusInPath(r.URL)
 	r, err := withCanonicalPath(r)
 	if err != nil {
 		c.SendError(BadRequest(BadPath, err.Error()))

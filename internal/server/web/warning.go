@@ -1,8 +1,10 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 )
 
@@ -40,5 +42,13 @@ func quoteInput(text string) string {
 func (c *Context) warnWeakIfMatch(h http.Header) {
 	if strings.HasPrefix(HeaderValue(h, "If-Match"), "W/") {
 		c.Warn("A weak ETag never matches If-Match; use the ETag of a read without format=json, or the etag field of the JSON response.")
+	}
+}
+
+// warnPlusInPath adds a warning header if the path has an unescaped plus sign, which names another key or term than most
+// users expect. Riak's clients, which send a client id, encode spaces that way on purpose.
+func (c *Context) warnPlusInPath(u *url.URL) {
+	if strings.Contains(cmp.Or(u.RawPath, u.Path), "+") && len(c.header["X-Riak-Clientid"]) == 0 {
+		c.Warn("A plus sign in a path means a space; write %2B for a plus sign, or %20 for a space.")
 	}
 }
