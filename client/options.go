@@ -16,7 +16,7 @@ import (
 // If neither the request nor the bucket sets DW, it is the smaller of a quorum and W (RW for a
 // delete). Setting W to "1" is therefore enough to have a write acknowledged by a single replica.
 type Quorum struct {
-	// Consistency is a named consistency level, such as [ConsistencyFast] or [ConsistencyStrict],
+	// Consistency is a named consistency level, such as [ConsistencyEventual] or [ConsistencyQuorum],
 	// which sets several of the following fields at once. Fields that are set explicitly take
 	// precedence.
 	Consistency string
@@ -45,15 +45,24 @@ type Quorum struct {
 	Timeout time.Duration
 }
 
-// The named consistency levels for [Quorum.Consistency].
+// The consistency levels for [Quorum.Consistency]. See also [ConsistencyLinearizable]. For the session level, use a [Session],
+// which keeps the tokens.
 const (
-	// ConsistencyFast waits for one replica, so a read may miss the latest write.
+	// ConsistencyEventual waits for one replica, so a read may miss the latest write.
+	ConsistencyEventual = "eventual"
+	// ConsistencyQuorum waits for a majority of the owners, and does not count fallback nodes.
+	ConsistencyQuorum = "quorum"
+)
+
+// These are the earlier names of levels. Use them only while a cluster has nodes that reject the names above.
+const (
+	// ConsistencyFast means the same as [ConsistencyEventual].
 	ConsistencyFast = "fast"
 	// ConsistencyDefault uses the bucket's properties.
 	ConsistencyDefault = "default"
 	// ConsistencySafe waits for a majority of the replicas, of which at least one must be an owner.
 	ConsistencySafe = "safe"
-	// ConsistencyStrict waits for a majority of the owners, and does not count fallback nodes.
+	// ConsistencyStrict means the same as [ConsistencyQuorum].
 	ConsistencyStrict = "strict"
 )
 

@@ -1263,9 +1263,14 @@ components:
       name: consistency
       in: query
       description: |
-        A named set of quorum settings. The name is shown in the receipt. Quorum parameters in the same request override
-        the named settings. `linearizable` is a guard instead: it returns 400 unless the bucket type is consistent.
-      schema: {type: string, enum: [fast, default, safe, strict, linearizable]}
+        The consistency level, which the receipt repeats. `eventual` waits for one replica, and `quorum` for a majority of
+        the key's owners. Quorum parameters in the same request override these settings. `session` continues the session in
+        `X-Cartwheel-Session`, or starts one. `linearizable` returns 400 unless the bucket type is consistent.
+      schema:
+        type: string
+        anyOf:
+          - {enum: [eventual, session, quorum, linearizable]}
+          - {enum: [fast, default, safe, strict], deprecated: true}
     resolve:
       name: resolve
       in: query

@@ -35,9 +35,9 @@ request 201 "${login[@]}" "$there/buckets/sessions/keys"
 [[ -n $path && $(header Location) == "$path" ]] || fail "the retry created $(header Location), but the first attempt created $path"
 printf '   %s\n' "$path"
 
-echo '3. Every page reads the session, through any node. With consistency=fast, one replica is'
+echo '3. Every page reads the session, through any node. With consistency=eventual, one replica is'
 echo '   enough, so the session may be slightly stale. A read with the current ETag returns 304.'
-request 200 "$there$path?consistency=fast&notfound_ok=false"
+request 200 "$there$path?consistency=eventual&notfound_ok=false"
 expect '{"user":"anna"}'
 [[ -n $(header X-Cartwheel-Expires) ]] || fail 'the session has no expiry time'
 printf '   it expires at %s\n' "$(header X-Cartwheel-Expires)"

@@ -57,7 +57,7 @@ export interface Quorums {
   pw?: Quorum;
   dw?: Quorum;
   sloppyQuorum?: boolean;
-  consistency?: "fast" | "safe" | "strict" | "linearizable" | (string & {});
+  consistency?: "eventual" | "quorum" | "linearizable" | (string & {});
 }
 
 export interface TypeOptions extends Quorums {

@@ -72,7 +72,7 @@ func (g *Group) BatchesInFlight() int64 { return g.batches.Load() }
 type batch struct {
 	group             *Group
 	template          *objects.Request
-	hasSession        bool // the request has the session header, so lines without tokens have a session too
+	hasSession        bool // the request asks for a session, so lines without tokens have a session too
 	deadline          time.Time
 	lines             [][]byte // the non-blank lines of the request
 	started           int
@@ -215,11 +215,12 @@ func checkHeaders(h http.Header) *web.Error {
 // parseSessionHeader handles the session header of a batch. The response repeats the header, by which a client
 // recognizes a node that supports sessions.
 func (b *batch) parseSessionHeader(c *web.Context, r *http.Request) *web.Error {
-	b.hasSession = len(r.Header[web.SessionHeader]) > 0
+	hasHeader := len(r.Header[web.SessionHeader]) > 0
+	b.hasSession = hasHeader || b.template.HasSessionLevel()
 	if !b.hasSession {
 		return nil
 	}
-	if web.HeaderValue(r.Header, web.SessionHeader) != vclock.NewSession {
+	if hasHeader && web.HeaderValue(r.Header, web.SessionHeader) != vclock.NewSession {
 		return web.BadRequest(web.BadHeader, `on a batch, the header `+web.SessionHeader+` must be "new"; `+
 			`put the token of each key into the field "session" of its line`)
 	}

@@ -12,20 +12,31 @@ type consistency uint8
 
 const (
 	consistencyUnset        consistency = iota
-	consistencyDefault                  // the bucket's own quorums
-	consistencyFast                     // one replica
-	consistencySafe                     // a majority that includes at least one owner
-	consistencyStrict                   // a majority of the owners, so a read sees every earlier strict write
+	consistencyEventual                 // one replica
+	consistencySession                  // the bucket's own quorums, within a session
+	consistencyQuorum                   // a majority of the owners, so a read sees every earlier write of this level
 	consistencyLinearizable             // no preset, but a guard: the bucket type must be consistent
+
+	// Earlier releases introduced these words. They are accepted and repeated in the receipt, but no message suggests them.
+	consistencyDefault // the bucket's own quorums
+	consistencyFast    // the same as eventual
+	consistencySafe    // a majority that includes at least one owner
+	consistencyStrict  // the same as quorum
 	numConsistencies
 )
 
-var consistencyNames = [numConsistencies]string{consistencyDefault: "default", consistencyFast: "fast", consistencySafe: "safe", consistencyStrict: "strict",
-	consistencyLinearizable: "linearizable"}
+var consistencyNames = [numConsistencies]string{
+	consistencyEventual: "eventual", consistencySession: "session", consistencyQuorum: "quorum", consistencyLinearizable: "linearizable",
+	consistencyDefault: "default", consistencyFast: "fast", consistencySafe: "safe", consistencyStrict: "strict",
+}
 
 // consistencyNotes holds the text that each preset adds to the receipt.
-var consistencyNotes = [numConsistencies]string{consistencyDefault: " consistency=default", consistencyFast: " consistency=fast",
-	consistencySafe: " consistency=safe", consistencyStrict: " consistency=strict", consistencyLinearizable: " consistency=linearizable"}
+var consistencyNotes = func() (notes [numConsistencies]string) {
+	for c := consistencyEventual; c < numConsistencies; c++ {
+		notes[c] = " consistency=" + consistencyNames[c]
+	}
+	return notes
+}()
 
 // receiptNote returns the text that the preset adds to the receipt, with a leading space, or "" if
 // c is unset.
@@ -40,13 +51,13 @@ func (c consistency) applyTo(b props.Properties) props.Properties {
 		r, w = b.R, b.W
 	}
 	switch c {
-	case consistencyFast:
+	case consistencyEventual, consistencyFast:
 		b.R, b.W, b.DW, b.RW = 1, 1, 1, 1
 		b.PR, b.PW = 0, 0
 	case consistencySafe:
 		b.R, b.W, b.DW, b.RW = r, w, w, w
 		b.PR, b.PW = 1, 1
-	case consistencyStrict:
+	case consistencyQuorum, consistencyStrict:
 		b.R, b.W, b.DW, b.RW = r, w, w, w
 		b.PR, b.PW = props.Majority, props.Majority
 		b.SloppyQuorum = false
@@ -60,22 +71,19 @@ func (c consistency) applyTo(b props.Properties) props.Properties {
 // setConsistency parses the parameter consistency into c. It returns an error message, or "" if the
 // value is valid.
 func setConsistency(c *consistency, name, value string) string {
-	for i := consistencyDefault; i < numConsistencies; i++ {
+	for i := consistencyEventual; i < numConsistencies; i++ {
 		if consistencyNames[i] == value {
 			*c = i
 			return ""
 		}
 	}
-	problem := name + " query parameter must be one of the following words: 'fast', 'default', 'safe' or 'strict'"
-	// Users of Cassandra write consistency=QUORUM or LOCAL_QUORUM.
+	problem := name + " query parameter must be one of the following words: 'eventual', 'session', 'quorum' or 'linearizable'"
+	// Users of Cassandra write consistency=ONE or LOCAL_QUORUM.
 	word := strings.Replace(strings.ToLower(value), "local_one", "one", 1)
-	if q, ok := props.ParseQuorum(word); ok {
+	if q, ok := props.ParseQuorum(word); ok && word != "quorum" {
 		problem += "\nTo set the quorum directly, use r=" + word + " for a read and w=" + word + " for a write."
 		if q.IsZoned() {
-			problem += " Add consistency=strict to count only owners, as Cassandra does."
-		}
-		if word == "quorum" {
-			problem += " Both r=quorum and w=quorum are sloppy quorums, which count fallback nodes; the equivalent of Cassandra's QUORUM is consistency=strict."
+			problem += " Add consistency=quorum to count only owners, as Cassandra does."
 		}
 	}
 	return problem

@@ -11,9 +11,9 @@ import (
 func TestConsistencyOverHTTP(t *testing.T) {
 	c := NewCluster(t)
 	a := c.NewAPI(t)
-	const unknown = "consistency query parameter must be one of the following words: 'fast', 'default', 'safe' or 'strict'\n"
+	const unknown = "consistency query parameter must be one of the following words: 'eventual', 'session', 'quorum' or 'linearizable'\n"
 	hints := map[string]string{"FAST": "The value must be in lower case: consistency=fast.\n"}
-	for _, word := range []string{"", "FAST", "eventual", "fast,strict", "strict%00"} {
+	for _, word := range []string{"", "FAST", "strong", "fast,strict", "strict%00"} {
 		for _, method := range []string{"GET", "PUT", "DELETE"} {
 			WantResponse(t, Do(a, method, KeyPath+"?consistency="+word, "x", "Content-Type", "a/b"), 400, unknown+hints[word])
 		}
@@ -47,4 +47,31 @@ func TestConsistencyOverHTTP(t *testing.T) {
 	if got := r.Header.Get("X-Cartwheel-Receipt"); !strings.HasSuffix(got, " consistency=strict") {
 		t.Errorf("receipt %q", got)
 	}
+}
+
+func TestLevelsHaveTheQuorumsOfTheirEarlierNames(t *testing.T) {
+	for level, earlier := range map[string]string{"eventual": "fast", "session": "default", "quorum": "strict"} {
+		c := NewCluster(t)
+		a := c.NewAPI(t)
+		r := WantResponse(t, Do(a, "GET", KeyPath+"?consistency="+level, ""), 404, "-")
+		Do(a, "GET", KeyPath+"?consistency="+earlier, "")
+		if c.Gets[0].Options != c.Gets[1].Options || !strings.Contains(r.Header.Get("X-Cartwheel-Receipt"), " consistency="+level) {
+			t.Errorf("%s: the reads are %+v, and the headers are %v", level, c.Gets, r.Header)
+		}
+	}
+}
+
+func TestSessionLevelStartsAndContinuesASession(t *testing.T) {
+	a := NewCluster(t).NewAPI(t)
+	const header, query = "X-Cartwheel-Session", "?consistency=session"
+	first := Put(t, a, KeyPath+query, "v").Header
+	if first.Get(header) == "" || !strings.Contains(first.Get("X-Cartwheel-Warning"), "new session") {
+		t.Errorf("the first response has the headers %v", first)
+	}
+	next := WantResponse(t, Do(a, "GET", KeyPath+query, "", header, first.Get(header)), 200, "v").Header
+	if next.Get(header) == "" || next.Get("X-Cartwheel-Warning") != "" {
+		t.Errorf("the next response has the headers %v", next)
+	}
+	batch := Do(a, "POST", "/buckets/b/batch"+query, `{"op":"put","key":"k","value":"v"}`, "Content-Type", "application/x-ndjson")
+	wantContains(t, batch, 200, `"session":"`)
 }

@@ -74,15 +74,15 @@ func ParseOptions(query string, bucket props.Properties, timeout, maxTimeout tim
 		if p.hasZonedLevel() {
 			return quorum.Options{}, zonesInConsistentTypeError()
 		}
-		p = params{consistency: consistencyStrict, notFoundOK: web.Optional[bool]{Value: true, Set: true}}
+		p = params{consistency: consistencyQuorum, notFoundOK: web.Optional[bool]{Value: true, Set: true}}
 	}
 	return resolveOptions(&p, bucket, timeout, maxTimeout), nil
 }
 
-// StrictDeleteOptions returns the quorum options of a delete with consistency=strict, in a bucket with
+// StrictDeleteOptions returns the quorum options of a delete with consistency=quorum, in a bucket with
 // these properties. If the bucket has local writes, the delete needs every zone, because it must find the values of all zones.
 func StrictDeleteOptions(bucket props.Properties, timeout time.Duration) quorum.Options {
-	p := params{consistency: consistencyStrict}
+	p := params{consistency: consistencyQuorum}
 	if bucket.W.IsZoned() || bucket.DW.IsZoned() {
 		p.rw = web.Optional[quorum.Level]{Value: quorum.LevelEachQuorum, Set: true}
 	}

@@ -130,7 +130,7 @@ func setLevel(o *web.Optional[quorum.Level], name, value string) string {
 		return name + " query parameter must be an integer or one of the following words: 'one', 'quorum' or 'all'"
 	}
 	if q.IsZoned() && (name == "pr" || name == "pw" || name == "node_confirms") {
-		return "only r, w, dw and rw accept " + value + "; combine such a parameter with " + name + "=quorum, or with consistency=strict"
+		return "only r, w, dw and rw accept " + value + "; combine such a parameter with " + name + "=quorum, or with consistency=quorum"
 	}
 	*o = web.Optional[quorum.Level]{Value: toLevel(q), Set: true}
 	return ""

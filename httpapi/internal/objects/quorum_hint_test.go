@@ -11,8 +11,6 @@ import (
 	"cartwheel/quorum"
 )
 
-const sloppyHint = " Both r=quorum and w=quorum are sloppy quorums, which count fallback nodes; the equivalent of Cassandra's QUORUM is consistency=strict."
-
 // reachOnly makes the writes of c fail as the coordinator's do if only so many of three owners are up.
 func reachOnly(c *Cluster, owners int) {
 	named := map[quorum.Level]int{quorum.LevelQuorum: 2, quorum.LevelAll: 3}
@@ -100,12 +98,12 @@ func TestInvalidParametersAreExplained(t *testing.T) {
 		"timeout=5000000000": "The timeout is out of range. Its unit is milliseconds, such as timeout=5000.",
 		"r=QUORUM":           "The value must be in lower case: r=quorum.",
 		"consistency=Strict": "The value must be in lower case: consistency=strict.",
-		"consistency=quorum": "To set the quorum directly, use r=quorum for a read and w=quorum for a write." + sloppyHint,
+		"consistency=QUORUM": "The value must be in lower case: consistency=quorum.",
 		"consistency=LOCAL_QUORUM": "To set the quorum directly, use r=local_quorum for a read and w=local_quorum for a write." +
-			" Add consistency=strict to count only owners, as Cassandra does.",
-		"consistency=ONE":      "To set the quorum directly, use r=one for a read and w=one for a write.",
-		"r=MOST":               "",
-		"consistency=eventual": "",
+			" Add consistency=quorum to count only owners, as Cassandra does.",
+		"consistency=ONE":    "To set the quorum directly, use r=one for a read and w=one for a write.",
+		"r=MOST":             "",
+		"consistency=strong": "",
 	} {
 		r := Do(a, "GET", "/buckets/b/keys/k?"+query, "")
 		_, rest, _ := strings.Cut(ReadText(t, r), "\n")

@@ -10,6 +10,7 @@ import (
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"
+	"cartwheel/vclock"
 )
 
 // Request is an operation together with the single request or batch line that asks for it. It is the operation's
@@ -85,10 +86,16 @@ func (q *Request) bindKey() *web.Error {
 		q.c.Header()[web.OwnerHeader] = []string{owner}
 	}
 	q.KeyHash = ring.Hash(q.realm, name)
+	token := web.HeaderValue(q.header, web.SessionHeader)
 	if len(q.header[web.SessionHeader]) == 0 {
-		return nil
+		if !q.HasSessionLevel() {
+			return nil
+		}
+		token = vclock.NewSession
+		q.c.Warn("This request has started a new session; to continue the session, send the response's " + web.SessionHeader +
+			" header with the next request for this key.")
 	}
-	if err := q.OpenSession(web.HeaderValue(q.header, web.SessionHeader), nil); err != nil {
+	if err := q.OpenSession(token, nil); err != nil {
 		return q.explain(err)
 	}
 	q.c.Header()[web.SessionHeader] = []string{q.SessionToken()}
@@ -97,6 +104,9 @@ func (q *Request) bindKey() *web.Error {
 	}
 	return nil
 }
+
+// HasSessionLevel reports whether the query has consistency=session, which starts a session if the request has no token.
+func (q *Request) HasSessionLevel() bool { return q.params.consistency == consistencySession }
 
 // applyParams sets the operation's options from the query parameters and the bucket's properties.
 func (q *Request) applyParams() {

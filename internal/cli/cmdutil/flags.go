@@ -17,7 +17,7 @@ const ZoneQuorumHelp = " (a number, one, quorum, all, local_quorum, each_quorum 
 func AddRequestFlags(f *pflag.FlagSet, key *client.Key, q *client.Quorum) {
 	f.StringVar(&key.Type, "type", "", `bucket type (default: the type "default")`)
 	f.StringVar(&q.NodeConfirms, "node-confirms", "", "number of distinct nodes that must respond"+QuorumHelp)
-	f.StringVar(&q.Consistency, "consistency", "", "consistency level: fast, default, safe or strict, which quorum flags override; "+
+	f.StringVar(&q.Consistency, "consistency", "", "consistency level: eventual or quorum, which quorum flags override; "+
 		"or linearizable, which requires a consistent type")
 	f.DurationVar(&q.Timeout, "timeout", 0, "server-side timeout for each request, such as 500ms")
 }

@@ -110,7 +110,7 @@ func readsOneReplica(ctx context.Context, c *client.Client, key client.Key, q cl
 	switch {
 	case isSet(value):
 	case isSet(q.Consistency):
-		return q.Consistency == client.ConsistencyFast
+		return q.Consistency == client.ConsistencyEventual || q.Consistency == client.ConsistencyFast
 	default:
 		props, err := c.Properties(ctx, client.Bucket{Type: key.Type, Name: key.Bucket})
 		if err != nil {

@@ -32,7 +32,7 @@ class _Store:
         """Return a bucket, without a request.
 
         `merge` combines a list of siblings into one value, and must not depend on their order. The options are
-        request parameters of the HTTP API, such as r=1, w="all" or consistency="strict".
+        request parameters of the HTTP API, such as r=1, w="all" or consistency="quorum".
         """
         return Bucket(self._transport, _bucket_path(type, name), merge, options)
 
