@@ -1,3 +1,4 @@
+// @ts-check
 // The dialog in which the user confirms a change. Every action of the Data view that changes data or settings asks here first.
 
 import { commandBox, h } from "./dom.js";

@@ -1,3 +1,4 @@
+// @ts-check
 // Suggests one value to replace the siblings of a key. A suggestion contains all the data of every sibling, and siblings that
 // contradict each other get no suggestion. The node's "resolve" rules are not used, because each of them can drop data.
 
@@ -22,8 +23,8 @@ const MAX_MERGED_BYTES = 1 << 20;
 /** The message completes the sentence "No merge is suggested, because". */
 class MergeConflict extends Error {}
 
-/** @type {(texts: string[]) => boolean} */
-const allEqual = (texts) => texts.every((text) => text === texts[0]);
+/** @type {(items: unknown[]) => boolean} */
+const allEqual = (items) => items.every((item) => item === items[0]);
 
 /** @type {(text: string) => boolean} */
 export function isJSON(text) {
