@@ -36,8 +36,7 @@ func TestReadme(t *testing.T) {
 
 const metricsPage = "docs/reference/metrics.md"
 
-// apiPages are the pages of the manual that describe the HTTP API. The page on errors comes last, because its example kills
-// a node.
+// apiPages are the pages of the manual that describe the HTTP API.
 var apiPages = []string{
 	"docs/reference/data-api.md",
 	"docs/reference/request-parameters.md",
