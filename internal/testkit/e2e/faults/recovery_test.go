@@ -23,8 +23,8 @@ func TestSimulationFindsPlantedRecoveryBugs(t *testing.T) {
 				New: "hasFallbacks := false"},
 		}},
 		{"the data loss check ignores a smaller n_val", `data loss is reported without a cause`, []e2e.Edit{
-			{File: "internal/repair/dataloss/tracker.go", Old: "return Assess(r, t.cfg.Buckets(), earlier, lost)",
-				New: "return Assess(r, slices.DeleteFunc(t.cfg.Buckets(), func(b props.Properties) bool { return b.NVal < r.N() }), earlier, lost)"},
+			{File: "internal/repair/dataloss/tracker.go", Old: "return a.assess(t.cfg.Buckets())",
+				New: "return a.assess(slices.DeleteFunc(t.cfg.Buckets(), func(b props.Properties) bool { return b.NVal < r.N() }))"},
 		}},
 	})
 }
