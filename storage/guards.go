@@ -34,7 +34,7 @@ func (s *Store) newAudit() *guard.Audit {
 // startBlockChecker makes lookups verify their table blocks, unless Badger is patched and does that itself.
 func (s *Store) startBlockChecker() {
 	if !Patched() {
-		s.blocks.Store(&guard.BlockChecker{DB: s.db, Dir: s.cfg.Dir, Corrupt: s.reportCorruptTable})
+		s.blocks.Store(&guard.BlockChecker{DB: s.db, Audit: s.audit, Dir: s.cfg.Dir, Corrupt: s.reportCorruptTable})
 		s.refreshBlockChecker()
 	}
 }
@@ -77,13 +77,13 @@ func (s *Store) lookUp(txn *badger.Txn, key []byte) (item *badger.Item, err erro
 	return item, err
 }
 
-// newIterator returns an iterator over the keys with prefix. Its error wraps guard.ErrHalted. Badger's prefetching stays
-// off, because it decodes blocks on other goroutines, where a panic on a corrupt block would crash the process.
-func (s *Store) newIterator(txn *badger.Txn, prefix []byte) (*badger.Iterator, error) {
+// newIterator returns an iterator over the keys with prefix. Its error wraps guard.ErrHalted. The caller must recover
+// from the iterator's panics, which mean corruption.
+func (s *Store) newIterator(txn *badger.Txn, prefix []byte) (*guard.Iterator, error) {
 	if err := s.audit.ConfirmRead(); err != nil { // A halted Badger may panic, which would count as corruption.
 		return nil, err
 	}
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
+	it := s.blocks.Load().NewIterator(txn, prefix)
 	if err := s.audit.ConfirmRead(); err != nil {
 		it.Close()
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"cartwheel/storage/internal/guard"
 	"cartwheel/vclock"
 
 	"github.com/dgraph-io/badger/v4"
@@ -17,7 +18,7 @@ import (
 type Names struct {
 	s         *Store
 	txn       *badger.Txn
-	it        *badger.Iterator
+	it        *guard.Iterator
 	now       time.Time // time against which expiry is checked
 	hint      string    // owner whose hints are iterated, or "" for local records
 	prefixLen int       // length of a database key before the name

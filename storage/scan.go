@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"cartwheel/storage/internal/guard"
 	"cartwheel/vclock"
 
 	"github.com/dgraph-io/badger/v4"
@@ -152,7 +153,7 @@ type cursor struct {
 	s    *Store
 	txn  *badger.Txn
 	scan Scan
-	it   *badger.Iterator
+	it   *guard.Iterator
 }
 
 // next returns the next record. ok is false at the end of the range. If corruption has stopped the

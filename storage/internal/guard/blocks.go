@@ -21,8 +21,9 @@ import (
 //
 // A nil *BlockChecker checks nothing, which suits the patched Badger.
 type BlockChecker struct {
-	DB  *badger.DB
-	Dir string
+	DB    *badger.DB
+	Audit *Audit
+	Dir   string
 	// Corrupt is called each time a table is found to be corrupt.
 	Corrupt func(badger.TableInfo)
 
@@ -32,6 +33,8 @@ type BlockChecker struct {
 
 	mu   sync.RWMutex
 	runs [][]mappedTable // Each run is sorted and has no overlaps. It is one table of level 0, or a whole lower level.
+	// generation counts the replacements of runs, after which the previous tables may be unmapped.
+	generation uint64
 }
 
 type mappedTable struct {
@@ -52,7 +55,11 @@ func (c *BlockChecker) Refresh() error {
 	if c.isClosed {
 		return nil
 	}
-	return c.replace(c.DB.Tables())
+	tables := c.DB.Tables()
+	if c.Audit.ConfirmRead() != nil {
+		return nil // Open iterators still read the input of the failed compaction, so that input must stay checked.
+	}
+	return c.replace(tables)
 }
 
 // Close unmaps all tables.
@@ -97,6 +104,7 @@ func (c *BlockChecker) replace(tables []badger.TableInfo) (err error) {
 	}
 	c.mu.Lock()
 	c.runs = runs
+	c.generation++
 	c.mu.Unlock()
 	for _, t := range unused {
 		err = errors.Join(err, z.Munmap(t.Data))
@@ -149,7 +157,7 @@ func (c *BlockChecker) Check(key []byte, found uint64) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	for _, run := range c.runs {
-		i, _ := slices.BinarySearchFunc(run, newest, func(t mappedTable, key []byte) int { return y.CompareKeys(t.info.Right, key) })
+		i := findTable(run, newest)
 		if i == len(run) || run[i].info.MaxVersion <= found {
 			continue
 		}
@@ -157,6 +165,12 @@ func (c *BlockChecker) Check(key []byte, found uint64) {
 			_ = c.handle(*t.info, errCorruptTable) // Corruption is reported and not returned.
 		}
 	}
+}
+
+// findTable returns the index of the first table of a run that has an entry at or after key, or len(run).
+func findTable(run []mappedTable, key []byte) int {
+	i, _ := slices.BinarySearchFunc(run, key, func(t mappedTable, key []byte) int { return y.CompareKeys(t.info.Right, key) })
+	return i
 }
 
 // canSeek reports whether the block with the first entry at or after key is intact. The table must have such an entry.

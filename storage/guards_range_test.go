@@ -1,0 +1,105 @@
+package storage
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/dgraph-io/badger/v4"
+)
+
+// rangeReads are the ways to visit the names in partition 7.
+var rangeReads = map[string]func(s *Store, visit func(name string)) error{
+	"Scan": func(s *Store, visit func(string)) error {
+		return s.Scan(Scan{Partition: 7, Visit: func(item Item) bool {
+			visit(item.Key.Name)
+			return true
+		}})
+	},
+	"Names": func(s *Store, visit func(string)) error {
+		return s.Names(false, func(n *Names) error {
+			for ok := n.Seek(7, ""); ok; ok = n.Next() {
+				visit(string(n.Name()))
+			}
+			return n.Err()
+		})
+	},
+	"iterate": func(s *Store, visit func(string)) error {
+		prefix := recordKey(key(""))
+		return s.view(func(txn *badger.Txn) error {
+			return s.iterate(txn, prefix, nil, func(key, _ []byte) bool {
+				visit(string(key[len(prefix):]))
+				return true
+			})
+		})
+	},
+}
+
+// corruptTrailer makes the block before a record of storeWithOneTable unreadable. Badger takes that for the end of the table.
+func corruptTrailer(t *testing.T, dir string) {
+	const headerBytes = 4
+	path := tablePath(dir, 1)
+	nextBlock := findInFile(t, path, string(recordKey(key("2")))) - headerBytes // Only a block's first key is stored in full.
+	flipInPlace(t, path, nextBlock-3, 0x20)
+}
+
+func TestGuardStopsRangeReadsAtACorruptBlock(t *testing.T) {
+	for part, corrupt := range map[string]func(*testing.T, string){
+		"key":     corruptKey,
+		"trailer": corruptTrailer,
+		"timestamp": func(t *testing.T, dir string) {
+			path := tablePath(dir, 1)
+			flipInPlace(t, path, findInFile(t, path, "name-49")+len("name-49"), 1)
+		},
+	} {
+		t.Run(part, func(t *testing.T) {
+			cfg, names := storeWithOneTable(t)
+			var told corruptionReports
+			told.observe(&cfg)
+			s := mustOpen(t, cfg)
+			mustPut(t, s, key(names[40]), blindWrite("in the memtable"))
+			corrupt(t, cfg.Dir)
+			for kind, read := range rangeReads {
+				var visited []string
+				err := read(s, func(name string) { visited = append(visited, name) })
+				if !errors.Is(err, ErrCorrupt) || !told.has(7) {
+					t.Errorf("%s returned %v after %d of %d records; reported: %t", kind, err, len(visited), len(names), told.has(7))
+				}
+				if len(visited) == 0 || !slices.Equal(visited, names[:len(visited)]) {
+					t.Errorf("%s must visit the first records without a gap, but visited %v", kind, visited)
+				}
+			}
+		})
+	}
+}
+
+// A compaction replaces the table that a scan is reading.
+func TestGuardChecksARangeReadAcrossACompaction(t *testing.T) {
+	for name, want := range map[string]error{"intact": nil, "corrupt": ErrCorrupt} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cfg, names := storeWithOneTable(t)
+			s := openPlainLayout(t, cfg, func(o *badger.Options) { o.NumLevelZeroTables = 2 })
+			visited := 0
+			err := rangeReads["Scan"](s.Store, func(string) {
+				visited++
+				if visited > 1 {
+					return
+				}
+				if want != nil {
+					corruptTrailer(t, cfg.Dir)
+				}
+				for i := 0; i < 40 && s.Failed() == nil; i++ {
+					if _, err := put(s.Store, scatteredKey(i), blindWrite(string(make([]byte, 30<<10)))); err != nil && want == nil {
+						t.Error(err)
+					}
+				}
+				await(t, "the compaction", func() bool { return s.Failed() != nil || s.audit.MayDiscard() })
+				s.refreshBlockChecker()
+			})
+			if !errors.Is(err, want) || err == nil && visited != len(names) {
+				t.Errorf("the scan returned %v after %d of %d records", err, visited, len(names))
+			}
+		})
+	}
+}
