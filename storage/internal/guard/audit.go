@@ -68,6 +68,7 @@ type compaction struct {
 	kept, skipped atomic.Uint64 // entries
 	admitted      chan struct{} // closed when the compaction has the turn, and before and pin are set
 	readable      chan struct{} // closed when the compaction is known to have lost no entry
+	verified      chan struct{} // closed when its input is also known to be intact
 	before        []badger.TableInfo
 	pin           *pin
 	// uncommitted is the last state of the levels in which the compaction was known not to have removed a table.
@@ -173,15 +174,23 @@ func (a *Audit) ConfirmRead() error {
 		return nil
 	}
 	if c := a.current.Load(); c != nil {
-		c.awaitCheck(a.db, a.halted)
+		c.awaitCheck(a.db, c.readable, a.halted)
 	}
 	return a.err()
 }
 
-// awaitCheck blocks while c has removed tables and is not known to be complete, or until halted is closed.
-func (c *compaction) awaitCheck(db *badger.DB, halted <-chan struct{}) {
+// confirmTables is like ConfirmRead for a list of the tables, but also waits for the verification of the replaced tables.
+func (a *Audit) confirmTables() error {
+	if c := a.current.Load(); c != nil {
+		c.awaitCheck(a.db, c.verified, a.halted)
+	}
+	return a.err()
+}
+
+// awaitCheck blocks until passed or halted is closed, unless c has not removed any table yet.
+func (c *compaction) awaitCheck(db *badger.DB, passed, halted <-chan struct{}) {
 	select {
-	case <-c.readable:
+	case <-passed:
 		return
 	default:
 	}
@@ -196,7 +205,7 @@ func (c *compaction) awaitCheck(db *badger.DB, halted <-chan struct{}) {
 		return
 	}
 	select {
-	case <-c.readable:
+	case <-passed:
 	case <-halted:
 	}
 }
@@ -231,7 +240,7 @@ func (a *Audit) admit(compactor int) *compaction {
 	a.mu.Lock()
 	c, isKnown := a.running[compactor]
 	if !isKnown {
-		c = &compaction{admitted: make(chan struct{}), readable: make(chan struct{})}
+		c = &compaction{admitted: make(chan struct{}), readable: make(chan struct{}), verified: make(chan struct{})}
 		a.running[compactor] = c
 	}
 	a.mu.Unlock()
@@ -332,6 +341,7 @@ func (a *Audit) check(c *compaction, after []badger.TableInfo) error {
 	if !wasAllRead {
 		close(c.readable)
 	}
+	close(c.verified)
 	return nil
 }
 

@@ -45,7 +45,7 @@ type mappedTable struct {
 var errCorruptTable = errors.New("the table is corrupt")
 
 // Refresh maps the new tables of the database, and unmaps the deleted ones. After an error, some tables stay unchecked
-// until the next call.
+// until the next call. Config.Compacted must call Refresh, because Badger truncates a table before it deletes the file.
 func (c *BlockChecker) Refresh() error {
 	if c == nil {
 		return nil
@@ -56,7 +56,7 @@ func (c *BlockChecker) Refresh() error {
 		return nil
 	}
 	tables := c.DB.Tables()
-	if c.Audit.ConfirmRead() != nil {
+	if c.Audit.confirmTables() != nil {
 		return nil // Open iterators still read the input of the failed compaction, so that input must stay checked.
 	}
 	return c.replace(tables)
@@ -89,8 +89,11 @@ func (c *BlockChecker) replace(tables []badger.TableInfo) (err error) {
 		delete(unused, info.ID)
 		if !isMapped {
 			opened, openErr := mapTable(table.NewFilename(info.ID, c.Dir))
-			if openErr != nil {
-				err = errors.Join(err, c.handle(info, openErr))
+			if errors.Is(openErr, errCorruptTable) {
+				c.Corrupt(info)
+				continue
+			} else if openErr != nil {
+				err = errors.Join(err, openErr)
 				continue
 			}
 			t = mappedTable{opened, &info}
@@ -110,19 +113,6 @@ func (c *BlockChecker) replace(tables []badger.TableInfo) (err error) {
 		err = errors.Join(err, z.Munmap(t.Data))
 	}
 	return err
-}
-
-// handle reports corruption, and returns any other error. It ignores the error if a compaction has replaced the table,
-// because Badger truncates such files.
-func (c *BlockChecker) handle(info badger.TableInfo, err error) error {
-	if !slices.ContainsFunc(c.DB.Tables(), func(t badger.TableInfo) bool { return t.ID == info.ID }) {
-		return nil
-	}
-	if !errors.Is(err, errCorruptTable) {
-		return err
-	}
-	c.Corrupt(info)
-	return nil
 }
 
 // mapTable opens a table for verified reads. The table keeps no file descriptor.
@@ -162,7 +152,7 @@ func (c *BlockChecker) Check(key []byte, found uint64) {
 			continue
 		}
 		if t := run[i]; !succeeds(func() bool { return t.DoesNotHave(hash) || t.canSeek(newest) }) {
-			_ = c.handle(*t.info, errCorruptTable) // Corruption is reported and not returned.
+			c.Corrupt(*t.info)
 		}
 	}
 }
