@@ -242,3 +242,49 @@ func TestGuardAcceptsRepeatedEntries(t *testing.T) {
 		openPlainLayout(t, cfg, nil).expect(names[0], true)
 	})
 }
+
+// A compaction copies a corrupt timestamp of the anchor, so that its output looks newer than the log.
+func TestGuardRollsBackACorruptTimestamp(t *testing.T) {
+	t.Parallel()
+	cfg, _ := storeWithOneTable(t)
+	s := openPlainLayout(t, cfg, func(o *badger.Options) { o.NumLevelZeroTables = 2 })
+	const firstTimestamp = 4 + len(guard.Anchor)
+	flipInPlace(t, tablePath(cfg.Dir, 1), firstTimestamp+3, 1)
+	var acknowledged []string
+	for i := range 45 {
+		name := fmt.Sprint("later", i)
+		if _, err := put(s.Store, key(name), blindWrite(strings.Repeat("v", 30<<10))); err == nil {
+			acknowledged = append(acknowledged, name)
+		}
+	}
+	await(t, "the compaction", func() bool { return s.Failed() != nil })
+	s = openPlainLayout(t, smallConfig(copyDir(t, cfg.Dir)), nil)
+	for _, name := range acknowledged {
+		s.expect(name, true)
+	}
+}
+
+// The disk that has failed a compaction also corrupts the checkpoint.
+func TestGuardReportsACorruptCheckpoint(t *testing.T) {
+	t.Parallel()
+	cfg, names := storeWithOneTable(t)
+	started, opened := make(chan struct{}), make(chan struct{})
+	s := openPlainLayout(t, cfg, func(o *badger.Options) {
+		compactAll(o)
+		o.Logger = debugHook{o.Logger, tableBuilt, func([]any) {
+			close(started)
+			<-opened
+		}}
+	})
+	<-started
+	s.fillMemTables("later", 1)
+	await(t, "the flush", func() bool { return s.hasTable(2) })
+	occupyTable(t, cfg.Dir, 3)
+	close(opened)
+	await(t, "the compaction", func() bool { return s.Failed() != nil })
+	dir := copyDir(t, cfg.Dir)
+	flipInPlace(t, filepath.Join(dir, salvage.CheckpointFile), 12, 1)
+	if restarted, reports := openCountingReverts(t, smallConfig(dir)); reports.Load() == 0 {
+		t.Errorf("the start has reported nothing; records are missing: %t", mustGet(t, restarted, key(names[0])).Missing())
+	}
+}

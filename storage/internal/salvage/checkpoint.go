@@ -25,10 +25,7 @@ func (v Salvager) SaveCheckpoint(tables []badger.TableInfo) error {
 	for _, t := range tables {
 		levels[t.ID] = uint8(t.Level)
 	}
-	if err := writeSynced(filepath.Join(v.Dir, CheckpointFile), NewManifest(levels)); err != nil {
-		return err
-	}
-	return disk.Sync(v.Dir)
+	return v.writeAtomically(CheckpointFile, NewManifest(levels))
 }
 
 // ClearCheckpoint durably revokes the checkpoint. The database may be open.
@@ -42,15 +39,16 @@ func (v Salvager) rollBack(logs []logFile) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist), err == nil && len(data) == 0:
 		return nil
-	case disk.IsDataLoss(err):
-		v.ReportLoss(CheckpointFile, err)
-	case err != nil:
+	case err != nil && !disk.IsDataLoss(err):
 		return fmt.Errorf("read the checkpoint: %w", err)
 	}
 	levels, intact, err := v.readManifest(data)
-	// A checkpoint that a crash has torn is not needed, because its compaction was still waiting for the sync.
-	if err == nil && intact && len(data) > len(manifestHeader) {
+	switch {
+	case err != nil:
+	case intact && len(data) > len(manifestHeader):
 		err = v.restoreTables(levels, logs)
+	default: // The checkpoint was written atomically, so no crash has torn it.
+		v.ReportLoss(CheckpointFile, errors.New("a compaction cannot be rolled back, because its checkpoint is corrupt"))
 	}
 	if err != nil {
 		return fmt.Errorf("roll back a compaction: %w", err)
@@ -80,7 +78,7 @@ func (v Salvager) restoreTables(checkpoint map[uint64]uint8, logs []logFile) err
 		return err
 	}
 	newest := newestCommit(checkpoint, found)
-	flushed, output := splitNewTables(checkpoint, found)
+	flushed, output := splitNewTables(checkpoint, current, found)
 	// During Close, a flushed table may have been compacted, and the output may look like a flushed table. In that case all
 	// logs are still there, so prefer the logs.
 	levels := maps.Clone(checkpoint)
@@ -106,13 +104,14 @@ func (v Salvager) restoreTables(checkpoint map[uint64]uint8, logs []logFile) err
 
 // splitNewTables divides the valid tables that are not in the checkpoint into flushed memtables and the names of all others.
 // A high timestamp does not identify a flush, because a compaction may have copied a corrupt timestamp.
-func splitNewTables(checkpoint map[uint64]uint8, found map[uint64]tableFile) (flushed map[uint64]tableFile, others []string) {
+// current holds the levels in the MANIFEST.
+func splitNewTables(checkpoint, current map[uint64]uint8, found map[uint64]tableFile) (flushed map[uint64]tableFile, others []string) {
 	newest := newestCommit(checkpoint, found)
 	flushed = map[uint64]tableFile{}
 	for id, t := range found {
 		switch _, isOld := checkpoint[id]; {
 		case isOld || t.err != nil:
-		case t.newest > newest && t.anchor == t.newest:
+		case t.newest > newest && t.anchor == t.newest && current[id] == 0:
 			flushed[id] = t
 		default:
 			others = append(others, t.name)
