@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"maps"
 	"math/rand/v2"
 	"os"
 	"strings"
@@ -50,7 +51,7 @@ func TestGuardsUnderCrashesAndCompactions(t *testing.T) {
 				exists[k] = !exists[k]
 				time.Sleep(rand.N(4 * time.Millisecond))
 			}
-			time.Sleep(rand.N(100 * time.Millisecond))
+			expectSlowScan(t, s.Store, exists)
 			synctest.Wait()
 			crashes := life%3 > 0
 			if crashes {
@@ -69,4 +70,20 @@ func TestGuardsUnderCrashesAndCompactions(t *testing.T) {
 			t.Error("too few compactions have run")
 		}
 	})
+}
+
+// expectSlowScan checks that a scan, during which compactions continue, visits exactly the keys that exist.
+func expectSlowScan(t *testing.T, s *Store, exists map[Key]bool) {
+	want := maps.Clone(exists)
+	maps.DeleteFunc(want, func(_ Key, isThere bool) bool { return !isThere })
+	visited := map[Key]bool{}
+	pause := rand.N(500 * time.Microsecond)
+	err := s.Scan(Scan{Partition: 7, Visit: func(item Item) bool {
+		visited[item.Key] = true
+		time.Sleep(pause)
+		return true
+	}})
+	if err != nil || !maps.Equal(visited, want) {
+		t.Errorf("the scan has visited %d keys instead of the %d that exist: %v", len(visited), len(want), err)
+	}
 }

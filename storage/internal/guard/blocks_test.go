@@ -24,6 +24,9 @@ func (l auditLogger) Debugf(format string, args ...any) { l.audit.Observe(format
 // A compaction gives a corrupt key a valid checksum, and reads continue while the audit verifies the input. Until the audit
 // has finished, only the input shows the corruption.
 func TestGuardChecksTheInputOfAnUnverifiedCompaction(t *testing.T) {
+	if _, isPatched := any((*badger.DB)(nil)).(interface{ Patched() }); isPatched {
+		t.Skip("only an unpatched Badger needs this guard; a plain go test runs this test")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		must := func(err error) {
 			t.Helper()

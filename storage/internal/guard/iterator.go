@@ -69,8 +69,8 @@ func (it *Iterator) verifyMove() {
 	if len(it.cursors) == 0 || it.generation != c.generation {
 		it.closeCursors()
 		it.generation = c.generation
-		start := y.KeyWithTs(it.position, math.MaxUint64)
 		for _, run := range c.runs {
+			start := y.KeyWithTs(it.position, math.MaxUint64)
 			it.cursors = append(it.cursors, runCursor{tables: run[findTable(run, start):], start: start})
 		}
 	}
