@@ -171,6 +171,10 @@ func TestScrubReadsHints(t *testing.T) {
 		scrubNow(nodes[0])
 		flipInTable(nodes[0], "value of a hint")
 		requestScrub(nodes[0], "POST")
+		if !storage.Patched() { // No scan can pass the corrupt block until a restart has removed it.
+			env.Await("the advice", func() bool { return strings.Contains(requestScrub(nodes[0], "GET")[0].Error, "restart the node") })
+			return
+		}
 		env.Await("the scrub", func() bool { return !requestScrub(nodes[0], "GET")[0].Round.Forced })
 		if all := requestScrub(nodes[0], "GET"); all[0].Last.DamagedRecords != 1 || all[2].Error == "" || len(nodes[0].AntiEntropy.Status().Dirty) == 0 {
 			t.Errorf("%+v, %+v", all, nodes[0].Repair())
