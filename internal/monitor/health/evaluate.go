@@ -145,6 +145,9 @@ func (e *evaluator) checkMember(m Member) {
 	}
 	if r.Recovering > 0 && !m.Joining { // A joining member has not lost any data.
 		advice := e.unlessPaused("no action is needed, because anti-entropy restores any missing writes from the other replicas")
+		if !e.Paused && r.Setup.Corrupt && r.Build != nil && !r.Build.Patched {
+			advice = "restart the node if the recovery does not finish, because its binary repairs a corrupt table only at startup"
+		}
 		if downNames := e.downMemberNames(); downNames != "" {
 			advice = "start " + downNames + ", because recovery needs every replica of a partition"
 		}

@@ -133,6 +133,11 @@ func TestEvaluate(t *testing.T) {
 		}, Repairing, []string{"changing:", "unsure: n3 is recovering 1 partition and does not serve reads",
 			"strays: n2 has 9 misplaced records to hand off, from partitions that it does not own; the transfer to the owners is delayed: n4 is down",
 			"comparing: anti-entropy has not verified 4 partitions since"}},
+		{"a plain build has found corruption", func(_ *Cluster, _, n2, _ *Member) {
+			n2.Report.Recovering = 2
+			n2.Report.Setup.Corrupt = true
+			n2.Report.Build = &Build{Guarded: true}
+		}, Repairing, []string{"unsure: n2 is recovering 2 partitions and does not serve reads for that data yet; restart the node"}},
 		{"recovering while another member is down", func(_ *Cluster, _, n2, n3 *Member) { n2.Report.Recovering, n3.Alive = 5, false }, Degraded,
 			[]string{"away: n3", "unsure: n2 is recovering 5 partitions and does not serve reads for that data yet; start n3"}},
 		{"paused", func(c *Cluster, _, n2, _ *Member) { c.Paused, n2.Report.Recovering = true, 1 }, Degraded,
