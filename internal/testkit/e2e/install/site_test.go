@@ -45,7 +45,7 @@ func TestSite(t *testing.T) {
 	})
 }
 
-var relativeLink = regexp.MustCompile(`(?:href|src)="([^":#]+)(?:#([^"]*))?"`)
+var siteLink = regexp.MustCompile(`(?:href|src)="([^":#]+)(?:#([^"]*))?"`)
 
 func expectWorkingLinks(t *testing.T, site fs.FS, page string) {
 	t.Helper()
@@ -53,7 +53,7 @@ func expectWorkingLinks(t *testing.T, site fs.FS, page string) {
 	if err != nil {
 		t.Errorf("add the page to docs/README.md: %v", err)
 	}
-	for _, link := range relativeLink.FindAllStringSubmatch(string(html), -1) {
+	for _, link := range siteLink.FindAllStringSubmatch(string(html), -1) {
 		target, err := fs.ReadFile(site, path.Join(path.Dir(page), link[1]))
 		if anchor := link[2]; err != nil || anchor != "" && !strings.Contains(string(target), `id="`+anchor+`"`) {
 			t.Errorf("%s has the broken link %s", page, link[0])
