@@ -76,13 +76,29 @@ func (op *Op) precheck(ctx context.Context, why precheckReasons) (state retrySta
 	case got.Object.HasRequest(op.RequestID), op.Bucket.DataType != crdt.None && crdt.HasRequest(got.Object, op.RequestID):
 		return writeRepeated, got, nil
 	case got.Did, op.KeyGenerated && !got.Object.Missing():
-		return writeSuperseded, got, nil
+		got, err = op.confirmInZones(ctx, precheckOptions(op.Options, why), got)
+		return writeSuperseded, got, err
 	}
 	current := op.view(got.Object, got.Receipt)
 	if err = op.checkCurrent(current, why); err != nil {
 		op.Result.View = current
 	}
 	return writeNew, got, err
+}
+
+// confirmInZones completes the precheck of a superseded retry, whose read had the options o and the result got. Such a retry
+// is acknowledged without a write, so read repair must have reached the majorities that the write asks for. A majority
+// of the cluster may include only one owner of a zone, so confirmInZones reads again with each_quorum if necessary.
+func (op *Op) confirmInZones(ctx context.Context, o quorum.Options, got quorum.GetResult) (quorum.GetResult, error) {
+	if needsZones := o.W.IsZoned() || o.DW.IsZoned(); !needsZones || o.R.IsZoned() {
+		return got, nil
+	}
+	o.R, o.Timeout = quorum.LevelEachQuorum, op.Options.Timeout
+	start := time.Now()
+	confirmed, err := op.Config.Coordinator.Get(ctx, quorum.GetRequest{Key: op.Key, Room: op.Config.WriteQuota, Options: o})
+	op.Options.Timeout -= time.Since(start)
+	got.Receipt, op.Result.Receipt = confirmed.Receipt, confirmed.Receipt
+	return got, err
 }
 
 // checkCurrent returns an error if the key's current values rule out a new write. Conditions that hold update op.Context.
