@@ -6,9 +6,9 @@ import (
 	"cartwheel/ring"
 )
 
-// breaksZoneMajority reports whether a majority of the next owners in this node's zone could lack a write that a majority
-// of the zone's current owners has, even if all new owners copy the partition. That can happen if an owner changes its
-// zone, or if the zone loses most of its owners. The ring must be in the copying stage.
+// breaksZoneMajority reports whether a write that a majority of the owners in this node's zone has could end up on less
+// than a majority of the zone's next owners, even if all new owners copy the partition. That can happen if an owner changes
+// its zone, or if the zone loses owners. The ring must be in the copying stage.
 func (p *placement) breaksZoneMajority(partition uint16, n int) bool {
 	r := p.view.Ring
 	members := r.Members()
@@ -24,6 +24,6 @@ func (p *placement) breaksZoneMajority(partition uint16, n int) bool {
 		}
 		return count
 	}
-	mayLack := (countInZone(r.ReadOwners(partition, n)) - 1) / 2
-	return mayLack > countInZone(r.Also().Owners(partition, n))/2
+	mayLack := func(owners []int) int { return (countInZone(owners) - 1) / 2 }
+	return mayLack(r.ReadOwners(partition, n)) > mayLack(r.Also().Owners(partition, n))
 }

@@ -17,6 +17,11 @@ func TestOwnersCopyWhenTheirZoneChanges(t *testing.T) {
 		"a new zone":   {func(m []ring.Member) { m[3].Next = ring.Place{Weight: 1, Zone: "a"} }, true, false},
 		"three owners become two": {func(m []ring.Member) {
 			m[1].Status, m[5].Status = ring.StatusLeaving, ring.StatusJoining
+		}, true, false},
+		// This is safe only because both owners have every local write, even if they once were three.
+		"two owners become one": {func(m []ring.Member) {
+			m[1].Status, m[5].Status = ring.StatusLeaving, ring.StatusJoining
+			m[2].Zone = "b"
 		}, true, true},
 		"three owners become one": {func(m []ring.Member) {
 			m[1].Status, m[5].Status = ring.StatusLeaving, ring.StatusJoining
