@@ -180,7 +180,7 @@ func (s *indexClient) send(via int, p *indexPage) error {
 	})
 	p.end = time.Now()
 	if err == nil && len(q.Gaps) > 0 {
-		err = fmt.Errorf("the results have gaps: %v", q.Gaps.Reasons())
+		err = &index.IncompleteError{Partitions: len(q.Gaps), Reasons: q.Gaps.Reasons()}
 	}
 	if after := n.View(); before != nil && after != nil && before.Ring != nil && before.Ring == after.Ring {
 		p.ringVersion = before.Ring.Version()
