@@ -26,13 +26,13 @@ export async function confirmAction({ title, place, details, label, destructive,
   const cancel = () => dialog.close();
   // The button may appear under the pointer, so the second click of a double click must not confirm.
   const accept = (/** @type {MouseEvent} */ event) => { if (event.detail < 2) dialog.close("confirmed"); };
-  const dialog = h("dialog", { "aria-label": title },
+  const dialog = /** @type {HTMLDialogElement} */ (h("dialog", { "aria-label": title },
     h("h2", {}, title), placeView(place),
     details.filter(Boolean).map((detail) => h("p", {}, detail)),
     command && commandBox(command),
     h("div", { class: "actions" },
       h("button", { type: "button", autofocus: true, onclick: cancel }, "Cancel"),
-      h("button", { type: "button", class: destructive ? "danger" : "main", onclick: accept }, label)));
+      h("button", { type: "button", class: destructive ? "danger" : "main", onclick: accept }, label))));
   document.body.append(dialog);
   dialog.showModal();
   addEventListener("hashchange", cancel);
