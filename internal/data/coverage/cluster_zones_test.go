@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
 )
@@ -17,9 +18,8 @@ const (
 )
 
 // Four of six owners would be enough for any majority write, but they can all lack a local write.
-//
-//test:heavy
 func TestScansFindALocalWriteOrFail(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartDataCentres([]string{"east", "west"})
 		m := nodes[5]
@@ -62,8 +62,8 @@ func TestScansFindALocalWriteOrFail(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestFeedStartsWithKeysThatOnlyOneZoneHas(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartDataCentres([]string{"east", "west"})
 		nodetest.PauseRepair(nodes, true)

@@ -4,13 +4,13 @@ import (
 	"slices"
 	"testing"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 )
 
 // The retry of a replaced write stores nothing. Here its precheck reaches four of the six owners, but only one in the west.
-//
-//test:heavy
 func TestRetryOfReplacedWriteNeedsItsZones(t *testing.T) {
+	longtest.Heavy(t)
 	for _, c := range []struct{ method, body, levels string }{
 		{"PUT", "new", "w=each_quorum"},
 		{"DELETE", "", "w=each_quorum"},

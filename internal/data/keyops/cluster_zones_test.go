@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
@@ -78,8 +79,8 @@ func sendEveryLocalRequest(t *testing.T, zone []*nodetest.Node, prefix string) {
 	}
 }
 
-//test:heavy
 func TestLocalRequestsNeverWaitForAnotherZone(t *testing.T) {
+	longtest.Heavy(t)
 	for _, size := range []int{3, 4} {
 		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 			east, west := startZones(env, size)
@@ -106,8 +107,8 @@ func TestLocalRequestsNeverWaitForAnotherZone(t *testing.T) {
 	}
 }
 
-//test:heavy
 func TestCutZonesServeAndConverge(t *testing.T) {
+	longtest.Heavy(t)
 	for _, size := range []int{3, 4} {
 		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 			east, west := startZones(env, size)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/monitor/health"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -26,8 +27,8 @@ func awaitOnAllNodes(env *nodetest.Env, nodes []*nodetest.Node, keys ...string) 
 	env.AwaitInSync(nodes)
 }
 
-//test:heavy
 func TestZonesServeWhileTheyAreCutApart(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartDataCentres(eastAndWest, nodetest.FastReaping)
 		nodes[0].Put("reaped", "v")
@@ -68,8 +69,8 @@ func TestZonesServeWhileTheyAreCutApart(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestRecoveryWaitsForTheLastOwnerOfALocalWrite(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartDataCentres(eastAndWest)
 		env.PutOnFirstTwo(nodes, "k")
@@ -86,8 +87,8 @@ func TestRecoveryWaitsForTheLastOwnerOfALocalWrite(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestLossOfALocalQuorumIsGuardedAndReported(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartDataCentres(eastAndWest, sixReplicas)
 		const feed, reason = "/buckets/b/changes?follow=false", "2 nodes in zone east"
@@ -107,8 +108,8 @@ func TestLossOfALocalQuorumIsGuardedAndReported(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestLocalWriteOutlivesItsLeavingOwners(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartDataCentres(eastAndWest)
 		nodetest.PauseRepair(nodes, true)
@@ -125,9 +126,8 @@ func TestLocalWriteOutlivesItsLeavingOwners(t *testing.T) {
 }
 
 // The lost zone keeps running behind a network partition, so that it can come back after its removal.
-//
-//test:heavy
 func TestLostZoneIsRemovedAndRebuilt(t *testing.T) {
+	longtest.Heavy(t)
 	for _, zones := range [][]string{eastAndWest, {"east", "west", "north"}} {
 		t.Run(fmt.Sprint(len(zones), " zones"), func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
