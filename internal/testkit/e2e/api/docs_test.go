@@ -17,7 +17,7 @@ func TestReadme(t *testing.T) {
 	e2e.RequireTools(t, "jq")
 	run, steps := lab.SessionRunner(t), 0
 	for _, document := range []string{
-		"README.md", "docs/concepts/consistency.md", "docs/concepts/vector-clocks.md", "docs/start/tutorial.md",
+		"README.md", "docs/concepts/consistency.md", "docs/concepts/vector-clocks.md", "docs/start/curl.md", "docs/start/tutorial.md",
 	} {
 		s, err := e2e.ParseSession(lab.ReadFile(t, document))
 		if err != nil {
