@@ -1,10 +1,6 @@
 package props
 
-import (
-	"encoding/json"
-
-	"cartwheel/internal/data/crdt"
-)
+import "cartwheel/internal/data/crdt"
 
 // A Flag records a fact that decides how the built-in types may be created (see package propsync). Flags are replicated
 // with the properties, and are never cleared.
@@ -27,16 +23,20 @@ func FlagClaimed(typ string) Flag { return Flag("claimed_" + typ) }
 // flagsKey is the entry that holds the flags. Every release replicates this entry, and it has no effect on any bucket.
 var flagsKey = typeKey(defaultType)
 
+// flagStamp marks a flag that is set. A flag has no value, like a property that was removed, so no release counts it as a
+// property or tries to restore it from a backup.
+var flagStamp = stamp{time: 1, node: "flag"}
+
 // Delta returns the delta that sets the flag. It is the same on all nodes.
 func (f Flag) Delta() []byte {
-	flags := state{props: map[string]register{string(f): {stamp{time: 1, node: "flag"}, json.RawMessage("true")}}}
+	flags := state{props: map[string]register{string(f): {stamp: flagStamp}}}
 	return encodeDocument([][]byte{encodeBucket(flagsKey, flags)})
 }
 
 // HasFlag reports whether a flag is set.
 func (s *Set) HasFlag(f Flag) bool {
 	e := s.buckets[flagsKey]
-	return e != nil && e.props[string(f)].value != nil
+	return e != nil && e.props[string(f)].stamp == flagStamp
 }
 
 // HasAutomaticTypes reports whether all members have always followed the rules for automatic types.

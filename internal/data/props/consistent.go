@@ -208,9 +208,7 @@ func (s *Set) EncodeForBackup() []byte {
 		}}
 	}
 	described, _ := s.merge(states)
-	withoutFlags := Set{buckets: maps.Clone(described.buckets)} // The flags describe only this cluster.
-	delete(withoutFlags.buckets, flagsKey)
-	return withoutFlags.Encode()
+	return described.Encode()
 }
 
 // savedAsConsistent reports whether the state of the bucket type typ in a backup describes a consistent type.

@@ -290,7 +290,7 @@ func (s *Set) addToTotals(k bucketKey, e *entry, sign int) {
 	switch {
 	case k.isType() && e.definesType():
 		s.types += sign
-	case k != flagsKey && e.countExplicit() > 0:
+	case e.countExplicit() > 0:
 		s.customBuckets += sign
 	}
 }
