@@ -17,6 +17,15 @@ func TestJSONBodiesNeedNoHeaderWithCurl(t *testing.T) {
 	WantResponse(t, Do(a, "PUT", "/buckets/b/props", `{"props":{"r":1}}`, asForm...), 204, "")
 }
 
+func TestWebPagesMustDeclareJSON(t *testing.T) {
+	a := NewCluster(t).NewAPI(t)
+	const counter = "/types/counters/buckets/b/datatypes/k"
+	for header, value := range map[string]string{"Origin": "http://example.com", "Sec-Fetch-Site": "same-origin"} {
+		WantResponse(t, Do(a, "POST", counter, "1", header, value, "Content-Type", "application/x-www-form-urlencoded"), 406, "-")
+		WantResponse(t, Do(a, "POST", counter, "1", header, value, "Content-Type", "application/json"), 204, "")
+	}
+}
+
 func TestPlusInAPathGetsAWarning(t *testing.T) {
 	a := NewCluster(t).NewAPI(t)
 	for path, want := range map[string]bool{

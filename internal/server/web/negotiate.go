@@ -134,10 +134,14 @@ func ParseContentType(v string) (stored string, ok bool) {
 }
 
 // MayHaveJSONBody reports whether a request's Content-Type is JSON, or the type that "curl -d" gives to any body.
+// A web page must declare JSON, because a browser posts a form to another origin without a preflight request.
 func MayHaveJSONBody(h http.Header) bool {
 	media, _, _ := strings.Cut(HeaderValue(h, "Content-Type"), ";")
 	media = strings.TrimSpace(media)
-	return strings.EqualFold(media, "application/json") || strings.EqualFold(media, "application/x-www-form-urlencoded")
+	if strings.EqualFold(media, "application/x-www-form-urlencoded") {
+		return len(h["Origin"]) == 0 && len(h["Sec-Fetch-Site"]) == 0
+	}
+	return strings.EqualFold(media, "application/json")
 }
 
 // IsToken reports whether s is a token as defined by RFC 9110, which is non-empty and has no
