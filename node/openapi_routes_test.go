@@ -524,5 +524,5 @@ func (d *apiDriver) sendPartialBody(method, path, kind string, length int) (node
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	return nodetest.Response{resp.StatusCode, resp.Header, string(body)}, err
+	return nodetest.Response{Status: resp.StatusCode, Header: resp.Header, Body: string(body)}, err
 }
