@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
 	"cartwheel/ring"
@@ -123,6 +124,10 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 	}
 	for _, sentence := range change.Doubts() {
 		c.Warn(sentence)
+	}
+	if props.IsBuiltInName(key.Type) && change.CreatesType(set) && change.DataType() == crdt.None && !change.Consistent() {
+		c.Warn("The new bucket type " + key.Type + " holds plain values and replaces the built-in type, because the request has " +
+			"neither datatype nor consistent. If that was a mistake, create a type with such a property under another name.")
 	}
 	c.Send(http.StatusNoContent)
 	return nil

@@ -81,7 +81,7 @@ With --latency, dev simulates network latency between the nodes.
 	cmd.AddCommand(newDevAddCmd(), newDevRemoveCmd(remote))
 	f := cmd.Flags()
 	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes")
-	f.IntVar(&o.Zones, "zones", 0, "place the nodes in 2 or 3 `zones`, which stand for data centres")
+	f.IntVar(&o.Zones, "zones", 0, "place the nodes in 2 or 3 `zones`, which stand for data centres; --nodes and --n then default to three per zone")
 	f.IntVar(&o.Port, "port", 8098, "HTTP port of the first node")
 	f.StringVar(&o.Data, "data", "", "`directory` for the nodes' data (default: a temporary directory)")
 	f.IntVar(&o.partitions, "partitions", 256, "number of partitions in a new cluster, a power of two")

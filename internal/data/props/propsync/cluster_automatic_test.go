@@ -187,3 +187,24 @@ func TestDeclaringAnIndexCreatesTheBuiltInType(t *testing.T) {
 		})
 	}
 }
+
+func TestPlainTypeWithABuiltInNameWarns(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1)[0]
+		for _, step := range []struct {
+			path, props string
+			warns       bool
+		}{
+			{"maps", `{"n_val":1}`, true},
+			{"maps", `{"r":1}`, false},
+			{"sets", `{"datatype":"set","n_val":1}`, false},
+			{"counters/buckets/b", `{"r":1}`, false},
+			{"other", `{"n_val":1}`, false},
+		} {
+			resp := m.Want(204, "PUT", "/types/"+step.path+"/props", `{"props":`+step.props+"}", nodetest.AsJSON...)
+			if warning := resp.Header.Get("X-Cartwheel-Warning"); (warning != "") != step.warns {
+				t.Errorf("%+v: the warning is %q", step, warning)
+			}
+		}
+	})
+}
