@@ -65,6 +65,9 @@ func (s *kvClient) randomOptions() quorum.Options {
 		N: s.c.plan.nval, Lossy: s.c.plan.lastWriteWins, R: quorum.LevelQuorum, W: quorum.LevelQuorum, DW: quorum.LevelQuorum, NotFoundOK: true,
 		Timeout: time.Duration(500+s.rng.IntN(4000)) * time.Millisecond,
 	}
+	if s.c.plan.isZoneHistory() {
+		return withZoneQuorums(o, s.rng)
+	}
 	setSloppy(&o, s.style == sloppyQuorums || s.style == ownerMajorities)
 	if s.style == ownerMajorities {
 		o.PR, o.PW, o.RepairBefore = quorum.LevelQuorum, quorum.LevelQuorum, true
@@ -101,7 +104,8 @@ func (s *kvClient) readVia(via int, key ring.Key, o quorum.Options) {
 		return
 	}
 	s.recordResponse(got.Object, read{key: key, start: start, receipt: got.Receipt, repaired: o.RepairBefore, guarantee: guaranteeFor(o, o.PR, o.R),
-		description: fmt.Sprintf("the read of %s at %s (r=%d, %+v)", s.name, s.c.machines[via].name, o.R, got.Receipt)})
+		asked:       s.c.plan.zoneQuorumOf(o, via),
+		description: fmt.Sprintf("the read of %s at %s (r=%v, %+v)", s.name, s.c.machines[via].name, o.R, got.Receipt)})
 	s.lastReads[key] = newReadResult(key, got.Object)
 }
 
@@ -157,7 +161,7 @@ func (s *kvClient) writeKey(key ring.Key) {
 		s.deleteWithoutContext(key, req.RequestID, o)
 		return
 	}
-	description := fmt.Sprintf("%s %x of %s (w=%d)", kind, req.RequestID[:4], s.name, o.W)
+	description := fmt.Sprintf("%s %x of %s (w=%v)", kind, req.RequestID[:4], s.name, o.W)
 	var ttl time.Duration
 	var terms []int64
 	if !req.Deleted {
@@ -185,6 +189,7 @@ func (s *kvClient) writeKey(key ring.Key) {
 		if ok {
 			s.recordResponse(res.Object,
 				read{key: key, start: w.start, receipt: quorum.Receipt{N: res.Receipt.N}, description: "the response to " + description})
+			w.asked = s.c.plan.zoneQuorumOf(o, via)
 			s.h.recordAck(w, res.Receipt)
 		}
 		return ok
@@ -195,7 +200,7 @@ func (s *kvClient) writeKey(key ring.Key) {
 // client cannot know which writes the delete replaced, so resolveDeletes works that out later.
 func (s *kvClient) deleteWithoutContext(key ring.Key, id vclock.RequestID, o quorum.Options) {
 	w := s.h.recordWrite(write{id: id, key: key, replaces: map[vclock.RequestID]bool{}, start: time.Now(),
-		description: fmt.Sprintf("delete %x of %s without a context (w=%d)", id[:4], s.name, o.W), deletesAll: true,
+		description: fmt.Sprintf("delete %x of %s without a context (w=%v)", id[:4], s.name, o.W), deletesAll: true,
 		minOwnersRead: s.c.plan.minOwnersRead(o), isMajority: o.W != 1,
 		guarantee: guaranteeFor(o, o.PW, o.W)})
 	s.sendWithRetries(w, func(via int) bool {
@@ -209,6 +214,7 @@ func (s *kvClient) deleteWithoutContext(key ring.Key, id vclock.RequestID, o quo
 			s.recordResponse(res.Object,
 				read{key: key, start: w.attempts[len(w.attempts)-1].at, receipt: res.Receipt, description: "the read before " + w.description})
 		case ok:
+			w.asked = s.c.plan.zoneQuorumOf(o, via)
 			s.h.recordAck(w, res.Receipt)
 		}
 		return ok

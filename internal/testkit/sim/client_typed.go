@@ -79,7 +79,7 @@ func (s *typedClient) run(until time.Time) {
 	for time.Now().Before(until) {
 		time.Sleep(time.Duration(s.rng.IntN(s.c.plan.maxThinkMillis)) * time.Millisecond)
 		o := s.randomOptions()
-		if s.rng.IntN(3) == 0 {
+		if s.rng.IntN(3) == 0 && !s.c.plan.isZoneHistory() {
 			// An impatient request succeeds on both sides of a network partition, and is soon forwarded to
 			// a second node. Both cases create concurrent siblings.
 			o.R, o.W, o.DW, o.PR, o.PW, o.Sloppy, o.RepairBefore, o.Timeout = 1, 1, 1, 0, 0, true, false, o.Timeout/4
@@ -115,7 +115,7 @@ func (s *typedClient) step(o quorum.Options) {
 	} else {
 		operation = s.chooseAddition(k, q)
 	}
-	q.start, q.description = time.Now(), fmt.Sprintf("%x %s of %s (w=%d)", q.id[:4], operation, s.name, o.W)
+	q.start, q.description = time.Now(), fmt.Sprintf("%x %s of %s (w=%v)", q.id[:4], operation, s.name, o.W)
 	if q.source != nil {
 		q.description += fmt.Sprintf(" with the context %v of %s", q.source.clock, q.source.description)
 	}
@@ -212,7 +212,7 @@ func (s *typedClient) readTyped(k *typedKey, o quorum.Options) {
 		got, err = c.Get(context.Background(), quorum.GetRequest{Key: k.key, Options: o})
 		return err
 	}) {
-		s.h.recordTypedRead(k, got.Object, read{key: k.key, start: start, end: time.Now(), receipt: got.Receipt,
+		s.h.recordTypedRead(k, got.Object, read{key: k.key, start: start, end: time.Now(), receipt: got.Receipt, asked: s.c.plan.zoneQuorumOf(o, via),
 			description: fmt.Sprintf("the read at %s at %s (%+v)", s.c.machines[via].name, start.Format(timeFormat), got.Receipt)})
 	}
 }
@@ -232,6 +232,7 @@ func (s *typedClient) sendTyped(k *typedKey, q *typedRequest, operation string, 
 			return err
 		})
 		if q.end = time.Now(); ok && q.acked.IsZero() {
+			q.asked = s.c.plan.zoneQuorumOf(o, via)
 			s.h.recordAck(&q.write, receipt)
 			q.revocable = s.c.isOldRing(receipt.Ring)
 		}
@@ -269,7 +270,7 @@ func isUnwritten(err error) bool {
 	switch e := err.(type) {
 	case *quorum.UnsatisfiedError:
 		return !e.Written
-	case *quorum.RefusedError, *quorum.LevelError:
+	case *quorum.RefusedError, *quorum.LevelError, *quorum.ZoneError:
 		return true
 	}
 	return errors.Is(err, quorum.ErrNotReady) || errors.Is(err, quorum.ErrOverloaded)

@@ -52,6 +52,7 @@ type Cluster struct {
 	// hasStoppedUnsynced is set once a node with durability=os has stopped with a failed store. At its next start, such
 	// a node must assume that it has lost writes.
 	hasStoppedUnsynced atomic.Bool
+	powerCuts          atomic.Int64
 
 	t         testing.TB
 	net       *memnet.Net
@@ -83,6 +84,11 @@ func newCluster(t testing.TB, p plan, rng *rand.Rand, log *slog.Logger) *Cluster
 			disk: disk{rng: rand.New(rand.NewPCG(rng.Uint64(), 3))},
 		})
 	}
+	if p.isZoneHistory() {
+		for _, m := range c.machines {
+			c.setLinks(m.host, healthyLink)
+		}
+	}
 	for i, m := range c.machines[:p.nodes] {
 		m.intent = intentMember
 		c.startNode(i)
@@ -112,7 +118,7 @@ func (c *Cluster) nodeConfig(i int, m *machine) node.Config {
 	}
 	configureRepair(&cfg, c.plan)
 	if c.plan.zones > 0 {
-		cfg.Zone = fmt.Sprint("z", i%c.plan.zones)
+		cfg.Zone = c.plan.zoneOf(i)
 	}
 	if c.plan.nodes == 1 {
 		cfg.Join = nil
@@ -217,6 +223,7 @@ func (c *Cluster) crashNode(h *History, i int, othersUp bool, rng *rand.Rand) {
 		return
 	}
 	c.net.Crash(m.host)
+	c.powerCuts.Add(1)
 	if c.plan.durabilityOf(i) == storage.OS {
 		h.recordLoss(loss{unsynced: true, othersUp: othersUp})
 	}

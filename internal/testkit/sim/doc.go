@@ -17,6 +17,7 @@
 //	history*.go   the record of all requests; check*.go verify it
 //	recovery*.go  recovery histories
 //	pairs*.go     pair histories
+//	zones.go      zone histories
 //
 // To add a fault, write a method of nemesis and add it to one of the fault tables. Any change to
 // the tables, or to the order in which random numbers are drawn, changes what the regression seeds
@@ -147,4 +148,15 @@
 // restores backups, fills disks and deletes a store (pairs_scenarios.go). No scenario loses a write, and
 // all clocks are right, so few exemptions are needed. The invariants are in checkLocks,
 // elementHistory.check and compareCopy.
+//
+// # Zone histories
+//
+// Unless the workload is [Linearizable], every fifteenth seed selects a zone history (zones.go). It starts with
+// two distant zones of three or four nodes, and n_val 6. The clients of plain and typed keys use local_quorum,
+// each_quorum and quorum. The nemesis also cuts the zones apart, cuts a node off from its own zone, crashes a
+// zone, and moves a member to the other zone. Every zone history has a power cut, and every second one reaps.
+//
+// The usual invariants apply, but only the requested levels decide which quorums overlap (check_zones.go). For
+// example, a strict local read must see the strict local writes of its zone and all strict each_quorum writes.
+// Each zone keeps at least two members, so no fault excuses a lost write.
 package sim

@@ -235,6 +235,9 @@ func (x *nemesis) readAllKeysVia(machineIndices ...int) {
 	reader := &kvClient{c: x.c, h: x.h, name: "the nemesis", lastReads: map[ring.Key]readResult{}}
 	o := quorum.Options{N: x.plan.nval, R: quorum.LevelQuorum, PR: quorum.LevelQuorum, NotFoundOK: true,
 		Timeout: 2 * time.Second, Lossy: x.plan.lastWriteWins}
+	if x.plan.isZoneHistory() {
+		o.R = quorum.LevelLocalQuorum
+	}
 	for k := range keyCount {
 		for _, i := range machineIndices {
 			reader.readVia(i, clientKey(k), o)
@@ -247,7 +250,7 @@ func (x *nemesis) readAllKeysVia(machineIndices ...int) {
 // until this node has recovered.
 func (x *nemesis) destroyData(i int, all, othersUp bool, rng *rand.Rand) {
 	m := x.c.machines[i]
-	x.h.recordLoss(loss{othersUp: othersUp})
+	x.h.recordLoss(loss{othersUp: othersUp, noticed: true})
 	x.log("%s loses data (whole store: %v, other nodes stay up: %v)", m.host, all, othersUp)
 	if all {
 		x.countFault("wiped store")

@@ -120,6 +120,9 @@ func (x *nemesis) requestLeave() bool {
 		return false
 	}
 	i, via := all[x.rng.IntN(len(all))], all[x.rng.IntN(len(all))]
+	if !x.plan.canSpareInZone(i, all) {
+		return false
+	}
 	m := x.c.machines[i]
 	x.log("request that %s leaves, through %s", m.host, x.c.machines[via].host)
 	m.setIntent(intentMaybeLeaving)
@@ -197,7 +200,7 @@ func (x *nemesis) claimVictim() (i int, ok bool) {
 		return 0, false
 	}
 	i = all[x.rng.IntN(len(all))]
-	x.dataLost = x.claimRunning(i)
+	x.dataLost = x.plan.canSpareInZone(i, all) && x.claimRunning(i)
 	return i, x.dataLost
 }
 
@@ -218,7 +221,7 @@ func (x *nemesis) killPermanently() bool {
 	x.wg.Go(func() {
 		defer x.releaseMachine(i)
 		x.c.crashNode(x.h, i, false, rng)
-		x.h.recordLoss(loss{})
+		x.h.recordLoss(loss{noticed: true})
 		x.c.markRetired(n)
 		// Even a replacement needs the operator if a new bucket has an n_val of 1.
 		if !replaced || x.plan.newBuckets {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"cartwheel/internal/testkit/memnet"
@@ -17,11 +18,16 @@ func (x *nemesis) hostsOf(machines []int) (hosts []string) {
 	return hosts
 }
 
-// setLinks applies l to the links from host to all other machines.
-func (x *nemesis) setLinks(host string, l memnet.Link) {
-	for _, m := range x.c.machines {
-		if m.host != host {
-			x.c.net.SetLink(host, m.host, l)
+// setLinks applies l to the links from host to all other machines, and adds the delay between zones.
+func (c *Cluster) setLinks(host string, l memnet.Link) {
+	from := slices.IndexFunc(c.machines, func(m *machine) bool { return m.host == host })
+	for to, m := range c.machines {
+		link := l
+		if c.plan.isZoneHistory() && c.plan.zoneOf(from) != c.plan.zoneOf(to) {
+			link.Delay += c.plan.zoneDelay
+		}
+		if to != from {
+			c.net.SetLink(host, m.host, link)
 		}
 	}
 }
@@ -122,7 +128,7 @@ func (x *nemesis) healNetwork() bool {
 func (x *nemesis) degradeLinks() bool {
 	a, _ := x.randomHostPair()
 	x.log("delay, drop and duplicate the traffic from %s", a)
-	x.setLinks(a, memnet.Link{Delay: 2 * time.Millisecond, Jitter: x.randomDuration(1) / 4, Drop: 0.2, Duplicate: 0.2, ResetOnHeal: 0.5})
+	x.c.setLinks(a, memnet.Link{Delay: 2 * time.Millisecond, Jitter: x.randomDuration(1) / 4, Drop: 0.2, Duplicate: 0.2, ResetOnHeal: 0.5})
 	return true
 }
 

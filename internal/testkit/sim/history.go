@@ -20,6 +20,7 @@ type write struct {
 	acked       time.Time // zero if the write failed or its outcome is unknown
 	receipt     quorum.Receipt
 	guarantee   ownerGuarantee // applies to reads on another ring version; nil means no guarantee
+	asked       *zoneQuorum    // the quorum of the acknowledged attempt in a zone history, and otherwise nil
 	description string         // for failure messages
 	attempts    []attempt      // the attempts up to the acknowledgement
 	resentAt    time.Time      // the last resend after the acknowledgement, or zero
@@ -48,6 +49,9 @@ func (w *write) mustBeVisibleTo(r *read) bool {
 	if w.acked.IsZero() || !w.acked.Before(r.start) {
 		return false
 	}
+	if w.asked != nil {
+		return w.asked.overlaps(r.asked)
+	}
 	owners := w.receipt.Primaries
 	if w.receipt.Ring != r.receipt.Ring {
 		if w.guarantee == nil {
@@ -66,6 +70,7 @@ type read struct {
 	receipt     quorum.Receipt
 	repaired    bool // the read repaired all replicas in its quorum before it responded
 	guarantee   ownerGuarantee
+	asked       *zoneQuorum // nil outside zone histories
 	description string
 }
 
@@ -74,7 +79,7 @@ type read struct {
 func (r *read) asWrite() *write {
 	receipt := r.receipt
 	receipt.Durable = receipt.Primaries
-	return &write{start: r.start, acked: r.end, receipt: receipt, guarantee: r.guarantee}
+	return &write{start: r.start, acked: r.end, receipt: receipt, guarantee: r.guarantee, asked: r.asked}
 }
 
 // loss records that a node lost stored data.
@@ -83,6 +88,7 @@ type loss struct {
 	until       time.Time // the end of the loss, if it was ongoing
 	convergedAt time.Time // the last convergence before the loss, or zero
 	othersUp    bool      // all other nodes were up until this node had recovered
+	noticed     bool      // the node is dead or can detect the loss, which is not so for an old snapshot
 
 	// ongoing is set for a force-removed node or a clone that is still running. The writes that it
 	// accepts may be lost until the cluster converges.

@@ -19,6 +19,8 @@ type nemesis struct {
 	log  func(format string, args ...any)
 	wg   sync.WaitGroup
 
+	zoneChanges int // the number of requests by changeZone
+
 	mu           sync.Mutex
 	left, right  []string       // the hosts on each side of the long network partition, or nil
 	claimed      map[int]bool   // machines that a fault is currently using
@@ -82,6 +84,9 @@ func (x *nemesis) run(until time.Time, longPartition time.Duration) {
 			x.allowReaping()
 		}
 	}
+	if x.plan.isZoneHistory() {
+		x.ensurePowerCut()
+	}
 	x.healEverything()
 }
 
@@ -92,7 +97,7 @@ func (x *nemesis) healEverything() {
 	x.healLinks()
 	for _, m := range x.c.machines {
 		x.c.net.Resume(m.host)
-		x.setLinks(m.host, healthyLink)
+		x.c.setLinks(m.host, healthyLink)
 	}
 	for i := range x.c.machines {
 		if n, _ := x.c.runningNode(i); n == nil && x.c.intentOf(i) != intentAbsent && !x.c.wasRejected(i) {
@@ -102,10 +107,14 @@ func (x *nemesis) healEverything() {
 }
 
 // injectRandomFault injects one fault from baseFaults or, in a history with spare machines, from
-// membershipFaults. The workload Linearizable also uses registerFaults.
+// membershipFaults. The workload Linearizable also uses registerFaults, and a zone history zoneFaults.
 func (x *nemesis) injectRandomFault() {
 	if x.plan.workload == Linearizable && x.rng.IntN(3) == 0 {
 		x.injectFrom(registerFaults)
+	}
+	// A reaping history has long pauses, and therefore few calls of this method.
+	if x.plan.isZoneHistory() && (x.plan.reaps || x.rng.IntN(2) == 0) {
+		x.injectFrom(zoneFaults)
 	}
 	if x.plan.spare > 0 && x.rng.IntN(2) == 0 {
 		if x.rng.IntN(2) == 0 {

@@ -44,6 +44,7 @@ type plan struct {
 	feed             bool          // enables the mirrors, which follow change feeds
 	reaps            bool          // reap deleted and expired keys immediately, instead of never
 	zones            int           // the number of zones, assigned round-robin; 0 means no zones
+	zoneDelay        time.Duration // the one-way delay between zones, which only zone histories have
 	blobFiles        bool          // stores even small records in blob files
 	osDurabilityMask uint          // bit i gives machine i durability=os instead of fsync
 }
@@ -85,6 +86,9 @@ func newPlan(seed uint64, workload Workload, rng *rand.Rand) plan {
 	p.newBuckets = p.newBuckets && workload != Linearizable
 	if seed >= firstReapingSeed && seed%2 == 1 {
 		p.reaps, p.roundDuration, p.maxThinkMillis = true, p.roundDuration+5*time.Second, 2*p.maxThinkMillis+400
+	}
+	if isZoneSeed(seed) && workload != Linearizable {
+		p.spreadOverZones(rand.New(rand.NewPCG(seed, 53)))
 	}
 	return p
 }
@@ -180,6 +184,9 @@ func (p plan) durabilityOf(machine int) storage.Durability {
 
 func (p plan) String() string {
 	text := fmt.Sprintf("seed %d, %s workload, %d nodes, %d x %v", p.seed, p.workload, p.nodes, p.rounds, p.roundDuration)
+	if p.isZoneHistory() {
+		text += fmt.Sprintf(", two zones %v apart", p.zoneDelay)
+	}
 	if p.blobFiles {
 		text += ", blob files"
 	}

@@ -37,6 +37,7 @@ type Outcome struct {
 	Index          IndexStats
 	Feed           FeedStats
 	Pairs          PairStats
+	Zones          ZoneStats
 }
 
 // add adds the statistics of p to o.
@@ -55,6 +56,7 @@ func (o *Outcome) add(p Outcome) {
 	o.Index.add(p.Index)
 	o.Feed.add(p.Feed)
 	o.Pairs.add(p.Pairs)
+	o.Zones.add(p.Zones)
 	if o.Faults == nil {
 		o.Faults = map[string]int{}
 	}
@@ -146,6 +148,9 @@ func Run(t *testing.T, seed uint64, workload Workload) Outcome {
 	}
 	r.out.Resent, r.out.Index = r.retryClient.resends, r.indexClient.stats
 	r.out.RepairStats, r.out.Typed = c.totalStats(), h.typedStats()
+	if p.isZoneHistory() {
+		r.out.Zones = c.zoneStats(h)
+	}
 	if t.Failed() {
 		t.Logf("%v; event log:\n%s", p, trace.String())
 	}
@@ -226,7 +231,7 @@ func (r *runner) startOrdinaryClients(wg *sync.WaitGroup, x *nemesis, until time
 	for _, s := range r.typedClients {
 		wg.Go(func() { s.run(until) })
 	}
-	if !r.c.plan.reaps {
+	if !r.c.plan.reaps && !r.c.plan.isZoneHistory() {
 		wg.Go(func() { r.retryClient.run(until) })
 	}
 	wg.Go(func() { r.listClient.run(until) })

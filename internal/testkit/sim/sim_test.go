@@ -94,6 +94,15 @@ func TestHistories(t *testing.T) {
 	if os.Getenv("CARTWHEEL_SIM_PAIRS") != "" {
 		first, step = first/pairSeedStep*pairSeedStep, pairSeedStep
 	}
+	if os.Getenv("CARTWHEEL_SIM_ZONES") != "" {
+		if workload == Linearizable {
+			t.Fatal("CARTWHEEL_SIM_ZONES cannot be combined with the workload linearizable, which has no zone histories")
+		}
+		first, step = first/30*30+zoneSeedOffset, zoneSeedStep
+		if os.Getenv("CARTWHEEL_SIM_REAPING") != "" {
+			first, step = first+zoneSeedStep, 2*zoneSeedStep // only the odd seeds
+		}
+	}
 	t.Logf("first seed %d", first)
 	startedAt := time.Now()
 	enough := func(histories int64) bool {
@@ -138,7 +147,8 @@ func TestHistories(t *testing.T) {
 	t.Attr("histories", histories)
 	t.Logf("%s from seed %d: %v", histories, first, total)
 	reportPairs(t, total.Pairs)
-	if others := next.Load() - int64(total.Pairs.Histories); others > 0 {
+	reportZones(t, total.Zones)
+	if others := next.Load() - int64(total.Pairs.Histories+total.Zones.Histories); others > 0 {
 		requireCoverage(t, total, others, workload, step == 1, onlyRecovery)
 	}
 }
@@ -157,7 +167,19 @@ func reportPairs(t *testing.T, s PairStats) {
 	}
 }
 
-// requireCoverage fails the test if the histories other than the pair histories have hardly exercised the cluster.
+// reportZones prints what the zone histories have exercised, and fails the test if that is too little.
+func reportZones(t *testing.T, s ZoneStats) {
+	if s.Histories == 0 {
+		return
+	}
+	t.Attr("zones", fmt.Sprintf("%d histories, %d with power cuts and %d with reaped records; local reads had to see "+
+		"a local write %d times and an each_quorum write %d times", s.Histories, s.WithPowerCuts, s.WithReaping, s.Local, s.Each))
+	if s.Histories >= 10 && min(s.WithPowerCuts, s.WithReaping, s.Local, s.Each) == 0 {
+		t.Errorf("the zone histories tested too little: %+v", s)
+	}
+}
+
+// requireCoverage fails the test if the histories other than the pair and zone histories have hardly exercised the cluster.
 func requireCoverage(t *testing.T, total Outcome, histories int64, workload Workload, hasAllKinds, onlyRecovery bool) {
 	if histories >= 10 && total.RepairStats.Reaped == 0 {
 		t.Error("no record was reaped in any history")
