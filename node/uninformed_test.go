@@ -49,10 +49,12 @@ var uninformedStates = []uninformedState{
 	}, holds: func(m *nodetest.Node) bool { return m.View() != nil && node.IsJoining(m.View().Ring, m.Self().UUID) }},
 	{name: "recovering", enter: func(env *nodetest.Env, nodes []*nodetest.Node) *nodetest.Node {
 		storeNeedles(nodes[0], needleTypes...)
-		nodes[0].Want(http.StatusNoContent, "POST", "/cluster/change/pause", "")
 		nodes[2].Stop()
 		nodetest.Must(env.T, os.RemoveAll(nodes[2].Config.DataDir+"/objects"))
 		env.Restart(nodes, 2)
+		// The node would learn of an earlier pause only at its next poll. Its repair starts after one second.
+		time.Sleep(500 * time.Millisecond)
+		nodes[2].Want(http.StatusNoContent, "POST", "/cluster/change/pause", "")
 		return nodes[2]
 	}, holds: func(m *nodetest.Node) bool { return m.View() != nil && len(m.Repair().Unsure) > 0 }},
 	{name: "isolated", isCutOff: true, enter: func(env *nodetest.Env, nodes []*nodetest.Node) *nodetest.Node {
