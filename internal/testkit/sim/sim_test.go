@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // regressions lists the seeds that once found a bug, with a description of that bug.
@@ -34,6 +36,7 @@ func runHistory(t *testing.T, seed uint64, workload Workload) (out Outcome) {
 }
 
 func TestRegressions(t *testing.T) {
+	longtest.Heavy(t)
 	for _, r := range regressions {
 		runHistory(t, r.seed, Ordinary)
 	}
@@ -41,6 +44,7 @@ func TestRegressions(t *testing.T) {
 
 // TestPairRegressions replays the pair histories that once found a bug.
 func TestPairRegressions(t *testing.T) {
+	longtest.Heavy(t)
 	for _, seed := range []uint64{
 		1798432063652271140, // a single node grew and then lost its log, and the feed caught up without that log's writes
 		1798433392030174655, // a write returned a value that lacked what its session had seen
