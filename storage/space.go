@@ -56,11 +56,16 @@ func (s *Store) measureTables() {
 	// but misses none.
 	written := s.unmeasuredBytes.Load()
 	var unflushed, tables int64
-	if db, ok := any(s.db).(patchedDB); ok {
+	db, isPatched := any(s.db).(patchedDB)
+	if isPatched {
 		unflushed = db.MemTableBytes()
 	}
 	for _, level := range s.db.Levels() {
 		tables += level.Size
+	}
+	if !isPatched { // An unpatched Badger does not report its memtables, so the growth of the tables counts as flushed.
+		flushed := max(0, tables-s.tableBytes.Load())
+		unflushed = min(max(0, s.unflushedBytes.Load()+written-flushed), s.cfg.MemTableBytes)
 	}
 	s.tableBytes.Store(tables)
 	s.unflushedBytes.Store(unflushed)

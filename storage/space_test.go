@@ -461,3 +461,15 @@ func TestWideTables(t *testing.T) {
 		t.Errorf("wide tables: %+v", wide)
 	}
 }
+
+func TestDataBytesIncludeUnflushedWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 10_000
+		s := mustOpen(t, smallConfig(t.TempDir()))
+		mustPut(t, s, key("k"), blindWrite(strings.Repeat("v", size)))
+		time.Sleep(5 * time.Second) // The store measures its tables every second.
+		if got := s.Stats().DataBytes; got < size || got > 2*size {
+			t.Errorf("the store reports %d bytes after a write of %d", got, size)
+		}
+	})
+}
