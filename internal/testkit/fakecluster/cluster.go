@@ -184,7 +184,7 @@ func (c *Cluster) Status() status.Snapshot { return c.Snapshot }
 func (c *Cluster) Repair() status.Repair { return c.RepairStatus }
 
 func (c *Cluster) Verdict(context.Context) health.Summary {
-	return health.Summary{State: health.Healthy, Text: "all is well", Findings: []health.Finding{}}
+	return health.Summary{State: health.Healthy, Text: "healthy", Findings: []health.Finding{}}
 }
 
 func (c *Cluster) Outlook(ring.Key, quorum.Options, quorum.Options, []quorum.OwnerReplica) (r, w quorum.DryRun, err error) {
