@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"cartwheel/internal/cluster/transport"
@@ -304,46 +302,6 @@ func TestLocalBoundsAndAwaitsItsReads(t *testing.T) {
 			t.Errorf("%d of %d reads have completed", len(answers), maxReads)
 		}
 	})
-}
-
-// Sequential reads share one goroutine, and at most maxIdleReaders goroutines remain after a burst.
-func TestLocalReusesReaderGoroutines(t *testing.T) {
-	var hang chan struct{}
-	runWithPair(t, func(*testing.T) nodePairConfig {
-		hang = make(chan struct{})
-		return nodePairConfig{store: fakeStore{get: func(storage.Key) (vclock.Object, error) {
-			<-hang
-			return newObject("a"), nil
-		}}}
-	}, func(t *testing.T, p *nodePair) {
-		var answered atomic.Int64
-		read := func() { p.local.Read(quorum.Read{Target: p.target, Done: func(quorum.ReadReply) { answered.Add(1) }}) }
-		readers := func() int {
-			p.local.mu.Lock()
-			defer p.local.mu.Unlock()
-			return p.local.mu.readers
-		}
-		for range 10 {
-			read()
-			synctest.Wait()
-			hang <- struct{}{}
-			synctest.Wait()
-		}
-		if n := readers(); n != 1 {
-			t.Errorf("%d goroutines for reads one after the other", n)
-		}
-		for range 10 * maxIdleReaders {
-			read()
-		}
-		close(hang)
-		synctest.Wait()
-		if n := readers(); n != maxIdleReaders {
-			t.Errorf("%d goroutines are left of a burst", n)
-		}
-		if n := answered.Load(); n != 10+10*maxIdleReaders {
-			t.Errorf("%d reads have completed", n)
-		}
-	}) // synctest fails the test if Close leaks a goroutine
 }
 
 func TestTransportErrorsHaveReasons(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/quorum"
 	"cartwheel/storage"
@@ -29,10 +30,6 @@ type Store interface {
 // on a hung disk after its request has timed out.
 const maxReads = 16384
 
-// maxIdleReaders limits the number of goroutines that wait for the next read. Their stacks take
-// about 2 MiB in total. Additional goroutines exit after their read.
-const maxIdleReaders = 256
-
 // Local is this node's replica. It is safe for concurrent use, and Close waits for its reads. Local
 // ignores the Budget of an operation, because the caller enforces the timeout and a late reply is
 // still useful.
@@ -41,18 +38,15 @@ type Local struct {
 	durable      bool
 	isRecovering func(partition uint16) bool
 
-	jobs    chan quorum.Read // passes a read to an idle reader goroutine
-	readers sync.WaitGroup   // the reader goroutines
+	readers concurrent.Pool
 
 	mu struct {
 		sync.Mutex
 		inFlight int // number of reads in flight
-		readers  int // number of reader goroutines, including idle ones
 		closed   bool
 	}
-	closed    atomic.Bool // set before mu.closed, and read without the lock
-	reads     sync.WaitGroup
-	closeJobs sync.Once
+	closed atomic.Bool // set before mu.closed, and read without the lock
+	reads  sync.WaitGroup
 }
 
 var _ quorum.Local = (*Local)(nil)
@@ -64,7 +58,7 @@ var _ quorum.Local = (*Local)(nil)
 // replica refuses to read its own objects there. The function must be cheap, must not block, and
 // must be safe for concurrent use.
 func NewLocal(store Store, durable bool, isRecovering func(partition uint16) bool) *Local {
-	return &Local{store: store, durable: durable, isRecovering: isRecovering, jobs: make(chan quorum.Read)}
+	return &Local{store: store, durable: durable, isRecovering: isRecovering}
 }
 
 // storeKey returns the storage key of a target, which is the key of a hint if t.For is set.
@@ -78,8 +72,7 @@ var errRecovering = errors.New("replica: this node is recovering and does not se
 
 // Read implements [quorum.Replica]. If the object is cached, Read calls q.Done before it returns.
 // Any other read runs on a reader goroutine, so that a slow disk blocks neither a connection nor a
-// coordinator that has other replicas to contact. The goroutines are reused, because growing the
-// stack of a new goroutine costs half as much as the read.
+// coordinator that has other replicas to contact.
 func (l *Local) Read(q quorum.Read) {
 	// Hints are never cached, and a recovering partition must not be read at all.
 	if q.For == "" && !l.closed.Load() && !l.isRecovering(q.Partition) {
@@ -94,11 +87,7 @@ func (l *Local) Read(q quorum.Read) {
 		q.Done(quorum.ReadReply{Err: toRefusedError(err)})
 		return
 	}
-	select {
-	case l.jobs <- q:
-	default: // no reader goroutine is idle
-		l.startReader(q)
-	}
+	l.startRead(q)
 }
 
 // readCached serves a read from the store's cache. It returns false if the read needs the disk.
@@ -116,21 +105,11 @@ func (l *Local) readCached(q quorum.Read) (quorum.ReadReply, bool) {
 	return newReadReply(q, o, l.isApplied(q, k, o)), true
 }
 
-// startReader starts a reader goroutine, which serves q and then waits for further reads.
-func (l *Local) startReader(q quorum.Read) {
-	l.mu.Lock()
-	l.mu.readers++
-	l.mu.Unlock()
+// startRead serves an admitted read on a reader goroutine. It is separate from Read, so that cached reads keep q on the stack.
+func (l *Local) startRead(q quorum.Read) {
 	l.readers.Go(func() {
 		l.readFromStore(q)
-		for l.finishRead() {
-			// Close closes jobs after the last read has finished.
-			q, open := <-l.jobs
-			if !open {
-				return
-			}
-			l.readFromStore(q)
-		}
+		l.finishRead()
 	})
 }
 
@@ -207,19 +186,12 @@ func (l *Local) admitRead() error {
 	return nil
 }
 
-// finishRead unregisters a disk read. It returns true if the calling goroutine should wait for
-// another read, and false if it should exit.
-func (l *Local) finishRead() bool {
+// finishRead unregisters a disk read.
+func (l *Local) finishRead() {
 	l.mu.Lock()
 	l.mu.inFlight--
-	// The number of idle goroutines now includes this one.
-	stay := l.mu.readers-l.mu.inFlight <= maxIdleReaders
-	if !stay {
-		l.mu.readers--
-	}
 	l.mu.Unlock()
 	l.reads.Done()
-	return stay
 }
 
 // Merge implements [quorum.Replica].
@@ -270,10 +242,8 @@ func (l *Local) Close() {
 	l.mu.Lock()
 	l.mu.closed = true
 	l.mu.Unlock()
-	// Wait before closing jobs, because an admitted read may still be sent on that channel.
-	l.reads.Wait()
-	l.closeJobs.Do(func() { close(l.jobs) })
-	l.readers.Wait()
+	l.reads.Wait() // An admitted read may not have reached the pool yet.
+	l.readers.Close()
 }
 
 // newWriteReply converts the store's result of a write into a reply for the coordinator.
