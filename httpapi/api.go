@@ -47,7 +47,9 @@ func New(cfg Config) (*API, error) {
 		cfg.Collector = newDefaultCollector(cfg)
 	}
 	a := &API{router: newRouter(cfg), objects: newObjects(cfg), admin: newAdmin(cfg), collector: cfg.Collector}
-	a.batch = batch.New(batch.Config{Objects: a.objects, MaxValueBytes: cfg.MaxValueBytes, MaxMetadataBytes: cfg.MaxMetadataBytes, MaxBatches: cfg.MaxBatches})
+	a.batch = batch.New(batch.Config{
+		Objects: a.objects, Go: cfg.Go, MaxValueBytes: cfg.MaxValueBytes, MaxMetadataBytes: cfg.MaxMetadataBytes, MaxBatches: cfg.MaxBatches,
+	})
 	a.buckets = newBuckets(cfg, a.objects)
 	// The router tries the paths in the order of their registration, so the most frequent ones come first.
 	groups := []web.Group{
@@ -84,7 +86,7 @@ func newObjects(cfg Config) *objects.Group {
 		keys.CountTerms = cfg.Indexes.CountTerms
 	}
 	return objects.New(objects.Config{
-		Keys: keys, Node: cfg.Node, OwnerAddress: cfg.OwnerAddress, Logger: cfg.Logger,
+		Keys: keys, Node: cfg.Node, OwnerAddress: cfg.OwnerAddress, Logger: cfg.Logger, Go: cfg.Go,
 		MaxValueBytes: cfg.MaxValueBytes, MaxMetadataBytes: cfg.MaxMetadataBytes, Timeout: cfg.Timeout, MaxTimeout: cfg.MaxTimeout,
 		CreateBuiltInType: func(ctx context.Context, name string) *web.Error {
 			if err := cfg.CreateBuiltInType(ctx, name); err != nil {

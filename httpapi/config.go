@@ -139,6 +139,10 @@ type Config struct {
 	MaxBatches int64 // the limit on batches in flight; default 32
 
 	MaxWatchers int64 // the limit on open change feeds; default 10,000
+
+	// Go starts the work on one key of a batch or list, for which the handler waits. It must not block or delay the task.
+	// By default, each task gets a new goroutine.
+	Go func(task func())
 }
 
 // WithDefaults returns c with its zero fields set to their defaults.
@@ -168,6 +172,9 @@ func (c Config) WithDefaults() Config {
 	c.MaxWatchers = cmp.Or(c.MaxWatchers, feed.MaxWatchers)
 	c.Timeout = cmp.Or(c.Timeout, time.Minute)
 	c.MaxTimeout = cmp.Or(c.MaxTimeout, 5*time.Minute)
+	if c.Go == nil {
+		c.Go = func(task func()) { go task() }
+	}
 	return c
 }
 

@@ -166,6 +166,7 @@ func (n *Node) closeComponents() error {
 	if n.http != nil {
 		n.http.Wait()
 	}
+	n.keyTasks.Close()
 	if n.authGate != nil {
 		errs = append(errs, n.authGate.Close())
 	}

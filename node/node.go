@@ -10,6 +10,7 @@ import (
 	"cartwheel/gossip"
 	"cartwheel/httpapi"
 	"cartwheel/internal/base/certs"
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/base/logdedup"
 	"cartwheel/internal/base/tracing"
@@ -92,6 +93,7 @@ type Node struct {
 	http          *httpserver.Server
 	drainer       *httpserver.Drainer
 	api           *httpapi.API
+	keyTasks      concurrent.Pool // runs the lines of batches, and the reads of lists with values
 	coordinator   *quorum.Coordinator
 	linearizable  *cas.Service
 	localReplica  *replica.Local

@@ -12,11 +12,11 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"cartwheel/httpapi/internal/objects"
+	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
@@ -39,9 +39,10 @@ const (
 	DefaultMaxBatches = 32
 )
 
-// Config holds the dependencies and limits of batches. httpapi.Config documents the limits.
+// Config holds the dependencies and limits of batches. httpapi.Config documents Go and the limits.
 type Config struct {
 	Objects          *objects.Group
+	Go               func(task func())
 	MaxValueBytes    int64
 	MaxMetadataBytes int64
 	MaxBatches       int64
@@ -76,14 +77,15 @@ type batch struct {
 	deadline          time.Time
 	lines             [][]byte // the non-blank lines of the request
 	started           int
-	next              *parsedLine             // the next line to start, if peekLine has parsed it
-	pendingValues     int                     // started lines that return values and have not been sent
-	recentResultBytes int                     // the size of recent results with values, or 0 before the first
-	replies           []chan lineReply        // the unsent replies, by line number modulo batchWindow
-	latest            map[string]*startedLine // by key
-	written           map[string]bool         // the keys written so far, if the batch has an Idempotency-Key
-	mayWrite          func() *web.Error       // checks the write permission of the caller
-	wg                sync.WaitGroup
+	next              *task             // the next line to start, if it has been parsed
+	pendingValues     int               // started lines that return values and have not been sent
+	recentResultBytes int               // the size of recent results with values, or 0 before the first
+	unsent            []*task           // the started lines whose results have not been sent, in order
+	latest            map[string]*task  // by key
+	written           map[string]bool   // the keys written so far, if the batch has an Idempotency-Key
+	mayWrite          func() *web.Error // checks the write permission of the caller
+	decoder           lineDecoder
+	encoder           render.Encoder
 }
 
 // postBatch serves a batch. Each line of the body is an independent operation, and the response has
@@ -130,8 +132,7 @@ func (g *Group) newBatch(c *web.Context, r *http.Request) (*batch, *web.Error) {
 	if unknownType != nil && template.Bucket.DataType == crdt.None {
 		return nil, unknownType
 	}
-	b := &batch{group: g, template: template,
-		replies: make([]chan lineReply, batchWindow), latest: map[string]*startedLine{}, written: map[string]bool{}}
+	b := &batch{group: g, template: template, latest: map[string]*task{}, written: map[string]bool{}}
 	b.mayWrite = func() *web.Error { return c.Authorize(web.WriteBucket, r) }
 	if b.lines, e = readLines(c, r); e != nil {
 		return nil, e
@@ -239,7 +240,7 @@ func (b *batch) parseLine(i int) (objects.Line, *web.Error) {
 		return objects.Line{}, web.NewError(http.StatusRequestEntityTooLarge, web.ValueTooLarge, fmt.Sprintf("the line is longer than "+
 			"the limit of %d bytes", limit))
 	}
-	line, err := decodeLine(raw)
+	line, err := b.decoder.decodeLine(raw)
 	if err != nil {
 		return line, web.BadRequest(web.BadBody, err.Error())
 	}

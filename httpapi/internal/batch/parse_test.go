@@ -13,7 +13,7 @@ func FuzzParseBatchLine(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		l, err := decodeLine(b)
+		l, err := new(lineDecoder).decodeLine(b)
 		if err != nil {
 			if err.Error() == "" || strings.ContainsAny(err.Error(), "\n\x00") {
 				t.Errorf("the error is no sentence: %q", err)

@@ -15,146 +15,118 @@ import (
 	"cartwheel/internal/server/web"
 )
 
-// startedLine is what the next line with the same key needs from a line. That line continues the session, because the client
-// cannot know the token yet.
-type startedLine struct {
-	running sync.WaitGroup
-	session *keyops.Session // the key's latest session, or nil; valid once the line has finished
-}
+// task is one line on its way from parsing to sending.
+type task struct {
+	line         objects.Line
+	err          *web.Error // rejects an invalid line
+	returnsValue bool       // the result may contain a value
 
-// lineReply is the result of one line, ready to be sent.
-type lineReply struct {
-	text         []byte
-	large        *render.Result // replaces text if the values must be streamed
-	reserved     int64          // bytes of the response budget, released after sending
-	returnsValue bool
-}
-
-// parsedLine is a parsed line, with the error that rejects it if it is invalid.
-type parsedLine struct {
-	objects.Line
-	err *web.Error
-}
-
-// returnsValue reports whether the result of a line may contain a value.
-func (b *batch) returnsValue(l *parsedLine) bool {
-	return l.err == nil && (l.Action == keyops.Get || l.Action != keyops.Delete && b.template.ReturnBody)
+	running sync.WaitGroup // the following fields are valid once the line has finished
+	result  objects.LineResult
+	// session is the key's latest session, or nil. The next line with the same key continues it, because the client cannot know
+	// the token yet.
+	session *keyops.Session
 }
 
 // run executes the lines and sends their results in order. If the client disconnects, it starts no
 // further lines. It returns when all started lines have finished.
 func (b *batch) run(c *web.Context, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
-	sent := 0
 	defer func() {
 		cancel()
-		b.wg.Wait()
-		for ; sent < b.started; sent++ {
-			b.group.router.ResponseBudget.Give((<-b.replies[sent%batchWindow]).reserved)
+		for len(b.unsent) > 0 {
+			b.unsent[0].running.Wait()
+			b.releaseOldest()
 		}
 	}()
 	c.Header()["Content-Type"] = []string{"application/x-ndjson"}
 	c.WriteHeader(http.StatusOK)
 	out := bufio.NewWriterSize(c, 16<<10)
-	for sent < len(b.lines) {
-		for b.started < min(len(b.lines), sent+batchWindow) && (b.started == sent || b.hasMemoryForNext()) {
-			b.startNextLine(ctx)
+	for range b.lines {
+		for b.mayStartNext() {
+			b.startNext(ctx)
 		}
-		reply := <-b.replies[sent%batchWindow]
-		sent++
-		err := reply.send(c, out)
-		b.group.router.ResponseBudget.Give(reply.reserved)
+		oldest := b.unsent[0]
+		oldest.running.Wait()
+		size, err := b.send(c, out, &oldest.result.Result)
 		if err != nil {
 			return
 		}
-		if reply.returnsValue {
+		if oldest.returnsValue {
 			b.pendingValues--
-			b.recentResultBytes = max(reply.encodedSize(), b.recentResultBytes-b.recentResultBytes/8)
+			b.recentResultBytes = max(size, b.recentResultBytes-b.recentResultBytes/8)
 		}
+		b.releaseOldest()
 	}
 	_ = out.Flush() // An error means that the client has disconnected.
 }
 
-// send writes the reply with a fresh write deadline. The deadline keeps a slow client from
-// occupying one of the few batch slots for long.
-func (r *lineReply) send(c *web.Context, out *bufio.Writer) error {
-	if r.encodedSize() <= web.UncountedBytes {
+// releaseOldest removes the first unsent line, which must have finished, and frees its memory.
+func (b *batch) releaseOldest() {
+	oldest := b.unsent[0]
+	b.unsent = b.unsent[1:]
+	b.group.router.ResponseBudget.Give(oldest.result.Reserved)
+	oldest.line, oldest.result = objects.Line{}, objects.LineResult{}
+}
+
+// send writes a result as a line of JSON, and returns its approximate size. It renews the write deadline, which keeps a slow
+// client from occupying one of the few batch slots for long.
+func (b *batch) send(c *web.Context, out *bufio.Writer, result *render.Result) (size int, err error) {
+	write := result.WriteStreamed
+	size = int(result.ValueBytes / 3 * 4) // as base64
+	if !result.IsEncodedInPieces() {
+		text := b.encoder.Encode(result)
+		size = len(text)
+		write = func(out *bufio.Writer) error {
+			_, err := out.Write(text)
+			return err
+		}
+	}
+	if size <= web.UncountedBytes {
 		c.ExtendWriteDeadline()
-		return r.write(out)
+		return size, write(out)
 	}
-	c.SetWriteTimeout(web.TimeToRead(int64(r.encodedSize())))
+	c.SetWriteTimeout(web.TimeToRead(int64(size)))
 	defer c.ExtendWriteDeadline()
-	return errors.Join(r.write(out), out.Flush())
+	return size, errors.Join(write(out), out.Flush())
 }
 
-// write writes the result of one batch line to out as a line of JSON, and streams any large values.
-func (r *lineReply) write(out *bufio.Writer) error {
-	if r.large != nil {
-		return r.large.WriteStreamed(out)
+// mayStartNext parses the next line into b.next, and reports whether the window has room for the line and its probable result.
+func (b *batch) mayStartNext() bool {
+	if b.started == len(b.lines) || len(b.unsent) == batchWindow {
+		return false
 	}
-	_, err := out.Write(r.text)
-	return err
-}
-
-// encodedSize estimates the length of the reply in bytes, assuming base64 for streamed values.
-func (r *lineReply) encodedSize() int {
-	if r.large != nil {
-		return int(r.large.ValueBytes / 3 * 4)
-	}
-	return len(r.text)
-}
-
-// peekLine parses and returns the next line, without starting it.
-func (b *batch) peekLine() *parsedLine {
 	if b.next == nil {
-		b.next = new(parsedLine)
-		b.next.Line, b.next.err = b.parseLine(b.started)
+		line, e := b.parseLine(b.started)
+		returnsValue := line.Action == keyops.Get || line.Action != keyops.Delete && b.template.ReturnBody
+		b.next = &task{line: line, err: e, returnsValue: e == nil && returnsValue}
 	}
-	return b.next
+	return len(b.unsent) == 0 || !b.next.returnsValue || b.pendingValues < batchWindowBytes/cmp.Or(b.recentResultBytes, initialResultBytes)
 }
 
-// hasMemoryForNext reports whether the result of the next line would probably fit into
-// batchWindowBytes, together with the pending results.
-func (b *batch) hasMemoryForNext() bool {
-	return !b.returnsValue(b.peekLine()) || b.pendingValues < batchWindowBytes/cmp.Or(b.recentResultBytes, initialResultBytes)
-}
-
-// startNextLine runs the next line on its own goroutine, after any earlier line for the same key.
-// An invalid line gets its reply at once.
-func (b *batch) startNextLine(ctx context.Context) {
-	line := b.peekLine()
-	reply := lineReply{returnsValue: b.returnsValue(line)}
-	replyCh := make(chan lineReply, 1)
-	b.replies[b.started%batchWindow] = replyCh
-	b.started++
+// startNext runs b.next in the background, after any earlier line for the same key. An invalid line gets its result at once.
+func (b *batch) startNext(ctx context.Context) {
+	t := b.next
 	b.next = nil
-	if reply.returnsValue {
+	b.started++
+	b.unsent = append(b.unsent, t)
+	if t.returnsValue {
 		b.pendingValues++
 	}
-	if line.err != nil {
-		rejected := b.template.RejectLine(line.Key, line.err)
-		reply.text = rejected.Encode()
-		replyCh <- reply
+	if t.err != nil {
+		t.result = b.template.RejectLine(t.line.Key, t.err)
 		return
 	}
-	before := b.latest[line.Key]
-	current := new(startedLine)
-	current.running.Add(1)
-	b.latest[line.Key] = current
-	b.wg.Go(func() {
-		defer current.running.Done()
+	before := b.latest[t.line.Key]
+	b.latest[t.line.Key] = t
+	t.running.Add(1)
+	b.group.cfg.Go(func() {
+		defer t.running.Done()
 		if before != nil {
 			before.running.Wait()
-			current.session = before.session
+			t.session = before.session
 		}
-		result := b.template.RunLine(ctx, &line.Line, time.Until(b.deadline), current.session)
-		current.session = cmp.Or(result.NextSession, current.session)
-		reply.reserved = result.Reserved
-		if result.IsEncodedInPieces() {
-			reply.large = &result.Result
-		} else {
-			reply.text = result.Encode()
-		}
-		replyCh <- reply
+		t.result = b.template.RunLine(ctx, &t.line, time.Until(b.deadline), t.session)
+		t.session = cmp.Or(t.result.NextSession, t.session)
 	})
 }

@@ -27,6 +27,7 @@ type Config struct {
 	Node         interface{ Ring() *ring.Ring }
 	OwnerAddress func(name string) string
 	Logger       *slog.Logger
+	Go           func(task func())
 	// CreateBuiltInType creates a built-in bucket type, unless a type with that name exists. The caller
 	// checks the client's permission first, and reads the type's properties again afterwards, because an
 	// existing type may have another data type or none.

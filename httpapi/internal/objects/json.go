@@ -83,7 +83,7 @@ func setObjectJSONHeaders(c *web.Context, v *keyops.View) {
 func sendJSONLine(c *web.Context, status int, doc *render.Result) {
 	c.Header()["Content-Type"] = []string{"application/json"}
 	if !doc.IsEncodedInPieces() {
-		c.Send(status, doc.Encode())
+		c.Send(status, new(render.Encoder).Encode(doc))
 		return
 	}
 	c.WriteHeader(status)

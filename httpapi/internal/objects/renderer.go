@@ -3,7 +3,6 @@ package objects
 import (
 	"context"
 	"net/http"
-	"sync"
 
 	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/data/crdt"
@@ -84,12 +83,10 @@ func (r *Renderer) Render(key string, object vclock.Object, withValues bool) (re
 func (r *Renderer) ReadEach(ctx context.Context, keys []string, visit func(key string, result *render.Result) error) error {
 	budget := &r.template.group.router.ResponseBudget
 	ctx, cancel := context.WithCancel(ctx)
-	var reads sync.WaitGroup
 	var replies [readWindow]chan LineResult // by the index of the key modulo readWindow
 	started, visited := 0, 0
 	defer func() {
 		cancel()
-		reads.Wait()
 		for ; visited < started; visited++ {
 			budget.Give((<-replies[visited%readWindow]).Reserved)
 		}
@@ -99,7 +96,7 @@ func (r *Renderer) ReadEach(ctx context.Context, keys []string, visit func(key s
 		for ; started < min(len(keys), visited+window); started++ {
 			key, reply := keys[started], make(chan LineResult, 1)
 			replies[started%readWindow] = reply
-			reads.Go(func() { reply <- r.read(ctx, key) })
+			r.template.group.cfg.Go(func() { reply <- r.read(ctx, key) })
 		}
 		key, result := keys[visited], <-replies[visited%readWindow]
 		visited++

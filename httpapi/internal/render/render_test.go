@@ -29,7 +29,7 @@ func TestStreamedLineEqualsEncodedOne(t *testing.T) {
 		if err := errors.Join(large.WriteStreamed(out), out.Flush()); err != nil {
 			t.Fatal(err)
 		}
-		if got.String() != string(small.Encode()) {
+		if got.String() != string(new(Encoder).Encode(&small)) {
 			t.Errorf("%d values: %.200s", len(values), got.String())
 		}
 	}

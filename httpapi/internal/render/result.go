@@ -3,11 +3,9 @@
 package render
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"net/http"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -59,27 +57,6 @@ type ResultValue struct {
 	JSON            json.RawMessage     `json:"json,omitempty"` // replaces Value; see Options.InlineJSON
 
 	isInline bool // the value belongs in the field "json", even if it is streamed
-}
-
-// Encode returns the result as one line of JSON. A result with streamed values needs WriteStreamed
-// instead.
-func (r *Result) Encode() []byte {
-	line := jsonLine(r)
-	if r.typedJSON == nil {
-		return line
-	}
-	return slices.Concat(line[:len(line)-len("}\n")], []byte(","), r.typedJSON, []byte("}\n"))
-}
-
-// jsonLine encodes v as one line of JSON without HTML escaping. It panics if v cannot be encoded.
-func jsonLine(v any) []byte {
-	var line bytes.Buffer
-	enc := json.NewEncoder(&line)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(v); err != nil {
-		panic("httpapi: encode a line of a batch: " + err.Error())
-	}
-	return line.Bytes()
 }
 
 // ErrorResult returns e as the result of a line.

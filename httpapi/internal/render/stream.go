@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"slices"
 	"unicode/utf8"
 )
 
@@ -106,19 +107,38 @@ func (e *Encoder) AppendMembers(dst []byte, r *Result, spill func([]byte) []byte
 		_ = out.Flush() // A spillWriter never fails.
 		return w.buffer
 	}
+	line := e.Encode(r)
+	return append(dst, line[len("{"):len(line)-len("}\n")]...)
+}
+
+// Encode returns the result as one line of JSON, which is valid until the next use of e. A result with streamed values
+// needs WriteStreamed or AppendMembers instead.
+func (e *Encoder) Encode(r *Result) []byte {
+	e.encode(r)
+	if r.typedJSON == nil {
+		return e.line.Bytes()
+	}
+	// The value can be large, so it must not stay in the buffer.
+	return slices.Concat(e.line.Bytes()[:e.line.Len()-len("}\n")], []byte(","), r.typedJSON, []byte("}\n"))
+}
+
+// encode replaces e.line by v as one line of JSON without HTML escaping. It panics if v cannot be encoded.
+func (e *Encoder) encode(v any) {
 	if e.encoder == nil {
 		e.encoder = json.NewEncoder(&e.line)
 		e.encoder.SetEscapeHTML(false)
 	}
 	e.line.Reset()
-	if err := e.encoder.Encode(r); err != nil {
+	if err := e.encoder.Encode(v); err != nil {
 		panic("httpapi: encode a result: " + err.Error())
 	}
-	dst = append(dst, e.line.Bytes()[len("{"):e.line.Len()-len("}\n")]...)
-	if r.typedJSON != nil {
-		dst = append(append(dst, ','), r.typedJSON...)
-	}
-	return dst
+}
+
+// jsonLine returns v as one line of JSON.
+func jsonLine(v any) []byte {
+	var e Encoder
+	e.encode(v)
+	return e.line.Bytes()
 }
 
 // spillWriter appends to a buffer, and offers the buffer to spill after each write.

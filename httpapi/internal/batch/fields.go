@@ -1,0 +1,219 @@
+package batch
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// lineFields holds the decoded fields of a line before validation. Missing fields are nil, and most fields that are null
+// count as missing.
+type lineFields struct {
+	op, key, contentType, context, requestID, link, coding, expires, session *string
+	ifMatch, ifNoneMatch                                                     *string
+	value, base64, update                                                    []byte              // may share memory with the line
+	meta, indexes                                                            map[string][]string // by the name in lower case
+}
+
+var (
+	errSyntax    = errors.New("the line is not a complete, valid JSON object")
+	errWrongType = errors.New("the line is not a JSON object") // For a field, decodeField replaces this text.
+)
+
+// allowDuplicates leaves the detection of duplicate names to eachMember, which also ignores their case.
+var allowDuplicates = jsontext.AllowDuplicateNames(true)
+
+// lineDecoder decodes the lines of one batch, each in a single pass. The zero value is ready for use.
+type lineDecoder struct {
+	line []byte
+	json jsontext.Decoder // reads line
+}
+
+// decodeFields decodes a line, which must be exactly one JSON object in valid UTF-8.
+func (d *lineDecoder) decodeFields(line []byte) (f lineFields, err error) {
+	d.line = line
+	d.json.Reset(bytes.NewBuffer(line), allowDuplicates)
+	err = d.eachMember(func(name string) error { return d.decodeField(&f, name) })
+	if err == nil {
+		if _, err := d.json.ReadToken(); err == io.EOF {
+			return f, nil
+		}
+		err = errors.New("unexpected data after the JSON object; each line must contain exactly one object")
+	}
+	switch text := jsontext.Value(line); {
+	case !utf8.Valid(line):
+		return lineFields{}, errors.New(`the line is not valid UTF-8; send binary values in the field "base64"`)
+	case !text.IsValid(allowDuplicates) && text.IsValid(allowDuplicates, jsontext.AllowInvalidUTF8(true)):
+		return lineFields{}, errors.New(`the line contains an unpaired surrogate in a \u escape; send binary values in the field "base64"`)
+	}
+	return f, err
+}
+
+// eachMember reads a JSON object and calls member for each name, which must read the value. Names that are equal except
+// for case are an error.
+func (d *lineDecoder) eachMember(member func(name string) error) error {
+	if token, err := d.json.ReadToken(); err != nil || token.Kind() != '{' {
+		return errWrongType
+	}
+	seen := map[string]bool{}
+	for {
+		token, err := d.json.ReadToken()
+		if err != nil {
+			return errSyntax
+		}
+		if token.Kind() == '}' {
+			return nil
+		}
+		name := token.String()
+		folded := strings.ToLower(name)
+		if seen[folded] {
+			return fmt.Errorf("the field %s occurs twice", strconv.Quote(name))
+		}
+		seen[folded] = true
+		if err := member(name); err != nil {
+			return err
+		}
+	}
+}
+
+// decodeField decodes the value of the named field into f, and rejects unknown names.
+func (d *lineDecoder) decodeField(f *lineFields, name string) (err error) {
+	const condition = `a version as a string, or "*"`
+	expected := "a string"
+	switch name {
+	case "op":
+		f.op, err = d.optionalString()
+	case "key":
+		f.key, err = d.optionalString()
+	case "value":
+		f.value, err = d.optionalBytes()
+	case "base64":
+		f.base64, err = d.optionalBytes()
+	case "content_type":
+		f.contentType, err = d.optionalString()
+	case "context":
+		f.context, err = d.optionalString()
+	case "request_id":
+		f.requestID, err = d.optionalString()
+	case "session":
+		f.session, err = d.optionalString()
+	case "link":
+		f.link, err = d.optionalString()
+	case "content_encoding":
+		f.coding, err = d.optionalString()
+	case "expires":
+		f.expires, err = d.optionalString()
+	// A client produces null from a missing version, and null must not silently make the write unconditional.
+	case "if_match":
+		expected = condition
+		f.ifMatch, err = d.requiredString()
+	case "if_none_match":
+		expected = condition
+		f.ifNoneMatch, err = d.requiredString()
+	case "update":
+		f.update, err = d.rawValue()
+	case "meta":
+		expected = "an object of strings"
+		f.meta, err = d.optionalHeaders(d.metaValue)
+	case "indexes":
+		expected = "an object whose values are strings, integers or lists of them"
+		f.indexes, err = d.optionalHeaders(d.indexValues)
+	default:
+		return fmt.Errorf("unknown field %s", strconv.Quote(name))
+	}
+	if err == errWrongType {
+		return fmt.Errorf("%s must be %s", name, expected)
+	}
+	return err
+}
+
+// rawValue reads any value, and returns its part of the line.
+func (d *lineDecoder) rawValue() (jsontext.Value, error) {
+	value, err := d.json.ReadValue()
+	if err != nil {
+		return nil, errSyntax
+	}
+	end := int(d.json.InputOffset())
+	return d.line[end-len(value) : end], nil // Unlike value, this stays valid after the next read.
+}
+
+// optionalBytes reads a string, or returns nil for null. The result may share memory with the line.
+func (d *lineDecoder) optionalBytes() ([]byte, error) {
+	value, err := d.rawValue()
+	switch {
+	case err != nil || value.Kind() == 'n':
+		return nil, err
+	case value.Kind() != '"':
+		return nil, errWrongType
+	case bytes.IndexByte(value, '\\') < 0:
+		return value[1 : len(value)-1], nil
+	}
+	return jsontext.AppendUnquote(nil, value)
+}
+
+func (d *lineDecoder) optionalString() (*string, error) {
+	text, err := d.optionalBytes()
+	if text == nil {
+		return nil, err
+	}
+	return new(string(text)), err
+}
+
+func (d *lineDecoder) requiredString() (*string, error) {
+	text, err := d.optionalString()
+	if err == nil && text == nil {
+		return nil, errWrongType
+	}
+	return text, err
+}
+
+// optionalHeaders reads an object whose names become header names, or returns nil for null.
+func (d *lineDecoder) optionalHeaders(readValues func() ([]string, error)) (map[string][]string, error) {
+	if d.json.PeekKind() != '{' {
+		value, err := d.rawValue()
+		if err == nil && value.Kind() != 'n' {
+			err = errWrongType
+		}
+		return nil, err
+	}
+	headers := map[string][]string{}
+	return headers, d.eachMember(func(name string) (err error) {
+		headers[strings.ToLower(name)], err = readValues()
+		return err
+	})
+}
+
+func (d *lineDecoder) metaValue() ([]string, error) {
+	text, err := d.requiredString()
+	if err != nil {
+		return nil, err
+	}
+	return []string{*text}, nil
+}
+
+// indexValues reads a string, a number, or a list of these. Numbers stay text, because float64 would round large integers.
+func (d *lineDecoder) indexValues() (values []string, err error) {
+	for inList := false; ; {
+		switch token, err := d.json.ReadToken(); {
+		case err != nil:
+			return nil, errSyntax
+		case token.Kind() == '"' || token.Kind() == '0':
+			values = append(values, token.String())
+		case token.Kind() == '[' && !inList:
+			inList = true
+		case token.Kind() == ']':
+			inList = false
+		default:
+			return nil, errWrongType
+		}
+		if !inList {
+			return values, nil
+		}
+	}
+}
