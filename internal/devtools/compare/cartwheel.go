@@ -53,6 +53,11 @@ func cartwheelSystem(name string, n cartwheelConfig) *system {
 			op{getLinearizable, "GET linearizable", "linearizable per key: 2 of 3 replicas have the same version"},
 			op{putOneKey, "PUT, one key", written})
 	}
+	if name == "cartwheel" {
+		s.setting += "; its Go client for batches"
+		s.ops = append(s.ops, op{putBatch, "batch of PUT W=2", "as PUT W=2 for each key; not atomic"},
+			op{getBatch, "batch of GET R=2", "as GET R=2 for each key; not a snapshot"})
+	}
 	return s
 }
 
@@ -86,9 +91,8 @@ func (n cartwheelConfig) start(ctx context.Context, c *cluster) error {
 		return err
 	}
 	c.closers = append(c.closers, func() error { shared.Close(); return nil })
-	c.putMany = func(ctx context.Context, values map[string][]byte) error {
-		return putBatch(ctx, shared, bucket, values)
-	}
+	c.putMany = cartwheelBatcher{shared, bucket, "all"}.put // A bulk load waits for all replicas, so that it leaves no hints.
+	c.connectBatcher = func(int) batcher { return cartwheelBatcher{shared, bucket, "2"} }
 	c.connectRegisters = func(ctx context.Context, i int) (registers, error) {
 		if n.goClient {
 			return goClientRegisters{shared, client.Bucket{Type: load.ConsistentType, Name: bucket.Name}}, nil
@@ -154,14 +158,36 @@ func (c *cluster) setProperties(ctx context.Context, web []string, bucket client
 	return nil
 }
 
-// putBatch writes the values in one batch. It waits for all replicas, so that a bulk load leaves no
-// hints.
-func putBatch(ctx context.Context, to *client.Client, bucket client.Bucket, values map[string][]byte) error {
-	var ops []client.BatchOp
+// cartwheelBatcher sends batches through Cartwheel's Go client.
+type cartwheelBatcher struct {
+	client *client.Client
+	bucket client.Bucket
+	quorum string // R for reads, and W for writes
+}
+
+func (b cartwheelBatcher) get(ctx context.Context, keys []string) (values [][]byte, err error) {
+	ops := make([]client.BatchOp, len(keys))
+	for i, key := range keys {
+		ops[i] = client.BatchOp{Kind: client.BatchGet, Key: key}
+	}
+	results, err := b.client.BatchDo(ctx, b.bucket, ops, client.BatchOptions{Quorum: client.Quorum{R: b.quorum}})
+	for _, r := range results {
+		if r.Err != nil {
+			return nil, r.Err
+		}
+		for _, value := range r.Object.Values {
+			values = append(values, value.Body)
+		}
+	}
+	return values, err
+}
+
+func (b cartwheelBatcher) put(ctx context.Context, values map[string][]byte) error {
+	ops := make([]client.BatchOp, 0, len(values))
 	for key, value := range values {
 		ops = append(ops, client.BatchOp{Kind: client.BatchPut, Key: key, Value: client.Value{Body: value}})
 	}
-	results, err := to.BatchDo(ctx, bucket, ops, client.BatchOptions{Quorum: client.Quorum{W: "all"}})
+	results, err := b.client.BatchDo(ctx, b.bucket, ops, client.BatchOptions{Quorum: client.Quorum{W: b.quorum}})
 	for _, r := range results {
 		if r.Err != nil {
 			return r.Err

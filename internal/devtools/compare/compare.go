@@ -107,7 +107,7 @@ func (p *plan) runTrial(ctx context.Context, c *cluster, s trial) (Sample, error
 // chosen keys of the cluster.
 func (p *plan) loadConfig(c *cluster, op string, keys int) (l load.Config, err error) {
 	kind := put
-	if op == getQuorum || op == getOne || op == getLinearizable {
+	if op == getQuorum || op == getOne || op == getLinearizable || op == getBatch {
 		kind = "get"
 	}
 	l = load.Config{Clients: p.clients, Sizes: workload.Sizes{Min: p.valueBytes, Max: p.valueBytes}, Seed: p.seed,
@@ -121,6 +121,8 @@ func (p *plan) loadConfig(c *cluster, op string, keys int) (l load.Config, err e
 		p.configureRegisterLoad(&l, c, op)
 	case op == readModifyWrite:
 		p.configureUpdateLoad(&l, c)
+	case singleOpOf(op) != "":
+		p.configureBatchLoad(&l, c, op)
 	default:
 		c.configureLoad(&l, op)
 	}
@@ -169,19 +171,23 @@ func (p *plan) measureTrial(ctx context.Context, c *cluster, s trial, openLoopRa
 	late := unfinished + all.Errors["unsent"]    // unsent operations are not included in Count
 	failed := all.Failed() - late + all.NotFound // every key was written, so a missing key is an error
 	succeeded := max(all.Count-failed-unfinished, 0)
-	perOp := func(seconds float64) float64 { return seconds * 1e6 / float64(max(succeeded, 1)) }
+	keysPerOp := 1.0
+	if singleOpOf(s.name) != "" {
+		keysPerOp = float64(p.batches.Keys)
+	}
+	perKey := func(seconds float64) float64 { return seconds * 1e6 / float64(max(succeeded, 1)) / keysPerOp }
 	return Sample{
 		Round: s.round + 1, Trial: s.index + 1, System: c.name,
-		Op: s.name, Label: s.label, Phase: s.phase, Keys: s.keys, Wanted: l.Rate, Rate: all.Rate, Count: succeeded, Errors: failed,
+		Op: s.name, Label: s.label, Phase: s.phase, Keys: s.keys, Wanted: l.Rate, Rate: all.Rate * keysPerOp, Count: succeeded, Errors: failed,
 		Unfinished: late, Error: c.takeFirstError(),
 		P50: all.Latency.P50, P99: all.Latency.P99, P999: all.Latency.P999,
-		ServerCPU: perOp(after.servers - before.servers), GeneratorCPU: perOp(after.generator - before.generator),
+		ServerCPU: perKey(after.servers - before.servers), GeneratorCPU: perKey(after.generator - before.generator),
 	}, nil
 }
 
 // logLine formats the sample for the progress log.
 func (s Sample) logLine() string {
-	text := fmt.Sprintf("%-14s %-22s %-5s %8.0f ops/s  p50 %s  p99 %s  p99.9 %s  CPU/op: servers %.0f us, generator %.0f us",
+	text := fmt.Sprintf("%-14s %-28s %-5s %8.0f ops/s  p50 %s  p99 %s  p99.9 %s  CPU/op: servers %.0f us, generator %.0f us",
 		s.System, s.Label, s.Phase, s.Rate, formatMillis(s.P50), formatMillis(s.P99), formatMillis(s.P999), s.ServerCPU, s.GeneratorCPU)
 	if s.Errors+s.Unfinished > 0 {
 		text += fmt.Sprintf("  errors %d (%s), unfinished %d", s.Errors, strings.TrimSpace(s.Error), s.Unfinished)

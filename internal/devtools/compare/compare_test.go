@@ -97,7 +97,7 @@ func TestComparison(t *testing.T) {
 		}
 	}
 	for _, s := range r.Systems {
-		want := map[string]int{"cartwheel": 13, "cartwheel-go": 9, "cartwheel-os": 3, "etcd": 5, "etcd-shared": 13, "redis": 6, "floor-versions": 4}[s.Name]
+		want := map[string]int{"cartwheel": 17, "cartwheel-go": 9, "cartwheel-os": 3, "etcd": 5, "etcd-shared": 17, "redis": 10, "floor-versions": 4}[s.Name]
 		if samples[s.Name] != want || len(s.Commands) != 3 || s.Version == "" {
 			t.Errorf("%+v has %d samples, want %d", s, samples[s.Name], want)
 		}
@@ -191,7 +191,7 @@ func TestLinearizableFlagSelectsItsOperations(t *testing.T) {
 }
 
 func TestUsageErrors(t *testing.T) {
-	for _, args := range []string{"--rounds 0", "--turns 0", "--clients -1", "--for 0s", "--tail -1s", "--grow many", "--large-bytes -1", "--large-clients 0", "extra", "--nonsense"} {
+	for _, args := range []string{"--rounds 0", "--turns 0", "--clients -1", "--for 0s", "--tail -1s", "--grow many", "--large-bytes -1", "--large-clients 0", "--batch-clients -1", "--batches --feed", "extra", "--nonsense"} {
 		if code := run(t.Context(), strings.Fields(args), &bytes.Buffer{}, &bytes.Buffer{}); code != 2 {
 			t.Errorf("%s: code %d", args, code)
 		}

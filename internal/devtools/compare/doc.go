@@ -17,8 +17,11 @@
 // transactions in the other stores.
 //
 // Each round continues with the linearizable operations of Cartwheel and etcd: compare-and-set, creates,
-// reads, and writes of all clients to one key. With --linearizable, only these are measured. A round
-// ends with writes of large values.
+// reads, and writes of all clients to one key. With --linearizable, only these are measured.
+//
+// Batches of 100 reads or writes follow, as a pipeline in Redis and as a transaction in etcd. They alternate
+// with single requests, with which the report compares their CPU time per key. With --batches, only
+// this part runs, in about a minute. A round ends with writes of large values.
 //
 // With --feed, the command instead compares Cartwheel's change feed with etcd's watch: the cost to
 // writers, the time from a write to its event, the events that many watchers receive, and the CPU time

@@ -36,6 +36,7 @@ func etcdSystem(name string, shared bool) *system {
 		s.ops = append(s.ops, op{readModifyWrite, "get, txn on mod revision", written + "; after a concurrent write, the client must start again"})
 		s.ops = append(s.ops, op{compareAndSet, "txn on mod revision", written}, op{create, "txn on create revision", written},
 			op{getLinearizable, "range (linearizable)", confirmed}, op{putOneKey, "put, one key", written})
+		s.ops = append(s.ops, op{putBatch, "txn of puts", "as put, and atomic"}, op{getBatch, "txn of gets", "a linearizable snapshot"})
 	}
 	return s
 }
@@ -89,15 +90,9 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 		}
 	}
 	c.feed = &etcdFeed{open: open}
-	c.putMany = func(ctx context.Context, values map[string][]byte) error {
-		var ops []clientv3.Op
-		for key, value := range values {
-			ops = append(ops, clientv3.OpPut(key, string(value)))
-		}
-		_, err := opened[0].Txn(ctx).Then(ops...).Commit()
-		return err
-	}
+	c.putMany = etcdBatcher{opened[0]}.put
 	if shared {
+		c.connectBatcher = func(i int) batcher { return etcdBatcher{opened[i%len(web)]} }
 		c.connectRegisters = func(_ context.Context, i int) (registers, error) { return etcdRegisters{opened[i%len(web)]}, nil }
 		c.connectUpdater = func(_ context.Context, i int) (updater, error) { return etcdRegisters{opened[i%len(web)]}.update, nil }
 	}
@@ -128,6 +123,38 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 		}
 	}
 	return nil
+}
+
+// etcdBatcher sends each batch as one transaction.
+type etcdBatcher struct{ clientv3.KV }
+
+func (b etcdBatcher) put(ctx context.Context, values map[string][]byte) error {
+	ops := make([]clientv3.Op, 0, len(values))
+	for key, value := range values {
+		ops = append(ops, clientv3.OpPut(key, string(value)))
+	}
+	result, err := b.Txn(ctx).Then(ops...).Commit()
+	if err == nil && len(result.Responses) != len(ops) {
+		err = fmt.Errorf("a transaction of %d puts returned %d results", len(ops), len(result.Responses))
+	}
+	return err
+}
+
+func (b etcdBatcher) get(ctx context.Context, keys []string) (values [][]byte, err error) {
+	ops := make([]clientv3.Op, len(keys))
+	for i, key := range keys {
+		ops[i] = clientv3.OpGet(key)
+	}
+	result, err := b.Txn(ctx).Then(ops...).Commit()
+	if err != nil {
+		return nil, err
+	}
+	for _, response := range result.Responses {
+		for _, found := range response.GetResponseRange().GetKvs() {
+			values = append(values, found.Value)
+		}
+	}
+	return values, nil
 }
 
 // etcdRegisters uses the modification revision of a key as its version.

@@ -93,11 +93,7 @@ func (c *cluster) registerLoad(do func(context.Context, registers, int, workload
 	return func(ctx context.Context, client int) (load.Operate, error) {
 		r, err := c.connectRegisters(ctx, client)
 		return func(ctx context.Context, op workload.Op) error {
-			err := do(ctx, r, client, op)
-			if err != nil && ctx.Err() == nil {
-				c.firstErr.CompareAndSwap(nil, &err)
-			}
-			return err
+			return c.recordError(ctx, do(ctx, r, client, op))
 		}, err
 	}
 }

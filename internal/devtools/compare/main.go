@@ -43,6 +43,9 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	f.StringVar(&o.systemNames, "systems", strings.Join(systemNames(allSystems()), ","), "the systems to measure, separated by commas")
 	f.BoolVar(&o.linearizableOnly, "linearizable", false, "measure only the linearizable operations, by default with --systems "+
 		linearizableSystems+" --rounds 3 --turns 3")
+	f.BoolVar(&o.batchesOnly, "batches", false, "measure only batches and the single requests that they replace, by default with --systems "+
+		batchSystems+" --rounds 1 --turns 3")
+	f.IntVar(&o.batches.Clients, "batch-clients", 8, "clients in the trials with batches; 0 skips these trials")
 	f.BoolVar(&o.feedOnly, "feed", false, "measure only the change feed, by default with --systems "+feedSystems+" --rounds 1 --turns 6 --tail 3s")
 	f.IntVar(&o.feed.Watchers, "watchers", 1000, "with --feed, the watchers whose events per second are measured")
 	f.Float64Var(&o.feed.FanOutRate, "fan-out-rate", 2000, "with --feed, the writes per second that are offered to those watchers")
@@ -68,8 +71,10 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 		return nil, err
 	}
 	switch {
-	case o.linearizableOnly && o.feedOnly:
-		return nil, errors.New("--linearizable cannot be combined with --feed")
+	case o.linearizableOnly && o.feedOnly, o.batchesOnly && (o.linearizableOnly || o.feedOnly):
+		return nil, errors.New("use only one of --linearizable, --batches and --feed")
+	case o.batchesOnly:
+		o.systemNames, o.rounds, o.trials = batchSystems, 1, 3
 	case o.linearizableOnly:
 		o.systemNames, o.rounds, o.trials = linearizableSystems, 3, 3
 	case o.feedOnly:
@@ -90,6 +95,13 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	}
 	if o.large.Bytes < 0 || o.large.Bytes > 1<<20 || o.large.Clients < 1 || o.large.Clients > 10_000 {
 		return nil, errors.New("use a --large-bytes of 0 to 1 MiB, and 1 to 10000 --large-clients")
+	}
+	if o.batches.Clients < 0 || o.batches.Clients > 10_000 {
+		return nil, errors.New("use 0 to 10000 --batch-clients")
+	}
+	o.batches.Keys = min(maxBatchKeys, o.keys, bulkBytes/o.valueBytes)
+	if o.linearizableOnly || o.feedOnly {
+		o.batches = BatchSettings{}
 	}
 	for text := range strings.FieldsSeq(strings.ReplaceAll(*grow, ",", " ")) {
 		keys, err := strconv.Atoi(text)
@@ -154,9 +166,10 @@ func (o *options) runComparison(ctx context.Context, log io.Writer) (*Report, er
 	}
 	report := &Report{
 		Schema: reportSchema, StartedAt: start, Machine: bench.Machine(), FileSystem: fileSystem(ctx, dir), FsyncMicros: fsync, Missing: missing,
-		Load: Settings{o.clients, o.keys, o.valueBytes, o.warmUp.Seconds(), o.trialDuration.Seconds(), o.tailDuration.Seconds(), o.rounds, o.trials},
+		Load:    Settings{o.clients, o.keys, o.valueBytes, o.warmUp.Seconds(), o.trialDuration.Seconds(), o.tailDuration.Seconds(), o.rounds, o.trials},
+		Batches: o.batches,
 	}
-	if o.large.Bytes > 0 && !o.linearizableOnly && !o.feedOnly {
+	if o.large.Bytes > 0 && o.isFullComparison() {
 		report.Large = o.large
 	}
 	fmt.Fprintf(log, "%d systems, %d rounds: about %v\n", len(o.systems), o.rounds, o.estimateDuration().Round(time.Second))
@@ -199,8 +212,11 @@ func (o *options) selectSystems(ctx context.Context) (missing []string, err erro
 	}
 	for _, name := range wanted {
 		s := known[slices.Index(systemNames(known), name)]
-		if o.linearizableOnly && !slices.ContainsFunc(s.ops, func(o op) bool { return o.name == compareAndSet }) {
+		if o.linearizableOnly && !s.hasOp(compareAndSet) {
 			return nil, fmt.Errorf("--linearizable cannot measure %s: choose from %s", name, linearizableSystems)
+		}
+		if o.batchesOnly && !s.hasOp(putBatch) {
+			return nil, fmt.Errorf("--batches cannot measure %s: choose from %s", name, batchSystems)
 		}
 		if o.feedOnly && !s.hasFeed {
 			return nil, fmt.Errorf("--feed cannot measure %s: choose from %s,etcd", name, feedSystems)

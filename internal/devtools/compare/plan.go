@@ -17,10 +17,12 @@ type plan struct {
 	largerKeyCounts  []int // the additional numbers of keys to measure, ascending
 	valueBytes       int
 	large            LargeSettings
+	batches          BatchSettings
 	warmUp           time.Duration
 	trialDuration    time.Duration
 	tailDuration     time.Duration // 0 skips the tail phase
 	linearizableOnly bool          // skips all other operations
+	batchesOnly      bool          // skips all other phases
 	feedOnly         bool          // measures the change feed instead of all operations
 	feed             FeedSettings
 	rounds           int
@@ -29,6 +31,9 @@ type plan struct {
 	seed             uint64
 	log              io.Writer // receives one progress line per trial
 }
+
+// isFullComparison reports whether no flag has restricted the comparison to one of its parts.
+func (p *plan) isFullComparison() bool { return !p.linearizableOnly && !p.batchesOnly && !p.feedOnly }
 
 // session is a set of clusters that run at the same time, and the trials to run on them.
 type session struct {
@@ -57,7 +62,7 @@ func (p *plan) sessions() (all []session) {
 		all = append(all, session{fmt.Sprint("round", round+1), p.systems, p.roundTrials(round)})
 	}
 	for _, s := range p.systems {
-		if s.measureLargeData && len(p.largerKeyCounts) > 0 && !p.linearizableOnly {
+		if s.measureLargeData && len(p.largerKeyCounts) > 0 && p.isFullComparison() {
 			all = append(all, session{"grown", []*system{s}, p.largeDataTrials(s)})
 		}
 	}
@@ -88,16 +93,27 @@ func (p *plan) roundTrials(round int) (all []trial) {
 			}
 		}
 	}
-	if !p.linearizableOnly {
+	if p.isFullComparison() {
 		addAtHighestRate(put, getQuorum, getOne, readModifyWrite)
 	}
-	if p.tailDuration > 0 && !p.linearizableOnly {
+	if p.tailDuration > 0 && p.isFullComparison() {
 		add(put, phaseTail, p.tailDuration, 0)
 		add(getQuorum, phaseTail, p.tailDuration, 0)
 	}
-	addAtHighestRate(linearizableOps()...)
+	if !p.batchesOnly {
+		addAtHighestRate(linearizableOps()...)
+	}
+	if p.batches.Clients > 0 {
+		for _, name := range []string{getBatch, putBatch} {
+			for turn := range p.trials {
+				// Single requests are measured again, so that both sides of a ratio run within seconds of each other.
+				add(singleOpOf(name), phaseBatch, p.trialDuration, turn)
+				add(name, phaseBatch, p.trialDuration, turn)
+			}
+		}
+	}
 	// Large values come last, because they leave the most background work behind.
-	if p.large.Bytes > 0 && !p.linearizableOnly {
+	if p.large.Bytes > 0 && p.isFullComparison() {
 		for turn := range p.trials {
 			add(put, phaseLarge, p.trialDuration, turn)
 		}
@@ -110,7 +126,15 @@ const maxLargeKeys = 1000
 
 // takesPartIn reports whether the system is measured in a phase of a round.
 func (s *system) takesPartIn(phase string) bool {
-	return phase == phaseMax || phase == phaseTail && s.measureTail || phase == phaseLarge && s.measureLargeValues
+	switch phase {
+	case phaseTail:
+		return s.measureTail
+	case phaseBatch:
+		return s.hasOp(putBatch)
+	case phaseLarge:
+		return s.measureLargeValues
+	}
+	return true
 }
 
 // largeDataTrials returns the trials of s for each larger number of keys, in ascending order, so
@@ -138,7 +162,8 @@ func (p *plan) estimateDuration() (all time.Duration) {
 	for _, v := range p.sessions() {
 		keys := 0
 		for _, s := range v.trials {
-			all, keys = all+p.warmUp+s.duration+idleAfterTrial, max(keys, s.keys)
+			all += p.warmUp + s.duration + idleAfterTrial
+			keys = max(keys, s.keys)
 		}
 		all += time.Duration(len(v.systems)) * (perSystem + perKey*time.Duration(keys))
 	}
@@ -154,7 +179,8 @@ func (p *plan) emptyRows() (all []Row) {
 			}
 		}
 	}
-	phases, ops := []string{phaseMax, phaseTail, phaseLarge, phaseGrown}, append([]string{put, getQuorum, getOne, readModifyWrite}, linearizableOps()...)
+	phases := []string{phaseMax, phaseTail, phaseBatch, phaseLarge, phaseGrown}
+	ops := append([]string{put, putBatch, getQuorum, getBatch, getOne, readModifyWrite}, linearizableOps()...)
 	systems := systemNames(p.systems)
 	slices.SortFunc(all, func(a, b Row) int {
 		return cmp.Or(slices.Index(phases, a.Phase)-slices.Index(phases, b.Phase), slices.Index(ops, a.Op)-slices.Index(ops, b.Op), a.Keys-b.Keys,

@@ -30,6 +30,8 @@ func redisSystem() *system {
 				"acknowledged writes; all writes on one primary"},
 			{getQuorum, "GET from the primary", "the primary's copy: newest, except on a primary that was replaced and does not know it yet"},
 			{readModifyWrite, "WATCH, GET, MULTI + WAIT 1", "as durable as SET + WAIT 1; after a concurrent write, the client must start again"},
+			{putBatch, "pipeline of SET + one WAIT 1", "as SET + WAIT 1 for each key; not atomic"},
+			{getBatch, "pipeline of GET", "as GET from the primary for each key; not a snapshot"},
 		},
 		start: startRedis,
 	}
@@ -71,16 +73,23 @@ func startRedis(ctx context.Context, c *cluster) error {
 	}
 	servers := []*redis.Client{open(addrs[0]), open(addrs[1]), open(addrs[2])}
 	var clients []*redis.Client
-	c.configureLoad = func(l *load.Config, op string) {
-		for len(clients) < l.Clients {
+	var mu sync.Mutex // The clients of a load connect concurrently.
+	connect := func(i int) *redis.Client {
+		mu.Lock()
+		defer mu.Unlock()
+		for len(clients) <= i {
 			clients = append(clients, open(addrs[0]))
 		}
+		return clients[i]
+	}
+	c.configureLoad = func(l *load.Config, op string) {
 		l.Connect = func(_ context.Context, i int) (load.Operate, error) {
+			primary := connect(i)
 			return c.wrapOperation(func(ctx context.Context, key string, value []byte) error {
 				if op == put {
-					return setAndWait(ctx, clients[i], key, value, 1)
+					return setAndWait(ctx, primary, key, value, 1)
 				}
-				err := clients[i].Get(ctx, key).Err()
+				err := primary.Get(ctx, key).Err()
 				if errors.Is(err, redis.Nil) {
 					err = load.ErrNotFound
 				}
@@ -88,15 +97,8 @@ func startRedis(ctx context.Context, c *cluster) error {
 			}), nil
 		}
 	}
-	var updaters sync.Mutex // The clients of a load connect concurrently.
-	c.connectUpdater = func(_ context.Context, i int) (updater, error) {
-		updaters.Lock()
-		defer updaters.Unlock()
-		for len(clients) <= i {
-			clients = append(clients, open(addrs[0]))
-		}
-		return redisUpdater(clients[i]), nil
-	}
+	c.connectUpdater = func(_ context.Context, i int) (updater, error) { return redisUpdater(connect(i)), nil }
+	c.connectBatcher = func(i int) batcher { return redisBatcher{connect(i)} }
 	return c.retryUntilSuccess(ctx, func(ctx context.Context) error {
 		// After its initial sync, a replica rewrites its log and does not fsync other writes until
 		// it has finished.
@@ -112,6 +114,36 @@ func startRedis(ctx context.Context, c *cluster) error {
 		}
 		return setAndWait(ctx, servers[0], "ready", nil, 2)
 	})
+}
+
+// redisBatcher sends each batch as one pipeline, which fails if any of its commands fails.
+type redisBatcher struct{ *redis.Client }
+
+func (b redisBatcher) put(ctx context.Context, values map[string][]byte) error {
+	pipeline := b.Pipeline()
+	for key, value := range values {
+		pipeline.Set(ctx, key, value, 0)
+	}
+	return execAndWait(ctx, pipeline, 1)
+}
+
+func (b redisBatcher) get(ctx context.Context, keys []string) (values [][]byte, err error) {
+	pipeline := b.Pipeline()
+	replies := make([]*redis.StringCmd, len(keys))
+	for i, key := range keys {
+		replies[i] = pipeline.Get(ctx, key)
+	}
+	if _, err := pipeline.Exec(ctx); err != nil {
+		return nil, err
+	}
+	for _, reply := range replies {
+		value, err := reply.Bytes()
+		if err != nil {
+			return nil, err
+		}
+		values = append(values, value)
+	}
+	return values, nil
 }
 
 // redisUpdater performs read-modify-write with an optimistic transaction, in two round trips. The client must have a single

@@ -24,6 +24,7 @@ type Report struct {
 	FsyncMicros float64        `json:"fsync_us"`
 	Load        Settings       `json:"load"`
 	Large       LargeSettings  `json:"large_values,omitzero"`
+	Batches     BatchSettings  `json:"batches,omitzero"`
 	Systems     []SystemReport `json:"systems"`
 	Rows        []Row          `json:"rows"`
 	Samples     []Sample       `json:"samples"`        // the measurements from which Rows is computed
@@ -49,6 +50,12 @@ type LargeSettings struct {
 	Bytes   int `json:"value_bytes"`
 }
 
+// BatchSettings describes the trials of batches, which are skipped if there are no clients.
+type BatchSettings struct {
+	Clients int `json:"clients"`
+	Keys    int `json:"keys"` // per batch
+}
+
 // SystemReport describes a system's version and how it was run.
 type SystemReport struct {
 	Name    string `json:"name"`
@@ -63,11 +70,13 @@ type SystemReport struct {
 const (
 	phaseMax   = "max"   // closed loop at the highest rate that the clients reach
 	phaseTail  = "tail"  // open loop at half of what the closed loop reached in the same round
+	phaseBatch = "batch" // closed loop in which single requests and batches alternate
 	phaseLarge = "large" // closed loop with large values and its own number of clients
 	phaseGrown = "grown" // closed loop with more keys
 )
 
-// Sample is the result of one trial.
+// Sample is the result of one trial. For batches, the rate and the CPU times refer to keys, while the
+// counts and latencies refer to whole batches.
 type Sample struct {
 	Round        int     `json:"round"` // from 1
 	Trial        int     `json:"turn"`  // within the round, from 1
@@ -113,6 +122,8 @@ type Row struct {
 	P999         Spread `json:"p999_us"`
 	ServerCPU    Spread `json:"server_cpu_us"`
 	GeneratorCPU Spread `json:"generator_cpu_us"`
+	// CPURatioToSingle is the servers' CPU time per key of a batch, divided by that of a single request to the same system.
+	CPURatioToSingle Spread `json:"server_cpu_against_single,omitzero"`
 	// Comparisons has an entry for each reference system that has the same operation, in the order
 	// of referenceSystems.
 	Comparisons []Comparison `json:"against,omitempty"`
@@ -160,16 +171,16 @@ func spreadOf(values []float64) Spread {
 // computeRows fills in the rows of order with the statistics of their samples, and omits the rows
 // that have no samples.
 func computeRows(samples []Sample, order []Row) (all []Row) {
-	pick := func(system string, row Row) (found []Sample) {
+	pick := func(system, op string, row Row) (found []Sample) {
 		for _, s := range samples {
-			if s.System == system && s.Op == row.Op && s.Phase == row.Phase && s.Keys == row.Keys {
+			if s.System == system && s.Op == op && s.Phase == row.Phase && s.Keys == row.Keys {
 				found = append(found, s)
 			}
 		}
 		return found
 	}
 	for _, row := range order {
-		rowSamples := pick(row.System, row)
+		rowSamples := pick(row.System, row.Op, row)
 		if len(rowSamples) == 0 {
 			continue
 		}
@@ -184,12 +195,18 @@ func computeRows(samples []Sample, order []Row) (all []Row) {
 			if s.Trial <= 1 {
 				row.Rounds++
 			}
-			row.Errors, row.Unfinished = row.Errors+s.Errors, row.Unfinished+s.Unfinished
+			row.Errors += s.Errors
+			row.Unfinished += s.Unfinished
 		}
-		row.Rate, row.P50, row.P99, row.P999 = summarize(sampleRate), summarize(func(s Sample) float64 { return s.P50 }), summarize(sampleP99), summarize(sampleP999)
-		row.ServerCPU, row.GeneratorCPU = summarize(sampleServerCPU), summarize(func(s Sample) float64 { return s.GeneratorCPU })
+		row.Rate = summarize(sampleRate)
+		row.P50 = summarize(func(s Sample) float64 { return s.P50 })
+		row.P99 = summarize(sampleP99)
+		row.P999 = summarize(sampleP999)
+		row.ServerCPU = summarize(sampleServerCPU)
+		row.GeneratorCPU = summarize(func(s Sample) float64 { return s.GeneratorCPU })
+		row.CPURatioToSingle = trialRatios(rowSamples, pick(row.System, singleOpOf(row.Op), row), sampleServerCPU)
 		for _, base := range referenceSystems() {
-			if against := pick(base, row); base != row.System && len(against) > 0 {
+			if against := pick(base, row.Op, row); base != row.System && len(against) > 0 {
 				row.Comparisons = append(row.Comparisons, Comparison{
 					base, trialRatios(rowSamples, against, sampleRate), trialRatios(rowSamples, against, sampleP99), trialRatios(rowSamples, against, sampleP999), trialRatios(rowSamples, against, sampleServerCPU)})
 			}

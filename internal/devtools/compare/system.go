@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -27,6 +28,9 @@ const (
 	getOne    = "get-one"    // a read from a single replica
 	// readModifyWrite reads a key, and writes it back so that a concurrent write is not lost. It counts as one operation.
 	readModifyWrite = "read-modify-write"
+
+	putBatch = "put-batch" // put for many keys in one round trip
+	getBatch = "get-batch" // getQuorum for many keys in one round trip
 
 	// The following operations are linearizable in every system that has them.
 	compareAndSet   = "cas"    // a write on the version of the client's previous write
@@ -59,6 +63,11 @@ type system struct {
 	start func(ctx context.Context, c *cluster) error
 }
 
+// hasOp reports whether the system has the named operation.
+func (s *system) hasOp(name string) bool {
+	return slices.ContainsFunc(s.ops, func(o op) bool { return o.name == name })
+}
+
 // allSystems returns every configuration of Cartwheel, etcd, Redis and the baseline server that can
 // be measured.
 func allSystems() []*system {
@@ -81,6 +90,8 @@ type cluster struct {
 	putMany       func(ctx context.Context, values map[string][]byte) error // nil if the system has no bulk load
 	// connectRegisters returns the i-th client for linearizable keys. It is nil if the system has none.
 	connectRegisters func(ctx context.Context, i int) (registers, error)
+	// connectBatcher returns the i-th client for batches. It is nil if the system has none.
+	connectBatcher func(i int) batcher
 	// connectUpdater returns the i-th client for read-modify-write. It is nil if the system has none.
 	connectUpdater func(ctx context.Context, i int) (updater, error)
 	hasUpdateKeys  bool       // the keys for read-modify-write have been written
@@ -117,15 +128,19 @@ func (s *system) startCluster(ctx context.Context, dir string) (*cluster, error)
 // wrapper records the first error for takeFirstError.
 func (c *cluster) wrapOperation(do func(ctx context.Context, key string, value []byte) error) load.Operate {
 	return func(ctx context.Context, op workload.Op) error {
-		err := do(ctx, load.KeyName(op.Key), op.Value)
-		if err != nil && ctx.Err() == nil {
-			c.firstErr.CompareAndSwap(nil, &err)
-		}
-		return err
+		return c.recordError(ctx, do(ctx, load.KeyName(op.Key), op.Value))
 	}
 }
 
-// takeFirstError returns and clears the message of the first error that wrapOperation has recorded,
+// recordError returns err, and keeps it for takeFirstError unless the end of the trial has caused it.
+func (c *cluster) recordError(ctx context.Context, err error) error {
+	if err != nil && ctx.Err() == nil {
+		c.firstErr.CompareAndSwap(nil, &err)
+	}
+	return err
+}
+
+// takeFirstError returns and clears the message of the first error that recordError has kept,
 // or returns "" if there is none.
 func (c *cluster) takeFirstError() string {
 	if err := c.firstErr.Swap(nil); err != nil {

@@ -20,15 +20,22 @@ func tableColumns(phase string, measured []string) []column {
 	milliseconds := func(of func(Row) Spread) func(Row) string {
 		return func(r Row) string { return fmt.Sprintf("%.2f", of(r).Median/1000) }
 	}
+	unit, cpuFormat := "op", "%.0f"
+	if phase == phaseBatch {
+		unit, cpuFormat = "key", "%.1f"
+	}
 	all := []column{
 		{"operation", func(r Row) string { return r.Label }},
 		{"system", func(r Row) string { return r.System }},
-		{"ops/s", func(r Row) string { return r.Rate.formatRange("%.0f") }},
+		{unit + "s/s", func(r Row) string { return r.Rate.formatRange("%.0f") }},
 		{"p50 ms", milliseconds(func(r Row) Spread { return r.P50 })},
 		{"p99 ms", milliseconds(func(r Row) Spread { return r.P99 })},
 		{"p99.9 ms", milliseconds(func(r Row) Spread { return r.P999 })},
-		{"CPU us/op", func(r Row) string { return r.ServerCPU.formatRange("%.0f") }},
-		{"generator us/op", func(r Row) string { return r.GeneratorCPU.formatRange("%.0f") }},
+		{"CPU us/" + unit, func(r Row) string { return r.ServerCPU.formatRange(cpuFormat) }},
+		{"generator us/" + unit, func(r Row) string { return r.GeneratorCPU.formatRange(cpuFormat) }},
+	}
+	if phase == phaseBatch {
+		all = append(all, column{"x single: CPU", func(r Row) string { return r.CPURatioToSingle.formatRange("%.2f") }})
 	}
 	if phase == phaseGrown {
 		all = slices.Insert(all, 1, column{"keys", func(r Row) string { return fmt.Sprint(r.Keys) }})
@@ -84,6 +91,8 @@ func (r *Report) renderMarkdown() []byte {
 	for _, phase := range []struct{ name, title string }{
 		{phaseMax, "Highest rate: closed loop, one request outstanding per client"},
 		{phaseTail, "Tail: open loop at half of each system's own highest rate, latency from the intended start"},
+		{phaseBatch, fmt.Sprintf("Batches: %d clients with %d keys per request, beside %d clients with single requests; latency per request",
+			r.Batches.Clients, r.Batches.Keys, r.Load.Clients)},
 		{phaseLarge, fmt.Sprintf("Large values: closed loop with %d clients and values of %d bytes", r.Large.Clients, r.Large.Bytes)},
 		{phaseGrown, "More data: closed loop; one system after the other, loaded once and measured several times in a row"},
 	} {
@@ -147,11 +156,11 @@ func writeAlignedTable(w *bytes.Buffer, grid [][]string) {
 // operation and guarantee share a row.
 func (r *Report) guaranteeTable() [][]string {
 	all := [][]string{{"system", "operation", "guarantee"}}
-	for _, row := range r.rowsOfPhase(phaseMax) {
+	for _, row := range r.Rows {
 		i := slices.IndexFunc(all, func(p []string) bool { return p[1] == row.Label && p[2] == row.Guarantee })
 		if i < 0 {
 			all = append(all, []string{row.System, row.Label, row.Guarantee})
-		} else {
+		} else if !slices.Contains(strings.Split(all[i][0], ", "), row.System) {
 			all[i][0] += ", " + row.System
 		}
 	}
