@@ -12,6 +12,9 @@ import (
 
 const ndjson = "application/x-ndjson"
 
+// lineOverheadBytes is a generous estimate for the parts of a line other than its value.
+const lineOverheadBytes = 1 << 10
+
 // batchLine is the JSON form of one operation in a batch request.
 type batchLine struct {
 	Op              BatchKind           `json:"op"`
@@ -119,6 +122,17 @@ func (op *BatchOp) encodeLine(requestID string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	line, err := l.encode()
+	if l.Value != nil && *l.Value != "" && len(line) > 2*len(*l.Value)+lineOverheadBytes {
+		// Escaping has more than doubled the value, so the line could exceed the server's limit although the value does not.
+		l.Value, l.Base64 = nil, op.Value.Body
+		return l.encode()
+	}
+	return line, err
+}
+
+// encode returns the line as JSON.
+func (l *batchLine) encode() ([]byte, error) {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b) // Encode appends the newline
 	enc.SetEscapeHTML(false)
@@ -173,31 +187,13 @@ func (l *batchLine) setValue(v Value) error {
 			return fmt.Errorf("the header %s cannot be sent in a batch: %w", name, ErrBadRequest)
 		}
 	}
-	if utf8.Valid(v.Body) && !doublesWhenEscaped(v.Body) {
+	if utf8.Valid(v.Body) {
 		text := string(v.Body)
 		l.Value = &text
 	} else {
 		l.Base64 = v.Body
 	}
 	return nil
-}
-
-// doublesWhenEscaped reports whether JSON escaping could more than double the length of text. Such
-// a value is sent as base64, because its line could otherwise exceed the server's limit although
-// the value itself does not.
-func doublesWhenEscaped(text []byte) bool {
-	growth := 0
-	for _, c := range text {
-		switch {
-		case c == '"' || c == '\\':
-			growth++
-		case c == 0xe2: // the first byte of U+2028 and U+2029, which encoding/json escapes
-			growth += 3
-		case c < ' ':
-			growth += 5
-		}
-	}
-	return growth > len(text)
 }
 
 // fillResult stores the outcome of an operation in r, which already has its key and request id.

@@ -32,3 +32,11 @@ func TestBatchLineOfControlCharactersFits(t *testing.T) {
 		}
 	}
 }
+
+// Metadata can make a line much longer than its value. An empty value must then not turn into an omitted base64 field.
+func TestLongBatchLineKeepsItsEmptyValue(t *testing.T) {
+	op := BatchOp{Kind: BatchPut, Key: "k", Value: Value{Meta: map[string]string{"note": strings.Repeat("a", 2*lineOverheadBytes)}}}
+	if line, err := op.encodeLine(NewRequestID()); err != nil || !bytes.Contains(line, []byte(`"value":""`)) {
+		t.Errorf("the line is %.100s, %v", line, err)
+	}
+}

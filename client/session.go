@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 )
@@ -172,10 +173,7 @@ func (b *batch) sessionPathOf(i int) string {
 // its key to each line. An older node rejects such a line instead of executing it.
 func (b *batch) requestBody(ctx context.Context, from, end int) (body []byte, tokens *batchTokens, err error) {
 	if b.c.session == nil {
-		for _, line := range b.lines[from:end] {
-			body = append(body, line...)
-		}
-		return body, nil, nil
+		return slices.Concat(b.lines[from:end]...), nil, nil
 	}
 	tokens = &batchTokens{store: b.c.session, sent: map[string][]string{}}
 	lists := map[string]string{}
