@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -62,7 +61,7 @@ func (o *Options) parseObject(text []byte) (rec Record, err error) {
 	if len(text) == 0 || text[0] != '{' { // an array, or part of a multi-line object
 		return rec, errNoObject
 	}
-	if !json.Valid(text) {
+	if !jsontext.Value(text).IsValid(lenientJSON...) {
 		return rec, explainSyntaxError(text)
 	}
 	if o.From != "" {
@@ -320,18 +319,18 @@ func decodeMapField(count *fieldCount, name string, raw []byte, to any) error {
 
 // decodeBase64Field decodes a JSON string in base64 into *to. For null it leaves *to unchanged.
 func decodeBase64Field(name string, raw []byte, to *[]byte) error {
-	var text *string
-	if err := decodeField(name, raw, &text); err != nil || text == nil {
-		return err
+	if raw[0] != '"' {
+		return decodeField(name, raw, new(string)) // accepts only null
 	}
-	b, err := decodeBase64(name, *text)
+	text, _ := unquote(raw) // An unpaired surrogate becomes U+FFFD, which is not valid base64.
+	b, err := decodeBase64(name, text)
 	*to = b
 	return err
 }
 
 // decodeBase64 decodes the text of the named field. The result is non-nil even if it is empty.
-func decodeBase64(name, text string) ([]byte, error) {
-	b, err := base64.StdEncoding.AppendDecode([]byte{}, []byte(text))
+func decodeBase64(name string, text []byte) ([]byte, error) {
+	b, err := base64.StdEncoding.AppendDecode([]byte{}, text)
 	if err != nil {
 		return nil, fmt.Errorf("%q is not valid base64 (standard alphabet, with padding)", name)
 	}
@@ -364,8 +363,7 @@ func (s *nameSet) add(name string) bool {
 	return true
 }
 
-// objectBuilder builds the JSON object that --columns stores, from the cells of a row or the fields
-// of a record.
+// objectBuilder builds a JSON object, such as the value that --columns stores or a line of an export.
 type objectBuilder struct{ text []byte }
 
 // addJSON appends a field with a JSON value. It re-encodes a string, so that the result does not
@@ -387,7 +385,18 @@ func (o *objectBuilder) addJSON(name string, raw []byte) error {
 // addText appends a field whose value is text, encoded as a JSON string.
 func (o *objectBuilder) addText(name string, text []byte) {
 	o.appendName(name)
-	o.text = appendJSONString(o.text, string(text))
+	o.text = appendJSONString(o.text, text)
+}
+
+// addBase64 appends a field whose value is data, encoded as a string in base64.
+func (o *objectBuilder) addBase64(name string, data []byte) {
+	o.addText(name, base64.StdEncoding.AppendEncode(nil, data))
+}
+
+// addRaw appends a field whose value is already compact JSON.
+func (o *objectBuilder) addRaw(name string, raw []byte) {
+	o.appendName(name)
+	o.text = append(o.text, raw...)
 }
 
 // appendName starts a field: it appends the opening brace or a comma, the quoted name, and a colon.
@@ -410,24 +419,19 @@ func (o *objectBuilder) build() client.Value {
 // appendCompact appends a valid JSON value without its insignificant whitespace, so that the stored
 // value does not depend on the layout of the file.
 func appendCompact(to, raw []byte) []byte {
-	if !bytes.ContainsAny(raw, whitespace) {
-		return append(to, raw...)
-	}
-	b := bytes.NewBuffer(to)
-	_ = json.Compact(b, raw) // raw is valid JSON
-	return b.Bytes()
+	to, _ = jsontext.AppendFormat(to, raw, lenientJSON...) // raw is valid JSON
+	return to
 }
 
-// appendJSONString appends s as a JSON string, without the HTML escaping of encoding/json.
-func appendJSONString(to []byte, s string) []byte {
-	if !strings.ContainsFunc(s, func(r rune) bool {
-		return r < ' ' || r == '"' || r == '\\' || r == '\u2028' || r == '\u2029' || r == utf8.RuneError
-	}) {
-		return append(append(append(to, '"'), s...), '"')
+// appendJSONString appends s as a JSON string. It escapes the same characters as encoding/json does without HTML
+// escaping. That choice must not change, or loading a file again would result in different values.
+func appendJSONString[Text string | []byte](to []byte, s Text) []byte {
+	start := len(to)
+	to, _ = jsontext.AppendQuote(to, s) // The error only reports that invalid UTF-8 has become U+FFFD.
+	for _, separator := range [...]struct{ raw, escaped string }{{"\u2028", `\u2028`}, {"\u2029", `\u2029`}} {
+		if quoted := to[start:]; bytes.Contains(quoted, []byte(separator.raw)) {
+			to = append(to[:start], bytes.ReplaceAll(quoted, []byte(separator.raw), []byte(separator.escaped))...)
+		}
 	}
-	b := bytes.NewBuffer(to)
-	enc := json.NewEncoder(b)
-	enc.SetEscapeHTML(false)
-	_ = enc.Encode(s) // encoding a string into a buffer cannot fail
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n"))
+	return to
 }

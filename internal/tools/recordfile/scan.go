@@ -60,8 +60,9 @@ func eachField(text []byte, f func(name string, raw []byte) error) error {
 	})
 }
 
-// lenientJSON leaves repeated names and ill-formed strings to the callers, whose errors name the field.
-var lenientJSON = []jsontext.Options{jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)}
+// lenientJSON leaves repeated names and ill-formed strings to the callers, whose errors name the field. It also
+// keeps the escapes of strings as they are.
+var lenientJSON = []jsontext.Options{jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true), jsontext.PreserveRawStrings(true)}
 
 // eachElement calls f with the text of each element of a valid JSON array, until f returns an error. For an object, the
 // elements are its names and values in turn.

@@ -235,8 +235,7 @@ func (t *tableParser) fillRecord(rec *Record) error {
 			if err != nil {
 				return fmt.Errorf("%s %w", t.columnLabel(i), err)
 			}
-			columns.appendName(t.header[i])
-			columns.text = append(columns.text, number...)
+			columns.addRaw(t.header[i], []byte(number))
 		case fieldColumn:
 			columns.addText(t.header[i], cell)
 		default:
@@ -272,7 +271,7 @@ func (d *valueBuilder) setFromCell(kind columnKind, name string, cell []byte) er
 	case valueColumn:
 		return d.setBody(cell, TextType)
 	case base64Column:
-		body, err := decodeBase64(name, string(cell))
+		body, err := decodeBase64(name, cell)
 		if err != nil {
 			return err
 		}

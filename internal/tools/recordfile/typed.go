@@ -110,12 +110,10 @@ func wrongShapeError(kind string) error {
 	}[kind])
 }
 
-// jsonTypedRecord is the JSON form of a record with a data type.
+// jsonTypedRecord holds the fields that follow the key of a record with a data type.
 type jsonTypedRecord struct {
-	Key       string          `json:"key,omitempty"`
-	KeyBase64 []byte          `json:"key_base64,omitempty"`
-	DataType  client.DataType `json:"datatype"`
-	Value     json.RawMessage `json:"value,omitempty"`
-	Sketch    []byte          `json:"sketch,omitempty"`
-	Expires   time.Time       `json:"expires,omitzero"`
+	DataType client.DataType `json:"datatype"`
+	Value    json.RawMessage `json:"value,omitempty"`
+	Sketch   []byte          `json:"sketch,omitempty"`
+	Expires  time.Time       `json:"expires,omitzero"`
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"cartwheel/client"
 )
 
@@ -17,24 +19,14 @@ import (
 // for concurrent use.
 type Writer struct {
 	out io.Writer
-	buf bytes.Buffer
+	buf []byte // reused for each line
 }
 
 // NewWriter returns a Writer that writes each line to w in one call, so w should be buffered.
 func NewWriter(w io.Writer) *Writer { return &Writer{out: w} }
 
-// jsonRecord is the JSON form of a record. It has either one embedded value or Siblings.
-type jsonRecord struct {
-	Key       string `json:"key,omitempty"`
-	KeyBase64 []byte `json:"key_base64,omitempty"`
-	Context   string `json:"context,omitempty"`
-	*jsonValue
-	Siblings []*jsonValue `json:"siblings,omitempty"`
-}
-
-type jsonValue struct {
-	Value           any               `json:"value,omitempty"` // a string or a json.RawMessage
-	ValueBase64     *[]byte           `json:"value_base64,omitempty"`
+// jsonAttributes holds the fields that follow the body of a value.
+type jsonAttributes struct {
 	ContentType     string            `json:"content_type,omitempty"`
 	ContentEncoding string            `json:"content_encoding,omitempty"`
 	Expires         time.Time         `json:"expires,omitzero"`
@@ -45,71 +37,101 @@ type jsonValue struct {
 // Write writes one record. If JSON cannot represent the record exactly, Write returns an [*Error]
 // and writes nothing.
 func (w *Writer) Write(r Record) error {
-	l := jsonRecord{Context: r.Context}
-	if utf8.ValidString(r.Key) {
-		l.Key = r.Key
-	} else {
-		l.KeyBase64 = []byte(r.Key)
-	}
-	if v := r.Typed; v != nil {
-		return w.writeLine(jsonTypedRecord{l.Key, l.KeyBase64, v.Type, v.JSON, v.Sketch, v.Expires})
-	}
 	for _, v := range r.Values {
-		one, err := newJSONValue(v)
-		if err != nil {
+		if err := checkMetadata(v); err != nil {
 			return &Error{Key: r.Key, Reason: err.Error()}
 		}
-		l.Siblings = append(l.Siblings, one)
 	}
-	if len(l.Siblings) == 1 {
-		l.jsonValue, l.Siblings = l.Siblings[0], nil
-	}
-	return w.writeLine(l)
-}
-
-func (w *Writer) writeLine(l any) error {
-	w.buf.Reset()
-	enc := json.NewEncoder(&w.buf) // Encode appends the newline
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(l); err != nil {
+	line := objectBuilder{w.buf[:0]}
+	if err := line.addRecord(r); err != nil {
 		return fmt.Errorf("encode the record: %w", err)
 	}
-	_, err := w.out.Write(w.buf.Bytes())
+	w.buf = append(line.text, "}\n"...)
+	_, err := w.out.Write(w.buf)
 	return err
 }
 
-// newJSONValue chooses the most readable form of a value that preserves its bytes: inline JSON, a
-// string, or base64.
-func newJSONValue(v client.Value) (*jsonValue, error) {
-	l := &jsonValue{ContentType: v.ContentType, ContentEncoding: v.ContentEncoding, Meta: v.Meta, Headers: v.Extra}
-	l.Expires = cmp.Or(v.Expires, v.ExpireAt) // a node sets Expires, and a Reader sets ExpireAt
+// addRecord appends the fields of a record. A record has a value of a data type, one plain value, or siblings.
+func (o *objectBuilder) addRecord(r Record) error {
+	if utf8.ValidString(r.Key) {
+		o.addText("key", []byte(r.Key))
+	} else {
+		o.addBase64("key_base64", []byte(r.Key))
+	}
+	if v := r.Typed; v != nil {
+		return o.addFieldsOf(jsonTypedRecord{v.Type, v.JSON, v.Sketch, v.Expires})
+	}
+	if r.Context != "" {
+		o.addText("context", []byte(r.Context))
+	}
+	if len(r.Values) == 1 {
+		return o.addValue(r.Values[0])
+	}
+	var siblings [][]byte
+	for _, v := range r.Values {
+		var sibling objectBuilder
+		if err := sibling.addValue(v); err != nil {
+			return err
+		}
+		siblings = append(siblings, sibling.build().Body)
+	}
+	o.addRaw("siblings", fmt.Appendf(nil, "[%s]", bytes.Join(siblings, []byte(","))))
+	return nil
+}
+
+// addFieldsOf appends the fields of a struct to an object that already has a field.
+func (o *objectBuilder) addFieldsOf(v any) error {
+	var b bytes.Buffer
+	enc := json.NewEncoder(&b)
+	enc.SetEscapeHTML(false)
+	if err := enc.Encode(v); err != nil {
+		return err
+	}
+	if fields := b.Bytes()[len("{") : b.Len()-len("}\n")]; len(fields) > 0 {
+		o.text = append(append(o.text, ','), fields...)
+	}
+	return nil
+}
+
+// checkMetadata returns an error if JSON cannot represent the metadata or the headers of v.
+func checkMetadata(v client.Value) error {
 	for name, value := range v.Meta {
 		if !utf8.ValidString(value) {
-			return nil, fmt.Errorf("the metadata %q is not valid UTF-8 and cannot be exported as JSON; "+
+			return fmt.Errorf("the metadata %q is not valid UTF-8 and cannot be exported as JSON; "+
 				"rewrite the object with UTF-8 metadata", name)
 		}
 	}
 	for name, values := range v.Extra {
 		for _, value := range values {
 			if !utf8.ValidString(value) {
-				return nil, fmt.Errorf("the header %s is not valid UTF-8 and cannot be exported as JSON; "+
+				return fmt.Errorf("the header %s is not valid UTF-8 and cannot be exported as JSON; "+
 					"rewrite the object with UTF-8 headers", name)
 			}
 		}
 	}
+	return nil
+}
+
+// addValue appends the fields of a value. It chooses the most readable form that preserves the bytes of the body: inline
+// JSON, a string, or base64. The body does not pass through encoding/json, which would parse inline JSON again.
+func (o *objectBuilder) addValue(v client.Value) error {
 	defaultType := BinaryType
 	switch {
 	case v.ContentType == JSONType && isCompactJSON(v.Body):
-		l.Value, defaultType = json.RawMessage(v.Body), JSONType
+		defaultType = JSONType
+		o.addRaw("value", v.Body)
 	case utf8.Valid(v.Body) && !hasManyControlBytes(v.Body):
-		l.Value, defaultType = string(v.Body), TextType
+		defaultType = TextType
+		o.addText("value", v.Body)
 	default:
-		l.ValueBase64 = &v.Body
+		o.addBase64("value_base64", v.Body)
 	}
-	if l.ContentType == defaultType {
-		l.ContentType = ""
+	attributes := jsonAttributes{ContentEncoding: v.ContentEncoding, Meta: v.Meta, Headers: v.Extra}
+	attributes.Expires = cmp.Or(v.Expires, v.ExpireAt) // a node sets Expires, and a Reader sets ExpireAt
+	if v.ContentType != defaultType {
+		attributes.ContentType = v.ContentType
 	}
-	return l, nil
+	return o.addFieldsOf(attributes)
 }
 
 // isCompactJSON reports whether body is compact JSON other than a string, so that it can be
@@ -118,8 +140,8 @@ func isCompactJSON(body []byte) bool {
 	if len(body) == 0 || body[0] == '"' || !utf8.Valid(body) {
 		return false
 	}
-	var b bytes.Buffer
-	return json.Compact(&b, body) == nil && bytes.Equal(b.Bytes(), body)
+	compact, err := jsontext.AppendFormat(nil, body, lenientJSON...)
+	return err == nil && bytes.Equal(compact, body)
 }
 
 // hasManyControlBytes reports whether text has so many control characters that base64 is preferable
