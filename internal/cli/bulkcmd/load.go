@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	defaultClients = 8  // a node processes 32 batches at a time
+	defaultClients = 8  // a node processes 4 to 32 batches at a time, depending on its memory
 	replaceClients = 32 // the default with --replace, which does not use batches
 	maxClients     = 1024
 	defaultBatch   = 100
@@ -116,6 +116,8 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 			if l.Replace && !cmd.Flags().Changed("clients") {
 				l.Clients = replaceClients
 			}
+			// Larger batches could exceed a short timeout, and would store more records after an error.
+			l.GrowBatches = !cmd.Flags().Changed("batch") && l.Put.Timeout == 0 && !l.StopOnError
 			in, err := recordfile.NewReader(file, format)
 			if s, ok := errors.AsType[*recordfile.Suggestion](err); ok {
 				return errors.New(formatSuggestion(cmd, inputName(args[1]), s))
@@ -134,7 +136,7 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.IntVar(&l.Clients, "clients", defaultClients, "number of concurrent requests; --replace raises the default to 32")
-	f.IntVar(&l.Batch, "batch", defaultBatch, "number of records per request")
+	f.IntVar(&l.Batch, "batch", defaultBatch, "number of records per request; the default grows up to 500 if the load is fast")
 	f.StringVar(&format.Key, "key", "", "column, field or JSON Pointer of the key, or several with commas (default: key, or _id with --from)")
 	f.StringVar(&format.Value, "value", "", "column or field that contains the value; other columns are ignored (default: value)")
 	f.BoolVar(&format.Columns, "columns", false, "store all columns except the key as one JSON object")

@@ -5,6 +5,20 @@ import (
 	"slices"
 )
 
+// maxGrownBatch is the number of records per request above which a load gets no faster.
+const maxGrownBatch = 500
+
+// batchSize returns the number of records for the next requests. Batches grow only so far that the records in flight are
+// one second's work. Under a rate limit, larger batches would make the other workers wait until their retries run out.
+func (l *Loader) batchSize(p LoadProgress) int {
+	size := max(l.Batch, 1)
+	if !l.GrowBatches {
+		return size
+	}
+	perSecond := int(float64(p.Stored) / max(p.Elapsed.Seconds(), 1))
+	return max(size, min(perSecond/l.Clients, maxGrownBatch))
+}
+
 // splitChunk divides items into chunks of at most batch items, in which all keys have the same coordinator. A node would
 // otherwise forward most lines of a batch in a large cluster. The items of a key keep their order. splitChunk also returns
 // the number of coordinators.

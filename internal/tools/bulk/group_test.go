@@ -117,3 +117,26 @@ func TestChunksKeepTheirSizeLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestBatchesGrowOnlyInAFastLoad(t *testing.T) {
+	l := Loader{Clients: 8, Batch: 100, GrowBatches: true}
+	for name, tc := range map[string]struct {
+		stored  int64
+		elapsed time.Duration
+		want    int
+	}{
+		"start":         {0, 0, 100},
+		"initial burst": {800, time.Millisecond, 100},
+		"rate limit":    {12_000, time.Minute, 100},
+		"moderate":      {120_000, time.Minute, 250},
+		"fast":          {1_200_000, time.Minute, 500},
+	} {
+		if got := l.batchSize(LoadProgress{Stored: tc.stored, Elapsed: tc.elapsed}); got != tc.want {
+			t.Errorf("%s: the batch size is %d, want %d", name, got, tc.want)
+		}
+	}
+	l.GrowBatches = false
+	if got := l.batchSize(LoadProgress{Stored: 1_000_000}); got != 100 {
+		t.Errorf("a fixed batch size has changed to %d", got)
+	}
+}

@@ -103,6 +103,7 @@ type Loader struct {
 	Replace     bool
 	Clients     int                // number of concurrent requests, at least 1
 	Batch       int                // records per request; less than 1 means 1
+	GrowBatches bool               // send more than Batch records per request if the load is fast
 	RetryFor    time.Duration      // how long to retry transient errors; 0 disables retries
 	FromFile    bool               // the source is a regular file, so reading it never waits for a writer
 	StopOnError bool               // stop reading after the first failed record
@@ -164,7 +165,8 @@ func (l *Loader) Run(ctx context.Context, in Source) error {
 		wg.Go(func() {
 			for chunk := range chunks {
 				wasLarge := isLarge(chunk) // Storing can change the contexts, and with them the size.
-				if l.storeChunk(ctx, chunk); wasLarge {
+				l.storeChunk(ctx, chunk)
+				if wasLarge {
 					<-large
 				}
 			}
@@ -184,12 +186,14 @@ func (l *Loader) Run(ctx context.Context, in Source) error {
 // dispatchChunks reads chunks and sends them to the workers, until the input ends or the load
 // stops. Before it sends a large chunk, it acquires the semaphore large, which the worker releases.
 func (l *Loader) dispatchChunks(ctx context.Context, in Source, chunks chan<- []*loadItem, large chan<- struct{}) error {
-	batch, coordinators := max(l.Batch, 1), 1
+	coordinators := 1
 	for {
+		batch := l.batchSize(l.Progress())
 		// Read about one batch for each coordinator.
 		items, full, err := l.nextRecords(ctx, in, batch*coordinators, chunkBytes*min(coordinators, maxChunksPerRead))
 		split, found := splitChunk(items, batch, l.coordinator)
-		if coordinators = max(coordinators, found); !full {
+		coordinators = max(coordinators, found)
+		if !full {
 			// Many small batches would cost more than forwarding does.
 			split = appendChunks(nil, items, batch)
 		}
@@ -328,7 +332,8 @@ func (l *Loader) countAttempt(items []*loadItem) (pending []*loadItem) {
 	for _, i := range items {
 		switch {
 		case i.err == nil:
-			if stored++; i.typed != nil {
+			stored++
+			if i.typed != nil {
 				typed++
 			}
 			if i.mayHaveSiblings {
