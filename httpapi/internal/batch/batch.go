@@ -34,8 +34,12 @@ const (
 	batchWindow        = 64
 	batchWindowBytes   = 4 << 20
 	initialResultBytes = 1 << 20
+	// Puts of at most smallLineBytes may fill wideWindow instead, so that more of them share a commit. They do so only while the
+	// node has less than a quarter of the lines in flight that its batches may have.
+	wideWindow     = 256
+	smallLineBytes = 4 << 10
 	// DefaultMaxBatches is the default limit on the batches in flight on one node. At this limit,
-	// batches use half of the coordinator's request slots, and their bodies use at most 256 MiB.
+	// batches use about half of the coordinator's request slots, and their bodies use at most 256 MiB.
 	DefaultMaxBatches = 32
 )
 
@@ -53,6 +57,7 @@ type Group struct {
 	cfg     Config
 	router  *web.Router  // set by RegisterRoutes
 	batches atomic.Int64 // the number of batches in flight
+	unsent  atomic.Int64 // the total length of batch.unsent in those batches
 }
 
 // New returns the group with the batch route.

@@ -65,6 +65,7 @@ func (b *batch) run(c *web.Context, r *http.Request) {
 func (b *batch) releaseOldest() {
 	oldest := b.unsent[0]
 	b.unsent = b.unsent[1:]
+	b.group.unsent.Add(-1)
 	b.group.router.ResponseBudget.Give(oldest.result.Reserved)
 	oldest.line, oldest.result = objects.Line{}, objects.LineResult{}
 }
@@ -93,13 +94,17 @@ func (b *batch) send(c *web.Context, out *bufio.Writer, result *render.Result) (
 
 // mayStartNext parses the next line into b.next, and reports whether the window has room for the line and its probable result.
 func (b *batch) mayStartNext() bool {
-	if b.started == len(b.lines) || len(b.unsent) == batchWindow {
+	if b.started == len(b.lines) || len(b.unsent) == wideWindow {
 		return false
 	}
 	if b.next == nil {
 		line, e := b.parseLine(b.started)
 		returnsValue := line.Action == keyops.Get || line.Action != keyops.Delete && b.template.ReturnBody
 		b.next = &task{line: line, err: e, returnsValue: e == nil && returnsValue}
+	}
+	if len(b.unsent) >= batchWindow {
+		isSmallPut := b.next.line.Action == keyops.Put && !b.next.returnsValue && len(b.lines[b.started]) <= smallLineBytes
+		return isSmallPut && b.group.unsent.Load() < b.group.cfg.MaxBatches*batchWindow/4
 	}
 	return len(b.unsent) == 0 || !b.next.returnsValue || b.pendingValues < batchWindowBytes/cmp.Or(b.recentResultBytes, initialResultBytes)
 }
@@ -110,6 +115,7 @@ func (b *batch) startNext(ctx context.Context) {
 	b.next = nil
 	b.started++
 	b.unsent = append(b.unsent, t)
+	b.group.unsent.Add(1)
 	if t.returnsValue {
 		b.pendingValues++
 	}

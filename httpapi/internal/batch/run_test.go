@@ -60,17 +60,51 @@ func newSlowCoordinator(t *testing.T) (*slowCoordinator, http.Handler) {
 	return s, a
 }
 
+// wideWindow is how many small puts of one batch run at once on a quiet node.
+const wideWindow = 256
+
+func TestOnlySmallPutsOnAQuietNodeGetTheWideWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, a := newSlowCoordinator(t)
+		for _, c := range []struct {
+			query               string
+			batches, valueBytes int
+			want                int64
+		}{
+			{"", 4, 1, 2*wideWindow + 2*BatchWindow},
+			{"", 1, 5000, BatchWindow},
+			{"?returnbody=true", 1, 1, BatchWindow},
+			{"", 1, 1, wideWindow}, // The earlier batches have released their lines.
+		} {
+			var lines []string
+			for i := range wideWindow {
+				lines = append(lines, fmt.Sprintf(`{"op":"put","key":"k%d","value":"%s"}`, i, strings.Repeat("v", c.valueBytes)))
+			}
+			s.maxInFlight.Store(0)
+			var batches sync.WaitGroup
+			for range c.batches {
+				batches.Go(func() { sendBatch(t, a, BatchPath+c.query, lines...) })
+				synctest.Wait()
+			}
+			batches.Wait()
+			if got := s.maxInFlight.Load(); got != c.want {
+				t.Errorf("%+v: %d puts ran at once", c, got)
+			}
+		}
+	})
+}
+
 func TestBatchRunsKeysConcurrentlyAndEachKeyInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, a := newSlowCoordinator(t)
 		var lines, wanted []string
-		for i := range 128 {
+		for i := range 2 * wideWindow {
 			lines = append(lines, fmt.Sprintf(`{"op":"put","key":"k%d","value":"v"}`, i))
 			wanted = append(wanted, fmt.Sprintf("204 k%d", i))
 		}
 		start := time.Now()
 		wantBatch(t, sendBatch(t, a, BatchPath, lines...), wanted...)
-		if took := time.Since(start); took != 2*time.Second || s.maxInFlight.Load() != BatchWindow {
+		if took := time.Since(start); took != 2*time.Second || s.maxInFlight.Load() != wideWindow {
 			t.Errorf("%d lines took %v, with up to %d at once", len(lines), took, s.maxInFlight.Load())
 		}
 
