@@ -137,15 +137,22 @@ func (s *system) takesPartIn(phase string) bool {
 	return true
 }
 
+// grownWriteFactor lengthens the trials that write to large data. A store can postpone its compactions for half a minute, so
+// short trials would miss their cost.
+const grownWriteFactor = 10
+
 // largeDataTrials returns the trials of s for each larger number of keys, in ascending order, so
-// that each key is loaded only once. Writes and quorum reads alternate, and each trial lasts as
-// long as all trials of that operation in a round.
+// that each key is loaded only once. Writes and quorum reads alternate. A trial of reads lasts as long as
+// all such trials in a round, and a trial of writes lasts longer.
 func (p *plan) largeDataTrials(s *system) (all []trial) {
 	for _, keys := range p.largerKeyCounts {
 		for round := range p.rounds {
 			for _, o := range s.ops {
-				if o.name == put || o.name == getQuorum {
-					all = append(all, trial{o, s, phaseGrown, p.trialDuration * time.Duration(p.trials), keys, round, 0})
+				switch duration := p.trialDuration * time.Duration(p.trials); o.name {
+				case put:
+					all = append(all, trial{o, s, phaseGrown, duration * grownWriteFactor, keys, round, 0})
+				case getQuorum:
+					all = append(all, trial{o, s, phaseGrown, duration, keys, round, 0})
 				}
 			}
 		}
