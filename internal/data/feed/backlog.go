@@ -22,9 +22,10 @@ type entry struct {
 	version  uint64 // see storage.LoggedVersion
 	key      string
 
-	due    time.Time // when the key is read even though no majority has logged this version
-	failed bool      // the key could not be read, so it is not read again before due
-	done   bool      // the entry has been sent or skipped
+	votedIn epoch     // the result of admitVotes for the entry's poll
+	due     time.Time // when the key is read even though no majority has logged this version
+	failed  bool      // the key could not be read, so it is not read again before due
+	done    bool      // the entry has been sent or skipped
 }
 
 // queue holds the entries of one member's log that follow the cursor's position.
@@ -32,6 +33,8 @@ type queue struct {
 	entries []entry
 	through uint64 // the log has no other entries of the bucket up to this sequence number
 	closes  bool   // the log ends at through for good
+
+	reachedEndAt time.Time // when the last poll finished, or zero if it did not reach the end of the log
 }
 
 func (q *queue) bytes() (n int) {
@@ -101,6 +104,7 @@ type change struct {
 type loggedVersion struct {
 	member            memberID
 	sequence, version uint64
+	isVote            bool // see votes.go
 	isIncluded        bool // set by the read: the event has this version or a later one
 }
 
@@ -109,25 +113,38 @@ type outcome struct {
 	event    *Event // nil if the key has not been read
 	version  uint64
 	isAgreed bool // a majority of the owners has had exactly this version
+	isLocal  bool // the event is this node's replica, and has needed no quorum read
 	err      error
 }
 
-// countLogged returns how many members that satisfy counts have last logged the given version.
-func (c *change) countLogged(version uint64, counts func(memberID) bool) (n int) {
+// countLogged returns how many of the members' last entries have the given version and satisfy counts.
+func (c *change) countLogged(version uint64, counts func(loggedVersion) bool) (n int) {
 	for _, l := range c.logged {
-		if l.version == version && counts(l.member) {
+		if l.version == version && counts(l) {
 			n++
 		}
 	}
 	return n
 }
 
-func anyMember(memberID) bool { return true }
+func anyEntry(loggedVersion) bool { return true }
+
+func onlyVotes(l loggedVersion) bool { return l.isVote }
+
+// withdrawVote notes that a member has a later entry for the key than the one in c.logged.
+func (c *change) withdrawVote(member memberID) {
+	for i := range c.logged {
+		if c.logged[i].member == member {
+			c.logged[i].isVote = false
+		}
+	}
+}
 
 // backlog holds the entries that a reader has fetched, and decides which of them need an event.
 type backlog struct {
 	queues map[memberID]*queue
 	sent   sentVersions
+	reads  readHistory
 }
 
 // forgetSent makes every entry that the cursor has not passed need a new event. That includes the entries that are done but
@@ -148,6 +165,10 @@ func (b *backlog) selectChanges(now time.Time, majority int) (changes []*change,
 	for member, q := range b.queues {
 		for i := range q.entries {
 			e := &q.entries[i]
+			c := byKey[e.key]
+			if c != nil {
+				c.withdrawVote(member)
+			}
 			if e.done {
 				continue
 			}
@@ -162,17 +183,18 @@ func (b *backlog) selectChanges(now time.Time, majority int) (changes []*change,
 			if !isDue && e.failed {
 				continue
 			}
-			c := byKey[e.key]
 			if c == nil {
 				c = &change{key: e.key, first: e.sequence}
-				byKey[e.key], changes = c, append(changes, c)
+				byKey[e.key] = c
+				changes = append(changes, c)
 			}
 			if last := len(c.logged) - 1; last >= 0 && c.logged[last].member == member {
 				c.logged = c.logged[:last]
 			}
-			c.logged = append(c.logged, loggedVersion{member: member, sequence: e.sequence, version: e.version})
+			isVote := b.reads.isAfterLastRead(e.votedIn, e.key)
+			c.logged = append(c.logged, loggedVersion{member: member, sequence: e.sequence, version: e.version, isVote: isVote})
 			c.first = min(c.first, e.sequence)
-			c.isDue = c.isDue || isDue || c.countLogged(e.version, anyMember) >= majority
+			c.isDue = c.isDue || isDue || c.countLogged(e.version, anyEntry) >= majority
 		}
 	}
 	changes = slices.DeleteFunc(changes, func(c *change) bool { return !c.isDue })
@@ -198,6 +220,9 @@ func (b *backlog) settle(c *cursor, changes []*change, now time.Time) (events []
 		q.advance(c.find(member))
 	}
 	for _, ch := range changes {
+		if ch.event != nil && !ch.isLocal {
+			b.reads.recordRead(ch.key)
+		}
 		if ch.event != nil && !b.sent.has(ch.key, ch.version) {
 			events = append(events, ch.event)
 			b.sent.record(ch.key, ch.version, ch.isAgreed)

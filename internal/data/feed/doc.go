@@ -5,11 +5,12 @@
 //
 // Each member logs which of its records have changed, whatever the cause (see storage/changelog.go). A reader follows the
 // logs of all members, so nothing has to fail over when a member goes down, and a cursor has one position for each member.
-// A log entry only names a key. The event is a quorum read of that key:
+// A log entry has only a key and its version. The event is a quorum read of that key:
 //
 //  1. Hold a key until a majority has logged the same version, for 10 ms at most. This only avoids duplicates.
 //  2. Read the key from a majority of its owners. If the result is not the logged version, merge in the replica of the
-//     member that has logged it, because the majority may not have that write yet.
+//     member that has logged it, because the majority may not have that write yet. The read needs no messages if
+//     a majority has just logged the version in this node's cache, because those entries count as the owners' votes.
 //  3. Send the event. If a majority had exactly this version, skip the further entries with that version.
 //  4. Move a member's position past an entry only when the entry has been sent or skipped.
 //
@@ -44,6 +45,7 @@
 //	cursor.go, losses.go   positions, and the rules for lost logs (pure)
 //	backlog.go             the entries that a reader has fetched, and steps 1, 3 and 4 (pure)
 //	events.go              step 2
+//	votes.go               which entries count as votes (pure)
 //	reader.go              the goroutine that fetches entries and produces groups of events
 //	stream.go              the buffer, and how streams merge
 //	watcher.go, goal.go    one client, and when it has caught up

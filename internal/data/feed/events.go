@@ -70,6 +70,34 @@ type keyReader struct {
 	needsEachZone bool
 }
 
+// readLocalReplicas sets the outcomes of the changes for which a majority of the owners has voted for the version in this
+// node's cache. It returns the changes that need a quorum read, and leaves the last ones out if the group has become too
+// large. It does not use the disk, because only a quorum read can turn to another owner if the disk hangs.
+func (k *keyReader) readLocalReplicas(changes []*change) (remaining []*change) {
+	if k.bucket.Consistent {
+		return changes
+	}
+	for _, c := range changes {
+		key := ring.Key{Type: k.scope.Type, Bucket: k.scope.Bucket, Key: c.key}
+		name := key.Name()
+		partition := k.view.Ring.Partition(name)
+		object, isCached := k.s.cfg.Store.GetCached(storage.Key{Partition: partition, Name: name})
+		version := storage.LoggedVersion(object)
+		if !isCached || k.s.cfg.Replicas.MayHaveLostData(partition) || !k.isLoggedByOwners(key, c, version, onlyVotes) {
+			remaining = append(remaining, c)
+			continue
+		}
+		c.outcome = outcome{event: &Event{Key: c.key, Object: object}, version: version, isAgreed: true, isLocal: true}
+		k.bytes.Add(int64(c.event.bytes()))
+		if k.isGroupFull() {
+			break
+		}
+	}
+	return remaining
+}
+
+func (k *keyReader) isGroupFull() bool { return k.bytes.Load() >= int64(k.maxBytes) }
+
 // readKeys reads the keys of the changes in order, and sets their outcomes. It leaves the last ones unread if the group has
 // become too large, or if a read has timed out, because the next ones would probably take as long.
 func (k *keyReader) readKeys(ctx context.Context, changes []*change) {
@@ -81,7 +109,7 @@ func (k *keyReader) readKeys(ctx context.Context, changes []*change) {
 			if c.outcome = k.readKey(ctx, c); c.event != nil {
 				k.bytes.Add(int64(c.event.bytes()))
 			}
-			if k.bytes.Load() >= int64(k.maxBytes) || time.Now().After(stopAt) {
+			if k.isGroupFull() || time.Now().After(stopAt) {
 				return
 			}
 		}
@@ -118,18 +146,18 @@ func (k *keyReader) readKey(ctx context.Context, c *change) outcome {
 		return outcome{err: err}
 	}
 	version := storage.LoggedVersion(got.Object)
-	return outcome{event: &Event{Key: c.key, Object: got.Object}, version: version, isAgreed: got.Unanimous || k.isLoggedByOwners(key, c, version)}
+	return outcome{event: &Event{Key: c.key, Object: got.Object}, version: version, isAgreed: got.Unanimous || k.isLoggedByOwners(key, c, version, anyEntry)}
 }
 
-// isLoggedByOwners reports whether a majority of the key's owners has logged a version.
-func (k *keyReader) isLoggedByOwners(key ring.Key, c *change, version uint64) bool {
+// isLoggedByOwners reports whether a majority of the key's owners has logged a version, in entries that satisfy counts.
+func (k *keyReader) isLoggedByOwners(key ring.Key, c *change, version uint64, counts func(loggedVersion) bool) bool {
 	r := k.view.Ring
 	if r.Also() != nil {
 		return false
 	}
 	owners := r.Owners(r.Partition(key.Name()), k.bucket.NVal)
-	return c.countLogged(version, func(member memberID) bool {
-		return slices.ContainsFunc(owners, func(m int) bool { return idOf(k.view.UUID(m)) == member })
+	return c.countLogged(version, func(l loggedVersion) bool {
+		return counts(l) && slices.ContainsFunc(owners, func(m int) bool { return idOf(k.view.UUID(m)) == l.member })
 	}) >= k.majority()
 }
 
@@ -147,7 +175,7 @@ func (k *keyReader) readLinearizable(ctx context.Context, key ring.Key, c *chang
 	}
 	// A read does not return the version of a delete. If a majority has logged a delete, the read has included it.
 	for _, l := range c.logged {
-		if l.version&storage.DeletedRegister != 0 && k.isLoggedByOwners(key, c, l.version) {
+		if l.version&storage.DeletedRegister != 0 && k.isLoggedByOwners(key, c, l.version, anyEntry) {
 			return outcome{event: &Event{Key: c.key}, version: l.version, isAgreed: true}
 		}
 	}
@@ -173,7 +201,7 @@ type question struct {
 func (k *keyReader) readChanges(ctx context.Context, changes []*change, uuids map[memberID]string) (failed map[memberID]error) {
 	// A tombstone must not be reaped between the read of a value that it replaces and the read of the tombstone.
 	defer k.s.cfg.Grace.Hold().Release()
-	k.readKeys(ctx, changes)
+	k.readKeys(ctx, k.readLocalReplicas(changes))
 	questions := map[string][]question{} // by UUID
 	var members []string
 	for _, c := range changes {

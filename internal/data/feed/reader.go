@@ -84,6 +84,9 @@ type pollResult struct {
 	request  *pollRequest
 	response pollResponse
 	err      error
+
+	epoch                 epoch // in which the poll started
+	startedAt, finishedAt time.Time
 }
 
 func newReader(s *Service, st *stream, scope props.Scope, prefix string, start *cursor) *reader {
@@ -301,11 +304,13 @@ func (r *reader) startPolls(ctx context.Context, now time.Time) (next time.Time)
 			req := &pollRequest{scope: r.scope, log: p.log, after: q.through, fromEnd: p.unknown, maxBytes: maxPollBytes, wait: m.nextPollWait(now)}
 			pollCtx, cancel := context.WithTimeout(ctx, req.wait+readTimeout)
 			m.request, m.cancel = req, cancel
+			result := pollResult{member: id, request: req, epoch: r.backlog.reads.currentEpoch(), startedAt: now}
 			r.polls.Go(func() {
 				defer cancel()
-				resp, err := r.s.poll(pollCtx, m.uuid, req)
+				result.response, result.err = r.s.poll(pollCtx, m.uuid, req)
+				result.finishedAt = time.Now()
 				select {
-				case r.polled <- pollResult{id, req, resp, err}:
+				case r.polled <- result:
 				case <-ctx.Done():
 				}
 			})
@@ -348,8 +353,10 @@ func (r *reader) applyPoll(result pollResult) {
 	// Without entries, nothing else would move the position.
 	r.isChanged = r.isChanged || isNewLog || m.err != nil || len(resp.entries) == 0 && (resp.through != q.through || resp.closed)
 	due := time.Now().Add(holdTime)
+	votedIn := q.admitVotes(&result)
 	for _, e := range resp.entries {
 		e.due = due
+		e.votedIn = votedIn
 		q.entries = append(q.entries, e)
 	}
 	m.err, q.through, q.closes = nil, resp.through, resp.closed && resp.through == resp.end

@@ -46,7 +46,7 @@ type Replicas interface {
 	IfCurrent(read func() error) error
 	// IsRecovering reports whether any partition is recovering or stale.
 	IsRecovering() bool
-	// MayHaveLostData reports whether a partition is recovering from data loss.
+	// MayHaveLostData reports whether a partition is stale, or is recovering from data loss.
 	MayHaveLostData(partition uint16) bool
 	// ComparedSince returns a time since which anti-entropy has compared every local replica with each other owner, or the
 	// zero time.

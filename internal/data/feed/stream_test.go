@@ -81,6 +81,7 @@ func TestAWatcherThatJoinsGetsTheEventsBehindABlockedEntry(t *testing.T) {
 		first := c.watch("now").follow()
 		start := first.cursor
 		c.failReadsOf("blocked")
+		c.nodes[0].isRecovering.Store(true) // Every event needs a quorum read.
 		c.put("blocked", 1)
 		c.put("later", 1)
 		first.follow().mustHave(versions{"later": 1})
