@@ -54,7 +54,7 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	f.StringVar(&o.cartwheel, "cartwheel", "", "Cartwheel's binary (default: build it from this source)")
 	f.IntVar(&o.clients, "clients", 64, "clients, each with one request outstanding")
 	f.IntVar(&o.keys, "keys", 10_000, "keys, drawn uniformly")
-	grow := f.String("grow", "60000,160000,1000000,1600000", "larger numbers of keys, at which cartwheel, cartwheel-512m and etcd-shared are measured again")
+	grow := f.String("grow", "1000000", "larger numbers of keys, at which cartwheel, cartwheel-512m and etcd-shared are measured again")
 	f.IntVar(&o.valueBytes, "bytes", 1024, "size of a value")
 	f.IntVar(&o.large.Bytes, "large-bytes", 100_000, "size of a value in the trials with large values; 0 skips these trials")
 	f.IntVar(&o.large.Clients, "large-clients", 16, "clients in the trials with large values")
