@@ -34,7 +34,7 @@ type queue struct {
 	through uint64 // the log has no other entries of the bucket up to this sequence number
 	closes  bool   // the log ends at through for good
 
-	reachedEndAt time.Time // when the last poll finished, or zero if it did not reach the end of the log
+	inSyncRing uint64 // the member's ring version if it was in sync and the last poll reached the end of its log, or 0
 }
 
 func (q *queue) bytes() (n int) {

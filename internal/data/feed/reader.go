@@ -84,9 +84,7 @@ type pollResult struct {
 	request  *pollRequest
 	response pollResponse
 	err      error
-
-	epoch                 epoch // in which the poll started
-	startedAt, finishedAt time.Time
+	epoch    epoch // in which the poll started
 }
 
 func newReader(s *Service, st *stream, scope props.Scope, prefix string, start *cursor) *reader {
@@ -304,11 +302,10 @@ func (r *reader) startPolls(ctx context.Context, now time.Time) (next time.Time)
 			req := &pollRequest{scope: r.scope, log: p.log, after: q.through, fromEnd: p.unknown, maxBytes: maxPollBytes, wait: m.nextPollWait(now)}
 			pollCtx, cancel := context.WithTimeout(ctx, req.wait+readTimeout)
 			m.request, m.cancel = req, cancel
-			result := pollResult{member: id, request: req, epoch: r.backlog.reads.currentEpoch(), startedAt: now}
+			result := pollResult{member: id, request: req, epoch: r.backlog.reads.currentEpoch()}
 			r.polls.Go(func() {
 				defer cancel()
 				result.response, result.err = r.s.poll(pollCtx, m.uuid, req)
-				result.finishedAt = time.Now()
 				select {
 				case r.polled <- result:
 				case <-ctx.Done():

@@ -81,14 +81,14 @@ func (s *Service) readLog(req *pollRequest) (resp pollResponse, changed <-chan s
 	// is closed, because anything that it still receives reaches the next owners after they have started to log.
 	resp.closed = v.Self < 0 || v.Ring.Members()[v.Self].Status == ring.StatusLeft
 	resp.refilling, resp.ringVersion = s.isRefilling(), v.Ring.Version()
+	resp.recovering = s.cfg.Replicas.IsRecovering()
+	now := time.Now()
+	resp.now = uint64(now.UnixMicro())
 	if req.withRepair {
-		resp.recovering = s.cfg.Replicas.IsRecovering()
 		// The comparison's time is derived from the monotonic clock, so that it fits the wall clock of this response.
-		now := time.Now()
 		if since := s.cfg.Replicas.ComparedSince(); !since.IsZero() {
 			resp.comparedSince = uint64(now.Add(-now.Sub(since)).UnixMicro())
 		}
-		resp.now = uint64(now.UnixMicro())
 	}
 	scope := logScope.NamePrefix()
 	log, changed, ok := s.cfg.Store.ChangeLog(scope)

@@ -1,19 +1,14 @@
 package feed
 
-import (
-	"hash/fnv"
-	"time"
-)
+import "hash/fnv"
 
 // A quorum read needs the object from one owner, and matching digests from a majority. A log entry has such a digest, so
 // the entry can count as its member's vote, and save a round trip. An entry is a vote under these conditions:
 //
 //   - It was the member's current version: the poll reached the end of the log, and no later entry has the same key.
-//   - It was logged while the reader was following the log. An older entry may be left from a crash, without its change.
+//   - The member was in sync and had the same ring at that poll and the previous one. A recovering member serves no reads,
+//     and the copies that a member receives during a recovery or a membership change may be missing from its log.
 //   - The poll started after the last quorum read of the key, which could otherwise have sent a later version already.
-
-// maxPollGap is the longest pause between two polls during which a member is assumed not to have restarted.
-const maxPollGap = 100 * time.Millisecond
 
 // epoch orders the polls of a reader relative to its quorum reads. The first epoch is 1, and 0 is before all others.
 type epoch uint64
@@ -45,15 +40,17 @@ func (h *readHistory) isAfterLastRead(e epoch, key string) bool { return e > *h.
 // admitVotes returns the epoch in which the entries of a successful poll are votes, or 0 if they are not. It must be called
 // for each such poll, in order.
 func (q *queue) admitVotes(result *pollResult) epoch {
-	wasFollowing := result.startedAt.Before(q.reachedEndAt.Add(maxPollGap))
 	resp := &result.response
-	if resp.through < resp.end {
-		q.reachedEndAt = time.Time{}
+	if resp.through < resp.end || !resp.isInSync() {
+		q.inSyncRing = 0
 		return 0
 	}
-	q.reachedEndAt = result.finishedAt
-	if !wasFollowing || resp.refilling { // A member that is refilling does not log all of its changes.
+	if q.inSyncRing != resp.ringVersion {
+		q.inSyncRing = resp.ringVersion
 		return 0
 	}
 	return result.epoch
 }
+
+// isInSync reports whether the member has said that it is not recovering. A response without a time does not say.
+func (p *pollResponse) isInSync() bool { return p.now != 0 && !p.recovering }

@@ -1,9 +1,6 @@
 package feed
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 func TestVotesSaveTheQuorumRead(t *testing.T) {
 	for _, test := range []struct {
@@ -16,7 +13,7 @@ func TestVotesSaveTheQuorumRead(t *testing.T) {
 		{name: "a majority has the write", writtenAt: []int{0, 2}},
 		{name: "only the local replica has the write", writtenAt: []int{0}, quorumReads: 1},
 		{name: "the local replica is behind", writtenAt: []int{1, 2}, quorumReads: 1},
-		{name: "the local replica is recovering", writtenAt: []int{0, 1}, isRecovering: true, quorumReads: 1},
+		{name: "the local replica is recovering", writtenAt: []int{0, 1, 2}, isRecovering: true, quorumReads: 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			runCluster(t, func(t *testing.T, c *testCluster) {
@@ -33,6 +30,19 @@ func TestVotesSaveTheQuorumRead(t *testing.T) {
 	}
 }
 
+// Member 1 has lost version 2, which member 0 has missed. Both then receive version 1 late.
+func TestARecoveringMemberHasNoVote(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		c.nodes[1].isRecovering.Store(true)
+		c.readFrom(func(string) []int { return []int{0, 2} })
+		w := c.watch("now").follow()
+		c.put("k", 2, 2)
+		w.followFor(2 * pollWait).mustHave(versions{"k": 2})
+		c.put("k", 1, 0, 1)
+		w.follow().mustHave(versions{"k": 2})
+	})
+}
+
 func TestEntriesFromBeforeTheWatchNeedAQuorumRead(t *testing.T) {
 	runCluster(t, func(t *testing.T, c *testCluster) {
 		start := c.cursorOfNow()
@@ -44,26 +54,25 @@ func TestEntriesFromBeforeTheWatchNeedAQuorumRead(t *testing.T) {
 	})
 }
 
-func TestOnlyPollsThatFollowTheEndOfALogHaveVotes(t *testing.T) {
+func TestOnlyPollsThatFollowAMemberInSyncHaveVotes(t *testing.T) {
 	var q queue
-	now := time.Unix(1, 0)
+	inSync := pollResponse{now: 1, ringVersion: 1}
 	for _, step := range []struct {
 		name     string
-		pause    time.Duration
 		response pollResponse
 		want     epoch
 	}{
-		{name: "the first poll"},
-		{name: "the second poll", want: 1},
-		{name: "a poll that stops before the end", response: pollResponse{end: 1}},
-		{name: "the poll for the rest"},
-		{name: "a poll after a short pause", pause: maxPollGap - 1, want: 1},
-		{name: "a poll after a long pause", pause: maxPollGap},
-		{name: "a poll of a refilling member", response: pollResponse{refilling: true}},
+		{"the first poll", inSync, 0},
+		{"the second poll", inSync, 1},
+		{"a poll that stops before the end", pollResponse{now: 1, ringVersion: 1, end: 1}, 0},
+		{"the poll for the rest", inSync, 0},
+		{"a poll of a recovering member", pollResponse{now: 1, ringVersion: 1, recovering: true}, 0},
+		{"the first poll after the recovery", inSync, 0},
+		{"the first poll with a new ring", pollResponse{now: 1, ringVersion: 2}, 0},
+		{"the second poll with that ring", pollResponse{now: 1, ringVersion: 2}, 1},
+		{"a poll of an older release", pollResponse{ringVersion: 2}, 0},
 	} {
-		start := now.Add(step.pause)
-		now = start.Add(pollWait)
-		got := q.admitVotes(&pollResult{response: step.response, epoch: 1, startedAt: start, finishedAt: now})
+		got := q.admitVotes(&pollResult{response: step.response, epoch: 1})
 		if got != step.want {
 			t.Errorf("%s: got the epoch %d, want %d", step.name, got, step.want)
 		}

@@ -78,7 +78,8 @@ type pollResponse struct {
 	refilling      bool   // the member is getting lost writes back, and does not log them
 	ringVersion    uint64
 
-	// These fields are set for withRepair. The times are on the member's clock, in microseconds.
+	// The times are on the member's clock, in microseconds. comparedSince is set only for withRepair. On members of older
+	// releases, that applies to all three fields.
 	recovering         bool
 	now, comparedSince uint64
 
