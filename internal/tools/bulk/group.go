@@ -3,10 +3,15 @@ package bulk
 import (
 	"context"
 	"slices"
+	"time"
 )
 
-// maxGrownBatch is the number of records per request above which a load gets no faster.
-const maxGrownBatch = 500
+const (
+	// maxGrownBatch is the number of records per request above which a load gets no faster.
+	maxGrownBatch = 500
+	// slowChunkTime is the time for one chunk, with its retries, above which the load's earlier rate no longer counts.
+	slowChunkTime = 2 * time.Second
+)
 
 // batchSize returns the number of records for the next requests. Batches grow only so far that the records in flight are
 // one second's work. Under a rate limit, larger batches would make the other workers wait until their retries run out.
@@ -14,6 +19,10 @@ func (l *Loader) batchSize(p LoadProgress) int {
 	size := max(l.Batch, 1)
 	if !l.GrowBatches {
 		return size
+	}
+	if since := l.lastSlowdown.Load(); since != nil {
+		p.Stored -= since.Stored
+		p.Elapsed -= since.Elapsed
 	}
 	perSecond := int(float64(p.Stored) / max(p.Elapsed.Seconds(), 1))
 	return max(size, min(perSecond/l.Clients, maxGrownBatch))

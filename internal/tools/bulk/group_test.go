@@ -140,3 +140,22 @@ func TestBatchesGrowOnlyInAFastLoad(t *testing.T) {
 		t.Errorf("a fixed batch size has changed to %d", got)
 	}
 }
+
+func TestBatchesShrinkWhileTheClusterIsSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sizes []int
+		l := &Loader{Explain: error.Error, Clients: 1, Batch: 100, GrowBatches: true, FromFile: true}
+		l.store = func(_ context.Context, items []*loadItem) {
+			if len(sizes) >= 30 && len(sizes) < 35 {
+				time.Sleep(time.Duration(len(items)) * 20 * time.Millisecond)
+			}
+			sizes = append(sizes, len(items))
+		}
+		if _, err := runLoader(t, t.Context(), l, 25_000); err != nil {
+			t.Fatal(err)
+		}
+		if before, during, after := sizes[29], sizes[33], sizes[len(sizes)-2]; before != 500 || during != 100 || after != 500 {
+			t.Errorf("the batch sizes before, during and after the slowdown are %d, %d and %d, want 500, 100 and 500", before, during, after)
+		}
+	})
+}

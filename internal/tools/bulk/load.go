@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -115,6 +116,8 @@ type Loader struct {
 	// keyQueue orders the records of each key if Replace is set or if they have a data type. A chunk
 	// has at most one such record. Other records are stored in any order.
 	keyQueue *keyQueue
+	// lastSlowdown is the progress after the last chunk that took more than slowChunkTime, or nil.
+	lastSlowdown atomic.Pointer[LoadProgress]
 
 	mu         sync.Mutex
 	started    time.Time
@@ -284,6 +287,9 @@ func (l *Loader) storeChunk(ctx context.Context, items []*loadItem) {
 		if ctx.Err() == nil {
 			l.stopIfStalled(start, i.err)
 		}
+	}
+	if time.Since(start) > slowChunkTime {
+		l.lastSlowdown.Store(new(l.Progress()))
 	}
 }
 
