@@ -11,18 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
-
 	"cartwheel/client"
-	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/tools/recordfile"
-)
-
-// These constants configure the exponential backoff between retries.
-const (
-	initialBackoff = 100 * time.Millisecond
-	maxBackoff     = 5 * time.Second
-	backoffJitter  = 0.5
 )
 
 // maxSiblingChecks is the number of keys that a load checks for siblings at the end.
@@ -293,43 +283,6 @@ func (l *Loader) storeChunk(ctx context.Context, items []*loadItem) {
 	}
 }
 
-// storeWithRetries stores items, and retries transient errors for up to RetryFor. It counts the
-// items that are stored or fail permanently, and returns those that still have a transient error at
-// the end.
-func (l *Loader) storeWithRetries(ctx context.Context, items []*loadItem) (pending []*loadItem) {
-	delays := timeutil.NewBackoff(initialBackoff, maxBackoff, backoffJitter)
-	pending = items
-	retrying := false
-	defer func() {
-		if retrying {
-			l.updateRetrying(-1, nil)
-		}
-	}()
-	_, _ = backoff.Retry(ctx, func() (struct{}, error) { // each item has its own error
-		l.store(ctx, pending)
-		if pending = l.countAttempt(pending); len(pending) == 0 {
-			return struct{}{}, nil
-		}
-		last := pending[0].err
-		switch {
-		case l.RetryFor == 0:
-			return struct{}{}, backoff.Permanent(last)
-		case retrying:
-			l.updateRetrying(0, last)
-		default:
-			retrying = true
-			l.updateRetrying(1, last)
-		}
-		if wait := retryAfter(last); wait > 0 {
-			// Wait as long as the server requests. Add half of the randomized backoff, so that the
-			// workers do not all retry at once.
-			return struct{}{}, &backoff.RetryAfterError{Duration: wait + delays.NextBackOff()/2}
-		}
-		return struct{}{}, last
-	}, backoff.WithBackOff(delays), backoff.WithMaxElapsedTime(l.RetryFor))
-	return pending
-}
-
 // countAttempt counts the items that an attempt has stored or that have failed permanently, and
 // returns the items with a transient error. A failure may stop the load; see recordFailure. Keys
 // that may have siblings are remembered for [Loader.Siblings].
@@ -361,45 +314,6 @@ func (l *Loader) countAttempt(items []*loadItem) (pending []*loadItem) {
 		l.lastStored = time.Now()
 	}
 	return pending
-}
-
-// updateRetrying adds delta to the number of chunks that are being retried. If err is not nil,
-// Progress reports it as the reason.
-func (l *Loader) updateRetrying(delta int, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.retrying += delta
-	if err != nil {
-		l.lastError = err
-	}
-}
-
-// retryAfter returns the delay that a node requested in its error response, or 0.
-func retryAfter(err error) time.Duration {
-	if q, ok := errors.AsType[*client.QuorumError](err); ok {
-		return q.RetryAfter
-	}
-	if s, ok := errors.AsType[*client.StatusError](err); ok {
-		return s.RetryAfter
-	}
-	return 0
-}
-
-// isTransient reports whether a retry of the failed request may succeed.
-func isTransient(err error) bool {
-	if client.Denied(err) {
-		return false
-	}
-	if _, ok := errors.AsType[*client.QuorumError](err); ok {
-		return true
-	}
-	if _, ok := errors.AsType[*client.IndeterminateError](err); ok {
-		return true
-	}
-	if s, ok := errors.AsType[*client.StatusError](err); ok {
-		return s.Status >= 500 || errors.Is(s, client.ErrRateLimited)
-	}
-	return errors.Is(err, client.ErrUnreachable)
 }
 
 // recordFailure counts a record that could not be stored. It stops the load if access was denied or
