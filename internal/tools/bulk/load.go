@@ -272,10 +272,11 @@ func (l *Loader) storeChunk(ctx context.Context, items []*loadItem) {
 		}
 	}
 	start := time.Now()
-	for _, i := range l.storeWithRetries(ctx, items) {
+	pending, lastRound := l.storeInRounds(ctx, items)
+	for _, i := range pending {
 		l.recordFailure(i.position, i.key, i.err)
 		if ctx.Err() == nil {
-			l.stopIfStalled(start, i.err)
+			l.stopIfStalled(lastRound, i.err)
 		}
 	}
 	if time.Since(start) > slowChunkTime {

@@ -118,6 +118,38 @@ func TestLoaderContinuesWhileRecordsAreStored(t *testing.T) {
 	})
 }
 
+// One worker keeps the node busy for six times RetryFor, and the other worker gets an error for that long.
+func TestWorkersDoNotMakeEachOtherFail(t *testing.T) {
+	for name, test := range map[string]struct {
+		err        error
+		mustFinish bool
+	}{
+		"no batch slot": {&client.QuorumError{RetryAfter: time.Second}, true},
+		"rate limit":    {&client.StatusError{Status: 429, RetryAfter: time.Second}, true},
+		"missed quorum": {&client.QuorumError{RetryAfter: time.Second, Requirement: "PW"}, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var slot sync.Mutex
+			l := &Loader{Explain: error.Error, Clients: 2, RetryFor: 10 * time.Second, store: fakeStore(func(string) error {
+				if !slot.TryLock() {
+					return test.err
+				}
+				defer slot.Unlock()
+				time.Sleep(time.Second)
+				return nil
+			})}
+			if p, err := runLoader(t, t.Context(), l, 60); err != nil || (p.Stored == 60) != test.mustFinish {
+				t.Errorf("%s: %d records were stored and %d failed, with the error %v", name, p.Stored, p.Failed, err)
+			}
+
+			l = &Loader{Explain: error.Error, Clients: 2, RetryFor: 10 * time.Second, store: fakeStore(func(string) error { return test.err })}
+			if _, err := runLoader(t, t.Context(), l, 60); err == nil {
+				t.Errorf("%s: a load that can store nothing has not stopped", name)
+			}
+		})
+	}
+}
+
 func TestLoaderHonorsRetryAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tries := 0

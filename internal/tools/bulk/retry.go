@@ -18,6 +18,37 @@ const (
 	backoffJitter  = 0.5
 )
 
+// storeInRounds repeats storeWithRetries while the items are refused and other records are stored. The other workers then
+// use up the node's batch slots or the rate limit, and a worker that backs off can lose to them for any length of time. It
+// returns the items that still have a transient error, and the start of the last round.
+func (l *Loader) storeInRounds(ctx context.Context, items []*loadItem) (pending []*loadItem, start time.Time) {
+	for {
+		start = time.Now()
+		items = l.storeWithRetries(ctx, items)
+		mayRetry := len(items) > 0 && l.RetryFor > 0 && ctx.Err() == nil
+		if !mayRetry || !isRefusal(items[0].err) || !l.hasStoredSince(start) {
+			return items, start
+		}
+	}
+}
+
+func (l *Loader) hasStoredSince(t time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lastStored.After(t)
+}
+
+// isRefusal reports whether a node has asked for a later retry without having tried to reach the key's replicas.
+func isRefusal(err error) bool {
+	if _, ok := errors.AsType[*client.IndeterminateError](err); ok {
+		return false
+	}
+	if q, ok := errors.AsType[*client.QuorumError](err); ok {
+		return q.RetryAfter > 0 && q.Requirement == "" && q.Receipt.N == 0 && !q.NotApplied
+	}
+	return errors.Is(err, client.ErrRateLimited)
+}
+
 // storeWithRetries stores items, and retries transient errors for up to RetryFor. It counts the
 // items that are stored or fail permanently, and returns those that still have a transient error at
 // the end.
