@@ -2,6 +2,7 @@ package batch
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -46,10 +47,10 @@ func (d *lineDecoder) decodeFields(line []byte) (f lineFields, err error) {
 		}
 		err = errors.New("unexpected data after the JSON object; each line must contain exactly one object")
 	}
-	switch text := jsontext.Value(line); {
+	switch {
 	case !utf8.Valid(line):
 		return lineFields{}, errors.New(`the line is not valid UTF-8; send binary values in the field "base64"`)
-	case !text.IsValid(allowDuplicates) && text.IsValid(allowDuplicates, jsontext.AllowInvalidUTF8(true)):
+	case err == errSyntax && json.Valid(line): // In valid UTF-8, the two packages disagree only about unpaired surrogates.
 		return lineFields{}, errors.New(`the line contains an unpaired surrogate in a \u escape; send binary values in the field "base64"`)
 	}
 	return f, err

@@ -2,11 +2,32 @@ package batch
 
 import (
 	"encoding/json"
+	"runtime"
 	"strings"
 	"testing"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"cartwheel/internal/data/keyops"
 )
+
+// Each syntax error of jsontext copies the names of all enclosing objects, which takes many times their size in memory.
+func TestInvalidLineCausesOnlyOneSyntaxError(t *testing.T) {
+	line := []byte(`{"update":` + strings.Repeat(`{"`+strings.Repeat("~", 1000)+`":`, 200))
+	allocatedBy := func(work func()) uint64 {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		work()
+		runtime.ReadMemStats(&after)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	var err error
+	oneError := allocatedBy(func() { jsontext.Value(line).IsValid(allowDuplicates) })
+	allocated := allocatedBy(func() { _, err = new(lineDecoder).decodeLine(line) })
+	if err != errSyntax || allocated > oneError*3/2 {
+		t.Errorf("the error %v took %d bytes, and one syntax error takes %d", err, allocated, oneError)
+	}
+}
 
 func FuzzParseBatchLine(f *testing.F) {
 	for _, seed := range []string{`{"op":"put","key":"k","value":"v","meta":{"a":"b"},"indexes":{"a_int":[1,"2"]}}`, `{"op":"get","key":"\ud83d\ude00"}`, `{"op":"put","key":"k","base64":"/w=="}`, `{"key":1}`, "{", `{"a":"\ud800"}`} {
