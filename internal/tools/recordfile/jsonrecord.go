@@ -61,7 +61,7 @@ func (o *Options) parseObject(text []byte) (rec Record, err error) {
 	if len(text) == 0 || text[0] != '{' { // an array, or part of a multi-line object
 		return rec, errNoObject
 	}
-	if !jsontext.Value(text).IsValid(lenientJSON...) {
+	if !isValidJSON(text) {
 		return rec, explainSyntaxError(text)
 	}
 	if o.From != "" {

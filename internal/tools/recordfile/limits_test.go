@@ -165,14 +165,18 @@ func TestErrorsNameTheExceededLimit(t *testing.T) {
 	}
 }
 
-func TestRowOfCommasNeedsLittleMemory(t *testing.T) {
-	in := "key,value\n" + strings.Repeat(",", 4<<20)
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	_, _, _, _ = readAll(strings.NewReader(in), recordfile.Options{})
-	runtime.ReadMemStats(&after)
-	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 8*uint64(len(in)) {
-		t.Errorf("allocated %d bytes for an input of %d", allocated, len(in))
+func TestInvalidRecordNeedsLittleMemory(t *testing.T) {
+	for name, in := range map[string]string{
+		"a row of commas":  "key,value\n" + strings.Repeat(",", 4<<20),
+		"unclosed objects": `{"key":"k","value":1}` + "\n" + strings.Repeat(`{"`+strings.Repeat("~", 4<<10)+`":`, 500),
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, _, _, _ = readAll(strings.NewReader(in), recordfile.Options{})
+		runtime.ReadMemStats(&after)
+		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 8*uint64(len(in)) {
+			t.Errorf("%s: allocated %d bytes for an input of %d", name, allocated, len(in))
+		}
 	}
 }
 

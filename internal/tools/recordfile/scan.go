@@ -64,6 +64,16 @@ func eachField(text []byte, f func(name string, raw []byte) error) error {
 // keeps the escapes of strings as they are.
 var lenientJSON = []jsontext.Options{jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true), jsontext.PreserveRawStrings(true)}
 
+// isValidJSON reports whether text is one JSON value. jsontext is faster than encoding/json, but its syntax errors copy the
+// names of all enclosing objects, which can take 30 times the size of the text. It therefore checks only short texts.
+func isValidJSON(text []byte) bool {
+	const maxShortBytes = 1 << 20
+	if len(text) > maxShortBytes {
+		return json.Valid(text)
+	}
+	return jsontext.Value(text).IsValid(lenientJSON...)
+}
+
 // eachElement calls f with the text of each element of a valid JSON array, until f returns an error. For an object, the
 // elements are its names and values in turn.
 func eachElement(text []byte, f func(raw []byte) error) error {
