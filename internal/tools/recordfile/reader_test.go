@@ -233,6 +233,7 @@ func TestInvalidRecordsAreSkipped(t *testing.T) {
 		{"key,value\na,5\" pipe\nb,1\n", "b", []string{`line 2: column "value" contains a " but is not quoted`}, ""},
 		{"key,value\na,\"x\"y\nb,1\n", "b", []string{`line 2: column "value" has text after its closing quote`}, ""},
 		{"key,value\na,\"ë\xff\nc,d\n\"\nb,1\n", "b", []string{`lines 2 to 4: column "value": the text is not valid UTF-8`}, ""},
+		{"key,value\nb,ë\na\xc3,\xa9\n", "b", []string{`line 3: column "key": the text is not valid UTF-8`}, ""},
 		{"key,value\na\nb,1,2\n,3\nc,4\n", "c", []string{"line 2: the row has fewer fields", "line 3: the row has more fields than the header has columns; put quotes around any field that contains a comma", `line 4: the key (column "key") is empty`}, ""},
 		{"key,value\na,1\nb,\"x\nc,2\n", "a", nil, `the quoted field on line 3, column "value", is not closed`},
 		{"key,value_base64\na,?\n", "", []string{`"value_base64" is not valid base64`}, ""},

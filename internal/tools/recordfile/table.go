@@ -110,21 +110,21 @@ func (t *tableParser) readRow() (at Position, recordErr, err error) {
 	if t.lines.number > at.Line {
 		at.LastLine = t.lines.number
 	}
-	if recordErr == nil && checkText(t.row, t.transcoded) != nil {
-		recordErr = t.invalidTextError()
+	if recordErr == nil {
+		recordErr = t.checkCells()
 	}
 	return at, recordErr, nil
 }
 
-// invalidTextError returns the error of checkText for the current row, with the name of the first
-// invalid cell.
-func (t *tableParser) invalidTextError() error {
+// checkCells returns the error of checkText for the first invalid cell of the current row. Checking t.row as a whole would
+// not be enough, because the invalid bytes of two adjacent cells can form a valid character.
+func (t *tableParser) checkCells() error {
 	for i := range t.ends {
 		if err := checkText(t.cell(i), t.transcoded); err != nil {
 			return fmt.Errorf("%s: %w", t.columnLabel(i), err)
 		}
 	}
-	return checkText(t.row, t.transcoded)
+	return nil
 }
 
 // readUnquotedCell appends an unquoted cell to t.row. It returns the rest of the line after the
