@@ -21,7 +21,8 @@
 //
 // Batches of 100 reads or writes follow, as a pipeline in Redis and as a transaction in etcd. They alternate
 // with single requests, with which the report compares their CPU time per key. With --batches, only
-// this part runs, in about a minute. A round ends with writes of large values.
+// this part runs, in about a minute. Redis's MSET and MGET are faster than its pipelines, but are not measured.
+// A round ends with writes of large values.
 //
 // With --feed, the command instead compares Cartwheel's change feed with etcd's watch: the cost to
 // writers, the time from a write to its event, the events that many watchers receive, and the CPU time
