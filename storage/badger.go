@@ -29,7 +29,7 @@ const (
 	memTableJitterDivisor = 2
 	// A compaction starts when level 0 has level0Tables tables, each of which is a flushed
 	// memtable. At level0Stall tables, flushes stop until the compaction has finished. The numbers
-	// are high so that a compaction brings in about as much data as the base level holds, because
+	// are high so that a compaction brings in half as much data as the base level holds, because
 	// rewriting tables costs more than all the other work of a write. Each table adds 0.1 us to a
 	// read, for its bloom filter.
 	level0Tables = 20
@@ -46,10 +46,7 @@ const (
 
 	levelMultiplier = 10
 	tableMultiplier = 2
-	// These are the minimum sizes of a table and of the base level. They apply when memtables are
-	// small.
-	minTableBytes = 2 * mib
-	minLevelBytes = 10 * mib
+	minTableBytes   = 2 * mib // applies when memtables are small
 
 	// badgerTxnPercent is Badger's limit on the size of a transaction, as a percentage of a
 	// memtable.
@@ -94,10 +91,10 @@ func newLimits(memTableBytes int64) limits {
 // and more disk space during compactions.
 func tableBytes(memTableBytes int64) int64 { return max(minTableBytes, memTableBytes/2) }
 
-// levelBytes returns the target size of the base level, into which level 0 is compacted. It is
-// about the size of one level 0 compaction, so half of that compaction's output is new data. A
-// smaller base level would add another level below, and each level rewrites all data once.
-func levelBytes(memTableBytes int64) int64 { return max(minLevelBytes, memTableBytes*16) }
+// levelBytes returns the target size of the base level, into which level 0 is compacted. It is about twice the size of a full
+// level 0. With a smaller base level, each table that leaves it would overlap more tables below, which must all be rewritten.
+// A larger one gains little, and needs a larger free-space reserve (docs/decisions/0044).
+func levelBytes(memTableBytes int64) int64 { return memTableBytes * 48 }
 
 // jitteredMemTableSize returns memTableBytes plus up to 50%, chosen by a hash of the owning node's
 // name, so that replicas flush at different times. If owner is empty, it returns memTableBytes.

@@ -45,7 +45,7 @@ type bareDB struct {
 
 func openBareDB(t testing.TB, cfg Config, change func(*badger.Options)) *bareDB {
 	cfg.Durability = OS
-	db := &bareDB{t: t, options: badgerOptions(cfg.WithDefaults(), nil)}
+	db := &bareDB{t: t, options: badgerOptions(cfg.WithDefaults(), nil).WithBaseLevelSize(smallBaseLevel)}
 	db.reopen(change)
 	t.Cleanup(func() { db.must(db.Close()) })
 	return db

@@ -130,7 +130,7 @@ func TestReserveGrowsWithTheDatabase(t *testing.T) {
 	cases := []struct{ tables, least, most int64 }{
 		{0, 70 * mib, 80 * mib},           // five tables of 15 MiB and a transaction
 		{100 * mib, 170 * mib, 180 * mib}, // and one copy of a small database
-		{10 << 30, 700 * mib, 2 << 30},    // parts of a large one
+		{10 << 30, 2 << 30, 2300 * mib},   // parts of a large one
 		{1 << 40, 2 << 30, 20 << 30},      // tables double with each level
 	}
 	for _, c := range cases {

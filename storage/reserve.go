@@ -98,7 +98,8 @@ func reserveFor(data, memTable int64) int64 {
 // compactionHeadroom returns the minimum free space with which the store can still reclaim space,
 // by running one compaction at a time.
 func compactionHeadroom(data, memTable int64) int64 {
-	return minimumSpace(memTable) + min(data, largestCompactions(data, memTable)/compactors)
+	intoBaseLevel := level0Stall*tableSpace(memTable) + levelBytes(memTable)
+	return minimumSpace(memTable) + min(data, max(intoBaseLevel, largestCompactions(data, memTable)/compactors))
 }
 
 // minFreeFor returns the free space that must remain after an operation of the class.

@@ -146,6 +146,17 @@ func TestEachClassHasItsOwnPartOfTheReserve(t *testing.T) {
 	}
 }
 
+func TestDeletesLeaveRoomToCompactAFullLevel0(t *testing.T) {
+	o := badgerOptions(Config{}.WithDefaults(), nil)
+	input := int64(o.NumLevelZeroTablesStall)*tableSpace(o.MemTableSize) + o.BaseLevelSize
+	for data := input; data < 1<<44; data *= 2 {
+		d := diskState{free: minFreeFor(classDrop, data, o.MemTableSize), data: data, memTable: o.MemTableSize}
+		if d.spareBytes() < input {
+			t.Errorf("%s of data: a compaction of %s has only %s", megabytes(data), megabytes(input), megabytes(d.spareBytes()))
+		}
+	}
+}
+
 func TestReadOnlyModeFollowsTheFreeSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFakeDisk(t, 1<<40)

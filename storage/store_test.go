@@ -31,8 +31,19 @@ func mustOpen(t testing.TB, cfg Config) *Store {
 	return mustOpenHooked(t, cfg, defaultHooks())
 }
 
+// smallBaseLevel lets the tests with the smallest memtables fill several levels with little data.
+const smallBaseLevel = 16 * mib
+
 func mustOpenHooked(t testing.TB, cfg Config, h hooks) *Store {
 	t.Helper()
+	if adjust := h.options; cfg.MemTableBytes == minMemTableBytes {
+		h.options = func(o *badger.Options) {
+			o.BaseLevelSize = smallBaseLevel
+			if adjust != nil {
+				adjust(o)
+			}
+		}
+	}
 	// Between fork and exec, another test's child process holds the lock of a directory that was
 	// just closed.
 	syscall.ForkLock.RLock()

@@ -90,7 +90,7 @@ func BareOptions(dir string) badger.Options {
 	o.NumLevelZeroTablesStall = 40
 	o.NumCompactors = 2
 	o.BaseTableSize = 4 * mib
-	o.BaseLevelSize = 128 * mib
+	o.BaseLevelSize = 384 * mib
 	o.LevelSizeMultiplier = 10
 	o.TableSizeMultiplier = 2
 	o.MaxLevels = 7
