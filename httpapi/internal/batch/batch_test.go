@@ -171,7 +171,7 @@ func TestBatchRejectsInvalidLines(t *testing.T) {
 		{`[]`, `400  ! the line is not a JSON object`},
 		{`{"op":"get","key":"k"`, `400 k ! the line is not a complete, valid JSON object`},
 		{`{"op":"put","key":"k","value":"v`, `400 k ! the line is not a complete, valid JSON object`},
-		{`{"op":"get","key":"k"} {}`, `400 k ! unexpected data after the JSON object; each line must contain exactly one object`},
+		{`{"op":"get","key":"k"} {}`, `400 k ! unexpected data after the JSON object; each line must contain exactly one object (with curl, use --data-binary)`},
 		{`{"op":"get"}`, `400  ! the line has no "key"`},
 		{`{"op":"get","key":""}`, `400  ! the line has no "key"`},
 		{`{"key":"k"}`, `400 k ! the line has no "op": use get, put, delete or update`},

@@ -45,7 +45,7 @@ func (d *lineDecoder) decodeFields(line []byte) (f lineFields, err error) {
 		if _, err := d.json.ReadToken(); err == io.EOF {
 			return f, nil
 		}
-		err = errors.New("unexpected data after the JSON object; each line must contain exactly one object")
+		err = errors.New("unexpected data after the JSON object; each line must contain exactly one object (with curl, use --data-binary)")
 	}
 	switch {
 	case !utf8.Valid(line):

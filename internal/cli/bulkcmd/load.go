@@ -136,7 +136,7 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.IntVar(&l.Clients, "clients", defaultClients, "number of concurrent requests; --replace raises the default to 32")
-	f.IntVar(&l.Batch, "batch", defaultBatch, "number of records per request; the default grows up to 500 if the load is fast")
+	f.IntVar(&l.Batch, "batch", defaultBatch, "number of records per request, at most 1000; the default grows up to 500 if the load is fast")
 	f.StringVar(&format.Key, "key", "", "column, field or JSON Pointer of the key, or several with commas (default: key, or _id with --from)")
 	f.StringVar(&format.Value, "value", "", "column or field that contains the value; other columns are ignored (default: value)")
 	f.BoolVar(&format.Columns, "columns", false, "store all columns except the key as one JSON object")
@@ -224,7 +224,7 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name str
 	}
 	switch {
 	case cmd.Context().Err() != nil:
-		return fmt.Errorf("interrupted after %v", s.Last)
+		return fmt.Errorf("interrupted after %v; earlier records may be missing too, so load the whole input again with --replace", s.Last)
 	case err != nil && s.Last == recordfile.Position{}:
 		return fmt.Errorf("%s: %w", name, err)
 	case err != nil:
