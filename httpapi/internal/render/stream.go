@@ -107,8 +107,12 @@ func (e *Encoder) AppendMembers(dst []byte, r *Result, spill func([]byte) []byte
 		_ = out.Flush() // A spillWriter never fails.
 		return w.buffer
 	}
-	line := e.Encode(r)
-	return append(dst, line[len("{"):len(line)-len("}\n")]...)
+	e.encode(r)
+	dst = append(dst, e.line.Bytes()[len("{"):e.line.Len()-len("}\n")]...)
+	if r.typedJSON != nil {
+		dst = append(append(dst, ','), r.typedJSON...)
+	}
+	return dst
 }
 
 // Encode returns the result as one line of JSON, which is valid until the next use of e. A result with streamed values
