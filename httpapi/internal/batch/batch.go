@@ -34,8 +34,8 @@ const (
 	batchWindow        = 64
 	batchWindowBytes   = 4 << 20
 	initialResultBytes = 1 << 20
-	// Puts of at most smallLineBytes may fill wideWindow instead, so that more of them share a commit. They do so only while the
-	// node has less than a quarter of the lines in flight that its batches may have.
+	// wideWindow replaces batchWindow for puts of at most smallLineBytes, so that more of them share a commit. It applies only
+	// while all batches together have fewer than MaxBatches*batchWindow/4 lines in flight.
 	wideWindow     = 256
 	smallLineBytes = 4 << 10
 	// DefaultMaxBatches is the default limit on the batches in flight on one node. At this limit,

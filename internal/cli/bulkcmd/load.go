@@ -224,7 +224,8 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name str
 	}
 	switch {
 	case cmd.Context().Err() != nil:
-		return fmt.Errorf("interrupted after %v; earlier records may be missing too, so load the whole input again with --replace", s.Last)
+		return fmt.Errorf("interrupted after %v; earlier records may be missing too, so load the whole input again "+
+			"with --replace, which overwrites existing values", s.Last)
 	case err != nil && s.Last == recordfile.Position{}:
 		return fmt.Errorf("%s: %w", name, err)
 	case err != nil:

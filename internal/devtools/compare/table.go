@@ -91,7 +91,7 @@ func (r *Report) renderMarkdown() []byte {
 	for _, phase := range []struct{ name, title string }{
 		{phaseMax, "Highest rate: closed loop, one request outstanding per client"},
 		{phaseTail, "Tail: open loop at half of each system's own highest rate, latency from the intended start"},
-		{phaseBatch, fmt.Sprintf("Batches: %d clients with %d keys per request, beside %d clients with single requests; latency per request",
+		{phaseBatch, fmt.Sprintf("Batches: %d clients with %d keys per request, compared with %d clients with single requests; latency per request",
 			r.Batches.Clients, r.Batches.Keys, r.Load.Clients)},
 		{phaseLarge, fmt.Sprintf("Large values: closed loop with %d clients and values of %d bytes", r.Large.Clients, r.Large.Bytes)},
 		{phaseGrown, "More data: closed loop; one system after the other, loaded once and measured several times in a row"},
