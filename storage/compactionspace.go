@@ -17,16 +17,16 @@ import (
 type compactionSpace struct {
 	admitMu  sync.Mutex   // held during admission, so that two compactions do not count on the same space
 	reserved atomic.Int64 // bytes that the compactions may still write
-	written  atomic.Int64 // bytes that the compactions have written
+	written  atomic.Int64 // bytes that the compactions have written, minus those that they have deleted
 	vetoed   atomic.Bool  // whether a compaction was rejected for lack of space since this flag was cleared
 }
 
 // startCompaction admits a compaction if the disk has room for a copy of its input bytes, and
-// reserves that space. Badger calls wrote with the size of each new table, possibly from several
-// goroutines, and then calls done once, which releases the space. If ok is false, the compaction is
-// vetoed, and Badger offers it again 20 times a second. If the free space cannot be measured, the
-// store fails.
-func (s *Store) startCompaction(input int64) (wrote func(int64), done func(), ok bool) {
+// reserves that space. Badger calls grew with the size of each new table, possibly from several
+// goroutines, and then with the negative size of each table that it is about to delete. Finally it calls
+// done, which releases the space. If ok is false, the compaction is vetoed, and Badger offers it again
+// 20 times a second. If the free space cannot be measured, the store fails.
+func (s *Store) startCompaction(input int64) (grew func(int64), done func(), ok bool) {
 	c := &s.compactions
 	c.admitMu.Lock()
 	defer c.admitMu.Unlock()
@@ -40,17 +40,17 @@ func (s *Store) startCompaction(input int64) (wrote func(int64), done func(), ok
 		return nil, nil, false
 	}
 	c.reserved.Add(input)
-	var output atomic.Int64
-	wrote = func(n int64) {
-		output.Add(n)
+	var growth atomic.Int64
+	grew = func(n int64) {
+		growth.Add(n)
 		c.written.Add(n)
 		c.reserved.Add(-n)
 	}
 	done = func() {
-		c.written.Add(-output.Load())
-		c.reserved.Add(output.Load() - input)
+		c.written.Add(-growth.Load())
+		c.reserved.Add(growth.Load() - input)
 	}
-	return wrote, done, true
+	return grew, done, true
 }
 
 // isDiskFullError reports whether badgerErr only means that another program has filled the disk
@@ -72,7 +72,7 @@ const maxOverlap = 12
 
 // splitWideTables rewrites the tables that span too much of the level below. Scattered deletes make such tables:
 // compacting a single one may rewrite the whole next level, for which a full disk has no room. Rewriting a table
-// in place needs room only for that table, and Badger cuts the output into narrow tables.
+// in place needs room only for that table, and Badger cuts the growth into narrow tables.
 func (s *Store) splitWideTables(db patchedDB) {
 	for _, t := range wideTables(s.db.Tables()) {
 		// If the table is busy or does not fit either, the next vetoed compaction triggers another

@@ -188,7 +188,7 @@ func (b badgerEvents) CorruptBlock(table uint64, block int, from, to []byte, cau
 
 // StartCompaction reserves disk space for a compaction of input bytes, or vetoes the compaction
 // (see Store.startCompaction).
-func (b badgerEvents) StartCompaction(input int64) (wrote func(int64), done func(), ok bool) {
+func (b badgerEvents) StartCompaction(input int64) (grew func(int64), done func(), ok bool) {
 	return b.s.startCompaction(input)
 }
 

@@ -122,8 +122,7 @@ func minFreeFor(class writeClass, data, memTable int64) int64 {
 type diskState struct {
 	free int64 // as the file system reports it
 	data int64 // size of the tables and memtables
-	// Running compactions have written compacted bytes so far, and may write up to reserved bytes
-	// more.
+	// Running compactions have added compacted bytes to the disk so far, and may add up to reserved bytes more.
 	compacted, reserved int64
 
 	memTable int64 // Config.MemTableBytes

@@ -21,6 +21,8 @@ const (
 	fileCreationSpace = 512 << 10
 	// spaceRetryInterval is how often a transaction that waits for disk space checks again.
 	spaceRetryInterval = 100 * time.Millisecond
+	// measureAttempts limits how often the disk is measured if a compaction changes it during each measurement.
+	measureAttempts = 3
 )
 
 // LowOnSpace returns an error that wraps ErrNoSpace while the store is in read-only mode for lack of disk
@@ -36,25 +38,25 @@ func (s *Store) LowOnSpace() error {
 // measureDisk returns the current free space and database size. After an error, all fields of d
 // except free are still valid.
 func (s *Store) measureDisk() (d diskState, err error) {
-	d = diskState{
-		// Measuring the database costs more than a transaction, so measureTables runs only once a
-		// second. Add the bytes that were written since then.
-		data:      s.unmeasuredBytes.Load() + s.unflushedBytes.Load() + s.tableBytes.Load(),
-		compacted: s.compactions.written.Load(), reserved: s.compactions.reserved.Load(),
-		memTable: s.cfg.MemTableBytes, minFree: s.cfg.MinFreeBytes,
-	}
-	if d.free, err = s.hooks.free(s.cfg.Dir); err != nil {
-		return d, fmt.Errorf("check the free space of %s: %w", s.cfg.Dir, err)
+	d = diskState{memTable: s.cfg.MemTableBytes, minFree: s.cfg.MinFreeBytes}
+	for range measureAttempts {
+		d.data, d.compacted, d.reserved = s.dataBytes.Load(), s.compactions.written.Load(), s.compactions.reserved.Load()
+		if d.free, err = s.hooks.free(s.cfg.Dir); err != nil {
+			return d, fmt.Errorf("check the free space of %s: %w", s.cfg.Dir, err)
+		}
+		if d.compacted == s.compactions.written.Load() {
+			break
+		}
 	}
 	return d, nil
 }
 
-// measureTables updates the store's cached sizes of Badger's memtables and tables. The database
-// must be open.
+// measureTables updates the store's cached sizes of Badger's memtables and tables. This costs more than a
+// transaction, so it runs only once a second. The database must be open.
 func (s *Store) measureTables() {
-	// Data moves from commits to memtables to tables. Reading in the same order may count some data twice,
+	// Data moves from commits to memtables to tables. Reading in the same order may count a memtable twice,
 	// but misses none.
-	written := s.unmeasuredBytes.Load()
+	estimate := s.dataBytes.Load()
 	var unflushed, tables int64
 	db, isPatched := any(s.db).(patchedDB)
 	if isPatched {
@@ -64,12 +66,10 @@ func (s *Store) measureTables() {
 		tables += level.Size
 	}
 	if !isPatched { // An unpatched Badger does not report its memtables, so the growth of the tables counts as flushed.
-		flushed := max(0, tables-s.tableBytes.Load())
-		unflushed = min(max(0, s.unflushedBytes.Load()+written-flushed), s.cfg.MemTableBytes)
+		unflushed = min(max(0, estimate-max(tables, s.tableBytes.Load())), s.cfg.MemTableBytes)
 	}
 	s.tableBytes.Store(tables)
-	s.unflushedBytes.Store(unflushed)
-	s.unmeasuredBytes.Add(-written)
+	s.dataBytes.Add(tables + unflushed - estimate)
 }
 
 // updateReadOnlyMode measures the free space, and enters or leaves read-only mode accordingly.
@@ -187,7 +187,7 @@ func (s *Store) canFlush() bool {
 
 // checkSpaceToStart returns an error if the disk has too little space to open the database, even
 // after Config.ReleaseSpace. flush is the space that is needed to replay the logs.
-// checkSpaceToStart also initializes s.tableBytes from the table files.
+// checkSpaceToStart also initializes s.tableBytes and s.dataBytes from the table files.
 func (s *Store) checkSpaceToStart(flush int64) error {
 	tables, err := tableFilesSize(s.cfg.Dir)
 	if err != nil {
@@ -195,6 +195,7 @@ func (s *Store) checkSpaceToStart(flush int64) error {
 	}
 	// The database is not open, so the files are measured instead of Badger's levels.
 	s.tableBytes.Store(tables)
+	s.dataBytes.Store(tables)
 	need := startupSpace + txnSpace(s.cfg.MemTableBytes) + flush
 	if !Patched() {
 		// Without the patches Badger starts compactions whether or not they fit.

@@ -386,12 +386,12 @@ func TestCompactionsWaitForDiskSpace(t *testing.T) {
 		if n := s.db.Levels()[0].NumTables; n >= level0Tables {
 			t.Errorf("level 0 still has %d tables", n)
 		}
-		wrote, done, ok := s.startCompaction(10 * mib)
+		grew, done, ok := s.startCompaction(10 * mib)
 		if _, _, second := s.startCompaction(d.free() - 10*mib); !ok || second {
 			t.Fatalf("admitted the first compaction: %t; admitted a second one for the same space: %t", ok, second)
 		}
 		d.size.Add(-10 * mib)
-		wrote(10 * mib)
+		grew(10 * mib)
 		time.Sleep(3 * monitorInterval)
 		mustPut(t, s, key("during the compaction"), blindWrite("v"))
 		done()

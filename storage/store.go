@@ -76,16 +76,14 @@ type Store struct {
 	// compactionSem serializes manual compactions, because Badger keeps only one pending request.
 	compactionSem semaphore
 
-	snapshots      *snapshots
-	largeReadSem   semaphore // limits the very large records that Get reads concurrently
-	cache          *cache
-	corruptBlocks  corruptBlockSet
-	tableBytes     atomic.Int64 // size of Badger's tables at the last measurement
-	unflushedBytes atomic.Int64 // size of Badger's memtables at the last measurement
-	// unmeasuredBytes counts the bytes written since the last measurement.
-	unmeasuredBytes atomic.Int64
-	compactions     compactionSpace
-	lowSpace        atomic.Pointer[ReadOnlyError] // set while the store is in read-only mode for lack of space
+	snapshots     *snapshots
+	largeReadSem  semaphore // limits the very large records that Get reads concurrently
+	cache         *cache
+	corruptBlocks corruptBlockSet
+	tableBytes    atomic.Int64 // size of Badger's tables at the last measurement
+	dataBytes     atomic.Int64 // size of the tables and memtables at that time, plus the bytes written since
+	compactions   compactionSpace
+	lowSpace      atomic.Pointer[ReadOnlyError] // set while the store is in read-only mode for lack of space
 
 	openedAt                time.Time  // reference time of the stopwatches
 	applying                stopwatch  // runs while the committer works

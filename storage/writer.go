@@ -96,7 +96,7 @@ func (w *writer) commit() error {
 	}
 	size += int64(len(anchorKey) + entryOverheadBytes)
 	// Count the bytes before the commit, because a failed commit may also have used the space.
-	w.s.unmeasuredBytes.Add(size)
+	w.s.dataBytes.Add(size)
 	at := w.s.lastCommitTS + 1
 	began := time.Now()
 	if err := w.s.hooks.commit(txn, at); err != nil {

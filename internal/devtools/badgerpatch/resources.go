@@ -5,14 +5,14 @@ var resourcePatches = []patch{
 	{
 		name: "compaction-space",
 		reason: "Badger starts compactions regardless of free space, so their output can fill the disk. The store needs to delay " +
-			"them (storage/compactionspace.go).",
-		tests: []string{"TestCompactionsWaitForDiskSpace"},
+			"them, and to measure the disk and the tables while they run (storage/compactionspace.go).",
+		tests: []string{"TestCompactionsWaitForDiskSpace", "TestCompactionDoesNotDistortTheFreeSpace"},
 		edits: []edit{
 			{"db.go", "// Size returns the size of lsm and value log files in bytes.", `// spaceGuard is an optional interface of the logger.
 type spaceGuard interface {
 	// StartCompaction reports whether a compaction that reads input bytes may start. If so, the compaction
-	// calls onTableWritten with the size of each new table, and calls done once when it finishes.
-	StartCompaction(input int64) (onTableWritten func(int64), done func(), ok bool)
+	// calls grew with the size of each new table, then with the negative size of each old table, and finally calls done.
+	StartCompaction(input int64) (grew func(int64), done func(), ok bool)
 }
 
 // MemTableBytes returns the size of the data that is not in tables yet.
@@ -29,21 +29,44 @@ func (db *DB) MemTableBytes() (n int64) {
 }
 
 // Size returns the size of lsm and value log files in bytes.`},
-			{"levels.go", "type compactDef struct {\n", "type compactDef struct {\n\tonTableWritten func(int64)\n\n"},
+			{"levels.go", "type compactDef struct {\n", "type compactDef struct {\n\tgrew func(int64)\n\n"},
 			{"levels.go", "\tspan.SetAttributes(attribute.String(\"Compaction\", ", `	if guard, guarded := s.kv.opt.Logger.(spaceGuard); guarded {
 		var input int64
 		for _, t := range cd.allTables() {
 			input += t.Size()
 		}
-		onTableWritten, done, ok := guard.StartCompaction(input)
+		grew, done, ok := guard.StartCompaction(input)
 		if !ok {
 			return errFillTables
 		}
 		defer done()
-		cd.onTableWritten = onTableWritten
+		cd.grew = grew
 	}
 	span.SetAttributes(attribute.String("Compaction", `},
-			{"levels.go", "\t\t\tres <- tbl\n", "\t\t\tif cd.onTableWritten != nil {\n\t\t\t\tcd.onTableWritten(tbl.Size())\n\t\t\t}\n\t\t\tres <- tbl\n"},
+			{"levels.go", "\t\t\tres <- tbl\n", "\t\t\tif cd.grew != nil {\n\t\t\t\tcd.grew(tbl.Size())\n\t\t\t}\n\t\t\tres <- tbl\n"},
+			// Levels sees either the input or the output of a compaction. The extra references keep the slow deletion of the
+			// files outside the lock.
+			{"levels.go", "\tcstatus compactStatus\n", "\tcstatus compactStatus\n\treplaceMu sync.Mutex\n"},
+			{"levels.go", "\tresult := make([]LevelInfo, ", "\ts.replaceMu.Lock()\n\tdefer s.replaceMu.Unlock()\n\tresult := make([]LevelInfo, "},
+			{"levels.go", `	if err := nextLevel.replaceTables(cd.bot, newTables); err != nil {
+		return err
+	}
+	if err := thisLevel.deleteTables(cd.top); err != nil {
+`, `	oldTables := cd.allTables()
+	for _, t := range oldTables {
+		t.IncrRef()
+	}
+	s.replaceMu.Lock()
+	err = errors.Join(nextLevel.replaceTables(cd.bot, newTables), thisLevel.deleteTables(cd.top))
+	s.replaceMu.Unlock()
+	for _, t := range oldTables {
+		if cd.grew != nil {
+			cd.grew(-t.Size())
+		}
+		err = errors.Join(err, t.DecrRef())
+	}
+	if err != nil {
+`},
 		},
 	},
 	{
