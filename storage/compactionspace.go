@@ -40,15 +40,18 @@ func (s *Store) startCompaction(input int64) (grew func(int64), done func(), ok 
 		return nil, nil, false
 	}
 	c.reserved.Add(input)
-	var growth atomic.Int64
+	var growth, output atomic.Int64
 	grew = func(n int64) {
 		growth.Add(n)
 		c.written.Add(n)
-		c.reserved.Add(-n)
+		if n > 0 {
+			output.Add(n)
+			c.reserved.Add(-n)
+		}
 	}
 	done = func() {
 		c.written.Add(-growth.Load())
-		c.reserved.Add(growth.Load() - input)
+		c.reserved.Add(output.Load() - input)
 	}
 	return grew, done, true
 }
@@ -72,7 +75,7 @@ const maxOverlap = 12
 
 // splitWideTables rewrites the tables that span too much of the level below. Scattered deletes make such tables:
 // compacting a single one may rewrite the whole next level, for which a full disk has no room. Rewriting a table
-// in place needs room only for that table, and Badger cuts the growth into narrow tables.
+// in place needs room only for that table, and Badger cuts the output into narrow tables.
 func (s *Store) splitWideTables(db patchedDB) {
 	for _, t := range wideTables(s.db.Tables()) {
 		// If the table is busy or does not fit either, the next vetoed compaction triggers another

@@ -111,3 +111,24 @@ func TestCompactionWritesDuringAMeasurement(t *testing.T) {
 		t.Errorf("%s of %s will be free (error: %v)", megabytes(d.freeAfterCompactions()), megabytes(size), err)
 	}
 }
+
+// A reader keeps the input of a compaction on the disk. That must not count against the space for commits a second time.
+func TestCompactionReservesNoMoreThanItsInput(t *testing.T) {
+	s := newStore(smallConfig("unused").WithDefaults(), defaultHooks())
+	free := int64(50 * mib)
+	s.hooks.free = func(string) (int64, error) { return free, nil }
+	grew, done, ok := s.startCompaction(40 * mib)
+	if !ok {
+		t.Fatal("the compaction was vetoed")
+	}
+	free -= 30 * mib
+	grew(30 * mib)
+	grew(-40 * mib)
+	if d, err := s.measureDisk(); err != nil || d.spareBytes() < 0 {
+		t.Errorf("%s are reserved, but only %s are free (error: %v)", megabytes(d.reserved), megabytes(d.free), err)
+	}
+	done()
+	if d, err := s.measureDisk(); err != nil || d.reserved != 0 || d.compacted != 0 {
+		t.Errorf("the state after the compaction is %+v (error: %v)", d, err)
+	}
+}
