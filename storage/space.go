@@ -65,6 +65,9 @@ func (s *Store) measureTables() {
 	for _, level := range s.db.Levels() {
 		tables += level.Size
 	}
+	if s.dataBytes.Load()-estimate > s.cfg.MemTableBytes {
+		return // The measurement was delayed, and all writes since its start might count twice.
+	}
 	if !isPatched { // An unpatched Badger does not report its memtables, so the growth of the tables counts as flushed.
 		unflushed = min(max(0, estimate-max(tables, s.tableBytes.Load())), s.cfg.MemTableBytes)
 	}
