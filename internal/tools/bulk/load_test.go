@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -148,6 +149,27 @@ func TestWorkersDoNotMakeEachOtherFail(t *testing.T) {
 			}
 		})
 	}
+}
+
+// One worker stores records all the time, so the other worker repeats its rounds of retries.
+func TestLoaderHonorsRetryAfterBetweenRounds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var slot sync.Mutex
+		var refusals atomic.Int64
+		l := &Loader{Explain: error.Error, Clients: 2, RetryFor: time.Second, store: fakeStore(func(string) error {
+			if !slot.TryLock() {
+				refusals.Add(1)
+				time.Sleep(15001 * time.Microsecond) // The workers never wake up at the same time.
+				return &client.StatusError{Status: 429, RetryAfter: time.Second}
+			}
+			defer slot.Unlock()
+			time.Sleep(10 * time.Millisecond)
+			return nil
+		})}
+		if p, err := runLoader(t, t.Context(), l, 300); err != nil || p.Stored != 300 || refusals.Load() > 3 {
+			t.Errorf("%d records were stored and %d requests refused in %v, with the error %v", p.Stored, refusals.Load(), p.Elapsed, err)
+		}
+	})
 }
 
 func TestLoaderHonorsRetryAfter(t *testing.T) {

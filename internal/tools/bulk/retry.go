@@ -22,11 +22,15 @@ const (
 // use up the node's batch slots or the rate limit, and a worker that backs off can lose to them for any length of time. It
 // returns the items that still have a transient error, and the start of the last round.
 func (l *Loader) storeInRounds(ctx context.Context, items []*loadItem) (pending []*loadItem, start time.Time) {
+	start = time.Now()
 	for {
-		start = time.Now()
 		items = l.storeWithRetries(ctx, items)
 		mayRetry := len(items) > 0 && l.RetryFor > 0 && ctx.Err() == nil
 		if !mayRetry || !isRefusal(items[0].err) || !l.hasStoredSince(start) {
+			return items, start
+		}
+		start = time.Now()
+		if timeutil.Sleep(ctx, max(retryAfter(items[0].err), initialBackoff)) != nil {
 			return items, start
 		}
 	}
