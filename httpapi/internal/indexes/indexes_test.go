@@ -18,6 +18,7 @@ import (
 	"cartwheel/httpapi"
 	"cartwheel/internal/data/index"
 	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -106,6 +107,7 @@ func numberedKeys(n int) (keys []string) {
 }
 
 func TestPagesWithValuesAreLimited(t *testing.T) {
+	longtest.Heavy(t)
 	for _, size := range []struct{ keys, valueBytes, firstPage int }{{1002, 1, 1000}, {9, 1 << 20, 8}} {
 		c, keys, value := NewCluster(t), numberedKeys(size.keys), strings.Repeat("v", size.valueBytes)
 		for _, key := range keys {
