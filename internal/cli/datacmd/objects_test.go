@@ -132,6 +132,7 @@ func TestFailuresHaveExitCodesAndAdvice(t *testing.T) {
 		words  []string
 	}{
 		"quorum":    {503, "W-value unsatisfied: 1/2\nThe write may still become visible.\n", 5, []string{"quorum not reached: W-value unsatisfied: 1/2", "cartwheel status"}},
+		"overload":  {503, "the node is overloaded\n", 5, []string{"cartwheel: the node is overloaded; "}},
 		"refused":   {400, "Bad timeout value \"abc\"\n", 1, []string{`the node rejected the request: Bad timeout value "abc"`}},
 		"too large": {413, "the value is larger than 1048576 bytes\n", 1, []string{"the node rejected the request: the value is larger"}},
 		"broken":    {500, "Error:\nboom\n", 1, []string{"status 500", "boom", "log"}},

@@ -152,7 +152,10 @@ func describeQuorum(e *client.QuorumError, err error) Message {
 		return Message{Problem: Plain(errors.New(e.Message))}
 	}
 	first, rest, _ := strings.Cut(e.Message, "\n")
-	m := Message{Problem: "quorum not reached: " + strings.TrimSuffix(Plain(errors.New(first)), "."), Advice: retryAdvice(e.RetryAfter)}
+	m := Message{Problem: strings.TrimSuffix(Plain(errors.New(first)), "."), Advice: retryAdvice(e.RetryAfter)}
+	if e.Requirement != "" { // An overloaded node also responds with 503.
+		m.Problem = "quorum not reached: " + m.Problem
+	}
 	for line := range strings.Lines(rest) {
 		m.Details = append(m.Details, Plain(errors.New(strings.TrimSuffix(line, "\n"))))
 	}
