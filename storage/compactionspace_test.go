@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"crypto/rand"
 	"math"
 	"sync/atomic"
 	"testing"
@@ -81,8 +82,10 @@ func TestLevelsCountCompactedDataOnce(t *testing.T) {
 
 // addInterleavedKeys adds n values of 50 KB to level 0, in tables that overlap each other and those of other rounds.
 func (db *bareDB) addInterleavedKeys(round, n int) {
+	value := make([]byte, 50_000)
 	for i := range n {
-		db.set(make([]byte, 50_000), numberedKey(i%10*1_000_000+i*100+round))
+		rand.Read(value) // The file system must not be able to compress the tables.
+		db.set(value, numberedKey(i%10*1_000_000+i*100+round))
 	}
 	patched := any(db.DB).(patchedDB)
 	patched.FlushSoon()
