@@ -144,7 +144,9 @@ func TestHealthExplainsRejectedCertificate(t *testing.T) {
 		wantFinding(nodes[1], health.KindLink, "n1 rejects the connection with n3: ", "not in ca.crt")
 
 		installCert(nodes[2], old, 5*time.Second)
-		time.Sleep(45 * time.Second)
+		env.AwaitDown(nodes[:2], nodes[2])
+		env.AwaitDown(nodes[2:], nodes[:2]...)
+		time.Sleep(time.Second + status.CacheTTL) // A finding states no duration below one second.
 		wantFinding(nodes[0], health.KindDown, "n3 has been down", "rejects the connection with n3: ", "expired on 2000-01-01")
 		wantFinding(nodes[2], health.KindDown, "rejects the connection with n3: ", "expired on 2000-01-01")
 	})

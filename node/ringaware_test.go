@@ -143,7 +143,7 @@ func TestRingAwareClient(t *testing.T) {
 
 func checkOwnerHeader(t *testing.T, nodes []*nodetest.Node) {
 	nodes[0].SetProps(204, "narrow", `{"n_val":1}`)
-	time.Sleep(time.Second)
+	nodes[0].Env.AwaitMetadata(nodes)
 	for bucket, n := range map[string]int{"b": 3, "narrow": 1} {
 		order := nodes[0].Env.InPreferenceOrder(nodes, bucket, "h")
 		for i, m := range order {

@@ -27,7 +27,7 @@ func TestRollbackIsReportedAfterAnUncleanStop(t *testing.T) {
 		nodes[2].Stop()
 		env.Restart(nodes, 2)
 		env.AwaitSettled(nodes...)
-		time.Sleep(5 * time.Second) // Let gossip spread the record of the start.
+		env.AwaitMetadata(nodes)
 		nodes[2].Stop()
 		rollBack()
 		env.Restart(nodes, 2)
@@ -80,7 +80,7 @@ func TestRollbackIsAssessedByTheCurrentRing(t *testing.T) {
 		nodes[0].Stop()
 		env.Restart(nodes, 0)
 		env.AwaitSettled(nodes...)
-		time.Sleep(5 * time.Second) // Let gossip spread the record of the start.
+		env.AwaitMetadata(nodes)
 		nodes[0].Stop()
 		rollBack()
 		restartPartitioned(env, nodes, 0)
@@ -109,7 +109,7 @@ func TestRollbackDoesNotReopenRepairedIncidents(t *testing.T) {
 		env.Restart(nodes, 1)
 		env.Restart(nodes, 2)
 		env.AwaitSettled(nodes...)
-		time.Sleep(5 * time.Second) // Let gossip spread the record of the start.
+		env.AwaitMetadata(nodes)
 		nodes[2].Stop()
 		rollBack()
 		env.Net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
@@ -130,7 +130,7 @@ func TestRollbackIsDetectedOnFirstConnection(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(2)
 		rollBack := env.Snapshot(nodes, 1)
-		time.Sleep(5 * time.Second) // Let gossip spread the record of the start.
+		env.AwaitMetadata(nodes)
 		nodes[1].Stop()
 		rollBack(".")
 		restartPartitioned(env, nodes, 1)

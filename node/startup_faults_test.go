@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"cartwheel/antientropy"
 	"cartwheel/internal/base/datadir"
@@ -108,7 +107,7 @@ func TestLostDataLossFileIsNotARollback(t *testing.T) {
 				nodes := env.StartCluster(3)
 				nodes[0].SetProps(http.StatusNoContent, "b", `{"n_val":1}`)
 				env.Snapshot(nodes, 2)
-				time.Sleep(5 * time.Second) // Let gossip spread the record of the start.
+				env.AwaitMetadata(nodes)
 				nodes[2].Stop()
 				dir := nodes[2].Config.DataDir
 				nodetest.Must(t, fault(filepath.Join(dir, node.LossFile), filepath.Join(dir+"-then", node.LossFile)))

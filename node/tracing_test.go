@@ -187,7 +187,7 @@ func TestTraceWithOneOwnerDownAndOneWithoutTracing(t *testing.T) {
 		env.Await("B to be back", func() bool { return nodetest.AllConnected([]*nodetest.Node{c.a, c.b, c.c, c.d}) })
 		time.Sleep(30 * time.Second)
 		c.c.Stop()
-		time.Sleep(30 * time.Second)
+		env.AwaitDown([]*nodetest.Node{c.a, c.b, c.d}, c.c)
 		c.send(c.d, 503, "PUT", secretPath+"?pw=3", "secret")
 		got := c.lastTrace()
 		c.send(c.a, 204, "PUT", secretPath+"?w=3", "secret")

@@ -60,25 +60,20 @@ var uninformedStates = []uninformedState{
 	{name: "isolated", isCutOff: true, enter: func(env *nodetest.Env, nodes []*nodetest.Node) *nodetest.Node {
 		createNeedleType(nodes[0], "sets") // These two types cannot be created while a member is unreachable.
 		createNeedleType(nodes[0], "consistent")
-		isolateThird(env)
+		env.CutApart(nodes[:2], nodes[2:])
 		return nodes[2]
 	}},
 	{name: "isolated with the properties", isCutOff: true, enter: func(env *nodetest.Env, nodes []*nodetest.Node) *nodetest.Node {
 		storeNeedles(nodes[0], needleTypes...)
-		isolateThird(env)
+		env.CutApart(nodes[:2], nodes[2:])
 		return nodes[2]
 	}},
 	{name: "removed", isCutOff: true, enter: func(env *nodetest.Env, nodes []*nodetest.Node) *nodetest.Node {
-		isolateThird(env) // A node that learns of its removal exits.
-		time.Sleep(time.Minute)
+		env.CutApart(nodes[:2], nodes[2:]) // A node that learns of its removal exits.
 		nodes[0].PostChange(http.StatusAccepted, `{"remove":["n3"],"force":true}`)
 		env.AwaitSettled(nodes[:2]...)
 		return nodes[2]
 	}},
-}
-
-func isolateThird(env *nodetest.Env) {
-	env.Net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
 }
 
 // needleTypes has one bucket type of each kind.
@@ -259,7 +254,7 @@ func TestUnknownTypeIsConfirmedWithAMajority(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		nodes[2].Want(http.StatusNotFound, "GET", "/types/new/buckets/b/keys/k", "")
-		isolateThird(env)
+		env.Net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
 		nodetest.WantContains(t, nodes[2].Want(http.StatusServiceUnavailable, "GET", "/types/new/buckets/b/keys/k", ""), "only 1 of the 3 members")
 		nodes[0].Want(http.StatusNotFound, "GET", "/types/new/buckets/b/keys/k", "")
 		if resp := nodes[0].Want(http.StatusOK, "GET", "/types", ""); admitsIgnorance(resp) {

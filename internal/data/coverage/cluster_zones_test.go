@@ -46,7 +46,8 @@ func TestScansFindALocalWriteOrFail(t *testing.T) {
 		nodes[0].Stop()
 		nodetest.PauseRepair(nodes[1:], true)
 		env.Net.HealAll()
-		time.Sleep(30 * time.Second)
+		env.AwaitUp(nodes[1:]...)
+		env.AwaitDown(nodes[1:], nodes[0])
 		for range nodes { // Successive queries prefer different members.
 			m.WantKeys(queryPath, "k")
 		}

@@ -72,8 +72,7 @@ func TestAnIsolatedNodeDoesNotSayThatAFeedIsOff(t *testing.T) {
 		nodes := env.StartCluster(3)
 		const path = "/buckets/b/changes?follow=false"
 		nodes[0].Want(409, "GET", path, "")
-		env.Net.Partition([]string{nodes[0].Host()}, []string{nodes[1].Host(), nodes[2].Host()})
-		time.Sleep(30 * time.Second)
+		env.CutApart(nodes[:1], nodes[1:])
 		nodes[0].Want(503, "GET", path, "")
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/index"
@@ -30,14 +29,7 @@ func startThreeZones(env *nodetest.Env) (nodes []*nodetest.Node, isolate func())
 	zones := map[string]string{"n1": "a", "n2": "a", "n3": "b", "n4": "b", "n5": "c", "n6": "c"}
 	nodes = env.StartCluster(6, func(c *node.Config) { c.Zone = zones[c.Name] })
 	env.AwaitInSync(nodes)
-	var hosts []string
-	for _, m := range nodes {
-		hosts = append(hosts, m.Host())
-	}
-	return nodes, func() {
-		env.Net.Partition(hosts[:4], hosts[4:])
-		time.Sleep(30 * time.Second)
-	}
+	return nodes, func() { env.CutApart(nodes[:4], nodes[4:]) }
 }
 
 func TestQueryDuringZoneOutage(t *testing.T) {
@@ -122,7 +114,7 @@ func TestPartialQueryNamesItsGaps(t *testing.T) {
 		m.Want(http.StatusBadRequest, "GET", taggedPath+"?partial=perhaps", "")
 		nodes[1].Stop()
 		nodes[2].Stop()
-		time.Sleep(30 * time.Second)
+		env.AwaitDown(nodes[:1], nodes[1:]...)
 
 		gaps := fmt.Sprintf(`"gaps":[{"partition":0,"reason":%q},{"partition":1,"reason":%[1]q}]`, "member n2 is down; member n3 is down")
 		get := func(path, text string) string {

@@ -20,13 +20,12 @@ func TestFallbackDoesNotCoordinateRetry(t *testing.T) {
 		nodes := env.StartCluster(5)
 		const path = "/buckets/b/keys/cut"
 		var owner, other *nodetest.Node
-		var owners, others []string
+		var owners, others []*nodetest.Node
 		for _, m := range nodes {
-			host := m.Config.Network.(interface{ Name() string }).Name()
 			if m.Owns("cut") {
-				owner, owners = m, append(owners, host)
+				owner, owners = m, append(owners, m)
 			} else {
-				other, others = m, append(others, host)
+				other, others = m, append(others, m)
 			}
 		}
 		plain := []string{"Content-Type", "text/plain"}
@@ -36,8 +35,7 @@ func TestFallbackDoesNotCoordinateRetry(t *testing.T) {
 		owner.Want(http.StatusNoContent, "PUT", path+"?w=all&pw=all", "two", append([]string{"X-Riak-Vclock", first}, plain...)...)
 		before := owner.Want(http.StatusOK, "GET", path, "").Header.Get("X-Riak-Vclock")
 
-		env.Net.Partition(owners, others)
-		time.Sleep(30 * time.Second) // until the owners are marked as down
+		env.CutApart(owners, others)
 		other.Want(http.StatusServiceUnavailable, "PUT", path+"?timeout=5000", "one", try...)
 		env.Net.HealAll()
 		env.Await("all nodes to be in sync", func() bool {

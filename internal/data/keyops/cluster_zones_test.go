@@ -94,7 +94,7 @@ func TestLocalRequestsNeverWaitForAnotherZone(t *testing.T) {
 			}
 			forEachLink(east, west, env.Net.Cut)
 			sendEveryLocalRequest(t, east, "silent")
-			time.Sleep(30 * time.Second)
+			env.AwaitDown(west, east...)
 			sendEveryLocalRequest(t, west, "down")
 			env.Net.HealAll()
 			for _, m := range west {

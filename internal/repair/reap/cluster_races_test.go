@@ -123,7 +123,7 @@ func TestResurrectedHintIsNotMergedLocally(t *testing.T) {
 		time.Sleep(nodetest.ReapWait)
 		hold.Release()
 		env.Await("revalidation", func() bool { return nodes[0].ReapEpochs.CheckStore() == nil })
-		time.Sleep(time.Minute) // until anti-entropy has finished the recovery
+		env.AwaitInSync(nodes)
 		nodes[1].Want(http.StatusNotFound, "GET", "/buckets/b/keys/k?r=all", "")
 	})
 }

@@ -159,7 +159,7 @@ func TestMinorityContinuesAfterForceRemovingMajority(t *testing.T) {
 			m.Stop()
 			lost = append(lost, m.Self().UUID)
 		}
-		time.Sleep(20 * time.Second)
+		env.AwaitDown(nodes[:2], nodes[2:]...)
 		if err := nodes[1].Reconfigurer.Load().ForceRemoveWithoutMajority(context.Background(), lost); err != nil {
 			t.Fatal(err)
 		}

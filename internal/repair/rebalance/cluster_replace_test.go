@@ -34,8 +34,9 @@ func TestReplaceOnRequest(t *testing.T) {
 		nodes := env.StartCluster(3)
 		nodes[0].Put("k", "v")
 		nodetest.WantContains(t, replaceMember(nodes[0], http.StatusConflict, "member=n3"), "member n3 is up")
-		old := nodes[2].Self().UUID
+		lost, old := nodes[2], nodes[2].Self().UUID
 		nodes[2] = env.LoseVolume(nodes[2])
+		env.AwaitDown(nodes[:2], lost)
 		time.Sleep(30 * time.Second)
 		if version := nodes[0].View().Ring.Version(); version != 1 {
 			t.Fatalf("the ring has changed to version %d without an operator", version)
@@ -78,10 +79,11 @@ func TestReplaceSparesLiveMember(t *testing.T) {
 		cfg := env.Config("n3", 4, 3)
 		cfg.DataDir += "-second"
 		second := env.Start(cfg)
-		time.Sleep(3 * time.Second)
+		env.Await("the second node to wait for an operator", second.WaitsForReplace)
 		nodetest.WantContains(t, replaceMember(nodes[0], http.StatusConflict, "member=n3"), "member n3 is up")
 		nodes[2].Stop()
-		time.Sleep(2 * time.Second)
+		env.AwaitDown(nodes[:2], nodes[2])
+		time.Sleep(2 * time.Second) // The second node repeats its request to join.
 		replaceMember(nodes[0], http.StatusAccepted, "member=n3")
 		nodes[2] = env.Start(nodes[2].Config)
 		time.Sleep(15 * time.Second)
@@ -103,6 +105,7 @@ func TestReplaceOnRequestThatRisksDataNeedsForce(t *testing.T) {
 		slices.Reverse(nodes)
 		dead := nodes[2].Config.Name
 		nodes[2].Stop()
+		env.AwaitDown(nodes[:2], nodes[2])
 		nodes[2] = env.StartJoiner("n4", 4, func(c *node.Config) { c.Staged, c.Join = true, []string{nodes[0].Config.Peer} })
 		time.Sleep(5 * time.Second)
 		nodetest.WantContains(t, replaceMember(nodes[0], http.StatusConflict, "member="+dead), `no node named \"`+dead+`\" is waiting`)

@@ -50,7 +50,7 @@ func TestMembershipChangeKeepsWritesAvailable(t *testing.T) {
 				for _, m := range nodes[:c.down] {
 					m.StopAbruptly()
 				}
-				time.Sleep(15 * time.Second)
+				env.AwaitDown(nodes[c.down:], nodes[:c.down]...)
 				if stage := nodes[last].View().Ring.Stage(); stage != ring.StageCopying {
 					t.Fatalf("the stage is %q", stage)
 				}
@@ -119,7 +119,7 @@ func TestChangeWaitsForHintsForAJoiningMember(t *testing.T) {
 		}
 		env.Net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.2"})
 		disks["n2"].Store(0) // This keeps the hint undeliverable after the network heals.
-		time.Sleep(15 * time.Second)
+		env.AwaitDown(nodes[:1], nodes[1])
 		nodes[0].Put("k", "v")
 		env.Net.HealAll()
 		time.Sleep(time.Minute)

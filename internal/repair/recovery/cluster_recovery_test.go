@@ -122,7 +122,7 @@ func TestRollbackIsDetectedByForgottenStart(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		rollBack := env.Snapshot(nodes, 2)
-		time.Sleep(5 * time.Second) // Let gossip spread the record of the start.
+		env.AwaitMetadata(nodes)
 		nodes[1].Stop()
 		nodes[0].Put("k", "v")
 		nodes[2].Stop()
@@ -132,7 +132,8 @@ func TestRollbackIsDetectedByForgottenStart(t *testing.T) {
 		env.Await("the node to start", func() bool { return nodes[2].Ready() == nil })
 		nodes[0].Stop()
 		env.Restart(nodes, 1)
-		time.Sleep(15 * time.Second)
+		env.AwaitUp(nodes[1:]...)
+		time.Sleep(15 * time.Second)                                                 // The recovery must not end without the third member.
 		nodes[1].Want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "") // Two 404s would hide the write.
 		env.Restart(nodes, 0)
 		env.AwaitSettled(nodes...)

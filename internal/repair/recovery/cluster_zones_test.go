@@ -43,6 +43,7 @@ func TestZonesServeWhileTheyAreCutApart(t *testing.T) {
 		for i := range nodes[:3] {
 			env.Restart(nodes, i)
 		}
+		env.AwaitUp(nodes[:3]...)
 		time.Sleep(nodetest.ReapWait)
 		keys := nodetest.NumberedKeys("k", len(nodes))
 		for i, m := range nodes {
@@ -79,7 +80,8 @@ func TestRecoveryWaitsForTheLastOwnerOfALocalWrite(t *testing.T) {
 		nodes[0].WipeObjects()
 		env.Net.HealAll()
 		env.Restart(nodes, 0)
-		time.Sleep(30 * time.Second)
+		env.AwaitUp(slices.Concat(nodes[:1], nodes[2:])...)
+		time.Sleep(30 * time.Second) // The recovery must not end without the last owner.
 		nodes[0].Want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "")
 		env.Restart(nodes, 1)
 		awaitOnAllNodes(env, nodes, "k")

@@ -12,7 +12,12 @@ import (
 // Await polls ok until it returns true, and fails the test after two simulated minutes.
 func (env *Env) Await(what string, ok func() bool) {
 	env.T.Helper()
-	for limit := time.Now().Add(2 * time.Minute); !ok(); time.Sleep(50 * time.Millisecond) {
+	env.awaitWithin(2*time.Minute, what, ok)
+}
+
+func (env *Env) awaitWithin(timeout time.Duration, what string, ok func() bool) {
+	env.T.Helper()
+	for limit := time.Now().Add(timeout); !ok(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(limit) {
 			env.T.Fatalf("timed out waiting for %s", what)
 		}
@@ -31,6 +36,10 @@ func AllConnected(nodes []*Node) bool {
 			}
 		}
 	}
+	return canCallEachOther(nodes)
+}
+
+func canCallEachOther(nodes []*Node) bool {
 	// A connection that was opened before a node joined rejects member requests until the caller
 	// has learned of the join.
 	for _, from := range nodes {

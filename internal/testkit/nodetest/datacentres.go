@@ -24,17 +24,6 @@ func (env *Env) StartDataCentres(zones []string, change ...func(*node.Config)) [
 	return nodes
 }
 
-// CutApart creates a network partition between two groups of nodes, and waits until gossip has noticed it.
-func (env *Env) CutApart(one, other []*Node) {
-	env.T.Helper()
-	for _, a := range one {
-		for _, b := range other {
-			env.Net.Partition([]string{a.Host()}, []string{b.Host()})
-		}
-	}
-	time.Sleep(30 * time.Second)
-}
-
 // PutOnFirstTwo writes a key of bucket b that only the first two nodes store. Its value is "v", and its index f_bin has the
 // term "t". The nodes must come from StartDataCentres. Afterwards the first two nodes are cut off from the others.
 func (env *Env) PutOnFirstTwo(nodes []*Node, key string) {

@@ -180,11 +180,7 @@ func (env *Env) StartWithTwoOwnersDown(prepare func(nodes []*Node)) []*Node {
 	prepare(nodes)
 	nodes[1].Stop()
 	nodes[2].Stop()
-	env.Await("the owners to be seen down", func() bool {
-		return !slices.ContainsFunc([]*Node{nodes[0], nodes[3], nodes[4]}, func(m *Node) bool {
-			return m.View().Alive[m.RingIndexOf(nodes[1])] || m.View().Alive[m.RingIndexOf(nodes[2])]
-		})
-	})
+	env.AwaitDown([]*Node{nodes[0], nodes[3], nodes[4]}, nodes[1], nodes[2])
 	return nodes
 }
 

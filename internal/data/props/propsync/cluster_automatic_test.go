@@ -30,8 +30,7 @@ func turnOffAutomaticTypes(t *testing.T, nodes []*nodetest.Node) {
 
 // isolateLast cuts the last of three nodes off from the others, and waits until gossip has noticed.
 func isolateLast(env *nodetest.Env, nodes []*nodetest.Node) {
-	env.Net.Partition([]string{nodes[0].Host(), nodes[1].Host()}, []string{nodes[2].Host()})
-	time.Sleep(30 * time.Second)
+	env.CutApart(nodes[:2], nodes[2:])
 }
 
 func TestBuiltInTypesWorkWithAMemberDown(t *testing.T) {
