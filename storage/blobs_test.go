@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/blob"
 	"cartwheel/storage/internal/salvage"
 	"cartwheel/storage/storagetest"
@@ -343,7 +344,7 @@ func TestPowerCutAroundBlobCommits(t *testing.T) {
 		copyNow := func() {
 			if acknowledged >= 0 {
 				cuts = append(cuts, cut{t.TempDir(), acknowledged})
-				failed = errors.Join(failed, storagetest.CrashCopy(cfg.Dir, cuts[len(cuts)-1].dir, rand.Uint64()))
+				failed = errors.Join(failed, storagetest.CrashCopy(cfg.Dir, cuts[len(cuts)-1].dir, longtest.Seed(t)+uint64(len(cuts))))
 			}
 		}
 		h.synced = copyNow
@@ -483,8 +484,7 @@ func TestRemoveBlobFiles(t *testing.T) {
 
 // A list gets the same result from a record's outline as from the record, and reads no file if there is an outline.
 func TestOutlineDecidesLiveness(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := longtest.Seed(t)
 	random, now, outlines := rand.New(rand.NewPCG(seed, 0)), time.UnixMilli(100), 0
 	for range 2000 {
 		var object vclock.Object

@@ -9,6 +9,7 @@ import (
 
 	"cartwheel/vclock"
 
+	"cartwheel/internal/testkit/longtest"
 	"github.com/dgraph-io/badger/v4"
 )
 
@@ -155,8 +156,7 @@ type follower struct {
 // state. Many records are large, so that batches need several transactions, and a snapshot between
 // two of them would be detected.
 func TestSnapshotPlusChangesEqualsCurrentState(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := longtest.Seed(t)
 	const writers, scans, rounds = 8, 12, 40
 	var log []Change // only the batch writer appends; the committer reads its length in Began
 	cfg := smallConfig(t.TempDir())

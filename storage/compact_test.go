@@ -136,7 +136,7 @@ func TestReclaimIsThrottledAndResumed(t *testing.T) {
 func TestLatencyWhileReclaiming(t *testing.T) {
 	skipUnlessPatched(t, "compaction-on-request")
 	if os.Getenv("CARTWHEEL_E2E_LONG") == "" {
-		t.Skip("a measurement: set CARTWHEEL_E2E_LONG=1")
+		t.Skip("a measurement: make test-long runs it")
 	}
 	c, w := recordSet{t, 100_000, 1 << 10}, overwriteOfSize(1<<10)
 	s := mustOpen(t, Config{Dir: t.TempDir()})

@@ -74,8 +74,7 @@ func TestFlippedBitIsNoticed(t *testing.T) {
 	killed := copyDir(t, cfg.Dir)
 	mustClose(t, s)
 
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := longtest.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	for i := range flipRounds() {
 		dir, where := copyDir(t, []string{cfg.Dir, killed}[i%2]), "nothing"

@@ -44,7 +44,7 @@ func mountSmallDisk(t *testing.T) string {
 // error of its last write, its other output, and its exit error.
 func fillInChild(t *testing.T, dir, reserve string) (acknowledged []string, refusal, output string, err error) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestFullDiskChild$", "-test.timeout=10m")
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestFullDisk$", "-test.timeout=10m")
 	cmd.Env = append(os.Environ(), fullDiskDir+"="+dir, fullDiskReserve+"="+reserve)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
@@ -65,12 +65,13 @@ func fillInChild(t *testing.T, dir, reserve string) (acknowledged []string, refu
 // The child fills the disk, frees space by deleting, fills the disk again, and exits without
 // closing the store. Another program then takes the last free byte.
 func TestFullDisk(t *testing.T) {
+	if dir := os.Getenv(fullDiskDir); dir != "" {
+		fillAsChild(t, dir)
+		return
+	}
 	longtest.Heavy(t)
 	skipUnlessPatched(t, "compaction-on-request")
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("fills a file system")
-	}
 	dir := mountSmallDisk(t)
 	cfg := smallConfig(filepath.Join(dir, "objects"))
 	acknowledged, refusal, output, err := fillInChild(t, cfg.Dir, "on")
@@ -119,9 +120,6 @@ func TestFullDiskWithoutReserveKills(t *testing.T) {
 	longtest.Heavy(t)
 	longtest.SkipUnlessEnabled(t, "TestFullDisk")
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("fills a file system")
-	}
 	_, refusal, stderr, err := fillInChild(t, filepath.Join(mountSmallDisk(t), "objects"), "off")
 	if err == nil && !strings.Contains(refusal, "no space left") {
 		t.Errorf("without a reserve the process exited cleanly, with the refusal %q", refusal)
@@ -134,11 +132,8 @@ func TestFullDiskWithoutReserveKills(t *testing.T) {
 	}
 }
 
-func TestFullDiskChild(t *testing.T) {
-	dir := os.Getenv(fullDiskDir)
-	if dir == "" {
-		t.Skip("is the child process of TestFullDisk")
-	}
+// fillAsChild is what TestFullDisk does in the child process.
+func fillAsChild(t *testing.T, dir string) {
 	h := defaultHooks()
 	if os.Getenv(fullDiskReserve) == "off" {
 		h.free = func(string) (int64, error) { return 1 << 50, nil }

@@ -23,7 +23,7 @@ import (
 func skipIfPatched(t *testing.T) {
 	t.Helper()
 	if Patched() {
-		t.Skip("only an unpatched Badger needs this guard; a plain go test runs this test")
+		t.Skip("only an unpatched Badger needs this guard; make check runs this test")
 	}
 }
 

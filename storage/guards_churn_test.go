@@ -33,7 +33,7 @@ func TestGuardsUnderCrashesAndCompactions(t *testing.T) {
 			}
 			o.Logger = debugHook{o.Logger, compactionDone, func([]any) { compactions.Add(1) }}
 		}
-		dir := t.TempDir()
+		dir, random := t.TempDir(), rand.New(rand.NewPCG(longtest.Seed(t), 0))
 		exists := map[Key]bool{}
 		for life := range 6 {
 			s := openPlainLayout(t, smallConfig(dir), options)
@@ -41,8 +41,8 @@ func TestGuardsUnderCrashesAndCompactions(t *testing.T) {
 			for k, want := range exists {
 				s.expect(k.Name, want)
 			}
-			for range 200 + rand.IntN(200) {
-				k := scatteredKey(rand.IntN(400))
+			for range 200 + random.IntN(200) {
+				k := scatteredKey(random.IntN(400))
 				if exists[k] {
 					s.remove(k.Name)
 				} else {

@@ -85,12 +85,11 @@ func hintPowerCuts(t *testing.T, durability Durability, cuts int) (checked, wron
 		dir    = t.TempDir()
 		copies []copied
 		failed error
-		seed   = rand.Uint64()
+		seed   = longtest.Seed(t)
 		h      = defaultHooks()
 		commit = h.commit
 		count  = 0
 	)
-	t.Logf("seed %d", seed)
 	h.commit = func(txn *badger.Txn, at uint64) error {
 		if count++; count%60 != 0 || len(copies) >= cuts || failed != nil {
 			return commit(txn, at)

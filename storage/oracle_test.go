@@ -115,7 +115,7 @@ func (m *oracle) check(s *Store) {
 // TestAgainstAMap runs random histories of one client against the store and a map.
 func TestAgainstAMap(t *testing.T) {
 	for i := range 4 {
-		seed, minBlobBytes := rand.Uint64(), int64(i%2*100_000)
+		seed, minBlobBytes := longtest.Seed(t)+uint64(i), int64(i%2*100_000)
 		t.Run(fmt.Sprint("seed=", seed, ",blobs=", minBlobBytes), func(t *testing.T) { playAgainstMap(t, seed, minBlobBytes) })
 	}
 }
@@ -196,8 +196,7 @@ func playAgainstMap(t *testing.T, seed uint64, minBlobBytes int64) {
 func TestBurstsAgainstAMap(t *testing.T) {
 	longtest.Heavy(t)
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := longtest.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	// The callbacks run one at a time, in the order of the operations, so the oracle needs no lock.
 	m := &oracle{t: t, objects: map[Key]vclock.Object{}, dots: map[string]map[vclock.Dot]bool{},

@@ -38,12 +38,11 @@ func powerCuts(t *testing.T, durability Durability, cuts int) (acknowledged, los
 		copies []powerCut
 		failed error
 		stop   = make(chan struct{})
-		seed   = rand.Uint64()
+		seed   = longtest.Seed(t)
 		h      = defaultHooks()
 		commit = h.commit
 		count  = 0
 	)
-	t.Logf("seed %d", seed)
 	h.commit = func(txn *badger.Txn, at uint64) error {
 		if count++; count%50 != 0 || len(copies) >= cuts || failed != nil {
 			return commit(txn, at)

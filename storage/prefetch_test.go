@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/vclock"
 )
 
@@ -70,8 +71,7 @@ func TestConcurrentReadsAndEncodingLoseNoWrite(t *testing.T) {
 	cfg, h := blobConfig(t.TempDir()), defaultHooks()
 	cfg.CacheBytes, h.cores = 256<<10, 16
 	s := mustOpenHooked(t, cfg, h)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := longtest.Seed(t)
 	done, objects := make(chan error, keys*writesPerKey), map[Key]vclock.Object{}
 	for _, i := range rand.New(rand.NewPCG(seed, 0)).Perm(keys * writesPerKey) {
 		s.Put(Put{Key: key(fmt.Sprint(i % keys)), Write: blindWrite(fmt.Sprint(i, repeated(i%keys*40, "v"))), Done: func(_ vclock.Object, err error) { done <- err }})

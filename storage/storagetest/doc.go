@@ -33,5 +33,6 @@
 //	s, err := storage.Open(storage.Config{Dir: crashed})
 //
 // CrashCopy needs Linux and a disk-backed file system, because the pages of a tmpfs are always
-// dirty. Elsewhere its error wraps errors.ErrUnsupported. It may run inside a synctest bubble.
+// dirty. Elsewhere its error wraps errors.ErrUnsupported. [MainOnDisk] finds a suitable directory. CrashCopy may
+// run inside a synctest bubble.
 package storagetest

@@ -10,14 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage"
 )
 
 // Clients stall and resume at random while reads fail and one member comes and goes. Each write reaches only two members.
 func TestClientsEndWithTheLastVersions(t *testing.T) {
 	runCluster(t, func(t *testing.T, c *testCluster) {
-		seed := rand.Uint64()
-		t.Logf("seed %d", seed)
+		seed := longtest.Seed(t)
 		start, written := c.cursorOfNow(), versions{}
 		ctx, stop := context.WithCancel(t.Context())
 		var clients sync.WaitGroup

@@ -34,7 +34,7 @@ type pairs struct {
 	// operator has the cluster, and the procedures that a pair history shares with recovery histories. Its own
 	// clients never run.
 	operator *recovery
-	t        *testing.T
+	t        testing.TB
 	rng      *rand.Rand    // only for choices that timing cannot affect, so that a seed always has the same scenarios
 	ttl      time.Duration // the property of the documents and sets, or 0 if nothing expires
 	resolve  string        // the property of the documents and locks
@@ -55,13 +55,14 @@ type pairs struct {
 }
 
 // runPairs runs the pair history for a seed. Violations fail the test. The caller must be in a synctest bubble.
-func runPairs(t *testing.T, seed uint64) Outcome {
+func runPairs(t testing.TB, seed uint64) Outcome {
 	// The bubble starts in 2000, but the versions of linearizable keys use the clock only from 2026 on.
 	time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)))
 	rng := rand.New(rand.NewPCG(seed, 0x9a12))
 	clusterPlan := plan{seed: seed, workload: Ordinary, nodes: []int{1, 1, 1, 3, 4}[rng.IntN(5)], nval: 3, reaps: rng.IntN(2) == 0}
 	clusterPlan.spare = pairMachines - clusterPlan.nodes
 	var trace logBuffer
+	defer trace.logIfFailed(t)
 	r := &recovery{rng: rand.New(rand.NewPCG(seed, 1)), typed: newHistory(clusterPlan), out: Outcome{Faults: map[string]int{}}}
 	r.log = func(format string, args ...any) {
 		fmt.Fprintln(&trace, time.Now().Format(timeFormat), fmt.Sprintf(format, args...))
@@ -79,9 +80,6 @@ func runPairs(t *testing.T, seed uint64) Outcome {
 		}
 	}
 	p.checkHistory()
-	if t.Failed() {
-		t.Logf("event log:\n%s", trace.String())
-	}
 	t.Logf("seed %d, pairs, %d initial nodes, ttl %v, resolve %s, reaping %v: %s",
 		seed, clusterPlan.nodes, p.ttl, p.resolve, clusterPlan.reaps, formatCounts(r.out.Faults))
 	return Outcome{Pairs: p.stats}

@@ -27,7 +27,7 @@ func copyAfterPowerCut(src, dst string, seed uint64) error {
 		if err := errors.Join(os.RemoveAll(dst), os.MkdirAll(dst, 0o755)); err != nil {
 			return err
 		}
-		if err := storagetest.CrashCopy(filepath.Join(src, objectsDir), filepath.Join(dst, objectsDir), seed); err != nil {
+		if err := copyStore(filepath.Join(src, objectsDir), filepath.Join(dst, objectsDir), seed); err != nil {
 			return err
 		}
 		after, err := readMetadataFiles(src)
@@ -45,6 +45,15 @@ func copyAfterPowerCut(src, dst string, seed uint64) error {
 		return nil
 	}
 	return fmt.Errorf("copy %s: its metadata files changed during each of %d attempts", src, tries)
+}
+
+// copyStore copies a store without its unsynced data. If the system cannot tell which data is synced, the copy has all data,
+// as if the process had been killed. TestPowerCutsAreSupported then skips with the reason.
+func copyStore(src, dst string, seed uint64) error {
+	if err := storagetest.CrashCopy(src, dst, seed); !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	return errors.Join(os.RemoveAll(dst), storagetest.KillCopy(src, dst))
 }
 
 // readMetadataFiles returns the contents of the files at the top level of a data directory, by

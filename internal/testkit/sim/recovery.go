@@ -57,9 +57,10 @@ type recovery struct {
 // runRecovery runs the recovery history for a seed: it starts a cluster, runs scenariosPerRun
 // random failure scenarios that an operator handles, and checks the data after each. Violations
 // fail the test. The caller must be in a synctest bubble.
-func runRecovery(t *testing.T, seed uint64, workload Workload) Outcome {
+func runRecovery(t testing.TB, seed uint64, workload Workload) Outcome {
 	rng, start := rand.New(rand.NewPCG(seed, 0x7ec0)), time.Now()
 	var trace logBuffer
+	defer trace.logIfFailed(t)
 	p := plan{seed: seed, nodes: []int{1, 1, 1, 2, 3, 3, 5, 6}[rng.IntN(8)], nval: []int{1, 2, 3, 3, 5}[rng.IntN(5)], reaps: true,
 		workload: workload, dataTypes: workload != Linearizable, indexes: workload != Linearizable, feed: workload == Mixed}
 	scenarioCount := scenariosPerRun
@@ -91,9 +92,6 @@ func runRecovery(t *testing.T, seed uint64, workload Workload) Outcome {
 	r.out.Feed = r.mirrors.stop()
 	r.out.Linearizable, r.out.Index = r.c.registers.finish(), r.indexClient.stats
 	r.out.RepairStats, r.out.Typed = r.c.totalStats(), r.typed.typedStats()
-	if t.Failed() {
-		t.Logf("event log:\n%s", trace.String())
-	}
 	t.Logf("seed %d, %s workload, recovery, %d initial nodes, n_val %d: %v", seed, workload, p.nodes, p.nval, r.out)
 	return r.out
 }

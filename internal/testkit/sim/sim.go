@@ -83,8 +83,9 @@ func (o Outcome) String() string {
 
 // Run runs the history for a seed and a workload, and reports each violation as an error of t. The caller must be
 // in a synctest bubble. If the test fails, Run also logs the faults and the nodes' warnings in
-// chronological order.
-func Run(t *testing.T, seed uint64, workload Workload) Outcome {
+// chronological order, and leaves all messages in a file in the temporary directory.
+func Run(t testing.TB, seed uint64, workload Workload) Outcome {
+	t = &failureLog{TB: t, seed: seed}
 	if workload == Mixed && isPairSeed(seed) {
 		return runPairs(t, seed)
 	}
@@ -94,6 +95,7 @@ func Run(t *testing.T, seed uint64, workload Workload) Outcome {
 	rng := rand.New(rand.NewPCG(seed, 0xca47))
 	start := time.Now()
 	var trace logBuffer
+	defer trace.logIfFailed(t)
 	logf := func(format string, args ...any) {
 		fmt.Fprintf(&trace, "%8.3fs "+format+"\n", append([]any{time.Since(start).Seconds()}, args...)...)
 	}
@@ -150,9 +152,6 @@ func Run(t *testing.T, seed uint64, workload Workload) Outcome {
 	r.out.RepairStats, r.out.Typed = c.totalStats(), h.typedStats()
 	if p.isZoneHistory() {
 		r.out.Zones = c.zoneStats(h)
-	}
-	if t.Failed() {
-		t.Logf("%v; event log:\n%s", p, trace.String())
 	}
 	t.Logf("%v: %v", p, r.out)
 	return r.out
@@ -334,8 +333,10 @@ func (l *logBuffer) Write(b []byte) (int, error) {
 	return l.b.Write(b)
 }
 
-func (l *logBuffer) String() string {
+func (l *logBuffer) logIfFailed(t testing.TB) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.b.String()
+	if t.Failed() {
+		t.Logf("event log:\n%s", &l.b)
+	}
 }

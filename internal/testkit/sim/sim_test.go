@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -11,10 +12,24 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/storage/storagetest"
 )
+
+func TestMain(m *testing.M) {
+	// Collect less often, because the live heap is small and opening a store creates megabytes of garbage.
+	debug.SetGCPercent(400)
+	storagetest.MainOnDisk(m)
+}
+
+func TestPowerCutsAreSupported(t *testing.T) {
+	if err := storagetest.CheckSupport(t.TempDir()); errors.Is(err, errors.ErrUnsupported) {
+		t.Skipf("the simulation kills nodes where it cannot cut their power: %v", err)
+	} else if err != nil {
+		t.Fatal(err)
+	}
+}
 
 // regressions lists the seeds that once found a bug, with a description of that bug.
 var regressions = []struct {
@@ -54,15 +69,11 @@ func TestPairRegressions(t *testing.T) {
 	}
 }
 
-// minHistories is the number of histories for which TestHistories may take up to twice its time
-// budget.
-const minHistories = 25
+// defaultHistories is enough for one history of each kind, starting at the default seed.
+const defaultHistories = "8"
 
-// TestHistories runs histories with new seeds for the duration in CARTWHEEL_SIM_FOR (default 10 s).
-// If that variable is set and the machine is slow, the test takes up to twice as long to reach
-// minHistories, and reports if it still falls short. CARTWHEEL_SIM_HISTORIES sets a fixed number of
-// histories instead, and CARTWHEEL_SIM_SEED replays one seed. CARTWHEEL_SIM_WORKLOAD selects another
-// workload than Mixed.
+// TestHistories runs CARTWHEEL_SIM_HISTORIES histories, whose seeds count up from longtest.Seed. CARTWHEEL_SIM_SEED
+// replays one seed instead. CARTWHEEL_SIM_WORKLOAD selects another workload than Mixed.
 func TestHistories(t *testing.T) {
 	workload := cmp.Or(Workload(os.Getenv("CARTWHEEL_SIM_WORKLOAD")), Mixed)
 	if workload != Mixed && workload != Ordinary && workload != Linearizable {
@@ -76,18 +87,12 @@ func TestHistories(t *testing.T) {
 		runHistory(t, seed, workload)
 		return
 	}
-	budget, minCount := 10*time.Second, 0
-	if text := os.Getenv("CARTWHEEL_SIM_FOR"); text != "" {
-		var err error
-		if budget, err = time.ParseDuration(text); err != nil {
-			t.Fatalf("CARTWHEEL_SIM_FOR=%s is not a duration", text)
-		}
-		minCount = minHistories
+	longtest.Heavy(t)
+	histories, err := strconv.ParseInt(cmp.Or(os.Getenv("CARTWHEEL_SIM_HISTORIES"), defaultHistories), 10, 64)
+	if err != nil {
+		t.Fatalf("CARTWHEEL_SIM_HISTORIES is not a number: %v", err)
 	}
-	if testing.Short() {
-		t.Skip("the simulation is too slow for -short")
-	}
-	first, step := uint64(time.Now().UnixNano())&^1, uint64(1)
+	first, step := longtest.Seed(t)&^1, uint64(1)
 	if os.Getenv("CARTWHEEL_SIM_REAPING") != "" {
 		first, step = first/30*30+1, 30 // only reaping histories that are neither recovery nor pair histories
 	}
@@ -107,22 +112,6 @@ func TestHistories(t *testing.T) {
 			first, step = first+zoneSeedStep, 2*zoneSeedStep // only the odd seeds
 		}
 	}
-	t.Logf("first seed %d", first)
-	startedAt := time.Now()
-	enough := func(histories int64) bool {
-		took := time.Since(startedAt)
-		return took > budget && (histories >= int64(minCount) || took > 2*budget)
-	}
-	if text := os.Getenv("CARTWHEEL_SIM_HISTORIES"); text != "" {
-		wanted, err := strconv.ParseInt(text, 10, 64)
-		if err != nil {
-			t.Fatalf("CARTWHEEL_SIM_HISTORIES=%s is not a number", text)
-		}
-		enough = func(histories int64) bool { return histories >= wanted }
-	}
-	// Collect less often, because the live heap is small and opening a store creates megabytes of
-	// garbage.
-	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	var next atomic.Int64
 	var mu sync.Mutex
 	var total Outcome // guarded by mu
@@ -130,12 +119,7 @@ func TestHistories(t *testing.T) {
 		for w := range runtime.GOMAXPROCS(0) {
 			t.Run(fmt.Sprint(w), func(t *testing.T) {
 				t.Parallel()
-				for {
-					i := next.Add(1) - 1
-					if enough(i) {
-						next.Add(-1)
-						return
-					}
+				for i := next.Add(1) - 1; i < histories; i = next.Add(1) - 1 {
 					out := runHistory(t, first+step*uint64(i), workload)
 					mu.Lock()
 					total.add(out)
@@ -144,15 +128,11 @@ func TestHistories(t *testing.T) {
 			})
 		}
 	})
-	histories := fmt.Sprint(next.Load())
-	if next.Load() < int64(minCount) {
-		histories += fmt.Sprintf(", fewer than the %d wanted: this machine is slow", minCount)
-	}
-	t.Attr("histories", histories)
-	t.Logf("%s from seed %d: %v", histories, first, total)
+	t.Attr("histories", fmt.Sprint(histories))
+	t.Logf("%d from seed %d: %v", histories, first, total)
 	reportPairs(t, total.Pairs)
 	reportZones(t, total.Zones)
-	if others := next.Load() - int64(total.Pairs.Histories+total.Zones.Histories); others > 0 {
+	if others := histories - int64(total.Pairs.Histories+total.Zones.Histories); others > 0 {
 		requireCoverage(t, total, others, workload, step == 1, onlyRecovery)
 	}
 }

@@ -25,7 +25,7 @@ func (l auditLogger) Debugf(format string, args ...any) { l.audit.Observe(format
 // has finished, only the input shows the corruption.
 func TestGuardChecksTheInputOfAnUnverifiedCompaction(t *testing.T) {
 	if _, isPatched := any((*badger.DB)(nil)).(interface{ Patched() }); isPatched {
-		t.Skip("only an unpatched Badger needs this guard; a plain go test runs this test")
+		t.Skip("only an unpatched Badger needs this guard; make check runs this test")
 	}
 	synctest.Test(t, func(t *testing.T) {
 		must := func(err error) {

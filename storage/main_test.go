@@ -1,0 +1,9 @@
+package storage
+
+import (
+	"testing"
+
+	"cartwheel/storage/storagetest"
+)
+
+func TestMain(m *testing.M) { storagetest.MainOnDisk(m) }
