@@ -2,20 +2,24 @@
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := build
-.PHONY: help build run deps quick lint unit e2e test test-long test-plain test-patches sim bench bench-peers
+.PHONY: help build run deps quick lint unit e2e test check test-long test-plain test-patches sim bench bench-peers
 
 # The version number, followed by the commit if this is a git checkout: 0.3.0+68e274e.
 COMMIT = $(shell git describe --always --dirty --exclude '*' 2>/dev/null)
 VERSION ?= $(shell cat cmd/cartwheel/version.txt)$(addprefix +,$(COMMIT))
 # HTTP/2 is left out because it would let requests bypass the connection limit. Debug symbols would be a quarter of the binary.
-export RELEASE_FLAGS := -trimpath -tags nethttpomithttp2
+export RELEASE_FLAGS := -trimpath -tags=nethttpomithttp2
 GOBUILD = CGO_ENABLED=0 go build $(RELEASE_FLAGS) -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION)'
 # The time after which the tests of a package are considered to hang. .ci/test describes more variables.
 export TEST_TIMEOUT ?= 40m
 
+ifeq ($(MAKECMDGOALS),test)
+$(info Compiling and running the tests. This takes several minutes.)
+endif
+
 # Build everything with the Badger patches, whose flags do not work in a Go workspace. "sudo make install" must work without Go.
 export GOWORK := off
-ifneq ($(filter-out docs install uninstall,$(or $(MAKECMDGOALS),build)),)
+ifneq ($(filter-out deps docs install uninstall,$(or $(MAKECMDGOALS),build)),)
 export GOFLAGS := $(or $(shell .ci/goflags),$(error The Badger patches could not be applied; see the message above))
 endif
 
@@ -33,16 +37,17 @@ quick: ## run the short tests that your change can affect, in about a minute
 	@.ci/test quick
 lint: ## check formatting, modules and other platforms, and run vet and staticcheck
 	@.ci/lint
-unit: deps ## run every test once, without lint
+test: ## run the tests once; this needs only Go, and installs nothing
 	@.ci/test all
-e2e: deps ## run only the end-to-end tests
+unit: test
+e2e: ## run only the end-to-end tests
 	@.ci/test e2e
-test: deps ## run lint and every test, and check that the work tree is unchanged
-	@.ci/clean-tree bash -c '.ci/lint && .ci/test all'
-test-long: test-plain ## also fuzz (FUZZ_FOR=60s), run heavy tests with the race detector, and simulate (HISTORIES=4000)
+check: ## run lint, the race detector, new seeds, an upgrade and the other slow checks (ONLY='lint race')
+	@.ci/check $(ONLY)
+test-long: check test-plain ## also fuzz (FUZZ_FOR=60s), run heavy tests with the race detector, and simulate (HISTORIES=4000)
 	@.ci/test long
 	@$(MAKE) --no-print-directory -j1 sim test-patches test-install HISTORIES=$(or $(HISTORIES),4000)
-test-plain: deps ## run a plain "go test ./..." without the Badger patches (PLAIN_TIMEOUT=5m for each package)
+test-plain: ## run a plain "go test ./..." without the Badger patches (PLAIN_TIMEOUT=5m for each package)
 	@.ci/test plain
 test-patches: ## check that the test of each Badger patch fails without that patch
 	@.ci/test patches

@@ -1,24 +1,33 @@
-# Settings that .ci/lint and .ci/test share. Both scripts source this file.
-#
-# Compiling takes longer than most checks, so the code is compiled in only two ways: with the race detector, and with the flags
-# of the released binary. A third set of flags would compile every package again.
+# Settings and functions that .ci/lint, .ci/test and .ci/check share.
 
 : "${RELEASE_FLAGS:?run this script through make, which also applies the Badger patches}"
 
-# The race detector needs cgo, and therefore a C compiler.
-c_compiler=$(go env CC)
-if command -v "${c_compiler%% *}" >/dev/null; then
-	race_flag=-race race_cgo=1
-else
-	race_flag= race_cgo=0
-fi
-
-# Compilers and analyzers run faster if they collect garbage less often.
-relaxed_gc='GOGC=400 GOMEMLIMIT=2GiB'
+# Compiling takes longer than most checks, so everything except the race detector uses the flags of the released binary.
+export CGO_ENABLED=0
+# Compilers, analyzers and tests run faster if they collect garbage less often.
+export GOGC=400
 
 # These tools are separate modules, so that the main module does not require the clients of other stores, or apidiff. They do not
 # use Badger, so their commands run with an empty GOFLAGS.
 compare_module=internal/devtools/compare
 apicompat_module=internal/devtools/apicompat
 
+# The packages that wait longest start first, so that the others can use the cores meanwhile.
+slowest_first='./storage ./internal/testkit/e2e/... ./node ./...'
+
 step=$PWD/.ci/step
+
+# go_test NAME ARG...: runs go test in the directory $module, prints a summary, and writes the details to test-results/NAME.log.
+# If EXPECTED_SKIPS names a file, each skip that the file does not list is a failure.
+# Many tests wait for other processes or for the disk, so more of them run at once than a small machine has cores.
+go_test() {
+	go test -C "${module:-.}" $RELEASE_FLAGS -json -vet=off -count=1 -p 4 -parallel 4 -timeout "$TEST_TIMEOUT" "${@:2}" |
+		CGO_ENABLED=0 go run $RELEASE_FLAGS ./internal/devtools/testreport -log "test-results/$1.log" -expected-skips "${EXPECTED_SKIPS:-}"
+}
+
+# race_test NAME ARG...: is go_test with the race detector, which needs a C compiler. Go 1.26's detector crashes if two
+# processors run the timers of one synctest bubble at once. With one processor, it still finds unsynchronized accesses.
+race_test() { CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go_test "$1" -race -trimpath=false -tags= -cpu 1 -shuffle=on "${@:2}"; }
+
+# packages_except PATTERN: prints the packages whose paths do not match the regular expression.
+packages_except() { go list ./... | grep -vE "$1"; }

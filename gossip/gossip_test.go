@@ -876,9 +876,6 @@ func TestCorruptRosterIsIgnored(t *testing.T) {
 }
 
 func TestGossipSockets(t *testing.T) {
-	if testing.Short() {
-		t.Skip("uses real sockets and real time")
-	}
 	c := newCluster(t, func(string) transport.Network { return transport.TCP() }, 0, 3)
 	for i := range c.nodes {
 		// Each node knows only the addresses of the earlier nodes, which learn its address through

@@ -9,14 +9,14 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // mountImage mounts a new file system of the type, or skips the test where that is not possible.
 func mountImage(t *testing.T, fsType string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("fills a file system")
-	}
+	longtest.Heavy(t)
 	image, dir := filepath.Join(t.TempDir(), "image"), t.TempDir()
 	for _, command := range [][]string{
 		{"truncate", "-s", "320M", image}, // XFS refuses less than 300 MiB

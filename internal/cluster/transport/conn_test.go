@@ -560,9 +560,6 @@ func TestGossip(t *testing.T) {
 
 // Calls and gossip packets work over real sockets, on one port number.
 func TestRealSockets(t *testing.T) {
-	if testing.Short() {
-		t.Skip("uses real sockets")
-	}
 	node := func(name string) *Transport {
 		n, err := New(Config{Listen: "127.0.0.1:0", Node: name, Cluster: "c", Handler: serveTest,
 			MaxFrameBytes: 16 << 10})

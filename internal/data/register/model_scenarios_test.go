@@ -282,7 +282,7 @@ func TestEveryHistoryIsLinearizable(t *testing.T) {
 
 func wantNoViolation(t *testing.T, s scenario, without rule) {
 	if s.large && os.Getenv("CARTWHEEL_E2E_LONG") == "" {
-		t.Skip("a large search: set CARTWHEEL_E2E_LONG=1")
+		t.Skip("a large search: make test-long runs it")
 	}
 	worlds, trace := search(&s, without)
 	if t.Logf("%d states", worlds); trace != nil {

@@ -1,140 +1,78 @@
 package main
 
 import (
+	"encoding/json"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
 
+// events returns the output and then the result of a test in package a. An empty name stands for the package itself.
+func events(test, action string, output ...string) string {
+	var b strings.Builder
+	for _, line := range output {
+		_ = json.NewEncoder(&b).Encode(event{Action: "output", Package: "cartwheel/a", Test: test, Output: line + "\n"})
+	}
+	_ = json.NewEncoder(&b).Encode(event{Action: action, Package: "cartwheel/a", Test: test})
+	return b.String()
+}
+
 func TestReport(t *testing.T) {
-	for _, c := range []struct {
-		name, events, want string
-		ok                 bool
+	good := events("TestGood", "pass", "=== RUN   TestGood", "    a_test.go:1: chatter")
+	passed, failed := events("", "pass", "PASS"), events("", "fail", "FAIL")
+	skip := func(test, reason string) string {
+		return events(test, "skip", "    a_test.go:1: chatter", "    a_test.go:2: "+reason, "--- SKIP: "+test)
+	}
+	for name, c := range map[string]struct {
+		events, expectedSkips string
+		ok                    bool
+		want, wantInLog       string
 	}{
-		{
-			name: "a package that passes: skips with reasons, attributes, then its line",
-			ok:   true,
-			events: `{"Action":"start","Package":"m/a"}
-{"Action":"output","Package":"m/a","Output":"-test.shuffle 17\n"}
-{"Action":"run","Package":"m/a","Test":"TestA"}
-{"Action":"output","Package":"m/a","Test":"TestA","Output":"=== RUN   TestA\n"}
-{"Action":"output","Package":"m/a","Test":"TestA","Output":"    a_test.go:5: talk\n"}
-{"Action":"attr","Package":"m/a","Test":"TestA","Key":"histories","Value":"62"}
-{"Action":"pass","Package":"m/a","Test":"TestA"}
-{"Action":"output","Package":"m/a","Test":"TestB","Output":"    a_test.go:9: needs a small\n"}
-{"Action":"output","Package":"m/a","Test":"TestB","Output":"        filesystem\n"}
-{"Action":"output","Package":"m/a","Test":"TestB","Output":"--- SKIP: TestB (0.00s)\n"}
-{"Action":"skip","Package":"m/a","Test":"TestB"}
-{"Action":"output","Package":"m/a","Output":"PASS\n"}
-{"Action":"output","Package":"m/a","Output":"ok  \tm/a\t0.015s\n"}
-{"Action":"pass","Package":"m/a"}
-`,
-			want: "skipped TestB: needs a small filesystem\nTestA: histories 62\nok  \tm/a\t0.015s\n",
-		},
-		{
-			name: "a package that fails: only the output of the failed tests",
-			events: `{"Action":"output","Package":"m/a","Test":"TestGood","Output":"    a_test.go:1: fine\n"}
-{"Action":"pass","Package":"m/a","Test":"TestGood"}
-{"Action":"output","Package":"m/a","Test":"TestAway","Output":"    a_test.go:8: no disk\n"}
-{"Action":"skip","Package":"m/a","Test":"TestAway"}
-{"Action":"output","Package":"m/a","Test":"TestBad","Output":"    a_test.go:2: got 1, want 2\n"}
-{"Action":"output","Package":"m/a","Test":"TestBad","Output":"--- FAIL: TestBad (0.00s)\n"}
-{"Action":"fail","Package":"m/a","Test":"TestBad"}
-{"Action":"output","Package":"m/a","Test":"TestCut","Output":"panic: in the middle\n"}
-{"Action":"output","Package":"m/a","Output":"FAIL\n"}
-{"Action":"output","Package":"m/a","Output":"FAIL\tm/a\t0.1s\n"}
-{"Action":"fail","Package":"m/a"}
-{"Action":"output","Package":"m/b","Output":"ok  \tm/b\t0.1s\n"}
-{"Action":"pass","Package":"m/b"}
-`,
-			want: "skipped TestAway: no disk\n    a_test.go:2: got 1, want 2\n--- FAIL: TestBad (0.00s)\npanic: in the middle\nFAIL\nFAIL\tm/a\t0.1s\nok  \tm/b\t0.1s\n",
-		},
-		{
-			name: "a package that does not build",
-			events: `{"ImportPath":"m/a","Action":"build-output","Output":"a.go:3: undefined: x\n"}
-{"ImportPath":"m/a","Action":"build-fail"}
-{"Action":"output","Package":"m/a","Output":"FAIL\tm/a [build failed]\n"}
-{"Action":"fail","Package":"m/a","FailedBuild":"m/a"}
-`,
-			want: "a.go:3: undefined: x\nFAIL\tm/a [build failed]\n",
-		},
-		{
-			name: "a benchmark that is skipped",
-			ok:   true,
-			events: `{"Action":"output","Package":"m/a","Test":"BenchmarkA","Output":"BenchmarkA\n"}
-{"Action":"output","Package":"m/a","Test":"BenchmarkA","Output":"    a_test.go:9: one core\n"}
-{"Action":"output","Package":"m/a","Test":"BenchmarkA","Output":"--- SKIP: BenchmarkA\n"}
-{"Action":"skip","Package":"m/a","Test":"BenchmarkA"}
-{"Action":"pass","Package":"m/a"}
-`,
-			want: "skipped BenchmarkA: one core\n",
-		},
-		{
-			name: "a package without tests, and a line that is not an event",
-			ok:   true,
-			events: `warning: something
-{"Action":"output","Package":"m/a","Output":"?   \tm/a\t[no test files]\n"}
-{"Action":"skip","Package":"m/a"}
-`,
-			want: "warning: something\n?   \tm/a\t[no test files]\n",
-		},
+		"skips are grouped": {ok: true,
+			events: good + skip("TestA", "this test needs the program jq") + skip("TestB", "this test needs the program curl") +
+				skip("TestC", "this test needs the program jq") + skip("TestD", "make test-long runs it") + skip("TestE", "no disk in /root") + passed,
+			want: "Skipped 1 that other targets run: make test-long.\n" +
+				"Skipped 3 for lack of these programs: curl, jq. \"sudo make deps\" installs them on Debian.\n" +
+				"Skipped 1 for other reasons, such as a TestE: no disk in /root\n1 passed, 0 failed, 5 skipped\n",
+			wantInLog: "SKIP a TestB: this test needs the program curl\n"},
+		"an unexpected skip fails": {expectedSkips: "# comment\n\n^log a TestA: \n",
+			events: good + skip("TestA", "make check runs it") + skip("TestB", "make check runs it") + passed,
+			want: "--- FAIL: a TestB\n    the test was skipped unexpectedly: make check runs it\n\n" +
+				"Skipped 1 that other targets run: make check.\n1 passed, 1 failed, 1 skipped\n"},
+		"a long message is cut, and a failed subtest counts once": {
+			events: good + events("TestBad/x", "fail", "    a_test.go:2: got 1, want 2", "    a_test.go:3: log:", "1", "2", "3", "4", "5", "the end") +
+				events("TestBad", "fail", "--- FAIL: TestBad") + failed,
+			want: "--- FAIL: a TestBad/x\n    a_test.go:2: got 1, want 2\n    a_test.go:3: log:\n1\n2\n3\n4\n5\n        ...\n\n" +
+				"1 passed, 1 failed, 0 skipped\n",
+			wantInLog: "the end"},
+		"a crash after a failed test": {
+			events: events("TestBad", "fail") + events("TestCut", "run", "panic: in the middle") + failed,
+			want:   "panic: in the middle\n\n0 passed, 2 failed, 0 skipped\n"},
+		"a failed build": {
+			events: `{"ImportPath":"a","Action":"build-output","Output":"a.go:3: undefined: x\n"}` + "\n" + failed,
+			want:   "a.go:3: undefined: x\nFAIL a\n"},
+		"go test is killed": {events: good, want: "go test exited before this package had finished"},
+		"no test runs":      {events: "go: no such tool\n" + passed, want: "go: no such tool\n"},
+		"only benchmarks":   {ok: true, events: events("BenchmarkA", "run", "BenchmarkA 1 5 ns/op") + passed, want: "1 passed"},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			var out strings.Builder
-			ok, _, err := summarize(strings.NewReader(c.events), &out, false, nil)
-			if err != nil {
-				t.Fatal(err)
+		t.Run(name, func(t *testing.T) {
+			logPath, skipsPath := filepath.Join(t.TempDir(), "new", "log"), ""
+			if c.expectedSkips != "" {
+				skipsPath = filepath.Join(t.TempDir(), "skips")
+				if err := os.WriteFile(skipsPath, []byte(c.expectedSkips), 0o600); err != nil {
+					t.Fatal(err)
+				}
 			}
-			if ok != c.ok || out.String() != c.want {
-				t.Errorf("ok = %v, want %v; printed\n%swant\n%s", ok, c.ok, out.String(), c.want)
+			var out strings.Builder
+			ok, err := run(strings.NewReader(c.events), &out, logPath, skipsPath)
+			got := strings.Replace(out.String(), "The details are in "+logPath+".\n", "", 1)
+			if ok != c.ok || ok && err != nil || !strings.Contains(got, c.want) || strings.Contains(got, "chatter") {
+				t.Errorf("ok = %v with error %v, want %v; printed\n%swant\n%s", ok, err, c.ok, got, c.want)
+			}
+			if log, err := os.ReadFile(logPath); err != nil || !strings.Contains(string(log), c.wantInLog) {
+				t.Errorf("the log lacks %q: %v\n%s", c.wantInLog, err, log)
 			}
 		})
-	}
-}
-
-func TestReportFailsIfNothingWasTested(t *testing.T) {
-	if ok, _, err := summarize(strings.NewReader("go: no such tool\n"), new(strings.Builder), true, nil); ok || err == nil {
-		t.Errorf("ok = %v, err = %v: a run that tested nothing must not pass", ok, err)
-	}
-}
-
-// A package is tested again only if the race detector crashed, and not if a test failed or the
-// process crashed for another reason.
-func TestOnlyDetectorCrashesAreRetried(t *testing.T) {
-	const died = `{"Action":"output","Package":"m/a","Test":"TestA","Output":"SIGSEGV: segmentation violation\n"}
-{"Action":"output","Package":"m/a","Test":"TestA","Output":"PC=0x437870 m=0 sigcode=2 addr=0x7f\n"}
-{"Action":"output","Package":"m/a","Test":"TestA","Output":"internal/synctest.Run(0xc0000b4ce0)\n"}
-`
-	const end = `{"Action":"output","Package":"m/a","Output":"FAIL\tm/a\t0.1s\n"}
-{"Action":"fail","Package":"m/a"}
-`
-	for _, c := range []struct {
-		name, events   string
-		allowCrash, ok bool
-	}{
-		{"the detector", died + end, true, true},
-		{"the detector, during the retry", died + end, false, false},
-		{"an internal check of the detector", strings.Replace(died, "SIGSEGV", "ThreadSanitizer: CHECK failed", 1) + end, true, true},
-		{"a failed test before", `{"Action":"fail","Package":"m/a","Test":"TestB"}` + "\n" + died + end, true, false},
-		{"a panic in a bubble", strings.Replace(died, "SIGSEGV", "panic", 1) + end, true, false},
-		{"a crash outside a bubble", strings.Replace(died, "internal/synctest", "main", 1) + end, true, false},
-	} {
-		ok, crashed, err := summarize(strings.NewReader(c.events), new(strings.Builder), c.allowCrash, nil)
-		if err != nil || ok != c.ok || (len(crashed) == 1) != c.ok {
-			t.Errorf("%s: %v, %v, %v", c.name, ok, crashed, err)
-		}
-	}
-}
-
-// A call of go test that cannot start prints no events, so the results of the other calls would
-// hide the failure.
-func TestReportFailsIfWantedPackageIsMissing(t *testing.T) {
-	const events = `{"Action":"output","Package":"m/a","Output":"ok  \tm/a\t0.015s\n"}
-{"Action":"pass","Package":"m/a"}
-`
-	if ok, _, err := summarize(strings.NewReader(events), new(strings.Builder), true, []string{"m/a"}); !ok || err != nil {
-		t.Errorf("all were tested: %v, %v", ok, err)
-	}
-	if ok, _, err := summarize(strings.NewReader(events), new(strings.Builder), true, []string{"m/a", "m/b"}); ok || err == nil || !strings.Contains(err.Error(), "m/b") {
-		t.Errorf("m/b was not tested: %v, %v", ok, err)
 	}
 }

@@ -1,6 +1,6 @@
 // Package browser lets tests drive web pages, such as the web console and the benchmark report, in
 // headless Chromium. It records the errors that a page reports and the URLs that it requests. A
-// test that uses this package is skipped if Chromium is not installed.
+// test that uses this package runs only in "make check", and only if Chromium is installed.
 //
 // Call [Open] to get a [Browser], which is one tab. The browser is closed when the test ends. Its
 // methods return no errors, and fail the test instead.
@@ -23,6 +23,8 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // ScreenshotDirEnv is the environment variable that names the directory in which Screenshot saves
@@ -42,12 +44,13 @@ type Browser struct {
 // prefers the headless shell, which has the same rendering engine and needs half the CPU time.
 func FindChromium(t testing.TB) string {
 	t.Helper()
+	longtest.SkipUnlessChecking(t)
 	for _, name := range []string{"chromium-headless-shell", "chromium"} {
 		if path, err := exec.LookPath(name); err == nil {
 			return path
 		}
 	}
-	t.Skip("this test needs a browser, and neither chromium-headless-shell nor chromium is installed")
+	t.Skip("this test needs the program chromium")
 	return ""
 }
 

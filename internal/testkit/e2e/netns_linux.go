@@ -59,7 +59,7 @@ func NewNetwork(tb testing.TB, l *Lab, nodes int) *Network {
 		tb.Skip("only root can create network namespaces")
 	}
 	if _, err := exec.LookPath("ip"); err != nil {
-		tb.Skipf("this test needs ip from the package iproute2: %v", err)
+		tb.Skip("this test needs the program ip")
 	}
 	if err := removeStaleNamespaces(); err != nil {
 		tb.Fatal(err)

@@ -77,7 +77,7 @@ func (l *Lab) Environment() []string {
 	env := []string{"NO_PROXY=*", "no_proxy=*", "TMPDIR=" + l.TempDir()}
 	for _, v := range os.Environ() {
 		name, _, _ := strings.Cut(v, "=")
-		if !strings.HasPrefix(name, "CARTWHEEL_") && !strings.EqualFold(name, "no_proxy") && name != "TMPDIR" {
+		if !strings.HasPrefix(name, "CARTWHEEL_") && !strings.EqualFold(name, "no_proxy") && name != "TMPDIR" && name != "GOGC" {
 			env = append(env, v)
 		}
 	}

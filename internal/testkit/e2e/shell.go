@@ -26,7 +26,7 @@ func RequireTools(tb testing.TB, tools ...string) {
 	tb.Helper()
 	for _, tool := range tools {
 		if _, err := exec.LookPath(tool); err != nil {
-			tb.Skipf("this test needs %s: %v", tool, err)
+			tb.Skipf("this test needs the program %s", tool)
 		}
 	}
 }

@@ -51,9 +51,6 @@ func runChild() int {
 
 // The child has applied an update when Set returns.
 func TestControllerSetsChildLinks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a process")
-	}
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

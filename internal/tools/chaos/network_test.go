@@ -23,9 +23,6 @@ import (
 // Without faults, a Network behaves like the network that it wraps.
 func TestNetwork(t *testing.T) {
 	t.Run("sockets", func(t *testing.T) {
-		if testing.Short() {
-			t.Skip("uses real sockets")
-		}
 		for _, c := range networktest.Cases() {
 			t.Run(c.Name, func(t *testing.T) { c.Run(t, newTestNetwork(t, transport.TCP(), "127.0.0.1:0"), "127.0.0.1:0") })
 		}
@@ -440,9 +437,6 @@ func TestPackets(t *testing.T) {
 // On real sockets, a cut matches the peer's address in every form in which a packet's destination
 // can be given.
 func TestSockets(t *testing.T) {
-	if testing.Short() {
-		t.Skip("uses real sockets")
-	}
 	var n [2]*Network
 	var ln [2]net.Listener
 	var packets [2]net.PacketConn

@@ -72,9 +72,6 @@ func (l *testCluster) printed() string {
 // startTestCluster starts n nodes and the controller.
 func startTestCluster(t *testing.T, n int) *testCluster {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	l := &testCluster{}
 	var members []member
 	for i := range n {

@@ -14,9 +14,6 @@ type closeCounter int
 func (o *closeCounter) Close() error { *o++; return nil }
 
 func TestProcess(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	var closed closeCounter
 	p, err := Start(exec.Command("sleep", "600"), &closed)
 	if err != nil {

@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // TestConsoleShowsJoinAndLeave follows a node from staged through joining to up, and then while it
 // leaves. Rebalancing is paused, so that each change stays in progress while the test checks it.
 func TestConsoleShowsJoinAndLeave(t *testing.T) {
+	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	p, first := openConsole(t)
 	postChange := func(path, body string) {

@@ -12,6 +12,7 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 const (
@@ -57,6 +58,7 @@ type multiKeySuite struct {
 
 // TestMultiKeyExamples checks that checkout sells nothing twice, and that neither checkout nor transfer loses money.
 func TestMultiKeyExamples(t *testing.T) {
+	longtest.SkipUnlessChecking(t)
 	e2e.RequireTools(t, "go")
 	t.Parallel()
 	nodes := lab.StartCluster(t, 3)

@@ -26,7 +26,7 @@ const containerBytes = 512 << 20
 // they can. All connections use TLS.
 func TestSmallContainer(t *testing.T) {
 	if !e2e.IsLong() {
-		t.Skip("takes two minutes: set CARTWHEEL_E2E_LONG")
+		t.Skip("takes two minutes: make test-long runs it")
 	}
 	group := newCgroup(t)
 	nodes, tlsConfig := startClusterWithCgroup(t, group)

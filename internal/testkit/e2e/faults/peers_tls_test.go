@@ -25,7 +25,7 @@ import (
 // long the other nodes take to detect that. The goal is 10 s.
 func TestFailureDetectionUnderTLSLoad(t *testing.T) {
 	if !e2e.IsLong() {
-		t.Skip("takes 10 minutes: set CARTWHEEL_E2E_LONG")
+		t.Skip("takes 10 minutes: make test-long runs it")
 	}
 	length, err := time.ParseDuration(cmp.Or(os.Getenv("CARTWHEEL_E2E_TLS_FOR"), "10m"))
 	if err != nil {

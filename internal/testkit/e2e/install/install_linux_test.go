@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 const (
@@ -57,6 +58,7 @@ func checkServiceLifecycle(t *testing.T, work, method string, finalSteps ...e2e.
 }
 
 func TestInstallService(t *testing.T) {
+	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	checkServiceLifecycle(t, newBuiltTree(t), "source")
 }

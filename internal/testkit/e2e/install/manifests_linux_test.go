@@ -51,6 +51,7 @@ func TestInstallComposeWithoutEngine(t *testing.T) {
 // TestInstallComposeWithDocker uses its own project name, image and ports, so that it does not
 // disturb the user's containers.
 func TestInstallComposeWithDocker(t *testing.T) {
+	skipUnlessTestInstall(t)
 	t.Parallel()
 	if err := exec.Command("sh", "-c", "docker compose version && docker info").Run(); err != nil {
 		t.Skipf("the image and the compose file need a Docker engine with compose: %v", err)

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // TestDataCentresDocument runs the commands of docs/operate/data-centres.md with two zones, one of which is lost.
 func TestDataCentresDocument(t *testing.T) {
+	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	e2e.RequireTools(t, "curl")
 	const page = "docs/operate/data-centres.md"

@@ -64,7 +64,7 @@ func (p proxy) startForNodes(t *testing.T, nodes [3]*e2e.Node, change func(strin
 	t.Helper()
 	path, err := exec.LookPath(p.program)
 	if err != nil {
-		t.Skipf("%s is not installed", p.program)
+		t.Skipf("this test needs the program %s", p.program)
 	}
 	_, config, found := strings.Cut(lab.ReadFile(t, proxyPage), "\n```"+p.program+"\n")
 	config, _, closed := strings.Cut(config, "```\n")

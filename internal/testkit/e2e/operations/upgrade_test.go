@@ -13,6 +13,7 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // release is an earlier version, which is built from the git history once for all tests.
@@ -29,14 +30,16 @@ var (
 	firstRelease = newRelease("eaa17db") // version 0.1.0
 	// releaseBeforeDataTypes has bucket types, but no data types.
 	releaseBeforeDataTypes = newRelease("e5a7d18")
-	latestRelease          = newRelease("f195e044") // version 0.6.2
+	latestRelease          = newRelease("cc0fcb1d") // version 0.7.0
 )
 
-// newLab returns a lab that runs the release. It skips the test unless the long form is enabled and
+// newLab returns a lab that runs the release. It skips the test unless
 // the repository has the release's commit.
 func (r release) newLab(t *testing.T) *e2e.Lab {
 	t.Helper()
-	if !e2e.IsLong() {
+	if r.commit == latestRelease.commit {
+		longtest.SkipUnlessChecking(t)
+	} else if !e2e.IsLong() {
 		t.Skip("building " + r.commit + " takes a minute; make test-long runs this test")
 	}
 	e2e.RequireTools(t, "git", "tar")
@@ -120,6 +123,11 @@ func TestRollingUpgrade(t *testing.T) {
 func TestRollingUpgradeFromSecondRelease(t *testing.T) {
 	t.Parallel()
 	upgradeUnderLoad(t, releaseBeforeDataTypes)
+}
+
+func TestRollingUpgradeFromThirdRelease(t *testing.T) {
+	t.Parallel()
+	upgradeUnderLoad(t, newRelease("f195e044")) // version 0.6.2
 }
 
 func TestRollingUpgradeFromLatestRelease(t *testing.T) {

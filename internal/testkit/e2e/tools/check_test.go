@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // lwwLossLine matches the line in which the checker reports lost writes in the last-write-wins
@@ -60,6 +61,7 @@ func TestCheckPassesOnHealthyCluster(t *testing.T) {
 // The workloads on data types must be exact on a healthy cluster, although the clients repeat some
 // requests. Both tools must drop their typed buckets afterwards.
 func TestCheckAndBenchUseDataTypes(t *testing.T) {
+	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	d := lab.StartDev(t)
 	d.AwaitReady(t)

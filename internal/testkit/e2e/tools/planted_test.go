@@ -38,12 +38,13 @@ type plantedBug struct {
 // hits, so one detection is enough. The correct binary runs with only one seed.
 const maxSeeds = 6
 
-// alwaysPlanted is the only bug that "make test" builds and searches for. It needs no faults, so it is the cheapest.
+// alwaysPlanted is the only bug that "make check" builds and searches for. It needs no faults, so it is the cheapest.
 const alwaysPlanted = "dropped-siblings"
 
 // TestCheckFindsPlantedBugs proves that "cartwheel check" can fail. The checker must report a
 // violation for each planted bug, and none for the same scenario without the bug.
 func TestCheckFindsPlantedBugs(t *testing.T) {
+	longtest.SkipUnlessChecking(t)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for _, p := range plantedBugs {
