@@ -130,10 +130,11 @@ func TestRollbackIsDetectedByForgottenStart(t *testing.T) {
 		nodes[0].Throttle.SetOperatorLimit(true, 0)
 		env.Restart(nodes, 2)
 		env.Await("the node to start", func() bool { return nodes[2].Ready() == nil })
-		nodes[0].Stop()
+		nodes[0].StopAbruptly() // A graceful shutdown can last long enough for the old copy to recover from this node.
 		env.Restart(nodes, 1)
 		env.AwaitUp(nodes[1:]...)
-		time.Sleep(15 * time.Second)                                                 // The recovery must not end without the third member.
+		// The recovery must not end without the third member.
+		time.Sleep(15 * time.Second)
 		nodes[1].Want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "") // Two 404s would hide the write.
 		env.Restart(nodes, 0)
 		env.AwaitSettled(nodes...)
