@@ -26,7 +26,9 @@ func TestGoClient(t *testing.T) {
 		defer transport.CloseIdleConnections()
 		// A read takes about 800 us here, so many reads are hedged.
 		cfg := client.Config{HedgeAfter: 600 * time.Microsecond, HTTPClient: &http.Client{Transport: transport}}
-		for _, m := range env.StartCluster(3) {
+		nodes := env.StartCluster(3)
+		awaitProperties := func() { env.AwaitMetadata(nodes) }
+		for _, m := range nodes {
 			cfg.Endpoints = append(cfg.Endpoints, "http://"+m.Host())
 		}
 		c, err := client.New(cfg)
@@ -38,7 +40,10 @@ func TestGoClient(t *testing.T) {
 			name string
 			run  func(t *testing.T, c *client.Client)
 		}{
-			{"cluster", checkClusterStatus}, {"types and properties", checkTypes}, {"conditions", checkConditions}, {"create", checkCreate},
+			{"cluster", checkClusterStatus},
+			{"types and properties", func(t *testing.T, c *client.Client) { checkTypes(t, c, awaitProperties) }},
+			{"conditions", func(t *testing.T, c *client.Client) { checkConditions(t, c, awaitProperties) }},
+			{"create", checkCreate},
 			{"updates", checkUpdates}, {"batches", checkBatches}, {"lists", checkLists}, {"expiry", checkExpiry},
 		} {
 			part.run(t, c)
@@ -56,17 +61,17 @@ func must(t *testing.T, what string, err error) {
 	}
 }
 
-func checkTypes(t *testing.T, c *client.Client) {
+func checkTypes(t *testing.T, c *client.Client, awaitProperties func()) {
 	ctx, bucket := t.Context(), client.Bucket{Type: "carts", Name: "b"}
 	_, err := c.TypeProperties(ctx, "carts")
 	if e, ok := errors.AsType[*client.StatusError](err); !ok || e.Status != 404 {
 		t.Errorf("a type that is not there: %v", err)
 	}
 	must(t, "make a type", c.SetTypeProperties(ctx, "carts", nil))
-	time.Sleep(5 * time.Second) // Wait for the type to reach all nodes.
+	awaitProperties()
 	must(t, "change a type", c.SetTypeProperties(ctx, "carts", map[string]any{"w": 3, "resolve": "union"}))
 	must(t, "change a bucket", c.SetProperties(ctx, bucket, map[string]any{"r": 1}))
-	time.Sleep(5 * time.Second)
+	awaitProperties()
 	for range 3 { // once per node
 		types, err := c.Types(ctx)
 		slices.Sort(types)
@@ -87,7 +92,7 @@ func checkTypes(t *testing.T, c *client.Client) {
 	}
 }
 
-func checkConditions(t *testing.T, c *client.Client) {
+func checkConditions(t *testing.T, c *client.Client, awaitProperties func()) {
 	ctx, k := t.Context(), client.Key{Bucket: "conditions", Key: "k"}
 	opts := client.PutOptions{Conditions: client.Conditions{IfNoneMatch: "*"}, IdempotencyKey: "first", Quorum: client.Quorum{Consistency: client.ConsistencyStrict}}
 	obj, err := c.Put(ctx, k, client.Value{Body: []byte("v")}, opts)
@@ -115,7 +120,7 @@ func checkConditions(t *testing.T, c *client.Client) {
 		must(t, "delete", err)
 	}
 	must(t, "guard a bucket", c.SetProperties(ctx, client.Bucket{Name: "guarded"}, map[string]any{"require_context": true}))
-	time.Sleep(5 * time.Second)
+	awaitProperties()
 	k.Bucket = "guarded"
 	_, err = c.Put(ctx, k, client.Value{}, client.PutOptions{})
 	must(t, "the first write of a key", err)

@@ -140,7 +140,9 @@ func TestHealthExplainsRejectedCertificate(t *testing.T) {
 
 		installCert(nodes[1], old, 90*24*time.Hour)
 		installCert(nodes[2], next, 90*24*time.Hour) // n1 does not trust this CA yet.
-		time.Sleep(30 * time.Second)
+		env.Await("the rejection to be reported", func() bool {
+			return strings.Contains(nodes[1].Monitor.Health(t.Context()).Text, "n1 rejects the connection with n3: ")
+		})
 		wantFinding(nodes[1], health.KindLink, "n1 rejects the connection with n3: ", "not in ca.crt")
 
 		installCert(nodes[2], old, 5*time.Second)

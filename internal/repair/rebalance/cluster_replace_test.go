@@ -54,7 +54,9 @@ func TestReplaceOnRequest(t *testing.T) {
 			nodetest.WantContains(t, replaceMember(m, http.StatusAccepted, "member=n3"), `{"node":"n3","replaces":"n3"}`)
 		}
 		env.Await("the new node to join", func() bool { return nodes[2].Ready() == nil })
-		time.Sleep(10 * time.Second)
+		for _, m := range nodes[:2] {
+			m.AwaitText("/cluster", `"replaced_by":"n3"`)
+		}
 		replaceMember(nodes[1], http.StatusAccepted, "member=n3")
 		if got := findingText(nodes[0], health.KindMembershipChange); !strings.Contains(got, "in progress: n3 is replacing the old n3;") {
 			t.Errorf("the status during the replacement is %q", got)
@@ -86,7 +88,8 @@ func TestReplaceSparesLiveMember(t *testing.T) {
 		time.Sleep(2 * time.Second) // The second node repeats its request to join.
 		replaceMember(nodes[0], http.StatusAccepted, "member=n3")
 		nodes[2] = env.Start(nodes[2].Config)
-		time.Sleep(15 * time.Second)
+		env.AwaitUp(nodes...)
+		time.Sleep(15 * time.Second) // The request must not take effect.
 		nodes[2].Stop()
 		time.Sleep(30 * time.Second)
 		if version := nodes[0].View().Ring.Version(); version != 1 || !second.WaitsForReplace() {
@@ -107,7 +110,7 @@ func TestReplaceOnRequestThatRisksDataNeedsForce(t *testing.T) {
 		nodes[2].Stop()
 		env.AwaitDown(nodes[:2], nodes[2])
 		nodes[2] = env.StartJoiner("n4", 4, func(c *node.Config) { c.Staged, c.Join = true, []string{nodes[0].Config.Peer} })
-		time.Sleep(5 * time.Second)
+		nodes[0].AwaitText("/cluster/change", `"n4"`)
 		nodetest.WantContains(t, replaceMember(nodes[0], http.StatusConflict, "member="+dead), `no node named \"`+dead+`\" is waiting`)
 		nodetest.WantContains(t, replaceMember(nodes[0], http.StatusAccepted, "member="+dead+"&with=n4"), "(n_val=1) are on "+dead)
 		time.Sleep(30 * time.Second)

@@ -154,8 +154,8 @@ func TestLostZoneIsRemovedAndRebuilt(t *testing.T) {
 				nodetest.WantErrorWith(t, rescue.Backup(t.Context(), dir, ""), "the backup is partial")
 
 				env.Net.HealAll()
-				time.Sleep(30 * time.Second)
 				if len(zones) == 2 {
+					time.Sleep(30 * time.Second) // The removed zone must keep serving.
 					lost[0].Want(http.StatusOK, "GET", "/readyz", "")
 					lost[0].Put("late", "v")
 					if summary := lost[0].Monitor.Health(t.Context()); summary.State != health.Degraded {
@@ -163,8 +163,14 @@ func TestLostZoneIsRemovedAndRebuilt(t *testing.T) {
 					}
 				}
 				for _, old := range lost {
-					old.Cancel()
-					<-old.Exited
+					if len(zones) == 2 {
+						old.Cancel()
+					}
+					select {
+					case <-old.Exited:
+					case <-time.After(10 * time.Minute):
+						t.Fatalf("%s has not stopped", old.Config.Name)
+					}
 					if len(zones) == 3 {
 						nodetest.WantErrorWith(t, old.Err, "this node was removed")
 						old.Err = nil
@@ -178,7 +184,7 @@ func TestLostZoneIsRemovedAndRebuilt(t *testing.T) {
 						c.Staged = true
 					}))
 				}
-				time.Sleep(10 * time.Second)
+				m.AwaitText("/cluster/change", `"n11"`, `"n12"`, `"n13"`)
 				m.PostChange(http.StatusAccepted, `{"join":["n11","n12","n13"]}`)
 				env.AwaitSettled(members...)
 				for _, member := range members {

@@ -1,7 +1,9 @@
 package nodetest
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -53,5 +55,14 @@ func (env *Env) AwaitMetadata(nodes []*Node) {
 		return !slices.ContainsFunc(nodes, func(m *Node) bool {
 			return m.Props.Digest() != nodes[0].Props.Digest() || m.Losses.Digest() != nodes[0].Losses.Digest()
 		})
+	})
+}
+
+// AwaitText waits until the response to a GET request for the path contains all the texts.
+func (m *Node) AwaitText(path string, texts ...string) {
+	m.Env.T.Helper()
+	m.Env.Await(fmt.Sprintf("%q in %s", texts, path), func() bool {
+		resp, err := m.Request("GET", path, "")
+		return err == nil && !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(resp.Body, text) })
 	})
 }
