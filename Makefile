@@ -8,7 +8,7 @@ SHELL := bash
 COMMIT = $(shell git describe --always --dirty --exclude '*' 2>/dev/null)
 VERSION ?= $(shell cat cmd/cartwheel/version.txt)$(addprefix +,$(COMMIT))
 # HTTP/2 is left out because it would let requests bypass the connection limit. Debug symbols would be a quarter of the binary.
-export RELEASE_FLAGS := -trimpath -tags=nethttpomithttp2
+export RELEASE_FLAGS := -trimpath -tags=nethttpomithttp2 -gcflags=all=-dwarf=false
 GOBUILD = CGO_ENABLED=0 go build $(RELEASE_FLAGS) -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION)'
 # The time after which the tests of a package are considered to hang. .ci/test describes more variables.
 export TEST_TIMEOUT ?= 40m

@@ -15,6 +15,9 @@ apicompat_module=internal/devtools/apicompat
 # The packages that wait longest start first, so that the others can use the cores meanwhile.
 slowest_first='./storage ./internal/testkit/e2e/... ./node ./...'
 
+# This flag adds the tests that drive Chromium.
+with_browser=-tags=nethttpomithttp2,browser
+
 step=$PWD/.ci/step
 
 # go_test NAME ARG...: runs go test in the directory $module, prints a summary, and writes the details to test-results/NAME.log.
@@ -27,7 +30,7 @@ go_test() {
 
 # race_test NAME ARG...: is go_test with the race detector, which needs a C compiler. Go 1.26's detector crashes if two
 # processors run the timers of one synctest bubble at once. With one processor, it still finds unsynchronized accesses.
-race_test() { CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go_test "$1" -race -trimpath=false -tags= -cpu 1 -shuffle=on "${@:2}"; }
+race_test() { CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go_test "$1" -race -trimpath=false -tags=browser -cpu 1 -shuffle=on "${@:2}"; }
 
 # packages_except PATTERN: prints the packages whose paths do not match the regular expression.
 packages_except() { go list ./... | grep -vE "$1"; }

@@ -38,7 +38,7 @@ func TestFromAnotherModule(t *testing.T) {
 		cmd := exec.Command(words[0], words[1:]...)
 		cmd.Dir = dir
 		// With the flags of the other builds, the standard library comes from the build cache.
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath -tags=nethttpomithttp2 -ldflags=-w",
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath -tags=nethttpomithttp2 -gcflags=all=-dwarf=false -ldflags=-w",
 			"GOWORK=off", "GOPROXY=off", "GOMODCACHE="+filepath.Join(dir, "none"))
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", c[1], err, out)

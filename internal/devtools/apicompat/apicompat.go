@@ -67,7 +67,7 @@ func (c *Checker) Incompatible(released, current fs.FS, dir string) ([]string, e
 func (c *Checker) importExternal(name string) (*types.Package, error) {
 	if _, known := c.exports[name]; !known {
 		var stderr bytes.Buffer
-		list := exec.Command("go", "list", "-e", "-trimpath", "-export", "-f", "{{.Export}}", name)
+		list := exec.Command("go", "list", "-e", "-trimpath", "-gcflags=all=-dwarf=false", "-export", "-f", "{{.Export}}", name)
 		list.Dir, list.Stderr, list.Env = c.root, &stderr, append(os.Environ(), "CGO_ENABLED=0")
 		out, err := list.Output()
 		if err != nil {

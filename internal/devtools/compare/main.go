@@ -275,7 +275,7 @@ func (o *options) buildBinary(ctx context.Context, source string) (string, error
 	}
 	fmt.Fprintln(o.log, "building", source)
 	script := `export GOFLAGS= && cd "$(go list -m -f '{{.Dir}}' cartwheel)" && patch_flags=$(go run ./internal/devtools/badgerpatch) &&
-		GOFLAGS=$patch_flags CGO_ENABLED=0 go build -trimpath -tags nethttpomithttp2 -ldflags '-s -w' -o "$0" "$1"`
+		GOFLAGS=$patch_flags CGO_ENABLED=0 go build -trimpath -tags nethttpomithttp2 -gcflags=all=-dwarf=false -ldflags '-s -w' -o "$0" "$1"`
 	if out, err := exec.CommandContext(ctx, "sh", "-c", script, to, source).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s: %w\n%s", source, err, out)
 	}

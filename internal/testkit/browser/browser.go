@@ -1,6 +1,8 @@
+//go:build browser
+
 // Package browser lets tests drive web pages, such as the web console and the benchmark report, in
-// headless Chromium. It records the errors that a page reports and the URLs that it requests. A
-// test that uses this package runs only in "make check", and only if Chromium is installed.
+// headless Chromium. It records the errors that a page reports and the URLs that it requests. The
+// driver takes long to compile, so this package and the tests that use it have the build tag "browser", which "make check" sets.
 //
 // Call [Open] to get a [Browser], which is one tab. The browser is closed when the test ends. Its
 // methods return no errors, and fail the test instead.
@@ -23,8 +25,6 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
-
-	"cartwheel/internal/testkit/longtest"
 )
 
 // ScreenshotDirEnv is the environment variable that names the directory in which Screenshot saves
@@ -44,7 +44,6 @@ type Browser struct {
 // prefers the headless shell, which has the same rendering engine and needs half the CPU time.
 func FindChromium(t testing.TB) string {
 	t.Helper()
-	longtest.SkipUnlessChecking(t)
 	for _, name := range []string{"chromium-headless-shell", "chromium"} {
 		if path, err := exec.LookPath(name); err == nil {
 			return path

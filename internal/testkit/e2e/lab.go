@@ -95,15 +95,21 @@ func (l *Lab) BuildCommit(commit string) (*Lab, error) {
 	return old, old.buildBinary("-overlay=", "-modfile=", "-mod=readonly")
 }
 
+// BuildFlags equals RELEASE_FLAGS in the Makefile. A test that builds with these flags reuses the compiled packages.
+const BuildFlags = "-trimpath -tags=nethttpomithttp2 -gcflags=all=-dwarf=false"
+
+// GoCommand returns a go command, such as "build" or "test", with BuildFlags.
+func GoCommand(ctx context.Context, command string, args ...string) *exec.Cmd {
+	return exec.CommandContext(ctx, "go", append(strings.Fields(command+" "+BuildFlags), args...)...)
+}
+
 // buildBinary compiles l.Binary, passing the flags to "go build". Like a release, the binary has no
 // debug information, which would take a third of the linker's time.
 func (l *Lab) buildBinary(flags ...string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), LongTimeout)
 	defer cancel()
-	args := append([]string{
-		"build", "-trimpath", "-tags", "nethttpomithttp2", "-buildvcs=false", "-ldflags", "-s -w -X main.version=e2e", "-o", l.Binary,
-	}, flags...)
-	build := exec.CommandContext(ctx, "go", append(args, "./cmd/cartwheel")...)
+	args := append([]string{"-buildvcs=false", "-ldflags", "-s -w -X main.version=e2e", "-o", l.Binary}, flags...)
+	build := GoCommand(ctx, "build", append(args, "./cmd/cartwheel")...)
 	build.Dir = l.Root
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {

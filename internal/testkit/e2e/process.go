@@ -81,7 +81,7 @@ func (l *Lab) Environment() []string {
 			env = append(env, v)
 		}
 	}
-	return append(env, "CGO_ENABLED=0", "GOFLAGS=-trimpath -tags=nethttpomithttp2")
+	return append(env, "CGO_ENABLED=0", "GOFLAGS="+BuildFlags)
 }
 
 // Run runs a command and returns the process and its exit code. The test fails if the command does

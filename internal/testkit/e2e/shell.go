@@ -28,6 +28,9 @@ func RequireTools(tb testing.TB, tools ...string) {
 		if _, err := exec.LookPath(tool); err != nil {
 			tb.Skipf("this test needs the program %s", tool)
 		}
+		if tool == "curl" && exec.CommandContext(tb.Context(), tool, "--json", "1", "--version").Run() != nil {
+			tb.Skip("this test needs the program curl in version 7.82 or later, which has --json")
+		}
 	}
 }
 

@@ -21,7 +21,7 @@ func SkipUnlessEnabled(tb testing.TB, coveredBy string) {
 	}
 }
 
-// SkipUnlessChecking leaves a test to "make check", because the test needs a browser, downloads a tool, compiles the code
+// SkipUnlessChecking leaves a test to "make check", because the test downloads a tool, compiles the code
 // a second time, or keeps real processes busy for long.
 func SkipUnlessChecking(tb testing.TB) {
 	tb.Helper()

@@ -1,3 +1,5 @@
+//go:build browser
+
 package api
 
 import (
@@ -11,8 +13,6 @@ import (
 	"cartwheel/internal/testkit/browser"
 	"cartwheel/internal/testkit/e2e"
 )
-
-const changesPage = "docs/reference/changes.md"
 
 // TestEventSourceInABrowser runs the manual's script on a page of another origin. The script must get the changes before
 // and after a restart of the node.

@@ -215,3 +215,5 @@ func undocumentedOperations(operations []string, s e2e.Session) (missing []strin
 	}
 	return missing
 }
+
+const changesPage = "docs/reference/changes.md"

@@ -59,7 +59,7 @@ func TestGuides(t *testing.T) {
 		program = strings.Replace(program, "import (", `import ("errors"; "time"`, 1)
 		file := filepath.Join(t.TempDir(), "main.go")
 		e2e.WriteFile(t, file, program)
-		checkOutput(t, program, ".", "go", "run", "-trimpath", "-tags", "nethttpomithttp2", file)
+		checkOutput(t, program, ".", "go", "run", file)
 	})
 }
 

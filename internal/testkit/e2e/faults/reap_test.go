@@ -3,7 +3,6 @@ package faults
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -42,7 +41,7 @@ func TestPlantedReapingBugsAreFound(t *testing.T) {
 			if !e2e.IsLong() {
 				return
 			}
-			test := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-tags", "nethttpomithttp2", "-vet=off",
+			test := e2e.GoCommand(t.Context(), "test", "-vet=off",
 				"-overlay", overlay, "-run", "^"+bug.test+"$", "./"+filepath.Dir(bug.edits[0].File))
 			test.Dir, test.Env = lab.Root, append(os.Environ(), "CGO_ENABLED=0")
 			out, err := test.CombinedOutput()

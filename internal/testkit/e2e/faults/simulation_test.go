@@ -2,7 +2,6 @@ package faults
 
 import (
 	"os"
-	"os/exec"
 	"regexp"
 	"testing"
 
@@ -36,7 +35,7 @@ func findWithTests(t *testing.T, pattern string, env []string, bugs []simulatedB
 			if !e2e.IsLong() {
 				return
 			}
-			test := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-tags", "nethttpomithttp2", "-vet=off", "-v",
+			test := e2e.GoCommand(t.Context(), "test", "-vet=off", "-v",
 				"-overlay", overlay, "-failfast", "-timeout", "0", "-run", pattern, "./internal/testkit/sim")
 			test.Dir = lab.Root
 			test.Env = append(append(os.Environ(), "CGO_ENABLED=0", "CARTWHEEL_SIM_HISTORIES=1000"), env...)

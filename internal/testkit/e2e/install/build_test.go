@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cartwheel/internal/testkit/e2e"
 )
 
 // skipUnlessTestInstall skips a test that compiles for minutes, unless "make test-install" runs it.
@@ -66,7 +68,7 @@ func TestInstallPlainBuildRunsAndWarns(t *testing.T) {
 	t.Parallel()
 	const warning = "without the Badger patches"
 	binary := filepath.Join(t.TempDir(), "cartwheel")
-	runBash(t, lab.Root, `GOFLAGS= CGO_ENABLED=0 go build -trimpath -tags nethttpomithttp2 -buildvcs=false -o "$1" ./cmd/cartwheel`, binary)
+	runBash(t, lab.Root, `GOFLAGS= CGO_ENABLED=0 go build `+e2e.BuildFlags+` -buildvcs=false -o "$1" ./cmd/cartwheel`, binary)
 	n := lab.WithBinary(binary).StartCluster(t, 1)[0]
 	for _, command := range []string{"version", `status --endpoint "$2"`, `doctor --endpoint "$2" || true`} {
 		if out := runBash(t, "", `"$1" `+command, binary, n.HTTP); !strings.Contains(out, warning) {
