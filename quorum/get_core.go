@@ -73,6 +73,7 @@ type getCore struct {
 	followUps     followUpLimiter
 
 	votesOnly bool // see GetRequest.votesOnly
+	partial   bool // see GetRequest.Partial
 
 	now           time.Duration // the time of the current event
 	replicas      []readReplica // the owners in query order, followed by the queried fallback nodes
@@ -121,7 +122,7 @@ type getStep struct {
 func (g *getCore) start(buf []getCall) ([]getCall, getStep) {
 	g.replicas = g.replicasBuf[:0]
 	for _, i := range g.route.owners {
-		c := readReplica{member: int32(i), down: !g.route.isUp(i)}
+		c := readReplica{member: int32(i), down: !g.route.isUp(i) || g.partial && healthRank(g.route.view.Replicas[i]) == 2}
 		if g.route.isForceRemoved(i) {
 			g.markFailed(&c, errForceRemoved)
 		}
@@ -155,7 +156,7 @@ func (g *getCore) finishStep(calls []getCall, s getStep) ([]getCall, getStep) {
 	if s.responded {
 		g.responded, s.wakeAt = true, stopTimer
 		s.result.Receipt = g.buildReceipt()
-		if s.err == nil && !g.abandoned {
+		if (s.err == nil || g.partial) && !g.abandoned {
 			s.result.Object, s.result.Did = g.object, g.applied || slices.ContainsFunc(g.replicas, readReplica.confirmsWrite)
 		}
 		s.mismatch = g.mismatch || slices.ContainsFunc(g.replicas, func(c readReplica) bool { return c.state != stateFailed && g.needsRepair(&c) })
@@ -209,13 +210,30 @@ func (g *getCore) tryRemainingOwners(calls []getCall) (_ []getCall, decided bool
 		return calls, true, ErrTimeout // the replica calls timed out before the request's timer ran
 	}
 	calls = g.queryRemainingOwners(calls)
-	if g.pending+len(calls) == 0 {
+	if g.pending+len(calls) == 0 || g.partial && g.hasEnoughForWrite() {
 		return calls, true, g.unsatisfiedError()
 	}
 	if !g.failing {
 		g.failing, g.respondBy = true, min(g.deadline, g.now+failureGracePeriod)
 	}
 	return calls, false, nil
+}
+
+// hasEnoughForWrite reports whether all replicas that are up have replied, and are as many as a write needs.
+func (g *getCore) hasEnoughForWrite() bool {
+	needed := len(g.route.owners)/2 + 1
+	if g.options.W > 0 {
+		needed = int(g.options.W)
+	}
+	for _, c := range g.replicas {
+		switch {
+		case c.state == stateFound || c.state == stateNotFound:
+			needed--
+		case c.state != stateFailed && !c.down:
+			return false
+		}
+	}
+	return needed <= 0
 }
 
 // onReadReply handles a replica's object, digest or error, which may arrive before or after the

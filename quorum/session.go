@@ -44,10 +44,11 @@ func (c *Coordinator) runSessionGet(ctx context.Context, r *GetRequest) (GetResu
 		return got, err
 	}
 	w := &widening{c: c, request: *r, result: got, deadline: deadline, digests: map[int]uint64{}}
-	if err := w.run(ctx); err != nil {
+	if err = w.run(ctx); err != nil && !r.Partial {
 		return GetResult{Receipt: w.result.Receipt}, err
 	}
-	return w.result, nil
+	w.result.Unanimous = false
+	return w.result, err
 }
 
 // widening is the search for the writes of a session that an ordinary read has not found. It runs on

@@ -61,6 +61,9 @@ type GetRequest struct {
 	Room      Quota            // limits the object's memory until the response; may be nil
 	Session   vclock.Clock     // dots that the result must cover, unless they have lapsed; see [SessionStatus]
 	Options
+	// Partial is for a read before a write that proceeds in any case. If replicas fail to reply, the error comes with
+	// the Object and Did of the others. Once W replicas have replied, the read waits for no owner that is down or unresponsive.
+	Partial bool
 
 	votesOnly bool // only the votes matter, so a large object is neither kept nor repaired
 }

@@ -28,7 +28,7 @@ func (op *Op) delete(ctx context.Context) error {
 		op.Result.Receipt = got.Receipt
 		op.warn(replayWarning)
 		return nil
-	case state == writeNew && len(op.Context) == 0:
+	case state == writeNew && len(op.Context) == 0 && !op.HasContext:
 		op.Context = got.Object.Context()
 	}
 	del := quorum.DeleteRequest{Key: op.Key, RequestID: op.RequestID, Attempt: op.Attempt, Room: op.Config.WriteQuota, Options: op.Options,

@@ -21,6 +21,11 @@ func (op *Op) get(ctx context.Context) error {
 	r.View = op.view(r.Object, r.Receipt)
 	if r.Exists() {
 		op.Config.ObserveSiblings(float64(len(r.Visible)))
+		op.warnOfManySiblings()
+	}
+	if op.Replace && r.Context == "" {
+		// Without a context, the client's next put would replace a value that another client has created meanwhile.
+		r.Context = op.EncodeContext(nil)
 	}
 	r.Notes += r.expiredNote()
 	r.Notes += r.mergeSiblings(op.Resolve)
@@ -70,4 +75,16 @@ func (op *Op) ViewOfStored(object vclock.Object) (View, error) {
 	}
 	op.showVersion(&v, state.CurrentVersion(), state.Value)
 	return v, nil
+}
+
+// manySiblings is half of the store's default limit.
+const manySiblings = 50
+
+// warnOfManySiblings warns before a key refuses writes. A client whose reads merge the siblings has no other way to notice them.
+func (op *Op) warnOfManySiblings() {
+	if o := op.Result.Object; len(o.Siblings) >= manySiblings && !op.Options.Lossy && op.Bucket.DataType == crdt.None {
+		if n := len(o.At(time.Now()).Shown()); n >= manySiblings {
+			op.warn(fmt.Sprintf("This key has %d siblings, and refuses writes when it has too many; write it with the context of a read.", n))
+		}
+	}
 }

@@ -4,7 +4,7 @@
 // Start with [Op.Run], which chooses between three kinds of keys:
 //
 //   - An ordinary key is served by the [Coordinator]. A write reads the key first if it has conditions, is subject to the
-//     property require_context, or may be a retry (precheck.go).
+//     property require_context, replaces the current values, or may be a retry (precheck.go).
 //   - A key with a data type is served by the Coordinator too, but accepts updates instead of puts (update.go).
 //   - A key of a consistent type is served by [Linearizable], which evaluates conditions and recognizes retries
 //     atomically (linearizable.go).
@@ -95,6 +95,9 @@ type Op struct {
 	Resolve props.Resolve    // how the result merges siblings
 	Notes   string           // the caller's notes for the receipt, with which Result.Notes begins
 	Session *Session         // set by OpenSession, and otherwise nil
+
+	Replace  bool // a put without a context replaces the values that it finds (replace.go), and a missing key has a context too
+	Distinct bool // the result shows identical siblings as one value
 
 	// The following fields apply only to writes.
 	Source         Source

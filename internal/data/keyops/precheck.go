@@ -8,22 +8,35 @@ import (
 
 	"cartwheel/internal/data/crdt"
 	"cartwheel/quorum"
+	"cartwheel/vclock"
 )
 
 // precheckReasons says why the object must be read before a write. The zero value means that no
 // read is needed.
 type precheckReasons struct {
-	conditional    bool // the write has conditions
-	contextMissing bool // the write has no context, and the bucket requires one
-	idempotent     bool // the write has an idempotency key, and may be a retry
-	deletesCurrent bool // the write deletes the values that the read finds
+	conditional     bool // the write has conditions
+	contextMissing  bool // the write has no context, and the bucket requires one
+	idempotent      bool // the write has an idempotency key, and may be a retry
+	deletesCurrent  bool // the write deletes the values that the read finds
+	replacesCurrent bool // the write replaces the values that the read finds
 }
 
-// onlyDetectsRetry reports whether the write could do without the read.
+// onlyDetectsRetry reports whether the write needs nothing else from the read.
 func (why precheckReasons) onlyDetectsRetry() bool { return why == precheckReasons{idempotent: true} }
 
+// isOptional reports whether the write proceeds if too few replicas reply to the read.
+func (why precheckReasons) isOptional() bool {
+	return !why.conditional && !why.contextMissing && !why.deletesCurrent
+}
+
+// tolerates reports whether the write proceeds after this error of the read.
+func (why precheckReasons) tolerates(err error) bool {
+	return why.onlyDetectsRetry() || why.isOptional() && lacksReplicas(err)
+}
+
 func (op *Op) precheckReasonsForPut() precheckReasons {
-	why := precheckReasons{idempotent: op.IdempotencyKey != ""}
+	why := precheckReasons{replacesCurrent: op.replacesCurrent()}
+	why.idempotent = op.IdempotencyKey != "" || why.replacesCurrent && op.RequestID != vclock.RequestID{}
 	if !op.KeyGenerated { // Only this request and its retries can have written to a generated key.
 		why.conditional = op.Conditional
 		why.contextMissing = len(op.Context) == 0 && op.Bucket.RequireContext
@@ -43,9 +56,8 @@ const (
 	writeSuperseded                   // the write is a retry, and its value has been replaced
 )
 
-// retryCheckTime limits a precheck whose only purpose is to detect a retry. If that read fails, the
-// write still goes to an owner, and an owner that has the write does not apply it twice.
-const retryCheckTime = time.Second
+// optionalReadTime limits a precheck without which the write can proceed.
+const optionalReadTime = time.Second
 
 // nonAtomicWarning is the warning for a conditional write in an ordinary bucket.
 const nonAtomicWarning = "This conditional write is not atomic, so concurrent writers can all succeed; " +
@@ -64,12 +76,18 @@ func (op *Op) precheck(ctx context.Context, why precheckReasons) (state retrySta
 	if why.conditional {
 		op.warn(nonAtomicWarning)
 	}
-	got, err = op.readBeforeWrite(ctx, why)
+	var seen vclock.Clock
+	if why.replacesCurrent {
+		got, seen, err = op.readToReplace(ctx, why)
+	} else {
+		got, err = op.readBeforeWrite(ctx, why)
+	}
 	switch {
-	case err != nil && why.onlyDetectsRetry():
-		// Only owners remember request ids. With PW >= 1, an owner assigns the dot, so a retry is still detected.
-		op.Options.PW = cmp.Or(op.Options.PW, 1)
-		return writeNew, got, nil
+	case err != nil && why.tolerates(err):
+		if why.onlyDetectsRetry() {
+			// Only owners remember request ids. With PW >= 1, an owner assigns the dot, so a retry is still detected.
+			op.Options.PW = cmp.Or(op.Options.PW, 1)
+		}
 	case err != nil:
 		op.Result.Receipt = got.Receipt
 		return writeNew, got, err
@@ -78,12 +96,18 @@ func (op *Op) precheck(ctx context.Context, why precheckReasons) (state retrySta
 	case got.Did, op.KeyGenerated && !got.Object.Missing():
 		got, err = op.confirmInZones(ctx, precheckOptions(op.Options, why), got)
 		return writeSuperseded, got, err
+	case !why.isOptional():
+		current := op.view(got.Object, got.Receipt)
+		if err = op.checkCurrent(current, why); err != nil {
+			op.Result.View = current
+			return writeNew, got, err
+		}
 	}
-	current := op.view(got.Object, got.Receipt)
-	if err = op.checkCurrent(current, why); err != nil {
-		op.Result.View = current
+	if why.replacesCurrent {
+		// The put keeps only the context, so that the old values take no memory while the client sends the new one.
+		op.Context, got = op.Context.Join(seen), quorum.GetResult{}
 	}
-	return writeNew, got, err
+	return writeNew, got, nil
 }
 
 // confirmInZones completes the precheck of a superseded retry, whose read had the options o and the result got. Such a retry
@@ -121,6 +145,7 @@ func (op *Op) checkCurrent(current View, why precheckReasons) (err error) {
 // a retry does not have to satisfy the session, but its result still enters the token, because it may be the write's result.
 func (op *Op) readBeforeWrite(ctx context.Context, why precheckReasons) (got quorum.GetResult, err error) {
 	read := quorum.GetRequest{Key: op.Key, RequestID: op.RequestID, Room: op.Config.WriteQuota, Options: precheckOptions(op.Options, why)}
+	read.Partial = why.replacesCurrent && why.isOptional()
 	start := time.Now()
 	if !why.onlyDetectsRetry() {
 		got, err = op.readInSession(ctx, read)
@@ -138,6 +163,9 @@ func (op *Op) readBeforeWrite(ctx context.Context, why precheckReasons) (got quo
 // a retry, the read uses at least a majority of the owners that the write counts. It also repairs the
 // replicas before it returns, because one of them will probably assign the write's dot.
 func precheckOptions(o quorum.Options, why precheckReasons) quorum.Options {
+	if why.isOptional() {
+		o.Timeout = min(o.Timeout/2, optionalReadTime)
+	}
 	if !why.idempotent {
 		return o
 	}
@@ -148,8 +176,8 @@ func precheckOptions(o quorum.Options, why precheckReasons) quorum.Options {
 		}
 	}
 	o.RepairBefore = true
-	if why.onlyDetectsRetry() {
-		o.Timeout = min(o.Timeout/2, retryCheckTime)
+	if why.replacesCurrent && why.isOptional() {
+		o.Sloppy = false // A fallback node cannot rule out an earlier attempt.
 	}
 	return o
 }

@@ -11,7 +11,7 @@ import (
 // put writes a value to an ordinary key. It asks for the value only after the precheck, so that a client need not send a
 // value that would be rejected.
 func (op *Op) put(ctx context.Context, expiry int64) error {
-	op.applyIdempotencyKey(purposePut)
+	op.identifyPut()
 	state, got, err := op.precheck(ctx, op.precheckReasonsForPut())
 	if err != nil {
 		return err
@@ -31,6 +31,7 @@ func (op *Op) put(ctx context.Context, expiry int64) error {
 	}
 	if r.Stored {
 		op.noteExpiry(expiryOfPut(&put, got.Object, r.Object))
+		op.warnOfManySiblings()
 	}
 	if err == nil && op.ReturnBody {
 		r.View = op.view(r.Object, r.Receipt)

@@ -1,6 +1,8 @@
 package keyops
 
 import (
+	"bytes"
+	"slices"
 	"strconv"
 	"time"
 
@@ -36,7 +38,9 @@ func (op *Op) view(object vclock.Object, receipt quorum.Receipt) View {
 	}
 	switch current := v.hideExpired(); {
 	case !op.Options.Lossy:
-		v.Visible = current.Shown()
+		if v.Visible = current.Shown(); op.Distinct && len(v.Visible) > 1 {
+			v.Visible = distinct(v.Visible)
+		}
 	case len(current.Siblings) > 1:
 		winner, _ := current.Winner()
 		v.Visible = []vclock.Sibling{winner}
@@ -57,6 +61,23 @@ func (op *Op) view(object vclock.Object, receipt quorum.Receipt) View {
 		}
 	}
 	return v
+}
+
+// distinct returns one sibling for each different content. Of identical siblings, it keeps the one that expires last, or
+// else the latest one.
+func distinct(siblings []vclock.Sibling) (kept []vclock.Sibling) {
+	for _, s := range siblings {
+		i := slices.IndexFunc(kept, func(t vclock.Sibling) bool {
+			return bytes.Equal(s.Value, t.Value) && s.ContentType == t.ContentType && slices.Equal(s.Meta, t.Meta)
+		})
+		switch {
+		case i < 0:
+			kept = append(kept, s)
+		case s.Expiry == kept[i].Expiry && s.Time > kept[i].Time, lastExpiry([]vclock.Sibling{s, kept[i]}) != kept[i].Expiry:
+			kept[i] = s
+		}
+	}
+	return kept
 }
 
 // showJoined replaces the view's siblings by a single one that stands for their join. It leaves that sibling's value
@@ -93,7 +114,7 @@ func (v *View) Exists() bool { return len(v.Visible) > 0 && !v.Visible[0].Delete
 
 // IsDeleted reports whether a view without a live value has a tombstone. A linearizable key does not
 // distinguish a deleted value from a value that never existed.
-func (v *View) IsDeleted() bool { return v.Context != "" && !v.linearizable }
+func (v *View) IsDeleted() bool { return !v.Object.Missing() && !v.linearizable }
 
 // ETag returns the quoted ETag of the single value, the merged value or the set of siblings. The
 // prefix "set." keeps the last kind distinct from the ETag of any sibling.
