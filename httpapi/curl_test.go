@@ -63,5 +63,5 @@ func TestInlineJSON(t *testing.T) {
 }
 
 func TestRootLinksTheConsole(t *testing.T) {
-	WantMatch(t, Do(NewCluster(t).NewAPI(t), "GET", "/", ""), 200, `(?s).*href="ui/".*href="openapi.yaml".*riak_kv_wm_object.*`)
+	WantMatch(t, Do(NewCluster(t).NewAPI(t), "GET", "/", ""), 200, `(?s).*href="ui/".*href="v1/openapi.yaml".*riak_kv_wm_object.*`)
 }

@@ -13,12 +13,14 @@ import (
 
 // The guard rejects a request on every route before anything else happens, in the route's error
 // format.
-func TestGuardAppliesToEveryRoute(t *testing.T) {
+func TestGuardAppliesToEveryRoute(t *testing.T) { inBothAPIs(t, testGuardAppliesToEveryRoute) }
+
+func testGuardAppliesToEveryRoute(t *testing.T, prefix string) {
 	c := NewCluster(t)
 	a := c.NewAPI(t)
 	a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.Guard = httpserver.Guard{Loopback: true} })
 	for path := range a.Router.Routes() {
-		path = strings.NewReplacer("{type}", "default", "{bucket}", "b", "{key}", "k").Replace(path)
+		path = prefix + strings.NewReplacer("{type}", "default", "{bucket}", "b", "{key}", "k").Replace(path)
 		for _, method := range []string{"GET", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"} {
 			r := Do(a, method, path, "x", "Content-Type", "text/plain") // the host is example.com
 			if r.StatusCode != 421 || !strings.Contains(ReadText(t, r), "--allow-host example.com") {

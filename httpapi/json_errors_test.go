@@ -11,7 +11,9 @@ import (
 	. "cartwheel/internal/testkit/apitest"
 )
 
-func TestEveryErrorIsJSONOnRequest(t *testing.T) {
+func TestEveryErrorIsJSONOnRequest(t *testing.T) { inBothAPIs(t, testEveryErrorIsJSONOnRequest) }
+
+func testEveryErrorIsJSONOnRequest(t *testing.T, prefix string) {
 	open := NewCluster(t).NewAPI(t)
 	faults := []struct {
 		name          string
@@ -44,16 +46,19 @@ func TestEveryErrorIsJSONOnRequest(t *testing.T) {
 				if fault.method != "" {
 					method = fault.method
 				}
-				target := variables.ReplaceAllString(path, fault.variable) + fault.query
+				target := prefix + variables.ReplaceAllString(path, fault.variable) + fault.query
 				headers := append([]string{"Accept", "application/json", "Content-Type", "application/json"}, fault.headers...)
+				if prefix != "" {
+					headers[1] = "text/plain"
+				}
 				r := Do(fault.server, method, target, "{", headers...)
 				if r.StatusCode < 400 {
 					continue
 				}
 				failed++
-				var document struct{ Error string }
+				var document struct{ Error, Code string }
 				body := ReadText(t, r)
-				hasMessage := json.Unmarshal([]byte(body), &document) == nil && document.Error != ""
+				hasMessage := json.Unmarshal([]byte(body), &document) == nil && document.Error != "" && (document.Code != "") == (prefix != "")
 				if r.Header.Get("Content-Type") != "application/json" || method != "HEAD" && !hasMessage {
 					t.Errorf("%s: %s %s returned %d %.100q", fault.name, method, path, r.StatusCode, body)
 				}
@@ -74,7 +79,7 @@ func TestErrorsStayTextUnlessJSONIsPreferred(t *testing.T) {
 		WantResponse(t, Do(a, "GET", KeyPath, "", "Accept", accept), 404, "not found\n")
 	}
 	WantResponse(t, Do(a, "GET", KeyPath, "", "Accept", "application/json, */*;q=0.5"), 404, `{"error":"not found"}`+"\n")
-	WantMatch(t, Do(a, "GET", KeyPath+"?r=4", "", "Accept", "application/json"), 400, `(?s)^\{"error":"The quorum r=4 .*`)
+	WantMatch(t, Do(a, "GET", KeyPath+"?r=4", "", "Accept", "application/json"), 400, `(?s)^\{"error":"Specified w/dw/pw.*The quorum r=4 .*`)
 }
 
 func TestErrorOfAProfileIsJSONOnRequest(t *testing.T) {

@@ -4,6 +4,8 @@ info:
   version: "1"
   summary: A Dynamo-style key-value store with the HTTP conventions of Riak KV.
   description: |
+    This is the Riak-compatible API. New programs should use the API that /v1/openapi.yaml describes.
+
     You can send any request to any node. That node coordinates the request with the replicas of the key.
 
     A path is first split at its slashes, and each segment is then percent-decoded once. A plus sign is decoded as a
@@ -610,7 +612,7 @@ paths:
       requestBody:
         required: true
         description: A signed 64-bit integer in decimal, with an optional final line break. Content-Type is ignored.
-        content: {"*/*": {}}
+        content: {application/json: {schema: {type: integer}}, "*/*": {}}
       responses:
         "200": {$ref: "#/components/responses/Counter"}
         "204": {$ref: "#/components/responses/Updated"}
@@ -1280,11 +1282,11 @@ components:
       schema: {type: string, enum: [siblings, lww, union, max, json_merge, default]}
     sync_on_write: {name: sync_on_write, in: query, description: Accepted for compatibility with Riak. It has no effect., schema: {type: string, enum: [default, backend, one, all]}}
     asis: {name: asis, in: query, description: "`true` is rejected, because every write must be assigned a new version.", schema: {type: string, enum: ["false", default]}}
-    returnbody: {name: returnbody, in: query, description: "Return the stored object, as a read after the write would.", schema: {type: string, enum: ["true", "false"]}}
+    returnbody: {name: returnbody, in: query, description: "Return the stored object, as a read after the write would.", schema: {anyOf: [{type: boolean}, {type: string, enum: ["true", "false"]}]}}
     timeout: {name: timeout, in: query, description: "The timeout for the whole request in milliseconds, up to 5 minutes. With 0 or less, the request times out immediately.", schema: {type: integer, default: 60000}}
     typedTimeout: {name: timeout, in: query, description: "The timeout for the whole request in milliseconds, up to 5 minutes. 0 selects the default.", schema: {type: integer, minimum: 0, default: 60000}}
     typedReturnbody: {name: returnbody, in: query, description: Return the value after the operation., schema: {$ref: "#/components/schemas/Switch"}}
-    returnvalue: {name: returnvalue, in: query, description: Return the value of the counter after the increment., schema: {type: string, enum: ["true", "false"]}}
+    returnvalue: {name: returnvalue, in: query, description: Return the value of the counter after the increment., schema: {anyOf: [{type: boolean}, {type: string, enum: ["true", "false"]}]}}
     include_context: {name: include_context, in: query, description: "With `false`, the response omits the context of a set or map.", schema: {$ref: "#/components/schemas/Switch"}}
     include_sketch: {name: include_sketch, in: query, description: "With `true`, the JSON form of an hll includes its sketch.", schema: {$ref: "#/components/schemas/Switch"}}
     inline_json: {name: inline_json, in: query, description: "With `true`, a JSON result has a JSON value unescaped in the field `json`, instead of in `value`.", schema: {$ref: "#/components/schemas/Switch"}}
@@ -1346,7 +1348,11 @@ components:
       description: |
         The value, which is stored byte for byte and may be up to 1 MiB. Content-Type is required, and its media type
         and charset are stored.
-      content: {"*/*": {}}
+      content:
+        application/json: {schema: {type: [object, array, string, number, boolean, "null"], items: {}, additionalProperties: true}}
+        application/octet-stream: {schema: {type: string, format: binary}}
+        text/plain: {schema: {type: string}}
+        "*/*": {}
     Properties:
       required: true
       content: {application/json: {schema: {$ref: "#/components/schemas/Properties"}}}
@@ -1648,6 +1654,7 @@ components:
               kept: {type: integer, description: The number of keys that were kept because they were written after `before`.}
               done: {type: boolean}
               error: {type: string}
+              code: {type: string, description: The stable code of an error. Only the paths below /v1 have it.}
     Properties:
       description: All properties.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
@@ -1692,7 +1699,7 @@ components:
   schemas:
     Level: {description: "A number from 0 to `n_val`, or one of the listed words in lower case. `default` uses the bucket's setting.", anyOf: [{type: integer, minimum: 0}, {type: string, enum: [one, quorum, all, default]}]}
     ZonedLevel: {description: "Like `Level`. `local_quorum` is a majority of the key's owners in the zone of the receiving node, and `each_quorum` is a majority in every zone.", anyOf: [{type: integer, minimum: 0}, {type: string, enum: [one, quorum, all, local_quorum, each_quorum, default]}]}
-    Switch: {type: string, description: The value is case-insensitive., pattern: "^(?i:true|false|default)$"}
+    Switch: {description: The words are case-insensitive., anyOf: [{type: boolean}, {type: string, enum: ["true", "false", default]}]}
     Routes:
       type: object
       required: [ring_version, members, owners]
@@ -1761,6 +1768,7 @@ components:
         count: {type: integer, minimum: 0}
         continuation: {type: string}
         error: {type: string}
+        code: {type: string, description: The stable code of an error. Only the paths below /v1 have it.}
     IndexResults:
       type: object
       additionalProperties: false
@@ -1774,6 +1782,7 @@ components:
           items: {type: object, required: [partition, reason], additionalProperties: false, properties: {partition: {type: integer}, reason: {type: string}}}
         continuation: {type: string}
         error: {type: string, description: Only in a stream.}
+        code: {type: string, description: The stable code of an error. Only the paths below /v1 have it.}
     IndexPointers: {description: "A JSON Pointer, or a list of pointers whose strings are joined with `|`.", anyOf: [{type: string}, {type: array, items: {type: string}}]}
     IndexStates:
       type: object
@@ -1881,6 +1890,7 @@ components:
         key: {type: string, description: Absent if the request line had no readable key.}
         status: {type: integer, enum: [200, 204, 300, 400, 401, 403, 404, 408, 409, 412, 413, 414, 415, 421, 422, 426, 428, 429, 431, 500, 503]}
         error: {type: string}
+        code: {type: string, description: The stable code of an error. Only the paths below /v1 have it.}
         context: {type: string, description: "After a put, the context is returned only if the new value has no siblings."}
         receipt: {$ref: "#/components/schemas/Receipt"}
         deleted: {type: boolean}
@@ -1909,7 +1919,7 @@ components:
     FeedLine:
       anyOf:
         - description: An event. It has the fields of a batch's get, except for `receipt` and `error`, and has values only with `values=true`.
-          allOf: [{$ref: "#/components/schemas/BatchAnswer"}, {required: [key], properties: {status: {enum: [200, 300, 404]}}}]
+          allOf: [{$ref: "#/components/schemas/BatchAnswer"}, {required: [key], properties: {status: {enum: [200, 300, 404, 409]}}}]
         - description: A cursor. A client stores it once it has handled all earlier lines.
           type: object
           required: [cursor]
@@ -1924,6 +1934,7 @@ components:
           additionalProperties: false
           properties:
             error: {type: string}
+            code: {type: string, description: The stable code of an error. Only the paths below /v1 have it.}
             status: {type: integer, description: The status that a new request would probably get.}
     BatchValue:
       type: object

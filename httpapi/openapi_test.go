@@ -200,3 +200,28 @@ func TestOpenAPIHasNoOpenObject(t *testing.T) {
 		}
 	}
 }
+
+func TestV1DocumentHasEveryRouteAndParameter(t *testing.T) {
+	a := NewCluster(t).NewAPI(t)
+	text := ReadText(t, Do(a, "GET", "/v1/openapi.yaml", ""))
+	doc, err := openapi3.NewLoader().LoadFromData([]byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := doc.Validate(t.Context()); err != nil || strings.Contains(text, "X-Riak") {
+		t.Fatalf("the document is invalid, or has a header of Riak: %v", err)
+	}
+	for path, item := range describedAPI(t, a).Paths.Map() {
+		if strings.HasPrefix(path, "/riak") || strings.HasPrefix(path, "/ui") {
+			continue
+		}
+		for method, released := range item.Operations() {
+			got := parameterNames(doc.Paths.Value("/v1"+path).GetOperation(method).Parameters, "query")
+			for _, name := range parameterNames(released.Parameters, "query") {
+				if slices.Contains(got, name) == slices.Contains([]string{"asis", "sync_on_write", "pagination_sort"}, name) {
+					t.Errorf("%s /v1%s has the parameters %v, which is wrong for %s", method, path, got, name)
+				}
+			}
+		}
+	}
+}

@@ -52,6 +52,10 @@ var routePermissions = map[[len(callers)]int][]string{
 }
 
 func TestEveryRouteEnforcesItsPermission(t *testing.T) {
+	inBothAPIs(t, testEveryRouteEnforcesItsPermission)
+}
+
+func testEveryRouteEnforcesItsPermission(t *testing.T, prefix string) {
 	g, open := NewAuthServer(t, auth.Require, 0), NewAuthServer(t, auth.Off, 0)
 	table := map[string][len(callers)]int{}
 	for row, routes := range routePermissions {
@@ -72,7 +76,7 @@ func TestEveryRouteEnforcesItsPermission(t *testing.T) {
 			if public := op.Security != nil && len(*op.Security) == 0; public != (row[0] == served) {
 				t.Errorf("%s %s has another security in openapi.yaml", method, path)
 			}
-			target := filled.Replace(path)
+			target := prefix + filled.Replace(path)
 			if strings.Contains(path, "/datatypes") {
 				// In a type without a data type, these routes return 403 for every caller.
 				target = strings.Replace(target, "/types/t/", "/types/counters/", 1)
@@ -92,7 +96,9 @@ func TestEveryRouteEnforcesItsPermission(t *testing.T) {
 	}
 }
 
-func TestPermissionsUseTheDecodedKey(t *testing.T) {
+func TestPermissionsUseTheDecodedKey(t *testing.T) { inBothAPIs(t, testPermissionsUseTheDecodedKey) }
+
+func testPermissionsUseTheDecodedKey(t *testing.T, prefix string) {
 	g := NewAuthServer(t, auth.Require, 0)
 	for request, status := range map[string]int{
 		"GET /buckets/%62/props": 200, "GET //types/%64efault//buckets/b/props": 200, "GET /cluster/explain?bucket=%62&key=k": 200,
@@ -103,10 +109,11 @@ func TestPermissionsUseTheDecodedKey(t *testing.T) {
 		"GET /types/u/buckets": 403, "POST /types/t/props": 405,
 	} {
 		method, target, _ := strings.Cut(request, " ")
-		if got := g.DoAs("owner", method, target, "").StatusCode; got != status {
+		if got := g.DoAs("owner", method, prefix+target, "").StatusCode; got != status {
 			t.Errorf("%s: %d, want %d", request, got, status)
 		}
 	}
+	WantResponse(t, g.DoAs("owner", "GET", "/v1/cluster/explain?TYPE=u&bucket=b&key=k", ""), 403, "-")
 	WantResponse(t, g.DoAs("", "POST", "/types/v/props", ""), 401, "-")
 	WantResponse(t, g.DoAs("owner", "GET", "/types", ""), 200, `{"types":["default","t"]}`+"\n")
 }

@@ -160,7 +160,7 @@ func (r needleRequest) phase() int {
 	switch {
 	case r.method == "GET" || r.method == "HEAD":
 		return readPhase
-	case strings.HasPrefix(r.template, "/cluster"):
+	case strings.Contains(r.template, "/cluster"):
 		return adminPhase
 	}
 	return writePhase
@@ -214,8 +214,13 @@ func admitsIgnorance(resp nodetest.Response) bool {
 // The routes come from openapi.yaml, so a new route is covered without a change here.
 func TestEveryRouteAdmitsWhatTheNodeDoesNotKnow(t *testing.T) {
 	longtest.Heavy(t)
+	t.Run("riak", func(t *testing.T) { checkEveryRouteWhileUninformed(t, "") })
+	t.Run("v1", func(t *testing.T) { checkEveryRouteWhileUninformed(t, web.V1Prefix) })
+}
+
+func checkEveryRouteWhileUninformed(t *testing.T, prefix string) {
 	inUninformedStates(t, func(t *testing.T, state uninformedState, uninformed, healthy *nodetest.Node) {
-		spec := newSpecChecker(t, healthy.Want(http.StatusOK, "GET", "/openapi.yaml", "").Body)
+		spec := newSpecChecker(t, healthy.Want(http.StatusOK, "GET", prefix+"/openapi.yaml", "").Body)
 		for _, r := range needleRequests(spec) {
 			if r.phase() == adminPhase && !state.isCutOff {
 				break // These requests would end the state, and a connected node has all the metadata that they need.
@@ -237,7 +242,7 @@ func TestEveryRouteAdmitsWhatTheNodeDoesNotKnow(t *testing.T) {
 			restore()
 			_, want := r.sendTo(healthy)
 			// The success of a HEAD request claims nothing, because its GET request may still fail in the body.
-			claimsKnowledge := got.Status < 300 && r.method != "HEAD" && !slices.Contains(routesAboutTheNode, r.template)
+			claimsKnowledge := got.Status < 300 && r.method != "HEAD" && !slices.Contains(routesAboutTheNode, r.template[len(prefix):])
 			switch {
 			case want.Status == http.StatusNotFound:
 				t.Errorf("%s %s: storeNeedles must store data for this route: %v", r.method, path, want)

@@ -24,9 +24,11 @@ type Backups interface {
 
 func (g *Group) addBackupRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/backup", Handler: g.getBackup,
-		Op: web.OpCluster, Permission: web.AdminCluster, Source: web.FromMetadata})
+		V1Params: []string{"type", "bucket", "partition", "after", "unless", "partial"},
+		Op:       web.OpCluster, Permission: web.AdminCluster, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/restore", Handler: g.postRestore,
-		Op: web.OpCluster, Permission: web.AdminCluster, Source: web.FromMetadata})
+		V1Params: []string{"type", "bucket", "revive", "dry_run", "fast"},
+		Op:       web.OpCluster, Permission: web.AdminCluster, Source: web.FromMetadata})
 }
 
 // parseBackupQuery parses the query of a backup or restore, which may contain type, bucket and the

@@ -24,7 +24,8 @@ func (g *Group) addChangeRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/change/cancel", Handler: g.cancelChange,
 		Op: web.OpCluster, Permission: web.AdminCluster, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/change/replace", Handler: g.postReplace,
-		Op: web.OpCluster, Permission: web.AdminCluster, Source: web.FromMetadata})
+		V1Params: []string{"member", "with"},
+		Op:       web.OpCluster, Permission: web.AdminCluster, Source: web.FromMetadata})
 	g.addThrottleRoutes(rt)
 }
 

@@ -20,11 +20,18 @@ func (g *Group) addConsoleRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/nodes", Handler: g.getNodes,
 		Op: web.OpCluster, Permission: web.AnyToken})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/history", Handler: g.getHistory,
-		Op: web.OpCluster, Permission: web.AnyToken, Source: web.FromMetadata})
+		V1Params: []string{"since"},
+		Op:       web.OpCluster, Permission: web.AnyToken, Source: web.FromMetadata})
 }
 
 // getConsole serves the files of the web console.
 func (g *Group) getConsole(c *web.Context, r *http.Request) *web.Error {
+	if c.V1 { // The console uses relative URLs, and must work with nodes that have only the paths without the prefix.
+		path, _, _ := strings.Cut(r.RequestURI, "?")
+		c.Header()["Location"] = []string{strings.Repeat("../", max(1, strings.Count(path, "/")-1)) + "ui/" + c.PathVar("file")}
+		c.Send(http.StatusTemporaryRedirect)
+		return nil
+	}
 	page := *r
 	url := *r.URL
 	page.URL = &url

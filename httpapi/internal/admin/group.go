@@ -48,7 +48,8 @@ type Config struct {
 // Group serves the admin routes. It implements web.Group.
 type Group struct {
 	cfg        Config
-	router     *web.Router  // set by RegisterRoutes
+	router     *web.Router // set by RegisterRoutes
+	v1OpenAPI  func() ([]byte, error)
 	exposition http.Handler // serves /metrics
 }
 

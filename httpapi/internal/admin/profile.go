@@ -22,7 +22,8 @@ func (g *Group) addProfileRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/debug/pprof", Handler: getProfiles,
 		Op: web.OpService, Permission: web.AdminProcess, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/debug/pprof/{profile}", Handler: getProfile,
-		Op: web.OpService, Permission: web.AdminProcess, Source: web.FromNode})
+		V1Params: []string{"seconds", "debug", "gc"},
+		Op:       web.OpService, Permission: web.AdminProcess, Source: web.FromNode})
 }
 
 // getProfiles serves the names of the available Go runtime profiles, one per line.

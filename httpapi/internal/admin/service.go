@@ -5,7 +5,9 @@ import (
 	"net/http"
 	"sort"
 	"strings"
+	"sync"
 
+	"cartwheel/httpapi/internal/apidoc"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/server/ui"
 	"cartwheel/internal/server/web"
@@ -13,6 +15,7 @@ import (
 
 // addServiceRoutes adds the routes for health checks, metrics and API discovery.
 func (g *Group) addServiceRoutes(rt *web.Router) {
+	g.v1OpenAPI = sync.OnceValues(func() ([]byte, error) { return apidoc.V1(g.cfg.OpenAPI, rt.Routes()) })
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/", Handler: g.getRoot,
 		Op: web.OpService, Permission: web.AnyToken, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/ping", Handler: g.getPing,
@@ -52,8 +55,8 @@ var advertisedResources = [...]struct{ name, path string }{
 // rootIntroduction precedes Riak's list of resources. Its lines are short, because most people see it in a terminal.
 const rootIntroduction = `<h1>Cartwheel</h1>
 <p>The web console is at <a href="ui/">/ui/</a>.</p>
-<p>The API is described in <a href="openapi.yaml">/openapi.yaml</a>.</p>
-<p>To store or read a value, send PUT or GET to /buckets/BUCKET/keys/KEY.</p>
+<p>The API is described in <a href="v1/openapi.yaml">/v1/openapi.yaml</a>.</p>
+<p>To store or read a value, send PUT or GET to /v1/buckets/BUCKET/keys/KEY.</p>
 <p>Riak's clients look for these resources:</p>
 `
 
@@ -64,6 +67,11 @@ func (g *Group) getRoot(c *web.Context, r *http.Request) *web.Error {
 		c.Header()["Location"] = []string{"ui/"}
 		c.Header()["Vary"] = []string{"Accept, Sec-Fetch-Dest"}
 		c.Send(http.StatusSeeOther)
+		return nil
+	}
+	if c.V1 {
+		c.JSON(http.StatusOK, map[string]string{"value": "/v1/buckets/BUCKET/keys/KEY", "buckets": "/v1/buckets", "cluster": "/v1/cluster",
+			"openapi": "/v1/openapi.yaml", "console": "/ui/"})
 		return nil
 	}
 	var links, page strings.Builder
@@ -186,7 +194,14 @@ func formatStat(v any) string {
 }
 
 func (g *Group) getOpenAPI(c *web.Context, _ *http.Request) *web.Error {
+	document := g.cfg.OpenAPI
+	if c.V1 {
+		var err error
+		if document, err = g.v1OpenAPI(); err != nil {
+			return web.ExplainError(err)
+		}
+	}
 	c.Header()["Content-Type"] = []string{"application/yaml"}
-	c.Send(http.StatusOK, g.cfg.OpenAPI)
+	c.Send(http.StatusOK, document)
 	return nil
 }

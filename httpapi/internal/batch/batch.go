@@ -119,7 +119,7 @@ func (g *Group) postBatch(c *web.Context, r *http.Request) *web.Error {
 // parses the lines only if the batch may have to create a built-in bucket type.
 func (g *Group) newBatch(c *web.Context, r *http.Request) (*batch, *web.Error) {
 	media, _, _ := strings.Cut(web.HeaderValue(r.Header, "Content-Type"), ";")
-	if !strings.EqualFold(strings.TrimSpace(media), "application/x-ndjson") {
+	if !c.V1 && !strings.EqualFold(strings.TrimSpace(media), "application/x-ndjson") {
 		return nil, web.NewError(http.StatusUnsupportedMediaType, web.BadHeader, "Content-Type must be application/x-ndjson")
 	}
 	if coding := web.HeaderValue(r.Header, "Content-Encoding"); coding != "" && !strings.EqualFold(coding, "identity") {
@@ -138,6 +138,7 @@ func (g *Group) newBatch(c *web.Context, r *http.Request) (*batch, *web.Error) {
 		return nil, unknownType
 	}
 	b := &batch{group: g, template: template, latest: map[string]*task{}, written: map[string]bool{}}
+	b.decoder.acceptsJSON, b.decoder.maxMetadata = c.V1, g.cfg.MaxMetadataBytes
 	b.mayWrite = func() *web.Error { return c.Authorize(web.WriteBucket, r) }
 	if b.lines, e = readLines(c, r); e != nil {
 		return nil, e
@@ -256,6 +257,9 @@ func (b *batch) parseLine(i int) (objects.Line, *web.Error) {
 	}
 	if b.template.Kind == keyops.OrdinaryType && len(line.Header["If-Match"])+len(line.Header["If-None-Match"]) > 0 {
 		return line, web.BadRequest(web.BadBody, `the fields "if_match" and "if_none_match" require a consistent bucket type, such as /types/consistent`)
+	}
+	if b.decoder.hasTooMuchMetadata() {
+		return line, objects.TooMuchMetadata(g.cfg.MaxMetadataBytes)
 	}
 	if int64(len(line.Body)) > g.cfg.MaxValueBytes {
 		return line, web.NewError(http.StatusRequestEntityTooLarge, web.ValueTooLarge,

@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"cartwheel/internal/data/keyops"
 )
 
 // lineFields holds the decoded fields of a line before validation. Missing fields are nil, and most fields that are null
@@ -18,7 +20,7 @@ import (
 type lineFields struct {
 	op, key, contentType, context, requestID, link, coding, expires, session *string
 	ifMatch, ifNoneMatch                                                     *string
-	value, base64, update                                                    []byte              // may share memory with the line
+	value, base64, json, update                                              []byte              // may share memory with the line
 	meta, indexes                                                            map[string][]string // by the name in lower case
 }
 
@@ -34,11 +36,21 @@ var allowDuplicates = jsontext.AllowDuplicateNames(true)
 type lineDecoder struct {
 	line []byte
 	json jsontext.Decoder // reads line
+
+	acceptsJSON bool // a put may have its value in the field "json"
+	// maxMetadata limits metadataBytes, unless it is 0. Further names and terms are skipped, so that they take no memory.
+	maxMetadata   int64
+	metadataBytes int64 // a lower bound of the size of the line's metadata
+}
+
+// hasTooMuchMetadata reports whether the decoder has skipped metadata of the current line.
+func (d *lineDecoder) hasTooMuchMetadata() bool {
+	return d.maxMetadata > 0 && d.metadataBytes > d.maxMetadata
 }
 
 // decodeFields decodes a line, which must be exactly one JSON object in valid UTF-8.
 func (d *lineDecoder) decodeFields(line []byte) (f lineFields, err error) {
-	d.line = line
+	d.line, d.metadataBytes = line, 0
 	d.json.Reset(bytes.NewBuffer(line), allowDuplicates)
 	err = d.eachMember(func(name string) error { return d.decodeField(&f, name) })
 	if err == nil {
@@ -76,7 +88,9 @@ func (d *lineDecoder) eachMember(member func(name string) error) error {
 		if seen[folded] {
 			return fmt.Errorf("the field %s occurs twice", strconv.Quote(name))
 		}
-		seen[folded] = true
+		if !d.hasTooMuchMetadata() {
+			seen[folded] = true
+		}
 		if err := member(name); err != nil {
 			return err
 		}
@@ -126,7 +140,13 @@ func (d *lineDecoder) decodeField(f *lineFields, name string) (err error) {
 		expected = "an object whose values are strings, integers or lists of them"
 		f.indexes, err = d.optionalHeaders(d.indexValues)
 	default:
-		return fmt.Errorf("unknown field %s", strconv.Quote(name))
+		if name != "json" || !d.acceptsJSON {
+			return fmt.Errorf("unknown field %s", strconv.Quote(name))
+		}
+		f.json, err = d.rawValue()
+	}
+	if err == errWrongType && name == "value" && d.acceptsJSON {
+		expected += `; send any other JSON value in the field "json"`
 	}
 	if err == errWrongType {
 		return fmt.Errorf("%s must be %s", name, expected)
@@ -184,8 +204,12 @@ func (d *lineDecoder) optionalHeaders(readValues func() ([]string, error)) (map[
 		return nil, err
 	}
 	headers := map[string][]string{}
-	return headers, d.eachMember(func(name string) (err error) {
-		headers[strings.ToLower(name)], err = readValues()
+	return headers, d.eachMember(func(name string) error {
+		d.metadataBytes += int64(len(name))
+		values, err := readValues()
+		if !d.hasTooMuchMetadata() {
+			headers[strings.ToLower(name)] = values
+		}
 		return err
 	})
 }
@@ -205,7 +229,9 @@ func (d *lineDecoder) indexValues() (values []string, err error) {
 		case err != nil:
 			return nil, errSyntax
 		case token.Kind() == '"' || token.Kind() == '0':
-			values = append(values, token.String())
+			if d.metadataBytes += int64(len(keyops.MetaIndex)); !d.hasTooMuchMetadata() {
+				values = append(values, token.String())
+			}
 		case token.Kind() == '[' && !inList:
 			inList = true
 		case token.Kind() == ']':

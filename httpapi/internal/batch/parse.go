@@ -43,7 +43,7 @@ func (d *lineDecoder) decodeLine(b []byte) (objects.Line, error) {
 // fillLine checks that the fields are valid for their operation, and copies them into l.
 func (f *lineFields) fillLine(l *objects.Line) error {
 	hasValue := f.value != nil || f.base64 != nil || f.contentType != nil || f.link != nil || f.coding != nil ||
-		f.meta != nil || f.indexes != nil
+		f.json != nil || f.meta != nil || f.indexes != nil
 	plain := !hasValue && f.expires == nil
 	if f.update != nil && *f.op != "update" {
 		return errors.New(`only a line with the op "update" may have the field "update"`)
@@ -80,6 +80,10 @@ func (f *lineFields) fillLine(l *objects.Line) error {
 // fillValue sets the value and content type of a put from the field "value" or "base64".
 func (f *lineFields) fillValue(l *objects.Line) error {
 	switch {
+	case f.json != nil && (f.value != nil || f.base64 != nil):
+		return errors.New(`a put with the field "json" must have neither "value" nor "base64"`)
+	case f.json != nil:
+		l.Body, l.ContentType = bytes.Clone(f.json), "application/json"
 	case (f.value == nil) == (f.base64 == nil):
 		return errors.New(`a put must have exactly one of "value" and "base64"`)
 	case f.value != nil:

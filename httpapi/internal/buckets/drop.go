@@ -56,7 +56,7 @@ type Background struct {
 // for the limit maxLists.
 func (g *Group) addDropRoute(rt *web.Router) {
 	rt.AddTyped(web.Route{Method: http.MethodDelete, Path: "/buckets/{bucket}", Handler: g.dropBucket,
-		Op: web.OpList, Permission: web.AdminBucket})
+		Op: web.OpList, Permission: web.AdminBucket, V1Params: []string{"confirm", "before", "timeout"}})
 }
 
 // drop is a job that deletes the keys of a bucket that were not written after a cutoff time. The
@@ -79,6 +79,7 @@ type dropProgress struct {
 	Kept    int64     `json:"kept"`
 	Done    bool      `json:"done,omitempty"`
 	Error   string    `json:"error,omitempty"`
+	Code    string    `json:"code,omitempty"`
 }
 
 // dropBucket serves DELETE of a bucket: it deletes the bucket's keys, and streams the progress. The
@@ -111,7 +112,10 @@ func (g *Group) dropBucket(c *web.Context, r *http.Request) *web.Error {
 	err := d.runWithProgress(r.Context(), c)
 	last := d.currentProgress()
 	if last.Done = err == nil; !last.Done {
-		last.Error = ListError(err).Text
+		e := ListError(err)
+		if last.Error = e.Text; c.V1 {
+			last.Error, last.Code = web.V1Message(e.Text), e.V1Code()
+		}
 	}
 	log.Info("bucket drop ended", "dropped", last.Dropped, "kept", last.Kept, "err", err)
 	_ = last.send(c) // An error means that the client has disconnected.

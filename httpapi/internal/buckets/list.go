@@ -3,6 +3,7 @@ package buckets
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
@@ -116,6 +117,8 @@ func parseList(typ, bucket, raw string) (l listRequest, problems []string) {
 	return l, problems
 }
 
+const invalidForm = " query parameter must be 'true', 'stream' or 'count'"
+
 // setForm parses the parameter keys or buckets, ignoring case. Like the other setters, it returns
 // an error message, or "" if the value is valid.
 func (l *listRequest) setForm(v web.Optional[string]) string {
@@ -130,7 +133,7 @@ func (l *listRequest) setForm(v web.Optional[string]) string {
 	case "count":
 		l.form = listCount
 	default:
-		return l.noun + " query parameter must be 'true', 'stream' or 'count'"
+		return l.noun + invalidForm
 	}
 	return ""
 }
@@ -218,6 +221,12 @@ func (g *Group) parseListRequest(c *web.Context, r *http.Request) (listRequest, 
 		return listRequest{}, e
 	}
 	l, problems := parseList(key.Type, key.Bucket, r.URL.RawQuery)
+	if c.V1 && l.form == listNone { // The default is the first page. Of repeated parameters, the client's own value counts.
+		l, problems = parseList(key.Type, key.Bucket, fmt.Sprintf("%s&%s=true&limit=%d", r.URL.RawQuery, l.noun, MaxObjectsPerPage))
+		if l.form == listNone {
+			problems = append(problems, l.noun+invalidForm)
+		}
+	}
 	if problems != nil {
 		return l, web.BadRequest(web.BadParameter, web.JoinProblems(problems))
 	}
@@ -229,7 +238,7 @@ func (g *Group) parseListRequest(c *web.Context, r *http.Request) (listRequest, 
 func (g *Group) serveList(c *web.Context, r *http.Request, l listRequest) *web.Error {
 	if l.values {
 		var e *web.Error
-		if l.renderer, e = g.cfg.Objects.NewRenderer(l.query.Type, l.query.Bucket, r.URL.RawQuery); e != nil {
+		if l.renderer, e = g.cfg.Objects.NewRenderer(c, l.query.Type, l.query.Bucket, r.URL.RawQuery); e != nil {
 			return e
 		}
 	}
@@ -280,7 +289,7 @@ func ListError(err error) *web.Error {
 	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return &web.Error{Status: http.StatusServiceUnavailable, Text: "timeout"} // Clients match Riak's text.
+		return &web.Error{Status: http.StatusServiceUnavailable, Code: "timeout", Text: "timeout"} // Clients match Riak's text.
 	case errors.Is(err, context.Canceled):
 		return &web.Error{Status: web.StatusClientClosed, Text: "the client closed the connection"}
 	case errors.Is(err, listing.ErrNoRing):

@@ -120,7 +120,7 @@ func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest
 		return earlyListError(c, err)
 	case failed:
 		e := ListError(err)
-		_ = c.SendChunk(append(AppendError(append(b, '\n'), e), '\n')) // The client may have disconnected too.
+		_ = c.SendChunk(append(AppendError(c, append(b, '\n'), e), '\n')) // The client may have disconnected too.
 		c.Abort(e.Status)
 	}
 	b = append(p.appendContinuation(append(b, ']')), "}\n"...)
@@ -134,9 +134,8 @@ func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest
 }
 
 // AppendError appends the JSON object {"error": ...} that ends an incomplete list.
-func AppendError(b []byte, e *web.Error) []byte {
-	b = append(b, `{"error":`...)
-	return append(AppendName(b, strings.TrimSuffix(e.Text, "\n"), false), '}')
+func AppendError(c *web.Context, b []byte, e *web.Error) []byte {
+	return append(c.AppendError(append(b, '{'), e), '}')
 }
 
 // AppendName appends a name as a JSON string with minimal escaping. Invalid UTF-8 becomes U+FFFD,

@@ -216,7 +216,7 @@ func (w *stream) finishList(err error) *web.Error {
 		w.names = append(w.names[:0], w.prefix...)
 	}
 	if failed {
-		w.sendObject(AppendError(nil, ListError(err)))
+		w.sendObject(AppendError(w.c, nil, ListError(err)))
 		return nil
 	}
 	w.sendObject(append(w.page.appendContinuation(append(w.names, ']')), '}'))

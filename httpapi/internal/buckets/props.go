@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -60,7 +61,7 @@ func (g *Group) putProps(c *web.Context, r *http.Request) *web.Error {
 	if e != nil {
 		return e
 	}
-	body, e := readPropsBody(c, r)
+	body, e := readPropsBody(c, r, g.cfg.Properties.Set().WithAutomaticType(key.Type).JSON(key.Type, key.Bucket))
 	if e != nil {
 		return e
 	}
@@ -71,9 +72,9 @@ func (g *Group) putProps(c *web.Context, r *http.Request) *web.Error {
 	return g.changeProps(c, r, key, change)
 }
 
-// readPropsBody checks the content type of a property change, and reads its body.
-func readPropsBody(c *web.Context, r *http.Request) ([]byte, *web.Error) {
-	if !web.MayHaveJSONBody(r.Header) {
+// readPropsBody checks the content type of a property change, and reads its body. current has the properties that a GET shows.
+func readPropsBody(c *web.Context, r *http.Request, current map[string]json.RawMessage) ([]byte, *web.Error) {
+	if !c.V1 && !web.MayHaveJSONBody(r.Header) {
 		return nil, web.NewError(http.StatusUnsupportedMediaType, web.BadHeader, "Content-Type must be application/json")
 	}
 	body, err := web.ReadBody(c, r, maxPropsBytes)
@@ -82,6 +83,11 @@ func readPropsBody(c *web.Context, r *http.Request) ([]byte, *web.Error) {
 	}
 	if err != nil {
 		return nil, c.BodyError(err)
+	}
+	if c.V1 {
+		if body, err = props.StrictBody(body, current); err != nil {
+			return nil, web.BadRequest(web.BadProperties, err.Error())
+		}
 	}
 	return body, nil
 }
@@ -111,6 +117,9 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 	if err := change.Check(set); err != nil {
 		return g.handlePropsError(c, key, err)
 	}
+	if problem := change.UnreachableQuorum(set); problem != "" && c.V1 {
+		return web.BadRequest(web.BadProperties, problem)
+	}
 	if name := change.SetsZonedQuorum(g.cfg.Properties.Set()); name != "" {
 		if slices.ContainsFunc(g.cfg.Ring().Members(), func(m ring.Member) bool { return m.Zone == "" && cluster.CountsForMajority(m) }) {
 			return g.handlePropsError(c, key, &props.InvalidError{Messages: map[string]string{name: "needs_a_zone_on_every_member"}})
@@ -125,6 +134,10 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 	for _, sentence := range change.Doubts() {
 		c.Warn(sentence)
 	}
+	n, members := g.cfg.Properties.Set().Bucket(key.Type, key.Bucket).NVal, len(g.cfg.Ring().Members())
+	if n > members && n != set.Bucket(key.Type, key.Bucket).NVal {
+		c.Warn(fmt.Sprintf("n_val=%d exceeds the number of members (%d), so keys have fewer replicas until more nodes join.", n, members))
+	}
 	if props.IsBuiltInName(key.Type) && change.CreatesType(set) && change.DataType() == crdt.None && !change.Consistent() {
 		c.Warn("The new bucket type " + key.Type + " holds plain values and replaces the built-in type, because the request has " +
 			"neither datatype nor consistent. If that was a mistake, create a type with such a property under another name.")
@@ -137,6 +150,9 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 // malformed bodies have their own response formats, so it sends those itself and returns nil.
 func (g *Group) handlePropsError(c *web.Context, key ring.Key, err error) *web.Error {
 	if invalid, ok := errors.AsType[*props.InvalidError](err); ok {
+		if c.V1 {
+			return web.BadRequest(web.BadProperties, invalid.Explain())
+		}
 		c.RecordError(&web.Error{Reason: web.BadProperties})
 		c.JSON(http.StatusBadRequest, invalid.Messages)
 		return nil

@@ -47,7 +47,7 @@ func (g *Group) putTypeProps(c *web.Context, r *http.Request) *web.Error {
 	if e := objects.CheckLinearizableGuard(g.cfg.Properties.Set, key.Type, r.URL.RawQuery); e != nil {
 		return e
 	}
-	body, e := readPropsBody(c, r)
+	body, e := readPropsBody(c, r, g.cfg.Properties.Set().TypeJSON(key.Type))
 	if e != nil {
 		return e
 	}

@@ -2,7 +2,6 @@ package changes
 
 import (
 	"strconv"
-	"strings"
 
 	"cartwheel/httpapi/internal/buckets"
 	"cartwheel/internal/data/feed"
@@ -54,8 +53,8 @@ func (f *format) appendCursor(b []byte, u *feed.Update) []byte {
 }
 
 // appendError appends the object that ends a failed feed.
-func (f *format) appendError(b []byte, e *web.Error) []byte {
-	b = buckets.AppendName(append(append(b, f.beforeEnd...), `{"error":`...), strings.TrimSuffix(e.Text, "\n"), false)
+func (f *format) appendError(c *web.Context, b []byte, e *web.Error) []byte {
+	b = c.AppendError(append(append(b, f.beforeEnd...), '{'), e)
 	b = strconv.AppendInt(append(b, `,"status":`...), int64(e.Status), 10)
 	return append(append(b, '}'), f.after...)
 }

@@ -77,7 +77,10 @@ func (q *request) parseParams(raw string) (problems []string) {
 
 // encodingVariant returns the number under which an event caches its encoding for requests like q. Both formats frame the
 // same JSON object, so they share the encodings.
-func (q *request) encodingVariant() (variant int) {
+func (q *request) encodingVariant(v1 bool) (variant int) {
+	if v1 {
+		variant |= 4
+	}
 	if q.values {
 		variant |= 1
 	}

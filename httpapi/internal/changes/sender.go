@@ -95,7 +95,7 @@ func (s *sender) write(b []byte) {
 }
 
 // sendError ends the response with an error.
-func (s *sender) sendError(e *web.Error) { s.write(s.q.format.appendError(nil, e)) }
+func (s *sender) sendError(e *web.Error) { s.write(s.q.format.appendError(s.c, nil, e)) }
 
 // sendUpdate sends the events and the cursor of an update, and clears u.Events. If an event cannot be sent, it returns an
 // error after it has sent the earlier events. The caller must also check s.err.
@@ -188,7 +188,7 @@ func (s *sender) reserveLarge(events []*feed.Event) bool {
 // cannot be rendered, or if it has large plain values. Escaping can make those six times as long, so each watcher encodes
 // them piece by piece.
 func (s *sender) sharedEncoding(e *feed.Event) []byte {
-	return e.Encoded(s.q.encodingVariant(), func() []byte {
+	return e.Encoded(s.q.encodingVariant(s.c.V1), func() []byte {
 		result, failure := s.render(e) // The caller renders the event again to get the error.
 		if failure != nil || isLarge(e) && result.IsEncodedInPieces() {
 			return nil
@@ -201,7 +201,7 @@ func (s *sender) sharedEncoding(e *feed.Event) []byte {
 func (s *sender) render(e *feed.Event) (render.Result, *web.Error) {
 	if s.renderer == nil {
 		var failure *web.Error
-		if s.renderer, failure = s.g.cfg.Objects.NewRenderer(s.q.Type, s.q.Bucket, ""); failure != nil {
+		if s.renderer, failure = s.g.cfg.Objects.NewRenderer(s.c, s.q.Type, s.q.Bucket, ""); failure != nil {
 			return render.Result{}, failure
 		}
 	}
@@ -209,7 +209,7 @@ func (s *sender) render(e *feed.Event) (render.Result, *web.Error) {
 	if err != nil {
 		return result, s.g.explainError(s.q, err)
 	}
-	result.Error = "" // Only the object that ends a failed feed has an error, and a 404 is an ordinary event.
+	result.Error, result.Code = "", "" // Only the object that ends a failed feed has an error, and a 404 is an ordinary event.
 	if s.q.escaped {
 		result.Key = web.EncodeSegment(e.Key)
 	}

@@ -27,9 +27,15 @@ func (g *Group) getQuery(c *web.Context, r *http.Request) *web.Error {
 	if q.Low.Compare(q.High) > 0 {
 		c.Warn("The range is empty, because its start comes after its end. Strings are compared byte by byte.")
 	}
+	if c.V1 {
+		q.Regex, q.MustExist = q.Regex.ForText(), q.After == ""
+	}
+	if q.selectsKeys() && q.Regex.MaySplitCharacters() {
+		c.Warn(index.BytesWarning)
+	}
 	out := newResponse(c, q)
 	if q.Values {
-		if out.renderer, e = g.cfg.Objects.NewRenderer(q.Type, q.Bucket, r.URL.RawQuery); e != nil {
+		if out.renderer, e = g.cfg.Objects.NewRenderer(c, q.Type, q.Bucket, r.URL.RawQuery); e != nil {
 			return e
 		}
 	}
@@ -116,9 +122,12 @@ func queryError(field string, err error) *web.Error {
 	if incomplete, ok := errors.AsType[*index.IncompleteError](err); ok {
 		return web.TryLater(web.Unavailable, incomplete.Error()+"\n")
 	}
+	if unknown, ok := errors.AsType[index.UnknownError](err); ok {
+		return unknownIndexError(string(unknown))
+	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return &web.Error{Status: http.StatusServiceUnavailable, Text: "request timed out\n"} // Clients match Riak's text.
+		return &web.Error{Status: http.StatusServiceUnavailable, Code: "timeout", Text: "request timed out\n"} // Clients match Riak's text.
 	case errors.Is(err, index.ErrNoRing):
 		return web.NotReady()
 	case errors.Is(err, index.ErrClosed):
@@ -127,9 +136,14 @@ func queryError(field string, err error) *web.Error {
 		return web.BadRequest(web.BadParameter, fmt.Sprintf("the index %.140q was dropped or declared differently during the query, "+
 			"so the results are incomplete; start the query again without a continuation", field))
 	case errors.Is(err, index.ErrUndeclared):
-		return web.BadRequest(web.BadPath, fmt.Sprintf("the bucket does not declare the index %.140q, and only a declaration can provide "+
+		return unknownIndexError(fmt.Sprintf("the bucket does not declare the index %.140q, and only a declaration can provide "+
 			`a _num field; check the name, or add the index to the bucket property "indexes", as in {"props":{"indexes":{%.140[1]q:"/name/of/member"}}}, `+
 			"and include the existing indexes, because setting the property replaces them", field))
 	}
 	return buckets.ListError(err)
+}
+
+// unknownIndexError is not a 404, which a client could take for an empty result.
+func unknownIndexError(text string) *web.Error {
+	return &web.Error{Status: http.StatusBadRequest, Reason: web.BadPath, Code: "unknown_index", Text: text + "\n"}
 }

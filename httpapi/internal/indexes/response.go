@@ -200,7 +200,7 @@ func (w *response) finish(err error) *web.Error {
 	case errors.Is(err, errPageFull):
 		continuation = w.request.encodeContinuation(w.index, w.last)
 	case timedOut && w.request.stream:
-		failure = &web.Error{Text: "timeout"}
+		failure = &web.Error{Code: "timeout", Text: "timeout"}
 	case err != nil:
 		if failure = queryError(w.request.Field, err); w.sentBytes == 0 {
 			w.c.ExtendWriteDeadline() // The deadline may have passed during the query.
@@ -244,6 +244,9 @@ func (w *response) finishStream(continuation string, failure *web.Error) {
 	if failure != nil || continuation != "" {
 		w.startDocument(member)
 		w.appendString(text, false)
+		if failure != nil && w.c.V1 {
+			w.buffer = append(w.buffer, `,"code":"`+failure.V1Code()+`"`...)
+		}
 		w.buffer = w.send(append(w.buffer, '}'))
 	}
 	w.send(append(w.buffer, "\r\n--"+w.boundary+"--\r\n"...))
@@ -253,7 +256,7 @@ func (w *response) finishStream(continuation string, failure *web.Error) {
 // and the connection is closed, so that no client mistakes the result for a complete one.
 func (w *response) finishDocument(continuation string, failure *web.Error) {
 	if failure != nil {
-		w.send(append(buckets.AppendError(append(w.buffer, '\n'), failure), '\n'))
+		w.send(append(buckets.AppendError(w.c, append(w.buffer, '\n'), failure), '\n'))
 		w.c.Abort(failure.Status)
 	}
 	if !w.isOpen {

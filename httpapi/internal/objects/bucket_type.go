@@ -43,9 +43,8 @@ func (q *Request) classifyType() *web.Error {
 	case q.Config.Linearizable == nil:
 		return web.NewError(http.StatusNotImplemented, web.Unavailable, "this server does not support consistent bucket types\n")
 	}
-	warnUnusedByConsistentType(q.c, &q.params)
 	q.Notes = consistencyLinearizable.receiptNote()
-	return nil
+	return q.c.Ignore(web.BadParameter, unusedByConsistentType(&q.params))
 }
 
 // awaitCreation updates q.Kind until the type is no longer reserved, the wait has timed out, or the client has disconnected.
@@ -183,8 +182,8 @@ func (q *Request) authorizeCreation(property string) *web.Error {
 	return nil
 }
 
-// warnUnusedByConsistentType adds a warning header that names the parameters which a consistent type ignores.
-func warnUnusedByConsistentType(c *web.Context, p *params) {
+// unusedByConsistentType returns a sentence that names the parameters which a consistent type ignores, or "".
+func unusedByConsistentType(p *params) string {
 	var names string
 	for _, param := range [...]struct {
 		name  string
@@ -199,7 +198,8 @@ func warnUnusedByConsistentType(c *web.Context, p *params) {
 			names += `, "` + param.name + `"`
 		}
 	}
-	if names != "" {
-		c.Warn("Every request in a consistent bucket type is linearizable, so these parameters have no effect: " + names[len(", "):] + ".")
+	if names == "" {
+		return ""
 	}
+	return "Every request in a consistent bucket type is linearizable, so these parameters have no effect: " + names[len(", "):] + "."
 }

@@ -43,7 +43,7 @@ func (q *Request) CheckConditions(current keyops.View) (vclock.Clock, error) {
 	case http.StatusNotFound:
 		return nil, keyops.ErrNotFound
 	default:
-		return nil, &web.Error{Status: status, Text: conditionFailed}
+		return nil, &web.Error{Status: status, Code: "precondition_failed", Text: conditionFailed}
 	}
 }
 

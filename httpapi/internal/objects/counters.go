@@ -26,7 +26,7 @@ func (g *Group) addCounterRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: path, Handler: g.handler(keyops.GetTyped, getCounter),
 		Op: web.OpGet, Permission: web.ReadBucket, Query: counterReadRules})
 	rt.Add(web.Route{Method: http.MethodPost, Path: path, Handler: g.handler(keyops.Update, postCounter),
-		Op: web.OpUpdate, Permission: web.WriteBucket, Query: counterUpdateRules})
+		Op: web.OpUpdate, Permission: web.WriteBucket, Query: counterUpdateRules, V1Params: ttlParam})
 }
 
 // getCounter serves GET and HEAD of a counter. The body is the bare number, without a line break.

@@ -28,7 +28,7 @@ func (g *Group) addDataTypeRoutes(rt *web.Router) {
 	// For a POST without a key, the node generates the key.
 	for _, path := range []string{values + "/{key}", values} {
 		rt.Add(web.Route{Method: http.MethodPost, Path: path, Handler: g.handler(keyops.Update, postTyped),
-			Op: web.OpUpdate, Permission: web.WriteBucket, Query: typedUpdateRules})
+			Op: web.OpUpdate, Permission: web.WriteBucket, Query: typedUpdateRules, V1Params: ttlParam})
 	}
 }
 
@@ -47,6 +47,9 @@ func getTyped(q *Request) *web.Error {
 		return q.sendTypedDocument()
 	}
 	q.c.SetReceipt(q.Result.Receipt)
+	if q.v1 {
+		return &web.Error{Status: http.StatusNotFound, Text: "not found"}
+	}
 	q.c.Header()["Content-Type"] = []string{"application/json"}
 	q.c.Send(http.StatusNotFound, []byte(`{"type":"`+q.Bucket.DataType.String()+`","error":"notfound"}`+"\n")) // This is Riak's body.
 	return nil
@@ -54,7 +57,7 @@ func getTyped(q *Request) *web.Error {
 
 // postTyped serves an update of a value of a data type.
 func postTyped(q *Request) *web.Error {
-	if e := checkOperationContentType(q.header); e != nil {
+	if e := checkOperationContentType(q.header); e != nil && !q.v1 {
 		return e
 	}
 	if e := q.parseTypedTarget(); e != nil {

@@ -2,6 +2,7 @@ package objects
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -58,6 +59,8 @@ func getObject(q *Request) *web.Error {
 	case !v.Exists():
 		sendNotFound(c, v)
 		return nil
+	case q.v1 && len(v.Visible) > 1 && !vtag.Set:
+		return q.sendObjectJSON(http.StatusConflict)
 	case v.Typed.Type != crdt.None:
 		v.Visible[0].Value = v.Typed.Encode()
 	}
@@ -79,14 +82,17 @@ func (g *Group) sendReadResponse(c *web.Context, r *http.Request, v *keyops.View
 	if several {
 		form, acceptable = negotiateSiblings(web.HeaderValue(r.Header, "Accept"), asText)
 	} else if one := cmp.Or(picked, singleValue(v)); one != nil {
-		mode, acceptable = negotiateValue(r.Header, one)
+		if mode, acceptable = negotiateValue(r.Header, one); !acceptable && c.V1 {
+			mode, acceptable = gzipNever, true
+		}
 	}
 	switch {
 	case !acceptable && several:
 		sendTextWithReceipt(c, v, http.StatusNotAcceptable, siblingsNotAcceptable)
 		return nil
 	case !acceptable:
-		sendTextWithReceipt(c, v, http.StatusNotAcceptable, valueNotAcceptable)
+		sendTextWithReceipt(c, v, http.StatusNotAcceptable, valueNotAcceptable+fmt.Sprintf("The stored type is %q. "+
+			"With curl, --json stores JSON, and -d stores a form.\n", render.ContentTypeOf(cmp.Or(picked, singleValue(v)))))
 		return nil
 	case picked == nil:
 		sendTextWithReceipt(c, v, http.StatusNotFound, noSuchVTag)

@@ -63,7 +63,7 @@ var (
 	readRules = &web.QueryRules{Request: "a read", Counterparts: map[string]string{"w": "r", "dw": "r", "pw": "pr"},
 		Names: slices.Concat(readParams, quorumParams, []string{"vtag", "resolve", "format", "include_sketch", "inline_json"})}
 	// Writes accept the read parameters, because some writes read the object first. For the other
-	// writes, warnUnusedByWrite reports these parameters.
+	// writes, unusedByWrite reports these parameters.
 	writeRules = &web.QueryRules{Request: "a write", FormatNeedsReturnBody: true,
 		Names: slices.Concat(QuorumParams, []string{"returnbody", "resolve", "format", "inline_json"})}
 	deleteRules = &web.QueryRules{Request: "a delete", Names: slices.Concat(QuorumParams, []string{"rw"})}
@@ -94,14 +94,14 @@ func (g *Group) addObjectRoutes(add func(web.Route), keys string) {
 	add(web.Route{Method: http.MethodGet, Path: path, Handler: g.handler(keyops.Get, getObject),
 		Op: web.OpGet, Permission: web.ReadBucket, Query: readRules})
 	add(web.Route{Method: http.MethodPut, Path: path, Handler: g.handler(keyops.Put, putObject),
-		Op: web.OpPut, Permission: web.WriteBucket, Query: writeRules})
+		Op: web.OpPut, Permission: web.WriteBucket, Query: writeRules, V1Params: ttlParam})
 	add(web.Route{Method: http.MethodPost, Path: path, Handler: g.handler(keyops.Put, putObject),
-		Op: web.OpPut, Permission: web.WriteBucket, Query: writeRules})
+		Op: web.OpPut, Permission: web.WriteBucket, Query: writeRules, V1Params: ttlParam})
 	add(web.Route{Method: http.MethodDelete, Path: path, Handler: g.handler(keyops.Delete, deleteObject),
 		Op: web.OpDelete, Permission: web.WriteBucket, Query: deleteRules})
 	// For a POST without a key, the node generates the key.
 	add(web.Route{Method: http.MethodPost, Path: keys, Handler: g.handler(keyops.Put, putObject),
-		Op: web.OpPut, Permission: web.WriteBucket, Query: writeRules})
+		Op: web.OpPut, Permission: web.WriteBucket, Query: writeRules, V1Params: ttlParam})
 }
 
 // isLegacy reports whether the request uses a legacy path. The paths in the Link and Location headers

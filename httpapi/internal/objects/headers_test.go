@@ -202,7 +202,7 @@ func TestIndexTakesIntegersOfAnySize(t *testing.T) {
 		"18446744073709551615": true, "-99999999999999999999": true, "+1": true,
 		"": false, "-": false, "--1": false, "1_0": false, "99999999999999999999x": false,
 	} {
-		if _, f := addIndex(nil, keyops.MetaIndex+"id_int", []string{value}); (f == nil) != good {
+		if _, f := addIndex(nil, keyops.MetaIndex+"id_int", []string{value}, 64<<10); (f == nil) != good {
 			t.Errorf("%q: got %+v", value, f)
 		}
 	}

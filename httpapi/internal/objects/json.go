@@ -14,12 +14,16 @@ import (
 // This file implements format=json, which returns an object as one JSON document in the form of a batch's response line.
 //
 // A value, siblings and a missing key are all successful reads, so the HTTP status is 200 and the document's status tells
-// them apart. "curl -f" then fails only on real errors, and does not discard the context of a tombstone.
+// them apart. "curl -f" then fails only on real errors, and does not discard the context of a tombstone. Below web.V1Prefix,
+// a missing key is a 404 instead.
 
 // readAsJSON responds to a read with format=json. vtag and conditional headers work as in any other read. The Accept
 // headers do not apply, because the document can carry every value.
 func (q *Request) readAsJSON(h http.Header, vtag web.Optional[string]) *web.Error {
 	c, v := q.c, &q.Result.View
+	if !v.Exists() && q.v1 {
+		return q.sendObjectJSON(http.StatusNotFound)
+	}
 	if !v.Exists() {
 		return q.sendObjectJSON(http.StatusOK)
 	}
@@ -50,6 +54,9 @@ func (q *Request) readAsJSON(h http.Header, vtag web.Optional[string]) *web.Erro
 func (q *Request) sendObjectJSON(status int) *web.Error {
 	c, v := q.c, &q.Result.View
 	doc := render.NewResult(v, c.ReceiptNotes, q.renderOptions())
+	if status != http.StatusConflict {
+		doc.AcceptConflict()
+	}
 	if v.Exists() {
 		if e := reserveResponse(c, doc.ValueBytes); e != nil {
 			return e
@@ -100,5 +107,5 @@ func sendJSONLine(c *web.Context, status int, doc *render.Result) {
 
 // renderOptions returns the form of JSON results that the query asks for.
 func (q *Request) renderOptions() render.Options {
-	return render.Options{IncludeSketch: q.params.includeSketch, InlineJSON: q.params.inlineJSON}
+	return render.Options{IncludeSketch: q.params.includeSketch, InlineJSON: q.params.inlineJSON.Or(q.v1), V1: q.v1}
 }

@@ -36,7 +36,7 @@ type LineResult struct {
 
 // NewTemplate parses the path and query of a batch. After OpenBucket, the result runs the lines.
 func (g *Group) NewTemplate(c *web.Context, r *http.Request) (*Request, *web.Error) {
-	q := &Request{Op: keyops.Op{Config: &g.cfg.Keys, Action: keyops.Put}, group: g, c: c, r: r, header: r.Header}
+	q := &Request{Op: g.newOp(c, keyops.Put), v1: c.V1, group: g, c: c, r: r, header: r.Header}
 	return q, q.parseTarget()
 }
 
@@ -84,7 +84,7 @@ func (q *Request) RunLine(ctx context.Context, l *Line, timeout time.Duration, e
 		op := labelOfAction[l.Action]
 		if v := recover(); v != nil {
 			q.group.cfg.Logger.Error("panic", "method", op.Label, "key", l.Key, "err", fmt.Sprint(v), "stack", string(debug.Stack()))
-			result.Result = render.ErrorResult(l.Key, &web.Error{Status: http.StatusInternalServerError, Text: "Error:\ninternal error\n"})
+			result.Result = q.renderOptions().ErrorResult(l.Key, &web.Error{Status: http.StatusInternalServerError, Text: "Error:\ninternal error\n"})
 		}
 		q.group.router.Metrics.Count(op, result.Status, time.Since(start))
 	}()
@@ -110,6 +110,9 @@ func (q *Request) lineResult(err error) (result LineResult) {
 	if err == nil && (q.Action == keyops.Get || done.NotFound || q.ReturnBody && done.Exists()) {
 		result.Result = render.NewResult(&done.View, done.Notes, q.renderOptions())
 		result.Outcome = done.Outcome
+		if q.Action.IsWrite() {
+			result.AcceptConflict()
+		}
 		if result.ValueBytes <= web.UncountedBytes {
 			return result
 		}
@@ -118,8 +121,8 @@ func (q *Request) lineResult(err error) (result LineResult) {
 			return result
 		}
 		result = q.RejectLine(q.Key.Key, responseMemoryError(labelOfAction[q.Action]))
-		// A linearizable put gets 204 instead, because a 503 would hide that the write has been applied.
-		if q.Kind == keyops.OrdinaryType || q.Action != keyops.Put {
+		// A put that is linearizable or below web.V1Prefix gets 204 instead, because a 503 would hide that the write has been applied.
+		if q.Kind == keyops.OrdinaryType && !q.v1 || q.Action != keyops.Put {
 			return result
 		}
 	}
@@ -137,5 +140,5 @@ func (q *Request) lineResult(err error) (result LineResult) {
 // RejectLine counts e as a rejection, and returns it as the result of a line.
 func (q *Request) RejectLine(key string, e *web.Error) LineResult {
 	q.group.router.CountRejection(e)
-	return LineResult{Result: render.ErrorResult(key, e)}
+	return LineResult{Result: q.renderOptions().ErrorResult(key, e)}
 }

@@ -33,7 +33,7 @@ func parseMetadata(h http.Header, limit int64) ([]vclock.Pair, *web.Error) {
 				pairs = append(pairs, vclock.Pair{Name: name, Value: v})
 			}
 		case strings.HasPrefix(name, "X-Riak-Index-"):
-			pairs, e = addIndex(pairs, strings.ToLower(name), lines)
+			pairs, e = addIndex(pairs, strings.ToLower(name), lines, limit)
 		case name == "Content-Encoding":
 			pairs = append(pairs, vclock.Pair{Name: keyops.MetaCoding, Value: web.HeaderValue(h, name)})
 		case name == "Link":
@@ -64,6 +64,12 @@ func parseMetadata(h http.Header, limit int64) ([]vclock.Pair, *web.Error) {
 	return pairs, nil
 }
 
+// TooMuchMetadata returns the error for metadata whose parsing has stopped at the limit.
+func TooMuchMetadata(limit int64) *web.Error {
+	return web.NewError(http.StatusRequestHeaderFieldsTooLarge, web.MetadataTooLarge,
+		"the metadata is larger than the limit of "+strconv.FormatInt(limit, 10)+" bytes\n")
+}
+
 // metaLines returns how many header lines the sorted pairs need in a response. All values of one
 // index share a line.
 func metaLines(pairs []vclock.Pair) (n int) {
@@ -76,7 +82,7 @@ func metaLines(pairs []vclock.Pair) (n int) {
 }
 
 // addIndex validates the terms of one index header, and appends them to pairs as they are written.
-func addIndex(pairs []vclock.Pair, name string, lines []string) ([]vclock.Pair, *web.Error) {
+func addIndex(pairs []vclock.Pair, name string, lines []string, limit int64) ([]vclock.Pair, *web.Error) {
 	field := name[len(keyops.MetaIndex):]
 	kind, ok := terms.KindOf(field)
 	if !ok || kind == terms.Number { // Only a declaration provides a _num field.
@@ -84,6 +90,9 @@ func addIndex(pairs []vclock.Pair, name string, lines []string) ([]vclock.Pair, 
 	}
 	for _, line := range lines {
 		for more := true; more; {
+			if int64(len(pairs)*len(keyops.MetaUser)) > limit { // A line of a batch can have millions of terms.
+				return nil, TooMuchMetadata(limit)
+			}
 			var term string
 			term, line, more = cutTerm(line)
 			if kind == terms.Integer && !isInteger(term) {

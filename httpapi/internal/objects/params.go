@@ -12,15 +12,15 @@ import (
 // params holds the query parameters of an object request. An unset parameter defaults to the
 // bucket's property.
 type params struct {
-	r, pr, w, dw, pw, rw, nodeConfirms    web.Optional[quorum.Level]
-	basicQuorum, notFoundOK               web.Optional[bool]
-	repairBefore, sloppy                  web.Optional[bool]
-	timeout                               web.Optional[time.Duration]
-	vtag                                  web.Optional[string]
-	returnBody, includeSketch, inlineJSON bool
-	omitContext                           bool // include_context=false
-	consistency                           consistency
-	resolve                               web.Optional[props.Resolve]
+	r, pr, w, dw, pw, rw, nodeConfirms web.Optional[quorum.Level]
+	basicQuorum, notFoundOK            web.Optional[bool]
+	repairBefore, sloppy, inlineJSON   web.Optional[bool]
+	timeout                            web.Optional[time.Duration]
+	vtag, ttl                          web.Optional[string]
+	returnBody, includeSketch          bool
+	omitContext                        bool // include_context=false
+	consistency                        consistency
+	resolve                            web.Optional[props.Resolve]
 }
 
 // parameter describes one query parameter. apply parses the value into p, and returns an error
@@ -50,8 +50,12 @@ var parameters = [...]parameter{
 	{"read_repair", func(p *params, n, v string) string { return setRepair(&p.repairBefore, n, v) }},
 	{"returnbody", func(p *params, _, v string) string { p.returnBody = web.IsTrue(v); return "" }},
 	{"include_sketch", func(p *params, _, v string) string { p.includeSketch = web.IsTrue(v); return "" }},
-	{"inline_json", func(p *params, _, v string) string { p.inlineJSON = web.IsTrue(v); return "" }},
+	{"inline_json", func(p *params, _, v string) string {
+		p.inlineJSON.Value, p.inlineJSON.Set = web.IsTrue(v), true
+		return ""
+	}},
 	{"vtag", func(p *params, _, v string) string { p.vtag = web.Optional[string]{Value: v, Set: true}; return "" }},
+	{"ttl", func(p *params, _, v string) string { p.ttl = web.Optional[string]{Value: v, Set: true}; return "" }},
 	{"consistency", func(p *params, n, v string) string { return setConsistency(&p.consistency, n, v) }},
 	{"resolve", func(p *params, n, v string) string { return setResolve(&p.resolve, n, v) }},
 }
@@ -174,31 +178,29 @@ func checkSync(name, value string) string {
 	return name + " query parameter must be one of the following words: [default,backend,one,all]"
 }
 
-// warnUnusedByWrite adds a warning header for each parameter that has no effect on this write. That
-// applies to resolve without returnbody, and to read parameters such as r unless readsFirst says
-// that the write reads the object first.
-func warnUnusedByWrite(c *web.Context, p *params, readsFirst bool) {
+// unusedByWrite returns a sentence for each parameter that has no effect on this put. That applies to resolve without
+// returnbody, and to read parameters such as r unless the put reads the object first.
+func (q *Request) unusedByWrite() string {
+	var sentences []string
+	p, write := &q.params, "an unconditional write"
+	if q.v1 {
+		write = "a write with a context or a generated key"
+	}
 	if p.resolve.Set && !p.returnBody {
-		c.Warn(`"resolve" has no effect on a write without returnbody=true.`)
+		sentences = append(sentences, `"resolve" has no effect on a write without returnbody=true.`)
 	}
-	if readsFirst {
-		return
+	for _, param := range [...]struct {
+		isSet        bool
+		name, advice string
+	}{
+		{p.r.Set, "r", "; the write quorum is w"}, {p.pr.Set, "pr", "; the equivalent for writes is pw"},
+		{p.notFoundOK.Set, "notfound_ok", ""}, {p.basicQuorum.Set, "basic_quorum", ""}, {p.repairBefore.Set, "read_repair", ""},
+	} {
+		if param.isSet && !q.PutReadsFirst() {
+			sentences = append(sentences, `"`+param.name+`" has no effect on `+write+param.advice+".")
+		}
 	}
-	if p.r.Set {
-		c.Warn(`"r" has no effect on an unconditional write; the write quorum is w.`)
-	}
-	if p.pr.Set {
-		c.Warn(`"pr" has no effect on an unconditional write; the equivalent for writes is pw.`)
-	}
-	if p.notFoundOK.Set {
-		c.Warn(`"notfound_ok" has no effect on an unconditional write.`)
-	}
-	if p.basicQuorum.Set {
-		c.Warn(`"basic_quorum" has no effect on an unconditional write.`)
-	}
-	if p.repairBefore.Set {
-		c.Warn(`"read_repair" has no effect on an unconditional write.`)
-	}
+	return strings.Join(sentences, " ")
 }
 
 // setResolve parses the parameter resolve into o. It returns an error message, or "" if the value

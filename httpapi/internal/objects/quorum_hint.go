@@ -24,7 +24,7 @@ func (q *Request) withWriteHint(err error) error {
 	if ok && usesRW && missed.R1Suffices {
 		// The read before the delete failed. With r=1 that read would succeed, but the write would still need the bucket's w.
 		missed.R1Suffices = false
-		return web.WithHint(err, strings.Replace(web.TryR1, "r=1", "rw=1", 1))
+		return web.WithHint(err, web.SmallerQuorumHint("rw", missed.Got))
 	}
 	if !ok || !smallerWSuffices(missed, q.Options) {
 		return err

@@ -34,8 +34,9 @@ var RendererParams = []string{"resolve", "include_sketch", "inline_json"}
 
 // NewRenderer returns a Renderer for a bucket, given the raw query of the request. It fails with 400 if one of
 // RendererParams is invalid, and with 503 if the node has no ring.
-func (g *Group) NewRenderer(typ, bucket, query string) (*Renderer, *web.Error) {
-	q := Request{Op: keyops.Op{Config: &g.cfg.Keys, Key: ring.Key{Type: typ, Bucket: bucket}}, group: g, realm: g.cfg.Node.Ring().Realm()}
+func (g *Group) NewRenderer(c *web.Context, typ, bucket, query string) (*Renderer, *web.Error) {
+	q := Request{Op: g.newOp(c, keyops.Get), v1: c.V1, group: g, realm: g.cfg.Node.Ring().Realm()}
+	q.Key = ring.Key{Type: typ, Bucket: bucket}
 	var values [3]web.Optional[string]
 	if !web.QueryValues(query, RendererParams, values[:]) {
 		return nil, web.BadRequest(web.BadParameter, web.MalformedQuery)
@@ -46,7 +47,7 @@ func (g *Group) NewRenderer(typ, bucket, query string) (*Renderer, *web.Error) {
 		}
 	}
 	q.params.includeSketch = web.IsTrue(values[1].Value)
-	q.params.inlineJSON = web.IsTrue(values[2].Value)
+	q.params.inlineJSON = web.Optional[bool]{Value: web.IsTrue(values[2].Value), Set: values[2].Set}
 	q.Kind = q.Config.KindOfType(q.Key)
 	if q.Kind == keyops.ReservedType {
 		return nil, typeBeingCreatedError(typ)
@@ -70,7 +71,7 @@ func (r *Renderer) Render(key string, object vclock.Object, withValues bool) (re
 		return render.NewResult(&v, "", q.renderOptions()), nil
 	}
 	v.Typed = crdt.Value{}
-	result := render.NewResult(&v, "", render.Options{})
+	result := render.NewResult(&v, "", render.Options{V1: q.v1})
 	result.OmitValues()
 	return result, nil
 }
@@ -124,7 +125,7 @@ func (r *Renderer) read(ctx context.Context, key string) LineResult {
 	case r.template.group.listReads <- struct{}{}:
 		defer func() { <-r.template.group.listReads }()
 	case <-ctx.Done():
-		return LineResult{Result: render.ErrorResult(key, web.ExplainError(ctx.Err()))}
+		return LineResult{Result: r.template.renderOptions().ErrorResult(key, web.ExplainError(ctx.Err()))}
 	}
 	return r.template.RunLine(ctx, &Line{Action: keyops.Get, Key: key}, r.template.Options.Timeout, nil)
 }
@@ -133,6 +134,6 @@ func (r *Renderer) read(ctx context.Context, key string) LineResult {
 // rejection.
 func readError(result *render.Result) *web.Error {
 	e := &web.Error{Status: result.Status, Text: "the value of the key " + web.EncodeSegment(result.Key) + " cannot be read: " + result.Error + "\n"}
-	e.Retry = e.Status == http.StatusServiceUnavailable
+	e.Code, e.Retry = result.Code, e.Status == http.StatusServiceUnavailable
 	return e
 }

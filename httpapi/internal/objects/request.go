@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -22,6 +23,7 @@ type Request struct {
 	r      *http.Request // nil for a line
 	header http.Header
 	params params
+	v1     bool   // see web.Context.V1
 	realm  string // the cluster identity to which contexts are bound
 
 	body        []byte
@@ -50,7 +52,7 @@ func (g *Group) handler(action keyops.Action, serve func(*Request) *web.Error) f
 	return func(c *web.Context, r *http.Request) *web.Error {
 		q := &scratchOf(c).request
 		defer func() { *q = Request{} }()
-		*q = Request{Op: keyops.Op{Config: &g.cfg.Keys, Action: action}, group: g, c: c, r: r, header: r.Header}
+		*q = Request{Op: g.newOp(c, action), v1: c.V1, group: g, c: c, r: r, header: r.Header}
 		return serve(q)
 	}
 }
@@ -71,6 +73,9 @@ func (q *Request) parseTarget() (e *web.Error) {
 		q.Attempt = parseAttempt(q.header)
 	}
 	q.Notes = q.params.consistency.receiptNote()
+	if e := q.parseTTL(); e != nil {
+		return e
+	}
 	return q.classifyType()
 }
 
@@ -126,7 +131,7 @@ func (q *Request) applyParams() {
 func (q *Request) execute(ctx context.Context) error {
 	defer q.releaseBody()
 	q.Source = q
-	q.Expires = web.HeaderValue(q.header, web.ExpiresHeader)
+	q.Expires = cmp.Or(q.Expires, web.HeaderValue(q.header, web.ExpiresHeader))
 	return q.Run(ctx)
 }
 

@@ -46,7 +46,9 @@ func (g *Group) sendValue(c *web.Context, status int, v *keyops.View, s *vclock.
 	setRefreshHeader(c, v)
 	h.Set("Content-Type", render.ContentTypeOf(s))
 	h.Set("Vary", "Accept-Encoding")
-	h.Set("Link", render.LinkHeader(v.Key.Bucket, s, isLegacy(c)))
+	if !c.V1 || keyops.MetaValue(s, keyops.MetaLink) != "" {
+		h.Set("Link", render.LinkHeader(v.Key.Bucket, s, isLegacy(c)))
+	}
 	header := c.Header()
 	for _, p := range render.ShownMetadata(s) {
 		switch {
@@ -81,6 +83,8 @@ func sendSiblings(c *web.Context, v *keyops.View, format siblingFormat) *web.Err
 	setRefreshHeader(c, v)
 	h.Set("Vary", "Accept, Accept-Encoding")
 	if format == asText {
+		c.Warn("The key has several values. Add ?format=json to see them, and write with that context to replace them. " +
+			"Below /v1, or with the bucket property allow_mult=false, a write needs no context to replace a value.")
 		b := []byte("Siblings:\n")
 		for i := range v.Visible {
 			b = append(append(b, v.Visible[i].Dot.Tag()...), '\n')

@@ -41,7 +41,8 @@ func checkUpdateHeaders(c *web.Context, h http.Header) *web.Error {
 		}
 	}
 	if hasMetadata {
-		c.Warn("The headers X-Riak-Meta-*, X-Riak-Index-* and Link have no effect on an update, because a data type stores no metadata.")
+		return c.Ignore(web.BadHeader, "The headers X-Riak-Meta-*, X-Riak-Index-* and Link have no effect on an update, "+
+			"because a data type stores no metadata.")
 	}
 	return nil
 }

@@ -20,7 +20,9 @@ func putObject(q *Request) *web.Error {
 		return e
 	}
 	if q.Kind == keyops.OrdinaryType {
-		warnUnusedByWrite(q.c, &q.params, q.PutReadsFirst())
+		if e := q.c.Ignore(web.BadParameter, q.unusedByWrite()); e != nil {
+			return e
+		}
 	}
 	e := q.runSingle()
 	if q.KeyGenerated && (e == nil || q.Result.Stored) {
@@ -30,10 +32,10 @@ func putObject(q *Request) *web.Error {
 		return e
 	}
 	if q.ReturnBody {
-		if e := q.sendStored(); e == nil || q.Kind == keyops.OrdinaryType {
+		if e := q.sendStored(); e == nil || q.Kind == keyops.OrdinaryType && !q.v1 {
 			return e
 		}
-		// A 503 would hide that a linearizable write has been applied.
+		// A 503 would hide that the write has been applied.
 		q.c.Warn("The write was applied, but the response has no body, because this node's memory budget for responses is used up.")
 	}
 	h := web.NewHeaders(q.c)
@@ -51,6 +53,9 @@ func putObject(q *Request) *web.Error {
 // parsePut parses the path, query and headers of a single put. It does not read the body.
 func (q *Request) parsePut() *web.Error {
 	given := web.HeaderValue(q.header, "Content-Type")
+	if q.v1 && (given == "" || given == "*/*") {
+		given = "application/octet-stream"
+	}
 	if given == "" {
 		return web.NewError(http.StatusBadRequest, web.BadHeader, "Missing Content-Type request header")
 	}
@@ -77,7 +82,7 @@ func (q *Request) sendStored() *web.Error {
 	c, v := q.c, &q.Result.View
 	status := http.StatusOK
 	switch {
-	case c.FormatJSON:
+	case c.FormatJSON, q.v1 && len(v.Visible) > 1:
 		return q.sendObjectJSON(q.createdOr(status))
 	case !v.Exists(): // The value was stored, but has expired or lost against a concurrent delete.
 		h := web.NewHeaders(c)
@@ -110,7 +115,9 @@ func deleteObject(q *Request) *web.Error {
 		return e
 	}
 	if q.params.rw.Set && (q.params.r.Set || q.params.w.Set) {
-		q.c.Warn(`"rw" has no effect when r or w is given.`)
+		if e := q.c.Ignore(web.BadParameter, `"rw" has no effect when r or w is given.`); e != nil {
+			return e
+		}
 	}
 	if e := cmp.Or(q.ParseIdempotencyKey(), q.OpenBucket()); e != nil {
 		return e

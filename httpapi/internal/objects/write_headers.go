@@ -70,6 +70,9 @@ func (q *Request) parseMetadata() (e *web.Error) {
 // left to VersionConditions.
 func (q *Request) parseContext() *web.Error {
 	text := web.HeaderValue(q.header, "X-Riak-Vclock")
+	if text == "" && q.v1 && q.Kind == keyops.OrdinaryType && len(q.header["X-Riak-Vclock"]) > 0 {
+		return web.BadRequest(web.BadContext, "the context is empty; send the context of a read, or omit it to replace the current values")
+	}
 	if text == "" || q.Action == keyops.Delete && q.Kind != keyops.OrdinaryType {
 		return nil
 	}

@@ -18,8 +18,9 @@ import (
 
 // Result is the JSON result of one batch line. It is also the response document of format=json.
 type Result struct {
-	Key     string `json:"key,omitempty"` // "" if the line has no readable key
-	Status  int    `json:"status"`        // the HTTP status that a single request would have
+	Key     string `json:"key,omitempty"`  // "" if the line has no readable key
+	Status  int    `json:"status"`         // the HTTP status that a single request would have
+	Code    string `json:"code,omitempty"` // only with Options.V1
 	Error   string `json:"error,omitempty"`
 	Context string `json:"context,omitempty"`
 	Receipt string `json:"receipt,omitempty"` // formatted as in the HTTP header
@@ -32,7 +33,7 @@ type Result struct {
 	// RefreshAt is when the expiry of a sibling can change the resolved value.
 	RefreshAt string `json:"refresh_at,omitempty"`
 	ResultValue
-	Siblings []ResultValue `json:"siblings,omitempty"` // with status 300
+	Siblings []ResultValue `json:"siblings,omitempty"` // if the key has several values
 
 	// ValueBytes is the memory that the values occupy. Hidden values count too, because all values share one buffer.
 	ValueBytes int64 `json:"-"`
@@ -60,7 +61,10 @@ type ResultValue struct {
 }
 
 // ErrorResult returns e as the result of a line.
-func ErrorResult(key string, e *web.Error) Result {
+func (o Options) ErrorResult(key string, e *web.Error) Result {
+	if o.V1 {
+		return Result{Key: key, Status: e.Status, Code: e.V1Code(), Error: web.V1Message(e.Text)}
+	}
 	return Result{Key: key, Status: e.Status, Error: strings.TrimSuffix(e.Text, "\n")}
 }
 
@@ -75,6 +79,18 @@ func (r *Result) SetReceipt(receipt quorum.Receipt, notes string) {
 type Options struct {
 	IncludeSketch bool // adds the sketch of an hll
 	InlineJSON    bool // shows a JSON value as itself instead of as a string
+	V1            bool // errors have codes, and siblings are a conflict with the status 409
+}
+
+// conflictAdvice tells the client how to resolve a conflict.
+const conflictAdvice = "Concurrent writes have left several values; choose or merge them, " +
+	"and PUT the result with this context in the header X-Cartwheel-Context."
+
+// AcceptConflict turns a conflict into a success with several values, and leaves any other result unchanged.
+func (r *Result) AcceptConflict() {
+	if r.Status == http.StatusConflict {
+		r.Status, r.Code, r.Error, r.Warning = http.StatusOK, "", "", r.Error
+	}
 }
 
 // NewResult returns the result of a read: 200 with a value, 300 with siblings, or 404.
@@ -85,6 +101,9 @@ func NewResult(v *keyops.View, notes string, o Options) Result {
 	switch {
 	case !v.Exists():
 		r.Status, r.Error, r.Deleted = http.StatusNotFound, "not found", v.IsDeleted()
+		if o.V1 {
+			r.Code = "not_found"
+		}
 	case v.Typed.Type != crdt.None:
 		r.ETag = v.ETag()
 		r.typedJSON = appendTypedFields(nil, v.Typed, o.IncludeSketch)
@@ -97,6 +116,9 @@ func NewResult(v *keyops.View, notes string, o Options) Result {
 		}
 	default:
 		r.Status, r.ETag = http.StatusMultipleChoices, v.ETag()
+		if o.V1 {
+			r.Status, r.Code, r.Error = http.StatusConflict, "conflict", conflictAdvice
+		}
 		for i := range v.Visible {
 			r.Siblings = append(r.Siblings, r.convertSibling(&v.Visible[i], o))
 		}
@@ -159,7 +181,7 @@ func siblingMetadata(s *vclock.Sibling) ResultValue {
 
 // Exists reports whether the result of a read has a value or siblings.
 func (r *Result) Exists() bool {
-	return r.Status == http.StatusOK || r.Status == http.StatusMultipleChoices
+	return r.Status == http.StatusOK || r.Siblings != nil
 }
 
 // OmitValues removes the values from the result, and keeps their metadata.

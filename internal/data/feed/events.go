@@ -35,7 +35,7 @@ type Event struct {
 }
 
 // EncodingVariants is the number of encodings that an event can cache.
-const EncodingVariants = 4
+const EncodingVariants = 8
 
 // Encoded returns the result of encode, which it calls only once for each variant, however many watchers get the event.
 // The result must not be modified.

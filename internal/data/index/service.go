@@ -121,9 +121,19 @@ type Query struct {
 	// Reserve, if set, makes the query start with small pages. Before each further round of pages, the query asks for the
 	// memory of large pages, until Reserve grants it. The caller releases that memory when the query has ended.
 	Reserve func(bytes int) bool
-	// Warn, if set, receives sentences for the user before the first hit: UncertainWarning, or that the whole index is empty.
+	// Warn, if set, receives sentences for the user before the first hit: UncertainWarning, BytesWarning, or that the whole index is empty.
 	Warn func(sentence string)
+	// MustExist turns the warning about an empty index into an UnknownError, unless the bucket declares the index.
+	MustExist bool
 }
+
+// UnknownError explains that the bucket neither declares the queried index, nor has a value with a header of that name.
+type UnknownError string
+
+func (e UnknownError) Error() string { return string(e) }
+
+// BytesWarning is the warning for a pattern that version 0.6 may have matched differently.
+const BytesWarning = "This term_regex matches bytes, and a character beyond ASCII has several; to match characters, start it with (*UTF8), or use /v1."
 
 // UncertainWarning is the warning of a partial query that covers all partitions, but cannot rule out hints.
 const UncertainWarning = "Some members are unreachable, so the results may not reflect writes that relied on fallback nodes."
@@ -181,16 +191,23 @@ func (e *IncompleteError) Error() string {
 
 // Query calls visit on the caller's goroutine with batches of hits, sorted by term and then by key. A key comes once for
 // each of its terms that matches. A batch is valid only during the call, and an error from visit stops the query and is
-// returned. The other errors are those of ctx, ErrNoRing, ErrClosed, ErrUndeclared, ErrIndexChanged and *IncompleteError.
-// Query may have visited hits before it fails. The caller must limit the number of concurrent queries.
+// returned. The other errors are those of ctx, ErrNoRing, ErrClosed, ErrUndeclared, ErrIndexChanged, UnknownError and
+// *IncompleteError. Query may have visited hits before it fails. The caller must limit the number of concurrent queries.
 func (s *Service) Query(ctx context.Context, q Query, visit func([]Hit) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.stopped, cancel)()
 	r := newRun(s, q, s.stats.queries.Add(1), visit)
+	if _, c := s.current(); q.Warn != nil && q.Regex.MaySplitCharacters() && c.lookup(q.Type, q.Bucket, q.Field) == headersIndex {
+		q.Warn(BytesWarning)
+	}
 	err := r.run(ctx)
 	if err == nil && !r.hasHits && !r.hasWarned && len(q.Gaps) == 0 && q.Warn != nil && r.isIndexEmpty(ctx) {
-		q.Warn(s.catalog.Load().emptyIndexWarning(r.target))
+		warning := s.catalog.Load().emptyIndexWarning(r.target)
+		if q.MustExist && r.target.index == headersID {
+			return UnknownError(warning)
+		}
+		q.Warn(warning)
 	}
 	if _, incomplete := errors.AsType[*IncompleteError](err); incomplete {
 		s.stats.failed.Add(1)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -67,7 +68,7 @@ func (d *Drainer) Wrap(next http.Handler) http.Handler {
 		if d.IsDraining() {
 			// The client learns of the close from this response, so it loses no request.
 			w.Header()["Connection"] = []string{"close"}
-		} else if r.URL.Path == "/readyz" && d.ready() == nil {
+		} else if strings.TrimPrefix(r.URL.Path, "/v1") == "/readyz" && d.ready() == nil {
 			d.recordProbe(time.Now())
 		}
 		next.ServeHTTP(w, r)

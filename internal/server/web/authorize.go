@@ -79,7 +79,7 @@ func (c *Context) Charge(operations int) {
 func (c *Context) denyRequest(d *denial, r *http.Request) *Error {
 	switch d.status {
 	case http.StatusUnauthorized:
-		c.Header().Set("WWW-Authenticate", authChallenge(r))
+		c.Header().Set("WWW-Authenticate", c.authChallenge(r))
 	case http.StatusUpgradeRequired:
 		c.Header().Set("Upgrade", "TLS/1.2, HTTP/1.1")
 		c.Header().Add("Connection", "Upgrade")
@@ -93,9 +93,12 @@ func (c *Context) denyRequest(d *denial, r *http.Request) *Error {
 // authChallenge returns the WWW-Authenticate header of a 401 response. Riak's Basic challenge makes
 // browsers and libraries send a password. The web console and clients on insecure connections get a
 // Bearer challenge instead, which has no such effect.
-func authChallenge(r *http.Request) string {
+func (c *Context) authChallenge(r *http.Request) string {
 	if len(r.Header["X-Requested-With"]) > 0 || !isSecureChannel(r) {
 		return `Bearer realm="cartwheel"`
+	}
+	if c.V1 {
+		return `Basic realm="cartwheel"`
 	}
 	return `Basic realm="Riak"`
 }
@@ -112,7 +115,7 @@ func (c *Context) auditAdminRequest(r *http.Request) {
 
 // auditEvent builds the audit log entry for the request, without writing it.
 func (c *Context) auditEvent(r *http.Request, outcome, reason string, status int) auth.Event {
-	return auth.Event{Client: c.caller.Client, Time: c.start, Method: r.Method, Target: r.URL.RequestURI(),
+	return auth.Event{Client: c.caller.Client, Time: c.start, Method: r.Method, Target: cmp.Or(c.v1.original, r.URL).RequestURI(),
 		RequestID: cmp.Or(HeaderValue(r.Header, "X-Cartwheel-Request-Id"), HeaderValue(r.Header, "X-Request-Id")),
 		Outcome:   outcome, Why: reason, Status: status}
 }

@@ -25,6 +25,8 @@ type Context struct {
 	Op *Op
 	// Head is true for a HEAD request, whose response has no body.
 	Head bool
+	// V1 is true if the path starts with V1Prefix. The request that the handler receives has been translated (see v1.go).
+	V1 bool
 	// FormatJSON is true if the query asks for format=json. Errors are then sent in that format too.
 	FormatJSON bool
 	// Inert omits the sandbox policy from the response. Set it only for a type that IsInert accepts.
@@ -36,6 +38,7 @@ type Context struct {
 	Cache any
 
 	router        *Router
+	v1            v1Request
 	match         mux.RouteMatch // its Vars are never nil
 	start         time.Time
 	caller        caller
@@ -73,21 +76,26 @@ func (c *Context) Abort(status int) {
 	panic(http.ErrAbortHandler)
 }
 
-// sendErrorDocument sends an error in the form of a format=json response.
-func (c *Context) sendErrorDocument(status int, text string) {
+// sendErrorDocument sends an error in the form of a format=json response, which is the form of all errors below V1Prefix.
+func (c *Context) sendErrorDocument(e *Error) {
 	doc := struct {
 		Key     string `json:"key,omitempty"`
 		Status  int    `json:"status"`
+		Code    string `json:"code,omitempty"`
 		Error   string `json:"error,omitempty"`
+		Context string `json:"context,omitempty"`
 		Receipt string `json:"receipt,omitempty"`
 		Version string `json:"version,omitempty"`
 		Outcome string `json:"outcome,omitempty"`
-	}{Status: status, Error: strings.TrimSuffix(text, "\n"), Receipt: HeaderValue(c.Header(), "X-Cartwheel-Receipt"),
+	}{Status: e.Status, Error: strings.TrimSuffix(e.Text, "\n"), Receipt: HeaderValue(c.Header(), "X-Cartwheel-Receipt"),
 		Version: HeaderValue(c.Header(), VersionHeader), Outcome: HeaderValue(c.Header(), OutcomeHeader)}
 	if key, e := PathKey(c); e == nil { // A malformed path has no key to report.
 		doc.Key = key.Key
 	}
-	c.JSON(status, doc)
+	if c.V1 {
+		doc.Code, doc.Error, doc.Context = e.V1Code(), V1Message(e.Text), HeaderValue(c.Header(), "X-Riak-Vclock")
+	}
+	c.JSON(e.Status, doc)
 }
 
 // finish releases the request's memory, records the request in the metrics, and returns c to the
@@ -186,12 +194,12 @@ func (c *Context) Send(status int, body ...[]byte) {
 // Text responds with plain text, which should end in a newline. If the request asks for JSON errors,
 // Text instead sends the text as the message of a JSON error.
 func (c *Context) Text(status int, text string) {
-	if c.FormatJSON {
-		c.sendErrorDocument(status, text)
+	if c.FormatJSON || c.V1 && status >= http.StatusMultipleChoices {
+		c.sendErrorDocument(&Error{Status: status, Text: text})
 		return
 	}
 	if status >= http.StatusMultipleChoices && prefersJSON(HeaderValue(c.header, "Accept")) {
-		c.jsonError(status, strings.TrimSuffix(withoutRiakQuorumLine(text), "\n"))
+		c.jsonError(status, strings.TrimSuffix(text, "\n"))
 		return
 	}
 	c.Header()["Content-Type"] = []string{"text/plain"}
@@ -218,23 +226,18 @@ func (c *Context) jsonError(status int, text string) {
 
 // SendError counts e and sends it as plain text, which is the error format of objects. A handler
 // normally returns its error instead.
-func (c *Context) SendError(e *Error) {
-	c.RecordError(e)
-	c.Text(e.Status, e.Text)
-}
+func (c *Context) SendError(e *Error) { c.sendErrorAs(true, e) }
 
-// sendJSONError counts e and sends it as {"error": "..."}.
-func (c *Context) sendJSONError(e *Error) {
-	c.RecordError(e)
-	c.jsonError(e.Status, strings.TrimSuffix(e.Text, "\n"))
-}
-
-// sendErrorAs counts e and sends it as plain text if asText is true, and otherwise as JSON.
+// sendErrorAs counts e and sends it. The Riak-compatible API sends plain text if asText is true, and otherwise {"error": "..."}.
 func (c *Context) sendErrorAs(asText bool, e *Error) {
-	if asText {
-		c.SendError(e)
-	} else {
-		c.sendJSONError(e)
+	c.RecordError(e)
+	switch {
+	case c.V1:
+		c.sendErrorDocument(e)
+	case asText:
+		c.Text(e.Status, e.Text)
+	default:
+		c.jsonError(e.Status, strings.TrimSuffix(e.Text, "\n"))
 	}
 }
 
@@ -276,6 +279,9 @@ func (c *Context) startResponse(status int) {
 	h["X-Content-Type-Options"] = nosniff
 	if !c.Inert && len(h[policyHeader]) == 0 {
 		h[policyHeader] = sandbox
+	}
+	if c.V1 {
+		translateResponseHeaders(h)
 	}
 	if c.cors {
 		c.addCORS(h)

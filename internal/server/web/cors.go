@@ -9,7 +9,8 @@ import (
 var (
 	// exposedHeaders lists the response headers that a page may read. The wildcard covers user
 	// metadata and index entries.
-	exposedHeaders = []string{"X-Riak-Vclock, ETag, X-Cartwheel-Receipt, *"}
+	exposedHeaders   = []string{"X-Riak-Vclock, ETag, X-Cartwheel-Receipt, *"}
+	exposedV1Headers = []string{V1Message(exposedHeaders[0])}
 
 	// corsHeaders lists the request headers that a page may send, besides X-Riak-* and
 	// X-Cartwheel-*. Headers that proxies set must stay out of this list, because the guard trusts
@@ -30,7 +31,7 @@ func isPreflight(r *http.Request) bool {
 // response is the same for every path.
 func (c *Context) servePreflight(r *http.Request) {
 	if e := c.router.checkOrigin(r); e != nil {
-		c.sendJSONError(e)
+		c.sendErrorAs(false, e)
 		return
 	}
 	c.exceedsConnLimit(r) // The result is ignored. The call only marks a spare connection for closing.
@@ -58,5 +59,8 @@ func (c *Context) addCORS(h http.Header) {
 	if c.origin != "" {
 		h["Access-Control-Allow-Origin"] = []string{c.origin}
 		h["Access-Control-Expose-Headers"] = exposedHeaders
+		if c.V1 {
+			h["Access-Control-Expose-Headers"] = exposedV1Headers
+		}
 	}
 }

@@ -7,6 +7,7 @@ type Error struct {
 	Status int
 	Reason Reason // the label in cartwheel_rejected_total; 0 is not counted
 	Text   string // the message; JSON responses omit a final newline
+	Code   string // replaces the code that the reason or the status would give; see V1Code
 	Retry  bool   // adds Retry-After, because the same request may succeed soon
 	// IsMissing is set if the error rests on the absence of something from this node's metadata, such as a bucket type. It
 	// reports whether that is still absent. See [Router.Confirm].

@@ -8,7 +8,21 @@ import (
 // serveNotFound responds to a request whose path matches no route.
 func (c *Context) serveNotFound(r *http.Request) {
 	status, text := explainNotFound(r.URL.EscapedPath())
-	c.jsonError(status, text)
+	if c.V1 && text == noSuchResource {
+		text += "; values are at /buckets/BUCKET/keys/KEY, and /openapi.yaml describes all routes"
+	}
+	c.sendErrorAs(false, &Error{Status: status, Code: "unknown_route", Text: text})
+}
+
+const noSuchResource = "there is no such resource"
+
+// methodAdvice returns what a client probably wants who sends the wrong method to this path template, or "".
+func methodAdvice(path string) string {
+	if strings.HasSuffix(path, "/buckets") || strings.HasSuffix(path, "/buckets/{bucket}") || strings.HasSuffix(path, "/keys") {
+		return "A bucket exists once it has a value. Its values are at /buckets/BUCKET/keys/KEY, its list of keys is at .../keys, " +
+			"and its properties are at .../props. DELETE /buckets/BUCKET deletes all of its keys.\n"
+	}
+	return ""
 }
 
 // explainNotFound returns the status and message for a canonical path that matches no route. Riak
@@ -24,8 +38,10 @@ func explainNotFound(path string) (status int, text string) {
 		return http.StatusNotImplemented, "MapReduce is not supported; list the keys and read them in batches instead"
 	case s[0] == "solr", s[0] == "search":
 		return http.StatusNotImplemented, "search is not supported"
+	case strings.HasPrefix(s[0], "health"), s[0] == "status", s[0] == "ready":
+		return http.StatusNotFound, noSuchResource + "; /readyz says whether this node serves requests, and /cluster has the health of the cluster"
 	case len(s) < 3 || s[0] != "buckets" && s[0] != "riak":
-		return http.StatusNotFound, "there is no such resource"
+		return http.StatusNotFound, noSuchResource
 	case s[0] == "buckets" && s[2] == "index":
 		return http.StatusBadRequest, "an index query needs one term or two, as in /buckets/BUCKET/index/FIELD/TERM and .../FIELD/FROM/TO; " +
 			"a term must not be empty, and a slash in a term must be encoded as %2F"

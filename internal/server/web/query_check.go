@@ -13,9 +13,10 @@ const maxQueryWarnings = 5
 
 // queryCheck is the result of comparing a query with the rules of its route.
 type queryCheck struct {
-	rules    *QueryRules
-	warnings []string
-	asJSON   bool // the response is the document of format=json
+	rules      *QueryRules
+	warnings   []string
+	asJSON     bool   // the response is the document of format=json
+	translated string // the result of translateQuery
 }
 
 // cachedQueryCheck is the result for the previous query, which the next request usually repeats. The
@@ -24,6 +25,13 @@ type cachedQueryCheck struct {
 	raw    [128]byte
 	length int
 	check  queryCheck
+}
+
+// store replaces the cached result, unless the query is too long.
+func (last *cachedQueryCheck) store(raw string, check queryCheck) {
+	if len(raw) <= len(last.raw) {
+		last.check, last.length = check, copy(last.raw[:], raw)
+	}
 }
 
 // checkQuery adds a warning header for query parameters that the request does not use, and sets
@@ -37,9 +45,7 @@ func (c *Context) checkQuery(rules *QueryRules, raw string) {
 	check := last.check
 	if check.rules != rules || string(last.raw[:last.length]) != raw {
 		check = rules.checkRawQuery(raw, c.router.params)
-		if len(raw) <= len(last.raw) {
-			last.check, last.length = check, copy(last.raw[:], raw)
-		}
+		last.store(raw, check)
 	}
 	c.FormatJSON = check.asJSON
 	for _, sentence := range check.warnings {

@@ -52,14 +52,6 @@ func ClassifyError(err error) (*Error, quorum.Receipt) {
 // riakQuorumLine begins Riak's text for a quorum that exceeds the n_val. It names the write quorums even for a read.
 const riakQuorumLine = "Specified w/dw/pw/node_confirms values invalid for bucket n value of "
 
-// withoutRiakQuorumLine removes that misleading line from a message, for a client that is not one of Riak's.
-func withoutRiakQuorumLine(text string) string {
-	if strings.HasPrefix(text, riakQuorumLine) {
-		_, text, _ = strings.Cut(text, "\n")
-	}
-	return text
-}
-
 // ExplainError converts an error of the coordinator other than a missed quorum into a response
 // error. An unknown error becomes a 500.
 func ExplainError(err error) *Error {
@@ -74,7 +66,7 @@ func ExplainError(err error) *Error {
 	}
 	switch {
 	case errors.Is(err, quorum.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
-		return &Error{Status: http.StatusServiceUnavailable, Text: "request timed out\n"}
+		return &Error{Status: http.StatusServiceUnavailable, Code: "timeout", Text: "request timed out\n"}
 	case errors.Is(err, context.Canceled):
 		return &Error{Status: StatusClientClosed, Text: "the client closed the connection\n"}
 	case errors.Is(err, quorum.ErrSessionUnsatisfied):
@@ -103,9 +95,9 @@ func missedQuorumError(e *quorum.UnsatisfiedError, hint string) *Error {
 		text += "The write may have been stored on fewer replicas than requested and may still become visible.\n"
 	}
 	if e.R1Suffices {
-		text += TryR1
+		text += SmallerQuorumHint("r", e.Got)
 	}
-	return &Error{Status: http.StatusServiceUnavailable, Text: text + hint + FormatCauses(e.Causes), Retry: true}
+	return &Error{Status: http.StatusServiceUnavailable, Code: "quorum_not_reached", Text: text + hint + FormatCauses(e.Causes), Retry: true}
 }
 
 // UnsatisfiedLine returns Riak's text for a missed quorum, which clients match.
@@ -116,9 +108,14 @@ func UnsatisfiedLine(e *quorum.UnsatisfiedError) string {
 // OneLine returns the text of an error without line breaks.
 func OneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
-// TryR1 is the hint for a read that could succeed with r=1. It follows the first line of the error,
-// which clients match. It precedes the causes, because the Go client truncates long messages.
-const TryR1 = "With r=1 the request can succeed, but a single replica may return an old value or miss a key that exists.\n"
+// SmallerQuorumHint is the hint for a read that could succeed if the named quorum were the number of replicas that have replied.
+// It follows the first line of the error, which clients match. It precedes the causes, because the Go client truncates long messages.
+func SmallerQuorumHint(name string, replied int) string {
+	if replied > 1 {
+		return fmt.Sprintf("With %s=%d the request can succeed, but it may miss a recent write unless R+W>N.\n", name, replied)
+	}
+	return "With " + name + "=1 the request can succeed, but a single replica may return an old value or miss a key that exists.\n"
+}
 
 // maxCauses limits how many replica errors a response lists.
 const maxCauses = 5

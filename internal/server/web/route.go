@@ -22,7 +22,7 @@ func (f GroupFunc) RegisterRoutes(rt *Router) { f(rt) }
 // responding, in which case the router sends the error.
 type Handler func(*Context, *http.Request) *Error
 
-// Route describes how one method is served on one path. All fields except Query and Source are required.
+// Route describes how one method is served on one path. All fields except Query, V1Params and Source are required.
 type Route struct {
 	// Method is the HTTP method. A GET route also serves HEAD.
 	Method string
@@ -36,9 +36,13 @@ type Route struct {
 	// Query lists the route's query parameters. Any other parameter causes a warning header. If
 	// Query is nil, the router does not check the query.
 	Query *QueryRules
+	// V1Params lists the parameters that the route has below V1Prefix in addition to those of Query. Any other is an error there.
+	V1Params []string
 	// Source decides how a node responds that has not joined a cluster, or is cut off from it.
 	Source  Source
 	Handler Handler
+
+	v1Query *QueryRules
 }
 
 // Op is a kind of operation. Routes may share the predefined kinds or declare their own. An Op must
@@ -99,6 +103,7 @@ func (rt *Router) Add(route Route) {
 	if res.routes[route.Method] != nil {
 		panic("web: duplicate route " + route.Method + " " + route.Path)
 	}
+	route.v1Query = route.V1Query()
 	res.routes[route.Method] = &route
 	if route.Method == http.MethodGet {
 		res.routes[http.MethodHead] = &route

@@ -93,6 +93,7 @@ func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.header = r.Header
 	c.unread = discardableBody(r)
 	defer c.finish(r)
+	r = c.withoutV1Prefix(r)
 	c.cors = len(rt.cfg.Guard.CORSOrigins) > 0
 	if c.origin = rt.cfg.Guard.CORSOrigin(r); c.origin != "" && isPreflight(r) {
 		c.servePreflight(r)
@@ -129,9 +130,14 @@ type resource struct {
 func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := w.(*Context)
 	route := s.routes[r.Method]
+	var mistake *Error
 	if route != nil {
 		c.Op = route.Op
-		c.checkQuery(route.Query, r.URL.RawQuery)
+		if c.V1 { // The permission check must see the translated query, but its error comes first.
+			mistake = cmp.Or(c.translateQuery(route.v1Query, r), translateRequestHeaders(r))
+		} else {
+			c.checkQuery(route.Query, r.URL.RawQuery)
+		}
 	}
 	c.warnWeakIfMatch(r.Header)
 	if e := s.router.checkOrigin(r); e != nil {
@@ -153,6 +159,10 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if route.Permission.isAudited() && c.caller.policy != nil {
 		defer c.auditAdminRequest(r)
+	}
+	if mistake != nil {
+		c.SendError(mistake)
+		return
 	}
 	// A server that ignored this header would store part of a value as the whole value (RFC 9110,
 	// section 14.5).
@@ -198,6 +208,9 @@ func (s *resource) rejectMethod(c *Context, r *http.Request) {
 	}
 	c.Header()["Allow"] = []string{s.allow}
 	text := "the method " + r.Method + " is not allowed for this resource\n"
+	if c.V1 {
+		text += "It allows " + s.allow + ".\n" + methodAdvice(s.path)
+	}
 	if r.Method == http.MethodOptions && HeaderValue(r.Header, "Access-Control-Request-Method") != "" {
 		text += "To allow requests from a web page, add its origin to the node's --cors-origin.\n"
 	}

@@ -265,8 +265,8 @@ func (l *loadClient) closeConns(to string) {
 
 // benchRequest is one kind of request.
 type benchRequest struct {
-	method, bucket, query, header string
-	size                          int // size of a PUT's value; 0 means benchBytes
+	method, prefix, bucket, query, header string
+	size                                  int // size of a PUT's value; 0 means benchBytes
 
 	want    string // expected status
 	minBody int    // expected size of the response body, in bytes
@@ -299,11 +299,15 @@ var benchRequests = map[string]benchRequest{
 	"PLAIN":    {method: "GET", bucket: "many", query: "?r=2", header: accept, want: "200", minBody: benchBytes, maxBody: benchBytes, savesContext: true},
 	"SIBLINGS": {method: "GET", bucket: "many", query: "?r=2", header: accept, want: "300", minBody: benchParts, maxBody: benchParts + benchSiblings*partHeaders, savesContext: true},
 	"RESOLVE":  {method: "PUT", bucket: "many", query: "?w=2", want: "204", sendsContext: true},
+
+	"V1GET":     {method: "GET", prefix: "/v1", bucket: "many", query: "?r=2", header: accept, want: "200", minBody: benchBytes, maxBody: benchBytes},
+	"V1RESOLVE": {method: "PUT", prefix: "/v1", bucket: "many", want: "204", sendsContext: true},
+	"V1REPLACE": {method: "PUT", prefix: "/v1", bucket: "many", want: "204"},
 }
 
 // append appends the request for a key.
 func (r benchRequest) append(b []byte, key int, context string) []byte {
-	b = fmt.Appendf(b, "%s /buckets/%s/keys/key-%09d%s HTTP/1.1\r\nHost: a\r\n%s", r.method, r.bucket, key, r.query, r.header)
+	b = fmt.Appendf(b, "%s %s/buckets/%s/keys/key-%09d%s HTTP/1.1\r\nHost: a\r\n%s", r.method, r.prefix, r.bucket, key, r.query, r.header)
 	if r.sendsContext {
 		b = fmt.Appendf(b, "X-Riak-Vclock: %s\r\n", context)
 	}

@@ -93,6 +93,14 @@ func (p *Pattern) Matches(term string) bool {
 	return p == nil || p.regex.MatchString(term)
 }
 
+// widthMatters finds a wildcard without a star, a negated class, and the escapes that can match beyond ASCII.
+var widthMatters = regexp.MustCompile(`\.($|[^*])|\[:?\^|\\[xDSW23]`)
+
+// MaySplitCharacters reports whether p matches bytes, and may therefore have other results than [Pattern.ForText].
+func (p *Pattern) MaySplitCharacters() bool {
+	return p != nil && p.matchesBytes && widthMatters.MatchString(strings.NewReplacer(`\\`, "-", `\.`, "-").Replace(p.source))
+}
+
 // ForText returns the pattern for terms that are text, where it matches characters. It returns p if p is nil, or is valid
 // only as a pattern of bytes.
 func (p *Pattern) ForText() *Pattern {

@@ -1,0 +1,75 @@
+# This merge patch (RFC 7386) turns httpapi/openapi.yaml into /v1/openapi.yaml. A member that is null is removed.
+info:
+  summary: A Dynamo-style key-value store.
+  description: |
+    You can send any request to any node. That node coordinates the request with the replicas of the key.
+
+    A write without a context replaces the values that it finds. Concurrent writes are all kept, and a read then returns
+    409 with their values and a context. A write with that context replaces them. In a consistent bucket type, such as
+    `consistent`, each key is linearizable, and conditional headers are an atomic compare-and-set.
+
+    Each segment of a path is percent-decoded once. An unknown or inapplicable parameter returns 400. Every error is JSON
+    with a stable `code`, and with a message in `error`. docs/reference/errors-and-limits.md lists the codes, including those that
+    any path can return, such as `unauthenticated` (401), `forbidden` (403), `rate_limited` (429) and `overloaded` (503).
+
+    Metadata is sent in headers whose names the client chooses: `X-Cartwheel-Meta-NAME`, `X-Cartwheel-Index-NAME_bin` and
+    `X-Cartwheel-Index-NAME_int`. Any response can have `X-Cartwheel-Warning`, which names a probable mistake.
+paths:
+  /riak: null
+  /riak/{bucket}: null
+  /riak/{bucket}/{key}: null
+  /ui: null
+  /ui/{file}: null
+  /: {get: {summary: List the most important paths.}}
+  /buckets: {get: {description: "By default, the response is a page of up to 1,000 names."}}
+  /buckets/{bucket}/keys: {get: {description: "By default, the response is a page of up to 1,000 keys."}}
+  # Many generators support only one media type for each operation, so bytes get an operation of their own.
+  /buckets/{bucket}/keys/{key}:
+    post: {operationId: putBytes, summary: Store bytes., requestBody: {$ref: "#/components/requestBodies/Bytes"}}
+  /types/{type}/buckets/{bucket}/keys/{key}:
+    post: {operationId: putTypedBytes, summary: Store bytes in a typed bucket., requestBody: {$ref: "#/components/requestBodies/Bytes"}}
+components:
+  parameters:
+    asis: null
+    sync_on_write: null
+    pagination_sort: null
+    props: null
+    ttl:
+      name: ttl
+      in: query
+      description: The lifetime of the value, in seconds or as a duration such as `1h` or `7d`.
+      schema: {anyOf: [{type: integer, minimum: 1}, {type: string}]}
+    rw: {description: Sets both `r` and `w` for a delete.}
+    context: {description: "The context of the read on which this write is based. Without it, the write replaces the values that it finds."}
+    format: {description: "With `json`, a read or a write with `returnbody=true` returns a `BatchAnswer`. A conflict then has the status 200."}
+    inline_json: {description: "With `false`, a JSON value is a string in the field `value`, instead of JSON in the field `json`."}
+    term_regex: {description: Return only the terms that contain a match of this RE2 expression.}
+  requestBodies:
+    Value:
+      description: The value, of up to 1 MiB. It may have any Content-Type, which is stored and defaults to `application/octet-stream`.
+      content: {"*/*": null}
+    Bytes: {required: true, content: {application/octet-stream: {schema: {type: string, format: binary}}}}
+    Properties:
+      description: The properties to change. `n` means `n_val`.
+      content: {application/json: {schema: {$ref: "#/components/schemas/Props"}}}
+  headers:
+    Link: {description: The links that were stored with the value.}
+  responses:
+    NotAcceptable: null
+    OldBucket: null
+    Siblings: {description: Concurrent writes have left several values. The body has them in `siblings`.}
+    TypedNotFound: {description: "The key has no value, or the bucket type does not exist."}
+    BadProperties: {description: "A property is unknown or invalid, and nothing was changed."}
+  schemas:
+    KeyError: null
+    OldBucket: null
+    Error:
+      type: null
+      required: null
+      additionalProperties: null
+      properties: null
+      allOf:
+        - {$ref: "#/components/schemas/BatchAnswer"}
+        - {type: object, required: [code, error], properties: {code: {type: string}, error: {type: string}}}
+    BatchAnswer: {properties: {status: {enum: null}}}
+    BatchLine: {properties: {json: {description: "The value of a put as JSON, instead of `value` or `base64`."}}}

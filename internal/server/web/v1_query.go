@@ -1,0 +1,107 @@
+package web
+
+import (
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+var (
+	// riakOnlyParams have no effect, and are accepted only because Riak's clients send them.
+	riakOnlyParams = []string{"asis", "sync_on_write", "pagination_sort", "props"}
+	// lenientFlags are the Boolean parameters whose handlers treat an unclear value as false.
+	lenientFlags = []string{"returnbody", "returnvalue", "include_sketch", "inline_json", "stream"}
+)
+
+// V1Query returns the rules for the route's query below V1Prefix.
+func (route *Route) V1Query() *QueryRules {
+	rules := QueryRules{Request: "this request"}
+	if route.Query != nil {
+		rules = *route.Query
+	}
+	rules.Names = slices.DeleteFunc(slices.Concat(rules.Names, route.V1Params), func(name string) bool { return slices.Contains(riakOnlyParams, name) })
+	return &rules
+}
+
+// translateQuery gives the query of r the spelling that the handlers expect, and sets c.FormatJSON. It returns an error for
+// the first parameter that the request would not use.
+func (c *Context) translateQuery(rules *QueryRules, r *http.Request) *Error {
+	raw := r.URL.RawQuery
+	if raw == "" {
+		return nil
+	}
+	last := &c.lastQuery
+	check := last.check
+	if check.rules != rules || string(last.raw[:last.length]) != raw {
+		query, problem := rules.parseStrictly(raw, c.router.params)
+		if problem != "" {
+			return BadRequest(BadParameter, problem)
+		}
+		check = queryCheck{rules: rules, asJSON: query.Has("format"), translated: query.Encode()}
+		last.store(raw, check)
+	}
+	c.FormatJSON, r.URL.RawQuery = check.asJSON, check.translated
+	return nil
+}
+
+// parseStrictly returns the parameters of a raw query under their names in lower case, or a message about the first mistake.
+func (r *QueryRules) parseStrictly(raw string, known knownParams) (query url.Values, problem string) {
+	if !QueryValues(raw, nil, nil) {
+		return nil, MalformedQuery
+	}
+	query = url.Values{}
+	for pair := range strings.SplitSeq(raw, "&") {
+		name, value, _ := strings.Cut(pair, "=")
+		name, value = strings.ToLower(unescapeOrKeep(name)), unescapeOrKeep(value)
+		switch {
+		case pair == "" || name == "_": // jQuery adds this parameter to bypass caches.
+			continue
+		case !slices.Contains(r.Names, name):
+			return nil, r.unusedProblem(name, known)
+		case query.Has(name):
+			return nil, quoteInput(name) + " is given more than once."
+		case name == "format" && !strings.EqualFold(value, "json"):
+			return nil, "The format " + quoteInput(value) + " is unknown; did you mean format=json?"
+		case slices.Contains(lenientFlags, name):
+			if value == "" || !IsTrue(value) && !isFalse(value) {
+				return nil, name + " query parameter must be true or false"
+			}
+			value = strconv.FormatBool(IsTrue(value))
+		}
+		query.Set(name, value)
+	}
+	return query, r.missingCompanion(query)
+}
+
+// missingCompanion returns a message if a parameter has an effect only together with another one that the query lacks.
+func (r *QueryRules) missingCompanion(query url.Values) string {
+	for _, need := range [...]struct{ name, other, value string }{
+		{"format", "returnbody", "true"}, {"inline_json", "format", "json"},
+		{"inline_json", "values", "true"}, {"resolve", "values", "true"}, {"include_sketch", "values", "true"},
+	} {
+		if query.Has(need.name) && slices.Contains(r.Names, need.other) && !strings.EqualFold(query.Get(need.other), need.value) {
+			return quoteInput(need.name) + " has no effect on " + r.Request + " without " + need.other + "=" + need.value + "."
+		}
+	}
+	return ""
+}
+
+// unusedProblem returns the message about a parameter that is not in the rules.
+func (r *QueryRules) unusedProblem(name string, known knownParams) string {
+	sentence := quoteInput(name) + " is not a parameter of " + r.Request
+	switch meant := r.guessParam(name); {
+	case name == "ttl" || strings.HasPrefix(name, "expir"):
+		return sentence + `; to make a value expire, write it with ?ttl=60, or with "expires":"+60s" in a line of a batch.`
+	case meant != "":
+		return sentence + "; did you mean " + meant + "?"
+	case parameterAdvice(name) != "":
+		return sentence + "; " + parameterAdvice(name)
+	case known[name] && r.Advice != "":
+		return sentence + "; " + r.Advice
+	case len(r.Names) == 0:
+		return sentence + ", which has no parameters."
+	}
+	return sentence + "; its parameters are " + strings.Join(r.Names, ", ") + "."
+}
