@@ -13,7 +13,7 @@ compare_module=internal/devtools/compare
 apicompat_module=internal/devtools/apicompat
 
 # The packages that wait longest start first, so that the others can use the cores meanwhile.
-slowest_first='./storage ./internal/testkit/e2e/... ./node ./...'
+slowest_first='./storage ./internal/testkit/e2e/... ./node ./internal/testkit/sim ./...'
 
 # This flag adds the tests that drive Chromium.
 with_browser=-tags=nethttpomithttp2,browser

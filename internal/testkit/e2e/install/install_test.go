@@ -88,7 +88,7 @@ func TestInstallAsModule(t *testing.T) {
 	const program = `package main; import "cartwheel/client"; func main() { println(client.ErrNotFound.Error()) }`
 	_, s := parseSection(t, "docs/develop/clients.md", "From a git URL")
 	out := runBash(t, t.TempDir(), s.Script(`export GOPROXY="file://$(go env GOMODCACHE)/cache/download" GOSUMDB=off GOWORK=off
-		export PATH="$(go env GOROOT)/bin:$PATH" GOMODCACHE="$PWD/_modules" GOFLAGS='-trimpath -modcacherw -tags=nethttpomithttp2'
+		export PATH="$(go env GOROOT)/bin:$PATH" GOMODCACHE="$PWD/_modules" GOFLAGS='-modcacherw `+e2e.BuildFlags+`'
 		export GIT_CONFIG_GLOBAL="$PWD/gitconfig"
 		git config --global protocol.allow never; git config --global protocol.file.allow always
 		for url in https://git.example.com/cartwheel{,.git}; do git config --global --add "url.file://$1.insteadOf" $url; done
