@@ -152,5 +152,9 @@ func (c *Cluster) getHTTP(i int, bucket, key, query string) (string, error) {
 }
 
 func (c *Cluster) objectURL(i int, bucket, key, query string) string {
-	return "http://" + c.machines[i].host + ":80/buckets/" + bucket + "/keys/" + key + "?" + query
+	root := "http://" + c.machines[i].host + ":80"
+	if bucket == replaceBucket {
+		root += "/v1"
+	}
+	return root + "/buckets/" + bucket + "/keys/" + key + "?" + query
 }

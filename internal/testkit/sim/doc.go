@@ -83,6 +83,9 @@
 // provided that all owners stored it and no node has restarted since. A quarter of the histories
 // inject no restarts, so that this case is common.
 //
+// With the [Mixed] workload, one client writes through /v1 without contexts (client_replace.go). Once a majority of the owners
+// have acknowledged a write, neither its retry nor its delayed first attempt may replace a later write.
+//
 // # Data types
 //
 // In every history except those of the early regression seeds, two more clients use counters, sets,

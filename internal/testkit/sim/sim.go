@@ -29,6 +29,7 @@ type Outcome struct {
 	FailedListings int // listings that failed
 	Resent         int // successful resends of acknowledged writes
 	ResentChecked  int // writes resent after they were replaced, and checked
+	Replaced       int // keys without contexts whose later write was checked
 	Rings          int // ring versions after the initial one
 	Faults         map[string]int
 	RepairStats    RepairStats
@@ -49,6 +50,7 @@ func (o *Outcome) add(p Outcome) {
 	o.FailedListings += p.FailedListings
 	o.Resent += p.Resent
 	o.ResentChecked += p.ResentChecked
+	o.Replaced += p.Replaced
 	o.Rings += p.Rings
 	o.RepairStats.add(p.RepairStats)
 	o.Typed.add(p.Typed)
@@ -74,9 +76,10 @@ func formatCounts(counts map[string]int) string {
 
 func (o Outcome) String() string {
 	return fmt.Sprintf("%d operations, %d acknowledged writes, %d pairs compared, %d listings (%d more failed), "+
-		"%d writes resent (%d after they were replaced), %d hints, %d read repairs, %d records reaped, %d quarantined, %d ring changes, %v, "+
+		"%d writes resent (%d after they were replaced), %d keys with late attempts, "+
+		"%d hints, %d read repairs, %d records reaped, %d quarantined, %d ring changes, %v, "+
 		"%v, %d refused rounds, %v, %v; faults: %s",
-		o.Operations, o.Acknowledged, o.Compared, o.Listings, o.FailedListings, o.Resent, o.ResentChecked, o.RepairStats.Hints,
+		o.Operations, o.Acknowledged, o.Compared, o.Listings, o.FailedListings, o.Resent, o.ResentChecked, o.Replaced, o.RepairStats.Hints,
 		o.RepairStats.ReadRepairs, o.RepairStats.Reaped, o.RepairStats.Quarantined, o.Rings, o.Typed,
 		o.Linearizable, o.RepairStats.RefusedRounds, o.Index, o.Feed, formatCounts(o.Faults))
 }
@@ -124,6 +127,7 @@ func Run(t testing.TB, seed uint64, workload Workload) Outcome {
 	r.listClient = &listClient{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 4))}
 	r.newBucketClient = &newBucketClient{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 6))}
 	r.retryClient = newRetryClient(c, r.h, rand.New(rand.NewPCG(seed, 5)))
+	r.replaceClient = &replaceClient{c: c, h: h, rng: rand.New(rand.NewPCG(seed, 61))}
 	r.indexClient = newIndexClient(c, logf, clientKey(0).Bucket, staticBucket)
 	r.mirrors = newMirrors(c, h, logf, clientKey(0).Bucket)
 	defer r.mirrors.stop()
@@ -164,6 +168,7 @@ type runner struct {
 	kvClients       []*kvClient
 	typedClients    []*typedClient
 	retryClient     *retryClient
+	replaceClient   *replaceClient
 	listClient      *listClient
 	indexClient     *indexClient
 	mirrors         *mirrors
@@ -233,6 +238,9 @@ func (r *runner) startOrdinaryClients(wg *sync.WaitGroup, x *nemesis, until time
 	if !r.c.plan.reaps && !r.c.plan.isZoneHistory() {
 		wg.Go(func() { r.retryClient.run(until) })
 	}
+	if r.c.plan.workload == Mixed {
+		wg.Go(func() { r.replaceClient.run(until) })
+	}
 	wg.Go(func() { r.listClient.run(until) })
 	wg.Go(func() { r.indexClient.run(until) })
 	if r.c.plan.spare > 0 {
@@ -247,6 +255,8 @@ func (r *runner) checkOrdinaryKeys(final map[ring.Key]vclock.Object) {
 	r.listClient.checkConverged(final)
 	r.indexClient.checkConverged(allKeys(), c.plan.nValOf)
 	r.newBucketClient.checkConverged()
+	r.replaceClient.checkConverged()
+	r.out.Replaced = r.replaceClient.checked
 	r.h.recordConvergence()
 	violations, compared := r.h.Check(final)
 	resendViolations, checked := checkResentWrites(r.retryClient.ackedWrites, slices.Collect(maps.Values(r.h.writes)), final, c.lastStart())

@@ -1,0 +1,22 @@
+package faults
+
+import (
+	"testing"
+
+	"cartwheel/internal/testkit/e2e"
+)
+
+func TestSimulationFindsRetriesThatReplaceLaterWrites(t *testing.T) {
+	const violation = "a retry has replaced a later write"
+	findInSimulation(t, nil, []simulatedBug{
+		// The put takes the context of its read without asking for earlier attempts, and the store applies it again.
+		{"reapplied", violation, []e2e.Edit{
+			{File: "internal/data/keyops/put.go", Old: "\top.identifyPut()\n",
+				New: "\tif op.Replace {\n\t\top.RequestID, op.IdempotencyKey = vclock.RequestID{}, \"\"\n\t}\n\top.identifyPut()\n"},
+		}},
+		// A minority of the owners is trusted to know all earlier attempts.
+		{"minority", violation, []e2e.Edit{
+			{File: "internal/data/keyops/replace.go", Old: "r.Primaries > r.N/2", New: "true"},
+		}},
+	})
+}
