@@ -27,7 +27,11 @@ func (r release) writeArchive(w io.Writer) (string, error) {
 		if err != nil {
 			return err
 		}
-		header := tar.Header{Name: path.Join(top, name), Size: int64(len(data)), Mode: int64(fileMode(name, entry)), ModTime: r.time}
+		mode, err := fileMode(entry)
+		if err != nil {
+			return err
+		}
+		header := tar.Header{Name: path.Join(top, name), Size: int64(len(data)), Mode: int64(mode), ModTime: r.time}
 		if err := archive.WriteHeader(&header); err != nil {
 			return err
 		}
@@ -37,11 +41,12 @@ func (r release) writeArchive(w io.Writer) (string, error) {
 	return top + ".tar.gz", errors.Join(err, archive.Close(), compressed.Close())
 }
 
-// fileMode returns the mode of a file or directory below the installation prefix, independently of
-// the builder's umask.
-func fileMode(name string, entry fs.DirEntry) fs.FileMode {
-	if entry.IsDir() || path.Dir(name) == "bin" {
-		return 0o755
+// fileMode returns the mode with which a staged file is packaged. An executable file stays executable, and the
+// builder's umask has no effect.
+func fileMode(entry fs.DirEntry) (fs.FileMode, error) {
+	info, err := entry.Info()
+	if err == nil && info.Mode()&0o100 != 0 {
+		return 0o755, nil
 	}
-	return 0o644
+	return 0o644, err
 }

@@ -48,10 +48,14 @@ func (r release) packageContents() (list files.Contents, err error) {
 		case err != nil:
 			return err
 		case !entry.IsDir():
-			add(files.TypeFile, filepath.Join(usr, name), "/usr/"+name, fileMode(name, entry))
+			mode, err := fileMode(entry)
+			if err != nil {
+				return err
+			}
+			add(files.TypeFile, filepath.Join(usr, name), "/usr/"+name, mode)
 		// The other directories belong to the system.
 		case strings.Contains(name, "cartwheel"):
-			add(files.TypeDir, "", "/usr/"+name, fileMode(name, entry))
+			add(files.TypeDir, "", "/usr/"+name, 0o755)
 		}
 		return nil
 	})
