@@ -73,7 +73,7 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	f.DurationVar(&o.cfg.For, "for", defaults.For, "how long to measure each configuration")
 	f.DurationVar(&o.cfg.Timeout, "timeout", defaults.Timeout, "how long a request may take before it counts as an error")
 	f.BoolVar(&o.cfg.Staleness, "staleness", false, "add a phase to each configuration that reads keys right after writing them and counts the stale reads")
-	f.DurationVar(&o.cfg.StalenessFor, "staleness-for", defaults.StalenessFor, "duration of the --staleness phase")
+	f.DurationVar(&o.cfg.StalenessFor, "staleness-for", defaults.StalenessFor, "duration of the --staleness phase, which takes up to three times as long if it has too few samples")
 	f.StringVar(&o.cfg.Chaos, "chaos", "", "`URL` of the chaos controller of \"cartwheel dev --chaos\", to inject faults and record simulated "+
 		"delays (default with --during: "+config.ChaosVariable+" from the environment)")
 	f.StringSliceVar(&o.cfg.During, "during", nil,

@@ -51,7 +51,7 @@ func Conclude(run *result.Run) *result.Conclusion {
 	case len(ranked) == 0:
 	case len(fresh) > 0:
 		c.FastestFresh = fresh[0].Name
-		c.Findings = append(c.Findings, recommendFastest(fresh), speedupFromStaleReads(ranked, failing, fresh[0]))
+		c.Findings = append(c.Findings, recommendFastest(fresh, ranked), speedupFromStaleReads(ranked, failing, fresh[0]))
 	default:
 		c.Findings = append(c.Findings, withoutRecommendation(ranked, failing))
 	}
@@ -147,8 +147,8 @@ func tooFewSamples(c *result.Cell) bool {
 
 // recommendFastest returns a finding that recommends fresh[0] and lists its caveats and
 // alternatives. fresh holds the configurations without stale reads, fastest first, and must not be
-// empty.
-func recommendFastest(fresh []*result.Cell) result.Finding {
+// empty. ranked holds all ranked configurations.
+func recommendFastest(fresh, ranked []*result.Cell) result.Finding {
 	best := fresh[0]
 	f := newFinding("Fastest without stale reads: %s.", nameWithLatencies(best))
 	guaranteed := filterCells(fresh, quorumsOverlap)
@@ -184,6 +184,12 @@ func recommendFastest(fresh []*result.Cell) result.Finding {
 	})
 	if len(ties) > 0 {
 		f.Items = append(f.Items, fmt.Sprintf("About as fast (within %s): %s.", formatPercent(noiseRatio-1), namesOf(ties)))
+	}
+	undersampled := filterCells(ranked, func(c *result.Cell) bool {
+		return c.Overlap && tooFewSamples(c) && meanLatency(c) < noiseRatio*meanLatency(best)
+	})
+	if len(undersampled) > 0 {
+		f.Items = append(f.Items, "About as fast or faster, and with R+W>N, but with too few sampled reads: "+namesOf(undersampled)+".")
 	}
 	return f
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cartwheel/internal/tools/bench/load"
+	"cartwheel/internal/tools/bench/result"
 )
 
 const (
@@ -19,6 +20,8 @@ const (
 	keysPerProber = 8
 	// errorPause is how long a prober waits after a failed request.
 	errorPause = 20 * time.Millisecond
+	// maxExtension is the factor by which the first phase may be extended to collect enough samples.
+	maxExtension = 4
 )
 
 // prober is one of the concurrent clients of a phase. It writes through one node and reads through
@@ -80,14 +83,25 @@ func (p *prober) recordError(ctx context.Context, err error) {
 }
 
 // measureTimes runs the first phase (t-visibility) for the duration d. Each prober repeatedly
-// writes one of its own keys and reads it after a random delay.
+// writes one of its own keys and reads it after a random delay. If some reads have followed their write
+// immediately, but too few to judge stale reads, the phase continues for up to maxExtension times d in total.
 func (r *run) measureTimes(ctx context.Context, d time.Duration) *tally {
-	return r.runProbers(ctx, d, proberCount(r.Cycle), 1, func(ctx context.Context, i int, p *prober) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	end := time.Now().Add(d)
+	stopIfDone := func() {
+		if n := r.immediateReads.Load(); (n == 0 || n >= result.MinSamples) && !time.Now().Before(end) {
+			stop()
+		}
+	}
+	defer time.AfterFunc(d, stopIfDone).Stop()
+	return r.runProbers(ctx, maxExtension*d, proberCount(r.Cycle), 1, func(ctx context.Context, i int, p *prober) {
 		var keys [keysPerProber]probedKey
 		for n := 0; ctx.Err() == nil; n++ {
 			k := &keys[n%keysPerProber]
 			k.key = fmt.Sprintf("%s-t%d-%d", r.keyPrefix, i, n%keysPerProber)
 			p.recordError(ctx, p.writeAndRead(ctx, k))
+			stopIfDone()
 		}
 	})
 }
@@ -126,7 +140,11 @@ func (p *prober) writeAndRead(ctx context.Context, k *probedKey) error {
 		return err
 	}
 	elapsed := start.Sub(acknowledged)
-	p.bins[nearestDelay(p.delays, elapsed)].add(elapsed, seen >= k.seq)
+	bin := nearestDelay(p.delays, elapsed)
+	p.bins[bin].add(elapsed, seen >= k.seq)
+	if bin == 0 {
+		p.immediateReads.Add(1)
+	}
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"cartwheel/internal/tools/bench/load"
@@ -54,6 +55,8 @@ type run struct {
 	delays     []time.Duration // ascending
 	keyPrefix  string          // unique to this run
 	httpClient *http.Client    // fetches the latency samples
+
+	immediateReads atomic.Int64 // the reads of the first phase that were sent right after their write
 }
 
 func newRun(c Config) *run {
@@ -61,8 +64,8 @@ func newRun(c Config) *run {
 }
 
 // Run measures stale reads on a cluster, with keys that it writes into the bucket and does not
-// delete. It blocks for Config.For, or until ctx is canceled. It fails if no probe of the first
-// phase succeeded.
+// delete. It blocks for Config.For, or up to three times as long if it has too few samples, or until ctx
+// is canceled. It fails if no probe of the first phase succeeded.
 func Run(ctx context.Context, c Config) (*result.Staleness, error) { return newRun(c).runPhases(ctx) }
 
 // proberCount returns the number of concurrent probers in the first phase. The number grows in

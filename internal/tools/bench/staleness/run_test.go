@@ -318,3 +318,20 @@ func TestCountsStaleReadsByZone(t *testing.T) {
 		})
 	}
 }
+
+func TestSamplingContinuesUntilThereAreEnoughReads(t *testing.T) {
+	for _, tc := range []struct {
+		putLatency, longest time.Duration
+		enough              bool
+	}{{10 * ms, 510 * ms, true}, {50 * ms, 1200 * ms, true}, {250 * ms, 1410 * ms, false}} {
+		c := &fakeCluster{putLatency: tc.putLatency}
+		var start time.Time
+		c.measure(t, 500*ms, func(*run) { start = time.Now() }, func(s *result.Staleness, err error) {
+			if err != nil {
+				t.Errorf("writes of %v: %v", tc.putLatency, err)
+			} else if got, took := ImmediateStaleReads(s, false), time.Since(start); got.Enough != tc.enough || took < 500*ms || took > tc.longest {
+				t.Errorf("writes of %v: %d reads in %v", tc.putLatency, got.Reads, took)
+			}
+		})
+	}
+}
