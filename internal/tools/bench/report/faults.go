@@ -10,7 +10,8 @@ import (
 
 // observation holds the results of the availability probes for one configuration during one fault.
 type observation struct {
-	cell *result.Cell
+	cell       *result.Cell
+	loadErrors int64 // the operations of the regular load that failed during the fault
 	*result.Availability
 }
 
@@ -29,11 +30,21 @@ func faultsOf(run *result.Run) (faults []fault) {
 				faults = append(faults, fault{event: e})
 			}
 			if e.Availability != nil {
-				faults[j].observations = append(faults[j].observations, observation{c, e.Availability})
+				faults[j].observations = append(faults[j].observations, observation{c, countErrorsDuring(c, e), e.Availability})
 			}
 		}
 	}
 	return slices.DeleteFunc(faults, func(f fault) bool { return len(f.observations) == 0 })
+}
+
+// countErrorsDuring sums the errors in the intervals of a configuration's timeline that overlap a fault.
+func countErrorsDuring(c *result.Cell, e result.Event) (count int64) {
+	for _, p := range c.Timeline {
+		if p.At < e.End && p.At+p.Seconds > e.Begin {
+			count += p.Errors
+		}
+	}
+	return count
 }
 
 func (f fault) nodeNames() string { return truncate(strings.Join(f.event.Nodes, ","), 24) }
@@ -91,7 +102,7 @@ func formatServed(a result.Attempts) string {
 func faultFindings(run *result.Run) (list []result.Finding) {
 	faults := faultsOf(run)
 	for _, f := range faults {
-		list = append(list, result.Finding{Text: f.whileClause() + ":", Items: f.describeBehaviours()})
+		list = append(list, result.Finding{Text: f.whileClause() + ":", Items: append(f.describeBehaviours(), f.explainLoadErrors()...)})
 	}
 	if len(faults) == 0 {
 		flags := "--during kill"
@@ -170,6 +181,23 @@ func (f fault) describeBehaviours() (sentences []string) {
 		sentences = append(sentences, namesOf(cells)+" "+b.describeGroup(groups[b])+".")
 	}
 	return sentences
+}
+
+// explainLoadErrors returns a note if configurations served all probes while their load had errors. Only the load sends
+// requests to a killed or paused node.
+func (f fault) explainLoadErrors() []string {
+	var cells []*result.Cell
+	var count int64
+	for _, o := range f.observations {
+		if o.loadErrors > 0 && !o.hadFailures() && !o.classify().tooFew {
+			cells, count = append(cells, o.cell), count+o.loadErrors
+		}
+	}
+	if count == 0 || f.event.Name != "kill" && f.event.Name != "pause" {
+		return nil
+	}
+	return []string{fmt.Sprintf("These results count only requests to the running nodes. The load had %s with %s, probably from requests to %s.",
+		pluralize(count, "error"), namesOf(cells), f.nodeNames())}
 }
 
 // describeGroup returns the predicate of a sentence about a group of observations with this
