@@ -22,6 +22,8 @@ const (
 // separators lists the supported column separators. If several fit a header, the first is used.
 var separators = []byte{',', ';', '\t', '|'}
 
+var errNoKeyColumn = errors.New(`the header has no "key" column`)
+
 // newTableParser finds the header row and detects the separator from it. An unusable or ambiguous
 // header is an error here, before any record is returned. transcoded says that the file was
 // converted to UTF-8 from another encoding.
@@ -54,6 +56,10 @@ func newTableParser(l *lineReader, opts *Options, transcoded bool) (*tableParser
 		if err == nil {
 			t.lines, t.transcoded = l, transcoded
 			return t, nil
+		}
+		if errors.Is(err, errNoKeyColumn) {
+			rows, _ := l.r.Peek(l.r.Buffered()) // Peek cannot fail for buffered bytes.
+			err = fmt.Errorf("%w; %s, or add a header line above the data", err, t.suggestKey(rows))
 		}
 		firstErr = cmp.Or(firstErr, fmt.Errorf("line %d: %w", l.number, err))
 		if len(t.namedColumns()) > 1 || len(t.ends) == maxFields {
@@ -187,11 +193,44 @@ func (t *tableParser) missingKeyError() error {
 	case t.opts.Key != "":
 		return fmt.Errorf("the column %q given by --key does not exist; the columns are %s", t.opts.Key, formatNames(named))
 	case len(named) > 1:
-		return fmt.Errorf(`the header has no "key" column, only %s; `+
-			"choose the key column, for example with --key %s, or add a header line above the data", formatNames(named), shellQuote(named[0]))
+		return fmt.Errorf("%w, only %s", errNoKeyColumn, formatNames(named))
 	}
 	return errors.New("this line is neither a JSON object nor a table header; " +
 		`use lines like {"key":"k","value":"v"}, or a table with the header key,value`)
+}
+
+// suggestKey returns advice that names the first column without empty or repeated cells in rows, which is the start of the
+// text below the header. The parser cannot read the file afterwards.
+func (t *tableParser) suggestKey(rows []byte) string {
+	if len(rows) > bufferBytes/2 { // The buffer may end within a row.
+		rows = rows[:bytes.LastIndexByte(rows, '\n')+1]
+	}
+	t.lines = newLineReader(bytes.NewReader(rows))
+	type cell struct {
+		column int
+		text   string
+	}
+	seen, unsuitable := map[cell]bool{}, map[int]bool{}
+	for {
+		_, recordErr, err := t.readRow()
+		if err != nil {
+			break
+		}
+		if recordErr != nil || t.isBlankRow() {
+			continue
+		}
+		for i := range t.ends {
+			c := cell{i, string(t.cell(i))}
+			unsuitable[i] = unsuitable[i] || c.text == "" || seen[c]
+			seen[c] = true
+		}
+	}
+	for i, name := range t.header {
+		if name != "" && !unsuitable[i] {
+			return "choose the key column, for example with --key " + shellQuote(name)
+		}
+	}
+	return "every column has repeated or empty cells, so combine columns with --key COLUMN,COLUMN, add a column with row numbers"
 }
 
 // classifyColumn returns the kind of the column with the given name.

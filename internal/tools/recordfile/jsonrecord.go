@@ -148,6 +148,9 @@ func (o *Options) missingKeyError(name string, text []byte) error {
 		}
 		return nil
 	})
+	if slices.Contains(others, "_id") && slices.Contains(others, "_source") && !o.Columns {
+		return fmt.Errorf(`"key" %w; the record looks like an Elasticsearch document, so use --key _id --value _source`, errNoKey)
+	}
 	if len(others) == 0 {
 		return fmt.Errorf(`"key" %w`, errNoKey)
 	}

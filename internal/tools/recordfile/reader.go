@@ -112,11 +112,18 @@ func NewReader(in io.Reader, opts Options) (*Reader, error) {
 		}
 		return nil, object.wrapperError()
 	}
+	mayBeMap := first == '{' && opts.From == "" && opts.Key == "" && object.array == "" && r.suggestion == nil &&
+		len(object.fields) > 0 && !object.hasKey && !object.has("_id") && !object.has("value")
+	if mayBeMap && r.firstObjectIsWrapper() {
+		if recordErr, ok := errors.AsType[*Error](r.lookahead[0].err); ok {
+			recordErr.Reason += mapAdvice
+		}
+	}
 	return r, nil
 }
 
-// firstObjectIsWrapper reads ahead to find out whether the first object, which contains an array of
-// objects, is a wrapper around the records and not a record itself. It is a wrapper if it is too
+// firstObjectIsWrapper reads ahead to find out whether the first object is a wrapper
+// around the records and not a record itself. It is a wrapper if it is too
 // long for a record, or if it has no key and is the only object of the input. Next still returns
 // the records that were read ahead.
 func (r *Reader) firstObjectIsWrapper() bool {

@@ -340,3 +340,26 @@ func FuzzTable(f *testing.F) {
 		}
 	})
 }
+
+func TestAdviceForInputWithoutKeys(t *testing.T) {
+	for _, tc := range []struct{ in, says, omits string }{
+		{"species,note,tag\na,,1\na,\"x\ny\",2\n", "with --key tag,", "species,"},
+		{"species;island\na;x\na;y\nb;x\n", "--key COLUMN,COLUMN", "--key species"},
+		{"id,name\n1,a\n\n2\n", "with --key id,", "COLUMN"},
+		{`{"_index":"i","_id":"1","_source":{"a":1}}`, "Elasticsearch document, so use --key _id --value _source", "to_entries"},
+		{`{"de":"Germany","fr":"France"}`, "jq -c 'to_entries[]'", "Elasticsearch"},
+		{"{\n\"de\": {\"cities\": [{}]},\n\"fr\": {}\n}\n", "jq -c 'to_entries[]'", "Elasticsearch"},
+		{"{\"id\":1}\n{\"id\":2}\n", "use --key", "to_entries"},
+	} {
+		r, err := recordfile.NewReader(strings.NewReader(tc.in), recordfile.Options{})
+		if err == nil {
+			if s := r.Suggestion(); s != nil {
+				t.Errorf("%q: %v", tc.in, s)
+			}
+			_, err = r.Next()
+		}
+		if text := fmt.Sprint(err); !strings.Contains(text, tc.says) || strings.Contains(text, tc.omits) {
+			t.Errorf("%q: got %q, want %q without %q", tc.in, text, tc.says, tc.omits)
+		}
+	}
+}

@@ -34,6 +34,7 @@ func (o outline) suggestOptions(head []byte, opts *Options) *Suggestion {
 		s.From = CouchDB
 	case dynamoItem.Match(head), o.has("Items") && o.has("ScannedCount"):
 		s.From, keyPattern = DynamoDB, `\s*:\s*\{\s*"[SNB]"`
+	case o.has("_index") && o.has("_source"): // Elasticsearch also has "_id", and needs no --from.
 	case o.has("_id") && !o.has("_rev") && (mongoValue.Match(head) || !o.hasKey && opts.Key == ""):
 		s.From, keyPattern = MongoDB, `\s*:`
 	}

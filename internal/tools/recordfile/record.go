@@ -60,7 +60,7 @@ type Error struct {
 	Key      string // empty if the key is missing or unreadable
 	Reason   string // one sentence with the field, the problem and the remedy
 
-	cause error // the error whose text is Reason; may be nil
+	cause error // the error with whose text Reason starts; may be nil
 }
 
 // newError returns an Error for the record at the given position.

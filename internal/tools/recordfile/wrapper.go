@@ -145,12 +145,16 @@ func jqField(name string) string {
 	return "." + string(appendJSONString(nil, name))
 }
 
+// mapAdvice ends the error for an input that is a single JSON object without a key.
+const mapAdvice = "; if the object maps keys to values, convert it with jq -c 'to_entries[]' and load the output"
+
 // wrapperError explains how to load the records that the object wraps.
 func (o outline) wrapperError() error {
-	what := "one JSON object"
+	what, advice := "one JSON object", mapAdvice
 	if o.format != "" {
-		what = o.format
+		what, advice = o.format, ""
 	}
 	return fmt.Errorf("the input is %s that wraps its records in the array %s; extract them with jq -c %s and load the output "+
-		"(jq before 1.7 rounds long numbers), or, if the object is itself a record, name its key field with --key", what, o.array, shellQuote(o.array+"[]"))
+		"(jq before 1.7 rounds long numbers), or, if the object is itself a record, name its key field with --key%s",
+		what, o.array, shellQuote(o.array+"[]"), advice)
 }
