@@ -36,6 +36,17 @@ func TestSite(t *testing.T) {
 			expectWorkingLinks(t, os.DirFS(site), strings.TrimSuffix(page, ".md")+".html")
 		}
 	})
+	t.Run("code blocks are not clipped", func(t *testing.T) {
+		b := browser.Open(t)
+		b.SetViewport(1280, 800, "light")
+		for _, page := range []string{"index.html", "docs/start/tutorial.html"} {
+			b.Navigate("file://"+site+"/"+page, "pre > code.hljs")
+			const countClipped = `[...document.querySelectorAll('pre > code')].filter(e => e.scrollWidth > e.clientWidth).length`
+			if n := browser.Eval[int](b, countClipped); n > 0 {
+				t.Errorf("%d code blocks of %s need horizontal scrolling", n, page)
+			}
+		}
+	})
 	t.Run("search works offline", func(t *testing.T) {
 		b := browser.Open(t)
 		b.Navigate("file://"+site+"/index.html?search=tombstone", "main")
