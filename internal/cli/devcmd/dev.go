@@ -28,6 +28,7 @@ type devOptions struct {
 	devcluster.Config
 	partitions, n int
 	durability    string
+	memory        string
 	allowMult     bool
 }
 
@@ -45,8 +46,8 @@ Without --data, the data is stored in a temporary directory that is deleted on e
 DIR, it is stored in DIR/n1, DIR/n2, and so on, and is reused on the next start. After "dev add" or
 "dev remove", the next start runs the current members and ignores --nodes.
 
-The nodes share the default memory limit of a single node. Set CARTWHEEL_MEMORY to give each node
-its own limit.
+The nodes share the default memory limit of a single node. Use --memory or CARTWHEEL_MEMORY to give
+each node its own limit.
 
 With --secure, dev creates a certificate authority (CA) and an admin token in DIR/certs, and prints
 an "export" line that lets the other commands connect.
@@ -73,7 +74,9 @@ With --latency, dev simulates network latency between the nodes.
 				return fmt.Errorf("locate the cartwheel binary: %w", err)
 			}
 			o.Flags, o.Restart, o.Export = o.serveFlags(), o.restartAdvice, exportLine
-			o.Flags = append(memoryFlags(memlimit.Detect(), o.Nodes), o.Flags...)
+			if o.memory == "" {
+				o.Flags = append(memoryFlags(memlimit.Detect(), o.Nodes), o.Flags...)
+			}
 			o.Out, o.Logs = cmd.OutOrStdout(), cmd.ErrOrStderr()
 			return devcluster.Run(cmd.Context(), o.Config)
 		},
@@ -86,6 +89,7 @@ With --latency, dev simulates network latency between the nodes.
 	f.StringVar(&o.Data, "data", "", "`directory` for the nodes' data (default: a temporary directory)")
 	f.IntVar(&o.partitions, "partitions", 256, "number of partitions in a new cluster, a power of two")
 	f.StringVar(&o.durability, "durability", "fsync", "when a replica acknowledges a write: fsync (on disk) or os (in the page cache)")
+	f.StringVar(&o.memory, "memory", "", "memory `limit` for each node, such as 512MiB (default: the nodes share the default limit of one node)")
 	f.IntVar(&o.n, "n", 3, "number of replicas of each key in a new cluster")
 	f.BoolVar(&o.allowMult, "default-allow-mult", true, "keep concurrent writes as siblings in buckets that do not set allow_mult")
 	f.BoolVar(&o.Chaos, "chaos", false, `allow fault injection with "cartwheel chaos"`)
@@ -127,6 +131,11 @@ func (o devOptions) validate() error {
 	if _, err := node.ParseDurability(o.durability); err != nil {
 		return exit.UsageError(err)
 	}
+	if o.memory != "" {
+		if _, err := memlimit.Parse(o.memory, memlimit.Detect().Available()); err != nil {
+			return exit.Usagef("--memory %q: %v", o.memory, err)
+		}
+	}
 	sample := node.Config{Name: "n1", DataDir: "n1", HTTP: "127.0.0.1:1", Peer: "127.0.0.1:2", Partitions: o.partitions, N: o.n}
 	if err := sample.WithDefaults().Validate(); err != nil {
 		return exit.UsageError(err)
@@ -141,6 +150,9 @@ func (o devOptions) serveFlags() []string {
 	// Pass the flag only if it differs from the default, so that the environment can still set it.
 	if !o.allowMult {
 		flags = append(flags, "--default-allow-mult=false")
+	}
+	if o.memory != "" {
+		flags = append(flags, "--memory", o.memory)
 	}
 	return flags
 }

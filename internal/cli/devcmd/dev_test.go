@@ -2,6 +2,7 @@ package devcmd
 
 import (
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -40,5 +41,24 @@ func TestDevWithLatencyRestartsNodesThroughTheController(t *testing.T) {
 	const want = "cartwheel chaos start n2 --chaos-url http://127.0.0.1:9009"
 	if got := o.restartAdvice("n2", []string{"cartwheel", "serve"}); got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestDevValidatesMemory(t *testing.T) {
+	cmd := newDevCmd(nil)
+	// The invalid latency is checked later, and keeps dev from starting nodes.
+	for memory, want := range map[string]string{"lots": `--memory "lots"`, "1MiB": `--memory "1MiB"`, "512MiB": "--latency"} {
+		if err := cmd.ParseFlags([]string{"--memory", memory, "--latency", "invalid"}); err != nil {
+			t.Fatal(err)
+		}
+		if err := cmd.RunE(cmd, nil); err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("--memory %s: got %v, want %s", memory, err, want)
+		}
+	}
+}
+
+func TestDevPassesOnMemory(t *testing.T) {
+	if flags := strings.Join(devOptions{memory: "512MiB"}.serveFlags(), " "); !strings.Contains(flags, "--memory 512MiB") {
+		t.Errorf("the nodes get the flags %s", flags)
 	}
 }
