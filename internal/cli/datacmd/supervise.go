@@ -29,17 +29,24 @@ type supervisor struct {
 // run starts child unless ctx is done, passes signals on to its session, and waits until the whole session has exited. It returns
 // the child's exit code as a shell reports it.
 func (v supervisor) run(ctx context.Context, child *exec.Cmd) (code int, err error) {
+	signals := catchSignals()
+	defer signal.Stop(signals)
+	if err := ctx.Err(); err != nil {
+		return 0, err
+	}
+	return v.runGroup(child, signals)
+}
+
+// catchSignals returns a channel with the signals that must not end or suspend the supervision. Signals are dropped while
+// the channel is full.
+func catchSignals() chan os.Signal {
 	signals := make(chan os.Signal, 8)
 	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGTSTP} {
 		if !signal.Ignored(s) { // for example, by nohup
 			signal.Notify(signals, s)
 		}
 	}
-	defer signal.Stop(signals)
-	if err := ctx.Err(); err != nil {
-		return 0, err
-	}
-	return v.runGroup(child, signals)
+	return signals
 }
 
 // runGroup is run with a given source of signals.
@@ -48,10 +55,11 @@ func (v supervisor) runGroup(child *exec.Cmd, signals <-chan os.Signal) (code in
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	child.SysProcAttr, child.WaitDelay = childAttributes(), time.Second
-	if err := child.Start(); err != nil {
+	session, err := startSession(child)
+	if err != nil {
 		return 0, fmt.Errorf("start the command: %w", err)
 	}
-	session, exited := child.Process.Pid, make(chan error, 1)
+	exited := make(chan error, 1)
 	go func() { exited <- child.Wait() }()
 	var graceEnded, poll <-chan time.Time
 	var hasExited, wasInterrupted, hasReported bool
@@ -78,7 +86,7 @@ func (v supervisor) runGroup(child *exec.Cmd, signals <-chan os.Signal) (code in
 		case <-poll:
 			if !hasReported && isSessionRunning(session) {
 				hasReported = true
-				v.lingering(session)
+				v.lingering(session.id)
 			}
 		}
 		switch {
@@ -92,15 +100,26 @@ func (v supervisor) runGroup(child *exec.Cmd, signals <-chan os.Signal) (code in
 	}
 }
 
-// isSessionRunning reports whether a process of the session has not exited yet. It checks the leader's group first, so that
+// processSession identifies the session of a command, and the process group in which the command has started.
+type processSession struct{ id, commandGroup int }
+
+// startLeader starts a child that has childAttributes.
+func startLeader(child *exec.Cmd) (processSession, error) {
+	if err := child.Start(); err != nil {
+		return processSession{}, err
+	}
+	return processSession{id: child.Process.Pid, commandGroup: child.Process.Pid}, nil
+}
+
+// isSessionRunning reports whether a process of the session has not exited yet. It checks the command's group first, so that
 // it does not miss a process that is just leaving that group.
-func isSessionRunning(session int) bool {
-	return isGroupRunning(session) || slices.ContainsFunc(listOtherGroups(session), isGroupRunning)
+func isSessionRunning(session processSession) bool {
+	return isGroupRunning(session.commandGroup) || slices.ContainsFunc(listOtherGroups(session), isGroupRunning)
 }
 
 // signalSession sends a signal to all process groups of a session.
-func signalSession(session int, s syscall.Signal) {
-	signalGroup(session, s)
+func signalSession(session processSession, s syscall.Signal) {
+	signalGroup(session.commandGroup, s)
 	for _, group := range listOtherGroups(session) {
 		signalGroup(group, s)
 	}

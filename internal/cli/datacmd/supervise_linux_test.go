@@ -36,3 +36,14 @@ func TestSupervisionCoversOtherGroupsOfTheSession(t *testing.T) {
 	s.signals <- syscall.SIGTERM
 	s.wantExit(0)
 }
+
+func TestSupervisedCommandCanCallSetpgrp(t *testing.T) {
+	if _, err := exec.LookPath("perl"); err != nil {
+		t.Skip("this test needs the program perl")
+	}
+	startSupervised(t, `echo ready; exec perl -e 'setpgrp(0, 0) or exit 1'`).wantExit(0)
+}
+
+func TestSupervisedCommandLeadsItsGroup(t *testing.T) {
+	startSupervised(t, `echo ready; kill -USR1 -$$`).wantExit(128 + int(syscall.SIGUSR1))
+}

@@ -94,7 +94,8 @@ func TestSupervisionLastsUntilTheGroupHasExited(t *testing.T) {
 func TestSupervisedCommandCannotStayStopped(t *testing.T) {
 	s := startSupervised(t, "trap 'exit 3' TERM; echo ready; while :; do sleep 1; done")
 	// A new session has no controlling terminal, which could stop the command.
-	if session, err := unix.Getsid(s.pid); err != nil || session != s.pid {
+	own, _ := unix.Getsid(0) // The call cannot fail for this process.
+	if session, err := unix.Getsid(s.pid); err != nil || session == own {
 		t.Errorf("the process %d is in the session %d: %v", s.pid, session, err)
 	}
 	if err := syscall.Kill(-s.pid, syscall.SIGSTOP); err != nil {
