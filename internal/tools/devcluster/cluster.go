@@ -33,6 +33,9 @@ type member struct {
 
 	joinAddrs []string // peer addresses to join; empty for the nodes that bootstrap the cluster
 	weight    int      // weight of a joining node, or 0 for the default
+	// otherPeers holds the peer addresses of all other nodes when a process starts. A node that has lost its data needs them
+	// all, because any member may have left.
+	otherPeers []string
 }
 
 // linkController cuts and delays the outgoing links of one node. *chaos.Controller implements it.
@@ -87,6 +90,13 @@ func (c *cluster) clientURL(m member) string {
 
 // launchAndAnnounce starts a process for a member, and prints its URL and process id.
 func (c *cluster) launchAndAnnounce(m member) (*nodeProcess, error) {
+	c.mu.Lock()
+	for _, other := range c.members {
+		if other.name != m.name {
+			m.otherPeers = append(m.otherPeers, other.peer)
+		}
+	}
+	c.mu.Unlock()
 	l, err := c.launch(m)
 	if err == nil {
 		fmt.Fprintf(c.out, "%s  %s  pid=%d\n", m.name, c.clientURL(m), l.Pid())

@@ -74,3 +74,21 @@ func freeAddress(t *testing.T) string {
 	defer l.Close()
 	return l.Addr().String()
 }
+
+// A node that has lost its data knows only the addresses in --join, and any of those members may have left.
+func TestNodesJoinAllOtherMembers(t *testing.T) {
+	cfg := Config{Nodes: 3, Port: 8098}
+	added := cfg.memberAt(3)
+	added.joinAddrs = []string{"127.0.0.1:8099"}
+	c := newCluster(append(cfg.initialMembers(), added), nil)
+	c.launch = func(m member) (*nodeProcess, error) { return nil, errors.New(strings.Join(cfg.commandLine(m), " ")) }
+	for i, want := range map[int]string{
+		0: "--expect 3 --until-stdin-closes --join 127.0.0.1:8109,127.0.0.1:8119,127.0.0.1:8129",
+		1: "--expect 3 --until-stdin-closes --join 127.0.0.1:8099,127.0.0.1:8119,127.0.0.1:8129",
+		3: ":8129 --until-stdin-closes --join 127.0.0.1:8099,127.0.0.1:8109,127.0.0.1:8119",
+	} {
+		if command := c.startMember(c.members[i]); !strings.HasSuffix(command.Error(), want) {
+			t.Errorf("%v\nwant the ending %s", command, want)
+		}
+	}
+}

@@ -248,17 +248,16 @@ func (cfg Config) commandLine(m member) []string {
 	if cfg.Secure {
 		args = append(args, "--certs", cfg.certsPath(m.name), "--tokens", cfg.certsPath(certs.TokensFile), "--tls=require", "--auth=require")
 	}
-	if len(m.joinAddrs) > 0 {
-		args = append(append(args, cfg.Flags...), untilStdinCloses, "--join", strings.Join(m.joinAddrs, ","))
-		if m.weight > 0 {
-			args = append(args, "--weight", strconv.Itoa(m.weight))
-		}
-		return args
+	if len(m.joinAddrs) == 0 {
+		args = append(args, "--expect", strconv.Itoa(cfg.Nodes))
 	}
-	args = append(args, "--expect", strconv.Itoa(cfg.Nodes))
 	args = append(append(args, cfg.Flags...), untilStdinCloses)
-	if first := cfg.slotAddr(0, 1); m.peer != first {
-		args = append(args, "--join", first)
+	if seeds := slices.Concat(m.joinAddrs, m.otherPeers); len(seeds) > 0 {
+		slices.Sort(seeds)
+		args = append(args, "--join", strings.Join(slices.Compact(seeds), ","))
+	}
+	if m.weight > 0 {
+		args = append(args, "--weight", strconv.Itoa(m.weight))
 	}
 	return args
 }

@@ -8,12 +8,12 @@ import (
 	"testing"
 )
 
-// The other nodes join the first node, and all nodes get the same bootstrap flags.
+// All nodes get the same bootstrap flags.
 func TestCommands(t *testing.T) {
 	cfg := Config{Program: "/bin/cartwheel", Nodes: 2, Port: 8098, Data: "/data", Flags: []string{"--n", "2"}}
 	want := []string{
 		"/bin/cartwheel serve --name n1 --data /data/n1 --http 127.0.0.1:8098 --peer 127.0.0.1:8099 --expect 2 --n 2 --until-stdin-closes",
-		"/bin/cartwheel serve --name n2 --data /data/n2 --http 127.0.0.1:8108 --peer 127.0.0.1:8109 --expect 2 --n 2 --until-stdin-closes --join 127.0.0.1:8099",
+		"/bin/cartwheel serve --name n2 --data /data/n2 --http 127.0.0.1:8108 --peer 127.0.0.1:8109 --expect 2 --n 2 --until-stdin-closes",
 	}
 	for i, m := range cfg.initialMembers() {
 		if got := strings.Join(cfg.commandLine(m), " "); got != want[i] {
