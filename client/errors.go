@@ -100,6 +100,9 @@ func (e *QuorumError) Error() string {
 	if e.NotApplied {
 		return fmt.Sprintf("client: %s: the write was not applied: %s", e.Endpoint, e.Message)
 	}
+	if e.Requirement == "" {
+		return fmt.Sprintf("client: %s: %s", e.Endpoint, e.Message)
+	}
 	return fmt.Sprintf("client: %s: quorum not reached: %s", e.Endpoint, e.Message)
 }
 

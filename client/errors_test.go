@@ -31,3 +31,14 @@ func TestSentinelsThatDependOnTheResponseText(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyMissedQuorumsAreCalledSo(t *testing.T) {
+	for want, err := range map[string]*QuorumError{
+		"client: a:1: quorum not reached: W-value unsatisfied: 1/2": {Endpoint: "a:1", Message: "W-value unsatisfied: 1/2", Requirement: "W"},
+		"client: a:1: too many requests are in flight on this node": {Endpoint: "a:1", Message: "too many requests are in flight on this node"},
+	} {
+		if err.Error() != want {
+			t.Errorf("got %q, want %q", err, want)
+		}
+	}
+}
