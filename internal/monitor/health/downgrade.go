@@ -22,11 +22,13 @@ type FeatureUse struct {
 }
 
 // assessDowngrade determines whether c can be downgraded to [FirstVersion], and lists the
-// obstacles.
+// obstacles. If the ring rules that version out, the reasons also name the oldest version that can run the ring.
 func assessDowngrade(c Cluster) Downgrade {
 	d := Downgrade{To: FirstVersion, State: DowngradeClosed}
+	oldest := "0.2.0"
 	switch {
 	case c.Features.RingFormat > 2:
+		oldest = "0.4.0"
 		d.Reasons = []string{"This cluster has a consistent bucket type. Releases without consistent types cannot read its ring (format 3), " +
 			"and a consistent type cannot be removed."}
 	case c.Changing:
@@ -38,8 +40,21 @@ func assessDowngrade(c Cluster) Downgrade {
 		if d.State, d.Reasons = DowngradeOpen, downgradeLimits(c); len(d.Reasons) > 0 {
 			d.State = DowngradeLimited
 		}
+		return d
 	}
+	d.Reasons = append(d.Reasons, "The ring still allows a downgrade to "+oldest+" or later. See docs/operate/upgrades.md for the steps and restrictions.")
+	d.Reasons = append(d.Reasons, blobFileLimits(c)...)
 	return d
+}
+
+// blobFileLimits returns a message if members have blob files.
+func blobFileLimits(c Cluster) []string {
+	names := c.namesMatching(func(r *Report) bool { return r.Setup.BlobFiles })
+	if names == "" {
+		return nil
+	}
+	return []string{"Large values are in blob files on " + names + ", which versions before 0.6.0 cannot read. " +
+		"Restart each such node with --blob-files=false before you downgrade to such a version."}
 }
 
 // downgradeLimits returns one message for each feature in use that [FirstVersion] lacks, and one
@@ -57,9 +72,7 @@ func downgradeLimits(c Cluster) []string {
 		"This cluster uses expiry. Version 0.1.0 would return expired values, and would store new values without an expiry time.")
 	add(c.Features.Reaped,
 		"Tombstones have been reaped. Downgrade only with the current data directories, because version 0.1.0 would resurrect deleted keys from an older snapshot.")
-	withBlobs := c.namesMatching(func(r *Report) bool { return r.Setup.BlobFiles })
-	add(withBlobs != "",
-		"Large values are in blob files on "+withBlobs+", which versions before 0.6.0 cannot read. Restart each such node with --blob-files=false before you downgrade.")
+	limits = append(limits, blobFileLimits(c)...)
 	var unknown []string
 	for _, m := range c.membersByName() {
 		if r := m.currentReport(); r == nil && !(m.Alive && m.PredatesReports) || r != nil && r.Setup.ExpiringUnknown {

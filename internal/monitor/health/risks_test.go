@@ -104,3 +104,16 @@ func TestDowngrade(t *testing.T) {
 		}
 	}
 }
+
+func TestClosedDowngradeNamesTheOldestVersion(t *testing.T) {
+	for format, want := range map[int]string{1: "0.2.0 or later", 2: "0.2.0 or later", 3: "0.4.0 or later"} {
+		c := riskFreeCluster()
+		c.Features.RingFormat, c.Changing = format, format == 1
+		c.Members[1].Report.Setup.BlobFiles = true
+		got := assessDowngrade(c)
+		text := strings.Join(got.Reasons, " ")
+		if got.To != FirstVersion || got.State != DowngradeClosed || !strings.Contains(text, want) || !strings.Contains(text, "blob files on b") {
+			t.Errorf("ring format %d: %+v, want %q and the blob files", format, got, want)
+		}
+	}
+}
