@@ -53,12 +53,12 @@ func (n *Node) readyForClients() error {
 // describeSetup adds this node's binary, settings and security state to its health report.
 func (n *Node) describeSetup(r *health.Report, view *quorum.View) {
 	isExposed := func(addr string) bool { return hostOf(addr) != "localhost" && !net.ParseIP(hostOf(addr)).IsLoopback() }
-	reaping := n.repair.reaper.Status()
+	reaping, stats := n.repair.reaper.Status(), n.store.Stats()
 	r.Build = &health.Build{Version: n.cfg.Version, Formats: Formats(), Patched: Patched(), Guarded: true}
 	r.Setup = health.Setup{
 		Exposed: isExposed(n.cfg.HTTP) || isExposed(n.cfg.Peer), Unsynced: n.cfg.Durability == storage.OS,
 		Connections: int(n.listener.OpenConns()), MaxConnections: n.cfg.maxConns(), LimitedByMemory: n.cfg.maxConns() < connLimitFromRlimit(),
-		Corrupt:  n.repair.scrubber.Status().Found > 0 || n.store.Stats().Corrupt > 0,
+		Corrupt: n.repair.scrubber.Status().Found > 0 || stats.Corrupt > 0, LastSiblingRefusal: stats.LastSiblingRefusal,
 		Expiring: reaping.Expiring > 0, ExpiringUnknown: !reaping.Counted, BlobFiles: n.store.HasBlobFiles(),
 	}
 	r.Peers, r.Auth, r.TLS = n.peerTLSReport(view), n.authReport(), n.tls.Report()

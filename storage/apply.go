@@ -1,6 +1,9 @@
 package storage
 
 import (
+	"errors"
+	"time"
+
 	"cartwheel/internal/data/register"
 	"cartwheel/vclock"
 )
@@ -131,6 +134,9 @@ func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 	}
 	if o.err != nil {
 		s.stats.refused.Add(1)
+		if _, ok := errors.AsType[*TooManySiblingsError](o.err); ok {
+			s.stats.lastSiblingRefusal.Store(time.Now())
+		}
 		return
 	}
 	if b.isNearReserve(r, o) {

@@ -17,6 +17,8 @@ type Stats struct {
 	Conflicts       int64 // merges that found two values with the same dot
 	HintsRefused    int64 // puts and merges of hints that exceeded the hint space
 
+	LastSiblingRefusal time.Time // when a put last exceeded the sibling limit; zero if none has
+
 	Lookups    int64         // database reads by gets and writes after a cache miss
 	LookupTime time.Duration // their total duration
 
@@ -49,6 +51,7 @@ type counters struct {
 	batches, transactions, hintsRefused, reclaims         atomic.Int64
 	lookups                                               atomic.Int64
 	commitTime, lookupTime                                atomic.Int64 // nanoseconds
+	lastSiblingRefusal                                    atomic.Value // a time.Time
 }
 
 // recordLookup counts a database read that began at start, and returns its duration.
@@ -77,6 +80,7 @@ func (s *Store) Stats() Stats {
 		st.HintBytes += h.Bytes
 	}
 	st.Reclaims, st.Reclaiming = s.stats.reclaims.Load(), s.reclaiming.Load()
+	st.LastSiblingRefusal, _ = s.stats.lastSiblingRefusal.Load().(time.Time)
 	st.QueueOps, st.QueueBytes = s.queue.size()
 	d, err := s.measureDisk()
 	st.BlobBytes = s.blobs.bytes.Load()

@@ -23,6 +23,7 @@ var jsonFormats = []formattest.Case{
 				Exposed: true, Unsynced: true, Connections: 5, MaxConnections: 6,
 				LimitedByMemory: true, MeanCommitTime: 7, Unresolved: []string{"unresolved"},
 				Corrupt: true, Expiring: true, ExpiringUnknown: true, BlobFiles: true,
+				LastSiblingRefusal: time.Date(2026, 1, 8, 0, 0, 0, 0, time.UTC),
 			},
 			TLS: &TLS{
 				Mode: "mode", Serial: "serial",
@@ -68,7 +69,8 @@ var jsonFormats = []formattest.Case{
 				"setup": {
 					"exposed": true, "unsynced": true, "connections": 5, "max_connections": 6,
 					"by_memory": true, "commit": 7, "unresolved": ["unresolved"],
-					"damaged": true, "expiring": true, "uncounted": true, "blob_files": true
+					"damaged": true, "expiring": true, "uncounted": true, "blob_files": true,
+					"last_sibling_refusal": "2026-01-08T00:00:00Z"
 				},
 				"tls": {
 					"mode": "mode", "serial": "serial", "expires": "2026-01-09T00:00:00Z",

@@ -30,6 +30,8 @@ type Setup struct {
 	// the member does not know yet whether it stores such values
 	ExpiringUnknown bool `json:"uncounted,omitempty"`
 	BlobFiles       bool `json:"blob_files,omitempty"` // the member's data directory has format 2
+	// the time at which the member last refused a write because the key had too many siblings
+	LastSiblingRefusal time.Time `json:"last_sibling_refusal,omitzero"`
 }
 
 const (
@@ -64,6 +66,7 @@ func Risks(c Cluster) []Finding {
 	rc := riskChecker{Cluster: c, risks: []Finding{}}
 	rc.checkAccessControl()
 	rc.checkDataSafety()
+	rc.checkSiblingRefusals()
 	rc.checkReplicaPlacement()
 	rc.checkLocalWrites()
 	rc.checkHostResources()
@@ -113,6 +116,17 @@ func (rc *riskChecker) checkDataSafety() {
 	rc.addIfAny(func(r *Report) bool { return r.Setup.Unsynced }, Warning, "durability",
 		"writes are not synced to disk on %s, so a power failure can lose recently acknowledged writes",
 		"restart with --durability fsync")
+}
+
+// checkSiblingRefusals adds a risk if a key has recently reached the sibling limit. The risk does not name the key, because
+// its reader may have no access to the bucket.
+func (rc *riskChecker) checkSiblingRefusals() {
+	rc.addIfAny(func(r *Report) bool {
+		last := r.Setup.LastSiblingRefusal
+		return !last.IsZero() && r.Clock.Sub(last) < 24*time.Hour
+	}, Warning, "siblings",
+		"%s refused writes with status 409 in the last 24 hours, because a key has too many siblings",
+		"make the application read each key first and write with the context of that read, or set allow_mult=false on the bucket")
 }
 
 // checkReplicaPlacement adds a risk if the cluster has fewer members than N, or if the failure of

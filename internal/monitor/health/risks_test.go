@@ -55,6 +55,12 @@ func TestRisks(t *testing.T) {
 			c.Members[0].Zone = "x"
 			c.Members = append(c.Members, Member{Name: "d", Host: "c.example", Zone: "x"})
 		}, "", ""},
+		"too many siblings": {func(_ *Cluster, r *Report) {
+			r.Setup.LastSiblingRefusal, r.Clock = time.Unix(0, 0), time.Unix(0, 0).Add(23*time.Hour)
+		}, "siblings", "c refused writes"},
+		"too many siblings long ago": {func(_ *Cluster, r *Report) {
+			r.Setup.LastSiblingRefusal, r.Clock = time.Unix(0, 0), time.Unix(0, 0).Add(25*time.Hour)
+		}, "", ""},
 		"one cause on two members": {func(c *Cluster, r *Report) { r.Setup.Unsynced, c.Members[2].Report = true, r }, "durability", "on a, c,"},
 		"an outdated report":       {func(c *Cluster, r *Report) { r.Setup.Unsynced, c.Members[0].Alive = true, false }, "", ""},
 		"degraded before warnings": {func(_ *Cluster, r *Report) { r.Setup.Unsynced, r.Setup.Connections = true, 9001 },
