@@ -88,7 +88,7 @@ func (g *getOp) prepare(r *GetRequest) (err error) {
 		return err
 	}
 	// If the quorum has failed before any vote, the ring has too few members for it.
-	if t := core.countVotes(); t.outcome() == quorumFailed {
+	if t := core.countVotes(); t.outcome() == quorumFailed && !r.Partial {
 		return core.route.tooFewOwnersError(t.failedQuorum(), core.buildReceipt())
 	}
 	if r.Timeout <= 0 {

@@ -189,6 +189,9 @@ func (g *getCore) evaluateQuorum(calls []getCall) (_ []getCall, decided bool, er
 	case quorumFailed:
 		return g.tryRemainingOwners(calls)
 	}
+	if len(calls) == 0 && g.mayStopEarly() {
+		return calls, true, ErrTimeout
+	}
 	g.failing = false // an owner that was considered down may have replied
 	return g.queryMoreReplicas(calls), false, nil
 }
@@ -210,30 +213,13 @@ func (g *getCore) tryRemainingOwners(calls []getCall) (_ []getCall, decided bool
 		return calls, true, ErrTimeout // the replica calls timed out before the request's timer ran
 	}
 	calls = g.queryRemainingOwners(calls)
-	if g.pending+len(calls) == 0 || g.partial && g.hasEnoughForWrite() {
+	if g.pending+len(calls) == 0 || g.mayStopEarly() {
 		return calls, true, g.unsatisfiedError()
 	}
 	if !g.failing {
 		g.failing, g.respondBy = true, min(g.deadline, g.now+failureGracePeriod)
 	}
 	return calls, false, nil
-}
-
-// hasEnoughForWrite reports whether all replicas that are up have replied, and are as many as a write needs.
-func (g *getCore) hasEnoughForWrite() bool {
-	needed := len(g.route.owners)/2 + 1
-	if g.options.W > 0 {
-		needed = int(g.options.W)
-	}
-	for _, c := range g.replicas {
-		switch {
-		case c.state == stateFound || c.state == stateNotFound:
-			needed--
-		case c.state != stateFailed && !c.down:
-			return false
-		}
-	}
-	return needed <= 0
 }
 
 // onReadReply handles a replica's object, digest or error, which may arrive before or after the
@@ -303,7 +289,7 @@ func (g *getCore) onTimer(buf []getCall, now time.Duration) ([]getCall, getStep)
 	case g.failing:
 		s.responded, s.err = true, g.unsatisfiedError()
 		return g.finishStep(calls, s)
-	case g.deadline <= g.now:
+	case g.deadline <= g.now, g.mayStopEarly():
 		s.responded, s.err = true, ErrTimeout
 		return g.finishStep(calls, s)
 	case g.queried < g.upOwners:

@@ -173,6 +173,9 @@ func (g *getCore) newCall(i int, kind callKind) getCall {
 // of failureGracePeriod, or the deadline.
 func (g *getCore) timerDelay() time.Duration {
 	remaining := g.deadline - g.now
+	if g.partial {
+		remaining = min(remaining, max(g.fallbackAfter, minHedgeDelay)) // mayStopEarly depends on the time.
+	}
 	switch {
 	case g.failing:
 		return g.respondBy - g.now

@@ -25,7 +25,11 @@ paths:
   /buckets/{bucket}/keys: {get: {description: "By default, the response is a page of up to 1,000 keys."}}
   # Many generators support only one media type for each operation, so bytes get an operation of their own.
   /buckets/{bucket}/keys/{key}:
-    post: {operationId: putBytes, summary: Store bytes., requestBody: {$ref: "#/components/requestBodies/Bytes"}}
+    post:
+      operationId: putBytes
+      summary: Store bytes.
+      description: The only difference from PUT is that POST rejects `X-Cartwheel-If-Not-Modified`.
+      requestBody: {$ref: "#/components/requestBodies/Bytes"}
   /types/{type}/buckets/{bucket}/keys/{key}:
     post: {operationId: putTypedBytes, summary: Store bytes in a typed bucket., requestBody: {$ref: "#/components/requestBodies/Bytes"}}
 components:

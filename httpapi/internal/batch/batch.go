@@ -133,12 +133,17 @@ func (g *Group) newBatch(c *web.Context, r *http.Request) (*batch, *web.Error) {
 	if e := cmp.Or(checkHeaders(r.Header), template.ParseIdempotencyKey()); e != nil {
 		return nil, e
 	}
+	for name := range r.Header {
+		if c.V1 && (strings.HasPrefix(name, "X-Riak-Meta-") || strings.HasPrefix(name, "X-Riak-Index-")) {
+			return nil, web.BadRequest(web.BadHeader, `a batch has no headers for metadata; use the fields "meta" and "indexes" in each line`)
+		}
+	}
 	unknownType := template.OpenBucket()
 	if unknownType != nil && template.Bucket.DataType == crdt.None {
 		return nil, unknownType
 	}
 	b := &batch{group: g, template: template, latest: map[string]*task{}, written: map[string]bool{}}
-	b.decoder.acceptsJSON, b.decoder.maxMetadata = c.V1, g.cfg.MaxMetadataBytes
+	b.decoder.v1, b.decoder.maxMetadata = c.V1, g.cfg.MaxMetadataBytes
 	b.mayWrite = func() *web.Error { return c.Authorize(web.WriteBucket, r) }
 	if b.lines, e = readLines(c, r); e != nil {
 		return nil, e

@@ -37,7 +37,7 @@ type lineDecoder struct {
 	line []byte
 	json jsontext.Decoder // reads line
 
-	acceptsJSON bool // a put may have its value in the field "json"
+	v1 bool // a put may have its value in the field "json", and a context must not be null
 	// maxMetadata limits metadataBytes, unless it is 0. Further names and terms are skipped, so that they take no memory.
 	maxMetadata   int64
 	metadataBytes int64 // a lower bound of the size of the line's metadata
@@ -113,7 +113,9 @@ func (d *lineDecoder) decodeField(f *lineFields, name string) (err error) {
 	case "content_type":
 		f.contentType, err = d.optionalString()
 	case "context":
-		f.context, err = d.optionalString()
+		if f.context, err = d.optionalString(); d.v1 && f.context == nil && err == nil {
+			err = errWrongType
+		}
 	case "request_id":
 		f.requestID, err = d.optionalString()
 	case "session":
@@ -140,12 +142,12 @@ func (d *lineDecoder) decodeField(f *lineFields, name string) (err error) {
 		expected = "an object whose values are strings, integers or lists of them"
 		f.indexes, err = d.optionalHeaders(d.indexValues)
 	default:
-		if name != "json" || !d.acceptsJSON {
+		if name != "json" || !d.v1 {
 			return fmt.Errorf("unknown field %s", strconv.Quote(name))
 		}
 		f.json, err = d.rawValue()
 	}
-	if err == errWrongType && name == "value" && d.acceptsJSON {
+	if err == errWrongType && name == "value" && d.v1 {
 		expected += `; send any other JSON value in the field "json"`
 	}
 	if err == errWrongType {

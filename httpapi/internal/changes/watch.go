@@ -152,7 +152,7 @@ func (g *Group) explainError(q *request, err error) *web.Error {
 	_, isUnavailable := errors.AsType[*feed.UnavailableError](err)
 	switch {
 	case errors.Is(err, feed.ErrOff):
-		return &web.Error{Status: http.StatusConflict, Text: err.Error() + "; turn it on with POST " + q.path(),
+		return &web.Error{Status: http.StatusConflict, Code: "feed_off", Text: err.Error() + "; turn it on with POST " + q.path(),
 			IsMissing: func() bool { return g.cfg.Feed.IsOff(q.Type, q.Bucket) }}
 	case errors.Is(err, feed.ErrBadCursor):
 		return web.BadRequest(web.BadParameter, err.Error())

@@ -19,7 +19,7 @@ var responseOfCode = map[keyops.Code]web.Error{
 	keyops.WrongDataType:   {Status: http.StatusConflict, Reason: web.WrongDataType},
 	keyops.ContextRequired: {Status: http.StatusPreconditionRequired, Reason: web.ContextRequired},
 	keyops.ConditionFailed: {Status: http.StatusPreconditionFailed},
-	keyops.Conflict:        {Status: http.StatusConflict},
+	keyops.Conflict:        {Status: http.StatusConflict, Code: "precondition_failed"},
 	keyops.RequestIDReused: {Status: http.StatusUnprocessableEntity, Reason: web.BadHeader},
 	keyops.Unavailable:     {Status: http.StatusServiceUnavailable, Reason: web.Unavailable, Retry: true},
 	keyops.Overloaded:      {Status: http.StatusServiceUnavailable, Reason: web.Overloaded, Retry: true},
@@ -40,6 +40,9 @@ func (q *Request) explain(err error) (e *web.Error) {
 	case *keyops.Error:
 		e = new(responseOfCode[err.Code])
 		e.Text = err.Text + web.FormatCauses(summarizeCauses(err.Causes))
+		if err.Code == keyops.Conflict && q.Result.Outcome == keyops.OutcomeUnknown {
+			e.Code = "outcome_unknown"
+		}
 		return e
 	}
 	result := &q.Result

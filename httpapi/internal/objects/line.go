@@ -97,7 +97,7 @@ func (q *Request) RunLine(ctx context.Context, l *Line, timeout time.Duration, e
 		}
 	}
 	result = line.lineResult(line.executeLine(ctx))
-	result.Warning = strings.Join(line.Result.Warnings, " ")
+	result.Warning = strings.TrimSpace(result.Warning + " " + strings.Join(line.Result.Warnings, " "))
 	if line.Session != nil {
 		result.Session, result.NextSession = line.SessionToken(), line.Session
 	}

@@ -4,6 +4,7 @@ import (
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
+	"net/http"
 )
 
 // ttlParam is the parameter that writes and updates have only below web.V1Prefix.
@@ -27,5 +28,23 @@ func (q *Request) parseTTL() *web.Error {
 		return web.BadRequest(web.BadParameter, "ttl cannot be combined with the header "+web.ExpiresHeader+"; send only one of them")
 	}
 	q.Expires = "+" + q.params.ttl.Value
+	return nil
+}
+
+// rejectIgnoredHeaders returns an error for a header that a put or delete would ignore. Below web.V1Prefix, a write whose
+// condition is ignored would replace values that the client wants to keep.
+func (q *Request) rejectIgnoredHeaders() *web.Error {
+	if !q.v1 {
+		return nil
+	}
+	_, isDate := parseDateHeader(q.header, "If-Unmodified-Since")
+	switch h := q.header; {
+	case len(h["X-Riak-If-Not-Modified"]) > 0 && q.r.Method != http.MethodPut && q.Kind == keyops.OrdinaryType:
+		return web.BadRequest(web.BadHeader, "only a PUT can have X-Cartwheel-If-Not-Modified; use If-Match with the ETag of a read")
+	case len(h["If-Unmodified-Since"]) > 0 && !isDate:
+		return web.BadRequest(web.BadHeader, "If-Unmodified-Since must be a date in the form of the header Last-Modified")
+	case len(h[web.ExpiresHeader]) > 0 && q.Action == keyops.Delete:
+		return web.BadRequest(web.BadHeader, "a delete takes effect at once; to delete a value later, write it with ?ttl=60")
+	}
 	return nil
 }

@@ -65,7 +65,7 @@ func (q *Request) parsePut() *web.Error {
 	if e := cmp.Or(q.parseMetadata(), q.ParseIdempotencyKey(), q.parseRequestID(), q.OpenBucket()); e != nil {
 		return e
 	}
-	if e := cmp.Or(q.bindKey(), q.parseContext()); e != nil {
+	if e := cmp.Or(q.bindKey(), q.parseContext(), q.rejectIgnoredHeaders()); e != nil {
 		return e
 	}
 	q.Conditional = isConditional(q.r.Method, q.header)
@@ -122,7 +122,7 @@ func deleteObject(q *Request) *web.Error {
 	if e := cmp.Or(q.ParseIdempotencyKey(), q.OpenBucket()); e != nil {
 		return e
 	}
-	if e := cmp.Or(q.bindKey(), q.parseRequestID(), q.parseContext()); e != nil {
+	if e := cmp.Or(q.bindKey(), q.parseRequestID(), q.parseContext(), q.rejectIgnoredHeaders()); e != nil {
 		return e
 	}
 	q.Conditional = isConditional(q.r.Method, q.header)

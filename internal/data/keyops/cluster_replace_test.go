@@ -89,6 +89,88 @@ func TestRetryWithoutContextSparesLaterWrites(t *testing.T) {
 	}
 }
 
+// leaveFirstNodeStale runs writes that the first of three nodes misses, and then stops the third node.
+func leaveFirstNodeStale(env *nodetest.Env, nodes []*nodetest.Node, writes func()) {
+	env.AwaitInSync(nodes)
+	nodetest.PauseRepair(nodes, true)
+	env.CutApart(nodes[:1], nodes[1:])
+	writes()
+	time.Sleep(20 * time.Second) // The calls to the first node time out.
+	env.Net.HealAll()
+	env.AwaitUp(nodes...)
+	nodes[2].Stop()
+	env.AwaitDown(nodes[:2], nodes[2])
+}
+
+func TestReplaceAfterAPartialRead(t *testing.T) {
+	retry := []string{"X-Cartwheel-Request-Id", strings.Repeat("1", 32), "X-Cartwheel-Attempt", "2", "Content-Type", "text/plain"}
+	for name, test := range map[string]func(*testing.T, *nodetest.Env){
+		"the quorum exceeds the cluster": func(t *testing.T, env *nodetest.Env) {
+			m := env.StartCluster(1)[0]
+			m.Put("k", "old")
+			m.Want(204, "PUT", v1Key+"?r=2", "new")
+			wantV1Values(t, m, "new")
+		},
+		"the coordinator is stale": func(t *testing.T, env *nodetest.Env) {
+			nodes := env.StartCluster(3)
+			nodes[0].Want(204, "PUT", v1Key+"?w=3", "1")
+			leaveFirstNodeStale(env, nodes, func() { nodes[1].Want(204, "PUT", v1Key, "2") })
+			nodes[0].Want(204, "PUT", v1Key+"?r=all", "3")
+			nodes[1].Get("k", "3")
+		},
+		"the partition is new": func(t *testing.T, env *nodetest.Env) {
+			nodes := env.StartCluster(3)
+			env.Net.Partition([]string{nodes[0].Host()}, []string{nodes[1].Host(), nodes[2].Host()})
+			start := time.Now() // The clock is simulated.
+			if nodes[0].Want(204, "PUT", v1Key+"?w=1", "v"); time.Since(start) > 600*time.Millisecond {
+				t.Errorf("the write took %v", time.Since(start))
+			}
+		},
+		"only one store remembers the first attempt": func(t *testing.T, env *nodetest.Env) {
+			nodes := env.StartCluster(3)
+			leaveFirstNodeStale(env, nodes, func() {
+				nodes[1].Want(204, "PUT", v1Key, "first", retry...)
+				for i := range 70 {
+					nodes[1].Want(204, "PUT", v1Key, "later", "Idempotency-Key", fmt.Sprint(i))
+				}
+			})
+			nodes[0].Want(503, "PUT", v1Key+"?r=all", "first", retry...)
+			nodes[1].Get("k", "later")
+		},
+		"the last write wins": func(t *testing.T, env *nodetest.Env) {
+			nodes := env.InPreferenceOrder(env.StartCluster(5), "b", "k")
+			nodes[0].SetProps(204, "b", `{"allow_mult":false}`)
+			env.AwaitMetadata(nodes)
+			env.CutApart(nodes[:2], nodes[2:])
+			nodes[2].Want(503, "PUT", v1Key, "v", retry...)
+			env.CutApart(nodes[2:3], nodes[3:])
+			nodes[3].Want(503, "PUT", v1Key, "v", "Idempotency-Key", "a")
+		},
+		"the retry goes to another zone": func(t *testing.T, env *nodetest.Env) {
+			nodes := env.StartDataCentres([]string{"a", "b"})
+			nodes[0].Want(204, "PUT", v1Key+"?w=all", "older")
+			nodes[0].Want(204, "PUT", v1Key, "old", "Idempotency-Key", "a")
+			wantV1Values(t, nodes[0], "old")
+			env.CutApart(nodes[:3], nodes[3:])
+			nodes[0].Want(204, "PUT", v1Key, "first", retry...)
+			nodes[3].Want(204, "PUT", v1Key, "later")
+			nodes[3].Want(204, "PUT", v1Key, "first", retry[:2]...)
+			env.Net.HealAll()
+			env.AwaitUp(nodes...)
+			wantV1Values(t, nodes[0], "first", "later")
+		},
+		"the first attempt had no prefix": func(t *testing.T, env *nodetest.Env) {
+			m := env.StartCluster(1)[0]
+			m.Want(204, "PUT", "/buckets/b/keys/k", "first", retry...)
+			m.Want(204, "PUT", v1Key, "later")
+			m.Want(204, "PUT", v1Key, "first", retry...)
+			wantV1Values(t, m, "later")
+		},
+	} {
+		t.Run(name, func(t *testing.T) { nodetest.Run(t, test) })
+	}
+}
+
 func TestV1IndexesAndFeeds(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		m := env.StartCluster(1)[0]

@@ -115,7 +115,8 @@ type Op struct {
 
 	Result Result
 
-	dataTypeMissing bool // the bucket type is a built-in data type that has not been created
+	givenID         vclock.RequestID // the client's request id, if identifyPut has replaced it
+	dataTypeMissing bool             // the bucket type is a built-in data type that has not been created
 }
 
 // Result is what an operation has found out. It is also valid after an error.

@@ -84,7 +84,7 @@ func (op *Op) precheck(ctx context.Context, why precheckReasons) (state retrySta
 	}
 	switch {
 	case err != nil && why.tolerates(err):
-		if why.onlyDetectsRetry() {
+		if why.onlyDetectsRetry() || why.idempotent && op.Options.Lossy {
 			// Only owners remember request ids. With PW >= 1, an owner assigns the dot, so a retry is still detected.
 			op.Options.PW = cmp.Or(op.Options.PW, 1)
 		}
@@ -146,6 +146,9 @@ func (op *Op) checkCurrent(current View, why precheckReasons) (err error) {
 func (op *Op) readBeforeWrite(ctx context.Context, why precheckReasons) (got quorum.GetResult, err error) {
 	read := quorum.GetRequest{Key: op.Key, RequestID: op.RequestID, Room: op.Config.WriteQuota, Options: precheckOptions(op.Options, why)}
 	read.Partial = why.replacesCurrent && why.isOptional()
+	if read.Partial && why.idempotent && op.mayHaveChangedZones() {
+		read.R = quorum.LevelEachQuorum
+	}
 	start := time.Now()
 	if !why.onlyDetectsRetry() {
 		got, err = op.readInSession(ctx, read)

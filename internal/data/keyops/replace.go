@@ -17,7 +17,11 @@ import (
 const (
 	partialReadWarning     = "The read before this write missed its quorum, so values that the read did not find stay as siblings."
 	nothingReplacedWarning = "This write may be a retry, and too few owners replied to rule that out, so earlier values stay as siblings."
+	mayOverwriteWarning    = "Too few owners replied to rule out that this write is a retry, and the last write wins in this bucket."
 )
+
+var errRetryUnconfirmed = reject(Unavailable, "this write is a retry, and too few owners replied to apply it safely; "+
+	"try again later or at another node\n")
 
 // replacesCurrent reports whether the put replaces the values that its precheck finds.
 func (op *Op) replacesCurrent() bool { return op.Replace && !op.HasContext && !op.KeyGenerated }
@@ -26,7 +30,7 @@ func (op *Op) replacesCurrent() bool { return op.Replace && !op.HasContext && !o
 // replaces the current values for as long as they remember an idempotency key.
 func (op *Op) identifyPut() {
 	if op.replacesCurrent() && op.RequestID != (vclock.RequestID{}) {
-		op.RequestID = deriveRequestID(purposePut, op.Key, hex.EncodeToString(op.RequestID[:]))
+		op.givenID, op.RequestID = op.RequestID, deriveRequestID(purposePut, op.Key, hex.EncodeToString(op.RequestID[:]))
 	}
 	op.applyIdempotencyKey(purposePut)
 }
@@ -40,23 +44,38 @@ func (op *Op) readToReplace(ctx context.Context, why precheckReasons) (got quoru
 		// that follow all the values in the context can rule that out.
 		got, err = op.readBeforeWrite(ctx, why)
 	}
+	if op.givenID != (vclock.RequestID{}) && objectKnows(got.Object, op.givenID) { // An earlier attempt did not use Replace.
+		op.RequestID, got.Did = op.givenID, true
+	}
+	if err != nil && !why.tolerates(err) {
+		return got, nil, err
+	}
+	mayBeRetry := why.idempotent && (!isOwnerMajority(got.Receipt) || err != nil && op.mayHaveChangedZones())
 	switch {
+	case got.Did && err != nil && !objectKnows(got.Object, op.RequestID):
+		// Only the memory of some replica knows the earlier attempt, so another replica would apply the write again.
+		return got, nil, errRetryUnconfirmed
 	case got.Did:
-		seen = nil
-	case why.idempotent && !isOwnerMajority(got.Receipt):
-		seen = nil
-		op.warnOfSiblings(why, err, nothingReplacedWarning)
-	case err != nil:
-		op.warnOfSiblings(why, err, partialReadWarning)
+		return got, nil, err
+	case mayBeRetry && op.Options.Lossy && op.Attempt > 1:
+		return got, nil, errRetryUnconfirmed // Even without a context, the retry would win against later writes.
+	case mayBeRetry && op.Options.Lossy:
+		op.warn(mayOverwriteWarning)
+		return got, nil, err
+	case mayBeRetry:
+		op.warn(nothingReplacedWarning)
+		return got, nil, err
+	case err != nil && !op.Options.Lossy:
+		op.warn(partialReadWarning)
 	}
 	return got, seen, err
 }
 
-// warnOfSiblings adds a warning, unless the precheck's error ends the write or the bucket has no siblings.
-func (op *Op) warnOfSiblings(why precheckReasons, err error, warning string) {
-	if !op.Options.Lossy && (err == nil || why.tolerates(err)) {
-		op.warn(warning)
-	}
+// mayHaveChangedZones reports whether the put may be a retry whose earlier attempt is known only in another zone.
+func (op *Op) mayHaveChangedZones() bool { return op.Attempt != 1 && op.Options.WritesLocally() }
+
+func objectKnows(o vclock.Object, id vclock.RequestID) bool {
+	return o.HasRequest(id) || o.Replaced(id)
 }
 
 func isOwnerMajority(r quorum.Receipt) bool { return r.Primaries > r.N/2 }

@@ -63,19 +63,22 @@ func (op *Op) view(object vclock.Object, receipt quorum.Receipt) View {
 	return v
 }
 
-// distinct returns one sibling for each different content. Of identical siblings, it keeps the one that expires last, or
-// else the latest one.
+// distinct returns one sibling for each different content. Of identical siblings, it keeps the latest one, with
+// the expiry of the one that lives longest.
 func distinct(siblings []vclock.Sibling) (kept []vclock.Sibling) {
 	for _, s := range siblings {
 		i := slices.IndexFunc(kept, func(t vclock.Sibling) bool {
 			return bytes.Equal(s.Value, t.Value) && s.ContentType == t.ContentType && slices.Equal(s.Meta, t.Meta)
 		})
-		switch {
-		case i < 0:
+		if i < 0 {
 			kept = append(kept, s)
-		case s.Expiry == kept[i].Expiry && s.Time > kept[i].Time, lastExpiry([]vclock.Sibling{s, kept[i]}) != kept[i].Expiry:
+			continue
+		}
+		expiry := lastExpiry([]vclock.Sibling{s, kept[i]})
+		if s.Time > kept[i].Time {
 			kept[i] = s
 		}
+		kept[i].Expiry = expiry
 	}
 	return kept
 }

@@ -77,16 +77,19 @@ func renameHeader(name, from, to string) (renamed string, ok bool) {
 	return to + name[len(from):], true
 }
 
-// translateRequestHeaders adds Riak's name for each header that has one. An unknown header of Cartwheel is an error, because
+// translateRequestHeaders adds Riak's name for each header that has one. An unknown header of either API is an error, because
 // a write with a misspelled context would replace values that the client has not read.
 func translateRequestHeaders(r *http.Request) *Error {
 	given := r.Header
 next:
 	for name, values := range given {
-		if !strings.HasPrefix(name, "X-Cartwheel-") || slices.Contains(sharedHeaders, name) {
+		if !strings.HasPrefix(name, "X-Cartwheel-") && !strings.HasPrefix(name, "X-Riak-") || slices.Contains(sharedHeaders, name) {
 			continue
 		}
 		for _, n := range headerNames {
+			if _, ok := renameHeader(name, n.riak, ""); ok {
+				continue next
+			}
 			if riak, ok := renameHeader(name, n.v1, n.riak); ok {
 				if len(given[riak]) > 0 {
 					return BadRequest(BadHeader, "the header "+quoteInput(name)+" is also given under its name in the Riak-compatible API")
@@ -102,7 +105,7 @@ next:
 		if meant := typo.Closest(name, append([]string{headerNames[0].v1}, sharedHeaders...)); meant != "" {
 			advice = "did you mean " + meant + "?"
 		}
-		return BadRequest(BadHeader, "the header "+quoteInput(name)+" is unknown; "+advice)
+		return BadRequest(BadHeader, "the header "+quoteInput(strings.ToLower(name))+" is unknown; "+advice)
 	}
 	return nil
 }

@@ -28,8 +28,11 @@ var (
 
 // V1Code returns the code of the error below V1Prefix.
 func (e *Error) V1Code() string {
-	if e.Status == http.StatusUnprocessableEntity {
+	switch {
+	case e.Status == http.StatusUnprocessableEntity:
 		return "request_id_reused"
+	case e.Reason == Unavailable && e.Status != http.StatusServiceUnavailable: // The same request would fail again.
+		return cmp.Or(codeOfStatus[e.Status], "refused")
 	}
 	return cmp.Or(e.Code, codeOfReason[e.Reason], codeOfStatus[e.Status], "refused")
 }
