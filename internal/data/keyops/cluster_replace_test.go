@@ -150,6 +150,7 @@ func TestReplaceAfterAPartialRead(t *testing.T) {
 			nodes := env.StartDataCentres([]string{"a", "b"})
 			nodes[0].Want(204, "PUT", v1Key+"?w=all", "older")
 			nodes[0].Want(204, "PUT", v1Key, "old", "Idempotency-Key", "a")
+			nodes[0].Want(200, "GET", v1Key+"?r=all&read_repair=before", "") // The value reaches the other zone.
 			wantV1Values(t, nodes[0], "old")
 			env.CutApart(nodes[:3], nodes[3:])
 			nodes[0].Want(204, "PUT", v1Key, "first", retry...)
