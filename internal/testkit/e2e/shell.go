@@ -38,17 +38,17 @@ func RequireTools(tb testing.TB, tools ...string) {
 // from their expected output.
 func (l *Lab) RunSession(tb testing.TB, s Session) []string {
 	tb.Helper()
-	return l.SessionRunner(tb)(s)
-}
-
-// SessionRunner starts "cartwheel dev" and returns a function that runs a session against that
-// cluster and returns the differences from the expected output. The sessions share a working
-// directory that contains only the binary and the examples.
-func (l *Lab) SessionRunner(tb testing.TB) func(Session) []string {
-	tb.Helper()
 	RequireTools(tb, "bash", "curl", "pgrep")
 	d := l.StartDev(tb)
 	d.AwaitReady(tb)
+	return l.SessionRunner(tb, d)(s)
+}
+
+// SessionRunner returns a function that runs a session against a ready
+// cluster and returns the differences from the expected output. The sessions share a working
+// directory that contains only the binary and the examples.
+func (l *Lab) SessionRunner(tb testing.TB, d *Dev) func(Session) []string {
+	tb.Helper()
 	dir := tb.TempDir()
 	for name, target := range map[string]string{"bin": filepath.Dir(l.Binary), "examples": filepath.Join(l.Root, "examples")} {
 		if err := os.Symlink(target, filepath.Join(dir, name)); err != nil {
@@ -73,7 +73,8 @@ func (d *Dev) RunSession(tb testing.TB, s Session, dir, endpoints string) []stri
 // this cluster's nodes.
 func (d *Dev) RunSessionWithPrelude(tb testing.TB, prelude string, s Session, dir, endpoints string) []string {
 	tb.Helper()
-	return d.lab.RunScript(tb, prelude, s.WithBasePort(d.Port), dir, "CARTWHEEL_ENDPOINT="+endpoints, "SESSION_PIDS="+strings.Join(d.PIDs(), " "))
+	return d.lab.RunScript(tb, prelude, s.WithBasePort(d.Port), dir, "CARTWHEEL_ENDPOINT="+endpoints,
+		"CARTWHEEL_CHAOS=http://"+Addr(d.Port+ChaosOffset), "SESSION_PIDS="+strings.Join(d.PIDs(), " "))
 }
 
 // RunScript runs the shell code in prelude and then the commands of s with bash, in the directory

@@ -14,8 +14,8 @@ import (
 // tutorial comes last, because it kills a node.
 func TestReadme(t *testing.T) {
 	t.Parallel()
-	e2e.RequireTools(t, "jq")
-	run, steps := lab.SessionRunner(t), 0
+	e2e.RequireTools(t, "bash", "curl", "jq")
+	run, steps := lab.SessionRunner(t, lab.StartChaosDev(t, 3)), 0
 	for _, document := range []string{
 		"README.md", "docs/concepts/consistency.md", "docs/concepts/vector-clocks.md", "docs/start/curl.md", "docs/start/tutorial.md",
 	} {
@@ -185,7 +185,7 @@ func parseOperations(openapi string) (operations []string) {
 }
 
 var (
-	curlTarget    = regexp.MustCompile(`curl [^\n]*?http://127\.0\.0\.1:\d+(/[^'"?\s)]*)`)
+	curlTarget    = regexp.MustCompile(`curl [^\n]*?http://127\.0\.0\.1:\d+(?:/v1)?(/[^'"?\s)]*)`)
 	curlMethod    = regexp.MustCompile(` -X ([A-Z]+)`)
 	pathParameter = regexp.MustCompile(`\\\{[a-z]+\\\}`)
 )
