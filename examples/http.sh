@@ -28,7 +28,7 @@ request() {
 		cat "$work/head" "$work/body" >&2
 		fail "$url returned $status, expected $expected"
 	fi
-	context=$(header X-Riak-Vclock)
+	context=$(header X-Cartwheel-Context)
 }
 
 # header NAME: its value in the last answer, '' without it.
@@ -38,9 +38,9 @@ header() {
 }
 
 # write URL TYPE VALUE [CONTEXT]: stores a value; with a context it replaces what was read with that,
-# without one it knows of nothing.
+# and without one it overwrites the current values.
 write() {
 	local with=()
-	[[ -z ${4:-} ]] || with=(--header "X-Riak-Vclock: $4")
+	[[ -z ${4:-} ]] || with=(--header "X-Cartwheel-Context: $4")
 	request 204 --request PUT --header "Content-Type: $2" "${with[@]+"${with[@]}"}" --data-binary "$3" "$1"
 }

@@ -10,7 +10,7 @@ set -euo pipefail
 
 source "$(dirname "${BASH_SOURCE[0]}")/../http.sh"
 
-bucket=$endpoint/types/sets/buckets/carts
+bucket=$endpoint/v1/types/sets/buckets/carts
 key=anna-$$-$RANDOM
 
 # update OPERATION applies an operation to the cart.

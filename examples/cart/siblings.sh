@@ -10,6 +10,7 @@
 set -euo pipefail
 
 source "$(dirname "${BASH_SOURCE[0]}")/../http.sh"
+command -v jq >/dev/null || fail 'jq is not in the PATH'
 
 # items FILE: a cart in one line.
 items() { paste -s -d ' ' "$1"; }
@@ -23,28 +24,19 @@ expect() {
 # read_cart: reads the cart into $work/cart, one item per line, and merges siblings: what any of
 # them holds is in the cart. The context of that read covers them all.
 read_cart() {
-	local vtag found all
-	request '200|300|404' "$cart"
-	found=$status all=$context
-	: >"$work/values"
-	case $found in
-	200) cp "$work/body" "$work/values" ;;
-	300)
-		tail -n +2 "$work/body" | grep . >"$work/vtags"
-		while read -r vtag; do
-			request 200 "$cart?vtag=$vtag"
-			cat "$work/body" >>"$work/values"
-		done <"$work/vtags"
-		;;
-	esac
-	sort -u "$work/values" >"$work/cart"
-	status=$found context=$all
+	request '200|404|409' "$cart"
+	case $status in
+	200) cat "$work/body" ;;
+	409) jq -j '.siblings[].value' "$work/body" ;;
+	esac | sort -u >"$work/cart"
 }
 
-cart=$endpoint/buckets/carts/keys/anna-$$-$RANDOM
+cart=$endpoint/v1/buckets/carts/keys/anna-$$-$RANDOM
 
-echo '1. The phone adds milk to the cart.'
-write "$cart" text/plain $'milk\n'
+echo '1. The phone adds milk to the cart. It sends the context of the 404, so that it cannot'
+echo '   overwrite a cart that another device has created meanwhile.'
+read_cart
+write "$cart" text/plain $'milk\n' "$context"
 
 echo '2. Phone and laptop both read the cart. Each device then adds an item and writes its cart'
 echo '   with the context of its read. The two writes are concurrent.'
@@ -53,9 +45,9 @@ seen=$context
 write "$cart" text/plain $'bread\nmilk\n' "$seen"
 write "$cart" text/plain $'eggs\nmilk\n' "$seen"
 
-echo '3. A read returns 300 with two siblings. The merged cart is the union of their items.'
+echo '3. A read returns 409 with two siblings. The merged cart is the union of their items.'
 read_cart
-[[ $status == 300 ]] || fail "the read returned $status"
+[[ $status == 409 ]] || fail "the read returned $status"
 expect 'merged' 'bread eggs milk'
 
 echo '4. Write the merged cart with the context of that read. The key has one value again.'
@@ -71,18 +63,20 @@ write "$cart" text/plain $'bread\neggs\n' "$seen"
 write "$cart" text/plain $'bread\neggs\nmilk\ntea\n' "$seen"
 read_cart
 expect 'merged' 'bread eggs milk tea'
-request 204 --request DELETE --header "X-Riak-Vclock: $context" "$cart"
+request 204 --request DELETE --header "X-Cartwheel-Context: $context" "$cart"
 
 echo '6. The server can also merge siblings. In a bucket with resolve=union, a read returns their union.'
-bucket=$endpoint/buckets/carts-united
-request 204 --request PUT --header 'Content-Type: application/json' --data '{"props":{"resolve":"union"}}' "$bucket/props"
+bucket=$endpoint/v1/buckets/carts-united
+request 204 --request PUT --header 'Content-Type: application/json' --data '{"resolve":"union"}' "$bucket/props"
 cart=$bucket/keys/anna-$$-$RANDOM
-write "$cart" application/json '["bread","milk"]'
-write "$cart" application/json '["eggs","milk"]'
+request 404 "$cart"
+seen=$context
+write "$cart" application/json '["bread","milk"]' "$seen"
+write "$cart" application/json '["eggs","milk"]' "$seen"
 request 200 "$cart"
 printf '   %s   (%s)\n' "$(cat "$work/body")" "$(header X-Cartwheel-Receipt)"
 [[ $(cat "$work/body") == '["bread","eggs","milk"]' ]] || fail 'the cart is not the union of both'
-request 204 --request DELETE --header "X-Riak-Vclock: $context" "$cart"
+request 204 --request DELETE --header "X-Cartwheel-Context: $context" "$cart"
 request 404 "$cart"
 
 echo 'Both carts were emptied.'

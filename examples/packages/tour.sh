@@ -10,6 +10,7 @@
 set -euo pipefail
 
 source "$(dirname "${BASH_SOURCE[0]}")/../http.sh"
+command -v jq >/dev/null || fail 'jq is not in the PATH'
 package=${1:-bash}
 
 # Key and bucket are parts of a path: what is special there is percent-encoded.
@@ -23,7 +24,7 @@ encode() {
 		esac
 	done
 }
-url=$endpoint/buckets/packages/keys/$(encode "$package")
+url=$endpoint/v1/buckets/packages/keys/$(encode "$package")
 
 # ask EXPECTED CURL-ARGUMENTS...: sends one request and shows what came of it.
 ask() {
@@ -31,10 +32,9 @@ ask() {
 	printf '   %s   %s\n' "$status" "$(header X-Cartwheel-Receipt)"
 }
 
-# put FILE [CONTEXT]: writes a file as the package's value; with a context it
-# replaces what was read with that context, without one it knows of nothing.
+# put FILE CONTEXT: writes a file as the package's value, which replaces the values that were read with the context.
 put() {
-	write "$url" text/plain "@$1" "${2:-}"
+	write "$url" text/plain "@$1" "$2"
 	printf '   %s   %s\n' "$status" "$(header X-Cartwheel-Receipt)"
 }
 
@@ -46,7 +46,7 @@ expect() {
 echo "1. Read $package. The response includes a context, which identifies the version that was read."
 ask 200 "$url"
 cp "$work/body" "$work/original"
-[[ -n $context ]] || fail 'the response has no X-Riak-Vclock'
+[[ -n $context ]] || fail 'the response has no X-Cartwheel-Context'
 head -n 2 "$work/original" | sed 's/^/   | /'
 printf '   context %s\n' "$context"
 
@@ -63,30 +63,13 @@ seen=$context
 put "$work/anna" "$seen"
 put "$work/bert" "$seen"
 
-echo '4. The writes are concurrent, so both are kept. A read returns 300 and lists two siblings.'
-ask 300 "$url"
-[[ $(head -n 1 "$work/body") == Siblings: ]] || fail "expected a list of siblings, got: $(head -c 300 "$work/body")"
-tail -n +2 "$work/body" | grep . >"$work/vtags" || fail 'the list of siblings is empty'
-[[ $(wc -l <"$work/vtags") -eq 2 ]] || fail "expected two siblings, got $(wc -l <"$work/vtags")"
-sed 's/^/   | /' "$work/vtags"
+echo '4. The writes are concurrent, so both are kept. A read returns 409 with both siblings.'
+ask 409 "$url"
+notes=$(jq -r '.siblings[].value' "$work/body" | sed -n '/^Note: /p' | sort)
+[[ $notes == $'Note: from Anna\nNote: from Bert' ]] || fail "expected the notes of Anna and Bert, got: $notes"
+sed 's/^/   | /' <<<"$notes"
 
-echo '5. Read one sibling by its vtag.'
-ask 200 "$url?vtag=$(encode "$(head -n 1 "$work/vtags")")"
-cmp -s "$work/body" "$work/anna" || expect "$work/bert"
-tail -n 1 "$work/body" | sed 's/^/   | /'
-
-echo '6. Read both siblings as multipart/mixed. The context of this response covers both.'
-ask 300 --header 'Accept: multipart/mixed' "$url"
-[[ $(header Content-Type) == multipart/mixed* ]] || fail "the Content-Type is $(header Content-Type)"
-for note in 'Note: from Anna' 'Note: from Bert'; do
-	[[ $(grep -c "^$note" "$work/body") -eq 1 ]] || fail "the parts do not have \"$note\" exactly once"
-done
-if grep -q '^Note: seen on the tour' "$work/body"; then
-	fail 'the value that both writes should have replaced still exists'
-fi
-grep '^Note: ' "$work/body" | tr -d '\r' | sed 's/^/   | /'
-
-echo '7. Resolve the conflict: write the original value with that context, which replaces both siblings.'
+echo '5. Resolve the conflict: write the original value with the context of that read, which covers both siblings.'
 put "$work/original" "$context"
 ask 200 "$url"
 expect "$work/original"

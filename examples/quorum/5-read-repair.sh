@@ -18,7 +18,7 @@ step "3. Cut all links of $c except the one to $b. Neither $a nor a node with a 
 cut_links "$c" "$a" $others
 
 step "4. Write \"new\" through $a with W=2. $c misses the write."
-call 204 -X PUT "$(url "$a")$path?w=2&pw=2" -H 'Content-Type: text/plain' -H "X-Riak-Vclock: $seen" -d new
+call 204 -X PUT "$(url "$a")$path?w=2&pw=2" -H 'Content-Type: text/plain' -H "X-Cartwheel-Context: $seen" -d new
 show_replicas "$b"
 expect '[.owners[].digest] | .[0] == .[1] and .[1] != .[2] and .[2] != null'
 before=$(repairs)

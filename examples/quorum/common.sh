@@ -67,11 +67,11 @@ await() {
 	done
 }
 
-# url NODE: prints the base URL of a node.
+# url NODE: prints the base URL of a node's API.
 url() {
 	local entry
 	for entry in $addresses; do
-		[[ ${entry%%=*} != "$1" ]] || echo "http://${entry#*=}"
+		[[ ${entry%%=*} != "$1" ]] || echo "http://${entry#*=}/v1"
 	done
 }
 
@@ -132,7 +132,7 @@ call() {
 		printf '     '
 		jq -c '{status, value, siblings: [.siblings[]?.value]} | del(.[] | select(. == null or . == []))' "$work/body"
 	elif [[ -s $work/body ]]; then
-		note "  $(head -n 1 "$work/body")"
+		note "  $(jq -r .error "$work/body")"
 	fi
 }
 
@@ -141,7 +141,7 @@ expect() {
 	jq --exit-status "$1" "$work/body" >/dev/null || fail "expected $1, but the response is $(cat "$work/body")"
 }
 
-# /cluster/explain shows each owner's replica without repairing it, which a read could do.
+# /v1/cluster/explain shows each owner's replica without repairing it, which a read could do.
 explain_url() { echo "$(url "$1")/cluster/explain?bucket=$bucket&key=$key"; }
 
 # show_replicas NODE: prints the versions that each owner stores, as this node sees them.
@@ -164,7 +164,13 @@ store_everywhere() {
 }
 
 # owners_respond: succeeds if a, b and c each get a response from all owners.
-owners_respond() { ask_nodes "$path?r=all&pr=all&timeout=2000&format=json" "$a" "$b" "$c"; }
+owners_respond() {
+	local node code
+	for node in "$a" "$b" "$c"; do
+		code=$(fetch --output /dev/null --write-out '%{http_code}' "$(url "$node")$path?r=all&pr=all&timeout=2000&format=json") ||
+			[[ $code == 404 ]] || return 1
+	done
+}
 
 clean_up() {
 	local code=$?

@@ -23,15 +23,15 @@ json='Content-Type: application/json'
 
 echo '1. Configure the bucket, so that reads merge the fields of concurrent writes, and so that'
 echo '   a session expires 30 minutes after its last write.'
-request 204 --request PUT --header "$json" --data '{"props":{"resolve":"json_merge","ttl":"30m"}}' "$endpoint/buckets/sessions/props"
+request 204 --request PUT --header "$json" --data '{"resolve":"json_merge","ttl":"30m"}' "$endpoint/v1/buckets/sessions/props"
 
 echo '2. Log in. The server generates a key of 130 random bits, which serves as the session id.'
 echo '   If the response is lost, a retry with the same Idempotency-Key does not create a'
 echo '   second session.'
 login=(--request POST --header "$json" --header "Idempotency-Key: login-$$-$RANDOM" --data '{"user":"anna"}')
-request 201 "${login[@]}" "$endpoint/buckets/sessions/keys"
+request 201 "${login[@]}" "$endpoint/v1/buckets/sessions/keys"
 path=$(header Location)
-request 201 "${login[@]}" "$there/buckets/sessions/keys"
+request 201 "${login[@]}" "$there/v1/buckets/sessions/keys"
 [[ -n $path && $(header Location) == "$path" ]] || fail "the retry created $(header Location), but the first attempt created $path"
 printf '   %s\n' "$path"
 
@@ -61,7 +61,7 @@ request 200 "$endpoint$path?resolve=siblings"
 expect '{"page":8,"theme":"dark","user":"anna"}'
 
 echo '7. Log out. The delete sends the context of the last read, so it removes all earlier writes.'
-request 204 --request DELETE --header "X-Riak-Vclock: $context" "$endpoint$path"
+request 204 --request DELETE --header "X-Cartwheel-Context: $context" "$endpoint$path"
 request 404 "$there$path"
 
 echo 'Logged out.'

@@ -19,7 +19,7 @@ var exampleDirs = []string{"cart", "checkout", "counter", "mirror", "sessions", 
 // cluster. Each example must delete its keys afterwards.
 func TestExamples(t *testing.T) {
 	t.Parallel()
-	e2e.RequireTools(t, "bash", "curl", "pgrep", "awk", "go")
+	e2e.RequireTools(t, "bash", "curl", "jq", "pgrep", "awk", "go")
 	checkExampleDirs(t)
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
@@ -55,7 +55,7 @@ func TestExamples(t *testing.T) {
 
 // TestPackagesExample loads a small package index and runs the example's tour.
 func TestPackagesExample(t *testing.T) {
-	e2e.RequireTools(t, "bash", "curl", "pgrep", "awk", "python3")
+	e2e.RequireTools(t, "bash", "curl", "jq", "pgrep", "awk", "python3")
 	t.Parallel()
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
@@ -95,7 +95,7 @@ func checkExampleDirs(t *testing.T) {
 // The examples must fail with a helpful message if the cluster loses concurrent updates, or if no
 // cluster is running.
 func TestExamplesReportFailures(t *testing.T) {
-	e2e.RequireTools(t, "bash", "curl", "pgrep", "awk", "go")
+	e2e.RequireTools(t, "bash", "curl", "jq", "pgrep", "awk", "go")
 	t.Parallel()
 	d := lab.StartDev(t, "--default-allow-mult=false")
 	d.AwaitReady(t)
