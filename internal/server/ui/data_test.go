@@ -144,7 +144,7 @@ func TestWriteOptions(t *testing.T) {
 		press(t, b, "Write")
 		press(t, b, "Replace")
 		writes++
-		expectText(b, ".editor .command", fmt.Sprint("X-Riak-Vclock: c", writes))
+		expectText(b, ".editor .command", "/v1/buckets/", fmt.Sprint("X-Cartwheel-Context: c", writes))
 		n.withLock(func() {
 			if v := n.values[path]; v.query != wantQuery || v.header.Get("X-Cartwheel-Expires") != wantExpires {
 				t.Errorf("write %d has the query %q and the headers %v", writes, v.query, v.header)
@@ -162,6 +162,10 @@ func TestWriteOptions(t *testing.T) {
 	enter(b, ".editor [name=dw]", "all")
 	expectText(b, ".editor .command", "?w=1&dw=all", "X-Cartwheel-Expires: +1h30m")
 	expectWrite("w=1&dw=all", "+1h30m")
+
+	// Below /v1, a write without the context would overwrite the value instead of adding a sibling.
+	browser.Eval[bool](b, `[...document.querySelectorAll(".editor .check input")].at(-1).click() || true`)
+	expectText(b, ".editor .command", s.URL+path)
 }
 
 // A page of buckets continues from one type to the next, and names each type that cannot be listed.

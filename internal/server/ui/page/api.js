@@ -40,11 +40,26 @@ export const dataLink = (type, ...names) =>
 /** @type {(text: string) => boolean} Whether text is short, and has no control characters that a terminal would act on. */
 const isSafeToPaste = (text) => text.length < 4096 && !/[\0-\x08\x0b-\x1f\x7f-\x9f]/.test(text);
 
+/** @typedef {{headers?: object, body?: any, address?: string, flags?: string}} CurlOptions */
+
 /**
- * Returns the curl command for a request. address is the host:port of a particular node, and flags replaces the default -s or -si.
- * @type {(method: string, path: string, options?: {headers?: object, body?: any, address?: string, flags?: string}) => string}
+ * Returns the curl command for one of the console's requests, translated to the API below /v1. The console itself uses the
+ * paths without the prefix, which older nodes also serve.
+ * @type {(method: string, path: string, options?: CurlOptions) => string}
  */
-export function curlCommand(method, path, { headers = {}, body, address, flags = "" } = {}) {
+export function curlCommand(method, path, { headers = {}, ...options } = {}) {
+  const rename = (name) => name.replace(/^x-riak-vclock$/i, "X-Cartwheel-Context").replace(/^x-riak-/i, "X-Cartwheel-");
+  const renamed = Object.entries(headers).filter(([name]) => name !== "Accept").map(([name, value]) => [rename(name), value]);
+  const target = path.replace(/\?(keys|buckets)=true(&|$)/, (_match, _kind, more) => more && "?");
+  return literalCurlCommand(method, `/v1${target}`, { ...options, headers: Object.fromEntries(renamed) });
+}
+
+/**
+ * Returns the curl command for exactly this request. address is the host:port of a particular node, and flags replaces the
+ * default -s or -si.
+ * @type {(method: string, path: string, options?: CurlOptions) => string}
+ */
+export function literalCurlCommand(method, path, { headers = {}, body, address, flags = "" } = {}) {
   const words = ["curl", flags || (method === "GET" ? "-s" : "-si")];
   if (method !== "GET") words.push("-X", method);
   const base = address ? `${session.token ? "https:" : location.protocol}//${address}` : location.origin;

@@ -1,6 +1,6 @@
 // The form that writes or deletes a key. Unsaved changes survive navigation and failed requests.
 
-import { curlCommand, decodeUTF8, describeFailure, describeReceipt, isLinearizable, sendRequest } from "./api.js";
+import { curlCommand, decodeUTF8, describeFailure, describeReceipt, isLinearizable, literalCurlCommand, sendRequest } from "./api.js";
 import { recordWrite } from "./causality.js";
 import { confirmAction } from "./confirm.js";
 import { commandBox, h, memo } from "./dom.js";
@@ -123,6 +123,16 @@ function buildRequest(object, method) {
   return { url, headers, body: draft.notEditable ? draft.file || new Blob() : draft.text };
 }
 
+/** @type {(object: OpenObject) => boolean} Whether the user has chosen a write that keeps the current values. */
+const addsSibling = ({ draft, read }) => draft.blind && !read.receipt?.lossy && !isLinearizable(read);
+
+/**
+ * A write that adds a sibling keeps its Riak-compatible path, because the same request would overwrite the values below /v1.
+ * @type {(object: OpenObject, method: string, url: string, options: import("./api.js").CurlOptions) => string}
+ */
+const commandFor = (object, method, url, options) =>
+  (method === "PUT" && addsSibling(object) ? literalCurlCommand : curlCommand)(method, url, options);
+
 /** @typedef {Omit<import("./confirm.js").Question, "place">} Question */
 
 /** @type {Question} */
@@ -139,7 +149,7 @@ function writeQuestion(object) {
   const { draft, read } = object, { values } = read;
   const expiry = describeExpiryChange(draft.ttl, !draft.keepExpiry);
   if (!values.length) return { title: "Create this key?", details: [expiry], label: "Create" };
-  if (draft.blind && !read.receipt?.lossy && !isLinearizable(read)) {
+  if (addsSibling(object)) {
     return { title: "Add a sibling?", details: ["The write has no context, so the key also keeps its current values.", expiry], label: "Add sibling" };
   }
   const hasNewValue = values.some((value) => !draft.seenTags.includes(value.tag));
@@ -162,7 +172,7 @@ function writeQuestion(object) {
 async function submit(object, method) {
   const { path, explanation: before, draft: { blind, text: submitted } } = object, { url, headers, body } = buildRequest(object, method);
   const question = method === "DELETE" ? DELETE_QUESTION : writeQuestion(object);
-  if (!await confirmAction({ ...question, place: object.place, command: curlCommand(method, url, { headers, body }) })) return;
+  if (!await confirmAction({ ...question, place: object.place, command: commandFor(object, method, url, { headers, body }) })) return;
   const response = await sendRequest(method, url, { headers, body }), ok = response.status === 204;
   if (ok) {
     if (method === "PUT" && unsaved.get(path)?.text === submitted) unsaved.delete(path); // otherwise the user has typed more in the meantime
@@ -260,7 +270,7 @@ export function editorPanel(object) {
     !validTTL && h("p", { class: "error" }, TTL_ADVICE),
     expiry && checkbox(draft.keepExpiry, (keepExpiry) => editDraft(object, { keepExpiry }), "Keep the current expiry time",
       draft.keepExpiry ? `The new value expires on ${new Date(expiry).toLocaleString("en-GB")}.` : "The new value expires only if the bucket has a TTL."),
-    headers.has("X-Riak-Vclock") && checkbox(!draft.blind, (checked) => { draft.blind = !checked; }, "Send the context (X-Riak-Vclock)", contextHelp),
+    headers.has("X-Riak-Vclock") && checkbox(!draft.blind, (checked) => { draft.blind = !checked; }, "Send the context", contextHelp),
     actionButtons(object, validTTL && !(draft.notEditable && !draft.file)),
-    commandBox(curlCommand("PUT", url, request)));
+    commandBox(commandFor(object, "PUT", url, request)));
 }

@@ -1,6 +1,6 @@
 // The Lab view, which has a tutorial on quorums and the controls for fault injection. It needs "cartwheel dev --chaos".
 
-import { curlCommand, decodeUTF8, describeReceipt, errorMessage, keyPath, parseValues, sendRequest } from "./api.js";
+import { curlCommand, decodeUTF8, describeReceipt, errorMessage, keyPath, literalCurlCommand, parseValues, sendRequest } from "./api.js";
 import { commandBox, h, svg } from "./dom.js";
 import { formatList } from "./format.js";
 import { formatDelay, latencyControls } from "./latency.js";
@@ -29,7 +29,7 @@ async function refreshKey() {
 // Fault injection.
 
 /** @type {(operation: string, body: object) => string} */
-const chaosCurl = (operation, body) => curlCommand("POST", `/chaos/${operation}`, { flags: "-s", body: JSON.stringify(body) });
+const chaosCurl = (operation, body) => literalCurlCommand("POST", `/chaos/${operation}`, { flags: "-s", body: JSON.stringify(body) });
 
 /** @type {(operation: string, body?: object) => Promise<import("./api.js").ApiResponse>} Sends POST /chaos/OPERATION, and then polls. */
 async function runChaosOperation(operation, body = {}) {
@@ -159,7 +159,7 @@ const STEPS = [
     button: ({ owners }) => `Start ${owners[2]}`,
     run: async ({ owners }) => [{ ...chaosResult(await runChaosOperation("start", { node: owners[2] }), `${owners[2]} has been started.`), curl: chaosCurl("start", { node: owners[2] }) }] },
   { title: "Write concurrently",
-    text: ({ owners }) => `Two clients have read “black”. One client writes “mint” through ${owners[0]}, and the other writes “chai” through ${owners[1]}. The writes are concurrent, so Cartwheel keeps both values as siblings.`,
+    text: ({ owners }) => `Two clients have read “black”. One client writes “mint” through ${owners[0]}, and the other writes “chai” through ${owners[1]}. The writes are concurrent, so Cartwheel keeps both values as siblings. A read reports them with the status 300 here, and with 409 below /v1.`,
     button: "Write both",
     run: async ({ owners }) => {
       const context = await readContext(owners[0]);

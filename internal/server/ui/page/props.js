@@ -89,7 +89,7 @@ async function loadProps(path) {
 async function changeProps({ type, bucket }, method, body) {
   const path = propsPath(type, bucket);
   panel.busy = true;
-  panel.lastCommand = curlCommand(method, path, { headers: body ? { "Content-Type": "application/json" } : {}, body });
+  panel.lastCommand = curlCommand(method, path, { headers: body ? { "Content-Type": "application/json" } : {}, body: body && JSON.stringify(JSON.parse(body).props) });
   scheduleRender();
   const response = await sendRequest(method, path, { headers: { "Content-Type": "application/json" }, body });
   panel.busy = false;

@@ -112,7 +112,7 @@ function predictRead({ read: { ok, perhaps, got, want, may_miss: mayMiss }, owne
   const missed = live.filter((version) => mayMiss?.includes(version.vtag)), values = live.filter((version) => !version.deleted);
   if (missed.length) return { level: "warn", title: `The read might miss ${letters(missed)}.`, text: "The write has not reached enough replicas yet for this R." };
   const result = !values.length ? "find no value (404)" : values.length === 1 ? `return ${letters(values)} (200)`
-    : joinsSiblings ? `merge ${letters(values)} into one value (200)` : `return the siblings ${letters(values)} (300)`;
+    : joinsSiblings ? `merge ${letters(values)} into one value (200)` : `return the siblings ${letters(values)}`;
   const digests = new Set(owners.filter((owner) => owner.alive && !owner.error).map((owner) => owner.digest));
   return {
     level: "good", title: `The read would ${result}.`,
@@ -174,6 +174,7 @@ export function replicasPanel(explanation, { mode, r, w, strict }, { path, dataT
     h("p", { class: "soft" }, r + w > n ? `R + W > N, so a read sees the latest acknowledged write${strict ? "" : ", unless fallback nodes were part of a quorum"}.`
       : "R + W ≤ N, so a read may miss the latest write."),
     mode === "read" && h("div", { class: "actions" }, h("button", { type: "button", onclick: () => read(query) }, `Read with R = ${r}`)),
+    mode !== "read" && !dataType && h("p", { class: "soft" }, "This command overwrites the value and its metadata."),
     mode === "read" ? commandBox(curlCommand("GET", (dataType?.path ?? path) + query, { flags: "-si" }))
       : !dataType && commandBox(curlCommand("PUT", path + query, { headers: { "Content-Type": draft?.type || "text/plain" }, body: draft?.text ?? "" })));
 }
