@@ -155,7 +155,7 @@ func TestReplaceAfterAPartialRead(t *testing.T) {
 			env.CutApart(nodes[:3], nodes[3:])
 			nodes[0].Want(204, "PUT", v1Key, "first", retry...)
 			nodes[3].Want(204, "PUT", v1Key, "later")
-			nodes[3].Want(204, "PUT", v1Key, "first", retry[:2]...)
+			nodes[3].Want(204, "PUT", v1Key, "first", nodetest.WithHeaders(nodetest.AsText, retry[:2]...)...)
 			env.Net.HealAll()
 			env.AwaitUp(nodes...)
 			wantV1Values(t, nodes[0], "first", "later")
