@@ -143,7 +143,12 @@ func TestV1AcceptsTheFirstGuess(t *testing.T) {
 	wantParts(t, Do(a, "GET", "/v1/buckets/b/keys?limit=1", ""), 200, `["a+b"],"continuation"`)
 
 	WantResponse(t, Do(a, "PUT", "/v1/buckets/new/props", `{"n":2,"R":1,"W":2}`), 204, "")
-	WantResponse(t, Do(a, "PUT", "/v1/buckets/new/props", ReadText(t, Do(a, "GET", "/v1/buckets/new/props", ""))), 204, "")
+	for _, prefix := range []string{"/v1", ""} {
+		shown := ReadText(t, Do(a, "GET", prefix+"/buckets/new/props", ""))
+		if WantResponse(t, Do(a, "PUT", "/v1/buckets/new/props", shown), 204, ""); strings.Contains(shown, "riak") != (prefix == "") {
+			t.Errorf("the properties below %q are %s", prefix, shown)
+		}
+	}
 	wantParts(t, Do(a, "GET", "/buckets/new/props", ""), 200, `"n_val":2`, `"r":1`, `"w":2`)
 
 	const lines = `{"op":"put","key":"k","json":{"a":1}}` + "\n" + `{"op":"get","key":"k"}` + "\n" + `{"op":"put","key":"k","value":{}}`

@@ -41,9 +41,15 @@ func (g *Group) getProps(c *web.Context, r *http.Request) *web.Error {
 	if e != nil {
 		return e
 	}
-	c.JSON(http.StatusOK, map[string]map[string]json.RawMessage{
-		"props": g.cfg.Properties.Set().WithAutomaticType(key.Type).JSON(key.Type, key.Bucket)})
+	sendProps(c, g.cfg.Properties.Set().WithAutomaticType(key.Type).JSON(key.Type, key.Bucket))
 	return nil
+}
+
+func sendProps(c *web.Context, shown map[string]json.RawMessage) {
+	if c.V1 {
+		props.RemoveRiakOnly(shown)
+	}
+	c.JSON(http.StatusOK, map[string]any{"props": shown})
 }
 
 // bucketFromPath returns the type and bucket in the path, and checks that the type exists.

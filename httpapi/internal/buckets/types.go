@@ -2,7 +2,6 @@ package buckets
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"net/http"
 
@@ -28,8 +27,7 @@ func (g *Group) getTypeProps(c *web.Context, r *http.Request) *web.Error {
 	if e := g.router.CheckTypeCreated(key); e != nil {
 		return e
 	}
-	c.JSON(http.StatusOK, map[string]map[string]json.RawMessage{
-		"props": g.cfg.Properties.Set().TypeJSON(key.Type)})
+	sendProps(c, g.cfg.Properties.Set().TypeJSON(key.Type))
 	return nil
 }
 

@@ -61,6 +61,11 @@ func StrictBody(body []byte, current map[string]json.RawMessage) ([]byte, error)
 	return mustMarshal(map[string]any{"props": converted}), nil
 }
 
+// RemoveRiakOnly removes the properties from shown that exist only because Riak's clients expect them.
+func RemoveRiakOnly(shown map[string]json.RawMessage) {
+	maps.DeleteFunc(shown, func(name string, _ json.RawMessage) bool { return schema[name].flags == noEffect && !hasEffect(name) })
+}
+
 // hasEffect reports whether a client changes anything by setting the named property.
 func hasEffect(name string) bool {
 	def, known := schema[name]
