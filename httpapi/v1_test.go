@@ -85,6 +85,9 @@ func TestV1MistakesFailAndWriteNothing(t *testing.T) {
 		{"POST " + v1Key, "", "X-Cartwheel-If-Not-Modified", "invalid_header", "only a PUT"},
 		{"DELETE " + v1Key, "", "X-Cartwheel-Expires", "invalid_header", "ttl=60"},
 		{"POST /v1/buckets/b/batch", "", "X-Cartwheel-Meta-A", "invalid_header", "in each line"},
+		{"PUT " + v1Key, "", "X-Meta-Owner", "invalid_header", "X-Cartwheel-Meta-NAME"},
+		{"GET " + v1Key + "?watch=true", "", "", "invalid_parameter", "/v1/buckets/BUCKET/changes"},
+		{"GET /v1/buckets/b/keys?city=Oslo", "", "", "invalid_parameter", "/v1/buckets/BUCKET/index"},
 		{"GET " + v1Key + "?W=2", "", "", "invalid_parameter", "did you mean r?"},
 		{"DELETE " + v1Key + "?rw=1&w=2", "", "", "invalid_parameter", "no effect"},
 		{"POST /v1/buckets/b/keys?r=2", "", "", "invalid_parameter", "the write quorum is w"},
@@ -110,6 +113,9 @@ func TestV1MistakesFailAndWriteNothing(t *testing.T) {
 		}
 		wantParts(t, Do(a, method, target, test.body, headers...), 400, `"code":"`+test.code+`"`, test.advice)
 	}
+	wantParts(t, Do(a, "POST", v1Key, "", "Content-Type", "multipart/form-data; boundary=x"), 400, "curl -T")
+	wantParts(t, Do(a, "POST", v1Key+"/incr", ""), 404, "/v1/buckets/BUCKET/counters/KEY", "/v1/types/sets")
+	wantParts(t, Do(a, "PATCH", v1Key, ""), 501, "PUT the changed value")
 	if after := ReadText(t, Do(a, "GET", "/buckets/b/props", "")); len(c.Puts) > 0 || after != before {
 		t.Errorf("there were %d writes, and the properties are %s", len(c.Puts), after)
 	}

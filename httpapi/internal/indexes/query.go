@@ -123,7 +123,8 @@ func queryError(field string, err error) *web.Error {
 		return web.TryLater(web.Unavailable, incomplete.Error()+"\n")
 	}
 	if unknown, ok := errors.AsType[index.UnknownError](err); ok {
-		return unknownIndexError(string(unknown))
+		return unknownIndexError(fmt.Sprintf(`%s To index a field of JSON values, PUT {"indexes":{%.140q:"/name/of/field"}} to `+
+			"/buckets/BUCKET/props, together with the existing indexes.", unknown, field))
 	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):

@@ -9,6 +9,7 @@ import (
 
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
+	"cartwheel/vclock"
 )
 
 // responseOfCode has the status of each error of package keyops, and its reason for the metrics.
@@ -55,6 +56,9 @@ func (q *Request) explain(err error) (e *web.Error) {
 		err = q.withWriteHint(err)
 	}
 	e, result.Receipt = q.group.router.CoordinatorError(labelOfAction[q.Action], err, result.Receipt, result.Submitted && q.Options.Timeout > 0)
+	if q.v1 && q.Action == keyops.Update && q.RequestID == (vclock.RequestID{}) && strings.Contains(e.Text, "may still become visible") {
+		e.Text = strings.Replace(e.Text, "\n", "\nA retry may count twice; to prevent that, send the same Idempotency-Key from the first attempt on.\n", 1)
+	}
 	return e
 }
 

@@ -5,6 +5,7 @@ import (
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
 	"net/http"
+	"strings"
 )
 
 // ttlParam is the parameter that writes and updates have only below web.V1Prefix.
@@ -41,6 +42,8 @@ func (q *Request) rejectIgnoredHeaders() *web.Error {
 	switch h := q.header; {
 	case len(h["X-Riak-If-Not-Modified"]) > 0 && q.r.Method != http.MethodPut && q.Kind == keyops.OrdinaryType:
 		return web.BadRequest(web.BadHeader, "only a PUT can have X-Cartwheel-If-Not-Modified; use If-Match with the ETag of a read")
+	case strings.HasPrefix(web.HeaderValue(h, "Content-Type"), "multipart/form-data"):
+		return web.BadRequest(web.BadHeader, "a form would be stored with its wrapping; send the file itself as the body, as curl -T FILE does")
 	case len(h["If-Unmodified-Since"]) > 0 && !isDate:
 		return web.BadRequest(web.BadHeader, "If-Unmodified-Since must be a date in the form of the header Last-Modified")
 	case len(h[web.ExpiresHeader]) > 0 && q.Action == keyops.Delete:

@@ -172,6 +172,14 @@ func TestReplaceAfterAPartialRead(t *testing.T) {
 	}
 }
 
+func TestV1WarnsThatARetryMayCountTwice(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[2].Stop()
+		nodetest.WantContains(t, nodes[0].Want(503, "POST", "/v1/buckets/b/counters/c?w=3", "1"), "may count twice")
+	})
+}
+
 func TestV1IndexesAndFeeds(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		m := env.StartCluster(1)[0]

@@ -9,12 +9,20 @@ import (
 func (c *Context) serveNotFound(r *http.Request) {
 	status, text := explainNotFound(r.URL.EscapedPath())
 	if c.V1 && text == noSuchResource {
-		text += "; values are at /buckets/BUCKET/keys/KEY, and /openapi.yaml describes all routes"
+		text += "; values are at /buckets/BUCKET/keys/KEY"
+	}
+	if c.V1 && strings.Contains(text, "/keys/KEY") {
+		text += "\n" + otherRoutes
 	}
 	c.sendErrorAs(false, &Error{Status: status, Code: "unknown_route", Text: text})
 }
 
-const noSuchResource = "there is no such resource"
+const (
+	noSuchResource = "there is no such resource"
+	otherRoutes    = `To count, POST a number to /buckets/BUCKET/counters/KEY. For a set, POST {"add":"x"} to ` +
+		"/types/sets/buckets/BUCKET/datatypes/KEY. A bucket also has .../props, .../batch, .../index and .../changes. " +
+		"All routes are in /openapi.yaml."
+)
 
 // methodAdvice returns what a client probably wants who sends the wrong method to this path template, or "".
 func methodAdvice(path string) string {

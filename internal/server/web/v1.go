@@ -83,6 +83,9 @@ func translateRequestHeaders(r *http.Request) *Error {
 	given := r.Header
 next:
 	for name, values := range given {
+		if strings.HasPrefix(name, "X-Meta-") || strings.HasPrefix(name, "X-Amz-Meta-") {
+			return BadRequest(BadHeader, "the header "+quoteInput(name)+" would not be stored; did you mean X-Cartwheel-Meta-NAME?")
+		}
 		if !strings.HasPrefix(name, "X-Cartwheel-") && !strings.HasPrefix(name, "X-Riak-") || slices.Contains(sharedHeaders, name) {
 			continue
 		}

@@ -44,6 +44,8 @@ var plainWords = []struct {
 }{
 	{regexp.MustCompile(`^(` + riakQuorumLine + `|Bucket datatype 'undefined'|Can not use term regular|Error:).*\n`), ""},
 	{regexp.MustCompile(`^bucket (type )?PUT must be .*\n.*\n`), `the body must be a JSON object such as {"n":3,"w":2}: `},
+	{regexp.MustCompile(`^the HTTP method PATCH .*`), "$0; GET the value, and PUT the changed value with the header X-Cartwheel-Context of that read"},
+	{regexp.MustCompile(`^D?W-value unsatisfied: (\d+)/\d+`), "the write quorum was not reached, because only $1 of the replicas replied"},
 	{regexp.MustCompile(`^(\w+)-value unsatisfied: (\d+)/(\d+)`), "the quorum $1=$3 was not reached, because only $2 of the replicas replied"},
 	{regexp.MustCompile(`^Invalid query: \{unknown_field_type,(.*)\}`), "the field $1 has no valid suffix"},
 	{regexp.MustCompile(`^Invalid query: \{field_parsing_failed,\{(".*?"),(.*)\}\}`), "$2 is not a valid term of the field $1"},

@@ -94,6 +94,8 @@ func (r *QueryRules) unusedProblem(name string, known knownParams) string {
 	switch meant := r.guessParam(name); {
 	case name == "ttl" || strings.HasPrefix(name, "expir"):
 		return sentence + `; to make a value expire, write it with ?ttl=60, or with "expires":"+60s" in a line of a batch.`
+	case name == "watch" || name == "wait":
+		return sentence + "; to watch a bucket, follow /buckets/BUCKET/changes."
 	case meant != "":
 		return sentence + "; did you mean " + meant + "?"
 	case parameterAdvice(name) != "":
@@ -103,5 +105,9 @@ func (r *QueryRules) unusedProblem(name string, known knownParams) string {
 	case len(r.Names) == 0:
 		return sentence + ", which has no parameters."
 	}
-	return sentence + "; its parameters are " + strings.Join(r.Names, ", ") + "."
+	sentence += "; its parameters are " + strings.Join(r.Names, ", ") + "."
+	if slices.Contains(r.Names, "keys") {
+		sentence += " To find keys by a field, query /buckets/BUCKET/index/FIELD_bin/VALUE."
+	}
+	return sentence
 }
