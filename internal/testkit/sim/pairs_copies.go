@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/ring"
 )
 
 // This file keeps copies of the documents through the change feed, and compares them and the index with reads.
@@ -88,7 +89,7 @@ func (p *pairs) catchUp(f *feedCopy) (map[string][]int, error) {
 // checkConverged waits for convergence. Every feature must then work, and the index and the feed must agree with
 // reads, also for a client that has been disconnected since an earlier scenario. It returns false if the test has failed.
 func (p *pairs) checkConverged() bool {
-	if _, ok := p.operator.waitForConvergence(); !ok {
+	if _, ok := p.operator.waitForConvergence(); !ok || !p.retry("equal replicas of the documents", p.compareReplicas) {
 		return false
 	}
 	p.compareWithReads(featureIndexes, "the index", p.query)
@@ -108,6 +109,26 @@ func (p *pairs) checkConverged() bool {
 	defer cancel()
 	p.retry("the lock to be free", func() error { return p.holdLock(ctx, p.admin, 0) })
 	return !p.t.Failed()
+}
+
+// compareReplicas returns an error unless all owners of each document have the same values. It triggers no read repair.
+// A write with w=1 that only a fallback node has stored reaches one owner, and the others get it with the next periodic
+// repair. Until then, no node knows of a pending repair, and two quorums may disagree.
+func (p *pairs) compareReplicas() error {
+	c := p.operator.c
+	n, _ := c.runningNode(c.activeMachines()[0])
+	for _, key := range p.documentKeys() {
+		replicas, err := n.Coordinator().Explain(p.t.Context(), ring.Key{Type: ring.DefaultType, Bucket: key.Bucket, Key: key.Key}, c.plan.nval)
+		if err != nil {
+			return err
+		}
+		for _, r := range replicas {
+			if r.Err != nil || !slices.Equal(valuesOf(r.Object), valuesOf(replicas[0].Object)) {
+				return fmt.Errorf("the replicas of %s differ or are unreadable (error: %v)", key.Key, r.Err)
+			}
+		}
+	}
+	return nil
 }
 
 // compareWithReads fails the test unless the first result of fetch agrees with reads of all documents.
