@@ -184,6 +184,9 @@ func (op *Op) admitWrite() (body []byte, err error) {
 				"shorten the indexed arrays, or split the value across several keys\n", n, index.MaxTerms))
 		}
 	}
+	if op.Kind == OrdinaryType && op.Options.WritesLocally() && !op.Bucket.HasLocalWrites() {
+		op.warn("Lists, queries, feeds and backups in other zones can miss this write; to prevent that, set the bucket property w=local_quorum.")
+	}
 	return body, nil
 }
 
