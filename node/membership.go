@@ -19,7 +19,8 @@ func (n *Node) newReconfigurer() (*membership.Reconfigurer, error) {
 	return membership.NewReconfigurer(membership.ReconfigConfig{
 		Self: n.self.UUID, Chain: n.bootstrapper.Chain(), Store: n.dir, Call: n.peers.Call, Alive: n.isAlive, Progress: n.reportProgress, Logger: n.log,
 		RemovalRisk: n.removalRisk, CallAddr: n.peers.CallAddr, AnnouncedVersion: n.announcedRingVersion,
-		OnThrottle: func(p membership.Throttle) { n.repair.throttle.SetOperatorLimit(p.Paused, p.Rate) },
+		HasZonedQuorums: func() bool { return n.props.Set().HasZonedQuorums() },
+		OnThrottle:      func(p membership.Throttle) { n.repair.throttle.SetOperatorLimit(p.Paused, p.Rate) },
 		OnRing: func(doc ring.Document) {
 			if err := n.installRing(doc); err != nil {
 				n.log.Error("could not apply a new ring version", "err", err)

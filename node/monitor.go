@@ -39,13 +39,17 @@ func (n *Node) membershipStatus() membership.Status {
 	return membership.Status{}
 }
 
-// readyForClients is like [Node.Ready], but also fails while the node drains before a shutdown.
+// readyForClients is like [Node.Ready], but also fails while the node drains before a shutdown, or cannot serve
+// the buckets with local quorums.
 func (n *Node) readyForClients() error {
 	if err := n.Ready(); err != nil {
 		return err
 	}
 	if n.drainer.IsDraining() {
 		return errors.New("stopping")
+	}
+	if view := n.view.Load(); len(view.LocalNVals) > 0 {
+		return view.CheckZoneServes()
 	}
 	return nil
 }

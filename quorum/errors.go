@@ -27,11 +27,16 @@ var errOlderMember = &RefusedError{Reason: Failed, Text: "local_quorum and each_
 
 // ZoneError means that the zones of the members do not allow a request with LevelLocalQuorum or LevelEachQuorum. No
 // replica has been contacted.
-type ZoneError struct{ Text string }
+type ZoneError struct {
+	Text      string
+	Temporary bool // a membership change is the cause, and another node can serve the request
+}
 
 func (e *ZoneError) Error() string { return "quorum: " + e.Text }
 
-func zoneErrorf(format string, args ...any) error { return &ZoneError{fmt.Sprintf(format, args...)} }
+func zoneErrorf(format string, args ...any) error {
+	return &ZoneError{Text: fmt.Sprintf(format, args...)}
+}
 
 // UnsatisfiedError means that a request could not reach one of its quorums. It wraps Causes, so
 // errors.Is and errors.As inspect them.

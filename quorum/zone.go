@@ -56,10 +56,15 @@ func (r *route) applyScope(s scope, zone string) error {
 
 // narrowTo removes the members of other zones from the route.
 func (r *route) narrowTo(zone string) error {
+	owners := membersIn(zone, r.owners, r.zoneOf)
+	if zone == "" || len(owners) == 0 {
+		if err := r.view.CheckZoneServes(); err != nil {
+			return err
+		}
+	}
 	if zone == "" {
 		return zoneErrorf("local_quorum needs zones, but this node has none; give every member a zone, or use quorum")
 	}
-	owners := membersIn(zone, r.owners, r.zoneOf)
 	if len(owners) == 0 {
 		return r.noOwnerError(LevelLocalQuorum, zone)
 	}
@@ -74,6 +79,19 @@ func (r *route) narrowTo(zone string) error {
 		r.other.owners = others
 	}
 	return nil
+}
+
+// CheckZoneServes returns a temporary *ZoneError if this node has left, or if its whole zone is joining or retiring.
+func (v *View) CheckZoneServes() error {
+	if v.Self < 0 {
+		return &ZoneError{Text: "it has left the cluster", Temporary: true}
+	}
+	r := route{view: v}
+	zone, all := r.zoneOf(v.Self), len(v.Ring.Members())
+	if zone == "" || len(membersIn(zone, v.Ring.ReadOwners(0, all), r.zoneOf)) > 0 {
+		return nil
+	}
+	return &ZoneError{Text: "its zone " + strconv.Quote(zone) + " holds no replicas, because the zone is joining or retiring", Temporary: true}
 }
 
 // groupOwners groups the owners of both placements by zone, and checks that every zone has an owner.

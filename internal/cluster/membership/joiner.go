@@ -179,8 +179,15 @@ func (js joiners) listRecent(now time.Time) (all []joiner) {
 }
 
 // sortAndDedupJoiners sorts joiners by UUID and returns at most maxJoiners of them. If several
-// members report the same node, the entry with the longest wait is kept.
+// members report the same node, the entry with the longest wait is kept. The node is staged if any member has staged it.
 func sortAndDedupJoiners(all []joiner) []joiner {
+	staged := map[string]bool{}
+	for _, j := range all {
+		staged[j.Node.UUID] = staged[j.Node.UUID] || j.Staged
+	}
+	for i := range all {
+		all[i].Staged = staged[all[i].Node.UUID]
+	}
 	slices.SortFunc(all, func(a, b joiner) int {
 		return cmp.Or(cmp.Compare(a.Node.UUID, b.Node.UUID), cmp.Compare(b.Waited, a.Waited))
 	})

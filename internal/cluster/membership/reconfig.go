@@ -45,6 +45,9 @@ type ReconfigConfig struct {
 	Progress func(version uint64, allDrained bool) Report
 	// RemovalRisk is called before a member is dropped without --force.
 	RemovalRisk RemovalRisk
+	// HasZonedQuorums, if set, reports whether a bucket uses local_quorum or each_quorum. A node that would weaken
+	// those quorums then waits for an operator.
+	HasZonedQuorums func() bool
 	// OnRing is called after this node has adopted a new ring. Calls may arrive out of order.
 	OnRing func(ring.Document)
 	// OnThrottle, if set, is called when an operator's throttle changes. It must not block or call
@@ -234,11 +237,17 @@ func (c *Reconfigurer) serveJoin(j joiner) joinResponse {
 		return joinResponse{} // The node will find the ring in the response to its next hello.
 	}
 	up := c.liveReplacedMember(j, doc) != nil
+	risk := j.zoneRisk(doc)
+	isStray := !j.Staged && risk != "" && c.cfg.HasZonedQuorums != nil && c.cfg.HasZonedQuorums()
+	j.Staged = j.Staged || isStray
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch err := c.joiners.recordRequest(j, time.Now()); {
 	case err != nil:
 		return joinResponse{WaitReason: err.Error()}
+	case isStray:
+		return joinResponse{WaitReason: "some buckets have quorums that count zones, and this node could weaken them: " + risk +
+			`; correct --zone, or approve all new nodes together with "cartwheel cluster commit"`}
 	case j.Staged:
 		return joinResponse{WaitReason: `an operator must approve this node with "cartwheel cluster commit"`}
 	case c.waitReason != "":

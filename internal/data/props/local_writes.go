@@ -21,3 +21,10 @@ func (s *Set) LocalNVals() (nVals []int) {
 	slices.Sort(nVals)
 	return nVals
 }
+
+// HasZonedQuorums reports whether a type or bucket uses local_quorum or each_quorum.
+func (s *Set) HasZonedQuorums() bool {
+	return slices.ContainsFunc(s.InUse(), func(p Properties) bool {
+		return !p.Consistent && slices.ContainsFunc([]Quorum{p.R, p.W, p.DW, p.RW}, Quorum.IsZoned)
+	})
+}

@@ -62,6 +62,9 @@ func ExplainError(err error) *Error {
 			level.N, strings.ToLower(level.Level), level.Value, hintOf(err)))
 	}
 	if zones, ok := errors.AsType[*quorum.ZoneError](err); ok {
+		if zones.Temporary {
+			return TryLater(Unavailable, notReadyPrefix+zones.Text+"; try another node\n")
+		}
 		return NewError(http.StatusBadRequest, BadParameter, zones.Text+"\n")
 	}
 	switch {
