@@ -102,16 +102,21 @@ func (v acceptorState) applyBallot(doc ring.Document, s ballotRequest) (acceptor
 }
 
 // checkMajority returns "" if a majority of the voters has sent a report, and otherwise a message
-// that names the unreachable voters.
+// that names the unreachable members. It includes those without a vote, because a force-removal
+// must name them too.
 func checkMajority(doc ring.Document, reports map[string]Report) string {
 	all := listVoters(doc)
 	var unreachable []string
+	votes := 0
 	for _, m := range doc.Members {
-		if _, responded := reports[m.UUID]; !responded && slices.Contains(all, m.UUID) {
+		switch _, responded := reports[m.UUID]; {
+		case responded && slices.Contains(all, m.UUID):
+			votes++
+		case !responded && !m.Dead:
 			unreachable = append(unreachable, m.Name)
 		}
 	}
-	if len(all)-len(unreachable) >= paxos.Majority(len(all)) {
+	if votes >= paxos.Majority(len(all)) {
 		return ""
 	}
 	return fmt.Sprintf("a membership change needs a majority of the %d voting members, but %s cannot be reached; "+

@@ -269,3 +269,20 @@ func TestLostMemberReturnsAfterSplit(t *testing.T) {
 		})
 	}
 }
+
+func TestSuggestedRemovalNamesMembersWithoutAVote(t *testing.T) {
+	doc := ring.Document{Members: []ring.Member{
+		{UUID: "1", Name: "up", Status: ring.StatusMember},
+		{UUID: "2", Name: "voter2", Status: ring.StatusMember},
+		{UUID: "3", Name: "voter3", Status: ring.StatusMember},
+		{UUID: "4", Name: "highest", Status: ring.StatusMember},
+		{UUID: "5", Name: "joining", Status: ring.StatusJoining},
+		{UUID: "6", Name: "removed", Status: ring.StatusMember, Dead: true},
+	}}
+	if got := checkMajority(doc, map[string]Report{"1": {}, "5": {}}); !strings.Contains(got, "remove voter2 voter3 highest --force") {
+		t.Errorf("with one of three voters: %q", got)
+	}
+	if got := checkMajority(doc, map[string]Report{"1": {}, "2": {}}); got != "" {
+		t.Errorf("with two of three voters: %q", got)
+	}
+}
