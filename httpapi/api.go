@@ -71,7 +71,7 @@ func New(cfg Config) (*API, error) {
 func newRouter(cfg Config) *web.Router {
 	return web.NewRouter(web.Config{
 		Guard: cfg.Guard, Access: cfg.Access, ClientName: cfg.ClientName, Tracer: cfg.Tracer, Logger: cfg.Logger,
-		HasJoined: func() bool { return cfg.Node.Ring() != nil }, CheckMajority: cfg.CheckMajority,
+		HasJoined: func() bool { return cfg.Node.Ring() != nil }, CheckMajority: cfg.CheckMajority, CheckRemoved: cfg.CheckRemoved,
 		HasType:             func(name string) bool { return cfg.Properties.Set().HasType(name) },
 		IsTypeBeingCreated:  func(name string) bool { return cfg.Properties.Set().IsBeingCreated(name) },
 		IsTypeAutomatic:     func(name string) bool { return cfg.Properties.Set().IsAutomatic(name) },

@@ -104,6 +104,9 @@ type Config struct {
 	LearnConsistentType func(context.Context) error
 	// CheckMajority is [status.Monitor.CheckMajority]. If it is nil, the node never considers itself isolated.
 	CheckMajority func(context.Context) error
+	// CheckRemoved, if set, returns an error if the node was removed from its cluster. Clients then get 503, but the node
+	// can still be monitored, administered and backed up. CheckRemoved must not block.
+	CheckRemoved func() error
 	// Scrub collects the scrub status of all members, until ctx is done. If now is true, each
 	// member first starts a round. If Scrub is nil, such requests fail with 501.
 	Scrub func(ctx context.Context, now bool) []MemberScrub

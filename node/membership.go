@@ -10,6 +10,7 @@ import (
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/monitor/health"
 	"cartwheel/internal/repair/rebalance"
 	"cartwheel/ring"
 )
@@ -99,6 +100,15 @@ func (n *Node) newProgressReporter() *rebalance.Reporter {
 			return drained
 		},
 	})
+}
+
+// checkRemoved returns an error if other members have force-removed this node and continue as a
+// separate cluster, which would never receive this node's writes. It runs for every client request.
+func (n *Node) checkRemoved() error {
+	if by := n.bootstrapper.Chain().RemovedBy(); len(by) > 0 {
+		return errors.New(health.DescribeRemoval(by))
+	}
+	return nil
 }
 
 // errLeftCluster stops the workers of a node that has left the cluster gracefully. Run does not

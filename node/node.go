@@ -188,5 +188,8 @@ func (n *Node) Ready() error {
 	if n.view.Load() == nil {
 		return fmt.Errorf("the node has not joined a cluster yet: %s%s", n.bootstrapper.WaitReason(), n.lastRefusalSuffix())
 	}
+	if err := n.checkRemoved(); err != nil {
+		return err
+	}
 	return n.store.Failed()
 }

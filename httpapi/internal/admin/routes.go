@@ -14,7 +14,7 @@ import (
 
 // addRoutingRoutes adds the routes with which ring-aware clients find the owners of a key.
 func (g *Group) addRoutingRoutes(rt *web.Router) {
-	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/routes", Handler: g.getRoutes,
+	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/routes", Handler: g.getRoutes, MembersOnly: true,
 		Op: web.OpCluster, Permission: web.AnyToken, Source: web.FromMetadata})
 	// A client requests this route before it trusts an address with its token.
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/identity", Handler: g.getIdentity,

@@ -37,8 +37,6 @@ type bootstrapState struct {
 	replaceOrderedAt time.Time // when an operator set replace; zero if replace comes from the configuration
 	foundCluster     bool      // this node has seen a ring without it, so it must not bootstrap another cluster
 
-	removedBySplit bool // the other members have force-removed this node in a split
-
 	// The ring of the last hello, in both forms. A starting node gets the same ring from every member.
 	lastEncoded []byte
 	lastRing    ring.Document
@@ -128,7 +126,7 @@ func (f *bootstrapState) handleHelloRequest(h hello, now time.Time) {
 
 // handleHelloResponse processes the response to a hello, and returns a ring if this node should
 // adopt it. A node without a ring also records the sender's candidates, and releases its promise if
-// the proposer has abandoned the proposal. A node with a ring notes whether a split has removed it.
+// the proposer has abandoned the proposal.
 // An error means that the sender has this node's UUID, belongs to another cluster, or has a ring
 // that is invalid or lacks this node.
 //
@@ -149,9 +147,8 @@ func (f *bootstrapState) handleHelloResponse(expectedUUID string, h hello, promi
 				return &doc, nil // The ring changed while this node was down.
 			case IsRemoved(own, from):
 				return nil, nil // A removed member's ring says nothing about this node's directory.
-			case isMember(own, from) && isSplit(*own, doc) && IsRemoved(&doc, self):
-				f.removedBySplit = true
-				return nil, nil
+			case isMember(own, from) && isRemovedBySplit(own, &doc, self):
+				return nil, nil // The caller records the removal.
 			}
 		}
 		// Only seeds are checked, because other addresses may have been reassigned to unrelated

@@ -16,7 +16,7 @@ var ErrFork = errors.New("the cluster has two different rings with the same vers
 	"until you stop the other nodes and compare their rings")
 
 // Chain holds a node's current ring, which is the latest in a chain of versions that are linked by
-// their hashes. It owns [RingFile], and is safe for concurrent use.
+// their hashes. It owns [RingFile] and removalFile, and is safe for concurrent use.
 type Chain struct {
 	// BeforeSkip, if set, is called before the chain adopts a ring that proves that the data
 	// directory was rolled back (see [cluster.IsRolledBack]). If it fails, the chain keeps its
@@ -26,6 +26,7 @@ type Chain struct {
 	store   Store
 	current atomic.Pointer[ring.Document]
 	adoptMu sync.Mutex // serializes Adopt, so that the file has the latest ring
+	removal removalState
 }
 
 // NewChain returns a chain with the saved ring, or an empty chain if there is none.
@@ -36,6 +37,9 @@ func NewChain(store Store) (*Chain, error) {
 	}
 	c := &Chain{store: store}
 	c.current.Store(doc)
+	if err := c.loadRemoval(); err != nil {
+		return nil, err
+	}
 	return c, nil
 }
 

@@ -73,15 +73,9 @@ func (f *Bootstrapper) discoverNodes(ctx context.Context) (mustWait bool, contac
 		}
 		anyOwnMember = anyOwnMember || ownMember
 	}
-	// The flag outlasts the response that set it, so that this node does not start serving while
-	// the survivors restart.
-	if f.state.removedBySplit {
-		reason := "the other members force-removed this node and now form a separate cluster; " +
-			"start this node with an empty data directory to join them"
-		if f.setWaitReason(reason) {
-			f.cfg.Logger.Warn(reason)
-		}
-		return !anyOwnMember, nil, nil
+	// A node that a split has removed refuses clients, but starts so that an operator can back it up.
+	if len(f.chain.RemovedBy()) > 0 {
+		return false, nil, nil
 	}
 	if otherClusterErr == nil {
 		return false, contacts, nil
@@ -95,7 +89,8 @@ func (f *Bootstrapper) discoverNodes(ctx context.Context) (mustWait bool, contac
 }
 
 // handleHelloResult processes the result of a hello to addr, and adopts the ring in the response if
-// this node needs it. See [bootstrapState.handleHelloResponse] for the parameters. ownMember
+// this node needs it. It records a split that has removed this node.
+// See [bootstrapState.handleHelloResponse] for the parameters. ownMember
 // reports that another member of this node's ring has responded.
 func (f *Bootstrapper) handleHelloResult(addr, expectedUUID string, a callResult, promiseCount int) (ownMember bool, err error) {
 	var h hello
@@ -114,7 +109,11 @@ func (f *Bootstrapper) handleHelloResult(addr, expectedUUID string, a callResult
 	case !errors.Is(a.err, cluster.ErrSelf):
 		f.cfg.Logger.Debug("a node did not respond to a discovery request", "addr", addr, "err", a.err)
 	}
+	doc, ringErr := f.state.decodeRing(h)
 	f.mu.Unlock()
+	if ringErr == nil {
+		f.chain.checkForRemoval(f.cfg.Self.UUID, h.From, &doc, f.cfg.Logger)
+	}
 	if found != nil {
 		err = f.adoptRing(*found)
 	}

@@ -66,9 +66,13 @@
 //
 // The lost members may in fact still be running, and may decide a different version 8. The label
 // keeps the two parts of the cluster apart (ring.Document.Part). Nodes communicate only within
-// their part and reject the rings of other parts, and a returning node that reaches only the other
-// part waits without serving. The parts are never merged. memberlist cannot change its label at run
-// time, so it ignores parts and reports only liveness.
+// their part and reject the rings of other parts. The parts are never merged. memberlist cannot
+// change its label at run time, so it ignores parts and reports only liveness.
+//
+// A removed member learns of the split from a survivor's hello response, at startup or as the leader,
+// and polls tell the other removed members (removal.go). These members keep their ring but refuse
+// clients, also after a restart. If the split was a mistake, an operator makes them serve again by
+// removing the survivors from that ring.
 //
 // # Joining
 //

@@ -171,11 +171,13 @@ var jsonFormats = []formattest.Case{
 			Version: 1, Drained: true, Document: []byte("document"), FromLeader: true,
 			WaitReason: "waits",
 			Throttle:   versionedThrottle{Throttle: Throttle{Paused: true, Rate: 2}, Version: 3, By: "by"},
+			Removal:    removal{Part: "part", By: []string{"by"}},
 		},
 		JSON: `{
 				"Version": 1, "Drained": true, "Document": "ZG9jdW1lbnQ=", "Looks": true,
 				"Waits": "waits",
-				"Pace": {"Paused": true, "Rate": 2, "Turn": 3, "By": "by"}
+				"Pace": {"Paused": true, "Rate": 2, "Turn": 3, "By": "by"},
+				"Removal": {"Part": "part", "By": ["by"]}
 			}`,
 	},
 	{
@@ -195,6 +197,7 @@ var jsonFormats = []formattest.Case{
 			}},
 			Accepted: []byte("accepted"),
 			Throttle: versionedThrottle{Throttle: Throttle{Paused: true, Rate: 12}, Version: 13, By: "by"},
+			Removal:  removal{Part: "part", By: []string{"by"}},
 		},
 		JSON: `{
 				"Report": {
@@ -210,13 +213,19 @@ var jsonFormats = []formattest.Case{
 					"Replace": "replace", "Staged": true, "Waited": 10, "Room": 11
 				}],
 				"Accepted": "YWNjZXB0ZWQ=",
-				"Pace": {"Paused": true, "Rate": 12, "Turn": 13, "By": "by"}
+				"Pace": {"Paused": true, "Rate": 12, "Turn": 13, "By": "by"},
+				"Removal": {"Part": "part", "By": ["by"]}
 			}`,
 	},
 	{
 		Name:  "replace request",
 		Value: replaceOrder{Node: "node", Member: "member"},
 		JSON:  `{"Node": "node", "Member": "member"}`,
+	},
+	{
+		Name:  "removed.json",
+		Value: removal{Part: "part", By: []string{"by"}},
+		JSON:  `{"Part": "part", "By": ["by"]}`,
 	},
 	{
 		Name:  "peer-keys.json",

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/cluster/transport"
 	"cartwheel/ring"
 )
 
@@ -22,6 +24,7 @@ type progressRequest struct {
 	FromLeader bool              `json:"Looks"`              // the sender is acting as the leader
 	WaitReason string            `json:"Waits,omitempty"`    // why the next ring is delayed, or ""
 	Throttle   versionedThrottle `json:"Pace,omitzero"`
+	Removal    removal           `json:"Removal,omitzero"`
 }
 
 // progressResponse is the response to a progressRequest.
@@ -30,18 +33,19 @@ type progressResponse struct {
 	Joiners  []joiner          `json:"Joiners,omitempty"`  // nodes that have asked this member to join
 	Accepted []byte            `json:"Accepted,omitempty"` // the next ring that this member has accepted, if any
 	Throttle versionedThrottle `json:"Pace,omitzero"`
+	Removal  removal           `json:"Removal,omitzero"`
 }
 
 // pollMembers collects the progress of all members, including this node, and adds the poll to the
 // history. It also sends the current ring to members with an older version, adopts a newer ring if
-// a member has one, and exchanges the operator's throttle. asLeader tells the members that a leader
-// is active.
+// a member has one, and exchanges the operator's throttle and the removal record. asLeader tells
+// the members that a leader is active.
 func (c *Reconfigurer) pollMembers(ctx context.Context, asLeader bool) pollResult {
 	p := pollResult{doc: *c.cfg.Chain.Document(), reports: map[string]Report{}, unreachableFor: map[string]time.Duration{}, risk: c.cfg.RemovalRisk}
 	c.mu.Lock()
 	q := progressRequest{
 		Version: p.doc.Version, Drained: c.history.drained && c.history.version == p.doc.Version,
-		FromLeader: asLeader, WaitReason: c.waitReason, Throttle: c.throttle,
+		FromLeader: asLeader, WaitReason: c.waitReason, Throttle: c.throttle, Removal: c.cfg.Chain.knownRemoval(),
 	}
 	c.mu.Unlock()
 
@@ -58,6 +62,9 @@ func (c *Reconfigurer) pollMembers(ctx context.Context, asLeader bool) pollResul
 		case cluster.IsUnknownKind(err):
 			return progressResponse{Report: Report{Version: p.doc.Version, WaitReason: "it runs an older version that does " +
 				"not support membership changes; upgrade it"}}, nil
+		case errors.Is(err, transport.ErrWrongCluster):
+			c.fetchRingWithin(ctx, uuid, callTimeout) // The member is up whatever gossip says, and may be far away.
+			return a, err
 		case err != nil:
 			c.fetchRing(ctx, uuid) // A member that has removed this node serves it only hellos.
 			return a, err
@@ -81,6 +88,7 @@ func (c *Reconfigurer) pollMembers(ctx context.Context, asLeader bool) pollResul
 			p.accepted = &doc
 		}
 		c.mergeThrottle(a.Throttle)
+		c.cfg.Chain.mergeRemoval(a.Removal, c.cfg.Logger)
 	}
 	p.joiners = sortAndDedupJoiners(p.joiners)
 	c.mu.Lock()
@@ -97,11 +105,22 @@ func (c *Reconfigurer) waitingJoiners() []joiner {
 	return c.joiners.listRecent(time.Now())
 }
 
-// fetchRing requests a member's ring with a hello, and adopts the ring if it is newer.
+// fetchRing requests a member's ring with a hello, and adopts the ring if it is newer. It records a
+// split that has removed this node.
 func (c *Reconfigurer) fetchRing(ctx context.Context, uuid string) {
-	if h, err := callMember[hello](ctx, c, uuid, helloEndpoint, mustMarshal(hello{})); err == nil {
-		c.adoptEncodedRing(h.Document)
+	c.fetchRingWithin(ctx, uuid, c.timeoutFor(uuid))
+}
+
+// fetchRingWithin is fetchRing with a given timeout.
+func (c *Reconfigurer) fetchRingWithin(ctx context.Context, uuid string, timeout time.Duration) {
+	h, err := callMemberWithin[hello](ctx, c, uuid, helloEndpoint, mustMarshal(hello{}), timeout)
+	if err != nil {
+		return
 	}
+	if doc, err := ring.DecodeDocument(h.Document); err == nil {
+		c.cfg.Chain.checkForRemoval(c.cfg.Self, h.From, &doc, c.cfg.Logger)
+	}
+	c.adoptEncodedRing(h.Document)
 }
 
 // adoptEncodedRing adopts a ring from another node's message, if data is not empty and the ring is
@@ -143,13 +162,21 @@ func callMembers[A any](ctx context.Context, c *Reconfigurer, uuids []string, ca
 	return responses
 }
 
-// callMember sends a request to one member and decodes the JSON response. The timeout is short if
-// gossip reports the member as down.
-func callMember[A any](ctx context.Context, c *Reconfigurer, uuid string, endpoint rpc.RawEndpoint, request []byte) (a A, err error) {
-	timeout := callTimeout
+// timeoutFor returns the timeout of a request to a member, which is short if gossip reports the member as down.
+func (c *Reconfigurer) timeoutFor(uuid string) time.Duration {
 	if !c.cfg.Alive(uuid) {
-		timeout = downMemberTimeout
+		return downMemberTimeout
 	}
+	return callTimeout
+}
+
+// callMember sends a request to one member and decodes the JSON response.
+func callMember[A any](ctx context.Context, c *Reconfigurer, uuid string, endpoint rpc.RawEndpoint, request []byte) (A, error) {
+	return callMemberWithin[A](ctx, c, uuid, endpoint, request, c.timeoutFor(uuid))
+}
+
+// callMemberWithin is callMember with a given timeout.
+func callMemberWithin[A any](ctx context.Context, c *Reconfigurer, uuid string, endpoint rpc.RawEndpoint, request []byte, timeout time.Duration) (a A, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	data, err := endpoint.Call(ctx, c.cfg.Call, uuid, request)

@@ -91,6 +91,8 @@ type Status struct {
 
 	Staged    []string // UUIDs of the joining nodes that wait for an operator to commit a change
 	NameTaken []string // UUIDs of the joining nodes that have a member's name, and wait for [Reconfigurer.Replace]
+
+	RemovedBy []string // see [Chain.RemovedBy]
 }
 
 // NewReconfigurer loads the saved Paxos state and returns a Reconfigurer. It starts no goroutines.
@@ -178,6 +180,7 @@ func (c *Reconfigurer) Adopt(doc ring.Document) error {
 
 // Status returns this node's view of the current change, without contacting other members.
 func (c *Reconfigurer) Status() (s Status) {
+	s.RemovedBy = c.cfg.Chain.RemovedBy()
 	doc := c.cfg.Chain.Document()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -284,6 +287,8 @@ func (c *Reconfigurer) serveProgress(q progressRequest) (a progressResponse) {
 	c.adoptEncodedRing(q.Document)
 	doc := c.cfg.Chain.Document()
 	c.mergeThrottle(q.Throttle)
+	c.cfg.Chain.mergeRemoval(q.Removal, c.cfg.Logger)
+	a.Removal = c.cfg.Chain.knownRemoval()
 	a.Accepted = c.acceptedRing(doc)
 	a.Report = c.cfg.Progress(q.Version, q.Drained)
 	c.mu.Lock()

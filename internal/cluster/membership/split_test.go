@@ -50,8 +50,8 @@ func TestSplitAfterLosingMajority(t *testing.T) {
 		}
 		back := w.startNode(3, 3)
 		time.Sleep(20 * time.Second)
-		if doc, err := w.outcome(back); doc.Version != 0 || err != nil || !strings.Contains(back.bootstrapper.WaitReason(), "a separate cluster") {
-			t.Errorf("the returning member: version %d, %v, waits: %s", doc.Version, err, back.bootstrapper.WaitReason())
+		if by := strings.Join(back.bootstrapper.chain.RemovedBy(), " "); by != "n1 n2" {
+			t.Errorf("the returning member was removed by %q", by)
 		}
 	})
 }
@@ -252,7 +252,7 @@ func TestLostMemberReturnsAfterSplit(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				w.mu.Lock()
 				defer w.mu.Unlock()
-				return n.reconfigurer != nil
+				return n.reconfigurer != nil && len(n.bootstrapper.chain.RemovedBy()) == 0
 			}
 			back := w.startNode(3, 3, func(cfg *BootstrapConfig) { cfg.Seeds = seeds })
 			if serves(back) {
@@ -284,5 +284,18 @@ func TestSuggestedRemovalNamesMembersWithoutAVote(t *testing.T) {
 	}
 	if got := checkMajority(doc, map[string]Report{"1": {}, "2": {}}); got != "" {
 		t.Errorf("with two of three voters: %q", got)
+	}
+}
+
+// A survivor may hear of the split from a removed member before it has adopted the split.
+func TestRemovalDoesNotApplyToTheSurvivorsRing(t *testing.T) {
+	doc := ring.Document{Cluster: "c", Members: []ring.Member{{UUID: "1"}, {UUID: "2"}}}
+	r := removal{Part: doc.Part(), By: []string{"1", "stranger"}}
+	if got := r.removers(&doc); len(got) != 1 {
+		t.Errorf("with the old ring: %v", got)
+	}
+	doc.Label = "survivors"
+	if got := r.mergedWith(r, &doc).removers(&doc); len(got) != 0 {
+		t.Errorf("with the new ring: %v", got)
 	}
 }

@@ -16,10 +16,14 @@ import (
 func Evaluate(c Cluster) Summary {
 	e := evaluator{Cluster: c, down: map[string]bool{}, forceRemoved: map[string]bool{}, blockedUntil: map[string]string{}, findings: []Finding{}}
 	for _, m := range c.Members {
-		e.down[m.Name], e.forceRemoved[m.Name] = !m.Alive || m.ForceRemoved, m.ForceRemoved
+		// Findings about the members that have removed this node would wrongly blame the network.
+		gone := m.ForceRemoved || slices.Contains(c.RemovedBy, m.Name)
+		e.down[m.Name], e.forceRemoved[m.Name] = !m.Alive || gone, gone
 	}
-	e.Members = slices.DeleteFunc(slices.Clone(c.Members), func(m Member) bool { return m.ForceRemoved })
-	if c.NotReady != "" {
+	e.Members = slices.DeleteFunc(slices.Clone(c.Members), func(m Member) bool { return m.ForceRemoved || slices.Contains(c.RemovedBy, m.Name) })
+	if len(c.RemovedBy) > 0 {
+		e.reportRemoval()
+	} else if c.NotReady != "" {
 		e.add(Finding{State: Degraded, Kind: KindNotReady, Member: c.Node, What: c.Node + " is not ready: " + c.NotReady,
 			Do: "this is normal while the node starts or stops; if it lasts, check the node's log"})
 	}

@@ -71,6 +71,7 @@ type Cluster struct {
 	Members  []Member
 
 	LocalWrites []LocalWrites
+	RemovedBy   []string // the members that have force-removed the evaluating node, and form a separate cluster
 
 	DataLoss   []Incident // incidents that no operator has acknowledged, oldest first
 	Unrepaired []Incident // incidents after which the members have not been in sync yet

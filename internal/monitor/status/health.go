@@ -28,7 +28,8 @@ func (m *Monitor) Health(ctx context.Context) health.Summary {
 		return health.EvaluateWithRisks(c)
 	}
 	c.Changing, c.N, c.Features = !local.Settled, r.N(), m.cfg.Features(r)
-	c.Paused = m.cfg.Membership().Throttle.Paused
+	changes := m.cfg.Membership()
+	c.Paused, c.RemovedBy = changes.Throttle.Paused, changes.RemovedBy
 	c.LocalWrites = describeLocalWrites(m.cfg.View())
 	reports := m.collector.collectReports(ctx, local)
 	for _, i := range m.cfg.DataLoss.Unacknowledged() {

@@ -171,7 +171,7 @@ func TestMinorityContinuesAfterForceRemovingMajority(t *testing.T) {
 			both[i%3].Put(fmt.Sprint("n", i), "new")
 			both[(i+1)%3].Get(fmt.Sprint("n", i), "new")
 		}
-		if back.View() != nil {
+		if back.Ready() == nil {
 			t.Error("a force-removed node serves after a restart")
 		}
 	})

@@ -155,9 +155,10 @@ func TestLostZoneIsRemovedAndRebuilt(t *testing.T) {
 
 				env.Net.HealAll()
 				if len(zones) == 2 {
-					time.Sleep(30 * time.Second) // The removed zone must keep serving.
-					lost[0].Want(http.StatusOK, "GET", "/readyz", "")
-					lost[0].Put("late", "v")
+					for _, old := range lost {
+						old.AwaitText("/readyz", "force-removed by a separate cluster")
+						old.Want(http.StatusServiceUnavailable, "PUT", "/buckets/b/keys/late", "v")
+					}
 					if summary := lost[0].Monitor.Health(t.Context()); summary.State != health.Degraded {
 						t.Errorf("the health of the removed zone is: %s", summary.Text)
 					}

@@ -22,7 +22,7 @@ func (f GroupFunc) RegisterRoutes(rt *Router) { f(rt) }
 // responding, in which case the router sends the error.
 type Handler func(*Context, *http.Request) *Error
 
-// Route describes how one method is served on one path. All fields except Query, V1Params and Source are required.
+// Route describes how one method is served on one path. All fields except Query, V1Params, Source and MembersOnly are required.
 type Route struct {
 	// Method is the HTTP method. A GET route also serves HEAD.
 	Method string
@@ -41,6 +41,8 @@ type Route struct {
 	// Source decides how a node responds that has not joined a cluster, or is cut off from it.
 	Source  Source
 	Handler Handler
+	// MembersOnly makes a removed node refuse the route even if its Op is operational. See Config.CheckRemoved.
+	MembersOnly bool
 
 	v1Query *QueryRules
 }

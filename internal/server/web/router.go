@@ -36,6 +36,9 @@ type Config struct {
 	// CheckMajority returns an error unless the node reaches a majority of the members. The error's text continues the
 	// words "this node", in printable ASCII. If CheckMajority is nil, the node always has a majority.
 	CheckMajority func(context.Context) error
+	// CheckRemoved, if set, returns an error if the node was removed from its cluster. Clients then get 503, but the node
+	// can still be monitored, administered and backed up. CheckRemoved must not block.
+	CheckRemoved func() error
 	// HasType reports whether a bucket type exists. If it is nil, only the default type exists.
 	HasType func(name string) bool
 	// IsTypeBeingCreated, if set, reports whether other members may already serve a bucket type that does not exist here.

@@ -34,7 +34,14 @@ const OutcomeNotApplied = "not-applied"
 func (c *Context) serveRoute(route *Route, r *http.Request) *Error {
 	rt := c.router
 	if route.Source != FromNode && !rt.cfg.HasJoined() {
-		return c.notJoinedError(route.Op, r)
+		c.markNotApplied(route.Op, r)
+		return NotReady()
+	}
+	if rt.cfg.CheckRemoved != nil && (!route.Op.Operational || route.MembersOnly) {
+		if err := rt.cfg.CheckRemoved(); err != nil {
+			c.markNotApplied(route.Op, r)
+			return TryLater(Unavailable, notReadyPrefix+err.Error()+"; send requests to that cluster\n")
+		}
 	}
 	if route.Source == FromMembers {
 		if e := c.learnConsistentType(route.Op, r); e != nil {
@@ -73,13 +80,11 @@ func (c *Context) MarkIsolated(warning string) {
 	c.Warn(warning)
 }
 
-// notJoinedError returns the error of a node without a ring. It marks a write as not applied if the request shows that
-// its key is linearizable.
-func (c *Context) notJoinedError(op *Op, r *http.Request) *Error {
+// markNotApplied marks a refused write as not applied if the request shows that its key is linearizable.
+func (c *Context) markNotApplied(op *Op, r *http.Request) {
 	if op.Writes && (c.match.Vars["type"] == "consistent" || r.URL.Query().Get("consistency") == "linearizable") {
 		c.Header()[OutcomeHeader] = []string{OutcomeNotApplied}
 	}
-	return NotReady()
 }
 
 // Confirm returns e, unless e reports something as missing (see [Error.IsMissing]) that other members may have. It then
