@@ -1,6 +1,12 @@
 package props
 
-import "bytes"
+import (
+	"bytes"
+	"maps"
+)
+
+// zonedProperties names the properties that accept local_quorum and each_quorum.
+var zonedProperties = [...]string{"r", "w", "rw", dwName}
 
 // IsZoned reports whether q is LocalMajority or EachMajority.
 func (q Quorum) IsZoned() bool { return q == LocalMajority || q == EachMajority }
@@ -16,11 +22,25 @@ func (p Properties) EffectiveRW() Quorum {
 
 // SetsZonedQuorum returns the name of a property that c would change to local_quorum or each_quorum in s, or "".
 func (c Change) SetsZonedQuorum(s *Set) string {
-	for _, name := range []string{"r", "w", "rw", dwName} {
+	for _, name := range zonedProperties {
 		value := c.values[name]
 		if q, _ := ParseQuorum(unquote(value)); q.IsZoned() && !bytes.Equal(value, s.JSON(c.key.typ, c.key.bucket)[name]) {
 			return name
 		}
 	}
 	return ""
+}
+
+// WithoutZonedQuorums returns a copy of c that sets quorum wherever c sets local_quorum or each_quorum. replaced lists
+// those properties with their values in c.
+func (c Change) WithoutZonedQuorums() (_ Change, replaced []string) {
+	c.values = maps.Clone(c.values)
+	for _, name := range zonedProperties {
+		level := unquote(c.values[name])
+		if q, _ := ParseQuorum(level); q.IsZoned() {
+			c.values[name] = mustMarshal("quorum")
+			replaced = append(replaced, name+"="+level)
+		}
+	}
+	return c, replaced
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/props"
@@ -49,8 +50,8 @@ func (p BackupProperties) DataType(name string) crdt.Type {
 // Restore applies the properties in a backup's document that the cluster lacks, and returns
 // messages for the operator. With o.DryRun it only returns the messages. For a bucket that is not
 // empty, it skips the properties that would move, hide or expire existing objects, such as n_val,
-// allow_mult and ttl. It fails if a type exists with a data type or a consistency other than the
-// backup's.
+// allow_mult and ttl. If a member has no zone, it restores local_quorum and each_quorum as quorum.
+// It fails if a type exists with a data type or a consistency other than the backup's.
 func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup.Options) (messages []string, err error) {
 	var only ring.Key // zero for all buckets
 	if o.Bucket != "" {
@@ -66,6 +67,7 @@ func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup
 		batch      []props.Change
 		batchStart time.Time
 	)
+	zoneless := p.memberWithoutZone()
 	for i, c := range changes {
 		if len(batch) == 0 {
 			batchStart = time.Now()
@@ -83,6 +85,9 @@ func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup
 			if !empty {
 				c, text = harmless, fmt.Sprintf("%s, except %s, which can be changed only while the bucket or type is empty", text, strings.Join(skipped, ", "))
 			}
+		}
+		if plain, replaced := c.WithoutZonedQuorums(); zoneless != "" && len(replaced) > 0 {
+			c, text = plain, fmt.Sprintf("%s; quorum replaces %s, because the member %s has no zone", text, strings.Join(replaced, ", "), zoneless)
 		}
 		if messages = append(messages, text); o.DryRun {
 			continue
@@ -104,6 +109,18 @@ func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup
 		batch = nil
 	}
 	return messages, nil
+}
+
+// memberWithoutZone returns the name of a member that has no zone, or "".
+func (p BackupProperties) memberWithoutZone() string {
+	if v := p.View(); v != nil {
+		for _, m := range v.Ring.Members() {
+			if m.Zone == "" && cluster.CountsForMajority(m) {
+				return m.Name
+			}
+		}
+	}
+	return ""
 }
 
 // restoreType applies the pending changes of buckets, and then the change c of a type. It fails if
