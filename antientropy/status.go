@@ -186,6 +186,18 @@ func (m *Manager) KeysPerPartition() float64 {
 	return float64(keys) / float64(max(1, counted))
 }
 
+// KeysPerPartitionAt is like KeysPerPartition, but counts only the keys of buckets with the n_val n.
+func (m *Manager) KeysPerPartitionAt(n int) float64 {
+	p := m.currentPlacement()
+	var keys, counted int64
+	for _, partition := range p.ownedPartitions() {
+		if state := m.localPartition(partition); state != nil && !m.IsRecovering(partition) && p.view.Ring.Owns(p.view.Self, partition, n) {
+			state.readTree(n, func(t *tree) { keys, counted = keys+t.root.count, counted+1 })
+		}
+	}
+	return float64(keys) / float64(max(1, counted))
+}
+
 // Keys returns the number of keys in the node's store, including tombstones and misplaced records. It reads the Merkle trees,
 // not the store, so known is false until the trees of all partitions are built.
 func (m *Manager) Keys() (keys int64, known bool) {

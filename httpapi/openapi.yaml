@@ -2448,7 +2448,7 @@ components:
       type: object
       description: |
         The predicted effect of a membership change. Partitions are counted with the cluster's default number of
-        replicas. Byte counts and durations are 0 if they are unknown.
+        replicas. Byte counts and durations cover every `n_val`, and are 0 if they are unknown.
       required: [members, copies, least, bytes, seconds, zones, risks, refused]
       additionalProperties: false
       properties:

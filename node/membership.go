@@ -222,6 +222,15 @@ func (c *membershipAPI) Progress() httpapi.Progress {
 
 // Sizes estimates the average size of an object and of a partition, in bytes.
 func (c *membershipAPI) Sizes() (object, partition float64) {
+	object, byNVal := c.SizesByNVal()
+	for _, bytes := range byNVal {
+		partition += bytes
+	}
+	return object, partition
+}
+
+// SizesByNVal is like Sizes, but divides the size of a partition among the n_vals.
+func (c *membershipAPI) SizesByNVal() (object float64, partition map[int]float64) {
 	return c.rebalanceProgress.EstimateSizes()
 }
 

@@ -267,7 +267,7 @@ func changeError(err error) *web.Error {
 // duration. It requests the members' status and samples the local store, so it may block for about
 // two seconds. The waiting nodes have reported their free space in p.
 func (g *Group) planInputs(ctx context.Context, current *ring.Ring, p status.Progress) plan.Measurements {
-	known := plan.Measurements{Disks: map[string]plan.Disk{}}
+	known := plan.Measurements{Disks: map[string]plan.Disk{}, LocalNVals: g.cfg.Properties.Set().LocalNVals()}
 	for uuid, available := range p.Room {
 		known.Disks[uuid] = plan.Disk{Available: available}
 	}
@@ -285,7 +285,7 @@ func (g *Group) planInputs(ctx context.Context, current *ring.Ring, p status.Pro
 		known.Disks[current.Members()[i].UUID] = d
 	}
 	rate := applyThrottle(p.Pace, g.cfg.Node.Repair().Rate)
-	object, partition := g.cfg.Changes.Sizes()
+	object, partition := estimateSizes(g.cfg.Changes, current.N())
 	known.Rate, known.PartitionBytes = object*rate, partition
 	return known
 }

@@ -57,3 +57,15 @@ func (e DataAtRiskError) Error() string { return string(e) }
 type ReplaceRefusedError string
 
 func (e ReplaceRefusedError) Error() string { return string(e) }
+
+// estimateSizes returns the mean size of an object, and of a partition's objects for each n_val. The method SizesByNVal is
+// optional, because programs outside this module may implement Changes. Without it, all objects count for defaultN.
+func estimateSizes(c Changes, defaultN int) (object float64, partition map[int]float64) {
+	if c, ok := c.(interface {
+		SizesByNVal() (float64, map[int]float64)
+	}); ok {
+		return c.SizesByNVal()
+	}
+	object, bytes := c.Sizes()
+	return object, map[int]float64{defaultN: bytes}
+}

@@ -19,7 +19,7 @@ func renderPlan(f plan.Plan, p output.Palette) string {
 	}
 	rows, unchanged := [][]output.Cell{output.HeaderCells(p, head...)}, 0
 	for _, m := range f.Members {
-		if len(f.Members) > maxListedMembers && m.In+m.Out == 0 {
+		if len(f.Members) > maxListedMembers && m.In+m.Out == 0 && m.BytesIn+m.BytesOut == 0 {
 			unchanged++
 			continue
 		}
@@ -87,7 +87,7 @@ func formatBalance(f plan.Plan) string {
 
 // formatTransfer describes how much data the change transfers, and how long that takes at least.
 func formatTransfer(f plan.Plan) string {
-	if f.Transfers == 0 {
+	if f.Transfers == 0 && f.Bytes == 0 {
 		return "no data needs to be transferred\n"
 	}
 	all := 0

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -21,8 +22,9 @@ type Disk struct {
 // partition counts.
 type Measurements struct {
 	Disks          map[string]Disk // by member UUID
-	PartitionBytes float64         // mean size of the objects of one partition, or 0 if unknown
+	PartitionBytes map[int]float64 // mean size of the objects of one partition, by n_val; empty or 0 if unknown
 	Rate           float64         // transfer rate of one member in bytes per second, or 0 if unknown
+	LocalNVals     []int           // the n_vals of the buckets with local writes
 }
 
 // Plan is the predicted effect of a membership change.
@@ -38,8 +40,8 @@ type Plan struct {
 }
 
 // Member is the effect of a change on one member. Before and After count the partition replicas
-// that the member owns, and In and Out count those that it receives and releases. Sizes are 0 if
-// they are unknown.
+// that the member owns, and In and Out count those that it receives and releases. These counts use
+// the cluster's default N. Sizes cover every n_val, and are 0 if they are unknown.
 type Member struct {
 	Name      string  `json:"name"`
 	UUID      string  `json:"uuid"`
@@ -70,8 +72,10 @@ func Compute(current ring.Document, c ring.Change, measured Measurements) (Plan,
 		return Plan{}, err
 	}
 	f := Plan{Members: listMembers(r), Risks: []string{}, Blockers: []string{}}
-	countTransfers(r, f.Members)
-	estimateBytes(f.Members, measured)
+	for i, count := range countTransfers(r, 0) {
+		f.Members[i].In, f.Members[i].Out = int(count.in), int(count.out)
+	}
+	estimateBytes(r, f.Members, measured)
 	for _, m := range f.Members {
 		f.Transfers += m.In
 		f.MinTransfers += max(0, m.After-m.Before)
@@ -83,7 +87,9 @@ func Compute(current ring.Document, c ring.Change, measured Measurements) (Plan,
 	next := computeZoneSpread(r, f.Members)
 	f.Zones = next.zones
 	f.Blockers = append(f.Blockers, describeFullDisks(f.Members)...)
-	f.Risks = append(append(f.Risks, describeSingleReplicas(r)...), describeRisks(r, f.Members, next)...)
+	f.Risks = append(f.Risks, describeSingleReplicas(r)...)
+	f.Risks = append(f.Risks, describeShrinkingZones(r, f.Members, next.names, measured.LocalNVals)...)
+	f.Risks = append(f.Risks, describeRisks(r, f.Members, next)...)
 	slices.SortFunc(f.Members, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
 	return f, nil
 }
@@ -131,21 +137,49 @@ func listMembers(r *ring.Ring) []Member {
 	return list
 }
 
-// countTransfers sets In and Out for each member. The members must be in ring order.
-func countTransfers(r *ring.Ring, members []Member) {
+// transfers holds the partitions that a member owns before a change, receives and releases.
+type transfers struct{ before, in, out float64 }
+
+// countTransfers returns each member's transfers for buckets with the n_val n, in ring order.
+func countTransfers(r *ring.Ring, n int) []transfers {
+	counts := make([]transfers, len(r.Members()))
 	for p := range allPartitions(r.Partitions()) {
-		before, after := r.ReadOwners(p, 0), r.Also().Owners(p, 0)
+		before, after := r.ReadOwners(p, n), r.Also().Owners(p, n)
 		for _, m := range after {
 			if !slices.Contains(before, m) {
-				members[m].In++
+				counts[m].in++
 			}
 		}
 		for _, m := range before {
+			counts[m].before++
 			if !slices.Contains(after, m) {
-				members[m].Out++
+				counts[m].out++
 			}
 		}
 	}
+	return counts
+}
+
+// weighTransfers is like countTransfers for all n_vals, each weighted by its share of a partition's bytes. It also returns
+// the size of a whole partition. If that size is unknown, it assumes that all buckets have the default N.
+func weighTransfers(r *ring.Ring, bytesByNVal map[int]float64) (weighted []transfers, partitionBytes float64) {
+	nVals := slices.Sorted(maps.Keys(bytesByNVal))
+	for _, n := range nVals {
+		partitionBytes += bytesByNVal[n]
+	}
+	if partitionBytes == 0 {
+		return countTransfers(r, 0), 0
+	}
+	weighted = make([]transfers, len(r.Members()))
+	for _, n := range nVals {
+		share := bytesByNVal[n] / partitionBytes
+		for m, count := range countTransfers(r, n) {
+			weighted[m].before += share * count.before
+			weighted[m].in += share * count.in
+			weighted[m].out += share * count.out
+		}
+	}
+	return weighted, partitionBytes
 }
 
 // allPartitions yields every partition number. A loop over a uint16 would overflow with 65,536
@@ -163,32 +197,33 @@ func allPartitions(partitions int) func(func(uint16) bool) {
 // estimateBytes sets each member's transfer sizes, and its peak, required and available disk space,
 // from its partition counts. A partition is larger on disk than on the network, because tables have
 // indexes and keep overwritten objects for a while. If only one of the two sizes is known, it is
-// used for both.
-func estimateBytes(members []Member, measured Measurements) {
+// used for both. The members must be in ring order.
+func estimateBytes(r *ring.Ring, members []Member, measured Measurements) {
+	counts, partitionBytes := weighTransfers(r, measured.PartitionBytes)
 	var bytes, partitions float64
-	for _, m := range members {
+	for i, m := range members {
 		if d, ok := measured.Disks[m.UUID]; ok {
 			bytes += float64(d.Used)
-			partitions += float64(m.Before)
+			partitions += counts[i].before
 		}
 	}
-	diskBytesEach := max(bytes/max(1, partitions), measured.PartitionBytes)
-	wireBytesEach := cmp.Or(measured.PartitionBytes, diskBytesEach)
+	diskBytesEach := max(bytes/max(1, partitions), partitionBytes)
+	wireBytesEach := cmp.Or(partitionBytes, diskBytesEach)
 	for i := range members {
-		m := &members[i]
+		m, count := &members[i], counts[i]
 		d, ok := measured.Disks[m.UUID]
 		if !ok {
 			d.Available = -1
 		}
-		m.BytesIn, m.BytesOut, m.available = int64(wireBytesEach*float64(m.In)), int64(wireBytesEach*float64(m.Out)), d.Available
-		growth := int64(diskBytesEach * float64(m.In))
-		used := max(d.Used, int64(measured.PartitionBytes*float64(m.Before)))
+		m.BytesIn, m.BytesOut, m.available = int64(wireBytesEach*count.in), int64(wireBytesEach*count.out), d.Available
+		growth := int64(diskBytesEach * count.in)
+		used := max(d.Used, int64(partitionBytes*count.before))
 		m.Peak = used + growth
 		m.required = growth + estimateReserve(m.Peak) - estimateReserve(used)
 		// A change often moves a few partitions between existing members. A member that shrinks
 		// overall may use its reserve, even if that makes it read-only for a while. Otherwise a
 		// full cluster could never grow.
-		if m.available >= 0 && m.Out > m.In {
+		if m.available >= 0 && count.out > count.in {
 			m.available += d.Reserve
 		}
 	}

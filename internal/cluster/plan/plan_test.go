@@ -167,7 +167,7 @@ func TestFullMembersMayShrink(t *testing.T) {
 	}{{3, 0, false}, {6, 0, true}, {6, 100 << 20, false}} {
 		d := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 3, Tokens: ring.DefaultTokens}
 		// The tables lack the latest objects, so the partitions are larger than Used says.
-		measured := Measurements{Disks: map[string]Disk{}, PartitionBytes: 11 << 20}
+		measured := Measurements{Disks: map[string]Disk{}, PartitionBytes: map[int]float64{3: 11 << 20}}
 		var join ring.Change
 		for i := range tc.members {
 			d.Members, join.Join = append(d.Members, s.newMember(i)), append(join.Join, s.newMember(tc.members+i))
@@ -183,5 +183,41 @@ func TestTooFewPartitions(t *testing.T) {
 	f, err := Simulation{Nodes: 60, Zones: 1, Partitions: 16, N: 3}.Run()
 	if err != nil || len(f.Risks) != 1 || !strings.Contains(f.Risks[0], "will own no partitions") {
 		t.Errorf("%q, %v", f.Risks, err)
+	}
+}
+
+// The fourth member receives three quarters of the buckets with n_val 3, and all of those with n_val 6.
+func TestDiskSpaceCoversEveryNVal(t *testing.T) {
+	s := Simulation{Zones: 1}
+	d := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 3, Tokens: 16, Members: []ring.Member{s.newMember(0), s.newMember(1), s.newMember(2)}}
+	f, err := Compute(d, ring.Change{Join: []ring.Member{s.newMember(3)}}, Measurements{
+		Disks: map[string]Disk{s.newMember(3).UUID: {Available: 115 << 20}}, PartitionBytes: map[int]float64{3: 1 << 20, 6: 3 << 20},
+	})
+	if err != nil || f.Bytes != int64(f.Transfers+16*3)<<20 || len(f.Blockers) != 1 {
+		t.Errorf("%+v, %v", f, err)
+	}
+}
+
+func TestShrinkingZones(t *testing.T) {
+	s := Simulation{Zones: 2}
+	d := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 3, Tokens: 16}
+	for i := range 6 {
+		d.Members = append(d.Members, s.newMember(i))
+	}
+	z1 := []string{d.Members[0].UUID, d.Members[2].UUID, d.Members[4].UUID}
+	for name, tc := range map[string]struct {
+		change ring.Change
+		want   []string
+	}{
+		"a member joins":  {ring.Change{Join: []ring.Member{s.newMember(6)}}, nil},
+		"a zone leaves":   {ring.Change{Leave: z1}, nil},
+		"a member leaves": {ring.Change{Leave: z1[:1]}, []string{"16 partitions (as few as 2), because the zone will have only 2 members"}},
+		"a zone joins":    {ring.Change{Join: []ring.Member{{UUID: "x", Name: "x", Zone: "z3", Weight: 1}}}, []string{"among 3 zones", "among 3 zones"}},
+	} {
+		f, err := Compute(d, tc.change, Measurements{LocalNVals: []int{6}})
+		got := slices.DeleteFunc(f.Risks, func(risk string) bool { return !strings.Contains(risk, "local writes") })
+		if err != nil || !slices.EqualFunc(got, tc.want, strings.Contains) {
+			t.Errorf("%s: %q, %v; want %q", name, got, err, tc.want)
+		}
 	}
 }
