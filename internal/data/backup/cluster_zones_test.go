@@ -4,7 +4,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -42,4 +44,24 @@ func TestRestoreAdaptsQuorumsToAClusterWithoutZones(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPartialBackupCountsTheOutageBeforeItsStart(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartDataCentres([]string{"east", "west"})
+		nodes[0].Put("k", "v")
+		for _, m := range nodes[3:] {
+			m.Stop()
+			env.AwaitDown(nodes[:3], m)
+		}
+		for _, wantWait := range []bool{true, false} { // The outage is new for the first backup, and a minute old for the second.
+			j, start := nodes[0].BackupJob(), time.Now()
+			j.Partial, j.RetryFor, j.Bucket = true, time.Minute, "b"
+			nodetest.WantErrorWith(t, j.Backup(t.Context(), t.TempDir(), ""), "the backup is partial")
+			if took := time.Since(start); took > j.RetryFor/2 != wantWait { // simulated time
+				t.Errorf("the backup took %v; want a wait: %v", took, wantWait)
+			}
+		}
+	})
 }

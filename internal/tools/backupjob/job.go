@@ -46,6 +46,7 @@ type Job struct {
 	anyResponse  atomic.Bool  // whether any node has responded yet
 	warned       atomic.Bool  // Notify has received a warning of a node
 	degraded     atomic.Bool  // a page has failed for RetryFor, so a partial backup accepts gaps from now on
+	askingOutage atomic.Bool  // a call of fetchOutageAge is in flight
 
 	mu       sync.Mutex
 	progress Progress
@@ -117,6 +118,7 @@ func (j *Job) sendWithRetries(ctx context.Context, r request) error {
 	// The first request saves or restores the bucket properties, of which an isolated node may have an outdated copy. Such a
 	// node is therefore used only after all endpoints have been tried.
 	r.avoidIsolated = !j.anyResponse.Load() && len(j.Endpoints) > 1
+	mayDegrade := j.Partial && r.query.Has("partition") && !r.query.Has("partial")
 	var failingSince time.Time
 	pauses := timeutil.NewBackoff(100*time.Millisecond, 2*time.Second, 0)
 	for {
@@ -137,8 +139,12 @@ func (j *Job) sendWithRetries(ctx context.Context, r request) error {
 		}
 		if failingSince.IsZero() {
 			failingSince = time.Now()
+			// A partial backup does not wait again for the time that the owners have already been down.
+			if _, unavailable := errors.AsType[unavailableError](err); unavailable && mayDegrade {
+				failingSince = failingSince.Add(-j.fetchOutageAge(ctx))
+			}
 		}
-		if !j.anyResponse.Load() || time.Since(failingSince) >= j.RetryFor {
+		if !j.anyResponse.Load() || time.Since(failingSince) >= j.RetryFor || mayDegrade && j.degraded.Load() {
 			return err
 		}
 		wait := pauses.NextBackOff()

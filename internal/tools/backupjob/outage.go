@@ -1,0 +1,47 @@
+package backupjob
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"time"
+
+	"cartwheel/client"
+)
+
+// fetchOutageAge returns for how long all the members that are down have been down, according to the node that last
+// responded. It returns 0 if that is unknown, or if another problem, which may soon pass, can keep an owner from being read.
+// Concurrent calls also return 0, because one page is enough to make the whole job accept gaps.
+func (j *Job) fetchOutageAge(ctx context.Context) time.Duration {
+	if j.askingOutage.Swap(true) {
+		return 0
+	}
+	defer j.askingOutage.Store(false)
+	var status client.Cluster
+	err := j.sendWithWatchdog(ctx, j.Endpoints[j.lastEndpoint.Load()], request{
+		method: http.MethodGet, path: "/cluster", timeout: pingTimeout,
+		read: func(r io.Reader) error { return json.NewDecoder(r).Decode(&status) },
+	})
+	if err != nil || status.Verdict == nil {
+		return 0
+	}
+	var latest time.Time
+	for _, f := range status.Verdict.Findings {
+		switch f.Kind {
+		case "not_ready", "silent", "link", "unsure":
+			return 0
+		case "away":
+			if f.Since.IsZero() {
+				return 0
+			}
+			if f.Since.After(latest) {
+				latest = f.Since
+			}
+		}
+	}
+	if latest.IsZero() {
+		return 0
+	}
+	return max(0, time.Since(latest))
+}
