@@ -48,6 +48,9 @@ type step struct {
 }
 
 func (p purchase) steps() []step {
+	if p == (purchase{}) {
+		return nil
+	}
 	return []step{
 		{linearizableKey("stock", p.Item), 1},
 		{linearizableKey("wallets", p.Customer), p.Price},
@@ -71,6 +74,9 @@ func (s saga) buy(ctx context.Context, p purchase) (order, error) {
 	if err != nil {
 		return order{}, err
 	}
+	if o.purchase == (purchase{}) {
+		return o, nil // The order was canceled before it started.
+	}
 	if o.purchase != p {
 		return order{}, fmt.Errorf("the id %s is already in use for %+v; choose another id", s.id, o.purchase)
 	}
@@ -88,7 +94,12 @@ func (s saga) buy(ctx context.Context, p purchase) (order, error) {
 
 // cancel cancels the order unless it is already confirmed, and returns its outcome.
 func (s saga) cancel(ctx context.Context) (order, error) {
-	return s.finish(ctx, canceled, "on request")
+	const reason = "on request"
+	// The write that creates the order may still be in flight, so an unknown id gets an outcome without a purchase.
+	if err := create(ctx, s.client, s.orderKey(), order{State: canceled, Reason: reason}); err != nil {
+		return order{}, err
+	}
+	return s.finish(ctx, canceled, reason)
 }
 
 // take performs a step, unless the step has been performed or the order is no longer pending.

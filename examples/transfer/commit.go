@@ -56,6 +56,9 @@ type posting struct {
 }
 
 func (p payment) postings() []posting {
+	if p == (payment{}) {
+		return nil
+	}
 	return []posting{
 		{linearizableKey("accounts", p.From), -p.Amount},
 		{linearizableKey("accounts", p.To), p.Amount},
@@ -82,6 +85,9 @@ func (tx transaction) send(ctx context.Context, p payment) (transfer, error) {
 	if err != nil {
 		return transfer{}, err
 	}
+	if t.payment == (payment{}) {
+		return t, nil // The transfer was aborted before it started.
+	}
 	if t.payment != p {
 		return transfer{}, fmt.Errorf("the id %s is already in use for %+v; choose another id", tx.id, t.payment)
 	}
@@ -99,7 +105,12 @@ func (tx transaction) send(ctx context.Context, p payment) (transfer, error) {
 
 // abort aborts the transfer unless it is already committed, and returns the decision.
 func (tx transaction) abort(ctx context.Context) (transfer, error) {
-	return tx.finish(ctx, aborted, "on request")
+	const reason = "on request"
+	// The write that creates the transfer may still be in flight, so an unknown id gets a decision without a payment.
+	if err := create(ctx, tx.client, tx.transferKey(), transfer{State: aborted, Reason: reason}); err != nil {
+		return transfer{}, err
+	}
+	return tx.finish(ctx, aborted, reason)
 }
 
 // prepare is the first phase. It records a posting in its account, unless the account already has the posting

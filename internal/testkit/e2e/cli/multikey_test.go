@@ -415,11 +415,7 @@ func (op *heldOperation) resume() {
 // cancel cancels the operation in another process, and checks the outcome and the keys.
 func (op *heldOperation) cancel() {
 	want := op.storedState(op.id)
-	switch want {
-	case "":
-		op.expectError("does not exist", op.cancelCommand, op.id)
-		return
-	case "pending":
+	if want == "" || want == "pending" {
 		want = op.failure
 	}
 	if got := op.awaitOutcome(op.id, op.start(op.cancelCommand, op.id)); got != want {
