@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"strings"
 
 	"cartwheel/client"
 )
@@ -52,18 +54,43 @@ func update[T any](ctx context.Context, c *client.Client, key client.Key, change
 		if !exists {
 			return current, errMissing
 		}
-		var value T
-		if err := json.Unmarshal(current.Body, &value); err != nil {
-			return current, err
-		}
-		if err := change(&value); err != nil {
-			return current, err
-		}
-		body, err := json.Marshal(value)
+		body, err := changeJSON(current.Body, change)
 		return client.Value{Body: body, ContentType: "application/json"}, err
 	}, client.UpdateOptions{})
 	if err != nil && !errors.Is(err, errUnchanged) {
 		return fmt.Errorf("update %v: %w", key, err)
 	}
 	return nil
+}
+
+// changeJSON applies change to a JSON object, and preserves the fields that T does not have.
+func changeJSON[T any](body []byte, change func(*T) error) ([]byte, error) {
+	var value T
+	var fields, known map[string]json.RawMessage
+	if err := json.Unmarshal(body, &value); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(json.Unmarshal(body, &fields), addFields(&known, value)); err != nil {
+		return nil, err
+	}
+	// Remove the known fields first, because the changed value omits a field that has become empty.
+	for name := range known {
+		maps.DeleteFunc(fields, func(field string, _ json.RawMessage) bool { return strings.EqualFold(field, name) })
+	}
+	if err := change(&value); err != nil {
+		return nil, err
+	}
+	if err := addFields(&fields, value); err != nil {
+		return nil, err
+	}
+	return json.Marshal(fields)
+}
+
+// addFields adds the JSON fields of value to a map.
+func addFields(fields *map[string]json.RawMessage, value any) error {
+	body, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(body, fields)
 }

@@ -272,6 +272,7 @@ func (k *keyPair) wantValue(i int) string {
 		return ""
 	}
 	value := map[string]any{k.numberField: k.initial[i] + k.countSuccesses()*k.changes[i]}
+	value["owner"] = int64(1<<53 + 1) // The programs do not know this field, and must neither drop nor round it.
 	if k.otherEntries[i] != nil {
 		value[k.entriesField] = k.otherEntries[i]
 	}
