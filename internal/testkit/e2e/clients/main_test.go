@@ -40,10 +40,12 @@ func startCluster(t *testing.T) *cluster {
 	return c
 }
 
-// awaitHealthy waits until every node can read from all replicas, and serves linearizable keys.
+// awaitHealthy waits until every node sees all members as up, can read from all replicas, and serves linearizable keys. A read
+// also tries the members that gossip reports as down, but a list does not.
 func (c *cluster) awaitHealthy(t *testing.T) {
 	t.Helper()
-	for _, url := range c.urls {
+	for i, url := range c.urls {
+		(&e2e.Node{Name: url, HTTP: c.HTTPAddr(i), Lab: lab}).AwaitAlive(t, len(c.urls))
 		for _, path := range []string{"/buckets/probe/keys/k?format=json&pr=all", "/types/consistent/buckets/probe/keys/k?format=json"} {
 			e2e.Eventually(t, e2e.ShortTimeout, "the cluster is healthy", func() error {
 				_, err := lab.Get(url + path)

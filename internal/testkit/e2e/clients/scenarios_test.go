@@ -26,14 +26,6 @@ func TestScenarios(t *testing.T) {
 	t.Run("feed gone", func(t *testing.T) { c.forEachLanguage(t, feedGone) })
 	t.Run("stolen lock", func(t *testing.T) { c.forEachLanguage(t, stolenLock) })
 	t.Run("lost lease", func(t *testing.T) { c.forEachLanguage(t, lostLease) })
-	t.Run("partition", func(t *testing.T) {
-		must(t, c.Chaos("cut", "n1", "n2"))
-		must(t, c.Chaos("cut", "n1", "n3"))
-		(&e2e.Node{Name: "n1", HTTP: c.HTTPAddr(0), Lab: lab}).AwaitAlive(t, 1)
-		c.forEachLanguage(t, partition)
-		must(t, c.Chaos("heal"))
-		c.awaitHealthy(t)
-	})
 	t.Run("killed node", func(t *testing.T) { c.forEachLanguage(t, killedNode) })
 	t.Run("joining node", func(t *testing.T) {
 		joiner := lab.NewNode(t, "n4", t.TempDir(), "--staged", "--join", e2e.Addr(c.Port+1))
@@ -44,6 +36,15 @@ func TestScenarios(t *testing.T) {
 			return err
 		})
 		c.forEachLanguage(t, func(s *scenario) { joiningNode(s, url) })
+	})
+	// The partition comes last, because a suspicion from that time can still mark a member as down after it has healed.
+	t.Run("partition", func(t *testing.T) {
+		must(t, c.Chaos("cut", "n1", "n2"))
+		must(t, c.Chaos("cut", "n1", "n3"))
+		(&e2e.Node{Name: "n1", HTTP: c.HTTPAddr(0), Lab: lab}).AwaitAlive(t, 1)
+		c.forEachLanguage(t, partition)
+		must(t, c.Chaos("heal"))
+		c.awaitHealthy(t)
 	})
 }
 
