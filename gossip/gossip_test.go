@@ -277,6 +277,10 @@ func (c *testCluster) eventually(limit time.Duration, what string, ok func(i int
 	}
 }
 
+// spreadTimeout limits a wait whose speed is not under test. A broadcast goes to random members and can miss one, which then
+// learns the news from memberlist's exchange of the full state, every 30 seconds.
+const spreadTimeout = 3 * time.Minute
+
 // runWithNetwork runs f in a synctest bubble, with an in-memory network that has a latency of one
 // millisecond.
 func runWithNetwork(t *testing.T, f func(t *testing.T, n *memnet.Net)) {
@@ -290,7 +294,7 @@ func TestGossipDetectsFailureAndReturn(t *testing.T) {
 		c := newMemnetCluster(t, n, 0, 3)
 		defer c.killAll()
 		c.startAll()
-		c.waitForAlive(5*time.Second, "012")
+		c.waitForAlive(spreadTimeout, "012")
 		c.kill(1)
 		// The limit covers the wait for a probe (one of two peers per second), the direct and
 		// indirect probes, and six probe intervals of suspicion.
@@ -308,7 +312,7 @@ func TestGossipLeave(t *testing.T) {
 		c := newMemnetCluster(t, n, 0, 3)
 		defer c.killAll()
 		c.startAll()
-		c.waitForAlive(5*time.Second, "012")
+		c.waitForAlive(spreadTimeout, "012")
 		if err := c.nodes[2].Leave(2 * time.Second); err != nil {
 			t.Error(err)
 		}
@@ -366,7 +370,7 @@ func TestGossipMemberChangesAddress(t *testing.T) {
 				c := newMemnetCluster(t, n, 0, 3)
 				defer c.killAll()
 				c.startAll()
-				c.waitForAlive(5*time.Second, "012")
+				c.waitForAlive(spreadTimeout, "012")
 				c.kill(1)
 				time.Sleep(downtime)
 				const addr = "10.0.0.77:7000"
@@ -400,7 +404,7 @@ func TestGossipDetectsDuplicateUUID(t *testing.T) {
 		c := newMemnetCluster(t, n, 0, 3)
 		defer c.killAll()
 		c.startAll()
-		c.waitForAlive(5*time.Second, "012")
+		c.waitForAlive(spreadTimeout, "012")
 		duplicate := c.startAt(1, "10.0.0.77:7000")
 		defer duplicate.stop(t)
 		select {
@@ -420,7 +424,7 @@ func TestGossipRecoversFromLongPartition(t *testing.T) {
 		c := newMemnetCluster(t, n, 0, 5)
 		defer c.killAll()
 		c.startAll()
-		c.waitForAlive(10*time.Second, "01234")
+		c.waitForAlive(spreadTimeout, "01234")
 		left, right := []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}, []string{"10.0.0.4", "10.0.0.5"}
 		n.Partition(left, right)
 		c.words[0].Merge([]byte("left"))
@@ -449,13 +453,13 @@ func TestGossipRestarts(t *testing.T) {
 		c := newMemnetCluster(t, n, 0, 5)
 		defer c.killAll()
 		c.startAll()
-		c.waitForAlive(10*time.Second, "01234")
+		c.waitForAlive(spreadTimeout, "01234")
 		time.Sleep(time.Minute)
 		for i := range c.nodes {
 			c.kill(i)
 		}
 		c.startAll()
-		c.waitForAlive(10*time.Second, "01234")
+		c.waitForAlive(spreadTimeout, "01234")
 		incarnation := func(i int) uint32 {
 			peers := c.nodes[i].Peers()
 			return peers[slices.IndexFunc(peers, func(p Peer) bool { return p.UUID == c.nodes[3].cfg.Self.UUID })].Life
@@ -463,8 +467,8 @@ func TestGossipRestarts(t *testing.T) {
 		before := incarnation(0)
 		c.kill(3)
 		c.start(3)
-		c.waitForAlive(5*time.Second, "01234")
-		c.eventually(5*time.Second, "see the new incarnation", func(i int) bool { return i == 3 || before != 0 && incarnation(i) != before })
+		c.waitForAlive(spreadTimeout, "01234")
+		c.eventually(spreadTimeout, "see the new incarnation", func(i int) bool { return i == 3 || before != 0 && incarnation(i) != before })
 		time.Sleep(time.Minute)
 		c.waitForAlive(0, "01234")
 	})
@@ -476,7 +480,7 @@ func TestGossipUsesSeedsAfterAllMembersMove(t *testing.T) {
 		c := newMemnetCluster(t, n, 0, 3)
 		defer c.killAll()
 		c.startAll()
-		c.waitForAlive(10*time.Second, "012")
+		c.waitForAlive(spreadTimeout, "012")
 		for i := range c.nodes {
 			c.kill(i)
 		}
@@ -497,7 +501,7 @@ func TestGossipLossyNetwork(t *testing.T) {
 		c := newMemnetCluster(t, n, 0, 5)
 		defer c.killAll()
 		c.startAll()
-		c.waitForAlive(30*time.Second, "01234")
+		c.waitForAlive(spreadTimeout, "01234")
 		for range 3 * 60 {
 			time.Sleep(time.Second)
 			c.waitForAlive(0, "01234")
@@ -510,7 +514,7 @@ func TestGossipDocumentPushed(t *testing.T) {
 		c := newMemnetCluster(t, n, 0, 3)
 		defer c.killAll()
 		c.startAll()
-		c.waitForAlive(5*time.Second, "012")
+		c.waitForAlive(spreadTimeout, "012")
 		c.words[0].Merge([]byte("apple"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -538,7 +542,7 @@ func TestGossipSeriesOfChangesNeedsFewPulls(t *testing.T) {
 		c := newMemnetCluster(t, n, 0, 3)
 		defer c.killAll()
 		c.startAll()
-		c.waitForAlive(5*time.Second, "012")
+		c.waitForAlive(spreadTimeout, "012")
 		const changes = 300
 		change := func(i int) string {
 			word := fmt.Sprintf("w%04d", i)
@@ -586,7 +590,7 @@ func TestGossipDocumentPulled(t *testing.T) {
 		c := newMemnetCluster(t, n, 0, 3)
 		defer c.killAll()
 		c.startAll()
-		c.waitForAlive(5*time.Second, "012")
+		c.waitForAlive(spreadTimeout, "012")
 		n.Cut("10.0.0.1", "10.0.0.3") // one direction only, and too short for failure detection
 		c.words[0].Merge([]byte("apple"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -639,7 +643,7 @@ func TestGossipDoesNotPullFromLaggingMember(t *testing.T) {
 		c := newMemnetCluster(t, n, 0, 3)
 		defer c.killAll()
 		c.startAll()
-		c.waitForAlive(5*time.Second, "012")
+		c.waitForAlive(spreadTimeout, "012")
 		c.nodes[2].hangs.Store(true)
 		c.words[0].Merge([]byte("apple"))
 		c.nodes[0].Publish()
@@ -661,7 +665,7 @@ func TestGossipPeersDoNotWaitForPulls(t *testing.T) {
 		c := newMemnetCluster(t, n, 0, 4)
 		defer c.killAll()
 		c.startAll()
-		c.waitForAlive(5*time.Second, "0123")
+		c.waitForAlive(spreadTimeout, "0123")
 		c.nodes[0].hangs.Store(true)
 		c.words[1].Merge([]byte("apple"))
 		c.nodes[1].Publish()
@@ -683,7 +687,7 @@ func TestGossipStorageDown(t *testing.T) {
 		c := newMemnetCluster(t, n, 0, 3)
 		defer c.killAll()
 		c.startAll()
-		c.waitForAlive(5*time.Second, "012")
+		c.waitForAlive(spreadTimeout, "012")
 		c.nodes[1].storageDown.Store(true)
 		c.nodes[1].Publish()
 		c.eventually(5*time.Second, "know that the store is down", func(i int) bool {
@@ -700,7 +704,7 @@ func TestGossipCorrectsAnOutdatedStorageState(t *testing.T) {
 		c := newMemnetCluster(t, n, 0, 3)
 		defer c.killAll()
 		c.startAll()
-		c.waitForAlive(5*time.Second, "012")
+		c.waitForAlive(spreadTimeout, "012")
 		c.nodes[1].storageDown.Store(true)
 		c.nodes[1].Publish()
 		c.eventually(5*time.Second, "know that the store is down", func(i int) bool { return c.nodes[i].Peers()[1].StorageDown })
