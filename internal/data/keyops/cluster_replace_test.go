@@ -160,6 +160,20 @@ func TestReplaceAfterAPartialRead(t *testing.T) {
 			env.AwaitUp(nodes...)
 			wantV1Values(t, nodes[0], "first", "later")
 		},
+		"the retry has a condition": func(t *testing.T, env *nodetest.Env) {
+			nodes := env.InPreferenceOrder(env.StartCluster(4), "b", "k")
+			ifExists := nodetest.WithHeaders(retry, "If-Match", "*")
+			nodes[0].Want(204, "PUT", v1Key+"?pw=3", "old")
+			env.CutApart(nodes[:2], nodes[2:])
+			nodes[0].Want(204, "PUT", v1Key, "first", ifExists...)
+			nodes[2].Want(204, "PUT", v1Key, "later")
+			nodes[2].Want(204, "PUT", v1Key, "first", ifExists...)
+			env.Net.HealAll()
+			env.AwaitUp(nodes...)
+			wantV1Values(t, nodes[0], "first", "later")
+			nodes[0].Want(204, "PUT", v1Key+"?r=all", "last", "If-Match", "*")
+			wantV1Values(t, nodes[0], "last")
+		},
 		"the first attempt had no prefix": func(t *testing.T, env *nodetest.Env) {
 			m := env.StartCluster(1)[0]
 			m.Want(204, "PUT", "/buckets/b/keys/k", "first", retry...)

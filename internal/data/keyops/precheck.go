@@ -105,7 +105,8 @@ func (op *Op) precheck(ctx context.Context, why precheckReasons) (state retrySta
 	}
 	if why.replacesCurrent {
 		// The put keeps only the context, so that the old values take no memory while the client sends the new one.
-		op.Context, got = op.Context.Join(seen), quorum.GetResult{}
+		// This context also overrides that of a condition, because a retry can satisfy a condition with a later write.
+		op.Context, got = seen, quorum.GetResult{}
 	}
 	return writeNew, got, nil
 }
