@@ -57,7 +57,7 @@ func (g *Group) NewRenderer(c *web.Context, typ, bucket, query string) (*Rendere
 	return &Renderer{template: q, recentValueBytes: readWindowBytes / 4}, nil
 }
 
-// Render returns the result for a stored object: status 200 with a value, 300 with siblings, or 404 if the object is
+// Render returns the result for a stored object: status 200 with a value, 300 or 409 with siblings, or 404 if the object is
 // missing, deleted or expired. Unless withValues is true, the result has everything except the values themselves. The
 // result shares memory with the object. The only error is an object in a consistent type that is not a register.
 func (r *Renderer) Render(key string, object vclock.Object, withValues bool) (render.Result, error) {
@@ -77,7 +77,7 @@ func (r *Renderer) Render(key string, object vclock.Object, withValues bool) (re
 }
 
 // ReadEach reads the keys concurrently with the bucket's quorums, as a batch of gets does, and calls visit with the results
-// in the order of the keys. A result has the status 200, 300 or 404, and no receipt.
+// in the order of the keys. A result has the status 200, 300, 404 or 409, and no receipt.
 //
 // A read that fails stops ReadEach with a *web.Error, or with the error of ctx. An error from visit also stops it, and is
 // returned. ReadEach returns when all its reads have finished.

@@ -93,7 +93,7 @@ func (r *Result) AcceptConflict() {
 	}
 }
 
-// NewResult returns the result of a read: 200 with a value, 300 with siblings, or 404.
+// NewResult returns the result of a read: 200 with a value, 300 with siblings (409 with o.V1), or 404.
 func NewResult(v *keyops.View, notes string, o Options) Result {
 	r := Result{Key: v.Key.Key, Status: http.StatusOK, Context: v.Context, Version: v.Version, ValueBytes: v.Object.ValueBytes()}
 	r.SetReceipt(v.Receipt, notes)
