@@ -1,6 +1,7 @@
 package ring
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +14,13 @@ type Change struct {
 	Leave []string         // members that leave after handing over their data
 	Dead  []string         // members to force-remove; see [Member]
 	Place map[string]Place // new weights and zones
+
+	Replication Replication // the cluster's new N, or zero
+}
+
+// MovesData reports whether c does more than force-remove members.
+func (c Change) MovesData() bool {
+	return len(c.Join)+len(c.Leave)+len(c.Place) > 0 || c.Replication != Replication{}
 }
 
 // Begin returns the next version of d, which starts the membership change c. It fails if d has a
@@ -33,6 +41,9 @@ func (d Document) Begin(c Change) (Document, error) {
 	}
 	next := d.nextVersion()
 	next.Stage = StageCopying
+	if c.Replication != d.CurrentReplication() {
+		next.NextReplication = cmp.Or(c.Replication, d.NextReplication) // An invitation has already set the next N.
+	}
 	for _, uuids := range [][]string{c.Leave, c.Dead, slices.Sorted(maps.Keys(c.Place))} {
 		for _, uuid := range uuids {
 			m := next.findMember(uuid)
@@ -174,7 +185,7 @@ func (d Document) Cancel() (next Document, possible bool) {
 // progress.
 func (d Document) rolledBack() Document {
 	next := d.nextVersion()
-	next.Stage = StageNone
+	next.Stage, next.NextReplication = StageNone, Replication{}
 	next.removeMembers(func(m Member) bool { return m.Status == StatusJoining })
 	for i := range next.Members {
 		next.Members[i].Status, next.Members[i].Next = StatusMember, Place{}
@@ -198,10 +209,11 @@ func (d Document) nextVersion() Document {
 }
 
 // withChangeApplied returns a copy of d with the members as they are after the change: joining
-// members have joined, leaving members have left, and new weights and zones apply. The version and
+// members have joined, leaving members have left, and the new N, weights and zones apply. The version and
 // the stage are unchanged.
 func (d Document) withChangeApplied() Document {
 	d = d.canonicalCopy()
+	d.Replication, d.NextReplication = cmp.Or(d.NextReplication, d.Replication), Replication{}
 	for i := range d.Members {
 		m := &d.Members[i]
 		if m.Next != (Place{}) {

@@ -130,7 +130,9 @@ func (d Document) validateConsistentTypes(p *problems) {
 	for i, t := range d.ConsistentTypes {
 		prefix := fmt.Sprintf("consistent type %d (%.80q): ", i, t.Name)
 		p.checkText(prefix+"name", t.Name, 1, maxTextBytes)
-		p.checkRange(prefix+"n", t.N, 1, maxN)
+		if t.N != PinnedNVal(d.N) || !d.SetsReplication() {
+			p.checkRange(prefix+"n", t.N, 1, maxN)
+		}
 		if t.Name == DefaultType || t.Name == "." || t.Name == ".." || strings.Contains(t.Name, "/") {
 			p.addf(`%sname must not contain a slash, and must not be "default", "." or ".."`, prefix)
 		}

@@ -24,9 +24,10 @@ const (
 // in the lowest format that can represent it, so that older versions can read every document that
 // they understand.
 const (
-	basicFormat      = 1
-	extendedFormat   = 2 // adds stages, replaced and force-removed members, Realm and Label
-	consistentFormat = 3 // adds ConsistentTypes
+	basicFormat       = 1
+	extendedFormat    = 2 // adds stages, replaced and force-removed members, Realm and Label
+	consistentFormat  = 3 // adds ConsistentTypes
+	replicationFormat = 4 // adds Replication and NextReplication
 )
 
 // NewestFormat is the highest document format that versions 0.2.0 and 0.3.0 can read.
@@ -35,7 +36,7 @@ const (
 const NewestFormat = extendedFormat
 
 // MaxFormat returns the highest document format that this package can read.
-func MaxFormat() int { return consistentFormat }
+func MaxFormat() int { return replicationFormat }
 
 // Status is the lifecycle state of a member.
 type Status string
@@ -99,7 +100,7 @@ type Document struct {
 	Version    uint64   `json:"version"`          // starts at 1
 	Parent     string   `json:"parent,omitempty"` // Hash of the previous version; empty in version 1
 	Partitions int      `json:"partitions"`       // Q, a power of two from 1 to 65536, the same in all versions
-	N          int      `json:"n"`                // default replication factor, 1 to 64
+	N          int      `json:"n"`                // the initial replication factor and the default n_val, 1 to 64, the same in all versions
 	Tokens     int      `json:"tokens"`           // tokens per unit of weight, 1 to 4096
 	Members    []Member `json:"members"`
 	Removed    []string `json:"removed,omitempty"` // UUIDs of former members, which can never rejoin
@@ -111,6 +112,9 @@ type Document struct {
 	Label string `json:"label,omitempty"`
 	// ConsistentTypes lists the bucket types whose keys are linearizable, sorted by name.
 	ConsistentTypes []ConsistentType `json:"consistent_types,omitempty"`
+	// Replication, if set, is the replication factor that has replaced N. NextReplication replaces it with the change in progress.
+	Replication     Replication `json:"replication,omitzero"`
+	NextReplication Replication `json:"next_replication,omitzero"`
 }
 
 // Part returns the id of the group of nodes that uses this ring: Label if the group has
@@ -120,6 +124,9 @@ func (d Document) Part() string { return cmp.Or(d.Label, d.Cluster) }
 
 // minFormat returns the lowest format that can represent d.
 func (d Document) minFormat() int {
+	if d.SetsReplication() {
+		return replicationFormat
+	}
 	if len(d.ConsistentTypes) > 0 {
 		return consistentFormat
 	}

@@ -81,7 +81,7 @@ func TestDecodeDocumentRefuses(t *testing.T) {
 		{"", "unexpected end"},
 		{"null", "format 0"},
 		{"{}", "format 0"},
-		{replaced(`"format":1`, `"format":4,"new":[]`), "format 4 is not supported; this binary supports formats 1 to 3"},
+		{replaced(`"format":1`, `"format":5,"new":[]`), "format 5 is not supported; this binary supports formats 1 to 4"},
 		{replaced(`"format":1`, `"format":2`), "not in canonical form"},
 		{replaced(`"n":3`, `"n":3,"unknown":1`), "unknown"},
 		{replaced(`"n":3`, `"n":3,"n":3`), "canonical"},

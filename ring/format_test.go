@@ -24,6 +24,7 @@ var jsonFormats = []formattest.Case{
 				}},
 				Removed: []string{"removed"}, Stage: StageCopying, Realm: "realm",
 				Label: "label", ConsistentTypes: []ConsistentType{{Name: "name", N: 8, Open: true}},
+				Replication: Replication{N: 5}, NextReplication: Replication{N: 2, PerZone: true},
 			},
 		},
 		JSON: `{
@@ -35,7 +36,8 @@ var jsonFormats = []formattest.Case{
 					"next": {"weight": 7, "zone": "zone"}, "dead": true
 				}],
 				"removed": ["removed"], "stage": "copying", "realm": "realm",
-				"label": "label", "consistent_types": [{"name": "name", "n": 8, "open": true}]
+				"label": "label", "consistent_types": [{"name": "name", "n": 8, "open": true}],
+				"replication": {"n": 5}, "next_replication": {"n": 2, "per_zone": true}
 			}`,
 	},
 }

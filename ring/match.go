@@ -114,7 +114,7 @@ func newMatch(d Document, zones []int) *match {
 			owningZones[zones[i]] = true
 		}
 	}
-	n := min(d.N, owning)
+	n := min(d.CurrentReplication().N, owning)
 	for i, member := range d.Members {
 		if member.isOwner() {
 			m.capacity[i] = d.Partitions * n * member.Weight * (100 + slackPercent) / (weights * 100)

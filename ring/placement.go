@@ -8,18 +8,27 @@ import (
 // A Placement is an immutable assignment of partitions to members. It identifies members by their
 // index in [Ring.Members].
 type Placement struct {
-	n          int     // default replication factor
-	ownerCount int     // number of members that may own partitions
-	lists      [][]int // preference list of each partition
-	replicas   []int   // number of partitions that each member owns
+	replication Replication
+	defaultNVal int     // Document.N
+	n           int     // number of owners of a partition at the cluster's N
+	ownerCount  int     // number of members that may own partitions
+	lists       [][]int // preference list of each partition
+	replicas    []int   // number of partitions that each member owns
 }
 
 // newPlacement assigns the partitions of d to its members. d must be valid and canonical, and pairs
 // must be the result of pairsByDistance.
 func newPlacement(d Document, pairs []pair) *Placement {
 	zones := zoneNumbers(d.Members)
-	owners := chooseOwners(d, zones, pairs)
-	p := &Placement{n: d.N, lists: preferenceLists(d, zones, pairs, owners), replicas: make([]int, len(d.Members))}
+	choose := chooseOwners
+	if d.Replication.PerZone {
+		choose = chooseOwnersByZone
+	}
+	owners := choose(d, zones, pairs)
+	p := &Placement{
+		replication: d.CurrentReplication(), defaultNVal: d.N, n: len(owners[0]),
+		lists: preferenceLists(d, zones, pairs, owners), replicas: make([]int, len(d.Members)),
+	}
 	for _, m := range d.Members {
 		if m.isOwner() {
 			p.ownerCount++
@@ -35,10 +44,10 @@ func newPlacement(d Document, pairs []pair) *Placement {
 
 // EffectiveN is [Ring.EffectiveN] for this placement.
 func (p *Placement) EffectiveN(n int) int {
-	if n <= 0 {
-		n = p.n
+	if p.replication.PerZone {
+		return p.n
 	}
-	return min(n, p.ownerCount)
+	return min(p.replication.Count(n, p.defaultNVal), p.ownerCount)
 }
 
 // Preference is [Ring.Preference] for this placement.

@@ -83,8 +83,9 @@ func (r *Ring) Cluster() string { return r.doc.Cluster }
 // Realm returns the UUID to which client contexts are bound; see [Hash].
 func (r *Ring) Realm() string { return cmp.Or(r.doc.Realm, r.doc.Cluster) }
 
-// N returns the cluster's default replication factor as configured. See also [Ring.EffectiveN].
-func (r *Ring) N() int { return r.doc.N }
+// N returns the cluster's default replication factor as configured, which may count per zone. See also
+// [Ring.Replication] and [Ring.EffectiveN].
+func (r *Ring) N() int { return r.Replication().N }
 
 // Members returns all members, including joining ones, sorted by UUID. The other methods identify
 // members by their index in this slice. The caller must not modify it.
@@ -122,9 +123,8 @@ func (r *Ring) Partition(name string) uint16 {
 // returns nil in StageNone.
 func (r *Ring) Also() *Placement { return r.otherPlacement }
 
-// EffectiveN returns the actual number of replicas in a bucket with n_val n. That is n, or the
-// number of members that may own partitions if there are fewer. An n of 0 or less selects the
-// cluster's N.
+// EffectiveN returns the actual number of replicas, in all zones together, in a bucket with n_val n. That is [Ring.Count], or
+// less if there are too few members. An n of 0 or less selects the cluster's N.
 func (r *Ring) EffectiveN(n int) int { return r.readPlacement.EffectiveN(n) }
 
 // Preference returns the preference list of partition p as indices into Members, or nil if there is
@@ -132,6 +132,10 @@ func (r *Ring) EffectiveN(n int) int { return r.readPlacement.EffectiveN(n) }
 // fallback nodes, and then the members that may not own partitions. The first EffectiveN(n) entries
 // store the keys of a bucket with n_val n. The caller must not modify the slice.
 func (r *Ring) Preference(p uint16) []int { return r.readPlacement.Preference(p) }
+
+// Candidates returns the part of the preference list of partition p that has the owners and the fallback nodes. The partition
+// must exist, and the caller must not modify the slice.
+func (r *Ring) Candidates(p uint16) []int { return r.Preference(p)[:r.readPlacement.ownerCount] }
 
 // ReadOwners returns the owners that serve the reads of partition p for buckets with n_val n, in
 // preference order. The caller must not modify the slice.

@@ -90,6 +90,7 @@ func (d Document) Validate() error {
 	d.validateSize(&p)
 	d.validateRemoved(&p)
 	d.validateConsistentTypes(&p)
+	d.validateReplication(&p)
 	return errors.Join(p...)
 }
 
