@@ -44,7 +44,7 @@ type Floors interface {
 // A floorScope identifies the owners with which the floors of a partition have to be raised.
 type floorScope struct {
 	ringVersion uint64
-	maxN        int
+	widest      [2]int
 }
 
 // floorState is the Manager's state for raising floors.
@@ -118,7 +118,7 @@ func (m *Manager) usesFloors(p *placement) bool {
 	return m.cfg.Floors != nil && len(p.view.Ring.ConsistentTypes()) > 0
 }
 
-func (p *placement) floorScope() floorScope { return floorScope{p.view.Ring.Version(), p.maxN} }
+func (p *placement) floorScope() floorScope { return floorScope{p.view.Ring.Version(), p.widest} }
 
 // needsFloorsLocked reports whether an owned partition has lost data, and its floors have not been
 // raised under the placement since.

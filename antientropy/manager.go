@@ -199,8 +199,8 @@ func (m *Manager) syncWithRing() *placement {
 	defer m.mu.Unlock()
 	switch old := m.mu.applied; {
 	case old == nil:
-	// The set of replicas depends only on the ring and the highest n_val.
-	case old.view.Ring == p.view.Ring && old.maxN == p.maxN:
+	// The set of replicas depends only on the ring and the n_vals with the most owners.
+	case old.view.Ring == p.view.Ring && old.widest == p.widest:
 		return p
 	// Another goroutine has applied a newer ring while this one waited for the lock.
 	case old.view.Ring.Version() > p.view.Ring.Version():

@@ -26,7 +26,7 @@ type treeID struct {
 type placement struct {
 	view   *cluster.View
 	self   string
-	maxN   int // the highest n_val in use
+	widest [2]int // the n_vals with the most owners, in the placement that serves reads and in the other one
 	owned  []uint16
 	shared map[string][]treeID // the trees that each member also owns, in ascending order
 	moving []uint16            // the partitions for which isMoving is true, in ascending order
@@ -48,7 +48,7 @@ func newPlacement(v *cluster.View, old *placement) *placement {
 	}
 	members := v.Ring.Members()
 	p := &placement{
-		view: v, self: members[v.Self].UUID, maxN: slices.Max(v.Levels), shared: make(map[string][]treeID),
+		view: v, self: members[v.Self].UUID, widest: widestNVals(v), shared: make(map[string][]treeID),
 	}
 	for i := range v.Ring.Partitions() {
 		partition := uint16(i)
@@ -77,6 +77,18 @@ func newPlacement(v *cluster.View, old *placement) *placement {
 	return p
 }
 
+// widestNVals returns the value of placement.widest. The two n_vals differ only while the cluster's N changes.
+func widestNVals(v *cluster.View) (widest [2]int) {
+	replications := [2]ring.Replication{v.Ring.Replication(), v.Ring.Replication()}
+	if other := v.Ring.Also(); other != nil {
+		replications[1] = other.Replication()
+	}
+	for i, r := range replications {
+		widest[i] = slices.MaxFunc(v.Levels, func(a, b int) int { return r.Count(a, v.Ring.DefaultNVal()) - r.Count(b, v.Ring.DefaultNVal()) })
+	}
+	return widest
+}
+
 // isMoving reports whether a membership change is copying the partition, and this node is a next
 // owner for an n_val whose owners or their zones change.
 func (p *placement) isMoving(partition uint16) bool {
@@ -93,13 +105,29 @@ func (p *placement) isMoving(partition uint16) bool {
 // yet. A member that already owns the keys of some buckets does not count, so it keeps serving
 // reads for them.
 func (p *placement) isNewOwner(member int, partition uint16) bool {
-	return p.view.Ring.Gains(member, partition, p.maxN)
+	r := p.view.Ring
+	return r.Gains(member, partition, p.widest[1]) && !slices.Contains(r.ReadOwners(partition, p.widest[0]), member)
 }
 
-// ownerIndices returns the member indices of a partition's owners for the highest n_val, which
-// include the owners for all lower n_vals.
+// ownerIndices returns the member indices of a partition's owners for all n_vals. While N changes, two owners may have no
+// n_val in common. The result then omits the owners that share no tree with this node, unless this node owns nothing.
 func (p *placement) ownerIndices(partition uint16) []int {
-	return p.view.Ring.Holders(partition, p.maxN)
+	r := p.view.Ring
+	if p.widest[0] == p.widest[1] {
+		return r.Holders(partition, p.widest[0])
+	}
+	var all, sharing []int
+	for _, n := range p.view.Levels {
+		holders := r.Holders(partition, n)
+		if all = append(all, holders...); slices.Contains(holders, p.view.Self) {
+			sharing = append(sharing, holders...)
+		}
+	}
+	if sharing == nil {
+		sharing = all
+	}
+	slices.Sort(sharing)
+	return slices.Compact(sharing)
 }
 
 // ownsPartition reports whether this node owns the partition for any n_val.

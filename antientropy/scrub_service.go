@@ -122,7 +122,7 @@ func (d storeScrubDisk) Save(state ScrubState) error {
 func (d storeScrubDisk) Tables(ctx context.Context, part, parts int, wait func(int) error) (damaged, left int, err error) {
 	// Without other replicas, a corrupt table is kept, because its records exist nowhere else.
 	v := d.view()
-	replicated := len(v.Ring.Holders(uint16(part), slices.Min(v.Levels))) > 1
+	replicated := !slices.ContainsFunc(v.Levels, func(n int) bool { return len(v.Ring.Holders(uint16(part), n)) <= 1 })
 	// The scan of the partition follows, and then checks the blob files on the disk.
 	if err := d.store.EvictBlobFiles(uint16(part), wait); err != nil {
 		return 0, 0, err

@@ -90,13 +90,13 @@ func (n *Node) joinCluster(ctx context.Context, doc ring.Document) error {
 		awaitGossip(ctx, g)
 	}
 	n.log.Info("joined the ring", "cluster", doc.Cluster, "ring", doc.Version, "members", len(doc.Members))
-	if members := len(doc.Members); members < doc.N {
+	if members := len(doc.Members); members < doc.CurrentReplication().N {
 		effect := "each key has only 1 replica"
 		if members > 1 {
 			effect = fmt.Sprintf("each key has only %d replicas", members)
 		}
 		// The likely cause is a mistyped --expect, which is easy to fix while the cluster is empty.
-		n.log.Warn("the cluster has fewer members than the replication factor", "effect", effect, "members", members, "n", doc.N)
+		n.log.Warn("the cluster has fewer members than the replication factor", "effect", effect, "members", members, "n", doc.CurrentReplication().N)
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func (n *Node) checkSettingsAgainstRing(doc ring.Document) error {
 			configured, byDefault, inRing any
 		}{
 			{"zone", n.self.Zone, "", m.Zone}, {"weight", n.self.Weight, 1, m.Weight},
-			{"partitions", n.cfg.Partitions, ring.DefaultPartitions, doc.Partitions}, {"n", n.cfg.N, ring.DefaultN, doc.N},
+			{"partitions", n.cfg.Partitions, ring.DefaultPartitions, doc.Partitions}, {"n", n.cfg.N, ring.DefaultN, doc.CurrentReplication().N},
 		} {
 			if setting.configured != setting.inRing && setting.configured != setting.byDefault {
 				n.log.Warn("ignoring a setting because the ring already has a different value",

@@ -161,7 +161,7 @@ func (n *Node) hasOtherReplicas() bool {
 		return false
 	}
 	doc, err := ring.DecodeDocument(data)
-	return err == nil && len(doc.Members) > 1 && doc.N > 1
+	return err == nil && len(doc.Members) > 1 && (doc.CurrentReplication().N > 1 || doc.Replication.PerZone && hasSeveralZones(doc))
 }
 
 // loadTrees loads the Merkle trees of the last clean shutdown. clean reports whether the trees
@@ -208,4 +208,8 @@ func (n *Node) refillBallast(s storage.Stats) {
 	if err := n.dir.FillBallast(size); err != nil {
 		n.log.Warn("could not reserve disk space in the ballast file; if another program fills the disk, the node may be unable to start", "err", err)
 	}
+}
+
+func hasSeveralZones(doc ring.Document) bool {
+	return slices.ContainsFunc(doc.Members, func(m ring.Member) bool { return m.Zone != doc.Members[0].Zone })
 }

@@ -91,6 +91,7 @@ func (n *Node) buildView(installed *ringState, gossipPeers []gossip.Peer, set *p
 	v.Unsupported = unsupportedCapabilities(gossipPeers, n.self.UUID)
 	// Programs outside this module may still read the deprecated field.
 	v.Unmarked = v.Unsupported.Has(cluster.CapRequestMarkers)
+	set = set.WithReplication(v.Ring.Replication()) // The properties may already have a newer ring.
 	v.Levels, v.Placement = set.Levels(), set.Placement()
 	v.N = func(name string) int { return n.props.NValIn(set, name) }
 	v.LocalNVals = set.LocalNVals()

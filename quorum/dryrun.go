@@ -147,6 +147,7 @@ func (c *Coordinator) Outlook(key ring.Key, read, write Options, replicas []Owne
 	if err != nil {
 		return r, w, err
 	}
+	_, rt.isLinearizable = rt.view.Ring.ConsistentType(key.Type)
 	up := func(member int) bool {
 		i := slices.Index(rt.owners, member)
 		if i < 0 {

@@ -116,7 +116,7 @@ func (f *forwardOp) sendTo(member int, first bool) {
 	p, route := f.put, &f.core.route
 	remaining := f.core.deadline - f.c.peers.now()
 	r := p.request
-	r.Timeout, r.Zone = remaining, route.localZone()
+	r.Timeout, r.Zone = remaining, route.countedZone()
 	// Mark the put as a retry, so that it replaces any sibling that an earlier candidate has
 	// created.
 	if !first {

@@ -84,6 +84,10 @@ func (g *getOp) prepare(r *GetRequest) (err error) {
 		return err
 	}
 	core.route.lossy = r.Lossy
+	if r.votesOnly { // The levels come from a write that may have started under a higher N.
+		highest := Level(core.route.view.Ring.Count(r.N))
+		r.R, r.PR = min(r.R, highest), min(r.PR, highest)
+	}
 	if core.quorums, err = core.route.resolveRead(&r.Options); err != nil {
 		return err
 	}

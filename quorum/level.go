@@ -3,15 +3,19 @@ package quorum
 import (
 	"fmt"
 	"slices"
+
+	"cartwheel/ring"
 )
 
 // scope says in which zones a read or a write needs its replicas.
 type scope uint8
 
 const (
-	wholeCluster scope = iota // zones play no part
-	ownZone                   // only the zone that has received the request counts
-	everyZone                 // each zone must contribute a majority of its owners
+	wholeCluster  scope = iota // zones play no part, unless N counts per zone
+	ownZone                    // only the zone that has received the request counts
+	everyZone                  // each zone must contribute a majority of its owners
+	allOwners                  // a level is LevelAll, which includes every zone
+	preferOwnZone              // see Options.PreferLocal
 )
 
 func scopeOf(levels ...Level) scope {
@@ -24,11 +28,42 @@ func scopeOf(levels ...Level) scope {
 	return wholeCluster
 }
 
-func (o *Options) readScope() scope  { return scopeOf(o.R, o.PR) }
-func (o *Options) writeScope() scope { return scopeOf(o.W, o.DW, o.PW) }
+func (o *Options) readScope() scope  { return o.scopeWith(o.R, o.PR) }
+func (o *Options) writeScope() scope { return o.scopeWith(o.W, o.DW, o.PW) }
 
-// WritesLocally reports whether a write with these options counts only the zone that has received it.
+func (o *Options) scopeWith(levels ...Level) scope {
+	switch s := scopeOf(levels...); {
+	case s != wholeCluster:
+		return s
+	case slices.Contains(levels, LevelAll):
+		return allOwners
+	case o.PreferLocal:
+		return preferOwnZone
+	}
+	return wholeCluster
+}
+
+// under returns the scope that applies in a placement with the given N. The result is wholeCluster, ownZone or everyZone.
+func (s scope) under(n ring.Replication) scope {
+	switch {
+	case s == allOwners && n.PerZone:
+		return everyZone
+	case s == allOwners:
+		return wholeCluster
+	case s == preferOwnZone, s == wholeCluster && n.PerZone:
+		return ownZone
+	}
+	return s
+}
+
+// WritesLocally reports whether these options ask with LevelLocalQuorum that a write count only the zone that has received it.
 func (o *Options) WritesLocally() bool { return o.writeScope() == ownZone }
+
+// CountsOneZone reports whether a write with these options may count only the zone that has received it. perZone says whether
+// the cluster's N counts per zone.
+func (o *Options) CountsOneZone(perZone bool) bool {
+	return o.writeScope().under(ring.Replication{PerZone: perZone}) == ownZone
+}
 
 // IsZoned reports whether l is LevelLocalQuorum or LevelEachQuorum.
 func (l Level) IsZoned() bool { return scopeOf(l) != wholeCluster }
@@ -99,6 +134,12 @@ func (o *Options) resolveWriteQuorums(members int) (writeQuorums, error) {
 	v, err := resolveAll(o.N, members,
 		namedLevel{"W", o.W}, namedLevel{"PW", o.PW}, namedLevel{"DW", o.DW}, namedLevel{"node_confirms", o.NodeConfirms})
 	return writeQuorums{w: v[0], pw: v[1], dw: max(v[2], 1), nodeConfirms: v[3]}, err
+}
+
+// limitedTo returns a copy of o whose numeric levels may be as high as n. The copy serves only to resolve the levels.
+func (o Options) limitedTo(n int) *Options {
+	o.N = n
+	return &o
 }
 
 // clampTo lowers each quorum to at most the given number of members.

@@ -86,6 +86,7 @@ func (c *Coordinator) runPut(ctx context.Context, p *putOp) (PutResult, error) {
 	if err := c.waitForResponse(ctx, p.client.done); err != nil {
 		return PutResult{}, err
 	}
+	p.client.result.Receipt.Local = p.core.route.isLocalByDefault() // The reply to a forwarded put does not say this.
 	return p.client.result, p.client.err
 }
 

@@ -61,8 +61,11 @@ func (p *putOp) precheck(ctx context.Context) error {
 	r := GetRequest{Key: p.request.Key, Options: p.request.Options, votesOnly: true}
 	// A replica that replies to the read is also available to acknowledge the write.
 	r.R, r.PR, r.RepairBefore = Level(p.core.quorums.w), Level(p.core.quorums.pw), false
-	if p.request.WritesLocally() {
+	switch route := &p.core.route; {
+	case p.request.WritesLocally():
 		r.R = LevelLocalQuorum
+	case route.isPerZone() && route.localZone() == "":
+		r.R = LevelEachQuorum
 	}
 	r.Timeout = min(r.Timeout/2, maxPrecheckTime)
 	startedAt := p.c.peers.now()

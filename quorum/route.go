@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -18,13 +19,14 @@ type route struct {
 	view *View
 	// owners holds the member indices of the owners that serve reads, and fallbacks those of the
 	// fallback nodes. Both slices are in preference order, are shared, and must not be modified.
-	owners    []int
-	fallbacks []int
-	other     *otherPlacement
-	zones     *zoning // nil unless the request has a level with zones
-	target    Target
-	lossy     bool         // the bucket uses last write wins
-	hold      cluster.Hold // held from startRequest until finishRequest
+	owners         []int
+	fallbacks      []int
+	other          *otherPlacement
+	zones          *zoning // nil unless the request has a level with zones
+	target         Target
+	isLinearizable bool         // the route serves a prediction for a linearizable key, whose quorums never count zones
+	lossy          bool         // the bucket uses last write wins
+	hold           cluster.Hold // held from startRequest until finishRequest
 }
 
 // otherPlacement holds the second set of owners that a write must reach during a membership change,
@@ -36,6 +38,7 @@ type otherPlacement struct {
 	owners    []int        // the owners in this placement; shared and read-only
 	allOwners []int        // route.owners, followed by the owners that only this placement has
 	quorums   writeQuorums // the write's quorums in this placement
+	zone      string       // if not empty, only the owners in this zone count in this placement
 	isNext    bool         // these are the next owners, which are still receiving their data
 }
 
@@ -43,7 +46,7 @@ type otherPlacement struct {
 // validated. A quorum that exceeds the number of owners in this placement is lowered to that
 // number.
 func (p *otherPlacement) setQuorums(o *Options) {
-	p.quorums, _ = o.resolveWriteQuorums(len(p.owners))
+	p.quorums, _ = o.limitedTo(math.MaxInt).resolveWriteQuorums(len(p.owners))
 	p.quorums.clampTo(len(p.owners))
 }
 
@@ -56,14 +59,14 @@ func (c *Coordinator) routeFor(key ring.Key, n int) (route, error) {
 	}
 	name := key.Name()
 	partition := view.Ring.Partition(name)
-	list := view.Ring.Preference(partition)
+	list := view.Ring.Candidates(partition)
 	// A key cannot have more owners than the ring has members, regardless of its n_val.
-	owners := min(view.Ring.EffectiveN(n), len(list))
-	// The preference list ends with the members that may not own partitions, and these are not used
+	owners := view.Ring.EffectiveN(n)
+	// The members that may not own partitions are not used
 	// as fallback nodes either. A leaving member has to hand off its data. The join of a new member
 	// may be cancelled, which would lose its hints.
 	r := route{
-		view: view, owners: list[:owners], fallbacks: list[owners:max(owners, view.Ring.EffectiveN(len(list)))],
+		view: view, owners: list[:owners], fallbacks: list[owners:],
 		target: Target{Name: name, Partition: partition, N: n, Ring: view.Ring.Version()},
 	}
 	if placement := view.Ring.Also(); placement != nil {
@@ -97,8 +100,11 @@ func (r *route) resolveRead(o *Options) (readQuorums, error) {
 	if err := r.applyScope(o.readScope(), ""); err != nil {
 		return readQuorums{}, err
 	}
-	return o.resolveReadQuorums(len(r.owners))
+	return o.limitedTo(r.highestQuorum()).resolveReadQuorums(len(r.owners))
 }
+
+// highestQuorum returns the highest numeric level that is valid for the key, whether or not the cluster has enough members.
+func (r *route) highestQuorum() int { return max(r.view.Ring.Count(r.target.N), len(r.owners)) }
 
 // resolveWrite is like resolveRead for a write, and also sets the quorums of the other placement. zone is PutRequest.Zone.
 func (r *route) resolveWrite(o *Options, zone string) (writeQuorums, error) {
@@ -106,9 +112,9 @@ func (r *route) resolveWrite(o *Options, zone string) (writeQuorums, error) {
 		return writeQuorums{}, err
 	}
 	if r.zones != nil {
-		r.zones.ownersOnly = o.PW == LevelQuorum || o.PW.IsZoned()
+		r.zones.ownersOnly = o.PW == LevelQuorum || o.PW.IsZoned() || r.isPerZone() && int(o.PW) > r.view.Ring.N()/2
 	}
-	quorums, err := o.resolveWriteQuorums(len(r.owners))
+	quorums, err := o.limitedTo(r.highestQuorum()).resolveWriteQuorums(len(r.owners))
 	if err == nil && r.other != nil {
 		r.other.setQuorums(o)
 	}
@@ -183,7 +189,7 @@ func (r *route) completeReceipt(receipt Receipt) Receipt {
 	if r.view == nil {
 		return Receipt{}
 	}
-	receipt.Ring, receipt.Lossy = r.target.Ring, r.lossy
+	receipt.Ring, receipt.Lossy, receipt.Local = r.target.Ring, r.lossy, r.isLocalByDefault()
 	return receipt
 }
 
@@ -192,7 +198,7 @@ func (r *route) completeReceipt(receipt Receipt) Receipt {
 //
 // For example, w=3 in a cluster of two nodes fails with "W-value unsatisfied: 2/3".
 func (r *route) tooFewOwnersError(s shortfall, receipt Receipt) error {
-	if zone := r.localZone(); zone != "" {
+	if zone := r.localZone(); zone != "" && !r.isPerZone() {
 		return zoneErrorf("%s=%d is larger than the key's %d owners in the zone %q, and a request with local_quorum counts only that zone",
 			strings.ToLower(s.level), s.want, len(r.owners), zone)
 	}

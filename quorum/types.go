@@ -33,7 +33,7 @@ const (
 // read finds the write. Fallback nodes may fill slots on either side, so the overlap is guaranteed
 // only with PR=2 and PW=2.
 type Options struct {
-	N            int   // the bucket's replication factor (n_val), at least 1
+	N            int   // the bucket's stored n_val, at least 1; the ring decides how many replicas it stands for
 	R, PR        Level // replicas (R) and owners (PR) that must reply to a read
 	W, PW, DW    Level // replicas (W), owners (PW) and stores (DW) that must acknowledge a write
 	NodeConfirms Level // distinct nodes that must reply
@@ -52,6 +52,9 @@ type Options struct {
 	// delete is an update too. It is not sent with a forwarded put.
 	DataType crdt.Type
 	Timeout  time.Duration // for the whole request; 0 or less times out immediately
+	// PreferLocal makes the request local, as LevelLocalQuorum does, if this node's zone has an owner and all members support it.
+	// Where N counts per zone, a request is local in any case, unless one of its levels is LevelEachQuorum or LevelAll.
+	PreferLocal bool
 }
 
 // GetRequest is the argument of [Coordinator.Get].
@@ -156,6 +159,7 @@ type Receipt struct {
 	// Zones has the number of replicas that replied in each zone, such as "east:2,west:0", if the request has a level with
 	// zones. The names are sorted and query-escaped. The other counts of a local request, including N, cover only its zone.
 	Zones string
+	Local bool // the request has counted only one zone, because N counts per zone
 }
 
 // Target identifies the object that a replica operation addresses.

@@ -12,7 +12,7 @@ import (
 	"cartwheel/ring"
 )
 
-// zoning is the part of a route that only requests with LevelLocalQuorum or LevelEachQuorum have. It is immutable once
+// zoning is the part of a route that only requests whose quorums count zones have. It is immutable once
 // the request has started.
 //
 // The route of a local request has only the owners and fallback nodes of one zone, so the code that counts votes, reads,
@@ -37,24 +37,65 @@ type zoneGroup struct {
 
 // applyScope adapts the route to the scope of a request. zone is the zone of a forwarded local put, and otherwise empty.
 // The error is a *ZoneError or errOlderMember.
-func (r *route) applyScope(s scope, zone string) error {
-	if s == wholeCluster {
+//
+// While N starts or ceases to count per zone, each placement has its own scope. A write then needs its quorum in the whole
+// cluster under one placement, and in its zone under the other, so it is found by the reads of either.
+func (r *route) applyScope(asked scope, zone string) error {
+	if r.isLinearizable {
 		return nil
 	}
-	if !r.view.Supports(cluster.CapZoneQuorums) {
-		return errOlderMember
+	if asked == preferOwnZone && !r.canPreferOwnZone() {
+		asked = wholeCluster
 	}
-	r.zones = &zoning{writeOwners: r.writeOwners(), readOwners: len(r.owners), fallbacks: r.fallbacks}
-	if s == everyZone {
-		return r.groupOwners()
+	if s := asked.under(r.view.Ring.Replication()); s != wholeCluster {
+		if !r.isPerZone() && !r.view.Supports(cluster.CapZoneQuorums) {
+			return errOlderMember
+		}
+		r.zones = &zoning{writeOwners: r.writeOwners(), readOwners: len(r.owners), fallbacks: r.fallbacks}
+		if s == everyZone {
+			return r.groupOwners()
+		}
+		if r.view.Self >= 0 {
+			zone = cmp.Or(zone, r.zoneOf(r.view.Self))
+		}
+		if err := r.narrowTo(zone); err != nil {
+			return err
+		}
+	}
+	if r.other == nil || asked.under(r.view.Ring.Also().Replication()) != ownZone {
+		return nil
 	}
 	if r.view.Self >= 0 {
-		zone = cmp.Or(zone, r.zoneOf(r.view.Self))
+		zone = cmp.Or(zone, r.otherZoneOf(r.view.Self))
 	}
-	return r.narrowTo(zone)
+	// If the zone has no owner in the other placement, a write must outlive the zone, so that placement counts as a whole.
+	if others := membersIn(zone, r.other.owners, r.otherZoneOf); len(others) > 0 {
+		r.other.owners, r.other.zone = others, zone
+	}
+	return nil
 }
 
-// narrowTo removes the members of other zones from the route.
+// canPreferOwnZone reports whether Options.PreferLocal takes effect.
+func (r *route) canPreferOwnZone() bool {
+	self := r.view.Self
+	return self >= 0 && r.view.Supports(cluster.CapReplication) && r.zoneOf(self) != "" && len(membersIn(r.zoneOf(self), r.owners, r.zoneOf)) > 0
+}
+
+// isPerZone reports whether N counts per zone in the placement that serves reads.
+func (r *route) isPerZone() bool { return r.view.Ring.Replication().PerZone }
+
+// isLocalByDefault returns the value of Receipt.Local.
+func (r *route) isLocalByDefault() bool { return r.localZone() != "" && r.isPerZone() }
+
+// countedZone returns the zone to which the quorums are restricted in either placement, or "".
+func (r *route) countedZone() string {
+	if r.other == nil {
+		return r.localZone()
+	}
+	return cmp.Or(r.localZone(), r.other.zone)
+}
+
+// narrowTo removes the members of other zones from the placement that serves reads.
 func (r *route) narrowTo(zone string) error {
 	owners := membersIn(zone, r.owners, r.zoneOf)
 	if zone == "" || len(owners) == 0 {
@@ -71,13 +112,6 @@ func (r *route) narrowTo(zone string) error {
 	rest := slices.DeleteFunc(slices.Clone(r.zones.writeOwners), func(m int) bool { return slices.Contains(owners, m) })
 	r.zones.local, r.zones.writeOwners = zone, slices.Concat(owners, rest)
 	r.owners, r.fallbacks = owners, membersIn(zone, r.fallbacks, r.zoneOf)
-	if r.other == nil {
-		return nil
-	}
-	// If the zone has no owner in the other placement, a write must outlive the zone, so that placement counts as a whole.
-	if others := membersIn(zone, r.other.owners, r.otherZoneOf); len(others) > 0 {
-		r.other.owners = others
-	}
 	return nil
 }
 
@@ -87,8 +121,8 @@ func (v *View) CheckZoneServes() error {
 		return &ZoneError{Text: "it has left the cluster", Temporary: true}
 	}
 	r := route{view: v}
-	zone, all := r.zoneOf(v.Self), len(v.Ring.Members())
-	if zone == "" || len(membersIn(zone, v.Ring.ReadOwners(0, all), r.zoneOf)) > 0 {
+	zone := r.zoneOf(v.Self)
+	if zone == "" && !r.isPerZone() || len(membersIn(zone, v.Ring.Candidates(0), r.zoneOf)) > 0 {
 		return nil
 	}
 	return &ZoneError{Text: "its zone " + strconv.Quote(zone) + " holds no replicas, because the zone is joining or retiring", Temporary: true}

@@ -21,6 +21,7 @@ const (
 	CapZoneQuorums                       // serves the levels local_quorum and each_quorum
 	CapAutomaticTypes                    // claims the name of a built-in type before it gives that name another meaning
 
+	CapReplication // reads rings that change N or count it per zone, and serves local requests with numeric quorums
 	capabilityCount
 )
 

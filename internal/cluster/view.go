@@ -28,7 +28,7 @@ type View struct {
 	// Deprecated: Use Supports and Unsupported.
 	Unmarked bool
 
-	Levels    []int                 // every n_val in use, in ascending order
+	Levels    []int                 // every stored n_val in use, in ascending order; a higher one need not have more owners
 	N         func(name string) int // the n_val of a key's bucket; nil means the cluster's default for all keys
 	Placement uint64                // a hash of all n_vals; nodes with the same hash and ring agree on all owners
 
@@ -81,8 +81,8 @@ func (v *View) Usable(member int) bool {
 // to another zone would change the meaning of local_quorum.
 func (v *View) BetterCoordinator(name string) (member int, ok bool) {
 	list := v.Ring.Preference(v.Ring.Partition(name))
-	// An owner at the lowest n_val is an owner in every bucket, so the common case needs no lookup of the bucket.
-	if len(v.Levels) > 0 && slices.Contains(list[:v.Ring.EffectiveN(v.Levels[0])], v.Self) {
+	// The common case needs no lookup of the bucket.
+	if len(v.Levels) > 0 && !slices.ContainsFunc(v.Levels, func(n int) bool { return !slices.Contains(list[:v.Ring.EffectiveN(n)], v.Self) }) {
 		return 0, false
 	}
 	n := 0

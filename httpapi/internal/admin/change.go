@@ -92,6 +92,8 @@ type ChangeResponse struct {
 	Waiting []waitingNode `json:"waiting"`           // the nodes that are waiting to join
 
 	Replacing []replacement `json:"replacing,omitempty"`
+
+	Replication ring.Replication `json:"replication,omitzero"` // the cluster's new N, if it changes
 }
 
 // waitingNode is a node that has asked to join the cluster.
@@ -118,6 +120,7 @@ func (g *Group) getChange(c *web.Context, r *http.Request) *web.Error {
 func newChangeResponse(r *ring.Ring, p status.Progress, now time.Time) ChangeResponse {
 	v := ChangeResponse{RingVersion: r.Version(), Open: !r.Settled(), Stage: stageOf(r), Waits: p.Waits, Paused: p.Pace.Paused, Limit: p.Pace.Rate,
 		Joining: []string{}, Leaving: []string{}, Waiting: []waitingNode{}}
+	v.Replication, _ = r.NextReplication()
 	for _, m := range r.Members() {
 		if old := r.Predecessor(m); old != nil {
 			pair := replacement{Node: m.Name, Replaces: old.Name, ReplacesUUID: old.UUID}
@@ -167,7 +170,7 @@ func (v *ChangeResponse) setProgress(total int, p status.Progress, now time.Time
 func countTransfers(r *ring.Ring) (n int) {
 	for p := range r.Partitions() {
 		all, next := len(r.Owners(uint16(p), 0)), len(r.Also().Owners(uint16(p), 0))
-		if all > next || all > r.EffectiveN(0) {
+		if all > next || all > r.EffectiveN(0) || r.Replication().PerZone != r.Also().Replication().PerZone {
 			n += next
 		}
 	}
@@ -203,7 +206,7 @@ func (g *Group) postChange(c *web.Context, r *http.Request) *web.Error {
 	var preview plan.Plan
 	if !isChangeInProgress(current) {
 		preview, err = plan.Compute(doc, change, g.planInputs(r.Context(), current, progress))
-	} else if len(change.Join)+len(change.Leave)+len(change.Place) == 0 {
+	} else if !change.MovesData() {
 		// A force-removal is allowed during another change, which may be waiting for the dead
 		// members.
 		preview, err = plan.ComputeForceRemoval(doc, change.Dead)
@@ -216,6 +219,11 @@ func (g *Group) postChange(c *web.Context, r *http.Request) *web.Error {
 	}
 	if risk := g.cfg.Changes.RemovalRisk(current, change.Dead); risk != "" {
 		preview.Blockers = append([]string{"data may be lost: " + risk}, preview.Blockers...)
+	}
+	if change.Replication != (ring.Replication{}) {
+		effects := g.cfg.Properties.Set().EffectsOf(change.Replication)
+		preview.Blockers = append(preview.Blockers, effects.Unreachable...)
+		preview.Risks = slices.Concat(preview.Risks, effects.Warnings, replicationWarnings(doc, change.Replication))
 	}
 	preview.Risks = append(preview.Risks, g.changeWarnings(r.Context(), current, change, progress.Pace)...)
 	if req.Plan {
@@ -285,7 +293,7 @@ func (g *Group) planInputs(ctx context.Context, current *ring.Ring, p status.Pro
 		known.Disks[current.Members()[i].UUID] = d
 	}
 	rate := applyThrottle(p.Pace, g.cfg.Node.Repair().Rate)
-	object, partition := estimateSizes(g.cfg.Changes, current.N())
+	object, partition := estimateSizes(g.cfg.Changes, current.DefaultNVal())
 	known.Rate, known.PartitionBytes = object*rate, partition
 	return known
 }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,13 +21,15 @@ const maxAdminBodyBytes = 128 << 10
 
 // changeRequest is the body of POST /cluster/change. It identifies nodes by name or UUID.
 type changeRequest struct {
-	Join   []string          `json:"join"`   // nodes that are waiting to join
-	Leave  []string          `json:"leave"`  // members that hand off their data and then leave
-	Remove []string          `json:"remove"` // dead members to force-remove
-	Weight map[string]int    `json:"weight"`
-	Zone   map[string]string `json:"zone"`
-	Plan   bool              `json:"plan"`  // only return the plan
-	Force  bool              `json:"force"` // start the change even if its plan has reasons to refuse it
+	Join     []string          `json:"join"`   // nodes that are waiting to join
+	Leave    []string          `json:"leave"`  // members that hand off their data and then leave
+	Remove   []string          `json:"remove"` // dead members to force-remove
+	Weight   map[string]int    `json:"weight"`
+	Zone     map[string]string `json:"zone"`
+	N        *int              `json:"n"`          // the cluster's new N
+	NPerZone *int              `json:"n_per_zone"` // the same, but counted in each zone
+	Plan     bool              `json:"plan"`       // only return the plan
+	Force    bool              `json:"force"`      // start the change even if its plan has reasons to refuse it
 }
 
 // readAdminBody reads a request body of at most maxAdminBodyBytes.
@@ -105,10 +108,31 @@ func (w changeRequest) toChange(doc ring.Document, waiting []ring.Member) (c rin
 	if c.Place, err = w.newPlacements(find, doc.Members); err != nil {
 		return c, err
 	}
-	if len(c.Join)+len(c.Leave)+len(c.Dead)+len(c.Place) == 0 {
-		return c, errors.New("the membership change is empty: set at least one of join, leave, remove, weight and zone")
+	if c.Replication, err = w.newReplication(); err != nil {
+		return c, err
+	}
+	empty := errors.New("the membership change is empty: set at least one of join, leave, remove, weight, zone, n and n_per_zone")
+	if c.Replication == doc.CurrentReplication() && c.Replication == doc.FinalReplication() {
+		c.Replication, empty = ring.Replication{}, fmt.Errorf("the cluster already has %v", c.Replication)
+	}
+	if !c.MovesData() && len(c.Dead) == 0 {
+		return c, empty
 	}
 	return c, nil
+}
+
+// newReplication returns the N that the request sets, or zero.
+func (w changeRequest) newReplication() (ring.Replication, error) {
+	switch n := cmp.Or(w.N, w.NPerZone); {
+	case n == nil:
+		return ring.Replication{}, nil
+	case w.N != nil && w.NPerZone != nil:
+		return ring.Replication{}, errors.New("set either n or n_per_zone, but not both")
+	case *n < 1:
+		return ring.Replication{}, fmt.Errorf("the number of replicas must be at least 1, not %d", *n)
+	default:
+		return ring.Replication{N: *n, PerZone: w.NPerZone != nil}, nil
+	}
 }
 
 // newPlacements returns the new weight and zone of each member for which the request sets either,

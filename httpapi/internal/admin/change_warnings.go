@@ -31,3 +31,20 @@ func (g *Group) changeWarnings(ctx context.Context, current *ring.Ring, c ring.C
 	}
 	return list
 }
+
+// replicationWarnings returns the warnings about a change of N that do not depend on bucket properties.
+func replicationWarnings(doc ring.Document, next ring.Replication) (list []string) {
+	switch before := doc.CurrentReplication(); {
+	case next.N > before.N:
+		list = append(list, fmt.Sprintf("requests with numeric quorums will have R+W>N only if r and w add up to at least %d", next.N+1))
+	case next.N < before.N:
+		list = append(list, fmt.Sprintf("requests with a numeric quorum above %d will fail", next.N))
+	}
+	if next.N < 3 {
+		list = append(list, fmt.Sprintf("with %v, strict quorums will fail while one of a key's owners is down", next))
+	}
+	if !doc.SetsReplication() {
+		list = append(list, "after this change, no member can return to version 0.7.0 or older")
+	}
+	return list
+}

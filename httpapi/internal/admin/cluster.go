@@ -61,6 +61,7 @@ type ClusterResponse struct {
 	Fenced      string        `json:"fenced,omitempty"`    // the reason if this node is in read-only mode
 	Partitions  int           `json:"partitions"`
 	N           int           `json:"n"`
+	PerZone     bool          `json:"per_zone,omitempty"` // every zone has N replicas
 	Members     []memberView  `json:"members"`
 	Repair      status.Repair `json:"repair"`
 	Reaping     reap.Status   `json:"reaping,omitzero"` // for this node only
@@ -91,6 +92,7 @@ func (g *Group) getCluster(c *web.Context, r *http.Request) *web.Error {
 		return nil
 	}
 	v.Cluster, v.RingVersion, v.Partitions, v.N = current.Cluster(), current.Version(), current.Partitions(), current.N()
+	v.PerZone = current.Replication().PerZone
 	v.Settled, v.Ready = s.Settled && current.Settled(), g.notReadyReason(s) == ""
 	if !seesMajority(current, s) {
 		c.MarkIsolated("This node does not reach a majority of the members. Before you replace a member, check that it is really down, " +

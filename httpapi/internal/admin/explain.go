@@ -128,7 +128,7 @@ func (g *Group) getExplain(c *web.Context, r *http.Request) *web.Error {
 	s, members := g.cfg.Node.Status(), current.Members()
 	p := current.Partition(key.Name())
 	v := ExplainResponse{Type: key.Type, Bucket: key.Bucket, Key: key.Key, Partition: p, Ring: current.Version(),
-		NVal: n, N: current.EffectiveN(n), Owners: []ownerView{}, Consistent: bucket.Consistent}
+		NVal: current.Count(n), N: current.EffectiveN(n), Owners: []ownerView{}, Consistent: bucket.Consistent}
 	for _, m := range current.Preference(p) {
 		v.Preference = append(v.Preference, members[m].Name)
 	}

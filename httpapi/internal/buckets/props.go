@@ -119,12 +119,20 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 	if key.Bucket != "" {
 		set = set.WithAutomaticType(key.Type)
 	}
+	change, ignored := change.WithStoredNVal(set)
 	// Apply repeats this check, but an invalid change must be reported before a bucket that is not empty.
 	if err := change.Check(set); err != nil {
 		return g.handlePropsError(c, key, err)
 	}
 	if problem := change.UnreachableQuorum(set); problem != "" && c.V1 {
 		return web.BadRequest(web.BadProperties, problem)
+	}
+	if r := g.cfg.Ring(); r != nil {
+		if next, isChanging := r.NextReplication(); isChanging {
+			if problem := change.UnreachableQuorum(set.WithReplication(next)); problem != "" {
+				return web.NewError(http.StatusConflict, web.BadProperties, "the cluster is changing to "+next.String()+", and "+problem)
+			}
+		}
 	}
 	if name := change.SetsZonedQuorum(g.cfg.Properties.Set()); name != "" {
 		if slices.ContainsFunc(g.cfg.Ring().Members(), func(m ring.Member) bool { return m.Zone == "" && cluster.CountsForMajority(m) }) {
@@ -140,8 +148,11 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 	for _, sentence := range change.Doubts() {
 		c.Warn(sentence)
 	}
-	n, members := g.cfg.Properties.Set().Bucket(key.Type, key.Bucket).NVal, len(g.cfg.Ring().Members())
-	if n > members && n != set.Bucket(key.Type, key.Bucket).NVal {
+	if ignored != "" {
+		c.Warn(ignored)
+	}
+	n, members := g.cfg.Properties.Set().Bucket(key.Type, key.Bucket).Replicas(), len(g.cfg.Ring().Members())
+	if n > members && n != set.Bucket(key.Type, key.Bucket).Replicas() {
 		c.Warn(fmt.Sprintf("n_val=%d exceeds the number of members (%d), so keys have fewer replicas until more nodes join.", n, members))
 	}
 	if props.IsBuiltInName(key.Type) && change.CreatesType(set) && change.DataType() == crdt.None && !change.Consistent() {
@@ -209,7 +220,7 @@ func (g *Group) checkEmptyIfRequired(r *http.Request, key ring.Key, change props
 	if _, stillNeeded := change.NeedsEmptyBucket(g.cfg.Properties.Set()); stillNeeded && !empty {
 		return web.NewError(http.StatusConflict, web.BadProperties,
 			property+" can be changed only while "+what+" is empty, and deleted keys count until their tombstones are reaped (up to a "+
-				"day); copy the objects to a new bucket with the desired "+property+" instead")
+				"day); copy the objects to a new bucket with the desired "+property+` instead, or change N for the whole cluster with "cartwheel cluster commit"`)
 	}
 	return nil
 }

@@ -119,7 +119,7 @@ func (q *Request) CreateType() *web.Error {
 	if q.Kind == keyops.UncreatedType {
 		return q.createConsistentType()
 	}
-	if err := checkQuorums(q.Options); err != nil {
+	if err := checkQuorums(q.Options, q.Bucket.Replicas()); err != nil {
 		return web.ExplainError(err)
 	}
 	want := q.Bucket.DataType

@@ -19,6 +19,7 @@ func fromLevel(l quorum.Level) props.Quorum { return props.Quorum(l) }
 // maxTimeout is the limit. Quorums above n_val are left for the coordinator to reject, because only
 // the coordinator knows which quorums the request uses.
 func resolveOptions(p *params, b props.Properties, timeout, maxTimeout time.Duration) quorum.Options {
+	preferLocal := p.keepsZoneOf(b)
 	b = p.consistency.applyTo(b)
 	w := p.w.Or(toLevel(b.W))
 	o := quorum.Options{
@@ -36,6 +37,7 @@ func resolveOptions(p *params, b props.Properties, timeout, maxTimeout time.Dura
 		Lossy:        b.Lossy(),
 		DataType:     b.DataType,
 		Timeout:      min(p.timeout.Or(timeout), maxTimeout),
+		PreferLocal:  preferLocal,
 	}
 	alignWriteScope(&o, p.w.Or(p.dw.Value))
 	return o
@@ -83,7 +85,7 @@ func ParseOptions(query string, bucket props.Properties, timeout, maxTimeout tim
 // these properties. If the bucket has local writes, the delete needs every zone, because it must find the values of all zones.
 func StrictDeleteOptions(bucket props.Properties, timeout time.Duration) quorum.Options {
 	p := params{consistency: consistencyQuorum}
-	if bucket.W.IsZoned() || bucket.DW.IsZoned() {
+	if bucket.HasLocalWrites() || bucket.W.IsZoned() || bucket.DW.IsZoned() {
 		p.rw = web.Optional[quorum.Level]{Value: quorum.LevelEachQuorum, Set: true}
 	}
 	return resolveDeleteOptions(&p, bucket, timeout, timeout)

@@ -93,13 +93,13 @@ func (q *Request) dwSource() string {
 }
 
 // checkQuorums returns the error that the coordinator would return for a quorum above n_val.
-func checkQuorums(o quorum.Options) error {
+func checkQuorums(o quorum.Options, replicas int) error {
 	for _, q := range [...]struct {
 		name  string
 		level quorum.Level
 	}{{"W", o.W}, {"DW", o.DW}, {"PW", o.PW}, {"node_confirms", o.NodeConfirms}, {"R", o.R}, {"PR", o.PR}} {
-		if n := replicasFor(q.level, o.N); n > o.N {
-			return &quorum.LevelError{Level: q.name, Value: n, N: o.N}
+		if n := replicasFor(q.level, replicas); n > replicas {
+			return &quorum.LevelError{Level: q.name, Value: n, N: replicas}
 		}
 	}
 	return nil

@@ -1,6 +1,9 @@
 package objects
 
 import (
+	"cmp"
+
+	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 )
@@ -37,4 +40,11 @@ func alignWriteScope(o *quorum.Options, own quorum.Level) {
 			*l = own
 		}
 	}
+}
+
+// keepsZoneOf reports whether the request has the preset for one replica in a bucket with local quorums, and no level that
+// asks for more. That replica should then be in the local zone.
+func (p *params) keepsZoneOf(b props.Properties) bool {
+	return (p.consistency == consistencyEventual || p.consistency == consistencyFast) && b.R == props.LocalMajority && b.W == props.LocalMajority &&
+		b.NodeConfirms == 0 && !cmp.Or(p.r.Set, p.w.Set, p.rw.Set, p.dw.Set, p.pr.Set, p.pw.Set, p.nodeConfirms.Set)
 }

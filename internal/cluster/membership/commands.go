@@ -50,7 +50,7 @@ func (c *Reconfigurer) ForceChange(ctx context.Context, change ring.Change) erro
 // startChange implements Change and ForceChange. It decides the force-removals first, and then the
 // rest of the change. force skips the data-loss check.
 func (c *Reconfigurer) startChange(ctx context.Context, change ring.Change, force bool) error {
-	movesData := len(change.Join)+len(change.Leave)+len(change.Place) > 0
+	movesData := change.MovesData()
 	err := c.decideRing(ctx, force, func(p *pollResult) (next *ring.Document, waitReason string, err error) {
 		if p.isChanging() && movesData {
 			return nil, "", ErrChangeInProgress

@@ -146,14 +146,25 @@ func (j joiner) checkRelease(doc *ring.Document) error {
 		return fmt.Errorf("the cluster has a consistent bucket type, which the older release on node %.80s does not support; "+
 			"upgrade that node", j.Node.Name)
 	}
+	if doc.SetsReplication() && !j.Capabilities.Has(cluster.CapReplication) {
+		return fmt.Errorf("the older release on node %.80s does not support a changed N or an N per zone; upgrade that node", j.Node.Name)
+	}
 	return nil
 }
 
-// checkReleasesOf applies checkRelease to the waiting nodes that an operator's change adds.
+// checkReleasesOf applies checkRelease to the waiting nodes that an operator's change adds. For a change of N, it also
+// checks the members.
 func (p *pollResult) checkReleasesOf(change ring.Change) error {
+	doc := p.doc
+	if change.Replication != (ring.Replication{}) {
+		if err := p.checkAllSupportReplication(); err != nil {
+			return err
+		}
+		doc.NextReplication = change.Replication
+	}
 	for _, j := range p.joiners {
 		for _, m := range change.Join {
-			if err := j.checkRelease(&p.doc); err != nil && m.UUID == j.Node.UUID {
+			if err := j.checkRelease(&doc); err != nil && m.UUID == j.Node.UUID {
 				return err
 			}
 		}

@@ -66,6 +66,7 @@ var jsonFormats = []formattest.Case{
 				}},
 				Removed: []string{"removed"}, Stage: ring.StageCopying, Realm: "realm",
 				Label: "label", ConsistentTypes: []ring.ConsistentType{{Name: "name", N: 8, Open: true}},
+				Replication: ring.Replication{N: 5}, NextReplication: ring.Replication{N: 2, PerZone: true},
 			},
 		},
 		JSON: `{
@@ -79,7 +80,8 @@ var jsonFormats = []formattest.Case{
 						"next": {"weight": 6, "zone": "zone"}, "dead": true
 					}],
 					"removed": ["removed"], "stage": "copying", "realm": "realm",
-					"label": "label", "consistent_types": [{"name": "name", "n": 8, "open": true}]
+					"label": "label", "consistent_types": [{"name": "name", "n": 8, "open": true}],
+					"replication": {"n": 5}, "next_replication": {"n": 2, "per_zone": true}
 				}
 			}`,
 	},

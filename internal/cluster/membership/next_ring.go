@@ -120,7 +120,7 @@ func (p *pollResult) unblockChange(waitReason string) (next *ring.Document, reas
 func (p *pollResult) substituteJoiner() (next *ring.Document, waitReason string, err error) {
 	for _, j := range p.joiners {
 		old := p.replaceableMember(j)
-		if old == nil || !p.maySubstitute(*old) {
+		if old == nil || !p.maySubstitute(*old) || p.doc.FinalReplication().PerZone && j.zoneRisk(&p.doc) != "" {
 			continue
 		}
 		doc, err := p.doc.Substitute(old.UUID, j.asMember(&p.doc))
@@ -171,7 +171,7 @@ func (p *pollResult) replaceableMember(j joiner) *ring.Member {
 // lostJoiners returns the joining members that have been unresponsive for too long, in any stage.
 func (p *pollResult) lostJoiners() (uuids []string) {
 	for _, m := range p.doc.Members {
-		if m.Status == ring.StatusJoining && !m.Dead && p.unreachableFor[m.UUID] > joinerTimeout && !p.joinsForAnother(m) {
+		if m.Status == ring.StatusJoining && !m.Dead && p.unreachableFor[m.UUID] > joinerTimeout && !p.joinsForAnother(m) && !isNeededForN(p.doc, m) {
 			uuids = append(uuids, m.UUID)
 		}
 	}

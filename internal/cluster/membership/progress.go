@@ -32,8 +32,8 @@ type Report struct {
 	// Incidents is a digest of the open data-loss incidents that the member knows (see package
 	// dataloss). Older versions send 0.
 	Incidents uint64 `json:"Incidents,omitempty"`
-	// JoinerHints counts the member's hints for joining members that are not force-removed. It is
-	// read after Drained.
+	// JoinerHints counts the member's hints for joining members that are not force-removed, or for all such members if the change
+	// concerns N or a member's zone. It is read after Drained.
 	JoinerHints int64 `json:"JoinerHints,omitempty"`
 
 	// Capabilities are those of the member's release. Releases without consistent types send none.
@@ -74,7 +74,7 @@ func advanceChange(doc ring.Document, reports map[string]Report) (next *ring.Doc
 func checkJoinerHints(doc ring.Document, reports map[string]Report) string {
 	for _, m := range doc.Members {
 		if hints := reports[m.UUID].JoinerHints; hints > 0 && !m.Dead && doc.Stage == ring.StageSwitching {
-			return fmt.Sprintf("member %s still has hints to deliver to joining members (%d left)", m.Name, hints)
+			return fmt.Sprintf("member %s still has hints to deliver to the next owners (%d left)", m.Name, hints)
 		}
 	}
 	return ""

@@ -241,7 +241,7 @@ func (c *Reconfigurer) serveJoin(j joiner) joinResponse {
 	}
 	up := c.liveReplacedMember(j, doc) != nil
 	risk := j.zoneRisk(doc)
-	isStray := !j.Staged && risk != "" && c.cfg.HasZonedQuorums != nil && c.cfg.HasZonedQuorums()
+	isStray := !j.Staged && risk != "" && (doc.FinalReplication().PerZone || c.cfg.HasZonedQuorums != nil && c.cfg.HasZonedQuorums())
 	j.Staged = j.Staged || isStray
 	c.mu.Lock()
 	defer c.mu.Unlock()

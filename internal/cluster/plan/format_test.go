@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/formattest"
+	"cartwheel/ring"
 )
 
 func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
@@ -18,7 +19,7 @@ var jsonFormats = []formattest.Case{
 				FairShare: 4, In: 5, Out: 6, BytesIn: 7, BytesOut: 8, Peak: 9,
 			}},
 			Transfers: 10, MinTransfers: 11, Bytes: 12, Seconds: 13, Zones: []int{14},
-			Risks: []string{"risks"}, Blockers: []string{"refused"},
+			Risks: []string{"risks"}, Blockers: []string{"refused"}, Replication: ring.Replication{N: 15, PerZone: true},
 		},
 		JSON: `{
 				"members": [{
@@ -27,7 +28,7 @@ var jsonFormats = []formattest.Case{
 					"peak_bytes": 9
 				}],
 				"copies": 10, "least": 11, "bytes": 12, "seconds": 13, "zones": [14],
-				"risks": ["risks"], "refused": ["refused"]
+				"risks": ["risks"], "refused": ["refused"], "replication": {"n": 15, "per_zone": true}
 			}`,
 	},
 }

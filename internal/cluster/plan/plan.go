@@ -37,6 +37,8 @@ type Plan struct {
 	Zones        []int    `json:"zones"`   // Zones[i] partitions will have replicas in i+1 zones
 	Risks        []string `json:"risks"`   // warnings for the operator
 	Blockers     []string `json:"refused"` // reasons why the change starts only if it is forced
+
+	Replication ring.Replication `json:"replication,omitzero"` // the cluster's new N, if it changes
 }
 
 // Member is the effect of a change on one member. Before and After count the partition replicas
@@ -49,7 +51,7 @@ type Member struct {
 	Weight    int     `json:"weight"` // after the change; 0 if the member leaves
 	Before    int     `json:"before"`
 	After     int     `json:"after"`
-	FairShare float64 `json:"fair"` // partitions by weight alone, ignoring zones
+	FairShare float64 `json:"fair"` // partitions by weight alone, ignoring zones unless N counts per zone
 	In        int     `json:"in"`
 	Out       int     `json:"out"`
 	BytesIn   int64   `json:"bytes_in"`
@@ -71,7 +73,7 @@ func Compute(current ring.Document, c ring.Change, measured Measurements) (Plan,
 	if err != nil {
 		return Plan{}, err
 	}
-	f := Plan{Members: listMembers(r), Risks: []string{}, Blockers: []string{}}
+	f := Plan{Replication: first.NextReplication, Members: listMembers(r), Risks: []string{}, Blockers: []string{}}
 	for i, count := range countTransfers(r, 0) {
 		f.Members[i].In, f.Members[i].Out = int(count.in), int(count.out)
 	}
@@ -88,7 +90,7 @@ func Compute(current ring.Document, c ring.Change, measured Measurements) (Plan,
 	f.Zones = next.zones
 	f.Blockers = append(f.Blockers, describeFullDisks(f.Members)...)
 	f.Risks = append(f.Risks, describeSingleReplicas(r)...)
-	f.Risks = append(f.Risks, describeShrinkingZones(r, f.Members, next.names, measured.LocalNVals)...)
+	f.checkZones(r, next.names, measured.LocalNVals)
 	f.Risks = append(f.Risks, describeRisks(r, f.Members, next)...)
 	slices.SortFunc(f.Members, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
 	return f, nil
@@ -120,7 +122,14 @@ func ComputeForceRemoval(current ring.Document, uuids []string) (Plan, error) {
 // must be in progress in r.
 func listMembers(r *ring.Ring) []Member {
 	list := make([]Member, len(r.Members()))
-	weights := 0
+	// Members share the replicas of their zone if N counts per zone, and otherwise all replicas.
+	weights, replicas := map[string]int{}, map[string]int{}
+	pool := func(m Member) string {
+		if r.Also().Replication().PerZone {
+			return m.Zone
+		}
+		return ""
+	}
 	for i, m := range r.Members() {
 		list[i] = Member{Name: m.Name, UUID: m.UUID, Zone: m.Zone, Weight: m.Weight, Before: r.Replicas(i), After: r.Also().Replicas(i)}
 		switch {
@@ -129,10 +138,11 @@ func listMembers(r *ring.Ring) []Member {
 		case m.Next != ring.Place{}:
 			list[i].Zone, list[i].Weight = m.Next.Zone, m.Next.Weight
 		}
-		weights += list[i].Weight
+		weights[pool(list[i])] += list[i].Weight
+		replicas[pool(list[i])] += list[i].After
 	}
-	for i := range list {
-		list[i].FairShare = float64(r.Partitions()*r.Also().EffectiveN(0)*list[i].Weight) / float64(weights)
+	for i, m := range list {
+		list[i].FairShare = float64(replicas[pool(m)]*m.Weight) / float64(max(1, weights[pool(m)]))
 	}
 	return list
 }

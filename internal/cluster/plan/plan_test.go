@@ -215,9 +215,34 @@ func TestShrinkingZones(t *testing.T) {
 		"a zone joins":    {ring.Change{Join: []ring.Member{{UUID: "x", Name: "x", Zone: "z3", Weight: 1}}}, []string{"among 3 zones", "among 3 zones"}},
 	} {
 		f, err := Compute(d, tc.change, Measurements{LocalNVals: []int{6}})
-		got := slices.DeleteFunc(f.Risks, func(risk string) bool { return !strings.Contains(risk, "local writes") })
+		got := f.Blockers
 		if err != nil || !slices.EqualFunc(got, tc.want, strings.Contains) {
 			t.Errorf("%s: %q, %v; want %q", name, got, err, tc.want)
+		}
+	}
+}
+
+func TestZonesKeepTheirN(t *testing.T) {
+	s := Simulation{Zones: 2}
+	d := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 3, Tokens: 16, Replication: ring.Replication{N: 3, PerZone: true}}
+	for i := range 6 {
+		d.Members = append(d.Members, s.newMember(i))
+	}
+	z1 := []string{d.Members[0].UUID, d.Members[2].UUID, d.Members[4].UUID}
+	for name, tc := range map[string]struct {
+		change ring.Change
+		want   []string
+	}{
+		"a member joins":           {ring.Change{Join: []ring.Member{s.newMember(6)}}, nil},
+		"a zone leaves":            {ring.Change{Leave: z1}, nil},
+		"a dead member is removed": {ring.Change{Dead: z1[:1]}, nil},
+		"a member leaves":          {ring.Change{Leave: z1[:1]}, []string{"only 2 members for N=3 per zone"}},
+		"a small zone joins":       {ring.Change{Join: []ring.Member{{UUID: "x", Name: "x", Zone: "z3", Weight: 1}}}, []string{`"z3" would have only 1 member`}},
+		"N exceeds the zones":      {ring.Change{Replication: ring.Replication{N: 4, PerZone: true}}, []string{"only 3 members", "only 3 members"}},
+		"N becomes a total":        {ring.Change{Replication: ring.Replication{N: 3}}, []string{"a total for all zones"}},
+	} {
+		if f, err := Compute(d, tc.change, Measurements{}); err != nil || !slices.EqualFunc(f.Blockers, tc.want, strings.Contains) {
+			t.Errorf("%s: %q, %v; want %q", name, f.Blockers, err, tc.want)
 		}
 	}
 }

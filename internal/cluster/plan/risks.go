@@ -46,12 +46,12 @@ func computeZoneSpread(r *ring.Ring, members []Member) zoneSpread {
 // first.
 func describeRisks(r *ring.Ring, members []Member, next zoneSpread) (list []string) {
 	warn := func(format string, args ...any) { list = append(list, fmt.Sprintf(format, args...)) }
-	if n := r.Also().EffectiveN(0); n < r.N() {
+	if n := r.Also().EffectiveN(0); n < r.Also().Replication().N && !r.Also().Replication().PerZone {
 		noun := "replicas"
 		if n == 1 {
 			noun = "replica"
 		}
-		warn("each key will have only %d %s instead of %d, because the cluster will have too few members", n, noun, r.N())
+		warn("each key will have only %d %s instead of %d, because the cluster will have too few members", n, noun, r.Also().Replication().N)
 	}
 	idle := 0
 	for _, m := range members {
@@ -67,61 +67,14 @@ func describeRisks(r *ring.Ring, members []Member, next zoneSpread) (list []stri
 	}
 	if len(next.names) > 1 {
 		for _, zone := range next.names {
-			if count := next.dependent[zone]; count > 0 {
+			if count := next.dependent[zone]; count > 0 && r.Also().Replication().PerZone {
+				warn("while zone %q is unreachable, linearizable keys will be unavailable", zone)
+			} else if count > 0 {
 				warn("if zone %q fails, %s will lose a majority of replicas", zone, humanize.Plural(count, "partition"))
 			}
 		}
 	}
 	return list
-}
-
-// describeShrinkingZones returns a warning for each remaining zone that will have fewer owners of some partition, for each
-// n_val with local writes. The members must be in ring order.
-func describeShrinkingZones(r *ring.Ring, members []Member, remaining []string, localNVals []int) (list []string) {
-	sizes := map[string]int{}
-	for _, m := range members {
-		if m.Weight > 0 {
-			sizes[m.Zone]++
-		}
-	}
-	for _, n := range localNVals {
-		for _, zone := range remaining {
-			partitions, fewest := countShrinkingPartitions(r, members, zone, n)
-			if zone == "" || partitions == 0 {
-				continue
-			}
-			reason := "n_val is a total that the ring divides among " + humanize.Plural(len(remaining), "zone")
-			if fewest == sizes[zone] {
-				reason = "the zone will have only " + humanize.Plural(fewest, "member")
-			}
-			list = append(list, fmt.Sprintf("in buckets with local writes and n_val %d, zone %q will have fewer owners of %s (as few as %d), "+
-				"because %s; local_quorum counts only those owners", n, zone, humanize.Plural(partitions, "partition"), fewest, reason))
-		}
-	}
-	return list
-}
-
-// countShrinkingPartitions returns how many partitions lose owners in a zone at the n_val n, and the fewest owners that one of
-// those partitions keeps there.
-func countShrinkingPartitions(r *ring.Ring, members []Member, zone string, n int) (partitions, fewest int) {
-	fewest = n
-	for p := range allPartitions(r.Partitions()) {
-		before, after := 0, 0
-		for _, m := range r.ReadOwners(p, n) {
-			if r.Members()[m].Zone == zone {
-				before++
-			}
-		}
-		for _, m := range r.Also().Owners(p, n) {
-			if members[m].Zone == zone {
-				after++
-			}
-		}
-		if after < before {
-			partitions, fewest = partitions+1, min(fewest, after)
-		}
-	}
-	return partitions, fewest
 }
 
 // describeFullDisks returns one message for each member that lacks the disk space for its new

@@ -94,7 +94,7 @@ func (op *Op) precheck(ctx context.Context, why precheckReasons) (state retrySta
 	case got.Object.HasRequest(op.RequestID), op.Bucket.DataType != crdt.None && crdt.HasRequest(got.Object, op.RequestID):
 		return writeRepeated, got, nil
 	case got.Did, op.KeyGenerated && !got.Object.Missing():
-		got, err = op.confirmInZones(ctx, precheckOptions(op.Options, why), got)
+		got, err = op.confirmInZones(ctx, precheckOptions(op.Options, op.Bucket.Replicas(), why), got)
 		return writeSuperseded, got, err
 	case !why.isOptional():
 		current := op.view(got.Object, got.Receipt)
@@ -115,7 +115,7 @@ func (op *Op) precheck(ctx context.Context, why precheckReasons) (state retrySta
 // is acknowledged without a write, so read repair must have reached the majorities that the write asks for. A majority
 // of the cluster may include only one owner of a zone, so confirmInZones reads again with each_quorum if necessary.
 func (op *Op) confirmInZones(ctx context.Context, o quorum.Options, got quorum.GetResult) (quorum.GetResult, error) {
-	if needsZones := o.W.IsZoned() || o.DW.IsZoned(); !needsZones || o.R.IsZoned() {
+	if needsZones := o.W.IsZoned() || o.DW.IsZoned(); !needsZones || o.R.IsZoned() || op.Bucket.PerZone && o.WritesLocally() {
 		return got, nil
 	}
 	o.R, o.Timeout = quorum.LevelEachQuorum, op.Options.Timeout
@@ -145,7 +145,7 @@ func (op *Op) checkCurrent(current View, why precheckReasons) (err error) {
 // readBeforeWrite runs the read of a precheck, and subtracts its duration from the write's timeout. A read that only detects
 // a retry does not have to satisfy the session, but its result still enters the token, because it may be the write's result.
 func (op *Op) readBeforeWrite(ctx context.Context, why precheckReasons) (got quorum.GetResult, err error) {
-	read := quorum.GetRequest{Key: op.Key, RequestID: op.RequestID, Room: op.Config.WriteQuota, Options: precheckOptions(op.Options, why)}
+	read := quorum.GetRequest{Key: op.Key, RequestID: op.RequestID, Room: op.Config.WriteQuota, Options: precheckOptions(op.Options, op.Bucket.Replicas(), why)}
 	read.Partial = why.replacesCurrent && why.isOptional()
 	if read.Partial && why.idempotent && op.mayHaveChangedZones() {
 		read.R = quorum.LevelEachQuorum
@@ -166,14 +166,14 @@ func (op *Op) readBeforeWrite(ctx context.Context, why precheckReasons) (got quo
 // precheckOptions returns the options of the read before a write that has the options o. To detect
 // a retry, the read uses at least a majority of the owners that the write counts. It also repairs the
 // replicas before it returns, because one of them will probably assign the write's dot.
-func precheckOptions(o quorum.Options, why precheckReasons) quorum.Options {
+func precheckOptions(o quorum.Options, replicas int, why precheckReasons) quorum.Options {
 	if why.isOptional() {
 		o.Timeout = min(o.Timeout/2, optionalReadTime)
 	}
 	if !why.idempotent {
 		return o
 	}
-	if o.R == quorum.LevelLocalQuorum || o.R >= 0 && int(o.R) <= o.N/2 {
+	if o.R == quorum.LevelLocalQuorum || o.R >= 0 && int(o.R) <= replicas/2 {
 		o.R = quorum.LevelQuorum
 		if o.WritesLocally() {
 			o.R = quorum.LevelLocalQuorum

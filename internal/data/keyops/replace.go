@@ -72,7 +72,9 @@ func (op *Op) readToReplace(ctx context.Context, why precheckReasons) (got quoru
 }
 
 // mayHaveChangedZones reports whether the put may be a retry whose earlier attempt is known only in another zone.
-func (op *Op) mayHaveChangedZones() bool { return op.Attempt != 1 && op.Options.WritesLocally() }
+func (op *Op) mayHaveChangedZones() bool {
+	return op.Attempt != 1 && op.Options.CountsOneZone(op.Bucket.PerZone)
+}
 
 func objectKnows(o vclock.Object, id vclock.RequestID) bool {
 	return o.HasRequest(id) || o.Replaced(id)

@@ -63,12 +63,12 @@ func TestPrecheckOptions(t *testing.T) {
 		wanted.R, wanted.RepairBefore, wanted.Timeout = test.want, test.before, test.timeout
 		given := o
 		given.R = test.r
-		if got := precheckOptions(given, test.need); got != wanted {
+		if got := precheckOptions(given, o.N, test.need); got != wanted {
 			t.Errorf("%+v, r=%v: got %+v", test.need, test.r, got)
 		}
 	}
 	o.Timeout = time.Second
-	if got := precheckOptions(o, precheckReasons{idempotent: true}).Timeout; got != time.Second/2 {
+	if got := precheckOptions(o, o.N, precheckReasons{idempotent: true}).Timeout; got != time.Second/2 {
 		t.Errorf("the precheck has %v, want half of the timeout", got)
 	}
 }

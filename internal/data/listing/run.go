@@ -94,7 +94,7 @@ func (c *Coordinator) runWithView(
 	ctx context.Context, v *cluster.View, q Query, m mode, prog *progress, fetch func(*run) error,
 ) error {
 	if q.N == 0 {
-		q.N = v.Ring.N()
+		q.N = v.Ring.DefaultNVal()
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	r := &run{

@@ -87,7 +87,9 @@ func (s *Set) Types() []string {
 func (s *Set) TypeJSON(typ string) map[string]json.RawMessage {
 	typ = cmp.Or(typ, defaultType)
 	shown := maps.Clone(s.defaultsJSON)
+	replicas := mustMarshal(s.Bucket(typ, "").Replicas())
 	if typ == defaultType {
+		shown[nValName] = replicas
 		return shown
 	}
 	shown["allow_mult"] = json.RawMessage("true")
@@ -98,6 +100,7 @@ func (s *Set) TypeJSON(typ string) map[string]json.RawMessage {
 		e.parsed.showDataType(shown)
 	}
 	s.typeProperties(typ).showConsistency(shown)
+	shown[nValName] = replicas
 	return shown
 }
 

@@ -70,20 +70,29 @@ type Change struct {
 // bucket. The bucket name must not be empty, but the change may be. The error wraps ErrForm or
 // ErrTooLarge, or is an *InvalidError that lists every rejected property.
 func ParseChange(typ, bucket string, body []byte) (Change, error) {
-	return parseChange(newKey(typ, bucket), body, ErrForm)
+	return parseChange(newKey(typ, bucket), body, ErrForm, replicaCount)
 }
 
 // ParseTypeChange is like ParseChange, but for a bucket type. The change creates the type if it
 // does not exist, even if the body has no properties. The error can also be ErrTypeName or
 // ErrDefaultType, and wraps ErrTypeForm instead of ErrForm.
 func ParseTypeChange(typ string, body []byte) (Change, error) {
+	return parseTypeChange(typ, body, replicaCount)
+}
+
+// ParseForwardedTypeChange is like ParseTypeChange for a change from another node, which has applied [Change.WithStoredNVal].
+func ParseForwardedTypeChange(typ string, body []byte) (Change, error) {
+	return parseTypeChange(typ, body, storedNVal)
+}
+
+func parseTypeChange(typ string, body []byte, nVal parser[int]) (Change, error) {
 	switch {
 	case typ == defaultType:
 		return Change{}, ErrDefaultType
 	case !validTypeName(typ):
 		return Change{}, ErrTypeName
 	}
-	c, err := parseChange(typeKey(typ), body, ErrTypeForm)
+	c, err := parseChange(typeKey(typ), body, ErrTypeForm, nVal)
 	if err != nil {
 		return Change{}, err
 	}
@@ -94,7 +103,7 @@ func ParseTypeChange(typ string, body []byte) (Change, error) {
 // parseChange validates body as a change of the bucket or type key. It ignores derived and hidden
 // properties, and copies a new ttl to the hidden property that takes effect. form is the error to
 // wrap if the body is malformed.
-func parseChange(key bucketKey, body []byte, form error) (Change, error) {
+func parseChange(key bucketKey, body []byte, form error, nVal parser[int]) (Change, error) {
 	if len(body) > maxBucketBytes {
 		return Change{}, fmt.Errorf("%w: %d bytes, but the limit is %d", ErrTooLarge, len(body), maxBucketBytes)
 	}
@@ -109,6 +118,9 @@ func parseChange(key bucketKey, body []byte, form error) (Change, error) {
 			continue
 		}
 		normalize := normalizerFor(name)
+		if name == nValName {
+			normalize = nVal.normalize
+		}
 		if name == ttlName {
 			normalize = duration.normalize
 		}

@@ -78,7 +78,7 @@ func (s *Set) enforceConsistency(k bucketKey, p *Properties, isStored bool) {
 func (p Properties) showConsistency(shown map[string]json.RawMessage) {
 	if p.Consistent {
 		maps.Copy(shown, fixedByConsistency)
-		shown[consistentName], shown[nValName] = json.RawMessage("true"), mustMarshal(p.NVal)
+		shown[consistentName] = json.RawMessage("true")
 		delete(shown, dataTypeName)
 	}
 }
@@ -169,7 +169,7 @@ func (c Change) checkConsistency(s *Set, invalid map[string]string) error {
 	case now.Consistent && (isGiven && !c.Consistent() || c.reset && c.key.isType()):
 		invalid[consistentName] = notChangeable
 	case now.Consistent && c.valueAfter(s, nValName) != now.NVal:
-		return fmt.Errorf("%w: the %v has n_val=%d; copy the objects to a new type with the desired n_val instead", ErrFixedNVal, typeKey(c.key.typ), now.NVal)
+		return fmt.Errorf("%w: the %v has n_val=%d; copy the objects to a new type with the desired n_val instead", ErrFixedNVal, typeKey(c.key.typ), now.Replicas())
 	}
 	return nil
 }
@@ -208,7 +208,7 @@ func (s *Set) EncodeForBackup() []byte {
 		}}
 	}
 	described, _ := s.merge(states)
-	return described.Encode()
+	return described.withCountedNVals().Encode()
 }
 
 // savedAsConsistent reports whether the state of the bucket type typ in a backup describes a consistent type.

@@ -40,7 +40,7 @@ func BuiltInTypeChange(name string) (Change, error) {
 	return ParseTypeChange(name, fmt.Appendf(nil, `{"props":{%q:%q}}`, dataTypeName, t))
 }
 
-// CreationBody returns a request body from which [ParseTypeChange] makes a change that creates the
+// CreationBody returns a request body from which [ParseForwardedTypeChange] makes a change that creates the
 // same type as c. The body omits the properties that c resets, because a new type has none to reset.
 // It also omits a restored value without effect, which the body would activate.
 func (c Change) CreationBody() []byte {

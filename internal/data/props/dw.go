@@ -22,7 +22,7 @@ const (
 // The write path and the assessment of data loss must agree on this rule, so both call this method.
 func (p Properties) EffectiveDW(w Quorum) Quorum {
 	dw := p.DW
-	if p.DWFollowsW && (w.IsZoned() || w >= 0 && int(w) < p.NVal/2+1) {
+	if p.DWFollowsW && (w.IsZoned() || w >= 0 && int(w) < p.Replicas()/2+1) {
 		dw = w
 	}
 	if dw == 0 {

@@ -8,14 +8,14 @@ func (p Properties) HasLocalWrites() bool {
 		levels := []Quorum{w, p.EffectiveDW(w)}
 		return slices.Contains(levels, LocalMajority) && !slices.Contains(levels, EachMajority)
 	}
-	return !p.Consistent && (isLocal(p.W) || isLocal(p.EffectiveRW()))
+	return !p.Consistent && (p.PerZone || isLocal(p.W) || isLocal(p.EffectiveRW()))
 }
 
 // LocalNVals returns the distinct n_vals of the types and buckets with local writes, in ascending order.
 func (s *Set) LocalNVals() (nVals []int) {
-	for _, e := range s.buckets {
-		if e.parsed.HasLocalWrites() && !slices.Contains(nVals, e.parsed.NVal) {
-			nVals = append(nVals, e.parsed.NVal)
+	for _, p := range s.InUse() {
+		if p.HasLocalWrites() && !slices.Contains(nVals, p.NVal) {
+			nVals = append(nVals, p.NVal)
 		}
 	}
 	slices.Sort(nVals)

@@ -76,7 +76,7 @@ type Defaults struct {
 
 // Properties holds the decoded properties of one bucket. It is comparable.
 type Properties struct {
-	NVal             int  // replicas of each object; at least 1
+	NVal             int  // the stored n_val, which selects the owners in the ring; at least 1; see also Replicas
 	AllowMult        bool // concurrent writes are kept as siblings
 	LastWriteWins    bool // takes precedence over AllowMult
 	NotFoundOK       bool // "not found" counts toward R
@@ -100,6 +100,10 @@ type Properties struct {
 	DataType crdt.Type
 	// HLLPrecision is the precision of the sketches if DataType is crdt.HLL, and 0 otherwise.
 	HLLPrecision int
+
+	// PerZone says that the cluster's N counts per zone, so that requests are local by default.
+	PerZone  bool
+	replicas int // the result of Replicas, or 0 if that is NVal
 
 	// extra holds the values of the properties that have no field, as a list of extraValue. Read
 	// them with Property.Get.

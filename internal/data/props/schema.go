@@ -19,7 +19,7 @@ import (
 // Code can then read the typed value with props.Retention.Get(bucketProperties). A row needs a field
 // only if every GET or PUT reads the value.
 var (
-	_ = define(nValName, positiveInt(maxReplicas), "3", onlyWhileEmpty, func(p *Properties) *int { return &p.NVal })
+	_ = define(nValName, storedNVal, "3", onlyWhileEmpty, func(p *Properties) *int { return &p.NVal })
 	_ = define("allow_mult", boolean, "true", 0, func(p *Properties) *bool { return &p.AllowMult })
 	_ = define("last_write_wins", boolean, "false", 0, func(p *Properties) *bool { return &p.LastWriteWins })
 	_ = define("notfound_ok", boolean, "true", 0, func(p *Properties) *bool { return &p.NotFoundOK })

@@ -47,7 +47,8 @@ type Set struct {
 	bytes         int    // sum of the lengths of the encoded buckets
 	digest        uint64 // XOR of the entries' sums
 
-	listed map[string]ring.ConsistentType // the ring's consistent types by name; not a part of the document
+	listed      map[string]ring.ConsistentType // the ring's consistent types by name; not a part of the document
+	replication ring.Replication               // the cluster's N, or zero if it is the default n_val; not a part of the document
 }
 
 // Stats describes the size of a document.
@@ -77,12 +78,15 @@ func newSet(d Defaults) *Set {
 
 // Bucket returns the effective properties of a bucket. Its own values override those of its type,
 // which override the defaults. Bucket does not allocate.
-func (s *Set) Bucket(typ, bucket string) Properties {
+func (s *Set) Bucket(typ, bucket string) (p Properties) {
 	k := newKey(typ, bucket)
 	if e := s.buckets[k]; e != nil {
-		return e.parsed
+		p = e.parsed
+	} else {
+		p = s.typeProperties(k.typ)
 	}
-	return s.typeProperties(k.typ)
+	s.applyReplication(&p)
+	return p
 }
 
 // Levels returns the distinct n_val values of the default, the types and the buckets, in ascending
@@ -115,16 +119,20 @@ func (s *Set) InUse() []Properties {
 			distinct[s.typeProperties(name)] = true
 		}
 	}
-	return slices.Collect(maps.Keys(distinct))
+	list := slices.Collect(maps.Keys(distinct))
+	for i := range list {
+		s.applyReplication(&list[i])
+	}
+	return list
 }
 
-// Narrow maps each bucket of the type typ whose n_val is lower than the type's to
-// that n_val. The caller owns the map.
+// Narrow maps each bucket of the type typ that has fewer replicas than the type to
+// the bucket's stored n_val. The caller owns the map.
 func (s *Set) Narrow(typ string) map[string]int {
 	narrow := make(map[string]int)
 	typeNVal := s.Bucket(typ, "").NVal
 	for k, e := range s.buckets {
-		if k.bucket != "" && k.typ == cmp.Or(typ, defaultType) && e.parsed.NVal < typeNVal {
+		if k.bucket != "" && k.typ == cmp.Or(typ, defaultType) && s.countOf(e.parsed.NVal) < s.countOf(typeNVal) {
 			narrow[k.bucket] = e.parsed.NVal
 		}
 	}
@@ -188,7 +196,7 @@ func (s *Set) JSON(typ, bucket string) map[string]json.RawMessage {
 		e.parsed.showDataType(shown)
 		e.parsed.showConsistency(shown)
 	}
-	shown["name"] = mustMarshal(bucket)
+	shown["name"], shown[nValName] = mustMarshal(bucket), mustMarshal(s.Bucket(typ, bucket).Replicas())
 	return shown
 }
 

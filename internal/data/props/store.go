@@ -100,11 +100,12 @@ func (s *Store) SetTable(t *Table) {
 	defer s.ringMu.Unlock()
 	if s.ring != nil {
 		t.SetConsistentTypes(s.ring.ConsistentTypes())
+		t.setReplication(s.ring)
 	}
 	s.table.Store(t)
 }
 
-// SetRing applies the consistent types of r to the properties, unless it has received a newer ring
+// SetRing applies the consistent types and the N of r to the properties, unless it has received a newer ring
 // before. It does not call OnChange. A node calls it before it uses r for anything else.
 func (s *Store) SetRing(r *ring.Ring) {
 	s.ringMu.Lock()
@@ -116,6 +117,7 @@ func (s *Store) SetRing(r *ring.Ring) {
 	if len(r.ConsistentTypes()) > 0 || len(s.Set().listed) > 0 {
 		s.Table().SetConsistentTypes(r.ConsistentTypes())
 	}
+	s.Table().setReplication(r)
 	s.ring = r
 }
 

@@ -87,10 +87,13 @@ func unknownPropertyError(name string) error {
 	return fmt.Errorf("%.60q is not a property that can be set; the properties are %s", name, strings.Join(names, ", "))
 }
 
+// quorumProperties names the properties whose value is a Quorum.
+var quorumProperties = [...]string{"r", "w", "rw", "dw", "pr", "pw", "node_confirms"}
+
 // UnreachableQuorum returns a message if applying c to s would make a quorum larger than n_val, and otherwise "".
 func (c Change) UnreachableQuorum(s *Set) string {
-	n, _ := c.valueAfter(s, nValName).(int)
-	for _, name := range [...]string{"r", "w", "rw", "dw", "pr", "pw", "node_confirms"} {
+	n := s.countOf(c.valueAfter(s, nValName).(int))
+	for _, name := range quorumProperties {
 		if q, _ := c.valueAfter(s, name).(Quorum); int(q) > n && (c.values[name] != nil || c.values[nValName] != nil) {
 			return fmt.Sprintf("the quorum %s=%d would be larger than the number of replicas (n=%d), so requests would fail", name, q, n)
 		}

@@ -200,10 +200,7 @@ func encodeForward(p *quorum.PutRequest, asFallback bool) (payload []byte, tail 
 	b := make([]byte, 0, write.Size()-sharedBytes(write)+context.Size()+len(p.Key.Bucket)+len(p.Key.Key)+len(p.Key.Type)+48)
 	b = wire.AppendBytes(b, p.Key.Name())
 	b = appendOptions(b, p.Options)
-	if p.WritesLocally() {
-		b = wire.AppendBytes(b, p.Zone)
-	}
-	b = wire.AppendBool(b, p.ReturnBody)
+	b = appendZoneAndFlags(b, p)
 	b = wire.AppendBool(b, asFallback)
 	b = wire.AppendBytes(b, context.Append(nil))
 	return write.AppendShared(b, minSharedValue)
@@ -215,10 +212,7 @@ func decodeForward(b []byte, budget time.Duration) (p quorum.PutRequest, asFallb
 	r := newDecoder(b)
 	_, key := r.readKeyName()
 	p = quorum.PutRequest{Key: key, Options: r.readOptions()}
-	if p.WritesLocally() {
-		p.Zone = r.Text()
-	}
-	p.ReturnBody = r.Bool()
+	r.readZoneAndFlags(&p)
 	asFallback = r.Bool()
 	p.Timeout = budget
 	context := cluster.ReadObject(&r.Reader, r.Bytes())
@@ -234,6 +228,42 @@ func decodeForward(b []byte, budget time.Duration) (p quorum.PutRequest, asFallb
 	p.Context, p.RequestID, p.Deleted, p.Expiry = context.Clock, s.RequestID, s.Deleted, s.Expiry
 	p.ContentType, p.Meta, p.Value = s.ContentType, s.Meta, s.Value
 	return p, asFallback, nil
+}
+
+// These are the flags of a forwarded put. A node without cluster.CapReplication knows only the first, and refuses the others.
+const (
+	flagReturnBody  = 1 << iota
+	flagZoneFollows // the put counts one zone although none of its levels says so
+	flagPreferLocal
+	allForwardFlags = 1<<iota - 1
+)
+
+func appendZoneAndFlags(b []byte, p *quorum.PutRequest) []byte {
+	var flags byte
+	if p.ReturnBody {
+		flags |= flagReturnBody
+	}
+	switch {
+	case p.WritesLocally():
+		return append(wire.AppendBytes(b, p.Zone), flags)
+	case p.Zone == "":
+		return append(b, flags)
+	case p.PreferLocal:
+		flags |= flagPreferLocal
+	}
+	return wire.AppendBytes(append(b, flags|flagZoneFollows), p.Zone)
+}
+
+func (r *decoder) readZoneAndFlags(p *quorum.PutRequest) {
+	if p.WritesLocally() {
+		p.Zone, p.ReturnBody = r.Text(), r.Bool()
+		return
+	}
+	flags := r.Uint(allForwardFlags)
+	if p.ReturnBody = flags&flagReturnBody != 0; flags&flagZoneFollows != 0 {
+		p.Zone = r.Text()
+		p.PreferLocal = flags&flagPreferLocal != 0 && p.Zone != ""
+	}
 }
 
 // The codes of the levels with zones are above maxInt, so that an older node refuses the put instead of misreading it.

@@ -76,6 +76,9 @@ func FormatReceipt(r quorum.Receipt) string {
 	if r.Lossy {
 		b = append(b, " lossy=true"...)
 	}
+	if r.Local {
+		b = append(b, " scope=local"...)
+	}
 	if r.Zones != "" {
 		b = append(append(b, " zones="...), r.Zones...)
 	}

@@ -60,7 +60,7 @@ func describeFailure(v *cluster.View, member string, err error) error {
 
 // serveCreate creates a type with a data type on the deciding member, unless a member knows the name.
 func (s *Service) serveCreate(ctx context.Context, _ string, req createRequest) (createResponse, error) {
-	change, err := props.ParseTypeChange(req.Type, req.Body)
+	change, err := props.ParseForwardedTypeChange(req.Type, req.Body)
 	if err == nil && change.DataType() == crdt.None {
 		err = errors.New("the request names no data type")
 	}

@@ -86,6 +86,10 @@ func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup
 				c, text = harmless, fmt.Sprintf("%s, except %s, which can be changed only while the bucket or type is empty", text, strings.Join(skipped, ", "))
 			}
 		}
+		c, ignored := c.WithStoredNVal(p.Set())
+		if ignored != "" {
+			text += "; the cluster's N replaces its n_val"
+		}
 		if plain, replaced := c.WithoutZonedQuorums(); zoneless != "" && len(replaced) > 0 {
 			c, text = plain, fmt.Sprintf("%s; quorum replaces %s, because the member %s has no zone", text, strings.Join(replaced, ", "), zoneless)
 		}
