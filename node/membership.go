@@ -20,6 +20,7 @@ func (n *Node) newReconfigurer() (*membership.Reconfigurer, error) {
 	return membership.NewReconfigurer(membership.ReconfigConfig{
 		Self: n.self.UUID, Chain: n.bootstrapper.Chain(), Store: n.dir, Call: n.peers.Call, Alive: n.isAlive, Progress: n.reportProgress, Logger: n.log,
 		RemovalRisk: n.removalRisk, CallAddr: n.peers.CallAddr, AnnouncedVersion: n.announcedRingVersion,
+		PartitionKeys:   n.rebalanceProgress.PartitionKeys,
 		HasZonedQuorums: func() bool { return n.props.Set().HasZonedQuorums() },
 		OnThrottle:      func(p membership.Throttle) { n.repair.throttle.SetOperatorLimit(p.Paused, p.Rate) },
 		OnRing: func(doc ring.Document) {

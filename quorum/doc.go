@@ -105,6 +105,7 @@
 // has received the request. A write also has slots for the owners in other zones, but these slots have
 // no vote. [LevelEachQuorum] needs a majority in every zone in addition to the cluster-wide quorums.
 // With either level, a fallback node stores hints only for the owners in its own zone.
+// If the ring's N counts per zone, every request is local unless it has [LevelEachQuorum] or [LevelAll].
 //
 // # Guarantees
 //

@@ -51,7 +51,9 @@ func (g *Group) getRoutes(c *web.Context, _ *http.Request) *web.Error {
 		return web.NotReady()
 	}
 	v := routesResponse{RingVersion: current.Version(), Owners: make([][]int, current.Partitions())}
-	v.LocalQuorums = slices.ContainsFunc(g.cfg.Properties.Set().InUse(), func(b props.Properties) bool {
+	next, _ := current.NextReplication()
+	isPerZone := current.Replication().PerZone || next.PerZone
+	v.LocalQuorums = isPerZone || slices.ContainsFunc(g.cfg.Properties.Set().InUse(), func(b props.Properties) bool {
 		return slices.Contains([]props.Quorum{b.R, b.W, b.DW, b.RW}, props.LocalMajority)
 	})
 	for _, m := range current.Members() {

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
@@ -127,15 +128,14 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 	if problem := change.UnreachableQuorum(set); problem != "" && c.V1 {
 		return web.BadRequest(web.BadProperties, problem)
 	}
-	if r := g.cfg.Ring(); r != nil {
-		if next, isChanging := r.NextReplication(); isChanging {
-			if problem := change.UnreachableQuorum(set.WithReplication(next)); problem != "" {
-				return web.NewError(http.StatusConflict, web.BadProperties, "the cluster is changing to "+next.String()+", and "+problem)
-			}
+	current := g.cfg.Ring()
+	if next, isChanging := current.NextReplication(); isChanging {
+		if problem := change.UnreachableQuorum(set.WithReplication(next)); problem != "" {
+			return web.NewError(http.StatusConflict, web.BadProperties, "the cluster is changing to "+next.String()+", and "+problem)
 		}
 	}
 	if name := change.SetsZonedQuorum(g.cfg.Properties.Set()); name != "" {
-		if slices.ContainsFunc(g.cfg.Ring().Members(), func(m ring.Member) bool { return m.Zone == "" && cluster.CountsForMajority(m) }) {
+		if slices.ContainsFunc(current.Members(), func(m ring.Member) bool { return m.Zone == "" && cluster.CountsForMajority(m) }) {
 			return g.handlePropsError(c, key, &props.InvalidError{Messages: map[string]string{name: "needs_a_zone_on_every_member"}})
 		}
 	}
@@ -151,16 +151,27 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 	if ignored != "" {
 		c.Warn(ignored)
 	}
-	n, members := g.cfg.Properties.Set().Bucket(key.Type, key.Bucket).Replicas(), len(g.cfg.Ring().Members())
-	if n > members && n != set.Bucket(key.Type, key.Bucket).Replicas() {
-		c.Warn(fmt.Sprintf("n_val=%d exceeds the number of members (%d), so keys have fewer replicas until more nodes join.", n, members))
-	}
+	warnAboutReplicas(c, current, set.Bucket(key.Type, key.Bucket), g.cfg.Properties.Set().Bucket(key.Type, key.Bucket))
 	if props.IsBuiltInName(key.Type) && change.CreatesType(set) && change.DataType() == crdt.None && !change.Consistent() {
 		c.Warn("The new bucket type " + key.Type + " holds plain values and replaces the built-in type, because the request has " +
 			"neither datatype nor consistent. If that was a mistake, create a type with such a property under another name.")
 	}
 	c.Send(http.StatusNoContent)
 	return nil
+}
+
+// warnAboutReplicas adds a warning if a bucket's new properties give it fewer replicas than the client probably expects.
+func warnAboutReplicas(c *web.Context, r *ring.Ring, before, after props.Properties) {
+	if n, members := after.Replicas(), len(r.Members()); n > members && n != before.Replicas() {
+		c.Warn(fmt.Sprintf("n_val=%d exceeds the number of members (%d), so keys have fewer replicas until more nodes join.", n, members))
+	}
+	if !after.HasLocalWrites() || before.HasLocalWrites() && before.NVal == after.NVal {
+		return
+	}
+	if zone, owners := coverage.SmallestZone(r, after.NVal); zone != "" && owners < 3 {
+		c.Warn(`A zone has fewer than three replicas of some keys, so one failed node can stop or lose local writes; ` +
+			`"cartwheel cluster commit --n-per-zone 3" gives each zone three replicas.`)
+	}
 }
 
 // handlePropsError converts an error of package props into a response error. Invalid properties and

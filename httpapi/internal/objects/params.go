@@ -129,6 +129,9 @@ func setLevel(o *web.Optional[quorum.Level], name, value string) string {
 	if value == "default" {
 		return ""
 	}
+	if strings.EqualFold(value, "local_one") {
+		return "there is no level local_one; use consistency=eventual, which stays in the zone if N counts per zone or the bucket has local quorums"
+	}
 	q, ok := props.ParseQuorum(value)
 	if !ok {
 		return name + " query parameter must be an integer or one of the following words: 'one', 'quorum' or 'all'"

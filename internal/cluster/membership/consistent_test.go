@@ -116,3 +116,16 @@ func TestNoRingRemovesAnOpenType(t *testing.T) {
 		}
 	}
 }
+
+func TestOlderNodesPreventAChangeOfN(t *testing.T) {
+	doc, older := ringOfThree(t), joiner{Node: nodeIdentity(4), Staged: true}
+	change := ring.Change{Replication: ring.Replication{N: 2}, Join: []ring.Member{older.asMember(&doc)}}
+	for want, p := range map[string]pollResult{
+		"older release on node n4":  {doc: doc, joiners: []joiner{older}},
+		"upgrade all members first": {doc: doc, reports: map[string]Report{doc.Members[0].UUID: {Version: 1}}},
+	} {
+		if err := p.checkReleasesOf(change); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}

@@ -15,6 +15,9 @@ func (p *pollResult) checkDiskSpace(c ring.Change) string {
 		return "" // An operator has started this change, and has seen its plan.
 	}
 	measured := plan.Measurements{Disks: map[string]plan.Disk{}}
+	if p.partitionKeys != nil {
+		measured.PartitionKeys = p.partitionKeys()
+	}
 	for uuid, r := range p.reports {
 		if r.Disk != nil {
 			measured.Disks[uuid] = *r.Disk

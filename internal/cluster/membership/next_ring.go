@@ -19,6 +19,7 @@ type pollResult struct {
 	age            time.Duration            // time since the first poll with this ring version
 	forkErr        error                    // wraps [ErrFork] once a fork has been detected
 	risk           RemovalRisk
+	partitionKeys  func() map[int]float64 // may be nil
 }
 
 // nextRing returns the ring that the leader should propose now without an operator's command, or

@@ -41,7 +41,7 @@ type progressResponse struct {
 // a member has one, and exchanges the operator's throttle and the removal record. asLeader tells
 // the members that a leader is active.
 func (c *Reconfigurer) pollMembers(ctx context.Context, asLeader bool) pollResult {
-	p := pollResult{doc: *c.cfg.Chain.Document(), reports: map[string]Report{}, unreachableFor: map[string]time.Duration{}, risk: c.cfg.RemovalRisk}
+	p := pollResult{doc: *c.cfg.Chain.Document(), reports: map[string]Report{}, unreachableFor: map[string]time.Duration{}, risk: c.cfg.RemovalRisk, partitionKeys: c.cfg.PartitionKeys}
 	c.mu.Lock()
 	q := progressRequest{
 		Version: p.doc.Version, Drained: c.history.drained && c.history.version == p.doc.Version,

@@ -48,6 +48,8 @@ type ReconfigConfig struct {
 	// HasZonedQuorums, if set, reports whether a bucket uses local_quorum or each_quorum. A node that would weaken
 	// those quorums then waits for an operator.
 	HasZonedQuorums func() bool
+	// PartitionKeys, if set, returns the value of plan.Measurements.PartitionKeys.
+	PartitionKeys func() map[int]float64
 	// OnRing is called after this node has adopted a new ring. Calls may arrive out of order.
 	OnRing func(ring.Document)
 	// OnThrottle, if set, is called when an operator's throttle changes. It must not block or call

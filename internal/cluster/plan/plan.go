@@ -23,6 +23,7 @@ type Disk struct {
 type Measurements struct {
 	Disks          map[string]Disk // by member UUID
 	PartitionBytes map[int]float64 // mean size of the objects of one partition, by n_val; empty or 0 if unknown
+	PartitionKeys  map[int]float64 // mean number of keys in one partition, by n_val; used only if the sizes are unknown
 	Rate           float64         // transfer rate of one member in bytes per second, or 0 if unknown
 	LocalNVals     []int           // the n_vals of the buckets with local writes
 }
@@ -210,6 +211,9 @@ func allPartitions(partitions int) func(func(uint16) bool) {
 // used for both. The members must be in ring order.
 func estimateBytes(r *ring.Ring, members []Member, measured Measurements) {
 	counts, partitionBytes := weighTransfers(r, measured.PartitionBytes)
+	if partitionBytes == 0 {
+		counts, _ = weighTransfers(r, measured.PartitionKeys)
+	}
 	var bytes, partitions float64
 	for i, m := range members {
 		if d, ok := measured.Disks[m.UUID]; ok {

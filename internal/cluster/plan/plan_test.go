@@ -196,6 +196,12 @@ func TestDiskSpaceCoversEveryNVal(t *testing.T) {
 	if err != nil || f.Bytes != int64(f.Transfers+16*3)<<20 || len(f.Blockers) != 1 {
 		t.Errorf("%+v, %v", f, err)
 	}
+	f, err = Compute(d, ring.Change{Join: []ring.Member{s.newMember(3)}}, Measurements{
+		Disks: map[string]Disk{s.newMember(0).UUID: {Used: 16 << 20}}, PartitionKeys: map[int]float64{6: 1},
+	})
+	if err != nil || f.Bytes != 16<<20 {
+		t.Errorf("with numbers of keys instead of sizes: %+v, %v", f, err)
+	}
 }
 
 func TestShrinkingZones(t *testing.T) {

@@ -90,7 +90,9 @@ func TestForwardRoundTrip(t *testing.T) {
 	if encodeLevel(local.W) != 1<<31+2 || encodeLevel(local.R) != 1<<31+3 {
 		t.Error("the codes of the levels with zones have changed")
 	}
-	for _, p := range []quorum.PutRequest{newForwardedPut(), tombstone, strict, local} {
+	perZone, preferred := newForwardedPut(), newForwardedPut()
+	perZone.Zone, preferred.Zone, preferred.PreferLocal = "east", "west", true
+	for _, p := range []quorum.PutRequest{newForwardedPut(), tombstone, strict, local, perZone, preferred} {
 		for _, want := range []bool{false, true} {
 			got, asFallback, err := decodeForward(transport.Join(encodeForward(&p, want)), time.Second)
 			if err != nil || !reflect.DeepEqual(got, p) || asFallback != want {

@@ -48,6 +48,17 @@ func (r *Reporter) EstimateSizes() (object float64, partition map[int]float64) {
 	return object, partition
 }
 
+// PartitionKeys returns the mean number of keys in a partition for each n_val. It does not read the store.
+func (r *Reporter) PartitionKeys() map[int]float64 {
+	keys := map[int]float64{}
+	if v := r.cfg.View(); v != nil {
+		for _, n := range v.Levels {
+			keys[n] = r.cfg.AntiEntropy.KeysPerPartitionAt(n)
+		}
+	}
+	return keys
+}
+
 // DiskUsage returns the disk space that a store uses, and the space that it has left above its
 // free-space reserve.
 func DiskUsage(store *storage.Store) plan.Disk {
