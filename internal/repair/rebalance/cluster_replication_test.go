@@ -118,9 +118,15 @@ func TestQuorumsBecomeLocalOnlyAfterACopy(t *testing.T) {
 		nodes := env.StartDataCentres([]string{"east", "west"}, func(c *node.Config) { c.N = 6 })
 		nodetest.WantContains(t, nodes[0].Want(204, "PUT", "/buckets/b/keys/x?consistency=eventual", "v", nodetest.AsText...), " n=3 ")
 		nodetest.WantContains(t, nodes[0].SetProps(204, "thin", `{"n_val":3,"w":"local_quorum"}`), "--n-per-zone")
+		nodes[0].Want(204, "DELETE", "/buckets/thin/props", "") // The owners of this bucket would change.
 		env.AwaitInSync(nodes)
+		nodetest.PauseRepair(nodes, true)
 		env.StoreObject(ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"}, nodetest.NewObject(1, 1, false), nodes[:4]...)
-		changeRing(env, `{"n_per_zone":3}`, nodes...)
+		nodes[0].PostChange(202, `{"n_per_zone":3}`)
+		time.Sleep(20 * time.Second) // The change must not get past its first stage.
+		nodetest.WantContains(t, nodes[0].Want(200, "GET", "/cluster/change", ""), `"stage":"copying"`)
+		nodetest.PauseRepair(nodes, false)
+		env.AwaitSettled(nodes...)
 		if got := countReplicas(nodes, "k"); got != 6 {
 			t.Errorf("the key has %d replicas", got)
 		}
