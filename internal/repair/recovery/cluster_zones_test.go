@@ -118,7 +118,7 @@ func TestLocalWriteOutlivesItsLeavingOwners(t *testing.T) {
 		for _, m := range nodes[:2] {
 			m.MergeLocally("k", "", nodetest.NewObject(1, 1, false))
 		}
-		nodes[5].PostChange(http.StatusAccepted, `{"leave":["n1","n2"]}`)
+		nodes[5].PostChange(http.StatusAccepted, `{"force":true,"leave":["n1","n2"]}`)
 		nodetest.PauseRepair(nodes, false)
 		env.Await("reads to use the next owners", func() bool { return nodes[2].View().Ring.EffectiveN(6) == 4 })
 		for _, m := range nodes[2:] {
