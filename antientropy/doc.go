@@ -59,6 +59,7 @@
 //	recovery.go, dirty.go            partitions that may lack writes, here or on another owner
 //	rebalance.go, misplaced.go       the data that new owners need, and that former owners still have
 //	floors.go                        the promises for linearizable keys after data loss or a change of owners
+//	zones.go                         the copies that local quorums need, and rebuilding from the own zone first
 //	fulldisk.go                      the exceptions for a node that is low on disk space
 //	scrub.go, scrub_service.go       the slow scan that verifies all stored data
 //	wire.go, save.go                 the formats of messages and of saved trees

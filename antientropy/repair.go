@@ -51,11 +51,11 @@ func groupByPartition(list []*comparison) func(func([]*comparison) bool) {
 
 // repairPartition repairs all trees of one partition, and sets the result of each comparison. It
 // holds Config.Grace meanwhile, so that no tombstones are reaped. If another session is repairing
-// the partition or the peer is busy, it sets resultSkipped and returns nil.
+// the partition or must come first, or if the peer is busy, it sets resultSkipped and returns nil.
 func (s *session) repairPartition(ctx context.Context, group []*comparison) error {
 	p := group[0].local
-	if !p.claimRepair(s.peer) {
-		// The other session transfers the objects, and this one leaves the partition unverified.
+	if s.manager.waitsForOwnZone(s.placement, replicaID{s.peer, group[0].partition}) || !p.claimRepair(s.peer) {
+		// Another session transfers the objects, and this one leaves the partition unverified.
 		for _, c := range group {
 			c.result = resultSkipped
 		}

@@ -139,8 +139,12 @@ func setBits(set uint32) []int {
 // node with the lower UUID therefore refuses, and the other node serves it.
 //
 // During a membership change, a new owner pulls the partition from the current owners. It refuses
-// their repairs, which would push the same objects.
+// their repairs, which would push the same objects. A replica that is being rebuilt from its own
+// zone refuses the other zones for the same reason.
 func (rs *responder) shouldRefuseRepair(partition uint16) bool {
+	if rs.manager.waitsForOwnZone(rs.placement, replicaID{rs.from, partition}) {
+		return true
+	}
 	if rs.manager.IsRecovering(partition) && rs.placement.isNewOwner(rs.placement.view.Self, partition) &&
 		!rs.placement.isNewOwner(rs.member, partition) {
 		return true

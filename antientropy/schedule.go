@@ -244,8 +244,8 @@ func (m *Manager) nextRoutinePeer(p *placement, peers []string, now time.Time) s
 }
 
 // findSessionJob returns a job for the first of the peers that has replicas for which wantedLocked
-// is true. The job covers all such partitions that have valid local trees. wantedLocked is called
-// with m.mu held.
+// is true. The job covers all such partitions that have valid local trees and do not wait for this
+// node's zone. wantedLocked is called with m.mu held.
 func (m *Manager) findSessionJob(p *placement, peers []string, wantedLocked func(replicaID) bool) (job, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -254,7 +254,8 @@ func (m *Manager) findSessionJob(p *placement, peers []string, wantedLocked func
 		var list []uint16
 		for _, id := range p.shared[member] {
 			// The trees of a partition are adjacent in the list, and a session covers all of them.
-			if len(list) > 0 && list[len(list)-1] == id.partition || !wantedLocked(replicaID{member, id.partition}) {
+			key := replicaID{member, id.partition}
+			if len(list) > 0 && list[len(list)-1] == id.partition || !wantedLocked(key) || m.waitsForOwnZoneLocked(p, key) {
 				continue
 			}
 			if state := m.localPartition(id.partition); state != nil {

@@ -1,6 +1,7 @@
 package antientropy
 
 import (
+	"cmp"
 	"slices"
 
 	"cartwheel/ring"
@@ -26,4 +27,46 @@ func (p *placement) breaksZoneMajority(partition uint16, n int) bool {
 	}
 	mayLack := func(owners []int) int { return (countInZone(owners) - 1) / 2 }
 	return mayLack(r.ReadOwners(partition, n)) > mayLack(r.Also().Owners(partition, n))
+}
+
+// maxNeighbourFailures is the number of consecutive failed sessions after which a replica stops waiting for an owner in its
+// zone. The backoffs between those sessions add up to about 15 seconds.
+const maxNeighbourFailures = 5
+
+// nearerSources returns the UUIDs of the owners that can supply a partition more cheaply than peer: those in this node's zone
+// that are up and are not new owners. There are none if peer is in that zone too.
+func (p *placement) nearerSources(peer string, partition uint16) (uuids []string) {
+	members := p.view.Ring.Members()
+	zoneOf := func(m int) string { return cmp.Or(members[m].Next.Zone, members[m].Zone) }
+	zone := zoneOf(p.view.Self)
+	if i, ok := p.view.Ring.Index(peer); !ok || zone == "" || zoneOf(i) == zone {
+		return nil
+	}
+	for _, m := range p.ownerIndices(partition) {
+		if m != p.view.Self && zoneOf(m) == zone && p.isUp(members[m].UUID) && !p.isNewOwner(m, partition) {
+			uuids = append(uuids, members[m].UUID)
+		}
+	}
+	return uuids
+}
+
+// waitsForOwnZoneLocked reports whether the repair with a replica in another zone must wait, because this node is rebuilding
+// the partition and can still fetch it from its own zone.
+//
+// This only orders sessions that the rebuild needs anyway. Sessions within a zone never wait, so the waits cannot form a cycle.
+func (m *Manager) waitsForOwnZoneLocked(p *placement, key replicaID) bool {
+	gains := func(n int) bool { return p.view.Ring.Gains(p.view.Self, key.partition, n) }
+	if !m.IsRecovering(key.partition) && !slices.ContainsFunc(p.view.Levels, gains) {
+		return false
+	}
+	return slices.ContainsFunc(p.nearerSources(key.member, key.partition), func(uuid string) bool {
+		return m.isAwaitedLocked(replicaID{uuid, key.partition}) && m.peerStateLocked(uuid).failures < maxNeighbourFailures
+	})
+}
+
+// waitsForOwnZone is waitsForOwnZoneLocked for callers that do not hold m.mu.
+func (m *Manager) waitsForOwnZone(p *placement, key replicaID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.waitsForOwnZoneLocked(p, key)
 }

@@ -1,8 +1,11 @@
 package antientropy
 
 import (
+	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"cartwheel/internal/cluster"
 	"cartwheel/ring"
@@ -43,5 +46,50 @@ func TestOwnersCopyWhenTheirZoneChanges(t *testing.T) {
 		if len(p.moving) > 0 != test.copies || len(p.skippable) > 0 != test.skipping {
 			t.Errorf("%s: the node copies the partitions %v, and may skip %v", name, p.moving, p.skippable)
 		}
+	}
+}
+
+// Node 1 is wiped, and node 2 is the only other owner in its zone.
+func TestOwnZoneNeverBlocksARebuild(t *testing.T) {
+	for _, neighbour := range []string{"healthy", "down", "failing", "wiped", "full"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3, 4)
+			doc := c.ring.Document()
+			doc.Members[0].Zone, doc.Members[1].Zone, doc.Members[2].Zone = "west", "east", "east"
+			var err error
+			if c.ring, err = ring.New(doc); err != nil {
+				t.Fatal(err)
+			}
+			for _, n := range c.nodes {
+				view := *n.view.Load()
+				view.Ring, view.Alive = c.ring, []bool{true, true, neighbour != "down"}
+				n.view.Store(&view)
+			}
+			for i := range 100 {
+				c.putOnAllOwners(nameOf("b", i), "v")
+			}
+			c.nodes[0].store.put(nameOf("b", 100), "only in the other zone")
+			n, other := c.nodes[1], c.nodes[2]
+			n.wipeStore()
+			unreachable := neighbour == "down" || neighbour == "failing"
+			c.setCallFailure(func(from, to string, _ cluster.Kind) error {
+				if unreachable && (from == other.uuid || to == other.uuid) {
+					return errors.New("unreachable")
+				}
+				return nil
+			})
+			switch neighbour {
+			case "wiped":
+				other.wipeStore()
+			case "full":
+				other.store.failMerge = func(string) error { return errors.New("full") }
+			}
+			c.start()
+			defer c.shutdown()
+			waitFor(2*time.Minute, func() bool { return n.recoveringCount() == 0 })
+			if keys, recovering := len(n.store.digests()), n.recoveringCount(); keys != 101 || recovering > 0 != unreachable {
+				t.Errorf("with a %s neighbour, the node has %d of 101 keys, and %d recovering partitions", neighbour, keys, recovering)
+			}
+		})
 	}
 }

@@ -67,6 +67,7 @@ type host struct {
 type link struct {
 	Link
 	from, to *host
+	sent     int64 // bytes of stream data
 	seed     uint64
 	cut      bool
 	cutSince time.Time
@@ -136,6 +137,13 @@ func (n *Net) Stats() Stats {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.stats
+}
+
+// BytesSent returns the amount of stream data that one host has sent to another.
+func (n *Net) BytesSent(from, to string) int64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.linkLocked(from, to).sent
 }
 
 // isBlocked reports whether the link is cut or its sender is paused.

@@ -22,6 +22,7 @@ func (c *conn) sendSegmentLocked(s segment, now time.Time) {
 		s.at = c.scheduleArrivalLocked(now, c.sent)
 	}
 	c.sent += int64(len(s.data))
+	c.link.sent += int64(len(s.data))
 	c.peer.unread += len(s.data)
 	if c.peer.closed {
 		// The segment is discarded, but it still fills the window, because a closed peer
