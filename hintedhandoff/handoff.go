@@ -47,6 +47,7 @@ type Handoff struct {
 //	all hints are delivered          the state is discarded
 type ownerState struct {
 	uuid        string
+	since       time.Time // when a check first found hints
 	running     bool
 	lastPassEnd time.Time
 	alive       bool   // whether the owner was up at the last check
@@ -130,7 +131,7 @@ func (h *Handoff) choosePasses(view *cluster.View, now time.Time) (due []*ownerS
 		o := h.owners[c.Owner]
 		if o == nil {
 			o = &ownerState{
-				uuid: c.Owner, ring: view.Ring.Version(), alive: isReachable(view, c.Owner),
+				uuid: c.Owner, since: now, ring: view.Ring.Version(), alive: isReachable(view, c.Owner),
 				backoff: timeutil.NewBackoff(backoffMin, backoffMax, 0.5),
 			}
 			h.owners[c.Owner] = o
@@ -198,7 +199,7 @@ func (h *Handoff) Status() []OwnerStatus {
 		// An owner has no state yet if its first hint was stored after the last check.
 		if o := h.owners[c.Owner]; o != nil {
 			s.Delivering, s.Waiting, s.Unreadable = o.running, slices.Clone(o.waiting), o.corrupt
-			s.Failures, s.LastFailed = o.failures, o.lastErrAt
+			s.Failures, s.LastFailed, s.Since = o.failures, o.lastErrAt, o.since
 			if o.failures > 0 {
 				s.NextTry = o.retry
 			}

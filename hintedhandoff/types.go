@@ -100,6 +100,7 @@ type OwnerStatus struct {
 	LastError  string    // the error of the last failed pass
 	LastFailed time.Time // when that pass ended, or zero if no pass has failed
 	NextTry    time.Time // when the backoff expires, or zero if the last pass succeeded
+	Since      time.Time // since when every check has found hints, or zero before the first such check
 }
 
 // Stats holds the counters of a Handoff since its creation.

@@ -1985,6 +1985,7 @@ components:
         fenced: {type: string, description: The reason why the node's store is in read-only mode.}
         partitions: {type: integer}
         n: {type: integer}
+        per_zone: {type: boolean, description: True if every zone has `n` replicas of every key.}
         members: {type: array, items: {$ref: "#/components/schemas/Member"}}
         repair: {$ref: "#/components/schemas/Repair"}
         reaping: {$ref: "#/components/schemas/Reaping"}
@@ -2069,6 +2070,7 @@ components:
       properties:
         state: {$ref: "#/components/schemas/State"}
         text: {type: string, description: A one-sentence summary of the most serious finding.}
+        zone_lag_seconds: {type: object, description: "For each zone, how long a replica there is known to have been missing writes, 0 if the zone is in sync, or -1 if that is unknown. Absent without zones.", additionalProperties: {type: integer}}
         peers: {type: object, description: "The state of each member's connections to other nodes, by member name. Absent if TLS is not used.", additionalProperties: {$ref: "#/components/schemas/Peers"}}
         auth: {type: object, description: "The authentication state of each member, by member name. Absent if no member checks tokens.", additionalProperties: {$ref: "#/components/schemas/Auth"}}
         findings:
@@ -2230,6 +2232,7 @@ components:
         partition: {type: integer}
         ring_version: {type: integer}
         n_val: {type: integer}
+        per_zone: {type: boolean, description: True if every zone has `n_val` replicas.}
         n: {type: integer}
         consistent: {type: boolean, description: True if the key is linearizable.}
         preference: {type: array, items: {type: string}, description: "The key's preference list, which contains all members and starts with the owners."}

@@ -146,7 +146,7 @@ func (n *Node) Repair() httpapi.Repair {
 	misplaced := n.repair.cleanup.Status()
 	r.Strays = httpapi.Strays{Records: misplaced.Records, Waiting: misplaced.Waiting}
 	for _, h := range n.repair.handoff.Status() {
-		r.Hints = append(r.Hints, httpapi.Hints{Owner: h.Owner, Count: h.Hints, Bytes: h.Bytes, Error: h.LastError})
+		r.Hints = append(r.Hints, httpapi.Hints{Owner: h.Owner, Count: h.Hints, Bytes: h.Bytes, Error: h.LastError, Since: h.Since})
 	}
 	r.Verified, r.Dirty = status.GroupVerified(st.Verified, time.Now()), status.GroupDirty(st.Dirty)
 	return r

@@ -25,8 +25,9 @@ type ExplainResponse struct {
 	Ring       uint64      `json:"ring_version"`
 	Consistent bool        `json:"consistent,omitempty"` // the key is linearizable
 	NVal       int         `json:"n_val"`
-	N          int         `json:"n"`          // the effective number of replicas, which the cluster's size may limit
-	Preference []string    `json:"preference"` // the names of all members, starting with the owners
+	PerZone    bool        `json:"per_zone,omitempty"` // every zone has NVal replicas
+	N          int         `json:"n"`                  // the effective number of replicas, which the cluster's size may limit
+	Preference []string    `json:"preference"`         // the names of all members, starting with the owners
 	Owners     []ownerView `json:"owners"`
 	Read       dryRunView  `json:"read"`  // the predicted outcome of a read, with the query's or the bucket's quorums
 	Write      dryRunView  `json:"write"` // the predicted outcome of a write
@@ -128,7 +129,7 @@ func (g *Group) getExplain(c *web.Context, r *http.Request) *web.Error {
 	s, members := g.cfg.Node.Status(), current.Members()
 	p := current.Partition(key.Name())
 	v := ExplainResponse{Type: key.Type, Bucket: key.Bucket, Key: key.Key, Partition: p, Ring: current.Version(),
-		NVal: current.Count(n), N: current.EffectiveN(n), Owners: []ownerView{}, Consistent: bucket.Consistent}
+		NVal: current.Count(n), PerZone: current.Replication().PerZone, N: current.EffectiveN(n), Owners: []ownerView{}, Consistent: bucket.Consistent}
 	for _, m := range current.Preference(p) {
 		v.Preference = append(v.Preference, members[m].Name)
 	}

@@ -1,9 +1,15 @@
 package admin
 
 import (
+	"strconv"
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"cartwheel/internal/monitor/status"
+	"cartwheel/ring"
 )
 
 // registerCollectors registers the metrics of the build, the node, the Go runtime and the process.
@@ -30,11 +36,15 @@ var (
 	descOwned    = prometheus.NewDesc("cartwheel_partitions_owned", "Partitions that this node owns.", nil, nil)
 	descReadOnly = prometheus.NewDesc("cartwheel_storage_fenced", "1 if the store is in read-only mode, otherwise 0.", nil, nil)
 	descMembers  = prometheus.NewDesc("cartwheel_members", "Cluster members, by state.", []string{"state"}, nil)
+	descN        = prometheus.NewDesc("cartwheel_replication_factor", "The cluster's current N, and its next N during a change of N.",
+		[]string{"state", "per_zone"}, nil)
+	descZoneLag = prometheus.NewDesc("cartwheel_zone_lag_seconds",
+		"Time for which this node has known that a replica in the zone is missing writes, 0 if the zone is in sync, or -1 if unknown.", []string{"zone"}, nil)
 )
 
 // Describe implements prometheus.Collector.
 func (c nodeCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descReadRepairs, descInFlight, descRing, descOwned, descReadOnly, descMembers} {
+	for _, d := range []*prometheus.Desc{descReadRepairs, descInFlight, descRing, descOwned, descReadOnly, descMembers, descN, descZoneLag} {
 		ch <- d
 	}
 	for _, s := range c.node.Samples() {
@@ -53,6 +63,7 @@ func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	var version uint64
 	var owned, alive, dead int
 	if ring != nil {
+		c.collectReplication(ch, ring, status)
 		version = ring.Version()
 		if self, ok := ring.Index(status.UUID); ok {
 			owned = ring.Replicas(self)
@@ -85,5 +96,19 @@ func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
 			kind = prometheus.GaugeValue
 		}
 		ch <- prometheus.MustNewConstMetric(describeSample(s), kind, s.Value)
+	}
+}
+
+// collectReplication exports the cluster's N and the lag of each zone.
+func (c nodeCollector) collectReplication(ch chan<- prometheus.Metric, r *ring.Ring, local status.Snapshot) {
+	exportN := func(state string, n ring.Replication) {
+		ch <- prometheus.MustNewConstMetric(descN, prometheus.GaugeValue, float64(n.N), state, strconv.FormatBool(n.PerZone))
+	}
+	exportN("current", r.Replication())
+	if next, ok := r.NextReplication(); ok {
+		exportN("next", next)
+	}
+	for zone, lag := range status.ZoneLag(r.Members(), local, c.node.Repair(), time.Now()) {
+		ch <- prometheus.MustNewConstMetric(descZoneLag, prometheus.GaugeValue, float64(lag), zone)
 	}
 }

@@ -25,6 +25,7 @@ type explanation struct {
 	Partition   int            `json:"partition"`
 	RingVersion uint64         `json:"ring_version"`
 	NVal        int            `json:"n_val"`
+	PerZone     bool           `json:"per_zone,omitempty"`
 	N           int            `json:"n"`          // the effective N, which is at most the number of members
 	Preference  []string       `json:"preference"` // all members, owners first
 	Owners      []replicaState `json:"owners"`
@@ -118,7 +119,11 @@ See docs/concepts/vector-clocks.md.`,
 func (e explanation) render(p output.Palette) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "key %s in bucket %s of type %s\n", output.Printable(e.Key), output.Printable(e.Bucket), output.Printable(e.Type))
-	fmt.Fprintf(&b, "partition %d, n_val %d, effective n %d, ring version %d\n", e.Partition, e.NVal, e.N, e.RingVersion)
+	scope := ""
+	if e.PerZone {
+		scope = " per zone"
+	}
+	fmt.Fprintf(&b, "partition %d, n_val %d%s, effective n %d, ring version %d\n", e.Partition, e.NVal, scope, e.N, e.RingVersion)
 	fmt.Fprintf(&b, "preference list: %s\n\n", output.Printable(strings.Join(e.Preference, " ")))
 	states := compareReplicas(e.Owners)
 	rows := [][]output.Cell{output.HeaderCells(p, "OWNER", "UUID", "STATE", "REPLICA", "VECTOR CLOCK")}

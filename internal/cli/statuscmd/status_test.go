@@ -194,3 +194,11 @@ func TestStatusWarnsOfUnpatchedMembers(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestStatusShowsNAndZoneLag(t *testing.T) {
+	clitest.ServeJSON(t, "/cluster", `{"ready":true,"n":3,"per_zone":true,"verdict":{"zone_lag_seconds":{"c":42,"b":-1,"a":0}}}`)
+	want := "replication: N=3 per zone\nlag of zone a: none\nlag of zone b: unknown\nlag of zone c: at least 42 s\n"
+	if got := clitest.Run(t, "", "status"); !strings.Contains(got.Stdout, want) {
+		t.Errorf("%+v", got)
+	}
+}

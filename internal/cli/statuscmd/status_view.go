@@ -64,6 +64,7 @@ func (s clusterStatus) render(p output.Palette) string {
 	}
 	fmt.Fprintf(&b, "ring version %d, %s; %d of %s up\n\n", s.RingVersion, paint.Sprint(settled), up, output.Plural(len(s.Members), "member"))
 	b.WriteString(RenderMembers(s.Cluster, p))
+	b.WriteString(s.renderReplication())
 	renderVersions(&b, s.Versions, p)
 	b.WriteString(renderTLS(s.Members, p))
 	renderRepair(&b, s.repairsWithoutReplaced(), output.Printable(s.Node), p)

@@ -27,6 +27,9 @@ func assessDowngrade(c Cluster) Downgrade {
 	d := Downgrade{To: FirstVersion, State: DowngradeClosed}
 	oldest := "0.2.0"
 	switch {
+	case c.Features.RingFormat > 3:
+		d.Reasons = []string{"This cluster has changed its N, or counts N per zone. Version 0.7.0 and earlier versions cannot read its ring (format 4)."}
+		return d
 	case c.Features.RingFormat > 2:
 		oldest = "0.4.0"
 		d.Reasons = []string{"This cluster has a consistent bucket type. Releases without consistent types cannot read its ring (format 3), " +

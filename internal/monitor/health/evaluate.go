@@ -53,7 +53,7 @@ func Evaluate(c Cluster) Summary {
 		v.State, v.Text = e.findings[0].State, e.findings[0].String()
 	}
 	v.Auth, v.TLS = AuthByMember(e.Members), e.tlsByMember()
-	v.Peers = peersByMember(e.Members)
+	v.Peers, v.ZoneLag = peersByMember(e.Members), lagByZone(e.Members)
 	return v
 }
 
@@ -171,6 +171,10 @@ func (e *evaluator) checkMember(m Member) {
 // noteLostQuorum checks whether too few members are up to form a quorum, even with fallback nodes.
 // If so, it adds that fact to the first finding about a member that is down.
 func (e *evaluator) noteLostQuorum() {
+	if e.PerZone {
+		e.noteLostZoneQuorums()
+		return
+	}
 	up := len(slices.DeleteFunc(slices.Clone(e.Members), func(m Member) bool { return !m.Alive }))
 	first := slices.IndexFunc(e.findings, func(f Finding) bool { return f.Kind == KindDown })
 	if first >= 0 && up <= min(e.N, len(e.Members))/2 {
@@ -224,7 +228,10 @@ func (e *evaluator) reportMembershipChange(all []Member) {
 			moves = append(moves, m.Name+" is leaving")
 		}
 	}
-	if slices.Sort(moves); len(moves) > 0 {
+	if slices.Sort(moves); e.NChange != "" {
+		moves = append(moves, "replication is changing "+e.NChange)
+	}
+	if len(moves) > 0 {
 		f.What += ": " + strings.Join(moves, ", ")
 	}
 	if downNames := e.downMemberNames(); downNames != "" {

@@ -57,6 +57,7 @@ var jsonFormats = []formattest.Case{
 					Last: time.Date(2026, 1, 27, 0, 0, 0, 0, time.UTC),
 				}},
 			},
+			ZoneLag:      map[string]Lag{"key": 28},
 			NameTaken:    []string{"name_taken"},
 			Replacements: map[string]string{"key": "replacements"},
 		},
@@ -103,7 +104,7 @@ var jsonFormats = []formattest.Case{
 						"last": "2026-01-27T00:00:00Z"
 					}]
 				},
-				"name_taken": ["name_taken"], "replacements": {"key": "replacements"}
+				"zone_lag": {"key": 28}, "name_taken": ["name_taken"], "replacements": {"key": "replacements"}
 			}`,
 	},
 }

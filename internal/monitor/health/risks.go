@@ -138,24 +138,18 @@ func (rc *riskChecker) checkReplicaPlacement() {
 	for _, m := range staying {
 		zones[m.effectiveZone()] = true
 	}
-	switch {
-	case len(staying) < rc.N:
-		rc.add(Warning, "members", fmt.Sprintf("the cluster has only %s, too few for %d replicas of each key", humanize.Plural(len(staying), "member"), rc.N),
-			"start more nodes with --join")
-	case rc.N == 1 || rc.N == 2:
-		rc.add(Warning, "replicas", fmt.Sprintf("the replication factor N is %d, so a key loses the majority of its replicas when a single owner is down", rc.N),
-			"run at least three members, and set n_val to 3 on each bucket while the bucket is still empty")
-	}
+	rc.checkReplicaCount(staying)
 	replicas := min(rc.N, len(staying))
-	hasLocalWrites := len(rc.LocalWrites) > 0 // Several replicas in one zone are intended then.
-	switch a, b, isColocated := findColocatedPair(staying); {
+	hasLocalWrites := rc.PerZone || len(rc.LocalWrites) > 0 // Several replicas in one zone are intended then.
+	switch a, b, isColocated := findColocatedPair(staying, rc.PerZone && rc.N > 1); {
 	case hasLocalWrites && len(zones) < 3:
 		rc.add(Warning, "zones", "the cluster has only "+humanize.Plural(len(zones), "zone")+
 			", so a zone failure can stop membership changes and all requests that need a majority", "spread the members over 3 zones")
 	case !hasLocalWrites && len(zones) < replicas:
 		rc.add(Warning, "zones", fmt.Sprintf("the %d replicas of each key are in only %s, so a zone failure affects several replicas",
-			replicas, humanize.Plural(len(zones), "zone")), fmt.Sprintf("spread the members over %d zones", replicas))
-	case isColocated && rc.N > 1:
+			replicas, humanize.Plural(len(zones), "zone")),
+			fmt.Sprintf(`spread the members over %d zones, or if the zones are data centres, run "cartwheel cluster plan --n-per-zone 3"`, replicas))
+	case isColocated && (rc.N > 1 || rc.PerZone):
 		rc.add(Warning, "machine",
 			"several members, including "+a.Name+" and "+b.Name+", run on the same machine ("+a.Host+"); if it fails, a key can lose several replicas",
 			"run each member on its own machine")
@@ -165,12 +159,12 @@ func (rc *riskChecker) checkReplicaPlacement() {
 // effectiveZone returns the member's zone. A member without a zone counts as a zone of its own.
 func (m Member) effectiveZone() string { return cmp.Or(m.Zone, "of "+m.Name) }
 
-// findColocatedPair returns two members that run on the same host but are in different zones, and
-// may therefore own the same keys.
-func findColocatedPair(members []Member) (a, b Member, found bool) {
+// findColocatedPair returns two members that run on the same host and may own the same keys. Members
+// of the same zone count only if shareZones says that a zone has several replicas of a key.
+func findColocatedPair(members []Member, shareZones bool) (a, b Member, found bool) {
 	hosts := map[string]Member{}
 	for _, m := range members {
-		if other, taken := hosts[m.Host]; taken && m.Host != "" && other.effectiveZone() != m.effectiveZone() {
+		if other, taken := hosts[m.Host]; taken && m.Host != "" && (shareZones || other.effectiveZone() != m.effectiveZone()) {
 			return other, m, true
 		}
 		hosts[m.Host] = m

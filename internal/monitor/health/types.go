@@ -23,6 +23,8 @@ type Summary struct {
 	Auth  map[string]Auth  `json:"auth,omitempty"`  // see [AuthByMember]
 	Peers map[string]Peers `json:"peers,omitempty"` // by member name
 
+	ZoneLag map[string]Lag `json:"zone_lag_seconds,omitempty"` // by zone
+
 	// Only [EvaluateWithRisks] sets these fields. /cluster shows them next to the summary.
 	Risks    []Finding `json:"-"`
 	Versions *Versions `json:"-"` // nil without a ring
@@ -66,7 +68,9 @@ type Cluster struct {
 	NotReady string // the reason why that node does not serve clients, or ""
 	Changing bool   // a membership change is in progress
 	Paused   bool   // an operator has paused rebalancing and repair
-	N        int    // the default n_val
+	N        int    // the cluster's N in the placement that serves reads
+	PerZone  bool   // every zone has N replicas
+	NChange  string // such as "from N=3 to N=5" while N changes, and otherwise ""
 	Features FeatureUse
 	Members  []Member
 
@@ -132,6 +136,8 @@ type Report struct {
 	Unverified map[string]int `json:"uncompared,omitempty"`
 	Auth       *Auth          `json:"auth,omitempty"`  // nil if tokens are not in use
 	Peers      *Peers         `json:"peers,omitempty"` // nil without certificates or rejected connections
+
+	ZoneLag map[string]Lag `json:"zone_lag,omitempty"` // by zone; nil from older versions
 
 	// These fields describe the nodes that have asked this member to join.
 	// waiting nodes that have a member's name and need an operator

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -28,6 +29,10 @@ func (m *Monitor) Health(ctx context.Context) health.Summary {
 		return health.EvaluateWithRisks(c)
 	}
 	c.Changing, c.N, c.Features = !local.Settled, r.N(), m.cfg.Features(r)
+	c.PerZone = r.Replication().PerZone
+	if next, ok := r.NextReplication(); ok {
+		c.NChange = fmt.Sprintf("from %v to %v", r.Document().CurrentReplication(), next)
+	}
 	changes := m.cfg.Membership()
 	c.Paused, c.RemovedBy = changes.Throttle.Paused, changes.RemovedBy
 	c.LocalWrites = describeLocalWrites(m.cfg.View())
@@ -46,7 +51,7 @@ func (m *Monitor) Health(ctx context.Context) health.Summary {
 func describeLocalWrites(view *quorum.View) (list []health.LocalWrites) {
 	for _, nVal := range view.LocalNVals {
 		if zone, owners := coverage.SmallestZone(view.Ring, nVal); zone != "" {
-			list = append(list, health.LocalWrites{NVal: nVal, Zone: zone, Owners: owners})
+			list = append(list, health.LocalWrites{NVal: view.Ring.Count(nVal), Zone: zone, Owners: owners})
 		}
 	}
 	return list
@@ -104,6 +109,7 @@ func (m *Monitor) localReport(view *quorum.View) health.Report {
 		Misplaced: repair.Strays.Records, MisplacedDelay: repair.Strays.Waiting,
 		Hints: map[string]int64{}, HandoffErrors: map[string]string{}, NeedsRepair: map[string]int{}, Unverified: map[string]int{},
 	}
+	r.ZoneLag = ZoneLag(view.Ring.Members(), m.Status(), repair, r.Clock)
 	r.Responsive, r.Unresponsive = m.classifyPeers(view)
 	r.NameTaken, r.Replacements = m.pendingReplacements(view.Ring)
 	if err, ok := errors.AsType[*storage.ReadOnlyError](m.cfg.Store.Fenced()); ok {

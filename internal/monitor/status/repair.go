@@ -31,6 +31,8 @@ type HintBacklog struct {
 	Count     int64  `json:"count"`
 	Bytes     int64  `json:"bytes"`
 	Error     string `json:"error,omitempty"` // the error of the last delivery attempt
+
+	Since time.Time `json:"-"` // when the node noticed the backlog; zero if the backlog is new
 }
 
 // DirtyReplicas lists the partitions in which an owner has missed writes for which no node stored a hint.
@@ -38,6 +40,8 @@ type DirtyReplicas struct {
 	OwnerName  string   `json:"owner"` // derived
 	Owner      string   `json:"uuid"`
 	Partitions []uint16 `json:"partitions"`
+
+	Since time.Time `json:"-"` // when the first of these partitions missed a write
 }
 
 // MisplacedRecords counts the records that a node stores but does not own, and has yet to transfer to their owners.
@@ -129,7 +133,10 @@ func GroupDirty(replicas []antientropy.Pair) (owners []DirtyReplicas) {
 		if !ok {
 			i = len(owners)
 			index[replica.Member] = i
-			owners = append(owners, DirtyReplicas{Owner: replica.Member})
+			owners = append(owners, DirtyReplicas{Owner: replica.Member, Since: replica.At})
+		}
+		if replica.At.Before(owners[i].Since) {
+			owners[i].Since = replica.At
 		}
 		owners[i].Partitions = append(owners[i].Partitions, replica.Partition)
 	}

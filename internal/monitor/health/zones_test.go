@@ -1,0 +1,51 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestNPerZone(t *testing.T) {
+	for want, change := range map[string]func(*Cluster){
+		"fail in zone x with only 1 of its 3 members up":      func(c *Cluster) { c.Members[0].Alive, c.Members[1].Alive = false, false },
+		"zone y has only 2 members, too few for N=3 per zone": func(c *Cluster) { c.Members[3].Leaving = true },
+		"commit --n-per-zone 3":                               func(c *Cluster) { c.N = 2 },
+		"n0 and n1, run on the same machine":                  func(c *Cluster) { c.Members[0].Host, c.Members[1].Host = "h", "h" },
+		"0.7.0 and earlier versions cannot read":              func(c *Cluster) { c.Features.RingFormat = 4 },
+	} {
+		c := Cluster{N: 3, PerZone: true}
+		for i, zone := range "xxxyyyzzz" {
+			c.Members = append(c.Members, Member{Name: fmt.Sprint("n", i), Zone: string(zone), Alive: true})
+		}
+		if risks := Risks(c); len(risks) > 0 {
+			t.Fatalf("three full zones have the risks %v", risks)
+		}
+		change(&c)
+		v := EvaluateWithRisks(c)
+		if got := fmt.Sprint(v.Findings, v.Risks, v.Versions.Downgrade); !strings.Contains(got, want) {
+			t.Errorf("got %s, want %q", got, want)
+		}
+	}
+}
+
+func TestLagByZone(t *testing.T) {
+	says := func(lag Lag) Member {
+		return Member{Zone: "x", Alive: true, Report: &Report{ZoneLag: map[string]Lag{"x": lag}}}
+	}
+	older, down := Member{Alive: true, Report: &Report{}}, Member{Report: says(0).Report}
+	for i, test := range []struct {
+		members []Member
+		want    Lag
+	}{
+		{[]Member{says(0), says(0)}, 0},
+		{[]Member{says(UnknownLag), says(0)}, UnknownLag},
+		{[]Member{says(0), older}, UnknownLag},
+		{[]Member{says(0), down}, UnknownLag},
+		{[]Member{older, says(9), says(4), down}, 9},
+	} {
+		if got := lagByZone(test.members); len(got) != 1 || got["x"] != test.want {
+			t.Errorf("case %d: got %v, want %v", i, got, test.want)
+		}
+	}
+}
