@@ -14,6 +14,7 @@ import { colourClass, isUp, state } from "./state.js";
  * @property {number} [limit] The operator's limit in objects per second and node, or 0.
  * @property {string[]} [joining]
  * @property {string[]} [leaving]
+ * @property {{n: number, per_zone?: boolean}} [replication] The new N, if N changes.
  * @property {any[]} [waiting] The nodes that have asked to join.
  * @property {number} copies The partition replicas that must be transferred or verified.
  * @property {?number} left
@@ -39,6 +40,7 @@ export function rebalancingPanel(change) {
   const { stage, paused, copies, left, seconds_left: secondsLeft, waits } = change;
   const moves = ["joining", "leaving"].filter((verb) => change[verb]?.length)
     .map((verb) => `${formatList(change[verb])} ${change[verb].length > 1 ? "are" : "is"} ${verb}`);
+  if (change.replication) moves.push(`replication is changing to N=${change.replication.n}${change.replication.per_zone ? " per zone" : ""}`);
   const current = Object.keys(STAGES).indexOf(stage), hasProgress = left != null && copies > 0;
   return h("section", { class: "rebalancing" },
     h("div", { class: "bar" },

@@ -20,6 +20,31 @@ export function partitionsByReplicasUp(ring, isUp) {
   return levels;
 }
 
+/** @typedef {import("./ring-diagram.js").Ring & {zone?: string}} Scope The owners among which a request needs its quorum. */
+
+/**
+ * Returns the whole ring, or the part of each zone that has replicas if N counts per zone.
+ * @type {(ring: import("./ring-diagram.js").Ring, cluster: {per_zone?: boolean, members: {name: string, zone?: string}[]}) => Scope[]}
+ */
+export function quorumScopes(ring, cluster) {
+  if (!cluster.per_zone) return [ring];
+  const zones = ring.members.map((name) => cluster.members.find((m) => m.name === name)?.zone);
+  const scopes = [...new Set(zones)].sort().map((zone) => {
+    const owners = ring.owners.map((all) => all.filter((m) => zones[m] === zone));
+    return { ...ring, zone, owners, n: owners[0].length };
+  });
+  // The members' zones do not match the ring while a member moves to another zone.
+  return scopes.every(({ owners, n }) => owners.every((list) => list.length === n)) ? scopes.filter(({ n }) => n > 0) : [ring];
+}
+
+/** @type {(scope: Scope, isUp: (name: string) => boolean) => string[]} A sentence if some partitions have no quorum. */
+function describeOutage(scope, isUp) {
+  const levels = partitionsByReplicasUp(scope, isUp), quorum = Math.floor(scope.n / 2) + 1, withoutQuorum = levels.slice(0, quorum).flat().length;
+  const affected = (n) => `${scope.zone ? `In zone ${scope.zone}, ` : ""}${n} of ${scope.owners.length} partitions ${n === 1 ? "has" : "have"}`;
+  if (levels[0].length) return [`${affected(levels[0].length)} no replica ${scope.zone ? "that this node can reach" : "up, so the keys stored there cannot be read"}.`];
+  return withoutQuorum ? [`${affected(withoutQuorum)} fewer than ${quorum} replicas up, so requests that need a strict quorum fail for the keys stored there.`] : [];
+}
+
 /** @type {(text: string, names?: string[]) => string} Adds a capital letter and a full stop, but never capitalises a member's name. */
 const toSentence = (text, names = []) => !text ? "" : (names.includes(/^[^\s',:]*/.exec(text)[0]) ? text : text[0].toUpperCase() + text.slice(1)) + (/[.!?]$/.test(text) ? "" : ".");
 
@@ -56,18 +81,16 @@ export function assessHealth(state, isUp) {
   const { state: status, findings } = cluster.verdict, [first] = findings;
   if (!first) {
     const nodes = cluster.members.length === 1 ? "The only node is up" : `All ${cluster.members.length} nodes are up`;
+    const replicas = cluster.per_zone ? `all of its replicas (N=${cluster.n} per zone)` : plural(Math.min(cluster.n, cluster.members.length), "replica");
     return { level: "good", short: "Healthy", title: "The cluster is healthy", reasons: [{
-      text: `${nodes}, each of the ${cluster.partitions} partitions has ${plural(Math.min(cluster.n, cluster.members.length), "replica")} available, and nothing needs repair.`, advice: "" }] };
+      text: `${nodes}, each of the ${cluster.partitions} partitions has ${replicas} available, and nothing needs repair.`, advice: "" }] };
   }
   const names = cluster.members.map((m) => m.name), reasons = findings.map((f) => reasonOf(f, names));
-  const levels = ring && partitionsByReplicasUp(ring, isUp), quorum = Math.floor((ring?.n || 1) / 2) + 1;
-  const withoutReplica = levels?.[0].length || 0, withoutQuorum = levels ? levels.slice(0, quorum).flat().length : 0;
-  const affected = (n) => `${n} of ${cluster.partitions} partitions ${n === 1 ? "has" : "have"}`;
-  if (withoutReplica) reasons.push({ text: `${affected(withoutReplica)} no replica up, so the keys stored there cannot be read.`, advice: "" });
-  else if (withoutQuorum) reasons.push({ text: `${affected(withoutQuorum)} fewer than ${quorum} replicas up, so requests that need a strict quorum fail for the keys stored there.`, advice: "" });
-  else if (first.kind === "away") reasons.push({ text: "Every partition still has a quorum of its replicas up.", advice: "" });
+  const outages = ring ? quorumScopes(ring, cluster).flatMap((scope) => describeOutage(scope, isUp)) : [];
+  reasons.push(...outages.map((text) => ({ text, advice: "" })));
+  if (!outages.length && first.kind === "away") reasons.push({ text: `Every partition still has a quorum of its replicas up${cluster.per_zone ? " in every zone" : ""}.`, advice: "" });
   const short = status === "mending" ? "Repairing" : "Degraded";
-  const level = status === "mending" ? "busy" : withoutQuorum || first.kind === "data_loss" ? "bad" : "warn";
+  const level = status === "mending" ? "busy" : outages.length || first.kind === "data_loss" ? "bad" : "warn";
   return { level, short, title: `${short}: ${headline(findings)}`, reasons };
 }
 

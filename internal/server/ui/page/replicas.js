@@ -24,7 +24,8 @@ import { colourClass, isUp, state } from "./state.js";
  *
  * @typedef {object} Explanation The response of GET /cluster/explain, together with the result of mergeReplicas.
  * @property {number} partition
- * @property {number} n
+ * @property {number} n The number of replicas that a numeric quorum counts.
+ * @property {boolean} [per_zone] Whether those are only the replicas in one zone.
  * @property {string[]} preference
  * @property {Owner[]} owners
  * @property {DryRun} read
@@ -47,7 +48,7 @@ const strictQuery = (strict) => strict ? "&sloppy_quorum=false" : "";
 export async function fetchExplanation({ type, bucket, key }, { r, w, strict }) {
   const names = Object.entries({ type, bucket, key }).map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&");
   const explanation = await getJSON(`/cluster/explain?${names}&r=${r}&w=${w}${strictQuery(strict)}`);
-  return explanation && { ...explanation, ...mergeReplicas(explanation) };
+  return explanation && { ...explanation, ...mergeReplicas(explanation), n: Math.min(explanation.n, explanation.n_val) };
 }
 
 /**
@@ -171,7 +172,7 @@ export function replicasPanel(explanation, { mode, r, w, strict }, { path, dataT
     slider("r", r, "read"), slider("w", w, "write"),
     h("label", { class: "check" }, h("input", { type: "checkbox", checked: strict, onchange: (event) => setQuorums({ strict: event.currentTarget.checked }) }),
       h("span", {}, "Strict quorum (fallback nodes do not count)")),
-    h("p", { class: "soft" }, r + w > n ? `R + W > N, so a read sees the latest acknowledged write${strict ? "" : ", unless fallback nodes were part of a quorum"}.`
+    h("p", { class: "soft" }, r + w > n ? `R + W > N, so a read sees the latest acknowledged write${explanation.per_zone ? " of its own zone" : ""}${strict ? "" : ", unless fallback nodes were part of a quorum"}.`
       : "R + W ≤ N, so a read may miss the latest write."),
     mode === "read" && h("div", { class: "actions" }, h("button", { type: "button", onclick: () => read(query) }, `Read with R = ${r}`)),
     mode !== "read" && !dataType && h("p", { class: "soft" }, "This command overwrites the value and its metadata."),

@@ -2,7 +2,7 @@
 
 import { h, memo, svg } from "./dom.js";
 import { formatList, plural } from "./format.js";
-import { partitionsByReplicasUp } from "./health.js";
+import { partitionsByReplicasUp, quorumScopes } from "./health.js";
 import { sortedMembers, stateOf } from "./members.js";
 import { INNER_RADIUS, centreText, ringDiagram, shortName } from "./ring-diagram.js";
 import { colourClass, isUp, setState, state } from "./state.js";
@@ -21,8 +21,10 @@ export function ringPanel(highlighted) {
   const { ring, hoveredPartition, markedLevel } = state;
   if (!ring) return h("section", { class: "ring" }, h("h2", {}, "Ring"), h("p", { class: "soft" }, "The ring could not be loaded from /cluster/ring."));
   const levels = partitionsByReplicasUp(ring, isUp);
+  const scopes = quorumScopes(ring, state.cluster);
+  const hasQuorum = (partition) => scopes.every(({ owners, n }) => owners[partition].filter((m) => isUp(ring.members[m])).length > n / 2);
   const levelButton = (partitions, replicasUp) => h("button", {
-    type: "button", class: replicasUp === ring.n ? "good" : replicasUp > ring.n / 2 ? "warn" : "bad", title: "Mark these partitions on the ring",
+    type: "button", class: replicasUp === ring.n ? "good" : partitions.every(hasQuorum) ? "warn" : "bad", title: "Mark these partitions on the ring",
     "aria-pressed": String(markedLevel === replicasUp), onclick: () => setState({ markedLevel: markedLevel === replicasUp ? null : replicasUp }),
   }, h("b", {}, partitions.length), ` ${partitions.length === 1 ? "partition has" : "partitions have"} ${replicasUp} of ${ring.n} replicas up`);
   return h("section", { class: "ring" },
