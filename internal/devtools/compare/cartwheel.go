@@ -34,7 +34,7 @@ func cartwheelSystem(name string, n cartwheelConfig) *system {
 		acked = "in the page cache of 2 of 3 replicas, so a power cut can lose it"
 	}
 	s := &system{
-		name: name, source: cartwheelSource, measureTail: name == "cartwheel", measureLargeData: n.durability == "fsync" && !n.goClient,
+		name: name, source: cartwheelSource, measureTail: name == "cartwheel", measureLargeData: n.durability == "fsync",
 		setting: "3 nodes, N=3, durability=" + n.durability + ", memory=" + n.memory + ", bucket with allow_mult=false; " + clients,
 		ops: []op{
 			{put, "PUT W=2", acked + "; eventually consistent, not linearizable; of concurrent writes the last one wins " +

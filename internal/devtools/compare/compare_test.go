@@ -97,7 +97,7 @@ func TestComparison(t *testing.T) {
 		}
 	}
 	for _, s := range r.Systems {
-		want := map[string]int{"cartwheel": 17, "cartwheel-go": 9, "cartwheel-os": 3, "etcd": 5, "etcd-shared": 17, "redis": 10, "floor-versions": 4}[s.Name]
+		want := map[string]int{"cartwheel": 17, "cartwheel-go": 11, "cartwheel-os": 3, "etcd": 5, "etcd-shared": 17, "redis": 10, "floor-versions": 4}[s.Name]
 		if samples[s.Name] != want || len(s.Commands) != 3 || s.Version == "" {
 			t.Errorf("%+v has %d samples, want %d", s, samples[s.Name], want)
 		}
@@ -177,7 +177,7 @@ func TestServerProcesses(t *testing.T) {
 
 func TestLinearizableFlagSelectsItsOperations(t *testing.T) {
 	o, err := parseFlags([]string{"--rounds", "2", "--linearizable"}, &bytes.Buffer{})
-	if err != nil || o.rounds != 2 || o.trials != 3 || o.systemNames != linearizableSystems {
+	if err != nil || o.rounds != 2 || o.trials != 1 || o.systemNames != linearizableSystems {
 		t.Fatalf("%+v, %v", o, err)
 	}
 	o.systems = allSystems()

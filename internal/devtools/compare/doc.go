@@ -6,7 +6,7 @@
 //
 //	go run . --rounds 3 --json peers.json --markdown peers.md
 //
-// Each round starts all systems in empty directories and loads the keys. It then runs short trials,
+// Each round starts all systems in empty directories and loads the keys. It then runs trials of 10 s,
 // in which one system is under load while the others are idle. Every operation is measured in a
 // closed loop. Writes and quorum reads are also measured in an open loop, at half of the rate that
 // the same system has just reached. After the rounds, some systems run alone and are measured with
@@ -21,15 +21,15 @@
 //
 // Batches of 100 reads or writes follow, as a pipeline in Redis and as a transaction in etcd. They alternate
 // with single requests, with which the report compares their CPU time per key. With --batches, only
-// this part runs, in about a minute. Redis's MSET and MGET are faster than its pipelines, but are not measured.
+// this part runs. Redis's MSET and MGET are faster than its pipelines, but are not measured.
 // A round ends with writes of large values.
 //
 // With --feed, the command instead compares Cartwheel's change feed with etcd's watch: the cost to
 // writers, the time from a write to its event, the events that many watchers receive, and the CPU time
 // of idle watchers. Start reading at feed.go.
 //
-// The report gives the median, minimum and maximum over the trials, and computes ratios between
-// trials that ran close together. It also states each system's guarantees, without which the
+// The report gives the median, minimum and maximum over the trials, and each ratio in its tables
+// divides two printed medians. It also states each system's guarantees, without which the
 // figures cannot be compared, and the command lines of the servers, which otherwise use their
 // defaults.
 //

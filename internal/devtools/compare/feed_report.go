@@ -85,7 +85,7 @@ func (f *FeedReport) values(row feedRow, system string) (all []float64) {
 	return all
 }
 
-// ratio divides each of Cartwheel's values by that of the trial which ran next to it, and formats the spread.
+// ratio divides Cartwheel's median by that of its reference, and adds the range of the ratios between neighbouring trials.
 func (f *FeedReport) ratio(row feedRow, systems []string) string {
 	base, baseSystem, label := row, "cartwheel", " x no feed"
 	if base.kind = row.baseKind; row.baseKind == "" {
@@ -105,10 +105,10 @@ func (f *FeedReport) ratio(row feedRow, systems []string) string {
 	if len(ratios) == 0 {
 		return "-"
 	}
-	return spreadOf(ratios).formatRange("%.2f") + label
+	return formatRatio(spreadOf(own).formatRange(row.format), spreadOf(others).formatRange(row.format), spreadOf(ratios)) + label
 }
 
-const feedNotes = "Figures are medians of the trials, with the minimum and maximum. Ratios are computed for each trial. " +
+const feedNotes = "Figures are medians of the trials, with the minimum and maximum. A ratio divides two medians. " +
 	"The bucket without a feed is in the same cluster. etcd cannot turn its history off. Watchers receive whole values, and " +
 	"repeated events do not count. A watcher of Cartwheel has its own connection, and a watcher of etcd has its own gRPC stream. " +
 	"Cartwheel coalesces the changes of a busy key, and a write without an event of its own has no latency. " +

@@ -27,7 +27,7 @@ func TestFeedWatcherCountsEachWriteOnce(t *testing.T) {
 	}
 }
 
-func TestFeedTableDividesTrialByTrial(t *testing.T) {
+func TestFeedTableDividesItsMedians(t *testing.T) {
 	f := &FeedReport{Samples: []FeedSample{
 		{System: "cartwheel", Kind: feedOff, PutRate: 100}, {System: "cartwheel", Kind: feedOn, PutRate: 90},
 		{System: "cartwheel", Kind: feedOn, PutRate: 160}, {System: "cartwheel", Kind: feedOff, PutRate: 200},
@@ -36,7 +36,7 @@ func TestFeedTableDividesTrialByTrial(t *testing.T) {
 	}}
 	var table bytes.Buffer
 	f.writeTable(&table)
-	for _, want := range []string{"0.85 (0.80-0.90) x no feed", "3.00 x etcd-shared", "| 0.50 "} {
+	for _, want := range []string{"0.83 (0.80-0.90) x no feed", "3.00 x etcd-shared", "| 0.50 "} {
 		if !strings.Contains(table.String(), want) {
 			t.Errorf("the table lacks %q:\n%s", want, &table)
 		}

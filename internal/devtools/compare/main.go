@@ -42,11 +42,12 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	f.SetOutput(stderr)
 	f.StringVar(&o.systemNames, "systems", strings.Join(systemNames(allSystems()), ","), "the systems to measure, separated by commas")
 	f.BoolVar(&o.linearizableOnly, "linearizable", false, "measure only the linearizable operations, by default with --systems "+
-		linearizableSystems+" --rounds 3 --turns 3")
+		linearizableSystems)
 	f.BoolVar(&o.batchesOnly, "batches", false, "measure only batches and the single requests that they replace, by default with --systems "+
 		batchSystems+" --rounds 1 --turns 3")
+	choiceFlag(f, &o.ops, "ops", "the operations to measure", allOps())
 	f.IntVar(&o.batches.Clients, "batch-clients", 8, "clients in the trials with batches; 0 skips these trials")
-	f.BoolVar(&o.feedOnly, "feed", false, "measure only the change feed, by default with --systems "+feedSystems+" --rounds 1 --turns 6 --tail 3s")
+	f.BoolVar(&o.feedOnly, "feed", false, "measure only the change feed, by default with --systems "+feedSystems+" --rounds 1 --turns 3")
 	f.IntVar(&o.feed.Watchers, "watchers", 1000, "with --feed, the watchers whose events per second are measured")
 	f.Float64Var(&o.feed.FanOutRate, "fan-out-rate", 2000, "with --feed, the writes per second that are offered to those watchers")
 	f.IntVar(&o.feed.IdleWatchers, "idle-watchers", 5000, "with --feed, the idle watchers whose CPU time is measured")
@@ -54,15 +55,15 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	f.StringVar(&o.cartwheel, "cartwheel", "", "Cartwheel's binary (default: build it from this source)")
 	f.IntVar(&o.clients, "clients", 64, "clients, each with one request outstanding")
 	f.IntVar(&o.keys, "keys", 10_000, "keys, drawn uniformly")
-	grow := f.String("grow", "1000000", "larger numbers of keys, at which cartwheel, cartwheel-512m and etcd-shared are measured again")
+	grow := f.String("grow", "1000000", "larger numbers of keys, at which etcd-shared and the Cartwheel systems that fsync are measured again")
 	f.IntVar(&o.valueBytes, "bytes", 1024, "size of a value")
 	f.IntVar(&o.large.Bytes, "large-bytes", 100_000, "size of a value in the trials with large values; 0 skips these trials")
 	f.IntVar(&o.large.Clients, "large-clients", 16, "clients in the trials with large values")
 	f.DurationVar(&o.warmUp, "warm-up", 300*time.Millisecond, "length of the warm-up before each trial")
-	f.DurationVar(&o.trialDuration, "for", time.Second, "length of each trial")
-	f.DurationVar(&o.tailDuration, "tail", 6*time.Second, "length of each tail-latency trial; 0 skips these trials")
-	f.IntVar(&o.rounds, "rounds", 5, "number of rounds; the systems are restarted for each round")
-	f.IntVar(&o.trials, "turns", 4, "trials of each operation and system in a round")
+	f.DurationVar(&o.trialDuration, "for", 10*time.Second, "length of each trial")
+	f.DurationVar(&o.tailDuration, "tail", 10*time.Second, "length of each tail-latency trial; 0 skips these trials")
+	f.IntVar(&o.rounds, "rounds", 3, "number of rounds; the systems are restarted for each round")
+	f.IntVar(&o.trials, "turns", 1, "trials of each operation and system in a round")
 	f.StringVar(&o.dir, "dir", "", "where data directories are made (default: the system's temporary directory)")
 	f.Uint64Var(&o.seed, "seed", 1, "random seed for the order of keys and systems")
 	f.StringVar(&o.json, "json", "", "file for the results as JSON")
@@ -76,9 +77,9 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	case o.batchesOnly:
 		o.systemNames, o.rounds, o.trials = batchSystems, 1, 3
 	case o.linearizableOnly:
-		o.systemNames, o.rounds, o.trials = linearizableSystems, 3, 3
+		o.systemNames = linearizableSystems
 	case o.feedOnly:
-		o.systemNames, o.rounds, o.trials, o.tailDuration = feedSystems, 1, 6, 3*time.Second
+		o.systemNames, o.rounds, o.trials = feedSystems, 1, 3
 	}
 	if err := f.Parse(args); err != nil { // Explicit flags replace these defaults.
 		return nil, err
@@ -114,6 +115,20 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	}
 	slices.Sort(o.largerKeyCounts)
 	return o, nil
+}
+
+// choiceFlag defines a flag that selects some of the choices, and by default all of them.
+func choiceFlag(f *flag.FlagSet, selected *[]string, name, usage string, choices []string) {
+	*selected = choices
+	f.Func(name, usage+", separated by commas (default "+strings.Join(choices, ",")+")", func(text string) error {
+		*selected = strings.Split(text, ",")
+		for i, choice := range *selected {
+			if !slices.Contains(choices, choice) || slices.Contains((*selected)[:i], choice) {
+				return fmt.Errorf("choose from %s, without repeating a name", strings.Join(choices, ", "))
+			}
+		}
+		return nil
+	})
 }
 
 // run runs the command and returns its exit code: 0 if at least two systems were measured, 1 after

@@ -12,6 +12,7 @@ import (
 // plan describes the systems, the load and the schedule of a comparison.
 type plan struct {
 	systems          []*system
+	ops              []string // the operations to measure; nil selects all
 	clients          int
 	keys             int
 	largerKeyCounts  []int // the additional numbers of keys to measure, ascending
@@ -66,10 +67,13 @@ func (p *plan) sessions() (all []session) {
 			all = append(all, session{"grown", []*system{s}, p.largeDataTrials(s)})
 		}
 	}
+	for i := range all {
+		all[i].trials = slices.DeleteFunc(all[i].trials, func(t trial) bool { return p.ops != nil && !slices.Contains(p.ops, t.name) })
+	}
 	return all
 }
 
-// roundTrials returns the trials of one round. The systems alternate in short trials and in random
+// roundTrials returns the trials of one round. The systems alternate in random
 // order, because the speed of a machine changes within seconds. The tail phase covers only writes
 // and quorum reads.
 func (p *plan) roundTrials(round int) (all []trial) {
@@ -139,7 +143,7 @@ func (s *system) takesPartIn(phase string) bool {
 
 // grownWriteFactor lengthens the trials that write to large data. A store can postpone its compactions for half a minute, so
 // short trials would miss their cost.
-const grownWriteFactor = 10
+const grownWriteFactor = 3
 
 // largeDataTrials returns the trials of s for each larger number of keys, in ascending order, so
 // that each key is loaded only once. Writes and quorum reads alternate. A trial of reads lasts as long as
@@ -177,6 +181,11 @@ func (p *plan) estimateDuration() (all time.Duration) {
 	return all
 }
 
+// allOps returns the names of all operations, in the order of the table.
+func allOps() []string {
+	return append([]string{put, putBatch, getQuorum, getBatch, getOne, readModifyWrite}, linearizableOps()...)
+}
+
 // emptyRows returns the rows of the final table in their order, without measurements.
 func (p *plan) emptyRows() (all []Row) {
 	for _, v := range p.sessions() {
@@ -187,7 +196,7 @@ func (p *plan) emptyRows() (all []Row) {
 		}
 	}
 	phases := []string{phaseMax, phaseTail, phaseBatch, phaseLarge, phaseGrown}
-	ops := append([]string{put, putBatch, getQuorum, getBatch, getOne, readModifyWrite}, linearizableOps()...)
+	ops := allOps()
 	systems := systemNames(p.systems)
 	slices.SortFunc(all, func(a, b Row) int {
 		return cmp.Or(slices.Index(phases, a.Phase)-slices.Index(phases, b.Phase), slices.Index(ops, a.Op)-slices.Index(ops, b.Op), a.Keys-b.Keys,

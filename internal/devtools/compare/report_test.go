@@ -109,14 +109,42 @@ func TestLargeSizesAreLoadedOnceAndAlone(t *testing.T) {
 			}
 		}
 	}
-	if len(got) != 3 || !slices.Equal(got["grown etcd-shared"], []int{0, 1, 2}) {
+	if len(got) != 4 || !slices.Equal(got["grown etcd-shared"], []int{0, 1, 2}) {
 		t.Errorf("measured for the rounds %v", got)
+	}
+}
+
+func TestRatioAgreesWithPrintedFigures(t *testing.T) {
+	for _, c := range []struct {
+		cell, base string
+		trials     Spread
+		want       string
+	}{
+		{"900 (300-1200)", "500 (100-1000)", Spread{2.5, 1.2, 3}, "1.80 (1.20-3.00)"},
+		{"0.3", "0.2", Spread{}, "1.50"}, {"failed", "2.0", Spread{}, "-"}, {"2.0", "-", Spread{}, "-"}, {"2.0", "0.0", Spread{}, "-"},
+	} {
+		if got := formatRatio(c.cell, c.base, c.trials); got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}
+
+func TestSelectedTrialsLastTenSeconds(t *testing.T) {
+	o, err := parseFlags([]string{"--ops", "get-quorum"}, t.Output())
+	if err != nil {
+		t.Fatal(err)
+	}
+	o.systems = allSystems()
+	for _, v := range o.sessions() {
+		if len(v.trials) == 0 || slices.ContainsFunc(v.trials, func(s trial) bool { return s.name != getQuorum || s.duration < 10*time.Second }) {
+			t.Errorf("%s has the trials %+v", v.name, v.trials)
+		}
 	}
 }
 
 func TestTable(t *testing.T) {
 	table := string(slowingMachineReport().renderMarkdown())
-	for _, want := range []string{"- made by: peers --rounds 3", "| operation ", "| PUT W=2   | cartwheel | 900 (1-3000) ", "x etcd: rate", " 3.00 ", " 0.33 ", "open loop",
+	for _, want := range []string{"- made by: peers --rounds 3", "| operation ", "| PUT W=2   | cartwheel | 900 (1-3000) ", "x etcd: rate", "| 500 (100-1000) ", " 1.80 ", "open loop",
 		"fsynced by 2 of 3 replicas", "cartwheel, PUT W=2, max: 1 errors", "- redis: redis-server is not installed"} {
 		if !strings.Contains(table, want) {
 			t.Errorf("no %q in\n%s", want, table)

@@ -16,7 +16,7 @@ type column struct {
 
 // tableColumns returns the columns of a phase's table, including the ratios to each reference
 // system that was measured.
-func tableColumns(phase string, measured []string) []column {
+func tableColumns(phase string, rows []Row) []column {
 	milliseconds := func(of func(Row) Spread) func(Row) string {
 		return func(r Row) string { return fmt.Sprintf("%.2f", of(r).Median/1000) }
 	}
@@ -24,43 +24,53 @@ func tableColumns(phase string, measured []string) []column {
 	if phase == phaseBatch {
 		unit, cpuFormat = "key", "%.1f"
 	}
+	rate := func(r Row) string { return r.Rate.formatRange("%.0f") }
+	cpu := func(r Row) string { return r.ServerCPU.formatRange(cpuFormat) }
+	p99, p999 := milliseconds(func(r Row) Spread { return r.P99 }), milliseconds(func(r Row) Spread { return r.P999 })
+	ratio := func(r Row, system, op string, cell func(Row) string, trials Spread) string {
+		i := slices.IndexFunc(rows, func(base Row) bool { return base.System == system && base.Op == op && base.Keys == r.Keys })
+		if i < 0 {
+			return "-"
+		}
+		return formatRatio(cell(r), cell(rows[i]), trials)
+	}
 	all := []column{
 		{"operation", func(r Row) string { return r.Label }},
 		{"system", func(r Row) string { return r.System }},
-		{unit + "s/s", func(r Row) string { return r.Rate.formatRange("%.0f") }},
+		{unit + "s/s", rate},
 		{"p50 ms", milliseconds(func(r Row) Spread { return r.P50 })},
-		{"p99 ms", milliseconds(func(r Row) Spread { return r.P99 })},
-		{"p99.9 ms", milliseconds(func(r Row) Spread { return r.P999 })},
-		{"CPU us/" + unit, func(r Row) string { return r.ServerCPU.formatRange(cpuFormat) }},
+		{"p99 ms", p99},
+		{"p99.9 ms", p999},
+		{"CPU us/" + unit, cpu},
 		{"generator us/" + unit, func(r Row) string { return r.GeneratorCPU.formatRange(cpuFormat) }},
 	}
 	if phase == phaseBatch {
-		all = append(all, column{"x single: CPU", func(r Row) string { return r.CPURatioToSingle.formatRange("%.2f") }})
+		all = append(all, column{"x single: CPU", func(r Row) string { return ratio(r, r.System, singleOpOf(r.Op), cpu, r.CPURatioToSingle) }})
 	}
 	if phase == phaseGrown {
 		all = slices.Insert(all, 1, column{"keys", func(r Row) string { return fmt.Sprint(r.Keys) }})
 	}
 	for _, base := range referenceSystems() {
-		if !slices.Contains(measured, base) {
+		if !slices.Contains(systemNames(rows), base) {
 			continue
 		}
-		against := func(of func(Comparison) Spread) func(Row) string {
+		against := func(cell func(Row) string, of func(Comparison) Spread) func(Row) string {
 			return func(r Row) string {
 				if i := slices.IndexFunc(r.Comparisons, func(a Comparison) bool { return a.System == base }); i >= 0 {
-					return of(r.Comparisons[i]).formatRange("%.2f")
+					return ratio(r, base, r.Op, cell, of(r.Comparisons[i]))
 				}
 				return "-"
 			}
 		}
-		high := column{"p99", against(func(a Comparison) Spread { return a.P99 })}
+		high := column{"p99", against(p99, func(a Comparison) Spread { return a.P99 })}
 		// The rates of an open loop are chosen rather than measured, so their ratio is omitted.
 		if phase == phaseTail {
 			high.heading = "x " + base + ": p99"
-			all = append(all, high, column{"p99.9", against(func(a Comparison) Spread { return a.P999 })})
+			all = append(all, high, column{"p99.9", against(p999, func(a Comparison) Spread { return a.P999 })})
 			continue
 		}
-		all = append(all, column{"x " + base + ": rate", against(func(a Comparison) Spread { return a.Rate })}, high,
-			column{"CPU", against(func(a Comparison) Spread { return a.ServerCPU })})
+		all = append(all, column{"x " + base + ": rate", against(rate, func(a Comparison) Spread { return a.Rate })}, high,
+			column{"CPU", against(cpu, func(a Comparison) Spread { return a.ServerCPU })})
 	}
 	return all
 }
@@ -78,8 +88,23 @@ func (s Spread) formatRange(format string) string {
 	return median + " (" + low + "-" + high + ")"
 }
 
+// formatRatio divides the numbers with which two table cells start, so that a reader who divides the printed figures gets
+// the printed ratio. It adds the range of the trials' ratios, unless trials is zero. It returns "-" if a cell has no number.
+func formatRatio(cell, baseCell string, trials Spread) string {
+	var value, base float64
+	_, err := fmt.Sscan(cell, &value)
+	if _, baseErr := fmt.Sscan(baseCell, &base); err != nil || baseErr != nil || base <= 0 {
+		return "-"
+	}
+	ratio := value / base
+	if trials.Min == trials.Max {
+		return fmt.Sprintf("%.2f", ratio)
+	}
+	return Spread{ratio, min(trials.Min, ratio), max(trials.Max, ratio)}.formatRange("%.2f")
+}
+
 const notes = "Figures are medians of the trials, with the minimum and maximum. x SYSTEM: this row divided by that system's " +
-	"for the same kind of operation, for each trial, and then the median: above 1 is better for rates, below 1 for latency and CPU. " +
+	"for the same kind of operation, with the range of that ratio over the trials: above 1 is better for rates, below 1 for latency and CPU. " +
 	"CPU: of all three servers; generator: of the client side, which runs on the same cores, so a costly client lowers its system's rate. " +
 	"When you compare systems, also compare their guarantees."
 
@@ -100,7 +125,7 @@ func (r *Report) renderMarkdown() []byte {
 		if len(phaseRows) == 0 {
 			continue
 		}
-		all := tableColumns(phase.name, systemNames(phaseRows))
+		all := tableColumns(phase.name, phaseRows)
 		grid := make([][]string, len(phaseRows)+1)
 		for _, c := range all {
 			grid[0] = append(grid[0], c.heading)
