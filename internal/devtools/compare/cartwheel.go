@@ -61,24 +61,33 @@ func cartwheelSystem(name string, n cartwheelConfig) *system {
 	return s
 }
 
-// start launches three nodes, configures the benchmark's bucket, and sets the cluster's
-// configureLoad and putMany.
-func (n cartwheelConfig) start(ctx context.Context, c *cluster) error {
-	ports, err := freePorts(6)
+// launch starts the nodes, and returns their addresses for clients. It does not wait until they are ready.
+func (n cartwheelConfig) launch(c *cluster, nodes int) ([]string, error) {
+	ports, err := freePorts(2 * nodes)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	web, peers := ports[:3], ports[3:]
+	web, peers := ports[:nodes], ports[nodes:]
 	for i := range web {
 		name := fmt.Sprintf("n%d", i+1)
 		args := []string{"serve", "--name", name, "--data", c.dir + "/" + name, "--http", web[i], "--peer", peers[i],
-			"--expect", "3", "--durability", n.durability, "--memory", n.memory}
+			"--expect", fmt.Sprint(nodes), "--durability", n.durability, "--memory", n.memory}
 		if i > 0 {
 			args = append(args, "--join", peers[0])
 		}
 		if err := c.startServer(name, args...); err != nil {
-			return err
+			return nil, err
 		}
+	}
+	return web, nil
+}
+
+// start launches three nodes, configures the benchmark's bucket, and sets the cluster's
+// configureLoad and putMany.
+func (n cartwheelConfig) start(ctx context.Context, c *cluster) error {
+	web, err := n.launch(c, 3)
+	if err != nil {
+		return err
 	}
 	bucket := client.Bucket{Name: "peers"}
 	// The bucket keeps one value per key, so that objects do not grow by siblings.

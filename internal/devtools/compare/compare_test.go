@@ -191,7 +191,8 @@ func TestLinearizableFlagSelectsItsOperations(t *testing.T) {
 }
 
 func TestUsageErrors(t *testing.T) {
-	for _, args := range []string{"--rounds 0", "--turns 0", "--clients -1", "--for 0s", "--tail -1s", "--grow many", "--large-bytes -1", "--large-clients 0", "--batch-clients -1", "--batches --feed", "extra", "--nonsense"} {
+	for _, args := range []string{"--rounds 0", "--turns 0", "--clients -1", "--for 0s", "--tail -1s", "--grow many", "--large-bytes -1", "--large-clients 0", "--batch-clients -1", "--batches --feed", "extra",
+		"--failures --feed", "--failures --faults flood", "--failures --rate 0", "--failures --keys 10", "--failures --rounds 2", "--ops put,put", "--svg x", "--nonsense"} {
 		if code := run(t.Context(), strings.Fields(args), &bytes.Buffer{}, &bytes.Buffer{}); code != 2 {
 			t.Errorf("%s: code %d", args, code)
 		}

@@ -28,6 +28,9 @@
 // writers, the time from a write to its event, the events that many watchers receive, and the CPU time
 // of idle watchers. Start reading at feed.go.
 //
+// With --failures, the command instead measures the latency of Cartwheel and etcd while one server fails.
+// docs/measure/failures.md describes the method. Start reading at failure.go.
+//
 // The report gives the median, minimum and maximum over the trials, and each ratio in its tables
 // divides two printed medians. It also states each system's guarantees, without which the
 // figures cannot be compared, and the command lines of the servers, which otherwise use their

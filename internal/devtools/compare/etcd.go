@@ -41,14 +41,13 @@ func etcdSystem(name string, shared bool) *system {
 	return s
 }
 
-// startEtcd launches three etcd members, waits until each serves reads, and sets c.configureLoad
-// and c.putMany. If shared is set, all clients of a member use one connection.
-func startEtcd(ctx context.Context, c *cluster, shared bool) error {
-	ports, err := freePorts(6)
+// launchEtcd starts the members, and returns their addresses for clients. It does not wait until they are ready.
+func launchEtcd(c *cluster, nodes int) ([]string, error) {
+	ports, err := freePorts(2 * nodes)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	web, peers := ports[:3], ports[3:]
+	web, peers := ports[:nodes], ports[nodes:]
 	var members []string
 	for i, addr := range peers {
 		members = append(members, fmt.Sprintf("e%d=http://%s", i+1, addr))
@@ -60,8 +59,18 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 			"--listen-peer-urls", "http://"+peers[i], "--initial-advertise-peer-urls", "http://"+peers[i],
 			"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", "new",
 			"--quota-backend-bytes", fmt.Sprint(8<<30)); err != nil {
-			return err
+			return nil, err
 		}
+	}
+	return web, nil
+}
+
+// startEtcd launches three etcd members, waits until each serves reads, and sets c.configureLoad
+// and c.putMany. If shared is set, all clients of a member use one connection.
+func startEtcd(ctx context.Context, c *cluster, shared bool) error {
+	web, err := launchEtcd(c, 3)
+	if err != nil {
+		return err
 	}
 	var opened []*clientv3.Client // reused between trials, so that only the first trial has to connect
 	open := func(i int) (*clientv3.Client, error) {

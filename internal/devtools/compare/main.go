@@ -27,6 +27,7 @@ type options struct {
 	systemNames    string
 	cartwheel      string
 	json, markdown string
+	svg, redraw    string
 }
 
 func main() {
@@ -52,6 +53,11 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	f.Float64Var(&o.feed.FanOutRate, "fan-out-rate", 2000, "with --feed, the writes per second that are offered to those watchers")
 	f.IntVar(&o.feed.IdleWatchers, "idle-watchers", 5000, "with --feed, the idle watchers whose CPU time is measured")
 	f.DurationVar(&o.feed.IdleFor, "idle", 30*time.Second, "with --feed, how long CPU time is measured with and without idle watchers; 0 skips this")
+	f.BoolVar(&o.failuresOnly, "failures", false, "measure only the latency while one server fails, by default with --systems "+
+		failureSystems+" --keys 500 --warm-up 1s")
+	o.failures.defineFlags(f)
+	f.StringVar(&o.svg, "svg", "", "with --failures or --redraw, file for the chart of latency over time")
+	f.StringVar(&o.redraw, "redraw", "", "measure nothing, and write the tables and the chart of the results in this JSON file")
 	f.StringVar(&o.cartwheel, "cartwheel", "", "Cartwheel's binary (default: build it from this source)")
 	f.IntVar(&o.clients, "clients", 64, "clients, each with one request outstanding")
 	f.IntVar(&o.keys, "keys", 10_000, "keys, drawn uniformly")
@@ -72,8 +78,11 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 		return nil, err
 	}
 	switch {
-	case o.linearizableOnly && o.feedOnly, o.batchesOnly && (o.linearizableOnly || o.feedOnly):
-		return nil, errors.New("use only one of --linearizable, --batches and --feed")
+	case o.linearizableOnly && o.feedOnly, o.batchesOnly && (o.linearizableOnly || o.feedOnly),
+		o.failuresOnly && (o.linearizableOnly || o.feedOnly || o.batchesOnly):
+		return nil, errors.New("use only one of --linearizable, --batches, --feed and --failures")
+	case o.failuresOnly:
+		o.systemNames, o.keys, o.warmUp, o.rounds = failureSystems, 500, time.Second, 1
 	case o.batchesOnly:
 		o.systemNames, o.rounds, o.trials = batchSystems, 1, 3
 	case o.linearizableOnly:
@@ -86,6 +95,9 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	}
 	if o.feed.Watchers < 1 || o.feed.IdleWatchers < 1 || !(o.feed.FanOutRate >= 1 && o.feed.FanOutRate <= 1e6) || o.feed.IdleFor < 0 {
 		return nil, errors.New("use at least one watcher, a --fan-out-rate of 1 to 1000000, and an --idle that is not negative")
+	}
+	if err := o.checkFailureFlags(); err != nil {
+		return nil, err
 	}
 	if f.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected argument %q: this command accepts only flags", f.Arg(0))
@@ -101,7 +113,7 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 		return nil, errors.New("use 0 to 10000 --batch-clients")
 	}
 	o.batches.Keys = min(maxBatchKeys, o.keys, bulkBytes/o.valueBytes)
-	if o.linearizableOnly || o.feedOnly {
+	if o.linearizableOnly || o.feedOnly || o.failuresOnly {
 		o.batches = BatchSettings{}
 	}
 	for text := range strings.FieldsSeq(strings.ReplaceAll(*grow, ",", " ")) {
@@ -131,8 +143,7 @@ func choiceFlag(f *flag.FlagSet, selected *[]string, name, usage string, choices
 	})
 }
 
-// run runs the command and returns its exit code: 0 if at least two systems were measured, 1 after
-// an error or with fewer systems, and 2 for a usage error.
+// run runs the command and returns its exit code: 0 for success, 1 after an error, and 2 for a usage error.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	o, err := parseFlags(args, stderr)
 	if errors.Is(err, flag.ErrHelp) {
@@ -142,6 +153,21 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "peers:", err)
 		return 2
 	}
+	if o.redraw != "" {
+		err = o.redrawReport(stdout)
+	} else {
+		err = o.measureAndReport(ctx, args, stdout, stderr)
+	}
+	if err != nil {
+		fmt.Fprintln(stderr, "peers:", err)
+		return 1
+	}
+	return 0
+}
+
+// measureAndReport runs the comparison and writes its report. Except with --failures, which compares each system with
+// itself, it is an error if fewer than two systems were measured.
+func (o *options) measureAndReport(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	report, err := o.runComparison(ctx, stderr)
 	if report != nil { // an interrupted comparison returns a partial report
 		report.Command = strings.Join(append([]string{"bin/peers"}, args...), " ")
@@ -150,15 +176,27 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		if report.Feed != nil {
 			compared = systemNames(report.Feed.Samples)
 		}
-		if err == nil && len(compared) < 2 {
+		if err == nil && len(compared) < 2 && !o.failuresOnly {
 			err = errors.New("nothing to compare: fewer than two systems were measured")
 		}
 	}
+	return err
+}
+
+// redrawReport writes the report that an earlier run has saved as JSON.
+func (o *options) redrawReport(stdout io.Writer) error {
+	text, err := os.ReadFile(o.redraw)
 	if err != nil {
-		fmt.Fprintln(stderr, "peers:", err)
-		return 1
+		return err
 	}
-	return 0
+	var report Report
+	if err := json.Unmarshal(text, &report); err != nil {
+		return fmt.Errorf("read %s: %w", o.redraw, err)
+	}
+	if report.Schema != reportSchema {
+		return fmt.Errorf("read %s: the schema is %q instead of %q", o.redraw, report.Schema, reportSchema)
+	}
+	return o.writeReport(&report, stdout)
 }
 
 // runComparison measures the selected systems in a temporary directory. It may return a partial
@@ -187,18 +225,21 @@ func (o *options) runComparison(ctx context.Context, log io.Writer) (*Report, er
 	if o.large.Bytes > 0 && o.isFullComparison() {
 		report.Large = o.large
 	}
+	defer func() { report.Seconds = time.Since(start).Seconds() }()
+	if o.failuresOnly {
+		return report, o.runFailures(ctx, report)
+	}
 	fmt.Fprintf(log, "%d systems, %d rounds: about %v\n", len(o.systems), o.rounds, o.estimateDuration().Round(time.Second))
 	if o.feedOnly {
 		err = o.runFeedRounds(ctx, report)
 	} else {
 		err = o.runSessions(ctx, report)
 	}
-	report.Seconds = time.Since(start).Seconds()
 	return report, err
 }
 
-// writeReport prints the report as Markdown, and saves it in the files that --json and --markdown
-// name.
+// writeReport prints the report as Markdown, and saves it in the files that --json, --markdown
+// and --svg name.
 func (o *options) writeReport(report *Report, stdout io.Writer) error {
 	table := report.renderMarkdown()
 	if _, err := stdout.Write(table); err != nil {
@@ -210,6 +251,9 @@ func (o *options) writeReport(report *Report, stdout io.Writer) error {
 	}
 	if err == nil && o.markdown != "" {
 		err = os.WriteFile(o.markdown, table, 0o644)
+	}
+	if err == nil && o.svg != "" {
+		err = report.Failures.writeChart(o.svg)
 	}
 	return err
 }
@@ -235,6 +279,9 @@ func (o *options) selectSystems(ctx context.Context) (missing []string, err erro
 		}
 		if o.feedOnly && !s.hasFeed {
 			return nil, fmt.Errorf("--feed cannot measure %s: choose from %s,etcd", name, feedSystems)
+		}
+		if o.failuresOnly && !slices.Contains(strings.Split(failureSystems, ","), name) {
+			return nil, fmt.Errorf("--failures cannot measure %s: choose from %s", name, failureSystems)
 		}
 		if err := o.locateProgram(ctx, s); err != nil {
 			missing = append(missing, name+": "+err.Error())

@@ -26,6 +26,8 @@ type plan struct {
 	batchesOnly      bool          // skips all other phases
 	feedOnly         bool          // measures the change feed instead of all operations
 	feed             FeedSettings
+	failuresOnly     bool // measures latency while one server fails, instead of all operations
+	failures         failureSettings
 	rounds           int
 	trials           int    // per operation and round
 	dir              string // the parent of the systems' data directories
@@ -34,7 +36,9 @@ type plan struct {
 }
 
 // isFullComparison reports whether no flag has restricted the comparison to one of its parts.
-func (p *plan) isFullComparison() bool { return !p.linearizableOnly && !p.batchesOnly && !p.feedOnly }
+func (p *plan) isFullComparison() bool {
+	return !p.linearizableOnly && !p.batchesOnly && !p.feedOnly && !p.failuresOnly
+}
 
 // session is a set of clusters that run at the same time, and the trials to run on them.
 type session struct {

@@ -27,8 +27,9 @@ type Report struct {
 	Batches     BatchSettings  `json:"batches,omitzero"`
 	Systems     []SystemReport `json:"systems"`
 	Rows        []Row          `json:"rows"`
-	Samples     []Sample       `json:"samples"`        // the measurements from which Rows is computed
-	Feed        *FeedReport    `json:"feed,omitempty"` // replaces Rows and Samples with --feed
+	Samples     []Sample       `json:"samples"`            // the measurements from which Rows is computed
+	Feed        *FeedReport    `json:"feed,omitempty"`     // replaces Rows and Samples with --feed
+	Failures    *FailureReport `json:"failures,omitempty"` // replaces Rows and Samples with --failures
 	Missing     []string       `json:"missing,omitempty"`
 }
 

@@ -86,6 +86,7 @@ type cluster struct {
 	dir           string
 	commands      []string // the servers' command lines, with DIR in place of dir
 	servers       []*server
+	hasSlowDisks  bool                                                      // each server starts with a slowDisk
 	configureLoad func(l *load.Config, op string)                           // directs a load to these servers
 	putMany       func(ctx context.Context, values map[string][]byte) error // nil if the system has no bulk load
 	// connectRegisters returns the i-th client for linearizable keys. It is nil if the system has none.
@@ -199,22 +200,51 @@ func (c *cluster) close() error {
 	return errors.Join(all...)
 }
 
+// discard kills the servers, which is quicker than a graceful stop, closes the clients, and removes the data.
+func (c *cluster) discard() error {
+	for _, s := range c.servers {
+		s.Kill()
+	}
+	return errors.Join(c.close(), os.RemoveAll(c.dir))
+}
+
 // server is one process of a system.
 type server struct {
 	*devcluster.Process
-	log string // the path of the file with the server's output
+	log  string // the path of the file with the server's output
+	args []string
+	disk *slowDisk // nil unless the cluster has slow disks
 }
 
 // startServer starts c.program with args, sends its output to name.log in c.dir, and adds the
 // process to c.servers. It does not wait until the server is ready. The server has its own process
 // group, so that Ctrl-C reaches only this program, which then stops the servers gracefully.
 func (c *cluster) startServer(name string, args ...string) error {
-	log := filepath.Join(c.dir, name+".log")
-	out, err := os.Create(log)
+	s := &server{log: filepath.Join(c.dir, name+".log"), args: args}
+	var err error
+	if c.hasSlowDisks {
+		s.disk, err = startWithSlowDisk(func() error { return c.startProcess(s) })
+	} else {
+		err = c.startProcess(s)
+	}
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(c.program, args...)
+	if s.disk != nil {
+		c.closers = append(c.closers, s.disk.close)
+	}
+	c.servers = append(c.servers, s)
+	c.commands = append(c.commands, strings.ReplaceAll(c.program+" "+strings.Join(args, " "), c.dir, "DIR"))
+	return nil
+}
+
+// startProcess starts the process of a server that is new or has exited.
+func (c *cluster) startProcess(s *server) error {
+	out, err := os.OpenFile(s.log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o666)
+	if err != nil {
+		return err
+	}
+	cmd := exec.Command(c.program, s.args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = c.dir, out, out, &syscall.SysProcAttr{Setpgid: true}
 	// The servers must not inherit settings from the environment.
 	for _, v := range os.Environ() {
@@ -226,8 +256,7 @@ func (c *cluster) startServer(name string, args ...string) error {
 	if err != nil {
 		return err
 	}
-	c.servers = append(c.servers, &server{p, log})
-	c.commands = append(c.commands, strings.ReplaceAll(strings.Join(cmd.Args, " "), c.dir, "DIR"))
+	s.Process = p
 	return nil
 }
 

@@ -136,7 +136,9 @@ func (r *Report) renderMarkdown() []byte {
 		fmt.Fprintf(w, "\n### %s\n\n", phase.title)
 		writeAlignedTable(w, grid)
 	}
-	if r.Feed != nil {
+	if r.Failures != nil {
+		r.Failures.writeTables(w)
+	} else if r.Feed != nil {
 		r.Feed.writeTable(w)
 	} else {
 		fmt.Fprintf(w, "\n%s\n\n", notes)
@@ -200,8 +202,12 @@ func (r *Report) writeHeader(w *bytes.Buffer) {
 	p("machine: %d cores (%s), %.1f GiB, data on %s, where one fsync takes %s; servers and generator on the same "+
 		"machine, load on one system at a time",
 		r.Machine.Cores, r.Machine.CPU, float64(r.Machine.MemoryBytes)/(1<<30), r.FileSystem, formatMillis(r.FsyncMicros))
-	p("load: %d clients, %d keys uniform, values of %d bytes, %g s after %g s warm-up per trial, %d rounds of %d trials, order shuffled",
-		r.Load.Clients, r.Load.Keys, r.Load.Bytes, r.Load.For, r.Load.WarmUp, r.Load.Rounds, r.Load.Trials)
+	if r.Failures != nil {
+		p("load: open loop, %d keys, values of %d bytes, a new cluster and %g s of warm-up for each row", r.Load.Keys, r.Load.Bytes, r.Load.WarmUp)
+	} else {
+		p("load: %d clients, %d keys uniform, values of %d bytes, %g s after %g s warm-up per trial, %d rounds of %d trials, order shuffled",
+			r.Load.Clients, r.Load.Keys, r.Load.Bytes, r.Load.For, r.Load.WarmUp, r.Load.Rounds, r.Load.Trials)
+	}
 	for _, s := range r.Systems {
 		p("%s: %s; %s", s.Name, s.Version, s.Setting)
 		for _, c := range s.Commands {

@@ -1,0 +1,242 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"cartwheel/internal/base/timeutil"
+)
+
+// failureSystems lists the systems that --failures can measure.
+const failureSystems = "cartwheel,etcd"
+
+// earlierSystem is the name under which the binary of --earlier is reported.
+const earlierSystem = "cartwheel-earlier"
+
+// failureSettings holds the flags of --failures.
+type failureSettings struct {
+	faults, languages, nodes []string
+	rate, scriptRate         int
+	packages, earlier        string
+}
+
+func (s *failureSettings) defineFlags(f *flag.FlagSet) {
+	var names []string
+	for _, one := range allFaults() {
+		names = append(names, one.name)
+	}
+	choiceFlag(f, &s.faults, "faults", "with --failures, the rows to measure; the ratios need the healthy row", names)
+	choiceFlag(f, &s.languages, "languages", "with --failures, Cartwheel's clients to measure", []string{"go", "python", "js"})
+	choiceFlag(f, &s.nodes, "nodes", "with --failures, the sizes of the clusters", []string{"3", "5"})
+	f.IntVar(&s.rate, "rate", 500, "with --failures, operations per second of each store's Go client")
+	f.IntVar(&s.scriptRate, "script-rate", 200, "with --failures, operations per second of the Python client, and of the JavaScript client")
+	f.StringVar(&s.packages, "packages", "clients", "with --failures, the directory with the Python and JavaScript packages")
+	f.StringVar(&s.earlier, "earlier", "", "with --failures, an earlier Cartwheel binary with which the requests between healthy nodes are compared")
+}
+
+func (o *options) checkFailureFlags() error {
+	switch s := o.failures; {
+	case !o.failuresOnly && o.svg != "" && o.redraw == "":
+		return errors.New("--svg needs --failures or --redraw")
+	case !o.failuresOnly:
+		return nil
+	case o.rounds != 1 || o.trials != 1:
+		return errors.New("--failures measures each row once; use a longer --for instead of --rounds or --turns")
+	case min(s.rate, s.scriptRate) < 1 || max(s.rate, s.scriptRate) > 10_000:
+		return errors.New("use a --rate and a --script-rate of 1 to 10000")
+	case o.keys < max(s.rate, 2*s.scriptRate):
+		return errors.New("use at least as many --keys as --rate, and twice as many as --script-rate, so that compare-and-set has no conflicts")
+	}
+	return nil
+}
+
+// failureTrial is one fault on one new cluster.
+type failureTrial struct {
+	system    *system
+	nodes     int
+	languages []string // the clients, which run at the same time
+	rate      int      // operations per second of each client
+	fault     fault
+	role      string // the role of the failing server; empty in a store without a leader
+}
+
+func (t failureTrial) String() string {
+	return fmt.Sprintf("%s (%s), %d nodes, %s", t.system.name, strings.Join(t.languages, " and "), t.nodes, faultLabel(t.fault.name, t.role))
+}
+
+// failureTrials returns the selected trials. Each healthy trial comes just before the trials that are compared with it.
+func (p *plan) failureTrials(scripts []string) (all []failureTrial) {
+	add := func(t failureTrial) {
+		for _, t.fault = range allFaults() {
+			if !slices.Contains(p.failures.faults, t.fault.name) || t.system.name == earlierSystem && t.fault.name != faultNone {
+				continue
+			}
+			roles := []string{""}
+			if t.system.name == "etcd" && t.fault.hasVictim {
+				roles = []string{roleFollower, roleLeader}
+			}
+			for _, t.role = range roles {
+				all = append(all, t)
+			}
+		}
+	}
+	for _, size := range p.failures.nodes {
+		nodes, _ := strconv.Atoi(size) // The flag's choices are numbers.
+		for _, s := range p.systems {
+			if s.name != "cartwheel" || slices.Contains(p.failures.languages, "go") {
+				add(failureTrial{system: s, nodes: nodes, languages: []string{"go"}, rate: p.failures.rate})
+			}
+			if s.name == "cartwheel" && len(scripts) > 0 {
+				add(failureTrial{system: s, nodes: nodes, languages: scripts, rate: p.failures.scriptRate})
+			}
+		}
+	}
+	return all
+}
+
+// runFailures measures all trials of --failures. It names each trial that it skips or cannot complete in report.Missing, and
+// continues. Only a trial that this machine does not support causes no error.
+func (p *plan) runFailures(ctx context.Context, report *Report) (failed error) {
+	report.Failures = &FailureReport{}
+	note := func(format string, args ...any) {
+		report.Missing = append(report.Missing, fmt.Sprintf(format, args...))
+		fmt.Fprintln(p.log, report.Missing[len(report.Missing)-1])
+	}
+	if p.failures.earlier != "" {
+		s := &system{name: earlierSystem, source: cartwheelSource}
+		if err := (&options{cartwheel: p.failures.earlier}).locateProgram(ctx, s); err != nil {
+			return fmt.Errorf("--earlier: %w", err)
+		}
+		p.systems = append(p.systems, s)
+	}
+	for _, s := range p.systems {
+		report.Systems = append(report.Systems, SystemReport{Name: s.name, Version: s.version, Setting: newFailureStore(s).setting()})
+	}
+	var scripts []string
+	for _, language := range p.failures.languages {
+		if language == "go" {
+			continue
+		}
+		if err := scriptCommand(language).Err; err != nil {
+			note("skipped the %s client: %v", language, err)
+			continue
+		}
+		scripts = append(scripts, language)
+	}
+	trials := p.failureTrials(scripts)
+	for i, t := range trials {
+		fmt.Fprintf(p.log, "%s %d of %d: %v\n", time.Now().Format(time.TimeOnly), i+1, len(trials), t)
+		switch err := p.runFailureTrial(ctx, t, report); {
+		case ctx.Err() != nil:
+			note("not complete: %v", context.Cause(ctx))
+			return context.Cause(ctx)
+		case errors.Is(err, errNoSlowDisk):
+			note("skipped %v: %v", t, err)
+		case err != nil:
+			note("could not measure %v: %v", t, err)
+			failed = errors.New("some rows could not be measured; the end of the report gives the reasons")
+		}
+	}
+	if failed == nil && len(report.Failures.Rows) == 0 {
+		return errors.New("no row was measured")
+	}
+	return failed
+}
+
+// runFailureTrial starts and fills a cluster, measures it, and removes it. The cluster and the clients are new, because
+// both would otherwise remember the slow server of the previous trial.
+func (p *plan) runFailureTrial(ctx context.Context, t failureTrial, report *Report) (err error) {
+	c := &cluster{system: t.system, dir: filepath.Join(p.dir, t.system.name), hasSlowDisks: t.fault.name == faultSlowDisk}
+	if err := os.Mkdir(c.dir, 0o700); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.discard()) }()
+	store := newFailureStore(t.system)
+	web, err := store.start(ctx, c, t.nodes)
+	if err != nil {
+		return fmt.Errorf("start the cluster: %w", err)
+	}
+	report.Systems[slices.Index(p.systems, t.system)].Commands = c.commands
+	loop := p.newOpenLoop(t.rate)
+	if err := loop.fillKeys(ctx, c, store); err != nil {
+		return fmt.Errorf("write the keys: %w", err)
+	}
+	if err := c.retryUntilSuccess(ctx, store.checkHealth); err != nil {
+		return err
+	}
+	for _, language := range t.languages {
+		var call caller
+		if language == "go" {
+			call, err = store.connect(c)
+		} else {
+			call, err = p.startScript(ctx, c, language, web)
+		}
+		if err != nil {
+			return fmt.Errorf("start the %s client: %w", language, err)
+		}
+		loop.callers = append(loop.callers, call)
+	}
+	if _, err := loop.runDuring(ctx, func() error { return timeutil.Sleep(ctx, p.warmUp) }); err != nil {
+		return err
+	}
+	return p.measureFailure(ctx, t, faultTarget{cluster: c, store: store}, loop, web, report.Failures)
+}
+
+// measureFailure injects the trial's fault into the running load, and adds one row for each client to the report.
+func (p *plan) measureFailure(ctx context.Context, t failureTrial, target faultTarget, loop *openLoop, web []string, report *FailureReport) (err error) {
+	countsRequests := t.fault.name == faultNone && t.system.source == cartwheelSource
+	var before requestTotals
+	if countsRequests {
+		if before, err = scrapeRequestTotals(ctx, web); err != nil {
+			return err
+		}
+	}
+	row := FailureRow{System: t.system.name, Nodes: t.nodes, Rate: t.rate, Fault: t.fault.name, Role: t.role}
+	outcomes, err := loop.runDuring(ctx, func() error {
+		start := time.Now()
+		target.end = start.Add(p.trialDuration * time.Duration(t.fault.lengthFactor))
+		if err := timeutil.Sleep(ctx, p.trialDuration/10); err != nil {
+			return err
+		}
+		victim, err := target.store.findServer(ctx, t.role)
+		if err != nil {
+			return err
+		}
+		target.victim, row.FaultBegin = target.servers[victim], time.Since(start).Seconds()
+		if err := t.fault.inject(ctx, target); err != nil {
+			return err
+		}
+		row.FaultEnd = time.Since(start).Seconds()
+		err = target.waitForEnd(ctx)
+		row.Seconds = time.Since(start).Seconds()
+		return err
+	})
+	if t.fault.name == faultKilled {
+		target.servers = slices.DeleteFunc(target.servers, func(s *server) bool { return s == target.victim })
+	}
+	if err := cmp.Or(err, target.checkServersRunning()); err != nil {
+		return err
+	}
+	for i, language := range t.languages {
+		row.Language = language
+		row.summarize(outcomes[i], target.store.reportedOps())
+		report.Rows = append(report.Rows, row)
+	}
+	if countsRequests {
+		after, err := scrapeRequestTotals(ctx, web)
+		if err != nil {
+			return err
+		}
+		report.Requests = append(report.Requests, countRequests(t, slices.Concat(outcomes...), before, after))
+	}
+	return nil
+}

@@ -1,0 +1,119 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"cartwheel/internal/base/timeutil"
+	"cartwheel/internal/tools/bench/load"
+	"cartwheel/internal/tools/bench/workload"
+)
+
+// These are the operations of --failures. The drivers of the Python and JavaScript clients use the same names.
+const (
+	callGet     = "get"
+	callPut     = "put"
+	callCounter = "counter"
+	callCAS     = "cas" // a linearizable read, and a write on the version that was read
+)
+
+// callDeadline is the time after its scheduled start at which an operation fails. It also bounds the operations in flight.
+const callDeadline = 5 * time.Second
+
+// caller performs one operation through a client. It is safe for concurrent use, and returns when ctx ends.
+type caller func(ctx context.Context, op, key string, value []byte) error
+
+// outcome is the result of one operation.
+type outcome struct {
+	op      string
+	due     time.Duration // the scheduled start, from the start of the load
+	latency time.Duration // from the scheduled start
+	err     error
+}
+
+// openLoop starts operations on a fixed schedule. Package load has a fixed number of workers, which back off after errors, so
+// one stalled request would there delay requests that the store could have served.
+type openLoop struct {
+	callers    []caller
+	rate, keys int // the rate applies to each caller
+	random     *rand.Rand
+	values     *workload.Values
+	casCount   int
+	isPrecise  bool // see timeutil.NewSleeper
+}
+
+func (p *plan) newOpenLoop(rate int) *openLoop {
+	values := workload.Sizes{Min: p.valueBytes, Max: p.valueBytes}.Values(p.seed)
+	return &openLoop{rate: rate, keys: p.keys, random: workload.Rand(p.seed, 0), values: values, isPrecise: true}
+}
+
+// fillKeys writes the ordinary keys and the linearizable keys.
+func (l *openLoop) fillKeys(ctx context.Context, c *cluster, store failureStore) error {
+	call, err := store.connect(c)
+	if err != nil {
+		return err
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(64)
+	write := func(op string, key int, value []byte) error {
+		return c.retryUntilSuccess(ctx, func(ctx context.Context) error { return call(ctx, op, load.KeyName(int64(key)), value) })
+	}
+	group.Go(func() error { return write(callCounter, 0, nil) }) // The first use of a bucket type can be slow.
+	for key := range l.keys {
+		value := l.values.Next(l.random)
+		group.Go(func() error { return cmp.Or(write(callPut, key, value), write(callCAS, key, value)) })
+	}
+	return group.Wait()
+}
+
+// nextOp chooses at random, because a fixed cycle could stay in step with a client's rotation through the servers.
+// Compare-and-set takes the keys in turn, so that no two operations in flight conflict.
+func (l *openLoop) nextOp() (op, key string) {
+	mix := [...]string{callGet, callGet, callGet, callGet, callPut, callPut, callPut, callPut, callCounter, callCAS}
+	op, index := mix[l.random.IntN(len(mix))], l.random.IntN(l.keys)
+	if op == callCAS {
+		l.casCount++
+		index = l.casCount % l.keys
+	}
+	return op, load.KeyName(int64(index))
+}
+
+// runDuring starts every operation that is due before period returns, and then waits for those operations. It returns the
+// outcomes of each caller in the order of the schedule, and the error of period.
+func (l *openLoop) runDuring(ctx context.Context, period func() error) (outcomes [][]*outcome, err error) {
+	outcomes = make([][]*outcome, len(l.callers))
+	running, stop := context.WithCancel(context.Background())
+	defer stop()
+	sleeper := timeutil.NewSleeper(running, l.isPrecise)
+	defer sleeper.Close()
+	var group sync.WaitGroup
+	var length time.Duration // valid once running is canceled
+	start := time.Now()
+	group.Go(func() {
+		err = period()
+		length = time.Since(start)
+		stop()
+	})
+	for i := 0; ; i++ {
+		due := time.Duration(i) * time.Second / time.Duration(l.rate*len(l.callers))
+		if sleeper.Sleep(due - time.Since(start)); running.Err() != nil && due >= length {
+			break
+		}
+		op, key := l.nextOp()
+		client, value, o := i%len(l.callers), l.values.Next(l.random), &outcome{op: op, due: due}
+		outcomes[client] = append(outcomes[client], o)
+		group.Go(func() {
+			ctx, cancel := context.WithDeadline(ctx, start.Add(due+callDeadline))
+			defer cancel()
+			o.err = l.callers[client](ctx, op, key, value)
+			o.latency = time.Since(start) - due
+		})
+	}
+	group.Wait()
+	return outcomes, cmp.Or(err, context.Cause(ctx))
+}

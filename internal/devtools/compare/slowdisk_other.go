@@ -1,0 +1,5 @@
+//go:build !linux
+
+package main
+
+func startWithSlowDisk(func() error) (*slowDisk, error) { return nil, errNoSlowDisk }
