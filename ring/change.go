@@ -120,13 +120,20 @@ func (d Document) Invites() bool {
 
 // Advance returns the next document of the membership change in progress, or false if there is no
 // such change. See [Document.Begin] for the sequence. If all next owners were force-removed, the
-// next document rolls the change back.
+// next document rolls the change back. See also [Document.MustRollBack].
 func (d Document) Advance() (next Document, open bool) {
 	switch {
 	case d.Stage != StageNone && !d.hasLiveMember(Member.isNextOwner):
 		// All next owners were force-removed, so roll the change back. That is safe because the
 		// current owners have received every write in both stages.
 		return d.rolledBack(), true
+	case d.Stage == StageCopying && d.MustRollBack():
+		return d.rolledBack(), true
+	case d.MustRollBack():
+		// Reads must return to the current owners before the next owners stop receiving writes.
+		next = d.nextVersion()
+		next.Stage = StageCopying
+		return next, true
 	case d.Stage == StageCopying:
 		next = d.nextVersion()
 		next.Stage = StageSwitching

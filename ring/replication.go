@@ -54,6 +54,38 @@ func (d Document) SetsReplication() bool {
 	return d.Replication != Replication{} || d.NextReplication != Replication{}
 }
 
+// MustRollBack reports whether the change in progress lowers the number of replicas so far that a key could be left with only
+// force-removed owners, although one of its current owners is alive. Later owners would have nobody to copy that key from.
+func (d Document) MustRollBack() bool {
+	if d.Stage == StageNone || !d.SetsReplication() {
+		return false
+	}
+	replicas, dead := d.countReplicasAndDeadOwners()
+	nextReplicas, nextDead := d.withChangeApplied().countReplicasAndDeadOwners()
+	return nextReplicas < replicas && nextDead >= nextReplicas && dead < replicas
+}
+
+// countReplicasAndDeadOwners returns the number of replicas of a key at the cluster's N in all zones together, and the number
+// of force-removed members that own partitions.
+func (d Document) countReplicasAndDeadOwners() (replicas, dead int) {
+	n, sizes := d.CurrentReplication(), map[string]int{}
+	for _, m := range d.Members {
+		if !m.isOwner() {
+			continue
+		}
+		if !n.PerZone {
+			m.Zone = ""
+		}
+		if sizes[m.Zone]++; sizes[m.Zone] <= n.N {
+			replicas++
+		}
+		if m.Dead {
+			dead++
+		}
+	}
+	return replicas, dead
+}
+
 // Replication returns the cluster's N in the placement that reads use.
 func (r *Ring) Replication() Replication { return r.readPlacement.replication }
 

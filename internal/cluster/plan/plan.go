@@ -116,7 +116,11 @@ func ComputeForceRemoval(current ring.Document, uuids []string) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	return Plan{Members: []Member{}, Zones: []int{}, Risks: append([]string{}, describeSingleReplicas(r)...), Blockers: []string{}}, nil
+	f := Plan{Members: []Member{}, Zones: []int{}, Risks: append([]string{}, describeSingleReplicas(r)...), Blockers: []string{}}
+	if next.MustRollBack() {
+		f.Risks = append(f.Risks, "the change in progress will be cancelled, because it could leave keys without a live owner; start it again afterwards")
+	}
+	return f, nil
 }
 
 // listMembers returns an entry with the partition counts of each member, in ring order. A change
