@@ -125,6 +125,9 @@ func (q *Request) applyParams() {
 	if q.Action.IsWrite() && q.Options.WritesLocally() {
 		q.Options.R = q.params.r.Or(quorum.LevelLocalQuorum) // The reads within a local write must not wait for another zone either.
 	}
+	if q.Action.IsWrite() && q.Bucket.PerZone && !q.Bucket.Consistent && !q.Options.CountsOneZone(true) && q.Options.R != quorum.LevelAll {
+		q.Options.R = q.params.r.Or(quorum.LevelEachQuorum) // A write to every zone must see the values and earlier attempts there.
+	}
 }
 
 // execute runs the operation with q as its source.

@@ -115,7 +115,11 @@ func (op *Op) precheck(ctx context.Context, why precheckReasons) (state retrySta
 // is acknowledged without a write, so read repair must have reached the majorities that the write asks for. A majority
 // of the cluster may include only one owner of a zone, so confirmInZones reads again with each_quorum if necessary.
 func (op *Op) confirmInZones(ctx context.Context, o quorum.Options, got quorum.GetResult) (quorum.GetResult, error) {
-	if needsZones := o.W.IsZoned() || o.DW.IsZoned(); !needsZones || o.R.IsZoned() || op.Bucket.PerZone && o.WritesLocally() {
+	needsZones := o.W.IsZoned() || o.DW.IsZoned()
+	if op.Bucket.PerZone {
+		needsZones = !o.CountsOneZone(true)
+	}
+	if !needsZones || o.R.IsZoned() {
 		return got, nil
 	}
 	o.R, o.Timeout = quorum.LevelEachQuorum, op.Options.Timeout

@@ -132,3 +132,32 @@ func TestQuorumsBecomeLocalOnlyAfterACopy(t *testing.T) {
 		}
 	})
 }
+
+func TestWriteToEveryZoneReadsEveryZone(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartDataCentres([]string{"east", "west"})
+		changeRing(env, `{"n_per_zone":3}`, nodes...)
+		east, west := nodes[0], nodes[3]
+		nodetest.PauseRepair(nodes, true)
+		env.CutApart(nodes[:3], nodes[3:])
+		path := func(key, level string) string { return "/v1/buckets/c/keys/" + key + level + "?w=" + level }
+		levels := []string{"each_quorum", "all"}
+		for _, level := range levels {
+			for _, key := range []string{"created", "deleted", "retried"} {
+				east.WriteIdempotent(204, "PUT", "/v1/buckets/c/keys/"+key+level, "first", "id")
+			}
+			east.Want(204, "PUT", "/v1/buckets/c/keys/retried"+level, "second", nodetest.AsText...)
+			east.WriteIdempotent(503, "PUT", path("retried", level)+"&r=2", "first", "id")
+		}
+		time.Sleep(10 * time.Second) // The requests to the other zone must not arrive when the network heals.
+		env.Net.HealAll()
+		env.AwaitUp(nodes...)
+		for _, level := range levels {
+			west.Want(412, "PUT", path("created", level), "v", "Content-Type", "text/plain", "If-None-Match", "*")
+			west.Want(204, "DELETE", path("deleted", level), "")
+			east.Want(404, "GET", "/buckets/c/keys/deleted"+level, "")
+			west.WriteIdempotent(204, "PUT", path("retried", level), "first", "id")
+			nodetest.WantContains(t, west.Want(200, "GET", "/buckets/c/keys/retried"+level, ""), "second")
+		}
+	})
+}
