@@ -126,7 +126,7 @@ func TestChangeWaitsForHintsForAJoiningMember(t *testing.T) {
 		if nodes[0].View().Ring.Settled() && nodes[1].LocalObject("k").Missing() {
 			t.Fatal("the change has ended, and an acknowledged write is on one disk only")
 		}
-		nodetest.WantContains(t, nodes[0].Want(http.StatusOK, "GET", "/cluster/change", ""), "hints to deliver to joining members")
+		nodetest.WantContains(t, nodes[0].Want(http.StatusOK, "GET", "/cluster/change", ""), "hints to deliver to the next owners")
 		disks["n2"].Store(1 << 30)
 		env.Await("the end of the change", func() bool { return nodes[0].View().Ring.Settled() })
 		nodes[0].Stop()
