@@ -33,7 +33,7 @@ type Report struct {
 	// dataloss). Older versions send 0.
 	Incidents uint64 `json:"Incidents,omitempty"`
 	// JoinerHints counts the member's hints for joining members that are not force-removed, or for all such members if the change
-	// concerns N or a member's zone. It is read after Drained.
+	// raises N, or changes its scope or a member's zone. It is read after Drained.
 	JoinerHints int64 `json:"JoinerHints,omitempty"`
 
 	// Capabilities are those of the member's release. Releases without consistent types send none.

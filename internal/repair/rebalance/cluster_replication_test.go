@@ -2,6 +2,7 @@ package rebalance_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -159,5 +160,24 @@ func TestWriteToEveryZoneReadsEveryZone(t *testing.T) {
 			west.WriteIdempotent(204, "PUT", path("retried", level), "first", "id")
 			nodetest.WantContains(t, west.Want(200, "GET", "/buckets/c/keys/retried"+level, ""), "second")
 		}
+	})
+}
+
+// Only the cleanup after the change frees space, so the change must not wait until the full member accepts its hints.
+func TestNIsLoweredWhileAMemberIsFull(t *testing.T) {
+	nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
+		nodes := env.InPreferenceOrder(env.StartCluster(4, nodetest.TwoPartitions, disks.Attach(t, 1<<30)), "b", "k")
+		next := nodes[0].View().Ring.Document()
+		next.Replication.N = 1
+		r, err := ring.New(next)
+		nodetest.Must(t, err)
+		full := nodes[slices.IndexFunc(nodes, func(m *nodetest.Node) bool { return r.Replicas(m.View().Self) == 0 })]
+		disks[full.Config.Name].Store(0)
+		env.Await("read-only mode", full.IsReadOnly)
+		nodes[3].Put("k", "v")
+		env.Await("the hint", func() bool { return len(nodes[3].Store.Hints()) > 0 })
+		nodes[0].PostChange(202, `{"n":1}`)
+		env.Await("the end of the change", func() bool { r := nodes[0].View().Ring; return r.Settled() && r.N() == 1 })
+		nodes[0].Get("k", "v")
 	})
 }
