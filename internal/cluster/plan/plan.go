@@ -105,7 +105,7 @@ func CheckDiskSpace(current ring.Document, c ring.Change, measured Measurements)
 }
 
 // ComputeForceRemoval returns the plan for force-removing members while another change is in
-// progress. The plan lists only risks, because the change continues without those members and no
+// progress. The plan lists only risks and blockers, because the change continues without those members and no
 // additional data moves. It fails if [ring.Document.GiveUp] fails.
 func ComputeForceRemoval(current ring.Document, uuids []string) (Plan, error) {
 	next, err := current.GiveUp(uuids...)
@@ -120,6 +120,7 @@ func ComputeForceRemoval(current ring.Document, uuids []string) (Plan, error) {
 	if next.MustRollBack() {
 		f.Risks = append(f.Risks, "the change in progress will be cancelled, because it could leave keys without a live owner; start it again afterwards")
 	}
+	f.checkDroppedJoiners(current, next)
 	return f, nil
 }
 

@@ -1,7 +1,9 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"cartwheel/internal/base/humanize"
@@ -60,6 +62,39 @@ func (f *Plan) checkZoneSize(r *ring.Ring, zone string, size int) {
 	f.addFinding(live == 0 || size < live || after != r.Replication(),
 		fmt.Sprintf("zone %q would have only %s for %v, so its requests would rely on fewer replicas; add or retire all members "+
 			"of a zone in one change", zone, humanize.Plural(size, "member"), after))
+}
+
+// checkDroppedJoiners blocks a force-removal that leads from current to next if it takes a joining member from a zone that
+// then has too few members for its N replicas.
+func (f *Plan) checkDroppedJoiners(current, next ring.Document) {
+	n := next.FinalReplication()
+	if !n.PerZone || current.Stage == ring.StageSwitching { // In that stage, the zone already serves.
+		return
+	}
+	_, joinersBefore := countNextOwners(current)
+	sizes, joiners := countNextOwners(next)
+	for _, zone := range slices.Sorted(maps.Keys(sizes)) {
+		if joiners[zone] < joinersBefore[zone] && sizes[zone] < n.N {
+			f.Blockers = append(f.Blockers, fmt.Sprintf("zone %q would have only %s for %v; replace the joining node, or cancel the change",
+				zone, humanize.Plural(sizes[zone], "member"), n))
+		}
+	}
+}
+
+// countNextOwners returns how many live members each zone has after the change in progress, and how many of them are joining.
+func countNextOwners(d ring.Document) (sizes, joiners map[string]int) {
+	sizes, joiners = map[string]int{}, map[string]int{}
+	for _, m := range d.Members {
+		switch {
+		case m.Dead:
+		case m.Status == ring.StatusJoining:
+			sizes[m.Zone]++
+			joiners[m.Zone]++
+		case m.Status == ring.StatusMember:
+			sizes[cmp.Or(m.Next.Zone, m.Zone)]++
+		}
+	}
+	return sizes, joiners
 }
 
 // checkZoneShare reports a zone that will have fewer owners of some partition at the n_val n, which has local writes. That blocks

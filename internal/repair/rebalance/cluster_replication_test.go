@@ -102,6 +102,7 @@ func TestNewZoneWaitsForAllItsMembers(t *testing.T) {
 		nodes[0].Want(204, "POST", "/cluster/change/resume", "")
 		time.Sleep(3 * time.Minute) // A change drops any other joiner in this time.
 		nodes[3].Want(503, "GET", "/buckets/b/keys/k", "")
+		nodetest.WantContains(t, nodes[0].PostChange(409, `{"remove":["n6"]}`), "only 2 members")
 		nodes[0].Put("later", "v")
 		env.Restart(nodes, 5)
 		env.AwaitSettled(nodes...)
