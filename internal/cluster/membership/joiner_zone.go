@@ -12,7 +12,7 @@ import (
 func (j joiner) zoneRisk(doc *ring.Document) string {
 	zone := j.asMember(doc).Zone
 	switch old := j.replacedMember(doc); {
-	case old != nil && old.Zone == zone:
+	case old != nil && (old.Zone == zone || old.Next != ring.Place{} && old.Next.Zone == zone):
 		return ""
 	case old != nil:
 		return fmt.Sprintf("it would take the place of a member of the zone %q, but is in the zone %q", old.Zone, zone)

@@ -182,3 +182,15 @@ func TestNIsLoweredWhileAMemberIsFull(t *testing.T) {
 		nodes[0].Get("k", "v")
 	})
 }
+
+func TestMemberIsReplacedWhileItGetsAZone(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3, nodetest.TwoPartitions)
+		nodes[0].Put("k", "v")
+		nodes[0].PostChange(202, `{"n_per_zone":3,"zone":{"n1":"east","n2":"east","n3":"east"}}`)
+		nodes[2].StopAbruptly()
+		nodes[2] = env.StartJoiner("n4", 4, func(c *node.Config) { c.Zone, c.Replace = "east", "n3" })
+		env.AwaitSettled(nodes...)
+		nodes[2].Get("k", "v")
+	})
+}
