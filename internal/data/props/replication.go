@@ -72,7 +72,7 @@ func (c Change) WithStoredNVal(s *Set) (_ Change, ignored string) {
 	case now.PerZone:
 		delete(c.values, nValName)
 		ignored = fmt.Sprintf("The property n_val=%d has no effect, because the cluster keeps %v in every bucket.", wanted, s.replication)
-	case wanted == now.NVal && s.buckets[c.key] != nil && s.buckets[c.key].props[nValName].value != nil:
+	case wanted == now.NVal && (now.Consistent || s.buckets[c.key] != nil && s.buckets[c.key].props[nValName].value != nil):
 		// A program repeats the properties that it had set before N was changed.
 		ignored = fmt.Sprintf("The property n_val=%d has no effect, because this n_val has followed the cluster to %v.", wanted, s.replication)
 	case wanted == s.countOf(0):

@@ -194,3 +194,18 @@ func TestMemberIsReplacedWhileItGetsAZone(t *testing.T) {
 		nodes[2].Get("k", "v")
 	})
 }
+
+func TestTypesAreDeclaredAgainAfterAChangeOfN(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		n1 := env.StartCluster(1, nodetest.TwoPartitions)[0]
+		declare := func() {
+			n1.SetType(204, "unique", `{"n_val":3,"consistent":true}`)
+			n1.SetProps(204, "b", `{"n_val":3}`)
+			n1.SetType(204, "tags", `{"n_val":3,"datatype":"set"}`)
+			n1.Want(204, "PUT", "/types/unique/buckets/b/props", `{"props":{"n_val":3}}`, "Content-Type", "application/json")
+		}
+		declare()
+		changeRing(env, `{"n":5}`, n1)
+		declare()
+	})
+}
