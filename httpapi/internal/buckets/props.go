@@ -133,6 +133,9 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 		if problem := change.UnreachableQuorum(set.WithReplication(next)); problem != "" {
 			return web.NewError(http.StatusConflict, web.BadProperties, "the cluster is changing to "+next.String()+", and "+problem)
 		}
+		if ignored == "" && change.LosesNValTo(set, next) {
+			ignored = "The cluster is changing to " + next.String() + ", which will replace this n_val."
+		}
 	}
 	if name := change.SetsZonedQuorum(g.cfg.Properties.Set()); name != "" {
 		if slices.ContainsFunc(current.Members(), func(m ring.Member) bool { return m.Zone == "" && cluster.CountsForMajority(m) }) {

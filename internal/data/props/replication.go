@@ -83,6 +83,12 @@ func (c Change) WithStoredNVal(s *Set) (_ Change, ignored string) {
 	return c, ignored
 }
 
+// LosesNValTo reports whether c, which has a stored n_val, sets a number of replicas that ends when the cluster's N becomes next.
+func (c Change) LosesNValTo(s *Set, next ring.Replication) bool {
+	nVal := c.valueAfter(s, nValName).(int)
+	return c.values[nValName] != nil && s.countOf(nVal) != s.WithReplication(next).countOf(nVal)
+}
+
 // withCountedNVals returns s with a number of replicas in the place of each stored n_val, which is what another cluster needs.
 func (s *Set) withCountedNVals() *Set {
 	states := make(map[bucketKey]state)

@@ -209,3 +209,13 @@ func TestTypesAreDeclaredAgainAfterAChangeOfN(t *testing.T) {
 		declare()
 	})
 }
+
+func TestNValThatIsSetDuringAChangeOfNWarns(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		n1 := env.StartCluster(3, nodetest.TwoPartitions)[0]
+		n1.Want(204, "POST", "/cluster/change/pause", "")
+		n1.PostChange(202, `{"n":1}`)
+		n1.AwaitText("/cluster/change", "copying")
+		nodetest.WantContains(t, n1.SetProps(204, "b", `{"n_val":3}`), "changing to N=1")
+	})
+}
