@@ -37,7 +37,7 @@ func TestZoneIsNotReadyUntilItHasReplicas(t *testing.T) {
 		nodes[0].Want(204, "POST", "/cluster/change/pause", "")
 		west := env.StartJoiner("n4", 4, func(c *node.Config) { c.Zone = "west" })
 		nodes[0].AwaitText("/cluster/change", `"n4"`)
-		nodes[0].PostChange(202, `{"join":["n4"]}`)
+		nodes[0].PostChange(202, `{"join":["n4"],"force":true}`)
 		west.AwaitText("/readyz", "holds no replicas")
 		west.Want(503, "GET", "/readyz", "")
 		for _, method := range []string{"GET", "PUT", "DELETE"} {

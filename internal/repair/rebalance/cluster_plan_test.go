@@ -36,7 +36,7 @@ func TestPlanForASecondZone(t *testing.T) {
 		if ratio := float64(got.Bytes) / (3 * keys * size); ratio < 0.95 || ratio > 1.05 || got.Members[0].BytesOut != 0 {
 			t.Errorf("the plan copies %d bytes and n1 drops %d, want about %d and 0", got.Bytes, got.Members[0].BytesOut, 3*keys*size)
 		}
-		risks := strings.Join(got.Risks, "\n")
+		risks := strings.Join(append(got.Blockers, got.Risks...), "\n")
 		if !strings.Contains(risks, `n_val 3, zone "east" will have fewer owners`) || strings.Contains(risks, "n_val 6") {
 			t.Errorf("the risks are %q", risks)
 		}
