@@ -61,7 +61,10 @@ type removalState struct {
 // loadRemoval reads the removal record, if there is one.
 func (c *Chain) loadRemoval() error {
 	r, err := loadFile(c.store, removalFile, "record of this node's removal",
-		func(b []byte) (r removal, err error) { return r, json.Unmarshal(b, &r) })
+		func(b []byte) (r removal, err error) {
+			err = json.Unmarshal(b, &r)
+			return r, err
+		})
 	c.removal.current.Store(r)
 	return err
 }
