@@ -136,6 +136,7 @@ func (l *link) Read(b []byte) (int, error) {
 	n, err := l.nc.Read(b)
 	if n > 0 {
 		l.reads.Add(1)
+		l.t.noteArrival()
 	}
 	return n, err
 }

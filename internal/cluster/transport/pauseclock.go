@@ -19,6 +19,7 @@ type pauseClock struct {
 	start  time.Time
 	due    atomic.Int64 // deadline of the next tick, as a time.Duration since start
 	paused atomic.Int64 // total duration of all pauses
+	ticks  gapDetector
 }
 
 // now returns the time for which the process has been running since start.
@@ -37,6 +38,7 @@ func (a *pauseClock) run(ctx context.Context) {
 			return
 		case <-tick.C:
 			now := time.Since(a.start)
+			a.ticks.observe(now, minPause)
 			a.paused.Add(int64(max(0, now-time.Duration(a.due.Load()))))
 			a.due.Store(int64(now + 2*pauseCheckInterval)) // Timers are always slightly late.
 			tick.Reset(pauseCheckInterval)

@@ -21,6 +21,7 @@ type Transport struct {
 	log         *slog.Logger
 	incarnation uint64
 	clock       pauseClock
+	arrivals    gapDetector
 	ln          net.Listener
 	gossip      *Gossip
 	count       counters

@@ -1,0 +1,50 @@
+package transport
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// minPause is the shortest pause of the process that counts as an interruption. It is half of the time after which a
+	// forwarded write is normally sent again.
+	minPause = 500 * time.Millisecond
+	// minSilentHeartbeats is the same limit for a silence of all peers. An idle peer sends data at every second heartbeat tick.
+	minSilentHeartbeats = 3
+	// An interruption stays recent for twice its own duration, and for at most maxAftermath.
+	maxAftermath = 10 * time.Second
+)
+
+// gapDetector notices long gaps in a series of events. Its times are positive durations since any fixed moment. It is safe
+// for concurrent use.
+type gapDetector struct {
+	last        atomic.Int64 // the latest event, or 0 before the first one
+	recentUntil atomic.Int64
+}
+
+func (g *gapDetector) observe(now, minGap time.Duration) {
+	last := time.Duration(g.last.Load())
+	// recentUntil is written before last and read after it, so a concurrent hasRecentGap cannot miss the gap.
+	if gap := now - last; last != 0 && gap >= minGap {
+		g.recentUntil.Store(max(g.recentUntil.Load(), int64(now+min(2*gap, maxAftermath))))
+	}
+	g.last.Store(int64(max(now, 1)))
+}
+
+// hasRecentGap also reports a gap that no event has ended yet, because any goroutine may be the first to run after a pause.
+func (g *gapDetector) hasRecentGap(now, minGap time.Duration) bool {
+	last := time.Duration(g.last.Load())
+	return last != 0 && now-last >= minGap || now < time.Duration(g.recentUntil.Load())
+}
+
+// noteArrival records that data has arrived from some peer.
+func (t *Transport) noteArrival() {
+	t.arrivals.observe(time.Since(t.clock.start), minSilentHeartbeats*t.cfg.Heartbeat)
+}
+
+// WasInterrupted reports whether this process has recently been paused, or has heard from none of its peers. A request that
+// arrives now may then have waited for so long that its sender has repeated it elsewhere.
+func (t *Transport) WasInterrupted() bool {
+	now := time.Since(t.clock.start)
+	return t.clock.ticks.hasRecentGap(now, minPause) || t.arrivals.hasRecentGap(now, minSilentHeartbeats*t.cfg.Heartbeat)
+}
