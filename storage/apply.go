@@ -117,6 +117,9 @@ func (s *Store) readBatchRecord(b *batch, o *op) *batchRecord {
 //     replicas.
 func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 	s.stats.puts.Add(1)
+	if o.err = s.mergeBase(b, r, o); o.err != nil {
+		return
+	}
 	if s.isRetry(r.record.Object, o) {
 		// A retry gets no new dot. The first attempt is already durable, or it is in this batch or
 		// the previous one, and so will be durable before the retry is acknowledged.
@@ -164,16 +167,27 @@ func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 	o.notifyMinted()
 }
 
+// mergeBase merges Put.Base into r. That merge stays even if the put o is then rejected.
+func (s *Store) mergeBase(b *batch, r *batchRecord, o *op) error {
+	if o.base == nil || o.base.Missing() {
+		return nil
+	}
+	merge := op{kind: opMerge, key: o.key, object: *o.base, size: o.size}
+	s.applyMerge(b, r, &merge)
+	return merge.err
+}
+
 // isRetry reports whether the put o has already been applied to object. That is the case if its
 // value is a current sibling or is known to have been replaced.
 func (s *Store) isRetry(object vclock.Object, o *op) bool {
-	return s.Applied(o.key, o.write.RequestID, object) || s.recentWrites.wasReplaced(o.key, &o.write, object)
+	return o.inBase || s.knowsRequest(o.key, o.write.RequestID, object) || s.recentWrites.wasReplaced(o.key, &o.write, object)
 }
 
 // rememberReplacedWrites records the request ids of the siblings that are no longer in now, the
 // current object of k, so that retries of those writes can be recognized.
 func (s *Store) rememberReplacedWrites(k Key, siblings []vclock.Sibling, now vclock.Object) {
 	s.idempotencyKeys.recordReplaced(k, siblings, now)
+	s.retriedWrites.recordReplacedRetries(k, siblings, now)
 	s.recentWrites.recordReplaced(k, siblings, now)
 }
 

@@ -11,6 +11,9 @@ import (
 // idempotencyKeysPerGeneration limits a generation to a few megabytes, at 48 bytes per entry.
 const idempotencyKeysPerGeneration = 32 << 10
 
+// retriedWritesPerGeneration is smaller, because few writes are retried.
+const retriedWritesPerGeneration = 8 << 10
+
 // idempotencyKeys remembers the writes with an idempotency key (see vclock.RequestID.IsLasting)
 // whose values have been replaced in this store, regardless of which node coordinated them. An
 // object remembers its own latest writes, but for a busy key that history is too short.
@@ -66,6 +69,16 @@ func (r *idempotencyKeys) recordReplaced(k Key, siblings []vclock.Sibling, now v
 	}
 }
 
+// recordReplacedRetries is like recordReplaced for the siblings of retries, whose first attempts may still be waiting at a
+// paused node.
+func (r *idempotencyKeys) recordReplacedRetries(k Key, siblings []vclock.Sibling, now vclock.Object) {
+	for i := range siblings {
+		if s := &siblings[i]; !s.RequestID.IsLasting() && !now.HasRequest(s.RequestID) && now.WasRetried(s.RequestID) {
+			r.add(r.entryFor(k, s.RequestID), s.Dot)
+		}
+	}
+}
+
 // add remembers the dot of a write, and first rotates the generations if the younger one is full.
 func (r *idempotencyKeys) add(e idempotencyEntry, dot vclock.Dot) {
 	r.mu.Lock()
@@ -81,9 +94,6 @@ func (r *idempotencyKeys) add(e idempotencyEntry, dot vclock.Dot) {
 // A remembered write can be missing from that history if the record was corrupt or a commit failed.
 // Such a write is lost, so its retry must not be acknowledged as already applied.
 func (r *idempotencyKeys) wasReplaced(k Key, id vclock.RequestID, o vclock.Object) bool {
-	if !id.IsLasting() {
-		return false
-	}
 	e := r.entryFor(k, id)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -98,10 +108,15 @@ func (r *idempotencyKeys) wasReplaced(k Key, id vclock.RequestID, o vclock.Objec
 // Applied reports whether the write with this request id has been applied to o, the object that was
 // read under k. That is the case if its value is a current sibling or is known to have been
 // replaced. The object remembers its latest writes. In addition, the store remembers the last
-// 32,000 to 64,000 writes with an idempotency key that were replaced since Open. Applied does not
-// block.
+// 32,000 to 64,000 writes with an idempotency key that were replaced since Open, and the last
+// 8,000 to 16,000 other retries. Applied does not block.
 func (s *Store) Applied(k Key, id vclock.RequestID, o vclock.Object) bool {
-	return o.HasRequest(id) || o.Replaced(id) || s.idempotencyKeys.wasReplaced(k, id, o)
+	return s.knowsRequest(k, id, o) || s.retriedWrites.wasReplaced(k, id, o)
+}
+
+// knowsRequest is like Applied without retriedWrites. A put consults recentWrites instead, which also compares the content.
+func (s *Store) knowsRequest(k Key, id vclock.RequestID, o vclock.Object) bool {
+	return o.HasRequest(id) || o.Replaced(id) || id.IsLasting() && s.idempotencyKeys.wasReplaced(k, id, o)
 }
 
 // Remembers reports whether the store remembers any replaced write to k that had an idempotency

@@ -18,8 +18,10 @@ type Put struct {
 	// The put can then also fail with an error of package crdt, or with ErrReadFirst.
 	Update *crdt.Update
 	// Base, if not nil, is the result of a quorum read, which the store merges before it applies
-	// Update. It is the zero Object if that read has failed.
+	// Write or Update. It is the zero Object if that read has failed.
 	Base *vclock.Object
+	// InBase says that Write has already been applied to Base, although Base may no longer show that.
+	InBase bool
 	// Minted, if not nil, is called once with the resulting object, after the dot is assigned and
 	// before the object is durable. The coordinator sends the object to the other replicas at that
 	// point, so that all replicas write concurrently. It must not count the local write as stored
@@ -88,7 +90,8 @@ type op struct {
 	size      int64          // bytes that count toward the queue's limit
 	write     vclock.Write   // for opPut
 	update    *crdt.Update   // for opPut, in place of write
-	base      *vclock.Object // for opPut with an update
+	base      *vclock.Object // for opPut
+	inBase    bool           // for opPut
 	object    vclock.Object  // for opMerge
 	digest    uint64         // for opDrop
 	reapEpoch uint64         // for opReapEpoch

@@ -59,6 +59,7 @@ type Store struct {
 	hints         hintSpace // written by the committer, read by any goroutine
 
 	idempotencyKeys *idempotencyKeys
+	retriedWrites   *idempotencyKeys // the same memory for retries with an ordinary request id; it does not delay reaping
 	recentWrites    *recentWrites
 	updateHistory   *crdt.History
 
@@ -193,6 +194,7 @@ func newStore(cfg Config, h hooks) *Store {
 		actors:          vclock.NewActors(cfg.Run),
 		clock:           vclock.HybridClock{Wall: cfg.Now},
 		idempotencyKeys: newIdempotencyKeys(idempotencyKeysPerGeneration),
+		retriedWrites:   newIdempotencyKeys(retriedWritesPerGeneration),
 		recentWrites:    newRecentWrites(recentWritesPerGeneration),
 		updateHistory:   crdt.NewHistory(updatesPerGeneration),
 		cache:           newCache(cfg.CacheBytes, cfg.DigestBytes),
@@ -369,7 +371,8 @@ func (s *Store) Put(p Put) {
 	if p.Base != nil {
 		size += int64(p.Base.Size())
 	}
-	s.submit(&op{kind: opPut, key: p.Key, write: p.Write, update: p.Update, base: p.Base, minted: p.Minted, donePut: p.Done, size: size})
+	s.submit(&op{kind: opPut, key: p.Key, write: p.Write, update: p.Update, base: p.Base, inBase: p.InBase,
+		minted: p.Minted, donePut: p.Done, size: size})
 }
 
 // Merge queues the merge of a replicated object and returns immediately. Put describes when m.Done

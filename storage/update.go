@@ -58,11 +58,8 @@ func (s *Store) applyUpdate(b *batch, r *batchRecord, o *op) {
 
 // prepareUpdate merges the base of the update o into r, and makes sure that the update gets an unused dot.
 func (s *Store) prepareUpdate(b *batch, r *batchRecord, o *op) error {
-	if o.base != nil && !o.base.Missing() {
-		merge := op{kind: opMerge, key: o.key, object: *o.base, size: o.size}
-		if s.applyMerge(b, r, &merge); merge.err != nil {
-			return merge.err
-		}
+	if err := s.mergeBase(b, r, o); err != nil {
+		return err
 	}
 	// If the context proves a rollback, the store switches to a new run, and the update gets a new actor.
 	s.detectRollback(r.record, vclock.Object{Clock: o.update.Context})

@@ -207,6 +207,11 @@ func (o Object) Context() Clock {
 // retried request has one from the start.
 func (o Object) Replaced(id RequestID) bool { return o.Clock.hasMarker(id) && !o.HasRequest(id) }
 
+// WasRetried reports whether the object remembers an attempt of the request that was flagged by [Write.Repeated].
+func (o Object) WasRetried(id RequestID) bool {
+	return id != RequestID{} && o.Clock.Get(id.markerActor())&markRepeated != 0
+}
+
 // Repeated returns w flagged as a retry of a request that another node may already have applied. It
 // adds the request's own marker to the context, so that [Record.Put] replaces a sibling from an
 // earlier attempt, whatever its dot.
