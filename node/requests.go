@@ -18,6 +18,7 @@ func (n *Node) openRequestPath() error {
 	c := n.cfg.Quorum
 	c.Missed, c.Grace, c.Trace = n.repair.antiEntropy.MarkDirty, &n.repair.grace, n.tracedView
 	c.OmitEncoded = true // replica.Remote encodes objects without copying their large values.
+	c.WasInterrupted = n.transport.WasInterrupted
 	n.coordinator = quorum.New(c, n.view.Load)
 	n.replicaServer = replica.NewServer(n.localReplica, n.coordinator, n.view.Load)
 	n.linearizable = cas.New(cas.Config{

@@ -107,13 +107,15 @@ func (n *Node) buildView(installed *ringState, gossipPeers []gossip.Peer, set *p
 	}
 	for i, m := range v.Ring.Members() {
 		p := peers[m.UUID]
-		client := quorum.Replica(n.localReplica)
+		client, meter := quorum.Replica(n.localReplica), n.localReplica.Meter()
 		if m.UUID == n.self.UUID {
 			v.Self = i
 		} else {
-			client = replica.NewRemote(n.transport, m.UUID, p.Peer, n.breakerFor(m))
+			remote := replica.NewRemote(n.transport, m.UUID, p.Peer, n.breakerFor(m))
+			client, meter = remote, remote.Meter()
 		}
 		v.Replicas = append(v.Replicas, client)
+		v.Lag = append(v.Lag, meter)
 		v.Alive = append(v.Alive, p.Alive && !m.Dead)
 		v.HTTP = append(v.HTTP, cmp.Or(p.HTTP, m.HTTP))
 		v.Lives = append(v.Lives, uint64(p.Life))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/lag"
 	"cartwheel/vclock"
 )
 
@@ -48,6 +49,9 @@ type Config struct {
 	// OmitEncoded leaves Merge.Encoded nil. That saves a copy of each object if the replicas use only
 	// Merge.Object.
 	OmitEncoded bool
+	// WasInterrupted reports whether this node has recently been paused or cut off, in which case
+	// writes read the other owners first. It must not block, and may be nil.
+	WasInterrupted func() bool
 }
 
 // WithDefaults returns c with each zero field set to its default.
@@ -59,6 +63,9 @@ func (c Config) WithDefaults() Config {
 	setDefault(&c.HintAfter, 250*time.Millisecond)
 	if c.Trace == nil {
 		c.Trace = func(_ context.Context, v *View) *View { return v }
+	}
+	if c.WasInterrupted == nil {
+		c.WasInterrupted = func() bool { return false }
 	}
 	if c.Missed == nil {
 		c.Missed = func(string, uint16) {}
@@ -98,6 +105,7 @@ type Coordinator struct {
 	peers   *peers
 	stats   counters
 	samples samples
+	hedges  lag.Budget // for the early second attempts of forwarded puts
 
 	waiting       atomic.Int64     // number of requests that have not responded yet
 	open          cluster.InFlight // requests that have not responded or have calls in flight

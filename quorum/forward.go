@@ -11,7 +11,8 @@ import (
 
 // forwardOp forwards a put to a node that can coordinate it. That node is an owner or, if the put
 // allows it, a fallback node. The candidates are tried in sequence, and the next one is tried when
-// the previous one refuses the put or does not respond within its share of the timeout.
+// the previous one refuses the put or does not respond within its share of the timeout. If
+// mayHedge allows it, the second candidate is tried as soon as the first one turns out to be slow.
 //
 // An unresponsive candidate may have applied the write, so all attempts use the same request id. A
 // node that already has the write then assigns no second dot. If two nodes do assign dots, their
@@ -39,8 +40,14 @@ func newForwardOp(p *putOp, cause error) *forwardOp {
 	}
 	f := &forwardOp{put: p, core: forwardCore{
 		route: p.core.route, quorums: p.core.quorums, timeout: p.request.Timeout, deadline: p.core.deadline,
-		includeSelf: p.request.Update != nil && cause == nil,
+		includeSelf: cause == nil,
 	}}
+	if p.mayHedge() {
+		f.core.hedges = &p.c.hedges
+		p.c.hedges.Earn()
+	}
+	// The caller of an owner gets the object, whether or not the owner's store is slow.
+	p.request.ReturnBody = p.request.ReturnBody || p.passOn && p.request.Update == nil
 	f.c = p.c
 	if cause != nil {
 		f.core.causes = append(f.core.causes, cause)
@@ -136,9 +143,9 @@ func (f *forwardOp) sendTo(member int, first bool) {
 		// waiting a second time.
 		f.c.open.Begin(route.target.Ring)
 		route.hold.Again()
-		// This node acts as a fallback, or is a later owner for an update. It runs an ordinary put,
+		// This node acts as a fallback, or is an owner that was not the first choice. It runs an ordinary put,
 		// whose result goes to this forwardOp instead of the client.
-		localPut := &putOp{request: r, base: p.base, asFallback: true, handler: f}
+		localPut := &putOp{request: r, base: p.base, inBase: p.inBase, asFallback: true, handler: f}
 		localPut.c, localPut.core.route, localPut.core.quorums, localPut.core.deadline = f.c, *route, f.core.quorums, f.core.deadline
 		localPut.start()
 		return

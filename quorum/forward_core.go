@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"cartwheel/internal/cluster/lag"
 )
 
 // These constants determine how long a candidate has for a forwarded put before the next candidate
@@ -25,6 +27,7 @@ type forwardCore struct {
 	includeSelf    bool          // this node is a candidate if it is an owner, because its store has not been tried
 	candidates     []int         // the members to try, in order
 	attemptTimeout time.Duration // how long to wait before also trying the next candidate
+	hedges         *lag.Budget   // nil if the put must not get an early second attempt
 	timeout        time.Duration
 	deadline       time.Duration // like all times here, relative to peers.start
 
@@ -51,12 +54,12 @@ type forwardStep struct {
 // For example, n5 received the request, the owners are n1 to n3, and n3 is down. The order is n1 n2
 // n5 n4 n3 with fallbacks, and n1 n2 n3 without them.
 func (f *forwardCore) orderCandidates(allowFallbacks bool) {
-	self, view := f.route.view.Self, f.route.view
+	self := f.route.view.Self
 	f.addOwners(true)
-	// Prefer healthy owners, because the client would have to wait for an unresponsive or
+	// Prefer healthy owners, because the client would have to wait for a slow, unresponsive or
 	// overloaded one.
 	slices.SortStableFunc(f.candidates, func(a, b int) int {
-		return cmp.Compare(healthRank(view.Replicas[a]), healthRank(view.Replicas[b]))
+		return cmp.Compare(f.route.coordinatorRank(a), f.route.coordinatorRank(b))
 	})
 	shares := minForwardShares
 	if allowFallbacks && len(f.route.fallbacks) > 0 {
@@ -105,7 +108,28 @@ func (f *forwardCore) tryNextCandidate(now time.Duration) forwardStep {
 	f.lastSentAt = now
 	f.next++
 	f.pending++
+	s.wakeAt = f.withStallCheck(s.wakeAt, now)
 	return s
+}
+
+// isWatchingFirst reports whether the put is waiting only for its first candidate, and has a second one.
+func (f *forwardCore) isWatchingFirst() bool {
+	return f.next == 1 && len(f.candidates) > 1 && f.route.view.Lag != nil
+}
+
+// withStallCheck returns wakeAt, or the time of the next call of shouldHedge if that is earlier.
+func (f *forwardCore) withStallCheck(wakeAt, now time.Duration) time.Duration {
+	if !f.isWatchingFirst() {
+		return wakeAt
+	}
+	return min(wakeAt, now+lag.NextCheck(now-f.lastSentAt))
+}
+
+// shouldHedge reports whether to try the second candidate early, and charges the budget if so. Even a put that must wait
+// checks its first candidate, because the probe lets later puts avoid that node.
+func (f *forwardCore) shouldHedge(now time.Duration) bool {
+	return f.isWatchingFirst() && f.route.view.Lag.HasStalled(f.candidates[0], f.route.owners, now-f.lastSentAt) &&
+		f.hedges != nil && f.route.isGoodCoordinator(f.candidates[1]) && f.hedges.Spend()
 }
 
 // onReply handles the reply of a candidate. err is nil if the candidate has coordinated the put
@@ -145,9 +169,9 @@ func (f *forwardCore) onTimer(now time.Duration) forwardStep {
 		return f.respondWith(ErrTimeout)
 	}
 	// Keep waiting if the latest candidate has shown signs of life since the timer was set.
-	if until := f.attemptDeadline(now); until > now {
+	if until := f.attemptDeadline(now); until > now && !f.shouldHedge(now) {
 		s := forwardStep{sendTo: noMember}
-		s.wakeAt = until
+		s.wakeAt = f.withStallCheck(until, now)
 		return s
 	}
 	return f.tryNextCandidate(now)

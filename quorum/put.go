@@ -62,9 +62,13 @@ func (c *Coordinator) runPut(ctx context.Context, p *putOp) (PutResult, error) {
 	p.client = putClient{c: c, done: make(chan struct{})}
 	p.handler = &p.client
 	err := p.resolveRoute()
-	if err == nil && p.needsPrecheck() {
+	if err == nil && p.mayBeLate() {
+		defer c.cfg.Grace.Hold().Release() // see runUpdate
+		err = p.catchUp(ctx)
+	} else if err == nil && p.needsPrecheck() {
 		err = p.precheck(ctx)
 	}
+	p.passOn = err == nil && p.prefersAnotherOwner()
 	if err == nil && p.needsBase() {
 		err = p.readBase(ctx)
 	}
@@ -106,7 +110,9 @@ type putOp struct {
 	mayForward bool
 	asFallback bool           // this node may coordinate the put without owning the key
 	mustRead   bool           // the local store has refused this update with ReadFirst
-	base       *vclock.Object // the result of readBase, or nil
+	base       *vclock.Object // the result of readBase or catchUp, or nil
+	inBase     bool           // see Mint.InBase
+	passOn     bool           // the result of prefersAnotherOwner, on which needsBase and start must agree
 	client     putClient
 	handler    putResultHandler // receives the result: client, or the forwardOp that started this put
 	core       putCore
@@ -237,10 +243,10 @@ func (r *PutRequest) toWrite() vclock.Write {
 }
 
 // start sets the timer and submits the write to the local replica. It forwards the put instead if
-// this node may not coordinate it, or if the put is an update for an earlier owner.
+// this node may not coordinate it, or if another owner is the better choice.
 func (p *putOp) start() {
 	core := &p.core
-	if core.localSlot = p.chooseLocalSlot(); core.localSlot < 0 || p.prefersAnotherOwner() {
+	if core.localSlot = p.chooseLocalSlot(); core.localSlot < 0 || p.passOn {
 		p.forward(nil)
 		return
 	}
@@ -263,6 +269,7 @@ func (p *putOp) start() {
 		Write:  p.buildWrite(),
 		Update: p.request.toUpdate(),
 		Base:   p.base,
+		InBase: p.inBase,
 		Minted: p.onDotAssigned,
 		Done:   p.onLocalResult,
 	})

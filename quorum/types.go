@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -283,7 +284,8 @@ type Mint struct {
 	Target
 	Write  vclock.Write
 	Update *crdt.Update   // an operation on a data type, which replaces Write
-	Base   *vclock.Object // the result of a read, which the replica merges before it applies Update
+	Base   *vclock.Object // the result of a read, which the replica merges before it applies the write
+	InBase bool           // another replica knows that Base includes Write, which therefore gets no new dot
 	Minted func(vclock.Object)
 	Done   func(vclock.Object, WriteReply)
 }
@@ -291,8 +293,9 @@ type Mint struct {
 // View is an immutable snapshot of the cluster, together with a Replica for each member.
 type View struct {
 	cluster.View
-	Local    Local     // this node's replica
-	Replicas []Replica // indexed by member; Replicas[Self] is Local
+	Local    Local       // this node's replica
+	Replicas []Replica   // indexed by member; Replicas[Self] is Local
+	Lag      lag.Members // says which members are slow; may be nil
 }
 
 // Owners returns the UUIDs of the target's owners in preference order. The caller owns the slice.

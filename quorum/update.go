@@ -13,7 +13,7 @@ import (
 // An update is a put that carries an operation on a data type instead of a value. It differs from
 // other puts in two ways:
 //
-//   - The first owner that is healthy coordinates it, even if the node that received it is an owner
+//   - The first owner that is healthy and not slow coordinates it, even if the receiving node is an owner
 //     too. A healthy cluster then keeps one sibling and one actor for the key, and a retry meets its
 //     first attempt. Correctness does not depend on this.
 //   - In some cases the coordinator first reads the key, and its store merges the result before it
@@ -71,17 +71,6 @@ func hasReason(err error, reason Reason) bool {
 	return ok && e.Reason == reason
 }
 
-// prefersAnotherOwner reports whether p is an update that this node should forward, because an
-// earlier owner in the preference list is healthy.
-func (p *putOp) prefersAnotherOwner() bool {
-	if p.request.Update == nil || !p.mayForward {
-		return false
-	}
-	route := &p.core.route
-	first := slices.IndexFunc(route.owners, func(m int) bool { return route.isUp(m) && healthRank(route.view.Replicas[m]) == 0 })
-	return first >= 0 && route.owners[first] != route.view.Self
-}
-
 // needsBase reports whether the coordinator should read the key before it submits the update p to
 // its store. A possible retry is read first too, because another replica may have its first attempt.
 func (p *putOp) needsBase() bool {
@@ -89,7 +78,7 @@ func (p *putOp) needsBase() bool {
 	if r.Update == nil || p.mustRead {
 		return p.mustRead
 	}
-	return (r.Update.RequiresRead() || r.Attempt > 1 || r.RequestID.IsLasting()) && p.chooseLocalSlot() >= 0 && !p.prefersAnotherOwner()
+	return (r.Update.RequiresRead() || r.Attempt > 1 || r.RequestID.IsLasting()) && p.chooseLocalSlot() >= 0 && !p.passOn
 }
 
 // readBase reads the key at R into p.base, and deducts the time from the put's timeout. If the read
@@ -110,6 +99,9 @@ func (p *putOp) readBase(ctx context.Context) error {
 	p.request.Timeout -= p.c.peers.now() - startedAt
 	if err != nil && (required || ctx.Err() != nil) {
 		return err
+	}
+	if p.base != nil { // Keep what catchUp has found.
+		got.Object, _ = vclock.Merge(*p.base, got.Object)
 	}
 	p.base = &got.Object
 	return nil

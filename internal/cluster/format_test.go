@@ -30,6 +30,7 @@ func TestKindNumbers(t *testing.T) {
 		KindOwnership:       34,
 		KindHealthReport:    35,
 		KindConsoleStatus:   36,
+		KindStoreLag:        31,
 		KindProbe:           37,
 		KindRoots:           40,
 		KindBranches:        41,

@@ -49,6 +49,9 @@ const (
 	KindFloor   Kind = 28 // reads a member's highest promise, or raises its floor
 )
 
+// KindStoreLag probes a member that may be slow, and fetches the duration of its latest write. Package replica serves it.
+const KindStoreLag Kind = 31
+
 // Queries about the state of a member.
 const (
 	KindBucketEmpty   Kind = 32 // asks whether a bucket has no objects, for package propsync

@@ -11,7 +11,7 @@
 // # Writes
 //
 //  1. The node that receives a request submits it to the first healthy owner, and to the next owner if
-//     that one fails or is unresponsive. This only avoids contention: any owner may propose at any time.
+//     that one fails or stalls. This only avoids contention: any owner may propose at any time.
 //  2. The owner has a queue for each key, and runs one round at a time with the requests that are waiting.
 //  3. If none of the requests would change the owner's own state, it first tries to answer them by a read.
 //  4. Unless it still holds its round, it prepares a new round, and takes the highest state of a majority.

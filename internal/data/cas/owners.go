@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/data/replica"
 	"cartwheel/quorum"
 	"cartwheel/storage"
@@ -83,6 +84,17 @@ func (p *poll) isPossible() bool {
 // failure returns the error of a step that has no quorum for the given reason, with the errors of the owners.
 func (p *poll) failure(reason error) error {
 	return &UnavailableError{Causes: append([]error{reason}, p.causes...)}
+}
+
+// voteLocally passes a vote to the local store, and measures how long the store takes.
+func (s *Service) voteLocally(vote storage.Vote) {
+	view := s.cfg.View()
+	call, done := view.Lag.Begin(view.Self, lag.Writes), vote.Done
+	vote.Done = func(result storage.VoteResult, err error) {
+		call.End(err)
+		done(result, err)
+	}
+	s.cfg.Store.Vote(vote)
 }
 
 // maxDiskReads limits the peeks that wait for the local disk.

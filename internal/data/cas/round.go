@@ -86,7 +86,7 @@ func (r *round) prepare(number uint64, local register.State) (register.State, er
 	r.s.stats.prepares.Add(1)
 	r.countRound()
 	p := newPoll(r.route)
-	r.s.cfg.Store.Vote(storage.Vote{Key: r.key, Kind: storage.Prepare, Round: number, Done: p.deliverLocal})
+	r.s.voteLocally(storage.Vote{Key: r.key, Kind: storage.Prepare, Round: number, Done: p.deliverLocal})
 	request := voteRequest{key: r.key, round: number, known: local.Ballot}
 	p.sendToOthers(cluster.KindPrepare, request.encode(), r.deadline)
 	promises, err := r.awaitQuorum(p, true)
@@ -152,7 +152,7 @@ func (r *round) sendProposal(p *poll, vote storage.Vote) (sent bool, stored <-ch
 		p.deliverLocal(result, err)
 		close(finished)
 	}
-	r.s.cfg.Store.Vote(vote)
+	r.s.voteLocally(vote)
 	select {
 	case <-granted:
 	case <-finished:

@@ -50,9 +50,9 @@ func (s *Service) serveVote(_ transport.Peer, req transport.Request, reply func(
 	case kind == cluster.KindPeek:
 		s.peekLocal(r.key, done)
 	case kind == cluster.KindPrepare:
-		s.cfg.Store.Vote(storage.Vote{Key: r.key, Kind: storage.Prepare, Round: r.round, Done: done})
+		s.voteLocally(storage.Vote{Key: r.key, Kind: storage.Prepare, Round: r.round, Done: done})
 	default:
-		s.cfg.Store.Vote(storage.Vote{Key: r.key, Kind: storage.Accept, Object: r.object, Done: done})
+		s.voteLocally(storage.Vote{Key: r.key, Kind: storage.Accept, Object: r.object, Done: done})
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"cartwheel/internal/base/metric"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/data/register"
 	"cartwheel/internal/data/replica"
 	"cartwheel/quorum"
@@ -53,6 +54,7 @@ type Service struct {
 	open      cluster.InFlight // reads and rounds, by ring version
 	latencies latencies
 	stats     counters
+	hedges    lag.Budget // for the early second attempts of submissions
 	// seenRound is the highest promise that has made an owner refuse this node. New rounds start above it, so that a high
 	// floor on another owner costs one refusal, and not one for each key.
 	seenRound atomic.Uint64
@@ -238,12 +240,23 @@ func (rt *route) health(member int) int {
 	return healthy
 }
 
-// ownersByHealth returns the owners that are not force-removed, with the healthy owners first. rank orders the owners of
-// equal health, and the preference list breaks the remaining ties.
+// isSlow reports whether an otherwise healthy owner has recently been much slower than the other owners.
+func (rt *route) isSlow(member int) bool {
+	return rt.health(member) == healthy && rt.view.Lag.IsSlow(member, rt.owners)
+}
+
+// ownersByHealth returns the owners that are not force-removed, with the healthy owners first and the slow ones among them
+// last. rank orders the owners that are equal in both respects, and the preference list breaks the remaining ties.
 func (rt *route) ownersByHealth(rank func(member int) int) []int {
 	owners := slices.DeleteFunc(slices.Clone(rt.owners), rt.isForceRemoved)
+	slowness := func(m int) int {
+		if rt.isSlow(m) {
+			return 1
+		}
+		return 0
+	}
 	slices.SortStableFunc(owners, func(a, b int) int {
-		return cmp.Or(cmp.Compare(rt.health(a), rt.health(b)), cmp.Compare(rank(a), rank(b)))
+		return cmp.Or(cmp.Compare(rt.health(a), rt.health(b)), cmp.Compare(slowness(a), slowness(b)), cmp.Compare(rank(a), rank(b)))
 	})
 	return owners
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/data/register"
 	"cartwheel/internal/data/replica"
 	"cartwheel/quorum"
@@ -53,6 +54,7 @@ type proposerReply struct {
 // submit has an owner propose the request.
 func (s *Service) submit(ctx context.Context, key ring.Key, r register.Request, deadline time.Time) (Response, error) {
 	u := submission{s: s, key: key, request: r, deadline: deadline, maxAttemptTime: time.Until(deadline) / attemptShares}
+	s.hedges.Earn()
 	for {
 		var err error
 		if u.route, err = s.routeFor(key); err != nil {
@@ -97,7 +99,7 @@ func (u *submission) tryCandidates(ctx context.Context) (Response, error) {
 	}
 	u.replies, u.tried = make(chan proposerReply, len(u.candidates)), 0
 	u.sendNext()
-	timer := time.NewTimer(time.Until(u.nextAttemptAt()))
+	timer := time.NewTimer(u.timerDelay())
 	defer timer.Stop()
 	for u.waiting+u.probing > 0 {
 		select {
@@ -109,7 +111,7 @@ func (u *submission) tryCandidates(ctx context.Context) (Response, error) {
 			if !now.Before(u.deadline) {
 				return Response{}, quorum.ErrTimeout
 			}
-			if !now.Before(u.nextAttemptAt()) {
+			if !now.Before(u.nextAttemptAt()) || u.shouldHedge() {
 				u.sendNext()
 			}
 		case <-ctx.Done():
@@ -117,7 +119,7 @@ func (u *submission) tryCandidates(ctx context.Context) (Response, error) {
 		case <-u.s.stop:
 			return Response{}, quorum.ErrClosed
 		}
-		timer.Reset(time.Until(u.nextAttemptAt()))
+		timer.Reset(u.timerDelay())
 	}
 	return Response{}, errNoMajority
 }
@@ -146,6 +148,25 @@ func (u *submission) addReply(reply proposerReply) (isFinal bool) {
 		u.sendNext()
 	}
 	return false
+}
+
+// isWatchingFirst reports whether the request is waiting only for its first candidate, and has a second one.
+func (u *submission) isWatchingFirst() bool { return u.tried == 1 && len(u.candidates) > 1 }
+
+// timerDelay returns the time until the next attempt, or until the next call of shouldHedge if that is earlier.
+func (u *submission) timerDelay() time.Duration {
+	delay := time.Until(u.nextAttemptAt())
+	if u.isWatchingFirst() {
+		return min(delay, lag.NextCheck(time.Since(u.sentAt)))
+	}
+	return delay
+}
+
+// shouldHedge reports whether to try the second candidate early, and charges the budget if so. Both attempts have the same
+// stamp, so the key rejects a late attempt even after it has forgotten the request id.
+func (u *submission) shouldHedge() bool {
+	return u.isWatchingFirst() && u.view.Lag.HasStalled(u.candidates[0], u.owners, time.Since(u.sentAt)) &&
+		u.health(u.candidates[1]) == healthy && !u.isSlow(u.candidates[1]) && u.s.hedges.Spend()
 }
 
 // nextAttemptAt returns when the next candidate is tried unless a reply arrives, or the deadline if that is earlier.

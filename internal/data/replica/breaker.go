@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/cluster/transport"
 )
 
@@ -95,6 +96,8 @@ type Breaker struct {
 
 	opened, failedFast, full atomic.Uint64
 
+	meter lag.Meter // times the calls, but has no influence on the breaker
+
 	mu         sync.Mutex
 	idleTime   func() time.Duration // returns the time since anything arrived from the peer
 	idleChecks int                  // consecutive checks at which nothing had arrived
@@ -112,6 +115,8 @@ const (
 	writeLane
 	numLanes
 )
+
+var meterLanes = [numLanes]lag.Lane{readLane: lag.Reads, writeLane: lag.Writes}
 
 // lane is the breaker's state for either reads or writes. It measures time in checks instead of
 // reading the clock. If this process is paused, no checks run either, so the peer is not blamed for
@@ -159,6 +164,7 @@ type trackedCall struct {
 	size      int64
 	isProbe   bool // the call probes a peer whose lane is open
 	forwarded bool // the peer waits for other nodes before it responds
+	timed     lag.Call
 }
 
 var (
@@ -194,6 +200,7 @@ func (b *Breaker) registerCall(laneIndex, size int, forwarded bool) (trackedCall
 		// The idle period before this call must not count against the peer.
 		l.responsive = l.responsive || l.callsSinceResponse == 0 && b.timerArmed
 		l.callsSinceResponse++
+		f.timed = b.meter.Begin(meterLanes[laneIndex])
 	}
 	b.addInFlightLocked(1, f.size)
 	// The timer runs only while calls are in flight, so an idle breaker costs nothing.
@@ -271,6 +278,7 @@ func (b *Breaker) openLocked(l *lane) {
 // finish records the outcome of the call in its breaker. err is the transport's error, so it is nil
 // for any response, including a refusal. A response closes the call's lane if the lane is open.
 func (f trackedCall) finish(err error) {
+	f.timed.End(err)
 	b := f.breaker
 	b.mu.Lock()
 	b.addInFlightLocked(-1, -f.size)

@@ -9,7 +9,7 @@ import (
 	"cartwheel/internal/cluster/transport"
 )
 
-// Register registers the handlers for reads, merges and forwarded puts, and for the trace
+// Register registers the handlers for reads, merges, probes and forwarded puts, and for the trace
 // announcement that may precede them. tracer may be nil. Each forwarded put holds grace until it
 // has responded. recordLatency receives the duration of each read and merge, so that repair slows
 // down when the clients of other nodes wait for this replica.
@@ -41,6 +41,8 @@ func (s *Server) Register(server *rpc.Server, tracer *tracing.Tracer, grace *clu
 	}
 	rpc.Raw(cluster.KindForward, rpc.ServesPartitions).WithAccess(rpc.MembersAnyRing).HandleAsync(server, serveForward)
 	rpc.Raw(cluster.KindUpdate, rpc.ServesPartitions).WithAccess(rpc.MembersAnyRing).HandleAsync(server, serveForward)
+
+	rpc.Raw(cluster.KindStoreLag, rpc.NoObjects).HandleAsync(server, s.serveProbe)
 
 	// This handler must have run before the connection delivers the request that it announces.
 	trace := rpc.Raw(cluster.KindTrace, rpc.NoObjects)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"cartwheel/internal/base/concurrent"
+	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/quorum"
 	"cartwheel/storage"
@@ -39,6 +40,7 @@ type Local struct {
 	isRecovering func(partition uint16) bool
 
 	readers concurrent.Pool
+	meter   lag.Meter
 
 	mu struct {
 		sync.Mutex
@@ -60,6 +62,9 @@ var _ quorum.Local = (*Local)(nil)
 func NewLocal(store Store, durable bool, isRecovering func(partition uint16) bool) *Local {
 	return &Local{store: store, durable: durable, isRecovering: isRecovering}
 }
+
+// Meter returns the measurements of the writes to the local store.
+func (l *Local) Meter() *lag.Meter { return &l.meter }
 
 // storeKey returns the storage key of a target, which is the key of a hint if t.For is set.
 func storeKey(t quorum.Target) storage.Key {
@@ -196,7 +201,9 @@ func (l *Local) finishRead() {
 
 // Merge implements [quorum.Replica].
 func (l *Local) Merge(m quorum.Merge) {
+	call := l.meter.Begin(lag.Writes)
 	l.store.Merge(storage.Merge{Key: storeKey(m.Target), Object: m.Object, Done: func(err error) {
+		call.End(err)
 		m.Done(l.newWriteReply(err))
 	}})
 }
@@ -208,13 +215,15 @@ func (l *Local) Merge(m quorum.Merge) {
 // sends "a" with id 7 and later "b" with id 7. Without this check, the second write would be
 // treated as a retry, so "b" would be acknowledged but never stored.
 func (l *Local) Mint(m quorum.Mint) {
-	l.store.Put(storage.Put{Key: storeKey(m.Target), Write: m.Write, Update: m.Update, Base: m.Base,
+	call := l.meter.Begin(lag.Writes)
+	l.store.Put(storage.Put{Key: storeKey(m.Target), Write: m.Write, Update: m.Update, Base: m.Base, InBase: m.InBase,
 		Minted: func(o vclock.Object) {
 			if !o.Contradicts(&m.Write) {
 				m.Minted(o)
 			}
 		},
 		Done: func(o vclock.Object, err error) {
+			call.End(err)
 			if err == nil && o.Contradicts(&m.Write) {
 				m.Done(o, quorum.WriteReply{Err: errRequestIDReused})
 				return

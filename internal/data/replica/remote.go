@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/quorum"
 )
@@ -32,8 +33,12 @@ var _ quorum.Replica = (*Remote)(nil)
 func NewRemote(caller Caller, node, addr string, breaker *Breaker) *Remote {
 	p := &Remote{caller: caller, node: node, addr: addr, breaker: breaker}
 	breaker.setIdleTimeFunc(p.Quiet)
+	breaker.meter.SetProbe(p.probe)
 	return p
 }
+
+// Meter returns the measurements of the calls to the peer.
+func (p *Remote) Meter() *lag.Meter { return &p.breaker.meter }
 
 // Via returns a Remote for the same peer that sends its requests through caller.
 func (p *Remote) Via(caller Caller) *Remote {

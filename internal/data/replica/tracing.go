@@ -19,7 +19,7 @@ func TracedView(ctx context.Context, v *quorum.View, selfName string, caller Cal
 	if request == nil || request.Full() {
 		return v
 	}
-	traced := &quorum.View{View: v.View, Local: tracedReplica{view: v, request: request, name: selfName}}
+	traced := &quorum.View{View: v.View, Lag: v.Lag, Local: tracedReplica{view: v, request: request, name: selfName}}
 	for i, m := range v.Ring.Members() {
 		replica := quorum.Replica(traced.Local)
 		if remote, ok := v.Replicas[i].(*Remote); ok {

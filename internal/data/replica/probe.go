@@ -1,0 +1,30 @@
+package replica
+
+import (
+	"encoding/binary"
+	"time"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/transport"
+)
+
+// A probe has no payload. Its response is the duration of the receiver's latest local write, as a varint of microseconds.
+// A node that only forwards requests to the receiver would otherwise never learn of a slow disk.
+
+// probe is the lag.Probe of a peer. It bypasses the circuit breaker.
+func (p *Remote) probe(done func(storeLag time.Duration, err error)) {
+	req := transport.Request{Kind: transport.Kind(cluster.KindStoreLag), Timeout: p.breaker.cfg.Patience, Node: p.node}
+	p.caller.Call(p.addr, req, func(resp transport.Response, err error) {
+		if err != nil || resp.Status != transport.StatusOK { // The refusal of an older node still measures the round trip.
+			done(0, err)
+			return
+		}
+		r := newDecoder(resp.Payload)
+		storeLag := time.Duration(r.Uint(maxInt)) * time.Microsecond
+		done(storeLag, r.End())
+	})
+}
+
+func (s *Server) serveProbe(_ transport.Peer, _ transport.Request, reply func(transport.Response)) {
+	reply(transport.Response{Payload: binary.AppendUvarint(nil, uint64(min(s.local.meter.LatestWrite().Microseconds(), maxInt)))})
+}
