@@ -52,7 +52,7 @@ func (c *Cluster) createBucket() bool {
 func (c *Cluster) createBucketType(name, body string) bool {
 	path := "/types/" + name + "/props"
 	created := func() bool {
-		status, _ := c.sendRequest(0, http.MethodPut, path, body)
+		status, _ := c.sendRequest(c.activeMachines()[0], http.MethodPut, path, body)
 		return status == http.StatusNoContent
 	}
 	isMissingOn := func(i int) bool {

@@ -30,6 +30,7 @@ type Outcome struct {
 	Resent         int // successful resends of acknowledged writes
 	ResentChecked  int // writes resent after they were replaced, and checked
 	Replaced       int // keys without contexts whose later write was checked
+	Woken          int // keys that were checked after a node woke up with their first attempts
 	Rings          int // ring versions after the initial one
 	Faults         map[string]int
 	RepairStats    RepairStats
@@ -51,6 +52,7 @@ func (o *Outcome) add(p Outcome) {
 	o.Resent += p.Resent
 	o.ResentChecked += p.ResentChecked
 	o.Replaced += p.Replaced
+	o.Woken += p.Woken
 	o.Rings += p.Rings
 	o.RepairStats.add(p.RepairStats)
 	o.Typed.add(p.Typed)
@@ -76,10 +78,11 @@ func formatCounts(counts map[string]int) string {
 
 func (o Outcome) String() string {
 	return fmt.Sprintf("%d operations, %d acknowledged writes, %d pairs compared, %d listings (%d more failed), "+
-		"%d writes resent (%d after they were replaced), %d keys with late attempts, "+
+		"%d writes resent (%d after they were replaced), %d keys with late attempts, %d more at a paused node, "+
 		"%d hints, %d read repairs, %d records reaped, %d quarantined, %d ring changes, %v, "+
 		"%v, %d refused rounds, %v, %v; faults: %s",
-		o.Operations, o.Acknowledged, o.Compared, o.Listings, o.FailedListings, o.Resent, o.ResentChecked, o.Replaced, o.RepairStats.Hints,
+		o.Operations, o.Acknowledged, o.Compared, o.Listings, o.FailedListings, o.Resent, o.ResentChecked, o.Replaced, o.Woken,
+		o.RepairStats.Hints,
 		o.RepairStats.ReadRepairs, o.RepairStats.Reaped, o.RepairStats.Quarantined, o.Rings, o.Typed,
 		o.Linearizable, o.RepairStats.RefusedRounds, o.Index, o.Feed, formatCounts(o.Faults))
 }
@@ -156,6 +159,9 @@ func Run(t testing.TB, seed uint64, workload Workload) Outcome {
 	r.out.RepairStats, r.out.Typed = c.totalStats(), h.typedStats()
 	if p.isZoneHistory() {
 		r.out.Zones = c.zoneStats(h)
+	}
+	if workload == Mixed && !t.Failed() {
+		r.out.Woken = c.checkLateAttempts(rand.New(rand.NewPCG(seed, 63)))
 	}
 	t.Logf("%v: %v", p, r.out)
 	return r.out

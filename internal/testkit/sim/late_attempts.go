@@ -1,0 +1,243 @@
+package sim
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cartwheel/ring"
+)
+
+// The guarantee about late first attempts assumes that only one node fails, so a history checks it at its end, when all
+// other faults have healed. One node is paused with the first attempts of several writes, while the other nodes serve the
+// second attempts and later writes. The paused node then gets its attempts in reverse order, and before it
+// hears from the other owners.
+
+const (
+	lateSiblingsBucket = "late-siblings"
+	lateLWWBucket      = "late-lww"
+	// manyLaterWrites exceeds the number of retries that a key remembers.
+	manyLaterWrites = 70
+)
+
+// lateWrite is one write of a lateCase. An empty value means a delete.
+type lateWrite struct {
+	value  string
+	isLate bool // the first attempt waits at the paused node
+}
+
+// lateCase is a series of acknowledged writes to one key.
+type lateCase struct {
+	name      string
+	bucket    string
+	isCounter bool
+	writes    []lateWrite
+	want      string // the final value, or "" for none
+}
+
+func lateCases(rng *rand.Rand) []lateCase {
+	late, prompt := func(v string) lateWrite { return lateWrite{v, true} }, func(v string) lateWrite { return lateWrite{v, false} }
+	cases := []lateCase{
+		{"increments", "late", true, []lateWrite{late("1"), late("10"), prompt("100")}, "111"},
+		{"deleted-counter", "late", true, []lateWrite{late("1"), prompt("")}, ""},
+		{"recreated-counter", "late", true, []lateWrite{prompt("1"), late(""), prompt("10")}, "10"},
+	}
+	buckets := []string{lateSiblingsBucket, lateLWWBucket}
+	for _, bucket := range buckets {
+		cases = append(cases,
+			lateCase{"replaced", bucket, false, []lateWrite{late("a"), late("b")}, "b"},
+			lateCase{"deleted", bucket, false, []lateWrite{late("a"), late("")}, ""},
+			lateCase{"recreated", bucket, false, []lateWrite{prompt("a"), late(""), late("b")}, "b"})
+	}
+	if rng.IntN(3) == 0 {
+		writes := append([]lateWrite{late("a")}, slices.Repeat([]lateWrite{prompt("b")}, manyLaterWrites)...)
+		cases = append(cases, lateCase{"busy", buckets[rng.IntN(2)], false, writes, "b"})
+	}
+	return cases
+}
+
+// lateAttempts runs the cases against one paused node.
+type lateAttempts struct {
+	c           *Cluster
+	ring        *ring.Ring
+	paused      int  // a machine
+	via         int  // the machine that receives the prompt attempts
+	isForwarded bool // via owns none of the keys, and itself sends the first attempts to the paused node
+	ids         atomic.Int64
+}
+
+// lateKey is a lateCase with its key and its progress.
+type lateKey struct {
+	lateCase
+	path    string
+	held    []func()
+	isAcked bool // a majority of the owners have acknowledged every write
+}
+
+// checkLateAttempts returns the number of keys that it has checked. All faults must be healed.
+func (c *Cluster) checkLateAttempts(rng *rand.Rand) (checked int) {
+	active := c.activeMachines()
+	if len(active) < ring.DefaultN || !c.createBucketType("late-counters", `{"props":{"datatype":"counter"}}`) ||
+		!c.waitFor("a last-write-wins bucket", func() bool {
+			return !slices.ContainsFunc(active, func(i int) bool { return c.setProps(i, lateLWWBucket, map[string]any{"allow_mult": false}) != nil })
+		}) {
+		return 0
+	}
+	c.resetClocks()
+	order := rng.Perm(len(active))
+	l := &lateAttempts{c: c, paused: active[order[0]], via: active[order[1]]}
+	n, _ := c.runningNode(l.paused)
+	l.ring = n.View().Ring
+	l.isForwarded = rng.IntN(3) > 0
+	l.isForwarded = l.isForwarded && l.chooseKey(lateCase{bucket: lateLWWBucket}) != nil
+	var keys []*lateKey
+	for _, test := range lateCases(rng) {
+		if k := l.chooseKey(test); k != nil {
+			keys = append(keys, k)
+		}
+	}
+	l.run(keys, 1600*time.Millisecond+time.Duration(rng.IntN(1<<rng.IntN(13)))*time.Millisecond)
+	for _, k := range keys {
+		if k.isAcked {
+			l.check(k)
+			checked++
+		}
+	}
+	return checked
+}
+
+// chooseKey finds a key whose first owner is the paused node. It returns nil if no preference list is suitable.
+func (l *lateAttempts) chooseKey(test lateCase) *lateKey {
+	machineOf := func(member int) int {
+		return slices.IndexFunc(l.c.machines, func(m *machine) bool { return m.name == l.ring.Members()[member].Name })
+	}
+	for i := range 200 {
+		key := ring.Key{Type: ring.DefaultType, Bucket: test.bucket, Key: fmt.Sprint(test.name, i)}
+		path := "/buckets/" + key.Bucket + "/keys/" + key.Key
+		if test.isCounter {
+			key.Type, path = "late-counters", "/types/late-counters/buckets/"+key.Bucket+"/datatypes/"+key.Key
+		}
+		owners := l.ring.Owners(l.ring.Partition(key.Name()), ring.DefaultN)
+		viaOwns := slices.ContainsFunc(owners, func(m int) bool { return machineOf(m) == l.via })
+		if machineOf(owners[0]) == l.paused && !(l.isForwarded && viaOwns) {
+			return &lateKey{lateCase: test, path: path}
+		}
+	}
+	return nil
+}
+
+// run pauses the node for at least the given time, and waits until its late attempts have ended.
+func (l *lateAttempts) run(keys []*lateKey, pause time.Duration) {
+	c, host := l.c, l.c.machines[l.paused].host
+	var wg sync.WaitGroup
+	c.net.Pause(host)
+	for i, m := range c.machines {
+		if i != l.paused && (i != l.via || !l.isForwarded) {
+			c.net.Cut(m.host, host)
+		}
+	}
+	for _, k := range keys {
+		wg.Go(func() { k.isAcked = l.writeAll(k) })
+	}
+	time.Sleep(pause)
+	wg.Wait()
+	c.net.Resume(host)
+	for _, k := range keys {
+		wg.Go(func() {
+			for _, send := range slices.Backward(k.held) {
+				wg.Go(send)
+				time.Sleep(5 * time.Millisecond)
+			}
+		})
+	}
+	time.Sleep(50 * time.Millisecond)
+	c.net.HealAll()
+	wg.Wait()
+	time.Sleep(5 * time.Second) // The forwarded attempts end within their timeout.
+}
+
+// writeAll sends the writes of a key, holds their first attempts back, and reports whether all were acknowledged.
+func (l *lateAttempts) writeAll(k *lateKey) bool {
+	for _, w := range k.writes {
+		method, path, body, header := http.MethodPut, k.path, w.value, http.Header{"Content-Type": {"application/json"}}
+		header.Set("X-Cartwheel-Request-Id", fmt.Sprintf("%032x", l.ids.Add(1)))
+		switch {
+		case w.value == "":
+			method, path = http.MethodDelete, strings.Replace(path, "/datatypes/", "/keys/", 1)
+		case k.isCounter:
+			method, body = http.MethodPost, `{"increment":`+w.value+`}`
+		case k.bucket == lateSiblingsBucket:
+			status, _, context := l.send(l.via, http.MethodGet, k.path+"?pr=2", "", nil)
+			if status != http.StatusOK && status != http.StatusNotFound {
+				return false
+			}
+			header.Set("X-Riak-Vclock", context)
+		}
+		attempt := func(via int, number string) int {
+			header := header.Clone()
+			header.Set("X-Cartwheel-Attempt", number)
+			status, text, _ := l.send(via, method, path+"?pw=2&timeout=5000", body, header)
+			if !slices.Contains([]int{0, http.StatusNoContent, http.StatusNotFound, http.StatusServiceUnavailable}, status) {
+				l.c.t.Errorf("attempt %s of %s %s: status %d: %s", number, method, path, status, text)
+			}
+			return status
+		}
+		number := "2"
+		if w.isLate && l.isForwarded {
+			number = "1"
+		} else if w.isLate {
+			k.held = append(k.held, func() { attempt(l.paused, "1") }) // Its client has gone, so it may fail.
+		}
+		if attempt(l.via, number) != http.StatusNoContent {
+			return false
+		}
+	}
+	return true
+}
+
+// check fails the test unless all owners together have the value that the acknowledged writes have left.
+func (l *lateAttempts) check(k *lateKey) {
+	var status int
+	var body string
+	if !l.c.waitFor("all owners of "+k.path+" to reply", func() bool {
+		status, body, _ = l.send(l.via, http.MethodGet, k.path+"?r=all&pr=all", "", nil)
+		return status != 0 && status != http.StatusServiceUnavailable
+	}) {
+		return
+	}
+	var counter struct{ Value json.Number }
+	if k.isCounter && json.Unmarshal([]byte(body), &counter) == nil {
+		body = counter.Value.String()
+	}
+	if k.want == "" && status != http.StatusNotFound || k.want != "" && body != k.want {
+		l.c.t.Errorf("a late first attempt at %s has changed %s (forwarded: %v): status %d and %q, want %q",
+			l.c.machines[l.paused].name, k.path, l.isForwarded, status, body, k.want)
+	}
+}
+
+// send sends a request to a machine. If there is no response, the status is 0 and the text describes the error.
+func (l *lateAttempts) send(via int, method, path, body string, header http.Header) (status int, text, context string) {
+	req, err := http.NewRequest(method, "http://"+l.c.machines[via].host+":80"+path, strings.NewReader(body))
+	if err != nil {
+		return 0, err.Error(), ""
+	}
+	maps.Copy(req.Header, header)
+	resp, err := l.c.http.Do(req)
+	if err != nil {
+		return 0, err.Error(), ""
+	}
+	defer resp.Body.Close()
+	read, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return 0, err.Error(), ""
+	}
+	return resp.StatusCode, string(read), resp.Header.Get("X-Riak-Vclock")
+}

@@ -1,0 +1,31 @@
+package sim
+
+import (
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cartwheel/internal/testkit/longtest"
+)
+
+// TestLateAttempts runs only the last phase of a history, which is much cheaper than the rest.
+func TestLateAttempts(t *testing.T) {
+	longtest.Heavy(t)
+	for nodes := 3; nodes <= 5; nodes++ {
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			rng := rand.New(rand.NewPCG(longtest.Seed(t), uint64(nodes)))
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, plan{nodes: nodes, nval: 3, workload: Ordinary}, rng, slog.New(slog.DiscardHandler))
+				defer time.Sleep(time.Minute) // See Run.
+				defer c.stopAllNodes()
+				c.waitFor("all nodes to be up", func() bool { return c.allMembersUp() && c.allRecovered() })
+				if checked := c.checkLateAttempts(rng); checked < 9 {
+					t.Errorf("only %d keys were checked", checked)
+				}
+			})
+		})
+	}
+}
