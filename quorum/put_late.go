@@ -36,7 +36,7 @@ func (p *putOp) catchUp(ctx context.Context) error {
 		N: p.request.N, R: LevelQuorum, W: Level(p.core.quorums.w), NotFoundOK: true, Lossy: p.request.Lossy,
 		Timeout: min(p.request.Timeout/2, maxPrecheckTime),
 	}}
-	if p.request.WritesLocally() {
+	if route := &p.core.route; route.localZone() != "" || route.isPerZone() {
 		r.R = LevelEachQuorum // The other attempt may have gone to another zone.
 	}
 	startedAt := p.c.peers.now()
