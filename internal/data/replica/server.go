@@ -174,7 +174,7 @@ func checkTarget(view *quorum.View, t quorum.Target) error {
 	switch {
 	case self < 0 || t.Partition != r.Partition(t.Name) || t.For == "" && !r.Owns(self, t.Partition, t.N):
 		return wrongRingError("replica: this node does not own partition %d with n=%d in ring version %d",
-			t.Partition, t.N, t.Ring)
+			t.Partition, r.Count(t.N), t.Ring)
 	case t.For == "":
 		return nil
 	}
@@ -182,7 +182,7 @@ func checkTarget(view *quorum.View, t quorum.Target) error {
 	owns := r.Owns(self, t.Partition, t.N) && !r.Gains(self, t.Partition, t.N)
 	if owner, known := r.Index(t.For); owns || owner == self || !known || !r.Owns(owner, t.Partition, t.N) {
 		return wrongRingError("replica: this node is not a valid fallback for %q in partition %d with n=%d in ring version %d",
-			t.For, t.Partition, t.N, t.Ring)
+			t.For, t.Partition, r.Count(t.N), t.Ring)
 	}
 	return nil
 }

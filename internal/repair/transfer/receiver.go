@@ -105,7 +105,7 @@ func (r *Receiver) Serve(payload []byte, merge MergeFunc, reply func([]byte, err
 		it := &items[i]
 		if !view.Holds(senderRing, it.Partition, it.Name, it.N) {
 			b.finishItem(i, itemRefused, fmt.Errorf("this node does not own partition %d with n=%d in ring version %d",
-				it.Partition, it.N, version))
+				it.Partition, senderRing.Count(it.N), version))
 			continue
 		}
 		merge(it.Partition, it.Name, it.Object, func(err error) {
