@@ -100,6 +100,7 @@ func newObjects(cfg Config) *objects.Group {
 func newIndexes(cfg Config, objectRoutes *objects.Group) *indexes.Group {
 	return indexes.New(indexes.Config{
 		Service: cfg.Indexes, Lister: cfg.Lister, Properties: cfg.Properties, Objects: objectRoutes, MaxPageBytes: cfg.MaxAnswers / 4,
+		ScanZone: cfg.ScanZone,
 	})
 }
 
@@ -118,6 +119,7 @@ func newBuckets(cfg Config, objectRoutes *objects.Group) *buckets.Group {
 	return buckets.New(buckets.Config{
 		Properties: cfg.Properties, Lister: cfg.Lister, Background: background, Objects: objectRoutes, Logger: cfg.Logger,
 		Ring:     cfg.Node.Ring,
+		ScanZone: cfg.ScanZone,
 		NotReady: func() string { return cfg.Node.Status().NotReady },
 		Timeout:  min(cfg.Timeout, cfg.MaxTimeout),
 	})

@@ -13,6 +13,7 @@ import (
 	"cartwheel/httpapi/internal/changes"
 	"cartwheel/httpapi/internal/indexes"
 	"cartwheel/internal/base/tracing"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/feed"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/listing"
@@ -96,6 +97,8 @@ type Config struct {
 	Indexes Indexes
 	// Feed serves the change feeds of buckets. If it is nil, requests for them fail with 501.
 	Feed Feed
+	// ScanZone decides which zones a list or a query reads. If it is nil, they read all zones.
+	ScanZone func(scope coverage.Scope, typ, bucket string) (string, error)
 	// CreateBuiltInType creates a built-in bucket type, such as "counters", unless a type with that name
 	// exists. If it is nil, the type is created with Properties.Apply.
 	CreateBuiltInType func(ctx context.Context, name string) error

@@ -279,6 +279,7 @@ paths:
         - {$ref: "#/components/parameters/continuation"}
         - {$ref: "#/components/parameters/sort"}
         - {$ref: "#/components/parameters/encoding"}
+        - {$ref: "#/components/parameters/scope"}
         - {$ref: "#/components/parameters/values"}
         - {$ref: "#/components/parameters/resolve"}
         - {$ref: "#/components/parameters/include_sketch"}
@@ -382,6 +383,7 @@ paths:
         - {$ref: "#/components/parameters/continuation"}
         - {$ref: "#/components/parameters/sort"}
         - {$ref: "#/components/parameters/encoding"}
+        - {$ref: "#/components/parameters/scope"}
         - {$ref: "#/components/parameters/listTimeout"}
       responses: &bucketListAnswers
         "200": {$ref: "#/components/responses/Names"}
@@ -415,6 +417,7 @@ paths:
         - {$ref: "#/components/parameters/continuation"}
         - {$ref: "#/components/parameters/sort"}
         - {$ref: "#/components/parameters/encoding"}
+        - {$ref: "#/components/parameters/scope"}
         - {$ref: "#/components/parameters/values"}
         - {$ref: "#/components/parameters/resolve"}
         - {$ref: "#/components/parameters/include_sketch"}
@@ -664,6 +667,7 @@ paths:
         - {$ref: "#/components/parameters/indexStream"}
         - {$ref: "#/components/parameters/indexPartial"}
         - {$ref: "#/components/parameters/encoding"}
+        - {$ref: "#/components/parameters/scope"}
         - {$ref: "#/components/parameters/indexTimeout"}
       responses: &indexQueryResponses
         "200": {$ref: "#/components/responses/IndexResults"}
@@ -825,6 +829,7 @@ paths:
         - {name: values, in: query, description: Include the values in the events., schema: {$ref: "#/components/schemas/Switch"}}
         - {name: follow, in: query, description: "With `false`, the response ends at the cursor that has `caught_up`.", schema: {$ref: "#/components/schemas/Switch"}}
         - {$ref: "#/components/parameters/encoding"}
+        - {$ref: "#/components/parameters/scope"}
         - {name: Last-Event-ID, in: header, description: "A cursor, which takes precedence over `since`.", schema: {type: string}}
       responses: &watchResponses
         "200": {$ref: "#/components/responses/Feed"}
@@ -1309,6 +1314,7 @@ components:
     limit: {name: limit, in: query, description: "The maximum number of names to return, in sorted order. If there are more names, the response has a `continuation`.", schema: {type: integer, minimum: 1}}
     continuation: {name: continuation, in: query, description: The `continuation` from the previous page. The request must use the same `prefix`., schema: {type: string}}
     sort: {name: sort, in: query, description: Sort the names in byte order., schema: {$ref: "#/components/schemas/Switch"}}
+    scope: {name: scope, in: query, description: "`local` reads only the receiving node's zone, and `cluster` reads all zones. The default is `local` if N counts per zone and the keys are not linearizable. A local result has the header `X-Cartwheel-Receipt: scope=local zone=NAME`.", schema: {type: string, enum: [local, cluster]}}
     encoding: {name: encoding, in: query, description: "With `url`, names are percent-encoded, which preserves names that are not valid UTF-8.", schema: {type: string, enum: [url]}}
     values: {name: values, in: query, description: "With `true`, the response has `objects` instead of keys. Unless it is streamed, such a page ends after 1,000 results or 8 MiB, and then has a `continuation`.", schema: {$ref: "#/components/schemas/Switch"}}
     indexField: {name: field, in: path, required: true, description: "`$key`, `$bucket`, or a name that ends in `_bin`, `_int` or `_num`. The name is case-insensitive.", schema: {type: string}}

@@ -22,6 +22,7 @@ func (n *Node) openAPI() (err error) {
 		Groups: n.features.routes, Access: n.authGate, ClientName: n.certs.ClientName, Collector: n.monitor.Collector(),
 		CreateBuiltInType: n.propSync.CreateBuiltInType, Linearizable: timedLinearizable{n.linearizable, n.repair.throttle}, Indexes: n.indexes,
 		OwnerAddress: n.ownerAddress, CheckMajority: n.monitor.CheckMajority, Feed: n.feed, MaxWatchers: int64(n.cfg.maxWatchers()),
+		ScanZone:            n.scanZone,
 		LearnConsistentType: n.learnBuiltInType, Go: n.keyTasks.Go, CheckRemoved: n.checkRemoved,
 		Memory: n.cfg.Memory, MaxBodies: b.Bodies, MaxAnswers: b.Responses, MaxBatches: int64(b.Batches),
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/ring"
@@ -35,6 +36,15 @@ func (n *Node) listingConfig() listing.Config {
 		},
 		NVal: func(typ, bucket string) int { return n.props.Set().Bucket(typ, bucket).NVal },
 	}
+}
+
+// scanZone implements httpapi.Config.ScanZone.
+func (n *Node) scanZone(scope coverage.Scope, typ, bucket string) (string, error) {
+	v := n.clusterView()
+	if v == nil {
+		return "", listing.ErrNoRing
+	}
+	return scope.Zone(v, typ, bucket)
 }
 
 // nameStore gives package listing the names of the local records.

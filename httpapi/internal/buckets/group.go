@@ -43,7 +43,8 @@ type Properties interface {
 type Config struct {
 	Properties Properties
 	// Lister lists keys and buckets. If it is nil, lists and drops fail with 503.
-	Lister listing.Lister
+	Lister   listing.Lister
+	ScanZone ScanZone
 	// Background deletes the keys of dropped buckets. If it is nil, drops fail with 503.
 	Background *Background
 	// Objects reads and shows the values of listed keys.
@@ -68,7 +69,7 @@ type Group struct {
 func New(cfg Config) *Group { return &Group{cfg: cfg, lists: make(chan struct{}, maxLists)} }
 
 var (
-	pagingParams = []string{"timeout", "prefix", "start", "limit", "continuation", "sort", "encoding"}
+	pagingParams = []string{"timeout", "prefix", "start", "limit", "continuation", "sort", "encoding", "scope"}
 
 	// Riak's clients send props with lists and with requests for properties, and the Go client always sends timeout.
 	keyListRules    = &web.QueryRules{Request: "a list of keys", Names: slices.Concat(pagingParams, []string{"keys", "props", "values"}, objects.RendererParams)}

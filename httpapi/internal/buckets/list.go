@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cartwheel/httpapi/internal/objects"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/server/web"
 )
@@ -45,6 +46,7 @@ const (
 type listRequest struct {
 	noun     string // "keys" or "buckets", as used in the query and the response
 	form     listForm
+	scope    coverage.Scope
 	query    listing.Query // N is not set yet, and Limit is limit+1
 	limit    int           // the maximum number of names, or 0 for all
 	escaped  bool          // percent-encode the names
@@ -68,11 +70,12 @@ const (
 	paramEncoding
 	paramProps
 	paramValues
+	paramScope
 	paramForm
 	listParams
 )
 
-var listParamNames = [listParams]string{"timeout", "prefix", "start", "limit", "continuation", "sort", "encoding", "props", "values", ""}
+var listParamNames = [listParams]string{"timeout", "prefix", "start", "limit", "continuation", "sort", "encoding", "props", "values", "scope", ""}
 
 // parseList parses the raw query of a list of keys, or of a list of buckets if bucket is "".
 // problems has one message for each invalid parameter. Unknown parameters are ignored.
@@ -111,6 +114,7 @@ func parseList(typ, bucket, raw string) (l listRequest, problems []string) {
 	}
 	l.query.Sorted = sorted.Value
 	addProblem(l.setEncoding(values[paramEncoding]))
+	addProblem(SetScope(&l.scope, values[paramScope]))
 	addProblem(l.setLimit(values[paramLimit]))
 	addProblem(l.setValues(values[paramValues]))
 	addProblem(l.setContinuation(values[paramContinuation]))
@@ -236,11 +240,15 @@ func (g *Group) parseListRequest(c *web.Context, r *http.Request) (listRequest, 
 // serveList sends the list in the requested form, subject to maxLists and the list's timeout. A
 // HEAD request gets only the headers and causes no scan.
 func (g *Group) serveList(c *web.Context, r *http.Request, l listRequest) *web.Error {
+	var e *web.Error
+	if l.query.Zone, e = g.cfg.ScanZone.Resolve(c, l.scope, l.query.Type, l.query.Bucket); e != nil {
+		return e
+	}
 	if l.values {
-		var e *web.Error
 		if l.renderer, e = g.cfg.Objects.NewRenderer(c, l.query.Type, l.query.Bucket, r.URL.RawQuery); e != nil {
 			return e
 		}
+		l.renderer.ReadIn(l.query.Zone)
 	}
 	c.Header()["Content-Type"] = []string{"application/json"}
 	if c.Head {
@@ -283,6 +291,9 @@ func (g *Group) sendCount(ctx context.Context, c *web.Context, l listRequest) *w
 func ListError(err error) *web.Error {
 	if e, ok := errors.AsType[*web.Error](err); ok {
 		return e
+	}
+	if refusal, ok := errors.AsType[*coverage.ScopeError](err); ok && !refusal.Temporary {
+		return web.BadRequest(web.BadParameter, refusal.Text)
 	}
 	if incomplete, ok := errors.AsType[*listing.IncompleteError](err); ok {
 		return web.TryLater(web.Unavailable, incomplete.Error())

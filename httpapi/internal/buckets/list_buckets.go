@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 
@@ -28,20 +27,24 @@ func (g *Group) listNames(ctx context.Context, q listing.Query, visit func([]str
 	// available, try the next larger n_val. Its additional owners lack the buckets with a smaller
 	// n_val, but the properties name all those buckets.
 	var err error
-	for tried := 0; ; tried = q.N {
+	for replicas := 0; ; {
 		// Reload the properties for each attempt, because the previous attempt may have fetched
 		// newer ones.
 		set := g.cfg.Properties.Set()
 		narrow := set.Narrow(q.Type)
-		nVals := append(slices.Sorted(maps.Values(narrow)), set.Bucket(q.Type, "").NVal)
-		next := slices.IndexFunc(nVals, func(n int) bool { return n > tried })
-		if next < 0 {
+		next := set.Bucket(q.Type, "")
+		if next.Replicas() <= replicas {
 			return err
 		}
-		q.N = nVals[next]
+		for name := range narrow {
+			if b := set.Bucket(q.Type, name); replicas < b.Replicas() && b.Replicas() < next.Replicas() {
+				next = b
+			}
+		}
+		q.N, replicas = next.NVal, next.Replicas()
 		m := bucketMerger{q: q, visit: visit}
-		for name, n := range narrow {
-			if n < q.N && strings.HasPrefix(name, q.Prefix) && name >= q.Start {
+		for name := range narrow {
+			if set.Bucket(q.Type, name).Replicas() < replicas && strings.HasPrefix(name, q.Prefix) && name >= q.Start {
 				m.assumed = append(m.assumed, name)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 
+	"cartwheel/httpapi/internal/buckets"
 	"cartwheel/internal/data/feed"
 	"cartwheel/internal/server/web"
 	"cartwheel/ring"
@@ -25,10 +26,11 @@ const (
 	paramValues
 	paramFollow
 	paramEncoding
+	paramScope
 	paramCount
 )
 
-var paramNames = [paramCount]string{"since", "prefix", "values", "follow", "encoding"}
+var paramNames = [paramCount]string{"since", "prefix", "values", "follow", "encoding", "scope"}
 
 // parseRequest validates the path, the parameters and the headers of a request. Package feed validates the cursor.
 func (g *Group) parseRequest(c *web.Context, r *http.Request) (*request, *web.Error) {
@@ -65,6 +67,7 @@ func (q *request) parseParams(raw string) (problems []string) {
 	}
 	q.Since, q.Prefix, q.escaped = params[paramSince].Value, params[paramPrefix].Value, params[paramEncoding].Set
 	q.values, q.follow = parseSwitch(paramValues, false), parseSwitch(paramFollow, true)
+	problems = append(problems, buckets.SetScope(&q.Scope, params[paramScope]))
 	// A script that has lost its cursor must not silently skip the changes since then.
 	if params[paramSince].Set && q.Since == "" {
 		problems = append(problems, "since query parameter is empty; use now, all or a cursor")

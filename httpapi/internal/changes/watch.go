@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/httpapi/internal/buckets"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/feed"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
@@ -72,6 +73,7 @@ func (g *Group) sendFeed(s *sender, r *http.Request) *web.Error {
 		return g.explainError(s.q, err)
 	}
 	defer w.Close()
+	buckets.SetScanReceipt(s.c, w.Zone())
 	switch {
 	case !s.q.IsNew() || !w.HasNoKeys(r.Context()):
 	case s.q.Prefix == "":
@@ -150,7 +152,10 @@ func nextUpdate(ctx context.Context, w *feed.Watcher, deadline time.Time) (feed.
 func (g *Group) explainError(q *request, err error) *web.Error {
 	_, isGone := errors.AsType[*feed.GoneError](err)
 	_, isUnavailable := errors.AsType[*feed.UnavailableError](err)
+	_, isRefused := errors.AsType[*coverage.ScopeError](err)
 	switch {
+	case isRefused:
+		return buckets.ListError(err)
 	case errors.Is(err, feed.ErrOff):
 		return &web.Error{Status: http.StatusConflict, Code: "feed_off", Text: err.Error() + "; turn it on with POST " + q.path(),
 			IsMissing: func() bool { return g.cfg.Feed.IsOff(q.Type, q.Bucket) }}

@@ -25,6 +25,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"cartwheel/httpapi/internal/buckets"
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/data/index"
 	"cartwheel/internal/data/listing"
@@ -46,6 +47,7 @@ type Config struct {
 	Service Service
 	// Lister may be nil, in which case queries of $key and $bucket fail with 503.
 	Lister     listing.Lister
+	ScanZone   buckets.ScanZone
 	Properties interface{ Set() *props.Set }
 	Objects    *objects.Group // reads and shows the values of hits
 	// MaxPageBytes is the part of the response budget that all queries together may use for large pages.

@@ -24,6 +24,9 @@ func (g *Group) getQuery(c *web.Context, r *http.Request) *web.Error {
 	if g.cfg.Service == nil && !q.selectsKeys() {
 		return notSupportedError()
 	}
+	if q.Zone, e = g.cfg.ScanZone.Resolve(c, q.scope, q.Type, q.Bucket); e != nil {
+		return e
+	}
 	if q.Low.Compare(q.High) > 0 {
 		c.Warn("The range is empty, because its start comes after its end. Strings are compared byte by byte.")
 	}
@@ -38,6 +41,7 @@ func (g *Group) getQuery(c *web.Context, r *http.Request) *web.Error {
 		if out.renderer, e = g.cfg.Objects.NewRenderer(c, q.Type, q.Bucket, r.URL.RawQuery); e != nil {
 			return e
 		}
+		out.renderer.ReadIn(q.Zone)
 	}
 	if c.Head {
 		out.setHeaders()

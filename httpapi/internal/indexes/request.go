@@ -36,6 +36,7 @@ type request struct {
 	partial     bool
 	escaped     bool // percent-encode terms and keys
 	timeout     time.Duration
+	scope       coverage.Scope
 }
 
 // selectsKeys reports whether the field is $key or $bucket.
@@ -53,11 +54,12 @@ const (
 	paramValues
 	paramEncoding
 	paramPartial
+	paramScope
 	paramCount
 )
 
 var paramNames = [paramCount]string{"timeout", "max_results", "continuation", "return_terms", "pagination_sort", "term_regex",
-	"stream", "values", "encoding", "partial"}
+	"stream", "values", "encoding", "partial", "scope"}
 
 // parseRequest validates the path and the parameters of a query. Its messages start with Riak's texts.
 func (g *Group) parseRequest(c *web.Context, r *http.Request) (*request, *web.Error) {
@@ -174,6 +176,8 @@ func (q *request) setParam(param int, value string) string {
 		return setBool(&q.Values, name, value)
 	case paramPartial:
 		return setBool(&q.partial, name, value)
+	case paramScope:
+		return buckets.SetScope(&q.scope, web.Optional[string]{Value: value, Set: true})
 	case paramTermRegex:
 		return q.setRegex(value)
 	case paramStream:

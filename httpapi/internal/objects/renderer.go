@@ -8,6 +8,7 @@ import (
 	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
+	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -55,6 +56,18 @@ func (g *Group) NewRenderer(c *web.Context, typ, bucket, query string) (*Rendere
 	q.LoadBucket()
 	q.applyParams()
 	return &Renderer{template: q, recentValueBytes: readWindowBytes / 4}, nil
+}
+
+// ReadIn makes ReadEach read the zones that a list has read: this node's zone, or all zones if zone is "". A local read could
+// miss a key that was listed in another zone.
+func (r *Renderer) ReadIn(zone string) {
+	switch q := &r.template; {
+	case zone != "":
+		q.params.r = web.Optional[quorum.Level]{Value: quorum.LevelLocalQuorum, Set: true}
+	case q.Bucket.PerZone && !q.Bucket.Consistent:
+		q.params.r = web.Optional[quorum.Level]{Value: quorum.LevelEachQuorum, Set: true}
+	}
+	r.template.applyParams()
 }
 
 // Render returns the result for a stored object: status 200 with a value, 300 or 409 with siblings, or 404 if the object is

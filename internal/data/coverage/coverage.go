@@ -5,6 +5,7 @@
 // counts towards this half if it can be read, and if no reported hint for it is left unread.
 //
 // A local write (local_quorum) fills only a majority of one zone's slots, so [OfZones] applies the same rule to each zone.
+// A local scan (see [Scope]) applies the rule to the owners in its own zone only.
 //
 // No rule can find the hints on unreachable members. Any member can be a fallback node, so two members behind a network
 // partition can acknowledge a write to any key. [Cover.IsCovered] accepts this risk, and [Cover.Choose] reports it.
@@ -61,9 +62,10 @@ func (c Cover) IsCovered() bool {
 
 // Choose returns the fewest leading owners that have every acknowledged write. If no owners are certain to have them, it
 // returns all readable owners. otherHints is the number of further slots that hints may have filled: one for each
-// unreachable member that is not an owner, and one for each former owner with unread hints.
-func (c Cover) Choose(otherHints int) (owners []int, isCertain bool) {
-	needed := c.Required + otherHints
+// unreachable member that is not an owner, and one for each former owner with unread hints. zonedHints has the zones
+// of further such members. They count for the local writes of their own zone only, provided that this zone has owners.
+func (c Cover) Choose(otherHints int, zonedHints ...string) (owners []int, isCertain bool) {
+	needed := c.Required + otherHints + len(zonedHints)
 	if needed > len(c.counted) {
 		return c.Readable, false
 	}
@@ -72,7 +74,13 @@ func (c Cover) Choose(otherHints int) (owners []int, isCertain bool) {
 	}
 	var forZones []int
 	for _, z := range c.zones {
-		chosen, ok := z.choose(c.counted, otherHints)
+		hints := otherHints
+		for _, name := range zonedHints {
+			if name == z.name || !slices.ContainsFunc(c.zones, func(o zone) bool { return o.name == name }) {
+				hints++
+			}
+		}
+		chosen, ok := z.choose(c.counted, hints)
 		if !ok {
 			return c.Readable, false
 		}
@@ -98,7 +106,7 @@ func (c Cover) reasons() []string {
 	reasons := slices.Clone(c.Problems)
 	for _, z := range c.zones {
 		if _, ok := z.choose(c.counted, 0); !ok {
-			reasons = append(reasons, "a write with local_quorum may exist only in zone "+z.name)
+			reasons = append(reasons, "a local write may exist only in zone "+z.name)
 		}
 	}
 	return reasons

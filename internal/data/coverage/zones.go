@@ -12,12 +12,7 @@ import (
 func ByZone(r *ring.Ring, owners []int, isNext bool) map[string][]int {
 	zones := map[string][]int{}
 	for _, owner := range owners {
-		member := &r.Members()[owner]
-		zone := member.Zone
-		if isNext && member.Next != (ring.Place{}) {
-			zone = member.Next.Zone
-		}
-		if zone != "" {
+		if zone := MemberZone(r.Members()[owner], isNext); zone != "" {
 			zones[zone] = append(zones[zone], owner)
 		}
 	}

@@ -37,12 +37,15 @@ type position struct {
 	unknown bool
 	closed  bool // the member no longer stores keys, so its log is not read any more
 	lost    bool // the log has lost entries, and that loss has not been forgotten yet
+	// foreign says that the member is outside the zone of a local cursor. Such a position is closed, and is never lost.
+	foreign bool
 	// mark depends on cursor.phase. It is a time on the member's clock in microseconds, or a sequence number.
 	mark uint64
 }
 
 // cursor is everything that a reader needs in order to continue, on any node.
 type cursor struct {
+	zone        string     // the only zone whose logs are read, or "" for all zones
 	ringVersion uint64     // the ring whose members the positions belong to
 	removed     int        // the number of former members in that ring
 	positions   []position // sorted by member
@@ -74,10 +77,10 @@ func (c *cursor) find(member memberID) *position {
 
 // isComparable reports whether two cursors refer to the same logs and numbers of owners, and have lost the same logs.
 func (c *cursor) isComparable(o *cursor) bool {
-	return !c.listing && !o.listing && c.removed == o.removed && c.lostMembers == o.lostMembers &&
+	return !c.listing && !o.listing && c.zone == o.zone && c.removed == o.removed && c.lostMembers == o.lostMembers &&
 		c.owners == o.owners && c.fewestOwners == o.fewestOwners &&
 		slices.EqualFunc(c.positions, o.positions, func(a, b position) bool {
-			return a.member == b.member && a.log == b.log && a.unknown == b.unknown && a.lost == b.lost
+			return a.member == b.member && a.log == b.log && a.unknown == b.unknown && a.lost == b.lost && a.foreign == b.foreign
 		})
 }
 
@@ -104,15 +107,16 @@ func (c *cursor) isAheadOf(o *cursor, lead uint64, ignored []memberID) bool {
 //	format | ring version | removed | lost members | phase | listing | last key | count | position* | checksum
 //	position = member | log (4 bytes) | sequence | flags | mark, unless the phase is phaseNone
 //
-// The checksum also covers the cluster, the bucket and the prefix.
+// The checksum also covers the cluster, the bucket and the prefix. In a local cursor, the zone follows the format.
 //
 // Version 0.6 rejects any further field, and must accept these cursors during an upgrade and after a downgrade. The two
 // numbers of owners, of one byte each, are therefore in a field that is otherwise unused. That is the last key, unless the
 // cursor is listing. A listing cursor has no phase, so it adds the numbers to ownersMark and stores the sum as the first
 // mark of phaseComparing. To version 0.6, that mark is a time that never comes.
 const (
-	cursorFormat = 1
-	ownersMark   = 1 << 62
+	cursorFormat      = 1
+	localCursorFormat = 2
+	ownersMark        = 1 << 62
 )
 
 // packOwners returns the cursor with its numbers of owners in the fields that encode them.
@@ -151,6 +155,7 @@ const (
 	flagUnknown = 1 << iota
 	flagClosed
 	flagLost
+	flagForeign
 )
 
 // ErrBadCursor is wrapped by the error for a cursor that this feed has not issued.
@@ -161,13 +166,18 @@ var cursorCoding = base64.RawURLEncoding.Strict()
 // appendBody appends the encoding of the cursor without its checksum.
 func (c cursor) appendBody(b []byte) []byte {
 	c = c.packOwners()
-	b = wire.AppendUint(wire.AppendUint(wire.AppendUint(append(b, cursorFormat), c.ringVersion), c.removed), c.lostMembers)
+	if c.zone == "" {
+		b = append(b, cursorFormat)
+	} else {
+		b = wire.AppendBytes(append(b, localCursorFormat), c.zone)
+	}
+	b = wire.AppendUint(wire.AppendUint(wire.AppendUint(b, c.ringVersion), c.removed), c.lostMembers)
 	b = wire.AppendBytes(wire.AppendBool(append(b, byte(c.phase)), c.listing), c.lastKey)
 	b = wire.AppendUint(b, len(c.positions))
 	for _, p := range c.positions {
 		b = wire.AppendUint(binary.BigEndian.AppendUint32(wire.AppendUint(b, p.member), uint32(p.log)), p.sequence)
 		var flags byte
-		for i, isSet := range [...]bool{p.unknown, p.closed, p.lost} {
+		for i, isSet := range [...]bool{p.unknown, p.closed, p.lost, p.foreign} {
 			if isSet {
 				flags |= 1 << i
 			}
@@ -206,17 +216,25 @@ func (bind cursorBinding) decode(text string) (*cursor, error) {
 		return nil, fmt.Errorf("%w: it is damaged, or belongs to another cluster, bucket or prefix", ErrBadCursor)
 	}
 	r := wire.Read(b[:end], ErrBadCursor)
-	if r.Uint(math.MaxUint8) != cursorFormat {
+	zone, knownFlags := "", uint64(flagUnknown|flagClosed|flagLost)
+	switch r.Uint(math.MaxUint8) {
+	case cursorFormat:
+	case localCursorFormat:
+		if zone, knownFlags = r.Text(), knownFlags|flagForeign; zone == "" {
+			r.Fail("it has no zone")
+		}
+	default:
 		r.Fail("it comes from a newer version")
 	}
 	c := &cursor{
-		ringVersion: r.Uint(math.MaxUint64), removed: int(r.Uint(math.MaxInt32)), lostMembers: int(r.Uint(math.MaxUint16)),
+		zone: zone, ringVersion: r.Uint(math.MaxUint64), removed: int(r.Uint(math.MaxInt32)), lostMembers: int(r.Uint(math.MaxUint16)),
 		phase: phase(r.Uint(uint64(phaseReading))), listing: r.Bool(), lastKey: r.Text(), positions: make([]position, r.Count(7)),
 	}
 	for i := range c.positions {
 		p := &c.positions[i]
 		p.member, p.log, p.sequence = memberID(r.Uint(maxMemberID)), logID(r.Uint32()), r.Uint(math.MaxInt64)
-		flags := r.Uint(flagUnknown | flagClosed | flagLost)
+		flags := r.Uint(knownFlags)
+		p.foreign = flags&flagForeign != 0
 		p.unknown, p.closed, p.lost = flags&flagUnknown != 0, flags&flagClosed != 0, flags&flagLost != 0
 		if c.phase != phaseNone {
 			p.mark = r.Uint(math.MaxInt64)

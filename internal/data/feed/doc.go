@@ -27,6 +27,12 @@
 // do not log their copies. A watcher has caught up only if the lost and the unread logs together are such a minority.
 // In a bucket with local writes (local_quorum), the minority is that of the owners in the smallest zone.
 //
+// # Local feeds
+//
+// A local feed applies the same rules to the logs and owners of one zone. The writes of other zones enter those logs when
+// they arrive. Its cursor says nothing about the logs of other zones, so it ends with a GoneError anywhere else. A cursor for all
+// zones cannot become local either, because the zone may have received its unread changes as copies.
+//
 // # Watchers and streams
 //
 // A stream is a reader with a bounded buffer of the groups of events that it has produced. It reads only as fast as its
@@ -43,6 +49,7 @@
 // # Where to read
 //
 //	cursor.go, losses.go   positions, and the rules for lost logs (pure)
+//	zones.go               the rules for local feeds (pure)
 //	backlog.go             the entries that a reader has fetched, and steps 1, 3 and 4 (pure)
 //	events.go              step 2
 //	votes.go               which entries count as votes (pure)

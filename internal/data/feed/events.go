@@ -12,6 +12,7 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/cas"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/data/register"
 	"cartwheel/quorum"
@@ -62,6 +63,7 @@ type keyReader struct {
 	view        *cluster.View
 	scope       props.Scope
 	bucket      props.Properties
+	zone        string // as in cursor
 	concurrency int
 	maxBytes    int          // no further read is started beyond this size of the events
 	bytes       atomic.Int64 // the size of the events so far
@@ -122,8 +124,6 @@ func (k *keyReader) readKeys(ctx context.Context, changes []*change) {
 	readers.Wait()
 }
 
-func (k *keyReader) majority() int { return k.view.Ring.EffectiveN(k.bucket.NVal)/2 + 1 }
-
 // readKey reads one key from a majority of its owners, whatever the bucket's quorums are.
 func (k *keyReader) readKey(ctx context.Context, c *change) outcome {
 	key := ring.Key{Type: k.scope.Type, Bucket: k.scope.Bucket, Key: c.key}
@@ -134,11 +134,15 @@ func (k *keyReader) readKey(ctx context.Context, c *change) outcome {
 		N: k.bucket.NVal, R: quorum.LevelQuorum, PR: quorum.LevelQuorum, NotFoundOK: true,
 		Lossy: k.bucket.Lossy(), DataType: k.bucket.DataType, Timeout: readTimeout,
 	}}
-	if k.needsEachZone {
+	switch {
+	case k.zone != "":
+		req.R = quorum.LevelLocalQuorum
+	case k.needsEachZone, k.view.Ring.Replication().PerZone:
 		req.R = quorum.LevelEachQuorum
 	}
 	got, err := k.s.cfg.Get(ctx, req)
-	if _, ok := errors.AsType[*quorum.ZoneError](err); ok { // A zone has no owner of the key, or a member has no zone.
+	// A zone may have no owner of the key, a member may have no zone, or N may just have started to count per zone.
+	if _, ok := errors.AsType[*quorum.ZoneError](err); k.zone == "" && (ok || got.Receipt.Local) {
 		req.R = quorum.LevelAll
 		got, err = k.s.cfg.Get(ctx, req)
 	}
@@ -156,9 +160,12 @@ func (k *keyReader) isLoggedByOwners(key ring.Key, c *change, version uint64, co
 		return false
 	}
 	owners := r.Owners(r.Partition(key.Name()), k.bucket.NVal)
+	if k.zone != "" {
+		owners = coverage.InZone(r, owners, k.zone)
+	}
 	return c.countLogged(version, func(l loggedVersion) bool {
 		return counts(l) && slices.ContainsFunc(owners, func(m int) bool { return idOf(k.view.UUID(m)) == l.member })
-	}) >= k.majority()
+	}) > len(owners)/2
 }
 
 // unknownDeletion is the version of a linearizable key that has no value, if no log tells which delete has caused that.

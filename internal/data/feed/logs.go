@@ -73,7 +73,7 @@ func (s *Service) currentLogs() (*props.Set, map[string]time.Duration) {
 
 // IsCopy reports whether an object that anti-entropy brings to this node only fills a replica that is new or was lost. Its
 // source has logged the change, so logging it again would repeat every key after a membership change or a lost disk.
-// Hints are no copies, because no owner may have logged them.
+// Hints are no copies, because no owner may have logged them. Neither are objects that a local feed could otherwise miss.
 func (s *Service) IsCopy(partition uint16, name string) bool {
 	if s.refilling.Load() && s.cfg.Replicas.MayHaveLostData(partition) {
 		return true
@@ -86,7 +86,7 @@ func (s *Service) IsCopy(partition uint16, name string) bool {
 	if v.N != nil {
 		n = v.N(name)
 	}
-	return v.Ring.Gains(v.Self, partition, n)
+	return v.Ring.Gains(v.Self, partition, n) && !(v.HasLocalWrites(name, n) && mayCopyUnloggedWrites(v.Ring, v.Self, partition, n))
 }
 
 // isRefilling reports whether this node is still getting back the writes that its store had lost when the process started.

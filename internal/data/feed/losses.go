@@ -38,15 +38,26 @@ func (c *cursor) losses() int {
 func toleratedLosses(n int) int { return (n - 1) / 2 }
 
 // countOwners returns the number of owners per key, of which a majority has logged each acknowledged write. With local
-// writes, only the owners in one zone count.
-func countOwners(r *ring.Ring, bucket props.Properties) int {
+// writes, only the owners in one zone count. zone is that of the cursor. While N changes, the lower N counts.
+func countOwners(r *ring.Ring, bucket props.Properties, zone string) int {
 	owners := r.EffectiveN(bucket.NVal)
-	if !bucket.HasLocalWrites() {
-		return owners
+	// An even number has the same majority as the next odd number, for which toleratedLosses is exact.
+	limitTo := func(inZone int) { owners = min(owners, inZone/2*2+1) }
+	bucket.PerZone = r.Replication().PerZone // The properties may belong to another ring.
+	if zone != "" {
+		limitTo(coverage.FewestOwners(r, bucket.NVal, zone))
+	} else if bucket.HasLocalWrites() {
+		if name, inZone := coverage.SmallestZone(r, bucket.NVal); name != "" {
+			limitTo(inZone)
+		}
 	}
-	if zone, inZone := coverage.SmallestZone(r, bucket.NVal); zone != "" {
-		// An even number has the same majority as the next odd number, for which toleratedLosses is exact.
-		return min(owners, inZone/2*2+1)
+	if other := r.Also(); other != nil && other.Replication() != r.Replication() {
+		owners = min(owners, other.EffectiveN(bucket.NVal))
+		if other.Replication().PerZone && !bucket.Consistent {
+			for _, inZone := range coverage.ByZone(r, other.Owners(0, bucket.NVal), r.Stage() == ring.StageCopying) {
+				limitTo(len(inZone))
+			}
+		}
 	}
 	return owners
 }
@@ -102,12 +113,16 @@ func (c *cursor) updateMembers(r *ring.Ring) {
 	if r.Version() <= c.ringVersion {
 		return
 	}
-	removed := len(r.Document().Removed)
+	doc := r.Document()
+	if doc.SetsReplication() && r.Version() >= c.ringVersion+twoChanges {
+		c.fewestOwners = 1
+	}
+	removed := len(doc.Removed)
 	// Every removal counts at first, also that of a member that has come and gone since the cursor's ring.
 	c.lostMembers += max(0, removed-c.removed)
 	positions := make([]position, 0, len(r.Members()))
-	for _, m := range r.Members() {
-		p := position{member: idOf(m.UUID)}
+	for i, m := range r.Members() {
+		p := c.positionFor(r, i, position{member: idOf(m.UUID)})
 		if known := c.find(p.member); known != nil {
 			p = *known
 		}
@@ -142,6 +157,9 @@ func (c *cursor) followLog(p *position, resp *pollResponse) (skipped bool) {
 func (c *cursor) observeRepair(responses []*pollResponse) {
 	allCompared := c.phase == phaseComparing
 	for i, p := range c.positions {
+		if p.foreign {
+			continue
+		}
 		resp := responses[i]
 		if resp == nil || resp.recovering || resp.ringVersion != c.ringVersion || resp.log != p.log || p.unknown {
 			c.phase = phaseNone
@@ -152,13 +170,17 @@ func (c *cursor) observeRepair(responses []*pollResponse) {
 	switch {
 	case allCompared || c.losses() == 0: // Without a loss, anti-entropy has nothing to add to the logs.
 		c.phase = phaseReading
-		for i := range c.positions {
-			c.positions[i].mark = responses[i].end
+		for i, resp := range responses {
+			if resp != nil {
+				c.positions[i].mark = resp.end
+			}
 		}
 	case c.phase == phaseNone:
 		c.phase = phaseComparing
-		for i := range c.positions {
-			c.positions[i].mark = responses[i].now
+		for i, resp := range responses {
+			if resp != nil {
+				c.positions[i].mark = resp.now
+			}
 		}
 	}
 }

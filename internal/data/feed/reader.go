@@ -127,8 +127,13 @@ func (r *reader) refresh() error {
 	view := r.s.cfg.View()
 	isNewRing := r.view == nil || view.Ring != r.view.Ring
 	bucket := set.Bucket(r.scope.Type, r.scope.Bucket)
+	if view != r.view {
+		if err := r.cursor.checkZone(view, r.scope); err != nil {
+			return err
+		}
+	}
 	if isNewRing || bucket != r.bucket {
-		r.owners = countOwners(view.Ring, bucket)
+		r.owners = countOwners(view.Ring, bucket, r.cursor.zone)
 	}
 	r.view, r.bucket = view, bucket
 	if isNewRing {
@@ -188,7 +193,7 @@ func (r *reader) followLogs(ctx context.Context) error {
 			wakeAt = earlier(wakeAt, r.repairAt)
 		}
 		keys := r.newKeyReader()
-		changes, canSkip, nextDue := r.backlog.selectChanges(now, keys.majority())
+		changes, canSkip, nextDue := r.backlog.selectChanges(now, r.majority())
 		if len(changes) > 0 || canSkip || r.isChanged {
 			return r.publishChanges(ctx, keys, changes)
 		}
@@ -213,8 +218,19 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
+// majority returns the number of logs in which the reader expects to find a write soon.
+func (r *reader) majority() int {
+	if r.cursor.zone != "" {
+		return r.owners/2 + 1
+	}
+	return r.view.Ring.EffectiveN(r.bucket.NVal)/2 + 1
+}
+
 func (r *reader) newKeyReader() *keyReader {
-	return &keyReader{s: r.s, view: r.view, scope: r.scope, bucket: r.bucket, concurrency: r.concurrency, maxBytes: r.s.bufferBytesPerStream() / 2}
+	return &keyReader{
+		s: r.s, view: r.view, scope: r.scope, bucket: r.bucket, zone: r.cursor.zone,
+		concurrency: r.concurrency, maxBytes: r.s.bufferBytesPerStream() / 2,
+	}
 }
 
 func (r *reader) publishChanges(ctx context.Context, keys *keyReader, changes []*change) error {
@@ -411,7 +427,7 @@ func (r *reader) listNextPage(ctx context.Context) error {
 	if len(r.listed) > 0 {
 		return nil
 	}
-	q := listing.Query{Type: r.scope.Type, Bucket: r.scope.Bucket, Prefix: r.prefix, Limit: listPageKeys, N: r.bucket.NVal}
+	q := listing.Query{Type: r.scope.Type, Bucket: r.scope.Bucket, Prefix: r.prefix, Limit: listPageKeys, N: r.bucket.NVal, Zone: r.cursor.zone}
 	if r.cursor.lastKey != "" {
 		q.Start = r.cursor.lastKey + "\x00"
 	}

@@ -16,6 +16,7 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/cas"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/quorum"
@@ -170,16 +171,22 @@ var (
 )
 
 // GoneError means that changes after the cursor may be missing. The client must start again with all keys.
-type GoneError struct{ Lost, Tolerated int }
+type GoneError struct {
+	Lost, Tolerated int
+	Reason          string // why the cursor is unusable, if no lost logs are the cause
+}
 
 func (e *GoneError) Error() string {
+	if e.Reason != "" {
+		return "changes after this cursor may be missing, because " + e.Reason + "; start again with since=all"
+	}
 	return fmt.Sprintf("changes after this cursor may be missing, because the change logs of %d members were trimmed, replaced or removed "+
 		"before they were read, and the feed can do without %d; start again with since=all", e.Lost, e.Tolerated)
 }
 
 func checkLosses(c *cursor) error {
 	if lost, tolerated := c.losses(), toleratedLosses(c.fewestOwners); lost > tolerated {
-		return &GoneError{lost, tolerated}
+		return &GoneError{Lost: lost, Tolerated: tolerated}
 	}
 	return nil
 }
@@ -196,6 +203,8 @@ type Options struct {
 	// Since is "now" or "" for the changes from now on, "all" for every key that has a value and then the changes, or the
 	// cursor of an earlier Update.
 	Since string
+	// Scope selects the zones whose logs are read. With a cursor, the default is the scope of that cursor.
+	Scope coverage.Scope
 }
 
 // IsNew reports whether the options start a feed, as opposed to continuing from a cursor.
@@ -207,8 +216,8 @@ func (s *Service) IsOff(typ, bucket string) bool {
 	return retention == 0
 }
 
-// Watch starts to follow a bucket. The error is that of ctx, ErrOff, ErrClosed, a *GoneError or an *UnavailableError, or
-// wraps ErrBadCursor.
+// Watch starts to follow a bucket. The error is that of ctx, ErrOff, ErrClosed, a *GoneError, an *UnavailableError or a
+// *coverage.ScopeError, or wraps ErrBadCursor.
 func (s *Service) Watch(ctx context.Context, o Options) (*Watcher, error) {
 	scope, v, set := props.Scope{Type: cmp.Or(o.Type, ring.DefaultType), Bucket: o.Bucket}, s.cfg.View(), s.cfg.Props()
 	if v == nil {
@@ -222,16 +231,26 @@ func (s *Service) Watch(ctx context.Context, o Options) (*Watcher, error) {
 			return nil, err
 		}
 	}
+	if isNew {
+		zone, err := o.Scope.Zone(v, scope.Type, scope.Bucket)
+		if err != nil {
+			return nil, err
+		}
+		start.restrictTo(v.Ring, zone)
+	}
 	if s.IsOff(scope.Type, scope.Bucket) {
 		return nil, ErrOff
 	}
 	if start.ringVersion > v.Ring.Version() {
 		return nil, &UnavailableError{"this node does not know the cursor's membership change yet"}
 	}
+	if err := cmp.Or(start.checkScope(o.Scope), start.checkZone(v, scope)); err != nil {
+		return nil, s.countGone(err)
+	}
 	if w.topic, err = s.enterTopic(scope); err != nil {
 		return nil, err
 	}
-	start.updateOwners(countOwners(v.Ring, set.Bucket(scope.Type, scope.Bucket)))
+	start.updateOwners(countOwners(v.Ring, set.Bucket(scope.Type, scope.Bucket), start.zone))
 	start.updateMembers(v.Ring)
 	w.state, w.heartbeat = &group{cursor: start}, s.heartbeat.next()
 	if w.goal, err = s.locate(ctx, v, scope, start, isNew); err == nil {

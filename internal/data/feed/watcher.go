@@ -149,6 +149,9 @@ func (w *Watcher) takeEvents(g *group, maxBytes int) (bytes int) {
 	return bytes
 }
 
+// Zone returns the zone of a local feed, and "" for a feed of all zones.
+func (w *Watcher) Zone() string { return w.state.cursor.zone }
+
 // Close ends the watcher. It may be called more than once.
 func (w *Watcher) Close() {
 	if w.closed {
@@ -174,6 +177,7 @@ func (w *Watcher) HasNoKeys(ctx context.Context) bool {
 	defer cancel()
 	scope, hasKeys := w.topic.scope, false
 	q := listing.Query{Type: scope.Type, Bucket: scope.Bucket, Prefix: w.prefix, Limit: 1, N: w.s.cfg.Props().Bucket(scope.Type, scope.Bucket).NVal}
+	q.Zone = w.Zone()
 	err := w.s.cfg.Lister.List(ctx, q, func([]string) error { hasKeys = true; return nil })
 	return err == nil && !hasKeys
 }

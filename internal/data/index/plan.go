@@ -24,12 +24,12 @@ func (s *partitionSet) add(p uint16) {
 type memberState struct {
 	// isUnreachable says that the member has not reported its state. It may store hints that the query knows nothing about.
 	isUnreachable bool
-	isRemoved     bool   // the member is force-removed, so its data no longer counts
+	isIgnored     bool   // the member is force-removed or outside the query's zone, so its data does not count
 	problem       string // why the member cannot be read at all, for the user; "" if there is no such reason
 	stateResponse
 }
 
-func (m *memberState) hasReported() bool { return !m.isUnreachable && !m.isRemoved }
+func (m *memberState) hasReported() bool { return !m.isUnreachable && !m.isIgnored }
 
 // problemIn returns why the member's records of a partition cannot be read, or "".
 func (m *memberState) problemIn(partition uint16) string {
@@ -96,6 +96,7 @@ type planner struct {
 	// isLinearizable says that the bucket's writes never use fallback nodes, so that no hint matters.
 	isLinearizable bool
 	hasLocalWrites bool
+	zone           string // as in Query
 }
 
 type plan struct {
@@ -110,8 +111,11 @@ func (p *planner) plan(assumeBuilt bool) plan {
 	hinted, unreachable := p.possibleHints()
 	for i := range p.ring.Partitions() {
 		partition := uint16(i)
-		cover, otherHints := p.cover(partition, hinted[partition], unreachable, assumeBuilt)
-		owners, isCertain := cover.Choose(otherHints)
+		all := coverage.InZone(p.ring, p.ring.ReadOwners(partition, p.nVal), p.zone)
+		slices.SortFunc(all, func(a, b int) int { return p.rank(a) - p.rank(b) })
+		cover := p.cover(partition, all, hinted[partition], assumeBuilt)
+		anywhere, zoned := p.otherHints(all, hinted[partition], unreachable)
+		owners, isCertain := cover.Choose(anywhere, zoned...)
 		switch {
 		case isCertain:
 		case !cover.IsCovered():
@@ -152,34 +156,46 @@ func (p *planner) possibleHints() (hinted map[uint16][]string, unreachable []int
 	return hinted, unreachable
 }
 
-// cover returns the cover of a partition. otherHints counts the hinted and the unreachable members that are not owners.
-func (p *planner) cover(partition uint16, hinted []string, unreachable []int, assumeBuilt bool) (cover coverage.Cover, otherHints int) {
-	owners := slices.Clone(p.ring.ReadOwners(partition, p.nVal))
-	slices.SortFunc(owners, func(a, b int) int { return p.rank(a) - p.rank(b) })
-	cover = coverage.Of(owners)
-	if p.hasLocalWrites {
+// otherHints returns the arguments of [coverage.Cover.Choose] for the hinted and the unreachable members that are not owners.
+func (p *planner) otherHints(owners []int, hinted []string, unreachable []int) (anywhere int, zoned []string) {
+	members := slices.Clone(unreachable)
+	for _, uuid := range hinted {
+		if m, isMember := p.ring.Index(uuid); isMember {
+			members = append(members, m)
+		} else {
+			anywhere++
+		}
+	}
+	for _, m := range members {
+		switch {
+		case slices.Contains(owners, m), coverage.Ignores(p.ring, p.zone, m):
+		case coverage.HintsStayInZone(p.ring):
+			zoned = append(zoned, coverage.ZoneOf(p.ring, m))
+		default:
+			anywhere++
+		}
+	}
+	return anywhere, zoned
+}
+
+// cover returns the cover of a partition with the given owners.
+func (p *planner) cover(partition uint16, owners []int, hinted []string, assumeBuilt bool) coverage.Cover {
+	cover := coverage.Of(owners)
+	if p.hasLocalWrites && p.zone == "" {
 		cover = coverage.OfZones(p.ring, owners)
 	}
-	otherHints = len(hinted) + len(unreachable)
 	for _, m := range owners {
 		state, member := &p.members[m], &p.ring.Members()[m]
-		isHinted := slices.Contains(hinted, member.UUID)
-		if isHinted {
-			otherHints--
-		}
-		if slices.Contains(unreachable, m) {
-			otherHints--
-		}
 		switch problem := state.problemIn(partition); {
 		case problem != "":
 			cover = cover.Without(m, "member "+member.Name+" "+problem)
 		case !state.ready && !assumeBuilt:
 			cover = cover.Without(m, "member "+member.Name+" is still building the index")
-		case isHinted:
+		case slices.Contains(hinted, member.UUID):
 			cover = cover.WithUnreadHints(m, "the hints for member "+member.Name+" have not been delivered yet")
 		}
 	}
-	return cover, otherHints
+	return cover
 }
 
 // explain returns the error of a query whose plan has gaps.

@@ -13,6 +13,7 @@ import (
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/index/terms"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -27,14 +28,16 @@ const (
 	maxStalledAttempts = 5
 )
 
-// survey collects the state of all members, indexed like the ring's members.
-func (s *Service) survey(ctx context.Context, v *cluster.View, t target) []memberState {
+// survey collects the state of the members that a query of the zone needs, indexed like the ring's members.
+func (s *Service) survey(ctx context.Context, v *cluster.View, t target, zone string) []memberState {
 	members := make([]memberState, len(v.Ring.Members()))
 	var peers []string
 	for i, m := range v.Ring.Members() {
 		switch {
 		case m.Dead:
-			members[i] = memberState{isRemoved: true, problem: "has been force-removed"}
+			members[i] = memberState{isIgnored: true, problem: "has been force-removed"}
+		case coverage.Ignores(v.Ring, zone, i):
+			members[i] = memberState{isIgnored: true, problem: "is in another zone"}
 		case i == v.Self:
 			members[i].stateResponse = s.localState(v, t)
 		case v.Usable(i):
@@ -154,6 +157,9 @@ func (r *run) attempt(ctx context.Context, problems map[string]string) error {
 		return err
 	}
 	if err := r.checkIndex(); err != nil {
+		if r.query.Zone != "" { // The query fails in any case, but one zone cannot tell whether that is final.
+			members = r.s.survey(ctx, r.view, r.target, "")
+		}
 		if !hasMajority(r.view.Ring, members) {
 			return &IncompleteError{Field: r.query.Field, Reasons: []string{"this node does not reach a majority of the members, which may declare the index"}}
 		}
@@ -171,7 +177,7 @@ func (r *run) attempt(ctx context.Context, problems map[string]string) error {
 		}
 		return (m + r.turn) % len(members)
 	}}
-	p.hasLocalWrites = v.HasLocalWrites(r.bucketPrefix, r.target.nVal)
+	p.zone, p.hasLocalWrites = r.query.Zone, v.HasLocalWrites(r.bucketPrefix, r.target.nVal)
 	p.canWarn = r.query.Gaps != nil && (r.hasWarned || !r.hasHits)
 	plan := p.plan(false)
 	if len(plan.gaps) > 0 {
@@ -221,6 +227,9 @@ func (r *run) surveyWithCurrentProperties(ctx context.Context) ([]memberState, e
 		if r.view = r.s.cfg.View(); r.view == nil {
 			return nil, ErrNoRing
 		}
+		if err := coverage.CheckZone(r.view, q.Zone, q.Type, q.Bucket); err != nil {
+			return nil, err
+		}
 		set, c := r.s.current()
 		bucket, index := set.Bucket(q.Type, q.Bucket), c.lookup(q.Type, q.Bucket, q.Field)
 		r.target = target{q.Type, q.Bucket, q.Field, index.id, bucket.NVal}
@@ -229,7 +238,7 @@ func (r *run) surveyWithCurrentProperties(ctx context.Context) ([]memberState, e
 		if index != headersIndex { // Declared terms are JSON strings, and Riak has no such indexes.
 			r.matcher.regex = q.Regex.ForText()
 		}
-		members := r.s.survey(ctx, r.view, r.target)
+		members := r.s.survey(ctx, r.view, r.target, q.Zone)
 		var differing []string
 		for i := range members {
 			if members[i].differs && i != r.view.Self {

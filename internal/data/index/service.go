@@ -115,6 +115,9 @@ type Query struct {
 	Index        ID     // the Index of that hit, or 0 to accept any index of the field
 	Limit        int    // the maximum number of hits, or 0 for all
 	Values       bool   // whether the hits have their objects
+	// Zone, if set, is this node's zone, and the only one that is read (see [coverage.Scope.Zone]). The query fails with a
+	// *coverage.ScopeError if it cannot be local.
+	Zone string
 	// Gaps, if not nil, makes the query partial. A partition with too few owners is added to Gaps and read from the remaining
 	// owners. The query still fails if it only has to wait for a build.
 	Gaps coverage.Gaps
@@ -251,7 +254,7 @@ func (s *Service) Status(ctx context.Context, typ, bucket string, withCounts boo
 	targets, states := make([]target, len(indexes)), make([][]memberState, len(indexes))
 	for i, d := range indexes {
 		targets[i] = target{typ, bucket, d.Field, d.id, set.Bucket(typ, bucket).NVal}
-		surveys.Go(func() { states[i] = s.survey(ctx, v, targets[i]) })
+		surveys.Go(func() { states[i] = s.survey(ctx, v, targets[i], "") })
 	}
 	surveys.Wait()
 	ctx, cancel := context.WithTimeout(ctx, countsTimeout)

@@ -1,5 +1,5 @@
 // Package listing lists the keys of a bucket, or the buckets of a bucket type, across the whole
-// cluster. The [Coordinator] on the node that received the request fetches pages of names from the
+// cluster or in one zone. The [Coordinator] on the node that received the request fetches pages of names from the
 // [Server] of each member and merges them. Start reading at [Coordinator.List].
 //
 // # How a listing works

@@ -19,8 +19,11 @@ type Query struct {
 	Limit  int
 	Sorted bool // list in ascending bytewise order
 	// N is the bucket's n_val, which determines its owners. 0 selects the cluster's default. A
-	// listing of buckets reads the owners for each n_val in View.Levels that is at least N.
+	// listing of buckets reads the owners for each n_val in View.Levels that has at least as many replicas.
 	N int
+	// Zone, if set, is this node's zone, and the only one that is read (see [coverage.Scope.Zone]). The listing fails with a
+	// *coverage.ScopeError if it cannot be local.
+	Zone string
 	// Gaps, if set, makes the listing partial, and requires Sorted. A partition with too few owners
 	// is added to this map and listed from the remaining owners, instead of causing an IncompleteError.
 	Gaps *coverage.Gaps

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"maps"
 	"slices"
+
+	"cartwheel/ring"
 )
 
 // errRingChanged stops a run whose plan was made for an older ring.
@@ -14,6 +16,8 @@ var errRingChanged = errors.New("listing: the ring has changed")
 type progress struct {
 	positions []position // by partition
 	remaining int        // number of names still wanted, or -1 for all
+
+	replication ring.Replication // the cluster's N when the listing started
 }
 
 // A position is a listing's progress in one partition. All names below from have been visited.
@@ -28,7 +32,7 @@ func newProgress(partitions, limit int) *progress {
 	if limit == 0 {
 		limit = -1
 	}
-	return &progress{make([]position, partitions), limit}
+	return &progress{positions: make([]position, partitions), remaining: limit}
 }
 
 // recordPage advances the positions past a sequential page that was requested for the given

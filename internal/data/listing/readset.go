@@ -12,7 +12,7 @@ import (
 // ReplicaState describes the replicas and hints of one member, as far as a listing knows them. The
 // zero value describes a member that is up, stores no hints and has reported no hashes.
 type ReplicaState struct {
-	Down         bool               // the member is down and was not contacted
+	Down         bool               // the member is down or in an ignored zone, and was not contacted
 	Unresponsive bool               // the member was contacted and did not respond
 	Legacy       bool               // the member sent no hashes; its release also lacks mode keysWithVersions
 	HintsFor     []string           // UUIDs of the owners for which the member stores hints
@@ -85,6 +85,9 @@ const maxHashRounds = 3
 func (r *run) chooseReadSets(v *cluster.View) {
 	r.readSets = make([][]readSet, v.Ring.Partitions())
 	r.states = make([]ReplicaState, len(v.Ring.Members()))
+	for m := range r.states {
+		r.states[m].Down = coverage.Ignores(v.Ring, r.query.Zone, m)
+	}
 	r.refreshStates(v, nil)
 	r.readHints(v)
 	for round := range maxHashRounds {
@@ -112,6 +115,9 @@ func (r *run) chooseReadSets(v *cluster.View) {
 // fullCover returns the cover of a partition in which all owners count.
 func (r *run) fullCover(v *cluster.View, partition uint16, n int) coverage.Cover {
 	owners := v.Ring.ReadOwners(partition, n)
+	if r.query.Zone != "" {
+		return coverage.Of(coverage.InZone(v.Ring, owners, r.query.Zone))
+	}
 	if v.HasLocalWrites(r.bucketName, n) {
 		return coverage.OfZones(v.Ring, owners)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/ring"
 )
 
@@ -26,7 +27,7 @@ type run struct {
 	nameRange   nameRange
 	view        *cluster.View
 
-	bucketName string // the name of the bucket's empty key, or "" in a listing of buckets
+	bucketName string // the name of the bucket's empty key, or "" if any bucket may matter
 	nVals      []int  // the n_vals whose owners are read
 	coveragePlan
 	hints   hintWindow
@@ -80,6 +81,7 @@ func (c *Coordinator) runListing(ctx context.Context, q Query, m mode, fetch fun
 		}
 		if prog == nil {
 			prog = newProgress(v.Ring.Partitions(), q.Limit)
+			prog.replication = v.Ring.Replication()
 		}
 		err := c.runWithView(ctx, v, q, m, prog, fetch)
 		if !errors.Is(err, errRingChanged) && !errors.Is(err, errMoreHints) {
@@ -93,6 +95,9 @@ func (c *Coordinator) runListing(ctx context.Context, q Query, m mode, fetch fun
 func (c *Coordinator) runWithView(
 	ctx context.Context, v *cluster.View, q Query, m mode, prog *progress, fetch func(*run) error,
 ) error {
+	if err := coverage.CheckZone(v, q.Zone, q.Type, q.Bucket); err != nil {
+		return err
+	}
 	if q.N == 0 {
 		q.N = v.Ring.DefaultNVal()
 	}
@@ -103,13 +108,15 @@ func (c *Coordinator) runWithView(
 		nameRange: newNameRange(m, q.Type, q.Bucket, q.Prefix, q.Start), events: make(chan event),
 	}
 	if m == bucketNames && len(v.Levels) > 0 {
-		// The caller lists the buckets with a smaller n_val separately.
-		r.nVals = slices.DeleteFunc(slices.Clone(v.Levels), func(n int) bool { return n < q.N })
+		// The caller lists the buckets with fewer replicas separately. A change of N can alter which buckets those are.
+		_, isChanging := v.Ring.NextReplication()
+		isStable := !isChanging && v.Ring.Replication() == prog.replication
+		r.nVals = slices.DeleteFunc(slices.Clone(v.Levels), func(n int) bool { return isStable && v.Ring.Count(n) < v.Ring.Count(q.N) })
 		if len(r.nVals) == 0 {
 			r.nVals = []int{q.N}
 		}
 	}
-	if q.Bucket != "" {
+	if q.Bucket != "" || v.Ring.Replication().PerZone { // With N per zone, the type decides whether writes are local.
 		r.bucketName = ring.Key{Type: q.Type, Bucket: q.Bucket}.Name()
 	}
 	r.assigned = make(map[uint16][]int)
@@ -133,7 +140,8 @@ func (c *Coordinator) changedNVal(q Query, before, current *cluster.View) (n int
 		n = c.cfg.NVal(q.Type, q.Bucket)
 		return n, n != q.N
 	case q.Bucket == "" && current.Placement != before.Placement:
-		return current.Levels[0], current.Levels[0] < q.N || !slices.Equal(current.Levels, before.Levels)
+		n = slices.MinFunc(current.Levels, coverage.ByReplicas(current.Ring))
+		return n, current.Ring.Count(n) < current.Ring.Count(q.N) || !slices.Equal(current.Levels, before.Levels)
 	}
 	return q.N, false
 }
@@ -345,7 +353,7 @@ func (s *stream) send(e event) bool {
 func (s *stream) nextPage(partitions []uint16) (response, error) {
 	r := s.run
 	req := request{
-		mode: s.mode, firstPage: !s.gotPage, ringVersion: r.view.Ring.Version(), nVal: slices.Max(r.nVals),
+		mode: s.mode, firstPage: !s.gotPage, ringVersion: r.view.Ring.Version(), nVal: slices.MaxFunc(r.nVals, coverage.ByReplicas(r.view.Ring)),
 		typ: r.query.Type, bucket: r.query.Bucket, prefix: r.query.Prefix, start: r.query.Start,
 		from: s.from, pageBytes: s.pageBytes, maxNames: r.query.Limit, partitions: partitions,
 		scanTime: r.view.ScanTime(time.Now()),
