@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"cartwheel/internal/base/humanize"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
@@ -44,10 +45,13 @@ type Risk struct {
 
 // writeQuorum is the minimum that a bucket's properties require before a write is acknowledged.
 type writeQuorum struct {
-	nVal   int
-	nodes  int    // number of distinct nodes
-	owners int    // how many of these nodes must be owners; the others may be fallback nodes
-	zone   string // if set, only the nodes of this zone count
+	nVal     int    // as it is stored
+	replicas int    // the number that nVal stands for
+	nodes    int    // number of distinct nodes
+	owners   int    // how many of these nodes must be owners; the others may be fallback nodes
+	zone     string // if set, only the nodes of this zone count
+	isNext   bool   // zone refers to the members' zones after the membership change in progress
+	perZone  bool   // N counts per zone, so writes are local without asking for it
 }
 
 // quorumOf computes a bucket's write quorum, given the number of owners that each of its keys has
@@ -87,6 +91,7 @@ func Assess(r *ring.Ring, buckets []props.Properties, earlier, lost []Copies) Ri
 
 func newAssessment(r *ring.Ring, earlier, lost []Copies) *assessment {
 	a := &assessment{ring: r, nodes: map[string]bool{}, affected: map[string]bool{}}
+	a.previousN = r.Document().CurrentReplication()
 	for _, m := range r.Members() {
 		a.nodes[m.UUID] = m.Status != ring.StatusJoining
 		a.hasLeft = a.hasLeft || m.Status == ring.StatusLeft
@@ -110,10 +115,16 @@ func newAssessment(r *ring.Ring, earlier, lost []Copies) *assessment {
 func (a *assessment) assess(buckets []props.Properties) Risk {
 	var quorums []writeQuorum
 	for _, b := range buckets {
-		quorums = append(quorums, quorumOf(b, len(previousOwners(a.ring, 0, b.NVal))))
+		owners := len(previousOwners(a.ring, 0, b.NVal))
+		q := quorumOf(b, owners)
+		q.replicas = a.previousN.Count(b.NVal, a.ring.DefaultNVal())
+		if a.previousN.PerZone && !b.Consistent { // assessLocalWrites covers everything but the loss of all replicas.
+			q.nodes, q.owners = owners, owners
+		}
+		quorums = append(quorums, q)
 	}
 	slices.SortFunc(quorums, func(x, y writeQuorum) int {
-		return cmp.Or(cmp.Compare(x.nVal, y.nVal), cmp.Compare(x.nodes, y.nodes), cmp.Compare(x.owners, y.owners))
+		return cmp.Or(cmp.Compare(x.replicas, y.replicas), cmp.Compare(x.nVal, y.nVal), cmp.Compare(x.nodes, y.nodes), cmp.Compare(x.owners, y.owners))
 	})
 	var worst finding
 	for _, q := range slices.Compact(quorums) {
@@ -140,7 +151,8 @@ type assessment struct {
 	size   int             // how many nodes count
 	losses []memberLoss    // the losses of the nodes that count
 
-	affected map[string]bool // the nodes that have lost data, including joining members
+	previousN ring.Replication // the cluster's N before any membership change in progress
+	affected  map[string]bool  // the nodes that have lost data, including joining members
 
 	// hasLeft is true if a member has left. It may still store hints, however few members remain.
 	hasLeft bool
@@ -180,7 +192,7 @@ func (res *finding) add(q writeQuorum, severity Severity, names []string) {
 // assessPartition returns the severity for one partition and write quorum, and the names of the
 // members involved.
 func (a *assessment) assessPartition(p uint16, owners []int, q writeQuorum) (Severity, []string) {
-	hasFallbacks := q.owners < q.nodes && (a.size > q.nVal || a.hasLeft)
+	hasFallbacks := q.owners < q.nodes && (a.size > q.replicas || a.hasLeft)
 	lostRecords, lostHints := map[string]string{}, map[string]string{} // names by UUID
 	var ownerIsNew, fallbackIsNew bool
 	for _, c := range a.losses {
@@ -188,7 +200,7 @@ func (a *assessment) assessPartition(p uint16, owners []int, q writeQuorum) (Sev
 			continue
 		}
 		i, member := a.ring.Index(c.Member)
-		if q.zone != "" && member && a.ring.Members()[i].Zone != q.zone {
+		if q.zone != "" && member && coverage.MemberZone(a.ring.Members()[i], q.isNext) != q.zone {
 			continue
 		}
 		_, inScope := slices.BinarySearch(c.Scope.Partitions, p)
@@ -238,20 +250,23 @@ func (res finding) toRisk() Risk {
 	names := strings.Join(res.names, ", ")
 	switch res.severity {
 	case Certain:
-		if res.quorum.nVal > len(res.names) { // The ring has fewer members than n_val.
+		if res.quorum.replicas > len(res.names) { // The ring has fewer members than n_val.
 			return Risk{Certain, fmt.Sprintf("the only replicas of %s are on %s", where, names)}
 		}
-		return Risk{Certain, fmt.Sprintf("the only replicas of %s (n_val=%d) are on %s", where, res.quorum.nVal, names)}
+		return Risk{Certain, fmt.Sprintf("the only replicas of %s (n_val=%d) are on %s", where, res.quorum.replicas, names)}
 	case Possible:
 		needs := "only 1 node"
 		if res.quorum.nodes > 1 {
 			needs = fmt.Sprintf("%d nodes", res.quorum.nodes)
 		}
 		if res.quorum.zone != "" {
-			needs += " in zone " + res.quorum.zone + " if it uses local_quorum"
+			needs += " in zone " + res.quorum.zone
+			if !res.quorum.perZone {
+				needs += " if it uses local_quorum"
+			}
 		}
 		return Risk{Possible, fmt.Sprintf("acknowledged writes in %s may exist only on %s, because a write (n_val=%d) is acknowledged when it has reached %s",
-			where, names, res.quorum.nVal, needs)}
+			where, names, res.quorum.replicas, needs)}
 	}
 	return Risk{}
 }

@@ -182,3 +182,41 @@ func TestAssessLocalWrites(t *testing.T) {
 		}
 	}
 }
+
+func TestAssessFollowsTheClustersN(t *testing.T) {
+	withN := func(n ring.Replication) ring.Document {
+		d := documentOf(6)
+		d.Replication = n
+		for i := range d.Members {
+			d.Members[i].Zone = []string{"east", "west"}[i/3]
+		}
+		return d
+	}
+	three := ring.Replication{N: 3, PerZone: true}
+	perZone, total := withN(three), withN(ring.Replication{N: 6})
+	starting, ending := total, perZone
+	starting.Stage, starting.NextReplication = ring.StageCopying, three
+	ending.Stage, ending.NextReplication = ring.StageSwitching, total.Replication
+	withW := func(w props.Quorum) props.Properties { return bucket(3, func(b *props.Properties) { b.W = w }) }
+	consistent := bucket(3, func(b *props.Properties) { b.Consistent, b.SloppyQuorum = true, false })
+	for name, c := range map[string]struct {
+		document   ring.Document
+		bucket     props.Properties
+		lost, text string
+	}{
+		"a local majority":       {perZone, bucket(3), "n1 n2", "2 nodes in zone east"},
+		"one node per zone":      {perZone, withW(2), "n1 n4", ""},
+		"a numeric quorum":       {perZone, withW(1), "n4", "only 1 node in zone west"},
+		"a consistent type":      {perZone, consistent, "n1 n2 n3", ""},
+		"a total":                {total, bucket(3), "n1 n2", ""},
+		"the next placement":     {starting, bucket(3), "n1 n2", "in zone east"},
+		"the previous placement": {ending, bucket(3), "n1 n2", "in zone east"},
+		"a raised N":             {total, bucket(3), "n1 n2 n3 n4", "(n_val=6)"},
+		"a pinned n_val":         {total, bucket(ring.PinnedNVal(3)), "n1 n2", "16 partitions may exist only on n1, n2, because a write (n_val=3)"},
+	} {
+		got := Assess(ringOf(t, c.document), []props.Properties{c.bucket}, nil, allDataOf(c.lost))
+		if (got.Severity == None) != (c.text == "") || !strings.Contains(got.Text, c.text) {
+			t.Errorf("%s: got %+v, want %q", name, got, c.text)
+		}
+	}
+}

@@ -71,8 +71,11 @@ func (i Incident) merge(o Incident) Incident {
 		i.Time = o.Time
 	}
 	i.Name, i.Cause = min(i.Name, o.Name), min(i.Cause, o.Cause)
+	if i.Scope.NVal != o.Scope.NVal {
+		i.Scope.NVal = 0 // Neither n_val includes the buckets of the other.
+	}
 	i.Scope = Scope{
-		All: i.Scope.All || o.Scope.All, Hints: i.Scope.Hints || o.Scope.Hints, NVal: min(i.Scope.NVal, o.Scope.NVal),
+		All: i.Scope.All || o.Scope.All, Hints: i.Scope.Hints || o.Scope.Hints, NVal: i.Scope.NVal,
 		Partitions: slices.Compact(slices.Sorted(slices.Values(slices.Concat(i.Scope.Partitions, o.Scope.Partitions)))),
 	}
 	i.Risk, i.NewFiles = maxRisk(i.Risk, o.Risk), i.NewFiles || o.NewFiles
