@@ -75,6 +75,17 @@ func backupError(err error) *web.Error {
 	return web.TryLater(web.Unavailable, err.Error())
 }
 
+// warnOfUnreadableZones names the zones whose local writes a backup can miss. The method UnreadableZones is optional, because
+// Backups is a released interface.
+func (g *Group) warnOfUnreadableZones(c *web.Context, bucket string) {
+	if b, ok := g.cfg.Backups.(interface{ UnreadableZones(string) []string }); ok {
+		for _, zone := range b.UnreadableZones(bucket) {
+			c.Warn(fmt.Sprintf("Too few members of the zone %+q are up, so this backup can miss writes that asked for local_quorum there; "+
+				"keep the older backups.", zone))
+		}
+	}
+}
+
 // getBackup serves the header of a new backup, or one page of a partition's objects if the query
 // names a partition.
 func (g *Group) getBackup(c *web.Context, r *http.Request) *web.Error {
@@ -93,6 +104,7 @@ func (g *Group) getBackup(c *web.Context, r *http.Request) *web.Error {
 	switch {
 	case !q.Has("partition"):
 		page, err = g.cfg.Backups.Begin(bucket)
+		g.warnOfUnreadableZones(c, bucket)
 	case err != nil:
 		return web.BadRequest(web.BadParameter, fmt.Sprintf("%.40q is not a valid partition number", q.Get("partition")))
 	default:

@@ -5,11 +5,14 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"cartwheel/internal/data/backup/archive"
+	"cartwheel/internal/data/coverage"
+	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
@@ -38,6 +41,31 @@ func (s *Service) Begin(bucket string) ([]byte, error) {
 	return archive.Encode(archive.Header{
 		Cluster: v.Ring.Realm(), Time: time.Now().UTC(), Partitions: v.Ring.Partitions(), Bucket: []byte(bucket), Properties: document,
 	})
+}
+
+// UnreadableZones returns the zones in which the owners that are down could have acknowledged a request with w=local_quorum.
+// A backup does not need those owners unless the bucket's properties ask for local writes. bucket is as in Query.
+func (s *Service) UnreadableZones(bucket string) []string {
+	v := s.cfg.View()
+	if v == nil || v.Ring.Replication().PerZone {
+		return nil
+	}
+	nVals := v.Levels
+	if bucket != "" {
+		nVals = []int{v.N(bucket)}
+	}
+	zones := map[string]bool{}
+	for _, n := range nVals {
+		for p := range v.Ring.Partitions() {
+			for zone, owners := range coverage.ByZone(v.Ring, v.Ring.ReadOwners(uint16(p), n), v.Ring.Stage() == ring.StageSwitching) {
+				// With a single owner in the zone, such a request is like one with w=1.
+				if count := len(owners); count > 1 && len(slices.DeleteFunc(owners, v.Usable)) > count/2 {
+					zones[zone] = true
+				}
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(zones))
 }
 
 // Page returns an archive with the next objects of a partition, merged from its owners and hints.
@@ -70,7 +98,7 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 	}
 	scan := peerRequest{partition: q.Partition, bucket: q.Bucket, after: q.After}
 	hints := s.readHints(ctx, sv, scan)
-	s.refreshRootHashes(ctx, sv, slices.Max(nVals))
+	s.refreshRootHashes(ctx, sv, slices.MaxFunc(nVals, coverage.ByReplicas(v.Ring)))
 	for { // Each retry excludes at least one member.
 		members, hashes, shortfall := sv.chooseSources(nVals)
 		h := archive.Header{Cluster: v.Ring.Realm(), Bucket: []byte(q.Bucket)}

@@ -15,6 +15,7 @@ import (
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/backup/archive"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/register"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -249,9 +250,8 @@ func (r *pageRestore) fetchReplicas(
 }
 
 // sendToOwners sends each member its items, and marks each member that misses them for repair by
-// anti-entropy. It fails unless a majority of the owners has stored them. During a membership
-// change, it requires a majority of both the old and the new owners. It also fails if the ring or
-// an n_val has changed meanwhile.
+// anti-entropy. It fails unless a majority of each of the quorumGroups has stored them. It also fails
+// if the ring or an n_val has changed meanwhile.
 func (r *pageRestore) sendToOwners(ctx context.Context, sv *survey, n int, items [][]cluster.Item) error {
 	v, p, sender := sv.view, sv.partition, r.cfg.Throttled
 	if r.Fast {
@@ -276,11 +276,7 @@ func (r *pageRestore) sendToOwners(ctx context.Context, sv *survey, n int, items
 		})
 	}
 	sending.Wait()
-	groups := [][]int{v.Ring.ReadOwners(p, n)}
-	if also := v.Ring.Also(); also != nil {
-		groups = append(groups, also.Owners(p, n))
-	}
-	for _, owners := range groups {
+	for _, owners := range quorumGroups(v.Ring, p, n) {
 		var failures []string
 		for _, m := range owners {
 			if errs[m] != nil {
@@ -296,4 +292,22 @@ func (r *pageRestore) sendToOwners(ctx context.Context, sv *survey, n int, items
 		return errors.New("the owners changed while objects were being restored")
 	}
 	return nil
+}
+
+// quorumGroups returns the owners of a partition in each placement. Where N counts per zone, it also returns the owners in
+// each zone that is not force-removed, because a read there counts no other zone.
+func quorumGroups(r *ring.Ring, partition uint16, n int) (groups [][]int) {
+	add := func(owners []int, replication ring.Replication, isNext bool) {
+		groups = append(groups, owners)
+		for _, inZone := range coverage.ByZone(r, owners, isNext) {
+			if replication.PerZone && slices.ContainsFunc(inZone, func(m int) bool { return !r.Members()[m].Dead }) {
+				groups = append(groups, inZone)
+			}
+		}
+	}
+	add(r.ReadOwners(partition, n), r.Replication(), r.Stage() == ring.StageSwitching)
+	if also := r.Also(); also != nil {
+		add(also.Owners(partition, n), also.Replication(), r.Stage() == ring.StageCopying)
+	}
+	return groups
 }

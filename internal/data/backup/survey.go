@@ -144,7 +144,7 @@ func (s *survey) readableOwners(n int) (members []int, shortfall string) {
 	if cover.IsCovered() {
 		return cover.Readable, ""
 	}
-	return cover.Readable, fmt.Sprintf("n_val %d: %s", n, cover.Reason())
+	return cover.Readable, fmt.Sprintf("n_val %d: %s", s.view.Ring.Count(n), cover.Reason())
 }
 
 func (s *survey) tooFewOwnersError(shortfall string) error {

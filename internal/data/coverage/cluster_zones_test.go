@@ -3,6 +3,7 @@ package coverage_test
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,6 +40,9 @@ func TestScansFindALocalWriteOrFail(t *testing.T) {
 		m.Want(http.StatusServiceUnavailable, "GET", feedPath+"&since="+cursor, "")
 		for _, path := range []string{"/buckets/global/keys?keys=true", "/buckets/global/index/f_bin/t", "/backup?partition=0&bucket=global"} {
 			m.Want(http.StatusOK, "GET", path, "")
+		}
+		if warning := m.Want(http.StatusOK, "GET", "/backup?bucket=global", "").Header.Get("X-Cartwheel-Warning"); !strings.Contains(warning, `zone "east"`) {
+			t.Errorf("the backup has the warning %q", warning)
 		}
 
 		// Now only one of the five members that are up has the write.
