@@ -91,6 +91,8 @@ type Config struct {
 	// probably a mistake, such as a query of a misspelt index, and of a result that may be outdated.
 	// OnWarning runs before the call returns, so concurrent calls run it concurrently.
 	OnWarning func(text string)
+	// OnLocalScan, if not nil, receives the zone of each response to a list, query or feed that has [ScopeLocal]. It runs like OnWarning.
+	OnLocalScan func(zone string)
 	// Warned is like OnWarning, but receives only the warnings about successful changes of properties.
 	Warned func(text string)
 }

@@ -42,6 +42,8 @@ type ListOptions struct {
 	// default is 8 minutes for keys and 5 minutes for buckets. An earlier deadline of the context
 	// takes precedence.
 	Timeout time.Duration
+	// Scope is [ScopeLocal], [ScopeCluster], or empty for the default.
+	Scope string
 }
 
 // Page is one page of a list of keys or buckets.
@@ -189,7 +191,7 @@ func (o ListOptions) newCall(path, noun, mode string) (call, error) {
 	// carry.
 	query := url.Values{noun: {mode}, "encoding": {"url"}}
 	for _, p := range [...]struct{ name, value string }{
-		{"prefix", o.Prefix}, {"start", o.Start}, {"continuation", o.Continuation},
+		{"prefix", o.Prefix}, {"start", o.Start}, {"continuation", o.Continuation}, {"scope", o.Scope},
 	} {
 		if p.value != "" {
 			query.Set(p.name, p.value)

@@ -38,6 +38,8 @@ type IndexQuery struct {
 	Timeout time.Duration
 	// Partial returns the hits of the remaining owners if some partitions have too few. See [PartialError].
 	Partial bool
+	// Scope is [ScopeLocal], [ScopeCluster], or empty for the default.
+	Scope string
 }
 
 // Hit is one result of [Client.Query] or [Client.Objects].
@@ -145,6 +147,7 @@ func (q IndexQuery) newCall(bucket Bucket) (call, error) {
 	// Only a range returns its terms, so a single term is sent as both bounds.
 	path += "/index/" + escapeSegment(q.Index) + "/" + escapeSegment(q.From) + "/" + escapeSegment(cmp.Or(q.To, q.From))
 	query := url.Values{"return_terms": {"true"}, "encoding": {"url"}, "max_results": {strconv.Itoa(cmp.Or(q.Limit, defaultPageSize))}}
+	setScope(query, q.Scope)
 	if q.Regex != "" {
 		query.Set("term_regex", q.Regex)
 	}

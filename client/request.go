@@ -197,6 +197,7 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 			if err != nil {
 				return nil, err
 			}
+			c.reportScope(cl.query, resp)
 			c.reportWarning(resp)
 			return resp, nil
 		}

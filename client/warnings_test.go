@@ -48,3 +48,27 @@ func TestRefusalOfAnIsolatedNodeHidesNoLaterAttempt(t *testing.T) {
 		})
 	}
 }
+
+func TestScopeOfAList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var network pipeNet
+		t.Cleanup(network.serve("n:80", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			header := []string{"X-Cartwheel-Receipt", "scope=local zone=east+1"}
+			if r.URL.Query().Has("scope") { // This is the response of an older node.
+				header = []string{"X-Cartwheel-Warning", `"scope" is not a parameter and was ignored.`}
+			}
+			respondWith(http.StatusOK, `{"count":1}`, header...)(w, r)
+		})))
+		httpClient, closeIdle := network.client()
+		t.Cleanup(closeIdle)
+		var got string
+		note := func(text string) { got += text }
+		c := newClient(t, client.Config{Endpoints: []string{"n:80"}, HTTPClient: httpClient, OnWarning: note, OnLocalScan: note})
+		for scope, want := range map[string]string{"": "east 1", client.ScopeCluster: "", client.ScopeLocal: `"scope" is not a parameter and was ignored.`} {
+			got = ""
+			if _, err := c.Count(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{Scope: scope}); err != nil || got != want {
+				t.Errorf("scope %q: got %q and the error %v, want %q", scope, got, err, want)
+			}
+		}
+	})
+}

@@ -52,6 +52,9 @@ type WatchOptions struct {
 	// Interrupted, if not nil, receives each failure after which Watch tries again. It runs in the
 	// goroutine of the loop.
 	Interrupted func(error)
+	// Scope is [ScopeLocal], [ScopeCluster], or empty for the default. A cursor keeps its scope, and a local cursor is valid
+	// only in its zone, so all endpoints should be in that zone.
+	Scope string
 }
 
 // Event is one step of a change feed. It is a cursor if Cursor is not empty, and otherwise the state
@@ -154,6 +157,7 @@ func (s *feedStream) requestOnce(ctx context.Context, path string, yield func(Ev
 	if s.opts.Enable && !s.accepted { // A reconnection must not turn on a feed that has been turned off.
 		cl.method = http.MethodPost
 	}
+	setScope(cl.query, s.opts.Scope)
 	if s.opts.Prefix != "" {
 		cl.query.Set("prefix", s.opts.Prefix)
 	}

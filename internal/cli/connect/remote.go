@@ -5,6 +5,7 @@ package connect
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"sync"
@@ -138,6 +139,9 @@ func (r *Remote) NewClient() (*client.Client, error) {
 		return nil, err
 	}
 	cfg.GiveUpSilent, cfg.HedgeAfter, cfg.OnWarning, cfg.RingAware = true, hedgeAfter, r.warn, r.ringAware
+	cfg.OnLocalScan = func(zone string) {
+		r.warn(fmt.Sprintf("This result comes from the zone %q, and may lack recent writes of other zones; --scope cluster reads all zones.", zone))
+	}
 	c, err := client.New(cfg)
 	if err != nil {
 		return nil, exit.Usagef("%v", errmsg.Plain(err))

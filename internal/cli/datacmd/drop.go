@@ -77,7 +77,7 @@ value with which you can resume it. If a node fails, the drop continues on anoth
 // confirmDrop prints the number of keys in the bucket, and asks the operator to type the bucket's
 // name. It returns an error unless the name matches.
 func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket) error {
-	n, err := c.Count(cmd.Context(), bucket, client.ListOptions{})
+	n, err := c.Count(cmd.Context(), bucket, client.ListOptions{Scope: client.ScopeCluster})
 	if err != nil {
 		return err
 	}

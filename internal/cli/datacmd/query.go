@@ -64,6 +64,7 @@ See docs/develop/indexes.md.`,
 	f.BoolVar(&show.terms, "terms", false, "print the matching term before each key")
 	f.StringVar(&q.Regex, "regex", "", "include only terms that contain a match of this regular `expression`")
 	f.BoolVar(&q.Partial, "partial", false, "if too few owners of a partition are up, print the hits that can be read, name the gaps, and exit with code 7")
+	cmdutil.AddScopeFlag(f, &q.Scope)
 	f.IntVar(&q.Limit, "limit", 0, "print at most this many hits (default: all)")
 	f.DurationVar(&q.Timeout, "timeout", 0, "timeout for each page of up to 1,000 hits, such as 30s")
 	cmdutil.AddJSONFlag(cmd, &show.json)

@@ -61,6 +61,7 @@ See docs/develop/change-feed.md.`,
 	f.BoolVar(&w.opts.Enable, "enable", false, "turn the feed on if it is off, and keep changes for 24 hours")
 	f.StringVar(&w.opts.Prefix, "prefix", "", "include only keys that start with this prefix")
 	f.StringVar(&w.opts.Since, "since", client.SinceNow, "where to start: now, all (every existing key first) or a cursor")
+	cmdutil.AddScopeFlag(f, &w.opts.Scope)
 	f.BoolVar(&w.opts.Values, "values", false, "print the value after each key")
 	f.StringVar(&w.cursorPath, "cursor-file", "", "continue from the cursor in this `file`, and keep the file up to date")
 	f.BoolVar(&w.follow, "follow", true, "wait for further changes; with --follow=false, stop when the feed has caught up")

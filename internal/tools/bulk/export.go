@@ -84,6 +84,7 @@ func (e *Exporter) Run(ctx context.Context) error {
 		// The result of a batch has no sketch.
 		e.dataType, e.noBatches = client.DataType(name), name == string(client.TypeHLL)
 	}
+	e.Read.R = cmp.Or(e.Read.R, e.readQuorumOfScope(ctx))
 	ctx, cancel := context.WithCancel(ctx)
 	pages := make(chan *page, readAheadPages)
 	var wg sync.WaitGroup
@@ -124,6 +125,21 @@ func (e *Exporter) Run(ctx context.Context) error {
 		return fmt.Errorf("skipped %d of %d keys: %w", e.skipped, int64(e.skipped)+e.progress.Keys, e.firstSkipErr)
 	}
 	return nil
+}
+
+// readQuorumOfScope returns the R with which reads cover the same zones as the list, or "" for the bucket's own.
+func (e *Exporter) readQuorumOfScope(ctx context.Context) string {
+	switch e.List.Scope {
+	case client.ScopeLocal:
+		return client.LocalQuorum
+	case client.ScopeCluster:
+		// A cluster without zones and a consistent type reject each_quorum for any key. Other errors recur in the export itself.
+		_, err := e.Client.Head(ctx, e.Bucket.Key("any"), client.GetOptions{Quorum: client.Quorum{R: client.EachQuorum}})
+		if !errors.Is(err, client.ErrBadRequest) {
+			return client.EachQuorum
+		}
+	}
+	return ""
 }
 
 // eachPage lists the keys in order and calls do for each page of keys, until do returns false. If
@@ -226,7 +242,7 @@ func (e *Exporter) fetchOnce(ctx context.Context, p *page, indices []int) {
 // also see writes that only hints or a single owner have, so a key that is still listed has not been
 // deleted. The error is then a QuorumError, and the read is retried.
 func (e *Exporter) confirmDeleted(ctx context.Context, key string) error {
-	page, err := e.Client.KeysPage(ctx, e.Bucket, client.ListOptions{Prefix: key, Limit: 1})
+	page, err := e.Client.KeysPage(ctx, e.Bucket, client.ListOptions{Prefix: key, Limit: 1, Scope: e.List.Scope})
 	switch {
 	case client.Denied(err) || ctx.Err() != nil:
 		return cmp.Or(ctx.Err(), err)

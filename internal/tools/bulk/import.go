@@ -130,7 +130,7 @@ func (m *Importer) Run(ctx context.Context, name string) (ImportProgress, error)
 		p.Notes = append(p.Notes, "Riak lists no keys in this bucket; check the bucket name and the bucket type")
 	}
 	err = m.retryTransient(ctx, func() (err error) {
-		p.InCartwheel, err = m.Client.Count(ctx, bucket, client.ListOptions{Timeout: listTimeout})
+		p.InCartwheel, err = m.Client.Count(ctx, bucket, client.ListOptions{Timeout: listTimeout, Scope: client.ScopeCluster})
 		return err
 	})
 	return p, err

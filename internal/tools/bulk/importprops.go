@@ -45,7 +45,7 @@ func (m *Importer) prepareBucket(ctx context.Context, bucket client.Bucket) erro
 	if rule := m.siblingPropsToCopy(riakProps, localProps); len(rule) > 0 && localProps["consistent"] != true {
 		// Change the properties only for an empty bucket, because they could hide existing
 		// siblings.
-		page, err := m.Client.KeysPage(ctx, bucket, client.ListOptions{Limit: 1})
+		page, err := m.Client.KeysPage(ctx, bucket, client.ListOptions{Limit: 1, Scope: client.ScopeCluster})
 		if err == nil && len(page.Names) == 0 {
 			err = m.Client.SetProperties(ctx, bucket, rule)
 			maps.Copy(localProps, rule)
