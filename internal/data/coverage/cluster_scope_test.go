@@ -11,6 +11,7 @@ import (
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
+	"cartwheel/ring"
 )
 
 // startPerZone starts two zones with the given number of nodes and of replicas in each. Bucket b has a change feed.
@@ -201,5 +202,51 @@ func TestLocalFeedAcrossChangesOfZonesAndN(t *testing.T) {
 		cursor = newCursor(m, "")
 		change(env, east, `{"n":2,"force":true}`)
 		nodetest.WantContains(t, m.Want(http.StatusGone, "GET", cursor, ""), "can no longer be local")
+	})
+}
+
+func TestJoiningZoneRefusesLocalScans(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes, east, _ := startPerZone(env, 1, 1, 2)
+		cursor := newCursor(east[0], "")
+		putIndexed(east[0], "k")
+		north := env.StartJoiner("n9", 9, func(c *node.Config) { c.Zone = "north" })
+		nodes = append(nodes, north)
+		nodetest.PauseRepair(nodes, true)
+		env.Await("the join to be accepted", func() bool {
+			resp, err := east[0].Request("POST", "/cluster/change", `{"join":["n9"]}`, "Content-Type", "application/json")
+			return err == nil && resp.Status == http.StatusAccepted
+		})
+		env.Await("the joiner's ring", func() bool { return north.View() != nil })
+		for _, path := range scanPaths {
+			nodetest.WantContains(t, north.Want(http.StatusServiceUnavailable, "GET", path, ""), "joining or retiring")
+		}
+		nodetest.PauseRepair(nodes, false)
+		env.AwaitSettled(nodes...)
+		wantScan(north, feedPath+"&since=all", "north", `"k"`)
+		wantScan(east[0], cursor, "east", `"k"`)
+	})
+}
+
+// Bucket b has the highest stored n_val, but the fewest replicas.
+func TestScansOrderNValsByTheirReplicas(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(4, nodetest.TwoPartitions)
+		env.AwaitInSync(nodes)
+		change(env, nodes, `{"n":4}`)
+		nodes[0].SetProps(http.StatusNoContent, "b", `{"n_val":3}`)
+		env.AwaitMetadata(nodes)
+		nodes[0].Want(http.StatusNoContent, "PUT", "/buckets/b/keys/k?w=all", "v", nodetest.AsText...)
+		env.AwaitInSync(nodes)
+		owners := env.InPreferenceOrder(nodes, "b", "k")
+		nodetest.PauseRepair(nodes, true)
+		env.StoreObject(ring.Key{Bucket: "wide", Key: "k"}, nodetest.NewObject(1, 1, false), env.InPreferenceOrder(nodes, "wide", "k")[3])
+		wantScan(owners[3], "/buckets?buckets=true", "", `["b","wide"]`)
+		env.CutApart(owners[:2], owners[2:])
+		wantScan(owners[3], "/buckets?buckets=true", "", `"b"`)
+		path := fmt.Sprint("/backup?partition=", owners[3].StorageKey("k").Partition)
+		nodetest.WantContains(t, owners[3].Want(http.StatusServiceUnavailable, "GET", path, ""), "n_val 3:")
 	})
 }

@@ -34,22 +34,28 @@ func TestZoneCoverEqualsNaiveModel(t *testing.T) {
 				cover = cover.Without(m, "down")
 			}
 		}
-		otherHints := random.IntN(2)
+		otherHints, zoned := random.IntN(2), []string{"a", "b"}[:random.IntN(3)]
 		canMissAny := func(read []int) bool {
-			for _, group := range groups {
+			for name, group := range groups {
+				hints := otherHints
+				for _, zone := range zoned {
+					if name == "all" || name == zone || groups[zone] == nil {
+						hints++
+					}
+				}
 				var slots []int
 				for slot, m := range group {
 					if slices.Contains(read, m) {
 						slots = append(slots, slot)
 					}
 				}
-				if canMiss(make([]ownerState, len(group)), slots, otherHints) {
+				if canMiss(make([]ownerState, len(group)), slots, hints) {
 					return true
 				}
 			}
 			return false
 		}
-		if chosen, isCertain := cover.Choose(otherHints); isCertain == canMissAny(cover.Readable) || isCertain && canMissAny(chosen) {
+		if chosen, isCertain := cover.Choose(otherHints, zoned...); isCertain == canMissAny(cover.Readable) || isCertain && canMissAny(chosen) {
 			t.Fatalf("seed %d: chose %v of %v (certain: %v) for %v", seed, chosen, cover.Readable, isCertain, groups)
 		}
 	}

@@ -68,7 +68,7 @@ func TestBadCursors(t *testing.T) {
 		{"another cluster", bindCursors("other", "type", "bucket", "prefix").encode(sampleCursor), "another cluster"},
 		{"another type", bindCursors("cluster", "other", "bucket", "prefix").encode(sampleCursor), "another cluster"},
 		{"another split of the names", bindCursors("cluster", "type", "bucketp", "refix").encode(sampleCursor), "another cluster"},
-		{"a newer format", withChecksum(append([]byte{cursorFormat + 1}, body[1:]...)), "newer version"},
+		{"a newer format", withChecksum(append([]byte{localCursorFormat + 1}, body[1:]...)), "newer version"},
 		{"a repeated member", sampleBinding.encode(&cursor{positions: []position{{member: 1}, {member: 1}}}), "out of order"},
 		{"trailing bytes", withChecksum(append(body, 0)), "invalid"},
 	} {
