@@ -15,6 +15,8 @@ type attemptResult struct {
 	sentAt   time.Time
 	resp     *response
 	err      error
+	// followsAbandoned means that this was a speculative retry, and that the first request may have reached a node.
+	followsAbandoned bool
 }
 
 // isFinal reports whether the result is a response that another endpoint could not improve on.
@@ -27,13 +29,17 @@ func (o attemptResult) isPermanentError() bool {
 	return errors.Is(o.err, errResponseTooLarge) || errors.Is(o.err, ErrBadRequest)
 }
 
-// runAttempt sends a call to endpoint i. If the call can be hedged and that endpoint is slow,
+// runAttempt sends a call to endpoint i. If the call allows it and that endpoint is slow,
 // runAttempt also sends the call to a second endpoint, and marks the second endpoint in tried.
 func (c *Client) runAttempt(ctx context.Context, cl call, i int, tried []bool) attemptResult {
-	if !cl.hedge || c.cfg.HedgeAfter == 0 || len(tried) < 2 {
-		return c.tryEndpoint(ctx, cl, i, tried)
+	switch {
+	case len(tried) < 2:
+	case cl.hedge && c.cfg.HedgeAfter > 0:
+		return c.tryHedged(ctx, cl, i, tried)
+	case !cl.isRetry && cl.isMeasured() && c.endpoints.allowsSpeculation(&cl):
+		return c.trySpeculatively(ctx, cl, i, tried)
 	}
-	return c.tryHedged(ctx, cl, i, tried)
+	return c.tryEndpoint(ctx, cl, i, tried)
 }
 
 // tryEndpoint sends a call to endpoint i without hedging. tried marks the endpoints that the call
@@ -45,8 +51,15 @@ func (c *Client) tryEndpoint(ctx context.Context, cl call, i int, tried []bool) 
 	resp, err := c.sendWatched(ctx, i, cl)
 	if err == nil {
 		resp.pool, resp.endpointIndex = c.endpoints, i
+		if cl.object && !resp.isError() {
+			c.endpoints.recordReceipt(cl.routing.key, resp.header.Get("X-Cartwheel-Receipt"))
+		}
 	}
-	return attemptResult{i, sentAt, resp, err}
+	result := attemptResult{endpoint: i, sentAt: sentAt, resp: resp, err: err}
+	if cl.isMeasured() && result.isMeasurable() {
+		c.endpoints.recordLatency(cl.kind(), i, sentAt)
+	}
+	return result
 }
 
 // tryHedged sends a call to endpoint i, and after Config.HedgeAfter also to a second healthy
@@ -102,7 +115,7 @@ func (c *Client) recordResult(ctx context.Context, o attemptResult) {
 	case o.err == nil && o.resp.isNotReady():
 		c.endpoints.recordFailure(o.endpoint, time.Now())
 	case o.err == nil:
-		c.endpoints.recordResponse(o.endpoint)
+		c.endpoints.recordResponse(o.endpoint, o.sentAt)
 	case o.isPermanentError():
 	case ctx.Err() == nil:
 		c.endpoints.recordFailure(o.endpoint, time.Now())

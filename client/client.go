@@ -65,10 +65,10 @@ type Config struct {
 	// including its retries, use a context with a deadline.
 	Timeout time.Duration
 	// Retries is the maximum number of attempts after the first. The default is 3, and a negative
-	// number disables retries.
+	// number disables retries, including the speculative retry of a late request.
 	Retries int
-	// Cooldown is how long the client prefers other endpoints after an endpoint has failed. The
-	// default is 5 seconds.
+	// Cooldown is how long the client prefers other endpoints after an endpoint has failed or
+	// proved slow, before it probes that endpoint. The default is 5 seconds.
 	Cooldown time.Duration
 	// GiveUpSilent makes a call fail with [ErrUnreachable] as soon as all endpoints have proved
 	// unresponsive, which takes two seconds for each endpoint. This suits interactive programs. By
@@ -77,7 +77,8 @@ type Config struct {
 	// HedgeAfter enables hedged reads. If a Get, Head or GetJSON has waited this long for one
 	// endpoint, the client also sends it to a second endpoint. It uses the first response and
 	// cancels the other request. An endpoint that is overtaken three times in a row enters a
-	// cooldown. The default is 0, which disables hedging.
+	// cooldown. The default is 0, with which late reads get speculative retries instead. Unlike
+	// those, hedged reads have no budget.
 	//
 	// A good value is the 95th percentile of the read latency. About one read in twenty is then
 	// sent twice, and a slow node adds at most that delay to a read.
@@ -175,7 +176,7 @@ func New(cfg Config) (*Client, error) {
 // newClient returns a client for the given base URLs, which is not ring-aware. If httpClient is nil, the client gets its own.
 func newClient(cfg Config, httpClient *http.Client, bases []string) *Client {
 	c := &Client{cfg: cfg, http: httpClient, pools: map[string]*synchttp.Pool{}}
-	c.endpoints = newEndpointPool(bases, cfg.Cooldown, c.isUnresponsive)
+	c.endpoints = newEndpointPool(bases, cfg.Cooldown, c.probe)
 	c.endpoints.watchRequests = len(bases) > 1 || cfg.GiveUpSilent
 	if c.http == nil {
 		c.ownTransport = newTransport(cfg.TLS)

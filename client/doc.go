@@ -94,7 +94,7 @@
 //
 // The client sends requests to its endpoints in round-robin order. An endpoint that is unreachable,
 // drops a connection or is not ready enters a cooldown ([Config.Cooldown]), during which the client
-// prefers other endpoints. After the cooldown, a single request tests the endpoint. [Client.Health]
+// prefers other endpoints. After the cooldown, probes test the endpoint. [Client.Health]
 // reports the state of each endpoint.
 //
 // A call is retried up to [Config.Retries] times, in these cases:
@@ -134,24 +134,18 @@
 //
 // # Slow and unresponsive endpoints
 //
-// The client distinguishes a slow endpoint from an unresponsive one. If a request has waited for
-// half a second and the endpoint has sent no response to any request in that time, the client
-// probes the endpoint with GET /ping. The client also probes an endpoint when a caller abandons a
-// request.
-//   - If the probe gets any response, the endpoint is merely slow. The request keeps waiting until
-//     its timeout, and is not sent twice.
-//   - If the probe gets no response within 1.5 seconds, the endpoint is unresponsive. Its requests
-//     move to other endpoints, and new calls avoid it until it responds to a probe.
+// The client measures its requests, avoids endpoints that are slow, and tests them with GET /ping. If a
+// response is late and a second attempt is safe, the call moves to another endpoint at once. Other calls
+// leave an unresponsive endpoint after about two seconds. The page "How clients handle slow and failed
+// nodes" of the manual has the rules, which the Python and JavaScript clients share.
 //
-// An unresponsive node therefore delays the calls that are waiting for it by about two seconds, and
-// does not delay later calls. New calls also avoid an endpoint while it is being probed, or while
-// it has many more outstanding requests than the others. An endpoint that responds to probes but
-// lets three consecutive calls miss their deadlines enters a cooldown.
+// The client also probes an endpoint when a caller abandons a request. An endpoint that lets three
+// consecutive calls miss their deadlines enters a cooldown.
 //
 // A call that has no untried endpoint or no retry left waits for its full timeout, unless
 // [Config.GiveUpSilent] is set.
 //
-// To reduce tail latency further, enable hedged reads with [Config.HedgeAfter].
+// [Config.HedgeAfter] replaces the speculative retries of reads with hedged reads after a fixed delay.
 //
 // # Ring-aware routing
 //
@@ -179,8 +173,8 @@
 // # Concurrency
 //
 // A Client is safe for concurrent use, and pools its connections. A hedged read runs up to two
-// goroutines, and waits for both. A probe runs in a background goroutine for at most 1.5 seconds,
-// and [Client.Close] stops it. Close also stops a ring-aware client's refresh of the routing table.
+// goroutines, and waits for both. Probes run in up to two background goroutines for each endpoint,
+// and [Client.Close] stops them. Close also stops a ring-aware client's refresh of the routing table.
 //
 // On Unix, the calling goroutine itself writes a request of up to 15 KiB and reads the response, which
 // saves CPU time. Larger requests, streams, batches, requests through a forward proxy and requests with

@@ -13,12 +13,18 @@ import (
 // an endpoint that responds to probes but hangs on real requests.
 const maxSlowCalls = 3
 
+// lateLoad is the number of outstanding requests that weigh as much as one late request.
+const lateLoad = 8
+
+// probeFunc sends one probe. status is 0 if there was no response.
+type probeFunc func(ctx context.Context, base string) (status int, timedOut bool)
+
 // endpointPool chooses endpoints in round-robin order, and tracks their failures and liveness. It
 // identifies an endpoint by its index in baseURLs. It is safe for concurrent use.
 type endpointPool struct {
 	baseURLs      []string
 	cooldown      time.Duration
-	probe         func(ctx context.Context, base string) (unresponsive bool)
+	probe         probeFunc
 	watchRequests bool            // whether requests are watched to detect an unresponsive endpoint
 	probeCtx      context.Context // canceled by close
 	cancelProbes  context.CancelFunc
@@ -28,14 +34,25 @@ type endpointPool struct {
 	next     int             // the next endpoint in round-robin order
 	states   []endpointState // parallel to baseURLs
 	liveness []livenessState // parallel to baseURLs
+
+	latencies          map[callKind]*latencies
+	budget             budget
+	speculativeBuckets map[Bucket]bool // see recordReceipt
+	slowProbeAfter     time.Duration   // the latency above which a probe counts as slow
 }
 
 // endpointState records the outcomes of the recent requests to one endpoint.
 type endpointState struct {
-	cooldownUntil time.Time // zero if the endpoint has responded since its last failure
+	cooldownUntil time.Time // zero unless the endpoint is suspect
+	suspectSince  time.Time // when the latest cooldown began
 	failures      int       // failures since the last response
 	slowCalls     int       // slow calls since the last response; see maxSlowCalls
 	unresponsive  bool      // the last probe timed out
+}
+
+// suspect starts a cooldown.
+func (s *endpointState) suspect(now time.Time, cooldown time.Duration) {
+	s.suspectSince, s.cooldownUntil = now, now.Add(cooldown)
 }
 
 // EndpointHealth is the client's view of one endpoint. [Client.Health] returns it.
@@ -44,12 +61,14 @@ type EndpointHealth struct {
 	// Failures is the number of consecutive failed requests and probes.
 	Failures int
 	// RestsUntil is the end of the endpoint's cooldown, before which the client prefers other
-	// endpoints. It is zero if the endpoint has responded since its last failure.
+	// endpoints. It is zero once the endpoint has passed its probes or has served a later call.
 	RestsUntil time.Time
 }
 
-func newEndpointPool(bases []string, cooldown time.Duration, probe func(context.Context, string) bool) *endpointPool {
+func newEndpointPool(bases []string, cooldown time.Duration, probe probeFunc) *endpointPool {
 	e := &endpointPool{baseURLs: bases, cooldown: cooldown, probe: probe, states: make([]endpointState, len(bases)), liveness: make([]livenessState, len(bases))}
+	e.latencies, e.budget, e.slowProbeAfter = map[callKind]*latencies{}, initialBudget, probeTimeout
+	e.speculativeBuckets = map[Bucket]bool{}
 	e.probeCtx, e.cancelProbes = context.WithCancel(context.Background())
 	return e
 }
@@ -107,10 +126,7 @@ func (s endpointState) isBetterThan(other endpointState) bool {
 
 // pickHealthy returns the next healthy endpoint in round-robin order that the call has not tried,
 // or false if there is none. It skips endpoints with many more outstanding requests than the
-// others.
-//
-// If it picks an endpoint whose cooldown has just ended, it extends the cooldown, so that only this
-// call tests the endpoint. It may also start probes of unresponsive endpoints.
+// others, or with late requests. It may start probes of suspect endpoints.
 func (e *endpointPool) pickHealthy(now time.Time, tried []bool) (int, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -131,13 +147,13 @@ func (e *endpointPool) firstHealthy(now time.Time, order []int, tried []bool) (i
 }
 
 // isCandidateLocked reports whether endpoint i is healthy and the call has not tried it. It starts
-// a probe if the endpoint was unresponsive and its cooldown has ended.
+// probes if the endpoint is suspect and its cooldown has ended.
 func (e *endpointPool) isCandidateLocked(i int, now time.Time, tried []bool) bool {
 	switch s := &e.states[i]; {
 	case tried[i] || s.cooldownUntil.After(now) || e.liveness[i].isSuspect():
 		return false
-	case s.unresponsive:
-		return !e.startProbeLocked(i) // a probe tests the endpoint, so that no call has to
+	case !s.cooldownUntil.IsZero():
+		return !e.startRecoveryLocked(i) // Probes test the endpoint, so that no call has to.
 	}
 	return true
 }
@@ -147,21 +163,15 @@ func (e *endpointPool) pickHealthyLocked(now time.Time, tried []bool) (int, bool
 	fewest := math.MaxInt / 4
 	for i := range e.baseURLs {
 		if e.isCandidateLocked(i, now, tried) {
-			fewest = min(fewest, e.liveness[i].outstanding)
+			fewest = min(fewest, e.liveness[i].load())
 		}
 	}
 	for k := range e.baseURLs {
 		i := (e.next + k) % len(e.baseURLs)
-		s := &e.states[i]
 		// An endpoint with many more outstanding requests than the others may be unresponsive.
 		// Avoid it until it responds.
-		if !e.isCandidateLocked(i, now, tried) || e.liveness[i].outstanding > 2*fewest+1 {
+		if !e.isCandidateLocked(i, now, tried) || e.liveness[i].load() > 2*fewest+1 {
 			continue
-		}
-		if !s.cooldownUntil.IsZero() {
-			// The cooldown has ended, but the endpoint may still be down. Let this call test it,
-			// and extend the cooldown for all other calls.
-			s.cooldownUntil = now.Add(e.cooldown)
 		}
 		e.next = (i + 1) % len(e.baseURLs)
 		return i, true
@@ -174,7 +184,7 @@ func (e *endpointPool) recordFailure(i int, now time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.states[i].failures++
-	e.states[i].cooldownUntil = now.Add(e.cooldown)
+	e.states[i].suspect(now, e.cooldown)
 }
 
 // recordSlowCall records that a hedged request overtook endpoint i, or that the caller's deadline
@@ -184,14 +194,17 @@ func (e *endpointPool) recordSlowCall(i int, now time.Time) {
 	defer e.mu.Unlock()
 	s := &e.states[i]
 	if s.slowCalls++; s.slowCalls >= maxSlowCalls {
-		s.slowCalls, s.cooldownUntil = 0, now.Add(e.cooldown)
+		s.slowCalls = 0
+		s.suspect(now, e.cooldown)
 	}
 }
 
-// recordResponse marks endpoint i as healthy, which ends any cooldown.
-func (e *endpointPool) recordResponse(i int) {
+// recordResponse marks endpoint i as healthy, unless the request was sent before the endpoint became suspect.
+func (e *endpointPool) recordResponse(i int, sentAt time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.states[i] = endpointState{}
+	if !sentAt.Before(e.states[i].suspectSince) {
+		e.states[i] = endpointState{}
+	}
 	e.liveness[i].lastResponse, e.liveness[i].outstanding = time.Now(), 0
 }

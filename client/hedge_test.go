@@ -206,8 +206,8 @@ func TestOvertakenEndpointEntersCooldown(t *testing.T) {
 	})
 }
 
-// When a cooldown ends, one call tests the endpoint, and the other calls use other endpoints.
-func TestOneCallTestsEndpointAfterCooldown(t *testing.T) {
+// When a cooldown ends, probes test the endpoint, and calls use other endpoints.
+func TestProbesTestEndpointAfterCooldown(t *testing.T) {
 	var canceled sync.Map
 	nodes := map[string]func(*requestLog) http.HandlerFunc{"a": slowNode(time.Hour, 204, "a", &canceled), "b": slowNode(0, 204, "b", &canceled)}
 	withCluster(t, client.Config{Timeout: time.Second, Cooldown: 10 * time.Second}, nodes, func(t *testing.T, c *client.Client, l *requestLog) {
@@ -223,8 +223,12 @@ func TestOneCallTestsEndpointAfterCooldown(t *testing.T) {
 			wg.Go(put)
 		}
 		wg.Wait()
-		if seen, _ := l.drain(); strings.Count(seen, "a") != 1 || strings.Count(seen, "b") != 10 {
+		if seen, _ := l.drain(); strings.Count(seen, "a") != 0 || strings.Count(seen, "b") != 10 {
 			t.Errorf("seen by %s", seen)
+		}
+		time.Sleep(2 * time.Second)
+		if h := c.Health()[0]; !h.RestsUntil.IsZero() {
+			t.Errorf("a has passed its probes, but its health is %+v", h)
 		}
 	})
 }

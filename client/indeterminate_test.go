@@ -129,27 +129,24 @@ func TestRejectedRetryIsIndeterminate(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			nodes := map[string]func(*requestLog) http.HandlerFunc{"a": tc.first, "b": statusNode(tc.status, tc.body)("b")}
-			withCluster(t, client.Config{}, nodes, func(t *testing.T, c *client.Client, _ *requestLog) {
-				for _, write := range []func() error{
-					func() error {
-						_, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{Conditions: tc.conditions})
-						return err
-					},
-					func() error {
-						_, err := c.Delete(t.Context(), key, client.DeleteOptions{Context: "c", Conditions: tc.conditions})
-						return err
-					},
-				} {
-					err := write()
-					if h := c.Health()[0]; !h.RestsUntil.IsZero() {
-						time.Sleep(time.Until(h.RestsUntil)) // so that the next request starts at the same endpoint
-					}
+			for _, write := range []func(*testing.T, *client.Client) error{
+				func(t *testing.T, c *client.Client) error {
+					_, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{Conditions: tc.conditions})
+					return err
+				},
+				func(t *testing.T, c *client.Client) error {
+					_, err := c.Delete(t.Context(), key, client.DeleteOptions{Context: "c", Conditions: tc.conditions})
+					return err
+				},
+			} {
+				withCluster(t, client.Config{}, nodes, func(t *testing.T, c *client.Client, _ *requestLog) {
+					err := write(t, c)
 					_, indeterminate := errors.AsType[*client.IndeterminateError](err)
 					if _, refused := errors.AsType[*client.StatusError](err); indeterminate != tc.doubt || !refused {
 						t.Errorf("%v: indeterminate %t, want %t", err, indeterminate, tc.doubt)
 					}
-				}
-			})
+				})
+			}
 		})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync/atomic"
 	"time"
 )
 
@@ -43,7 +44,14 @@ type livenessState struct {
 	waiters      []*requestWatch // the requests that are waiting for the probe's result
 	inFlight     int             // the number of requests that are waiting for the endpoint
 	outstanding  int             // how many of those were sent after lastResponse
+	late         int             // how many of the requests in flight are late
+	recovering   bool            // a series of probes is running; see startRecoveryLocked
+	slowUntil    time.Time       // the end of the latest cooldown for slowness
+	relapses     int             // how often that cooldown was doubled
 }
+
+// load is high for an endpoint that seems to make no progress.
+func (s *livenessState) load() int { return s.outstanding + lateLoad*s.late }
 
 // isSuspect reports whether a probe is running, and the endpoint has not responded to any call
 // since the probe started.
@@ -55,29 +63,44 @@ func (s *livenessState) isSuspect() bool {
 // and aborts the request if the endpoint is unresponsive. endpointPool.mu guards since and the
 // fields after it.
 type requestWatch struct {
-	pool     *endpointPool
-	endpoint int
-	abort    context.CancelFunc // cancels the request; nil if the request must keep waiting
-	since    time.Time          // the start of the current waiting period
-	timer    *time.Timer
-	stopped  bool
-	aborted  bool
+	pool            *endpointPool
+	endpoint        int
+	abort           context.CancelFunc // cancels the request; nil if the request must keep waiting
+	lateAfter       time.Duration      // 0 if the request is never late
+	speculateExcept []bool             // see call.speculateExcept
+	responding      atomic.Bool        // the header of the response has arrived
+
+	since      time.Time // the start of the current waiting period
+	timer      *time.Timer
+	stopped    bool
+	aborted    bool
+	awaitsLate bool // the timer is set to lateAfter
+	isLate     bool
+	abandoned  *lateError // set if the request was canceled for a speculative retry
 }
 
-// watchRequest starts to watch a request to endpoint i whose body has bodyBytes bytes. If the
+// watchRequest starts to watch a request to endpoint i with the given timeout. If the
 // request is slow, the endpoint is probed, and abort is called if it proves unresponsive. abort may
 // be nil. The caller must stop the watch when the request ends.
 //
 // The watch does nothing if the client has a single endpoint and Config.GiveUpSilent is not set,
 // because the request could neither fail over nor fail early.
-func (e *endpointPool) watchRequest(i, bodyBytes int, abort context.CancelFunc) *requestWatch {
+func (e *endpointPool) watchRequest(i int, cl *call, timeout time.Duration, abort context.CancelFunc) *requestWatch {
 	w := &requestWatch{pool: e, endpoint: i, abort: abort, since: time.Now()}
 	if e.watchRequests {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		e.liveness[i].inFlight++
 		e.liveness[i].outstanding++
-		w.timer = time.AfterFunc(probeAfter+time.Duration(bodyBytes>>10)*sendTimePerKiB, w.onTimer)
+		wait := probeAfter + time.Duration(len(cl.body)>>10)*sendTimePerKiB
+		// A speculative retry starts from the beginning, so it needs most of the time that is left.
+		if l := e.latencies[cl.kind()]; l != nil && cl.isMeasured() && l.lateAfter > 0 && l.lateAfter < min(probeAfter, timeout/4) {
+			wait, w.lateAfter, w.awaitsLate = l.lateAfter, l.lateAfter, true
+			if abort != nil {
+				w.speculateExcept = cl.speculateExcept
+			}
+		}
+		w.timer = time.AfterFunc(wait, w.onTimer)
 	}
 	return w
 }
@@ -95,19 +118,28 @@ func (w *requestWatch) stop() (aborted bool) {
 		w.stopped = true
 		s := &w.pool.liveness[w.endpoint]
 		s.inFlight--
+		if w.isLate {
+			s.late--
+		}
 		s.outstanding = min(s.outstanding, s.inFlight)
 	}
 	return w.aborted
 }
 
-// onTimer runs when the request has waited for probeAfter. It probes the endpoint, unless the
-// endpoint has responded to another call in the meantime.
+// onTimer runs when the request becomes late, and whenever it has waited for probeAfter. In the second case, it probes
+// the endpoint, unless the endpoint has responded to another call in the meantime.
 func (w *requestWatch) onTimer() {
 	w.pool.mu.Lock()
 	defer w.pool.mu.Unlock()
 	s := &w.pool.liveness[w.endpoint]
 	switch {
 	case w.stopped:
+	case w.awaitsLate:
+		w.awaitsLate = false
+		w.timer.Reset(probeAfter - w.lateAfter)
+		if !w.responding.Load() {
+			w.onLateLocked()
+		}
 	case s.lastResponse.After(w.since):
 		w.resetTimerLocked()
 	case w.pool.startProbeLocked(w.endpoint):
@@ -140,42 +172,48 @@ func (e *endpointPool) startProbeLocked(i int) bool {
 	}
 	if e.liveness[i].probeStart.IsZero() {
 		e.liveness[i].probeStart = time.Now()
-		e.probes.Go(func() { e.finishProbe(i, e.probe(e.probeCtx, e.baseURLs[i])) })
+		e.probes.Go(func() {
+			// Any response counts as responsive. So does a refused connection, because it does not delay callers.
+			_, timedOut := e.probe(e.probeCtx, e.baseURLs[i])
+			e.finishProbe(i, timedOut)
+		})
 	}
 	return true
 }
 
-// isUnresponsive probes an endpoint with GET /ping, and reports whether the probe timed out. Any
-// response counts as responsive. So does a refused connection, because it does not delay callers.
-func (c *Client) isUnresponsive(ctx context.Context, base string) bool {
+// probe implements probeFunc with GET /ping.
+func (c *Client) probe(ctx context.Context, base string) (status int, timedOut bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	httpResp, err := c.sendPing(ctx, base)
 	if err != nil {
-		return errors.Is(ctx.Err(), context.DeadlineExceeded)
+		if pool := c.pools[base]; pool != nil {
+			pool.CloseIdle() // The next probe must not take another dead connection.
+		}
+		return 0, errors.Is(ctx.Err(), context.DeadlineExceeded)
 	}
 	_, _ = io.CopyN(io.Discard, httpResp.Body, maxMessageBytes) // drain the body, so that the connection can be reused
 	_ = httpResp.Body.Close()
-	return false
+	return httpResp.StatusCode, false
 }
 
 // finishProbe applies the result of a probe. If the probe timed out and no call got a response
 // meanwhile, endpoint i enters a cooldown, and the waiting requests that can fail over are aborted.
-// Otherwise the requests keep waiting, and an endpoint that was marked unresponsive becomes healthy
-// again.
+// Otherwise the requests keep waiting, and a slow probe makes the endpoint suspect.
 func (e *endpointPool) finishProbe(i int, unresponsive bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s, state, now := &e.liveness[i], &e.states[i], time.Now()
 	unresponsive = unresponsive && s.isSuspect()
-	waiters := s.waiters
+	waiters, latency := s.waiters, now.Sub(s.probeStart)
 	s.probeStart, s.waiters = time.Time{}, nil
 	switch {
 	case unresponsive:
 		state.failures++
-		state.unresponsive, state.cooldownUntil = true, now.Add(e.cooldown)
-	case state.unresponsive && e.probeCtx.Err() == nil:
-		*state = endpointState{}
+		state.unresponsive = true
+		state.suspect(now, e.cooldown)
+	case latency > e.slowProbeAfter:
+		e.suspectSlowLocked(i, now)
 	}
 	for _, w := range waiters {
 		switch {

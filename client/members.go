@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"cartwheel/client/internal/synchttp"
 )
@@ -221,7 +222,7 @@ func (s *memberSet) update(ctx context.Context, members []RouteMember) {
 			checks.Go(func() {
 				defer func() { <-slots }()
 				if s.servesClient(ctx, i) {
-					s.client.endpoints.recordResponse(i)
+					s.client.endpoints.recordResponse(i, time.Now())
 					s.usable[i].Store(true)
 				}
 			})

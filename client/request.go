@@ -67,6 +67,12 @@ type call struct {
 	routing    routing
 	toOwner    bool     // the router has chosen the node, so the given endpoints remain for a retry
 	avoid      []string // the base URLs of the nodes that have already failed to serve the call
+	isRetry    bool
+	// needsNewConn means that the previous attempt has lost its connection, so the idle connections may be dead too.
+	needsNewConn bool
+	// speculateExcept marks the endpoints that a speculative retry must not use. It is nil if there must be no such retry.
+	speculateExcept []bool
+	watch           *requestWatch // of the current attempt, if any
 }
 
 // response is an HTTP response whose body has been read completely, unless stream is set.
@@ -124,6 +130,7 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 		lastErr       error
 		maybeExecuted bool
 		round         int
+		abandoned     int    // 1 after a speculative retry, which does not count against Config.Retries
 		onlyTLSErrors = true // every attempt so far failed in the TLS handshake
 	)
 	if cl.timeout < 0 {
@@ -133,9 +140,9 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 	for attempt := 0; attempt <= max(c.cfg.Retries, 0); attempt++ {
 		if maybeExecuted && (cl.header.Get(headerAttempt) != "" || cl.linearizable || cl.mayBeConsistent()) {
 			cl.header = cl.header.Clone()
-			cl.header.Set(headerAttempt, strconv.Itoa(attempt+1))
+			cl.header.Set(headerAttempt, strconv.Itoa(attempt+abandoned+1))
 		}
-		cl.noFailover = attempt >= c.cfg.Retries
+		cl.isRetry, cl.noFailover = attempt > 0, attempt >= c.cfg.Retries
 		var result attemptResult
 		sentToOwner := false
 		if attempt == 0 && c.router != nil && cl.avoid == nil {
@@ -159,6 +166,10 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 			result = c.runAttempt(ctx, cl, i, tried)
 			c.recordResult(ctx, result)
 		}
+		if result.followsAbandoned {
+			abandoned, maybeExecuted, onlyTLSErrors = 1, cl.write, false
+		}
+		cl.needsNewConn = result.err != nil && !neverSent(result.err)
 		onlyTLSErrors = onlyTLSErrors && result.err != nil && isHandshakeRejected(result.err)
 		if err := result.err; err != nil {
 			lastErr = err
@@ -288,12 +299,16 @@ func (c *Client) sendWatched(ctx context.Context, i int, cl call) (*response, er
 	if cl.noFailover && !c.cfg.GiveUpSilent {
 		abort = nil
 	}
-	watch := c.endpoints.watchRequest(i, len(cl.body), abort)
+	watch := c.endpoints.watchRequest(i, &cl, timeout, abort)
+	cl.watch = watch
 	if !cl.stream {
 		defer cancel()
 		resp, err := c.roundTrip(ctx, base, cl, timeout)
 		if watch.stop() && err != nil {
 			err = unresponsiveError(base, err)
+		} else if late := watch.abandoned; late != nil && err != nil {
+			late.sent = !neverSent(err)
+			err = *late
 		}
 		return resp, err
 	}

@@ -273,8 +273,11 @@ func TestRoundRobinSkipsEndpointInCooldown(t *testing.T) {
 			t.Errorf("after 9 s b should still be in its cooldown: %s", got)
 		}
 		time.Sleep(2 * time.Second)
-		if got := puts(3); !strings.Contains(got, "b") {
-			t.Errorf("after 11 s b should be tried again: %s", got)
+		for range 3 {
+			if got := puts(3); strings.Contains(got, "b") {
+				t.Errorf("b has passed no probe, but got a call: %s", got)
+			}
+			time.Sleep(11 * time.Second)
 		}
 	})
 }

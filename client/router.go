@@ -135,7 +135,7 @@ func (r *router) tryOwner(ctx context.Context, cl call) (result attemptResult, s
 	if !result.isFinal() && !result.isPermanentError() && ctx.Err() == nil {
 		r.recordFailure(members, result)
 	}
-	return result, result.err == nil || !neverSent(result.err)
+	return result, result.err == nil || result.followsAbandoned || !neverSent(result.err)
 }
 
 // recordFailure handles an error or a 503 from a member. It brings the next refresh forward, because the other nodes may

@@ -26,6 +26,9 @@ func (c *Client) roundTrip(ctx context.Context, base string, cl call, timeout ti
 	if err != nil {
 		return nil, err
 	}
+	if cl.watch != nil {
+		cl.watch.responding.Store(true)
+	}
 	if cl.stream && httpResp.StatusCode == http.StatusOK {
 		if err := c.checkSender(ctx, base, cl, httpResp, nil); err != nil {
 			_ = httpResp.Body.Close()
@@ -57,6 +60,9 @@ func (c *Client) sendPing(ctx context.Context, base string) (*http.Response, err
 // the response's body.
 func (c *Client) send(ctx context.Context, httpClient *http.Client, base string, cl call, target string, header []synchttp.Field) (*http.Response, error) {
 	if pool := c.pools[base]; pool != nil && !cl.stream {
+		if cl.needsNewConn {
+			pool.CloseIdle()
+		}
 		httpResp, err := pool.Do(ctx, cl.method, target, header, cl.body)
 		// An attempt that was not sent leaves no unknown outcome of a write, and does not cost a ring-aware client a retry.
 		if _, notSent := errors.AsType[synchttp.NotSentError](err); notSent && (cl.write || cl.toOwner) {
@@ -65,6 +71,9 @@ func (c *Client) send(ctx context.Context, httpClient *http.Client, base string,
 		if !errors.Is(err, synchttp.ErrUnsupported) {
 			return httpResp, err
 		}
+	}
+	if cl.needsNewConn {
+		httpClient.CloseIdleConnections() // net/http cannot do this for one host.
 	}
 	var conn connTracker
 	if cl.write {

@@ -24,6 +24,9 @@ func watchScript(t *testing.T, opts client.WatchOptions, responses ...string) (e
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		handler := func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/ping" {
+				return
+			}
 			mu.Lock()
 			response := responses[min(len(requests), len(responses)-1)]
 			requests = append(requests, r.Method+" "+r.Host+" "+r.FormValue("since"))

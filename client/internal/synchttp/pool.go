@@ -60,13 +60,20 @@ func (p *Pool) Close() {
 	if p.idleTimer != nil {
 		p.idleTimer.Stop()
 	}
+	p.mu.Unlock()
+	p.CloseIdle()
+	p.abandonedDials.Wait()
+}
+
+// CloseIdle closes the idle connections, so that the next request gets a connection that is new or has just been used.
+func (p *Pool) CloseIdle() {
+	p.mu.Lock()
 	idle := p.idle
 	p.idle = nil
 	p.mu.Unlock()
 	for _, c := range idle {
 		c.close()
 	}
-	p.abandonedDials.Wait()
 }
 
 func (p *Pool) isClosed() bool {
