@@ -99,6 +99,8 @@ class ScriptedTest(unittest.TestCase):
         self.addCleanup(self.db.close)
         self.bucket = self.db.bucket("b")
         self.sleep = mock.patch("time.sleep").start()
+        mock.patch("cartwheel._retry._PROBE_AFTER", TIMEOUT).start()  # A slow machine must not cause extra requests.
+        mock.patch("cartwheel._latency._MIN_LATE_AFTER", TIMEOUT).start()
         self.addCleanup(mock.patch.stopall)
 
     def tearDown(self) -> None:
@@ -124,6 +126,10 @@ class ScriptedTest(unittest.TestCase):
         return f"http://127.0.0.1:{server.server_port}"
 
     def respond(self, handler: BaseHTTPRequestHandler) -> None:
+        if urlsplit(handler.path).path == "/ping":  # The client may probe at any time.
+            handler.send_response_only(204)
+            handler.end_headers()
+            return
         body = handler.rfile.read(int(handler.headers.get("Content-Length", 0)))
         query = dict(parse_qsl(urlsplit(handler.path).query))
         port = handler.connection.getsockname()[1]

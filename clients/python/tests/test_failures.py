@@ -142,7 +142,7 @@ class RetryTest(ScriptedTest):
         with cartwheel.Client(self.urls[0], timeout=TIMEOUT, retries=0) as db:
             db.bucket("b").delete("k", context="")
             self.received[0].connection.shutdown(socket.SHUT_RDWR)
-            select.select([db._transport.endpoints[0]._idle[0].connection.sock], [], [], TIMEOUT)
+            select.select([db._transport.endpoints[0]._idle[0].connection.sock.raw], [], [], TIMEOUT)
             db.bucket("b").delete("k", context="")
             with mock.patch("os.getpid", return_value=-1):
                 db.bucket("b").delete("k", context="")
@@ -231,7 +231,7 @@ class FeedTest(ScriptedTest):
     def test_a_blocked_feed_moves_to_another_node(self) -> None:
         blocked = Scripted(200, [{"cursor": "c", "waiting": "n2 is down"}] * 10)
         self.script = [blocked, Scripted(200, [{"cursor": "d", "caught_up": True}])]
-        with mock.patch("time.monotonic", side_effect=itertools.count(step=10)):
+        with mock.patch("cartwheel._feed.time", monotonic=itertools.count(step=10).__next__):
             self.assertEqual([cursor.position for cursor in self.bucket.watch(follow=False)], ["c", "c", "d"])
         self.assertNotEqual(self.received[0].server_port, self.received[1].server_port)
 

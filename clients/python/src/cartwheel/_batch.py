@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from ._endpoint import Endpoint
 from ._entry import Entry, Merge, context_to_overwrite, encode_json, encode_value
 from ._errors import BatchError, CartwheelError, UnavailableError
 from ._protocol import (
@@ -21,11 +20,13 @@ from ._protocol import (
     Outcome,
     Reply,
     Request,
+    check_session_token,
     escape,
     format_ttl,
     new_request_id,
 )
-from ._transport import Transport, check_session_token
+from ._retry import Attempt
+from ._transport import Transport
 
 # These are the server's limits for one request.
 _MAX_LINES = 1000
@@ -179,31 +180,31 @@ class Batch:
                     operation.error = error
         for part in _split_by_size([operation for operation in operations if operation.error is None]):
             pending = part
-            for number, endpoint in self._transport.attempts():
-                self._attempt(endpoint, number, pending, options)
+            for attempt in self._transport.attempts():
+                self._attempt(attempt, pending, options)
                 pending = [operation for operation in pending if not operation.outcome.is_final]
                 if not pending:
                     break
             if not any(operation.outcome.has_reply for operation in part):
                 raise part[0].outcome.latest.to_error()  # Each further request would only wait for its timeouts.
 
-    def _attempt(self, endpoint: Endpoint, number: int, operations: list[_Operation], options: Options) -> None:
+    def _attempt(self, attempt: Attempt, operations: list[_Operation], options: Options) -> None:
         is_repeat = any(operation.has_callers_id or operation.outcome.may_have_applied for operation in operations)
-        headers = {"Content-Type": NDJSON, ATTEMPT_HEADER: str(max(number, 2) if is_repeat else 1)}
+        headers = {"Content-Type": NDJSON, ATTEMPT_HEADER: str(max(attempt.number, 2) if is_repeat else 1)}
         body = b"".join(operation.encode() for operation in operations)
         request = Request("POST", f"{self._path}/batch", dict(options), headers, body)
         unanswered = deque(operations)
         failure: Reply | NoReplyError
         try:
-            with self._transport.open(endpoint, request) as response:
+            with self._transport.open(attempt, request) as response:
                 if response.status == 200:
                     while unanswered:
-                        self._record(unanswered[0], Reply.from_line(endpoint.url, response.read_line()))
+                        self._record(unanswered[0], Reply.from_line(response.url, response.read_line()))
                         unanswered.popleft()
                     response.read_end()
                     return
                 failure = response.read_reply()
-            self._transport.wait_if_rate_limited(failure, number)
+            self._transport.wait_if_rate_limited(failure, attempt)
         except NoReplyError as error:
             failure = error
         for operation in unanswered:

@@ -26,7 +26,8 @@ from ._protocol import (
     select_options,
     unescape,
 )
-from ._transport import Transport, backoff
+from ._retry import backoff
+from ._transport import Transport
 
 _MAX_UPDATE_CONFLICTS = 100
 

@@ -13,6 +13,7 @@ from ._entry import Merge
 from ._lease import Lease
 from ._lock import acquire
 from ._pages import PAGE_SIZE, iterate_pages
+from ._prober import Prober
 from ._protocol import Duration, Option, Options, escape, to_seconds, type_path, unescape
 from ._session import TokenStore
 from ._transport import Transport, logger
@@ -115,7 +116,7 @@ class Client(_Store):
             if not re.fullmatch(r"[!-~]+", token):
                 raise ValueError("the token is empty or has invalid characters")
         pools = [Endpoint(url.strip(), tls) for url in urls]
-        super().__init__(Transport(pools, token, to_seconds(timeout), retries, on_warning))
+        super().__init__(Transport(pools, Prober(pools, token), token, to_seconds(timeout), retries, on_warning))
 
     def __enter__(self) -> "Client":
         return self
@@ -124,7 +125,8 @@ class Client(_Store):
         self.close()
 
     def close(self) -> None:
-        """Close the idle connections. A later call opens new connections."""
+        """Stop the probes, and close the idle connections. A later call opens new connections."""
+        self._transport.prober.close()
         for endpoint in self._transport.endpoints:
             endpoint.close()
 

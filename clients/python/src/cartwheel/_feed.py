@@ -4,11 +4,12 @@ import time
 from collections.abc import Generator
 from dataclasses import dataclass
 
-from ._endpoint import Endpoint, Response
+from ._endpoint import Response
 from ._entry import Entry, Merge
 from ._errors import CartwheelError, FeedGoneError, RequestError
 from ._protocol import NoReplyError, Options, Outcome, Reply, Request, unescape
-from ._transport import Transport, backoff, logger
+from ._retry import Attempt, backoff
+from ._transport import Transport, logger
 
 # An idle feed has a cursor every ten seconds.
 _IDLE_TIMEOUT = 25
@@ -48,8 +49,8 @@ class Feed:
     def events(self) -> Generator[Entry | Cursor, None, None]:
         outcome = Outcome()
         while True:
-            for number, endpoint in self._transport.attempts():
-                failure = yield from self._read_from(endpoint)
+            for attempt in self._transport.attempts():
+                failure = yield from self._read_from(attempt)
                 if failure is None:
                     return
                 if isinstance(failure, Reply) and failure.status == 409:
@@ -62,21 +63,21 @@ class Feed:
                     raise FeedGoneError(f'the feed broke before its first cursor; watch with since="all": {failure}')
                 logger.info("The change feed %s was interrupted: %s", self._request.path, failure)
                 if isinstance(failure, Reply):
-                    self._transport.wait_if_rate_limited(failure, number)
+                    self._transport.wait_if_rate_limited(failure, attempt)
             if not (self._has_started and self._follow):
                 raise outcome.to_error()
             logger.warning("The change feed %s keeps reconnecting: %s", self._request.path, failure)
             time.sleep(1 + backoff(self._transport.retries))
 
-    def _read_from(self, endpoint: Endpoint) -> Generator[Entry | Cursor, None, Reply | NoReplyError | None]:
+    def _read_from(self, attempt: Attempt) -> Generator[Entry | Cursor, None, Reply | NoReplyError | None]:
         """Yield the events of one connection. Return its failure, or None if the iteration is complete."""
         try:
-            with self._transport.open(endpoint, self._request, _IDLE_TIMEOUT) as response:
+            with self._transport.open(attempt, self._request, _IDLE_TIMEOUT) as response:
                 if response.status != 200:
                     return response.read_reply()
                 self._has_started = True
                 self._request.method = "GET"  # A reconnection must not turn on a feed that has been turned off.
-                return (yield from self._read_lines(endpoint.url, response))
+                return (yield from self._read_lines(response.url, response))
         except NoReplyError as error:
             return error
 

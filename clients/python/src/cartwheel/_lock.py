@@ -14,7 +14,8 @@ from ._bucket import Bucket
 from ._entry import Entry
 from ._errors import CartwheelError, ConditionError, LockedError, UnavailableError, UnknownOutcomeError
 from ._protocol import new_request_id
-from ._transport import Transport, backoff, logger
+from ._retry import backoff
+from ._transport import Transport, logger
 
 _MIN_TTL = 0.1
 # A waiter that has crashed keeps others from a free lock for at most this many seconds.

@@ -101,6 +101,7 @@ class Request:
     headers: dict[str, str] = field(default_factory=dict)
     body: bytes | None = None
     request_id: str | None = None  # None for a read
+    bucket_path: str = ""  # empty unless the request is about one key
 
     def identify(self, request_id: str | None) -> None:
         """Mark the request as a write, with the caller's id or a new id."""
@@ -161,11 +162,15 @@ class Reply:
         return self.status >= 500 or self.status in (408, 429, 499)
 
     @property
+    def is_not_ready(self) -> bool:
+        return self.message.startswith("this node is not ready")
+
+    @property
     def may_have_applied(self) -> bool:
         """Whether a write may take effect although this reply reports a failure."""
         if self.outcome:
             return self.outcome != "not-applied"
-        return self.status >= 499 and not self.message.startswith("this node is not ready")
+        return self.status >= 499 and not self.is_not_ready
 
     def to_error(self) -> CartwheelError:
         if self.is_transient:
@@ -191,6 +196,11 @@ class NoReplyError(Exception):
         if self.tls_rejected:
             return AuthError(f"the TLS handshake failed, so check the endpoint's scheme and the argument tls; {self}")
         return UnavailableError(f"no node has responded, so check the endpoints or try again later; {self}")
+
+
+def check_session_token(reply: Reply) -> None:
+    if reply.succeeded and not reply.session_token:
+        raise NoReplyError(f"{reply.endpoint} has ignored the session; upgrade that node")
 
 
 class Outcome:

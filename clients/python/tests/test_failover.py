@@ -1,0 +1,111 @@
+"""Tests of the rules for slow endpoints, mostly with a simulated clock."""
+
+import itertools
+import threading
+import time
+import unittest
+from collections.abc import Callable
+from unittest import mock
+
+from support import LOST, TIMEOUT, Scripted, ScriptedTest, wait_until
+
+import cartwheel
+from cartwheel._health import EndpointState, Health
+from cartwheel._latency import Budget
+from cartwheel._protocol import Reply, Request
+from cartwheel._retry import Attempt
+from cartwheel._socket import LimitedSocket, Limits
+
+DONE = Scripted(204)
+MISSING = Scripted(200, [{"status": 404}])
+
+
+class PolicyTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.now = 1.0
+        self.recovering: list[EndpointState] = []
+        self.health = Health(3, lambda e: self.health.finish_probe(e, self.now, self.now), self.recovering.append)
+        self.run_reads(400, lambda _: 0.002)
+
+    def run_reads(self, count: int, latency_at: Callable[[int], float], size: int = 1) -> list[int]:
+        """Return the endpoint of every request."""
+        used = []
+        for _ in range(count):
+            attempt: Attempt | None = Attempt(self.health, 3, self.now)
+            while attempt:
+                used.append(attempt.endpoint.index)
+                attempt.start(Request("GET", "", bucket_path="/buckets/b"), 10, self.now)
+                end = self.now + latency_at(attempt.endpoint.index)
+                self.now = min(end, attempt.check_at)
+                is_abandoned = self.now < end and attempt.check(self.now)
+                if not is_abandoned:
+                    self.now = end
+                    attempt.record_header(200, "n=3", end)
+                    attempt.record_reply(Reply("", 200), size, end)
+                attempt.stop()
+                attempt = attempt.next(self.now) if is_abandoned else None
+        return used
+
+    def test_a_slow_node_that_passes_probes_is_avoided_until_its_recovery(self) -> None:
+        used = self.run_reads(3000, lambda endpoint: 0.002 if endpoint else 1)
+        self.assertEqual((len(used), used.count(0)), (3003, 3))
+        [slow] = self.recovering
+        slow.finish_recovery(slow.suspect_since, True, self.now)
+        self.assertIn(0, self.run_reads(3, lambda _: 0.002))
+
+    def test_large_values_make_no_endpoint_suspect_and_keep_the_budget(self) -> None:
+        self.assertLessEqual(len(self.run_reads(1000, lambda _: 0.1, size=1 << 20)), 1032)
+        self.assertTrue(all(endpoint.is_healthy for endpoint in self.health.endpoints))
+
+    def test_an_overload_leaves_most_endpoints_in_use(self) -> None:
+        used = self.run_reads(1000, lambda _: 0.1)
+        self.assertLessEqual(len(used), 1032)
+        self.assertGreaterEqual(len(set(used[-10:])), 2)
+
+    def test_the_budget_has_a_reserve(self) -> None:
+        budget = Budget()
+        self.assertEqual([sum(budget.spend(reserve) for _ in range(99)) for reserve in (False, True)], [10, 10])
+
+    def test_the_timeout_limits_a_trickled_response(self) -> None:
+        reader = LimitedSocket(mock.Mock(recv_into=lambda _: 1), Limits(deadline=10)).makefile("rb")
+        with mock.patch("cartwheel._socket.time", monotonic=itertools.count().__next__):
+            self.assertRaises(TimeoutError, reader.read, 100)
+
+
+class FailoverTest(ScriptedTest):
+    def test_a_late_read_moves_to_another_node(self) -> None:
+        finished = threading.Event()
+        self.addCleanup(finished.set)
+
+        def hang() -> Scripted:
+            finished.wait(TIMEOUT)
+            return Scripted(400)
+
+        def check_after_arrival(attempt: Attempt, now: float) -> str:
+            return check(attempt, now) if hang not in self.script else ""
+
+        check = Attempt.check
+        self.script = [hang, MISSING]
+        mock.patch.object(Health, "late_after", return_value=0.001).start()
+        mock.patch.object(Attempt, "check", check_after_arrival).start()
+        self.assertIsNone(self.bucket.get("k"))
+        self.assertNotEqual(self.received[0].server_port, self.received[1].server_port)
+
+    def test_a_retry_uses_a_new_connection(self) -> None:
+        self.script = [DONE, DONE, LOST, DONE]
+        for _ in range(3):
+            self.bucket.delete("k", context="")
+        self.assertEqual(len({request.connection for request in self.received}), 3)
+
+    def test_probes_end_a_suspicion(self) -> None:
+        suspect = self.db._transport.prober.health.endpoints[0]
+        suspect.suspect(time.monotonic(), cooldown=0)
+        self.script = [MISSING]
+        self.bucket.get("k")
+        wait_until(lambda: suspect.is_healthy)
+
+    def test_a_forked_child_does_not_wait_for_the_probes_of_its_parent(self) -> None:
+        prober = cartwheel.Client(self.urls)._transport.prober
+        prober.health.endpoints[0].probe_start = time.monotonic()
+        with mock.patch("os.getpid", return_value=-1):
+            self.assertTrue(prober.health.endpoints[0].is_healthy)
