@@ -1,14 +1,17 @@
 import { checkNumber, checkOptions } from "./arguments.js";
-import { isNotReady, isRetriable } from "./call.js";
+import { Attempt } from "./attempt.js";
+import { isRetriable } from "./call.js";
 import { CartwheelError, UnavailableError } from "./errors.js";
 import { Exchange } from "./exchange.js";
+import { Health } from "./health.js";
+import { sendProbe } from "./probe.js";
 import { Queue } from "./queue.js";
 import { MAX_DELAY, backoff, sleep } from "./timing.js";
 
 /** @import * as api from "./api.js" */
 /** @import { Call } from "./call.js" */
 /** @import { Request, Result, Transport } from "./internal.js" */
-/** @typedef {{url: URL, avoidUntil: number}} Endpoint */
+/** @import { Endpoint } from "./health.js" */
 
 /**
  * Says how to send the calls that still need an attempt in one request, and how to read a result for each of them.
@@ -19,14 +22,11 @@ import { MAX_DELAY, backoff, sleep } from "./timing.js";
  * @property {boolean} [isUrgent] The request does not wait behind other calls.
  */
 
-const MIN_COOLDOWN = 5000;
 // Further calls wait before their timeouts start. Otherwise, all calls of a large Promise.all would time out and retry together.
 const MAX_CONCURRENT_CALLS = 128;
 
 /** Sends requests to the endpoints in turn, and retries them at other endpoints. */
 export class Cluster {
-  /** @type {Endpoint[]} The least recently used endpoint comes first. */
-  #endpoints;
   #onWarning;
   #queue = new Queue(MAX_CONCURRENT_CALLS);
   #closer = new AbortController();
@@ -41,13 +41,14 @@ export class Cluster {
     const { endpoints = "http://127.0.0.1:8098", token, tls, timeout = 10_000, retries = 3, onWarning } = options;
     checkNumber("timeout", timeout, 1, MAX_DELAY);
     checkNumber("retries", retries, 0);
-    this.#endpoints = [endpoints].flat().map((text) => ({ url: parseEndpoint(text), avoidUntil: 0 }));
-    if (this.#endpoints.length === 0) throw new TypeError('The option "endpoints" needs at least one URL.');
+    const urls = [endpoints].flat().map(parseEndpoint);
+    if (urls.length === 0) throw new TypeError('The option "endpoints" needs at least one URL.');
     if (tls) {
       checkOptions(tls, ["ca", "cert", "key"]);
-      if (this.#endpoints.some(({ url }) => url.protocol !== "https:")) throw new TypeError('The option "tls" needs https endpoints.');
+      if (urls.some((url) => url.protocol !== "https:")) throw new TypeError('The option "tls" needs https endpoints.');
     }
     this.#onWarning = onWarning ?? ((/** @type {string} */ message) => console.warn(`cartwheel: ${message}`));
+    this.health = new Health(urls, (url) => sendProbe(this, url));
     this.transport = transport;
     this.token = token?.trim() || undefined;
     this.timeout = Math.ceil(timeout);
@@ -71,29 +72,6 @@ export class Cluster {
   throwIfAborted(signal) {
     signal?.throwIfAborted();
     this.closed.throwIfAborted();
-  }
-
-  /**
-   * Returns the next endpoint, preferably one that has not failed recently, and adds it to `tried`. Once all endpoints have
-   * been tried, a new round starts.
-   * @param {Set<Endpoint>} tried
-   */
-  pick(tried) {
-    if (tried.size === this.#endpoints.length) tried.clear();
-    const untried = this.#endpoints.filter((endpoint) => !tried.has(endpoint));
-    const picked = untried.find(({ avoidUntil }) => avoidUntil <= performance.now()) ?? untried[0];
-    if (picked.avoidUntil !== 0) this.avoid(picked); // Only this request tests whether the endpoint is back.
-    this.#endpoints = [...this.#endpoints.filter((endpoint) => endpoint !== picked), picked];
-    tried.add(picked);
-    return picked;
-  }
-
-  /**
-   * @param {Endpoint} endpoint
-   * @param {number} [timeLost] An endpoint that hangs is expensive to test, so it is avoided for longer.
-   */
-  avoid(endpoint, timeLost = 0) {
-    endpoint.avoidUntil = performance.now() + Math.max(MIN_COOLDOWN, 10 * timeLost);
   }
 
   /**
@@ -133,18 +111,36 @@ export class Cluster {
     /** @type {Set<Endpoint>} */
     const tried = new Set();
     let pending = calls;
-    for (let attempt = 1; ; attempt++) {
-      const request = { ...codec.toRequest(pending, attempt), signal };
-      const results = await this.#attempt(this.pick(tried), request, pending, codec);
+    const { health, timeout } = this;
+    let retries = this.retries;
+    let hasLostConnection = false;
+    /** @type {Attempt | undefined} */
+    let previous;
+    for (let number = 1; ; number++) {
+      const request = { ...codec.toRequest(pending, number), signal };
+      const endpoint = previous?.replacement ?? health.pick(tried);
+      if (hasLostConnection) this.transport.closeIdle?.(endpoint.url); // The idle connections may be dead too.
+      const exchange = new Exchange(this, endpoint, request);
+      const canFailOver = retries >= 1 && tried.size < health.endpoints.length;
+      const attempt = new Attempt(health, endpoint, exchange, { request, timeout, canFailOver, previous });
+      const results = await this.#readResults(attempt, exchange, pending, codec, signal);
       pending.forEach((call, i) => call.record(results[i], this.transport.resends));
       pending = pending.filter((call) => isRetriable(call.result));
-      if (pending.length === 0 || attempt > this.retries) return;
+      if (pending.length === 0 || retries < 1) return;
+      previous = attempt;
+      if (attempt.replacement) {
+        // A speculative retry does not count, and a later retry may return to the endpoint that was only late.
+        tried.add(attempt.replacement).delete(endpoint);
+      } else {
+        retries--;
+        hasLostConnection = results.some(({ status, neverSent }) => status === 0 && !neverSent);
+      }
 
       const rateLimit = results.find(({ status }) => status === 429);
-      if (rateLimit || tried.size === this.#endpoints.length) {
+      if (rateLimit || tried.size === health.endpoints.length) {
         const requestedDelay = rateLimit?.retryAfter ?? 0;
         if (requestedDelay > this.timeout) return;
-        await sleep(requestedDelay + backoff(attempt), signal, this.closed);
+        await sleep(requestedDelay + backoff(number), signal, this.closed);
       }
       if (signal?.aborted || this.closed.aborted) return;
     }
@@ -153,30 +149,31 @@ export class Cluster {
   /**
    * Returns a result for each call. If the response breaks off, the remaining calls get that failure.
    * @template {Call} C
-   * @param {Endpoint} endpoint
-   * @param {Request} request
+   * @param {Attempt} attempt
+   * @param {Exchange} exchange
    * @param {C[]} calls
    * @param {Codec<C>} codec
+   * @param {AbortSignal | undefined} signal
    */
-  async #attempt(endpoint, request, calls, codec) {
-    const startedAt = performance.now();
-    const wasAbortedBefore = request.signal?.aborted;
-    const exchange = new Exchange(this, endpoint, request);
+  async #readResults(attempt, exchange, calls, codec, signal) {
+    const wasAbortedBefore = signal?.aborted;
     /** @type {Result[]} */
     const results = [];
     try {
       for await (const result of codec.readResults(exchange, calls)) results.push(result);
       if (results.length < calls.length) throw new Error("the response ended before its last result");
-      const [first] = results;
-      if (isNotReady(first) || [502, 504].includes(first.status)) this.avoid(endpoint);
-      else endpoint.avoidUntil = 0;
+      attempt.record(results[0]);
       return results;
     } catch (error) {
-      const wasCanceled = request.signal?.aborted && request.signal.reason?.name !== "TimeoutError";
-      if (!wasCanceled && !wasAbortedBefore) this.avoid(endpoint, performance.now() - startedAt);
+      const wasCanceled = signal?.aborted && signal.reason?.name !== "TimeoutError";
+      if (!wasCanceled && !wasAbortedBefore && !attempt.replacement) {
+        attempt.endpoint.suspect();
+        this.transport.closeIdle?.(attempt.endpoint.url);
+      }
       const failure = exchange.toFailure(error);
       return calls.map((_, i) => results[i] ?? failure);
     } finally {
+      attempt.stop();
       exchange.close();
     }
   }

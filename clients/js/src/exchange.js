@@ -1,7 +1,8 @@
 import { escapeName, parseJson, toByteString, toUtf8 } from "./encoding.js";
 import { Scope } from "./timing.js";
 
-/** @import { Cluster, Endpoint } from "./cluster.js" */
+/** @import { Cluster } from "./cluster.js" */
+/** @import { Endpoint } from "./health.js" */
 /** @import { Params, Request, Result, WireResponse } from "./internal.js" */
 
 const MAX_TEXT_LENGTH = 128 * 2 ** 20; // A longer response or line fails. The largest object has 16 MiB before escaping.
@@ -12,11 +13,13 @@ const NODE_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox";
 
 /** One HTTP request to one endpoint, and its response. The caller must close the exchange. */
 export class Exchange {
+  bytesRead = 0;
   #transport;
   #url;
   #request;
   #scope;
-  #idleTimeout;
+  /** The timer that limits the whole exchange. A feed has none. */
+  #deadline;
   #wasSent = false;
   #isComplete = false;
   /** @type {WireResponse | undefined} */
@@ -41,8 +44,12 @@ export class Exchange {
     };
     this.#transport = transport;
     this.#url = url;
-    this.#idleTimeout = isFeed ? FEED_IDLE_TIMEOUT : timeout + Math.min(timeout, SERVER_GRACE);
     this.#scope = new Scope(signal, closed);
+    this.#deadline = isFeed ? undefined : this.#scope.abortAfter(timeout + Math.min(timeout, SERVER_GRACE));
+  }
+
+  get hasResponse() {
+    return this.#response !== undefined;
   }
 
   /**
@@ -56,7 +63,7 @@ export class Exchange {
       this.#wasSent = true;
     };
     const sending = this.#transport.send(this.#url, { ...this.#request, signal, onSent });
-    this.#response = await this.#scope.limit(this.#idleTimeout, sending);
+    this.#response = await this.#limitFeed(sending);
     this.#wasSent = true;
     const { status, header } = this.#response;
     // A proxy's login page or 404 must not pass for a stored write or a missing key.
@@ -108,7 +115,13 @@ export class Exchange {
     return { status: 0, endpoint: this.#url.origin, error, cause, neverSent: !this.#wasSent };
   }
 
+  /** @param {string} reason */
+  abort(reason) {
+    this.#scope.abort(new Error(reason));
+  }
+
   close() {
+    clearTimeout(this.#deadline);
     if (!this.#isComplete) this.#scope.abort();
     this.#scope.detach();
   }
@@ -119,11 +132,20 @@ export class Exchange {
     return text;
   }
 
-  /** The timeout runs only during a read, so a slow consumer does not cause a failure. */
+  /**
+   * The timeout of a feed runs only during a read, so a slow consumer does not cause a failure.
+   * @template T
+   * @param {Promise<T>} work
+   */
+  #limitFeed(work) {
+    return this.#deadline === undefined ? this.#scope.limit(FEED_IDLE_TIMEOUT, work) : work;
+  }
+
   async *#readChunks() {
     const decoder = new TextDecoder();
     while (this.#response && !this.#isComplete) {
-      const { done, value } = await this.#scope.limit(this.#idleTimeout, this.#response.read());
+      const { done, value } = await this.#limitFeed(this.#response.read());
+      this.bytesRead += value?.length ?? 0;
       if (done) this.#isComplete = true;
       else yield decoder.decode(value, { stream: true });
     }

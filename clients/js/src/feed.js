@@ -5,7 +5,7 @@ import { Exchange } from "./exchange.js";
 import { backoff, sleep } from "./timing.js";
 
 /** @import * as api from "./api.js" */
-/** @import { Endpoint } from "./cluster.js" */
+/** @import { Endpoint } from "./health.js" */
 /** @import { FeedLine, Result } from "./internal.js" */
 /** @import { RemoteBucket } from "./remote.js" */
 
@@ -46,14 +46,15 @@ export class Feed {
     /** @type {Set<Endpoint>} */
     const tried = new Set();
     for (let failures = 0; ; failures++) {
-      const endpoint = cluster.pick(tried);
+      const endpoint = cluster.health.pick(tried);
       const connectedAt = performance.now();
       const failure = yield* this.#readConnection(endpoint);
       if (!failure) return;
       cluster.throwIfAborted(signal);
       const retriesForever = this.#wasAccepted && follow;
       this.#throwIfFinal(failure, retriesForever || failures < cluster.retries);
-      cluster.avoid(endpoint);
+      endpoint.suspect();
+      if (failure.status === 0) cluster.transport.closeIdle?.(endpoint.url);
       if (this.#wasAccepted) cluster.warn(`The change feed of ${name} will resume from its last cursor. ${describeFailure(failure)}`);
       if (retriesForever && performance.now() - connectedAt > STABLE_CONNECTION_TIME) failures = 0;
       await sleep(backoff(failures), signal, cluster.closed);

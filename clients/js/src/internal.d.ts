@@ -14,6 +14,11 @@ export interface Request {
   signal?: AbortSignal;
   /** The response stays open, so the request has no time limit on the server. */
   isFeed?: boolean;
+  /** Requests of one kind have comparable latencies. Only a request about one key has a kind and a bucket path. */
+  kind?: string;
+  bucketPath?: string;
+  /** The write may have a speculative retry if its bucket allows that. */
+  isRepeatableWrite?: boolean;
 }
 
 export interface WireRequest {
@@ -23,6 +28,8 @@ export interface WireRequest {
   headers: Record<string, string>;
   body?: Uint8Array<ArrayBuffer>;
   signal: AbortSignal;
+  /** The request must not keep the process alive. */
+  isBackground?: boolean;
   /** The transport calls this function as soon as the request may reach a server. */
   onSent(): void;
 }
@@ -39,6 +46,7 @@ export interface Transport {
   /** The transport treats the path segments "." and ".." as relative, even if they are percent-encoded. */
   resolvesDots: boolean;
   send(endpoint: URL, request: WireRequest): Promise<WireResponse>;
+  closeIdle?(endpoint: URL): void;
   close?(): void;
 }
 

@@ -25,18 +25,23 @@ export function createClient(options = {}) {
  */
 function createTransport(tls = {}) {
   const [ca, cert, key] = [tls.ca, tls.cert, tls.key].map((pem) => pem && Buffer.from(pem));
-  const plain = { library: http, pool: new http.Agent(POOL), readyEvent: "connect" };
-  const secure = { library: https, pool: new https.Agent(POOL), readyEvent: "secureConnect" };
+  const plain = { library: http, readyEvent: "connect" };
+  const secure = { library: https, readyEvent: "secureConnect" };
+  /** @type {Map<string, http.Agent>} Each origin has its own pool. */
+  const pools = new Map();
   return {
     resends: false,
     resolvesDots: false,
-    send(endpoint, { method, target, headers, body, signal, onSent }) {
-      const { library, pool, readyEvent } = endpoint.protocol === "https:" ? secure : plain;
+    send(endpoint, { method, target, headers, body, signal, isBackground, onSent }) {
+      const { library, readyEvent } = endpoint.protocol === "https:" ? secure : plain;
+      const pool = pools.get(endpoint.origin) ?? new library.Agent(POOL);
+      pools.set(endpoint.origin, pool);
       return new Promise((resolve, reject) => {
         const request = library.request(endpoint, { method, path: target, headers, agent: pool, ca, cert, key });
         signal.addEventListener("abort", () => request.destroy());
         request.on("error", reject);
         request.on("socket", (socket) => {
+          if (isBackground) socket.unref(); // The pool undoes this when it reuses the socket.
           if (socket.connecting) socket.once(readyEvent, onSent);
           else if (!socket.destroyed) onSent();
         });
@@ -51,9 +56,11 @@ function createTransport(tls = {}) {
         request.end(body);
       });
     },
+    closeIdle({ origin }) {
+      for (const socket of Object.values(pools.get(origin)?.freeSockets ?? {}).flat()) socket?.destroy();
+    },
     close() {
-      plain.pool.destroy();
-      secure.pool.destroy();
+      pools.forEach((pool) => pool.destroy());
     },
   };
 }

@@ -86,6 +86,14 @@ function isConditional({ if_match, if_none_match }) {
   return Boolean(if_match || if_none_match);
 }
 
+/**
+ * Reports whether a write has the same effect whenever it is executed, and has no condition that a retry could fail.
+ * @param {Operation} operation
+ */
+function isRepeatable(operation) {
+  return operation.op === "put" && !isConditional(operation);
+}
+
 /** @param {Operation} operation */
 export function needsContext(operation) {
   return operation.context === undefined && !isConditional(operation);
@@ -142,12 +150,13 @@ export class KeyCall extends Call {
   tokens;
 
   /**
-   * @param {{name: string, path: string}} bucket
+   * @param {{type: string, name: string, path: string}} bucket
    * @param {Operation} operation
    */
   constructor(bucket, operation) {
     super(`${operation.op} ${bucket.name}/${operation.key}`, operation.request_id);
     this.operation = operation;
+    this.bucket = bucket;
     this.keyPath = `${bucket.path}/keys/${escapeName(operation.key)}`;
     this.path = operation.isTyped ? `${bucket.path}/datatypes/${escapeName(operation.key)}` : this.keyPath;
   }
@@ -186,6 +195,9 @@ export class KeyCall extends Call {
       params: op === "get" && !operation.isTyped ? { ...params, format: "json" } : params,
       headers,
       body: op === "update" ? toUtf8(formatJson(operation.update)) : operation.body,
+      kind: `${op === "get" ? "read" : "write"} ${this.bucket.type}`,
+      bucketPath: this.bucket.path,
+      isRepeatableWrite: attempt === 1 && isRepeatable(operation) && !Object.values(params).includes("local_quorum"),
     };
   }
 

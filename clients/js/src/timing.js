@@ -40,12 +40,17 @@ export class Scope extends AbortController {
    * @param {Promise<T>} work
    */
   async limit(timeout, work) {
-    const timer = setTimeout(() => this.abort(new DOMException(`no response within ${timeout} ms`, "TimeoutError")), timeout);
+    const timer = this.abortAfter(timeout);
     try {
       return await work;
     } finally {
       clearTimeout(timer);
     }
+  }
+
+  /** @param {number} timeout The caller must clear the returned timer. */
+  abortAfter(timeout) {
+    return setTimeout(() => this.abort(new DOMException(`no response within ${timeout} ms`, "TimeoutError")), timeout);
   }
 
   detach() {
@@ -75,6 +80,17 @@ export async function sleep(delay, ...signals) {
     await scope.limit(Math.max(delay, 0), new Promise((resolve) => scope.signal.addEventListener("abort", resolve)));
   }
   scope.detach();
+}
+
+/**
+ * Like setTimeout, but the timer does not keep a Node.js process alive.
+ * @param {() => void} action
+ * @param {number} delay
+ */
+export function setBackgroundTimeout(action, delay) {
+  const timer = setTimeout(action, delay);
+  timer.unref?.();
+  return timer;
 }
 
 /**

@@ -7,6 +7,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as browser from "../src/browser.js";
+import { Health } from "../src/health.js";
 import * as node from "../src/node.js";
 import { collect } from "./helpers.js";
 
@@ -29,6 +30,7 @@ async function setUp(t, script, { createClient = node.createClient, ...options }
   const server = createServer(async (request, response) => {
     const body = await text(request);
     const { pathname, searchParams } = new URL(request.url, "http://127.0.0.1");
+    if (pathname.endsWith("/ping")) return void response.end(); // The client may probe at any time.
     const step = script[requests.length] ?? drop;
     requests.push({ method: request.method, endpoint: pathname[1], params: Object.fromEntries(searchParams), body, ...request.headers });
     step(response, requests);
@@ -120,19 +122,20 @@ test("a response that hangs times out", async (t) => {
   await assert.rejects(bucket.get("k"), { name: "UnavailableError", message: /no response within/ });
 });
 
-test("requests reuse their connection, and avoid an endpoint for a while after its failure", async (t) => {
+test("requests reuse their connection, and avoid an endpoint after its failure until probes have tested it", async (t) => {
   const clock = t.mock.method(performance, "now", () => 1);
   const { bucket, server, sent } = await setUp(t, [notReady, missing, missing, missing, missing]);
   const onConnection = t.mock.fn();
   server.on("connection", onConnection);
   for (let i = 0; i < 3; i++) await bucket.get("k");
+  assert.equal(onConnection.mock.callCount(), 1);
   clock.mock.mockImplementation(() => 60_000);
   await bucket.get("k");
-  assert.deepEqual(sent("endpoint"), ["a", "b", "c", "b", "a"]);
-  assert.equal(onConnection.mock.callCount(), 1);
+  assert.deepEqual(sent("endpoint"), ["a", "b", "c", "b", "c"]);
 });
 
 test("a burst of calls waits, but neither an abort nor a lock waits behind it", async (t) => {
+  t.mock.method(Health.prototype, "lateAfter", () => Infinity); // The last read must not get a speculative retry.
   const heldResponses = [];
   const hold = (response) => heldResponses.push(response);
   const { db, bucket, sent } = await setUp(t, [...Array(128).fill(hold), stored, missing]);

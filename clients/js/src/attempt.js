@@ -1,0 +1,121 @@
+import { isNotReady } from "./call.js";
+import { MAX_MEASURED_BYTES } from "./latency.js";
+
+/** @import { Exchange } from "./exchange.js" */
+/** @import { Endpoint, Health } from "./health.js" */
+/** @import { Request, Result } from "./internal.js" */
+
+// An endpoint is probed if it responds to nothing for this long, plus a millisecond for each KiB of the request.
+const PROBE_AFTER = 500;
+
+/** Watches and measures one exchange, and aborts it if the call should move to another endpoint. The caller must stop it. */
+export class Attempt {
+  /**
+   * The endpoint for the speculative retry, once this attempt has been abandoned as late.
+   * @type {Endpoint | undefined}
+   */
+  replacement;
+  #health;
+  #exchange;
+  #request;
+  #canFailOver;
+  #previous;
+  #kind;
+  #lateAfter;
+  #sentAt = performance.now();
+  #isLate = false;
+  #isStopped = false;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+
+  /**
+   * @param {Health} health
+   * @param {Endpoint} endpoint
+   * @param {Exchange} exchange
+   * @param {{request: Request, timeout: number, canFailOver: boolean, previous?: Attempt}} options
+   */
+  constructor(health, endpoint, exchange, { request, timeout, canFailOver, previous }) {
+    const size = request.body?.length ?? 0;
+    this.endpoint = endpoint;
+    this.#health = health;
+    this.#exchange = exchange;
+    this.#request = request;
+    this.#canFailOver = canFailOver;
+    this.#previous = previous;
+    this.#kind = size <= MAX_MEASURED_BYTES ? request.kind : undefined;
+    this.#lateAfter = health.lateAfter(this.#kind);
+    endpoint.inFlight++;
+    endpoint.outstanding++;
+    if (health.endpoints.length === 1) return;
+    // A speculative retry starts from the beginning, so it must not come near the timeout.
+    if (this.#lateAfter < Math.min(PROBE_AFTER, timeout / 4)) this.#schedule(this.#lateAfter, () => this.#becomeLate());
+    else this.#watchLiveness(PROBE_AFTER + (size >> 10));
+  }
+
+  /** @param {Result} result The first result of a complete response. */
+  record(result) {
+    const { status, receipt } = result;
+    const { bucketPath } = this.#request;
+    this.endpoint.recordResponse(this.#sentAt);
+    if (isNotReady(result) || [502, 504].includes(status)) this.endpoint.suspect();
+    if (bucketPath && receipt && status < 400) this.#health.recordReceipt(bucketPath, receipt);
+    if (!this.#kind || status >= 429 || this.#exchange.bytesRead > MAX_MEASURED_BYTES) return;
+    this.#health.recordLatency(this.#kind, this.endpoint, this.#sentAt);
+    // If a speculative retry is late too, the cause is the call and not the first endpoint.
+    const first = this.#previous;
+    if (first?.replacement && performance.now() - this.#sentAt < first.#lateAfter) {
+      this.#health.recordLatency(this.#kind, first.endpoint, first.#sentAt);
+    }
+  }
+
+  stop() {
+    const { endpoint } = this;
+    this.#isStopped = true;
+    this.#previous = undefined;
+    clearTimeout(this.#timer);
+    endpoint.outstanding = Math.min(endpoint.outstanding, --endpoint.inFlight);
+    if (this.#isLate) endpoint.late--;
+  }
+
+  /**
+   * After the event loop has been busy, timers run before the responses that have arrived. The second timer lets those go first.
+   * @param {number} delay
+   * @param {() => void} action
+   */
+  #schedule(delay, action) {
+    this.#timer = setTimeout(() => {
+      this.#timer = setTimeout(action, 1);
+    }, Math.ceil(delay));
+  }
+
+  /** If the budget allows, probes a silent endpoint, and chooses the endpoint for a speculative retry. */
+  #becomeLate() {
+    const { endpoint } = this;
+    const health = this.#health;
+    this.#watchLiveness(PROBE_AFTER - this.#lateAfter);
+    if (this.#exchange.hasResponse) return;
+    this.#isLate = true;
+    endpoint.late++;
+    const { method, isRepeatableWrite, bucketPath = "" } = this.#request;
+    const isSafe = method === "GET" || (isRepeatableWrite && health.speculativeBuckets.has(bucketPath));
+    const maySpeculate = isSafe && this.#canFailOver && !this.#previous;
+    const replacement = maySpeculate ? health.pickHealthy(health.endpoints.filter(({ late }) => late === 0)) : undefined;
+    const isSilent = endpoint.lastResponse <= this.#sentAt;
+    const needsProbe = isSilent && !endpoint.probe;
+    if (!(replacement || needsProbe) || !health.budget.spend(isSilent)) return;
+    if (needsProbe) void health.probe(endpoint);
+    this.replacement = replacement;
+    if (replacement) this.#exchange.abort("the response is late");
+  }
+
+  /** @param {number} delay */
+  #watchLiveness(delay) {
+    const since = performance.now();
+    this.#schedule(delay, async () => {
+      if (this.endpoint.lastResponse <= since) await this.#health.probe(this.endpoint);
+      if (this.#isStopped) return;
+      if (this.endpoint.isUnresponsive && this.#canFailOver) this.#exchange.abort("the node has stopped responding");
+      else this.#watchLiveness(PROBE_AFTER);
+    });
+  }
+}

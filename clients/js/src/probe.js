@@ -1,0 +1,36 @@
+import { Scope, setBackgroundTimeout } from "./timing.js";
+
+/** @import { Cluster } from "./cluster.js" */
+/** @typedef {{succeeded: boolean, timedOut: boolean}} Probe */
+
+const PROBE_TIMEOUT = 1500;
+
+/**
+ * Sends GET /ping, without keeping the process alive. It never throws.
+ * @param {Cluster} cluster
+ * @param {URL} url
+ * @returns {Promise<Probe>}
+ */
+export async function sendProbe({ transport, token, closed }, url) {
+  const scope = new Scope(closed);
+  const timer = setBackgroundTimeout(() => scope.abort(), PROBE_TIMEOUT);
+  try {
+    scope.signal.throwIfAborted();
+    const response = await transport.send(url, {
+      method: "GET",
+      target: `${url.pathname.replace(/\/$/, "")}/ping`,
+      headers: token ? { Authorization: `Bearer ${token}` } : {},
+      signal: scope.signal,
+      isBackground: true,
+      onSent() {},
+    });
+    while (!(await response.read()).done); // The connection can then be reused.
+    return { succeeded: response.status < 500, timedOut: false };
+  } catch {
+    transport.closeIdle?.(url); // The next probe must not take another dead connection.
+    return { succeeded: false, timedOut: scope.signal.aborted };
+  } finally {
+    clearTimeout(timer);
+    scope.detach();
+  }
+}

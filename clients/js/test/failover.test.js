@@ -1,0 +1,118 @@
+// Tests the rules for slow endpoints, with a simulated clock and transport.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Client } from "../src/client.js";
+
+/** Returns a function that advances `world.now` by a millisecond, and runs the timers that are due. */
+function simulateClock(t, world) {
+  const real = { setTimeout, clearTimeout };
+  const timers = new Set();
+  performance.now = () => world.now;
+  globalThis.clearTimeout = (timer) => timers.delete(timer);
+  globalThis.setTimeout = (action, delay) => {
+    const timer = { action, due: world.now + delay };
+    timers.add(timer);
+    return timer;
+  };
+  t.after(() => {
+    delete performance.now;
+    Object.assign(globalThis, real);
+  });
+  return () => {
+    assert.ok(++world.now < 60_000, "a call has not ended");
+    for (const timer of timers) if (timer.due <= world.now && timers.delete(timer)) timer.action();
+  };
+}
+
+/** Returns a client whose nodes a, b and c respond after 2 ms, plus what `world.delay` returns. */
+function setUp(t, { receipt = "n=3", ...options } = {}) {
+  const world = { now: 1, delay: () => 0, chunks: 0, requests: [], closedPools: [] };
+  const tick = simulateClock(t, world);
+  const wait = (delay, signal) =>
+    new Promise((resolve, reject) => {
+      signal.throwIfAborted();
+      setTimeout(resolve, delay);
+      signal.onabort = reject;
+    });
+  const transport = {
+    closeIdle: ({ host }) => world.closedPools.push(host),
+    async send({ host }, { target, signal, onSent }) {
+      const isProbe = target === "/ping";
+      if (!isProbe) world.requests.push(host);
+      onSent();
+      await wait(2 + world.delay(host, isProbe), signal);
+      const read = async () => (world.chunks-- > 0 ? wait(10, signal).then(() => ({ value: new Uint8Array(1) })) : { done: true });
+      return { status: 204, header: (name) => (name === "x-cartwheel-receipt" ? receipt : undefined), read };
+    },
+  };
+  const bucket = new Client({ endpoints: ["http://a", "http://b", "http://c"], ...options }, transport).bucket("b");
+
+  /** Starts a put every 20 ms, and returns the latencies. */
+  async function run(count) {
+    world.requests = [];
+    const calls = [];
+    let ended = 0;
+    for (; ended < count; tick()) {
+      const start = world.now;
+      if (calls.length < count && start % 20 === 0) {
+        const call = bucket.put("k", 1, { context: "" }).then(() => world.now - start);
+        const countEnd = () => ended++;
+        call.then(countEnd, countEnd);
+        calls.push(call);
+      }
+      await new Promise(setImmediate);
+    }
+    return Promise.all(calls);
+  }
+  return { world, run };
+}
+
+const stutters = (world) => (host) => (host === "a" ? Math.max(400 - (world.now % 500), 0) : 0);
+
+for (const [fault, delay, maxRetries] of [
+  ["is frozen", () => (host) => (host === "a" ? 1e6 : 0), 1],
+  ["stutters", stutters, 1],
+  ["has a slow disk", () => (host, isProbe) => (host === "a" && !isProbe ? 1000 : 0), 6],
+]) {
+  test(`no call waits for a node that ${fault}, and the node is used again after its recovery`, async (t) => {
+    const { world, run } = setUp(t);
+    await run(50);
+    world.delay = delay(world);
+    assert.ok(Math.max(...(await run(400))) < 20);
+    assert.ok(world.requests.length <= 400 + maxRetries, `${world.requests.length} requests`);
+    world.delay = () => 0;
+    await run(600);
+    assert.ok(world.requests.includes("a"));
+  });
+}
+
+test("with last-write-wins, a slow node is only avoided", async (t) => {
+  const { world, run } = setUp(t, { receipt: "n=3 lossy=true" });
+  await run(50);
+  world.delay = stutters(world);
+  assert.equal((await run(400)).filter((latency) => latency > 20).length, 1);
+  assert.equal(world.requests.length, 400);
+});
+
+test("an overload causes no storm of retries", async (t) => {
+  const { world, run } = setUp(t);
+  await run(50);
+  world.delay = () => 100;
+  await run(400);
+  assert.ok(world.requests.length <= 424, `${world.requests.length} requests`);
+});
+
+test("without measurements, a call leaves a frozen node after a probe, on a new connection", async (t) => {
+  const { world, run } = setUp(t);
+  world.delay = (host) => (host === "a" ? 1e6 : 0);
+  const [latency] = await run(1);
+  assert.equal(Math.round(latency / 100), 20);
+  assert.ok(world.closedPools.includes("b"));
+});
+
+test("the timeout limits a trickled response", async (t) => {
+  const { world, run } = setUp(t, { timeout: 50, retries: 0 });
+  world.chunks = 100;
+  await assert.rejects(run(1), /no response within 100 ms/);
+});
