@@ -16,6 +16,9 @@ const (
 	// probeTimeout is the time limit of a probe. It allows for a new connection to the other side
 	// of the world.
 	probeTimeout = 1500 * time.Millisecond
+	// minFailoverWait is how long a request stays at an unresponsive endpoint. By then, the node can tell that it was
+	// paused or cut off, and looks for a retry before it applies a write.
+	minFailoverWait = 2 * time.Second
 	// sendTimePerKiB extends probeAfter for each KiB of the request body, because the link may be
 	// slow.
 	sendTimePerKiB = time.Millisecond
@@ -66,17 +69,19 @@ type requestWatch struct {
 	pool            *endpointPool
 	endpoint        int
 	abort           context.CancelFunc // cancels the request; nil if the request must keep waiting
-	lateAfter       time.Duration      // 0 if the request is never late
-	speculateExcept []bool             // see call.speculateExcept
-	responding      atomic.Bool        // the header of the response has arrived
+	sentAt          time.Time
+	lateAfter       time.Duration // 0 if the request is never late
+	speculateExcept []bool        // see call.speculateExcept
+	responding      atomic.Bool   // the header of the response has arrived
 
-	since      time.Time // the start of the current waiting period
-	timer      *time.Timer
-	stopped    bool
-	aborted    bool
-	awaitsLate bool // the timer is set to lateAfter
-	isLate     bool
-	abandoned  *lateError // set if the request was canceled for a speculative retry
+	since       time.Time // the start of the current waiting period
+	timer       *time.Timer
+	stopped     bool
+	aborted     bool
+	awaitsLate  bool // the timer is set to lateAfter
+	awaitsAbort bool // a probe has timed out, and the timer is set to minFailoverWait
+	isLate      bool
+	abandoned   *lateError // set if the request was canceled for a speculative retry
 }
 
 // watchRequest starts to watch a request to endpoint i with the given timeout. If the
@@ -87,6 +92,7 @@ type requestWatch struct {
 // because the request could neither fail over nor fail early.
 func (e *endpointPool) watchRequest(i int, cl *call, timeout time.Duration, abort context.CancelFunc) *requestWatch {
 	w := &requestWatch{pool: e, endpoint: i, abort: abort, since: time.Now()}
+	w.sentAt = w.since
 	if e.watchRequests {
 		e.mu.Lock()
 		defer e.mu.Unlock()
@@ -142,6 +148,9 @@ func (w *requestWatch) onTimer() {
 		}
 	case s.lastResponse.After(w.since):
 		w.resetTimerLocked()
+	case w.awaitsAbort:
+		w.aborted = true
+		w.abort()
 	case w.pool.startProbeLocked(w.endpoint):
 		s.waiters = append(s.waiters, w)
 	}
@@ -149,7 +158,7 @@ func (w *requestWatch) onTimer() {
 
 // resetTimerLocked restarts the request's waiting time, so that onTimer runs probeAfter from now.
 func (w *requestWatch) resetTimerLocked() {
-	w.since = time.Now()
+	w.since, w.awaitsAbort = time.Now(), false
 	w.timer.Reset(probeAfter)
 }
 
@@ -219,8 +228,8 @@ func (e *endpointPool) finishProbe(i int, unresponsive bool) {
 		switch {
 		case w.stopped:
 		case unresponsive && w.abort != nil:
-			w.aborted = true
-			w.abort()
+			w.since, w.awaitsAbort = now, true
+			w.timer.Reset(minFailoverWait - now.Sub(w.sentAt))
 		default:
 			w.resetTimerLocked()
 		}

@@ -125,6 +125,26 @@ func TestUnsafeWritesOnlyAvoidASlowNode(t *testing.T) {
 	}
 }
 
+func TestUnsafeWriteLeavesAFrozenNodeAfterTwoSeconds(t *testing.T) {
+	frozen := func(node string, _ *http.Request, _ time.Duration) time.Duration {
+		if node != "a" {
+			return 0
+		}
+		return time.Hour
+	}
+	r := runLoad(t, client.Config{}, "n=3 lossy=true", frozen, func(ctx context.Context, c *client.Client) error {
+		start := time.Now()
+		err := putWith(client.PutOptions{})(ctx, c)
+		if wait := time.Since(start).Round(100 * time.Millisecond); wait != 0 && wait != 2*time.Second {
+			t.Errorf("a write has failed over after %v", wait)
+		}
+		return err
+	})
+	if n := r.retries.Load(); n != 1 {
+		t.Errorf("%d writes were retried, want 1", n)
+	}
+}
+
 func TestSpeculationKeepsItsBudget(t *testing.T) {
 	var count atomic.Int64
 	for name, delay := range map[string]delayFunc{

@@ -7,6 +7,8 @@ import { MAX_MEASURED_BYTES } from "./latency.js";
 
 // An endpoint is probed if it responds to nothing for this long, plus a millisecond for each KiB of the request.
 const PROBE_AFTER = 500;
+// After this time, a node can tell that it was paused or cut off, and looks for a retry before it applies a write.
+const MIN_FAILOVER_WAIT = 2000;
 
 /** Watches and measures one exchange, and aborts it if the call should move to another endpoint. The caller must stop it. */
 export class Attempt {
@@ -113,9 +115,14 @@ export class Attempt {
     const since = performance.now();
     this.#schedule(delay, async () => {
       if (this.endpoint.lastResponse <= since) await this.#health.probe(this.endpoint);
-      if (this.#isStopped) return;
-      if (this.endpoint.isUnresponsive && this.#canFailOver) this.#exchange.abort("the node has stopped responding");
-      else this.#watchLiveness(PROBE_AFTER);
+      if (!this.#isStopped) this.#failOverIfUnresponsive();
     });
+  }
+
+  #failOverIfUnresponsive() {
+    const wait = this.#sentAt + MIN_FAILOVER_WAIT - performance.now();
+    if (!this.endpoint.isUnresponsive || !this.#canFailOver) this.#watchLiveness(PROBE_AFTER);
+    else if (wait > 0) this.#schedule(wait, () => this.#failOverIfUnresponsive());
+    else this.#exchange.abort("the node has stopped responding");
   }
 }

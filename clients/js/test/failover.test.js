@@ -95,6 +95,13 @@ test("with last-write-wins, a slow node is only avoided", async (t) => {
   assert.equal(world.requests.length, 400);
 });
 
+test("with last-write-wins, a write leaves a frozen node after two seconds", async (t) => {
+  const { world, run } = setUp(t, { receipt: "n=3 lossy=true" });
+  await run(50);
+  world.delay = (host) => (host === "a" ? 1e6 : 0);
+  assert.equal(Math.floor(Math.max(...(await run(3))) / 100), 20);
+});
+
 test("an overload causes no storm of retries", async (t) => {
   const { world, run } = setUp(t);
   await run(50);

@@ -2,13 +2,15 @@
 
 import math
 
-from ._health import PROBE_TIMEOUT, EndpointState, Health, Kind, randomness
+from ._health import EndpointState, Health, Kind, randomness
 from ._latency import MAX_MEASURED_BYTES
 from ._protocol import ATTEMPT_HEADER, NoReplyError, Reply, Request
 
 # An endpoint is probed if it responds to nothing for this many seconds, plus the time to send the request.
 _PROBE_AFTER = 0.5
 _SEND_TIME_PER_KIB = 0.001
+# After this time, a node can tell that it was paused or cut off, and looks for a retry before it applies a write.
+_MIN_FAILOVER_WAIT = 2
 # How often a waiting attempt looks for the result of a probe.
 _POLL_INTERVAL = 0.05
 _COOLDOWN_AFTER_ERROR = 2
@@ -99,8 +101,7 @@ class Attempt:
             self._stop_awaiting_late()
             self._become_late(now)
             return "the response is late" if self._replacement else ""
-        # A write that allows no speculative retry must not move early because of an older request's probe.
-        has_waited = now - self._sent_at >= PROBE_TIMEOUT
+        has_waited = now - self._sent_at >= _MIN_FAILOVER_WAIT
         if self.can_fail_over and has_waited and endpoint.unresponsive_at > max(self._sent_at, endpoint.last_response):
             return "the node has stopped responding"
         if now >= self._waiting_since + _PROBE_AFTER:
