@@ -91,7 +91,8 @@ func TestNVal(t *testing.T) {
 	changeProps(t, a, `{"props":{"n_val":2}}`, 204, "")
 	Put(t, a, KeyPath, "x")
 	changeProps(t, a, `{"props":{"n_val":3}}`, 409, `{"error":"n_val can be changed only while the bucket is empty, and deleted keys count `+
-		`until their tombstones are reaped (up to a day); copy the objects to a new bucket with the desired n_val instead"}`+"\n")
+		`until their tombstones are reaped (up to a day); copy the objects to a new bucket with the desired n_val instead, `+
+		`or change N for the whole cluster with \"cartwheel cluster commit\""}`+"\n")
 	changeProps(t, a, `{"props":{"n_val":2,"r":"one"}}`, 204, "") // n_val is unchanged.
 	WantResponse(t, Do(a, "DELETE", BucketProps, ""), 409, "-")
 	if p := shownProps(t, a, BucketProps); p["n_val"] != 2.0 || p["r"] != "one" {
