@@ -63,6 +63,8 @@ type Config struct {
 	Partitions int
 	// N is the replication factor of a new cluster. It defaults to 3.
 	N int
+	// NPerZone, if not 0, replaces N. Every zone of a new cluster then has that many replicas of each key.
+	NPerZone int
 
 	// Durability selects when a write counts as stored. It defaults to storage.Fsync.
 	Durability storage.Durability
@@ -213,6 +215,8 @@ func (c Config) Validate() error {
 	check(c.Weight >= 1 && c.Weight <= 100, "weight %d: use a number from 1 to 100", c.Weight)
 	check(c.Partitions >= 1 && c.Partitions <= 1<<16 && c.Partitions&(c.Partitions-1) == 0, "partitions %d: use a power of two up to 65536", c.Partitions)
 	check(c.N >= 1 && c.N <= 64, "n %d: use 1 to 64 replicas", c.N)
+	check(c.NPerZone >= 0 && c.NPerZone <= 64, "n-per-zone %d: use 1 to 64 replicas", c.NPerZone)
+	check(c.NPerZone == 0 || c.N == ring.DefaultN, "n-per-zone %d: this setting replaces --n, so remove one of the two", c.NPerZone)
 	errs = append(errs, c.validateListenAddr("http", c.HTTP), c.validateListenAddr("peer", c.Peer))
 	check(c.TLS == certs.Plain || c.TLS == certs.Prefer || c.TLS == certs.Require, "tls %q: use plain, prefer or require", c.TLS)
 	check(c.Certs != "" || c.TLS == certs.Plain, "tls %s: certificates are required; pass their directory with --certs DIR", c.TLS)

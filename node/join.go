@@ -24,7 +24,7 @@ func (n *Node) openBootstrapper() (err error) {
 		Self: n.self, Incarnation: n.incarnation, Seeds: n.cfg.Join, LastAddresses: gossip.LastAddresses(n.dir), Expect: n.cfg.Expect,
 		Replace: n.cfg.Replace, Staged: n.cfg.Staged, Disk: func() plan.Disk { return rebalance.DiskUsage(n.store) }, Partitions: n.cfg.Partitions, N: n.cfg.N, Tokens: ring.DefaultTokens,
 		Cluster: n.certs.Identity().Cluster, Store: n.inventory, Call: n.peers.CallAddr, Lookup: n.cfg.Lookup, Logger: n.log,
-		Loopback: n.loopbackPeerAddr(), CheckDir: n.dir.CheckPath,
+		Loopback: n.loopbackPeerAddr(), CheckDir: n.dir.CheckPath, NPerZone: n.cfg.NPerZone,
 	})
 	if err == nil {
 		n.bootstrapper.Chain().BeforeSkip = n.onMissedRings
@@ -103,7 +103,7 @@ func (n *Node) joinCluster(ctx context.Context, doc ring.Document) error {
 
 // checkSettingsAgainstRing compares the node's settings with those recorded in the ring. A
 // different name is an error, because the data directory probably belongs to another member. The
-// zone, weight, partitions and n cannot change after joining, so a different value only causes a
+// zone, weight, partitions and N come from the ring after joining, so a different value only causes a
 // warning.
 func (n *Node) checkSettingsAgainstRing(doc ring.Document) error {
 	for _, m := range doc.Members {
@@ -119,7 +119,7 @@ func (n *Node) checkSettingsAgainstRing(doc ring.Document) error {
 			configured, byDefault, inRing any
 		}{
 			{"zone", n.self.Zone, "", m.Zone}, {"weight", n.self.Weight, 1, m.Weight},
-			{"partitions", n.cfg.Partitions, ring.DefaultPartitions, doc.Partitions}, {"n", n.cfg.N, ring.DefaultN, doc.CurrentReplication().N},
+			{"partitions", n.cfg.Partitions, ring.DefaultPartitions, doc.Partitions},
 		} {
 			if setting.configured != setting.inRing && setting.configured != setting.byDefault {
 				n.log.Warn("ignoring a setting because the ring already has a different value",
@@ -127,7 +127,20 @@ func (n *Node) checkSettingsAgainstRing(doc ring.Document) error {
 			}
 		}
 	}
+	n.warnOfOtherN(doc.FinalReplication())
 	return nil
+}
+
+// warnOfOtherN logs a warning if the node's settings ask for another N than the cluster has.
+func (n *Node) warnOfOtherN(inRing ring.Replication) {
+	setting, given := "n", ring.Replication{N: n.cfg.N}
+	if n.cfg.NPerZone > 0 {
+		setting, given = "n-per-zone", ring.Replication{N: n.cfg.NPerZone, PerZone: true}
+	}
+	if given != inRing && given != (ring.Replication{N: ring.DefaultN}) {
+		n.log.Warn("ignoring a setting because the ring already has a different value", "setting", setting, "given", given.N, "ring", inRing.N,
+			"advice", fmt.Sprintf("the cluster has %v; remove the setting, or apply it with: cartwheel cluster commit --%s %d", inRing, setting, given.N))
+	}
 }
 
 // fetchBeforeServing fetches the bucket properties and data-loss reports, which may have changed

@@ -63,3 +63,19 @@ func TestRingSmallerThanNIsLogged(t *testing.T) {
 		}
 	})
 }
+
+func TestNPerZoneOnExistingClusterNamesTheCommand(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		cfg := env.Config("n1", 1, 1)
+		for _, cfg.NPerZone = range []int{0, 3} {
+			var log nodetest.LogBuffer
+			cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+			m := env.Start(cfg)
+			env.Await("the node to serve", func() bool { return m.Ready() == nil })
+			m.Stop()
+			if got := log.String(); strings.Contains(got, "cartwheel cluster commit --n-per-zone 3") != (cfg.NPerZone > 0) {
+				t.Errorf("--n-per-zone %d: %s", cfg.NPerZone, got)
+			}
+		}
+	})
+}

@@ -40,6 +40,7 @@ func AddFlags(f *pflag.FlagSet) {
 	f.Int("weight", 1, "this node's share of the data relative to other nodes, 1 to 100")
 	f.Int("partitions", 256, "number of partitions when bootstrapping a new cluster; must be a power of two")
 	f.Int("n", 3, "default number of replicas per key (N) when bootstrapping a new cluster")
+	f.Int("n-per-zone", 0, "number of replicas per key in every zone when bootstrapping a new cluster; replaces --n, and makes requests local to their zone")
 	f.String("durability", "fsync", "when a replica acknowledges a write: fsync (once it is on disk) or os (once it is in the page cache)")
 	f.String("memory", "", "memory limit for this node, such as 512MiB, 2G or 25% (default: half of the machine's memory, "+
 		"and at most 90% of a container's limit)")
@@ -121,7 +122,7 @@ func nodeConfig(k flagValues, logs io.Writer) (node.Config, error) {
 	cfg := node.Config{
 		Name: k.String("name"), DataDir: k.String("data"), HTTP: k.String("http"), Peer: k.String("peer"),
 		Advertise: k.String("advertise"), AllowHost: k.Strings("allow-host"), Join: k.Strings("join"), Expect: k.Int("expect"),
-		Zone: k.String("zone"), Weight: k.Int("weight"), Partitions: k.Int("partitions"), N: k.Int("n"),
+		Zone: k.String("zone"), Weight: k.Int("weight"), Partitions: k.Int("partitions"), N: k.Int("n"), NPerZone: k.Int("n-per-zone"),
 		NoDefaultSiblings: !k.Bool("default-allow-mult"), AcceptEmptyStore: k.Bool("accept-empty-store"), Insecure: k.Bool("insecure"),
 		Certs: k.String("certs"), PeerNames: k.String("peer-names"), HTTPCert: k.String("http-cert"), HTTPKey: k.String("http-key"),
 		Replace: k.String("replace"), Staged: k.Bool("staged"), NoLeanHTTP: !k.Bool("lean-http"), NoBlobFiles: !k.Bool("blob-files"), CORSOrigins: k.Strings("cors-origin"),

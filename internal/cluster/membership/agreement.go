@@ -22,8 +22,9 @@ import (
 // If n1 crashes before step 4, n2 and n3 must wait for it, because they cannot know whether it has
 // saved the ring.
 type agreement struct {
-	self   string // this node's UUID
-	expect int    // number of members of the initial ring
+	self     string // this node's UUID
+	expect   int    // number of members of the initial ring
+	nPerZone int    // the initial ring's N per zone, or 0 if its N is a total
 
 	document     *ring.Document // the decided ring, or nil
 	promise      *proposal      // another node's proposal that this node has durably promised to accept
@@ -44,6 +45,9 @@ func (a *agreement) makeProposal(blank ring.Document, members []cluster.Node) (p
 	// their promises for it.
 	a.proposal = nil
 	doc := withMembers(blank, members)
+	if a.nPerZone > 0 {
+		doc.N, doc.Replication = a.nPerZone, ring.Replication{N: a.nPerZone, PerZone: true}
+	}
 	if err := doc.Validate(); err != nil {
 		return nil, err.Error() // for example, two nodes with the same name
 	}
@@ -65,6 +69,9 @@ func (a *agreement) checkProposal(p proposal) string {
 		return ""
 	case len(p.Document.Members) != a.expect:
 		return fmt.Sprintf("this node was started with --expect %d", a.expect)
+	// An older release proposes a ring without looking at this setting.
+	case p.Document.Replication.N != a.nPerZone:
+		return fmt.Sprintf("this node was started %s; %s", describeNPerZone(a.nPerZone), sameNPerZoneAdvice)
 	// Promises that are in flight could decide this node's own proposal at any moment.
 	case a.proposal != nil:
 		return "this node is proposing its own initial ring"

@@ -53,6 +53,7 @@ type BootstrapConfig struct {
 	CheckDir func() error
 
 	Partitions, N, Tokens int    // parameters of the initial ring
+	NPerZone              int    // if not 0, replaces N and counts in each zone; all founders must agree on it
 	Cluster               string // the new cluster's UUID; "" generates one
 
 	Store  Store
@@ -94,7 +95,7 @@ func NewBootstrapper(cfg BootstrapConfig) (*Bootstrapper, error) {
 	if cfg.Interval == 0 {
 		cfg.Interval = 250 * time.Millisecond
 	}
-	f := &Bootstrapper{cfg: cfg, state: newBootstrapState(nodeInfo{cfg.Self, cfg.Incarnation, cfg.Expect}, cfg.Seeds, cfg.LastAddresses)}
+	f := &Bootstrapper{cfg: cfg, state: newBootstrapState(nodeInfo{cfg.Self, cfg.Incarnation, cfg.Expect, cfg.NPerZone}, cfg.Seeds, cfg.LastAddresses)}
 	if cfg.Expect < 1 || cfg.Expect > maxCandidates {
 		return nil, fmt.Errorf("cannot bootstrap a cluster with %d members; the number must be 1 to %d", cfg.Expect, maxCandidates)
 	}

@@ -46,7 +46,7 @@ func newBootstrapState(self nodeInfo, seeds []string, lastAddresses map[string]s
 	return bootstrapState{
 		self:       self,
 		candidates: candidates{self: self, others: map[string]candidate{}},
-		agreement:  agreement{self: self.Self.UUID, expect: self.Expect},
+		agreement:  agreement{self: self.Self.UUID, expect: self.Expect, nPerZone: self.NPerZone},
 		seeds:      seeds, helloErrs: map[string]error{}, lastAddresses: lastAddresses,
 	}
 }

@@ -30,7 +30,7 @@ var jsonFormats = []formattest.Case{
 					UUID: "uuid", Name: "name", HTTP: "http", Peer: "peer", Zone: "zone",
 					Weight: 4,
 				},
-				Incarnation: 5, Expect: 6,
+				Incarnation: 5, Expect: 6, NPerZone: 7,
 			}},
 			Document: json.RawMessage(`{}`), Proposal: "proposal",
 		},
@@ -47,7 +47,7 @@ var jsonFormats = []formattest.Case{
 						"UUID": "uuid", "Name": "name", "HTTP": "http", "Peer": "peer",
 						"Zone": "zone", "Weight": 4
 					},
-					"Life": 5, "Expect": 6
+					"Life": 5, "Expect": 6, "NPerZone": 7
 				}],
 				"Document": {}, "Proposal": "proposal"
 			}`,

@@ -21,6 +21,8 @@ type nodeInfo struct {
 	Self        cluster.Node `json:"Self"`
 	Incarnation uint64       `json:"Life"`   // a random number that distinguishes processes with the same UUID
 	Expect      int          `json:"Expect"` // number of members of the initial ring
+
+	NPerZone int `json:"NPerZone,omitempty"` // see BootstrapConfig; older releases send none
 }
 
 // isValid reports whether the required fields are set and no string is too long.
