@@ -1711,7 +1711,7 @@ components:
       required: [ring_version, members, owners]
       additionalProperties: false
       properties:
-        local_quorums: {type: boolean, description: "Present if a bucket or type uses `local_quorum`, so that clients should not leave their zone."}
+        local_quorums: {type: boolean, description: "Present if N counts per zone, or if a bucket or type uses `local_quorum`, so that clients should not leave their zone."}
         ring_version: {type: integer}
         members:
           type: array
@@ -1990,8 +1990,8 @@ components:
         not_ready: {type: string, description: The reason why the node is not ready.}
         fenced: {type: string, description: The reason why the node's store is in read-only mode.}
         partitions: {type: integer}
-        n: {type: integer}
-        per_zone: {type: boolean, description: True if every zone has `n` replicas of every key.}
+        n: {type: integer, description: "The cluster's N. During a change of N, this is the N that reads use."}
+        per_zone: {type: boolean, description: Present if every zone has `n` replicas of every key.}
         members: {type: array, items: {$ref: "#/components/schemas/Member"}}
         repair: {$ref: "#/components/schemas/Repair"}
         reaping: {$ref: "#/components/schemas/Reaping"}
@@ -2397,6 +2397,8 @@ components:
         remove: {type: array, items: {type: string}, description: The members to force-remove because they have failed permanently. The change does not wait for them.}
         weight: {type: object, additionalProperties: {type: integer, minimum: 1, maximum: 100}}
         zone: {type: object, additionalProperties: {type: string}}
+        n: {type: integer, minimum: 1, maximum: 64, description: "The cluster's new N, as a total for all zones."}
+        n_per_zone: {type: integer, minimum: 1, maximum: 64, description: "The cluster's new N, counted in each zone. It cannot be combined with `n`."}
         plan: {type: boolean, description: Only preview the change.}
         force: {type: boolean, description: "Start the change even if it would otherwise be refused. With `remove`, this also works when a majority of the members is lost."}
     Change:
@@ -2444,6 +2446,15 @@ components:
           type: array
           description: The joining members that are replacing a member. The field is absent if there are none.
           items: {$ref: "#/components/schemas/Replacement"}
+        replication: {$ref: "#/components/schemas/Replication"}
+    Replication:
+      type: object
+      description: The cluster's N after a change. The object is absent if the change keeps N.
+      required: [n]
+      additionalProperties: false
+      properties:
+        n: {type: integer}
+        per_zone: {type: boolean, description: Present if every zone will have `n` replicas of every key.}
     Replacement:
       type: object
       required: [node, replaces]
@@ -2487,6 +2498,7 @@ components:
         zones: {type: array, items: {type: integer}, description: "The number of partitions whose replicas will be spread across 1, 2, ... zones."}
         risks: {type: array, items: {type: string}, description: Human-readable warnings about the change.}
         refused: {type: array, items: {type: string}, description: The reasons why the change is refused unless `force` is set.}
+        replication: {$ref: "#/components/schemas/Replication"}
     History:
       type: object
       required: [now, every, columns, series, events]

@@ -15,6 +15,7 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 )
 
 var (
@@ -93,6 +94,32 @@ func TestOpenAPIMatchesResponses(t *testing.T) {
 			// These need a token, or a client on the node's machine.
 			"GET /debug/pprof 200": "-", "GET /debug/pprof/{profile} 200": "-", "HEAD /debug/pprof 200": "-", "HEAD /debug/pprof/{profile} 200": "-",
 		})
+	})
+}
+
+// The fields for N appear only while N changes or counts per zone.
+func TestOpenAPIDescribesAChangeOfN(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(2, nodetest.TwoPartitions, func(c *node.Config) { c.Zone, c.NPerZone = "east", 1 })
+		env.AwaitInSync(nodes)
+		n := nodes[0]
+		spec := newSpecChecker(t, n.Want(http.StatusOK, "GET", "/openapi.yaml", "").Body)
+		const next = `"replication":{"n":2,"per_zone":true}`
+		for _, r := range []struct {
+			status                   int
+			method, path, body, want string
+		}{
+			{200, "GET", "/cluster", "", `"n":1,"per_zone":true`},
+			{200, "POST", "/cluster/change", `{"n":2,"plan":true}`, `"replication":{"n":2}`},
+			{400, "POST", "/cluster/change", `{"n":2,"n_per_zone":2}`, "not both"},
+			{202, "POST", "/cluster/change", `{"n_per_zone":2}`, next},
+			{200, "GET", "/cluster/change", "", next},
+		} {
+			resp := n.Want(r.status, r.method, r.path, r.body, "Content-Type", "application/json")
+			if spec.check(r.method, r.path, resp); !strings.Contains(resp.Body, r.want) {
+				t.Errorf("%+v: got %s", r, resp.Body)
+			}
+		}
 	})
 }
 

@@ -30,7 +30,8 @@ func newPlanCmd(remote *connect.Remote) *cobra.Command {
 how much data each member would receive and drop, the expected duration, and any risks. Without
 flags, the plan adds all nodes that are waiting to join.`,
 		Example: `  cartwheel cluster plan
-  cartwheel cluster plan --leave n1 --join n4 --weight n2=2`,
+  cartwheel cluster plan --leave n1 --join n4 --weight n2=2
+  cartwheel cluster plan --n 5`,
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error { return m.run(cmd) },
 	}
@@ -47,9 +48,13 @@ func newCommitCmd(remote *connect.Remote) *cobra.Command {
 		Use:   "commit",
 		Short: "Start a membership change",
 		Long: `Start one membership change that combines all the given flags, so that data is moved only once.
-Without flags, all nodes that are waiting to join are added.`,
+Without flags, all nodes that are waiting to join are added.
+
+--n changes the number of replicas while the cluster serves requests. --n-per-zone gives every zone
+that many replicas, and makes requests local to their zone. See docs/operate/replicas.md.`,
 		Example: `  cartwheel cluster commit
-  cartwheel cluster commit --leave n1 --join n4 --yes`,
+  cartwheel cluster commit --leave n1 --join n4 --yes
+  cartwheel cluster commit --zone n1=east,n2=east,n3=east --n-per-zone 3`,
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error { return m.run(cmd) },
 	}
@@ -68,12 +73,13 @@ func newLeaveCmd(remote *connect.Remote) *cobra.Command {
 		Long: `Decommission members that are still running. A leaving member serves requests until it has handed
 off all its data. Keep its process running until "cluster status" shows that no membership change is
 in progress.`,
-		Args: cmdutil.RangeArgs(1, plan.MaxNodes),
+		Args: m.checkMemberArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m.change.Leave = args
 			return m.run(cmd)
 		},
 	}
+	cmd.Flags().StringVar(&m.leaveZone, "zone", "", "decommission all members of this `zone`, which you then need not name")
 	m.addCommitFlags(cmd)
 	return cmd
 }
@@ -98,19 +104,21 @@ list all the lost members in one command. Make sure that they are really down an
 partitioned, or the cluster will split in two and can never be merged.
 
 See docs/operate/membership.md.`,
-		Args: cmdutil.RangeArgs(1, plan.MaxNodes),
+		Args: m.checkMemberArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m.change.Remove = args
 			return m.run(cmd)
 		},
 	}
+	cmd.Flags().StringVar(&m.removeZone, "zone", "", "force-remove all members of this `zone`, which you then need not name")
 	m.addCommitFlags(cmd)
 	return cmd
 }
 
 // newCancelCmd returns "cluster cancel", which cancels the membership change in progress.
 func newCancelCmd(remote *connect.Remote) *cobra.Command {
-	cmd := newActionCmd(remote, (*client.Client).CancelChange, `{"cancelled":true}`, "the membership change was cancelled\n")
+	cmd := newActionCmd(remote, (*client.Client).CancelChange, `{"cancelled":true}`, "the membership change was cancelled\n",
+		"the cluster keeps its N instead of changing to %v\n")
 	cmd.Use = "cancel"
 	cmd.Short = "Cancel the membership change in progress"
 	cmd.Long = `Cancel the membership change in progress. A change cannot be cancelled once its data has been
@@ -127,6 +135,9 @@ type changeOptions struct {
 	weight      map[string]string
 	planOnly    bool // show the plan, but do not start the change
 	asJSON, yes bool
+
+	newN                  newN
+	leaveZone, removeZone string // zones whose members are added to change.Leave and change.Remove
 }
 
 // addFlags adds the flags that describe a change, such as --join and --leave.
@@ -137,6 +148,8 @@ func (m *changeOptions) addFlags(cmd *cobra.Command) {
 	f.StringSliceVar(&m.change.Remove, "remove", nil, "comma-separated failed `members` to force-remove")
 	f.StringToStringVar(&m.weight, "weight", nil, "new `weights` for members, such as n1=2")
 	f.StringToStringVar(&m.change.Zone, "zone", nil, "new `zones` for members, such as n1=b")
+	f.IntVar(&m.newN.Total, "n", 0, "new `number` of replicas of each key, in all zones together")
+	f.IntVar(&m.newN.PerZone, "n-per-zone", 0, "new `number` of replicas of each key in every zone")
 	f.Lookup("weight").DefValue, f.Lookup("zone").DefValue = "", "" // otherwise the help shows "(default [])"
 }
 
@@ -166,7 +179,13 @@ func (m *changeOptions) run(cmd *cobra.Command) error {
 		}
 		m.change.Weight[name] = weight
 	}
-	return m.remote.WithClient(func(c *client.Client) error {
+	if err := m.newN.validate(cmd.Flags()); err != nil {
+		return err
+	}
+	return m.newN.withClient(m.remote, func(c *client.Client) error {
+		if err := m.expandZone(cmd.Context(), c); err != nil {
+			return err
+		}
 		if err := m.defaultToWaitingNodes(cmd, c); err != nil {
 			return err
 		}
@@ -204,7 +223,7 @@ func (m *changeOptions) run(cmd *cobra.Command) error {
 // change add all nodes that are waiting to join, except those that need "cluster replace", and
 // returns an error if there are none.
 func (m *changeOptions) defaultToWaitingNodes(cmd *cobra.Command, c *client.Client) error {
-	if n := m.change; len(n.Join)+len(n.Leave)+len(n.Remove)+len(n.Weight)+len(n.Zone) > 0 {
+	if n := m.change; len(n.Join)+len(n.Leave)+len(n.Remove)+len(n.Weight)+len(n.Zone) > 0 || m.newN != (newN{}) {
 		return nil
 	}
 	current, err := c.Change(cmd.Context())
@@ -221,7 +240,7 @@ func (m *changeOptions) defaultToWaitingNodes(cmd *cobra.Command, c *client.Clie
 	}
 	if len(m.change.Join) == 0 {
 		return errors.New(`no node is waiting to join; start a node with "cartwheel serve --join", or specify a change with --leave, --remove, ` +
-			"--weight or --zone")
+			"--weight, --zone, --n or --n-per-zone")
 	}
 	return nil
 }
@@ -250,6 +269,10 @@ func ChangeError(cmd *cobra.Command, err error) error {
 	}
 	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
 		return errors.New("the node runs an older version that does not support membership changes; upgrade all members first")
+	}
+	// Released nodes have no error code for an unknown field, but their text can no longer change.
+	if e, ok := errors.AsType[*client.StatusError](err); ok && strings.Contains(e.Message, `json: unknown field "n`) {
+		return errors.New("the node runs an older version that cannot change N; upgrade all members first")
 	}
 	return err
 }

@@ -125,3 +125,35 @@ func TestMembersFailsOnANodeThatHasNotJoined(t *testing.T) {
 	}
 	clitest.Run(t, "", "cluster", "members", "--json").Expect(t, "members", 1, "", "n4 is not ready: waiting to be admitted")
 }
+
+func TestChangesOfNAndWholeZones(t *testing.T) {
+	const next = `"replication":{"n":3,"per_zone":true},`
+	// The stub returns this body both for /cluster and for /cluster/change.
+	const status = `{` + next + `"open":true,"waiting":[{"name":"n9","uuid":"nine"}],"members":[{"name":"n1","zone":"e"},` +
+		`{"name":"n2","zone":"w"},{"name":"n3","zone":"w"},{"name":"n4","zone":"w","status":"removed"}]}`
+	plan := strings.Replace(clitest.SamplePlan, `"risks"`, next+`"risks"`, 1)
+	for _, tc := range []struct {
+		args            string
+		code            int
+		requests, words string
+	}{
+		{"plan --n-per-zone 3", exit.OK, "", "replicas: the cluster will have N=3 per zone"},
+		{"commit --yes --n 5", exit.OK, `{"n":5}`, "has started"},
+		{"commit --yes --n-per-zone 3 --zone n1=e --join n9", exit.OK, `{"join":["n9"],"zone":{"n1":"e"},"n_per_zone":3}`, "has started"},
+		{"commit --yes --n 0", exit.Usage, "", "use 1 to 64 replicas"},
+		{"plan --n 3 --n-per-zone 3", exit.Usage, "", "not both"},
+		{"status", exit.OK, "", "replicas: changing to N=3 per zone"},
+		{"pause", exit.OK, "/pause{}", "the change to N=3 per zone is unfinished"},
+		{"cancel", exit.OK, "/cancel{}", "instead of changing to N=3 per zone"},
+		{"leave --yes --zone w", exit.OK, `{"leave":["n2","n3"]}`, "has started"},
+		{"remove --yes --zone w n1 n3", exit.OK, `{"remove":["n1","n3","n2"]}`, "has started"},
+		{"remove --yes --zone W", exit.Failed, "", `the zone "W" has no members`},
+		{"leave --yes --zone=", exit.Usage, "", "missing arguments"},
+	} {
+		asked := clitest.ServeChangesWithPlan(t, plan, 202, plan, status)
+		got := clitest.Run(t, "", strings.Fields("cluster "+tc.args)...)
+		if got.Code != tc.code || !strings.Contains(got.Stdout+got.Stderr, tc.words) || strings.Join(*asked, " ") != tc.requests {
+			t.Errorf("%s: %+v, sent %q", tc.args, got, *asked)
+		}
+	}
+}

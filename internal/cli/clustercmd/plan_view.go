@@ -47,6 +47,9 @@ func renderPlan(f plan.Plan, p output.Palette) string {
 	} else {
 		b.WriteString("the membership change in progress will continue without the force-removed members\n")
 	}
+	if f.Replication.N > 0 {
+		fmt.Fprintf(&b, "replicas: the cluster will have %v\n", f.Replication)
+	}
 	for i, n := range f.Zones {
 		if len(f.Zones) > 1 && n > 0 {
 			zones := "zones"

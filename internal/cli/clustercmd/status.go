@@ -51,6 +51,9 @@ func renderChange(s *client.Change) string {
 	} else {
 		b.WriteString(output.Printable(describeStage(s.Stage)) + "\n")
 	}
+	if next, ok := nextReplication(s); ok {
+		fmt.Fprintf(&b, "replicas: changing to %v\n", next)
+	}
 	joining, leaving := slices.Clone(s.Joining), slices.Clone(s.Leaving)
 	for _, r := range s.Replacing {
 		joining = slices.DeleteFunc(joining, func(name string) bool { return name == r.Node })

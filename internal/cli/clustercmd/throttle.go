@@ -17,23 +17,32 @@ import (
 // newThrottleCmds returns the commands that pause, resume and throttle rebalancing and repair.
 func newThrottleCmds(remote *connect.Remote) []*cobra.Command {
 	pause := newActionCmd(remote, (*client.Client).PauseCopying, `{"paused":true}`, "rebalancing and repair are paused until you run "+
-		"\"cartwheel cluster resume\"\n")
+		"\"cartwheel cluster resume\"\n", "the change to %v is unfinished, so writes need their quorums with both the old and the new N\n")
 	pause.Use, pause.Short = "pause", "Pause rebalancing and repair"
 	pause.Long = `Pause rebalancing and background repair on all members. Client requests are served as usual.
 Remember to run "cluster resume", because lost replicas are not rebuilt and hints are not delivered
 during the pause.`
-	resume := newActionCmd(remote, (*client.Client).ResumeCopying, `{"paused":false}`, "rebalancing and repair have resumed\n")
+	resume := newActionCmd(remote, (*client.Client).ResumeCopying, `{"paused":false}`, "rebalancing and repair have resumed\n",
+		"the change to %v continues\n")
 	resume.Use, resume.Short = "resume", "Resume rebalancing and repair"
 	return []*cobra.Command{pause, resume, newThrottleCmd(remote)}
 }
 
 // newActionCmd returns a command without arguments that calls do, and then prints text, or raw with
-// --json. The caller sets the command's name and help.
-func newActionCmd(remote *connect.Remote, do func(*client.Client, context.Context) error, raw, text string) *cobra.Command {
+// --json. If N was changing, the text continues with nFormat, which is a format for the new N.
+// The caller sets the command's name and help.
+func newActionCmd(remote *connect.Remote, do func(*client.Client, context.Context) error, raw, text, nFormat string) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: remote.Run(func(cmd *cobra.Command, _ []string, c *client.Client) error {
+			text := text
+			// The status only adds to the text, so its failure must not prevent the action.
+			if s, err := c.Change(cmd.Context()); err == nil {
+				if next, ok := nextReplication(s); ok {
+					text += fmt.Sprintf(nFormat, next)
+				}
+			}
 			if err := do(c, cmd.Context()); err != nil {
 				return ChangeError(cmd, err)
 			}

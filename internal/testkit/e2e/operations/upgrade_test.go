@@ -136,15 +136,21 @@ func TestRollingUpgradeFromLatestRelease(t *testing.T) {
 }
 
 // upgradeUnderLoad starts three nodes of a release, and upgrades one node at a time while clients write.
+// A change of N must be refused until the last node is upgraded.
 func upgradeUnderLoad(t *testing.T, from release) {
 	t.Helper()
 	nodes := lab.StartClusterWithBinary(t, from.newLab(t), 3)
 	w := startCounterLoad(t, client.Config{Endpoints: []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}, Cooldown: 100 * time.Millisecond})
-	for _, n := range nodes {
+	for i, n := range nodes {
 		w.awaitProgress(t)
+		code := []int{1, 5, 5}[i] // An old node rejects the request, and an upgraded node says to try again later.
+		lab.ExpectError(t, e2e.Command{Args: []string{"cluster", "commit", "--n", "2", "--yes", "--endpoint", nodes[0].HTTP}}, code,
+			"cannot change N; upgrade all members first")
 		restartWithBinary(t, n, lab)
 		awaitCommandOutput(t, n, "healthy: all 3 members are up", "status", "--check")
 	}
+	awaitCommandOutput(t, nodes[0], "has started", "cluster", "commit", "--zone", "n1=a,n2=a,n3=a", "--n-per-zone", "3", "--yes")
+	awaitCommandOutput(t, nodes[0], "no membership change", "cluster", "status")
 	w.awaitProgress(t)
 	t.Attr("upgrade", w.stopAndVerify(t))
 }

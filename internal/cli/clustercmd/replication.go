@@ -1,0 +1,38 @@
+package clustercmd
+
+import (
+	"encoding/json"
+
+	"github.com/spf13/pflag"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/ring"
+)
+
+// newN holds the flags --n and --n-per-zone, as fields of a request to /cluster/change.
+type newN struct {
+	Total   int `json:"n,omitempty"`
+	PerZone int `json:"n_per_zone,omitempty"`
+}
+
+// validate returns a usage error for invalid flags. An explicit 0 must not pass for a command without flags, which would add
+// the waiting nodes.
+func (n newN) validate(f *pflag.FlagSet) error {
+	if f.Changed("n") && f.Changed("n-per-zone") {
+		return exit.Usagef("use either --n or --n-per-zone, but not both")
+	}
+	for flag, value := range map[string]int{"n": n.Total, "n-per-zone": n.PerZone} {
+		if f.Changed(flag) && (value < 1 || value > 64) {
+			return exit.Usagef("--%s %d: use 1 to 64 replicas", flag, value)
+		}
+	}
+	return nil
+}
+
+// nextReplication returns the N that a change in progress introduces, or false if the change keeps N.
+func nextReplication(s *client.Change) (ring.Replication, bool) {
+	var v struct{ Replication ring.Replication }
+	err := json.Unmarshal(s.Raw, &v)
+	return v.Replication, err == nil && v.Replication.N > 0
+}
