@@ -10,9 +10,9 @@ call 200 "$(url n2)$path?r=local_quorum&format=json"
 expect '.value == "milk"'
 seen=$(jq -r .context "$work/body")
 
-step '2. Cut the zones apart. Neither side has the four replicas that an ordinary quorum needs.'
+step '2. Cut the zones apart. A request with each_quorum now fails, because it needs both zones.'
 cut_links z1 z2
-call 503 "$(url n1)$path?r=quorum&timeout=300"
+call 503 "$(url n1)$path?r=each_quorum&timeout=300"
 
 step '3. Add bread in z1 with local_quorum. Another node of z1 reads the new value.'
 call 204 -X PUT "$(url n1)$path?w=local_quorum&consistency=quorum" -H 'Content-Type: text/plain' -H "X-Cartwheel-Context: $seen" -d milk,bread

@@ -54,7 +54,9 @@ node, --warm-up 500ms, --for 3s (plus 6s per fault), --staleness for 2s and --ma
 a network partition, configurations with R+W>N are then also measured with strict quorums.
 
 With --zones, the default is --matrix zones, and --during partition cuts off the last zone. Stale
-reads are counted separately for the zone of the write and for the other zones.
+reads are counted separately for the zone of the write and for the other zones. N counts per zone,
+unless you ask for an N, a number above 1, quorum, all or ring-aware routing. With an N per zone,
+numbers and quorum are local, and --matrix zones measures each_quorum instead of majority quorums.
 
 --matrix consistency measures four steps in one table, with the same changed defaults: eventual
 (R=1 W=1), session (R=1 W=1 with session tokens), quorum (majorities) and linearizable. It creates

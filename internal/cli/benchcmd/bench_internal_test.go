@@ -99,3 +99,20 @@ func (w *recordedWrites) Write(b []byte) (int, error) {
 	*w = append(*w, string(b))
 	return len(b), nil
 }
+
+// A command line that counts replicas keeps the meaning that it had before N could count per zone.
+func TestLocalZonesCountPerZoneByDefault(t *testing.T) {
+	for args, wantN := range map[string]int{
+		"": 3, "--r 1,local_quorum --w each_quorum": 3,
+		"--n 3": 6, "--r 4 --w 3": 6, "--r local_quorum": 6, "--matrix n=3,r=local_quorum": 6,
+		"--matrix classic --latency 1ms": 6, "--matrix consistency --latency 1ms": 6, "--r 1 --w 1 --ring-aware": 6,
+	} {
+		var o benchOptions
+		f := pflag.NewFlagSet("bench", pflag.ContinueOnError)
+		addBenchFlags(f, &o)
+		err := errors.Join(f.Parse(strings.Fields("--local 6 --zones 2 "+args)), o.complete(f, nil))
+		if c := o.localCluster(); err != nil || c.N != wantN || c.PerZone != (wantN == 3) {
+			t.Errorf("%q: %+v, %v", args, c, err)
+		}
+	}
+}

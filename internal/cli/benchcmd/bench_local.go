@@ -59,7 +59,11 @@ func (o *benchOptions) localCluster() results.Cluster {
 	if o.zones == 0 {
 		return results.Cluster{Members: o.local, N: localReplicas}
 	}
-	c := results.Cluster{Members: o.local, N: min(devcmd.ReplicasPerZone*o.zones, o.local), Zones: map[string]int{}}
+	total, perZone := devcmd.ZonedReplicas(o.local, o.zones)
+	c := results.Cluster{Members: o.local, N: total, Zones: map[string]int{}}
+	if perZone > 0 && !o.cfg.CountsAcrossZones() {
+		c.N, c.PerZone = perZone, true
+	}
 	for i := range o.local {
 		c.Zones[devcluster.Config{Zones: o.zones}.ZoneOf(i+1)]++
 	}
@@ -74,9 +78,10 @@ func runLocalBench(cmd *cobra.Command, o benchOptions) error {
 		return fmt.Errorf("locate the cartwheel binary: %w", err)
 	}
 	var logs logTail
+	planned := o.localCluster()
 	output.Warn(cmd.ErrOrStderr(), "starting %s", output.Plural(o.local, "local node"))
 	cluster, err := devcluster.StartCluster(cmd.Context(), devcluster.Config{
-		Program: program, Flags: devcmd.DefaultServeFlags(o.local, o.localCluster().N),
+		Program: program, Flags: devcmd.DefaultServeFlags(o.local, planned.N, planned.PerZone),
 		Nodes: o.local, Zones: o.zones, Chaos: true, Latency: o.latency, Out: io.Discard, Logs: &logs,
 	})
 	if err != nil {

@@ -20,13 +20,23 @@ import (
 	"cartwheel/node"
 )
 
-// ReplicasPerZone is the default number of replicas of a key in each zone of a local cluster.
-const ReplicasPerZone = 3
+// replicasPerZone is the default number of replicas of a key in each zone of a local cluster.
+const replicasPerZone = 3
+
+// ZonedReplicas returns the default number of replicas in a local cluster with zones. perZone is 0 if the zones cannot have
+// equal shares of the total.
+func ZonedReplicas(nodes, zones int) (total, perZone int) {
+	if total = min(replicasPerZone*zones, nodes); total%zones == 0 {
+		perZone = total / zones
+	}
+	return total, perZone
+}
 
 // devOptions are the flags of "dev".
 type devOptions struct {
 	devcluster.Config
 	partitions, n int
+	nPerZone      int // replaces n, unless it is 0
 	durability    string
 	memory        string
 	allowMult     bool
@@ -54,8 +64,9 @@ an "export" line that lets the other commands connect.
 
 With --chaos, "cartwheel chaos" can inject faults through a controller on 127.0.0.1, at PORT+9.
 
-With --zones, dev assigns the nodes to the zones z1, z2 and z3 in turn, and --nodes and --n default
-to three per zone. --latency then also accepts the round-trip time between the zones, such as 60ms.
+With --zones, dev assigns the nodes to the zones z1, z2 and z3 in turn. By default, each zone has
+three nodes and three replicas, as with "serve --n-per-zone 3". With --n, or with too few nodes for
+equal shares, N is a total. --latency also accepts the round-trip time between zones, such as 60ms.
 
 With --latency, dev simulates network latency between the nodes.
 ` + presetHelp,
@@ -84,7 +95,7 @@ With --latency, dev simulates network latency between the nodes.
 	cmd.AddCommand(newDevAddCmd(), newDevRemoveCmd(remote))
 	f := cmd.Flags()
 	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes")
-	f.IntVar(&o.Zones, "zones", 0, "place the nodes in 2 or 3 `zones`, which stand for data centres; --nodes and --n then default to three per zone")
+	f.IntVar(&o.Zones, "zones", 0, "place the nodes in 2 or 3 `zones`, which stand for data centres; each zone then defaults to three nodes and its own three replicas")
 	f.IntVar(&o.Port, "port", 8098, "HTTP port of the first node")
 	f.StringVar(&o.Data, "data", "", "`directory` for the nodes' data (default: a temporary directory)")
 	f.IntVar(&o.partitions, "partitions", 256, "number of partitions in a new cluster, a power of two")
@@ -112,12 +123,15 @@ func (o *devOptions) applyZones(f *pflag.FlagSet) error {
 		return nil
 	}
 	if !f.Changed("nodes") {
-		o.Nodes = ReplicasPerZone * o.Zones
+		o.Nodes = replicasPerZone * o.Zones
 	}
-	if !f.Changed("n") {
-		o.n = min(ReplicasPerZone*o.Zones, o.Nodes)
+	if err := devcluster.CheckZones(o.Zones, o.Nodes); err != nil {
+		return err
 	}
-	return devcluster.CheckZones(o.Zones, o.Nodes)
+	if !f.Changed("n") && !o.HasStoredRing() { // An existing cluster keeps its N, and would warn of a different one.
+		o.n, o.nPerZone = ZonedReplicas(o.Nodes, o.Zones)
+	}
+	return nil
 }
 
 // validate checks the options before any process is started.
@@ -145,7 +159,11 @@ func (o devOptions) validate() error {
 
 // serveFlags returns the flags of "serve" that all nodes have in common.
 func (o devOptions) serveFlags() []string {
-	flags := []string{"--partitions", strconv.Itoa(o.partitions), "--n", strconv.Itoa(o.n),
+	nFlag, n := "--n", o.n
+	if o.nPerZone > 0 {
+		nFlag, n = "--n-per-zone", o.nPerZone
+	}
+	flags := []string{"--partitions", strconv.Itoa(o.partitions), nFlag, strconv.Itoa(n),
 		"--durability", o.durability, "--log-level", "warn", "--drain", "0"}
 	// Pass the flag only if it differs from the default, so that the environment can still set it.
 	if !o.allowMult {
@@ -176,8 +194,11 @@ func (o devOptions) restartAdvice(name string, command []string) string {
 
 // DefaultServeFlags returns the flags of "serve" for each node of a local cluster with the given size and N, and otherwise
 // with the defaults of "cartwheel dev".
-func DefaultServeFlags(nodes, n int) []string {
+func DefaultServeFlags(nodes, n int, perZone bool) []string {
 	o := devOptions{partitions: 256, n: n, durability: "fsync", allowMult: true}
+	if perZone {
+		o.nPerZone = n
+	}
 	return append(memoryFlags(memlimit.Detect(), nodes), o.serveFlags()...)
 }
 

@@ -33,8 +33,11 @@ func (c Config) planGroups(p plan, prefix string, cluster result.Cluster) ([]buc
 // configuration is invalid, or if there are more than MaxConfigurations.
 func (c Config) groupByBucket(m Matrix, prefix string, cluster result.Cluster) ([]bucketGroup, error) {
 	ns, defaultN := c.N, min(cluster.N, cluster.Members)
+	m = slices.Clone(m)
+	for i := range m {
+		m[i].PerZone = cluster.PerZone
+	}
 	if len(ns) == 0 {
-		m = slices.Clone(m)
 		for i := range m {
 			if m[i].N = cmp.Or(m[i].N, defaultN); !slices.Contains(ns, m[i].N) {
 				ns = append(ns, m[i].N)
@@ -44,6 +47,10 @@ func (c Config) groupByBucket(m Matrix, prefix string, cluster result.Cluster) (
 	var groups []bucketGroup
 	var errs []error
 	for _, n := range ns {
+		if err := checkNPerZone(n, cluster); err != nil {
+			errs = append(errs, err)
+			continue
+		}
 		if n > cluster.Members {
 			errs = append(errs, fmt.Errorf("bench: N=%d needs at least %d nodes, and the cluster has %d", n, n, cluster.Members))
 			continue

@@ -66,7 +66,7 @@ func withLoads(groups []bucketGroup, loads []loadPlan) ([]bucketGroup, error) {
 				g.bucket = fmt.Sprintf("%s-%d", group.bucket, i+1)
 			}
 			if l.step != "" {
-				g.configurations = []result.Levels{l.step.levels(g.n)}
+				g.configurations = []result.Levels{l.step.levels(g.n, group.configurations[0].PerZone)}
 			}
 			assigned = append(assigned, g)
 		}

@@ -16,7 +16,8 @@ const (
 	MatrixAll = "all"
 	// MatrixClassic stands for R=1 W=1, majority quorums, R=1 W=N, and R=N W=1.
 	MatrixClassic = "classic"
-	// MatrixZones stands for R=1 W=1, local quorums, R=local_quorum W=each_quorum, and majority quorums.
+	// MatrixZones stands for R=1 W=1, local quorums, R=local_quorum W=each_quorum, and majority quorums. If N counts
+	// per zone, the last configuration has each_quorum instead.
 	MatrixZones = "zones"
 	// MatrixDefault sends no quorum parameters, so the bucket's properties apply.
 	MatrixDefault = "default"
@@ -223,13 +224,14 @@ func (m Matrix) Configurations(n int) (configurations []result.Levels, err error
 		for _, l := range s.expand(n) {
 			for _, f := range quorumParams(&l) {
 				if v, err := strconv.Atoi(*f.value); err == nil && v > n {
-					addProblem("%s: %s=%d is above N=%d, the number of replicas", s.sourceFlag(f.name), strings.ToUpper(f.name), v, n)
+					addProblem("%s: %s=%d is above %s, the number of replicas", s.sourceFlag(f.name), strings.ToUpper(f.name), v,
+						result.NameOfN(n, l.PerZone))
 				}
 			}
 			switch repeated := slices.Contains(configurations, l); {
 			case repeated && !s.mayRepeat:
 				addProblem("%s: the configuration %s is listed twice", s.sourceFlag(""), ConfigurationName(l))
-			case !repeated && (l.IsZoned() || quorumsOverlap(l, result.Cluster{}) || !s.onlyIfOverlap):
+			case !repeated && (l.IsZoned() || quorumsOverlapInZone(l) || quorumsOverlap(l, result.Cluster{}) || !s.onlyIfOverlap):
 				configurations = append(configurations, l)
 			}
 		}
@@ -272,10 +274,14 @@ func (s matrixEntry) expand(n int) (configurations []result.Levels) {
 		add(1, 1)
 		add(result.LocalQuorum, result.LocalQuorum)
 		add(result.LocalQuorum, result.EachQuorum)
-		add(majority(n), majority(n))
+		if s.PerZone {
+			add(result.EachQuorum, result.EachQuorum)
+		} else {
+			add(majority(n), majority(n))
+		}
 	default:
 		for _, f := range quorumParams(&s.Levels) {
-			if *f.value != "" && !result.IsZoneQuorum(*f.value) {
+			if *f.value != "" && !result.IsZoneQuorum(*f.value) && (!s.PerZone || *f.value != result.AllReplicas) {
 				*f.value = strconv.Itoa(quorumSize(*f.value, n))
 			}
 		}

@@ -32,6 +32,10 @@ func timelineInterval(length time.Duration) time.Duration {
 func (r *Run) measureConfiguration(ctx context.Context, s bucketGroup, cluster result.Cluster, levels result.Levels) (cell result.Cell, err error) {
 	cell = result.Cell{Name: ConfigurationName(levels), Levels: levels, Overlap: quorumsOverlap(levels, cluster), Seconds: r.cfg.For.Seconds()}
 	cell.EffectiveR, cell.EffectiveW = effectiveQuorums(levels, cluster)
+	if s.load.step == stepLinearizable { // Its majority is never local.
+		size := majority(totalReplicas(levels, cluster))
+		cell.EffectiveR, cell.EffectiveW, cell.Overlap = size, size, true
+	}
 	cell.OverlapInZone = !cell.Overlap && quorumsOverlapInZone(levels)
 	access := r.cfg.bucketAccess(r.plan.addresses, s.bucket)
 	access.Zones = r.zones
@@ -49,11 +53,14 @@ func (r *Run) measureConfiguration(ctx context.Context, s bucketGroup, cluster r
 	}
 	if r.cfg.Staleness {
 		r.setPhase("measuring stale reads")
-		if err := r.measureStaleness(ctx, access, cluster.Members, &cell); err != nil {
+		if err := r.measureStaleness(ctx, access, cluster, &cell); err != nil {
 			return cell, err
 		}
 	}
-	return cell, ctx.Err()
+	if err := ctx.Err(); err != nil {
+		return cell, err
+	}
+	return cell, r.cfg.checkNUnchanged(ctx, cluster)
 }
 
 // loadConfig returns the parameters of the load, which are the same for every configuration except

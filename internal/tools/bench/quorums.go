@@ -2,7 +2,6 @@ package bench
 
 import (
 	"net/url"
-	"strconv"
 	"strings"
 
 	"cartwheel/internal/tools/bench/result"
@@ -10,7 +9,7 @@ import (
 
 // ConfigurationName returns the name of a configuration, such as "N=3 R=2 W=2".
 func ConfigurationName(l result.Levels) string {
-	words := []string{"N=" + strconv.Itoa(l.N)}
+	words := []string{result.NameOfN(l.N, l.PerZone)}
 	for _, f := range quorumParams(&l) {
 		if *f.value != "" {
 			words = append(words, strings.ToUpper(f.name)+"="+*f.value)
@@ -53,6 +52,10 @@ func majority(n int) int { return n/2 + 1 }
 // pr and pw are zero, and dw is at most w.
 // For a zone quorum, the number holds however the ring divides the owners of a key among the zones.
 func effectiveQuorums(l result.Levels, cluster result.Cluster) (reads, writes int) {
+	if l.PerZone {
+		r, w := perZoneQuorums(l)
+		return r.total(cluster), w.total(cluster)
+	}
 	numberOr := func(level string, fallback int) int {
 		switch level {
 		case "":
@@ -70,11 +73,19 @@ func effectiveQuorums(l result.Levels, cluster result.Cluster) (reads, writes in
 // quorumsOverlap reports whether every read quorum intersects every write quorum. That is the case if R+W>N, or if
 // both quorums include a majority of the same zone.
 func quorumsOverlap(l result.Levels, cluster result.Cluster) bool {
+	if l.PerZone {
+		r, w := perZoneQuorums(l)
+		return quorumsOverlapInZone(l) && (r.inEveryZone || w.inEveryZone || len(cluster.Zones) == 1)
+	}
 	r, w := effectiveQuorums(l, cluster)
 	return r+w > l.N || quorumsOverlapInZone(l) && (l.R == result.EachQuorum || l.W == result.EachQuorum)
 }
 
-// quorumsOverlapInZone reports whether a read and a write that go to the same zone both need a majority of that zone.
+// quorumsOverlapInZone reports whether a read and a write that go to the same zone must have a replica of that zone in common.
 func quorumsOverlapInZone(l result.Levels) bool {
+	if l.PerZone {
+		r, w := perZoneQuorums(l)
+		return r.replicas+w.replicas > l.N
+	}
 	return result.IsZoneQuorum(l.R) && result.IsZoneQuorum(l.W)
 }

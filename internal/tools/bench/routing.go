@@ -14,7 +14,7 @@ import (
 // updateRouting sets r.routing for the current ring, if the run is ring-aware. r.routing stays nil if the nodes have no
 // routing table, or if no member is reachable at its advertised address. The load then goes to the targets.
 func (r *Run) updateRouting(ctx context.Context) error {
-	if !r.cfg.RingAware {
+	if !r.cfg.RingAware || r.staysInZone {
 		return nil
 	}
 	routes, err := r.cfg.fetchRoutes(ctx)

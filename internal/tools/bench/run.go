@@ -34,6 +34,7 @@ type Run struct {
 	probes       []*availability.Probe // one for each fault, in the current bucket
 	routing      *load.Routing         // nil if the load goes to the targets
 	zones        map[string]string     // see load.Access.Zones
+	staysInZone  bool                  // quorums are local, so routing to an owner would measure another zone
 	checkedRing  uint64                // the version of the ring whose members were checked for routing
 
 	createdBuckets []client.Bucket
@@ -145,6 +146,7 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 		r.faults.describeDelays(&surveyed.cluster)
 	}
 	r.zones = r.zonesByAddress(surveyed)
+	r.staysInZone = surveyed.cluster.PerZone && len(surveyed.cluster.Zones) > 1
 	if err := r.updateRouting(ctx); err != nil {
 		return nil, err
 	}

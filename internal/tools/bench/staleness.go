@@ -12,14 +12,14 @@ import (
 // measureStaleness measures stale reads with the quorums of a configuration, and stores the results
 // in cell. The configuration's load must have run, because its mean latency determines the number
 // of probes.
-func (r *Run) measureStaleness(ctx context.Context, access load.Access, members int, cell *result.Cell) error {
+func (r *Run) measureStaleness(ctx context.Context, access load.Access, cluster result.Cluster, cell *result.Cell) error {
 	ops := cell.Ops
 	if len(cell.BeforeFaults) > 0 {
 		ops = cell.BeforeFaults
 	}
 	measured, err := staleness.Run(ctx, staleness.Config{
-		Access: access, N: cell.Levels.N, R: cell.EffectiveR, W: cell.EffectiveW, Members: members,
-		Zoned: cell.Levels.IsZoned(), Overlap: cell.Overlap,
+		Access: access, N: totalReplicas(cell.Levels, cluster), R: cell.EffectiveR, W: cell.EffectiveW, Members: cluster.Members,
+		Zoned: cell.Levels.IsZoned() || cell.Levels.PerZone, Overlap: cell.Overlap,
 		Cycle: fromMicros(2 * ops[0].Latency.Mean), For: r.cfg.StalenessFor, Seed: r.cfg.Seed,
 	})
 	if err != nil {

@@ -48,14 +48,17 @@ func (c Config) stepLoads(l loadPlan) (loads []loadPlan, err error) {
 
 // levels returns the quorums of the step with n replicas. A linearizable key needs a majority of
 // its owners, and never uses fallback nodes.
-func (s step) levels(n int) result.Levels {
+func (s step) levels(n int, perZone bool) result.Levels {
 	switch s {
 	case stepQuorum:
+		if perZone { // A number would be local, and would not give the guarantee of this step.
+			return result.Levels{N: n, R: result.EachQuorum, W: result.EachQuorum, Sloppy: true, PerZone: true}
+		}
 		return result.Levels{N: n, R: strconv.Itoa(majority(n)), W: strconv.Itoa(majority(n)), Sloppy: true}
 	case stepLinearizable:
-		return result.Levels{N: n}
+		return result.Levels{N: n, PerZone: perZone}
 	}
-	return result.Levels{N: n, R: "1", W: "1", Sloppy: true}
+	return result.Levels{N: n, R: "1", W: "1", Sloppy: true, PerZone: perZone}
 }
 
 // applyTo returns the access with which requests get the step's guarantee.

@@ -42,7 +42,7 @@ func (r *Run) zonesByAddress(s *survey) map[string]string {
 // checkZones returns an error if the cluster cannot serve the zone quorums of configurations that have the same N.
 func checkZones(configurations []result.Levels, cluster result.Cluster) error {
 	switch {
-	case !slices.ContainsFunc(configurations, result.Levels.IsZoned):
+	case cluster.PerZone, !slices.ContainsFunc(configurations, result.Levels.IsZoned):
 	case len(cluster.Zones) == 0:
 		return errors.New("bench: local_quorum and each_quorum need a cluster in which every member has a zone, such as --local 6 --zones 2")
 	case configurations[0].N < len(cluster.Zones):

@@ -55,6 +55,9 @@ func (cfg Config) storedMembers() (members []member, retiredSlots int) {
 	return members, usedSlots - len(members)
 }
 
+// HasStoredRing reports whether cfg.Data holds a cluster from an earlier run.
+func (cfg Config) HasStoredRing() bool { return cfg.Data != "" && cfg.newestRing().Version > 0 }
+
 // newestRing returns the ring with the highest version in cfg.Data, or the zero value for a new cluster.
 func (cfg Config) newestRing() (newest storedRing) {
 	for i := range maxNodes {

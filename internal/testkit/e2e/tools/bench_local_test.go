@@ -150,7 +150,7 @@ func TestBenchShowsLocalQuorums(t *testing.T) {
 			"--warm-up", "0s", "--staleness=false")
 		c := run.Cells[0]
 		same, other := c.Events[0].Availability.StaleReads.SameZone, c.Events[0].Availability.StaleReads.OtherZone
-		if c.Name != "N=4 R=local_quorum W=local_quorum" || c.Overlap || same.Stale > 0 || other.Stale != other.Reads {
+		if c.Name != "N=2 per zone R=local_quorum W=local_quorum" || c.Overlap || same.Stale > 0 || other.Stale != other.Reads {
 			t.Fatalf("got %+v, with the stale reads %+v in the same zone and %+v in the other zone", c, same, other)
 		}
 		if same.Reads > 0 && other.Reads > 0 {

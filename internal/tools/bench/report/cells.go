@@ -64,7 +64,7 @@ func appendUnique(list []string, s string) []string {
 // matrixName describes the settings of a configuration other than R and W, such as "N=3 PR=1
 // strict". Configurations with the same matrixName belong to the same matrix.
 func matrixName(l result.Levels) string {
-	name := fmt.Sprintf("N=%d", l.N)
+	name := result.NameOfN(l.N, l.PerZone)
 	for _, p := range [][2]string{{"PR", l.PR}, {"PW", l.PW}, {"DW", l.DW}} {
 		if p[1] != "" {
 			name += " " + p[0] + "=" + truncate(p[1], 12)

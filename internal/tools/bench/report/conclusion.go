@@ -55,6 +55,7 @@ func Conclude(run *result.Run) *result.Conclusion {
 	default:
 		c.Findings = append(c.Findings, withoutRecommendation(ranked, failing))
 	}
+	c.Findings = append(c.Findings, adviceOnN(run.Cluster, slices.Concat(fresh, ranked))...)
 	c.Findings = append(c.Findings, localQuorumFindings(ranked)...)
 	c.Findings = append(c.Findings, durabilityWarnings(run.Cells)...)
 	if unknown := filterCells(ranked, tooFewSamples); len(unknown) > 0 {
@@ -71,6 +72,17 @@ func Conclude(run *result.Run) *result.Conclusion {
 	}
 	c.Findings = append(c.Findings, faultFindings(run)...)
 	return c
+}
+
+// adviceOnN says how to get the N of the first configuration, if the configurations differ in N and the user's cluster may not
+// have that N yet.
+func adviceOnN(cluster result.Cluster, bestFirst []*result.Cell) []result.Finding {
+	differs := func(c *result.Cell) bool { return c.Levels.N != bestFirst[0].Levels.N }
+	if !slices.ContainsFunc(bestFirst, differs) || !cluster.Local && bestFirst[0].Levels.N == cluster.N {
+		return nil
+	}
+	return []result.Finding{newFinding(`To change a running cluster to N=%[1]d, run "cartwheel cluster commit --n %[1]d", `+
+		"which first shows the cost and the risks.", bestFirst[0].Levels.N)}
 }
 
 func newFinding(format string, args ...any) result.Finding {
@@ -220,6 +232,8 @@ func durabilityWarnings(cells []result.Cell) (list []result.Finding) {
 	}
 	if slices.ContainsFunc(cells, isLocal) {
 		list = append(list, newFinding("With W=local_quorum, an acknowledged write may be in one zone only, and is lost if that zone is lost."))
+	} else if cells[0].Levels.PerZone {
+		list = append(list, newFinding("Unless W is each_quorum or all, an acknowledged write may be in one zone only, and is lost if that zone is lost."))
 	}
 	return list
 }

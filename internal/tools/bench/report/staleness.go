@@ -53,8 +53,8 @@ func stalenessSection(run *result.Run) section {
 		"acknowledgement. The marks are measured, with 95% confidence intervals. The line is what the model of probabilistically "+
 		"bounded staleness (PBS) predicts from replica latencies of the same run. The model assumes that all links are alike.")
 	s.Notes = append(s.Notes, probeErrorNotes(run.Cells)...)
-	if slices.ContainsFunc(cells, func(c *result.Cell) bool { return c.Levels.IsZoned() }) {
-		s.Notes = append(s.Notes, "The model makes no prediction for local_quorum and each_quorum. The charts combine the reads of all zones.")
+	if slices.ContainsFunc(cells, func(c *result.Cell) bool { return isZoned(*c) }) {
+		s.Notes = append(s.Notes, "The model makes no prediction for quorums that count by zone. The charts combine the reads of all zones.")
 	}
 	if fresh > 0 {
 		s.Notes = append(s.Notes, "The charts leave out "+pluralize(fresh, "configuration")+" in which no read after a write was stale.")
@@ -69,7 +69,7 @@ func stalenessSection(run *result.Run) section {
 			return slices.ContainsFunc(shares, func(s share) bool { return isFinite(s.predicted) })
 		}
 		incomplete := !predicted(sharesByDelay(c)) || len(sharesByVersions(c)) > 0 && !predicted(sharesByVersions(c))
-		if incomplete && !c.Levels.IsZoned() {
+		if incomplete && !isZoned(*c) {
 			unpredicted = append(unpredicted, cellName(c))
 		}
 		// All charts use the y axis of the stalest configuration, so that they are comparable.

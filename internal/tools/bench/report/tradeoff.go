@@ -84,7 +84,7 @@ func staleShare(s *result.StaleReads) float64 {
 // sharedNPrefix returns the common prefix of the configurations' names, such as "N=3 ", or "" if
 // their N differs.
 func sharedNPrefix(cells []*result.Cell) string {
-	prefix := fmt.Sprintf("N=%d ", cells[0].Levels.N)
+	prefix := result.NameOfN(cells[0].Levels.N, cells[0].Levels.PerZone) + " "
 	if slices.ContainsFunc(cells, func(c *result.Cell) bool { return !strings.HasPrefix(c.Name, prefix) }) {
 		return ""
 	}

@@ -8,10 +8,10 @@ import (
 )
 
 // zonesNote explains the column R+W>N in a run with zone quorums.
-const zonesNote = `With local_quorum and each_quorum, R+W>N says whether every read quorum intersects every write quorum. ` +
+const zonesNote = `With quorums that count by zone, R+W>N says whether every read quorum intersects every write quorum. ` +
 	`"in zone" means that this holds only if the read and the write go to the same zone.`
 
-func isZoned(c result.Cell) bool { return c.Levels.IsZoned() }
+func isZoned(c result.Cell) bool { return c.Levels.IsZoned() || c.Levels.PerZone }
 
 // overlapText returns the entry of a configuration in the column R+W>N.
 func overlapText(c *result.Cell) string {

@@ -89,6 +89,8 @@ type Cluster struct {
 	Members    int    `json:"members"`
 	N          int    `json:"n"` // the cluster's default n_val
 	Partitions int    `json:"partitions"`
+	// PerZone says that every zone has N replicas of every key.
+	PerZone bool `json:"per_zone,omitempty"`
 	// Zones has the number of members in each zone. It is empty unless every member has a zone.
 	Zones map[string]int `json:"zones,omitempty"`
 	// Durability is "fsync" or "os". If the nodes differ, it is a comma-separated list, in which
@@ -210,9 +212,22 @@ type Levels struct {
 	PW     string `json:"pw,omitempty"`
 	DW     string `json:"dw,omitempty"`
 	Sloppy bool   `json:"sloppy"`
+	// PerZone says that N and the numeric quorums count within one zone. A quorum may then also be AllReplicas.
+	PerZone bool `json:"per_zone,omitempty"`
 }
 
-// These are the zone quorums, which are values of R and W. All other values are numbers.
+// AllReplicas is the quorum of all replicas in all zones, which no number expresses if N counts per zone.
+const AllReplicas = "all"
+
+// NameOfN returns a text such as "N=3" or "N=3 per zone".
+func NameOfN(n int, perZone bool) string {
+	if perZone {
+		return fmt.Sprintf("N=%d per zone", n)
+	}
+	return fmt.Sprintf("N=%d", n)
+}
+
+// These are the zone quorums, which are values of R and W.
 const (
 	LocalQuorum = "local_quorum"
 	EachQuorum  = "each_quorum"
