@@ -94,6 +94,9 @@ func appendViolations(b *strings.Builder, r *check.Report) {
 func checkSummary(p output.Palette, r *check.Report, operations int) string {
 	what := fmt.Sprintf(" in %s by %s, %s, seed %d",
 		output.Plural(operations, "operation"), output.Plural(r.Info.Clients, "client"), output.Plural(r.Faults, "fault"), r.Info.Seed)
+	if r.Info.Zone != "" {
+		what += "; only the zone " + output.Printable(r.Info.Zone) + " received the load, because quorums are local"
+	}
 	if r.Clean {
 		return p.Good.Sprint("clean: no violations") + what
 	}

@@ -30,7 +30,7 @@ func (w *worker) runFeedOp(ctx context.Context, l *loadState) {
 		w.write(ctx, l, key, v)
 		return
 	}
-	op, i := w.startWrite(l, key), w.rng.IntN(len(w.run.clients))
+	op, i := w.startWrite(l, key), w.run.pickLoadIndex(w.rng)
 	op.Delete, op.Context, op.Saw, op.Attempts = true, v.readID, v.saw, 1
 	ctx, cancel := context.WithTimeout(ctx, w.run.cfg.Timeout+responseGrace)
 	defer cancel()
@@ -61,7 +61,7 @@ func (r *Run) startMirror(ctx context.Context) (stop func()) {
 	r.mirror = &mirror{load: r.loadByName(feedWorkload), values: map[string][]ObservedValue{}}
 	return concurrent.Start(ctx, func(ctx context.Context) {
 		for rng := rand.New(rand.NewPCG(r.cfg.Seed, MaxClients+1)); ctx.Err() == nil; {
-			r.mirror.follow(ctx, r.clients[rng.IntN(len(r.clients))], time.Duration(rng.ExpFloat64()*float64(meanStay)))
+			r.mirror.follow(ctx, r.clients[r.pickLoadIndex(rng)], time.Duration(rng.ExpFloat64()*float64(meanStay)))
 		}
 	})
 }

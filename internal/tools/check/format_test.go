@@ -29,7 +29,7 @@ var jsonFormats = []formattest.Case{
 				Seed: 10, Suffix: "suffix",
 				StartedAt: time.Date(2026, 1, 12, 0, 0, 0, 0, time.UTC), For: 12, Clients: 13,
 				Rate: 14, Endpoints: []string{"endpoints"},
-				Workloads: []string{"workloads"}, Buckets: []string{"buckets"}, Weak: true,
+				Workloads: []string{"workloads"}, Buckets: []string{"buckets"}, Weak: true, Zone: "zone",
 			},
 		},
 		JSON: `{
@@ -47,7 +47,7 @@ var jsonFormats = []formattest.Case{
 				"run": {
 					"seed": 10, "suffix": "suffix", "began": "2026-01-12T00:00:00Z",
 					"for_seconds": 12, "clients": 13, "rate": 14, "endpoints": ["endpoints"],
-					"workloads": ["workloads"], "buckets": ["buckets"], "weak": true
+					"workloads": ["workloads"], "buckets": ["buckets"], "weak": true, "zone": "zone"
 				}
 			}`,
 	},

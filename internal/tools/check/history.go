@@ -104,6 +104,8 @@ type Info struct {
 	Workloads []string  `json:"workloads"`
 	Buckets   []string  `json:"buckets"`
 	Weak      bool      `json:"weak,omitempty"`
+	// Zone is the only zone that received the load, if the endpoints are in several zones and N counts per zone.
+	Zone string `json:"zone,omitempty"`
 }
 
 // id returns the operation's identifier, CLIENT.SEQ.

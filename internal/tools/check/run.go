@@ -113,6 +113,7 @@ type Run struct {
 	startedAt time.Time
 	endpoints []*endpoint
 	clients   []*client.Client // parallel to endpoints
+	inZone    []int            // the indices of the endpoints in Info.Zone, or nil
 	// retrying has all endpoints, and writes the linearizable keys. Only the Go client's own retries
 	// tell a node which attempt of a write it receives.
 	retrying *client.Client
@@ -225,6 +226,9 @@ func (r *Run) updateProgress(change func(*Progress)) {
 func (r *Run) Execute(ctx context.Context) (report *Report, path string, err error) {
 	defer r.closeClients()
 	if err := r.createBuckets(ctx); err != nil {
+		return nil, "", err
+	}
+	if err := r.chooseZone(ctx); err != nil {
 		return nil, "", err
 	}
 	return r.recordAndVerify(ctx)

@@ -263,11 +263,11 @@ func (w *worker) buildValue(l *loadState, op *Op, v *readResult) client.Value {
 // pickEndpoint returns a random endpoint. If the first choice recently failed to respond, it
 // usually chooses a second time.
 func (r *Run) pickEndpoint(rng *rand.Rand) *endpoint {
-	e := r.endpoints[rng.IntN(len(r.endpoints))]
+	e := r.endpoints[r.pickLoadIndex(rng)]
 	if e.backoffUntil.Load() < r.elapsedMicros() || rng.IntN(ignoreBackoffOneIn) == 0 {
 		return e
 	}
-	return r.endpoints[rng.IntN(len(r.endpoints))]
+	return r.endpoints[r.pickLoadIndex(rng)]
 }
 
 // sendGet sends one read to e and stores the outcome in op. It returns nil if the read failed. A

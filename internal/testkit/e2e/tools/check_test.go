@@ -158,3 +158,15 @@ func (l historyLine) validate(endpoints []string, lastSeq int) error {
 	}
 	return nil
 }
+
+// Local quorums in different zones do not overlap, so the checker must not compare them.
+func TestCheckLoadsOneZone(t *testing.T) {
+	longtest.SkipUnlessChecking(t)
+	t.Parallel()
+	d := lab.StartChaosDev(t, 2, "--zones", "2", "--latency", "200ms", "--partitions", "8")
+	p, code := lab.Run(t, e2e.LongTimeout, e2e.Command{Args: []string{"check", "--keep", "--for", "3s", "--clients", "8", "--keys", "2",
+		"--timeout", "1m", "--endpoint", d.HTTPAddr(1) + "," + d.HTTPAddr(0)}})
+	if err := p.Stdout.CheckContains("only the zone z2"); err != nil || code != 0 {
+		t.Errorf("exit code %d: %v", code, err)
+	}
+}

@@ -1,0 +1,58 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+
+	"cartwheel/client"
+)
+
+// chooseZone restricts the load to the zone of the first endpoint if the cluster's N counts per zone. Quorums, request ids
+// and feed cursors then hold only within a zone, so a load on several zones would report false violations.
+func (r *Run) chooseZone(ctx context.Context) error {
+	if len(r.clients) == 1 {
+		return nil
+	}
+	zones := make([]string, len(r.clients))
+	var inZone []int
+	for i, c := range r.clients {
+		var status struct {
+			Node    string
+			PerZone bool `json:"per_zone"`
+			Members []struct{ Name, Zone string }
+		}
+		err := c.GetJSON(ctx, "/cluster", nil, &status)
+		if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status < http.StatusInternalServerError {
+			return nil // A proxy may expose only the data routes. Loading all endpoints hides no violation.
+		}
+		if err != nil {
+			return fmt.Errorf("check: read the cluster status from %s: %w", r.endpoints[i].name, err)
+		}
+		if !status.PerZone {
+			return nil
+		}
+		for _, m := range status.Members {
+			if m.Name == status.Node {
+				zones[i] = m.Zone
+			}
+		}
+		if zones[i] == zones[0] {
+			inZone = append(inZone, i)
+		}
+	}
+	if len(inZone) < len(zones) {
+		r.info.Zone, r.inZone = zones[0], inZone
+	}
+	return nil
+}
+
+// pickLoadIndex returns the index of a random endpoint that receives the load.
+func (r *Run) pickLoadIndex(rng *rand.Rand) int {
+	if r.inZone == nil {
+		return rng.IntN(len(r.endpoints))
+	}
+	return r.inZone[rng.IntN(len(r.inZone))]
+}
