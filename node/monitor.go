@@ -48,7 +48,8 @@ func (n *Node) readyForClients() error {
 	if n.drainer.IsDraining() {
 		return errors.New("stopping")
 	}
-	if view := n.view.Load(); len(view.LocalNVals) > 0 {
+	view := n.view.Load()
+	if next, _ := view.Ring.NextReplication(); next.PerZone || len(view.LocalNVals) > 0 {
 		return view.CheckZoneServes()
 	}
 	return nil
