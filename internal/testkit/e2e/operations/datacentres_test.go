@@ -2,7 +2,6 @@ package operations
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -10,56 +9,122 @@ import (
 	"cartwheel/internal/testkit/longtest"
 )
 
-// TestDataCentresDocument runs the commands of docs/operate/data-centres.md with two zones, one of which is lost.
-func TestDataCentresDocument(t *testing.T) {
+const dataCentresPage = "docs/operate/data-centres.md"
+
+// dataCentres is a cluster on which the manual's commands run.
+type dataCentres struct {
+	t     *testing.T
+	nodes []*e2e.Node
+	hosts []string  // pairs of an address in the manual and its replacement, newest first
+	admin *e2e.Node // receives the commands
+}
+
+func newDataCentres(t *testing.T) *dataCentres {
 	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	e2e.RequireTools(t, "curl")
-	const page = "docs/operate/data-centres.md"
-	var nodes []*e2e.Node
-	startZone := func(zone string, flags ...string) []*e2e.Node {
-		for range 3 {
-			name := fmt.Sprint("n", len(nodes)+1)
-			n := lab.NewNode(t, name, filepath.Join(t.TempDir(), name), flags...)
-			nodes = append(nodes, n)
-			n.Start(t, "--zone", zone, "--join", nodes[0].Peer, "--partitions", "8", "--memory", "8%")
+	return &dataCentres{t: t}
+}
+
+// start starts three nodes, which the manual reaches as the given host.
+func (d *dataCentres) start(host, flags string) []*e2e.Node {
+	for range 3 {
+		n := lab.NewNode(d.t, fmt.Sprint("n", len(d.nodes)+1), d.t.TempDir(), strings.Fields(flags)...)
+		if d.nodes = append(d.nodes, n); d.admin == nil {
+			d.admin = n
 		}
-		return nodes[len(nodes)-3:]
+		n.Start(d.t, "--join", d.admin.Peer, "--partitions", "8", "--memory", "8%", "--drain", "0")
 	}
-	east := startZone("east", "--expect", "6")
-	west := startZone("west", "--expect", "6")
-	run := func(heading string) {
-		t.Helper()
-		steps := manualSteps(t, page, heading)
-		addresses := strings.NewReplacer("east:8098", east[0].HTTP, "west:8098", west[0].HTTP)
-		for i := range steps {
-			steps[i].Commands = addresses.Replace(steps[i].Commands)
-		}
-		if problems := lab.RunScript(t, "", steps, t.TempDir(), "CARTWHEEL_ENDPOINT="+east[0].HTTP); len(problems) > 0 {
-			t.Fatalf("%s, %s", page, strings.Join(problems, "\n"))
-		}
+	started := d.nodes[len(d.nodes)-3:]
+	d.hosts = append([]string{host + ":8098", started[0].HTTP}, d.hosts...)
+	return started
+}
+
+func (d *dataCentres) awaitHealthy() {
+	d.t.Helper()
+	for _, n := range d.nodes {
+		n.AwaitReady(d.t)
+		n.AwaitAlive(d.t, len(d.nodes))
 	}
-	await := func(args ...string) {
-		t.Helper()
-		e2e.Eventually(t, e2e.ShortTimeout, fmt.Sprint(args, " succeeds"), func() error {
-			if p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: append(args, "--endpoint", east[0].HTTP)}); code != 0 {
-				return fmt.Errorf("%s%s", p.Stdout.String(), p.Stderr.String())
-			}
-			return nil
-		})
+	d.expect("healthy", "status --check")
+}
+
+// expect repeats a command until it succeeds and prints the text.
+func (d *dataCentres) expect(text, command string) {
+	d.t.Helper()
+	awaitCommandOutput(d.t, d.admin, text, strings.Fields(command)...)
+}
+
+func (d *dataCentres) run(page, heading string) {
+	d.t.Helper()
+	steps := manualSteps(d.t, page, heading)
+	for i := range steps {
+		steps[i].Commands = strings.NewReplacer(d.hosts...).Replace(steps[i].Commands)
 	}
-	for _, n := range nodes {
-		n.AwaitReady(t)
-		n.AwaitAlive(t, len(nodes))
+	if problems := lab.RunScript(d.t, "", steps, d.t.TempDir(), "CARTWHEEL_ENDPOINT="+d.admin.HTTP); len(problems) > 0 {
+		d.t.Fatalf("%s, %s", page, strings.Join(problems, "\n"))
 	}
-	await("status", "--check", "--watch")
-	run("Set up")
-	run("Choose R and W")
+}
+
+// expectReplicas checks that the key k of the bucket has n equal replicas.
+func (d *dataCentres) expectReplicas(bucket string, n int) {
+	d.t.Helper()
+	if e := d.admin.Explain(d.t, bucket, "k"); len(e.Owners) != n || e.CheckInSync() != nil {
+		d.t.Errorf("the replicas in %s are %+v, want %d equal ones", bucket, e.Owners, n)
+	}
+}
+
+// TestDataCentresDocument sets up two zones, loses west, adds it again, and retires east.
+func TestDataCentresDocument(t *testing.T) {
+	d := newDataCentres(t)
+	d.start("east", "--zone east --n-per-zone 3 --expect 6")
+	west := d.start("west", "--zone west --n-per-zone 3 --expect 6")
+	d.awaitHealthy()
+	d.run(dataCentresPage, "Set up")
+	d.run(dataCentresPage, "Guarantees")
+	d.expect("", "put --type consistent b k linearizable")
 	for _, n := range west {
 		n.Kill()
 	}
-	run("Remove a lost zone")
-	west = startZone("west", "--staged")
-	await("cluster", "plan", "--join", "n7,n8,n9")
-	run("Rebuild the zone")
+	d.run(dataCentresPage, "Remove a lost data centre")
+	west = d.start("west", "--zone west")
+	d.expect("", "cluster plan --join n7,n8,n9")
+	d.run(dataCentresPage, "Add a data centre")
+	d.admin = west[0]
+	d.run(dataCentresPage, "Retire a data centre")
+	d.expect("tea", "get notes bob")
+	d.expect("linearizable", "get --type consistent b k")
+}
+
+func TestConvertClusterWithoutZones(t *testing.T) {
+	d := newDataCentres(t)
+	d.start("east", "--expect 3")
+	d.awaitHealthy()
+	d.expect("", "put b k v")
+	d.expect("", "put --type consistent b k linearizable")
+	d.run("docs/operate/replicas.md", "Raise or lower N")
+	d.expectReplicas("b", 2)
+	d.run(dataCentresPage, "From a cluster without zones")
+	d.expectReplicas("b", 3)
+	d.expect("linearizable", "get --type consistent b k")
+}
+
+func TestConvertClusterWithSixReplicas(t *testing.T) {
+	d := newDataCentres(t)
+	d.start("east", "--zone east --expect 6")
+	west := d.start("west", "--zone west --expect 6")
+	d.awaitHealthy()
+	d.expect("", "props notes n_val=6 r=local_quorum w=local_quorum")
+	d.expect("", `type create unique {"props":{"consistent":true,"n_val":6}}`)
+	buckets := []string{"notes", "forgotten", "--type unique b", "--type consistent b"}
+	for _, bucket := range buckets {
+		d.expect("", "put "+bucket+" k kept")
+	}
+	d.run(dataCentresPage, "From buckets with `n_val=6`")
+	d.expectReplicas("notes", 6)
+	d.expectReplicas("forgotten", 6)
+	d.admin = west[0]
+	for _, bucket := range buckets {
+		d.expect("kept", "get "+bucket+" k")
+	}
 }
