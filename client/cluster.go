@@ -22,7 +22,8 @@ type Cluster struct {
 	RingVersion uint64   `json:"ring_version"`
 	Settled     bool     `json:"settled"` // true if no membership change is in progress
 	Partitions  int      `json:"partitions"`
-	N           int      `json:"n"` // the default number of replicas of a key
+	N           int      `json:"n"`                  // the default number of replicas of a key
+	PerZone     bool     `json:"per_zone,omitempty"` // every zone has N replicas
 	Members     []Member `json:"members"`
 	Repair      Repair   `json:"repair"`
 	Verdict     *Verdict `json:"verdict"` // the cluster's health; nil from an older node

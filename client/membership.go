@@ -23,6 +23,9 @@ type MemberChange struct {
 	Weight map[string]int `json:"weight,omitempty"`
 	// Zone assigns members to failure domains, such as racks.
 	Zone map[string]string `json:"zone,omitempty"`
+	// N sets the cluster's number of replicas of each key, and NPerZone sets that number for every zone. At most one may be set.
+	N        int `json:"n,omitempty"`
+	NPerZone int `json:"n_per_zone,omitempty"`
 	// Force starts the change even if a member lacks the disk space for it, if acknowledged writes
 	// may be lost, or if a majority of the members is lost. Make sure that removed members are
 	// really down and not just partitioned, or the cluster will split in two.

@@ -18,7 +18,7 @@ type Routes struct {
 	Members     []RouteMember `json:"members"`
 	// Owners has the owners of each partition as indices into Members, in the order of the preference list.
 	Owners [][]int `json:"owners"`
-	// LocalQuorums says that the properties of some bucket use [LocalQuorum], whose meaning depends on the coordinator's zone.
+	// LocalQuorums says that quorums depend on the coordinator's zone, because N counts per zone or a bucket uses [LocalQuorum].
 	LocalQuorums bool `json:"local_quorums,omitempty"`
 }
 

@@ -136,7 +136,6 @@ type changeOptions struct {
 	planOnly    bool // show the plan, but do not start the change
 	asJSON, yes bool
 
-	newN                  newN
 	leaveZone, removeZone string // zones whose members are added to change.Leave and change.Remove
 }
 
@@ -148,8 +147,8 @@ func (m *changeOptions) addFlags(cmd *cobra.Command) {
 	f.StringSliceVar(&m.change.Remove, "remove", nil, "comma-separated failed `members` to force-remove")
 	f.StringToStringVar(&m.weight, "weight", nil, "new `weights` for members, such as n1=2")
 	f.StringToStringVar(&m.change.Zone, "zone", nil, "new `zones` for members, such as n1=b")
-	f.IntVar(&m.newN.Total, "n", 0, "new `number` of replicas of each key, in all zones together")
-	f.IntVar(&m.newN.PerZone, "n-per-zone", 0, "new `number` of replicas of each key in every zone")
+	f.IntVar(&m.change.N, "n", 0, "new `number` of replicas of each key, in all zones together")
+	f.IntVar(&m.change.NPerZone, "n-per-zone", 0, "new `number` of replicas of each key in every zone")
 	f.Lookup("weight").DefValue, f.Lookup("zone").DefValue = "", "" // otherwise the help shows "(default [])"
 }
 
@@ -179,10 +178,10 @@ func (m *changeOptions) run(cmd *cobra.Command) error {
 		}
 		m.change.Weight[name] = weight
 	}
-	if err := m.newN.validate(cmd.Flags()); err != nil {
+	if err := m.validateN(cmd.Flags()); err != nil {
 		return err
 	}
-	return m.newN.withClient(m.remote, func(c *client.Client) error {
+	return m.remote.WithClient(func(c *client.Client) error {
 		if err := m.expandZone(cmd.Context(), c); err != nil {
 			return err
 		}
@@ -223,7 +222,7 @@ func (m *changeOptions) run(cmd *cobra.Command) error {
 // change add all nodes that are waiting to join, except those that need "cluster replace", and
 // returns an error if there are none.
 func (m *changeOptions) defaultToWaitingNodes(cmd *cobra.Command, c *client.Client) error {
-	if n := m.change; len(n.Join)+len(n.Leave)+len(n.Remove)+len(n.Weight)+len(n.Zone) > 0 || m.newN != (newN{}) {
+	if n := m.change; len(n.Join)+len(n.Leave)+len(n.Remove)+len(n.Weight)+len(n.Zone)+n.N+n.NPerZone > 0 {
 		return nil
 	}
 	current, err := c.Change(cmd.Context())

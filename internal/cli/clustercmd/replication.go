@@ -10,19 +10,13 @@ import (
 	"cartwheel/ring"
 )
 
-// newN holds the flags --n and --n-per-zone, as fields of a request to /cluster/change.
-type newN struct {
-	Total   int `json:"n,omitempty"`
-	PerZone int `json:"n_per_zone,omitempty"`
-}
-
-// validate returns a usage error for invalid flags. An explicit 0 must not pass for a command without flags, which would add
+// validateN returns a usage error for invalid flags. An explicit 0 must not pass for a command without flags, which would add
 // the waiting nodes.
-func (n newN) validate(f *pflag.FlagSet) error {
+func (m *changeOptions) validateN(f *pflag.FlagSet) error {
 	if f.Changed("n") && f.Changed("n-per-zone") {
 		return exit.Usagef("use either --n or --n-per-zone, but not both")
 	}
-	for flag, value := range map[string]int{"n": n.Total, "n-per-zone": n.PerZone} {
+	for flag, value := range map[string]int{"n": m.change.N, "n-per-zone": m.change.NPerZone} {
 		if f.Changed(flag) && (value < 1 || value > 64) {
 			return exit.Usagef("--%s %d: use 1 to 64 replicas", flag, value)
 		}

@@ -13,14 +13,6 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-// countsPerZone reports whether the N of a cluster counts per zone.
-func countsPerZone(status *client.Cluster) bool {
-	var v struct {
-		PerZone bool `json:"per_zone"`
-	}
-	return json.Unmarshal(status.Raw, &v) == nil && v.PerZone
-}
-
 // CountsAcrossZones reports whether c has a setting that would mean something else if N counted per zone, such as an N of its
 // own or the level quorum.
 func (c Config) CountsAcrossZones() bool {
@@ -74,7 +66,7 @@ func (c Config) hasOtherN(ctx context.Context, n node, surveyed result.Cluster) 
 		return false, err
 	case status.N == 0:
 		return false, client.ErrNotReady
-	case status.N != surveyed.N || countsPerZone(status) != surveyed.PerZone:
+	case status.N != surveyed.N || status.PerZone != surveyed.PerZone:
 		return true, nil
 	case status.Settled:
 		return false, nil

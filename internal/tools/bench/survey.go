@@ -92,7 +92,7 @@ func (c Config) surveyCluster(ctx context.Context) (*survey, error) {
 		return nil, err
 	}
 	s := &survey{cluster: result.Cluster{Members: len(first.Members), N: first.N, Partitions: first.Partitions, Zones: zoneSizes(first)}}
-	s.cluster.PerZone = countsPerZone(first)
+	s.cluster.PerZone = first.PerZone
 	s.zones = map[string]string{}
 	for _, m := range first.Members {
 		s.zones[m.Name] = m.Zone
