@@ -68,7 +68,7 @@ func (c *Coordinator) runPut(ctx context.Context, p *putOp) (PutResult, error) {
 	} else if err == nil && p.needsPrecheck() {
 		err = p.precheck(ctx)
 	}
-	p.passOn = err == nil && p.prefersAnotherOwner()
+	p.passOn = err == nil && !p.isKnownOnlyFromMemory() && p.prefersAnotherOwner()
 	if err == nil && p.needsBase() {
 		err = p.readBase(ctx)
 	}
@@ -346,6 +346,10 @@ func isPermanentRefusal(err error) bool {
 // forward hands the put to another node, or fails it if it has already been forwarded once. cause
 // is the local replica's error, or nil if this node may not coordinate the put.
 func (p *putOp) forward(cause error) {
+	if p.mayForward && p.isKnownOnlyFromMemory() {
+		p.failUnsent(errLateAttempt)
+		return
+	}
 	if p.mayForward {
 		newForwardOp(p, cause).start()
 		return

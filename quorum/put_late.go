@@ -49,3 +49,13 @@ func (p *putOp) catchUp(ctx context.Context) error {
 	p.base, p.inBase = &got.Object, got.Did
 	return nil
 }
+
+var errLateAttempt = &RefusedError{Reason: Failed, Text: "another attempt of this write has already been applied and replaced, " +
+	"so this late attempt was not stored"}
+
+// isKnownOnlyFromMemory reports whether catchUp has found another attempt of a plain put, which the key itself has forgotten.
+// Such a put must not be forwarded, because the receiver would not learn of that attempt, and could apply the write again.
+func (p *putOp) isKnownOnlyFromMemory() bool {
+	id := p.request.RequestID
+	return p.inBase && p.request.Update == nil && !p.base.HasRequest(id) && !p.base.Replaced(id)
+}

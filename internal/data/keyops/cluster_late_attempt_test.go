@@ -1,0 +1,47 @@
+package keyops_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/longtest"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
+	"cartwheel/storage"
+)
+
+// startInOrder returns the nodes of a new cluster in the preference order of every key. Bucket b has the given properties.
+func startInOrder(env *nodetest.Env, n int, props string) []*nodetest.Node {
+	nodes := env.StartCluster(n, func(cfg *node.Config) { cfg.Partitions, cfg.Durability = 1, storage.OS })
+	nodes[0].SetProps(204, "b", props)
+	env.AwaitMetadata(nodes)
+	env.AwaitSettled(nodes...)
+	return env.InPreferenceOrder(nodes, "b", "k")
+}
+
+func numberedAttempt(id, attempt int) []string {
+	return []string{"Content-Type", "application/json", "X-Cartwheel-Request-Id", fmt.Sprintf("%032x", id), "X-Cartwheel-Attempt", fmt.Sprint(attempt)}
+}
+
+// The node that wakes up is not an owner. It learns of the retry, but the owner that it would forward to does not ask.
+func TestLateFirstAttemptIsNotForwarded(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		const path = "/buckets/b/keys/k"
+		nodes := startInOrder(env, 4, `{"allow_mult":false}`)
+		env.CutApart(nodes[3:], nodes[:3])
+		nodes[1].Want(204, "PUT", path, "1", numberedAttempt(1, 2)...)
+		time.Sleep(62 * time.Second) // The value is now too old for the owners' cache of recent writes.
+		for id := 2; id <= 70; id++ {
+			nodes[1].Want(204, "PUT", path, fmt.Sprint(id), numberedAttempt(id, 2)...)
+		}
+		env.Net.HealAll()
+		env.AwaitUp(nodes...)
+		nodes[3].Want(503, "PUT", path, "1", numberedAttempt(1, 1)...)
+		nodes[3].Want(204, "PUT", path, "69", numberedAttempt(69, 1)...) // The key itself remembers this request.
+		if got := nodes[1].Want(200, "GET", path+"?r=all", "").Body; got != "70" {
+			t.Errorf("the key has %s, want 70", got)
+		}
+	})
+}
