@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"cartwheel/internal/data/crdt"
 	"cartwheel/vclock"
 )
 
@@ -47,6 +48,9 @@ func (p *putOp) catchUp(ctx context.Context) error {
 	}
 	p.request.Timeout -= p.c.peers.now() - startedAt
 	p.base, p.inBase = &got.Object, got.Did
+	if p.request.Update != nil && crdt.HasRequest(got.Object, p.request.RequestID) {
+		p.request.Attempt = max(p.request.Attempt, 2) // The base is not forwarded, so another coordinator must read the key too.
+	}
 	return nil
 }
 

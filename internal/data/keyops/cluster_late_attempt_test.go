@@ -45,3 +45,28 @@ func TestLateFirstAttemptIsNotForwarded(t *testing.T) {
 		}
 	})
 }
+
+// The node that wakes up forwards an increment to an owner that was down during the retry and the delete.
+func TestLateIncrementAtRestartedOwner(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		const path = "/types/c/buckets/b/datatypes/k"
+		nodes := startInOrder(env, 4, `{}`)
+		nodes[0].SetType(204, "c", `{"datatype":"counter"}`)
+		env.AwaitMetadata(nodes)
+		nodetest.PauseRepair(nodes, true)
+		env.CutApart(nodes[3:], nodes[:3])
+		nodes[0].Stop()
+		nodes[1].Want(204, "POST", path, "5", numberedAttempt(1, 2)...)
+		nodes[1].Want(204, "DELETE", "/types/c/buckets/b/keys/k", "")
+		time.Sleep(20 * time.Second) // The calls to the missing nodes time out.
+		env.Restart(nodes, 0)
+		nodetest.PauseRepair(nodes, true)
+		env.Net.HealAll()
+		env.AwaitUp(nodes...)
+		env.Net.Pause(nodes[0].Host()) // Read repair must not arrive before the increment.
+		time.AfterFunc(150*time.Millisecond, func() { env.Net.Resume(nodes[0].Host()) })
+		nodes[3].Want(204, "POST", path, "5", numberedAttempt(1, 1)...)
+		nodes[1].Want(404, "GET", path+"?r=all", "")
+	})
+}
