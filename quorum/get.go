@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"cartwheel/vclock"
@@ -51,6 +52,11 @@ func (c *Coordinator) runGet(ctx context.Context, r *GetRequest) (GetResult, err
 	}
 	if g.err == nil && r.RepairBefore && g.core.route.other != nil && !g.result.Object.Missing() {
 		g.result, g.err = c.writeBack(ctx, r, g)
+	}
+	if r.votesOnly && g.err == ErrTimeout {
+		g.mu.Lock()
+		r.timeoutCauses = slices.Clone(g.core.causes)
+		g.mu.Unlock()
 	}
 	result := g.result
 	g.result = GetResult{} // calls in flight keep g alive

@@ -78,15 +78,15 @@ func (p *putOp) precheck(ctx context.Context) error {
 		return err
 	}
 	reached := got.Receipt.Replicas
-	var causes []error
+	causes := r.timeoutCauses
 	if isUnsatisfied {
 		causes = unsatisfied.Causes
-		for _, cause := range causes {
-			// A refusal proves that the node is reachable. For example, a recovering replica
-			// refuses reads but accepts writes.
-			if e, ok := errors.AsType[*RefusedError](cause); ok && e.Reason != Unreachable && e.Reason != StorageDown {
-				reached++
-			}
+	}
+	for _, cause := range causes {
+		// A refusal proves that the node is reachable. For example, a recovering replica
+		// refuses reads but accepts writes.
+		if e, ok := errors.AsType[*RefusedError](cause); ok && e.Reason != Unreachable && e.Reason != StorageDown {
+			reached++
 		}
 	}
 	if reached >= p.precheckQuorum() {

@@ -70,6 +70,8 @@ type GetRequest struct {
 	Partial bool
 
 	votesOnly bool // only the votes matter, so a large object is neither kept nor repaired
+	// timeoutCauses receives the errors of the replicas if a read with votesOnly times out.
+	timeoutCauses []error
 }
 
 // Quota is a memory budget that requests share. Its methods must not block.

@@ -70,3 +70,21 @@ func TestLateIncrementAtRestartedOwner(t *testing.T) {
 		nodes[1].Want(404, "GET", path+"?r=all", "")
 	})
 }
+
+// A recovering node cannot read its own replica, but that replica is all that the write needs.
+func TestRecoveringSurvivorAcceptsWrites(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := startInOrder(env, 3, `{}`)
+		nodes[0].Put("k", "v")
+		nodes[2].Stop()
+		nodes[0].Stop()
+		nodes[0].WipeObjects()
+		env.Restart(nodes, 0)
+		env.AwaitUp(nodes[:2]...)
+		env.Net.Pause(nodes[1].Host())
+		defer env.Net.Resume(nodes[1].Host())
+		time.Sleep(1600 * time.Millisecond)
+		nodes[0].Want(204, "PUT", "/buckets/b/keys/k?w=1&dw=1&timeout=1000", "1", numberedAttempt(1, 1)...)
+	})
+}
