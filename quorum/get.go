@@ -32,7 +32,7 @@ func (c *Coordinator) Get(ctx context.Context, r GetRequest) (GetResult, error) 
 // also waits for writeBack. Unlike Get, runGet does not count towards Stats.Gets, so deletes and
 // write prechecks use it too.
 func (c *Coordinator) runGet(ctx context.Context, r *GetRequest) (GetResult, error) {
-	g := &getOp{requestID: r.RequestID, done: make(chan struct{})}
+	g := &getOp{requestID: r.RequestID, uncounted: r.uncounted, done: make(chan struct{})}
 	g.c = c
 	err := errRingChanged
 	for err == errRingChanged {
@@ -72,6 +72,7 @@ func (c *Coordinator) runGet(ctx context.Context, r *GetRequest) (GetResult, err
 type getOp struct {
 	shell
 	requestID vclock.RequestID
+	uncounted bool
 	core      getCore
 
 	done   chan struct{} // closed after result and err are set
@@ -221,7 +222,9 @@ func (g *getOp) applyStep(calls []getCall, s getStep) {
 			g.core.quota.Give(g.core.quotaBytes)
 		}
 		g.result, g.err = s.result, s.err
-		g.c.stats.countResult(s.err)
+		if !g.uncounted {
+			g.c.stats.countResult(s.err)
+		}
 		g.c.markResponded()
 		// Close done last, because runGet reads the result without a lock.
 		close(g.done)

@@ -21,7 +21,8 @@ func (p *putOp) mayBeLate() bool {
 // catchUp reads the key into p.base, and deducts the time from the put's timeout. It fails only if the put could not reach
 // its own quorums either. The caller must hold Config.Grace until the put has been admitted.
 func (p *putOp) catchUp(ctx context.Context) error {
-	if p.request.RequestID != (vclock.RequestID{}) {
+	needsOthers := p.precheckQuorum() > 1 || p.chooseLocalSlot() < 0
+	if p.needsPrecheck() || needsOthers && p.request.RequestID != (vclock.RequestID{}) {
 		err := p.precheck(ctx)
 		if _, unsatisfied := errors.AsType[*UnsatisfiedError](err); unsatisfied && !p.mayForward {
 			// After a refusal, the sender tries the next owner.
@@ -33,7 +34,7 @@ func (p *putOp) catchUp(ctx context.Context) error {
 	if p.request.Update != nil && p.request.Update.RequiresRead() {
 		return nil // A partial result must not take the place of readBase.
 	}
-	r := GetRequest{Key: p.request.Key, RequestID: p.request.RequestID, Partial: true, Options: Options{
+	r := GetRequest{Key: p.request.Key, RequestID: p.request.RequestID, Partial: true, uncounted: true, Options: Options{
 		N: p.request.N, R: LevelQuorum, W: Level(p.core.quorums.w), NotFoundOK: true, Lossy: p.request.Lossy,
 		Timeout: min(p.request.Timeout/2, maxPrecheckTime),
 	}}

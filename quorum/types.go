@@ -69,6 +69,7 @@ type GetRequest struct {
 	// the Object and Did of the others. Once W replicas have replied, the read waits for no owner that is down or unresponsive.
 	Partial bool
 
+	uncounted bool // a failure does not count in Stats, because no request fails with it
 	votesOnly bool // only the votes matter, so a large object is neither kept nor repaired
 	// timeoutCauses receives the errors of the replicas if a read with votesOnly times out.
 	timeoutCauses []error

@@ -88,3 +88,15 @@ func TestRecoveringSurvivorAcceptsWrites(t *testing.T) {
 		nodes[0].Want(204, "PUT", "/buckets/b/keys/k?w=1&dw=1&timeout=1000", "1", numberedAttempt(1, 1)...)
 	})
 }
+
+func TestLoneSurvivorCountsNoFailures(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := startInOrder(env, 3, `{"notfound_ok":false}`)
+		env.CutApart(nodes[:1], nodes[1:])
+		nodes[0].Want(204, "PUT", "/buckets/b/keys/k?w=1&dw=1", "1", numberedAttempt(1, 1)...)
+		if s := nodes[0].Node.Coordinator().Stats(); s.Unsatisfied+s.Timeouts > 0 {
+			t.Errorf("a successful write counts as %d quorum failures and %d timeouts", s.Unsatisfied, s.Timeouts)
+		}
+	})
+}
