@@ -1,6 +1,7 @@
 """Tests of the rules for slow endpoints, mostly with a simulated clock."""
 
 import itertools
+import socket
 import threading
 import time
 import unittest
@@ -109,3 +110,18 @@ class FailoverTest(ScriptedTest):
         prober.health.endpoints[0].probe_start = time.monotonic()
         with mock.patch("os.getpid", return_value=-1):
             self.assertTrue(prober.health.endpoints[0].is_healthy)
+
+    def test_a_dead_address_leaves_time_for_the_next_address(self) -> None:
+        def connect_unless_first(sock: socket.socket, address: tuple[str, int]) -> None:
+            if clock.return_value == 0:
+                clock.return_value = sock.gettimeout()
+                raise TimeoutError("timed out")
+            connect(sock, address)
+
+        connect, resolve = socket.socket.connect, socket.getaddrinfo
+        clock = mock.patch("time.monotonic", return_value=0).start()
+        mock.patch("socket.getaddrinfo", lambda *arguments: 2 * resolve(*arguments)).start()
+        mock.patch("socket.socket.connect", connect_unless_first).start()
+        self.script = [MISSING]
+        with cartwheel.Client(self.urls[:1], timeout=TIMEOUT, retries=0) as db:
+            self.assertIsNone(db.bucket("b").get("k"))

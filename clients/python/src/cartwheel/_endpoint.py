@@ -13,7 +13,7 @@ from typing import NamedTuple, cast
 from urllib.parse import urlencode, urlsplit
 
 from ._protocol import SESSION_HEADER, Document, NoReplyError, Reply, Request, parse_version
-from ._socket import LimitedSocket, Limits, is_socket_timeout
+from ._socket import LimitedSocket, Limits, connect, is_socket_timeout
 
 # A connection that finds the pool full is closed.
 _MAX_IDLE_CONNECTIONS = 64
@@ -186,7 +186,7 @@ class Endpoint:
         return self._dial_once(limits, _MAX_CONNECT_SECONDS if can_fail_over else limits.remaining())
 
     def _dial_once(self, limits: Limits, timeout: float) -> socket.socket:
-        sock = socket.create_connection((self._host, self._port), min(timeout, limits.remaining()))
+        sock = connect(self._host, self._port, limits, timeout)
         try:
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             sock.settimeout(min(timeout, limits.remaining()))

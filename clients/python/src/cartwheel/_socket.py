@@ -5,6 +5,7 @@ import math
 import socket
 import time
 from collections.abc import Callable
+from contextlib import ExitStack
 from dataclasses import dataclass
 from typing import Any
 
@@ -72,6 +73,24 @@ class LimitedSocket:
                 if not is_socket_timeout(error):
                     raise
             limits.check()
+
+
+def connect(host: str, port: int, limits: Limits, timeout: float) -> socket.socket:
+    """Try each address for up to `timeout`. With socket.create_connection, a dead address could use up all the time."""
+    addresses = socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM)
+    for index, (family, kind, protocol, _, address) in enumerate(addresses):
+        untried = len(addresses) - index
+        try:
+            with ExitStack() as cleanup:
+                sock = cleanup.enter_context(socket.socket(family, kind, protocol))
+                sock.settimeout(min(timeout, limits.remaining() / untried))
+                sock.connect(address)
+                cleanup.pop_all()
+                return sock
+        except OSError:
+            if untried == 1:
+                raise
+    raise OSError(f"the host {host} has no address")
 
 
 def is_socket_timeout(error: TimeoutError) -> bool:
