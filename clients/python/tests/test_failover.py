@@ -125,3 +125,17 @@ class FailoverTest(ScriptedTest):
         self.script = [MISSING]
         with cartwheel.Client(self.urls[:1], timeout=TIMEOUT, retries=0) as db:
             self.assertIsNone(db.bucket("b").get("k"))
+
+    def test_a_slow_address_gets_more_time_although_the_next_address_refuses(self) -> None:
+        def connect_after_errors(sock: socket.socket, address: tuple[str, int]) -> None:
+            if errors:
+                raise errors.pop(0)
+            connect(sock, address)
+
+        errors = [TimeoutError("timed out"), ConnectionRefusedError()]
+        connect, resolve = socket.socket.connect, socket.getaddrinfo
+        mock.patch("socket.getaddrinfo", lambda *arguments: 2 * resolve(*arguments)).start()
+        mock.patch("socket.socket.connect", connect_after_errors).start()
+        self.script = [MISSING]
+        with cartwheel.Client(self.urls, timeout=TIMEOUT, retries=0) as db:
+            self.assertIsNone(db.bucket("b").get("k"))

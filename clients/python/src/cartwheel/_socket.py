@@ -78,6 +78,7 @@ class LimitedSocket:
 def connect(host: str, port: int, limits: Limits, timeout: float) -> socket.socket:
     """Try each address for up to `timeout`. With socket.create_connection, a dead address could use up all the time."""
     addresses = socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM)
+    has_timed_out = False
     for index, (family, kind, protocol, _, address) in enumerate(addresses):
         untried = len(addresses) - index
         try:
@@ -87,9 +88,12 @@ def connect(host: str, port: int, limits: Limits, timeout: float) -> socket.sock
                 sock.connect(address)
                 cleanup.pop_all()
                 return sock
-        except OSError:
-            if untried == 1:
+        except OSError as error:
+            has_timed_out |= isinstance(error, TimeoutError) and is_socket_timeout(error)
+            if untried == 1 and not has_timed_out:
                 raise
+    if has_timed_out:  # The caller may give a slow address more time, even if the other addresses are unreachable.
+        raise TimeoutError("timed out")
     raise OSError(f"the host {host} has no address")
 
 
