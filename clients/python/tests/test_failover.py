@@ -1,10 +1,12 @@
 """Tests of the rules for slow endpoints, mostly with a simulated clock."""
 
+import gc
 import itertools
 import socket
 import threading
 import time
 import unittest
+import weakref
 from collections.abc import Callable
 from unittest import mock
 
@@ -25,7 +27,9 @@ class PolicyTest(unittest.TestCase):
     def setUp(self) -> None:
         self.now = 1.0
         self.recovering: list[EndpointState] = []
-        self.health = Health(3, lambda e: self.health.finish_probe(e, self.now, self.now), self.recovering.append)
+        self.health = Health(
+            3, lambda health, e: health.finish_probe(e, self.now, self.now), lambda _, e: self.recovering.append(e)
+        )
         self.run_reads(400, lambda _: 0.002)
 
     def run_reads(self, count: int, latency_at: Callable[[int], float], size: int = 1) -> list[int]:
@@ -139,3 +143,15 @@ class FailoverTest(ScriptedTest):
         self.script = [MISSING]
         with cartwheel.Client(self.urls, timeout=TIMEOUT, retries=0) as db:
             self.assertIsNone(db.bucket("b").get("k"))
+
+    def test_a_dropped_client_frees_its_connections_without_the_garbage_collector(self) -> None:
+        gc.disable()
+        self.addCleanup(gc.enable)
+        self.script = [MISSING]
+        db = cartwheel.Client(self.urls[:1], timeout=TIMEOUT)
+        db.bucket("b").get("k")
+        connection = db._transport.endpoints[0]._idle[0].connection
+        self.addCleanup(connection.sock.raw.close)
+        reference = weakref.ref(connection)
+        del db, connection
+        self.assertIsNone(reference())

@@ -144,6 +144,7 @@ class Endpoint:
             raise NoReplyError(f"{self.url}: {error}", sent=not rejected, tls_rejected=rejected) from error
         finally:
             if reusable and len(self._idle) < _MAX_IDLE_CONNECTIONS:
+                sock.limits = Limits(0)  # An idle connection must not keep the attempt and its request alive.
                 self._idle.append(_IdleConnection(connection, os.getpid(), time.monotonic()))
             else:
                 sock.raw.close()

@@ -78,15 +78,16 @@ class EndpointState:
         self.is_recovering = False
 
 
+_StartProbes = Callable[["Health", EndpointState], None]
+
+
 class Health:
     """What one process knows about its endpoints.
 
     The two functions must not block. They start probes, which end with `finish_probe` or `finish_recovery`.
     """
 
-    def __init__(
-        self, count: int, start_probe: Callable[[EndpointState], None], start_recovery: Callable[[EndpointState], None]
-    ) -> None:
+    def __init__(self, count: int, start_probe: _StartProbes, start_recovery: _StartProbes) -> None:
         self.endpoints = [EndpointState(index) for index in range(count)]
         self.budget = Budget()
         self.slow_probe_after = PROBE_TIMEOUT
@@ -103,7 +104,7 @@ class Health:
         for endpoint in self.endpoints:
             if 0 < endpoint.cooldown_until <= now and not endpoint.is_recovering:
                 endpoint.is_recovering = True
-                self._start_recovery(endpoint)
+                self._start_recovery(self, endpoint)
         fewest = min(map(tried.count, self.endpoints))
         candidates = [endpoint for endpoint in self.endpoints if tried.count(endpoint) == fewest]
         return self.choose_healthy(candidates) or min(
@@ -149,7 +150,7 @@ class Health:
     def probe(self, endpoint: EndpointState, now: float) -> None:
         if endpoint.probe_start is None:
             endpoint.probe_start = now
-            self._start_probe(endpoint)
+            self._start_probe(self, endpoint)
 
     def finish_probe(self, endpoint: EndpointState, sent_at: float, now: float) -> None:
         """Only the latency matters, because a refused connection delays no call."""

@@ -26,6 +26,24 @@ class Prober:
         return self._health
 
     def close(self) -> None:
+        self._threads.close()
+
+    def _reset(self) -> None:
+        self._threads = _ProbeThreads(self._endpoints, self._ping)
+        self._health = Health(len(self._endpoints), self._threads.start_probe, self._threads.start_recovery)
+        self._process = os.getpid()
+
+
+class _ProbeThreads:
+    """Keeps no reference to the health, because a cycle would leave the connections of a dropped client open."""
+
+    def __init__(self, endpoints: Sequence[Endpoint], ping: Request) -> None:
+        self._endpoints = endpoints
+        self._ping = ping
+        self._threads: set[threading.Thread] = set()
+        self._is_closing = False
+
+    def close(self) -> None:
         """Stop the probes, and wait for those that have been sent. A later call may start new probes."""
         self._is_closing = True
         for thread in list(self._threads):
@@ -33,39 +51,33 @@ class Prober:
                 thread.join(PROBE_TIMEOUT + RECOVERY_INTERVAL)
         self._is_closing = False
 
-    def _reset(self) -> None:
-        self._threads: set[threading.Thread] = set()
-        self._is_closing = False
-        self._health = Health(len(self._endpoints), self._start_probe, self._start_recovery)
-        self._process = os.getpid()
-
-    def _start_probe(self, state: EndpointState) -> None:
+    def start_probe(self, health: Health, state: EndpointState) -> None:
         def probe() -> None:
             sent_at = time.monotonic()
             try:
                 self._send(state)
             finally:
-                self._health.finish_probe(state, sent_at, time.monotonic())
+                health.finish_probe(state, sent_at, time.monotonic())
 
         if not self._spawn(probe):
             state.probe_start = None
 
-    def _start_recovery(self, state: EndpointState) -> None:
+    def start_recovery(self, health: Health, state: EndpointState) -> None:
         since = state.suspect_since
 
         def recover() -> None:
             passed = False
             try:
-                passed = all(self._passes_next_probe(state) for _ in range(RECOVERY_PROBES))
+                passed = all(self._passes_next_probe(health, state) for _ in range(RECOVERY_PROBES))
             finally:
                 state.finish_recovery(since, passed, time.monotonic())
 
         if not self._spawn(recover):
             state.finish_recovery(since, True, time.monotonic())  # Only a call can test the endpoint now.
 
-    def _passes_next_probe(self, state: EndpointState) -> bool:
+    def _passes_next_probe(self, health: Health, state: EndpointState) -> bool:
         time.sleep(RECOVERY_INTERVAL)
-        limit = time.monotonic() + self._health.slow_probe_after
+        limit = time.monotonic() + health.slow_probe_after
         return not self._is_closing and self._send(state) and time.monotonic() <= limit
 
     def _send(self, state: EndpointState) -> bool:
