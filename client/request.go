@@ -167,7 +167,7 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 			c.recordResult(ctx, result)
 		}
 		if result.followsAbandoned {
-			abandoned, maybeExecuted, onlyTLSErrors = 1, cl.write, false
+			abandoned, maybeExecuted, onlyTLSErrors, lastErr = 1, cl.write, false, lateError{}
 		}
 		cl.needsNewConn = result.err != nil && !neverSent(result.err)
 		onlyTLSErrors = onlyTLSErrors && result.err != nil && isHandshakeRejected(result.err)

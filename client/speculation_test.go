@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -202,4 +203,53 @@ func TestRetryUsesANewConnection(t *testing.T) {
 		wg.Wait()
 		put("k")
 	}
+}
+
+func TestFailoverFromRestartingNodesDoesNotSleep(t *testing.T) {
+	all := nodes{
+		"a": nil,
+		"b": func(l *requestLog) http.HandlerFunc { return abortHandler(l, "b") },
+		"c": statusNode(503, "this node is not ready: starting\n")("c"),
+		"d": statusNode(204, "")("d"),
+	}
+	withCluster(t, client.Config{}, all, func(t *testing.T, c *client.Client, _ *requestLog) {
+		start := time.Now()
+		if err := putWith(client.PutOptions{})(t.Context(), c); err != nil || time.Since(start) != 0 {
+			t.Errorf("the put took %v, with the error %v", time.Since(start), err)
+		}
+	})
+}
+
+func TestRefusedRetriesLeaveAnAbandonedWriteUnknown(t *testing.T) {
+	var isFailing atomic.Bool
+	numbers := make(chan string, 8)
+	node := func(*requestLog) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			if !isFailing.Load() || r.URL.Path == "/ping" {
+				w.Header().Set("X-Cartwheel-Receipt", "n=3")
+				w.WriteHeader(http.StatusNoContent)
+				return
+			}
+			if numbers <- r.Header.Get("X-Cartwheel-Attempt"); len(numbers) == 1 {
+				<-r.Context().Done()
+			}
+			http.Error(w, "this node is not ready: starting", http.StatusServiceUnavailable)
+		}
+	}
+	withCluster(t, client.Config{Retries: 1}, nodes{"a": node, "b": node}, func(t *testing.T, c *client.Client, _ *requestLog) {
+		put := putWith(client.PutOptions{})
+		for range 16 {
+			if err := put(t.Context(), c); err != nil {
+				t.Fatal(err)
+			}
+		}
+		isFailing.Store(true)
+		err := put(t.Context(), c)
+		if !errors.As(err, new(*client.IndeterminateError)) || !strings.Contains(err.Error(), "late") {
+			t.Errorf("got %v, want an unknown outcome that names the late attempt", err)
+		}
+		if len(numbers) != 3 || <-numbers+<-numbers+<-numbers != "123" {
+			t.Error("the attempts do not have the numbers 1, 2 and 3")
+		}
+	})
 }
