@@ -89,14 +89,21 @@ func (c Change) LosesNValTo(s *Set, next ring.Replication) bool {
 	return c.values[nValName] != nil && s.countOf(nVal) != s.WithReplication(next).countOf(nVal)
 }
 
-// withCountedNVals returns s with a number of replicas in the place of each stored n_val, which is what another cluster needs.
+// withCountedNVals returns s with n_vals that mean the same in another cluster. A bucket or type that has followed the
+// cluster's N loses its n_val, so that it follows the other cluster's N.
 func (s *Set) withCountedNVals() *Set {
 	states := make(map[bucketKey]state)
+	total := s.WithReplication(ring.Replication{N: s.countOf(0)})
 	for k, e := range s.buckets {
-		if count := s.countOf(e.parsed.NVal); e.props[nValName].value != nil && count != e.parsed.NVal {
-			at := stamp{time: min(e.latestTime()+1, maxTime), node: "ring"}
-			states[k] = state{props: map[string]register{nValName: {at, mustMarshal(count)}}}
+		count := total.countOf(e.parsed.NVal)
+		if e.props[nValName].value == nil || count == e.parsed.NVal {
+			continue
 		}
+		r := register{stamp: stamp{time: min(e.latestTime()+1, maxTime), node: "ring"}}
+		if e.parsed.NVal != s.inheritedProperties(k).NVal {
+			r.value = mustMarshal(count)
+		}
+		states[k] = state{props: map[string]register{nValName: r}}
 	}
 	counted, _ := s.merge(states)
 	return counted
@@ -126,9 +133,12 @@ func (s *Set) EffectsOf(next ring.Replication) (effects ReplicationEffects) {
 			disjoint = append(disjoint, fmt.Sprintf("the %v will no longer have R+W>N, so its reads can miss acknowledged writes; "+
 				"set its r, w, rw, pr and pw to quorum where they are numbers", k))
 		}
-		if s.buckets[k].props[nValName].value != nil && (before.Replicas() != after.Replicas() || before.PerZone != after.PerZone) {
-			replaced = append(replaced, fmt.Sprintf("the %v has n_val=%d, and will have %v", k, before.Replicas(),
-				ring.Replication{N: after.Replicas(), PerZone: after.PerZone}))
+		switch will := (ring.Replication{N: after.Replicas(), PerZone: after.PerZone}); {
+		case s.buckets[k].props[nValName].value == nil:
+		case before.PerZone && will != next:
+			replaced = append(replaced, fmt.Sprintf("the %v will return to its own n_val=%d", k, will.N))
+		case !before.PerZone && will != ring.Replication{N: before.Replicas()}:
+			replaced = append(replaced, fmt.Sprintf("the %v has n_val=%d, and will have %v", k, before.Replicas(), will))
 		}
 	}
 	return ReplicationEffects{firstFew(unreachable), append(firstFew(disjoint), firstFew(replaced)...)}
