@@ -155,7 +155,7 @@ func (d Document) validateCurrentReplication(p *problems) {
 			continue
 		}
 		if zones[m.Zone] = true; m.Zone == "" {
-			p.addf("the member %.80q has no zone, but every member needs one when N counts per zone", m.Name)
+			p.addf("the member %.80q has no zone, but every member needs one when N counts per zone; set it with --zone", m.Name)
 		}
 	}
 	if d.Replication.N <= maxN && d.Replication.N*len(zones) > maxN {

@@ -105,6 +105,11 @@ func (w changeRequest) toChange(doc ring.Document, waiting []ring.Member) (c rin
 			c.Dead = append(c.Dead, old.UUID)
 		}
 	}
+	for _, m := range c.Join {
+		if _, ok := w.Zone[m.Name]; ok {
+			return c, fmt.Errorf("%s is not a member yet; to change its zone, restart it with another --zone", m.Name)
+		}
+	}
 	if c.Place, err = w.newPlacements(find, doc.Members); err != nil {
 		return c, err
 	}

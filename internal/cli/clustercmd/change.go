@@ -46,7 +46,7 @@ func newCommitCmd(remote *connect.Remote) *cobra.Command {
 	m := &changeOptions{remote: remote}
 	cmd := &cobra.Command{
 		Use:   "commit",
-		Short: "Start a membership change",
+		Short: "Start a change of the members, their zones or the number of replicas (N)",
 		Long: `Start one membership change that combines all the given flags, so that data is moved only once.
 Without flags, all nodes that are waiting to join are added.
 

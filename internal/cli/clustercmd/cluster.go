@@ -23,7 +23,8 @@ func newClusterCmd(remote *connect.Remote) *cobra.Command {
 		Short: "Add and remove members, and control rebalancing",
 		Long: `Change the members of a running cluster without downtime. To add a node, start it with "serve
 --join" and an empty data directory. The node joins automatically, unless it was started with
---staged, in which case it waits for "cluster commit".
+--staged, in which case it waits for "cluster commit". That command also changes the number of
+replicas, with --n or --n-per-zone.
 
 Commands that start a membership change show a plan and ask for confirmation first. They refuse a
 change that could fill a disk or lose acknowledged writes, unless you pass --force.

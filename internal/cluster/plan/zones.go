@@ -21,9 +21,11 @@ func (f *Plan) checkZones(r *ring.Ring, remaining []string, localNVals []int) {
 	case before.PerZone && !after.PerZone:
 		f.Blockers = append(f.Blockers, fmt.Sprintf("%v would be a total for all zones instead of %v, and requests would no longer "+
 			"be local; use --n-per-zone to keep counting per zone", after, before))
+		return
 	case after.PerZone && !before.PerZone:
 		f.Risks = append(f.Risks, "every quorum except each_quorum and all will count only the zone that receives the request, so a read "+
-			"can miss a recent write from another zone; linearizable keys will need a majority of the replicas in all zones together")
+			"can miss a recent write from another zone; linearizable keys will need a majority of the replicas in all zones together",
+			"the existing cursors of change feeds will still need every zone; start their consumers again with since=all to make them local")
 	}
 	for _, zone := range remaining {
 		size := 0
@@ -60,8 +62,8 @@ func (f *Plan) checkZoneSize(r *ring.Ring, zone string, size int) {
 	}
 	live := countLiveIn(r, r.Candidates(0), zone)
 	f.addFinding(live == 0 || size < live || after != r.Replication(),
-		fmt.Sprintf("zone %q would have only %s for %v, so its requests would rely on fewer replicas; add or retire all members "+
-			"of a zone in one change", zone, humanize.Plural(size, "member"), after))
+		fmt.Sprintf("zone %q would have only %s for %v, so its requests would rely on fewer replicas; check the spelling of each "+
+			"node's --zone, and add or retire all members of a zone in one change", zone, humanize.Plural(size, "member"), after))
 }
 
 // checkDroppedJoiners blocks a force-removal that leads from current to next if it takes a joining member from a zone that
