@@ -86,7 +86,9 @@ func (s *Service) IsCopy(partition uint16, name string) bool {
 	if v.N != nil {
 		n = v.N(name)
 	}
-	return v.Ring.Gains(v.Self, partition, n) && !(v.HasLocalWrites(name, n) && mayCopyUnloggedWrites(v.Ring, v.Self, partition, n))
+	// A local cursor can outlast a short period in which N was a total.
+	mayHaveLocalFeed := v.HasLocalWrites(name, n) || v.Ring.Also().Replication().PerZone && !v.Ring.Replication().PerZone
+	return v.Ring.Gains(v.Self, partition, n) && !(mayHaveLocalFeed && mayCopyUnloggedWrites(v.Ring, v.Self, partition, n))
 }
 
 // isRefilling reports whether this node is still getting back the writes that its store had lost when the process started.

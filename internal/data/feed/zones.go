@@ -64,12 +64,14 @@ func (c *cursor) checkZone(v *cluster.View, bucket props.Scope) error {
 	return nil
 }
 
-// mayCopyUnloggedWrites reports whether a new owner may copy writes from other zones that too few members of its own zone
-// will ever log, because no majority of that zone's owners keeps the partition. The ring must be in the copying stage.
+// mayCopyUnloggedWrites reports whether a new owner may copy writes from other zones that too few members of its next zone
+// will ever log, because no majority of that zone's owners stays there and keeps the partition. A zone that is only joining
+// has no feeds yet. The ring must be in the copying stage.
 func mayCopyUnloggedWrites(r *ring.Ring, self int, partition uint16, nVal int) bool {
-	all := r.ReadOwners(partition, nVal)
-	inZone := coverage.InZone(r, all, coverage.ZoneOf(r, self))
+	nextZone := func(m int) string { return coverage.MemberZone(r.Members()[m], true) }
+	all, zone := r.ReadOwners(partition, nVal), nextZone(self)
+	inZone := coverage.InZone(r, all, zone)
 	owners := len(inZone)
-	staying := slices.DeleteFunc(inZone, func(m int) bool { return !r.Also().Owns(m, partition, nVal) })
-	return 0 < owners && owners < len(all) && len(staying) <= owners/2
+	staying := slices.DeleteFunc(inZone, func(m int) bool { return nextZone(m) != zone || !r.Also().Owns(m, partition, nVal) })
+	return owners < len(all) && len(staying) <= owners/2 && len(coverage.InZone(r, r.Candidates(0), zone)) > 0
 }
