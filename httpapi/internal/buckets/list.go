@@ -248,7 +248,7 @@ func (g *Group) serveList(c *web.Context, r *http.Request, l listRequest) *web.E
 		if l.renderer, e = g.cfg.Objects.NewRenderer(c, l.query.Type, l.query.Bucket, r.URL.RawQuery); e != nil {
 			return e
 		}
-		l.renderer.ReadIn(l.query.Zone)
+		l.renderer.ReadIn(l.query.Zone, l.scope != coverage.DefaultScope)
 	}
 	c.Header()["Content-Type"] = []string{"application/json"}
 	if c.Head {

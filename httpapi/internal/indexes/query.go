@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"cartwheel/httpapi/internal/buckets"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/index"
 	"cartwheel/internal/server/web"
 )
@@ -41,7 +42,7 @@ func (g *Group) getQuery(c *web.Context, r *http.Request) *web.Error {
 		if out.renderer, e = g.cfg.Objects.NewRenderer(c, q.Type, q.Bucket, r.URL.RawQuery); e != nil {
 			return e
 		}
-		out.renderer.ReadIn(q.Zone)
+		out.renderer.ReadIn(q.Zone, q.scope != coverage.DefaultScope)
 	}
 	if c.Head {
 		out.setHeaders()

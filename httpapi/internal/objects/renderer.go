@@ -28,6 +28,8 @@ type Renderer struct {
 	render.Encoder
 	template         Request
 	recentValueBytes int64 // the size of the values that ReadEach has read recently, which is at least 1
+	// eachZone, if set, reads a key again that template has not found, because only another zone may have that key.
+	eachZone *Request
 }
 
 // RendererParams lists the query parameters that NewRenderer reads.
@@ -59,13 +61,18 @@ func (g *Group) NewRenderer(c *web.Context, typ, bucket, query string) (*Rendere
 }
 
 // ReadIn makes ReadEach read the zones that a list has read: this node's zone, or all zones if zone is "". A local read could
-// miss a key that was listed in another zone.
-func (r *Renderer) ReadIn(zone string) {
+// miss a key that was listed in another zone. With a total N, the bucket's own R comes first, unless the client has named the scope.
+func (r *Renderer) ReadIn(zone string, isScopeNamed bool) {
 	switch q := &r.template; {
 	case zone != "":
 		q.params.r = web.Optional[quorum.Level]{Value: quorum.LevelLocalQuorum, Set: true}
-	case q.Bucket.PerZone && !q.Bucket.Consistent:
+	case !q.Bucket.HasLocalWrites():
+	case q.Bucket.PerZone || isScopeNamed:
 		q.params.r = web.Optional[quorum.Level]{Value: quorum.LevelEachQuorum, Set: true}
+	default:
+		wide := Renderer{template: *q}
+		wide.ReadIn("", true)
+		r.eachZone = &wide.template
 	}
 	r.template.applyParams()
 }
@@ -140,7 +147,12 @@ func (r *Renderer) read(ctx context.Context, key string) LineResult {
 	case <-ctx.Done():
 		return LineResult{Result: r.template.renderOptions().ErrorResult(key, web.ExplainError(ctx.Err()))}
 	}
-	return r.template.RunLine(ctx, &Line{Action: keyops.Get, Key: key}, r.template.Options.Timeout, nil)
+	result := r.template.RunLine(ctx, &Line{Action: keyops.Get, Key: key}, r.template.Options.Timeout, nil)
+	if result.Status != http.StatusNotFound || r.eachZone == nil {
+		return result
+	}
+	r.template.group.router.ResponseBudget.Give(result.Reserved)
+	return r.eachZone.RunLine(ctx, &Line{Action: keyops.Get, Key: key}, r.eachZone.Options.Timeout, nil)
 }
 
 // readError returns the error of a list for the failed read of one of its keys. The read has already been counted as a
