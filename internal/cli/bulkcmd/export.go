@@ -49,6 +49,7 @@ See docs/develop/import-export.md.`,
 			if after != "" {
 				e.List.Start = after + "\x00" // the smallest name that sorts after it
 			}
+			remote.OnLocalScan = e.NoteZone
 			return remote.WithClient(func(c *client.Client) error {
 				e.Client = c
 				return runExport(cmd, &e)

@@ -23,6 +23,8 @@ import (
 
 // Remote describes how to connect to the cluster that the global flags select.
 type Remote struct {
+	OnLocalScan func(zone string) // if set, it is called as in client.Config
+
 	Endpoints   []string
 	files       credentialFiles
 	credentials func() (credentials, error) // reads the files only once, because they may be pipes
@@ -140,6 +142,9 @@ func (r *Remote) NewClient() (*client.Client, error) {
 	}
 	cfg.GiveUpSilent, cfg.HedgeAfter, cfg.OnWarning, cfg.RingAware = true, hedgeAfter, r.warn, r.ringAware
 	cfg.OnLocalScan = func(zone string) {
+		if r.OnLocalScan != nil {
+			r.OnLocalScan(zone)
+		}
 		r.warn(fmt.Sprintf("This result comes from the zone %q, and may lack recent writes of other zones; --scope cluster reads all zones.", zone))
 	}
 	c, err := client.New(cfg)

@@ -51,6 +51,7 @@ type Exporter struct {
 	firstSkipErr error           // why the first of those objects was skipped
 	mu           sync.Mutex
 	progress     ExportProgress
+	zones        []string // the zones that have served local lists
 }
 
 // ExportProgress is the progress of an export.
@@ -251,7 +252,22 @@ func (e *Exporter) confirmDeleted(ctx context.Context, key string) error {
 	case slices.Contains(page.Names, key) && (e.dataType == "" || !e.isEmptyOnAllOwners(ctx, key)):
 		return &client.QuorumError{Message: fmt.Sprintf("the key %q is in the bucket's key list, but its latest write has not reached enough owners yet", key)}
 	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if len(e.zones) > 1 {
+		return fmt.Errorf("the key %q was listed but not found, and may exist in only some of the zones %q; "+
+			"use endpoints in one zone, or --scope cluster", key, e.zones)
+	}
 	return nil
+}
+
+// NoteZone must be called by the client's OnLocalScan, because one zone cannot confirm the deletion of a key that another has listed.
+func (e *Exporter) NoteZone(zone string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !slices.Contains(e.zones, zone) {
+		e.zones = append(e.zones, zone)
+	}
 }
 
 // hasGarbledMetadata reports whether the metadata or headers of o contain U+FFFD. The JSON of a
