@@ -19,7 +19,7 @@ func TestSimulationFindsPlantedRecoveryBugs(t *testing.T) {
 			{File: "internal/data/backup/decide.go", Old: "return saved.Clock.Covers(s.Dot) }", New: "return false }"},
 		}},
 		{"the data loss check ignores fallbacks", `acknowledged value .* is lost`, []e2e.Edit{
-			{File: "internal/repair/dataloss/assess.go", Old: "hasFallbacks := q.owners < q.nodes && (a.size > q.nVal || a.hasLeft)",
+			{File: "internal/repair/dataloss/assess.go", Old: "hasFallbacks := q.owners < q.nodes && (a.size > q.replicas || a.hasLeft)",
 				New: "hasFallbacks := false"},
 		}},
 		{"the data loss check ignores a smaller n_val", `data loss is reported without a cause`, []e2e.Edit{
