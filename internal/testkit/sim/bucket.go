@@ -30,7 +30,7 @@ func (c *Cluster) newHTTPClient() *http.Client {
 func (c *Cluster) createBucket() bool {
 	bucket := clientKey(0).Bucket
 	want := map[string]any{"n_val": float64(c.plan.nval), "last_write_wins": c.plan.lastWriteWins}
-	if c.plan.isZoneHistory() {
+	if c.plan.isZoneHistory() || c.plan.scenario == scenarioSix {
 		want["w"] = "local_quorum"
 	}
 	if !c.waitFor("the bucket properties to be accepted", func() bool { return c.setProps(0, bucket, want) == nil }) {

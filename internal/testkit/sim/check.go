@@ -134,8 +134,8 @@ func (w *write) isExposedTo(l loss) bool {
 // the write had fewer than two durable replicas and a disk lost data before convergence, or it had
 // no durable replica and a node lost power.
 func (h *History) mayBeLost(w *write) bool {
-	if w.asked != nil {
-		return false // Every quorum of a zone history has at least two disks.
+	if w.asked != nil && w.asked.level != 1 {
+		return false // Every other quorum has at least two disks in a history that loses data.
 	}
 	for _, l := range h.losses {
 		enough := 2
@@ -163,7 +163,7 @@ func (h *History) hasDiskLossAfter(t time.Time) bool {
 // addition, either no second owner had the write, or the node may have recovered while the other
 // owners with the write were unreachable.
 func (h *History) readMayMiss(w *write, readEnd time.Time) bool {
-	if w.asked != nil {
+	if w.asked != nil && w.asked.isStrict && w.asked.level != 1 {
 		return h.zoneReadMayMiss(w, readEnd)
 	}
 	for _, l := range h.losses {

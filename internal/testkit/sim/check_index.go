@@ -63,6 +63,9 @@ func (h *History) queryMustKnow(p *indexPage, w *write) bool {
 	if p.isPartial && p.isUncertain && !isOnMostOwners {
 		return false
 	}
+	if w.asked != nil && w.asked.rings != nil && !w.asked.rings.isInScopeOf(p, w) {
+		return false
+	}
 	return w.isMajority && !w.acked.IsZero() && w.acked.Before(p.start) && !h.readMayMiss(w, p.end)
 }
 

@@ -13,15 +13,28 @@ type zoneQuorum struct {
 	level    quorum.Level // LevelLocalQuorum, LevelEachQuorum or LevelQuorum
 	zone     string       // the zone of the node that received the request, or "" if that is uncertain
 	isStrict bool         // fallback nodes do not count
+
+	// These fields are set only in a replication history, which uses all levels and has the rules in check_replication.go.
+	rings *ringLog
+	nVal  int
 }
 
-// zoneQuorumOf returns the quorum of a request through the given machine, or nil if the request does not use
-// the six replicas of a zone history. Such requests have equal levels for reads and writes.
-func (p plan) zoneQuorumOf(o quorum.Options, via int) *zoneQuorum {
+// zoneQuorumOf returns the quorum of a request through the given machine, or nil unless the request is in a
+// replication history or uses the six replicas of a zone history. Such requests have equal levels for reads and writes.
+func (c *Cluster) zoneQuorumOf(o quorum.Options, via int) *zoneQuorum {
+	p, isStrict := c.plan, !o.Sloppy || o.PR == quorum.LevelQuorum
+	if p.isReplicationHistory() {
+		c.observeRings()
+		q := &zoneQuorum{level: o.R, isStrict: isStrict, rings: &c.rings, nVal: o.N}
+		if p.zones > 0 {
+			q.zone = p.zoneOf(via)
+		}
+		return q
+	}
 	if !p.isZoneHistory() || o.N != p.nval {
 		return nil
 	}
-	return &zoneQuorum{level: o.R, zone: p.fixedZoneOf(via), isStrict: !o.Sloppy || o.PR == quorum.LevelQuorum}
+	return &zoneQuorum{level: o.R, zone: p.fixedZoneOf(via), isStrict: isStrict}
 }
 
 // overlaps reports whether the two quorums must have an owner in common. other may be nil.

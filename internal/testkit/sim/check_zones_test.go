@@ -9,9 +9,11 @@ import (
 )
 
 func TestZoneCheck(t *testing.T) {
-	local := func(zone string) zoneQuorum { return zoneQuorum{quorum.LevelLocalQuorum, zone, true} }
-	each, global := zoneQuorum{quorum.LevelEachQuorum, "a", true}, zoneQuorum{quorum.LevelQuorum, "a", true}
-	sloppy := zoneQuorum{quorum.LevelLocalQuorum, "a", false}
+	local := func(zone string) zoneQuorum {
+		return zoneQuorum{level: quorum.LevelLocalQuorum, zone: zone, isStrict: true}
+	}
+	each, global := zoneQuorum{level: quorum.LevelEachQuorum, zone: "a", isStrict: true}, zoneQuorum{level: quorum.LevelQuorum, zone: "a", isStrict: true}
+	sloppy := zoneQuorum{level: quorum.LevelLocalQuorum, zone: "a"}
 	for name, c := range map[string]struct {
 		write, read zoneQuorum
 		losses      []loss

@@ -68,6 +68,9 @@ func (s *kvClient) randomOptions() quorum.Options {
 	if s.c.plan.isZoneHistory() {
 		return withZoneQuorums(o, s.rng)
 	}
+	if s.c.plan.isReplicationHistory() {
+		return s.c.withReplicationQuorums(o, s.rng)
+	}
 	setSloppy(&o, s.style == sloppyQuorums || s.style == ownerMajorities)
 	if s.style == ownerMajorities {
 		o.PR, o.PW, o.RepairBefore = quorum.LevelQuorum, quorum.LevelQuorum, true
@@ -104,7 +107,7 @@ func (s *kvClient) readVia(via int, key ring.Key, o quorum.Options) {
 		return
 	}
 	s.recordResponse(got.Object, read{key: key, start: start, receipt: got.Receipt, repaired: o.RepairBefore, guarantee: guaranteeFor(o, o.PR, o.R),
-		asked:       s.c.plan.zoneQuorumOf(o, via),
+		asked:       s.c.zoneQuorumOf(o, via),
 		description: fmt.Sprintf("the read of %s at %s (r=%v, %+v)", s.name, s.c.machines[via].name, o.R, got.Receipt)})
 	s.lastReads[key] = newReadResult(key, got.Object)
 }
@@ -189,7 +192,7 @@ func (s *kvClient) writeKey(key ring.Key) {
 		if ok {
 			s.recordResponse(res.Object,
 				read{key: key, start: w.start, receipt: quorum.Receipt{N: res.Receipt.N}, description: "the response to " + description})
-			w.asked = s.c.plan.zoneQuorumOf(o, via)
+			w.asked = s.c.zoneQuorumOf(o, via)
 			s.h.recordAck(w, res.Receipt)
 		}
 		return ok
@@ -214,7 +217,7 @@ func (s *kvClient) deleteWithoutContext(key ring.Key, id vclock.RequestID, o quo
 			s.recordResponse(res.Object,
 				read{key: key, start: w.attempts[len(w.attempts)-1].at, receipt: res.Receipt, description: "the read before " + w.description})
 		case ok:
-			w.asked = s.c.plan.zoneQuorumOf(o, via)
+			w.asked = s.c.zoneQuorumOf(o, via)
 			s.h.recordAck(w, res.Receipt)
 		}
 		return ok

@@ -54,6 +54,7 @@ type indexClient struct {
 	changePercent int
 	declared      map[string]bool // by bucket, as far as the client knows
 	pages         []*indexPage    // successful queries that have not been checked against the history yet
+	local         int             // successful queries of a single zone during the faults
 	stats         IndexStats
 }
 
@@ -117,6 +118,9 @@ func (s *indexClient) step() {
 			return
 		}
 		s.stats.Succeeded++
+		if p.zone != "" {
+			s.local++
+		}
 		if p.isUncertain {
 			s.stats.Uncertain++
 		}
@@ -168,7 +172,11 @@ func (s *indexClient) send(via int, p *indexPage) error {
 		q.Gaps = coverage.Gaps{}
 	}
 	q.Warn = func(sentence string) { p.isUncertain = p.isUncertain || sentence == index.UncertainWarning }
-	err := n.Indexes().Query(ctx, q, func(hits []index.Hit) error {
+	zone, err := s.c.chooseScanZone(n, p.bucket, s.rng)
+	if p.zone, q.Zone = zone, zone; err != nil {
+		return err
+	}
+	err = n.Indexes().Query(ctx, q, func(hits []index.Hit) error {
 		for _, hit := range hits {
 			term, err := p.field.parse(hit.Term)
 			if err != nil {
@@ -179,6 +187,9 @@ func (s *indexClient) send(via int, p *indexPage) error {
 		return nil
 	})
 	p.end = time.Now()
+	if p.lastRing = s.c.observeRings().Version(); before != nil {
+		p.firstRing = before.Ring.Version()
+	}
 	if err == nil && len(q.Gaps) > 0 {
 		err = &index.IncompleteError{Partitions: len(q.Gaps), Reasons: q.Gaps.Reasons()}
 	}
@@ -189,8 +200,9 @@ func (s *indexClient) send(via int, p *indexPage) error {
 		return errNodeStopped
 	}
 	_, isIncomplete := errors.AsType[*index.IncompleteError](err)
-	if err != nil && !isIncomplete && !slices.ContainsFunc([]error{context.DeadlineExceeded, index.ErrNoRing, index.ErrClosed, index.ErrUndeclared},
-		func(expected error) bool { return errors.Is(err, expected) }) {
+	if err != nil && !isIncomplete && !isZoneUnavailable(err) &&
+		!slices.ContainsFunc([]error{context.DeadlineExceeded, index.ErrNoRing, index.ErrClosed, index.ErrUndeclared},
+			func(expected error) bool { return errors.Is(err, expected) }) {
 		s.c.t.Errorf("%v: %v", p, err)
 	}
 	if violation := p.checkOrder(); violation != "" {
@@ -297,7 +309,7 @@ func (c *Cluster) readWithQuorums(keys []ring.Key, nValOf func(ring.Key) int) (o
 	objects = map[ring.Key]vclock.Object{}
 	for _, key := range keys {
 		if !c.waitFor("a quorum read of "+key.Key, func() bool {
-			objects[key], ok = c.readFromMajority(c.activeMachines()[0], key, nValOf(key))
+			objects[key], ok = c.readFromMajority(c.activeMachines()[0], key, nValOf(key), "")
 			return ok
 		}) {
 			return nil, false
@@ -307,9 +319,12 @@ func (c *Cluster) readWithQuorums(keys []ring.Key, nValOf func(ring.Key) int) (o
 }
 
 // readFromMajority reads a key from a majority of its owners through the given machine, and reports
-// whether the read has succeeded.
-func (c *Cluster) readFromMajority(via int, key ring.Key, nVal int) (o vclock.Object, ok bool) {
+// whether the read has succeeded. zone is that machine's zone, or "" for the owners in all zones.
+func (c *Cluster) readFromMajority(via int, key ring.Key, nVal int, zone string) (o vclock.Object, ok bool) {
 	options := quorum.Options{N: nVal, R: quorum.LevelQuorum, PR: quorum.LevelQuorum, NotFoundOK: true, Timeout: time.Second}
+	if zone == "" && c.countsPerZone() {
+		options.R = quorum.LevelEachQuorum
+	}
 	ok = c.callCoordinator(via, func(c *quorum.Coordinator) error {
 		got, err := c.Get(context.Background(), quorum.GetRequest{Key: key, Options: options})
 		o = got.Object

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/listing"
+	"cartwheel/node"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -45,7 +46,7 @@ func (c *Cluster) writeStaticKeys(h *History) bool {
 	for i, name := range staticKeyNames() {
 		req := quorum.PutRequest{
 			Key: staticKey(name), RequestID: vclock.RequestID{2, byte(i)}, Value: []byte("v"),
-			Options: quorum.Options{N: 3, W: quorum.LevelAll, DW: quorum.LevelAll, PW: quorum.LevelAll, Timeout: 5 * time.Second},
+			Options: quorum.Options{N: 3, R: quorum.LevelAll, W: quorum.LevelAll, DW: quorum.LevelAll, PW: quorum.LevelAll, Timeout: 5 * time.Second},
 		}
 		n, _ := c.runningNode(i % c.plan.nodes)
 		w := h.recordWrite(write{id: req.RequestID, key: req.Key, start: time.Now(), description: "the first write of " + name,
@@ -53,6 +54,7 @@ func (c *Cluster) writeStaticKeys(h *History) bool {
 		if !c.waitFor("all owners to store "+name, func() bool {
 			res, err := n.Coordinator().Put(context.Background(), req)
 			if err == nil {
+				w.asked = c.zoneQuorumOf(req.Options, i%c.plan.nodes)
 				h.recordAck(w, res.Receipt)
 			}
 			return err == nil
@@ -70,6 +72,7 @@ type listClient struct {
 	h                 *History
 	rng               *rand.Rand
 	succeeded, failed int // numbers of listings
+	local             int // successful listings of a single zone
 }
 
 // run sends list requests until the deadline.
@@ -88,7 +91,7 @@ func (l *listClient) run(until time.Time) {
 			continue
 		}
 		q.N = l.c.plan.listNVal(q.Bucket)
-		got, err := l.listSorted(n.Lister(), q)
+		got, err := l.listSorted(n, q)
 		if _, current := l.c.runningNode(via); current != incarnation {
 			// The node has stopped, so a real client would have received no response. The node may
 			// also have lost its disk during the listing.
@@ -110,7 +113,8 @@ func (l *listClient) recordOutcome(via int, q listing.Query, err error) bool {
 	case err == nil:
 		l.succeeded++
 		return true
-	case incomplete, errors.Is(err, context.DeadlineExceeded), errors.Is(err, listing.ErrNoRing), errors.Is(err, listing.ErrClosed):
+	case incomplete, isZoneUnavailable(err),
+		errors.Is(err, context.DeadlineExceeded), errors.Is(err, listing.ErrNoRing), errors.Is(err, listing.ErrClosed):
 		l.failed++
 	default:
 		l.c.t.Errorf("listing %+v at %s: %v", q, l.c.machines[via].name, err)
@@ -121,7 +125,11 @@ func (l *listClient) recordOutcome(via int, q listing.Query, err error) bool {
 // listSorted runs a listing and returns the names in sorted order. It returns an error if q.Sorted
 // is set and the node's order was wrong. For the static bucket, it sometimes checks a count
 // instead, and then returns the expected names.
-func (l *listClient) listSorted(from listing.Lister, q listing.Query) (names []string, err error) {
+func (l *listClient) listSorted(via *node.Node, q listing.Query) (names []string, err error) {
+	if q.Zone, err = l.c.chooseScanZone(via, q.Bucket, l.rng); err != nil {
+		return nil, err
+	}
+	from := via.Lister()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	if q.Bucket == staticBucket && l.rng.IntN(4) == 0 {
@@ -134,6 +142,9 @@ func (l *listClient) listSorted(from listing.Lister, q listing.Query) (names []s
 	err = from.List(ctx, q, func(batch []string) error { names = append(names, batch...); return nil })
 	if q.Sorted && !slices.IsSorted(names) {
 		return nil, fmt.Errorf("a listing that must be sorted is out of order: %q", names)
+	}
+	if err == nil && q.Zone != "" {
+		l.local++
 	}
 	slices.Sort(names)
 	return names, err
@@ -218,14 +229,14 @@ func (l *listClient) checkConverged(final map[ring.Key]vclock.Object) {
 				continue
 			}
 			q.N = l.c.plan.listNVal(q.Bucket)
-			got, err := l.listSorted(n.Lister(), q)
+			got, err := l.listSorted(n, q)
 			// Retry, because stale gossip may briefly mark a member as down.
 			for range 6 {
 				if err == nil {
 					break
 				}
 				time.Sleep(10 * time.Second)
-				got, err = l.listSorted(n.Lister(), q)
+				got, err = l.listSorted(n, q)
 			}
 			if err != nil {
 				l.c.t.Errorf("after convergence, listing %+v at %s: %v", q, l.c.machines[i].name, err)

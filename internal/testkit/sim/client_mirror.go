@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/feed"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -29,6 +30,8 @@ type mirror struct {
 	// owners instead.
 	isCache bool
 	delay   time.Duration // before the first request
+	scope   coverage.Scope
+	origin  cursorOrigin
 
 	mu         sync.Mutex
 	since      string                  // the stored cursor, or a starting point
@@ -56,9 +59,8 @@ func (m *mirror) includes(key ring.Key) bool {
 // run follows the feed through one node after another, until ctx is done.
 func (m *mirror) run(ctx context.Context) {
 	for pause := m.delay; m.set.pause(ctx, pause); {
-		active := m.set.c.activeMachines()
 		connection, cancel := context.WithTimeout(ctx, time.Duration(300+m.rng.IntN(12_000))*time.Millisecond)
-		m.follow(connection, active[m.rng.IntN(len(active))], false)
+		m.follow(connection, m.chooseMachine(), false)
 		cancel()
 		if pause = time.Duration(100+m.rng.IntN(400)) * time.Millisecond; m.rng.IntN(8) == 0 {
 			pause = time.Duration(3+m.rng.IntN(20)) * time.Second
@@ -83,14 +85,19 @@ func (m *mirror) follow(ctx context.Context, via int, untilCursor bool) {
 	m.mu.Lock()
 	since := m.since
 	m.mu.Unlock()
-	w, err := n.Feed().Watch(ctx, feed.Options{Type: m.typ, Bucket: m.bucket, Prefix: m.prefix, Since: since})
+	origin := cursorOrigin{isLate: m.origin.isLate || since == sinceAll}
+	if v := n.View(); v != nil {
+		origin.ringVersion = v.Ring.Version()
+	}
+	w, err := n.Feed().Watch(ctx, feed.Options{Type: m.typ, Bucket: m.bucket, Prefix: m.prefix, Since: since, Scope: m.scope})
 	if err == nil {
 		defer w.Close()
+		origin.zone = w.Zone()
 		m.set.count(func(s *FeedStats) { s.Connections++ })
 	}
 	for err == nil {
 		var u feed.Update
-		if u, err = w.Next(ctx); err == nil && (!isConnected() || !m.apply(via, u) || untilCursor && u.Cursor != "") {
+		if u, err = w.Next(ctx); err == nil && (!isConnected() || !m.apply(via, u, origin) || untilCursor && u.Cursor != "") {
 			return
 		}
 	}
@@ -101,7 +108,7 @@ func (m *mirror) follow(ctx context.Context, via int, untilCursor bool) {
 
 // apply handles the events of an update, and then stores its cursor. It returns false if a cache could
 // not read a key, and then keeps the previous cursor.
-func (m *mirror) apply(via int, u feed.Update) bool {
+func (m *mirror) apply(via int, u feed.Update, origin cursorOrigin) bool {
 	c := m.set.c
 	for _, e := range u.Events {
 		key, o, ok := ring.Key{Type: m.typ, Bucket: m.bucket, Key: e.Key}, e.Object, true
@@ -109,7 +116,7 @@ func (m *mirror) apply(via int, u feed.Update) bool {
 			c.t.Errorf("%v got an event for the key %q", m, e.Key)
 		}
 		if m.isCache {
-			if o, ok = c.readFromMajority(via, key, c.plan.nValOf(key)); !ok {
+			if o, ok = c.readFromMajority(via, key, c.plan.nValOf(key), origin.zone); !ok {
 				return false
 			}
 		}
@@ -121,7 +128,7 @@ func (m *mirror) apply(via int, u feed.Update) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if u.Cursor != "" {
-		m.since = u.Cursor
+		m.since, m.origin = u.Cursor, origin
 	}
 	if u.CaughtUp {
 		m.caughtUpAt = time.Now()
@@ -136,13 +143,14 @@ func (m *mirror) handleError(via int, err error) {
 	m.mu.Lock()
 	m.state = fmt.Sprintf("an error from %s at %s: %v", name, time.Now().Format(timeFormat), err)
 	m.mu.Unlock()
-	if _, isGone := errors.AsType[*feed.GoneError](err); !isGone {
+	gone, isGone := errors.AsType[*feed.GoneError](err)
+	if !isGone {
 		m.set.count(func(s *FeedStats) { s.Failed++ })
 		return
 	}
 	m.set.log("%v got a 410 from %s: %v", m, name, err)
 	m.set.count(func(s *FeedStats) { s.Gone++ })
-	if !m.set.mayHaveLostLog() {
+	if !m.mayBeGone(via, gone) {
 		m.set.c.t.Errorf("%v got a 410 without a cause from %s at %s: %v", m, name, time.Now().Format(timeFormat), err)
 	}
 	m.startAgain()
@@ -154,4 +162,5 @@ func (m *mirror) startAgain() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.since, m.entries, m.caughtUpAt = sinceAll, map[string]*mirrorEntry{}, time.Time{}
+	m.origin = cursorOrigin{}
 }

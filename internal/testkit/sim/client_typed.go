@@ -65,7 +65,7 @@ type typedClient struct {
 // newTypedClients returns the typed clients of a history, if its plan has any. They have their own
 // random generators, so they do not change the faults or the other clients' choices.
 func newTypedClients(c *Cluster, h *History) (clients []*typedClient) {
-	for i := 0; i < typedClientCount && c.plan.dataTypes; i++ {
+	for i := 0; i < c.plan.limitClients(typedClientCount) && c.plan.dataTypes; i++ {
 		rng := rand.New(rand.NewPCG(c.plan.seed, uint64(20+i)))
 		clients = append(clients, &typedClient{kvClient{
 			c: c, h: h, name: fmt.Sprint("t", i), rng: rng, style: quorumStyle(rng.IntN(int(numQuorumStyles))),
@@ -212,7 +212,7 @@ func (s *typedClient) readTyped(k *typedKey, o quorum.Options) {
 		got, err = c.Get(context.Background(), quorum.GetRequest{Key: k.key, Options: o})
 		return err
 	}) {
-		s.h.recordTypedRead(k, got.Object, read{key: k.key, start: start, end: time.Now(), receipt: got.Receipt, asked: s.c.plan.zoneQuorumOf(o, via),
+		s.h.recordTypedRead(k, got.Object, read{key: k.key, start: start, end: time.Now(), receipt: got.Receipt, asked: s.c.zoneQuorumOf(o, via),
 			description: fmt.Sprintf("the read at %s at %s (%+v)", s.c.machines[via].name, start.Format(timeFormat), got.Receipt)})
 	}
 }
@@ -232,7 +232,7 @@ func (s *typedClient) sendTyped(k *typedKey, q *typedRequest, operation string, 
 			return err
 		})
 		if q.end = time.Now(); ok && q.acked.IsZero() {
-			q.asked = s.c.plan.zoneQuorumOf(o, via)
+			q.asked = s.c.zoneQuorumOf(o, via)
 			s.h.recordAck(&q.write, receipt)
 			q.revocable = s.c.isOldRing(receipt.Ring)
 		}

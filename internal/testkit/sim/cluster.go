@@ -62,6 +62,7 @@ type Cluster struct {
 	log       *slog.Logger
 	http      *http.Client
 	registers *registers
+	rings     ringLog
 
 	mu             sync.Mutex  // guards the following fields
 	stoppedStats   RepairStats // summed over the nodes that were stopped
@@ -84,7 +85,7 @@ func newCluster(t testing.TB, p plan, rng *rand.Rand, log *slog.Logger) *Cluster
 			disk: disk{rng: rand.New(rand.NewPCG(rng.Uint64(), 3))},
 		})
 	}
-	if p.isZoneHistory() {
+	if p.zoneDelay > 0 {
 		for _, m := range c.machines {
 			c.setLinks(m.host, healthyLink)
 		}
@@ -117,7 +118,7 @@ func (c *Cluster) nodeConfig(i int, m *machine) node.Config {
 		cfg.Storage.MinBlobBytes = 200 // Records grow beyond this size and shrink below it.
 	}
 	configureRepair(&cfg, c.plan)
-	if c.plan.zones > 0 {
+	if c.plan.zones > 0 && (m.joinsExisting || !c.plan.startsWithoutZones()) {
 		cfg.Zone = c.plan.zoneOf(i)
 	}
 	if c.plan.nodes == 1 {
@@ -125,6 +126,7 @@ func (c *Cluster) nodeConfig(i int, m *machine) node.Config {
 	}
 	if m.joinsExisting {
 		cfg.Join, cfg.Expect, cfg.Replace = nil, 1, m.replaces
+		cfg.Staged = c.plan.isReplicationHistory() && m.replaces == ""
 		for _, other := range c.machines {
 			if other != m {
 				cfg.Join = append(cfg.Join, peerAddr(other))

@@ -141,7 +141,7 @@ func (c *Cluster) readOwners(n *node.Node, key ring.Key, visit func(vclock.Objec
 	if err != nil {
 		return vclock.Object{}, fmt.Sprintf("explain %s: %v", key.Key, err)
 	}
-	if want := min(c.plan.nValOf(key), len(c.activeMachines())); len(replicas) != want {
+	if want := c.finalReplicas(key); len(replicas) != want {
 		return vclock.Object{}, fmt.Sprintf("key %s has %d replicas, want %d", key.Key, len(replicas), want)
 	}
 	for _, replica := range replicas {

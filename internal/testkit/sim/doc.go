@@ -18,6 +18,7 @@
 //	recovery*.go  recovery histories
 //	pairs*.go     pair histories
 //	zones.go      zone histories
+//	replication*  replication histories
 //
 // To add a fault, write a method of nemesis and add it to one of the fault tables. Any change to
 // the tables, or to the order in which random numbers are drawn, changes what the regression seeds
@@ -162,4 +163,18 @@
 // The usual invariants apply, but only the requested levels decide which quorums overlap (check_zones.go). For
 // example, a strict local read must see the strict local writes of its zone and all strict each_quorum writes.
 // Each zone keeps at least two members, so no fault excuses a lost write.
+//
+// # Replication histories
+//
+// Another fifteenth of the seeds select a replication history (replication.go). An operator raises and lowers N,
+// switches to an N per zone, adds a zone and retires a zone, and sometimes cancels a change before repeating it.
+// Faults occur in the stages of each change, and between changes (replication_operator.go). The usual clients run
+// with all levels, and lists, queries and feeds use both scopes (replication_scans.go). All nodes use fsync.
+//
+// The usual invariants apply, with these rules for the overlap of quorums (check_replication.go):
+//
+//   - The levels of a write and a read count in the read's placement, with that placement's N and scope.
+//   - Once a change has given a key other owners or another scope, every owner has the writes from before that change.
+//
+// In the end, each key must have exactly as many replicas as the operator has asked for.
 package sim

@@ -73,6 +73,16 @@ func (x *nemesis) rebalanceWhilePartitioned() bool {
 	}
 	// Let the change start, which happens immediately if the nodes can reach each other.
 	time.Sleep(50 * time.Millisecond)
+	x.cutAllExcept(leader)
+	for end := time.Now().Add(8*time.Second + x.randomDuration(8)); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+		x.readStaticKeys(x.rng.IntN(len(x.c.machines)))
+	}
+	x.healLinks()
+	return true
+}
+
+// cutAllExcept cuts all links except those of the change leader.
+func (x *nemesis) cutAllExcept(leader int) {
 	x.log("cut all links except those of the leader %s", x.c.machines[leader].host)
 	for i, a := range x.c.machines {
 		for j, b := range x.c.machines {
@@ -81,18 +91,13 @@ func (x *nemesis) rebalanceWhilePartitioned() bool {
 			}
 		}
 	}
-	for end := time.Now().Add(8*time.Second + x.randomDuration(8)); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		x.readStaticKeys(x.rng.IntN(len(x.c.machines)))
-	}
-	x.healLinks()
-	return true
 }
 
 // pollStaticKeys reads the static keys through each machine in turn until the deadline. No client
 // rewrites these keys, so new owners can get them only by rebalancing.
 func (x *nemesis) pollStaticKeys(until time.Time) {
-	for i := 0; time.Now().Before(until); i++ {
-		x.readStaticKeys(i % len(x.c.machines))
+	for ; time.Now().Before(until); x.staticPolls++ {
+		x.readStaticKeys(x.staticPolls % len(x.c.machines))
 		time.Sleep(time.Second)
 	}
 }
@@ -212,7 +217,7 @@ func (x *nemesis) killPermanently() bool {
 	if !ok {
 		return false
 	}
-	m, rng, downtime, replaced := x.c.machines[i], x.forkRNG(), x.randomDuration(8), x.rng.IntN(3) > 0
+	m, rng, downtime, replaced := x.c.machines[i], x.forkRNG(), x.randomDuration(8), x.rng.IntN(3) > 0 || x.plan.isReplicationHistory()
 	x.log("%s dies permanently (will be replaced: %v)", m.host, replaced)
 	n, _ := x.c.runningNode(i)
 	if !replaced {

@@ -23,7 +23,7 @@ func (c *Cluster) setLinks(host string, l memnet.Link) {
 	from := slices.IndexFunc(c.machines, func(m *machine) bool { return m.host == host })
 	for to, m := range c.machines {
 		link := l
-		if c.plan.isZoneHistory() && c.plan.zoneOf(from) != c.plan.zoneOf(to) {
+		if c.plan.zoneDelay > 0 && c.plan.zoneOf(from) != c.plan.zoneOf(to) {
 			link.Delay += c.plan.zoneDelay
 		}
 		if to != from {

@@ -20,7 +20,7 @@ type write struct {
 	acked       time.Time // zero if the write failed or its outcome is unknown
 	receipt     quorum.Receipt
 	guarantee   ownerGuarantee // applies to reads on another ring version; nil means no guarantee
-	asked       *zoneQuorum    // the quorum of the acknowledged attempt in a zone history, and otherwise nil
+	asked       *zoneQuorum    // the quorum of the acknowledged attempt in a zone or replication history, and otherwise nil
 	description string         // for failure messages
 	attempts    []attempt      // the attempts up to the acknowledgement
 	resentAt    time.Time      // the last resend after the acknowledgement, or zero
@@ -49,6 +49,9 @@ func (w *write) mustBeVisibleTo(r *read) bool {
 	if w.acked.IsZero() || !w.acked.Before(r.start) {
 		return false
 	}
+	if w.asked != nil && w.asked.rings != nil {
+		return w.asked.rings.mustSee(w, r)
+	}
 	if w.asked != nil {
 		return w.asked.overlaps(r.asked)
 	}
@@ -70,7 +73,7 @@ type read struct {
 	receipt     quorum.Receipt
 	repaired    bool // the read repaired all replicas in its quorum before it responded
 	guarantee   ownerGuarantee
-	asked       *zoneQuorum // nil outside zone histories
+	asked       *zoneQuorum // nil outside zone and replication histories
 	description string
 }
 
@@ -79,7 +82,7 @@ type read struct {
 func (r *read) asWrite() *write {
 	receipt := r.receipt
 	receipt.Durable = receipt.Primaries
-	return &write{start: r.start, acked: r.end, receipt: receipt, guarantee: r.guarantee, asked: r.asked}
+	return &write{key: r.key, start: r.start, acked: r.end, receipt: receipt, guarantee: r.guarantee, asked: r.asked}
 }
 
 // loss records that a node lost stored data.

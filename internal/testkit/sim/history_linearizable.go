@@ -83,7 +83,7 @@ func newRegisters(c *Cluster) *registers {
 		return g
 	}
 	g.stats = LinearizableStats{Histories: 1, Exemptions: map[string]int{}}
-	for i := range registerClientCount {
+	for i := range c.plan.limitClients(registerClientCount) {
 		g.clients = append(g.clients, &registerClient{
 			registers: g, id: i, rng: rand.New(rand.NewPCG(c.plan.seed, uint64(40+i))), versions: map[string]uint64{},
 		})

@@ -114,6 +114,9 @@ type indexPage struct {
 	ringVersion uint64 // 0 if the ring has changed during the query
 	isPartial   bool   // the query has asked for partial results
 	isUncertain bool   // the query has given index.UncertainWarning
+
+	firstRing, lastRing uint64 // the query has used rings with versions in this range
+	zone                string // the zone to which the query is restricted while N counts per zone, or ""
 }
 
 type indexHit struct {
@@ -148,6 +151,6 @@ func (p *indexPage) covers(t termKey) bool {
 }
 
 func (p *indexPage) String() string {
-	return fmt.Sprintf("the query of %s in %s from %d to %d (after %v, limit %d, values %v) at %s from %s to %s", p.field, p.bucket,
-		p.low, p.high, p.after, p.limit, p.values, p.via, p.start.Format(timeFormat), p.end.Format(timeFormat))
+	return fmt.Sprintf("the query of %s in %s from %d to %d (zone %q, after %v, limit %d, values %v) at %s from %s to %s", p.field, p.bucket,
+		p.low, p.high, p.zone, p.after, p.limit, p.values, p.via, p.start.Format(timeFormat), p.end.Format(timeFormat))
 }

@@ -85,7 +85,8 @@ type lateKey struct {
 // checkLateAttempts returns the number of keys that it has checked. All faults must be healed.
 func (c *Cluster) checkLateAttempts(rng *rand.Rand) (checked int) {
 	active := c.activeMachines()
-	if len(active) < ring.DefaultN || !c.createBucketType("late-counters", `{"props":{"datatype":"counter"}}`) ||
+	if min(len(active), c.observeRings().N()) < ring.DefaultN ||
+		!c.createBucketType("late-counters", `{"props":{"datatype":"counter"}}`) ||
 		!c.waitFor("a last-write-wins bucket", func() bool {
 			return !slices.ContainsFunc(active, func(i int) bool { return c.setProps(i, lateLWWBucket, map[string]any{"allow_mult": false}) != nil })
 		}) {
@@ -175,7 +176,7 @@ func (l *lateAttempts) writeAll(k *lateKey) bool {
 		case k.isCounter:
 			method, body = http.MethodPost, `{"increment":`+w.value+`}`
 		case k.bucket == lateSiblingsBucket:
-			status, _, context := l.send(l.via, http.MethodGet, k.path+"?pr=2", "", nil)
+			status, _, context := l.send(l.via, http.MethodGet, k.path+"?pr=quorum", "", nil)
 			if status != http.StatusOK && status != http.StatusNotFound {
 				return false
 			}
@@ -184,7 +185,7 @@ func (l *lateAttempts) writeAll(k *lateKey) bool {
 		attempt := func(via int, number string) int {
 			header := header.Clone()
 			header.Set("X-Cartwheel-Attempt", number)
-			status, text, _ := l.send(via, method, path+"?pw=2&timeout=5000", body, header)
+			status, text, _ := l.send(via, method, path+"?pw=quorum&timeout=5000", body, header)
 			if !slices.Contains([]int{0, http.StatusNoContent, http.StatusNotFound, http.StatusServiceUnavailable}, status) {
 				l.c.t.Errorf("attempt %s of %s %s: status %d: %s", number, method, path, status, text)
 			}

@@ -269,7 +269,8 @@ func (c *Cluster) logRingChanges(ctx context.Context, logf func(format string, a
 			}
 			r := n.View().Ring
 			last = r.Version()
-			logf("%s has ring %d (stage %q; members %s)", m.name, last, r.Stage(), describeMembers(r))
+			c.rings.record(r)
+			logf("%s has ring %d (stage %q; %v; members %s)", m.name, last, r.Stage(), r.Replication(), describeMembers(r))
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/ring"
 )
@@ -84,6 +85,9 @@ func newMirrors(c *Cluster, h *History, log func(format string, args ...any), bu
 	}
 	for i, m := range s.all {
 		m.set, m.name, m.rng = s, fmt.Sprint("m", i), rand.New(rand.NewPCG(rng.Uint64(), 62))
+		if c.plan.isReplicationHistory() && m.rng.IntN(2) == 0 {
+			m.scope = coverage.Cluster
+		}
 		if m.startAgain(); rng.IntN(2) == 0 {
 			m.since = sinceNow
 		} else {

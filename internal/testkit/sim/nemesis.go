@@ -20,6 +20,7 @@ type nemesis struct {
 	wg   sync.WaitGroup
 
 	zoneChanges int // the number of requests by changeZone
+	staticPolls int // the number of passes of pollStaticKeys
 
 	mu           sync.Mutex
 	left, right  []string       // the hosts on each side of the long network partition, or nil

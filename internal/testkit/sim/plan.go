@@ -44,9 +44,11 @@ type plan struct {
 	feed             bool          // enables the mirrors, which follow change feeds
 	reaps            bool          // reap deleted and expired keys immediately, instead of never
 	zones            int           // the number of zones, assigned round-robin; 0 means no zones
-	zoneDelay        time.Duration // the one-way delay between zones, which only zone histories have
+	zoneDelay        time.Duration // the one-way delay between zones, in zone and replication histories
 	blobFiles        bool          // stores even small records in blob files
 	osDurabilityMask uint          // bit i gives machine i durability=os instead of fsync
+
+	scenario replicationScenario // "" outside replication histories
 }
 
 const (
@@ -89,6 +91,9 @@ func newPlan(seed uint64, workload Workload, rng *rand.Rand) plan {
 	}
 	if isZoneSeed(seed) && workload != Linearizable {
 		p.spreadOverZones(rand.New(rand.NewPCG(seed, 53)))
+	}
+	if isReplicationSeed(seed) {
+		p.changeReplication(rand.New(rand.NewPCG(seed, 62)))
 	}
 	return p
 }
@@ -186,6 +191,9 @@ func (p plan) String() string {
 	text := fmt.Sprintf("seed %d, %s workload, %d nodes, %d x %v", p.seed, p.workload, p.nodes, p.rounds, p.roundDuration)
 	if p.isZoneHistory() {
 		text += fmt.Sprintf(", two zones %v apart", p.zoneDelay)
+	}
+	if p.isReplicationHistory() {
+		text = fmt.Sprintf("seed %d, %s workload, %d nodes, %s", p.seed, p.workload, p.nodes, p.scenario)
 	}
 	if p.blobFiles {
 		text += ", blob files"

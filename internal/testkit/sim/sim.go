@@ -40,6 +40,7 @@ type Outcome struct {
 	Feed           FeedStats
 	Pairs          PairStats
 	Zones          ZoneStats
+	Replication    ReplicationStats
 }
 
 // add adds the statistics of p to o.
@@ -61,6 +62,7 @@ func (o *Outcome) add(p Outcome) {
 	o.Feed.add(p.Feed)
 	o.Pairs.add(p.Pairs)
 	o.Zones.add(p.Zones)
+	o.Replication.add(p.Replication)
 	if o.Faults == nil {
 		o.Faults = map[string]int{}
 	}
@@ -163,6 +165,10 @@ func Run(t testing.TB, seed uint64, workload Workload) Outcome {
 	if workload == Mixed && !t.Failed() {
 		r.out.Woken = c.checkLateAttempts(rand.New(rand.NewPCG(seed, 63)))
 	}
+	if p.isReplicationHistory() {
+		r.out.Replication.countRequests(h, &c.rings)
+		r.out.Replication.countLocalScans(r)
+	}
 	t.Logf("%v: %v", p, r.out)
 	return r.out
 }
@@ -196,13 +202,18 @@ func (r *runner) runRound(i int, rng *rand.Rand) bool {
 		longPartition = 0
 	}
 	var wg sync.WaitGroup
+	start := func(client func(until time.Time)) { wg.Go(func() { client(until) }) }
+	if c.plan.isReplicationHistory() {
+		start = r.startReplicationOperator(&wg, x)
+	} else {
+		wg.Go(func() { x.run(until, longPartition) })
+	}
 	if c.plan.workload != Linearizable {
-		r.startOrdinaryClients(&wg, x, until)
+		r.startOrdinaryClients(start, x)
 	}
 	for _, s := range c.registers.clients {
-		wg.Go(func() { s.run(until) })
+		start(s.run)
 	}
-	wg.Go(func() { x.run(until, longPartition) })
 	wg.Wait()
 	if c.plan.reaps {
 		c.resetClocks()
@@ -233,26 +244,26 @@ func (r *runner) runRound(i int, rng *rand.Rand) bool {
 	return !c.t.Failed()
 }
 
-// startOrdinaryClients runs all clients except those of the linearizable keys until the deadline.
-func (r *runner) startOrdinaryClients(wg *sync.WaitGroup, x *nemesis, until time.Time) {
+// startOrdinaryClients starts all clients except those of the linearizable keys.
+func (r *runner) startOrdinaryClients(start func(client func(until time.Time)), x *nemesis) {
 	for _, s := range r.kvClients {
-		wg.Go(func() { s.run(until) })
+		start(s.run)
 	}
 	for _, s := range r.typedClients {
-		wg.Go(func() { s.run(until) })
+		start(s.run)
 	}
-	if !r.c.plan.reaps && !r.c.plan.isZoneHistory() {
-		wg.Go(func() { r.retryClient.run(until) })
+	if !r.c.plan.reaps && r.c.plan.zones == 0 {
+		start(r.retryClient.run)
 	}
 	if r.c.plan.workload == Mixed {
-		wg.Go(func() { r.replaceClient.run(until) })
+		start(r.replaceClient.run)
 	}
-	wg.Go(func() { r.listClient.run(until) })
-	wg.Go(func() { r.indexClient.run(until) })
+	start(r.listClient.run)
+	start(r.indexClient.run)
 	if r.c.plan.spare > 0 {
-		wg.Go(func() { x.pollStaticKeys(until) })
+		start(x.pollStaticKeys)
 	}
-	wg.Go(func() { r.newBucketClient.run(until) })
+	start(r.newBucketClient.run)
 }
 
 // checkOrdinaryKeys checks the history against the objects on which the cluster has converged.

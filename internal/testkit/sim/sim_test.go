@@ -112,6 +112,12 @@ func TestHistories(t *testing.T) {
 			first, step = first+zoneSeedStep, 2*zoneSeedStep // only the odd seeds
 		}
 	}
+	if os.Getenv("CARTWHEEL_SIM_REPLICATION") != "" {
+		first, step = first/30*30+replicationSeedOffset, replicationSeedStep
+		if os.Getenv("CARTWHEEL_SIM_REAPING") != "" {
+			step *= 2 // only the odd seeds
+		}
+	}
 	var next atomic.Int64
 	var mu sync.Mutex
 	var total Outcome // guarded by mu
@@ -132,6 +138,7 @@ func TestHistories(t *testing.T) {
 	t.Logf("%d from seed %d: %v", histories, first, total)
 	reportPairs(t, total.Pairs)
 	reportZones(t, total.Zones)
+	reportReplication(t, total.Replication, workload)
 	if others := histories - int64(total.Pairs.Histories+total.Zones.Histories); others > 0 {
 		requireCoverage(t, total, others, workload, step == 1, onlyRecovery)
 	}
@@ -160,6 +167,19 @@ func reportZones(t *testing.T, s ZoneStats) {
 		"a local write %d times and an each_quorum write %d times", s.Histories, s.WithPowerCuts, s.WithReaping, s.Local, s.Each))
 	if s.Histories >= 10 && min(s.WithPowerCuts, s.WithReaping, s.Local, s.Each) == 0 {
 		t.Errorf("the zone histories tested too little: %+v", s)
+	}
+}
+
+// reportReplication prints what the replication histories have exercised, and fails the test if a long run lacks an event.
+func reportReplication(t *testing.T, s ReplicationStats, workload Workload) {
+	if s.Histories == 0 {
+		return
+	}
+	t.Attr("replication", s.String())
+	for _, event := range replicationEvents {
+		if s.Histories >= 100 && workload != Linearizable && s.Events[event] == 0 {
+			t.Errorf("the replication histories tested too little: the count of %q is 0", event)
+		}
 	}
 }
 

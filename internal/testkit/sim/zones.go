@@ -40,10 +40,15 @@ func (p *plan) spreadOverZones(rng *rand.Rand) {
 	p.allowDataLoss, p.noRestarts = true, false
 }
 
-func (p plan) isZoneHistory() bool { return p.zoneDelay > 0 }
+func (p plan) isZoneHistory() bool { return p.zoneDelay > 0 && !p.isReplicationHistory() }
 
 // zoneOf returns the zone in which a machine starts.
-func (p plan) zoneOf(machine int) string { return fmt.Sprint("z", machine%p.zones) }
+func (p plan) zoneOf(machine int) string {
+	if p.scenario == scenarioMove {
+		return fmt.Sprint("z", machine/p.nodes)
+	}
+	return fmt.Sprint("z", machine%p.zones)
+}
 
 // fixedZoneOf is like zoneOf, but returns "" if the machine's zone may change.
 func (p plan) fixedZoneOf(machine int) string {
@@ -82,11 +87,12 @@ func withZoneQuorums(o quorum.Options, rng *rand.Rand) quorum.Options {
 }
 
 // zoneFaults is the table of additional faults for zone histories.
-var zoneFaults = []fault{
+var zoneFaults = slices.Concat(zoneOutages, []fault{{"zone change", 3, (*nemesis).changeZone, scopeNetwork}})
+
+var zoneOutages = []fault{
 	{"cut between zones", 5, (*nemesis).cutBetweenZones, scopeNetwork},
 	{"cut within a zone", 5, (*nemesis).cutWithinZone, scopeNetwork},
 	{"zone crash", 1, (*nemesis).crashZone, scopeDisk},
-	{"zone change", 3, (*nemesis).changeZone, scopeNetwork},
 }
 
 // randomZone returns the machines of a random zone and those of the other zone, in random order.
