@@ -278,13 +278,13 @@ func checkOlderNodes(t *testing.T, env *nodetest.Env) {
 	}
 }
 
-// n5 first loses its responses, and then stops and returns. One write waits for it, and that write is stored once.
+// n5 first loses its responses, and then stops and returns. No write waits for it, and each write is stored once.
 func checkDeadOwner(t *testing.T, c *awareClient, nodes []*nodetest.Node) {
 	env, bucket := c.env, client.Bucket{Name: "dead"}
 	c.learn(bucket)
 	env.Net.Cut("10.0.0.5", "10.0.9.1")
-	if took := c.putAll(bucket); took < 2*time.Second || took > 3*time.Second {
-		t.Errorf("with an unresponsive owner, the writes took %v of simulated time, want one delay of 2s", took)
+	if took := c.putAll(bucket); took > time.Second {
+		t.Errorf("with an unresponsive owner, the writes took %v of simulated time, want no wait for a timeout", took)
 	}
 	for _, key := range nodetest.NumberedKeys("k", 80) {
 		if obj, err := c.Get(t.Context(), bucket.Key(key), client.GetOptions{Quorum: client.Quorum{R: "all"}}); err != nil || obj.Siblings {
@@ -301,12 +301,12 @@ func checkDeadOwner(t *testing.T, c *awareClient, nodes []*nodetest.Node) {
 	env.Restart(nodes, 4)
 	env.Await("n5 to return", func() bool { return nodetest.AllConnected(nodes) })
 	time.Sleep(30 * time.Second)
-	c.learn(bucket)
-	c.takeWritten()
-	c.putAll(bucket)
-	if c.takeWritten()["10.0.0.5:80"] == "" {
-		t.Error("the client does not use n5 again")
-	}
+	env.Await("the client to probe n5 and to use it again", func() bool {
+		c.learn(bucket)
+		c.takeWritten()
+		c.putAll(bucket)
+		return strings.Contains(c.takeWritten()["10.0.0.5:80"], "PUT ")
+	})
 }
 
 // A node joins right after a refresh, so only the receipts can show the client that its table is stale.
