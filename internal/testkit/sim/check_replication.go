@@ -157,6 +157,9 @@ func (l *ringLog) isInScopeOf(page *indexPage, w *write) bool {
 		p := placementOf(r, w)
 		isFound := func(s ownerShare) bool {
 			if p.perZone && page.zone != "" {
+				if p.inZone[w.asked.zone] == 0 && !w.asked.isStrict {
+					return false // A retiring zone that is cut off counts its own hints for the owners in other zones.
+				}
 				return s.overlaps(ownerShare{page.zone, (p.inZone[page.zone] + 1) / 2, p.inZone[page.zone]}) && 2*s.count > s.size
 			}
 			return 2*s.count > s.size

@@ -74,3 +74,32 @@ func TestReplicationCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestLocalQueryNeedsOnlyTheStrictWritesOfARetiringZone(t *testing.T) {
+	rings := ringsOf(t, ring.Replication{N: 3, PerZone: true})
+	doc, change := rings.latest().Document(), ring.Change{}
+	for _, m := range doc.Members {
+		if m.Zone == "z0" {
+			change.Leave = append(change.Leave, m.UUID)
+		}
+	}
+	copying, err := doc.Begin(change)
+	if err != nil {
+		t.Fatal(err)
+	}
+	switching, _ := copying.Advance()
+	for _, d := range []ring.Document{copying, switching} {
+		r, err := ring.New(d)
+		if err != nil {
+			t.Fatal(err)
+		}
+		rings.record(r)
+	}
+	for _, isStrict := range []bool{true, false} {
+		w := newScript().write('a', 1, 3, quorum.Receipt{Ring: copying.Version}).h.writes[testID('a')]
+		w.asked = &zoneQuorum{level: quorum.LevelQuorum, zone: "z0", isStrict: isStrict, rings: rings, nVal: 3}
+		if got := rings.isInScopeOf(&indexPage{zone: "z1", firstRing: switching.Version, lastRing: switching.Version}, w); got != isStrict {
+			t.Errorf("strict=%v: the query must find the write: %v", isStrict, got)
+		}
+	}
+}
