@@ -222,6 +222,7 @@ func (e *endpointPool) finishProbe(i int, unresponsive bool) {
 		state.unresponsive = true
 		state.suspect(now, e.cooldown)
 	case latency > e.slowProbeAfter:
+		e.makeRoomForSuspectLocked(i)
 		e.suspectSlowLocked(i, now)
 	}
 	for _, w := range waiters {

@@ -22,13 +22,7 @@ const (
 // suspectSlowLocked starts the cooldown of a slow endpoint, unless more than half of the endpoints would then be
 // suspect. Without that limit, an overloaded cluster would have its load concentrated on ever fewer nodes.
 func (e *endpointPool) suspectSlowLocked(i int, now time.Time) {
-	suspects := 1
-	for _, s := range e.states {
-		if !s.cooldownUntil.IsZero() {
-			suspects++
-		}
-	}
-	if !e.states[i].cooldownUntil.IsZero() || 2*suspects > len(e.states) {
+	if !e.states[i].cooldownUntil.IsZero() || !e.hasRoomForSuspectLocked() {
 		return
 	}
 	s := &e.liveness[i]
@@ -38,6 +32,26 @@ func (e *endpointPool) suspectSlowLocked(i int, now time.Time) {
 	}
 	e.states[i].suspect(now, e.cooldown<<s.relapses)
 	s.slowUntil = e.states[i].cooldownUntil
+}
+
+func (e *endpointPool) hasRoomForSuspectLocked() bool {
+	suspects := 1
+	for _, s := range e.states {
+		if !s.cooldownUntil.IsZero() {
+			suspects++
+		}
+	}
+	return 2*suspects <= len(e.states)
+}
+
+// makeRoomForSuspectLocked ends the cooldowns of endpoints that were only slow, until endpoint i can become suspect. A brief
+// delay of a healthy endpoint would otherwise keep a failing endpoint in use.
+func (e *endpointPool) makeRoomForSuspectLocked(i int) {
+	for other := range e.states {
+		if e.states[i].cooldownUntil.IsZero() && !e.hasRoomForSuspectLocked() && e.states[other].cooldownUntil.Equal(e.liveness[other].slowUntil) {
+			e.states[other].cooldownUntil, e.states[other].suspectSince = time.Time{}, time.Time{}
+		}
+	}
 }
 
 // startRecoveryLocked tests the suspect endpoint i in the background, unless a test is already running. It returns false

@@ -158,7 +158,7 @@ export class Health {
         endpoint.probe = undefined;
         endpoint.isUnresponsive = timedOut && endpoint.lastResponse <= start;
         if (endpoint.isUnresponsive) endpoint.suspect();
-        else if (performance.now() - start > this.#slowProbeAfter) this.#suspectSlow(endpoint);
+        else if (performance.now() - start > this.#slowProbeAfter) this.#recordSlowProbe(endpoint);
       }),
     };
     return endpoint.probe.done;
@@ -185,11 +185,25 @@ export class Health {
    * @param {Endpoint} endpoint
    */
   #suspectSlow(endpoint) {
-    const suspects = 1 + this.endpoints.filter(({ cooldownUntil }) => cooldownUntil !== 0).length;
-    if (endpoint.cooldownUntil !== 0 || 2 * suspects > this.endpoints.length) return;
+    if (endpoint.cooldownUntil !== 0 || !this.#hasRoomForSuspect()) return;
     const isRelapse = performance.now() - endpoint.slowUntil <= RELAPSE_WINDOW;
     endpoint.relapses = isRelapse ? Math.min(endpoint.relapses + 1, MAX_RELAPSES) : 0;
     endpoint.suspect(COOLDOWN * 2 ** endpoint.relapses);
     endpoint.slowUntil = endpoint.cooldownUntil;
+  }
+
+  #hasRoomForSuspect() {
+    return 2 * (1 + this.endpoints.filter(({ cooldownUntil }) => cooldownUntil !== 0).length) <= this.endpoints.length;
+  }
+
+  /**
+   * Displaces endpoints that were only slow, because a brief delay of a healthy endpoint must not keep a failing endpoint in use.
+   * @param {Endpoint} endpoint
+   */
+  #recordSlowProbe(endpoint) {
+    for (const other of this.endpoints) {
+      if (other.cooldownUntil === other.slowUntil && endpoint.cooldownUntil === 0 && !this.#hasRoomForSuspect()) other.cooldownUntil = 0;
+    }
+    this.#suspectSlow(endpoint);
   }
 }

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client } from "../src/client.js";
+import { Health } from "../src/health.js";
 
 /** Returns a function that advances `world.now` by a millisecond, and runs the timers that are due. */
 function simulateClock(t, world) {
@@ -122,4 +123,20 @@ test("the timeout limits a trickled response", async (t) => {
   const { world, run } = setUp(t, { timeout: 50, retries: 0 });
   world.chunks = 100;
   await assert.rejects(run(1), /no response within 100 ms/);
+});
+
+test("a slow probe displaces an earlier slow endpoint", async (t) => {
+  const world = { now: 1 };
+  simulateClock(t, world);
+  const urls = ["a", "b", "c"].map((host) => new URL(`http://${host}`));
+  const health = new Health(urls, async () => {
+    world.now += 400;
+    return { succeeded: true, timedOut: false };
+  });
+  for (let i = 0; i < 8; i++) health.recordLatency("read", health.endpoints[2], world.now);
+  for (const slow of health.endpoints.slice(0, 2)) {
+    await health.probe(slow);
+    const suspects = health.endpoints.filter(({ isHealthy }) => !isHealthy);
+    assert.deepEqual(suspects, [slow]);
+  }
 });

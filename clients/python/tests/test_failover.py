@@ -32,6 +32,11 @@ class PolicyTest(unittest.TestCase):
         )
         self.run_reads(400, lambda _: 0.002)
 
+    def test_slow_probe_displaces_an_earlier_slow_endpoint(self) -> None:
+        for slow in self.health.endpoints[:2]:
+            self.health.finish_probe(slow, self.now - 0.4, self.now)
+            self.assertEqual([e for e in self.health.endpoints if not e.is_healthy], [slow])
+
     def run_reads(self, count: int, latency_at: Callable[[int], float], size: int = 1) -> list[int]:
         """Return the endpoint of every request."""
         used = []

@@ -158,15 +158,25 @@ class Health:
             endpoint.unresponsive_at = now
             endpoint.suspect(now)
         elif now - sent_at > self.slow_probe_after:
+            self._make_room_for_suspect(endpoint)
             self._suspect_slow(endpoint, now)
         endpoint.probe_start = None
 
     def _suspect_slow(self, endpoint: EndpointState, now: float) -> None:
         """Keep at least half of the endpoints, so that an overload is not concentrated on ever fewer nodes."""
-        suspects = 1 + sum(1 for other in self.endpoints if other.cooldown_until)
-        if endpoint.cooldown_until or 2 * suspects > len(self.endpoints):
+        if endpoint.cooldown_until or not self._has_room_for_suspect():
             return
         is_relapse = now - endpoint.slow_until <= _RELAPSE_WINDOW
         endpoint.relapses = min(endpoint.relapses + 1, _MAX_RELAPSES) if is_relapse else 0
         endpoint.suspect(now, _COOLDOWN << endpoint.relapses)
         endpoint.slow_until = endpoint.cooldown_until
+
+    def _has_room_for_suspect(self) -> bool:
+        return 2 * (1 + sum(1 for other in self.endpoints if other.cooldown_until)) <= len(self.endpoints)
+
+    def _make_room_for_suspect(self, endpoint: EndpointState) -> None:
+        """A brief delay of a healthy endpoint must not keep a failing endpoint in use."""
+        for other in self.endpoints:
+            was_only_slow = other.cooldown_until == other.slow_until
+            if was_only_slow and not endpoint.cooldown_until and not self._has_room_for_suspect():
+                other.cooldown_until = 0
