@@ -39,8 +39,15 @@ func (s *replaceClient) run(until time.Time) {
 		s.keys++
 		k := replacedKey{name: fmt.Sprint("k", s.keys)}
 		idHeader := []string{"X-Cartwheel-Request-Id", "Idempotency-Key"}[s.rng.IntN(2)]
+		var previous int // the machine of the previous attempt
 		attempt := func(n int, quorums string) func() *write {
-			return s.prepare(k.name, "earlier", quorums, map[string]string{idHeader: fmt.Sprintf("%032x", s.keys), "X-Cartwheel-Attempt": fmt.Sprint(n)})
+			via := s.rng.IntN(len(s.c.machines))
+			// With an N per zone, a first attempt reads only its own zone, so the acknowledged attempt must go there too.
+			for p := s.c.plan; n == 2 && p.isReplicationHistory() && p.zones > 0 && p.zoneOf(via) != p.zoneOf(previous); {
+				via = (via + 1) % len(s.c.machines)
+			}
+			previous = via
+			return s.prepare(via, k.name, "earlier", quorums, map[string]string{idHeader: fmt.Sprintf("%032x", s.keys), "X-Cartwheel-Attempt": fmt.Sprint(n)})
 		}
 		sendLater := func(send func() *write) {
 			delay := time.Duration(s.rng.IntN(1<<s.rng.IntN(13))) * time.Millisecond
@@ -51,7 +58,8 @@ func (s *replaceClient) run(until time.Time) {
 		}
 		sendLater(attempt(1, s.randomQuorums()))
 		k.earlier = attempt(2, "")()
-		k.later = s.prepare(k.name, "later", s.randomQuorums(), nil)()
+		quorums := s.randomQuorums()
+		k.later = s.prepare(s.rng.IntN(len(s.c.machines)), k.name, "later", quorums, nil)()
 		sendLater(attempt(3, s.randomQuorums()))
 		// No read can be sure to find an attempt that fewer than a majority of the owners have acknowledged.
 		if k.earlier != nil && k.later != nil && k.earlier.receipt.Primaries > k.earlier.receipt.N/2 {
@@ -64,9 +72,8 @@ func (s *replaceClient) randomQuorums() string {
 	return []string{"", "&w=1", "&r=1&w=1"}[s.rng.IntN(3)]
 }
 
-// prepare chooses a node, and returns a function that sends a put to it. That function returns nil unless the put is acknowledged.
-func (s *replaceClient) prepare(key, value, quorums string, header map[string]string) func() *write {
-	via := s.rng.IntN(len(s.c.machines))
+// prepare returns a function that sends a put to a machine. That function returns nil unless the put is acknowledged.
+func (s *replaceClient) prepare(via int, key, value, quorums string, header map[string]string) func() *write {
 	return func() *write {
 		start := time.Now()
 		receipt, status, err := s.c.putHTTP(via, replaceBucket, key, "timeout=3000"+quorums, value, header)
