@@ -44,6 +44,10 @@ func (p *putOp) catchUp(ctx context.Context) error {
 	startedAt := p.c.peers.now()
 	// Without a majority, the put goes on with the replies that have arrived, because w=1 and sloppy quorums must stay available.
 	got, err := p.c.runGet(ctx, &r)
+	if _, ok := errors.AsType[*ZoneError](err); ok { // A zone has no owner of the key, or a member has no zone.
+		r.R = LevelAll
+		got, err = p.c.runGet(ctx, &r)
+	}
 	if err != nil && (ctx.Err() != nil || errors.Is(err, ErrOverloaded)) {
 		return err
 	}

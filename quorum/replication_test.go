@@ -72,3 +72,16 @@ func TestLevelsWithAnNPerZone(t *testing.T) {
 		}
 	})
 }
+
+// With two owners in three zones, each_quorum is not available for the read after a pause.
+func TestPausedNodeCatchesUpIfAZoneHasNoOwner(t *testing.T) {
+	runZones(t, "abc", func(t *testing.T, c *testCluster) {
+		owners := c.preferenceList(testKey)
+		owners[1].seed(testKey, newObject(9, "later"))
+		p := &putOp{request: PutRequest{Key: testKey, Options: zoneOptions(LevelLocalQuorum)}}
+		p.c, p.request.N = owners[0].coordinator, 2
+		if err := errors.Join(p.resolveRoute(), p.catchUp(t.Context())); err != nil || p.base.Missing() {
+			t.Errorf("the node has not read the other owner; the error is %v", err)
+		}
+	})
+}
