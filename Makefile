@@ -56,7 +56,7 @@ sim: ## replay one simulated history (SEED=n), or run new ones (HISTORIES=n); WO
 
 bench: build ## measure every R and W on three local nodes, in about 4 minutes (ARGS='--latency regions')
 	@.ci/bench quorums $(ARGS)
-bench-peers: build ## compare with etcd and Redis under the same load and failures, in about 90 minutes (ARGS=--failures)
+bench-peers: build ## compare with etcd and Redis under the same load and failures (ARGS=--failures)
 	@.ci/bench peers $(ARGS)
 
 include deploy/install.mk

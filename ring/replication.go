@@ -55,7 +55,7 @@ func (d Document) SetsReplication() bool {
 }
 
 // MustRollBack reports whether the change in progress lowers the number of replicas so far that a key could be left with only
-// force-removed owners, although one of its current owners is alive. Later owners would have nobody to copy that key from.
+// force-removed owners, although one of its current owners is alive. Later owners would have no replica from which to copy that key.
 func (d Document) MustRollBack() bool {
 	if d.Stage == StageNone || !d.SetsReplication() {
 		return false
