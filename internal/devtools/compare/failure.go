@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"cartwheel/internal/base/timeutil"
@@ -53,24 +52,24 @@ func (o *options) checkFailureFlags() error {
 		return errors.New("--failures measures each row once; use a longer --for instead of --rounds or --turns")
 	case min(s.rate, s.scriptRate) < 1 || max(s.rate, s.scriptRate) > 10_000:
 		return errors.New("use a --rate and a --script-rate of 1 to 10000")
-	case o.keys < max(s.rate, 2*s.scriptRate):
-		return errors.New("use at least as many --keys as --rate, and twice as many as --script-rate, so that compare-and-set has no conflicts")
+	case o.keys < max(s.rate, s.scriptRate):
+		return errors.New("use at least as many --keys as --rate and --script-rate, so that compare-and-set has no conflicts")
 	}
 	return nil
 }
 
 // failureTrial is one fault on one new cluster.
 type failureTrial struct {
-	system    *system
-	nodes     int
-	languages []string // the clients, which run at the same time
-	rate      int      // operations per second of each client
-	fault     fault
-	role      string // the role of the failing server; empty in a store without a leader
+	system   *system
+	nodes    int
+	language string // that of the client
+	rate     int    // operations per second
+	fault    fault
+	role     string // the role of the failing server; empty in a store without a leader
 }
 
 func (t failureTrial) String() string {
-	return fmt.Sprintf("%s (%s), %d nodes, %s", t.system.name, strings.Join(t.languages, " and "), t.nodes, faultLabel(t.fault.name, t.role))
+	return fmt.Sprintf("%s (%s), %d nodes, %s", t.system.name, t.language, t.nodes, faultLabel(t.fault.name, t.role))
 }
 
 // failureTrials returns the selected trials. Each healthy trial comes just before the trials that are compared with it.
@@ -93,10 +92,12 @@ func (p *plan) failureTrials(scripts []string) (all []failureTrial) {
 		nodes, _ := strconv.Atoi(size) // The flag's choices are numbers.
 		for _, s := range p.systems {
 			if s.name != "cartwheel" || slices.Contains(p.failures.languages, "go") {
-				add(failureTrial{system: s, nodes: nodes, languages: []string{"go"}, rate: p.failures.rate})
+				add(failureTrial{system: s, nodes: nodes, language: "go", rate: p.failures.rate})
 			}
-			if s.name == "cartwheel" && len(scripts) > 0 {
-				add(failureTrial{system: s, nodes: nodes, languages: scripts, rate: p.failures.scriptRate})
+			if s.name == "cartwheel" {
+				for _, language := range scripts {
+					add(failureTrial{system: s, nodes: nodes, language: language, rate: p.failures.scriptRate})
+				}
 			}
 		}
 	}
@@ -152,7 +153,7 @@ func (p *plan) runFailures(ctx context.Context, report *Report) (failed error) {
 	return failed
 }
 
-// runFailureTrial starts and fills a cluster, measures it, and removes it. The cluster and the clients are new, because
+// runFailureTrial starts and fills a cluster, measures it, and removes it. The cluster and the client are new, because
 // both would otherwise remember the slow server of the previous trial.
 func (p *plan) runFailureTrial(ctx context.Context, t failureTrial, report *Report) (err error) {
 	c := &cluster{system: t.system, dir: filepath.Join(p.dir, t.system.name), hasSlowDisks: t.fault.name == faultSlowDisk}
@@ -173,17 +174,13 @@ func (p *plan) runFailureTrial(ctx context.Context, t failureTrial, report *Repo
 	if err := c.retryUntilSuccess(ctx, store.checkHealth); err != nil {
 		return err
 	}
-	for _, language := range t.languages {
-		var call caller
-		if language == "go" {
-			call, err = store.connect(c)
-		} else {
-			call, err = p.startScript(ctx, c, language, web)
-		}
-		if err != nil {
-			return fmt.Errorf("start the %s client: %w", language, err)
-		}
-		loop.callers = append(loop.callers, call)
+	if t.language == "go" {
+		loop.call, err = store.connect(c)
+	} else {
+		loop.call, err = p.startScript(ctx, c, t.language, web)
+	}
+	if err != nil {
+		return fmt.Errorf("start the %s client: %w", t.language, err)
 	}
 	if _, err := loop.runDuring(ctx, func() error { return timeutil.Sleep(ctx, p.warmUp) }); err != nil {
 		return err
@@ -191,7 +188,7 @@ func (p *plan) runFailureTrial(ctx context.Context, t failureTrial, report *Repo
 	return p.measureFailure(ctx, t, faultTarget{cluster: c, store: store}, loop, web, report.Failures)
 }
 
-// measureFailure injects the trial's fault into the running load, and adds one row for each client to the report.
+// measureFailure injects the trial's fault into the running load, and adds one row to the report.
 func (p *plan) measureFailure(ctx context.Context, t failureTrial, target faultTarget, loop *openLoop, web []string, report *FailureReport) (err error) {
 	countsRequests := t.fault.name == faultNone && t.system.source == cartwheelSource
 	var before requestTotals
@@ -200,7 +197,7 @@ func (p *plan) measureFailure(ctx context.Context, t failureTrial, target faultT
 			return err
 		}
 	}
-	row := FailureRow{System: t.system.name, Nodes: t.nodes, Rate: t.rate, Fault: t.fault.name, Role: t.role}
+	row := FailureRow{System: t.system.name, Language: t.language, Nodes: t.nodes, Rate: t.rate, Fault: t.fault.name, Role: t.role}
 	outcomes, err := loop.runDuring(ctx, func() error {
 		start := time.Now()
 		target.end = start.Add(p.trialDuration * time.Duration(t.fault.lengthFactor))
@@ -226,17 +223,14 @@ func (p *plan) measureFailure(ctx context.Context, t failureTrial, target faultT
 	if err := cmp.Or(err, target.checkServersRunning()); err != nil {
 		return err
 	}
-	for i, language := range t.languages {
-		row.Language = language
-		row.summarize(outcomes[i], target.store.reportedOps())
-		report.Rows = append(report.Rows, row)
-	}
+	row.summarize(outcomes, target.store.reportedOps())
+	report.Rows = append(report.Rows, row)
 	if countsRequests {
 		after, err := scrapeRequestTotals(ctx, web)
 		if err != nil {
 			return err
 		}
-		report.Requests = append(report.Requests, countRequests(t, slices.Concat(outcomes...), before, after))
+		report.Requests = append(report.Requests, countRequests(t, outcomes, before, after))
 	}
 	return nil
 }

@@ -39,8 +39,8 @@ type outcome struct {
 // openLoop starts operations on a fixed schedule. Package load has a fixed number of workers, which back off after errors, so
 // one stalled request would there delay requests that the store could have served.
 type openLoop struct {
-	callers    []caller
-	rate, keys int // the rate applies to each caller
+	call       caller
+	rate, keys int
 	random     *rand.Rand
 	values     *workload.Values
 	casCount   int
@@ -84,9 +84,8 @@ func (l *openLoop) nextOp() (op, key string) {
 }
 
 // runDuring starts every operation that is due before period returns, and then waits for those operations. It returns the
-// outcomes of each caller in the order of the schedule, and the error of period.
-func (l *openLoop) runDuring(ctx context.Context, period func() error) (outcomes [][]*outcome, err error) {
-	outcomes = make([][]*outcome, len(l.callers))
+// outcomes in the order of the schedule, and the error of period.
+func (l *openLoop) runDuring(ctx context.Context, period func() error) (outcomes []*outcome, err error) {
 	running, stop := context.WithCancel(context.Background())
 	defer stop()
 	sleeper := timeutil.NewSleeper(running, l.isPrecise)
@@ -100,17 +99,17 @@ func (l *openLoop) runDuring(ctx context.Context, period func() error) (outcomes
 		stop()
 	})
 	for i := 0; ; i++ {
-		due := time.Duration(i) * time.Second / time.Duration(l.rate*len(l.callers))
+		due := time.Duration(i) * time.Second / time.Duration(l.rate)
 		if sleeper.Sleep(due - time.Since(start)); running.Err() != nil && due >= length {
 			break
 		}
 		op, key := l.nextOp()
-		client, value, o := i%len(l.callers), l.values.Next(l.random), &outcome{op: op, due: due}
-		outcomes[client] = append(outcomes[client], o)
+		value, o := l.values.Next(l.random), &outcome{op: op, due: due}
+		outcomes = append(outcomes, o)
 		group.Go(func() {
 			ctx, cancel := context.WithDeadline(ctx, start.Add(due+callDeadline))
 			defer cancel()
-			o.err = l.callers[client](ctx, op, key, value)
+			o.err = l.call(ctx, op, key, value)
 			o.latency = time.Since(start) - due
 		})
 	}

@@ -76,7 +76,7 @@ func (t *requestTotals) addMetrics(text string) error {
 
 func countRequests(t failureTrial, outcomes []*outcome, before, after requestTotals) RequestCount {
 	scrapes := t.nodes // Each node has also counted the request that returned its part of before.
-	count := RequestCount{t.system.name, strings.Join(t.languages, " and "), t.nodes, len(outcomes),
+	count := RequestCount{t.system.name, t.language, t.nodes, len(outcomes),
 		after.fromClients - before.fromClients - scrapes, after.betweenNodes - before.betweenNodes}
 	for _, o := range outcomes {
 		if o.op == callCAS {

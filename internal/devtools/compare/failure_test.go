@@ -23,11 +23,11 @@ func TestOpenLoopKeepsItsScheduleDuringAStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		loop, recovery := (&plan{keys: 100, valueBytes: 1}).newOpenLoop(100), time.Now().Add(5995*time.Millisecond)
 		loop.isPrecise = false
-		loop.callers = []caller{func(ctx context.Context, _, _ string, _ []byte) error {
+		loop.call = func(ctx context.Context, _, _ string, _ []byte) error {
 			return timeutil.Sleep(ctx, time.Until(recovery))
-		}}
+		}
 		outcomes, err := loop.runDuring(t.Context(), func() error { return timeutil.Sleep(t.Context(), 9995*time.Millisecond) })
-		if got := summarizeOutcomes(outcomes[0]); err != nil || got.Samples != 1000 || got.Errors != 100 || got.P50 != 995_000 {
+		if got := summarizeOutcomes(outcomes); err != nil || got.Samples != 1000 || got.Errors != 100 || got.P50 != 995_000 {
 			t.Errorf("%+v, %v", got, err)
 		}
 	})
