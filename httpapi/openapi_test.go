@@ -11,8 +11,7 @@ import (
 	. "cartwheel/internal/testkit/apitest"
 )
 
-// describedAPI returns the validated OpenAPI document that the API serves, without the paths that
-// are marked with x-feature. Package node installs the routes of those paths, and its tests check them.
+// describedAPI returns the validated OpenAPI document that the API serves.
 func describedAPI(t *testing.T, a *API) *openapi3.T {
 	t.Helper()
 	r := Do(a, "GET", "/openapi.yaml", "")
@@ -23,11 +22,6 @@ func describedAPI(t *testing.T, a *API) *openapi3.T {
 	}
 	if err := doc.Validate(t.Context()); err != nil {
 		t.Fatalf("the document is not valid OpenAPI: %v", err)
-	}
-	for path, item := range doc.Paths.Map() {
-		if item.Extensions["x-feature"] == true {
-			doc.Paths.Delete(path)
-		}
 	}
 	return doc
 }
@@ -65,7 +59,7 @@ func TestOpenAPIHasEveryPathAndMethod(t *testing.T) {
 		delete(described, path)
 	}
 	if len(described) > 0 {
-		t.Errorf(`the API does not have %v; mark the path of a feature with "x-feature: true"`, described)
+		t.Errorf("the API does not have %v", described)
 	}
 }
 

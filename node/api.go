@@ -19,7 +19,7 @@ func (n *Node) openAPI() (err error) {
 		Coordinator: timedCoordinator{n.coordinator, n.repair.throttle}, Changes: (*membershipAPI)(n), Properties: n.propSync, Node: (*apiNode)(n), Lister: n.lists, Guard: n.browserGuard(), Logger: n.log,
 		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.needsPlainContexts,
 		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.repair.scrubber.CollectReports, DataLoss: n.losses, Tracer: n.tracer,
-		Groups: n.features.routes, Access: n.authGate, ClientName: n.certs.ClientName, Collector: n.monitor.Collector(),
+		Access: n.authGate, ClientName: n.certs.ClientName, Collector: n.monitor.Collector(),
 		CreateBuiltInType: n.propSync.CreateBuiltInType, Linearizable: timedLinearizable{n.linearizable, n.repair.throttle}, Indexes: n.indexes,
 		OwnerAddress: n.ownerAddress, CheckMajority: n.monitor.CheckMajority, Feed: n.feed, MaxWatchers: int64(n.cfg.maxWatchers()),
 		ScanZone:            n.scanZone,

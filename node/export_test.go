@@ -19,7 +19,6 @@ import (
 	"cartwheel/internal/monitor/health"
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/server/httpserver"
-	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 )
@@ -53,7 +52,6 @@ func (n *Node) Certs() *certs.Store                       { return n.certs }
 func (n *Node) ClusterView() *cluster.View                { return n.clusterView() }
 func (n *Node) Drainer() *httpserver.Drainer              { return n.drainer }
 func (n *Node) Endpoints() *rpc.Server                    { return n.endpoints }
-func (n *Node) FeatureRoutes() []web.Group                { return n.features.routes }
 func (n *Node) FetchedLosses() bool                       { return n.fetchedLosses.Load() }
 func (n *Node) Gossip() *gossip.Gossip                    { return n.gossip.Load() }
 func (n *Node) HandshakePosition() transport.Position     { return n.handshakePosition() }

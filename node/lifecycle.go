@@ -83,7 +83,7 @@ func (n *Node) joinAndRunWorkers(ctx context.Context) error {
 	if n.Ready() == nil {
 		n.log.Info("ready: the node serves clients", "http", n.self.HTTP)
 	}
-	if err := n.features.workers.Run(ctx); !errors.Is(err, errLeftCluster) {
+	if err := n.workers.Run(ctx); !errors.Is(err, errLeftCluster) {
 		return err
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/base/logdedup"
 	"cartwheel/internal/base/tracing"
+	"cartwheel/internal/base/worker"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/rpc"
@@ -103,7 +104,7 @@ type Node struct {
 	repair repair
 
 	// Other services (features.go, listing.go, backup.go).
-	features      features
+	workers       worker.Group
 	propSync      *propsync.Service
 	lists         *listService
 	replicaStates *listing.StateService
@@ -142,7 +143,7 @@ func New(cfg Config) (*Node, error) {
 		// The network and membership.
 		n.openPorts, n.openBootstrapper, n.openTrust,
 		// The request path, repair and the other services, and finally the APIs that expose them.
-		n.openTracer, n.openRequestPath, n.openRepair, n.openServices, n.openMonitor, n.installFeatures, n.openAPI,
+		n.openTracer, n.openRequestPath, n.openRepair, n.openServices, n.openMonitor, n.addWorkers, n.openAPI,
 		n.registerEndpoints,
 	} {
 		if err := open(); err != nil {

@@ -1,51 +1,12 @@
 package node_test
 
 import (
-	"maps"
 	"net/http"
-	"os"
-	"slices"
-	"testing"
 
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/internal/repair/dataloss"
-	"cartwheel/internal/server/web"
-	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
-	"cartwheel/node"
 )
-
-// The tests of package httpapi know only the built-in routes, and skip the paths that openapi.yaml
-// marks with x-feature. This test compares the marked paths with the routes of the installed features.
-func TestOpenAPIHasEveryRouteOfAFeature(t *testing.T) {
-	longtest.Heavy(t)
-	text, err := os.ReadFile("../httpapi/openapi.yaml")
-	nodetest.Must(t, err)
-	described := map[string][]string{}
-	for path, item := range newSpecChecker(t, string(text)).doc.Paths.Map() {
-		if item.Extensions["x-feature"] == true {
-			described[path] = slices.Sorted(maps.Keys(item.Operations()))
-		}
-	}
-	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		n, err := node.New(env.Config("n1", 1, 1))
-		nodetest.Must(t, err)
-		defer func() { nodetest.Must(t, n.Close()) }()
-		router := web.NewRouter(web.Config{})
-		for _, group := range n.FeatureRoutes() {
-			group.RegisterRoutes(router)
-		}
-		for path, routes := range router.Routes() {
-			if served := slices.Sorted(maps.Keys(routes)); !slices.Equal(served, described[path]) {
-				t.Errorf(`httpapi/openapi.yaml must describe %s with "x-feature: true" and the methods %v`, path, served)
-			}
-			delete(described, path)
-		}
-		for path := range described {
-			t.Errorf("httpapi/openapi.yaml marks %s with x-feature, but no installed feature serves that path", path)
-		}
-	})
-}
 
 // checkBackups covers the routes for backup and restore.
 func (d *apiDriver) checkBackups() {

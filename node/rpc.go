@@ -18,8 +18,9 @@ func (n *Node) openRPC() error {
 }
 
 // registerEndpoints registers the core endpoints, whose handlers need several components. All other
-// components register their endpoints through installFeatures.
+// components register their endpoints in registerServices.
 func (n *Node) registerEndpoints() error {
+	n.registerServices()
 	s, r := n.endpoints, &n.repair
 	membership.RegisterReconfigurer(s, n.reconfigurer.Load)
 	gossip.Register(s, n.gossip.Load, n.documentBeforeGossip)

@@ -57,8 +57,8 @@ type Group struct {
 	workers []Worker
 }
 
-// Add adds a worker. It must not be called concurrently with other methods, or after Run.
-func (g *Group) Add(w Worker) { g.workers = append(g.workers, w) }
+// Add adds workers. It must not be called concurrently with other methods, or after Run.
+func (g *Group) Add(workers ...Worker) { g.workers = append(g.workers, workers...) }
 
 // Run starts each worker on its own goroutine, in the order in which they were added. It blocks
 // until ctx is canceled or a worker fails, and then cancels all workers and waits for them.

@@ -4,7 +4,7 @@
 //
 // # Adding routes
 //
-// A feature implements [Group], and the node passes the group to httpapi.Config.Groups. Each
+// A package in httpapi/internal implements [Group], and httpapi.New lists the group. Each
 // [Route] declares its permission, query parameters and metric label, so no central table changes:
 //
 //	var opGauge = &web.Op{Label: "gauge"}
@@ -18,8 +18,7 @@
 //	}
 //
 // A [Handler] either responds through its [Context], or returns an [Error] that the router sends.
-// Describe each new route in httpapi/openapi.yaml. If a feature outside package httpapi serves the
-// path, mark the path with "x-feature: true", so that the tests look for its routes in package node.
+// Describe each new route in httpapi/openapi.yaml.
 //
 // # Paths
 //
