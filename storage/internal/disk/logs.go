@@ -16,7 +16,8 @@ import (
 // Badger could do this itself, but it syncs the memory mappings of its files. That also writes the
 // inode's modification time, and syncs the empty value log, for which Badger only logs a failure.
 // On systems that can sync a mapped file through another descriptor (OwnSync), LogWatch opens such
-// a descriptor, which halves the cost of a sync.
+// a descriptor, which halves the cost of a sync. On other systems, LogWatch syncs such a descriptor
+// after Badger's msync, because on macOS only File.Sync (F_FULLFSYNC) flushes the drive's cache.
 //
 // A new log is durable only when its directory entry is. Most file systems store the entry together
 // with the content, but POSIX does not guarantee that, so LogWatch also syncs the directory. It
@@ -29,7 +30,7 @@ type LogWatch struct {
 	noSync   bool     // whether Sync does nothing
 	next     int      // number of the next log that Badger will create
 	nextPath string   // path of that log
-	file     *os.File // Badger's current log; nil if Badger syncs it
+	file     *os.File // Badger's current log; nil with noSync
 	switches int      // number of times that a new log has appeared
 }
 
@@ -126,27 +127,22 @@ func (w *LogWatch) logPath(number int) string {
 // commits was synced and no commit spans two logs.
 func (w *LogWatch) switchLog() error {
 	w.disableReadAhead()
-	if OwnSync {
-		if err := w.Close(); err != nil {
-			return err
-		}
-		file, err := os.OpenFile(w.logPath(w.next-1), os.O_RDWR, 0)
-		if err != nil {
-			return fmt.Errorf("open the new log: %w", err)
-		}
-		w.file = file
-		if err := w.syncFile(); err != nil {
-			return err
-		}
+	if err := w.Close(); err != nil {
+		return err
+	}
+	file, err := os.OpenFile(w.logPath(w.next-1), os.O_RDWR, 0)
+	if err != nil {
+		return fmt.Errorf("open the new log: %w", err)
+	}
+	w.file = file
+	if err := w.syncFile(); err != nil {
+		return err
 	}
 	return Sync(w.dir)
 }
 
 // syncFile makes the commits in the current log durable.
 func (w *LogWatch) syncFile() error {
-	if w.file == nil {
-		return nil // Badger has synced the log itself.
-	}
 	if err := SyncData(w.file); err != nil {
 		return fmt.Errorf("sync the log %s: %w", w.file.Name(), err)
 	}
