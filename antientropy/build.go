@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"cartwheel/internal/base/concurrent"
@@ -19,28 +20,71 @@ const (
 	scanRetryDelay = time.Second
 )
 
+// A treeSet holds the Merkle trees of all local partitions, and builds them from the store.
+type treeSet struct {
+	*environment
+	onCorrupt  func(partition uint16)           // called without a lock when a record is newly found corrupt
+	partitions atomic.Pointer[[]partitionState] // indexed by partition; nil before Load or the first view
+	scanSignal chan struct{}                    // wakes buildTrees; holds one token when there may be work to do
+	scrubScans chan func()                      // scans of the scrubber, which buildTrees runs when it is idle
+}
+
+// allPartitions returns the state of each partition, or nil before Load or the first view.
+func (ts *treeSet) allPartitions() []partitionState {
+	if states := ts.partitions.Load(); states != nil {
+		return *states
+	}
+	return nil
+}
+
+// localPartition returns the state of a partition, or nil if there is no such partition or no ring
+// yet.
+func (ts *treeSet) localPartition(partition uint16) *partitionState {
+	states := ts.allPartitions()
+	if int(partition) >= len(states) {
+		return nil
+	}
+	return &states[partition]
+}
+
+// requestFirstScans requests a scan of each of the ring's count partitions that has no trees.
+func (ts *treeSet) requestFirstScans(count int) {
+	// Load may have created the partitions before the ring was known.
+	states := ts.allPartitions()
+	if len(states) != count {
+		// A ring never changes its number of partitions, so any loaded trees belong to another
+		// cluster.
+		fresh := make([]partitionState, count)
+		states = fresh
+		ts.partitions.Store(&fresh)
+	}
+	for i := range states {
+		states[i].requestFirstScan()
+	}
+}
+
 // buildTrees scans partitions until ctx is done. Partitions without trees come first, and then
 // those for which a rescan was requested. When neither exists, it runs the scans of the scrubber.
-func (m *Manager) buildTrees(ctx context.Context) {
+func (ts *treeSet) buildTrees(ctx context.Context) {
 	// Only one scan runs at a time, because a scan's snapshot keeps old versions on disk, and its
 	// reads compete with clients.
 	cursor := 0 // the partition at which nextScan resumes its search
 	for ctx.Err() == nil {
-		p, found := m.nextScan(&cursor)
+		p, found := ts.nextScan(&cursor)
 		if found {
-			if err := m.scanPartition(ctx, p); err != nil && ctx.Err() == nil {
-				m.log.Warn("could not build the Merkle tree of a partition; will retry",
+			if err := ts.scanPartition(ctx, p); err != nil && ctx.Err() == nil {
+				ts.log.Warn("could not build the Merkle tree of a partition; will retry",
 					"partition", p, "err", err)
 				_ = timeutil.Sleep(ctx, scanRetryDelay)
 			}
 			continue
 		}
-		concurrent.Wake(m.jobSignal) // Sessions that were waiting for the new trees can start.
+		concurrent.Wake(ts.jobSignal) // Sessions that were waiting for the new trees can start.
 		select {
 		case <-ctx.Done():
-		case <-m.scanSignal:
+		case <-ts.scanSignal:
 			// A scan has been requested.
-		case scan := <-m.scrubScans:
+		case scan := <-ts.scrubScans:
 			scan()
 		}
 	}
@@ -48,17 +92,14 @@ func (m *Manager) buildTrees(ctx context.Context) {
 
 // nextScan returns a partition that needs a scan, preferring partitions without trees. It searches
 // round-robin from *cursor, and advances the cursor. found is false if no partition needs a scan.
-func (m *Manager) nextScan(cursor *int) (partition uint16, found bool) {
-	states := m.partitions.Load()
-	if states == nil {
-		return 0, false
-	}
+func (ts *treeSet) nextScan(cursor *int) (partition uint16, found bool) {
+	states := ts.allPartitions()
 	// A partition without trees is urgent because it cannot be compared, and if it is recovering,
 	// it serves no reads until then.
 	for _, urgent := range []bool{true, false} {
-		for i := range *states {
-			index := (*cursor + i) % len(*states)
-			p := &(*states)[index]
+		for i := range states {
+			index := (*cursor + i) % len(states)
+			p := &states[index]
 			p.mu.Lock()
 			wanted := p.scanWanted && (!urgent || !p.ready)
 			p.mu.Unlock()
@@ -81,8 +122,8 @@ var errScanInvalidated = errors.New("antientropy: a corrupt record was replaced 
 const readsPerMove = 16
 
 // waitToRead blocks until the throttle allows n more records to be read.
-func (m *Manager) waitToRead(ctx context.Context, n int) error {
-	return m.cfg.Throttle.Wait(ctx, (n+readsPerMove-1)/readsPerMove)
+func (ts *treeSet) waitToRead(ctx context.Context, n int) error {
+	return ts.cfg.Throttle.Wait(ctx, (n+readsPerMove-1)/readsPerMove)
 }
 
 // scanPartition builds new trees for a partition from a snapshot of the store, and installs them.
@@ -95,25 +136,25 @@ func (m *Manager) waitToRead(ctx context.Context, n int) error {
 //	the snapshot is taken       the new tree is empty
 //	the store reports A -> B    -A +B
 //	the scan reads the key      -A +B +A = B
-func (m *Manager) scanPartition(ctx context.Context, partition uint16) error {
-	return m.scanAndVisit(ctx, partition, func(vclock.Object, error) error { return nil })
+func (ts *treeSet) scanPartition(ctx context.Context, partition uint16) error {
+	return ts.scanAndVisit(ctx, partition, func(vclock.Object, error) error { return nil })
 }
 
 // scanAndVisit is like scanPartition, but also calls visit with every record. An error from visit
 // aborts the scan.
-func (m *Manager) scanAndVisit(ctx context.Context, partition uint16, visit func(vclock.Object, error) error) error {
-	p := m.localPartition(partition)
+func (ts *treeSet) scanAndVisit(ctx context.Context, partition uint16, visit func(vclock.Object, error) error) error {
+	p := ts.localPartition(partition)
 	corruptNames := make(map[string]bool)
 	corruptCount := 0
 	count := 0
 	var abortErr error
-	err := m.cfg.Store.Scan(partition, "", p.startScan, func(name string, o vclock.Object, err error) bool {
+	err := ts.cfg.Store.Scan(partition, "", p.startScan, func(name string, o vclock.Object, err error) bool {
 		if abortErr = visit(o, err); abortErr != nil {
 			return false
 		}
 		if count++; count%scanStep == 0 {
 			// The snapshot stays open during the wait, and keeps old versions on disk.
-			if abortErr = m.waitToRead(ctx, scanStep); abortErr != nil {
+			if abortErr = ts.waitToRead(ctx, scanStep); abortErr != nil {
 				return false
 			}
 		}
@@ -127,11 +168,11 @@ func (m *Manager) scanAndVisit(ctx context.Context, partition uint16, visit func
 				corruptNames[name] = true
 			}
 			// No peer has a key with a corrupt name, so the trees would differ forever.
-			if !m.isValidName(partition, name) {
+			if !ts.isValidName(partition, name) {
 				return true
 			}
 		}
-		p.addScanned(m.cfg.N(name), hashName(name), digest)
+		p.addScanned(ts.cfg.N(name), hashName(name), digest)
 		return true
 	})
 	if err == nil {
@@ -139,21 +180,21 @@ func (m *Manager) scanAndVisit(ctx context.Context, partition uint16, visit func
 	}
 	// Also count the records since the last wait. In a small partition, these are all records.
 	if rest := count % scanStep; err == nil && rest > 0 {
-		err = m.waitToRead(ctx, rest)
+		err = ts.waitToRead(ctx, rest)
 	}
 	if err != nil {
 		p.abortScan()
 		return fmt.Errorf("scan partition %d: %w", partition, err)
 	}
-	return m.installTrees(partition, p, corruptNames, corruptCount)
+	return ts.installTrees(partition, p, corruptNames, corruptCount)
 }
 
 // isValidName reports whether the name of an unreadable record is well-formed and belongs to the
 // partition. Trees and pages omit a record whose name is corrupt, because no peer has that name.
 // The real key is then missing locally, so a session fetches its object.
-func (m *Manager) isValidName(partition uint16, name string) bool {
+func (ts *treeSet) isValidName(partition uint16, name string) bool {
 	_, err := ring.ParseName(name)
-	p := m.currentPlacement()
+	p := ts.currentPlacement()
 	return err == nil && p != nil && p.view.Ring.Partition(name) == partition
 }
 
@@ -161,23 +202,32 @@ func (m *Manager) isValidName(partition uint16, name string) bool {
 // partition as recovering if the scan found new corruption. corruptNames holds at most
 // maxKnownCorrupt of the corruptCount corrupt records. It returns errScanInvalidated if the new
 // trees cannot be used.
-func (m *Manager) installTrees(partition uint16, p *partitionState, corruptNames map[string]bool, corruptCount int) error {
+func (ts *treeSet) installTrees(partition uint16, p *partitionState, corruptNames map[string]bool, corruptCount int) error {
 	outcome := p.finishScan(corruptNames)
-	m.stats.rebuilds.Add(1)
+	ts.stats.rebuilds.Add(1)
 	if outcome.drift {
-		m.stats.drift.Add(1)
-		m.log.Warn("the Merkle tree of a partition did not match its records and was rebuilt", "partition", partition)
+		ts.stats.drift.Add(1)
+		ts.log.Warn("the Merkle tree of a partition did not match its records and was rebuilt", "partition", partition)
 	}
 	// This node may have acknowledged the writes in these records, so it must not report their keys
 	// as missing.
 	if len(outcome.newlyCorrupt) > 0 {
-		m.stats.corrupt.Add(uint64(len(outcome.newlyCorrupt)))
-		m.log.Error("found unreadable records; anti-entropy will fetch them from the other replicas",
+		ts.stats.corrupt.Add(uint64(len(outcome.newlyCorrupt)))
+		ts.log.Error("found unreadable records; anti-entropy will fetch them from the other replicas",
 			"partition", partition, "records", corruptCount)
-		m.setLost(partition)
+		ts.onCorrupt(partition)
 	}
 	if !outcome.installed {
 		return errScanInvalidated
 	}
 	return nil
+}
+
+// markCorrupt implements [Manager.MarkCorrupt].
+func (ts *treeSet) markCorrupt(partition uint16, name string) {
+	// Without a ring, no record is known to be corrupt, so the partition is always marked.
+	if p := ts.localPartition(partition); p == nil || p.reportCorrupt(name) {
+		ts.onCorrupt(partition)
+		concurrent.Wake(ts.scanSignal)
+	}
 }

@@ -25,9 +25,9 @@ func TestScanFindsCorruptRecords(t *testing.T) {
 	n.store.corruptRecord(hot)
 	n.manager().MarkCorrupt(0, hot)
 	n.store.midScan = func() { _, _ = n.store.Get(0, hot) }
-	if err := n.manager().scanPartition(t.Context(), 0); err != nil || !n.manager().localPartition(0).isKnownCorrupt(hot) {
+	if err := n.manager().trees.scanPartition(t.Context(), 0); err != nil || !n.manager().trees.localPartition(0).isKnownCorrupt(hot) {
 		t.Fatalf("%v, known %v: a client that reads a corrupt record keeps its partition without trees", err,
-			n.manager().localPartition(0).isKnownCorrupt(hot))
+			n.manager().trees.localPartition(0).isKnownCorrupt(hot))
 	}
 	n.checkTrees()
 
@@ -37,11 +37,11 @@ func TestScanFindsCorruptRecords(t *testing.T) {
 		n.store.corruptRecord(late)
 		_, _ = n.store.Get(0, late)
 	}
-	n.manager().localPartition(0).requestScan()
-	if err := n.manager().scanPartition(t.Context(), 0); err == nil {
+	n.manager().trees.localPartition(0).requestScan()
+	if err := n.manager().trees.scanPartition(t.Context(), 0); err == nil {
 		t.Error("the trees were installed although a record became corrupt after the scan had read it")
 	}
-	if err := n.manager().scanPartition(t.Context(), 0); err != nil || !n.manager().localPartition(0).isKnownCorrupt(late) {
+	if err := n.manager().trees.scanPartition(t.Context(), 0); err != nil || !n.manager().trees.localPartition(0).isKnownCorrupt(late) {
 		t.Errorf("the next one: %v", err)
 	}
 	n.checkTrees()
@@ -52,7 +52,7 @@ func TestScanFindsCorruptRecords(t *testing.T) {
 	}
 	for range 2 {
 		n.manager().MarkRecovering(0)
-		if err := n.manager().scanPartition(t.Context(), 0); err != nil {
+		if err := n.manager().trees.scanPartition(t.Context(), 0); err != nil {
 			t.Fatal(err)
 		}
 		n.checkTrees()

@@ -3,6 +3,7 @@ package antientropy
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -17,7 +18,7 @@ import (
 // coordinator marks the key's partition on n2 as dirty. When n2 comes back, that partition is
 // compared before all others.
 type dirtyMark struct {
-	seq   uint64 // Manager.mu.seq when the replica was last marked
+	seq   uint64 // ledger.seq when the replica was last marked
 	since time.Time
 }
 
@@ -36,18 +37,21 @@ type dirtyMark struct {
 //	n2          n1 and n3, because either may have the write
 //	n4          n2; Run forwards the mark to n1 or n3
 func (m *Manager) MarkDirty(member string, partition uint16) {
-	p := m.currentPlacement()
-	if p == nil {
-		return
+	if p := m.currentPlacement(); p != nil && m.ledger.markDirty(p, member, partition) {
+		concurrent.Wake(m.jobSignal)
 	}
+}
+
+// markDirty implements [Manager.MarkDirty]. It returns false if it ignores the mark.
+func (l *ledger) markDirty(p *placement, member string, partition uint16) (marked bool) {
 	owners := ownerUUIDs(p, partition)
 	// A single owner has no other replica to compare with.
 	if !slices.Contains(owners, member) || len(owners) < 2 {
-		return
+		return false
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.mu.seq++
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	seq := l.tickLocked()
 	for _, owner := range owners {
 		// A mark names the peer of a future session, which is normally the member that missed the
 		// write.
@@ -56,15 +60,15 @@ func (m *Manager) MarkDirty(member string, partition uint16) {
 		}
 		// If this node missed the write, it does not know which owner has the write, so it marks
 		// all other owners.
-		mark := dirtyMark{seq: m.mu.seq, since: time.Now()}
+		mark := dirtyMark{seq: seq, since: time.Now()}
 		// The mark gets a new seq, so that a session that is already running cannot clear it. It
 		// keeps the time at which the partition first became dirty.
-		if previous, ok := m.mu.dirty[replicaID{owner, partition}]; ok {
+		if previous, ok := l.dirty[replicaID{owner, partition}]; ok {
 			mark.since = previous.since
 		}
-		m.mu.dirty[replicaID{owner, partition}] = mark
+		l.dirty[replicaID{owner, partition}] = mark
 	}
-	concurrent.Wake(m.jobSignal)
+	return true
 }
 
 // ownerUUIDs returns the UUIDs of all owners of a partition, or nil if there is no such partition.
@@ -76,12 +80,6 @@ func ownerUUIDs(p *placement, partition uint16) []string {
 	return uuids
 }
 
-// A wireMark is a dirty mark as it is sent to another member.
-type wireMark struct {
-	member    string
-	partition uint16
-}
-
 // maxMarksPerRequest limits the number of dirty marks in one request.
 const maxMarksPerRequest = 1024
 
@@ -91,13 +89,13 @@ const maxMarksPerRequest = 1024
 //
 // For example, n4 coordinates a write to a key that n1, n2 and n3 own, and n2 misses the write. n4
 // has no replica to compare with, so it forwards the mark to n1 or n3.
-func (m *Manager) marksToForward(p *placement, usable func(member string) bool) (to string, marks map[replicaID]dirtyMark) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for key, mark := range m.mu.dirty {
+func (l *ledger) marksToForward(p *placement, usable func(member string) bool) (to string, marks map[replicaID]dirtyMark) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for key, mark := range l.dirty {
 		owners := ownerUUIDs(p, key.partition)
 		if !slices.Contains(owners, key.member) || len(owners) < 2 {
-			delete(m.mu.dirty, key)
+			delete(l.dirty, key)
 			continue
 		}
 		if p.ownsPartition(key.partition) || len(marks) == maxMarksPerRequest {
@@ -124,20 +122,21 @@ func (m *Manager) marksToForward(p *placement, usable func(member string) bool) 
 // sendMarks forwards dirty marks to a member, and deletes them locally once the member has accepted
 // them.
 func (m *Manager) sendMarks(ctx context.Context, p *placement, to string, marks map[replicaID]dirtyMark) error {
-	list := make([]wireMark, 0, len(marks))
-	for key := range marks {
-		list = append(list, wireMark(key))
-	}
+	list := slices.Collect(maps.Keys(marks))
 	if _, err := m.callMember(ctx, to, cluster.KindDirty, encodeDirty(p.view.Ring.Version(), list)); err != nil {
 		return fmt.Errorf("report %d partitions that need repair: %w", len(list), err)
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.ledger.deleteMarks(marks)
+	return nil
+}
+
+func (l *ledger) deleteMarks(marks map[replicaID]dirtyMark) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for key, mark := range marks {
 		// Keep a mark that was renewed during the call, because it stands for another missed write.
-		if m.mu.dirty[key] == mark {
-			delete(m.mu.dirty, key)
+		if l.dirty[key] == mark {
+			delete(l.dirty, key)
 		}
 	}
-	return nil
 }

@@ -48,21 +48,24 @@
 //
 // # Where to read
 //
-// Start with session.go.
+// Start with session.go. These files implement §4.7:
 //
-//	manager.go, placement.go         the Manager's state, and the trees that it shares with each member
-//	tree.go, partition.go, build.go  the trees, and the scans that build them
-//	schedule.go                      the choice of the next session
+//	tree.go, partition.go, build.go  the trees, and the treeSet that builds them
 //	session.go, compare.go           a session, and how it finds differences
 //	repair.go, repair_tree.go        how a session repairs differences
 //	serve.go, responder.go, page.go  the peer's side of a session, and pages of keys
-//	recovery.go, dirty.go            partitions that may lack writes, here or on another owner
+//	ledger.go, dirty.go              what sessions have proved, and the replicas that need repair
+//	schedule.go, placement.go        the choice of the next session, and the trees shared with each member
+//	wire.go, save.go                 the formats of messages and of saved trees
+//
+// The other tasks use the trees and the ledger, and manager.go connects their types:
+//
+//	recovery.go                      local partitions that may lack writes
 //	rebalance.go, misplaced.go       the data that new owners need, and that former owners still have
 //	floors.go                        the promises for linearizable keys after data loss or a change of owners
 //	zones.go                         the copies that local quorums need, and rebuilding from the own zone first
 //	fulldisk.go                      the exceptions for a node that is low on disk space
 //	scrub.go, scrub_service.go       the slow scan that verifies all stored data
-//	wire.go, save.go                 the formats of messages and of saved trees
 //
 // # Usage
 //

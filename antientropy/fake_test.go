@@ -409,11 +409,11 @@ func (n *fakeNode) buildTrees() {
 	mgr.syncWithRing()
 	at := 0
 	for {
-		p, found := mgr.nextScan(&at)
+		p, found := mgr.trees.nextScan(&at)
 		if !found {
 			return
 		}
-		if err := mgr.scanPartition(context.Background(), p); err != nil {
+		if err := mgr.trees.scanPartition(context.Background(), p); err != nil {
 			n.c.t.Fatal(err)
 		}
 	}
@@ -481,7 +481,7 @@ func (n *fakeNode) checkTrees() {
 		if !mgr.currentPlacement().ownsPartition(uint16(p)) {
 			continue
 		}
-		part := mgr.localPartition(uint16(p))
+		part := mgr.trees.localPartition(uint16(p))
 		if _, ready := part.treeStatus(); !ready {
 			n.c.t.Errorf("%s: partition %d has no trees", n.uuid, p)
 			continue

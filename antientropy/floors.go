@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"cartwheel/internal/base/timeutil"
 )
 
 // An owner of a linearizable key promises to refuse older Paxos rounds, and sessions cannot copy
@@ -47,16 +45,15 @@ type floorScope struct {
 	widest      [2]int
 }
 
-// floorState is the Manager's state for raising floors.
-type floorState struct {
-	// raised holds the partitions whose floors have been raised since their latest data loss.
-	raised      map[uint16]floorScope
-	awaitedRing uint64 // see AwaitRing
+// A floorRaiser raises the floors that recovery and rebalancing wait for. ledger.mu guards its state.
+type floorRaiser struct {
+	*environment
+	ledger     *ledger
+	recovery   *recovery
+	rebalancer *rebalancer
 
-	active   bool // a floorJob is running
-	failures int  // number of consecutive failed jobs
-	retryAt  time.Time
-	lastErr  error // the error of the last job, or nil
+	jobState
+	lastErr error // the error of the last job, or nil
 }
 
 // A floorJob raises the floors for partitions that have lost data. If there are none, it raises
@@ -67,85 +64,39 @@ type floorJob struct {
 	startSeq uint64
 }
 
-// MayHaveLostData reports whether a partition is recovering because this node may have lost writes
-// or promises. The node must not vote on the partition's linearizable keys then. Unlike
-// IsRecovering, it is false for a new owner that is only copying the partition. It costs one atomic
-// load.
-func (m *Manager) MayHaveLostData(partition uint16) bool {
-	return m.lost[partition/64].Load()>>(partition%64)&1 == 1
-}
-
-// MayHaveLostPromises reports whether this node's highest promise may be too low, because a
-// partition has lost data and its floors have not been raised yet.
-func (m *Manager) MayHaveLostPromises() bool {
-	p := m.currentPlacement()
-	if p == nil {
-		return true
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.ContainsFunc(p.owned, func(partition uint16) bool { return m.needsFloorsLocked(p, partition) })
-}
-
-// AwaitRing keeps the partitions that have lost data from recovering under a ring that is older
-// than the given version. Call it before marking the partitions of a node that has an old copy of
-// the ring, because that ring may lack owners and consistent types.
-func (m *Manager) AwaitRing(version uint64) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.mu.floors.awaitedRing = max(m.mu.floors.awaitedRing, version)
-}
-
 // PendingFloor describes why this node has not yet raised its floor for the membership change with
 // the given ring version. It returns "" if the floor has been raised or is not needed. Call it once
 // [Manager.PartitionsToCopy] has returned 0.
 func (m *Manager) PendingFloor(version uint64) (reason string) {
 	p := m.syncWithRing()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	switch c := &m.mu.copyState; {
-	case p != nil && !m.usesFloors(p):
+	m.ledger.mu.Lock()
+	defer m.ledger.mu.Unlock()
+	switch c := &m.rebalancer.copyState; {
+	case p != nil && !m.recovery.usesFloors(p):
 		return ""
 	case p != nil && c.version == version && (len(c.moving) == 0 || c.floorRaised):
 		return ""
-	case m.mu.floors.lastErr != nil:
-		return "it cannot take over linearizable keys yet: " + m.mu.floors.lastErr.Error()
+	case m.floors.lastErr != nil:
+		return "it cannot take over linearizable keys yet: " + m.floors.lastErr.Error()
 	}
 	return "it is taking over the promises for linearizable keys from the current owners"
 }
 
-func (m *Manager) usesFloors(p *placement) bool {
-	return m.cfg.Floors != nil && len(p.view.Ring.ConsistentTypes()) > 0
-}
-
 func (p *placement) floorScope() floorScope { return floorScope{p.view.Ring.Version(), p.widest} }
-
-// needsFloorsLocked reports whether an owned partition has lost data, and its floors have not been
-// raised under the placement since.
-func (m *Manager) needsFloorsLocked(p *placement, partition uint16) bool {
-	return m.MayHaveLostData(partition) && m.usesFloors(p) && m.mu.floors.raised[partition] != p.floorScope()
-}
-
-// mayEndLossLocked reports whether the placement is recent enough to decide that a partition has
-// recovered from data loss.
-func (m *Manager) mayEndLossLocked(p *placement) bool {
-	latest := m.cfg.View().Ring
-	return p.view.Ring.Version() >= m.mu.floors.awaitedRing && (latest == p.view.Ring || len(latest.ConsistentTypes()) == 0)
-}
 
 // nextFloorJob returns a job if one is due and none is running. It leaves out the partitions with
 // an owner that is down, so that they do not delay the others.
-func (m *Manager) nextFloorJob(p *placement, now time.Time) (j floorJob, ok bool) {
-	if !m.usesFloors(p) {
+func (f *floorRaiser) nextFloorJob(p *placement, now time.Time) (j floorJob, ok bool) {
+	if !f.recovery.usesFloors(p) {
 		return j, false
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.mu.floors.active || now.Before(m.mu.floors.retryAt) {
+	f.ledger.mu.Lock()
+	defer f.ledger.mu.Unlock()
+	if !f.mayStart(now) {
 		return j, false
 	}
 	for _, partition := range p.owned {
-		if m.needsFloorsLocked(p, partition) && everyMember(p.otherOwners(partition), p.isUp) {
+		if f.recovery.needsFloorsLocked(p, partition) && everyMember(p.otherOwners(partition), p.isUp) {
 			j.lost = append(j.lost, partition)
 		}
 	}
@@ -153,80 +104,61 @@ func (m *Manager) nextFloorJob(p *placement, now time.Time) (j floorJob, ok bool
 	if len(partitions) == 0 {
 		// A copy that arrives under a higher floor is not clean, and reading it costs a round. The
 		// floor therefore comes after the copying.
-		c := &m.mu.copyState
-		if c.version != p.view.Ring.Version() || len(c.moving) == 0 || c.floorRaised || m.copyProgressLocked(p).Partitions > 0 {
+		c := &f.rebalancer.copyState
+		if c.version != p.view.Ring.Version() || len(c.moving) == 0 || c.floorRaised || f.rebalancer.copyProgressLocked(p).Partitions > 0 {
 			return j, false
 		}
 		partitions = c.moving
 	}
-	m.mu.seq++
-	j.members, j.startSeq, m.mu.floors.active = p.otherOwnersOfAll(partitions), m.mu.seq, true
+	j.members, j.startSeq, f.active = p.otherOwnersOfAll(partitions), f.ledger.tickLocked(), true
 	return j, true
 }
 
 // runFloorJob runs a job, and sets a backoff if the job fails.
-func (m *Manager) runFloorJob(ctx context.Context, p *placement, j floorJob) {
-	run := m.raiseFloorForChange
+func (f *floorRaiser) runFloorJob(ctx context.Context, p *placement, j floorJob) {
+	run := f.raiseFloorForChange
 	if len(j.lost) > 0 {
-		run = m.raiseFloorsAfterLoss
+		run = f.raiseFloorsAfterLoss
 	}
 	err := run(ctx, p, j)
 	if err != nil && ctx.Err() == nil {
-		m.log.Info("could not renew the promises for linearizable keys yet; will retry", "err", err)
+		f.log.Info("could not renew the promises for linearizable keys yet; will retry", "err", err)
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	f := &m.mu.floors
-	if f.active, f.lastErr = false, err; err == nil {
-		f.failures = 0
-		return
-	}
-	wait := min(backoffMin<<min(f.failures, 10), backoffMax)
-	f.failures, f.retryAt = f.failures+1, time.Now().Add(timeutil.Jitter(wait, wait/2))
+	f.ledger.mu.Lock()
+	defer f.ledger.mu.Unlock()
+	f.lastErr = err
+	f.finishJob(err, 0)
 }
 
 // raiseFloorsAfterLoss raises the floors for those partitions of the job whose owners all respond.
 // It first checks that there are such partitions, because a new floor costs every key a prepare.
-func (m *Manager) raiseFloorsAfterLoss(ctx context.Context, p *placement, j floorJob) error {
-	_, responded, _ := m.cfg.Floors.HighestPromise(ctx, j.members)
+func (f *floorRaiser) raiseFloorsAfterLoss(ctx context.Context, p *placement, j floorJob) error {
+	_, responded, _ := f.cfg.Floors.HighestPromise(ctx, j.members)
 	partitions := p.ownedWithin(j.lost, responded)
 	if len(partitions) == 0 {
 		return p.checkResponded(j.members, responded)
 	}
-	raised, err := m.cfg.Floors.RaiseFloors(ctx, p.otherOwnersOfAll(partitions), 0)
+	raised, err := f.cfg.Floors.RaiseFloors(ctx, p.otherOwnersOfAll(partitions), 0)
 	if err != nil {
 		return err
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.mu.seq++
-	for _, partition := range p.ownedWithin(partitions, raised) {
-		// A partition that was marked again during the job has to start over.
-		if m.MayHaveLostData(partition) && m.recoveringSeqLocked(partition) < j.startSeq {
-			// An owner may have voted in an old round until now, so only later sessions count.
-			m.mu.floors.raised[partition], m.mu.recoveringSeq[partition] = p.floorScope(), m.mu.seq
-		}
-	}
+	f.recovery.recordFloors(p, p.ownedWithin(partitions, raised), j.startSeq)
 	return p.checkResponded(j.members, raised)
 }
 
 // raiseFloorForChange raises this node's floor above the promises of all members of the job.
-func (m *Manager) raiseFloorForChange(ctx context.Context, p *placement, j floorJob) error {
-	highest, responded, unreliable := m.cfg.Floors.HighestPromise(ctx, j.members)
+func (f *floorRaiser) raiseFloorForChange(ctx context.Context, p *placement, j floorJob) error {
+	highest, responded, unreliable := f.cfg.Floors.HighestPromise(ctx, j.members)
 	if err := p.checkResponded(j.members, responded); err != nil {
 		return err
 	}
 	if len(unreliable) > 0 {
 		return fmt.Errorf("waiting for %s to recover from data loss", p.namesOf(unreliable))
 	}
-	if _, _, err := m.cfg.Floors.RaiseOwnFloor(ctx, nil, highest); err != nil {
+	if _, _, err := f.cfg.Floors.RaiseOwnFloor(ctx, nil, highest); err != nil {
 		return err
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if c := &m.mu.copyState; c.version == p.view.Ring.Version() && c.startSeq < j.startSeq {
-		c.floorRaised = true
-	}
+	f.rebalancer.recordFloor(p, j.startSeq)
 	return nil
 }
 

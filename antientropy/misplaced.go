@@ -15,15 +15,15 @@ type Misplaced struct {
 // partition is being scanned or is waiting for a scan, because that partition may have more
 // misplaced records. A scrub does not count as a scan.
 func (m *Manager) MisplacedRecords() (list []Misplaced, complete bool) {
-	states, p := m.partitions.Load(), m.currentPlacement()
-	if states == nil || p == nil || len(*states) != p.view.Ring.Partitions() {
+	states, p := m.trees.allPartitions(), m.currentPlacement()
+	if p == nil || len(states) != p.view.Ring.Partitions() {
 		return nil, false
 	}
 	complete = true
-	for i := range *states {
+	for i := range states {
 		partition := uint16(i)
 		var sum summary
-		upToDate := (*states)[i].forEachTree(func(t *tree) {
+		upToDate := states[i].forEachTree(func(t *tree) {
 			// For example, a bucket's n_val has dropped from 5 to 3, and the fourth and fifth
 			// owners still have its keys.
 			if t.root.count > 0 && p.isMisplaced(treeID{partition, t.n}) {

@@ -29,15 +29,15 @@ type pageQuery struct {
 
 // readPage reads one page from the local store. The page reports the range of names that it covers.
 // If ctx is done before the first record has been read, readPage returns an error. readPage waits
-// for the throttle, and reports unreadable records with MarkCorrupt.
+// for the throttle, and reports unreadable records with markCorrupt.
 //
 //	reason for the end of the page      upto                 done
 //	it is full, or hit a scan limit     the last name read   false
 //	the query has an upper bound        that bound           false
 //	the partition has no more keys      ""                   true
-func (m *Manager) readPage(ctx context.Context, query pageQuery) (page, error) {
-	r := pageReader{manager: m, query: query, deadline: time.Now().Add(maxPageTime)}
-	err := m.cfg.Store.Scan(query.id.partition, query.after, nil, func(name string, o vclock.Object, err error) bool {
+func (ts *treeSet) readPage(ctx context.Context, query pageQuery) (page, error) {
+	r := pageReader{trees: ts, query: query, deadline: time.Now().Add(maxPageTime)}
+	err := ts.cfg.Store.Scan(query.id.partition, query.after, nil, func(name string, o vclock.Object, err error) bool {
 		return r.visitRecord(ctx, name, o, err)
 	})
 	if err != nil {
@@ -62,7 +62,7 @@ func (m *Manager) readPage(ctx context.Context, query pageQuery) (page, error) {
 }
 
 type pageReader struct {
-	manager  *Manager
+	trees    *treeSet
 	query    pageQuery
 	deadline time.Time
 
@@ -77,14 +77,14 @@ type pageReader struct {
 }
 
 // visitRecord adds one scanned record to the page if the query selects it, and returns false when
-// the page is complete. err is the record's read error, which it reports with MarkCorrupt. It may
+// the page is complete. err is the record's read error, which it reports with markCorrupt. It may
 // wait for the throttle.
 func (r *pageReader) visitRecord(ctx context.Context, name string, o vclock.Object, err error) (more bool) {
 	partition := r.query.id.partition
 	if err != nil {
 		// This may be the first read that finds the corruption.
-		r.manager.MarkCorrupt(partition, name)
-		if !r.manager.isValidName(partition, name) {
+		r.trees.markCorrupt(partition, name)
+		if !r.trees.isValidName(partition, name) {
 			return true
 		}
 	}
@@ -127,15 +127,23 @@ func (r *pageReader) waitForThrottle(ctx context.Context, records int) error {
 		records += (len(r.page.entries) - r.chargedEntries) * (readsPerMove - 1)
 		r.chargedEntries = len(r.page.entries)
 	}
-	return r.manager.waitToRead(ctx, records)
+	return r.trees.waitToRead(ctx, records)
 }
 
 // addRecord adds a record to the page if the query selects it. It returns false if the page is
-// full.
+// full. If the read error err is set, the entry gets corruptDigest.
 func (r *pageReader) addRecord(name string, o vclock.Object, err error) bool {
-	e, wanted := r.manager.makeEntry(r.query, name, o, err)
-	if !wanted {
+	if r.trees.cfg.N(name) != r.query.id.n || !r.query.leaves.has(leafOfName(name)) {
 		return true
+	}
+	e := entry{name: name, digest: corruptDigest}
+	if err == nil {
+		if e.digest = digestOf(o); e.digest == 0 {
+			return true // A record without an object, such as a dropped one, counts as missing.
+		}
+		if r.query.withObjects {
+			e.object = o
+		}
 	}
 	cost := len(name) + entryOverhead
 	if r.query.withObjects && e.digest != corruptDigest {
@@ -148,22 +156,4 @@ func (r *pageReader) addRecord(name string, o vclock.Object, err error) bool {
 	r.size += cost
 	r.page.entries = append(r.page.entries, e)
 	return true
-}
-
-// makeEntry converts a scanned record to a page entry. wanted is false if the record is not in the
-// query's tree and leaves, or has no object. If the read error err is set, the entry gets
-// corruptDigest.
-func (m *Manager) makeEntry(query pageQuery, name string, o vclock.Object, err error) (e entry, wanted bool) {
-	if m.cfg.N(name) != query.id.n || !query.leaves.has(leafOfName(name)) {
-		return entry{}, false
-	}
-	if err != nil {
-		return entry{name: name, digest: corruptDigest}, true
-	}
-	e = entry{name: name, digest: digestOf(o)}
-	if query.withObjects {
-		e.object = o
-	}
-	// A record without an object, such as a dropped one, counts as missing.
-	return e, e.digest != 0
 }

@@ -239,15 +239,7 @@ func (p *partitionState) readTree(n int, f func(*tree)) bool {
 	if !p.ready {
 		return false
 	}
-	// An n_val without keys has no tree, which is equivalent to an empty tree.
-	var empty tree
-	t := &empty
-	for _, candidate := range p.trees {
-		if candidate.n == n {
-			t = candidate
-		}
-	}
-	f(t)
+	f(findTree(p.trees, n))
 	return true
 }
 

@@ -145,13 +145,7 @@ func (p *placement) sharesTree(member int, id treeID) bool {
 
 // otherOwners returns the UUIDs of a partition's owners, except for this node.
 func (p *placement) otherOwners(partition uint16) []string {
-	var uuids []string
-	for _, m := range p.ownerIndices(partition) {
-		if m != p.view.Self {
-			uuids = append(uuids, p.view.Ring.Members()[m].UUID)
-		}
-	}
-	return uuids
+	return slices.DeleteFunc(ownerUUIDs(p, partition), func(uuid string) bool { return uuid == p.self })
 }
 
 // isUp reports whether the UUID belongs to a member that is up.

@@ -7,13 +7,22 @@ import (
 	"cartwheel/internal/base/concurrent"
 )
 
+// A rebalancer decides from the ledger which partitions a membership change still has to copy here.
+type rebalancer struct {
+	*environment
+	trees     *treeSet
+	ledger    *ledger
+	recovery  *recovery
+	copyState copyState // guarded by ledger.mu
+}
+
 // copyState tracks the data that this node must receive during a membership change, before it can
 // serve as a next owner.
 type copyState struct {
 	moving      []uint16 // partitions whose owners change, and that this node will own
 	skippable   []uint16 // the subset that may be skipped when low on space; see canSkipCopy
 	version     uint64   // the ring version of the latest PartitionsToCopy call, or 0
-	startSeq    uint64   // only sessions that start after this Manager.mu.seq count
+	startSeq    uint64   // only sessions that start after this ledger.seq count
 	floorRaised bool     // this node has raised its floor since it finished copying
 	// expectedKeys estimates how many keys a partition will have after it has been copied from a
 	// replica.
@@ -44,17 +53,20 @@ func (m *Manager) PartitionsToCopy(version uint64) (left int) {
 	if p == nil || p.view.Ring.Version() != version {
 		return 1 // This node's ring is older or newer than the caller's.
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if c := &m.mu.copyState; c.version != version {
-		m.mu.seq++
+	return m.rebalancer.partitionsToCopy(p, version)
+}
+
+func (r *rebalancer) partitionsToCopy(p *placement, version uint64) int {
+	r.ledger.mu.Lock()
+	defer r.ledger.mu.Unlock()
+	if c := &r.copyState; c.version != version {
 		// All members now agree on the n_vals. This node may not have known all of them when it
 		// received the ring.
-		c.version, c.startSeq, c.moving, c.skippable = version, m.mu.seq, p.moving, p.skippable
+		c.version, c.startSeq, c.moving, c.skippable = version, r.ledger.tickLocked(), p.moving, p.skippable
 		c.floorRaised = false
-		concurrent.Wake(m.jobSignal)
+		concurrent.Wake(r.jobSignal)
 	}
-	return m.copyProgressLocked(p).Partitions
+	return r.copyProgressLocked(p).Partitions
 }
 
 // Copying returns the progress of this node's copying, for display. Use [Manager.PartitionsToCopy]
@@ -64,48 +76,47 @@ func (m *Manager) Copying() Copying {
 	if p == nil {
 		return Copying{}
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.copyProgressLocked(p)
+	m.ledger.mu.Lock()
+	defer m.ledger.mu.Unlock()
+	return m.rebalancer.copyProgressLocked(p)
 }
 
 // startCopyLocked resets the copy progress for the partitions that a new ring assigns to this node,
 // and marks those that are new here as recovering. Sessions do the copying. PartitionsToCopy
 // restarts the count later, but most objects have arrived by then.
-func (m *Manager) startCopyLocked(p *placement) {
-	m.mu.seq++
-	m.mu.copyState = copyState{moving: p.moving, skippable: p.skippable, startSeq: m.mu.seq, expectedKeys: map[replicaID]int64{}}
+func (r *rebalancer) startCopyLocked(p *placement) {
+	r.copyState = copyState{moving: p.moving, skippable: p.skippable, startSeq: r.ledger.tickLocked(), expectedKeys: map[replicaID]int64{}}
 	// An incomplete replica must not serve reads. The partition is also marked after every restart,
 	// because the completion of the copy is not persisted.
 	for _, partition := range p.moving {
 		if p.isNewOwner(p.view.Self, partition) {
-			m.setRecoveringLocked(partition)
+			r.recovery.setRecoveringLocked(partition)
 		}
 	}
 }
 
 // needsCopyFromLocked reports whether the membership change still requires this node to receive the
 // objects of a replica.
-func (m *Manager) needsCopyFromLocked(key replicaID) bool {
-	c := &m.mu.copyState
-	if !containsSorted(c.moving, key.partition) || m.mu.verified[key].receivedSeq > c.startSeq {
+func (r *rebalancer) needsCopyFromLocked(key replicaID) bool {
+	c := &r.copyState
+	if !containsSorted(c.moving, key.partition) || r.ledger.verified[key].receivedSeq > c.startSeq {
 		return false
 	}
-	return !containsSorted(c.skippable, key.partition) || !m.cfg.LowOnSpace()
+	return !containsSorted(c.skippable, key.partition) || !r.cfg.LowOnSpace()
 }
 
 // copyProgressLocked returns how many partitions this node must still copy in a membership change,
 // an estimate of their missing keys, and the members from which it must copy them.
-func (m *Manager) copyProgressLocked(p *placement) (c Copying) {
+func (r *rebalancer) copyProgressLocked(p *placement) (c Copying) {
 	from := map[string]bool{}
-	for _, partition := range m.mu.copyState.moving {
+	for _, partition := range r.copyState.moving {
 		var missingKeys int64
 		complete := true
 		for _, uuid := range p.otherOwners(partition) {
-			if key := (replicaID{uuid, partition}); m.needsCopyFromLocked(key) {
+			if key := (replicaID{uuid, partition}); r.needsCopyFromLocked(key) {
 				complete, from[uuid] = false, true
 				// Use the maximum and not the sum, because the owners mostly have the same keys.
-				missingKeys = max(missingKeys, m.mu.copyState.expectedKeys[key]-m.localPartition(partition).keyCount())
+				missingKeys = max(missingKeys, r.copyState.expectedKeys[key]-r.trees.localPartition(partition).keyCount())
 			}
 		}
 		if !complete {
@@ -119,13 +130,13 @@ func (m *Manager) copyProgressLocked(p *placement) (c Copying) {
 
 // estimateKeysToCopy records how many keys each moving partition will have once the peer's
 // additional keys have arrived. [Manager.Copying] uses the estimates to report progress.
-func (m *Manager) estimateKeysToCopy(s *session, differ []*comparison) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (r *rebalancer) estimateKeysToCopy(peer string, differ []*comparison) {
+	r.ledger.mu.Lock()
+	defer r.ledger.mu.Unlock()
 	estimates := map[replicaID]int64{}
 	for _, c := range differ {
-		key := replicaID{s.peer, c.partition}
-		if !m.needsCopyFromLocked(key) {
+		key := replicaID{peer, c.partition}
+		if !r.needsCopyFromLocked(key) {
 			continue
 		}
 		if _, seen := estimates[key]; !seen {
@@ -133,5 +144,14 @@ func (m *Manager) estimateKeysToCopy(s *session, differ []*comparison) {
 		}
 		estimates[key] += max(0, int64(c.peerCount)-int64(c.localCount))
 	}
-	maps.Copy(m.mu.copyState.expectedKeys, estimates)
+	maps.Copy(r.copyState.expectedKeys, estimates)
+}
+
+// recordFloor records that a job which started at startSeq has raised this node's floor.
+func (r *rebalancer) recordFloor(p *placement, startSeq uint64) {
+	r.ledger.mu.Lock()
+	defer r.ledger.mu.Unlock()
+	if c := &r.copyState; c.version == p.view.Ring.Version() && c.startSeq < startSeq {
+		c.floorRaised = true
+	}
 }

@@ -155,7 +155,7 @@ func TestOnlyNewPartitionsAreRecovering(t *testing.T) {
 	c.setRing(before)
 	for _, n := range c.nodes {
 		mgr := n.manager()
-		mgr.clearRecovered(mgr.syncWithRing())
+		mgr.recovery.clearRecovered(mgr.syncWithRing())
 		if s := mgr.Status(); s.Unsure != 0 || mgr.Copying().Partitions != 0 || len(n.reportedRecovering) != 0 {
 			t.Errorf("%s after the change was cancelled: %+v, reported %v", n.uuid, mgr.Copying(), n.reportedRecovering)
 		}

@@ -1,12 +1,34 @@
 package antientropy
 
 import (
-	"maps"
 	"math/bits"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"cartwheel/internal/base/concurrent"
 )
+
+// recovery tracks the partitions that may lack writes, until the ledger shows that they are complete.
+// ledger.mu guards its state, but the two sets may be read without the lock.
+type recovery struct {
+	*environment
+	ledger   *ledger
+	notifyMu sync.Mutex // held while Config.UnsureChanged runs; locked before ledger.mu
+
+	recovering        partitionSet
+	lost              partitionSet          // the subset of recovering that may have lost data
+	recoveringChanged bool                  // the recovering set has changed since the last Config.UnsureChanged
+	recoveringSeq     map[uint16]uint64     // seq when each recovering partition was last marked
+	allRecoveringSeq  uint64                // seq of the last MarkAllRecovering
+	raised            map[uint16]floorScope // the partitions whose floors have been raised since their latest data loss
+	awaitedRing       uint64                // see AwaitRing
+}
+
+// A partitionSet has one bit per partition.
+type partitionSet [maxPartitions / 64]atomic.Uint64
+
+func (s *partitionSet) has(p uint16) bool { return s[p/64].Load()>>(p%64)&1 == 1 }
 
 // MarkRecovering records that this node may have lost acknowledged writes of a partition, and
 // discards the partition's trees. [Manager.IsRecovering] then returns true until the partition has
@@ -21,78 +43,98 @@ import (
 // If the ring lists a consistent bucket type, the floors are raised before the sessions (floors.go).
 func (m *Manager) MarkRecovering(partition uint16) {
 	// Discard the trees first, so that a session that starts after the mark cannot use them.
-	if p := m.localPartition(partition); p != nil {
+	if p := m.trees.localPartition(partition); p != nil {
 		p.invalidateTrees()
 	}
-	m.setLost(partition)
-	concurrent.Wake(m.scanSignal)
+	m.recovery.setLost(partition)
+	concurrent.Wake(m.trees.scanSignal)
 }
 
 // MarkCorrupt is like MarkRecovering for the partition of an unreadable record. It does nothing if
 // the record is already known to be corrupt. Otherwise a record that no owner can supply would keep
 // the partition recovering forever. MarkCorrupt may be called during a scan.
-func (m *Manager) MarkCorrupt(partition uint16, name string) {
-	// Without a ring, no record is known to be corrupt, so the partition is always marked.
-	if p := m.localPartition(partition); p == nil || p.reportCorrupt(name) {
-		m.setLost(partition)
-		concurrent.Wake(m.scanSignal)
-	}
-}
+func (m *Manager) MarkCorrupt(partition uint16, name string) { m.trees.markCorrupt(partition, name) }
 
 // MarkAllRecovering is like MarkRecovering for all partitions. It also works before the ring is
 // known.
 func (m *Manager) MarkAllRecovering() {
-	if states := m.partitions.Load(); states != nil {
-		for i := range *states {
-			(*states)[i].invalidateTrees()
-		}
+	states := m.trees.allPartitions()
+	for i := range states {
+		states[i].invalidateTrees()
 	}
-	m.mu.Lock()
-	m.mu.seq++
-	m.mu.allRecoveringSeq = m.mu.seq
-	for i := range m.recovering {
+	m.recovery.setAllLost()
+	concurrent.Wake(m.trees.scanSignal)
+}
+
+func (r *recovery) setAllLost() {
+	r.ledger.mu.Lock()
+	r.allRecoveringSeq = r.ledger.tickLocked()
+	for i := range r.recovering {
 		// Set the bits under the lock, so that clearRecovered cannot mistake a new mark for an old
 		// one.
-		m.lost[i].Store(^uint64(0))
-		m.recovering[i].Store(^uint64(0))
+		r.lost[i].Store(^uint64(0))
+		r.recovering[i].Store(^uint64(0))
 	}
-	clear(m.mu.floors.raised)
-	m.mu.recoveringChanged = true
-	m.mu.Unlock()
-	concurrent.Wake(m.scanSignal)
+	clear(r.raised)
+	r.recoveringChanged = true
+	r.ledger.mu.Unlock()
 }
 
 // IsRecovering reports whether the partition may lack acknowledged writes, and so must not serve
 // reads. It costs one atomic load.
-func (m *Manager) IsRecovering(partition uint16) bool {
-	return m.recovering[partition/64].Load()>>(partition%64)&1 == 1
+func (m *Manager) IsRecovering(partition uint16) bool { return m.recovery.recovering.has(partition) }
+
+// MayHaveLostData reports whether a partition is recovering because this node may have lost writes
+// or promises. The node must not vote on the partition's linearizable keys then. Unlike
+// IsRecovering, it is false for a new owner that is only copying the partition. It costs one atomic
+// load.
+func (m *Manager) MayHaveLostData(partition uint16) bool { return m.recovery.lost.has(partition) }
+
+// MayHaveLostPromises reports whether this node's highest promise may be too low, because a
+// partition has lost data and its floors have not been raised yet.
+func (m *Manager) MayHaveLostPromises() bool {
+	p := m.currentPlacement()
+	if p == nil {
+		return true
+	}
+	m.ledger.mu.Lock()
+	defer m.ledger.mu.Unlock()
+	return slices.ContainsFunc(p.owned, func(partition uint16) bool { return m.recovery.needsFloorsLocked(p, partition) })
+}
+
+// AwaitRing keeps the partitions that have lost data from recovering under a ring that is older
+// than the given version. Call it before marking the partitions of a node that has an old copy of
+// the ring, because that ring may lack owners and consistent types.
+func (m *Manager) AwaitRing(version uint64) {
+	m.ledger.mu.Lock()
+	defer m.ledger.mu.Unlock()
+	m.recovery.awaitedRing = max(m.recovery.awaitedRing, version)
 }
 
 // setLost marks a partition as recovering from data loss without discarding its trees, and wakes
 // the scheduler.
-func (m *Manager) setLost(partition uint16) {
-	m.mu.Lock()
-	m.lost[partition/64].Or(1 << (partition % 64))
-	delete(m.mu.floors.raised, partition)
-	m.setRecoveringLocked(partition)
-	m.mu.Unlock()
-	concurrent.Wake(m.jobSignal)
+func (r *recovery) setLost(partition uint16) {
+	r.ledger.mu.Lock()
+	r.lost[partition/64].Or(1 << (partition % 64))
+	delete(r.raised, partition)
+	r.setRecoveringLocked(partition)
+	r.ledger.mu.Unlock()
+	concurrent.Wake(r.jobSignal)
 }
 
 // setRecoveringLocked marks a partition as recovering as of now, so that only later sessions can
 // clear the mark.
-func (m *Manager) setRecoveringLocked(partition uint16) {
-	m.mu.seq++
+func (r *recovery) setRecoveringLocked(partition uint16) {
 	// Always advance the seq, because a partition that is marked again must be compared again.
-	m.mu.recoveringSeq[partition] = m.mu.seq
-	m.recovering[partition/64].Or(1 << (partition % 64))
-	m.mu.recoveringChanged = true
+	r.recoveringSeq[partition] = r.ledger.tickLocked()
+	r.recovering[partition/64].Or(1 << (partition % 64))
+	r.recoveringChanged = true
 }
 
-// recoveringSeqLocked returns the sequence number (see m.mu.seq) at which the partition was last
+// recoveringSeqLocked returns the sequence number (see ledger.seq) at which the partition was last
 // marked as recovering, either alone or by MarkAllRecovering.
-func (m *Manager) recoveringSeqLocked(partition uint16) uint64 {
-	return max(m.mu.recoveringSeq[partition], m.mu.allRecoveringSeq)
+func (r *recovery) recoveringSeqLocked(partition uint16) uint64 {
+	return max(r.recoveringSeq[partition], r.allRecoveringSeq)
 }
 
 // isRecovered reports whether a partition that was marked as recovering at markSeq is complete
@@ -109,94 +151,94 @@ func isRecovered(markSeq uint64, receivedSeqs []uint64) bool {
 	return !slices.ContainsFunc(receivedSeqs, func(seq uint64) bool { return seq <= markSeq })
 }
 
-// recordLiveness records which members are up, and invalidates all earlier verifications if a
-// member has gone down, come up or restarted. Only the coordinator of a write knows which owners
-// missed it, and only in memory, so that knowledge may be lost in such an event.
-func (m *Manager) recordLiveness(p *placement) {
-	current := make(map[string]uint64)
-	for i, member := range p.view.Ring.Members() {
-		if member.UUID == p.self || !p.isUp(member.UUID) {
-			continue
-		}
-		// The incarnation reveals a member that restarted between two calls without being seen
-		// down.
-		current[member.UUID] = 0
-		if i < len(p.view.Lives) {
-			current[member.UUID] = p.view.Lives[i]
-		}
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if !maps.Equal(current, m.mu.incarnations) {
-		m.mu.seq++
-		m.mu.livenessSeq, m.mu.incarnations = m.mu.seq, current
-	}
-}
-
-// isVerifiedLocked reports whether a session has found or made a peer's replica equal to the local
-// replica. The session must have started after the last time that a member went down, came up or
-// restarted.
-func (m *Manager) isVerifiedLocked(key replicaID) bool {
-	return m.mu.verified[key].equalSeq > m.mu.livenessSeq
-}
-
 // clearRecovered clears the recovering mark of each partition that has recovered or that this node
 // no longer owns. It calls Config.UnsureChanged if the set of recovering partitions has changed
 // since the last call.
-func (m *Manager) clearRecovered(p *placement) {
+func (r *recovery) clearRecovered(p *placement) {
 	// Config.UnsureChanged must be called in the order of the changes. Otherwise the node could
 	// persist an outdated list, and a mark would not survive a crash.
-	m.notifyMu.Lock()
-	defer m.notifyMu.Unlock()
+	r.notifyMu.Lock()
+	defer r.notifyMu.Unlock()
 	var stillRecovering []uint16
-	m.mu.Lock()
-	for word := range m.recovering {
+	r.ledger.mu.Lock()
+	for word := range r.recovering {
 		// Iterate over the set bits, from the lowest to the highest.
-		for set := m.recovering[word].Load(); set != 0; set &= set - 1 {
+		for set := r.recovering[word].Load(); set != 0; set &= set - 1 {
 			bit := bits.TrailingZeros64(set)
 			partition := uint16(word*64 + bit)
-			if m.isStillRecoveringLocked(p, partition) {
+			if r.isStillRecoveringLocked(p, partition) {
 				stillRecovering = append(stillRecovering, partition)
 				continue
 			}
-			m.recovering[word].And(^(uint64(1) << bit))
-			m.lost[word].And(^(uint64(1) << bit))
-			delete(m.mu.recoveringSeq, partition)
-			delete(m.mu.floors.raised, partition)
-			m.mu.recoveringChanged = true
+			r.recovering[word].And(^(uint64(1) << bit))
+			r.lost[word].And(^(uint64(1) << bit))
+			delete(r.recoveringSeq, partition)
+			delete(r.raised, partition)
+			r.recoveringChanged = true
 		}
 	}
-	changed := m.mu.recoveringChanged
-	m.mu.recoveringChanged = false
-	m.mu.Unlock()
+	changed := r.recoveringChanged
+	r.recoveringChanged = false
+	r.ledger.mu.Unlock()
 	if changed {
 		// The node persists the list, so that a partition is still recovering after a crash.
 		if len(stillRecovering) == 0 {
-			m.log.Info("recovery has finished: no partitions are recovering")
+			r.log.Info("recovery has finished: no partitions are recovering")
 		} else {
-			m.log.Info("the number of recovering partitions has changed", "partitions", len(stillRecovering))
+			r.log.Info("the number of recovering partitions has changed", "partitions", len(stillRecovering))
 		}
-		m.cfg.UnsureChanged(stillRecovering)
+		r.cfg.UnsureChanged(stillRecovering)
 	}
 }
 
 // isStillRecoveringLocked reports whether a recovering partition has to keep its mark.
-func (m *Manager) isStillRecoveringLocked(p *placement, partition uint16) bool {
+func (r *recovery) isStillRecoveringLocked(p *placement, partition uint16) bool {
 	switch {
-	case m.MayHaveLostData(partition) && !m.mayEndLossLocked(p):
+	case r.lost.has(partition) && !r.mayEndLossLocked(p):
 		return true
 	case !p.ownsPartition(partition):
 		return false
 	}
-	return m.needsFloorsLocked(p, partition) || !isRecovered(m.recoveringSeqLocked(partition), m.receivedSeqsLocked(p, partition))
+	return r.needsFloorsLocked(p, partition) || !isRecovered(r.recoveringSeqLocked(partition), r.ledger.receivedSeqsLocked(p, partition))
 }
 
-// receivedSeqsLocked returns one sequence number (see m.mu.seq) for each other owner of the
-// partition. The number marks the start of the last session that received all of that owner's
-// objects, and is 0 if there was no such session.
-func (m *Manager) receivedSeqsLocked(p *placement, partition uint16) (receivedSeqs []uint64) {
-	for _, uuid := range p.otherOwners(partition) {
-		receivedSeqs = append(receivedSeqs, m.mu.verified[replicaID{uuid, partition}].receivedSeq)
+func (r *recovery) usesFloors(p *placement) bool {
+	return r.cfg.Floors != nil && len(p.view.Ring.ConsistentTypes()) > 0
+}
+
+// needsFloorsLocked reports whether an owned partition has lost data, and its floors have not been
+// raised under the placement since.
+func (r *recovery) needsFloorsLocked(p *placement, partition uint16) bool {
+	return r.lost.has(partition) && r.usesFloors(p) && r.raised[partition] != p.floorScope()
+}
+
+// mayEndLossLocked reports whether the placement is recent enough to decide that a partition has
+// recovered from data loss.
+func (r *recovery) mayEndLossLocked(p *placement) bool {
+	latest := r.cfg.View().Ring
+	return p.view.Ring.Version() >= r.awaitedRing && (latest == p.view.Ring || len(latest.ConsistentTypes()) == 0)
+}
+
+// recordFloors records that a job which started at startSeq has raised the floors of the partitions.
+func (r *recovery) recordFloors(p *placement, partitions []uint16, startSeq uint64) {
+	r.ledger.mu.Lock()
+	defer r.ledger.mu.Unlock()
+	seq := r.ledger.tickLocked()
+	for _, partition := range partitions {
+		// A partition that was marked again during the job has to start over.
+		if r.lost.has(partition) && r.recoveringSeqLocked(partition) < startSeq {
+			// An owner may have voted in an old round until now, so only later sessions count.
+			r.raised[partition], r.recoveringSeq[partition] = p.floorScope(), seq
+		}
 	}
-	return receivedSeqs
+}
+
+// countRecovering returns the number of owned partitions that are recovering.
+func (r *recovery) countRecovering(p *placement) (n int) {
+	for _, partition := range p.ownedPartitions() {
+		if r.recovering.has(partition) {
+			n++
+		}
+	}
+	return n
 }

@@ -245,7 +245,7 @@ func TestRecoveringMarkDuringSession(t *testing.T) {
 			c.fail = func(_, _ string, got cluster.Kind) error {
 				if got == kind && !marked {
 					marked = true
-					mgr.setLost(0) // This keeps the trees, like a scan that finds a corrupt record.
+					mgr.recovery.setLost(0) // This keeps the trees, like a scan that finds a corrupt record.
 				}
 				return nil
 			}
@@ -271,7 +271,7 @@ func TestTreesInvalidatedDuringSession(t *testing.T) {
 		c.fail = func(_, _ string, kind cluster.Kind) error {
 			if kind == cluster.KindEndSession {
 				mgr.MarkRecovering(2)
-				if err := mgr.scanPartition(t.Context(), 2); err != nil { // The trees are valid again, but of a new generation.
+				if err := mgr.trees.scanPartition(t.Context(), 2); err != nil { // The trees are valid again, but of a new generation.
 					t.Error(err)
 				}
 			}
@@ -408,7 +408,7 @@ func TestOverwritingCorruptRecord(t *testing.T) {
 			n.store.midScan = nil
 			n.store.put(nameOf("b", 1), "x")
 		}
-		if err := n.manager().scanPartition(t.Context(), 0); err == nil {
+		if err := n.manager().trees.scanPartition(t.Context(), 0); err == nil {
 			t.Error("the trees were installed although the scan may have read the corrupt record")
 		}
 		c.buildTrees()
@@ -417,15 +417,15 @@ func TestOverwritingCorruptRecord(t *testing.T) {
 		n.store.corruptRecord(nameOf("b", 1))
 		n.manager().MarkRecovering(0)
 		c.buildTrees()
-		n.manager().localPartition(0).requestScan()
+		n.manager().trees.localPartition(0).requestScan()
 		n.store.midScan = func() {
 			n.store.midScan = nil
 			n.store.put(nameOf("b", 1), "y")
 		}
-		_ = n.manager().scanPartition(t.Context(), 0)
+		_ = n.manager().trees.scanPartition(t.Context(), 0)
 		c.buildTrees()
 		n.checkTrees()
-		if n.manager().localPartition(0).isKnownCorrupt(nameOf("b", 1)) {
+		if n.manager().trees.localPartition(0).isKnownCorrupt(nameOf("b", 1)) {
 			t.Error("an intact record is listed as corrupt")
 		}
 	})

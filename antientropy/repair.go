@@ -19,7 +19,13 @@ import (
 func (s *session) repairAll(ctx context.Context, remaining []*comparison) error {
 	// One worker repairs all trees of a partition in sequence, because they share one claim.
 	slices.SortFunc(remaining, func(a, b *comparison) int { return int(a.partition) - int(b.partition) })
-	groups := slices.Collect(groupByPartition(remaining))
+	var groups [][]*comparison
+	for i, c := range remaining {
+		if i == 0 || c.partition != remaining[i-1].partition {
+			groups = append(groups, nil)
+		}
+		groups[len(groups)-1] = append(groups[len(groups)-1], c)
+	}
 	// Start at a random partition. Concurrent sessions that repair the same partitions then rarely
 	// compete for one, and the later session finds the partition already repaired.
 	if len(groups) > 1 {
@@ -32,29 +38,12 @@ func (s *session) repairAll(ctx context.Context, remaining []*comparison) error 
 	})
 }
 
-// groupByPartition yields the runs of comparisons that have the same partition. The list must be
-// sorted by partition.
-func groupByPartition(list []*comparison) func(func([]*comparison) bool) {
-	return func(yield func([]*comparison) bool) {
-		for len(list) > 0 {
-			n := 1
-			for n < len(list) && list[n].partition == list[0].partition {
-				n++
-			}
-			if !yield(list[:n]) {
-				return
-			}
-			list = list[n:]
-		}
-	}
-}
-
 // repairPartition repairs all trees of one partition, and sets the result of each comparison. It
 // holds Config.Grace meanwhile, so that no tombstones are reaped. If another session is repairing
 // the partition or must come first, or if the peer is busy, it sets resultSkipped and returns nil.
 func (s *session) repairPartition(ctx context.Context, group []*comparison) error {
 	p := group[0].local
-	if s.manager.waitsForOwnZone(s.placement, replicaID{s.peer, group[0].partition}) || !p.claimRepair(s.peer) {
+	if s.manager.scheduler.waitsForOwnZone(s.placement, replicaID{s.peer, group[0].partition}) || !p.claimRepair(s.peer) {
 		// Another session transfers the objects, and this one leaves the partition unverified.
 		for _, c := range group {
 			c.result = resultSkipped
@@ -104,7 +93,7 @@ func (s *session) repairTree(ctx context.Context, c *comparison) (treeResult, er
 		}
 		// Read the local objects with the page, because most of them will be merged or sent to the
 		// peer.
-		local, err := s.manager.readPage(ctx, pageQuery{
+		local, err := s.manager.trees.readPage(ctx, pageQuery{
 			id: c.treeID, leaves: &c.leaves, after: after, upto: remote.upto, withObjects: true,
 		})
 		if err != nil {

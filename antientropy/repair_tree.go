@@ -212,7 +212,7 @@ func (r *treeRepair) sendToPeer(ctx context.Context, items []cluster.Item) error
 			}
 		}
 		switch {
-		case isRefusal(err) && (m.needsObjectsFrom(replicaID{r.session.peer, r.c.partition}) || m.cfg.LowOnSpace()):
+		case isRefusal(err) && (m.scheduler.needsObjectsFrom(replicaID{r.session.peer, r.c.partition}) || m.cfg.LowOnSpace()):
 			// The peer may stay read-only for a long time. This node still needs the peer's objects
 			// or tombstones, so the session continues in one direction.
 			r.session.peerRefusesObjects.Store(true)
@@ -222,14 +222,6 @@ func (r *treeRepair) sendToPeer(ctx context.Context, items []cluster.Item) error
 		items = items[n:]
 	}
 	return nil
-}
-
-// needsObjectsFrom reports whether this node needs the objects of a replica, either to recover the
-// partition or to become its next owner.
-func (m *Manager) needsObjectsFrom(key replicaID) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.IsRecovering(key.partition) || m.needsCopyFromLocked(key)
 }
 
 // isRefusal reports whether err means that the peer responded but did not store all objects.
@@ -268,19 +260,19 @@ func (r *treeRepair) finishRepair() treeResult {
 		unexplained = leafSet{}
 	}
 	key := falseMismatch{replicaID{r.session.peer, c.partition}, c.n}
-	m.mu.Lock()
-	previous := m.mu.falseMismatches[key]
-	// Forget the history if there is no false mismatch, or if a rescan is about to be requested.
-	if again := previous.intersect(unexplained); unexplained.isEmpty() || !again.isEmpty() {
-		delete(m.mu.falseMismatches, key)
-	} else {
-		m.mu.falseMismatches[key] = unexplained
-	}
+	m.ledger.mu.Lock()
+	previous := m.ledger.falseMismatches[key]
 	repeated := previous.intersect(unexplained)
+	// Forget the history if there is no false mismatch, or if a rescan is about to be requested.
+	if unexplained.isEmpty() || !repeated.isEmpty() {
+		delete(m.ledger.falseMismatches, key)
+	} else {
+		m.ledger.falseMismatches[key] = unexplained
+	}
 	if !repeated.isEmpty() {
 		r.session.toRescan = append(r.session.toRescan, c.partition)
 	}
-	m.mu.Unlock()
+	m.ledger.mu.Unlock()
 	switch {
 	case unexplained.isEmpty() && r.peerRefused:
 		return resultReceived
@@ -294,7 +286,7 @@ func (r *treeRepair) finishRepair() treeResult {
 		m.log.Info("the Merkle trees differ although all keys match; both nodes will rescan the partition",
 			"peer", r.session.peer, "partition", c.partition, "n", c.n)
 		c.local.requestScan()
-		concurrent.Wake(m.scanSignal)
+		concurrent.Wake(m.trees.scanSignal)
 	}
 	return resultFalseMismatch
 }

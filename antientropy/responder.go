@@ -32,7 +32,7 @@ func (rs *responder) checkShared(id treeID) error {
 
 // readTree calls f with a local tree. It returns false if the partition has no valid trees.
 func (rs *responder) readTree(id treeID, f func(*tree)) bool {
-	p := rs.manager.localPartition(id.partition)
+	p := rs.manager.trees.localPartition(id.partition)
 	return p != nil && p.readTree(id.n, f)
 }
 
@@ -142,14 +142,14 @@ func setBits(set uint32) []int {
 // their repairs, which would push the same objects. A replica that is being rebuilt from its own
 // zone refuses the other zones for the same reason.
 func (rs *responder) shouldRefuseRepair(partition uint16) bool {
-	if rs.manager.waitsForOwnZone(rs.placement, replicaID{rs.from, partition}) {
+	if rs.manager.scheduler.waitsForOwnZone(rs.placement, replicaID{rs.from, partition}) {
 		return true
 	}
 	if rs.manager.IsRecovering(partition) && rs.placement.isNewOwner(rs.placement.view.Self, partition) &&
 		!rs.placement.isNewOwner(rs.member, partition) {
 		return true
 	}
-	p := rs.manager.localPartition(partition)
+	p := rs.manager.trees.localPartition(partition)
 	if p == nil {
 		return false
 	}
@@ -174,7 +174,7 @@ func (rs *responder) serveKeys(r *reader) ([]byte, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), serveTimeout)
 	defer cancel()
-	pg, err := rs.manager.readPage(ctx, pageQuery{
+	pg, err := rs.manager.trees.readPage(ctx, pageQuery{
 		id: req.id, leaves: &req.leaves, after: req.after, withObjects: req.withObjects, forPeer: req.withObjects,
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -249,13 +249,13 @@ func (rs *responder) serveRescan(r *reader) ([]byte, error) {
 		return nil, err
 	}
 	for _, partition := range partitions {
-		if p := rs.manager.localPartition(partition); p != nil {
+		if p := rs.manager.trees.localPartition(partition); p != nil {
 			// The current trees stay in use during the scan. If they are correct, the scan changes
 			// nothing.
 			p.requestScan()
 		}
 	}
-	concurrent.Wake(rs.manager.scanSignal)
+	concurrent.Wake(rs.manager.trees.scanSignal)
 	return []byte{byte(outcomeOK)}, nil
 }
 

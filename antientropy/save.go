@@ -27,13 +27,10 @@ const saveFormat = "cwtrees1"
 // Without saved trees, a node must read every record at startup before it can compare its replicas.
 func (m *Manager) Save() []byte {
 	b := binary.BigEndian.AppendUint64([]byte(saveFormat), m.cfg.Run)
-	states := m.partitions.Load()
-	if states == nil {
-		states = new([]partitionState)
-	}
-	b = wire.AppendUint(b, len(*states))
-	for i := range *states {
-		b = (*states)[i].appendTrees(b, i)
+	states := m.trees.allPartitions()
+	b = wire.AppendUint(b, len(states))
+	for i := range states {
+		b = states[i].appendTrees(b, i)
 	}
 	return binary.BigEndian.AppendUint64(b, xxhash.Sum64(b))
 }
@@ -112,7 +109,7 @@ func (m *Manager) Load(data []byte, previousRun uint64) bool {
 		}
 	}
 	// If the partitions already exist, they may have received commits that the loaded trees lack.
-	m.partitions.CompareAndSwap(nil, &states)
+	m.trees.partitions.CompareAndSwap(nil, &states)
 	return true
 }
 

@@ -34,8 +34,8 @@ func TestSaveAndLoad(t *testing.T) {
 		t.Errorf("%d partitions are rebuilt", s.Rebuilding)
 	}
 	n.checkTrees()
-	for p := range *before.partitions.Load() {
-		if !equalTrees(before.localPartition(uint16(p)).trees, n.manager().localPartition(uint16(p)).trees) {
+	for p := range before.trees.allPartitions() {
+		if !equalTrees(before.trees.localPartition(uint16(p)).trees, n.manager().trees.localPartition(uint16(p)).trees) {
 			t.Errorf("the loaded trees of partition %d differ", p)
 		}
 	}
@@ -67,10 +67,10 @@ func TestOnlyValidTreesSurviveRestart(t *testing.T) {
 	_, c := savedTrees(t)
 	n := c.nodes[0]
 	n.store.corruptRecord(n.store.sortedNames(3)[0])
-	n.manager().localPartition(3).requestScan()
+	n.manager().trees.localPartition(3).requestScan()
 	n.buildTrees()
 	n.manager().MarkRecovering(5)
-	n.manager().localPartition(7).requestScan()
+	n.manager().trees.localPartition(7).requestScan()
 	data := n.manager().Save()
 	n.resetManager()
 	n.manager().MarkRecovering(9) // as if the mark had been persisted
@@ -79,7 +79,7 @@ func TestOnlyValidTreesSurviveRestart(t *testing.T) {
 	}
 	n.manager().syncWithRing()
 	for p := range uint16(16) {
-		_, ready := n.manager().localPartition(p).treeStatus()
+		_, ready := n.manager().trees.localPartition(p).treeStatus()
 		if want := p != 3 && p != 5 && p != 7 && p != 9; ready != want {
 			t.Errorf("partition %d: ready %v, want %v", p, ready, want)
 		}

@@ -2,6 +2,7 @@ package antientropy
 
 import (
 	"context"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -20,12 +21,42 @@ const (
 	backoffMax = 30 * time.Second
 )
 
+// A scheduler chooses the next job from what the other parts are waiting for.
+type scheduler struct {
+	*environment
+	trees      *treeSet
+	ledger     *ledger
+	recovery   *recovery
+	rebalancer *rebalancer
+	peers      map[string]*peerState // by member; guarded by ledger.mu
+}
+
 // A peerState is the scheduler's state for one member.
 type peerState struct {
-	active      bool      // a job with the member is running
+	jobState
 	lastRoutine time.Time // the start of the last routine session
-	failures    int       // number of consecutive failed jobs
-	retryAt     time.Time // no job starts before this time
+}
+
+// A jobState lets one job run at a time, with a backoff after a failure.
+type jobState struct {
+	active   bool      // a job is running
+	failures int       // number of consecutive failed jobs
+	retryAt  time.Time // no job starts before this time
+}
+
+func (s *jobState) mayStart(now time.Time) bool { return !s.active && !now.Before(s.retryAt) }
+func (s *jobState) resetBackoff()               { s.failures, s.retryAt = 0, time.Time{} }
+
+// finishJob ends the running job. After an error, it sets and returns a backoff of minWait or more.
+func (s *jobState) finishJob(err error, minWait time.Duration) time.Duration {
+	if s.active = false; err == nil {
+		s.resetBackoff()
+		return 0
+	}
+	// The backoff doubles from 1 s up to 30 s, with 50% jitter.
+	wait := max(minWait, min(backoffMin<<min(s.failures, 10), backoffMax))
+	s.failures, s.retryAt = s.failures+1, time.Now().Add(timeutil.Jitter(wait, wait/2))
+	return wait
 }
 
 // A job is either a session with a member, or the forwarding of dirty marks to it.
@@ -44,7 +75,7 @@ type job struct {
 func (m *Manager) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { m.buildTrees(ctx) })
+	wg.Go(func() { m.trees.buildTrees(ctx) })
 	slots := make(chan struct{}, m.cfg.MaxExchanges)
 	// The random delay keeps nodes that start together from running their sessions at the same
 	// time.
@@ -55,20 +86,21 @@ func (m *Manager) Run(ctx context.Context) error {
 		now := time.Now()
 		if p := m.syncWithRing(); p != nil {
 			// A liveness change makes new comparisons due, so record it before choosing jobs.
-			m.recordLiveness(p)
-			m.clearRecovered(p)
-			if j, ok := m.nextFloorJob(p, now); ok {
+			m.ledger.recordLiveness(p)
+			m.recovery.clearRecovered(p)
+			if j, ok := m.floors.nextFloorJob(p, now); ok {
 				wg.Go(func() {
-					m.runFloorJob(ctx, p, j)
+					m.floors.runFloorJob(ctx, p, j)
 					concurrent.Wake(m.jobSignal)
 				})
 			}
 			// Only this goroutine fills slots, so the send never blocks.
 			for len(slots) < cap(slots) {
-				j, ok := m.nextJob(p, now, &nextRoutine)
+				j, ok := m.scheduler.chooseJob(p, now, &nextRoutine)
 				if !ok {
 					break
 				}
+				m.scheduler.setActive(j.member, true)
 				slots <- struct{}{}
 				// If the ring changes during the job, the peer refuses its requests.
 				wg.Go(func() {
@@ -91,23 +123,23 @@ func (m *Manager) Run(ctx context.Context) error {
 // back. Wake also calls recordLiveness, which may invalidate earlier verifications.
 func (m *Manager) Wake() {
 	if p := m.currentPlacement(); p != nil {
-		m.recordLiveness(p)
+		m.ledger.recordLiveness(p)
 	}
-	m.mu.Lock()
-	for _, state := range m.mu.peers {
-		state.failures, state.retryAt = 0, time.Time{}
+	m.ledger.mu.Lock()
+	for _, state := range m.scheduler.peers {
+		state.resetBackoff()
 	}
-	m.mu.floors.failures, m.mu.floors.retryAt = 0, time.Time{}
-	m.mu.Unlock()
+	m.floors.resetBackoff()
+	m.ledger.mu.Unlock()
 	concurrent.Wake(m.jobSignal)
 }
 
 // peerStateLocked returns the scheduler's state for a member, and creates the state if necessary.
-func (m *Manager) peerStateLocked(member string) *peerState {
-	s := m.mu.peers[member]
+func (sc *scheduler) peerStateLocked(member string) *peerState {
+	s := sc.peers[member]
 	if s == nil {
 		s = new(peerState)
-		m.mu.peers[member] = s
+		sc.peers[member] = s
 	}
 	return s
 }
@@ -128,36 +160,32 @@ func (m *Manager) runJob(ctx context.Context, p *placement, j job) {
 	} else {
 		err = m.runSession(ctx, j.member, j.partitions)
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	state := m.peerStateLocked(j.member)
-	state.active = false
-	if err == nil {
-		state.failures, state.retryAt = 0, time.Time{}
-		return
-	}
-	// The backoff doubles from 1 s up to 30 s, with 50% jitter.
-	wait := min(backoffMin<<min(state.failures, 10), backoffMax)
+	m.ledger.mu.Lock()
+	defer m.ledger.mu.Unlock()
+	var minWait time.Duration
 	if lowOnSpace {
-		wait = max(wait, lowSpaceBackoff(time.Since(start)))
+		minWait = lowSpaceBackoff(time.Since(start))
 	}
-	state.failures++
-	state.retryAt = time.Now().Add(timeutil.Jitter(wait, wait/2))
-	if ctx.Err() == nil {
+	if wait := m.scheduler.peerStateLocked(j.member).finishJob(err, minWait); err != nil && ctx.Err() == nil {
 		m.log.Debug("anti-entropy with a member failed; will retry", "peer", j.member, "wait", wait, "err", err)
 	}
 }
 
-// nextJob returns the most urgent job (see chooseJob, which may advance *nextRoutine). It marks the
-// job's peer as active, so that the peer gets no second job. It returns false if there is no work.
-func (m *Manager) nextJob(p *placement, now time.Time, nextRoutine *time.Time) (job, bool) {
-	j, ok := m.chooseJob(p, now, nextRoutine)
-	if ok {
-		m.mu.Lock()
-		m.peerStateLocked(j.member).active = true
-		m.mu.Unlock()
-	}
-	return j, ok
+// setActive records whether a job with the member is running, so that the member gets no second job.
+func (sc *scheduler) setActive(member string, active bool) (wasActive bool) {
+	sc.ledger.mu.Lock()
+	defer sc.ledger.mu.Unlock()
+	state := sc.peerStateLocked(member)
+	wasActive, state.active = state.active, active
+	return wasActive
+}
+
+// prunePeersLocked deletes the state of members that are not part of the placement.
+func (sc *scheduler) prunePeersLocked(p *placement) {
+	maps.DeleteFunc(sc.peers, func(member string, state *peerState) bool {
+		_, ok := p.view.Ring.Index(member)
+		return !ok && !state.active // runJob still updates the state of an active peer.
+	})
 }
 
 // chooseJob returns the most urgent job, in this order:
@@ -172,11 +200,11 @@ func (m *Manager) nextJob(p *placement, now time.Time, nextRoutine *time.Time) (
 //
 // Only Run calls chooseJob, so no other job can start for the chosen member in the meantime. A
 // concurrent call of Exchange is the exception, and only causes duplicate work.
-func (m *Manager) chooseJob(p *placement, now time.Time, nextRoutine *time.Time) (job, bool) {
-	m.mu.Lock()
+func (sc *scheduler) chooseJob(p *placement, now time.Time, nextRoutine *time.Time) (job, bool) {
+	sc.ledger.mu.Lock()
 	usable := func(member string) bool {
-		state := m.peerStateLocked(member)
-		return member != p.self && p.isUp(member) && !state.active && !now.Before(state.retryAt)
+		state := sc.peerStateLocked(member)
+		return member != p.self && p.isUp(member) && state.mayStart(now)
 	}
 	var peers []string
 	// Any member that is up can accept marks, but a session needs shared partitions.
@@ -186,79 +214,79 @@ func (m *Manager) chooseJob(p *placement, now time.Time, nextRoutine *time.Time)
 			peers = append(peers, member.UUID)
 		}
 	}
-	if m.cfg.Fenced() != nil && !m.cfg.LowOnSpace() {
+	if sc.cfg.Fenced() != nil && !sc.cfg.LowOnSpace() {
 		peers = nil // A read-only store cannot accept objects. The peers fetch what they lack in their own sessions.
 	}
-	m.mu.Unlock()
-	if m.cfg.LowOnSpace() && p.isCopying() {
-		if j, ok := m.findSessionJob(p, peers, m.isAwaitedLocked); ok {
+	sc.ledger.mu.Unlock()
+	if sc.cfg.LowOnSpace() && p.isCopying() {
+		if j, ok := sc.findSessionJob(p, peers, sc.isAwaitedLocked); ok {
 			return j, true
 		}
 		peers = nil // Members serve only a few sessions at a time, and the new owners need those slots.
 	}
-	if j, ok := m.findSessionJob(p, peers, m.isUrgentLocked); ok {
+	if j, ok := sc.findSessionJob(p, peers, sc.isUrgentLocked); ok {
 		return j, true
 	}
-	if to, marks := m.marksToForward(p, func(member string) bool { return available[member] }); marks != nil {
+	if to, marks := sc.ledger.marksToForward(p, func(member string) bool { return available[member] }); marks != nil {
 		return job{member: to, marks: marks}, true
 	}
 	// For example, n2 coordinates a write that n3 misses, and then restarts. The dirty mark is
 	// lost, so all owners compare their replicas again.
-	if j, ok := m.findSessionJob(p, peers, func(key replicaID) bool { return !m.isVerifiedLocked(key) }); ok {
+	if j, ok := sc.findSessionJob(p, peers, func(key replicaID) bool { return !sc.ledger.isVerifiedLocked(key) }); ok {
 		return j, true
 	}
 	if now.Before(*nextRoutine) || len(peers) == 0 {
 		return job{}, false
 	}
 	// No known difference is left. The routine session finds the unknown ones.
-	*nextRoutine = now.Add(timeutil.Jitter(m.cfg.Interval, m.cfg.Interval/2))
-	return job{member: m.nextRoutinePeer(p, peers, now)}, true
+	*nextRoutine = now.Add(timeutil.Jitter(sc.cfg.Interval, sc.cfg.Interval/2))
+	return job{member: sc.nextRoutinePeer(p, peers, now)}, true
 }
 
 // nextRoutinePeer picks the peer whose last routine session started longest ago, and records that
 // its turn has come. Among equals, it picks the peer with the least recently verified partition.
 // Taking turns keeps a peer whose sessions always fail from blocking the others.
-func (m *Manager) nextRoutinePeer(p *placement, peers []string, now time.Time) string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (sc *scheduler) nextRoutinePeer(p *placement, peers []string, now time.Time) string {
+	sc.ledger.mu.Lock()
+	defer sc.ledger.mu.Unlock()
 	// oldest returns the least recent verification of a partition that is shared with the member,
 	// or zero if some partition has never been verified.
 	oldest := func(member string) time.Time {
 		at := now
 		for _, id := range p.shared[member] {
-			if v := m.mu.verified[replicaID{member, id.partition}].at; v.Before(at) {
+			if v := sc.ledger.verified[replicaID{member, id.partition}].at; v.Before(at) {
 				at = v
 			}
 		}
 		return at
 	}
 	best := slices.MinFunc(peers, func(a, b string) int {
-		if c := m.mu.peers[a].lastRoutine.Compare(m.mu.peers[b].lastRoutine); c != 0 {
+		if c := sc.peers[a].lastRoutine.Compare(sc.peers[b].lastRoutine); c != 0 {
 			return c
 		}
 		return oldest(a).Compare(oldest(b))
 	})
 	// Record the turn now, so that it counts even if the session fails.
-	m.mu.peers[best].lastRoutine = now
+	sc.peers[best].lastRoutine = now
 	return best
 }
 
 // findSessionJob returns a job for the first of the peers that has replicas for which wantedLocked
 // is true. The job covers all such partitions that have valid local trees and do not wait for this
-// node's zone. wantedLocked is called with m.mu held.
-func (m *Manager) findSessionJob(p *placement, peers []string, wantedLocked func(replicaID) bool) (job, bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+// node's zone. wantedLocked is called with ledger.mu held.
+func (sc *scheduler) findSessionJob(p *placement, peers []string, wantedLocked func(replicaID) bool) (job, bool) {
+	sc.ledger.mu.Lock()
+	defer sc.ledger.mu.Unlock()
 	// One session covers all wanted partitions of a member, so that they share its requests.
 	for _, member := range peers {
 		var list []uint16
 		for _, id := range p.shared[member] {
 			// The trees of a partition are adjacent in the list, and a session covers all of them.
 			key := replicaID{member, id.partition}
-			if len(list) > 0 && list[len(list)-1] == id.partition || !wantedLocked(key) || m.waitsForOwnZoneLocked(p, key) {
+			if len(list) > 0 && list[len(list)-1] == id.partition || !wantedLocked(key) || sc.waitsForOwnZoneLocked(p, key) {
 				continue
 			}
-			if state := m.localPartition(id.partition); state != nil {
+			if state := sc.trees.localPartition(id.partition); state != nil {
 				// A session would skip a partition without trees, so it waits for its scan.
 				if _, ready := state.treeStatus(); ready {
 					list = append(list, id.partition)
@@ -274,14 +302,22 @@ func (m *Manager) findSessionJob(p *placement, peers []string, wantedLocked func
 
 // isUrgentLocked reports whether a replica must be compared ahead of others, because it is dirty or
 // this node is waiting for its objects.
-func (m *Manager) isUrgentLocked(key replicaID) bool {
-	_, dirty := m.mu.dirty[key]
-	return dirty || m.isAwaitedLocked(key)
+func (sc *scheduler) isUrgentLocked(key replicaID) bool {
+	_, dirty := sc.ledger.dirty[key]
+	return dirty || sc.isAwaitedLocked(key)
 }
 
 // isAwaitedLocked reports whether this node must still receive the objects of a replica, either to
 // recover the partition or for a membership change.
-func (m *Manager) isAwaitedLocked(key replicaID) bool {
-	return m.IsRecovering(key.partition) && m.mu.verified[key].receivedSeq <= m.recoveringSeqLocked(key.partition) ||
-		m.needsCopyFromLocked(key)
+func (sc *scheduler) isAwaitedLocked(key replicaID) bool {
+	return sc.recovery.recovering.has(key.partition) && sc.ledger.verified[key].receivedSeq <= sc.recovery.recoveringSeqLocked(key.partition) ||
+		sc.rebalancer.needsCopyFromLocked(key)
+}
+
+// needsObjectsFrom reports whether this node needs the objects of a replica, either to recover the
+// partition or to become its next owner.
+func (sc *scheduler) needsObjectsFrom(key replicaID) bool {
+	sc.ledger.mu.Lock()
+	defer sc.ledger.mu.Unlock()
+	return sc.recovery.recovering.has(key.partition) || sc.rebalancer.needsCopyFromLocked(key)
 }

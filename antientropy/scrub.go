@@ -66,7 +66,11 @@ type ScrubDisk interface {
 // has found. The [Manager] repairs it like any other corruption. All methods are safe for
 // concurrent use.
 type Scrubber struct {
-	manager          *Manager
+	*environment
+	trees            *treeSet
+	recovery         *recovery
+	syncWithRing     func() *placement
+	markDirty        func(member string, partition uint16)
 	disk             ScrubDisk
 	forced           chan struct{} // wakes Run when Force has started a round
 	state            atomic.Pointer[ScrubState]
@@ -84,7 +88,10 @@ func NewScrubber(m *Manager, disk ScrubDisk, st ScrubState) *Scrubber {
 	if now := time.Now(); st.Round.Began.IsZero() || st.Round.Began.After(now) {
 		st.Round.Began = now
 	}
-	s := &Scrubber{manager: m, disk: disk, forced: make(chan struct{}, 1)}
+	s := &Scrubber{
+		environment: m.environment, trees: &m.trees, recovery: &m.recovery, syncWithRing: m.syncWithRing, markDirty: m.MarkDirty,
+		disk: disk, forced: make(chan struct{}, 1),
+	}
 	s.state.Store(&st)
 	return s
 }
@@ -128,7 +135,7 @@ func (s *Scrubber) Run(ctx context.Context) {
 // next call. It records the progress and any error, and starts a new round after the last
 // partition.
 func (s *Scrubber) stepIfDue(ctx context.Context) time.Duration {
-	p := s.manager.syncWithRing()
+	p := s.syncWithRing()
 	if p == nil {
 		return pollInterval
 	}
@@ -139,7 +146,7 @@ func (s *Scrubber) stepIfDue(ctx context.Context) time.Duration {
 	}
 	// With 256 partitions and 7 days, a step is due every 39 minutes. A node that was down catches
 	// up.
-	due := r.Began.Add(s.manager.cfg.ScrubEvery / time.Duration(steps) * time.Duration(r.Done+1))
+	due := r.Began.Add(s.cfg.ScrubEvery / time.Duration(steps) * time.Duration(r.Done+1))
 	if wait := time.Until(due); wait > 0 && !r.Forced {
 		return wait
 	}
@@ -149,7 +156,7 @@ func (s *Scrubber) stepIfDue(ctx context.Context) time.Duration {
 	if err != nil {
 		if ctx.Err() == nil {
 			s.lastErr.Store(&err)
-			s.manager.log.Warn("the scrub was interrupted by an error; will retry", "partition", r.Done, "err", err)
+			s.log.Warn("the scrub was interrupted by an error; will retry", "partition", r.Done, "err", err)
 		}
 		return scrubRetryDelay
 	}
@@ -160,7 +167,7 @@ func (s *Scrubber) stepIfDue(ctx context.Context) time.Duration {
 	}
 	r.Ended = time.Now()
 	s.updateState(old, ScrubState{Round: Round{Began: r.Ended}, Last: r}, true)
-	s.manager.log.Info("the scrub has finished checking all records", "records", r.Records,
+	s.log.Info("the scrub has finished checking all records", "records", r.Records,
 		"damaged_records", r.DamagedRecords, "damaged_tables", r.DamagedTables)
 	return 0
 }
@@ -174,7 +181,7 @@ func (s *Scrubber) updateState(old *ScrubState, next ScrubState, saveNow bool) {
 		return
 	}
 	if err := s.disk.Save(next); err != nil {
-		s.manager.log.Warn("could not save the progress of the scrub; a restart would repeat some of its work", "err", err)
+		s.log.Warn("could not save the progress of the scrub; a restart would repeat some of its work", "err", err)
 	}
 	s.lastSave = time.Now()
 }
@@ -184,7 +191,7 @@ func (s *Scrubber) updateState(old *ScrubState, next ScrubState, saveNow bool) {
 // tables, rebuilds the partition's trees, and marks the owner of a corrupt hint as dirty. It fails
 // if the store is read-only. steps is the number of steps in a round.
 func (s *Scrubber) scrubPartition(ctx context.Context, r *Round, steps int) error {
-	if err := s.manager.cfg.Fenced(); err != nil {
+	if err := s.cfg.Fenced(); err != nil {
 		return err
 	}
 	partition, unchargedBytes := uint16(r.Done), 0
@@ -194,7 +201,7 @@ func (s *Scrubber) scrubPartition(ctx context.Context, r *Round, steps int) erro
 		}
 		reads := unchargedBytes / bytesPerRead
 		unchargedBytes = 0
-		return s.manager.waitToRead(ctx, reads)
+		return s.trees.waitToRead(ctx, reads)
 	}
 	count := func(o vclock.Object, readErr error) error {
 		if r.Records++; readErr != nil {
@@ -209,7 +216,7 @@ func (s *Scrubber) scrubPartition(ctx context.Context, r *Round, steps int) erro
 	}
 	err = s.disk.Hints(partition, func(owner string, o vclock.Object, readErr error) error {
 		if readErr != nil {
-			s.manager.MarkDirty(owner, partition) // A session must deliver the write that the hint held.
+			s.markDirty(owner, partition) // A session must deliver the write that the hint held.
 		}
 		return count(o, readErr)
 	})
@@ -218,7 +225,7 @@ func (s *Scrubber) scrubPartition(ctx context.Context, r *Round, steps int) erro
 	}
 	scanned := make(chan error, 1)
 	select {
-	case s.manager.scrubScans <- func() { scanned <- s.manager.scanAndVisit(ctx, partition, count) }:
+	case s.trees.scrubScans <- func() { scanned <- s.trees.scanAndVisit(ctx, partition, count) }:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -246,16 +253,15 @@ func (s *Scrubber) Status() ScrubStatus {
 	if err := s.lastErr.Load(); err != nil {
 		st.Err = *err
 	}
-	st.Repairing = s.manager.countRecovering(s.manager.currentPlacement())
+	st.Repairing = s.recovery.countRecovering(s.currentPlacement())
 	st.Unrepaired = max(st.Round.TablesLeft, st.Last.TablesLeft)
-	if states := s.manager.partitions.Load(); states != nil {
-		st.Partitions = len(*states)
-		for i := range *states {
-			p := &(*states)[i]
-			p.mu.Lock()
-			st.Unrepaired += len(p.corrupt)
-			p.mu.Unlock()
-		}
+	states := s.trees.allPartitions()
+	st.Partitions = len(states)
+	for i := range states {
+		p := &states[i]
+		p.mu.Lock()
+		st.Unrepaired += len(p.corrupt)
+		p.mu.Unlock()
 	}
 	return st
 }

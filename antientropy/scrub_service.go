@@ -88,8 +88,8 @@ func (s *ScrubService) CollectReports(ctx context.Context, startNow bool) []Scru
 	if startNow {
 		endpoint = scrubNowEndpoint
 	}
-	v := s.manager.cfg.View()
-	results := endpoint.Broadcast(ctx, s.manager.cfg.Call, rpc.AllMembers(v), 0, rpc.None{})
+	v := s.cfg.View()
+	results := endpoint.Broadcast(ctx, s.cfg.Call, rpc.AllMembers(v), 0, rpc.None{})
 	reports := make([]ScrubReport, len(results))
 	for i, r := range results {
 		member, _ := v.Ring.Index(r.Node)

@@ -1,12 +1,15 @@
 package antientropy
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 )
 
 const (
@@ -36,6 +39,22 @@ type inboundSession struct {
 	inFlight   int
 }
 
+// inboundSessions limits the sessions and requests that this node serves.
+type inboundSessions struct {
+	limit    int // Config.MaxExchanges
+	serving  sync.WaitGroup
+	mu       sync.Mutex // no other lock is taken while mu is held
+	closed   bool
+	sessions map[string]*inboundSession // by member
+}
+
+func (in *inboundSessions) close() {
+	in.mu.Lock()
+	in.closed = true
+	in.mu.Unlock()
+	in.serving.Wait()
+}
+
 // A refusal is a response that declines a request and gives the reason. It does not mean that
 // either node has failed.
 type refusal struct {
@@ -62,12 +81,32 @@ var (
 // Key listings use the sums: if enough owners have the same sum, it is sufficient to read one of
 // them.
 func (m *Manager) Sum(partition uint16, n int) (sum uint64, ok bool) {
-	p, current := m.localPartition(partition), m.currentPlacement()
+	p, current := m.trees.localPartition(partition), m.currentPlacement()
 	if p == nil || current == nil || !slices.Contains(current.view.Levels, n) {
 		return 0, false
 	}
 	ok = p.readTree(n, func(t *tree) { sum = t.root.hash() })
 	return sum, ok
+}
+
+// endpoints are the requests of an anti-entropy session. Hashes cannot resurrect a deleted value,
+// so a node with a stale store still compares its Merkle trees.
+var endpoints = []rpc.RawEndpoint{
+	rpc.Raw(cluster.KindRoots, rpc.NoObjects),
+	rpc.Raw(cluster.KindBranches, rpc.NoObjects),
+	rpc.Raw(cluster.KindLeaves, rpc.NoObjects),
+	rpc.Raw(cluster.KindKeys, rpc.ServesObjects),
+	rpc.Raw(cluster.KindFetch, rpc.ServesObjects),
+	rpc.Raw(cluster.KindRescan, rpc.NoObjects),
+	rpc.Raw(cluster.KindDirty, rpc.NoObjects),
+	rpc.Raw(cluster.KindEndSession, rpc.NoObjects),
+}
+
+// Register registers [Manager.Serve] for the requests of anti-entropy sessions.
+func (m *Manager) Register(s *rpc.Server) {
+	rpc.HandleAll(s, func(_ context.Context, from string, kind cluster.Kind, payload []byte) ([]byte, error) {
+		return m.Serve(from, kind, payload)
+	}, endpoints...)
 }
 
 // Serve handles a session request from the member with the given UUID. The kinds range from
@@ -76,7 +115,7 @@ func (m *Manager) Sum(partition uint16, n int) (sum uint64, ok bool) {
 // refusal is encoded in the response instead.
 func (m *Manager) Serve(from string, kind cluster.Kind, payload []byte) ([]byte, error) {
 	// Check the limits before decoding the payload, so that a refusal costs a busy node little.
-	done, err := m.admitRequest(from, kind)
+	done, err := m.inbound.admitRequest(from, kind)
 	if err != nil {
 		return encodeRefusal(err)
 	}
@@ -104,33 +143,33 @@ func encodeRefusal(err error) ([]byte, error) {
 // on sessions or requests has been reached. The caller must call done after it has built the
 // response. admitRequest opens the sender's inbound session if the request needs one, and closes
 // that session for [cluster.KindEndSession].
-func (m *Manager) admitRequest(from string, kind cluster.Kind) (done func(), err error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.mu.closed {
+func (in *inboundSessions) admitRequest(from string, kind cluster.Kind) (done func(), err error) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.closed {
 		return nil, errClosed
 	}
 	// These requests are cheap, so they need no session slot.
 	if kind == cluster.KindRescan || kind == cluster.KindDirty || kind == cluster.KindEndSession {
 		// Free the slot for another member immediately.
 		if kind == cluster.KindEndSession {
-			delete(m.mu.inbound, from)
+			delete(in.sessions, from)
 		}
-		m.serving.Add(1)
-		return m.serving.Done, nil
+		in.serving.Add(1)
+		return in.serving.Done, nil
 	}
-	s, err := m.inboundSessionLocked(from)
+	s, err := in.inboundSessionLocked(from)
 	if err != nil {
 		return nil, err
 	}
 	s.inFlight++
-	m.serving.Add(1)
+	in.serving.Add(1)
 	return func() {
-		m.mu.Lock()
+		in.mu.Lock()
 		s.inFlight--
 		s.lastActive = time.Now()
-		m.mu.Unlock()
-		m.serving.Done()
+		in.mu.Unlock()
+		in.serving.Done()
 	}, nil
 }
 
@@ -140,21 +179,21 @@ func (m *Manager) admitRequest(from string, kind cluster.Kind) (done func(), err
 //
 // For example, n2 and n3 have sessions with this node, so n4 is refused and retries after about a
 // second. If n2 crashes, its slot becomes free after sessionIdleTimeout.
-func (m *Manager) inboundSessionLocked(from string) (*inboundSession, error) {
+func (in *inboundSessions) inboundSessionLocked(from string) (*inboundSession, error) {
 	now := time.Now()
-	s := m.mu.inbound[from]
+	s := in.sessions[from]
 	if s == nil {
 		// Idle sessions are expired only here, when a new session needs a slot.
-		for member, other := range m.mu.inbound {
+		for member, other := range in.sessions {
 			if other.inFlight == 0 && now.Sub(other.lastActive) > sessionIdleTimeout {
-				delete(m.mu.inbound, member)
+				delete(in.sessions, member)
 			}
 		}
-		if len(m.mu.inbound) >= m.cfg.MaxExchanges {
+		if len(in.sessions) >= in.limit {
 			return nil, errBusy
 		}
 		s = new(inboundSession)
-		m.mu.inbound[from] = s
+		in.sessions[from] = s
 	}
 	if s.inFlight >= maxRequestsPerSession {
 		return nil, errBusy

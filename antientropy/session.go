@@ -63,10 +63,10 @@ type session struct {
 	placement          *placement
 	peer               string
 	ringVersion        uint64
-	startSeq           uint64 // Manager.mu.seq when the session started
+	startSeq           uint64 // ledger.seq when the session started
 	startedAt          time.Time
 	comparisons        []*comparison
-	toRescan           []uint16 // partitions with a repeated false mismatch; guarded by Manager.mu
+	toRescan           []uint16 // partitions with a repeated false mismatch; guarded by ledger.mu
 	peerRefusesObjects atomic.Bool
 }
 
@@ -78,19 +78,10 @@ var errSessionActive = errors.New("antientropy: a session with this member is al
 //
 // Run schedules sessions by itself. Tests call Exchange to run one immediately.
 func (m *Manager) Exchange(ctx context.Context, member string) error {
-	m.mu.Lock()
-	state := m.peerStateLocked(member)
-	wasActive := state.active
-	state.active = true
-	m.mu.Unlock()
-	if wasActive {
+	if m.scheduler.setActive(member, true) {
 		return errSessionActive
 	}
-	defer func() {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		state.active = false
-	}()
+	defer m.scheduler.setActive(member, false)
 	return m.runSession(ctx, member, nil)
 }
 
@@ -109,25 +100,26 @@ func (m *Manager) runSession(ctx context.Context, member string, only []uint16) 
 				continue
 			}
 		}
-		s.comparisons = append(s.comparisons, &comparison{treeID: id, local: m.localPartition(id.partition)})
+		s.comparisons = append(s.comparisons, &comparison{treeID: id, local: m.trees.localPartition(id.partition)})
 	}
 	if len(s.comparisons) == 0 {
 		return fmt.Errorf("antientropy: this node shares none of the requested partitions with %q", member)
 	}
-	m.mu.Lock()
-	m.mu.seq++
+	m.ledger.mu.Lock()
 	// The session can clear only the dirty and recovering marks from before this moment. A later
 	// mark may concern a partition that it has already compared.
-	s.startSeq, s.startedAt = m.mu.seq, time.Now()
-	m.mu.Unlock()
-	start := time.Now()
+	s.startSeq, s.startedAt = m.ledger.tickLocked(), time.Now()
+	m.ledger.mu.Unlock()
 	// The counters include concurrent sessions, so the logged numbers may be too high.
 	localBefore, remoteBefore := m.stats.repairedLocal.Load(), m.stats.repairedRemote.Load()
 	err := s.run(ctx)
-	unverified := m.recordResults(s)
+	unverified := m.ledger.recordResults(s)
+	if p := m.currentPlacement(); p != nil {
+		m.recovery.clearRecovered(p)
+	}
 	m.log.Debug("anti-entropy session finished", "peer", member, "pairs", len(s.comparisons), "left", unverified,
 		"repaired here", m.stats.repairedLocal.Load()-localBefore, "repaired there", m.stats.repairedRemote.Load()-remoteBefore,
-		"took", time.Since(start), "err", err)
+		"took", time.Since(s.startedAt), "err", err)
 	switch {
 	case err != nil:
 		return fmt.Errorf("anti-entropy session with %s: %w", member, err)
@@ -135,55 +127,6 @@ func (m *Manager) runSession(ctx context.Context, member string, only []uint16) 
 		return fmt.Errorf("anti-entropy session with %s: could not verify %d of the partitions", member, unverified)
 	}
 	return nil
-}
-
-// recordResults records which partitions a finished session has verified, and clears the dirty and
-// recovering marks that this resolves. It returns the number of partitions that were not verified.
-//
-//	result           verified   this node has all of the peer's objects
-//	resultEqual      yes        yes
-//	resultReceived   no         yes
-//	others           no         unknown
-func (m *Manager) recordResults(s *session) (unverified int) {
-	results := make(map[uint16]treeResult) // the lowest result of each partition's trees
-	for _, c := range s.comparisons {
-		r := c.result
-		if gen, ready := c.local.treeStatus(); !ready || gen != c.generation {
-			// The local tree has turned out to be wrong during the session, so the comparison
-			// proves nothing.
-			r = resultPending
-		}
-		if before, seen := results[c.partition]; seen {
-			// A partition has one tree per n_val, and the worst result counts.
-			r = min(r, before)
-		}
-		results[c.partition] = r
-	}
-	now := time.Now()
-	m.mu.Lock()
-	for partition, r := range results {
-		key := replicaID{s.peer, partition}
-		v := m.mu.verified[key]
-		if r < resultEqual {
-			unverified++
-		} else {
-			v.at, v.startedAt, v.equalSeq = now, s.startedAt, s.startSeq
-			if mark, ok := m.mu.dirty[key]; ok && mark.seq < s.startSeq {
-				delete(m.mu.dirty, key)
-			}
-		}
-		if r >= resultReceived {
-			// This suffices to recover the local replica (see isRecovered), even if the peer still
-			// lacks objects.
-			v.receivedSeq = s.startSeq
-			m.mu.verified[key] = v
-		}
-	}
-	m.mu.Unlock()
-	if p := m.currentPlacement(); p != nil {
-		m.clearRecovered(p)
-	}
-	return unverified
 }
 
 // run compares the trees level by level, and repairs those that differ. An error aborts the
@@ -209,7 +152,7 @@ func (s *session) run(ctx context.Context) error {
 	// The peer serves only a few sessions at a time, so free the slot as soon as possible.
 	defer s.sendEnd(ctx)
 	if len(remaining) > 0 {
-		s.manager.estimateKeysToCopy(s, remaining)
+		s.manager.rebalancer.estimateKeysToCopy(s.peer, remaining)
 		// Writes that were in flight arrive during the pause. A busy partition may then differ
 		// because of another write, which the comparison of its leaves dismisses.
 		_ = timeutil.Sleep(ctx, s.manager.cfg.Pause)
@@ -250,10 +193,10 @@ func splitBySize(remaining []*comparison) (similar, lacking []*comparison) {
 // are only logged, because the peer expires an idle session, and finds a wrong tree in its own
 // sessions.
 func (s *session) sendEnd(ctx context.Context) {
-	s.manager.mu.Lock()
+	s.manager.ledger.mu.Lock()
 	// Concurrent repairs append to the list under the lock.
 	rescan := s.toRescan
-	s.manager.mu.Unlock()
+	s.manager.ledger.mu.Unlock()
 	if len(rescan) > 0 {
 		if _, err := s.callPeer(ctx, cluster.KindRescan, encodeRescan(s.ringVersion, rescan)); err != nil {
 			s.manager.log.Debug("could not request a partition rescan from the peer", "peer", s.peer, "err", err)

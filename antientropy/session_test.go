@@ -408,7 +408,7 @@ func TestPartitionIsRepairedWithOneMemberAtATime(t *testing.T) {
 			{0, 1, 2, outcomeClaimed}, {2, 1, 0, outcomeClaimed}, {0, 1, 1, outcomeClaimed}, {1, 0, 0, outcomeOK},
 		} {
 			mgr := c.nodes[s.server].manager()
-			mgr.localPartition(2).claimRepair(c.nodes[s.claim].uuid)
+			mgr.trees.localPartition(2).claimRepair(c.nodes[s.claim].uuid)
 			for _, p := range []uint16{1, 2} {
 				all := allLeaves()
 				response, err := mgr.Serve(c.nodes[s.from].uuid, cluster.KindKeys,
@@ -421,11 +421,11 @@ func TestPartitionIsRepairedWithOneMemberAtATime(t *testing.T) {
 					t.Errorf("%+v, partition %d: %v, %v", s, p, response[0], err)
 				}
 			}
-			mgr.localPartition(2).releaseRepair()
-			clear(mgr.mu.inbound)
+			mgr.trees.localPartition(2).releaseRepair()
+			clear(mgr.inbound.sessions)
 		}
 		for _, side := range []int{0, 1} {
-			p := c.nodes[side].manager().localPartition(2)
+			p := c.nodes[side].manager().trees.localPartition(2)
 			p.claimRepair("node-2")
 			calls := c.calls[cluster.KindKeys]
 			if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err == nil ||
@@ -510,7 +510,7 @@ func TestServeRefuses(t *testing.T) {
 		{"no such partition", "node-1", roots(1, []int{1, 3}, treeID{999, 3}), outcomeRefused},
 		{"no such n_val", "node-1", roots(1, []int{1, 3}, treeID{good.partition, 2}), outcomeRefused},
 	} {
-		n.manager().mu.inbound = make(map[string]*inboundSession)
+		n.manager().inbound.sessions = make(map[string]*inboundSession)
 		response, err := n.manager().Serve(r.from, cluster.KindRoots, r.payload)
 		if err != nil || outcome(response[0]) != r.want {
 			t.Errorf("%s: response %q, err %v, want outcome %d", r.what, response, err, r.want)
@@ -563,7 +563,7 @@ func TestRebuildingPartitionIsSkipped(t *testing.T) {
 			c := newCluster(t, 2, 4)
 			c.putDivergentKeys(rand.New(rand.NewPCG(8, 8)), 300, 100)
 			c.buildTrees()
-			c.nodes[side].manager().localPartition(2).invalidateTrees()
+			c.nodes[side].manager().trees.localPartition(2).invalidateTrees()
 			if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err == nil {
 				t.Error("no error although a partition has no trees")
 			}
@@ -589,7 +589,7 @@ func TestWrongTreeIsRebuilt(t *testing.T) {
 				c.putOnAllOwners(nameOf("b", i), "v")
 			}
 			c.buildTrees()
-			p := c.nodes[side].manager().localPartition(1)
+			p := c.nodes[side].manager().trees.localPartition(1)
 			p.trees[0].blocks[3].xor[5] ^= 1
 			p.trees[0].root.xor ^= 1
 			mgr := c.nodes[0].manager()
@@ -625,7 +625,7 @@ func TestInconsistentUpdateInvalidatesTrees(t *testing.T) {
 		n.store.midScan = nil
 		n.manager().Update(0, nameOf("b", 2), 77, 0, false)
 	}
-	if err := n.manager().scanPartition(t.Context(), 0); err == nil {
+	if err := n.manager().trees.scanPartition(t.Context(), 0); err == nil {
 		t.Error("inconsistent trees were installed")
 	}
 	c.buildTrees()

@@ -37,19 +37,21 @@ type Status struct {
 func (m *Manager) Status() Status {
 	// Partitions have their own locks, so count them before locking mu.
 	p := m.currentPlacement()
-	s := Status{Unsure: m.countRecovering(p), Rebuilding: m.countRebuilding(p)}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.fillVerifiedLocked(&s, p)
-	for key, mark := range m.mu.dirty {
+	s := Status{Unsure: m.recovery.countRecovering(p), Rebuilding: m.trees.countRebuilding(p)}
+	m.ledger.mu.Lock()
+	defer m.ledger.mu.Unlock()
+	m.ledger.fillVerifiedLocked(&s, p)
+	for key, mark := range m.ledger.dirty {
 		s.Dirty = append(s.Dirty, Pair{key.partition, key.member, mark.since})
 	}
-	for member, peer := range m.mu.peers {
+	for member, peer := range m.scheduler.peers {
 		if peer.active {
 			s.Active = append(s.Active, member)
 		}
 	}
-	s.Serving = len(m.mu.inbound)
+	m.inbound.mu.Lock()
+	s.Serving = len(m.inbound.sessions)
+	m.inbound.mu.Unlock()
 	byPartition := func(a, b Pair) int {
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Member, b.Member))
 	}
@@ -63,11 +65,11 @@ func (m *Manager) Status() Status {
 // owner, in sessions that started at or after that time. It returns the zero time if some pair has never been.
 func (m *Manager) ComparedSince() time.Time {
 	p, since := m.currentPlacement(), time.Now()
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.ledger.mu.Lock()
+	defer m.ledger.mu.Unlock()
 	for _, partition := range p.ownedPartitions() {
 		for _, member := range p.otherOwners(partition) {
-			if at := m.mu.verified[replicaID{member, partition}].startedAt; at.Before(since) {
+			if at := m.ledger.verified[replicaID{member, partition}].startedAt; at.Before(since) {
 				since = at
 			}
 		}
@@ -75,29 +77,16 @@ func (m *Manager) ComparedSince() time.Time {
 	return since
 }
 
-// countRecovering returns the number of owned partitions that are recovering.
-func (m *Manager) countRecovering(p *placement) (n int) {
-	for _, partition := range p.ownedPartitions() {
-		if m.IsRecovering(partition) {
-			n++
-		}
-	}
-	return n
-}
-
 // countRebuilding returns the number of partitions that have no valid trees or are waiting for a
 // rescan. Such partitions may hold misplaced records that have not been counted yet.
-func (m *Manager) countRebuilding(p *placement) (n int) {
-	states := m.partitions.Load()
+func (ts *treeSet) countRebuilding(p *placement) (n int) {
+	states := ts.allPartitions()
 	if states == nil && p != nil {
 		// The ring is known, but Run has not created the partitions yet.
 		return p.view.Ring.Partitions()
 	}
-	if states == nil {
-		return 0
-	}
-	for i := range *states {
-		if upToDate := (*states)[i].forEachTree(func(*tree) {}); !upToDate {
+	for i := range states {
+		if upToDate := states[i].forEachTree(func(*tree) {}); !upToDate {
 			n++
 		}
 	}
@@ -107,14 +96,14 @@ func (m *Manager) countRebuilding(p *placement) (n int) {
 // fillVerifiedLocked lists in s.Verified when each owned partition was last verified with each
 // other owner. It counts the unverified pairs in s.Never, and sets s.Oldest to the earliest time,
 // which is zero if any pair is unverified.
-func (m *Manager) fillVerifiedLocked(s *Status, p *placement) {
+func (l *ledger) fillVerifiedLocked(s *Status, p *placement) {
 	for _, partition := range p.ownedPartitions() {
 		for _, member := range p.otherOwners(partition) {
 			v := Pair{Partition: partition, Member: member}
 			// A session from before the last liveness change no longer proves anything, so At stays
 			// zero.
-			if key := (replicaID{member, partition}); m.isVerifiedLocked(key) {
-				v.At = m.mu.verified[key].at
+			if key := (replicaID{member, partition}); l.isVerifiedLocked(key) {
+				v.At = l.verified[key].at
 			}
 			s.Verified = append(s.Verified, v)
 			if v.At.IsZero() {
@@ -175,7 +164,7 @@ func (m *Manager) KeysPerPartition() float64 {
 	for _, partition := range p.ownedPartitions() {
 		// Count only partitions that this node owns for the default n_val. A bucket with a higher
 		// n_val gives it a few keys of further partitions.
-		state := m.localPartition(partition)
+		state := m.trees.localPartition(partition)
 		if state == nil || m.IsRecovering(partition) || !p.view.Ring.Owns(p.view.Self, partition, 0) {
 			continue
 		}
@@ -191,7 +180,7 @@ func (m *Manager) KeysPerPartitionAt(n int) float64 {
 	p := m.currentPlacement()
 	var keys, counted int64
 	for _, partition := range p.ownedPartitions() {
-		if state := m.localPartition(partition); state != nil && !m.IsRecovering(partition) && p.view.Ring.Owns(p.view.Self, partition, n) {
+		if state := m.trees.localPartition(partition); state != nil && !m.IsRecovering(partition) && p.view.Ring.Owns(p.view.Self, partition, n) {
 			state.readTree(n, func(t *tree) { keys, counted = keys+t.root.count, counted+1 })
 		}
 	}
@@ -201,12 +190,12 @@ func (m *Manager) KeysPerPartitionAt(n int) float64 {
 // Keys returns the number of keys in the node's store, including tombstones and misplaced records. It reads the Merkle trees,
 // not the store, so known is false until the trees of all partitions are built.
 func (m *Manager) Keys() (keys int64, known bool) {
-	states := m.partitions.Load()
+	states := m.trees.allPartitions()
 	if states == nil {
 		return 0, false
 	}
-	for i := range *states {
-		state := &(*states)[i]
+	for i := range states {
+		state := &states[i]
 		if _, ready := state.treeStatus(); !ready {
 			return 0, false
 		}

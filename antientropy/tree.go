@@ -207,20 +207,19 @@ func getOrAddTree(trees *[]*tree, n int) *tree {
 	return t
 }
 
+// findTree returns the tree for n_val n. An n_val without keys has no tree, so it gets an empty one.
+func findTree(trees []*tree, n int) *tree {
+	if i := slices.IndexFunc(trees, func(t *tree) bool { return t.n == n }); i >= 0 {
+		return trees[i]
+	}
+	return new(tree)
+}
+
 // equalTrees reports whether a and b have equal trees for every n_val. An absent tree equals an
 // empty one.
 func equalTrees(a, b []*tree) bool {
-	var empty tree
-	find := func(in []*tree, n int) *tree {
-		for _, t := range in {
-			if t.n == n {
-				return t
-			}
-		}
-		return &empty
-	}
 	for _, t := range slices.Concat(a, b) {
-		if !find(a, t.n).equal(find(b, t.n)) {
+		if !findTree(a, t.n).equal(findTree(b, t.n)) {
 			return false
 		}
 	}

@@ -112,7 +112,7 @@ func TestTreesUnderConcurrentChanges(t *testing.T) {
 	builder.Go(func() {
 		for {
 			for p := range uint16(4) {
-				if err := n.manager().scanPartition(context.Background(), p); err != nil {
+				if err := n.manager().trees.scanPartition(context.Background(), p); err != nil {
 					t.Error(err)
 				}
 			}
@@ -151,7 +151,7 @@ func TestChangesDuringAScan(t *testing.T) {
 		}
 	}
 	for range 3 {
-		if err := n.manager().scanPartition(context.Background(), 0); err != nil {
+		if err := n.manager().trees.scanPartition(context.Background(), 0); err != nil {
 			t.Fatal(err)
 		}
 		n.checkTrees()
@@ -167,14 +167,14 @@ func TestOldTreesStayInUseDuringRebuild(t *testing.T) {
 	n := c.nodes[0]
 	n.store.put(nameOf("b", 1), "v")
 	n.manager().syncWithRing()
-	part := n.manager().localPartition(0)
+	part := n.manager().trees.localPartition(0)
 	var ready []bool
 	n.store.midScan = func() {
 		_, r := part.treeStatus()
 		ready = append(ready, r)
 	}
 	for range 2 {
-		if err := n.manager().scanPartition(context.Background(), 0); err != nil {
+		if err := n.manager().trees.scanPartition(context.Background(), 0); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -352,7 +352,7 @@ func (r *reader) readRescanRequest() (partitions []uint16, err error) {
 
 // encodeDirty encodes a request that hands dirty marks, each naming a replica that needs repair, to
 // an owner of their partitions.
-func encodeDirty(version uint64, list []wireMark) []byte {
+func encodeDirty(version uint64, list []replicaID) []byte {
 	b := wire.AppendUint(newRequest(version), len(list))
 	for _, m := range list {
 		b = wire.AppendUint(wire.AppendBytes(b, m.member), m.partition)
@@ -362,9 +362,9 @@ func encodeDirty(version uint64, list []wireMark) []byte {
 
 // readDirtyRequest decodes the body of a request from encodeDirty, and returns the replicas that
 // need repair.
-func (r *reader) readDirtyRequest() (list []wireMark, err error) {
+func (r *reader) readDirtyRequest() (list []replicaID, err error) {
 	for range r.Count(2) {
-		list = append(list, wireMark{r.Text(), r.readPartition()})
+		list = append(list, replicaID{r.Text(), r.readPartition()})
 	}
 	return list, r.End()
 }

@@ -29,7 +29,7 @@ func FuzzRequests(f *testing.F) {
 	f.Add(uint8(cluster.KindKeys), encodeKeys(9, keysRequest{q, true, allLeaves(), "after"}))
 	f.Add(uint8(cluster.KindFetch), encodeFetch(9, q, []string{"a", ""}))
 	f.Add(uint8(cluster.KindRescan), encodeRescan(9, []uint16{1, 65535}))
-	f.Add(uint8(cluster.KindDirty), encodeDirty(9, []wireMark{{"node", 4}}))
+	f.Add(uint8(cluster.KindDirty), encodeDirty(9, []replicaID{{"node", 4}}))
 	f.Add(uint8(cluster.KindEndSession), newRequest(9))
 	f.Fuzz(func(t *testing.T, kind uint8, b []byte) {
 		r := newReader(b)
@@ -63,7 +63,7 @@ func FuzzRequests(f *testing.F) {
 			list, err = r.readRescanRequest()
 			again = encodeRescan(version, list)
 		case cluster.KindDirty:
-			var list []wireMark
+			var list []replicaID
 			list, err = r.readDirtyRequest()
 			again = encodeDirty(version, list)
 		default:
@@ -147,7 +147,7 @@ func FuzzServe(f *testing.F) {
 	f.Add(uint8(cluster.KindKeys), encodeKeys(1, keysRequest{q, true, allLeaves(), "\x07"}))
 	f.Add(uint8(cluster.KindFetch), encodeFetch(1, q, c.nodes[0].store.sortedNames(1)[:3]))
 	f.Add(uint8(cluster.KindRescan), encodeRescan(1, []uint16{1, 60000}))
-	f.Add(uint8(cluster.KindDirty), encodeDirty(1, []wireMark{{"node-1", 1}}))
+	f.Add(uint8(cluster.KindDirty), encodeDirty(1, []replicaID{{"node-1", 1}}))
 	f.Add(uint8(cluster.KindEndSession), newRequest(1))
 	f.Fuzz(func(t *testing.T, kind uint8, b []byte) {
 		response, err := c.nodes[0].manager().Serve("node-1", cluster.Kind(kind), b)

@@ -54,19 +54,19 @@ func (p *placement) nearerSources(peer string, partition uint16) (uuids []string
 // the partition and can still fetch it from its own zone.
 //
 // This only orders sessions that the rebuild needs anyway. Sessions within a zone never wait, so the waits cannot form a cycle.
-func (m *Manager) waitsForOwnZoneLocked(p *placement, key replicaID) bool {
+func (sc *scheduler) waitsForOwnZoneLocked(p *placement, key replicaID) bool {
 	gains := func(n int) bool { return p.view.Ring.Gains(p.view.Self, key.partition, n) }
-	if !m.IsRecovering(key.partition) && !slices.ContainsFunc(p.view.Levels, gains) {
+	if !sc.recovery.recovering.has(key.partition) && !slices.ContainsFunc(p.view.Levels, gains) {
 		return false
 	}
 	return slices.ContainsFunc(p.nearerSources(key.member, key.partition), func(uuid string) bool {
-		return m.isAwaitedLocked(replicaID{uuid, key.partition}) && m.peerStateLocked(uuid).failures < maxNeighbourFailures
+		return sc.isAwaitedLocked(replicaID{uuid, key.partition}) && sc.peerStateLocked(uuid).failures < maxNeighbourFailures
 	})
 }
 
-// waitsForOwnZone is waitsForOwnZoneLocked for callers that do not hold m.mu.
-func (m *Manager) waitsForOwnZone(p *placement, key replicaID) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.waitsForOwnZoneLocked(p, key)
+// waitsForOwnZone is waitsForOwnZoneLocked for callers that do not hold ledger.mu.
+func (sc *scheduler) waitsForOwnZone(p *placement, key replicaID) bool {
+	sc.ledger.mu.Lock()
+	defer sc.ledger.mu.Unlock()
+	return sc.waitsForOwnZoneLocked(p, key)
 }
