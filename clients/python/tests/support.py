@@ -78,6 +78,16 @@ class Scripted:
 LOST = Scripted(0)
 
 
+def to_shortcut(response: Scripted, method: str) -> Scripted:
+    """Turn the JSON document of a key into the response that a node sends to a HEAD, or to a GET of the raw value."""
+    if not isinstance(response.body, list):
+        return response
+    [document] = response.body
+    headers = {"X-Riak-Vclock": document.get("context", "c"), "X-Cartwheel-Version": document.get("version", "")}
+    status = 200 if method == "HEAD" else document["status"]
+    return Scripted(status, "not found" if status == 404 else document.get("value", ""), headers | response.headers)
+
+
 @dataclass
 class Received:
     method: str
@@ -115,7 +125,7 @@ class ScriptedTest(unittest.TestCase):
                 with suppress(ConnectionError):  # The client resets a connection whose response it rejects.
                     super().handle()
 
-        for method in ("GET", "PUT", "POST", "DELETE"):
+        for method in ("GET", "HEAD", "PUT", "POST", "DELETE"):
             setattr(Handler, f"do_{method}", lambda handler: self.respond(handler))
         server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         thread = threading.Thread(target=server.serve_forever, args=[0.01])
@@ -139,6 +149,8 @@ class ScriptedTest(unittest.TestCase):
         if response == LOST:
             handler.close_connection = True
             return
+        if handler.command == "HEAD" or ("Accept" in handler.headers and "format" not in query):
+            response = to_shortcut(response, handler.command)
         text = response.body
         if isinstance(text, list):
             text = "".join(json.dumps(line) + "\n" for line in text)
@@ -148,4 +160,5 @@ class ScriptedTest(unittest.TestCase):
         for name, value in {"Content-Length": str(len(text)), **response.headers}.items():
             handler.send_header(name, value)
         handler.end_headers()
-        handler.wfile.write(text.encode())
+        if handler.command != "HEAD":
+            handler.wfile.write(text.encode())

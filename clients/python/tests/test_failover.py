@@ -14,10 +14,12 @@ from support import LOST, TIMEOUT, Scripted, ScriptedTest, wait_until
 
 import cartwheel
 from cartwheel._health import EndpointState, Health
+from cartwheel._http import ResponseReader
 from cartwheel._latency import Budget
 from cartwheel._protocol import Reply, Request
 from cartwheel._retry import Attempt
-from cartwheel._socket import LimitedSocket, Limits
+from cartwheel._runtime import BlockingRuntime, run
+from cartwheel._socket import Connection, Limits
 
 DONE = Scripted(204)
 MISSING = Scripted(200, [{"status": 404}])
@@ -77,9 +79,9 @@ class PolicyTest(unittest.TestCase):
         self.assertEqual([sum(budget.spend(reserve) for _ in range(99)) for reserve in (False, True)], [10, 10])
 
     def test_the_timeout_limits_a_trickled_response(self) -> None:
-        reader = LimitedSocket(mock.Mock(recv_into=lambda _: 1), Limits(deadline=10)).makefile("rb")
+        connection = Connection(BlockingRuntime(), mock.Mock(recv=lambda _: b"H"), Limits(deadline=10))
         with mock.patch("cartwheel._socket.time", monotonic=itertools.count().__next__):
-            self.assertRaises(TimeoutError, reader.read, 100)
+            self.assertRaises(TimeoutError, run, ResponseReader(connection.receive).read_head("GET"))
 
 
 class FailoverTest(ScriptedTest):
@@ -155,8 +157,7 @@ class FailoverTest(ScriptedTest):
         self.script = [MISSING]
         db = cartwheel.Client(self.urls[:1], timeout=TIMEOUT)
         db.bucket("b").get("k")
-        connection = db._transport.endpoints[0]._idle[0].connection
-        self.addCleanup(connection.sock.raw.close)
+        connection = db._transport.endpoints[0]._idle[0]
         reference = weakref.ref(connection)
         del db, connection
         self.assertIsNone(reference())

@@ -142,7 +142,7 @@ class RetryTest(ScriptedTest):
         with cartwheel.Client(self.urls[0], timeout=TIMEOUT, retries=0) as db:
             db.bucket("b").delete("k", context="")
             self.received[0].connection.shutdown(socket.SHUT_RDWR)
-            select.select([db._transport.endpoints[0]._idle[0].connection.sock.raw], [], [], TIMEOUT)
+            select.select([db._transport.endpoints[0]._idle[0].raw], [], [], TIMEOUT)
             db.bucket("b").delete("k", context="")
             with mock.patch("os.getpid", return_value=-1):
                 db.bucket("b").delete("k", context="")

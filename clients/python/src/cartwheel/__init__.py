@@ -1,9 +1,6 @@
 """The client of Cartwheel, a Dynamo-style key-value store. Start with `Client`."""
 
-from ._batch import Batch
-from ._bucket import Bucket
-from ._client import Client, Session
-from ._datatypes import Counter, Map, Set
+from ._blocking import Batch, Bucket, Client, Counter, Feed, Lease, Map, Session, Set
 from ._entry import Entry, Sibling
 from ._errors import (
     AuthError,
@@ -20,7 +17,6 @@ from ._errors import (
     UnknownOutcomeError,
 )
 from ._feed import Cursor
-from ._lease import Lease
 
 __all__ = [
     "AuthError",
@@ -33,6 +29,7 @@ __all__ = [
     "Counter",
     "Cursor",
     "Entry",
+    "Feed",
     "FeedGoneError",
     "Lease",
     "LeaseLostError",

@@ -12,6 +12,7 @@ from ._errors import BatchError, CartwheelError, UnavailableError
 from ._protocol import (
     ATTEMPT_HEADER,
     CONTEXT_READS,
+    MAX_PUT_ROUNDS,
     NDJSON,
     Document,
     Duration,
@@ -23,9 +24,10 @@ from ._protocol import (
     check_session_token,
     escape,
     format_ttl,
+    is_sibling_limit,
     new_request_id,
 )
-from ._retry import Attempt
+from ._retry import Attempt, backoff
 from ._transport import Transport
 
 # These are the server's limits for one request.
@@ -53,7 +55,7 @@ class _Operation:
 
 
 class Batch:
-    """Operations that `execute` sends together. A batch is not atomic, and belongs to one thread.
+    """Operations that `execute` sends together. A batch is not atomic, and belongs to one thread or task.
 
     The methods work like those of Bucket, and return the batch. A `request_id` must have 32 hexadecimal digits.
     """
@@ -84,7 +86,7 @@ class Batch:
         request_id: str | None = None,
     ) -> "Batch":
         """Add a put. In a consistent bucket type, a context makes the put a compare-and-set."""
-        body, default_type = encode_value(value)
+        body, default_type = encode_value(value, self._path, self._transport.warn_once)
         fields = {"op": "put", "base64": base64.b64encode(body).decode(), "content_type": content_type or default_type}
         operation = self._add_write(key, fields, request_id, context, ttl)
         operation.needs_context = context is None
@@ -106,7 +108,7 @@ class Batch:
         self._add_write(key, {"op": "update", "update": copy.deepcopy(operation)}, request_id, ttl=ttl)
         return self
 
-    def execute(self) -> list[Any]:
+    async def execute(self) -> list[Any]:
         """Run the operations and empty the batch. Return an Entry for each get, and None for each write.
 
         The operations on one key run in order. If an operation fails, the others still run, and BatchError is raised.
@@ -116,8 +118,7 @@ class Batch:
         self._operations = []
         try:
             for group in _group_by_distinct_keys(operations):
-                self._read_contexts([operation for operation in group if operation.needs_context])
-                self._send(group, self._options)
+                await self._run_group(group)
         except CartwheelError as error:
             for operation in operations:
                 if not operation.outcome.has_reply and not operation.outcome.may_have_applied:
@@ -151,10 +152,22 @@ class Batch:
         self._operations.append(operation)
         return operation
 
-    def _read_contexts(self, puts: list[_Operation]) -> None:
+    async def _run_group(self, group: list[_Operation]) -> None:
+        for rounds in range(1, MAX_PUT_ROUNDS + 1):
+            puts = [operation for operation in group if operation.needs_context]
+            await self._read_contexts(puts)
+            await self._send(group, self._options)
+            group = [put for put in puts if is_sibling_limit(self._result_of(put))]
+            if not group or rounds == MAX_PUT_ROUNDS:
+                return
+            for put in group:
+                put.outcome = Outcome(put.outcome.request_id, put.outcome.context)
+            await self._transport.sleep(backoff(rounds - 1))
+
+    async def _read_contexts(self, puts: list[_Operation]) -> None:
         for quorums in CONTEXT_READS:
             reads = [self._new_read(put.fields["key"]) for put in puts]
-            self._send(reads, {**self._options, **quorums})
+            await self._send(reads, {**self._options, **quorums})
             unread = []
             for put, read in zip(puts, reads, strict=True):
                 try:
@@ -168,27 +181,27 @@ class Batch:
                         put.error = error
             puts = unread
 
-    def _send(self, operations: list[_Operation], options: Options) -> None:
+    async def _send(self, operations: list[_Operation], options: Options) -> None:
         """Send operations on distinct keys, and retry only those that have no final result."""
         if session := self._transport.session:
             for operation in operations:
                 tokens = session.get(operation.key_path)
                 operation.session_tokens = tokens
                 try:
-                    operation.fields["session"] = self._transport.join_tokens(operation.key_path, tokens)
+                    operation.fields["session"] = await self._transport.join_tokens(operation.key_path, tokens)
                 except CartwheelError as error:
                     operation.error = error
         for part in _split_by_size([operation for operation in operations if operation.error is None]):
             pending = part
             for attempt in self._transport.attempts():
-                self._attempt(attempt, pending, options)
+                await self._attempt(attempt, pending, options)
                 pending = [operation for operation in pending if not operation.outcome.is_final]
                 if not pending:
                     break
             if not any(operation.outcome.has_reply for operation in part):
                 raise part[0].outcome.latest.to_error()  # Each further request would only wait for its timeouts.
 
-    def _attempt(self, attempt: Attempt, operations: list[_Operation], options: Options) -> None:
+    async def _attempt(self, attempt: Attempt, operations: list[_Operation], options: Options) -> None:
         is_repeat = any(operation.has_callers_id or operation.outcome.may_have_applied for operation in operations)
         headers = {"Content-Type": NDJSON, ATTEMPT_HEADER: str(max(attempt.number, 2) if is_repeat else 1)}
         body = b"".join(operation.encode() for operation in operations)
@@ -196,15 +209,15 @@ class Batch:
         unanswered = deque(operations)
         failure: Reply | NoReplyError
         try:
-            with self._transport.open(attempt, request) as response:
+            with await self._transport.open(attempt, request) as response:
                 if response.status == 200:
                     while unanswered:
-                        self._record(unanswered[0], Reply.from_line(response.url, response.read_line()))
+                        self._record(unanswered[0], Reply.from_line(response.url, await response.read_line()))
                         unanswered.popleft()
-                    response.read_end()
+                    await response.read_body()  # The connection can be reused only after the end of the body.
                     return
-                failure = response.read_reply()
-            self._transport.wait_if_rate_limited(failure, attempt)
+                failure = await response.read_reply()
+            await self._transport.wait_if_rate_limited(failure, attempt)
         except NoReplyError as error:
             failure = error
         for operation in unanswered:

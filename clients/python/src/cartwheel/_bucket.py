@@ -1,18 +1,18 @@
 """The operations on a bucket of plain values."""
 
 import copy
-import time
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import AsyncIterator, Callable
 from typing import Any
 
 from ._batch import Batch
 from ._entry import Entry, Merge, context_to_overwrite, encode_value
-from ._errors import ConditionError, UnavailableError, UnknownOutcomeError
-from ._feed import Cursor, Feed
-from ._pages import PAGE_SIZE, iterate_pages
+from ._errors import ConditionError, RequestError, UnavailableError, UnknownOutcomeError
+from ._feed import Feed
+from ._pages import PAGE_SIZE, Pages
 from ._protocol import (
     ALL_OPTIONS,
     CONTEXT_READS,
+    MAX_PUT_ROUNDS,
     READ_OPTIONS,
     READ_WRITE_OPTIONS,
     WRITE_OPTIONS,
@@ -23,6 +23,7 @@ from ._protocol import (
     Request,
     escape,
     format_ttl,
+    is_sibling_limit,
     select_options,
     unescape,
 )
@@ -30,6 +31,8 @@ from ._retry import backoff
 from ._transport import Transport
 
 _MAX_UPDATE_CONFLICTS = 100
+# Unlike a JSON document, a raw value does not tell a caching proxy to revalidate it.
+_RAW_READ_HEADERS = {"Accept": "multipart/mixed, */*", "Cache-Control": "no-cache"}
 
 
 class Bucket:
@@ -44,20 +47,18 @@ class Bucket:
     def __repr__(self) -> str:
         return f"<Bucket {self._path}>"
 
-    def __contains__(self, key: str) -> bool:
-        return self.fetch(key).exists
-
-    def get(self, key: str, default: Any = None, **options: Option) -> Any:
+    async def get(self, /, key: str, default: Any = None, **options: Option) -> Any:
         """Return the value of a key, or `default` if the key has no value."""
-        entry = self.fetch(key, **options)
+        entry = await self.fetch(key, **options)
         return entry.value if entry.exists else default
 
-    def fetch(self, key: str, **options: Option) -> Entry:
+    async def fetch(self, /, key: str, **options: Option) -> Entry:
         """Return the siblings, the context and the version of a key, even if the key has no value."""
-        return Entry(key, self._read(key, options), self._merge)
+        return Entry(key, await self._read(key, options), self._merge)
 
-    def put(
+    async def put(
         self,
+        /,
         key: str,
         value: Any,
         *,
@@ -77,19 +78,29 @@ class Bucket:
         `if_absent` and `if_version` need a consistent bucket type, and raise ConditionError if they are false.
         A key without a value has the version 0.
         """
-        body, default_type = encode_value(value)
+        body, default_type = encode_value(value, self._path, self._transport.warn_once)
         headers = {"Content-Type": content_type or default_type, "X-Cartwheel-Expires": format_ttl(ttl)}
         query = select_options(WRITE_OPTIONS, self._options, options)
         request = Request("PUT", self._key_path(key), query, headers, body)
         request.require(if_version, if_absent)
         request.identify(request_id)
-        if context is None and request.query.get("consistency") != "linearizable":
-            context = self._read_context(key, options)
-        request.headers["X-Riak-Vclock"] = context or ""
-        return self._transport.send_for_key(request.path, request).version
+        needs_context = context is None and request.query.get("consistency") != "linearizable"
+        rounds = 0
+        while True:
+            if needs_context:
+                context = await self._read_context(key, options)
+            request.headers["X-Riak-Vclock"] = context or ""
+            try:
+                return (await self._transport.send_for_key(request.path, request)).version
+            except RequestError as error:
+                rounds += 1
+                if not (needs_context and is_sibling_limit(error) and rounds < MAX_PUT_ROUNDS):
+                    raise
+            await self._transport.sleep(backoff(rounds - 1))
 
-    def delete(
+    async def delete(
         self,
+        /,
         key: str,
         *,
         context: str | None = None,
@@ -105,15 +116,16 @@ class Bucket:
         # Without a context, the node needs a majority of the owners. A repeated call must not read a new context,
         # which would cover the values written since the first call.
         if context is None and request_id is None and request.query.get("consistency") != "linearizable":
-            document = self._read(key, options)
+            document = await self._read(key, options)
             if document["status"] == 404:
                 return
             context = context_to_overwrite(document)
         request.headers["X-Riak-Vclock"] = context or ""
-        self._transport.send_for_key(request.path, request)
+        await self._transport.send_for_key(request.path, request)
 
-    def update(
+    async def update(
         self,
+        /,
         key: str,
         change: Callable[[Any], Any],
         *,
@@ -132,10 +144,10 @@ class Bucket:
         bucket = Bucket(self._transport, self._path, self._merge, select_options(ALL_OPTIONS, self._options, options))
         conflicts = 0
         while True:
-            entry = bucket.fetch(key)
+            entry = await bucket.fetch(key)
             value = change(entry.value if entry.exists else copy.deepcopy(default))
             try:
-                bucket.put(key, value, ttl=ttl, context=entry.context)
+                await bucket.put(key, value, ttl=ttl, context=entry.context)
                 return value
             except UnknownOutcomeError as error:
                 message = f"the update of {key!r} may or may not have been applied, so another could apply it twice"
@@ -144,24 +156,24 @@ class Bucket:
                 conflicts += 1
                 if conflicts == _MAX_UPDATE_CONFLICTS:
                     raise
-            time.sleep(backoff(conflicts - 1))
+            await self._transport.sleep(backoff(conflicts - 1))
 
-    def batch(self, **options: Option) -> Batch:
+    def batch(self, /, **options: Option) -> Batch:
         """Return an empty batch, which sends many operations in few requests."""
         return Batch(self._transport, self._path, self._merge, select_options(ALL_OPTIONS, self._options, options))
 
-    def keys(self, prefix: str = "") -> Iterator[str]:
+    def keys(self, prefix: str = "") -> AsyncIterator[str]:
         """Iterate over the keys in byte order."""
         query: Options = {"keys": True, "prefix": prefix, "limit": PAGE_SIZE}
-        return map(unescape, iterate_pages(self._transport, f"{self._path}/keys", query, "keys"))
+        return Pages(self._transport, f"{self._path}/keys", query, "keys", unescape)
 
-    def entries(self, prefix: str = "") -> Iterator[Entry]:
+    def entries(self, prefix: str = "") -> AsyncIterator[Entry]:
         """Iterate over the keys in byte order, with their values."""
         return self._iterate_entries(f"{self._path}/keys", {"keys": True, "prefix": prefix, "limit": PAGE_SIZE})
 
     def query(
         self, index: str, term: str | float, end: str | float | None = None, *, partial: bool = False
-    ) -> Iterator[Entry]:
+    ) -> AsyncIterator[Entry]:
         """Iterate over the entries that have a term in an index, or a term from `term` up to and including `end`.
 
         With `partial`, the query continues although too many replicas are down. The iterator then raises
@@ -175,9 +187,7 @@ class Bucket:
             query["partial"] = True
         return self._iterate_entries(path, query)
 
-    def watch(
-        self, since: str = "now", *, prefix: str = "", follow: bool = True, enable: bool = False
-    ) -> Generator[Entry | Cursor, None, None]:
+    def watch(self, since: str = "now", *, prefix: str = "", follow: bool = True, enable: bool = False) -> Feed:
         """Iterate over the change feed, which has an Entry for each changed key and a Cursor after each group.
 
         `since` is "all", the position of a cursor, or "now", which means the start of the iteration. `enable` turns
@@ -185,28 +195,29 @@ class Bucket:
         feed survives any outage once it has started. It raises FeedGoneError if changes may be missing.
         """
         query: dict[str, Option] = {"since": since, "prefix": prefix, "follow": follow}
-        return Feed(self._transport, f"{self._path}/changes", query, self._merge, enable).events()
+        return Feed(self._transport, f"{self._path}/changes", query, self._merge, enable)
 
     def _key_path(self, key: str) -> str:
         return f"{self._path}/keys/{escape(key)}"
 
-    def _read(self, key: str, options: Options) -> Document:
+    async def _read(self, key: str, options: Options) -> Document:
         query = select_options(READ_OPTIONS, self._options, options)
-        request = Request("GET", self._key_path(key), {**query, "format": "json"})
-        return self._transport.send_for_key(request.path, request).document
+        request = Request("GET", self._key_path(key), query, dict(_RAW_READ_HEADERS), is_shortcut=True)
+        return (await self._transport.send_for_key(request.path, request)).document
 
-    def _read_context(self, key: str, options: Options) -> str:
+    async def _read_context(self, key: str, options: Options) -> str:
         for quorums in CONTEXT_READS:
+            query = select_options(READ_OPTIONS, self._options, {**options, **quorums})
+            request = Request("HEAD", self._key_path(key), {**query, "format": "json"}, is_shortcut=True)
             try:
-                return context_to_overwrite(self._read(key, {**options, **quorums}))
+                return context_to_overwrite((await self._transport.send_for_key(request.path, request)).document)
             except UnavailableError as error:
                 if error.status != 503:
                     raise
         return ""
 
-    def _iterate_entries(self, path: str, query: Options) -> Iterator[Entry]:
+    def _iterate_entries(self, path: str, query: Options) -> AsyncIterator[Entry]:
         query = {**query, "values": True}
         if "resolve" in self._options:
             query["resolve"] = self._options["resolve"]
-        for document in iterate_pages(self._transport, path, query, "objects"):
-            yield Entry(unescape(document["key"]), document, self._merge)
+        return Pages(self._transport, path, query, "objects", lambda hit: Entry(unescape(hit["key"]), hit, self._merge))

@@ -35,26 +35,26 @@ class _DataType:
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self._path}>"
 
-    def delete(self, *, context: str | None = None, request_id: str | None = None) -> None:
+    async def delete(self, *, context: str | None = None, request_id: str | None = None) -> None:
         """Delete the whole value. A concurrent update survives."""
-        document = self._read()
+        document = await self._read()
         if "value" in document:  # A built-in type rejects deletes until its first update has created it.
             if context is None and request_id is None:  # A repeated call must spare later updates.
                 context = document.get("context", "")
-            self._bucket.delete(self._key, context=context, request_id=request_id)
+            await self._bucket.delete(self._key, context=context, request_id=request_id)
 
-    def _read(self) -> Document:
+    async def _read(self) -> Document:
         request = Request("GET", self._path, select_options(READ_OPTIONS, self._options, {}))
-        return self._transport.send_for_key(self._key_path, request).document
+        return (await self._transport.send_for_key(self._key_path, request)).document
 
-    def _read_value(self, expected: type[_Value]) -> _Value:
-        document = self._read()
+    async def _read_value(self, expected: type[_Value]) -> _Value:
+        document = await self._read()
         value = document.get("value", expected())
         if not isinstance(value, expected):
             raise TypeError(f"{self!r} has the data type {document['type']}; check the argument type")
         return value
 
-    def _apply(
+    async def _apply(
         self, operation: Document, request_id: str | None, *, context: str = "", return_value: bool = False
     ) -> Any:
         query = {**select_options(READ_WRITE_OPTIONS, self._options, {}), "returnbody": return_value}
@@ -64,70 +64,67 @@ class _DataType:
             headers["X-Riak-Vclock"] = context
         request = Request("POST", self._path, query, headers, encode_json(operation))
         request.identify(request_id)
-        return self._transport.send_for_key(self._key_path, request).document.get("value")
+        return (await self._transport.send_for_key(self._key_path, request)).document.get("value")
 
-    def _apply_removal(self, operation: Document, context: str | None, request_id: str | None) -> None:
+    async def _apply_removal(self, operation: Document, context: str | None, request_id: str | None) -> None:
         """Always send a context, so that a retry cannot undo later updates, and a missing element is no error."""
         if context is None:
-            context = self._read().get("context")
+            context = (await self._read()).get("context")
         if context:
-            self._apply(operation, request_id, context=context)
+            await self._apply(operation, request_id, context=context)
 
 
 class Counter(_DataType):
     """A counter, as returned by `Client.counter`."""
 
-    def get(self) -> int:
+    async def get(self) -> int:
         """Return the total, which is 0 for a missing key."""
-        return self._read_value(int)
+        return await self._read_value(int)
 
-    def increment(self, amount: int = 1, *, request_id: str | None = None) -> int | None:
+    async def increment(self, amount: int = 1, *, request_id: str | None = None) -> int | None:
         """Add an amount, which may be negative, and return the new total.
 
         The result is None if the increment was applied but the node cannot report the total. That happens if the
         counter has expired or been deleted since, or if the session's earlier writes are unreachable.
         """
-        total: int | None = self._apply({"increment": amount}, request_id, return_value=True)
+        total: int | None = await self._apply({"increment": amount}, request_id, return_value=True)
         return total
 
 
 class Set(_DataType):
     """A set of strings, as returned by `Client.set`. An add wins over a concurrent remove."""
 
-    def __contains__(self, element: str) -> bool:
-        return element in self.get()
-
-    def get(self) -> set[str]:
+    async def get(self) -> set[str]:
         """Return the elements. A missing key has none."""
-        return set(self._read_value(list))
+        return set(await self._read_value(list))
 
-    def add(self, *elements: str, request_id: str | None = None) -> None:
+    async def add(self, *elements: str, request_id: str | None = None) -> None:
         """Add elements."""
-        self._apply({"add_all": elements}, request_id)
+        await self._apply({"add_all": elements}, request_id)
 
-    def remove(self, *elements: str, context: str | None = None, request_id: str | None = None) -> None:
+    async def remove(self, *elements: str, context: str | None = None, request_id: str | None = None) -> None:
         """Remove elements if they are present. With the context of an Entry, adds after that read stay."""
-        self._apply_removal({"remove_all": elements}, context, request_id)
+        await self._apply_removal({"remove_all": elements}, context, request_id)
 
 
 class Map(_DataType):
     """A map, as returned by `Client.map`. The name of each field ends with the field's kind."""
 
-    def get(self) -> dict[str, Any]:
+    async def get(self) -> dict[str, Any]:
         """Return the fields. A missing key has none."""
-        return self._read_value(dict)
+        return await self._read_value(dict)
 
-    def update(self, fields: Mapping[str, Any], *, request_id: str | None = None) -> None:
+    async def update(self, fields: Mapping[str, Any], *, request_id: str | None = None) -> None:
         """Change several fields at once.
 
         A "_register" takes a string, a "_flag" a bool, and a "_counter" the amount to add. A "_set" takes a list of
         elements to add, or an operation such as {"remove": "tea"}. A "_map" takes the changes of its own fields.
         """
-        self._apply(_map_operation(fields), request_id)
+        await self._apply(_map_operation(fields), request_id)
 
-    def remove(self, *fields: str, context: str | None = None, request_id: str | None = None) -> None:
+    async def remove(self, *fields: str, context: str | None = None, request_id: str | None = None) -> None:
         """Remove fields if they are present. With the context of an Entry, updates after that read stay."""
-        self._apply_removal({"remove": fields}, context, request_id)
+        await self._apply_removal({"remove": fields}, context, request_id)
 
 
 def _map_operation(fields: Mapping[str, Any]) -> Document:

@@ -1,202 +1,225 @@
 """The HTTP connections to one node."""
 
-import json
+import ipaddress
 import os
 import socket
 import ssl
 import time
 from collections import deque
-from collections.abc import Iterator
-from contextlib import contextmanager
-from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
-from typing import NamedTuple, cast
-from urllib.parse import urlencode, urlsplit
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+from urllib.parse import urlsplit
 
-from ._protocol import SESSION_HEADER, Document, NoReplyError, Reply, Request, parse_version
-from ._socket import LimitedSocket, Limits, connect, is_socket_timeout
+from ._http import ResponseReader, encode_head
+from ._protocol import Document, NoReplyError, Reply, Request
+from ._replies import parse_document, parse_reply
+from ._runtime import Runtime
+from ._socket import Connection, Limits, connect, is_socket_timeout
+
+TLS = ssl.SSLContext | str | os.PathLike[str]
 
 # A connection that finds the pool full is closed.
 _MAX_IDLE_CONNECTIONS = 64
-# Nodes close a connection after two idle minutes.
-_MAX_IDLE_SECONDS = 60
 # A connection takes several round trips, so it gets more time than a request before it counts as late.
 _MIN_CONNECT_SECONDS = 0.05
 # This limit applies only if the call can fail over.
 _MAX_CONNECT_SECONDS = 2
-# This is enough for a page that ends with the largest object, even if JSON escapes every byte.
-_MAX_DOCUMENT_BYTES = 128 << 20
-_MAX_MESSAGE_BYTES = 2048
-# Every response of a node has either a receipt or this Content-Security-Policy.
-_NODE_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox"
+# A feed does not notice that it has been closed while it connects.
+_MAX_FEED_CONNECT_SECONDS = 5
+# Up to this size, copying a body behind its headers is cheaper than a second system call.
+_MAX_COPIED_BYTES = 32 << 10
+# How long a request that could not be sent in time looks for a response that has already arrived.
+_EARLY_RESPONSE_SECONDS = 0.05
 
 
 class Response:
-    """A response whose body has not been read yet. The methods raise NoReplyError if the body is incomplete."""
+    """The response to one request, which must be closed. The methods raise NoReplyError if it is incomplete."""
 
-    def __init__(self, url: str, raw: HTTPResponse) -> None:
-        self.status = raw.status
+    def __init__(self, endpoint: "Endpoint", connection: Connection, request: Request) -> None:
+        self.url = endpoint.url
+        self.status = 0
+        self.headers: dict[str, str] = {}
         self.reply: Reply | None = None  # the result of read_reply
         self.size = 0
-        self.url = url
-        self._raw = raw
+        self.on_close: Callable[[Response, BaseException | None], None] | None = None
+        self._endpoint = endpoint
+        self._connection = connection
+        self._request = request
+        self._reader = ResponseReader(connection.receive)
+        self._is_sent = False
 
-    def header(self, name: str) -> str:
-        return self._raw.getheader(name, "")
+    def __enter__(self) -> "Response":
+        return self
 
-    def check_sender(self) -> None:
-        """Keep a proxy's redirect, login page or 404 from passing for a result."""
-        is_from_node = self.header("X-Cartwheel-Receipt") or _NODE_POLICY in self.header("Content-Security-Policy")
-        if not is_from_node and (self.status < 400 or self.status == 404):
-            raise NoReplyError(f"{self.url} returned a response ({self.status}) that is not from a Cartwheel node")
+    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
+        self.close(error)
 
-    def read_reply(self) -> Reply:
-        body = self._raw.read(_MAX_DOCUMENT_BYTES)
-        if self._raw.length:  # A read with a limit does not raise IncompleteRead.
-            raise NoReplyError(f"the response from {self.url} is incomplete")
-        is_json = self.header("Content-Type").startswith("application/json")
-        document = self._parse(body) if self.status == 200 or (is_json and body) else {}
-        retry_after = self.header("Retry-After")
+    def close(self, error: BaseException | None = None) -> None:
+        if error is None and self._is_sent and self._reader.allows_reuse:
+            self._endpoint.keep(self._connection)
+        else:
+            self._connection.close()
+        if self.on_close:
+            self.on_close(self, error)
+
+    async def start(self, head: bytes) -> None:
+        """Send the request, and read the status and the headers."""
+        body = self._request.body or b""
+        try:
+            for data in (head + body,) if len(body) <= _MAX_COPIED_BYTES else (head, body):
+                await self._connection.send(data)
+            self._is_sent = True
+            await self._reader.read_head(self._request.method)
+        except OSError as error:
+            if self._is_sent or not await self._read_early_rejection(error):
+                raise self._to_no_reply(error) from error
+        self.status, self.headers = self._reader.status, self._reader.headers
+
+    async def read_body(self) -> bytes:
+        try:
+            return await self._reader.read_body()
+        except OSError as error:
+            raise self._to_no_reply(error) from error
+
+    async def read_reply(self) -> Reply:
+        body = await self.read_body()
         self.size = len(body)
-        self.reply = Reply(
-            self.url,
-            self.status,
-            document,
-            message=str(document.get("error") or body[:_MAX_MESSAGE_BYTES].decode(errors="replace")).strip(),
-            outcome=self.header("X-Cartwheel-Outcome"),
-            version=parse_version(self.header("X-Cartwheel-Version")),
-            session_token=self.header(SESSION_HEADER),
-            retry_after=int(retry_after) if retry_after.isdecimal() else 0,
-        )
+        self.reply = parse_reply(self.url, self._request, self.status, self.headers, body)
         return self.reply
 
-    def read_line(self) -> Document:
-        return self._parse(self._raw.readline(_MAX_DOCUMENT_BYTES))
-
-    def read_end(self) -> None:
-        """Read the end of the body after its last line, so that the connection can be reused."""
-        self._raw.read(_MAX_MESSAGE_BYTES)
-
-    def _parse(self, text: bytes) -> Document:
+    async def read_line(self) -> Document:
         try:
-            document = json.loads(text)
-        except ValueError as error:
-            raise NoReplyError(f"the response from {self.url} is incomplete") from error
-        if not isinstance(document, dict):
-            raise NoReplyError(f"the response from {self.url} is not a JSON object")
-        return document
-
-
-def _socket_of(connection: HTTPConnection) -> LimitedSocket:
-    return cast(LimitedSocket, connection.sock)
-
-
-class _IdleConnection(NamedTuple):
-    connection: HTTPConnection
-    process: int
-    since: float
-
-    def is_usable(self) -> bool:
-        """Check the connection before its reuse, because a write on a closed connection has an unknown outcome."""
-        if self.process != os.getpid() or time.monotonic() - self.since > _MAX_IDLE_SECONDS:
-            return False
-        _socket_of(self.connection).raw.settimeout(0)
-        try:
-            _socket_of(self.connection).raw.recv(1)
+            return parse_document(self.url, await self._reader.read_line())
         except OSError as error:
-            return isinstance(error, BlockingIOError | ssl.SSLWantReadError)
+            raise self._to_no_reply(error) from error
+
+    async def _read_early_rejection(self, error: OSError) -> bool:
+        """A server that rejects a request by its headers responds without reading the body."""
+        if isinstance(error, TimeoutError):
+            self._connection.limits = Limits(time.monotonic() + _EARLY_RESPONSE_SECONDS)
+        with suppress(OSError):  # The failure to send explains more.
+            await self._reader.read_head(self._request.method)
+            return self._reader.status >= 400
         return False
+
+    def _to_no_reply(self, error: OSError) -> NoReplyError:
+        # With TLS 1.3, a node's rejection of the client's certificate arrives only after the handshake.
+        reason = getattr(error, "reason", None) or ""
+        rejected = isinstance(error, ssl.SSLError) and ("CERTIFICATE" in reason or "UNKNOWN_CA" in reason)
+        return NoReplyError(f"{self.url}: {error}", sent=not rejected, tls_rejected=rejected)
 
 
 class Endpoint:
     """A pool of connections to one URL. It needs no lock, so it is safe for threads and across a fork."""
 
-    def __init__(self, url: str, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, runtime: Runtime, url: str, tls: TLS | None) -> None:
         parts = urlsplit(url)
         if parts.scheme not in ("http", "https") or not parts.hostname or "@" in parts.netloc or parts.query:
             raise ValueError("an endpoint must be a URL such as http://127.0.0.1:8098, without a user or a query")
         if tls is not None and parts.scheme != "https":
             raise ValueError(f"the argument tls is set, so the endpoint {url} must use https")
         self.url = url.rstrip("/")
-        self._tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
+        self._runtime = runtime
+        self._tls_argument = tls
+        self._tls = _to_context(tls) if parts.scheme == "https" else None
         self._host = parts.hostname
-        self._port = parts.port or (443 if self._tls else 80)
+        default_port = 443 if self._tls else 80
+        self._port = parts.port or default_port
+        name = f"[{self._host.partition('%')[0]}]" if ":" in self._host else self._host.encode("idna").decode()
+        self._host_header = name if self._port == default_port else f"{name}:{self._port}"
         self._path_prefix = parts.path.rstrip("/")
-        self._idle: deque[_IdleConnection] = deque()
+        self._idle: deque[Connection] = deque()
 
-    @contextmanager
-    def open(self, request: Request, limits: Limits) -> Iterator[Response]:
-        """Send a request once. Network errors become NoReplyError."""
-        query = {name: json.dumps(value) if isinstance(value, bool) else value for name, value in request.query.items()}
-        target = f"{self._path_prefix}{request.path}?{urlencode(query, errors='surrogateescape')}"
-        headers = {name: value for name, value in request.headers.items() if value}
-        connection = self._take_idle() or self._connect(limits)
-        sock = _socket_of(connection)
-        sock.limits = limits
-        reusable = False
+    def __reduce__(self) -> tuple[Any, ...]:
+        if isinstance(self._tls_argument, ssl.SSLContext):
+            raise TypeError("a client with an SSLContext cannot be pickled; pass the path of the CA file as tls")
+        return Endpoint, (self._runtime, self.url, self._tls_argument)
+
+    @property
+    def is_private(self) -> bool:
+        """Whether the requests are encrypted, or stay on this machine."""
+        if self._tls:
+            return True
         try:
-            connection.request(request.method, target, request.body, headers)
-            with connection.getresponse() as raw:
-                yield Response(self.url, raw)
-                reusable = raw.isclosed() and not raw.will_close
-        except (OSError, HTTPException) as error:
-            # With TLS 1.3, a node's rejection of the client's certificate arrives only after the handshake.
-            rejected = _is_tls_rejection(error)
-            raise NoReplyError(f"{self.url}: {error}", sent=not rejected, tls_rejected=rejected) from error
-        finally:
-            if reusable and len(self._idle) < _MAX_IDLE_CONNECTIONS:
-                sock.limits = Limits(0)  # An idle connection must not keep the attempt and its request alive.
-                self._idle.append(_IdleConnection(connection, os.getpid(), time.monotonic()))
-            else:
-                sock.raw.close()
+            return ipaddress.ip_address(self._host).is_loopback
+        except ValueError:
+            return self._host == "localhost"
+
+    async def open(self, request: Request, limits: Limits) -> Response:
+        """Send a request once. Network errors become NoReplyError."""
+        head = encode_head(request, self._host_header, self._path_prefix)
+        connection = self._take_idle() or await self._connect(limits)
+        try:
+            connection.limits = limits
+            response = Response(self, connection, request)
+            await response.start(head)
+        except BaseException:
+            connection.close()
+            raise
+        return response
+
+    def keep(self, connection: Connection) -> None:
+        if len(self._idle) < _MAX_IDLE_CONNECTIONS:
+            connection.become_idle()
+            self._idle.append(connection)
+        else:
+            connection.close()
 
     def close(self) -> None:
         while connection := self._take_idle():
-            _socket_of(connection).raw.close()
+            connection.close()
 
-    def _take_idle(self) -> HTTPConnection | None:
+    def _take_idle(self) -> Connection | None:
         while True:
             try:
-                idle = self._idle.pop()
+                connection = self._idle.pop()
             except IndexError:
                 return None
-            if idle.is_usable():
-                return idle.connection
-            _socket_of(idle.connection).raw.close()
+            if connection.is_usable():
+                return connection
+            connection.close()
 
-    def _connect(self, limits: Limits) -> HTTPConnection:
-        if self._tls is None:
-            connection = HTTPConnection(self._host, self._port)
-        else:
-            connection = HTTPSConnection(self._host, self._port, context=self._tls)
+    async def _connect(self, limits: Limits) -> Connection:
         try:
-            connection.sock = LimitedSocket(self._dial(limits), limits)
+            return Connection(self._runtime, await self._dial(limits), limits)
         except OSError as error:
             rejected = isinstance(error, ssl.SSLError) and not isinstance(error, ssl.SSLEOFError)
             raise NoReplyError(f"{self.url}: {error}", sent=False, tls_rejected=rejected) from error
-        return connection
 
-    def _dial(self, limits: Limits) -> socket.socket:
+    async def _dial(self, limits: Limits) -> socket.socket:
         """Connecting cannot be resumed after a timeout, so it starts again if the attempt decides to keep waiting."""
         try:
-            return self._dial_once(limits, max(limits.next_wait(), _MIN_CONNECT_SECONDS))
+            return await self._dial_once(limits, max(limits.next_wait(), _MIN_CONNECT_SECONDS))
         except TimeoutError as error:
             if not is_socket_timeout(error):
                 raise
         limits.check()
-        can_fail_over = limits.attempt and limits.attempt.can_fail_over
-        return self._dial_once(limits, _MAX_CONNECT_SECONDS if can_fail_over else limits.remaining())
+        if limits.attempt and limits.attempt.can_fail_over:
+            return await self._dial_once(limits, _MAX_CONNECT_SECONDS)
+        return await self._dial_once(limits, _MAX_FEED_CONNECT_SECONDS if limits.stop else limits.remaining())
 
-    def _dial_once(self, limits: Limits, timeout: float) -> socket.socket:
-        sock = connect(self._host, self._port, limits, timeout)
+    async def _dial_once(self, limits: Limits, timeout: float) -> socket.socket:
+        sock = await connect(self._runtime, self._host, self._port, limits, timeout)
         try:
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            sock.settimeout(min(timeout, limits.remaining()))
-            return self._tls.wrap_socket(sock, server_hostname=self._host) if self._tls else sock
+            if self._tls:
+                sock = self._tls.wrap_socket(sock, server_hostname=self._host, do_handshake_on_connect=False)
+                await self._runtime.transfer(sock, sock.do_handshake, True, min(timeout, limits.remaining()))
         except BaseException:
             sock.close()
             raise
+        return sock
 
 
-def _is_tls_rejection(error: Exception) -> bool:
-    reason = getattr(error, "reason", None) or ""
-    return isinstance(error, ssl.SSLError) and ("CERTIFICATE" in reason or "UNKNOWN_CA" in reason)
+def _to_context(tls: TLS | None) -> ssl.SSLContext:
+    if not tls:
+        return ssl.create_default_context()
+    if isinstance(tls, str | os.PathLike):
+        try:
+            return ssl.create_default_context(cafile=tls)
+        except OSError as error:
+            raise ValueError(f"the argument tls must name a file of CA certificates, unlike {tls}: {error}") from error
+    if not hasattr(tls, "wrap_socket"):  # Libraries such as gevent replace the class SSLContext.
+        raise TypeError(f"the argument tls must be an SSLContext or the path of a CA file, not {type(tls).__name__}")
+    return tls

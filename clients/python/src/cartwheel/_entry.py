@@ -19,7 +19,21 @@ def encode_json(value: Any) -> bytes:
     return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
 
 
-def encode_value(value: Any) -> tuple[bytes, str]:
+def _has_converted_key(value: Any) -> bool:
+    """Report whether JSON turns a key of a dictionary into a string. The value must have no cycle."""
+    pending = [value]
+    for item in pending:
+        if isinstance(item, dict):
+            for key in item:
+                if not isinstance(key, str):
+                    return True
+            pending += item.values()
+        elif isinstance(item, (list, tuple)):
+            pending += item
+    return False
+
+
+def encode_value(value: Any, bucket_path: str, warn: Callable[[str], None]) -> tuple[bytes, str]:
     """Return the body and the content type with which a value is stored."""
     if value is None:
         raise TypeError("None cannot be stored, because it stands for a missing key; use delete to remove a key")
@@ -27,7 +41,13 @@ def encode_value(value: Any) -> tuple[bytes, str]:
         return bytes(value), "application/octet-stream"
     if isinstance(value, str):
         return value.encode(), "text/plain"
-    return encode_json(value), "application/json"
+    body = encode_json(value)
+    if _has_converted_key(value):
+        warn(
+            f"A value for {bucket_path} has a dictionary key that is not a string. JSON stores that key as a string, "
+            "and a read returns the string. Convert the keys before you store the value."
+        )
+    return body, "application/json"
 
 
 def _parse_time(text: str | None) -> datetime | None:
@@ -64,7 +84,9 @@ def _parse_sibling(document: Document) -> Sibling:
     expires = _parse_time(document.get("expires"))
     if "type" in document:  # The value of a data type is JSON instead of a string.
         return Sibling(encode_json(document["value"]), "application/json", "", expires)
-    data = base64.b64decode(document["base64"]) if "base64" in document else document.get("value", "").encode()
+    data = document.get("data")
+    if data is None:
+        data = base64.b64decode(document["base64"]) if "base64" in document else document.get("value", "").encode()
     return Sibling(data, document.get("content_type", ""), document.get("content_encoding", ""), expires)
 
 
@@ -113,6 +135,8 @@ class Entry:
         if len(self.values) <= 1:
             return self.values[0] if self.values else None
         if self._merge is None:
+            if len({(sibling.data, sibling.content_type, sibling.content_encoding) for sibling in self.siblings}) == 1:
+                return self.values[0]
             raise SiblingsError(
                 f"the key {self.key!r} has {len(self.values)} concurrent values; "
                 'open its bucket with merge=FUNCTION, or with resolve="lww" to see only the latest value'

@@ -1,39 +1,86 @@
 """The renewal and release of a lock."""
 
+import os
 import threading
 import time
+import weakref
+from collections.abc import Callable, Coroutine, Generator
+from typing import Any
 
 from ._errors import CartwheelError, LeaseLostError
 from ._lock import Claim, log_failure
+from ._runtime import Runtime
 from ._transport import logger
 
 _TAKEN = "the key has expired, or another client has changed it"
 
 
+class _Renewal:
+    """The state that a lease shares with its background work, which must not keep the lease alive."""
+
+    def __init__(self, runtime: Runtime, claim: Claim, is_wanted: Callable[[], bool]) -> None:
+        self.loss: str | None = None  # why the lease was lost
+        self._runtime = runtime
+        self._claim = claim
+        self._is_wanted = is_wanted
+        self._state_lock = threading.Lock()
+        self._ended = threading.Event()
+
+    @property
+    def held(self) -> bool:
+        if time.monotonic() >= self._claim.valid_until:
+            self.end("it was not renewed in time")
+        return not self._ended.is_set()
+
+    def end(self, loss: str | None) -> None:
+        with self._state_lock:
+            if not self._ended.is_set():
+                self.loss = loss
+                self._ended.set()
+
+    async def keep_renewing(self) -> None:
+        retry_pause = min(self._claim.ttl / 20, 1)
+        while True:
+            await self._runtime.sleep(max(self._claim.renew_at - time.monotonic(), retry_pause), self._ended)
+            if not self.held:
+                return
+            if not self._is_wanted():
+                logger.warning("The lock %r will expire, because the program has abandoned its lease", self._claim.key)
+                return
+            try:
+                if not await self._claim.write():
+                    self.end(_TAKEN)
+            except CartwheelError as error:
+                logger.warning("Could not renew the lock %r: %s", self._claim.key, error)
+
+
 class Lease:
-    """A lock that `Client.lock` has acquired. A thread renews it until `release` or the end of the `with` block.
+    """A lock that `Client.lock` has acquired. It is renewed in the background until `release` or the end of its block.
+
+    The lock expires if nothing refers to the lease, and the task, thread or pool job that acquired it has ended.
 
     Attributes:
         token: The fencing token, which is higher for every later holder. No lease can stop a holder that has been
             paused, so the protected resource must reject a token that is lower than the highest token it has seen.
     """
 
-    def __init__(self, claim: Claim) -> None:
+    def __init__(self, runtime: Runtime, claim: Claim) -> None:
         self.token = claim.token
+        self._runtime = runtime
         self._claim = claim
-        self._state_lock = threading.Lock()
-        self._loss: str | None = None  # why the lease was lost
-        self._is_released = False
-        self._ended = threading.Event()
-        self._renewer = threading.Thread(target=self._keep_renewing, name="cartwheel-lease", daemon=True)
-        self._renewer.start()
+        self._process = os.getpid()
+        self._first_release = threading.Lock()
+        # A program may call `lock` and discard the lease, to hold the lock for as long as the program runs.
+        reference, is_caller_running = weakref.ref(self), runtime.observe_caller()
+        self._renewal = _Renewal(runtime, claim, lambda: reference() is not None or is_caller_running())
+        self._join_renewal = runtime.spawn("cartwheel-lease", self._renewal.keep_renewing)
 
-    def __enter__(self) -> "Lease":
+    async def __aenter__(self) -> "Lease":
         return self
 
-    def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
+    async def __aexit__(self, error_type: type[BaseException] | None, *_: object) -> None:
         try:
-            self.release()
+            await self.release()
         except LeaseLostError as error:
             if error_type is None:
                 raise
@@ -42,42 +89,49 @@ class Lease:
     @property
     def held(self) -> bool:
         """Whether the lease is still valid. This needs no request, so check it before each step of a long job."""
-        if time.monotonic() >= self._claim.valid_until:
-            self._end("it was not renewed in time")
-        return not self._ended.is_set()
+        return self._process == os.getpid() and self._renewal.held
 
-    def release(self) -> None:
-        """Release the lock, and raise LeaseLostError if the lease was lost before. Further calls do nothing.
+    async def release(self) -> None:
+        """Release the lock, and raise LeaseLostError if the lease was lost before.
 
-        If the cluster is unavailable, the failure is logged, and the lock expires by itself.
+        If the cluster is unavailable, the failure is logged, and the lock expires by itself. Further calls do nothing,
+        and neither does a call in a forked child.
         """
-        with self._state_lock:
-            if self._is_released:
-                return
-            self._is_released = True
+        if self._process != os.getpid() or not self._first_release.acquire(blocking=False):
+            return
         if self.held:
-            self._end(None)
-        self._renewer.join()
-        with log_failure(f"release the lock {self._claim.key!r}, which will expire instead"):
-            if not self._claim.release():
-                self._loss = self._loss or _TAKEN
-        if self._loss:
-            raise LeaseLostError(f"the lease of the lock {self._claim.key!r} was lost, because {self._loss}")
+            self._renewal.end(None)
+        loss = self._renewal.loss
+        with self._runtime.defer_cancellation():
+            await self._join_renewal(None)
+            with log_failure(f"release the lock {self._claim.key!r}, which will expire instead"):
+                if not await self._claim.release():
+                    loss = loss or _TAKEN
+        if loss:
+            raise LeaseLostError(f"the lease of the lock {self._claim.key!r} was lost, because {loss}")
 
-    def _end(self, loss: str | None) -> None:
-        with self._state_lock:
-            if not self._ended.is_set():
-                self._loss = loss
-                self._ended.set()
 
-    def _keep_renewing(self) -> None:
-        retry_pause = min(self._claim.ttl / 20, 1)
-        while True:
-            self._ended.wait(max(self._claim.renew_at - time.monotonic(), retry_pause))
-            if not self.held:
-                return
-            try:
-                if not self._claim.write():
-                    self._end(_TAKEN)
-            except CartwheelError as error:
-                logger.warning("Could not renew the lock %r: %s", self._claim.key, error)
+class Acquisition(Coroutine[Any, Any, Lease]):
+    """A coroutine that acquires a lock, and that also works in `async with`."""
+
+    def __init__(self, acquire: Coroutine[Any, Any, Lease]) -> None:
+        self._acquire = acquire
+
+    def __await__(self) -> Generator[Any, None, Lease]:
+        return self._acquire.__await__()
+
+    async def __aenter__(self) -> Lease:
+        self._lease = await self._acquire
+        return self._lease
+
+    async def __aexit__(self, error_type: type[BaseException] | None, *_: object) -> None:
+        await self._lease.__aexit__(error_type)
+
+    def send(self, value: Any) -> Any:
+        return self._acquire.send(value)
+
+    def throw(self, *error: Any) -> Any:
+        return self._acquire.throw(*error)
+
+    def close(self) -> None:
+        self._acquire.close()

@@ -15,6 +15,7 @@ from ._entry import Entry
 from ._errors import CartwheelError, ConditionError, LockedError, UnavailableError, UnknownOutcomeError
 from ._protocol import new_request_id
 from ._retry import backoff
+from ._runtime import Runtime
 from ._transport import Transport, logger
 
 _MIN_TTL = 0.1
@@ -36,21 +37,21 @@ def _text_of(entry: Entry) -> str:
     return entry.siblings[0].data.decode(errors="replace") if entry.exists else ""
 
 
-def _delete_own_value(bucket: Bucket, key: str, owner: str) -> bool:
+async def _delete_own_value(bucket: Bucket, key: str, owner: str) -> bool:
     """Delete a key if its value starts with `owner`, and return whether it did."""
     while True:
-        entry = bucket.fetch(key)
+        entry = await bucket.fetch(key)
         if not _text_of(entry).startswith(owner):
             return False
         try:
-            bucket.delete(key, if_version=entry.version)
+            await bucket.delete(key, if_version=entry.version)
             return True
         except ConditionError:
             continue  # A delayed write of the same owner may have arrived after the read.
 
 
 class Claim:
-    """The writes of one holder of a lock. Only one thread at a time may call the methods."""
+    """The writes of one holder of a lock. Only one thread or task at a time may call the methods."""
 
     def __init__(self, transport: Transport, path: str, key: str, ttl: float) -> None:
         self.key = key
@@ -77,7 +78,7 @@ class Claim:
         """When the holder must stop. The last tenth of the ttl allows for differences between clocks."""
         return self._sent_at + self.ttl * 0.9
 
-    def write(self) -> bool:
+    async def write(self) -> bool:
         """Acquire or renew the lock. Return False if another client has the key, or if the lock has expired.
 
         After an unknown outcome, the next write has the same condition. It is therefore refused if the earlier write
@@ -87,18 +88,20 @@ class Claim:
         text = self.owner if is_new else f"{self.owner} renews {self._version}"
         sent_at = time.monotonic()
         try:
-            version = self._writer.put(self.key, text, ttl=self.ttl, if_version=self._version)
-        except UnknownOutcomeError:
-            self._unknown_since = self._unknown_since or sent_at
-            raise
+            version = await self._writer.put(self.key, text, ttl=self.ttl, if_version=self._version)
         except ConditionError:
             if self._unknown_since is None:
                 return False
-            entry = self._writer.fetch(self.key)
+            entry = await self._writer.fetch(self.key)
             if _text_of(entry) != text:
                 return False
             version = entry.version
             sent_at = self._unknown_since
+        except BaseException as error:
+            # The outcome of a cancelled or interrupted write is unknown too.
+            if isinstance(error, UnknownOutcomeError) or not isinstance(error, Exception):
+                self._unknown_since = self._unknown_since or sent_at
+            raise
         if not version:
             raise CartwheelError(f"the lock {self.key!r} has no version; check that no proxy removes response headers")
         if is_new:
@@ -108,9 +111,9 @@ class Claim:
         self._unknown_since = None
         return True
 
-    def release(self) -> bool:
+    async def release(self) -> bool:
         """Delete the lock if this claim has it, and return whether it did."""
-        return _delete_own_value(self._bucket, self.key, self.owner)
+        return await _delete_own_value(self._bucket, self.key, self.owner)
 
 
 class _Reservation:
@@ -125,63 +128,67 @@ class _Reservation:
         self._has_written = False
         self._refresh_at = 0.0
 
-    def is_our_turn(self) -> bool:
+    async def is_our_turn(self) -> bool:
         ticket = ""
         with log_failure("read the reservation of a lock"):
-            ticket = _text_of(self._bucket.fetch(self._key))
+            ticket = _text_of(await self._bucket.fetch(self._key))
         if ticket != self._ticket:
             self._refresh_at = 0
         return not ticket or ticket >= self._ticket
 
-    def reserve(self) -> None:
+    async def reserve(self) -> None:
         """Write the ticket. If that replaces an older ticket, its owner restores the older ticket at its next poll."""
         now = time.monotonic()
         if now < self._refresh_at:
             return
         self._has_written = True
         with log_failure("reserve the next turn of a lock"):
-            self._bucket.put(self._key, self._ticket, ttl=_RESERVATION_TTL)
+            await self._bucket.put(self._key, self._ticket, ttl=_RESERVATION_TTL)
             self._refresh_at = now + _RESERVATION_TTL / 2
 
-    def withdraw(self) -> None:
+    async def withdraw(self) -> None:
         if self._has_written:
             with log_failure("withdraw the reservation of a lock"):
-                _delete_own_value(self._bucket, self._key, self._ticket)
+                await _delete_own_value(self._bucket, self._key, self._ticket)
 
 
-def acquire(transport: Transport, path: str, key: str, ttl: float, wait: float) -> Claim:
+async def acquire(transport: Transport, path: str, key: str, ttl: float, wait: float) -> Claim:
     """Return a claim that holds the lock, and has enough time left to renew it in the background."""
     if ttl < _MIN_TTL:
         raise ValueError(f"the ttl of a lock must be at least {_MIN_TTL} seconds, not {ttl}")
     claim = Claim(transport, path, key, ttl)
     try:
-        _poll(claim, _Reservation(transport, path, claim), time.monotonic() + wait)
-        is_held = time.monotonic() < claim.renew_at or claim.write()
+        await _poll(transport.runtime, claim, _Reservation(transport, path, claim), time.monotonic() + wait)
+        is_held = time.monotonic() < claim.renew_at or await claim.write()
         if not is_held or time.monotonic() >= claim.valid_until:
             raise UnavailableError(f"acquiring the lock {key!r} took longer than its lease; use a longer ttl")
     except BaseException as error:
         if claim.may_hold:
-            with log_failure("release a lock after its acquisition failed"):
-                claim.release()
+            with transport.runtime.defer_cancellation(), log_failure("release a lock after its acquisition failed"):
+                await claim.release()
         if isinstance(error, UnknownOutcomeError):
             raise UnavailableError(f"the lock {key!r} was not acquired, and may be blocked for one ttl") from error
         raise
     return claim
 
 
-def _poll(claim: Claim, reservation: _Reservation, deadline: float) -> None:
+async def _poll(runtime: Runtime, claim: Claim, reservation: _Reservation, deadline: float) -> None:
     try:
         for polls in itertools.count():
-            is_our_turn = reservation.is_our_turn()
-            if is_our_turn and claim.write():
-                return
+            is_our_turn = await reservation.is_our_turn()
+            # A write that was abandoned in flight could arrive after the cleanup, and block the lock.
+            with runtime.defer_cancellation():
+                if is_our_turn and await claim.write():
+                    return
             remaining = deadline - time.monotonic()
             if remaining <= 0:
                 raise LockedError(f"another client holds the lock {claim.key!r}")
             if is_our_turn:
-                reservation.reserve()
+                with runtime.defer_cancellation():
+                    await reservation.reserve()
             # All other waiters wait for the waiter whose turn it is, so that waiter polls more often.
             pause = backoff(min(polls, 2) if is_our_turn else polls)
-            time.sleep(min(pause, remaining))
+            await runtime.sleep(min(pause, remaining))
     finally:
-        reservation.withdraw()
+        with runtime.defer_cancellation():
+            await reservation.withdraw()

@@ -1,23 +1,29 @@
-"""The threads that probe endpoints."""
+"""The background work that probes endpoints."""
 
 import os
-import threading
 import time
 from collections.abc import Callable, Sequence
+from typing import Any
 
 from ._endpoint import Endpoint
 from ._health import PROBE_TIMEOUT, RECOVERY_INTERVAL, RECOVERY_PROBES, EndpointState, Health
 from ._protocol import NoReplyError, Request
+from ._runtime import Join, Runtime, Work
 from ._socket import Limits
 
 
 class Prober:
-    """Owns the health of a client's endpoints. Each endpoint has up to two daemon threads, which end within seconds."""
+    """Owns the health of a client's endpoints. Each has up to two threads or tasks, which end within seconds."""
 
-    def __init__(self, endpoints: Sequence[Endpoint], token: str | None) -> None:
+    def __init__(self, runtime: Runtime, endpoints: Sequence[Endpoint], token: str | None) -> None:
+        self._runtime = runtime
         self._endpoints = endpoints
         self._ping = Request("GET", "/ping", headers={"Authorization": f"Bearer {token}" if token else ""})
+        self._token = token
         self._reset()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Prober, (self._runtime, self._endpoints, self._token)
 
     @property
     def health(self) -> Health:
@@ -25,85 +31,86 @@ class Prober:
             self._reset()
         return self._health
 
-    def close(self) -> None:
-        self._threads.close()
+    async def close(self) -> None:
+        await self._probes.close()
 
     def _reset(self) -> None:
-        self._threads = _ProbeThreads(self._endpoints, self._ping)
-        self._health = Health(len(self._endpoints), self._threads.start_probe, self._threads.start_recovery)
+        self._probes = _Probes(self._runtime, self._endpoints, self._ping)
+        self._health = Health(len(self._endpoints), self._probes.start_probe, self._probes.start_recovery)
         self._process = os.getpid()
 
 
-class _ProbeThreads:
+class _Probes:
     """Keeps no reference to the health, because a cycle would leave the connections of a dropped client open."""
 
-    def __init__(self, endpoints: Sequence[Endpoint], ping: Request) -> None:
+    def __init__(self, runtime: Runtime, endpoints: Sequence[Endpoint], ping: Request) -> None:
+        self._runtime = runtime
         self._endpoints = endpoints
         self._ping = ping
-        self._threads: set[threading.Thread] = set()
+        self._running: dict[object, Join] = {}
         self._is_closing = False
 
-    def close(self) -> None:
+    async def close(self) -> None:
         """Stop the probes, and wait for those that have been sent. A later call may start new probes."""
         self._is_closing = True
-        for thread in list(self._threads):
-            if thread.is_alive():
-                thread.join(PROBE_TIMEOUT + RECOVERY_INTERVAL)
-        self._is_closing = False
+        try:
+            for join in self._running.copy().values():
+                await join(PROBE_TIMEOUT + RECOVERY_INTERVAL)
+        finally:
+            self._is_closing = False
 
     def start_probe(self, health: Health, state: EndpointState) -> None:
-        def probe() -> None:
-            sent_at = time.monotonic()
-            try:
-                self._send(state)
-            finally:
-                health.finish_probe(state, sent_at, time.monotonic())
+        sent_at = time.monotonic()
 
-        if not self._spawn(probe):
+        async def probe() -> None:
+            nonlocal sent_at
+            sent_at = time.monotonic()
+            await self._send(state)
+
+        if not self._spawn(probe, lambda: health.finish_probe(state, sent_at, time.monotonic())):
             state.probe_start = None
 
     def start_recovery(self, health: Health, state: EndpointState) -> None:
         since = state.suspect_since
+        passed = 0
 
-        def recover() -> None:
-            passed = False
-            try:
-                passed = all(self._passes_next_probe(health, state) for _ in range(RECOVERY_PROBES))
-            finally:
-                state.finish_recovery(since, passed, time.monotonic())
+        async def recover() -> None:
+            nonlocal passed
+            while passed < RECOVERY_PROBES and await self._passes_next_probe(health, state):
+                passed += 1
 
-        if not self._spawn(recover):
+        if not self._spawn(recover, lambda: state.finish_recovery(since, passed == RECOVERY_PROBES, time.monotonic())):
             state.finish_recovery(since, True, time.monotonic())  # Only a call can test the endpoint now.
 
-    def _passes_next_probe(self, health: Health, state: EndpointState) -> bool:
-        time.sleep(RECOVERY_INTERVAL)
+    async def _passes_next_probe(self, health: Health, state: EndpointState) -> bool:
+        await self._runtime.sleep(RECOVERY_INTERVAL)
         limit = time.monotonic() + health.slow_probe_after
-        return not self._is_closing and self._send(state) and time.monotonic() <= limit
+        return not self._is_closing and await self._send(state) and time.monotonic() <= limit
 
-    def _send(self, state: EndpointState) -> bool:
+    async def _send(self, state: EndpointState) -> bool:
         endpoint = self._endpoints[state.index]
         try:
-            with endpoint.open(self._ping, Limits(time.monotonic() + PROBE_TIMEOUT)) as response:
-                response.read_end()
+            with await endpoint.open(self._ping, Limits(time.monotonic() + PROBE_TIMEOUT)) as response:
+                await response.read_body()
                 return response.status < 500
         except NoReplyError:
             endpoint.close()  # The next probe must not take another dead connection.
             return False
 
-    def _spawn(self, work: Callable[[], None]) -> bool:
+    def _spawn(self, work: Work, finish: Callable[[], None]) -> bool:
         """Return False if the process cannot start a thread, as during its exit."""
+        has_ended = False
 
-        def run() -> None:
-            try:
-                work()
-            finally:
-                self._threads.discard(thread)
+        def end() -> None:
+            nonlocal has_ended
+            finish()
+            has_ended = True
+            self._running.pop(work, None)
 
-        thread = threading.Thread(target=run, name="cartwheel-probe", daemon=True)
-        self._threads.add(thread)
         try:
-            thread.start()
+            self._running[work] = self._runtime.spawn("cartwheel-probe", work, end)
         except RuntimeError:
-            self._threads.discard(thread)
             return False
+        if has_ended:  # The thread was faster than its registration.
+            self._running.pop(work, None)
         return True

@@ -1,5 +1,6 @@
 """The rules for building requests and for judging their replies. Nothing in this module does I/O."""
 
+import copy
 import math
 import re
 import secrets
@@ -39,6 +40,13 @@ _SET_BY_CONSISTENCY = frozenset({"r", "pr", "w", "pw", "dw", "sloppy_quorum"})
 # Only the write quorum decides whether a put succeeds. If its read of the context returns 503, the put tries the next
 # of these options, and finally writes without a context. The values that it has not seen become siblings.
 CONTEXT_READS: tuple[Options, ...] = ({}, {"r": 1, "pr": 0})
+# How often a put reads its context and writes, while concurrent puts keep filling the key with siblings.
+MAX_PUT_ROUNDS = 10
+
+
+def is_sibling_limit(error: object) -> bool:
+    """Report whether a write was refused for too many siblings. The errors of 0.7.0 nodes have no code."""
+    return isinstance(error, RequestError) and error.status == 409 and "too many siblings" in str(error)
 
 
 def select_options(names: frozenset[str], defaults: Options, overrides: Options) -> dict[str, Option]:
@@ -102,6 +110,14 @@ class Request:
     body: bytes | None = None
     request_id: str | None = None  # None for a read
     bucket_path: str = ""  # empty unless the request is about one key
+    is_shortcut: bool = False  # The module _replies describes shortcuts.
+
+    def drop_shortcut(self) -> None:
+        """Ask for the JSON document, which can express every value, and passes through every proxy."""
+        if self.is_shortcut:
+            self.is_shortcut = False
+            self.method = "GET"
+            self.query["format"] = "json"
 
     def identify(self, request_id: str | None) -> None:
         """Mark the request as a write, with the caller's id or a new id."""
@@ -216,8 +232,10 @@ class Outcome:
         if self.request_id is not None:
             self.may_have_applied |= attempt.may_have_applied if isinstance(attempt, Reply) else attempt.sent
         # A node's reply explains more than a later connection error does.
-        if isinstance(attempt, Reply) or not isinstance(self.latest, Reply):
+        if isinstance(attempt, Reply):
             self.latest = attempt
+        elif not isinstance(self.latest, Reply):
+            self.latest = copy.copy(attempt)  # The traceback would keep a dropped feed or lease alive.
 
     @property
     def has_reply(self) -> bool:

@@ -1,18 +1,29 @@
-"""Time limits for a whole request. The timeout of http.client only limits each wait for the network."""
+"""Sockets with time limits for a whole request. A socket's own timeout only limits each wait for the network."""
 
-import io
 import math
+import os
 import socket
+import ssl
+import threading
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import ExitStack
 from dataclasses import dataclass
-from typing import Any
+from functools import partial
 
 from ._retry import Attempt
+from ._runtime import Runtime, T
 
 # A timeout of 0 would make the socket non-blocking.
 _MIN_WAIT = 0.001
+# Nodes close a connection after two idle minutes.
+_MAX_IDLE_SECONDS = 60
+# A feed polls for its end, because closing a socket that another thread uses is not safe.
+STOP_POLL_INTERVAL = 0.25
+
+
+class StoppedError(Exception):
+    """A feed has been closed while it was waiting."""
 
 
 @dataclass
@@ -22,6 +33,7 @@ class Limits:
     deadline: float
     attempt: Attempt | None = None
     idle_timeout: float | None = None  # Each read or write moves the deadline this far into the future.
+    stop: threading.Event | None = None  # Once the event is set, `check` raises StoppedError.
 
     def remaining(self) -> float:
         seconds = self.deadline - time.monotonic()
@@ -31,61 +43,77 @@ class Limits:
 
     def next_wait(self) -> float:
         until_check = self.attempt.check_at - time.monotonic() if self.attempt else math.inf
-        return max(min(self.remaining(), until_check), _MIN_WAIT)
+        return max(min(self.remaining(), until_check, STOP_POLL_INTERVAL if self.stop else math.inf), _MIN_WAIT)
 
     def check(self) -> None:
+        if self.stop and self.stop.is_set():
+            raise StoppedError
         now = time.monotonic()
         if self.attempt and now >= self.attempt.check_at and (reason := self.attempt.check(now)):
             raise TimeoutError(reason)
 
 
-class LimitedSocket:
-    """The part of a socket that http.client uses.
+class Connection:
+    """A connected socket, which observes the limits of its current request."""
 
-    A file from socket.makefile cannot be read after a timeout, so this class waits below the buffer. It relies only on
-    the socket's own timeout, which also works with TLS and with gevent.
-    """
-
-    def __init__(self, raw: socket.socket, limits: Limits) -> None:
+    def __init__(self, runtime: Runtime, raw: socket.socket, limits: Limits) -> None:
         self.raw = raw
         self.limits = limits
+        self._runtime = runtime
+        self._process = os.getpid()
 
-    def sendall(self, data: bytes) -> None:
-        rest = memoryview(data)
-        while rest:
-            rest = rest[self.transfer(self.raw.send, rest) :]
-
-    def makefile(self, _mode: str) -> io.BufferedIOBase:
-        return io.BufferedReader(_Reader(self))
+    def __del__(self) -> None:
+        self.close()  # A loop that leaves a feed just drops the feed.
 
     def close(self) -> None:
-        """Leave `raw` to its owner, because http.client calls this before it reads the last body of a connection."""
+        self.raw.close()
 
-    def transfer(self, operation: Callable[[memoryview], int], buffer: memoryview) -> int:
+    def become_idle(self) -> None:
+        self.limits = Limits(time.monotonic() + _MAX_IDLE_SECONDS)
+
+    def is_usable(self) -> bool:
+        """Check the connection before its reuse, because a write on a closed connection has an unknown outcome."""
+        if self._process != os.getpid() or time.monotonic() > self.limits.deadline:
+            return False
+        self.raw.settimeout(0)
+        try:
+            self.raw.recv(1)
+        except OSError as error:
+            return isinstance(error, BlockingIOError | ssl.SSLWantReadError)
+        return False
+
+    async def send(self, data: bytes) -> None:
+        rest = memoryview(data)
+        while rest:
+            rest = rest[await self._transfer(partial(self.raw.send, rest), True) :]
+
+    def receive(self, size: int) -> Awaitable[bytes]:
+        return self._transfer(partial(self.raw.recv, size), False)
+
+    async def _transfer(self, operation: Callable[[], T], is_write: bool) -> T:
         limits = self.limits
         if limits.idle_timeout:
             limits.deadline = time.monotonic() + limits.idle_timeout
         while True:
-            self.raw.settimeout(limits.next_wait())
+            timeout = limits.next_wait()
             try:
-                return operation(buffer)
+                return await self._runtime.transfer(self.raw, operation, is_write, timeout)
             except TimeoutError as error:
                 if not is_socket_timeout(error):
                     raise
             limits.check()
 
 
-def connect(host: str, port: int, limits: Limits, timeout: float) -> socket.socket:
+async def connect(runtime: Runtime, host: str, port: int, limits: Limits, timeout: float) -> socket.socket:
     """Try each address for up to `timeout`. With socket.create_connection, a dead address could use up all the time."""
-    addresses = socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM)
+    addresses = await runtime.resolve(host, port, limits.remaining())
     has_timed_out = False
     for index, (family, kind, protocol, _, address) in enumerate(addresses):
         untried = len(addresses) - index
         try:
             with ExitStack() as cleanup:
                 sock = cleanup.enter_context(socket.socket(family, kind, protocol))
-                sock.settimeout(min(timeout, limits.remaining() / untried))
-                sock.connect(address)
+                await runtime.connect(sock, address, min(timeout, limits.remaining() / untried))
                 cleanup.pop_all()
                 return sock
         except OSError as error:
@@ -100,14 +128,3 @@ def connect(host: str, port: int, limits: Limits, timeout: float) -> socket.sock
 def is_socket_timeout(error: TimeoutError) -> bool:
     """Exclude the kernel's error for a dead connection, and an exception from the application's signal handler."""
     return error.errno is None and str(error).endswith("timed out")
-
-
-class _Reader(io.RawIOBase):
-    def __init__(self, source: LimitedSocket) -> None:
-        self._source = source
-
-    def readable(self) -> bool:
-        return True
-
-    def readinto(self, buffer: Any) -> int:
-        return self._source.transfer(self._source.raw.recv_into, buffer)

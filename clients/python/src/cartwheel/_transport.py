@@ -1,30 +1,60 @@
-"""Sends the attempts of a call with blocking I/O. The rules are in _retry, _health, _latency and _protocol."""
+"""Sends the attempts of a call. The rules are in _retry, _health, _latency and _protocol."""
 
 import logging
 import math
+import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Any, Protocol
+from weakref import ref
 
 from ._endpoint import Endpoint, Response
 from ._prober import Prober
 from ._protocol import ATTEMPT_HEADER, SESSION_HEADER, NoReplyError, Outcome, Reply, Request, check_session_token
+from ._replies import check_sender
 from ._retry import Attempt, rate_limit_pause
+from ._runtime import Runtime
 from ._session import TokenStore
-from ._socket import Limits
+from ._socket import STOP_POLL_INTERVAL, Limits, StoppedError
 
 logger = logging.getLogger("cartwheel")
 
 # The client waits a little longer than the node, so that the node's own timeout response can arrive.
 _TIMEOUT_MARGIN = 1.2
 _MAX_SESSION_TOKENS = 8
+# At this limit, the client forgets which warnings it has given.
+_MAX_WARNINGS = 1000
+
+
+class _Closable(Protocol):
+    def close(self) -> None: ...
+
+
+class _Feeds:
+    """Weak references to a client's feeds. A WeakSet cannot be iterated while another thread adds to it."""
+
+    def __init__(self) -> None:
+        self._references: set[ref[_Closable]] = set()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _Feeds, ()
+
+    def add(self, feed: _Closable) -> None:
+        self._references.add(ref(feed, self._references.discard))
+
+    def close(self) -> None:
+        for reference in self._references.copy():
+            if feed := reference():
+                feed.close()
 
 
 @dataclass(frozen=True)
 class Transport:
     """The endpoints and settings of a client. Copies with other settings share the connections."""
 
+    runtime: Runtime
     endpoints: Sequence[Endpoint]
     prober: Prober
     token: str | None = field(repr=False)
@@ -32,22 +62,45 @@ class Transport:
     retries: int
     on_warning: Callable[[str], None]
     session: TokenStore | None = None
+    stop: threading.Event | None = None  # ends the waits of one feed
+    feeds: _Feeds = field(default_factory=_Feeds)
+    warnings: set[str] = field(default_factory=set)
+
+    async def close(self) -> None:
+        self.feeds.close()
+        with self.runtime.defer_cancellation():
+            await self.prober.close()
+            for endpoint in self.endpoints:
+                endpoint.close()
+
+    def warn_once(self, warning: str) -> None:
+        if warning not in self.warnings:
+            if len(self.warnings) >= _MAX_WARNINGS:
+                self.warnings.clear()
+            self.warnings.add(warning)
+            self.on_warning(warning)
+
+    async def sleep(self, seconds: float) -> None:
+        steps = math.ceil(seconds / STOP_POLL_INTERVAL) if self.stop else 1
+        for _ in range(steps):
+            await self.runtime.sleep(seconds / steps)
+            if self.stop and self.stop.is_set():
+                raise StoppedError
 
     def with_timeout_at_most(self, seconds: float) -> "Transport":
         return replace(self, timeout=min(self.timeout, seconds))
 
     def attempts(self) -> Iterator[Attempt]:
-        """Yield each attempt of a call, with a pause before an endpoint is repeated."""
+        """Yield each attempt of a call."""
         attempt: Attempt | None = Attempt(self.prober.health, self.retries, time.monotonic())
         while attempt:
-            if attempt.pause:
-                time.sleep(attempt.pause)
             yield attempt
             attempt = attempt.next(time.monotonic())
 
-    @contextmanager
-    def open(self, attempt: Attempt, request: Request, idle_timeout: float | None = None) -> Iterator[Response]:
+    async def open(self, attempt: Attempt, request: Request, idle_timeout: float | None = None) -> Response:
         """Make one attempt. With `idle_timeout`, the response may last for any time while data keeps arriving."""
+        if attempt.pause:
+            await self.sleep(attempt.pause)
         if self.token:
             request.headers["Authorization"] = f"Bearer {self.token}"
         if idle_timeout is None:
@@ -56,66 +109,79 @@ class Transport:
         if attempt.needs_new_connection:
             endpoint.close()
         now = time.monotonic()
-        limits = Limits(now + (idle_timeout or self.timeout * _TIMEOUT_MARGIN), attempt, idle_timeout)
+        limits = Limits(now + (idle_timeout or self.timeout * _TIMEOUT_MARGIN), attempt, idle_timeout, self.stop)
+        response = None
         try:
             attempt.start(request, self.timeout, now)
-            with endpoint.open(request, limits) as response:
-                response.check_sender()
-                attempt.record_header(response.status, response.header("X-Cartwheel-Receipt"), time.monotonic())
-                if idle_timeout:
-                    attempt.stop()  # A quiet feed is no reason for probes.
-                if warning := response.header("X-Cartwheel-Warning"):
-                    self.on_warning(warning)
-                yield response
-                if response.reply:
-                    attempt.record_reply(response.reply, response.size, time.monotonic())
-        except NoReplyError as error:
+            response = await endpoint.open(request, limits)
+            check_sender(response.url, response.status, response.headers)
+            attempt.record_header(response.status, response.headers.get("x-cartwheel-receipt", ""), time.monotonic())
+            if idle_timeout:
+                attempt.stop()  # A quiet feed is no reason for probes.
+            if warning := response.headers.get("x-cartwheel-warning"):
+                self.on_warning(warning)
+        except BaseException as error:
+            if response:
+                response.close(error)
+            self._finish(attempt, response, error)
+            raise
+        response.on_close = partial(self._finish, attempt)
+        return response
+
+    def _finish(self, attempt: Attempt, response: Response | None, error: BaseException | None) -> None:
+        attempt.stop()
+        if isinstance(error, NoReplyError):
             attempt.record_failure(error, time.monotonic())
             if attempt.has_lost_connection:
-                endpoint.close()
-            raise
-        finally:
-            attempt.stop()
+                self.endpoints[attempt.endpoint.index].close()
+        elif response and response.reply:
+            attempt.record_reply(response.reply, response.size, time.monotonic())
 
-    def wait_if_rate_limited(self, reply: Reply, attempt: Attempt) -> None:
+    async def wait_if_rate_limited(self, reply: Reply, attempt: Attempt) -> None:
         if pause := rate_limit_pause(reply, attempt, self.timeout):
-            time.sleep(pause)
+            await self.sleep(pause)
 
-    def send(self, request: Request) -> Reply:
+    async def send(self, request: Request) -> Reply:
         """Send a request with retries, and return its successful reply."""
         outcome = Outcome(request.request_id, request.headers.get("X-Riak-Vclock"))
         for attempt in self.attempts():
             if outcome.may_have_applied:
                 request.headers[ATTEMPT_HEADER] = str(attempt.number)
             try:
-                with self.open(attempt, request) as response:
-                    reply = response.read_reply()
+                with await self.open(attempt, request) as response:
+                    reply = await response.read_reply()
                     if SESSION_HEADER in request.headers:
                         check_session_token(reply)
             except NoReplyError as error:
                 outcome.record(error)
+                if attempt.has_lost_connection:
+                    request.drop_shortcut()
                 continue
+            if request.is_shortcut and not reply.document:
+                request.drop_shortcut()
+                if not reply.is_transient:
+                    return await self.send(request)
             outcome.record(reply)
             if outcome.is_final:
                 break
-            self.wait_if_rate_limited(reply, attempt)
+            await self.wait_if_rate_limited(reply, attempt)
         return outcome.result()
 
-    def send_for_key(self, key_path: str, request: Request) -> Reply:
+    async def send_for_key(self, key_path: str, request: Request) -> Reply:
         """Send a request about one key, as part of the session if there is one."""
         request.bucket_path = key_path.rpartition("/keys/")[0]
         if self.session is None:
-            return self.send(request)
+            return await self.send(request)
         tokens = self.session.get(key_path)
-        request.headers[SESSION_HEADER] = self.join_tokens(key_path, tokens)
-        reply = self.send(request)
+        request.headers[SESSION_HEADER] = await self.join_tokens(key_path, tokens)
+        reply = await self.send(request)
         self.session.replace(key_path, tokens, reply.session_token)
         return reply
 
-    def join_tokens(self, key_path: str, tokens: list[str]) -> str:
+    async def join_tokens(self, key_path: str, tokens: list[str]) -> str:
         """Return the session header for a key. If there are too many tokens, reads combine some of them first."""
         while len(tokens) > _MAX_SESSION_TOKENS:
             headers = {SESSION_HEADER: ",".join(tokens[:_MAX_SESSION_TOKENS])}
-            reply = self.send(Request("GET", key_path, {"format": "json", "r": 1}, headers))
+            reply = await self.send(Request("GET", key_path, {"format": "json", "r": 1}, headers))
             tokens = [reply.session_token, *tokens[_MAX_SESSION_TOKENS:]]
         return ",".join(tokens) or "new"

@@ -1,0 +1,162 @@
+"""The Runtime of the asyncio client.
+
+It uses plain sockets instead of asyncio's transports, so a connection closes without an await, and an idle connection
+belongs to no event loop.
+"""
+
+import asyncio
+import math
+import os
+import socket
+import ssl
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Any
+
+from ._runtime import Join, T, Work, observe_future
+
+# A block that defers a cancellation may continue for this many seconds.
+_GRACE_PERIOD = 2
+
+
+@dataclass
+class _Deferral:
+    deadline: float = math.inf
+    cancellation: asyncio.CancelledError | None = None
+
+    def start_grace_period(self) -> None:
+        self.deadline = min(self.deadline, time.monotonic() + _GRACE_PERIOD)
+
+
+_deferral: ContextVar[_Deferral | None] = ContextVar("cartwheel_deferral", default=None)
+
+
+async def _wait(event: asyncio.Event, timeout: float) -> None:
+    """Suspend until the event is set, or set it after the timeout. No other function of the client suspends."""
+    loop = asyncio.get_running_loop()
+    deadline = time.monotonic() + timeout
+    deferral = _deferral.get()
+    while not event.is_set():
+        if deferral:
+            deadline = min(deadline, deferral.deadline)
+        delay = deadline - time.monotonic()
+        timer = loop.call_later(delay, event.set) if delay < math.inf else None
+        try:
+            await event.wait()
+        except asyncio.CancelledError as cancellation:
+            if deferral is None:
+                raise
+            deferral.cancellation = cancellation
+            deferral.start_grace_period()
+        finally:
+            if timer:
+                timer.cancel()
+        if deferral and time.monotonic() >= deferral.deadline:
+            raise asyncio.CancelledError
+
+
+async def _wait_for_future(future: asyncio.Future[Any], timeout: float) -> None:
+    done = asyncio.Event()
+    future.add_done_callback(lambda _: done.set())
+    await _wait(done, timeout)
+
+
+async def _wait_for_socket(sock: socket.socket, is_write: bool, timeout: float) -> None:
+    is_ready = False
+    event = asyncio.Event()
+
+    def wake() -> None:
+        nonlocal is_ready
+        is_ready = True
+        event.set()
+
+    loop = asyncio.get_running_loop()
+    descriptor = sock.fileno()
+    try:
+        (loop.add_writer if is_write else loop.add_reader)(descriptor, wake)
+    except NotImplementedError:
+        raise RuntimeError("this event loop cannot wait for sockets; use asyncio.SelectorEventLoop") from None
+    try:
+        await _wait(event, timeout)
+    finally:
+        (loop.remove_writer if is_write else loop.remove_reader)(descriptor)
+    if not is_ready:
+        raise TimeoutError("timed out")
+
+
+class AsyncioRuntime:
+    async def sleep(self, seconds: float, wake: threading.Event | None = None) -> None:
+        await _wait(asyncio.Event(), seconds)
+
+    async def resolve(self, host: str, port: int, timeout: float) -> Sequence[Any]:
+        with suppress(socket.gaierror):  # Only a name needs the loop's resolver, which may use a thread.
+            return socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM, 0, socket.AI_NUMERICHOST)
+        lookup = asyncio.create_task(asyncio.get_running_loop().getaddrinfo(host, port, type=socket.SOCK_STREAM))
+        try:
+            await _wait_for_future(lookup, timeout)
+            if not lookup.done():
+                raise TimeoutError("timed out")
+            return lookup.result()
+        finally:
+            await self._cancel(lookup)
+
+    async def connect(self, sock: socket.socket, address: Any, timeout: float) -> None:
+        sock.setblocking(False)
+        with suppress(BlockingIOError, InterruptedError):
+            sock.connect(address)
+        await _wait_for_socket(sock, True, timeout)
+        if code := sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+            raise OSError(code, os.strerror(code))
+
+    async def transfer(self, sock: socket.socket, operation: Callable[[], T], is_write: bool, timeout: float) -> T:
+        deadline = time.monotonic() + timeout
+        # A read waits first, so that a fast stream cannot starve other tasks.
+        if not is_write and not (isinstance(sock, ssl.SSLSocket) and sock.pending()):
+            await _wait_for_socket(sock, False, timeout)
+        while True:
+            try:
+                return operation()
+            except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError) as error:
+                if isinstance(error, ssl.SSLError):
+                    is_write = isinstance(error, ssl.SSLWantWriteError)
+            await _wait_for_socket(sock, is_write, deadline - time.monotonic())
+
+    def spawn(self, name: str, work: Work, finish: Callable[[], None] = lambda: None) -> Join:
+        async def main() -> None:
+            _deferral.set(None)  # A task inherits the context of its creator.
+            await work()
+
+        task = asyncio.create_task(main(), name=name)
+        task.add_done_callback(lambda _: finish())
+        return lambda _: self._cancel(task)
+
+    @contextmanager
+    def defer_cancellation(self) -> Iterator[None]:
+        """Unlike asyncio.shield, this needs no second task, which the end of asyncio.run would cancel too."""
+        if _deferral.get():
+            yield
+            return
+        deferral = _Deferral()
+        if isinstance(sys.exc_info()[1], asyncio.CancelledError):  # The block cleans up after a cancellation.
+            deferral.start_grace_period()
+        _deferral.set(deferral)
+        try:
+            yield
+        finally:
+            _deferral.set(None)
+            if deferral.cancellation:
+                raise deferral.cancellation
+
+    def observe_caller(self) -> Callable[[], bool]:
+        task = asyncio.current_task()
+        return observe_future(task) if task else lambda: True
+
+    async def _cancel(self, task: asyncio.Task[Any]) -> None:
+        if task.cancel():
+            with self.defer_cancellation():
+                await _wait_for_future(task, math.inf)

@@ -1,0 +1,226 @@
+"""The blocking interface. Each class runs the coroutines of the class with the same name in cartwheel.asyncio."""
+
+import functools
+import inspect
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable, Iterator
+from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
+
+from . import _batch, _bucket, _client, _datatypes, _feed, _lease
+from ._endpoint import TLS
+from ._entry import Entry
+from ._feed import Cursor
+from ._protocol import Duration
+from ._runtime import BlockingRuntime, T, run
+from ._transport import logger
+
+_Inner = TypeVar("_Inner", covariant=True)
+_Result = TypeVar("_Result")
+_P = ParamSpec("_P")
+
+
+class _Wrapper(Generic[_Inner]):
+    def __init__(self, inner: _Inner) -> None:
+        self._inner = inner
+
+
+def _converted(
+    method: Callable[Concatenate[Any, _P], T], convert: Callable[[T], _Result]
+) -> Callable[Concatenate[Any, _P], _Result]:
+    """Return a method with the same arguments and documentation, which converts the result of the inner object."""
+
+    def call(self: _Wrapper[Any], /, *args: _P.args, **kwargs: _P.kwargs) -> _Result:
+        return convert(method(self._inner, *args, **kwargs))
+
+    functools.update_wrapper(call, method)
+    if not inspect.iscoroutinefunction(method):  # help() must not show the asynchronous type of the result.
+        result_type = convert if isinstance(convert, type) else convert.__annotations__["return"]
+        vars(call)["__signature__"] = inspect.signature(method).replace(return_annotation=result_type)
+    return call
+
+
+def _blocking(method: Callable[Concatenate[Any, _P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Any, _P], T]:
+    return _converted(method, run)
+
+
+def _iterating(
+    method: Callable[Concatenate[Any, _P], AsyncIterator[T]],
+) -> Callable[Concatenate[Any, _P], Iterator[T]]:
+    return _converted(method, _iterate)
+
+
+def _iterate(elements: AsyncIterator[T]) -> Iterator[T]:
+    async def read() -> T | None:
+        return await anext(elements, None)
+
+    while (element := run(read())) is not None:
+        yield element
+
+
+def _chaining(method: Callable[Concatenate[Any, _P], _batch.Batch]) -> "Callable[Concatenate[Any, _P], Batch]":
+    def call(self: "Batch", /, *args: _P.args, **kwargs: _P.kwargs) -> "Batch":
+        method(self._inner, *args, **kwargs)
+        return self
+
+    functools.update_wrapper(call, method)
+    return call
+
+
+class Batch(_Wrapper[_batch.Batch]):
+    __doc__ = _batch.Batch.__doc__
+
+    def __len__(self) -> int:
+        return len(self._inner)
+
+    get = _chaining(_batch.Batch.get)
+    put = _chaining(_batch.Batch.put)
+    delete = _chaining(_batch.Batch.delete)
+    increment = _chaining(_batch.Batch.increment)
+    apply = _chaining(_batch.Batch.apply)
+    execute = _blocking(_batch.Batch.execute)
+
+
+class Feed(_Wrapper[_feed.Feed], Generator[Entry | Cursor, None, None]):
+    """The generator that `Bucket.watch` returns."""
+
+    def send(self, value: None) -> Entry | Cursor:
+        try:
+            return run(self._inner.__anext__())
+        except StopAsyncIteration:
+            raise StopIteration from None
+
+    def throw(self, *error: Any) -> Entry | Cursor:
+        self.close()
+        finished: Generator[Cursor, None, None] = (cursor for cursor in list[Cursor]())
+        return finished.throw(*error)
+
+    def close(self) -> None:
+        """End the iteration. Another thread or a signal handler may call this while the feed waits."""
+        self._inner.close()
+
+
+class _Named(_Wrapper[_Inner]):
+    def __repr__(self) -> str:
+        return repr(self._inner)
+
+
+class Bucket(_Named[_bucket.Bucket]):
+    __doc__ = _bucket.Bucket.__doc__
+
+    def __contains__(self, key: str) -> bool:
+        return self.fetch(key).exists
+
+    get = _blocking(_bucket.Bucket.get)
+    fetch = _blocking(_bucket.Bucket.fetch)
+    put = _blocking(_bucket.Bucket.put)
+    delete = _blocking(_bucket.Bucket.delete)
+    update = _blocking(_bucket.Bucket.update)
+    batch = _converted(_bucket.Bucket.batch, Batch)
+    keys = _iterating(_bucket.Bucket.keys)
+    entries = _iterating(_bucket.Bucket.entries)
+    query = _iterating(_bucket.Bucket.query)
+    watch = _converted(_bucket.Bucket.watch, Feed)
+
+
+class Counter(_Named[_datatypes.Counter]):
+    __doc__ = _datatypes.Counter.__doc__
+
+    get = _blocking(_datatypes.Counter.get)
+    increment = _blocking(_datatypes.Counter.increment)
+    delete = _blocking(_datatypes.Counter.delete)
+
+
+class Set(_Named[_datatypes.Set]):
+    __doc__ = _datatypes.Set.__doc__
+
+    def __contains__(self, element: str) -> bool:
+        return element in self.get()
+
+    get = _blocking(_datatypes.Set.get)
+    add = _blocking(_datatypes.Set.add)
+    remove = _blocking(_datatypes.Set.remove)
+    delete = _blocking(_datatypes.Set.delete)
+
+
+class Map(_Named[_datatypes.Map]):
+    __doc__ = _datatypes.Map.__doc__
+
+    get = _blocking(_datatypes.Map.get)
+    update = _blocking(_datatypes.Map.update)
+    remove = _blocking(_datatypes.Map.remove)
+    delete = _blocking(_datatypes.Map.delete)
+
+
+class Lease(_Wrapper[_lease.Lease]):
+    __doc__ = _lease.Lease.__doc__
+
+    def __init__(self, acquisition: _lease.Acquisition) -> None:
+        super().__init__(run(acquisition))
+        self.token = self._inner.token
+
+    def __enter__(self) -> "Lease":
+        return self
+
+    def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
+        run(self._inner.__aexit__(error_type))
+
+    @property
+    def held(self) -> bool:
+        """Whether the lease is still valid. This needs no request, so check it before each step of a long job."""
+        return self._inner.held
+
+    release = _blocking(_lease.Lease.release)
+
+
+class _Store(_Wrapper[_client.Store]):
+    bucket = _converted(_client.Store.bucket, Bucket)
+    buckets = _iterating(_client.Store.buckets)
+    counter = _converted(_client.Store.counter, Counter)
+    set = _converted(_client.Store.set, Set)
+    map = _converted(_client.Store.map, Map)
+    lock = _converted(_client.Store.lock, Lease)
+
+
+class Session(_Store):
+    __doc__ = _client.Session.__doc__
+
+    export = _converted(_client.Session.export, str)
+
+
+class Client(_Store):
+    """A client of one cluster. Create it once, and share it among threads. It connects when it is first used.
+
+    Args:
+        endpoints: The URLs of some nodes, as a list or separated by commas.
+        token: The token, if the cluster requires tokens.
+        tls: For https, the path of a file with CA certificates, or an SSLContext.
+        timeout: How long one attempt waits for a node. Like all durations, it is a timedelta or a number of seconds.
+        retries: How often a failed request is sent again, to another endpoint if possible.
+        on_warning: Receives warnings about probable mistakes. By default, they go to the logger "cartwheel".
+    """
+
+    def __init__(
+        self,
+        endpoints: str | Iterable[str] = "http://127.0.0.1:8098",
+        *,
+        token: str | None = None,
+        tls: TLS | None = None,
+        timeout: Duration = 10,
+        retries: int = 3,
+        on_warning: Callable[[str], None] = logger.warning,
+    ) -> None:
+        self._transport = _client.new_transport(BlockingRuntime(), endpoints, token, tls, timeout, retries, on_warning)
+        super().__init__(_client.Store(self._transport))
+
+    def __enter__(self) -> "Client":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """End the endless feeds and the probes, and close the idle connections. A later call opens new connections."""
+        run(self._transport.close())
+
+    def session(self, exported: str = "") -> Session:
+        """Start a session that shares the client's connections, or continue the session that was exported."""
+        return Session(_client.Session(self._transport, exported))

@@ -1,0 +1,94 @@
+"""The conversion of responses to replies. Nothing in this module does I/O.
+
+A read of one key first tries a shortcut, which is a GET of the raw value, or a HEAD if only the context matters. The
+response becomes the document that format=json would have returned, with bytes in the field "data".
+"""
+
+import json
+from contextlib import suppress
+
+from ._http import parse_headers
+from ._protocol import Document, NoReplyError, Reply, Request, parse_version
+
+_MAX_MESSAGE_BYTES = 2048
+# Every response of a node has either a receipt or this Content-Security-Policy.
+_NODE_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox"
+
+
+def check_sender(url: str, status: int, headers: dict[str, str]) -> None:
+    """Keep a proxy's redirect, login page or 404 from passing for a result."""
+    is_from_node = headers.get("x-cartwheel-receipt") or _NODE_POLICY in headers.get("content-security-policy", "")
+    if not is_from_node and (status < 400 or status == 404):
+        raise NoReplyError(f"{url} returned a response ({status}) that is not from a Cartwheel node")
+
+
+def parse_document(url: str, text: bytes) -> Document:
+    try:
+        document = json.loads(text)
+    except ValueError as error:
+        raise NoReplyError(f"the response from {url} is incomplete") from error
+    if not isinstance(document, dict):
+        raise NoReplyError(f"the response from {url} is not a JSON object")
+    return document
+
+
+def parse_reply(url: str, request: Request, status: int, headers: dict[str, str], body: bytes) -> Reply:
+    is_json = headers.get("content-type", "").startswith("application/json")
+    document: Document = {}
+    message = ""
+    if status >= 400:
+        if is_json:
+            with suppress(NoReplyError):  # A gateway's error may have any body, and its status still counts.
+                document = parse_document(url, body)
+        message = str(document.get("error") or body[:_MAX_MESSAGE_BYTES].decode(errors="replace")).strip()
+    if request.is_shortcut:
+        document = _parse_shortcut(request, status, headers, body, message)
+    elif status == 200 or (status < 400 and is_json and body):
+        document = parse_document(url, body)
+    retry_after = headers.get("retry-after", "")
+    return Reply(
+        url,
+        status,
+        document,
+        message,
+        outcome=headers.get("x-cartwheel-outcome", ""),
+        version=parse_version(headers.get("x-cartwheel-version")),
+        session_token=headers.get("x-cartwheel-session", ""),
+        retry_after=int(retry_after) if retry_after.isdecimal() else 0,
+    )
+
+
+def _parse_shortcut(request: Request, status: int, headers: dict[str, str], body: bytes, message: str) -> Document:
+    """Return an empty document if only format=json can give the exact result or error."""
+    document: Document = {
+        "status": status,
+        "context": headers.get("x-riak-vclock", ""),
+        "receipt": headers.get("x-cartwheel-receipt"),
+        "version": headers.get("x-cartwheel-version"),
+        "refresh_at": headers.get("x-cartwheel-refresh-at"),
+    }
+    if not document["receipt"]:  # A proxy may have removed the other headers too.
+        return {}
+    if request.method == "HEAD":
+        return document if status == 200 else {}
+    if status == 404 and message == "not found":
+        return document
+    if "content-length" not in headers or "content-encoding" in headers or not document["context"]:
+        return {}  # A proxy may have truncated, compressed or filtered the response.
+    content_type = headers.get("content-type", "")
+    if status == 200 and not content_type.startswith("application/riak_"):  # The raw state of a data type is opaque.
+        document["siblings"] = [_to_sibling(headers, body)]
+    elif status == 300 and (boundary := content_type.partition("multipart/mixed; boundary=")[2]):
+        parts = [part.partition(b"\r\n\r\n") for part in body.split(f"\r\n--{boundary}".encode())[1:-1]]
+        document["siblings"] = [_to_sibling(parse_headers(h.decode(errors="replace")), data) for h, _, data in parts]
+    return document if document.get("siblings") else {}
+
+
+def _to_sibling(headers: dict[str, str], data: bytes) -> Document:
+    return {
+        "data": data,
+        "content_type": headers.get("content-type", ""),
+        "content_encoding": headers.get("content-encoding", ""),
+        "expires": headers.get("x-cartwheel-expires"),
+        "deleted": "x-riak-deleted" in headers,
+    }

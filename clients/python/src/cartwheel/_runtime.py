@@ -1,0 +1,126 @@
+"""The ways to wait, which are the only difference between the blocking client and the asyncio client.
+
+Every operation is written once, as a coroutine that waits only through a Runtime. The methods of BlockingRuntime never
+suspend, so `run` completes such a coroutine in one step, without an event loop. The operations must not use
+asynchronous generators, because an event loop in the caller's thread would finalize them.
+"""
+
+import inspect
+import socket
+import threading
+import time
+import weakref
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from typing import Any, Protocol, TypeVar
+
+T = TypeVar("T")
+Work = Callable[[], Coroutine[Any, Any, None]]
+# Waits for the end of background work, for up to the given time. A task is cancelled, but a thread must end by itself.
+Join = Callable[[float | None], Awaitable[None]]
+
+
+class Runtime(Protocol):
+    """A method with a `timeout` raises TimeoutError("timed out"), as a socket does."""
+
+    async def sleep(self, seconds: float, wake: threading.Event | None = None) -> None:
+        """Pause. The event wakes a thread, which unlike a task cannot be cancelled."""
+
+    async def resolve(self, host: str, port: int, timeout: float) -> Sequence[Any]:
+        """Return the result of getaddrinfo."""
+
+    async def connect(self, sock: socket.socket, address: Any, timeout: float) -> None:
+        """Connect a new socket."""
+
+    async def transfer(self, sock: socket.socket, operation: Callable[[], T], is_write: bool, timeout: float) -> T:
+        """Call a method of the socket once the socket is ready."""
+
+    def spawn(self, name: str, work: Work, finish: Callable[[], None] = ...) -> Join:
+        """Start background work, or raise RuntimeError. `finish` is called however the work ends."""
+
+    def defer_cancellation(self) -> AbstractContextManager[None]:
+        """Give a block some time to complete although its caller is cancelled."""
+
+    def observe_caller(self) -> Callable[[], bool]:
+        """Return a function that reports whether the calling task, thread or job of a thread pool is still running."""
+
+
+def run(operation: Coroutine[Any, Any, T]) -> T:
+    """Complete an operation that uses BlockingRuntime."""
+    try:
+        operation.send(None)
+    except StopIteration as end:
+        result: T = end.value
+        return result
+    except RuntimeError as error:
+        if error.__cause__ and str(error) == "coroutine raised StopIteration":  # in a function of the application
+            raise error.__cause__ from None
+        raise
+    raise RuntimeError("an operation of the blocking client has tried to use an event loop")
+
+
+class _Future(Protocol):
+    def done(self) -> bool: ...
+
+
+def observe_future(future: _Future) -> Callable[[], bool]:
+    """Return a function that reports whether a future is pending, and that does not keep its result alive."""
+    reference = weakref.ref(future)
+    return lambda: (alive := reference()) is not None and not alive.done()
+
+
+class _ThreadMarker:
+    """An object that is freed at the end of its thread or greenlet."""
+
+
+_thread_state = threading.local()
+
+
+class BlockingRuntime:
+    """Relies only on threads and on the socket's own timeout, which also work with TLS and with gevent."""
+
+    async def sleep(self, seconds: float, wake: threading.Event | None = None) -> None:
+        if wake:
+            wake.wait(seconds)
+        else:
+            time.sleep(seconds)
+
+    async def resolve(self, host: str, port: int, timeout: float) -> Sequence[Any]:
+        return socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM)  # The resolver has its own time limit.
+
+    async def connect(self, sock: socket.socket, address: Any, timeout: float) -> None:
+        sock.settimeout(timeout)
+        sock.connect(address)
+
+    async def transfer(self, sock: socket.socket, operation: Callable[[], T], is_write: bool, timeout: float) -> T:
+        sock.settimeout(timeout)
+        return operation()
+
+    def spawn(self, name: str, work: Work, finish: Callable[[], None] = lambda: None) -> Join:
+        def main() -> None:
+            try:
+                run(work())
+            finally:
+                finish()
+
+        async def join(timeout: float | None) -> None:
+            if thread.is_alive():
+                thread.join(timeout)
+
+        thread = threading.Thread(target=main, name=name, daemon=True)
+        thread.start()
+        return join
+
+    def defer_cancellation(self) -> AbstractContextManager[None]:
+        return nullcontext()
+
+    def observe_caller(self) -> Callable[[], bool]:
+        # The thread of a pool outlives its job, and only the stack reveals that job. If the search fails, the thread
+        # counts as the caller, which errs on the side of keeping a lock.
+        frame = inspect.currentframe()
+        while frame := frame and frame.f_back:
+            is_pool = frame.f_globals.get("__name__") == "concurrent.futures.thread"
+            if is_pool and (future := getattr(frame.f_locals.get("self"), "future", None)):
+                return observe_future(future)
+        marker = weakref.ref(vars(_thread_state).setdefault("marker", _ThreadMarker()))
+        return lambda: marker() is not None
