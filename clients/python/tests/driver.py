@@ -1,10 +1,16 @@
-"""Lets the scenarios in internal/testkit/e2e/clients call the client, with one line of JSON for each call."""
+"""Lets the scenarios in internal/testkit/e2e/clients call the client, with one line of JSON for each call.
 
+Usage: driver.py [--asyncio] URL...
+"""
+
+import asyncio
+import inspect
 import json
 import sys
 from typing import Any
 
 import cartwheel
+import cartwheel.asyncio
 
 ERROR_KINDS = {
     cartwheel.UnavailableError: "unavailable",
@@ -16,40 +22,46 @@ ERROR_KINDS = {
 }
 
 
-class Driver:
-    def __init__(self, db: cartwheel.Client) -> None:
-        self.db = db
+async def finish(result: Any) -> Any:
+    return await result if inspect.isawaitable(result) else result
 
-    def execute(self, op: str, type: str, bucket: str, key: str = "", **arguments: Any) -> dict[str, Any]:
+
+class Driver:
+    def __init__(self, db: cartwheel.Client | cartwheel.asyncio.Client) -> None:
+        self.db = db
+        self.is_blocking = isinstance(db, cartwheel.Client)
+
+    async def execute(self, op: str, type: str, bucket: str, key: str = "", **arguments: Any) -> dict[str, Any]:
         target = self.db.bucket(bucket, type=type)
         match op:
             case "put":
-                target.put(key, context="", **arguments)
+                await finish(target.put(key, context="", **arguments))
             case "get":
-                return {"values": target.fetch(key, **arguments).values}
+                return {"values": (await finish(target.fetch(key, **arguments))).values}
             case "increment":
-                self.db.counter(bucket, key, type=type).increment(**arguments)
+                await finish(self.db.counter(bucket, key, type=type).increment(**arguments))
             case "batch_increment":
                 batch = target.batch()
                 for name in arguments["keys"]:
                     batch.increment(name)
-                batch.execute()
+                await finish(batch.execute())
             case "keys":
-                return {"keys": list(target.keys())}
+                keys = target.keys()
+                return {"keys": list(keys) if self.is_blocking else [key async for key in keys]}
             case "watch":
                 self.feed = target.watch(**arguments)
             case "next":
-                event = next(self.feed)
+                event = next(self.feed) if self.is_blocking else await anext(self.feed)
                 if isinstance(event, cartwheel.Cursor):
                     return {"cursor": event.position, "caught_up": event.caught_up}
                 return {"key": event.key}
             case "lock":
-                self.lease = self.db.lock(bucket, key, type=type, ttl=arguments["ttl_ms"] / 1000, wait=0)
+                self.lease = await finish(self.db.lock(bucket, key, type=type, ttl=arguments["ttl_ms"] / 1000, wait=0))
                 return {"token": str(self.lease.token)}
             case "held":
                 return {"held": self.lease.held}
             case "unlock":
-                self.lease.release()
+                await finish(self.lease.release())
             case _:
                 raise ValueError(f"unknown operation {op!r}")
         return {}
@@ -62,16 +74,17 @@ def describe(error: cartwheel.CartwheelError) -> dict[str, str]:
     return {"error": kind, "message": str(error), "request_id": getattr(error, "request_id", "")}
 
 
-def main() -> None:
-    with cartwheel.Client(sys.argv[1:], timeout=60) as db:
-        driver = Driver(db)
-        for line in sys.stdin.buffer:
-            try:
-                reply = driver.execute(**json.loads(line))
-            except cartwheel.CartwheelError as error:
-                reply = describe(error)
-            print(json.dumps(reply), flush=True)
+async def main(arguments: list[str]) -> None:
+    package = cartwheel.asyncio if "--asyncio" in arguments else cartwheel
+    driver = Driver(package.Client([url for url in arguments if url != "--asyncio"], timeout=60))
+    while line := await asyncio.to_thread(sys.stdin.buffer.readline):  # The loop renews leases meanwhile.
+        try:
+            reply = await driver.execute(**json.loads(line))
+        except cartwheel.CartwheelError as error:
+            reply = describe(error)
+        print(json.dumps(reply), flush=True)
+    await finish(driver.db.close())
 
 
 if __name__ == "__main__":
-    main()
+    asyncio.run(main(sys.argv[1:]))

@@ -29,11 +29,11 @@ def setting(name: str) -> str:
 
 
 def wait_until(condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + TIMEOUT
+    deadline = time.perf_counter() + TIMEOUT
     while not condition():
-        if time.monotonic() > deadline:
+        if time.perf_counter() > deadline:
             raise AssertionError("the condition has not become true")
-        time.sleep(0.02)
+        threading.Event().wait(0.02)  # Some tests replace time.sleep and time.monotonic.
 
 
 class ClusterTest(unittest.TestCase):
@@ -112,6 +112,12 @@ class ScriptedTest(unittest.TestCase):
         mock.patch("cartwheel._retry._PROBE_AFTER", TIMEOUT).start()  # A slow machine must not cause extra requests.
         mock.patch("cartwheel._latency._MIN_LATE_AFTER", TIMEOUT).start()
         self.addCleanup(mock.patch.stopall)
+        self.has_ended = threading.Event()
+        self.addCleanup(self.has_ended.set)
+
+    def hang(self) -> Scripted:
+        self.has_ended.wait()
+        return LOST
 
     def tearDown(self) -> None:
         self.assertEqual(self.script, [], "the client has made too few requests")

@@ -1,9 +1,12 @@
 """Tests of each feature against a healthy cluster."""
 
+import pickle
 import ssl
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from datetime import datetime, timedelta, timezone
+from http.client import HTTPConnection
 from pathlib import Path
 
 from support import TIMEOUT, ClusterTest, setting, wait_until
@@ -56,6 +59,48 @@ class ValueTest(ClusterTest):
         self.assertEqual([entry.value for entry in self.db.bucket(self.name, resolve="max").entries()], [2])
         self.db.bucket(self.name, merge=sum).update("k", lambda total: total * 10)
         self.assertEqual(self.bucket.fetch("k").values, [30])
+
+    def test_identical_siblings_are_one_value(self) -> None:
+        self.bucket.put("k", 1, context="")
+        self.bucket.put("k", 1, context="", ttl=3600)
+        self.assertEqual(self.bucket.get("k"), 1)
+        self.bucket.put("k", "1", context="")
+        self.assertRaises(cartwheel.SiblingsError, self.bucket.get, "k")
+
+    def test_a_raw_read_has_the_same_entry_as_a_json_document(self) -> None:
+        plain = self.db.bucket(self.name, w="all")
+        for bucket in (plain, self.consistent):
+            bucket.put("error", {"error": "not found", "status": 404}, ttl=3600)
+            bucket.put("large", bytes(range(256)) * 1000, content_type="multipart/mixed; boundary=x")
+            bucket.put("deleted", 1)
+            bucket.delete("deleted")
+        for value in (b"", b"\r\n\r\n--\xff\r\n", "é"):
+            plain.put("siblings", value, context="", ttl=3600 + len(value))
+        with closing(HTTPConnection(self.endpoints[0].removeprefix("http://"))) as connection:
+            headers = {"Content-Type": "text/plain", "Content-Encoding": "gzip"}
+            connection.request("PUT", f"/buckets/{self.name}/keys/encoded?w=all", b"\x1f\x8b", headers)
+            self.assertEqual(connection.getresponse().status, 204)
+        self.db.set(self.name, "set", w="all").add("tea")
+        keys = ["error", "large", "deleted", "siblings", "encoded", "set", "missing"]
+        for options in ({}, {"resolve": "lww"}, {"type": "consistent"}, {"type": "sets"}):
+            bucket = self.db.bucket(self.name, **options)
+            for key in keys:
+                self.assertEqual(vars(bucket.fetch(key)), vars(bucket.batch().get(key).execute()[0]))
+
+    def test_a_converted_dictionary_key_causes_one_warning(self) -> None:
+        self.bucket.put("k", {"1": [{"a": 1}]})
+        self.assertEqual(self.warnings, [])
+        for _ in range(2):
+            self.bucket.put("k", {"a": [{1: "b"}]})
+        self.assertIn("not a string", self.warnings.pop())
+
+    def test_a_value_that_is_rejected_during_its_upload(self) -> None:
+        with self.assertRaises(cartwheel.RequestError) as caught:
+            self.bucket.put("k", bytes(70 << 20))
+        self.assertEqual(caught.exception.status, 413)
+
+    def test_the_exception_of_a_change_is_not_converted(self) -> None:
+        self.assertRaises(StopIteration, self.bucket.update, "k", lambda _: next(iter([])))
 
     def test_expiry(self) -> None:
         before = datetime.now(timezone.utc)
@@ -204,6 +249,10 @@ class SecureTest(unittest.TestCase):
         with cartwheel.Client(url, tls=tls, token=token, timeout=TIMEOUT) as db:
             db.bucket("b").put("k", "secret")
             self.assertEqual(db.bucket("b").get("k"), "secret")
+            self.assertRaisesRegex(cartwheel.RequestError, "413", db.bucket("b").put, "k", bytes(70 << 20))
+        with cartwheel.Client(url, tls=setting("TEST_CA_FILE"), token=token, timeout=TIMEOUT) as db:
+            self.assertEqual(db.bucket("b").get("k"), "secret")
+            self.assertEqual(pickle.loads(pickle.dumps(db)).bucket("b").get("k"), "secret")
         for settings in ({"tls": tls}, {"tls": tls, "token": "wrong"}, {"token": token}):
             with cartwheel.Client(url, timeout=TIMEOUT, retries=0, **settings) as db:
                 self.assertRaises(cartwheel.AuthError, db.bucket("b").delete, "k")

@@ -81,7 +81,7 @@ class PolicyTest(unittest.TestCase):
     def test_the_timeout_limits_a_trickled_response(self) -> None:
         connection = Connection(BlockingRuntime(), mock.Mock(recv=lambda _: b"H"), Limits(deadline=10))
         with mock.patch("cartwheel._socket.time", monotonic=itertools.count().__next__):
-            self.assertRaises(TimeoutError, run, ResponseReader(connection.receive).read_head("GET"))
+            self.assertRaises(TimeoutError, run, ResponseReader(connection).read_head("GET"))
 
 
 class FailoverTest(ScriptedTest):

@@ -1,5 +1,6 @@
 """Tests with responses that a real cluster cannot be made to send at the right moment."""
 
+import asyncio
 import base64
 import itertools
 import json
@@ -8,9 +9,10 @@ import select
 import socket
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
-from support import LOST, TIMEOUT, Scripted, ScriptedTest
+from support import LOST, TIMEOUT, Scripted, ScriptedTest, wait_until
 
 import cartwheel
 
@@ -117,6 +119,48 @@ class RetryTest(ScriptedTest):
         self.assertIsNone(done)
         self.assertIsInstance(sent, cartwheel.UnknownOutcomeError)
         self.assertIsInstance(unsent, cartwheel.UnavailableError)
+
+    def test_a_put_reads_again_after_too_many_siblings(self) -> None:
+        full = Scripted(409, "the object has too many siblings; read it")
+        self.script = [MISSING, full, FOUND, DONE]
+        self.bucket.put("k", 1)
+        self.assertEqual(self.received[-1].headers["X-Riak-Vclock"], "seen")
+        full_line = Scripted(200, [{"key": "k", "status": 409, "error": full.body}])
+        self.script = [FOUND, full_line, FOUND, Scripted(200, [{"key": "k", "status": 204}])]
+        self.bucket.batch().put("k", 1).execute()
+        self.script += [*[FOUND, full] * 10, full, FOUND, LOST, full]
+        self.assertRaisesRegex(cartwheel.RequestError, "siblings", self.bucket.put, "k", 1)
+        self.assertRaisesRegex(cartwheel.RequestError, "siblings", self.bucket.put, "k", 1, context="")
+        self.assertRaises(cartwheel.UnknownOutcomeError, self.bucket.put, "k", 1)
+
+    def test_a_read_asks_for_json_only_if_the_raw_value_is_not_exact(self) -> None:
+        value = Scripted(200, [{"status": 200, "value": "tea"}])
+        context = {"X-Riak-Vclock": "c"}
+        for first in [
+            [],
+            [Scripted(200, "x", {**context, "Content-Encoding": "gzip"})],
+            [Scripted(200, "x")],
+            [Scripted(502, "the headers are too large", from_node=False)],
+            [Scripted(404, "a proxy's own page", from_node=False)],
+        ]:
+            self.script = [*first, value]
+            self.assertEqual(self.bucket.get("k"), b"tea")
+            self.assertEqual("format" in self.received[-1].query, bool(first))
+
+    def test_a_rejection_may_have_any_json_body(self) -> None:
+        for body in ('"forbidden"', "forbidden"):
+            self.script = [Scripted(403, body, {"Content-Type": "application/json"}, from_node=False)]
+            self.assertRaisesRegex(cartwheel.AuthError, "forbidden", self.bucket.delete, "k", context="")
+
+    def test_a_token_for_a_remote_http_endpoint_causes_one_warning(self) -> None:
+        for urls, token, count in [
+            ("http://a.invalid,http://b.invalid", "t", 1),
+            ("http://a.invalid", None, 0),
+            ("https://a.invalid,http://localhost,http://127.0.0.2,http://[::1]", "t", 0),
+        ]:
+            warnings: list[str] = []
+            cartwheel.Client(urls, token=token, on_warning=warnings.append)
+            self.assertEqual(len(warnings), count)
 
     def test_a_rate_limit_is_observed(self) -> None:
         self.script = [Scripted(429, headers={"Retry-After": "7"}), DONE]
@@ -228,6 +272,31 @@ class FeedTest(ScriptedTest):
         self.script = [Scripted(200, [{"key": "k", "status": 200}])]
         self.assertRaises(cartwheel.FeedGoneError, list, self.bucket.watch("all"))
 
+    def test_another_thread_ends_a_waiting_feed(self) -> None:
+        for close in (lambda feed: feed.close(), lambda _: self.db.close()):
+            self.script = [self.hang]
+            feed = self.bucket.watch()
+            with ThreadPoolExecutor(1) as pool:
+                events = pool.submit(list, feed)
+                wait_until(lambda: not self.script)
+                close(feed)
+                self.assertEqual(events.result(TIMEOUT), [])
+
+    def test_closing_the_client_does_not_truncate_a_finite_feed(self) -> None:
+        self.script = [Scripted(200, [{"cursor": "c"}, {"cursor": "d", "caught_up": True}])]
+        feed = self.bucket.watch(follow=False)
+        next(feed)
+        self.db.close()
+        self.assertEqual([cursor.position for cursor in feed], ["d"])
+
+    def test_a_dropped_feed_closes_its_connection(self) -> None:
+        self.script = [LOST, Scripted(200, [{"cursor": "c"}], {"Content-Length": "999"})]
+        feed = self.bucket.watch()
+        next(feed)
+        sock = feed._inner._response._connection.raw
+        del feed
+        self.assertEqual(sock.fileno(), -1)
+
     def test_a_blocked_feed_moves_to_another_node(self) -> None:
         blocked = Scripted(200, [{"cursor": "c", "waiting": "n2 is down"}] * 10)
         self.script = [blocked, Scripted(200, [{"cursor": "d", "caught_up": True}])]
@@ -276,6 +345,44 @@ class LockTest(ScriptedTest):
         self.script = [MISSING, LOST, LOST, self.latest_write, DONE]
         self.assertRaises(cartwheel.UnavailableError, self.db.lock, "b", "k")
         self.assertEqual(self.received[-1].method, "DELETE")
+
+    def test_a_forked_child_does_not_release_the_lock(self) -> None:
+        self.script = [MISSING, written(7), self.latest_write, DONE]
+        with self.db.lock("b", "k", ttl=1000) as lease, mock.patch("os.getpid", return_value=-1):
+            self.assertFalse(lease.held)
+            lease.release()
+            self.assertEqual(len(self.received), 2)
+
+    def test_the_lease_of_a_cancelled_call_in_a_thread_is_not_renewed(self) -> None:
+        is_cancelled = threading.Event()
+
+        async def cancel(pool: ThreadPoolExecutor) -> None:
+            call = asyncio.get_running_loop().run_in_executor(pool, lambda: self.db.lock("b", "k", ttl=0.1))
+            wait_until(lambda: self.received)
+            call.cancel()
+
+        self.script = [lambda: is_cancelled.wait(TIMEOUT) and MISSING, *[written(7)] * 10_000]
+        with ThreadPoolExecutor(1) as pool, self.assertLogs("cartwheel") as logs:
+            asyncio.run(cancel(pool))
+            is_cancelled.set()
+            wait_until(lambda: logs.output)
+        self.assertIn("abandoned", logs.output[0])
+        self.script.clear()
+
+    def test_a_lease_is_renewed_while_its_caller_runs_or_a_reference_exists(self) -> None:
+        def lock() -> cartwheel.Lease:
+            self.script = [MISSING, written(7), written(8), failure(412, "not-applied")]
+            return self.db.lock("b", "k", ttl=0.1)
+
+        def hold_without_reference() -> None:
+            lock()
+            wait_until(lambda: not self.script)
+
+        hold_without_reference()
+        with ThreadPoolExecutor(1) as pool:
+            pool.submit(hold_without_reference).result()
+            lease = pool.submit(lock).result()
+        wait_until(lambda: not lease.held)
 
     def test_an_older_reservation_goes_first(self) -> None:
         self.script = [Scripted(200, [{"status": 200, "value": "2001-01-01T00:00:00.000000Z other"}])]

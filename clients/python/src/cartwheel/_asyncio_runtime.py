@@ -18,7 +18,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
 
-from ._runtime import Join, T, Work, observe_future
+from ._runtime import Join, T, Transfer, Work, observe_future
 
 # A block that defers a cancellation may continue for this many seconds.
 _GRACE_PERIOD = 2
@@ -36,62 +36,70 @@ class _Deferral:
 _deferral: ContextVar[_Deferral | None] = ContextVar("cartwheel_deferral", default=None)
 
 
-async def _wait(event: asyncio.Event, timeout: float) -> None:
-    """Suspend until the event is set, or set it after the timeout. No other function of the client suspends."""
-    loop = asyncio.get_running_loop()
-    deadline = time.monotonic() + timeout
-    deferral = _deferral.get()
-    while not event.is_set():
-        if deferral:
-            deadline = min(deadline, deferral.deadline)
-        delay = deadline - time.monotonic()
-        timer = loop.call_later(delay, event.set) if delay < math.inf else None
-        try:
-            await event.wait()
-        except asyncio.CancelledError as cancellation:
-            if deferral is None:
-                raise
-            deferral.cancellation = cancellation
-            deferral.start_grace_period()
-        finally:
-            if timer:
+class _Waiter:
+    """One wait. The client suspends nowhere else."""
+
+    def __init__(self) -> None:
+        self.loop = asyncio.get_running_loop()
+        self._future: asyncio.Future[None] = self.loop.create_future()
+        self._is_woken = False
+
+    def wake(self, *_: object) -> None:
+        self._is_woken = True
+        self._resume()
+
+    async def wait(self, timeout: float) -> bool:
+        """Return whether `wake` was called in time."""
+        deadline = time.monotonic() + timeout
+        deferral = _deferral.get()
+        while True:
+            if deferral:
+                timeout = min(deadline, deferral.deadline) - time.monotonic()
+            timer = self.loop.call_later(timeout, self._resume)
+            try:
+                await self._future
+            except asyncio.CancelledError as cancellation:
+                if deferral is None:
+                    raise
+                deferral.cancellation = cancellation
+                deferral.start_grace_period()
+            finally:
                 timer.cancel()
-        if deferral and time.monotonic() >= deferral.deadline:
-            raise asyncio.CancelledError
+            if deferral and time.monotonic() >= deferral.deadline:
+                raise asyncio.CancelledError
+            if self._is_woken or not deferral or time.monotonic() >= deadline:
+                return self._is_woken
+            self._future = self.loop.create_future()
+
+    def _resume(self) -> None:
+        if not self._future.done():
+            self._future.set_result(None)
 
 
 async def _wait_for_future(future: asyncio.Future[Any], timeout: float) -> None:
-    done = asyncio.Event()
-    future.add_done_callback(lambda _: done.set())
-    await _wait(done, timeout)
+    waiter = _Waiter()
+    future.add_done_callback(waiter.wake)
+    await waiter.wait(timeout)
 
 
 async def _wait_for_socket(sock: socket.socket, is_write: bool, timeout: float) -> None:
-    is_ready = False
-    event = asyncio.Event()
-
-    def wake() -> None:
-        nonlocal is_ready
-        is_ready = True
-        event.set()
-
-    loop = asyncio.get_running_loop()
+    waiter = _Waiter()
+    loop = waiter.loop
     descriptor = sock.fileno()
     try:
-        (loop.add_writer if is_write else loop.add_reader)(descriptor, wake)
+        (loop.add_writer if is_write else loop.add_reader)(descriptor, waiter.wake)
     except NotImplementedError:
         raise RuntimeError("this event loop cannot wait for sockets; use asyncio.SelectorEventLoop") from None
     try:
-        await _wait(event, timeout)
+        if not await waiter.wait(timeout):
+            raise TimeoutError("timed out")
     finally:
         (loop.remove_writer if is_write else loop.remove_reader)(descriptor)
-    if not is_ready:
-        raise TimeoutError("timed out")
 
 
 class AsyncioRuntime:
     async def sleep(self, seconds: float, wake: threading.Event | None = None) -> None:
-        await _wait(asyncio.Event(), seconds)
+        await _Waiter().wait(seconds)
 
     async def resolve(self, host: str, port: int, timeout: float) -> Sequence[Any]:
         with suppress(socket.gaierror):  # Only a name needs the loop's resolver, which may use a thread.
@@ -113,17 +121,17 @@ class AsyncioRuntime:
         if code := sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
             raise OSError(code, os.strerror(code))
 
-    async def transfer(self, sock: socket.socket, operation: Callable[[], T], is_write: bool, timeout: float) -> T:
+    async def transfer(self, sock: socket.socket, operation: Callable[[], T], kind: Transfer, timeout: float) -> T:
         deadline = time.monotonic() + timeout
         # A read waits first, so that a fast stream cannot starve other tasks.
-        if not is_write and not (isinstance(sock, ssl.SSLSocket) and sock.pending()):
+        if kind == "read" and not (isinstance(sock, ssl.SSLSocket) and sock.pending()):
             await _wait_for_socket(sock, False, timeout)
         while True:
             try:
                 return operation()
             except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError) as error:
-                if isinstance(error, ssl.SSLError):
-                    is_write = isinstance(error, ssl.SSLWantWriteError)
+                is_tls = isinstance(error, ssl.SSLError)
+                is_write = isinstance(error, ssl.SSLWantWriteError) if is_tls else kind == "write"
             await _wait_for_socket(sock, is_write, deadline - time.monotonic())
 
     def spawn(self, name: str, work: Work, finish: Callable[[], None] = lambda: None) -> Join:
@@ -159,4 +167,4 @@ class AsyncioRuntime:
     async def _cancel(self, task: asyncio.Task[Any]) -> None:
         if task.cancel():
             with self.defer_cancellation():
-                await _wait_for_future(task, math.inf)
+                await _wait_for_future(task, _GRACE_PERIOD)

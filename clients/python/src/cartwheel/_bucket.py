@@ -50,6 +50,8 @@ class Bucket:
     async def get(self, /, key: str, default: Any = None, **options: Option) -> Any:
         """Return the value of a key, or `default` if the key has no value."""
         entry = await self.fetch(key, **options)
+        if len(entry.siblings) == 1:  # This avoids the cost of two cached properties.
+            return entry.siblings[0].decode()
         return entry.value if entry.exists else default
 
     async def fetch(self, /, key: str, **options: Option) -> Entry:

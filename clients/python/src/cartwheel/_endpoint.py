@@ -46,7 +46,7 @@ class Response:
         self._endpoint = endpoint
         self._connection = connection
         self._request = request
-        self._reader = ResponseReader(connection.receive)
+        self._reader = ResponseReader(connection)
         self._is_sent = False
 
     def __enter__(self) -> "Response":
@@ -205,7 +205,7 @@ class Endpoint:
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if self._tls:
                 sock = self._tls.wrap_socket(sock, server_hostname=self._host, do_handshake_on_connect=False)
-                await self._runtime.transfer(sock, sock.do_handshake, True, min(timeout, limits.remaining()))
+                await self._runtime.transfer(sock, sock.do_handshake, "write", min(timeout, limits.remaining()))
         except BaseException:
             sock.close()
             raise

@@ -105,6 +105,10 @@ class Health:
             if 0 < endpoint.cooldown_until <= now and not endpoint.is_recovering:
                 endpoint.is_recovering = True
                 self._start_recovery(self, endpoint)
+        in_turn = self.endpoints[self._next]
+        if not tried and in_turn.is_healthy and in_turn.load <= 1:  # The general rule would choose the same endpoint.
+            self._next = (in_turn.index + 1) % len(self.endpoints)
+            return in_turn
         fewest = min(map(tried.count, self.endpoints))
         candidates = [endpoint for endpoint in self.endpoints if tried.count(endpoint) == fewest]
         return self.choose_healthy(candidates) or min(

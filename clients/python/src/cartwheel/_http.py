@@ -1,13 +1,15 @@
 """The messages of HTTP/1.1. Both clients use this module, because http.client can only block."""
 
+import io
 import re
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable
 from functools import lru_cache
+from typing import Protocol
 from urllib.parse import urlencode
 
 from ._protocol import Option, Request
 
-_READ_BYTES = 64 << 10
+_READ_BYTES = 16 << 10
 _MAX_HEAD_BYTES = 1 << 20
 # This is enough for a page that ends with the largest object, even if JSON escapes every byte.
 _MAX_BODY_BYTES = 128 << 20
@@ -52,13 +54,20 @@ def parse_headers(text: str) -> dict[str, str]:
     return headers
 
 
-class ResponseReader:
-    """Parses one response. `receive` returns up to the given number of bytes, and none at the end of the connection."""
+class _Source(Protocol):
+    """The methods work like `recv` and `recv_into` of a socket."""
 
-    def __init__(self, receive: Callable[[int], Awaitable[bytes]]) -> None:
+    def receive(self, size: int) -> Awaitable[bytes]: ...
+    def receive_into(self, buffer: memoryview) -> Awaitable[int]: ...
+
+
+class ResponseReader:
+    """Parses one response."""
+
+    def __init__(self, source: _Source) -> None:
         self.status = 0
         self.headers: dict[str, str] = {}
-        self._receive = receive
+        self._source = source
         self._buffer = bytearray()
         self._lines = bytearray()  # the part of the body that read_line has not returned yet
         self._remaining: int | None = None  # in the body or chunk, or None if the body ends with the connection
@@ -93,6 +102,8 @@ class ResponseReader:
             self._remaining = int(headers["content-length"])
 
     async def read_body(self) -> bytes:
+        if self._remaining is not None and not self._has_more_chunks:
+            return await self._read_sized_body(self._remaining)
         pieces = []
         size = 0
         while piece := await self._read_piece():
@@ -116,17 +127,34 @@ class ResponseReader:
         del self._lines[:end]
         return line
 
+    async def _read_sized_body(self, size: int) -> bytes:
+        if size > _MAX_BODY_BYTES:
+            raise MessageError("the response is too large")
+        body = bytes(self._buffer[:size])
+        del self._buffer[:size]
+        if len(body) < size:
+            whole = io.BytesIO(bytes(size))  # Unlike a bytearray, this becomes bytes without a copy.
+            filled = whole.write(body)
+            while filled < size:
+                with whole.getbuffer()[filled:] as rest:
+                    if not (count := await self._source.receive_into(rest)):
+                        raise MessageError("the response is incomplete")
+                filled += count
+            body = whole.getvalue()
+        self._remaining = 0
+        return body
+
     async def _read_piece(self) -> bytes:
         if self._remaining == 0 and self._has_more_chunks:
             await self._start_chunk()
         if self._remaining == 0:
             return b""
-        size = min(self._remaining or _READ_BYTES, 16 * _READ_BYTES)
+        size = min(self._remaining or _READ_BYTES, _READ_BYTES)
         if self._buffer:
             piece = bytes(self._buffer[:size])
             del self._buffer[:size]
         else:
-            piece = await self._receive(size)
+            piece = await self._source.receive(size)
         if self._remaining is not None:
             if not piece:
                 raise MessageError("the response is incomplete")
@@ -149,7 +177,7 @@ class ResponseReader:
         while not (match := delimiter.search(self._buffer)):
             if len(self._buffer) > _MAX_HEAD_BYTES:
                 raise MessageError("the headers of the response are too large")
-            if not (piece := await self._receive(_READ_BYTES)):
+            if not (piece := await self._source.receive(_READ_BYTES)):
                 raise MessageError("the connection was closed before the response was complete")
             self._buffer += piece
         text = self._buffer[: match.start()]

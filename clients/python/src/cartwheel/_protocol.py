@@ -51,6 +51,8 @@ def is_sibling_limit(error: object) -> bool:
 
 def select_options(names: frozenset[str], defaults: Options, overrides: Options) -> dict[str, Option]:
     """Return the options that apply to one kind of request. Their values are for the server to validate."""
+    if not defaults and not overrides:
+        return {}
     for name in overrides:
         if name not in ALL_OPTIONS:
             raise TypeError(f"unexpected keyword argument {name!r}; the options are {', '.join(sorted(ALL_OPTIONS))}")
@@ -140,7 +142,7 @@ class Request:
             self.query["consistency"] = "linearizable"
 
 
-@dataclass(frozen=True)
+@dataclass(slots=True)
 class Reply:
     """What a node has said about one operation, in a whole response or in one line of a batch or feed."""
 
@@ -214,6 +216,9 @@ class NoReplyError(Exception):
         return UnavailableError(f"no node has responded, so check the endpoints or try again later; {self}")
 
 
+_NOT_SENT = NoReplyError("the request was not sent", sent=False)
+
+
 def check_session_token(reply: Reply) -> None:
     if reply.succeeded and not reply.session_token:
         raise NoReplyError(f"{reply.endpoint} has ignored the session; upgrade that node")
@@ -226,7 +231,7 @@ class Outcome:
         self.request_id = request_id
         self.context = context
         self.may_have_applied = False
-        self.latest: Reply | NoReplyError = NoReplyError("the request was not sent", sent=False)
+        self.latest: Reply | NoReplyError = _NOT_SENT
 
     def record(self, attempt: Reply | NoReplyError) -> None:
         if self.request_id is not None:

@@ -12,9 +12,11 @@ import time
 import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from typing import Any, Protocol, TypeVar
+from typing import Any, Literal, Protocol, TypeVar
 
 T = TypeVar("T")
+# The rest of a body has a known size, and has probably arrived already.
+Transfer = Literal["write", "read", "read rest"]
 Work = Callable[[], Coroutine[Any, Any, None]]
 # Waits for the end of background work, for up to the given time. A task is cancelled, but a thread must end by itself.
 Join = Callable[[float | None], Awaitable[None]]
@@ -32,7 +34,7 @@ class Runtime(Protocol):
     async def connect(self, sock: socket.socket, address: Any, timeout: float) -> None:
         """Connect a new socket."""
 
-    async def transfer(self, sock: socket.socket, operation: Callable[[], T], is_write: bool, timeout: float) -> T:
+    async def transfer(self, sock: socket.socket, operation: Callable[[], T], kind: Transfer, timeout: float) -> T:
         """Call a method of the socket once the socket is ready."""
 
     def spawn(self, name: str, work: Work, finish: Callable[[], None] = ...) -> Join:
@@ -92,7 +94,7 @@ class BlockingRuntime:
         sock.settimeout(timeout)
         sock.connect(address)
 
-    async def transfer(self, sock: socket.socket, operation: Callable[[], T], is_write: bool, timeout: float) -> T:
+    async def transfer(self, sock: socket.socket, operation: Callable[[], T], kind: Transfer, timeout: float) -> T:
         sock.settimeout(timeout)
         return operation()
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from ._retry import Attempt
-from ._runtime import Runtime, T
+from ._runtime import Runtime, T, Transfer
 
 # A timeout of 0 would make the socket non-blocking.
 _MIN_WAIT = 0.001
@@ -79,25 +79,28 @@ class Connection:
         try:
             self.raw.recv(1)
         except OSError as error:
-            return isinstance(error, BlockingIOError | ssl.SSLWantReadError)
+            return isinstance(error, (BlockingIOError, ssl.SSLWantReadError))
         return False
 
     async def send(self, data: bytes) -> None:
         rest = memoryview(data)
         while rest:
-            rest = rest[await self._transfer(partial(self.raw.send, rest), True) :]
+            rest = rest[await self._transfer(partial(self.raw.send, rest), "write") :]
 
     def receive(self, size: int) -> Awaitable[bytes]:
-        return self._transfer(partial(self.raw.recv, size), False)
+        return self._transfer(partial(self.raw.recv, size), "read")
 
-    async def _transfer(self, operation: Callable[[], T], is_write: bool) -> T:
+    def receive_into(self, buffer: memoryview) -> Awaitable[int]:
+        return self._transfer(partial(self.raw.recv_into, buffer), "read rest")
+
+    async def _transfer(self, operation: Callable[[], T], kind: Transfer) -> T:
         limits = self.limits
         if limits.idle_timeout:
             limits.deadline = time.monotonic() + limits.idle_timeout
         while True:
             timeout = limits.next_wait()
             try:
-                return await self._runtime.transfer(self.raw, operation, is_write, timeout)
+                return await self._runtime.transfer(self.raw, operation, kind, timeout)
             except TimeoutError as error:
                 if not is_socket_timeout(error):
                     raise

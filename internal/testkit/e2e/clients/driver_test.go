@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
@@ -16,11 +17,13 @@ type language struct {
 	name        string
 	interpreter string
 	program     string // relative to the root of the repository
+	flags       []string
 }
 
 var languages = []language{
 	{name: "go"},
 	{name: "python", interpreter: "python3", program: "clients/python/tests/driver.py"},
+	{name: "asyncio", interpreter: "python3", program: "clients/python/tests/driver.py", flags: []string{"--asyncio"}},
 	{name: "javascript", interpreter: "node", program: "clients/js/test/driver.js"},
 }
 
@@ -70,7 +73,7 @@ func (l language) startDriver(t *testing.T, bucket string, endpoints []string) *
 		g := &goDriver{t: t, ctx: ctx, client: newGoClient(t, endpoints)}
 		return &driver{t: t, bucket: bucket, send: g.send}
 	}
-	cmd := exec.CommandContext(ctx, l.interpreter, append([]string{filepath.Join(lab.Root, l.program)}, endpoints...)...)
+	cmd := exec.CommandContext(ctx, l.interpreter, slices.Concat([]string{filepath.Join(lab.Root, l.program)}, l.flags, endpoints)...)
 	cmd.Env = clientEnvironment()
 	cmd.Stderr = t.Output()
 	stdin, err := cmd.StdinPipe()
