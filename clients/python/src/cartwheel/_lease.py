@@ -99,7 +99,7 @@ class Lease:
         """
         if self._process != os.getpid() or not self._first_release.acquire(blocking=False):
             return
-        if self.held:
+        if self._renewal.held:
             self._renewal.end(None)
         loss = self._renewal.loss
         with self._runtime.defer_cancellation():

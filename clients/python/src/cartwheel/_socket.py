@@ -83,7 +83,11 @@ class Connection:
         return False
 
     async def send(self, data: bytes) -> None:
-        rest = memoryview(data)
+        try:  # A reused socket is non-blocking, and most requests fit into its buffer without any wait.
+            sent = self.raw.send(data) if self.raw.gettimeout() == 0 else 0
+        except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+            sent = 0
+        rest = memoryview(data)[sent:]
         while rest:
             rest = rest[await self._transfer(partial(self.raw.send, rest), "write") :]
 
