@@ -12,7 +12,7 @@ class ReadmeTest(ClusterTest):
         self.declare_index("users", "age_int", "/age")
         text = re.sub(r"(?m)^```.*$", "", README.read_text(encoding="utf-8"))
         text, clients = re.subn(r"Client\(.*\)", f"Client({self.endpoints}, timeout={TIMEOUT})", text)
-        self.assertEqual(clients, 1)
+        self.assertEqual(clients, 2)
         examples = doctest.DocTestParser().get_doctest(text + "\n>>> db.close()\n", {}, "README", str(README), 0)
         report: list[str] = []
         result = doctest.DocTestRunner(verbose=False).run(examples, out=report.append)
