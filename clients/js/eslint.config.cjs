@@ -3,6 +3,7 @@ const js = require("@eslint/js");
 const globals = require("globals");
 
 module.exports = [
+  { ignores: ["cjs"] },
   js.configs.recommended,
   {
     languageOptions: { globals: globals["shared-node-browser"] },

@@ -1,6 +1,16 @@
 // Lossless conversions of names, JSON and bytes.
 
+const OPAQUE_TYPES = ["Map", "Set", "Promise", "Blob", "File", "ArrayBuffer"];
+
 const encoder = new TextEncoder();
+
+/**
+ * Returns a name such as "Date". Unlike instanceof, this function recognizes objects of another realm, as under Jest.
+ * @param {unknown} value
+ */
+export function builtInType(value) {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
+}
 
 /** Returns 32 random hexadecimal digits. */
 export function randomId() {
@@ -97,7 +107,7 @@ export function parseJson(text) {
 export function formatJson(root) {
   let marker = "";
   const text = JSON.stringify(root, (_, value) => {
-    const isOpaque = [Map, Set, Promise, Blob, ArrayBuffer].some((kind) => value instanceof kind);
+    const isOpaque = typeof value === "object" && OPAQUE_TYPES.includes(builtInType(value));
     if (isOpaque || (typeof value === "number" && !Number.isFinite(value))) {
       throw new TypeError(`JSON cannot represent the value ${value}.`);
     }

@@ -101,3 +101,28 @@ export class LockedError extends CartwheelError {
 export class LeaseLostError extends CartwheelError {
   name = "LeaseLostError";
 }
+
+// A program that uses both import and require has two copies of each class. A shared symbol makes instanceof accept both.
+for (const [name, errorClass] of Object.entries({
+  AuthError,
+  BatchError,
+  CartwheelError,
+  ConditionError,
+  FeedGoneError,
+  LeaseLostError,
+  LockedError,
+  PartialResultError,
+  RequestError,
+  SiblingsError,
+  UnavailableError,
+  UnknownOutcomeError,
+})) {
+  const brand = Symbol.for(`cartwheel-client.${name}`);
+  Object.defineProperty(errorClass.prototype, brand, { value: true });
+  Object.defineProperty(errorClass, Symbol.hasInstance, {
+    /** @param {unknown} candidate An application's subclass inherits this method, and keeps the ordinary rule. */
+    value(candidate) {
+      return this === errorClass ? brand in Object(candidate) : Function.prototype[Symbol.hasInstance].call(this, candidate);
+    },
+  });
+}

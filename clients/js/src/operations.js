@@ -2,7 +2,7 @@
 
 import { checkInteger, checkName, checkNumber } from "./arguments.js";
 import { Call } from "./call.js";
-import { escapeName, formatJson, randomId, toByteString, toUtf8 } from "./encoding.js";
+import { builtInType, escapeName, formatJson, randomId, toByteString, toUtf8 } from "./encoding.js";
 import { encodeValue } from "./values.js";
 
 /** @import * as api from "./api.js" */
@@ -76,9 +76,9 @@ function writeFields(key, options) {
 /** @param {number | Date | undefined} ttl */
 function formatExpiry(ttl) {
   if (ttl === undefined) return undefined;
-  if (ttl instanceof Date) return ttl.toISOString();
+  if (builtInType(ttl) === "Date") return new Date(ttl).toISOString();
   checkNumber("ttl", ttl, 1);
-  return `+${Math.ceil(ttl)}ms`;
+  return `+${Math.ceil(Number(ttl))}ms`;
 }
 
 /** @param {Operation} operation */

@@ -1,0 +1,307 @@
+// Code generated from src/api.d.ts by "npm run generate". DO NOT EDIT.
+// The public API, which the JavaScript source is checked against. All durations are in milliseconds.
+
+/** Creates a client, which connects when it is first used. One client is enough for a whole program. */
+export function createClient(options?: ClientOptions): Client;
+
+export interface ClientOptions {
+  /** The URLs of the nodes. List several, so that the client can fail over. The default is `http://127.0.0.1:8098`. */
+  endpoints?: string | readonly string[];
+  /** The bearer token, if the cluster requires one. */
+  token?: string;
+  /** The trusted CA and the client's certificate, in PEM format. Only Node.js supports this option. */
+  tls?: { ca?: string | Uint8Array; cert?: string | Uint8Array; key?: string | Uint8Array };
+  /** The server's time limit for each attempt. The client waits up to 2 seconds longer. The default is 10 seconds. */
+  timeout?: number;
+  /** How often a failed request is sent again. The default is 3. */
+  retries?: number;
+  /** Receives the server's warnings, and failures that do not fail a call. The default prints them with `console.warn`. */
+  onWarning?: (message: string) => void;
+}
+
+export interface Database {
+  /** Returns a bucket whose values have the type `T`. The client does not check that type at run time. */
+  bucket<T = unknown>(name: string, options?: BucketOptions<T>): Bucket<T>;
+  /** Lists the buckets that contain a key. */
+  buckets(options?: ListOptions & { type?: string }): AsyncGenerator<string, void>;
+  counter(bucket: string, key: string, options?: TypeOptions): Counter;
+  set(bucket: string, key: string, options?: TypeOptions): StringSet;
+  map(bucket: string, key: string, options?: TypeOptions): FieldMap;
+  /** Holds a lock while `work` runs, and returns its result. Throws a `LeaseLostError` if the lease ended before `work` did. */
+  lock<R>(bucket: string, key: string, work: (lease: Lease) => R | Promise<R>, options?: LockOptions): Promise<R>;
+  /** Acquires a lock, which is renewed until the caller releases it. */
+  acquire(bucket: string, key: string, options?: LockOptions): Promise<Lease>;
+}
+
+export interface Client extends Database {
+  /** Starts a session, or continues an exported one. */
+  session(exported?: string): Session;
+  /** Closes the connections, and ends all requests, feeds and leases. Idle connections do not keep Node.js running. */
+  close(): void;
+}
+
+/** A session reads its own writes, at any quorum. It remembers 10,000 keys, each for 5 minutes. */
+export interface Session extends Database {
+  /** Returns the session as text for a cookie. The text reveals the names of the keys. */
+  export(): string;
+}
+
+/** An integer is a `bigint` only if a `number` could round it. */
+export type Integer = number | bigint;
+export type Quorum = number | "one" | "quorum" | "all" | "local_quorum" | "each_quorum" | (string & {});
+
+/** The client passes these values to the server unchanged. */
+export interface Quorums {
+  r?: Quorum;
+  pr?: Quorum;
+  w?: Quorum;
+  pw?: Quorum;
+  dw?: Quorum;
+  sloppyQuorum?: boolean;
+  consistency?: "eventual" | "quorum" | "linearizable" | (string & {});
+}
+
+export interface TypeOptions extends Quorums {
+  /** The bucket type. The default is `default` for a bucket, and the built-in type for a counter, set or map. */
+  type?: string;
+}
+
+export interface BucketOptions<T> extends TypeOptions {
+  /** Combines the values of concurrent writes. The result must not depend on their order. */
+  merge?: (siblings: T[]) => T;
+}
+
+export interface Abortable {
+  /** Ends the call with the signal's reason, or with an `UnknownOutcomeError` if a write may have been sent. */
+  signal?: AbortSignal;
+}
+
+export interface CallOptions extends Quorums, Abortable {}
+
+export interface WriteOptions {
+  /** The context of an earlier read. The write replaces or removes only what that read returned. `""` is no context. */
+  context?: string;
+  /**
+   * Identifies the write, so that a repeated call is applied once. Pass `UnknownOutcomeError.requestId`, or name the event,
+   * as in `order-17`. A batch accepts only 32 hexadecimal digits.
+   */
+  requestId?: string;
+}
+
+export interface Expiry {
+  /** The lifetime of the value, or the time at which it expires. A write does not keep an earlier expiry time. */
+  ttl?: number | Date;
+}
+
+export interface DeleteOptions extends WriteOptions {
+  /** The version that the key must have. This condition needs a consistent bucket type. */
+  ifVersion?: bigint;
+}
+
+export interface PutOptions extends DeleteOptions, Expiry {
+  /** The key must have no value. This condition needs a consistent bucket type. */
+  ifAbsent?: boolean;
+  contentType?: string;
+}
+
+export interface ListOptions extends Abortable {
+  prefix?: string;
+  limit?: number;
+}
+
+export type Term = string | number | bigint;
+/** One term, or a range that includes both bounds. */
+export type Match = Term | { from: Term; to: Term };
+
+export interface QueryOptions extends Abortable {
+  limit?: number;
+  /** If some partitions cannot be read, the query yields the remaining results and then throws a `PartialResultError`. */
+  partial?: boolean;
+}
+
+export interface WatchOptions extends Abortable {
+  /** `now`, which is the default, `all` to start with every key, or the `position` of a cursor. */
+  since?: "now" | "all" | (string & {});
+  prefix?: string;
+  /** Turns the feed on if it is off, which needs the admin role. */
+  enable?: boolean;
+  /** With `false`, the iteration ends when the feed has caught up. */
+  follow?: boolean;
+}
+
+export interface Bucket<T> {
+  /** Returns the value, or `undefined` if the key has none. */
+  get(key: string, options?: CallOptions): Promise<T | undefined>;
+  /** Returns the value with its context, version and expiry time. */
+  fetch(key: string, options?: CallOptions): Promise<Entry<T>>;
+  /** Replaces the value. Without a context or a condition, `put` reads the key first. `context: ""` skips that read. */
+  put(key: string, value: T, options?: PutOptions & CallOptions): Promise<{ version: bigint | undefined }>;
+  /** Deletes the key. Returns `false` if the key was found to have no value. */
+  delete(key: string, options?: DeleteOptions & CallOptions): Promise<boolean>;
+  /**
+   * Reads the key, and writes and returns the result of `change`. In a consistent bucket type, the update is atomic, and starts
+   * again up to 100 times if another client was faster. Elsewhere, concurrent updates become siblings.
+   */
+  update(key: string, change: (current: T | undefined) => T | Promise<T>, options?: CallOptions & Expiry): Promise<T>;
+  keys(options?: ListOptions): AsyncGenerator<string, void>;
+  entries(options?: ListOptions): AsyncGenerator<Entry<T>, void>;
+  /** Queries a secondary index, such as `email_bin`. A key comes once for each matching term. */
+  query(index: string, match: Match, options?: QueryOptions): AsyncGenerator<Entry<T>, void>;
+  batch(): Batch<T>;
+  /** Follows the change feed, which starts when the iteration does. After a failure, the feed resumes at another node. */
+  watch(options?: WatchOptions): AsyncGenerator<Entry<T> | Cursor, void>;
+}
+
+/** The state of a key. */
+export interface Entry<T> {
+  readonly kind: "entry";
+  readonly key: string;
+  readonly exists: boolean;
+  /** The only value or the merged siblings. Throws a `SiblingsError` if there are siblings and the bucket has no `merge`. */
+  readonly value: T | undefined;
+  /** All siblings. The array is empty if the key has no value. */
+  readonly values: T[];
+  readonly context: string;
+  /** Only keys of a consistent bucket type have a version. */
+  readonly version: bigint | undefined;
+  /** When the value, or the first of its siblings, expires. The change feed has no event at that time. */
+  readonly expires: Date | undefined;
+  /** The term that an index query matched. */
+  readonly term: string | undefined;
+}
+
+export interface Cursor {
+  readonly kind: "cursor";
+  /** Pass this text as `since` to continue after all earlier events. */
+  readonly position: string;
+  /** All changes from before the connection have come. This flag is set again after a failover. */
+  readonly caughtUp: boolean;
+  /** Why the feed is blocked, if it is. */
+  readonly waiting: string | undefined;
+}
+
+/** Collects operations on one bucket. A batch is not a transaction, but the operations on each key run in order. */
+export interface Batch<T> {
+  get(key: string): Batch<T>;
+  put(key: string, value: T, options?: PutOptions): Batch<T>;
+  delete(key: string, options?: DeleteOptions): Batch<T>;
+  increment(key: string, amount?: Integer, options?: WriteOptions & Expiry): Batch<T>;
+  /** Adds an operation on a data type, in the JSON form of the HTTP API, such as `{ add: "tea" }`. */
+  apply(key: string, operation: object, options?: WriteOptions & Expiry): Batch<T>;
+  /**
+   * Runs the operations and empties the batch. Returns an entry for each get, and `undefined` for each write. If any operation
+   * fails, `exec` throws a `BatchError` that has all results.
+   */
+  exec(options?: CallOptions): Promise<(Entry<T> | undefined)[]>;
+}
+
+export interface OperationOptions extends CallOptions, WriteOptions, Expiry {}
+
+export interface DataType<T> {
+  /** Returns the value, which is zero or empty if the key does not exist. */
+  get(options?: CallOptions): Promise<T>;
+  fetch(options?: CallOptions): Promise<Entry<T>>;
+  delete(options?: CallOptions & WriteOptions): Promise<boolean>;
+}
+
+export interface Counter extends DataType<Integer> {
+  /** Adds an amount, which is 1 by default and may be negative, and returns the new value. */
+  increment(amount?: Integer, options?: OperationOptions): Promise<Integer>;
+}
+
+export interface StringSet extends DataType<string[]> {
+  add(elements: string | Iterable<string>, options?: OperationOptions): Promise<void>;
+  /** Removes the elements that exist. Without a context, `remove` reads the set first. */
+  remove(elements: string | Iterable<string>, options?: OperationOptions): Promise<void>;
+}
+
+export interface FieldMap extends DataType<Fields> {
+  /** Applies all changes or none. Without a context, removing an element that does not exist throws a `ConditionError`. */
+  update(changes: FieldChanges, options?: OperationOptions): Promise<void>;
+  /** Removes the fields that exist. Without a context, `remove` reads the map first. */
+  remove(fields: string | Iterable<string>, options?: OperationOptions): Promise<void>;
+}
+
+export interface Fields {
+  [name: `${string}_counter`]: Integer | undefined;
+  [name: `${string}_register`]: string | undefined;
+  [name: `${string}_flag`]: boolean | undefined;
+  [name: `${string}_set`]: string[] | undefined;
+  [name: `${string}_map`]: Fields | undefined;
+}
+
+export interface FieldChanges {
+  /** The amount to add. */
+  [name: `${string}_counter`]: Integer;
+  [name: `${string}_register`]: string;
+  [name: `${string}_flag`]: boolean;
+  [name: `${string}_set`]: { add?: string | Iterable<string>; remove?: string | Iterable<string> };
+  [name: `${string}_map`]: FieldChanges;
+}
+
+export interface LockOptions {
+  /** A consistent bucket type. The default is `consistent`. */
+  type?: string;
+  /** How long the lock outlives a holder that has crashed. The default is 30 seconds, and the minimum is 100 ms. */
+  ttl?: number;
+  /** How long to wait for another holder before a `LockedError` is thrown. By default, there is no limit. */
+  wait?: number;
+  /** Aborts the acquisition, but not the lease. */
+  signal?: AbortSignal;
+}
+
+export interface Lease {
+  /** The fencing token. Every later holder of the lock has a higher token. */
+  readonly token: bigint;
+  readonly held: boolean;
+  /** Is aborted when the lease is lost or released. */
+  readonly signal: AbortSignal;
+  /** Ends the lease and deletes the lock. Throws a `LeaseLostError` if the lease had been lost. */
+  release(): Promise<void>;
+}
+
+/** The base class of all errors, except that an invalid argument causes a `TypeError`. */
+export class CartwheelError extends Error {
+  /** The HTTP status of the response that caused the error, if there was one. */
+  readonly status: number | undefined;
+}
+/** A read failed, or no attempt of this call's write was applied. Try again later. */
+export class UnavailableError extends CartwheelError {}
+/** The write may have been applied, or may be applied later. */
+export class UnknownOutcomeError extends CartwheelError {
+  /** Pass this id to the repeated call. It is `undefined` if repeating is not safe, so that you must read the key and decide. */
+  readonly requestId: string | undefined;
+  /** Pass this context too. A newly read context could make the repeated call replace later writes. */
+  readonly context: string | undefined;
+}
+/** A condition was false, so nothing was written. */
+export class ConditionError extends CartwheelError {
+  /** The version that the key had, if it had one. */
+  readonly version: bigint | undefined;
+}
+/** The key has concurrent values, and the bucket has no `merge`. */
+export class SiblingsError extends CartwheelError {}
+/** The server rejected the request. */
+export class RequestError extends CartwheelError {}
+/** The token is missing, is invalid, or does not permit the request. */
+export class AuthError extends CartwheelError {}
+/** Changes may be missing. Discard your copy, and watch again with `since: "all"`. */
+export class FeedGoneError extends CartwheelError {}
+/** Another client holds the lock, or has waited longer for it. */
+export class LockedError extends CartwheelError {}
+/** The lease ended early, so another client may have held the lock. */
+export class LeaseLostError extends CartwheelError {}
+/** Some operations of a batch failed. */
+export class BatchError extends CartwheelError {
+  /** The result or the error of each operation. */
+  readonly results: (Entry<unknown> | CartwheelError | undefined)[];
+}
+/** A query with `partial` has yielded its results, which may be incomplete or outdated. */
+export class PartialResultError extends CartwheelError {
+  readonly gaps: Gap[];
+}
+
+export interface Gap {
+  partition: number;
+  reason: string;
+}

@@ -1,0 +1,94 @@
+// Code generated from src/attempt.js by "npm run generate". DO NOT EDIT.
+"use strict";
+const { isNotReady } = require("./call.js");
+const { MAX_MEASURED_BYTES } = require("./latency.js");
+const PROBE_AFTER = 500;
+const MIN_FAILOVER_WAIT = 2000;
+class Attempt {
+  replacement;
+  #health;
+  #exchange;
+  #request;
+  #canFailOver;
+  #previous;
+  #kind;
+  #lateAfter;
+  #sentAt = performance.now();
+  #isLate = false;
+  #isStopped = false;
+  #timer;
+  constructor(health, endpoint, exchange, { request, timeout, canFailOver, previous }) {
+    const size = request.body?.length ?? 0;
+    this.endpoint = endpoint;
+    this.#health = health;
+    this.#exchange = exchange;
+    this.#request = request;
+    this.#canFailOver = canFailOver;
+    this.#previous = previous;
+    this.#kind = size <= MAX_MEASURED_BYTES ? request.kind : undefined;
+    this.#lateAfter = health.lateAfter(this.#kind);
+    endpoint.inFlight++;
+    endpoint.outstanding++;
+    if (health.endpoints.length === 1) return;
+    if (this.#lateAfter < Math.min(PROBE_AFTER, timeout / 4)) this.#schedule(this.#lateAfter, () => this.#becomeLate());
+    else this.#watchLiveness(PROBE_AFTER + (size >> 10));
+  }
+  record(result) {
+    const { status, receipt } = result;
+    const { bucketPath } = this.#request;
+    this.endpoint.recordResponse(this.#sentAt);
+    if (isNotReady(result) || [502, 504].includes(status)) this.endpoint.suspect();
+    if (bucketPath && receipt && status < 400) this.#health.recordReceipt(bucketPath, receipt);
+    if (!this.#kind || status >= 429 || this.#exchange.bytesRead > MAX_MEASURED_BYTES) return;
+    this.#health.recordLatency(this.#kind, this.endpoint, this.#sentAt);
+    const first = this.#previous;
+    if (first?.replacement && performance.now() - this.#sentAt < first.#lateAfter) {
+      this.#health.recordLatency(this.#kind, first.endpoint, first.#sentAt);
+    }
+  }
+  stop() {
+    const { endpoint } = this;
+    this.#isStopped = true;
+    this.#previous = undefined;
+    clearTimeout(this.#timer);
+    endpoint.outstanding = Math.min(endpoint.outstanding, --endpoint.inFlight);
+    if (this.#isLate) endpoint.late--;
+  }
+  #schedule(delay, action) {
+    this.#timer = setTimeout(() => {
+      this.#timer = setTimeout(action, 1);
+    }, Math.ceil(delay));
+  }
+  #becomeLate() {
+    const { endpoint } = this;
+    const health = this.#health;
+    this.#watchLiveness(PROBE_AFTER - this.#lateAfter);
+    if (this.#exchange.hasResponse) return;
+    this.#isLate = true;
+    endpoint.late++;
+    const { method, isRepeatableWrite, bucketPath = "" } = this.#request;
+    const isSafe = method === "GET" || (isRepeatableWrite && health.speculativeBuckets.has(bucketPath));
+    const maySpeculate = isSafe && this.#canFailOver && !this.#previous;
+    const replacement = maySpeculate ? health.pickHealthy(health.endpoints.filter(({ late }) => late === 0)) : undefined;
+    const isSilent = endpoint.lastResponse <= this.#sentAt;
+    const needsProbe = isSilent && !endpoint.probe;
+    if (!(replacement || needsProbe) || !health.budget.spend(isSilent)) return;
+    if (needsProbe) void health.probe(endpoint);
+    this.replacement = replacement;
+    if (replacement) this.#exchange.abort("the response is late");
+  }
+  #watchLiveness(delay) {
+    const since = performance.now();
+    this.#schedule(delay, async () => {
+      if (this.endpoint.lastResponse <= since) await this.#health.probe(this.endpoint);
+      if (!this.#isStopped) this.#failOverIfUnresponsive();
+    });
+  }
+  #failOverIfUnresponsive() {
+    const wait = this.#sentAt + MIN_FAILOVER_WAIT - performance.now();
+    if (!this.endpoint.isUnresponsive || !this.#canFailOver) this.#watchLiveness(PROBE_AFTER);
+    else if (wait > 0) this.#schedule(wait, () => this.#failOverIfUnresponsive());
+    else this.#exchange.abort("the node has stopped responding");
+  }
+}
+module.exports = { Attempt };

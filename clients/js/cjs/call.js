@@ -1,0 +1,63 @@
+// Code generated from src/call.js by "npm run generate". DO NOT EDIT.
+"use strict";
+const { AuthError, ConditionError, RequestError, UnavailableError, UnknownOutcomeError } = require("./errors.js");
+const RETRIABLE_STATUSES = [0, 408, 425, 429, 499, 502, 503, 504];
+function isRetriable({ status }) {
+  return RETRIABLE_STATUSES.includes(status);
+}
+function isNotReady({ status, error = "" }) {
+  return status === 503 && error.startsWith("this node is not ready");
+}
+function isSuccess({ status, error }) {
+  if (status === 404) return error === undefined || /^not ?found$/m.test(error);
+  return status >= 200 && status <= 300;
+}
+function mayTakeEffect(result, resends) {
+  if (result.neverSent) return false;
+  if (resends && isRetriable(result)) return true;
+  if (result.outcome) return result.outcome !== "not-applied";
+  return result.status === 0 || (result.status >= 499 && !isNotReady(result));
+}
+class Call {
+  result = { status: 0, neverSent: true };
+  maybeApplied = false;
+  constructor(action, requestId) {
+    this.action = action;
+    this.requestId = requestId;
+  }
+  get context() {
+    return "";
+  }
+  record(result, resends) {
+    if (this.requestId && mayTakeEffect(result, resends)) this.maybeApplied = true;
+    if (result.status !== 0 || this.result.status === 0) this.result = result;
+  }
+  toError() {
+    if (isSuccess(this.result)) return undefined;
+    const { status, outcome, version, cause } = this.result;
+    const details = { status: status || undefined, cause };
+    const reason = describeFailure(this.result);
+    const coversAllAttempts = status === 412 && outcome === "not-applied";
+    if (this.maybeApplied && !coversAllAttempts) {
+      const isForgotten = status === 409 && outcome === "unknown";
+      const requestId = isForgotten ? undefined : this.requestId;
+      const advice = isForgotten ? "Read the key and decide." : `Repeat the call with the requestId "${requestId}" and this error's context.`;
+      const message = `The request to ${this.action} may or may not have been applied. ${advice} ${reason}`;
+      return new UnknownOutcomeError(message, { ...details, requestId, context: this.context });
+    }
+    const failure = `Could not ${this.action}.`;
+    if (isRetriable(this.result) || status >= 500) {
+      return new UnavailableError(`${failure} Nothing was changed, so you can try again. ${reason}`, details);
+    }
+    if ([412, 428].includes(status)) return new ConditionError(`${failure} ${reason}`, { ...details, version: parseVersion(version) });
+    if ([401, 403, 426].includes(status)) return new AuthError(`${failure} ${reason}`, details);
+    return new RequestError(`${failure} ${reason}`, details);
+  }
+}
+function describeFailure({ endpoint, status, error }) {
+  return status === 0 ? `The request to ${endpoint} failed: ${error}` : `${endpoint} returned ${status}: ${error}`;
+}
+function parseVersion(text) {
+  return text === undefined ? undefined : BigInt(text);
+}
+module.exports = { isRetriable, isNotReady, isSuccess, Call, describeFailure, parseVersion };

@@ -1,0 +1,92 @@
+// Code generated from src/client.js by "npm run generate". DO NOT EDIT.
+"use strict";
+const { QUORUM_OPTIONS, checkOptions } = require("./arguments.js");
+const { Bucket } = require("./bucket.js");
+const { Cluster } = require("./cluster.js");
+const { Counter, FieldMap, StringSet } = require("./datatypes.js");
+const { unescapeName } = require("./encoding.js");
+const { LeaseLostError } = require("./errors.js");
+const { acquireLock } = require("./lock.js");
+const { readPages } = require("./pages.js");
+const { RemoteBucket, typePath } = require("./remote.js");
+const { SessionTokens } = require("./session.js");
+class Database {
+  #cluster;
+  #tokens;
+  constructor(cluster, tokens) {
+    this.#cluster = cluster;
+    this.#tokens = tokens;
+  }
+  bucket(name, options = {}) {
+    checkOptions(options, ["type", "merge", ...QUORUM_OPTIONS]);
+    const { merge, ...typeOptions } = options;
+    return new Bucket(this.#remote("default", name, typeOptions), merge);
+  }
+  async *buckets(options = {}) {
+    checkOptions(options, ["type", "prefix", "limit", "signal"]);
+    const { type = "default", prefix, limit, signal } = options;
+    const path = `${typePath(type)}/buckets`;
+    const listing = { action: "list the buckets", path, params: { buckets: true, prefix }, sizeParam: "limit", limit, signal };
+    for await (const name of readPages(this.#cluster, listing, "buckets")) yield unescapeName(name);
+  }
+  counter(bucket, key, options = {}) {
+    return new Counter(this.#remote("counters", bucket, options), key);
+  }
+  set(bucket, key, options = {}) {
+    return new StringSet(this.#remote("sets", bucket, options), key);
+  }
+  map(bucket, key, options = {}) {
+    return new FieldMap(this.#remote("maps", bucket, options), key);
+  }
+  async acquire(bucket, key, options = {}) {
+    checkOptions(options, ["type", "ttl", "wait", "signal"]);
+    const remote = this.#remote("consistent", bucket, { type: options.type, consistency: "linearizable" });
+    remote.isUrgent = true; // The holder's own requests must not delay its renewals.
+    return acquireLock(remote, key, options);
+  }
+  async lock(bucket, key, work, options = {}) {
+    if (typeof work !== "function") throw new TypeError("The third argument of lock() must be a function. The options come last.");
+    const lease = await this.acquire(bucket, key, options);
+    let workSucceeded = false;
+    try {
+      const result = await work(lease);
+      workSucceeded = true;
+      return result;
+    } finally {
+      await lease.release().catch((error) => {
+        if (workSucceeded && error instanceof LeaseLostError) throw error;
+        this.#cluster.warn(`Could not release the lock ${bucket}/${key}, which expires by itself. ${error}`);
+      });
+    }
+  }
+  #remote(defaultType, name, options) {
+    checkOptions(options, ["type", ...QUORUM_OPTIONS]);
+    const { type = defaultType, ...quorums } = options;
+    return new RemoteBucket(this.#cluster, this.#tokens, type, name, quorums);
+  }
+}
+class Session extends Database {
+  #tokens;
+  constructor(cluster, tokens) {
+    super(cluster, tokens);
+    this.#tokens = tokens;
+  }
+  export() {
+    return this.#tokens.export();
+  }
+}
+class Client extends Database {
+  #cluster;
+  constructor(options, transport) {
+    const cluster = new Cluster(options, transport);
+    super(cluster);
+    this.#cluster = cluster;
+  }
+  session(exported) {
+    return new Session(this.#cluster, new SessionTokens(exported));
+  }
+  close() {
+    this.#cluster.close();
+  }
+}
+module.exports = { Client };

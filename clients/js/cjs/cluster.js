@@ -1,0 +1,120 @@
+// Code generated from src/cluster.js by "npm run generate". DO NOT EDIT.
+"use strict";
+const { checkNumber, checkOptions } = require("./arguments.js");
+const { Attempt } = require("./attempt.js");
+const { isRetriable } = require("./call.js");
+const { CartwheelError, UnavailableError } = require("./errors.js");
+const { Exchange } = require("./exchange.js");
+const { Health } = require("./health.js");
+const { sendProbe } = require("./probe.js");
+const { Queue } = require("./queue.js");
+const { MAX_DELAY, backoff, sleep } = require("./timing.js");
+const MAX_CONCURRENT_CALLS = 128;
+class Cluster {
+  #onWarning;
+  #queue = new Queue(MAX_CONCURRENT_CALLS);
+  #closer = new AbortController();
+  closed = this.#closer.signal;
+  constructor(options, transport) {
+    checkOptions(options, ["endpoints", "token", "tls", "timeout", "retries", "onWarning"]);
+    const { endpoints = "http://127.0.0.1:8098", token, tls, timeout = 10_000, retries = 3, onWarning } = options;
+    checkNumber("timeout", timeout, 1, MAX_DELAY);
+    checkNumber("retries", retries, 0);
+    const urls = [endpoints].flat().map(parseEndpoint);
+    if (urls.length === 0) throw new TypeError('The option "endpoints" needs at least one URL.');
+    if (tls) {
+      checkOptions(tls, ["ca", "cert", "key"]);
+      if (urls.some((url) => url.protocol !== "https:")) throw new TypeError('The option "tls" needs https endpoints.');
+    }
+    this.#onWarning = onWarning ?? ((/** @type {string} */ message) => console.warn(`cartwheel: ${message}`));
+    this.health = new Health(urls, (url) => sendProbe(this, url));
+    this.transport = transport;
+    this.token = token?.trim() || undefined;
+    this.timeout = Math.ceil(timeout);
+    this.retries = retries;
+  }
+  warn(message) {
+    if (message) queueMicrotask(() => this.#onWarning(message));
+  }
+  close() {
+    this.#closer.abort(new CartwheelError("The client has been closed."));
+    this.transport.close?.();
+  }
+  throwIfAborted(signal) {
+    signal?.throwIfAborted();
+    this.closed.throwIfAborted();
+  }
+  async run(call, codec, signal) {
+    await this.runAll([call], codec, signal);
+    const error = call.toError();
+    if (error instanceof UnavailableError) this.throwIfAborted(signal);
+    if (error) throw error;
+    return call.result;
+  }
+  runAll(calls, codec, signal) {
+    const task = () => this.#attemptWithRetries(calls, codec, signal);
+    return codec.isUrgent ? task() : this.#queue.run(task, signal);
+  }
+  async #attemptWithRetries(calls, codec, signal) {
+    const tried = new Set();
+    let pending = calls;
+    const { health, timeout } = this;
+    let retries = this.retries;
+    let hasLostConnection = false;
+    let previous;
+    for (let number = 1; ; number++) {
+      const request = { ...codec.toRequest(pending, number), signal };
+      const endpoint = previous?.replacement ?? health.pick(tried);
+      if (hasLostConnection) this.transport.closeIdle?.(endpoint.url); // The idle connections may be dead too.
+      const exchange = new Exchange(this, endpoint, request);
+      const canFailOver = retries >= 1 && tried.size < health.endpoints.length;
+      const attempt = new Attempt(health, endpoint, exchange, { request, timeout, canFailOver, previous });
+      const results = await this.#readResults(attempt, exchange, pending, codec, signal);
+      pending.forEach((call, i) => call.record(results[i], this.transport.resends));
+      pending = pending.filter((call) => isRetriable(call.result));
+      if (pending.length === 0 || retries < 1) return;
+      previous = attempt;
+      if (attempt.replacement) {
+        tried.add(attempt.replacement).delete(endpoint);
+      } else {
+        retries--;
+        hasLostConnection = results.some(({ status, neverSent }) => status === 0 && !neverSent);
+      }
+      const rateLimit = results.find(({ status }) => status === 429);
+      if (rateLimit || tried.size === health.endpoints.length) {
+        const requestedDelay = rateLimit?.retryAfter ?? 0;
+        if (requestedDelay > this.timeout) return;
+        await sleep(requestedDelay + backoff(number), signal, this.closed);
+      }
+      if (signal?.aborted || this.closed.aborted) return;
+    }
+  }
+  async #readResults(attempt, exchange, calls, codec, signal) {
+    const wasAbortedBefore = signal?.aborted;
+    const results = [];
+    try {
+      for await (const result of codec.readResults(exchange, calls)) results.push(result);
+      if (results.length < calls.length) throw new Error("the response ended before its last result");
+      attempt.record(results[0]);
+      return results;
+    } catch (error) {
+      const wasCanceled = signal?.aborted && signal.reason?.name !== "TimeoutError";
+      if (!wasCanceled && !wasAbortedBefore && !attempt.replacement) {
+        attempt.endpoint.suspect();
+        this.transport.closeIdle?.(attempt.endpoint.url);
+      }
+      const failure = exchange.toFailure(error);
+      return calls.map((_, i) => results[i] ?? failure);
+    } finally {
+      attempt.stop();
+      exchange.close();
+    }
+  }
+}
+function parseEndpoint(text) {
+  if (!/^https?:\/\/[^@?#,]+$/.test(text)) {
+    throw new TypeError("Each endpoint must be one URL such as http://127.0.0.1:8098, without a password or a query.");
+  }
+  return new URL(text);
+}
+module.exports = { Cluster };

@@ -1,0 +1,78 @@
+// Code generated from src/encoding.js by "npm run generate". DO NOT EDIT.
+"use strict";
+const OPAQUE_TYPES = ["Map", "Set", "Promise", "Blob", "File", "ArrayBuffer"];
+const encoder = new TextEncoder();
+function builtInType(value) {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
+}
+function randomId() {
+  return toHex(crypto.getRandomValues(new Uint8Array(16)));
+}
+function toHex(bytes) {
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+function toUtf8(text) {
+  if (/\p{Surrogate}/u.test(text)) throw new TypeError("The text has half of a surrogate pair, which UTF-8 cannot encode.");
+  return encoder.encode(text);
+}
+function toByteString(bytes) {
+  const step = 8192; // A call can have only so many arguments.
+  let text = "";
+  for (let i = 0; i < bytes.length; i += step) text += String.fromCharCode(...bytes.subarray(i, i + step));
+  return text;
+}
+function fromBase64(base64) {
+  const text = atob(base64);
+  return new Uint8Array(text.length).map((_, i) => text.charCodeAt(i));
+}
+const RAW_BYTE_BASE = 0xdc00;
+function escapeName(name) {
+  if (isDotSegment(name)) return name.replaceAll(".", "%2E");
+  return name.replace(/([\udc80-\udcff])|[^\w.~-]/gu, (character, rawByte) => {
+    const bytes = rawByte ? Uint8Array.of(character.charCodeAt(0) - RAW_BYTE_BASE) : toUtf8(character);
+    return toHex(bytes).toUpperCase().replace(/../g, "%$&");
+  });
+}
+function unescapeName(escaped) {
+  try {
+    return decodeURIComponent(escaped);
+  } catch {
+    return escaped.replace(/%(..)/g, (_, digits) => {
+      const byte = parseInt(digits, 16);
+      return String.fromCharCode(byte < 0x80 ? byte : RAW_BYTE_BASE + byte);
+    });
+  }
+}
+function isDotSegment(name) {
+  return name === "." || name === "..";
+}
+function parseJson(text) {
+  const rounded = JSON.parse(text);
+  if (!/\d{16}/.test(text)) return rounded;
+  const marker = randomId();
+  let inString = false;
+  const marked = text.replace(/\\.|"|-?\d[\d.eE+-]*/g, (token) => {
+    if (token === '"') inString = !inString;
+    const isLarge = !inString && /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token));
+    return isLarge ? `"${marker}${token}"` : token;
+  });
+  return JSON.parse(marked, (_, value) => {
+    const isMarked = typeof value === "string" && value.startsWith(marker);
+    return isMarked ? BigInt(value.slice(marker.length)) : value;
+  });
+}
+function formatJson(root) {
+  let marker = "";
+  const text = JSON.stringify(root, (_, value) => {
+    const isOpaque = typeof value === "object" && OPAQUE_TYPES.includes(builtInType(value));
+    if (isOpaque || (typeof value === "number" && !Number.isFinite(value))) {
+      throw new TypeError(`JSON cannot represent the value ${value}.`);
+    }
+    if (typeof value !== "bigint") return value;
+    marker ||= randomId();
+    return marker + value;
+  });
+  if (text === undefined) throw new TypeError(`JSON cannot represent a value of the type ${typeof root}.`);
+  return marker ? text.replace(new RegExp(`"${marker}(-?\\d+)"`, "g"), "$1") : text;
+}
+module.exports = { builtInType, randomId, toHex, toUtf8, toByteString, fromBase64, escapeName, unescapeName, isDotSegment, parseJson, formatJson };

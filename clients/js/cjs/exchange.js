@@ -1,0 +1,144 @@
+// Code generated from src/exchange.js by "npm run generate". DO NOT EDIT.
+"use strict";
+const { escapeName, parseJson, toByteString, toUtf8 } = require("./encoding.js");
+const { Scope } = require("./timing.js");
+const MAX_TEXT_LENGTH = 128 * 2 ** 20; // A longer response or line fails. The largest object has 16 MiB before escaping.
+const MAX_MESSAGE_LENGTH = 1024;
+const SERVER_GRACE = 2000; // The server's own timeout response needs time to arrive.
+const FEED_IDLE_TIMEOUT = 25_000; // An idle feed sends a cursor every 10 seconds.
+const NODE_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox";
+class Exchange {
+  bytesRead = 0;
+  #transport;
+  #url;
+  #request;
+  #scope;
+  #deadline;
+  #wasSent = false;
+  #isComplete = false;
+  #response;
+  constructor({ transport, token, timeout, closed }, { url }, { method, path, params, headers, body, signal, isFeed }) {
+    if (transport.resolvesDots && /\/(%2E){1,2}(\/|$)/.test(path)) {
+      throw new TypeError('A browser cannot send "." or ".." as a bucket, a bucket type or an index term.');
+    }
+    const query = formatQuery(isFeed ? params : { ...params, timeout });
+    this.#request = {
+      method,
+      target: `${url.pathname.replace(/\/$/, "")}${path}?${query}`,
+      headers: formatHeaders({ ...headers, Authorization: token && `Bearer ${token}` }),
+      body,
+    };
+    this.#transport = transport;
+    this.#url = url;
+    this.#scope = new Scope(signal, closed);
+    this.#deadline = isFeed ? undefined : this.#scope.abortAfter(timeout + Math.min(timeout, SERVER_GRACE));
+  }
+  get hasResponse() {
+    return this.#response !== undefined;
+  }
+  async send() {
+    const { signal } = this.#scope;
+    signal.throwIfAborted();
+    const onSent = () => {
+      this.#wasSent = true;
+    };
+    const sending = this.#transport.send(this.#url, { ...this.#request, signal, onSent });
+    this.#response = await this.#limitFeed(sending);
+    this.#wasSent = true;
+    const { status, header } = this.#response;
+    if ((status < 400 || status === 404) && !isFromNode(this.#response)) {
+      throw new Error(`the response with the status ${status} does not come from a Cartwheel node`);
+    }
+    const text = status === 200 ? "" : await this.#readText();
+    return {
+      status,
+      endpoint: this.#url.origin,
+      error: status > 300 ? parseErrorMessage(text) : undefined,
+      context: header("x-riak-vclock"),
+      version: header("x-cartwheel-version"),
+      expires: header("x-cartwheel-expires"),
+      receipt: header("x-cartwheel-receipt"),
+      outcome: header("x-cartwheel-outcome"),
+      session: header("x-cartwheel-session"),
+      warning: header("x-cartwheel-warning"),
+      retryAfter: 1000 * (Number(header("retry-after")) || 1),
+    };
+  }
+  async readJson() {
+    return parseJson(await this.#readText());
+  }
+  async *readLines() {
+    let unfinished = "";
+    for await (const chunk of this.#readChunks()) {
+      const lines = chunk.split("\n");
+      lines[0] = appendBounded(unfinished, lines[0]);
+      unfinished = lines.pop() ?? "";
+      for (const line of lines) {
+        this.#scope.signal.throwIfAborted();
+        if (line !== "") yield parseJson(line);
+      }
+    }
+  }
+  toFailure(thrown) {
+    const cause = this.#scope.signal.reason ?? thrown;
+    const error = cause.message || cause.code || String(cause);
+    return { status: 0, endpoint: this.#url.origin, error, cause, neverSent: !this.#wasSent };
+  }
+  abort(reason) {
+    this.#scope.abort(new Error(reason));
+  }
+  close() {
+    clearTimeout(this.#deadline);
+    if (!this.#isComplete) this.#scope.abort();
+    this.#scope.detach();
+  }
+  async #readText() {
+    let text = "";
+    for await (const chunk of this.#readChunks()) text = appendBounded(text, chunk);
+    return text;
+  }
+  #limitFeed(work) {
+    return this.#deadline === undefined ? this.#scope.limit(FEED_IDLE_TIMEOUT, work) : work;
+  }
+  async *#readChunks() {
+    const decoder = new TextDecoder();
+    while (this.#response && !this.#isComplete) {
+      const { done, value } = await this.#limitFeed(this.#response.read());
+      this.bytesRead += value?.length ?? 0;
+      if (done) this.#isComplete = true;
+      else yield decoder.decode(value, { stream: true });
+    }
+  }
+}
+function isFromNode({ header }) {
+  return Boolean(header("x-cartwheel-receipt") || header("content-security-policy")?.includes(NODE_POLICY));
+}
+function appendBounded(text, more) {
+  if (text.length + more.length > MAX_TEXT_LENGTH) throw new Error(`the response has more than ${MAX_TEXT_LENGTH} characters`);
+  return text + more;
+}
+function parseErrorMessage(body) {
+  let message;
+  try {
+    message = String(JSON.parse(body).error ?? body);
+  } catch {
+    message = body;
+  }
+  return message.trim().slice(0, MAX_MESSAGE_LENGTH);
+}
+function formatQuery(params) {
+  return Object.entries(params)
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => `${name}=${escapeName(String(value))}`)
+    .join("&");
+}
+function formatHeaders(headers) {
+  const formatted = {};
+  for (const [name, value] of Object.entries(headers)) {
+    if (value === undefined) continue;
+    formatted[name] = toByteString(toUtf8(String(value)));
+    if (/[^\t -~\x80-\xff]/.test(formatted[name])) throw new TypeError(`The value for the header ${name} has a control character.`);
+  }
+  return formatted;
+}
+module.exports = { Exchange };

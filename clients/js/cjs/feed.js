@@ -1,0 +1,96 @@
+// Code generated from src/feed.js by "npm run generate". DO NOT EDIT.
+"use strict";
+const { checkName, checkOptions } = require("./arguments.js");
+const { Call, describeFailure, isRetriable, isSuccess } = require("./call.js");
+const { FeedGoneError, RequestError } = require("./errors.js");
+const { Exchange } = require("./exchange.js");
+const { backoff, sleep } = require("./timing.js");
+const MIN_BLOCKED_TIME = 5000;
+const MAX_BLOCKED_TIME = 60_000;
+const STABLE_CONNECTION_TIME = 10_000;
+class Feed {
+  #remote;
+  #options;
+  #since;
+  #wasAccepted = false;
+  #hasYielded = false;
+  #allowedBlockedTime = MIN_BLOCKED_TIME;
+  constructor(remote, options) {
+    checkOptions(options, ["since", "prefix", "enable", "follow", "signal"]);
+    this.#remote = remote;
+    this.#options = { ...options, follow: options.follow ?? true };
+    this.#since = options.since ?? "now";
+    checkName('option "since"', this.#since);
+  }
+  async *lines() {
+    const { cluster, name } = this.#remote;
+    const { signal, follow } = this.#options;
+    const tried = new Set();
+    for (let failures = 0; ; failures++) {
+      const endpoint = cluster.health.pick(tried);
+      const connectedAt = performance.now();
+      const failure = yield* this.#readConnection(endpoint);
+      if (!failure) return;
+      cluster.throwIfAborted(signal);
+      const retriesForever = this.#wasAccepted && follow;
+      this.#throwIfFinal(failure, retriesForever || failures < cluster.retries);
+      endpoint.suspect();
+      if (failure.status === 0) cluster.transport.closeIdle?.(endpoint.url);
+      if (this.#wasAccepted) cluster.warn(`The change feed of ${name} will resume from its last cursor. ${describeFailure(failure)}`);
+      if (retriesForever && performance.now() - connectedAt > STABLE_CONNECTION_TIME) failures = 0;
+      await sleep(backoff(failures), signal, cluster.closed);
+    }
+  }
+  #throwIfFinal(failure, hasRetries) {
+    const { name } = this.#remote;
+    const { status } = failure;
+    if (status === 410 || (this.#hasYielded && ["now", "all"].includes(this.#since))) {
+      const message = `Changes of ${name} may be missing. Watch again with since: "all". ${describeFailure(failure)}`;
+      throw new FeedGoneError(message, { status: status || undefined });
+    }
+    if (status === 409) throw new RequestError(`The change feed of ${name} is off. Turn it on with enable: true.`, { status });
+    if (hasRetries && (isRetriable(failure) || status >= 500)) return;
+    const call = new Call(`watch ${name}`);
+    call.record(failure, false);
+    throw call.toError();
+  }
+  async *#readConnection(endpoint) {
+    const { cluster, path } = this.#remote;
+    const { enable, prefix, follow, signal } = this.#options;
+    const exchange = new Exchange(cluster, endpoint, {
+      method: enable && !this.#wasAccepted ? "POST" : "GET", // A reconnection must not turn on a feed that was turned off.
+      path: `${path}/changes`,
+      params: { since: this.#since, prefix, follow, values: true, encoding: "url" },
+      signal,
+      isFeed: true,
+    });
+    try {
+      const head = await exchange.send();
+      if (!isSuccess(head)) return head;
+      cluster.warn(head.warning);
+      this.#wasAccepted = true;
+      let blockedSince = Infinity;
+      for await (const line of exchange.readLines()) {
+        if (line.error && !isSuccess(line)) return { ...line, endpoint: head.endpoint };
+        if (!line.key && !line.cursor) throw new Error("a line has neither a key nor a cursor");
+        this.#hasYielded = true;
+        yield line;
+        if (!line.cursor) continue;
+        this.#since = line.cursor;
+        if (line.caught_up && !follow) return undefined;
+        if (line.caught_up) this.#allowedBlockedTime = MIN_BLOCKED_TIME;
+        blockedSince = line.waiting ? Math.min(blockedSince, performance.now()) : Infinity;
+        if (performance.now() - blockedSince >= this.#allowedBlockedTime) {
+          this.#allowedBlockedTime = Math.min(2 * this.#allowedBlockedTime, MAX_BLOCKED_TIME);
+          throw new Error(`the feed is blocked: ${line.waiting}`);
+        }
+      }
+      throw new Error("the response ended early");
+    } catch (error) {
+      return exchange.toFailure(error);
+    } finally {
+      exchange.close();
+    }
+  }
+}
+module.exports = { Feed };

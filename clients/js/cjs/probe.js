@@ -1,0 +1,28 @@
+// Code generated from src/probe.js by "npm run generate". DO NOT EDIT.
+"use strict";
+const { Scope, setBackgroundTimeout } = require("./timing.js");
+const PROBE_TIMEOUT = 1500;
+async function sendProbe({ transport, token, closed }, url) {
+  const scope = new Scope(closed);
+  const timer = setBackgroundTimeout(() => scope.abort(), PROBE_TIMEOUT);
+  try {
+    scope.signal.throwIfAborted();
+    const response = await transport.send(url, {
+      method: "GET",
+      target: `${url.pathname.replace(/\/$/, "")}/ping`,
+      headers: token ? { Authorization: `Bearer ${token}` } : {},
+      signal: scope.signal,
+      isBackground: true,
+      onSent() {},
+    });
+    while (!(await response.read()).done); // The connection can then be reused.
+    return { succeeded: response.status < 500, timedOut: false };
+  } catch {
+    transport.closeIdle?.(url); // The next probe must not take another dead connection.
+    return { succeeded: false, timedOut: scope.signal.aborted };
+  } finally {
+    clearTimeout(timer);
+    scope.detach();
+  }
+}
+module.exports = { sendProbe };

@@ -1,0 +1,118 @@
+// Code generated from src/remote.js by "npm run generate". DO NOT EDIT.
+"use strict";
+const { checkName } = require("./arguments.js");
+const { isSuccess } = require("./call.js");
+const { escapeName, isDotSegment, toUtf8 } = require("./encoding.js");
+const { KeyCall, attemptNumber, quorumParams } = require("./operations.js");
+const { MAX_TOKENS_PER_REQUEST } = require("./session.js");
+function typePath(type) {
+  checkName("bucket type", type);
+  return type === "default" ? "" : `/types/${escapeName(type)}`;
+}
+class RemoteBucket {
+  #session;
+  #quorums;
+  isUrgent = false;
+  constructor(cluster, session, type, name, quorums) {
+    checkName("bucket name", name);
+    this.cluster = cluster;
+    this.type = type;
+    this.name = name;
+    this.path = `${typePath(type)}/buckets/${escapeName(name)}`;
+    this.#session = session;
+    this.#quorums = quorums;
+  }
+  async run(operation, options, extraParams) {
+    const call = new KeyCall(this, operation);
+    const replaced = await this.#attachTokens(call, options.signal);
+    try {
+      return await this.#send(call, { ...this.#params([call], options), ...extraParams }, options.signal);
+    } finally {
+      this.#finish(call, replaced);
+    }
+  }
+  async runBatch(calls, options) {
+    const replaced = await Promise.all(calls.map((call) => this.#attachTokens(call, options.signal)));
+    await this.cluster.runAll(calls, this.#batchCodec(this.#params(calls, options)), options.signal);
+    calls.forEach((call, i) => this.#finish(call, replaced[i]));
+  }
+  #params(calls, options) {
+    const defaults = options.consistency ? {} : this.#quorums;
+    const overrides = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
+    const operations = calls.map((call) => call.operation);
+    return quorumParams(operations, { ...defaults, ...overrides });
+  }
+  #send(call, params, signal) {
+    const needsBatch = this.cluster.transport.resolvesDots && isDotSegment(call.operation.key);
+    return this.cluster.run(call, needsBatch ? this.#batchCodec(params) : this.#singleCodec(params), signal);
+  }
+  async #attachTokens(call, signal) {
+    if (!this.#session) return [];
+    const stored = this.#session.get(call.keyPath);
+    call.tokens = [...stored];
+    while (call.tokens.length > MAX_TOKENS_PER_REQUEST) {
+      const read = new KeyCall(this, { op: "get", key: call.operation.key });
+      read.tokens = call.tokens.splice(0, MAX_TOKENS_PER_REQUEST);
+      const { session } = await this.#send(read, { r: 1 }, signal);
+      call.tokens.push(String(session));
+    }
+    return stored;
+  }
+  #finish({ keyPath, result }, replaced) {
+    this.cluster.warn(result.warning);
+    if (result.session && result.status < 500 && result.status !== 400) this.#session?.replace(keyPath, replaced, result.session);
+  }
+  #singleCodec(params) {
+    return {
+      isUrgent: this.isUrgent,
+      toRequest: ([call], attempt) => call.toRequest(params, attemptNumber([call], attempt, this.cluster.transport.resends)),
+      async *readResults(exchange, [call]) {
+        const head = await exchange.send();
+        const result = head.status === 200 ? { ...head, ...(await exchange.readJson()) } : head;
+        checkSessionToken(call, result);
+        yield result;
+      },
+    };
+  }
+  #batchCodec(params) {
+    const { cluster } = this;
+    return {
+      isUrgent: this.isUrgent,
+      toRequest: (calls, attempt) => ({
+        method: "POST",
+        path: `${this.path}/batch`,
+        params,
+        headers: {
+          "Content-Type": "application/x-ndjson",
+          "X-Cartwheel-Attempt": attemptNumber(calls, attempt, cluster.transport.resends),
+        },
+        body: toUtf8(calls.map((call) => call.toLine()).join("")),
+      }),
+      async *readResults(exchange, calls) {
+        const { warning, ...head } = await exchange.send();
+        cluster.warn(warning);
+        if (head.status !== 200) {
+          if (isSuccess(head)) throw new Error(`the response with the status ${head.status} has no results`);
+          yield* calls.map(() => head);
+          return;
+        }
+        const remaining = [...calls];
+        for await (const line of exchange.readLines()) {
+          const call = remaining.shift();
+          const isMalformedLine = line.key === undefined && line.status === 400;
+          if (!call || (line.key !== call.operation.key && !isMalformedLine)) {
+            throw new Error("the results do not match the operations of the batch");
+          }
+          checkSessionToken(call, line);
+          yield { ...line, endpoint: head.endpoint };
+        }
+      },
+    };
+  }
+}
+function checkSessionToken(call, result) {
+  if (call.tokens && isSuccess(result) && !result.session) {
+    throw new Error("the response has no session token; upgrade the node, or check whether a proxy removes X-Cartwheel-Session");
+  }
+}
+module.exports = { typePath, RemoteBucket };

@@ -1,0 +1,65 @@
+// Code generated from src/values.js by "npm run generate". DO NOT EDIT.
+"use strict";
+const { parseVersion } = require("./call.js");
+const { formatJson, fromBase64, parseJson, toUtf8 } = require("./encoding.js");
+const { CartwheelError, SiblingsError } = require("./errors.js");
+const JSON_TYPE = /^application\/([^;]*\+)?json\s*(;|$)/i;
+const TEXT_TYPE = /^text\/|^application\/x-www-form-urlencoded/i; // The second type is the default of curl.
+function defaultContentType(value) {
+  if (ArrayBuffer.isView(value)) return "application/octet-stream";
+  return typeof value === "string" ? "text/plain; charset=utf-8" : "application/json";
+}
+function encodeValue(value, contentType = defaultContentType(value)) {
+  if (ArrayBuffer.isView(value)) {
+    return { content_type: contentType, body: new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice() };
+  }
+  const isText = typeof value === "string" && !JSON_TYPE.test(contentType);
+  return { content_type: contentType, body: toUtf8(isText ? value : formatJson(value)) };
+}
+function decodeValue(key, { type, value = "", base64, content_type = "", content_encoding }) {
+  if (type) return value;
+  if (base64 !== undefined) return fromBase64(base64);
+  const text = String(value);
+  if (content_encoding) return toUtf8(text);
+  if (!JSON_TYPE.test(content_type)) return TEXT_TYPE.test(content_type) ? text : toUtf8(text);
+  try {
+    return parseJson(text);
+  } catch (cause) {
+    throw new CartwheelError(`The key "${key}" has the content type ${content_type}, but its value is not JSON.`, { cause });
+  }
+}
+class Entry {
+  kind = "entry";
+  #stored;
+  #merge;
+  #values;
+  #merged;
+  constructor(key, result, merge) {
+    this.#stored = result.status === 200 ? [result] : (result.siblings ?? []);
+    this.#merge = merge;
+    this.key = key;
+    this.exists = this.#stored.length > 0;
+    this.context = result.context ?? "";
+    this.version = parseVersion(result.version);
+    this.term = result.term;
+    const times = [result.refresh_at, ...this.#stored.map(({ expires }) => expires)].filter((time) => time !== undefined);
+    this.expires = times.length > 0 ? new Date(Math.min(...times.map(Date.parse))) : undefined;
+  }
+  get values() {
+    this.#values ??= this.#stored.map((stored) => decodeValue(this.key, stored));
+    return this.#values;
+  }
+  get value() {
+    const { key, values } = this;
+    if (values.length <= 1) return values[0];
+    if (!this.#merge) {
+      throw new SiblingsError(
+        `The key "${key}" has ${values.length} values from concurrent writes. ` +
+          'Give the bucket a "merge" function, read them with fetch(), or replace them with put().',
+      );
+    }
+    this.#merged ??= this.#merge([...values]);
+    return this.#merged;
+  }
+}
+module.exports = { encodeValue, Entry };
