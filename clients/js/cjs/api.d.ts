@@ -10,7 +10,7 @@ export interface ClientOptions {
   /** The bearer token, if the cluster requires one. */
   token?: string;
   /** The trusted CA and the client's certificate, in PEM format. Only Node.js supports this option. */
-  tls?: { ca?: string | Uint8Array; cert?: string | Uint8Array; key?: string | Uint8Array };
+  tls?: { ca?: Pem; cert?: Pem; key?: Pem };
   /** The server's time limit for each attempt. The client waits up to 2 seconds longer. The default is 10 seconds. */
   timeout?: number;
   /** How often a failed request is sent again. The default is 3. */
@@ -18,6 +18,8 @@ export interface ClientOptions {
   /** Receives the server's warnings, and failures that do not fail a call. The default prints them with `console.warn`. */
   onWarning?: (message: string) => void;
 }
+
+export type Pem = string | Uint8Array | readonly (string | Uint8Array)[];
 
 export interface Database {
   /** Returns a bucket whose values have the type `T`. The client does not check that type at run time. */

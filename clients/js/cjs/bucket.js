@@ -6,7 +6,7 @@ const { parseVersion } = require("./call.js");
 const { unescapeName } = require("./encoding.js");
 const { ConditionError, UnavailableError, UnknownOutcomeError } = require("./errors.js");
 const { Feed } = require("./feed.js");
-const { CONTEXT_READS, contextToOverwrite, deleteOperation, getOperation, needsContext, putOperation } = require("./operations.js");
+const { CONTEXT_READS, contextToOverwrite, deleteOperation, needsContext, putOperation } = require("./operations.js");
 const { indexListing, keyListing, readPages } = require("./pages.js");
 const { backoff, sleep } = require("./timing.js");
 const { Entry } = require("./values.js");
@@ -24,7 +24,7 @@ class Bucket {
   }
   async fetch(key, options = {}) {
     checkOptions(options, CALL_OPTIONS);
-    return new Entry(key, await this.#remote.run(getOperation(key), options), this.#merge);
+    return new Entry(key, await this.#remote.read(key, options), this.#merge);
   }
   async put(key, value, options = {}) {
     checkOptions(options, [...PUT_OPTIONS, ...CALL_OPTIONS]);
@@ -37,7 +37,7 @@ class Bucket {
     checkOptions(options, [...DELETE_OPTIONS, ...CALL_OPTIONS]);
     const operation = deleteOperation(key, options);
     if (operation.hasNewId && needsContext(operation)) {
-      const read = await this.#remote.run(getOperation(key), options);
+      const read = await this.#remote.readContext(key, options);
       if (read.status === 404) return false;
       operation.context = contextToOverwrite(read);
     }
@@ -87,7 +87,7 @@ class Bucket {
   async #readContext(key, options) {
     for (const quorums of CONTEXT_READS) {
       try {
-        return contextToOverwrite(await this.#remote.run(getOperation(key), { ...options, ...quorums }));
+        return contextToOverwrite(await this.#remote.readContext(key, { ...options, ...quorums }));
       } catch (error) {
         if (!(error instanceof UnavailableError && error.status === 503)) throw error;
       }

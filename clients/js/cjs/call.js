@@ -32,6 +32,9 @@ class Call {
     if (this.requestId && mayTakeEffect(result, resends)) this.maybeApplied = true;
     if (result.status !== 0 || this.result.status === 0) this.result = result;
   }
+  restart() {
+    this.result = { status: 0, neverSent: true };
+  }
   toError() {
     if (isSuccess(this.result)) return undefined;
     const { status, outcome, version, cause } = this.result;

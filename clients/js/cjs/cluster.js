@@ -63,10 +63,10 @@ class Cluster {
     let hasLostConnection = false;
     let previous;
     for (let number = 1; ; number++) {
-      const request = { ...codec.toRequest(pending, number), signal };
+      const request = codec.toRequest(pending, number);
       const endpoint = previous?.replacement ?? health.pick(tried);
       if (hasLostConnection) this.transport.closeIdle?.(endpoint.url); // The idle connections may be dead too.
-      const exchange = new Exchange(this, endpoint, request);
+      const exchange = new Exchange(this, endpoint, signal, request);
       const canFailOver = retries >= 1 && tried.size < health.endpoints.length;
       const attempt = new Attempt(health, endpoint, exchange, { request, timeout, canFailOver, previous });
       const results = await this.#readResults(attempt, exchange, pending, codec, signal);
@@ -93,7 +93,7 @@ class Cluster {
     const wasAbortedBefore = signal?.aborted;
     const results = [];
     try {
-      for await (const result of codec.readResults(exchange, calls)) results.push(result);
+      await codec.readResults(exchange, calls, results);
       if (results.length < calls.length) throw new Error("the response ended before its last result");
       attempt.record(results[0]);
       return results;

@@ -2,6 +2,7 @@
 "use strict";
 const OPAQUE_TYPES = ["Map", "Set", "Promise", "Blob", "File", "ArrayBuffer"];
 const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 function builtInType(value) {
   return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
@@ -15,19 +16,39 @@ function toUtf8(text) {
   if (/\p{Surrogate}/u.test(text)) throw new TypeError("The text has half of a surrogate pair, which UTF-8 cannot encode.");
   return encoder.encode(text);
 }
+function fromUtf8(bytes) {
+  try {
+    return decoder.decode(bytes);
+  } catch {
+    return undefined;
+  }
+}
+function concatBytes(chunks) {
+  if (chunks.length === 1 && chunks[0].length === chunks[0].buffer.byteLength) return new Uint8Array(chunks[0].buffer);
+  const bytes = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0));
+  let offset = 0;
+  for (const chunk of chunks) {
+    bytes.set(chunk, offset);
+    offset += chunk.length;
+  }
+  return bytes;
+}
 function toByteString(bytes) {
   const step = 8192; // A call can have only so many arguments.
   let text = "";
-  for (let i = 0; i < bytes.length; i += step) text += String.fromCharCode(...bytes.subarray(i, i + step));
+  for (let i = 0; i < bytes.length; i += step) text += Reflect.apply(String.fromCharCode, undefined, bytes.subarray(i, i + step));
   return text;
 }
 function fromBase64(base64) {
   const text = atob(base64);
-  return new Uint8Array(text.length).map((_, i) => text.charCodeAt(i));
+  const bytes = new Uint8Array(text.length);
+  for (let i = 0; i < bytes.length; i++) bytes[i] = text.charCodeAt(i);
+  return bytes;
 }
 const RAW_BYTE_BASE = 0xdc00;
 function escapeName(name) {
   if (isDotSegment(name)) return name.replaceAll(".", "%2E");
+  if (!/[^\w.~-]/.test(name)) return name;
   return name.replace(/([\udc80-\udcff])|[^\w.~-]/gu, (character, rawByte) => {
     const bytes = rawByte ? Uint8Array.of(character.charCodeAt(0) - RAW_BYTE_BASE) : toUtf8(character);
     return toHex(bytes).toUpperCase().replace(/../g, "%$&");
@@ -75,4 +96,4 @@ function formatJson(root) {
   if (text === undefined) throw new TypeError(`JSON cannot represent a value of the type ${typeof root}.`);
   return marker ? text.replace(new RegExp(`"${marker}(-?\\d+)"`, "g"), "$1") : text;
 }
-module.exports = { builtInType, randomId, toHex, toUtf8, toByteString, fromBase64, escapeName, unescapeName, isDotSegment, parseJson, formatJson };
+module.exports = { builtInType, randomId, toHex, toUtf8, fromUtf8, concatBytes, toByteString, fromBase64, escapeName, unescapeName, isDotSegment, parseJson, formatJson };

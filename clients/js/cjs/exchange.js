@@ -1,49 +1,47 @@
 // Code generated from src/exchange.js by "npm run generate". DO NOT EDIT.
 "use strict";
-const { escapeName, parseJson, toByteString, toUtf8 } = require("./encoding.js");
+const { concatBytes, escapeName, parseJson, toByteString, toUtf8 } = require("./encoding.js");
 const { Scope } = require("./timing.js");
 const MAX_TEXT_LENGTH = 128 * 2 ** 20; // A longer response or line fails. The largest object has 16 MiB before escaping.
 const MAX_MESSAGE_LENGTH = 1024;
 const SERVER_GRACE = 2000; // The server's own timeout response needs time to arrive.
 const FEED_IDLE_TIMEOUT = 25_000; // An idle feed sends a cursor every 10 seconds.
 const NODE_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox";
+const wholeTextDecoder = new TextDecoder();
 class Exchange {
   bytesRead = 0;
   #transport;
   #url;
+  #origin;
   #request;
   #scope;
   #deadline;
   #wasSent = false;
   #isComplete = false;
   #response;
-  constructor({ transport, token, timeout, closed }, { url }, { method, path, params, headers, body, signal, isFeed }) {
+  constructor({ transport, token, timeout, closed }, { url, origin, pathPrefix }, signal, { method, path, params, headers, body, isFeed }) {
     if (transport.resolvesDots && /\/(%2E){1,2}(\/|$)/.test(path)) {
       throw new TypeError('A browser cannot send "." or ".." as a bucket, a bucket type or an index term.');
     }
-    const query = formatQuery(isFeed ? params : { ...params, timeout });
-    this.#request = {
-      method,
-      target: `${url.pathname.replace(/\/$/, "")}${path}?${query}`,
-      headers: formatHeaders({ ...headers, Authorization: token && `Bearer ${token}` }),
-      body,
+    const target = `${pathPrefix}${path}?${formatQuery(params, isFeed ? "" : `timeout=${timeout}`)}`;
+    const formatted = formatHeaders(headers ?? {});
+    if (token) formatted.Authorization = formatHeader("Authorization", `Bearer ${token}`);
+    const onSent = () => {
+      this.#wasSent = true;
     };
     this.#transport = transport;
     this.#url = url;
+    this.#origin = origin;
     this.#scope = new Scope(signal, closed);
+    this.#request = { method, target, headers: formatted, body, scope: this.#scope, onSent };
     this.#deadline = isFeed ? undefined : this.#scope.abortAfter(timeout + Math.min(timeout, SERVER_GRACE));
   }
   get hasResponse() {
     return this.#response !== undefined;
   }
   async send() {
-    const { signal } = this.#scope;
-    signal.throwIfAborted();
-    const onSent = () => {
-      this.#wasSent = true;
-    };
-    const sending = this.#transport.send(this.#url, { ...this.#request, signal, onSent });
-    this.#response = await this.#limitFeed(sending);
+    this.#scope.throwIfAborted();
+    this.#response = await this.#limitFeed(this.#transport.send(this.#url, this.#request));
     this.#wasSent = true;
     const { status, header } = this.#response;
     if ((status < 400 || status === 404) && !isFromNode(this.#response)) {
@@ -52,7 +50,7 @@ class Exchange {
     const text = status === 200 ? "" : await this.#readText();
     return {
       status,
-      endpoint: this.#url.origin,
+      endpoint: this.#origin,
       error: status > 300 ? parseErrorMessage(text) : undefined,
       context: header("x-riak-vclock"),
       version: header("x-cartwheel-version"),
@@ -64,6 +62,23 @@ class Exchange {
       retryAfter: 1000 * (Number(header("retry-after")) || 1),
     };
   }
+  header(lowerCaseName) {
+    return this.#response?.header(lowerCaseName);
+  }
+  async readBytes() {
+    const chunks = [];
+    if (this.#response && !this.#isComplete) {
+      const reading = this.#response.consume((chunk) => {
+        this.bytesRead += chunk.length;
+        if (this.bytesRead > MAX_TEXT_LENGTH) this.abort(`the response has more than ${MAX_TEXT_LENGTH} bytes`);
+        else chunks.push(chunk);
+      });
+      await this.#limitFeed(reading);
+      this.#scope.throwIfAborted(); // An abort can discard the rest of a body without an error.
+      this.#isComplete = true;
+    }
+    return concatBytes(chunks);
+  }
   async readJson() {
     return parseJson(await this.#readText());
   }
@@ -74,15 +89,15 @@ class Exchange {
       lines[0] = appendBounded(unfinished, lines[0]);
       unfinished = lines.pop() ?? "";
       for (const line of lines) {
-        this.#scope.signal.throwIfAborted();
+        this.#scope.throwIfAborted();
         if (line !== "") yield parseJson(line);
       }
     }
   }
   toFailure(thrown) {
-    const cause = this.#scope.signal.reason ?? thrown;
+    const cause = this.#scope.reason ?? thrown;
     const error = cause.message || cause.code || String(cause);
-    return { status: 0, endpoint: this.#url.origin, error, cause, neverSent: !this.#wasSent };
+    return { status: 0, endpoint: this.#origin, error, cause, neverSent: !this.#wasSent };
   }
   abort(reason) {
     this.#scope.abort(new Error(reason));
@@ -93,9 +108,7 @@ class Exchange {
     this.#scope.detach();
   }
   async #readText() {
-    let text = "";
-    for await (const chunk of this.#readChunks()) text = appendBounded(text, chunk);
-    return text;
+    return wholeTextDecoder.decode(await this.readBytes());
   }
   #limitFeed(work) {
     return this.#deadline === undefined ? this.#scope.limit(FEED_IDLE_TIMEOUT, work) : work;
@@ -120,25 +133,29 @@ function appendBounded(text, more) {
 function parseErrorMessage(body) {
   let message;
   try {
-    message = String(JSON.parse(body).error ?? body);
+    message = body.includes("{") ? String(JSON.parse(body).error ?? body) : body;
   } catch {
     message = body;
   }
   return message.trim().slice(0, MAX_MESSAGE_LENGTH);
 }
-function formatQuery(params) {
-  return Object.entries(params)
-    .filter(([, value]) => value !== undefined)
-    .map(([name, value]) => `${name}=${escapeName(String(value))}`)
-    .join("&");
+function formatQuery(params, query) {
+  for (const name of Object.keys(params)) {
+    if (params[name] !== undefined) query += `${query && "&"}${name}=${escapeName(String(params[name]))}`;
+  }
+  return query;
 }
 function formatHeaders(headers) {
   const formatted = {};
-  for (const [name, value] of Object.entries(headers)) {
-    if (value === undefined) continue;
-    formatted[name] = toByteString(toUtf8(String(value)));
-    if (/[^\t -~\x80-\xff]/.test(formatted[name])) throw new TypeError(`The value for the header ${name} has a control character.`);
+  for (const name of Object.keys(headers)) {
+    if (headers[name] !== undefined) formatted[name] = formatHeader(name, String(headers[name]));
   }
   return formatted;
+}
+function formatHeader(name, value) {
+  if (!/[^ -~]/.test(value)) return value;
+  const bytes = toByteString(toUtf8(value));
+  if (/[^\t -~\x80-\xff]/.test(bytes)) throw new TypeError(`The value for the header ${name} has a control character.`);
+  return bytes;
 }
 module.exports = { Exchange };

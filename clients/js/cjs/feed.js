@@ -57,11 +57,10 @@ class Feed {
   async *#readConnection(endpoint) {
     const { cluster, path } = this.#remote;
     const { enable, prefix, follow, signal } = this.#options;
-    const exchange = new Exchange(cluster, endpoint, {
+    const exchange = new Exchange(cluster, endpoint, signal, {
       method: enable && !this.#wasAccepted ? "POST" : "GET", // A reconnection must not turn on a feed that was turned off.
       path: `${path}/changes`,
       params: { since: this.#since, prefix, follow, values: true, encoding: "url" },
-      signal,
       isFeed: true,
     });
     try {

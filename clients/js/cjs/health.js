@@ -25,6 +25,8 @@ class Endpoint {
   late = 0;
   constructor(url, index) {
     this.url = url;
+    this.origin = url.origin;
+    this.pathPrefix = url.pathname.replace(/\/$/, "");
     this.index = index;
   }
   get isHealthy() {

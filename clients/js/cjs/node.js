@@ -3,49 +3,71 @@
 const { Buffer } = require("node:buffer");
 const http = require("node:http");
 const https = require("node:https");
+const { urlToHttpOptions } = require("node:url");
 const { Client } = require("./client.js");
 const POOL = { keepAlive: true, timeout: 60_000 };
+const MAX_HEADER_BYTES = 512 * 1024; // The metadata of a value alone can have 64 KiB.
 function createClient(options = {}) {
   return new Client(options, createTransport(options.tls));
 }
 function createTransport(tls = {}) {
-  const [ca, cert, key] = [tls.ca, tls.cert, tls.key].map((pem) => pem && Buffer.from(pem));
-  const plain = { library: http, readyEvent: "connect" };
-  const secure = { library: https, readyEvent: "secureConnect" };
+  const credentials = { ca: copyPem(tls.ca), cert: copyPem(tls.cert), key: copyPem(tls.key) };
   const pools = new Map();
   return {
     resends: false,
     resolvesDots: false,
-    send(endpoint, { method, target, headers, body, signal, isBackground, onSent }) {
-      const { library, readyEvent } = endpoint.protocol === "https:" ? secure : plain;
-      const pool = pools.get(endpoint.origin) ?? new library.Agent(POOL);
-      pools.set(endpoint.origin, pool);
+    hasPreflights: false,
+    send(endpoint, { method, target, headers, body, scope, isBackground, onSent }) {
+      const { origin } = endpoint;
+      const pool = pools.get(origin) ?? createPool(endpoint, credentials);
+      pools.set(origin, pool);
+      const { library, readyEvent, agent, host, port } = pool;
+      const list = ["Host", endpoint.host, "Cache-Control", "no-cache"];
+      for (const name of Object.keys(headers)) list.push(name, headers[name]);
+      if (method !== "GET") list.push("Content-Length", String(body?.length ?? 0));
       return new Promise((resolve, reject) => {
-        const request = library.request(endpoint, { method, path: target, headers, agent: pool, ca, cert, key });
-        signal.addEventListener("abort", () => request.destroy());
+        const request = library.request({ host, port, method, path: target, headers: list, agent, maxHeaderSize: MAX_HEADER_BYTES });
+        scope.onAbort = () => request.destroy();
         request.on("error", reject);
         request.on("socket", (socket) => {
           if (isBackground) socket.unref(); // The pool undoes this when it reuses the socket.
           if (socket.connecting) socket.once(readyEvent, onSent);
           else if (!socket.destroyed) onSent();
         });
-        request.on("response", (response) => {
-          const chunks = response[Symbol.asyncIterator]();
-          resolve({
-            status: response.statusCode ?? 0,
-            header: (name) => response.headers[name]?.toString(),
-            read: () => chunks.next(),
-          });
-        });
+        request.on("response", (response) => resolve(toWireResponse(response)));
         request.end(body);
       });
     },
     closeIdle({ origin }) {
-      for (const socket of Object.values(pools.get(origin)?.freeSockets ?? {}).flat()) socket?.destroy();
+      for (const socket of Object.values(pools.get(origin)?.agent.freeSockets ?? {}).flat()) socket?.destroy();
     },
     close() {
-      pools.forEach((pool) => pool.destroy());
+      pools.forEach(({ agent }) => agent.destroy());
     },
+  };
+}
+function copyPem(pem) {
+  return pem ? [pem].flat().map((item) => Buffer.from(item)) : undefined;
+}
+function createPool(endpoint, credentials) {
+  const { hostname: host, port } = urlToHttpOptions(endpoint);
+  if (endpoint.protocol === "http:") return { host, port, library: http, readyEvent: "connect", agent: new http.Agent(POOL) };
+  return { host, port, library: https, readyEvent: "secureConnect", agent: new https.Agent({ ...POOL, ...credentials }) };
+}
+function toWireResponse(response) {
+  const { headers } = response;
+  let chunks;
+  return {
+    status: response.statusCode ?? 0,
+    header: (name) => headers[name]?.toString(),
+    read: () => (chunks ??= response[Symbol.asyncIterator]()).next(),
+    consume: (onChunk) =>
+      new Promise((resolve, reject) => {
+        const fail = () => reject(new Error("the connection closed before the end of the response"));
+        if (response.destroyed) fail();
+        response.on("data", onChunk).on("end", resolve).on("error", reject);
+        response.on("close", () => response.readableEnded || fail());
+      }),
   };
 }
 module.exports = { ...require("./errors.js"), createClient };

@@ -33,8 +33,8 @@ async function* readPages(cluster, { action, path, params, sizeParam, limit = In
   const pageParams = { ...params, encoding: "url", values: field === "objects" || undefined };
   const codec = {
     toRequest: () => ({ method: "GET", path, params: pageParams }),
-    async *readResults(/** @type {Exchange} */ exchange) {
-      yield readPage(exchange, field);
+    async readResults(exchange, _, results) {
+      results.push(await readPage(exchange, field));
     },
   };
   for (let remaining = limit; remaining > 0; ) {

@@ -27,7 +27,7 @@ class Queue {
         this.#freeSlots--;
         resolve();
       };
-      scope?.signal.addEventListener("abort", admit);
+      if (scope) scope.onAbort = admit;
       this.#waiters.add(admit);
     });
   }

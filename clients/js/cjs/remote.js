@@ -3,7 +3,8 @@
 const { checkName } = require("./arguments.js");
 const { isSuccess } = require("./call.js");
 const { escapeName, isDotSegment, toUtf8 } = require("./encoding.js");
-const { KeyCall, attemptNumber, quorumParams } = require("./operations.js");
+const { KeyCall, attemptNumber, getOperation, quorumParams } = require("./operations.js");
+const { readKeyResponse } = require("./response.js");
 const { MAX_TOKENS_PER_REQUEST } = require("./session.js");
 function typePath(type) {
   checkName("bucket type", type);
@@ -22,11 +23,28 @@ class RemoteBucket {
     this.#session = session;
     this.#quorums = quorums;
   }
-  async run(operation, options, extraParams) {
-    const call = new KeyCall(this, operation);
-    const replaced = await this.#attachTokens(call, options.signal);
+  run(operation, options, extraParams) {
+    return this.#runCall(new KeyCall(this, operation), options, extraParams);
+  }
+  read(key, options) {
+    const call = new KeyCall(this, getOperation(key));
+    call.form = "raw";
+    return this.#runCall(call, options);
+  }
+  readContext(key, options) {
+    const call = new KeyCall(this, getOperation(key));
+    if (!this.cluster.transport.hasPreflights) call.form = "context";
+    return this.#runCall(call, options);
+  }
+  async #runCall(call, options, extraParams) {
+    const replaced = this.#session ? await this.#attachTokens(call, options.signal) : [];
+    const params = Object.assign(this.#params([call], options), extraParams);
     try {
-      return await this.#send(call, { ...this.#params([call], options), ...extraParams }, options.signal);
+      const result = await this.#send(call, params, options.signal);
+      if (!result.needsJson) return result;
+      call.restart();
+      call.form = "json";
+      return await this.#send(call, params, options.signal);
     } finally {
       this.#finish(call, replaced);
     }
@@ -38,9 +56,9 @@ class RemoteBucket {
   }
   #params(calls, options) {
     const defaults = options.consistency ? {} : this.#quorums;
-    const overrides = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
+    const overrides = Object.entries(options).filter(([, value]) => value !== undefined);
     const operations = calls.map((call) => call.operation);
-    return quorumParams(operations, { ...defaults, ...overrides });
+    return quorumParams(operations, overrides.length > 0 ? { ...defaults, ...Object.fromEntries(overrides) } : defaults);
   }
   #send(call, params, signal) {
     const needsBatch = this.cluster.transport.resolvesDots && isDotSegment(call.operation.key);
@@ -65,12 +83,14 @@ class RemoteBucket {
   #singleCodec(params) {
     return {
       isUrgent: this.isUrgent,
-      toRequest: ([call], attempt) => call.toRequest(params, attemptNumber([call], attempt, this.cluster.transport.resends)),
-      async *readResults(exchange, [call]) {
-        const head = await exchange.send();
-        const result = head.status === 200 ? { ...head, ...(await exchange.readJson()) } : head;
-        checkSessionToken(call, result);
-        yield result;
+      toRequest: ([call], attempt) => {
+        if (call.form === "raw" && attempt > 1) call.form = "json";
+        return call.toRequest(params, attemptNumber([call], attempt, this.cluster.transport.resends));
+      },
+      async readResults(exchange, [call], results) {
+        const result = await readKeyResponse(exchange, call.form);
+        if (!result.needsJson) checkSessionToken(call, result);
+        results.push(result);
       },
     };
   }
@@ -88,12 +108,12 @@ class RemoteBucket {
         },
         body: toUtf8(calls.map((call) => call.toLine()).join("")),
       }),
-      async *readResults(exchange, calls) {
+      async readResults(exchange, calls, results) {
         const { warning, ...head } = await exchange.send();
         cluster.warn(warning);
         if (head.status !== 200) {
           if (isSuccess(head)) throw new Error(`the response with the status ${head.status} has no results`);
-          yield* calls.map(() => head);
+          results.push(...calls.map(() => head));
           return;
         }
         const remaining = [...calls];
@@ -104,7 +124,7 @@ class RemoteBucket {
             throw new Error("the results do not match the operations of the batch");
           }
           checkSessionToken(call, line);
-          yield { ...line, endpoint: head.endpoint };
+          results.push({ ...line, endpoint: head.endpoint });
         }
       },
     };

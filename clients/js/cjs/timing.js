@@ -10,15 +10,33 @@ function followersOf(signal) {
   }
   return followers;
 }
-class Scope extends AbortController {
+class Scope {
+  isAborted = false;
+  reason;
+  onAbort;
+  #controller;
   #parents;
   constructor(...parents) {
-    super();
     this.#parents = parents.filter((parent) => parent !== undefined);
     for (const parent of this.#parents) {
       if (parent.aborted) this.abort(parent.reason);
       else followersOf(parent).add(this);
     }
+  }
+  get signal() {
+    this.#controller ??= new AbortController();
+    if (this.isAborted) this.#controller.abort(this.reason);
+    return this.#controller.signal;
+  }
+  abort(reason) {
+    if (this.isAborted) return;
+    this.isAborted = true;
+    this.reason = reason;
+    this.#controller?.abort(reason);
+    this.onAbort?.();
+  }
+  throwIfAborted() {
+    if (this.isAborted) throw this.reason;
   }
   async limit(timeout, work) {
     const timer = this.abortAfter(timeout);
@@ -41,8 +59,12 @@ function withTimeout(timeout, parent, work) {
 }
 async function sleep(delay, ...signals) {
   const scope = new Scope(...signals);
-  if (!scope.signal.aborted) {
-    await scope.limit(Math.max(delay, 0), new Promise((resolve) => scope.signal.addEventListener("abort", resolve)));
+  if (!scope.isAborted) {
+    const timer = setTimeout(() => scope.abort(), Math.max(delay, 0));
+    await new Promise((resolve) => {
+      scope.onAbort = () => resolve(undefined);
+    });
+    clearTimeout(timer);
   }
   scope.detach();
 }

@@ -1,7 +1,7 @@
 // Code generated from src/values.js by "npm run generate". DO NOT EDIT.
 "use strict";
 const { parseVersion } = require("./call.js");
-const { formatJson, fromBase64, parseJson, toUtf8 } = require("./encoding.js");
+const { formatJson, fromBase64, fromUtf8, parseJson, toUtf8 } = require("./encoding.js");
 const { CartwheelError, SiblingsError } = require("./errors.js");
 const JSON_TYPE = /^application\/([^;]*\+)?json\s*(;|$)/i;
 const TEXT_TYPE = /^text\/|^application\/x-www-form-urlencoded/i; // The second type is the default of curl.
@@ -16,12 +16,14 @@ function encodeValue(value, contentType = defaultContentType(value)) {
   const isText = typeof value === "string" && !JSON_TYPE.test(contentType);
   return { content_type: contentType, body: toUtf8(isText ? value : formatJson(value)) };
 }
-function decodeValue(key, { type, value = "", base64, content_type = "", content_encoding }) {
+function decodeValue(key, { type, value = "", base64, bytes, content_type = "", content_encoding }) {
   if (type) return value;
   if (base64 !== undefined) return fromBase64(base64);
-  const text = String(value);
-  if (content_encoding) return toUtf8(text);
-  if (!JSON_TYPE.test(content_type)) return TEXT_TYPE.test(content_type) ? text : toUtf8(text);
+  const isJson = JSON_TYPE.test(content_type);
+  if (content_encoding || !(isJson || TEXT_TYPE.test(content_type))) return bytes ?? toUtf8(String(value));
+  const text = bytes ? fromUtf8(bytes) : String(value);
+  if (text === undefined) return bytes;
+  if (!isJson) return text;
   try {
     return parseJson(text);
   } catch (cause) {

@@ -11,17 +11,22 @@ export * from "./errors.js";
 const transport = {
   resends: true, // A browser repeats even a POST if a reused connection breaks.
   resolvesDots: true,
-  async send(endpoint, { method, target, headers, body, signal, onSent }) {
+  hasPreflights: true,
+  async send(endpoint, { method, target, headers, body, scope: { signal }, onSent }) {
     onSent(); // A browser hides why a request has failed.
     const url = endpoint.origin + target;
     const response = await fetch(url, { method, headers, body, signal, cache: "no-store", redirect: "error" }).catch((cause) => {
       throw new Error(`${cause?.message} (check that the node is up, and that its --cors-origin names this page)`, { cause });
     });
     const reader = response.body?.getReader();
+    const read = async () => reader?.read() ?? { done: true, value: undefined };
     return {
       status: response.status,
       header: (name) => response.headers.get(name) ?? undefined,
-      read: async () => reader?.read() ?? { done: true },
+      read,
+      async consume(onChunk) {
+        for (let next = await read(); next.value; next = await read()) onChunk(next.value);
+      },
     };
   },
 };

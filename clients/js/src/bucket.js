@@ -4,7 +4,7 @@ import { parseVersion } from "./call.js";
 import { unescapeName } from "./encoding.js";
 import { ConditionError, UnavailableError, UnknownOutcomeError } from "./errors.js";
 import { Feed } from "./feed.js";
-import { CONTEXT_READS, contextToOverwrite, deleteOperation, getOperation, needsContext, putOperation } from "./operations.js";
+import { CONTEXT_READS, contextToOverwrite, deleteOperation, needsContext, putOperation } from "./operations.js";
 import { indexListing, keyListing, readPages } from "./pages.js";
 import { backoff, sleep } from "./timing.js";
 import { Entry } from "./values.js";
@@ -42,7 +42,7 @@ export class Bucket {
   /** @type {api.Bucket<T>["fetch"]} */
   async fetch(key, options = {}) {
     checkOptions(options, CALL_OPTIONS);
-    return new Entry(key, await this.#remote.run(getOperation(key), options), this.#merge);
+    return new Entry(key, await this.#remote.read(key, options), this.#merge);
   }
 
   /** @type {api.Bucket<T>["put"]} */
@@ -60,7 +60,7 @@ export class Bucket {
     const operation = deleteOperation(key, options);
     // A repeated call must not take a new context, which would cover the values written since the first call.
     if (operation.hasNewId && needsContext(operation)) {
-      const read = await this.#remote.run(getOperation(key), options);
+      const read = await this.#remote.readContext(key, options);
       if (read.status === 404) return false;
       operation.context = contextToOverwrite(read);
     }
@@ -127,7 +127,7 @@ export class Bucket {
   async #readContext(key, options) {
     for (const quorums of CONTEXT_READS) {
       try {
-        return contextToOverwrite(await this.#remote.run(getOperation(key), { ...options, ...quorums }));
+        return contextToOverwrite(await this.#remote.readContext(key, { ...options, ...quorums }));
       } catch (error) {
         if (!(error instanceof UnavailableError && error.status === 503)) throw error;
       }

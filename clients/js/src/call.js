@@ -70,6 +70,11 @@ export class Call {
     if (result.status !== 0 || this.result.status === 0) this.result = result;
   }
 
+  /** Forgets a final result, so that the call can be sent again in another form. */
+  restart() {
+    this.result = { status: 0, neverSent: true };
+  }
+
   /** Returns the error of the call, or undefined if the call has succeeded. */
   toError() {
     if (isSuccess(this.result)) return undefined;

@@ -18,7 +18,7 @@ import { MAX_DELAY, backoff, sleep } from "./timing.js";
  * @template {Call} C
  * @typedef {object} Codec
  * @property {(calls: C[], attempt: number) => Request} toRequest
- * @property {(exchange: Exchange, calls: C[]) => AsyncIterable<Result>} readResults
+ * @property {(exchange: Exchange, calls: C[], results: Result[]) => Promise<void>} readResults It appends to `results`.
  * @property {boolean} [isUrgent] The request does not wait behind other calls.
  */
 
@@ -117,10 +117,10 @@ export class Cluster {
     /** @type {Attempt | undefined} */
     let previous;
     for (let number = 1; ; number++) {
-      const request = { ...codec.toRequest(pending, number), signal };
+      const request = codec.toRequest(pending, number);
       const endpoint = previous?.replacement ?? health.pick(tried);
       if (hasLostConnection) this.transport.closeIdle?.(endpoint.url); // The idle connections may be dead too.
-      const exchange = new Exchange(this, endpoint, request);
+      const exchange = new Exchange(this, endpoint, signal, request);
       const canFailOver = retries >= 1 && tried.size < health.endpoints.length;
       const attempt = new Attempt(health, endpoint, exchange, { request, timeout, canFailOver, previous });
       const results = await this.#readResults(attempt, exchange, pending, codec, signal);
@@ -160,7 +160,7 @@ export class Cluster {
     /** @type {Result[]} */
     const results = [];
     try {
-      for await (const result of codec.readResults(exchange, calls)) results.push(result);
+      await codec.readResults(exchange, calls, results);
       if (results.length < calls.length) throw new Error("the response ended before its last result");
       attempt.record(results[0]);
       return results;

@@ -3,6 +3,7 @@
 const OPAQUE_TYPES = ["Map", "Set", "Promise", "Blob", "File", "ArrayBuffer"];
 
 const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
  * Returns a name such as "Date". Unlike instanceof, this function recognizes objects of another realm, as under Jest.
@@ -29,20 +30,49 @@ export function toUtf8(text) {
 }
 
 /**
+ * Returns undefined if the bytes are not UTF-8.
+ * @param {Uint8Array} bytes
+ */
+export function fromUtf8(bytes) {
+  try {
+    return decoder.decode(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Returns a plain Uint8Array that fills its buffer. The caller must not use the chunks afterwards.
+ * @param {Uint8Array[]} chunks
+ */
+export function concatBytes(chunks) {
+  if (chunks.length === 1 && chunks[0].length === chunks[0].buffer.byteLength) return new Uint8Array(chunks[0].buffer);
+  const bytes = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0));
+  let offset = 0;
+  for (const chunk of chunks) {
+    bytes.set(chunk, offset);
+    offset += chunk.length;
+  }
+  return bytes;
+}
+
+/**
  * Returns one character for each byte, which is the form that btoa and HTTP headers need.
  * @param {Uint8Array} bytes
  */
 export function toByteString(bytes) {
   const step = 8192; // A call can have only so many arguments.
   let text = "";
-  for (let i = 0; i < bytes.length; i += step) text += String.fromCharCode(...bytes.subarray(i, i + step));
+  for (let i = 0; i < bytes.length; i += step) text += Reflect.apply(String.fromCharCode, undefined, bytes.subarray(i, i + step));
   return text;
 }
 
 /** @param {string} base64 */
 export function fromBase64(base64) {
   const text = atob(base64);
-  return new Uint8Array(text.length).map((_, i) => text.charCodeAt(i));
+  const bytes = new Uint8Array(text.length);
+  for (let i = 0; i < bytes.length; i++) bytes[i] = text.charCodeAt(i);
+  return bytes;
 }
 
 // Other clients can write keys that are not UTF-8. The bytes 0x80 to 0xFF of such a key become the lone surrogates U+DC80 to
@@ -55,6 +85,7 @@ const RAW_BYTE_BASE = 0xdc00;
  */
 export function escapeName(name) {
   if (isDotSegment(name)) return name.replaceAll(".", "%2E");
+  if (!/[^\w.~-]/.test(name)) return name;
   return name.replace(/([\udc80-\udcff])|[^\w.~-]/gu, (character, rawByte) => {
     const bytes = rawByte ? Uint8Array.of(character.charCodeAt(0) - RAW_BYTE_BASE) : toUtf8(character);
     return toHex(bytes).toUpperCase().replace(/../g, "%$&");

@@ -1,4 +1,4 @@
-import { escapeName, parseJson, toByteString, toUtf8 } from "./encoding.js";
+import { concatBytes, escapeName, parseJson, toByteString, toUtf8 } from "./encoding.js";
 import { Scope } from "./timing.js";
 
 /** @import { Cluster } from "./cluster.js" */
@@ -11,11 +11,14 @@ const SERVER_GRACE = 2000; // The server's own timeout response needs time to ar
 const FEED_IDLE_TIMEOUT = 25_000; // An idle feed sends a cursor every 10 seconds.
 const NODE_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox";
 
+const wholeTextDecoder = new TextDecoder();
+
 /** One HTTP request to one endpoint, and its response. The caller must close the exchange. */
 export class Exchange {
   bytesRead = 0;
   #transport;
   #url;
+  #origin;
   #request;
   #scope;
   /** The timer that limits the whole exchange. A feed has none. */
@@ -29,22 +32,24 @@ export class Exchange {
    * Throws a TypeError if the request cannot be sent to any endpoint.
    * @param {Cluster} cluster
    * @param {Endpoint} endpoint
+   * @param {AbortSignal | undefined} signal
    * @param {Request} request
    */
-  constructor({ transport, token, timeout, closed }, { url }, { method, path, params, headers, body, signal, isFeed }) {
+  constructor({ transport, token, timeout, closed }, { url, origin, pathPrefix }, signal, { method, path, params, headers, body, isFeed }) {
     if (transport.resolvesDots && /\/(%2E){1,2}(\/|$)/.test(path)) {
       throw new TypeError('A browser cannot send "." or ".." as a bucket, a bucket type or an index term.');
     }
-    const query = formatQuery(isFeed ? params : { ...params, timeout });
-    this.#request = {
-      method,
-      target: `${url.pathname.replace(/\/$/, "")}${path}?${query}`,
-      headers: formatHeaders({ ...headers, Authorization: token && `Bearer ${token}` }),
-      body,
+    const target = `${pathPrefix}${path}?${formatQuery(params, isFeed ? "" : `timeout=${timeout}`)}`;
+    const formatted = formatHeaders(headers ?? {});
+    if (token) formatted.Authorization = formatHeader("Authorization", `Bearer ${token}`);
+    const onSent = () => {
+      this.#wasSent = true;
     };
     this.#transport = transport;
     this.#url = url;
+    this.#origin = origin;
     this.#scope = new Scope(signal, closed);
+    this.#request = { method, target, headers: formatted, body, scope: this.#scope, onSent };
     this.#deadline = isFeed ? undefined : this.#scope.abortAfter(timeout + Math.min(timeout, SERVER_GRACE));
   }
 
@@ -57,13 +62,8 @@ export class Exchange {
    * @returns {Promise<Result>}
    */
   async send() {
-    const { signal } = this.#scope;
-    signal.throwIfAborted();
-    const onSent = () => {
-      this.#wasSent = true;
-    };
-    const sending = this.#transport.send(this.#url, { ...this.#request, signal, onSent });
-    this.#response = await this.#limitFeed(sending);
+    this.#scope.throwIfAborted();
+    this.#response = await this.#limitFeed(this.#transport.send(this.#url, this.#request));
     this.#wasSent = true;
     const { status, header } = this.#response;
     // A proxy's login page or 404 must not pass for a stored write or a missing key.
@@ -73,7 +73,7 @@ export class Exchange {
     const text = status === 200 ? "" : await this.#readText();
     return {
       status,
-      endpoint: this.#url.origin,
+      endpoint: this.#origin,
       error: status > 300 ? parseErrorMessage(text) : undefined,
       context: header("x-riak-vclock"),
       version: header("x-cartwheel-version"),
@@ -84,6 +84,27 @@ export class Exchange {
       warning: header("x-cartwheel-warning"),
       retryAfter: 1000 * (Number(header("retry-after")) || 1),
     };
+  }
+
+  /** @param {string} lowerCaseName */
+  header(lowerCaseName) {
+    return this.#response?.header(lowerCaseName);
+  }
+
+  async readBytes() {
+    /** @type {Uint8Array[]} */
+    const chunks = [];
+    if (this.#response && !this.#isComplete) {
+      const reading = this.#response.consume((chunk) => {
+        this.bytesRead += chunk.length;
+        if (this.bytesRead > MAX_TEXT_LENGTH) this.abort(`the response has more than ${MAX_TEXT_LENGTH} bytes`);
+        else chunks.push(chunk);
+      });
+      await this.#limitFeed(reading);
+      this.#scope.throwIfAborted(); // An abort can discard the rest of a body without an error.
+      this.#isComplete = true;
+    }
+    return concatBytes(chunks);
   }
 
   async readJson() {
@@ -98,7 +119,7 @@ export class Exchange {
       lines[0] = appendBounded(unfinished, lines[0]);
       unfinished = lines.pop() ?? "";
       for (const line of lines) {
-        this.#scope.signal.throwIfAborted();
+        this.#scope.throwIfAborted();
         if (line !== "") yield parseJson(line);
       }
     }
@@ -110,9 +131,9 @@ export class Exchange {
    * @returns {Result}
    */
   toFailure(thrown) {
-    const cause = this.#scope.signal.reason ?? thrown;
+    const cause = this.#scope.reason ?? thrown;
     const error = cause.message || cause.code || String(cause);
-    return { status: 0, endpoint: this.#url.origin, error, cause, neverSent: !this.#wasSent };
+    return { status: 0, endpoint: this.#origin, error, cause, neverSent: !this.#wasSent };
   }
 
   /** @param {string} reason */
@@ -127,9 +148,7 @@ export class Exchange {
   }
 
   async #readText() {
-    let text = "";
-    for await (const chunk of this.#readChunks()) text = appendBounded(text, chunk);
-    return text;
+    return wholeTextDecoder.decode(await this.readBytes());
   }
 
   /**
@@ -170,29 +189,41 @@ function appendBounded(text, more) {
 function parseErrorMessage(body) {
   let message;
   try {
-    message = String(JSON.parse(body).error ?? body);
+    message = body.includes("{") ? String(JSON.parse(body).error ?? body) : body;
   } catch {
     message = body;
   }
   return message.trim().slice(0, MAX_MESSAGE_LENGTH);
 }
 
-/** @param {Params} params */
-function formatQuery(params) {
-  return Object.entries(params)
-    .filter(([, value]) => value !== undefined)
-    .map(([name, value]) => `${name}=${escapeName(String(value))}`)
-    .join("&");
+/**
+ * @param {Params} params
+ * @param {string} query The text to which the parameters are added.
+ */
+function formatQuery(params, query) {
+  for (const name of Object.keys(params)) {
+    if (params[name] !== undefined) query += `${query && "&"}${name}=${escapeName(String(params[name]))}`;
+  }
+  return query;
 }
 
 /** @param {Params} headers */
 function formatHeaders(headers) {
   /** @type {Record<string, string>} */
   const formatted = {};
-  for (const [name, value] of Object.entries(headers)) {
-    if (value === undefined) continue;
-    formatted[name] = toByteString(toUtf8(String(value)));
-    if (/[^\t -~\x80-\xff]/.test(formatted[name])) throw new TypeError(`The value for the header ${name} has a control character.`);
+  for (const name of Object.keys(headers)) {
+    if (headers[name] !== undefined) formatted[name] = formatHeader(name, String(headers[name]));
   }
   return formatted;
+}
+
+/**
+ * @param {string} name
+ * @param {string} value
+ */
+function formatHeader(name, value) {
+  if (!/[^ -~]/.test(value)) return value;
+  const bytes = toByteString(toUtf8(value));
+  if (/[^\t -~\x80-\xff]/.test(bytes)) throw new TypeError(`The value for the header ${name} has a control character.`);
+  return bytes;
 }

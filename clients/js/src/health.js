@@ -39,6 +39,8 @@ export class Endpoint {
    */
   constructor(url, index) {
     this.url = url;
+    this.origin = url.origin;
+    this.pathPrefix = url.pathname.replace(/\/$/, "");
     this.index = index;
   }
 

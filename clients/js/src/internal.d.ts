@@ -1,6 +1,7 @@
 // The types that the modules share. Fields in snake case are those of the HTTP API.
 
 import type { Gap } from "./api.js";
+import type { Scope } from "./timing.js";
 
 export type Params = Record<string, string | number | boolean | undefined>;
 
@@ -11,7 +12,6 @@ export interface Request {
   params: Params;
   headers?: Params;
   body?: Uint8Array<ArrayBuffer>;
-  signal?: AbortSignal;
   /** The response stays open, so the request has no time limit on the server. */
   isFeed?: boolean;
   /** Requests of one kind have comparable latencies. Only a request about one key has a kind and a bucket path. */
@@ -27,7 +27,8 @@ export interface WireRequest {
   target: string;
   headers: Record<string, string>;
   body?: Uint8Array<ArrayBuffer>;
-  signal: AbortSignal;
+  /** The transport ends the request when the scope is aborted. */
+  scope: Scope;
   /** The request must not keep the process alive. */
   isBackground?: boolean;
   /** The transport calls this function as soon as the request may reach a server. */
@@ -38,6 +39,8 @@ export interface WireResponse {
   status: number;
   header(lowerCaseName: string): string | undefined;
   read(): Promise<{ done?: boolean; value?: Uint8Array }>;
+  /** Reads the whole body, which is cheaper than a series of reads. The callback must not throw. */
+  consume(onChunk: (chunk: Uint8Array) => void): Promise<void>;
 }
 
 export interface Transport {
@@ -45,6 +48,8 @@ export interface Transport {
   resends: boolean;
   /** The transport treats the path segments "." and ".." as relative, even if they are percent-encoded. */
   resolvesDots: boolean;
+  /** An unusual header costs an additional request. */
+  hasPreflights: boolean;
   send(endpoint: URL, request: WireRequest): Promise<WireResponse>;
   closeIdle?(endpoint: URL): void;
   close?(): void;
@@ -72,10 +77,15 @@ export interface Operation extends Metadata {
   isTyped?: boolean;
 }
 
+/** A read asks for the value as the body, for a JSON document that can describe every key, or only for the context. */
+export type ReadForm = "raw" | "json" | "context";
+
 export interface StoredValue extends Metadata {
   type?: string;
   value?: unknown;
   base64?: string;
+  /** The value, if it came as the body of a response. */
+  bytes?: Uint8Array;
 }
 
 /** The result of one attempt, from a response or from one line of a response. */
@@ -96,6 +106,8 @@ export interface Result extends StoredValue {
 
   endpoint?: string;
   cause?: unknown;
+  /** A raw read has found a key that only the JSON form can describe, such as a key with siblings. */
+  needsJson?: boolean;
   neverSent?: boolean;
   retryAfter?: number;
   page?: Page;

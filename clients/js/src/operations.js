@@ -6,7 +6,7 @@ import { builtInType, escapeName, formatJson, randomId, toByteString, toUtf8 } f
 import { encodeValue } from "./values.js";
 
 /** @import * as api from "./api.js" */
-/** @import { Operation, Params, Request, Result } from "./internal.js" */
+/** @import { Operation, Params, ReadForm, Request, Result } from "./internal.js" */
 
 const METHODS = { get: "GET", put: "PUT", delete: "DELETE", update: "POST" };
 
@@ -118,8 +118,11 @@ export function quorumParams(operations, { r, pr, w, pw, dw, sloppyQuorum, consi
   const writes = operations.some(({ op }) => op !== "get");
   const reads = operations.some(({ op }) => op !== "put");
   return {
-    ...(reads && { r, pr }),
-    ...(writes && { w, pw, dw }),
+    r: reads ? r : undefined,
+    pr: reads ? pr : undefined,
+    w: writes ? w : undefined,
+    pw: writes ? pw : undefined,
+    dw: writes ? dw : undefined,
     sloppy_quorum: sloppyQuorum,
     // This value makes the server reject a condition that would not be atomic.
     consistency: operations.some(isConditional) ? "linearizable" : consistency,
@@ -148,6 +151,8 @@ export class KeyCall extends Call {
    * @type {string[] | undefined}
    */
   tokens;
+  /** @type {ReadForm} */
+  form = "json";
 
   /**
    * @param {{type: string, name: string, path: string}} bucket
@@ -177,22 +182,23 @@ export class KeyCall extends Call {
   toRequest(params, attempt) {
     const { operation } = this;
     const { op, request_id } = operation;
-    const isPlainId = /^[0-9a-f]{32}$/i.test(request_id ?? "");
+    const isPlainId = request_id && /^[0-9a-f]{32}$/i.test(request_id);
     /** @type {Params} */
     const headers = {
-      [isPlainId ? "X-Cartwheel-Request-Id" : "Idempotency-Key"]: request_id,
+      "X-Cartwheel-Request-Id": isPlainId ? request_id : undefined,
+      "Idempotency-Key": isPlainId ? undefined : request_id,
       "X-Cartwheel-Attempt": attempt,
       "X-Cartwheel-Session": this.#session,
       "X-Cartwheel-Expires": operation.expires,
       "X-Riak-Vclock": operation.context || undefined,
       "Content-Type": op === "update" ? "application/json" : operation.content_type,
       "If-Match": operation.if_match && `"${operation.if_match}"`,
-      "If-None-Match": operation.if_none_match,
+      "If-None-Match": this.form === "context" ? "*" : operation.if_none_match,
     };
     return {
       method: METHODS[op],
       path: this.path,
-      params: op === "get" && !operation.isTyped ? { ...params, format: "json" } : params,
+      params: op === "get" && !operation.isTyped && this.form !== "raw" ? { ...params, format: "json" } : params,
       headers,
       body: op === "update" ? toUtf8(formatJson(operation.update)) : operation.body,
       kind: `${op === "get" ? "read" : "write"} ${this.bucket.type}`,

@@ -6,7 +6,7 @@ import { escapeName } from "./encoding.js";
 import { PartialResultError } from "./errors.js";
 
 /** @import * as api from "./api.js" */
-/** @import { Cluster } from "./cluster.js" */
+/** @import { Cluster, Codec } from "./cluster.js" */
 /** @import { Exchange } from "./exchange.js" */
 /** @import { Page, Params, Result } from "./internal.js" */
 /** @import { RemoteBucket } from "./remote.js" */
@@ -65,10 +65,11 @@ export async function* readPages(cluster, { action, path, params, sizeParam, lim
   const gaps = new Map();
   /** @type {Params} */
   const pageParams = { ...params, encoding: "url", values: field === "objects" || undefined };
+  /** @type {Codec<Call>} */
   const codec = {
     toRequest: () => ({ method: "GET", path, params: pageParams }),
-    async *readResults(/** @type {Exchange} */ exchange) {
-      yield readPage(exchange, field);
+    async readResults(exchange, _, results) {
+      results.push(await readPage(exchange, field));
     },
   };
   for (let remaining = limit; remaining > 0; ) {

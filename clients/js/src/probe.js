@@ -15,20 +15,20 @@ export async function sendProbe({ transport, token, closed }, url) {
   const scope = new Scope(closed);
   const timer = setBackgroundTimeout(() => scope.abort(), PROBE_TIMEOUT);
   try {
-    scope.signal.throwIfAborted();
+    scope.throwIfAborted();
     const response = await transport.send(url, {
       method: "GET",
       target: `${url.pathname.replace(/\/$/, "")}/ping`,
       headers: token ? { Authorization: `Bearer ${token}` } : {},
-      signal: scope.signal,
+      scope,
       isBackground: true,
       onSent() {},
     });
-    while (!(await response.read()).done); // The connection can then be reused.
+    await response.consume(() => {}); // The connection can then be reused.
     return { succeeded: response.status < 500, timedOut: false };
   } catch {
     transport.closeIdle?.(url); // The next probe must not take another dead connection.
-    return { succeeded: false, timedOut: scope.signal.aborted };
+    return { succeeded: false, timedOut: scope.isAborted };
   } finally {
     clearTimeout(timer);
     scope.detach();

@@ -40,7 +40,7 @@ export class Queue {
         this.#freeSlots--;
         resolve();
       };
-      scope?.signal.addEventListener("abort", admit);
+      if (scope) scope.onAbort = admit;
       this.#waiters.add(admit);
     });
   }

@@ -1,7 +1,8 @@
 import { checkName } from "./arguments.js";
 import { isSuccess } from "./call.js";
 import { escapeName, isDotSegment, toUtf8 } from "./encoding.js";
-import { KeyCall, attemptNumber, quorumParams } from "./operations.js";
+import { KeyCall, attemptNumber, getOperation, quorumParams } from "./operations.js";
+import { readKeyResponse } from "./response.js";
 import { MAX_TOKENS_PER_REQUEST } from "./session.js";
 
 /** @import * as api from "./api.js" */
@@ -45,11 +46,47 @@ export class RemoteBucket {
    * @param {api.CallOptions} options
    * @param {Params} [extraParams]
    */
-  async run(operation, options, extraParams) {
-    const call = new KeyCall(this, operation);
-    const replaced = await this.#attachTokens(call, options.signal);
+  run(operation, options, extraParams) {
+    return this.#runCall(new KeyCall(this, operation), options, extraParams);
+  }
+
+  /**
+   * Reads a key, if possible with its value as the body of the response.
+   * @param {string} key
+   * @param {api.CallOptions} options
+   */
+  read(key, options) {
+    const call = new KeyCall(this, getOperation(key));
+    call.form = "raw";
+    return this.#runCall(call, options);
+  }
+
+  /**
+   * Reads the status and the context of a key. The result may lack the values.
+   * @param {string} key
+   * @param {api.CallOptions} options
+   */
+  readContext(key, options) {
+    const call = new KeyCall(this, getOperation(key));
+    if (!this.cluster.transport.hasPreflights) call.form = "context";
+    return this.#runCall(call, options);
+  }
+
+  /**
+   * @param {KeyCall} call
+   * @param {api.CallOptions} options
+   * @param {Params} [extraParams]
+   * @returns {Promise<Result>}
+   */
+  async #runCall(call, options, extraParams) {
+    const replaced = this.#session ? await this.#attachTokens(call, options.signal) : [];
+    const params = Object.assign(this.#params([call], options), extraParams);
     try {
-      return await this.#send(call, { ...this.#params([call], options), ...extraParams }, options.signal);
+      const result = await this.#send(call, params, options.signal);
+      if (!result.needsJson) return result;
+      call.restart();
+      call.form = "json";
+      return await this.#send(call, params, options.signal);
     } finally {
       this.#finish(call, replaced);
     }
@@ -73,9 +110,9 @@ export class RemoteBucket {
   #params(calls, options) {
     // The server prefers r and w to a consistency level, so the bucket's quorums must not accompany the level of a call.
     const defaults = options.consistency ? {} : this.#quorums;
-    const overrides = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
+    const overrides = Object.entries(options).filter(([, value]) => value !== undefined);
     const operations = calls.map((call) => call.operation);
-    return quorumParams(operations, { ...defaults, ...overrides });
+    return quorumParams(operations, overrides.length > 0 ? { ...defaults, ...Object.fromEntries(overrides) } : defaults);
   }
 
   /**
@@ -125,12 +162,15 @@ export class RemoteBucket {
   #singleCodec(params) {
     return {
       isUrgent: this.isUrgent,
-      toRequest: ([call], attempt) => call.toRequest(params, attemptNumber([call], attempt, this.cluster.transport.resends)),
-      async *readResults(exchange, [call]) {
-        const head = await exchange.send();
-        const result = head.status === 200 ? { ...head, ...(await exchange.readJson()) } : head;
-        checkSessionToken(call, result);
-        yield result;
+      toRequest: ([call], attempt) => {
+        // A raw response has the value's metadata in its headers, which may be what a proxy or a browser has rejected.
+        if (call.form === "raw" && attempt > 1) call.form = "json";
+        return call.toRequest(params, attemptNumber([call], attempt, this.cluster.transport.resends));
+      },
+      async readResults(exchange, [call], results) {
+        const result = await readKeyResponse(exchange, call.form);
+        if (!result.needsJson) checkSessionToken(call, result);
+        results.push(result);
       },
     };
   }
@@ -153,12 +193,12 @@ export class RemoteBucket {
         },
         body: toUtf8(calls.map((call) => call.toLine()).join("")),
       }),
-      async *readResults(exchange, calls) {
+      async readResults(exchange, calls, results) {
         const { warning, ...head } = await exchange.send();
         cluster.warn(warning);
         if (head.status !== 200) {
           if (isSuccess(head)) throw new Error(`the response with the status ${head.status} has no results`);
-          yield* calls.map(() => head);
+          results.push(...calls.map(() => head));
           return;
         }
         const remaining = [...calls];
@@ -169,7 +209,7 @@ export class RemoteBucket {
             throw new Error("the results do not match the operations of the batch");
           }
           checkSessionToken(call, line);
-          yield { ...line, endpoint: head.endpoint };
+          results.push({ ...line, endpoint: head.endpoint });
         }
       },
     };

@@ -5,7 +5,7 @@ export const MAX_DELAY = 24 * 3600_000;
 
 /**
  * Each signal gets only one listener, because Node.js warns about a leak when many concurrent calls listen to one signal.
- * @type {WeakMap<AbortSignal, Set<AbortController>>}
+ * @type {WeakMap<AbortSignal, Set<Scope>>}
  */
 const followersBySignal = new WeakMap();
 
@@ -19,13 +19,22 @@ function followersOf(signal) {
   return followers;
 }
 
-/** An AbortController that also aborts when one of its parents does, until it is detached. */
-export class Scope extends AbortController {
+/**
+ * Works like an AbortController that also aborts when one of its parents does, until it is detached. An AbortSignal is too
+ * expensive for every request in Node.js, so the scope creates its signal on demand.
+ */
+export class Scope {
+  isAborted = false;
+  /** @type {any} */
+  reason;
+  /** @type {(() => void) | undefined} */
+  onAbort;
+  /** @type {AbortController | undefined} */
+  #controller;
   #parents;
 
   /** @param {...(AbortSignal | undefined)} parents */
   constructor(...parents) {
-    super();
     this.#parents = parents.filter((parent) => parent !== undefined);
     for (const parent of this.#parents) {
       if (parent.aborted) this.abort(parent.reason);
@@ -33,8 +42,27 @@ export class Scope extends AbortController {
     }
   }
 
+  get signal() {
+    this.#controller ??= new AbortController();
+    if (this.isAborted) this.#controller.abort(this.reason);
+    return this.#controller.signal;
+  }
+
+  /** @param {unknown} [reason] */
+  abort(reason) {
+    if (this.isAborted) return;
+    this.isAborted = true;
+    this.reason = reason;
+    this.#controller?.abort(reason);
+    this.onAbort?.();
+  }
+
+  throwIfAborted() {
+    if (this.isAborted) throw this.reason;
+  }
+
   /**
-   * Awaits work that observes the scope's signal, and aborts the scope if the work takes too long.
+   * Awaits work that observes the scope, and aborts the scope if the work takes too long.
    * @template T
    * @param {number} timeout
    * @param {Promise<T>} work
@@ -76,8 +104,12 @@ export function withTimeout(timeout, parent, work) {
  */
 export async function sleep(delay, ...signals) {
   const scope = new Scope(...signals);
-  if (!scope.signal.aborted) {
-    await scope.limit(Math.max(delay, 0), new Promise((resolve) => scope.signal.addEventListener("abort", resolve)));
+  if (!scope.isAborted) {
+    const timer = setTimeout(() => scope.abort(), Math.max(delay, 0));
+    await new Promise((resolve) => {
+      scope.onAbort = () => resolve(undefined);
+    });
+    clearTimeout(timer);
   }
   scope.detach();
 }

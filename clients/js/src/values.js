@@ -1,7 +1,7 @@
 // Conversions between JavaScript values and stored values.
 
 import { parseVersion } from "./call.js";
-import { formatJson, fromBase64, parseJson, toUtf8 } from "./encoding.js";
+import { formatJson, fromBase64, fromUtf8, parseJson, toUtf8 } from "./encoding.js";
 import { CartwheelError, SiblingsError } from "./errors.js";
 
 /** @import * as api from "./api.js" */
@@ -33,12 +33,14 @@ export function encodeValue(value, contentType = defaultContentType(value)) {
  * @param {string} key
  * @param {StoredValue} stored
  */
-function decodeValue(key, { type, value = "", base64, content_type = "", content_encoding }) {
+function decodeValue(key, { type, value = "", base64, bytes, content_type = "", content_encoding }) {
   if (type) return value;
   if (base64 !== undefined) return fromBase64(base64);
-  const text = String(value);
-  if (content_encoding) return toUtf8(text);
-  if (!JSON_TYPE.test(content_type)) return TEXT_TYPE.test(content_type) ? text : toUtf8(text);
+  const isJson = JSON_TYPE.test(content_type);
+  if (content_encoding || !(isJson || TEXT_TYPE.test(content_type))) return bytes ?? toUtf8(String(value));
+  const text = bytes ? fromUtf8(bytes) : String(value);
+  if (text === undefined) return bytes;
+  if (!isJson) return text;
   try {
     return parseJson(text);
   } catch (cause) {

@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { after, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { gzipSync } from "node:zlib";
 import * as browser from "../src/browser.js";
 import * as node from "../src/node.js";
 import { collect, endpoints, needsCluster } from "./helpers.js";
@@ -38,6 +39,39 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
         assert.equal(await bucket.get("k"), undefined);
       });
     }
+
+    test("a single read returns the same entry as the JSON of a batch", async () => {
+      warnings.length = 0;
+      const name = uniqueName();
+      const compare = async (type, key) => {
+        const bucket = db.session().bucket(name, { type, ...(type !== "consistent" && { r: "all" }) });
+        const [single, [batched]] = [await bucket.fetch(key), await bucket.batch().get(key).exec()];
+        assert.deepEqual({ ...single, values: single.values }, { ...batched, values: batched.values }, `${type} ${key}`);
+      };
+      const values = {
+        compressible: ["tea ".repeat(50_000)],
+        compressed: [gzipSync("tea"), { "Content-Encoding": "gzip" }],
+        corrupt: ["tea", { "Content-Encoding": "gzip" }],
+        unknownEncoding: ["tea", { "Content-Encoding": "other" }],
+        notUtf8: [Uint8Array.of(255)],
+        expiring: ["tea", { "X-Cartwheel-Expires": "+1h" }],
+        metadata: ["tea", { "X-Riak-Meta-Large": "x".repeat(30_000) }],
+      };
+      for (const type of ["default", "consistent"]) {
+        await compare(type, "missing");
+        for (const [key, [body, headers]] of Object.entries(values)) {
+          await putWithoutClient(`/types/${type}/buckets/${name}/keys/${key}`, body, { "Content-Type": "text/plain", ...headers });
+          await compare(type, key);
+        }
+        await db.bucket(name, { type }).delete("expiring");
+        await compare(type, "expiring");
+      }
+      await db.bucket(name).batch().put("siblings", 1).put("siblings", 2, { context: "" }).exec();
+      await compare("default", "siblings");
+      await db.counter(name, "k").increment();
+      await compare("counters", "k");
+      assert.deepEqual(warnings, []);
+    });
 
     test("keys may have any character", async () => {
       const name = `${uniqueName()}/+ é`;
@@ -236,6 +270,7 @@ test("TLS and tokens", { skip: !secureEndpoint && "set CARTWHEEL_TEST_SECURE_END
   await open({ tls, token, retries: 3 }).put("k", 1);
   const events = await collect(open({ tls, token, retries: 3 }).watch({ since: "all", enable: true, follow: false }));
   assert.equal(events.find(({ key }) => key === "k").value, 1);
+  assert.equal(await open({ tls: { ca: [tls.ca, String(tls.ca)] }, token, retries: 3 }).get("k"), 1);
   await assert.rejects(open({ tls }).get("k"), { name: "AuthError", status: 401 });
   await assert.rejects(open({ token }).put("k", 2, { context: "" }), { name: "UnavailableError", message: /certificate/ });
 });

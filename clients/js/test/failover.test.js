@@ -38,13 +38,15 @@ function setUp(t, { receipt = "n=3", ...options } = {}) {
     });
   const transport = {
     closeIdle: ({ host }) => world.closedPools.push(host),
-    async send({ host }, { target, signal, onSent }) {
+    async send({ host }, { target, scope: { signal }, onSent }) {
       const isProbe = target === "/ping";
       if (!isProbe) world.requests.push(host);
       onSent();
       await wait(2 + world.delay(host, isProbe), signal);
-      const read = async () => (world.chunks-- > 0 ? wait(10, signal).then(() => ({ value: new Uint8Array(1) })) : { done: true });
-      return { status: 204, header: (name) => (name === "x-cartwheel-receipt" ? receipt : undefined), read };
+      const consume = async (onChunk) => {
+        while (world.chunks-- > 0) await wait(10, signal).then(() => onChunk(new Uint8Array(1)));
+      };
+      return { status: 204, header: (name) => (name === "x-cartwheel-receipt" ? receipt : undefined), consume };
     },
   };
   const bucket = new Client({ endpoints: ["http://a", "http://b", "http://c"], ...options }, transport).bucket("b");

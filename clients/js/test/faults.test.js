@@ -16,7 +16,8 @@ const lines = (...objects) => respond(200, objects.map((object) => `${JSON.strin
 const drop = (response) => response.destroy();
 const hang = () => {};
 const stored = respond(204, "", { "X-Cartwheel-Version": "9007199254740993" });
-const missing = lines({ status: 404, error: "not found" });
+const missing = respond(404, "not found\n");
+const plainText = (body, headers) => respond(200, body, { "Content-Type": "text/plain", ...headers });
 const notReady = respond(503, "this node is not ready");
 const noQuorum = respond(503, "R-value unsatisfied: 1/2");
 const found = lines({ key: "k", status: 200, context: "seen", receipt: "n=3" });
@@ -114,6 +115,33 @@ test("an abort hides no write that was sent", async (t) => {
   await assert.rejects(increment(), { name: "UnknownOutcomeError" });
   await assert.rejects(increment(), { name: "AbortError" });
   assert.deepEqual(sent("method"), ["POST"]);
+});
+
+test("a value comes as the body, even after large headers and an informational response", async (t) => {
+  const value = plainText("tea", { "X-Riak-Meta-Large": "x".repeat(70_000) });
+  const { bucket, sent } = await setUp(t, [(response) => response.writeEarlyHints({ link: "</a>; rel=preload" }, () => value(response))]);
+  assert.equal(await bucket.get("k"), "tea");
+  assert.deepEqual(sent("params"), [{ timeout: "60000" }]);
+  assert.deepEqual(sent("cache-control"), ["no-cache"]);
+});
+
+test("a truncated value is read again as JSON", async (t) => {
+  const truncated = plainText("te", { "Content-Length": 3, Connection: "close" });
+  const { bucket, sent } = await setUp(t, [truncated, lines({ content_type: "text/plain", value: "tea" })]);
+  assert.equal(await bucket.get("k"), "tea");
+  assert.equal(sent("params")[1].format, "json");
+});
+
+test("a read fails if it cannot fetch the siblings that it has found", async (t) => {
+  const { bucket } = await setUp(t, [respond(300, "Siblings:\n"), drop, drop]);
+  await assert.rejects(bucket.get("k"), { name: "UnavailableError" });
+});
+
+test("a put does not download the value that it replaces", async (t) => {
+  const { bucket, sent } = await setUp(t, [respond(304, "", { "X-Riak-Vclock": "seen" }), stored]);
+  await bucket.put("k", 1);
+  assert.deepEqual(sent("if-none-match"), ["*", undefined]);
+  assert.deepEqual(sent("x-riak-vclock"), [undefined, "seen"]);
 });
 
 test("a response that hangs times out", async (t) => {
@@ -223,7 +251,7 @@ test("a blocked feed moves to another endpoint", async (t) => {
 });
 
 test("a lock recognizes its own write after lost responses", async (t) => {
-  const ownValue = (response, requests) => lines({ content_type: "text/plain", value: requests[0].body, version: "7" })(response);
+  const ownValue = (response, requests) => plainText(requests[0].body, { "X-Cartwheel-Version": "7" })(response);
   t.mock.getter(crypto, "subtle", () => undefined); // As on a page that is not a secure context, there is no reservation.
   const { db } = await setUp(t, [drop, drop, conditionFailed, ownValue]);
   const lease = await db.acquire("b", "k", { wait: 0, ttl: 600_000 });
@@ -231,7 +259,7 @@ test("a lock recognizes its own write after lost responses", async (t) => {
 });
 
 test("a lock is left to an older waiter", async (t) => {
-  const { db, sent } = await setUp(t, [lines({ content_type: "text/plain", value: "2001-01-01T00:00:00.000000Z owner" })]);
+  const { db, sent } = await setUp(t, [plainText("2001-01-01T00:00:00.000000Z owner")]);
   t.mock.timers.enable({ apis: ["setTimeout"] }); // On a slow machine, the read of the reservation could time out.
   await assert.rejects(db.acquire("b", "k", { wait: 0 }), { name: "LockedError" });
   assert.deepEqual(sent("method"), ["GET"]);
