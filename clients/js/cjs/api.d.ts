@@ -6,15 +6,15 @@ export function createClient(options?: ClientOptions): Client;
 
 export interface ClientOptions {
   /** The URLs of the nodes. List several, so that the client can fail over. The default is `http://127.0.0.1:8098`. */
-  endpoints?: string | readonly string[];
+  endpoints?: string | readonly string[] | undefined;
   /** The bearer token, if the cluster requires one. */
-  token?: string;
+  token?: string | undefined;
   /** The trusted CA and the client's certificate, in PEM format. Only Node.js supports this option. */
-  tls?: { ca?: Pem; cert?: Pem; key?: Pem };
+  tls?: { ca?: Pem; cert?: Pem; key?: Pem } | undefined;
   /** The server's time limit for each attempt. The client waits up to 2 seconds longer. The default is 10 seconds. */
-  timeout?: number;
+  timeout?: number | undefined;
   /** How often a failed request is sent again. The default is 3. */
-  retries?: number;
+  retries?: number | undefined;
   /** Receives the server's warnings, and failures that do not fail a call. The default prints them with `console.warn`. */
   onWarning?: (message: string) => void;
 }
@@ -54,61 +54,66 @@ export type Quorum = number | "one" | "quorum" | "all" | "local_quorum" | "each_
 
 /** The client passes these values to the server unchanged. */
 export interface Quorums {
-  r?: Quorum;
-  pr?: Quorum;
-  w?: Quorum;
-  pw?: Quorum;
-  dw?: Quorum;
-  sloppyQuorum?: boolean;
-  consistency?: "eventual" | "quorum" | "linearizable" | (string & {});
+  r?: Quorum | undefined;
+  pr?: Quorum | undefined;
+  w?: Quorum | undefined;
+  pw?: Quorum | undefined;
+  dw?: Quorum | undefined;
+  sloppyQuorum?: boolean | undefined;
+  consistency?: "eventual" | "quorum" | "linearizable" | (string & {}) | undefined;
 }
 
 export interface TypeOptions extends Quorums {
   /** The bucket type. The default is `default` for a bucket, and the built-in type for a counter, set or map. */
-  type?: string;
+  type?: string | undefined;
 }
 
 export interface BucketOptions<T> extends TypeOptions {
   /** Combines the values of concurrent writes. The result must not depend on their order. */
   merge?: (siblings: T[]) => T;
+  /**
+   * The rule with which the server merges siblings for a read. `lww` returns the latest value. The default is the bucket property
+   * `resolve`. The change feed always follows that property.
+   */
+  resolve?: "lww" | "siblings" | (string & {}) | undefined;
 }
 
 export interface Abortable {
   /** Ends the call with the signal's reason, or with an `UnknownOutcomeError` if a write may have been sent. */
-  signal?: AbortSignal;
+  signal?: AbortSignal | undefined;
 }
 
 export interface CallOptions extends Quorums, Abortable {}
 
 export interface WriteOptions {
   /** The context of an earlier read. The write replaces or removes only what that read returned. `""` is no context. */
-  context?: string;
+  context?: string | undefined;
   /**
    * Identifies the write, so that a repeated call is applied once. Pass `UnknownOutcomeError.requestId`, or name the event,
    * as in `order-17`. A batch accepts only 32 hexadecimal digits.
    */
-  requestId?: string;
+  requestId?: string | undefined;
 }
 
 export interface Expiry {
   /** The lifetime of the value, or the time at which it expires. A write does not keep an earlier expiry time. */
-  ttl?: number | Date;
+  ttl?: number | Date | undefined;
 }
 
 export interface DeleteOptions extends WriteOptions {
-  /** The version that the key must have. This condition needs a consistent bucket type. */
+  /** The version that the key must have, where `0n` means that the key has no value. This condition needs a consistent bucket type. */
   ifVersion?: bigint;
 }
 
 export interface PutOptions extends DeleteOptions, Expiry {
   /** The key must have no value. This condition needs a consistent bucket type. */
-  ifAbsent?: boolean;
-  contentType?: string;
+  ifAbsent?: boolean | undefined;
+  contentType?: string | undefined;
 }
 
 export interface ListOptions extends Abortable {
-  prefix?: string;
-  limit?: number;
+  prefix?: string | undefined;
+  limit?: number | undefined;
 }
 
 export type Term = string | number | bigint;
@@ -116,19 +121,19 @@ export type Term = string | number | bigint;
 export type Match = Term | { from: Term; to: Term };
 
 export interface QueryOptions extends Abortable {
-  limit?: number;
+  limit?: number | undefined;
   /** If some partitions cannot be read, the query yields the remaining results and then throws a `PartialResultError`. */
-  partial?: boolean;
+  partial?: boolean | undefined;
 }
 
 export interface WatchOptions extends Abortable {
   /** `now`, which is the default, `all` to start with every key, or the `position` of a cursor. */
-  since?: "now" | "all" | (string & {});
-  prefix?: string;
+  since?: "now" | "all" | (string & {}) | undefined;
+  prefix?: string | undefined;
   /** Turns the feed on if it is off, which needs the admin role. */
-  enable?: boolean;
+  enable?: boolean | undefined;
   /** With `false`, the iteration ends when the feed has caught up. */
-  follow?: boolean;
+  follow?: boolean | undefined;
 }
 
 export interface Bucket<T> {
@@ -159,7 +164,7 @@ export interface Entry<T> {
   readonly kind: "entry";
   readonly key: string;
   readonly exists: boolean;
-  /** The only value or the merged siblings. Throws a `SiblingsError` if there are siblings and the bucket has no `merge`. */
+  /** The only value or the merged siblings. Throws a `SiblingsError` if the siblings differ and the bucket has no `merge`. */
   readonly value: T | undefined;
   /** All siblings. The array is empty if the key has no value. */
   readonly values: T[];
@@ -243,13 +248,13 @@ export interface FieldChanges {
 
 export interface LockOptions {
   /** A consistent bucket type. The default is `consistent`. */
-  type?: string;
+  type?: string | undefined;
   /** How long the lock outlives a holder that has crashed. The default is 30 seconds, and the minimum is 100 ms. */
-  ttl?: number;
+  ttl?: number | undefined;
   /** How long to wait for another holder before a `LockedError` is thrown. By default, there is no limit. */
-  wait?: number;
+  wait?: number | undefined;
   /** Aborts the acquisition, but not the lease. */
-  signal?: AbortSignal;
+  signal?: AbortSignal | undefined;
 }
 
 export interface Lease {
@@ -264,7 +269,7 @@ export interface Lease {
 
 /** The base class of all errors, except that an invalid argument causes a `TypeError`. */
 export class CartwheelError extends Error {
-  /** The HTTP status of the response that caused the error, if there was one. */
+  /** The HTTP status of the response that caused the error, if there was one. Express forwards it unless you handle the error. */
   readonly status: number | undefined;
 }
 /** A read failed, or no attempt of this call's write was applied. Try again later. */

@@ -11,9 +11,11 @@ const {
   deleteOperation,
   getOperation,
   needsContext,
+  needsNewContext,
   putOperation,
   updateOperation,
 } = require("./operations.js");
+const { backoff, sleep } = require("./timing.js");
 const { Entry } = require("./values.js");
 const MAX_LINES = 1000;
 const MAX_BYTES = 4 * 2 ** 20; // Half of the server's limit leaves room for contexts and session tokens.
@@ -65,13 +67,25 @@ class Batch {
   async #send(calls, options) {
     const requests = splitIntoRequests(calls);
     try {
-      while (requests.length > 0) {
+      for (let retries = 0; requests.length > 0; ) {
         const [request] = requests;
-        const failedPuts = await this.#readContexts(request, options);
+        const puts = request.filter(({ operation }) => operation.op === "put" && needsContext(operation));
+        const failedPuts = await this.#readContexts(puts, options);
         const ready = request.filter((call) => !failedPuts.has(call));
         if (ready.length > 0) await this.#remote.runBatch(ready, options);
         requests.shift();
         if (request.every(({ result }) => result.status === 0)) throw request[0].result.cause;
+        const refused = puts.filter((put) => needsNewContext(put.toError(), retries));
+        if (refused.length === 0) {
+          retries = 0;
+          continue;
+        }
+        for (const put of refused) {
+          put.restart();
+          put.operation.context = undefined;
+        }
+        requests.unshift(refused);
+        await sleep(backoff(retries++), options.signal, this.#remote.cluster.closed);
       }
       return new Map();
     } catch (cause) {
@@ -79,9 +93,8 @@ class Batch {
       return new Map(requests.flat().map((call) => [call, error]));
     }
   }
-  async #readContexts(calls, options) {
+  async #readContexts(puts, options) {
     const failed = new Set();
-    let puts = calls.filter(({ operation }) => operation.op === "put" && needsContext(operation));
     for (const quorums of CONTEXT_READS) {
       if (puts.length === 0) break;
       const reads = puts.map(({ operation }) => new KeyCall(this.#remote, getOperation(operation.key)));

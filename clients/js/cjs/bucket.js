@@ -6,7 +6,7 @@ const { parseVersion } = require("./call.js");
 const { unescapeName } = require("./encoding.js");
 const { ConditionError, UnavailableError, UnknownOutcomeError } = require("./errors.js");
 const { Feed } = require("./feed.js");
-const { CONTEXT_READS, contextToOverwrite, deleteOperation, needsContext, putOperation } = require("./operations.js");
+const { CONTEXT_READS, contextToOverwrite, deleteOperation, needsContext, needsNewContext, putOperation } = require("./operations.js");
 const { indexListing, keyListing, readPages } = require("./pages.js");
 const { backoff, sleep } = require("./timing.js");
 const { Entry } = require("./values.js");
@@ -29,9 +29,17 @@ class Bucket {
   async put(key, value, options = {}) {
     checkOptions(options, [...PUT_OPTIONS, ...CALL_OPTIONS]);
     const operation = putOperation(key, value, options);
-    if (needsContext(operation)) operation.context = await this.#readContext(key, options);
-    const { version } = await this.#remote.run(operation, options);
-    return { version: parseVersion(version) };
+    const readsContext = needsContext(operation);
+    for (let retries = 0; ; retries++) {
+      if (readsContext) operation.context = await this.#readContext(key, options);
+      try {
+        const { version } = await this.#remote.run(operation, options);
+        return { version: parseVersion(version) };
+      } catch (error) {
+        if (!readsContext || !needsNewContext(error, retries)) throw error;
+      }
+      await sleep(backoff(retries), options.signal, this.#remote.cluster.closed);
+    }
   }
   async delete(key, options = {}) {
     checkOptions(options, [...DELETE_OPTIONS, ...CALL_OPTIONS]);
@@ -95,6 +103,7 @@ class Bucket {
     return "";
   }
   async *#listEntries(listing) {
+    listing.params.resolve = this.#remote.resolve;
     for await (const object of readPages(this.#remote.cluster, listing, "objects")) {
       if (object.status !== 404) yield this.#toListedEntry(object);
     }

@@ -2,6 +2,7 @@
 "use strict";
 const { AuthError, ConditionError, RequestError, UnavailableError, UnknownOutcomeError } = require("./errors.js");
 const RETRIABLE_STATUSES = [0, 408, 425, 429, 499, 502, 503, 504];
+const TLS_ERROR_CODE = /CERT|^ERR_(TLS|SSL|OSSL)_|^UNABLE_TO_|^INVALID_(CA|PURPOSE)$/;
 function isRetriable({ status }) {
   return RETRIABLE_STATUSES.includes(status);
 }
@@ -50,7 +51,10 @@ class Call {
     }
     const failure = `Could not ${this.action}.`;
     if (isRetriable(this.result) || status >= 500) {
-      return new UnavailableError(`${failure} Nothing was changed, so you can try again. ${reason}`, details);
+      const advice = TLS_ERROR_CODE.test(Object(cause).code)
+        ? 'Nothing was changed. Check the option "tls" and the certificate of the node.'
+        : "Nothing was changed, so you can try again.";
+      return new UnavailableError(`${failure} ${advice} ${reason}`, details);
     }
     if ([412, 428].includes(status)) return new ConditionError(`${failure} ${reason}`, { ...details, version: parseVersion(version) });
     if ([401, 403, 426].includes(status)) return new AuthError(`${failure} ${reason}`, details);

@@ -10,6 +10,7 @@ const { sendProbe } = require("./probe.js");
 const { Queue } = require("./queue.js");
 const { MAX_DELAY, backoff, sleep } = require("./timing.js");
 const MAX_CONCURRENT_CALLS = 128;
+const LOOPBACK = /^((.+\.)?localhost|127(\.\d+){3}|\[::1\])$/;
 class Cluster {
   #onWarning;
   #queue = new Queue(MAX_CONCURRENT_CALLS);
@@ -32,6 +33,8 @@ class Cluster {
     this.token = token?.trim() || undefined;
     this.timeout = Math.ceil(timeout);
     this.retries = retries;
+    const exposed = this.token && urls.find(({ protocol, hostname }) => protocol === "http:" && !LOOPBACK.test(hostname));
+    if (exposed) this.warn(`The token is sent to ${exposed.origin} without encryption. Use https endpoints.`);
   }
   warn(message) {
     if (message) queueMicrotask(() => this.#onWarning(message));
@@ -51,9 +54,16 @@ class Cluster {
     if (error) throw error;
     return call.result;
   }
-  runAll(calls, codec, signal) {
-    const task = () => this.#attemptWithRetries(calls, codec, signal);
-    return codec.isUrgent ? task() : this.#queue.run(task, signal);
+  async runAll(calls, codec, signal) {
+    if (codec.isUrgent) return this.#attemptWithRetries(calls, codec, signal);
+    const task = async () => {
+      await this.#attemptWithRetries(calls, codec, signal);
+      if (calls.some((call) => !isRetriable(call.result))) this.#queue.recordProgress();
+      else if (!signal?.aborted) this.#queue.dropStalled(this.timeout);
+    };
+    if (await this.#queue.run(task, signal)) return;
+    const error = `it waited behind other calls, none of which has succeeded for ${this.timeout} ms`;
+    for (const call of calls) call.record({ status: 0, endpoint: "the cluster", error, neverSent: true }, false);
   }
   async #attemptWithRetries(calls, codec, signal) {
     const tried = new Set();

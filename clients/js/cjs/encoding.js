@@ -82,18 +82,19 @@ function parseJson(text) {
     return isMarked ? BigInt(value.slice(marker.length)) : value;
   });
 }
-function formatJson(root) {
+function formatJson(root, { keepsNumbers } = {}) {
   let marker = "";
   const text = JSON.stringify(root, (_, value) => {
     const isOpaque = typeof value === "object" && OPAQUE_TYPES.includes(builtInType(value));
     if (isOpaque || (typeof value === "number" && !Number.isFinite(value))) {
       throw new TypeError(`JSON cannot represent the value ${value}.`);
     }
-    if (typeof value !== "bigint") return value;
+    const needsExponent = keepsNumbers && typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER;
+    if (typeof value !== "bigint" && !needsExponent) return value;
     marker ||= randomId();
-    return marker + value;
+    return marker + (needsExponent ? value.toExponential() : value);
   });
   if (text === undefined) throw new TypeError(`JSON cannot represent a value of the type ${typeof root}.`);
-  return marker ? text.replace(new RegExp(`"${marker}(-?\\d+)"`, "g"), "$1") : text;
+  return marker ? text.replace(new RegExp(`"${marker}([^"]+)"`, "g"), "$1") : text;
 }
 module.exports = { builtInType, randomId, toHex, toUtf8, fromUtf8, concatBytes, toByteString, fromBase64, escapeName, unescapeName, isDotSegment, parseJson, formatJson };

@@ -3,9 +3,15 @@
 const { checkInteger, checkName, checkNumber } = require("./arguments.js");
 const { Call } = require("./call.js");
 const { builtInType, escapeName, formatJson, randomId, toByteString, toUtf8 } = require("./encoding.js");
+const { RequestError } = require("./errors.js");
 const { encodeValue } = require("./values.js");
 const METHODS = { get: "GET", put: "PUT", delete: "DELETE", update: "POST" };
 const CONTEXT_READS = [{}, { r: 1, pr: 0 }];
+const MAX_SIBLING_RETRIES = 10;
+function needsNewContext(error, retries) {
+  const isSiblingLimit = error instanceof RequestError && error.status === 409 && error.message.includes("has too many siblings");
+  return isSiblingLimit && retries < MAX_SIBLING_RETRIES;
+}
 function getOperation(key) {
   checkName("key", key);
   return { op: "get", key };
@@ -29,8 +35,8 @@ function writeFields(key, options) {
     context,
     request_id: requestId ?? randomId(),
     hasNewId: requestId === undefined,
-    if_match: ifVersion?.toString(),
-    if_none_match: ifAbsent ? "*" : undefined,
+    if_match: ifVersion ? String(ifVersion) : undefined,
+    if_none_match: ifAbsent || Number(ifVersion) === 0 ? "*" : undefined,
     expires: formatExpiry(ttl),
   };
 }
@@ -122,4 +128,4 @@ class KeyCall extends Call {
     return `${formatJson({ ...fields, base64: body && btoa(toByteString(body)), session: this.#session })}\n`;
   }
 }
-module.exports = { CONTEXT_READS, getOperation, putOperation, deleteOperation, updateOperation, needsContext, contextToOverwrite, quorumParams, attemptNumber, KeyCall };
+module.exports = { CONTEXT_READS, needsNewContext, getOperation, putOperation, deleteOperation, updateOperation, needsContext, contextToOverwrite, quorumParams, attemptNumber, KeyCall };

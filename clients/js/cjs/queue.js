@@ -3,32 +3,45 @@
 const { Scope } = require("./timing.js");
 class Queue {
   #freeSlots;
+  #lastProgress = -Infinity;
   #waiters = new Set();
   constructor(slots) {
     this.#freeSlots = slots;
   }
   async run(task, signal) {
     if (this.#freeSlots > 0 || signal?.aborted) this.#freeSlots--;
-    else await this.#waitForSlot(signal);
+    else if (!(await this.#waitForSlot(signal))) return false;
     try {
       await task();
+      return true;
     } finally {
       this.#freeSlots++;
-      const [admitNext] = this.#waiters;
-      if (this.#freeSlots > 0) admitNext?.();
+      const [next] = this.#waiters;
+      if (this.#freeSlots > 0) next?.leave(true);
+    }
+  }
+  recordProgress() {
+    this.#lastProgress = performance.now();
+  }
+  dropStalled(period) {
+    const start = performance.now() - period;
+    for (const { since, leave } of this.#waiters) {
+      if (Math.max(since, this.#lastProgress) > start) break;
+      leave(false);
     }
   }
   #waitForSlot(signal) {
     return new Promise((resolve) => {
-      const scope = signal && new Scope(signal);
-      const admit = () => {
-        scope?.detach();
-        this.#waiters.delete(admit);
-        this.#freeSlots--;
-        resolve();
+      const scope = new Scope(signal);
+      const leave = (/** @type {boolean} */ isAdmitted) => {
+        scope.detach();
+        this.#waiters.delete(waiter);
+        if (isAdmitted) this.#freeSlots--;
+        resolve(isAdmitted);
       };
-      if (scope) scope.onAbort = admit;
-      this.#waiters.add(admit);
+      const waiter = { since: performance.now(), leave };
+      scope.onAbort = () => leave(true);
+      this.#waiters.add(waiter);
     });
   }
 }

@@ -14,6 +14,7 @@ class RemoteBucket {
   #session;
   #quorums;
   isUrgent = false;
+  resolve;
   constructor(cluster, session, type, name, quorums) {
     checkName("bucket name", name);
     this.cluster = cluster;
@@ -58,7 +59,9 @@ class RemoteBucket {
     const defaults = options.consistency ? {} : this.#quorums;
     const overrides = Object.entries(options).filter(([, value]) => value !== undefined);
     const operations = calls.map((call) => call.operation);
-    return quorumParams(operations, overrides.length > 0 ? { ...defaults, ...Object.fromEntries(overrides) } : defaults);
+    const params = quorumParams(operations, overrides.length > 0 ? { ...defaults, ...Object.fromEntries(overrides) } : defaults);
+    if (this.resolve && operations.some(({ op }) => op === "get")) params.resolve = this.resolve;
+    return params;
   }
   #send(call, params, signal) {
     const needsBatch = this.cluster.transport.resolvesDots && isDotSegment(call.operation.key);

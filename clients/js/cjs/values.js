@@ -14,7 +14,7 @@ function encodeValue(value, contentType = defaultContentType(value)) {
     return { content_type: contentType, body: new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice() };
   }
   const isText = typeof value === "string" && !JSON_TYPE.test(contentType);
-  return { content_type: contentType, body: toUtf8(isText ? value : formatJson(value)) };
+  return { content_type: contentType, body: toUtf8(isText ? value : formatJson(value, { keepsNumbers: true })) };
 }
 function decodeValue(key, { type, value = "", base64, bytes, content_type = "", content_encoding }) {
   if (type) return value;
@@ -29,6 +29,9 @@ function decodeValue(key, { type, value = "", base64, bytes, content_type = "", 
   } catch (cause) {
     throw new CartwheelError(`The key "${key}" has the content type ${content_type}, but its value is not JSON.`, { cause });
   }
+}
+function areIdentical(a, b) {
+  return a.value === b.value && a.base64 === b.base64 && a.content_type === b.content_type && a.content_encoding === b.content_encoding;
 }
 class Entry {
   kind = "entry";
@@ -55,9 +58,10 @@ class Entry {
     const { key, values } = this;
     if (values.length <= 1) return values[0];
     if (!this.#merge) {
+      if (this.#stored.every((stored) => areIdentical(stored, this.#stored[0]))) return values[0];
       throw new SiblingsError(
         `The key "${key}" has ${values.length} values from concurrent writes. ` +
-          'Give the bucket a "merge" function, read them with fetch(), or replace them with put().',
+          'Give the bucket a "merge" function or resolve: "lww", read them with fetch(), or replace them with put().',
       );
     }
     this.#merged ??= this.#merge([...values]);

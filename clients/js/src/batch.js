@@ -9,9 +9,11 @@ import {
   deleteOperation,
   getOperation,
   needsContext,
+  needsNewContext,
   putOperation,
   updateOperation,
 } from "./operations.js";
+import { backoff, sleep } from "./timing.js";
 import { Entry } from "./values.js";
 
 /** @import * as api from "./api.js" */
@@ -100,14 +102,27 @@ export class Batch {
   async #send(calls, options) {
     const requests = splitIntoRequests(calls);
     try {
-      while (requests.length > 0) {
+      for (let retries = 0; requests.length > 0; ) {
         const [request] = requests;
-        const failedPuts = await this.#readContexts(request, options);
+        const puts = request.filter(({ operation }) => operation.op === "put" && needsContext(operation));
+        const failedPuts = await this.#readContexts(puts, options);
         const ready = request.filter((call) => !failedPuts.has(call));
         if (ready.length > 0) await this.#remote.runBatch(ready, options);
         requests.shift();
         // If no node responds, each further request would only wait for its timeouts.
         if (request.every(({ result }) => result.status === 0)) throw request[0].result.cause;
+
+        const refused = puts.filter((put) => needsNewContext(put.toError(), retries));
+        if (refused.length === 0) {
+          retries = 0;
+          continue;
+        }
+        for (const put of refused) {
+          put.restart();
+          put.operation.context = undefined;
+        }
+        requests.unshift(refused);
+        await sleep(backoff(retries++), options.signal, this.#remote.cluster.closed);
       }
       return new Map();
     } catch (cause) {
@@ -118,13 +133,12 @@ export class Batch {
 
   /**
    * Gives the puts their contexts. Returns the puts that must not be sent, whose result is then the failure of their read.
-   * @param {KeyCall[]} calls
+   * @param {KeyCall[]} puts
    * @param {api.CallOptions} options
    */
-  async #readContexts(calls, options) {
+  async #readContexts(puts, options) {
     /** @type {Set<KeyCall>} */
     const failed = new Set();
-    let puts = calls.filter(({ operation }) => operation.op === "put" && needsContext(operation));
     for (const quorums of CONTEXT_READS) {
       if (puts.length === 0) break;
       const reads = puts.map(({ operation }) => new KeyCall(this.#remote, getOperation(operation.key)));

@@ -4,7 +4,7 @@ import { parseVersion } from "./call.js";
 import { unescapeName } from "./encoding.js";
 import { ConditionError, UnavailableError, UnknownOutcomeError } from "./errors.js";
 import { Feed } from "./feed.js";
-import { CONTEXT_READS, contextToOverwrite, deleteOperation, needsContext, putOperation } from "./operations.js";
+import { CONTEXT_READS, contextToOverwrite, deleteOperation, needsContext, needsNewContext, putOperation } from "./operations.js";
 import { indexListing, keyListing, readPages } from "./pages.js";
 import { backoff, sleep } from "./timing.js";
 import { Entry } from "./values.js";
@@ -49,9 +49,17 @@ export class Bucket {
   async put(key, value, options = {}) {
     checkOptions(options, [...PUT_OPTIONS, ...CALL_OPTIONS]);
     const operation = putOperation(key, value, options);
-    if (needsContext(operation)) operation.context = await this.#readContext(key, options);
-    const { version } = await this.#remote.run(operation, options);
-    return { version: parseVersion(version) };
+    const readsContext = needsContext(operation);
+    for (let retries = 0; ; retries++) {
+      if (readsContext) operation.context = await this.#readContext(key, options);
+      try {
+        const { version } = await this.#remote.run(operation, options);
+        return { version: parseVersion(version) };
+      } catch (error) {
+        if (!readsContext || !needsNewContext(error, retries)) throw error;
+      }
+      await sleep(backoff(retries), options.signal, this.#remote.cluster.closed);
+    }
   }
 
   /** @type {api.Bucket<T>["delete"]} */
@@ -137,6 +145,7 @@ export class Bucket {
 
   /** @param {Listing} listing */
   async *#listEntries(listing) {
+    listing.params.resolve = this.#remote.resolve;
     for await (const object of readPages(this.#remote.cluster, listing, "objects")) {
       if (object.status !== 404) yield this.#toListedEntry(object);
     }

@@ -28,9 +28,11 @@ class Database {
 
   /** @type {api.Database["bucket"]} */
   bucket(name, options = {}) {
-    checkOptions(options, ["type", "merge", ...QUORUM_OPTIONS]);
-    const { merge, ...typeOptions } = options;
-    return new Bucket(this.#remote("default", name, typeOptions), merge);
+    checkOptions(options, ["type", "merge", "resolve", ...QUORUM_OPTIONS]);
+    const { merge, resolve, ...typeOptions } = options;
+    const remote = this.#remote("default", name, typeOptions);
+    remote.resolve = resolve;
+    return new Bucket(remote, merge);
   }
 
   /** @type {api.Database["buckets"]} */

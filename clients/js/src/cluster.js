@@ -24,6 +24,7 @@ import { MAX_DELAY, backoff, sleep } from "./timing.js";
 
 // Further calls wait before their timeouts start. Otherwise, all calls of a large Promise.all would time out and retry together.
 const MAX_CONCURRENT_CALLS = 128;
+const LOOPBACK = /^((.+\.)?localhost|127(\.\d+){3}|\[::1\])$/;
 
 /** Sends requests to the endpoints in turn, and retries them at other endpoints. */
 export class Cluster {
@@ -53,6 +54,8 @@ export class Cluster {
     this.token = token?.trim() || undefined;
     this.timeout = Math.ceil(timeout);
     this.retries = retries;
+    const exposed = this.token && urls.find(({ protocol, hostname }) => protocol === "http:" && !LOOPBACK.test(hostname));
+    if (exposed) this.warn(`The token is sent to ${exposed.origin} without encryption. Use https endpoints.`);
   }
 
   /**
@@ -96,9 +99,16 @@ export class Cluster {
    * @param {Codec<C>} codec
    * @param {AbortSignal | undefined} signal
    */
-  runAll(calls, codec, signal) {
-    const task = () => this.#attemptWithRetries(calls, codec, signal);
-    return codec.isUrgent ? task() : this.#queue.run(task, signal);
+  async runAll(calls, codec, signal) {
+    if (codec.isUrgent) return this.#attemptWithRetries(calls, codec, signal);
+    const task = async () => {
+      await this.#attemptWithRetries(calls, codec, signal);
+      if (calls.some((call) => !isRetriable(call.result))) this.#queue.recordProgress();
+      else if (!signal?.aborted) this.#queue.dropStalled(this.timeout);
+    };
+    if (await this.#queue.run(task, signal)) return;
+    const error = `it waited behind other calls, none of which has succeeded for ${this.timeout} ms`;
+    for (const call of calls) call.record({ status: 0, endpoint: "the cluster", error, neverSent: true }, false);
   }
 
   /**

@@ -134,18 +134,20 @@ export function parseJson(text) {
 /**
  * Works like JSON.stringify, but writes a bigint as an integer, and rejects values that would turn into null or {}.
  * @param {unknown} root
+ * @param {{keepsNumbers?: boolean}} [options] With keepsNumbers, a large number gets an exponent, so that it is not read as a bigint.
  */
-export function formatJson(root) {
+export function formatJson(root, { keepsNumbers } = {}) {
   let marker = "";
   const text = JSON.stringify(root, (_, value) => {
     const isOpaque = typeof value === "object" && OPAQUE_TYPES.includes(builtInType(value));
     if (isOpaque || (typeof value === "number" && !Number.isFinite(value))) {
       throw new TypeError(`JSON cannot represent the value ${value}.`);
     }
-    if (typeof value !== "bigint") return value;
+    const needsExponent = keepsNumbers && typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER;
+    if (typeof value !== "bigint" && !needsExponent) return value;
     marker ||= randomId();
-    return marker + value;
+    return marker + (needsExponent ? value.toExponential() : value);
   });
   if (text === undefined) throw new TypeError(`JSON cannot represent a value of the type ${typeof root}.`);
-  return marker ? text.replace(new RegExp(`"${marker}(-?\\d+)"`, "g"), "$1") : text;
+  return marker ? text.replace(new RegExp(`"${marker}([^"]+)"`, "g"), "$1") : text;
 }

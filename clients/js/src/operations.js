@@ -3,6 +3,7 @@
 import { checkInteger, checkName, checkNumber } from "./arguments.js";
 import { Call } from "./call.js";
 import { builtInType, escapeName, formatJson, randomId, toByteString, toUtf8 } from "./encoding.js";
+import { RequestError } from "./errors.js";
 import { encodeValue } from "./values.js";
 
 /** @import * as api from "./api.js" */
@@ -13,6 +14,19 @@ const METHODS = { get: "GET", put: "PUT", delete: "DELETE", update: "POST" };
 // Only the write quorum decides whether a put succeeds. If its read of the context returns 503, the put tries the next of these
 // options, and finally writes without a context. The values that it has not seen become siblings.
 export const CONTEXT_READS = [{}, { r: 1, pr: 0 }];
+
+const MAX_SIBLING_RETRIES = 10;
+
+/**
+ * Reports whether a put that has read its own context should read it again, because concurrent writes have reached the key's
+ * limit of siblings. A RequestError proves that no attempt was applied. The errors of 0.7.0 nodes have no code.
+ * @param {unknown} error
+ * @param {number} retries The number of earlier retries.
+ */
+export function needsNewContext(error, retries) {
+  const isSiblingLimit = error instanceof RequestError && error.status === 409 && error.message.includes("has too many siblings");
+  return isSiblingLimit && retries < MAX_SIBLING_RETRIES;
+}
 
 /**
  * @param {string} key
@@ -67,8 +81,8 @@ function writeFields(key, options) {
     context,
     request_id: requestId ?? randomId(),
     hasNewId: requestId === undefined,
-    if_match: ifVersion?.toString(),
-    if_none_match: ifAbsent ? "*" : undefined,
+    if_match: ifVersion ? String(ifVersion) : undefined,
+    if_none_match: ifAbsent || Number(ifVersion) === 0 ? "*" : undefined,
     expires: formatExpiry(ttl),
   };
 }

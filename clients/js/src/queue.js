@@ -3,7 +3,8 @@ import { Scope } from "./timing.js";
 /** Limits how many tasks run at once. The others wait in order, and each of them has a caller that awaits it. */
 export class Queue {
   #freeSlots;
-  /** @type {Set<() => void>} */
+  #lastProgress = -Infinity;
+  /** @type {Set<{since: number, leave: (isAdmitted: boolean) => void}>} */
   #waiters = new Set();
 
   /** @param {number} slots */
@@ -12,36 +13,55 @@ export class Queue {
   }
 
   /**
+   * Reports whether the task has run.
    * @param {() => Promise<void>} task
    * @param {AbortSignal | undefined} signal An abort starts the task at once, so that the task can report the abort.
    */
   async run(task, signal) {
     if (this.#freeSlots > 0 || signal?.aborted) this.#freeSlots--;
-    else await this.#waitForSlot(signal);
+    else if (!(await this.#waitForSlot(signal))) return false;
     try {
       await task();
+      return true;
     } finally {
       this.#freeSlots++;
-      const [admitNext] = this.#waiters;
-      if (this.#freeSlots > 0) admitNext?.();
+      const [next] = this.#waiters;
+      if (this.#freeSlots > 0) next?.leave(true);
+    }
+  }
+
+  recordProgress() {
+    this.#lastProgress = performance.now();
+  }
+
+  /**
+   * Drops the tasks that have waited for a period without any progress. A long queue that advances loses no task.
+   * @param {number} period
+   */
+  dropStalled(period) {
+    const start = performance.now() - period;
+    for (const { since, leave } of this.#waiters) {
+      if (Math.max(since, this.#lastProgress) > start) break;
+      leave(false);
     }
   }
 
   /**
    * @param {AbortSignal | undefined} signal
-   * @returns {Promise<void>}
+   * @returns {Promise<boolean>}
    */
   #waitForSlot(signal) {
     return new Promise((resolve) => {
-      const scope = signal && new Scope(signal);
-      const admit = () => {
-        scope?.detach();
-        this.#waiters.delete(admit);
-        this.#freeSlots--;
-        resolve();
+      const scope = new Scope(signal);
+      const leave = (/** @type {boolean} */ isAdmitted) => {
+        scope.detach();
+        this.#waiters.delete(waiter);
+        if (isAdmitted) this.#freeSlots--;
+        resolve(isAdmitted);
       };
-      if (scope) scope.onAbort = admit;
-      this.#waiters.add(admit);
+      const waiter = { since: performance.now(), leave };
+      scope.onAbort = () => leave(true);
+      this.#waiters.add(waiter);
     });
   }
 }

@@ -22,6 +22,8 @@ export class RemoteBucket {
   #quorums;
   /** Requests do not wait behind the client's other calls. */
   isUrgent = false;
+  /** @type {string | undefined} The rule with which the server merges siblings for a read. */
+  resolve;
 
   /**
    * @param {Cluster} cluster
@@ -112,7 +114,9 @@ export class RemoteBucket {
     const defaults = options.consistency ? {} : this.#quorums;
     const overrides = Object.entries(options).filter(([, value]) => value !== undefined);
     const operations = calls.map((call) => call.operation);
-    return quorumParams(operations, overrides.length > 0 ? { ...defaults, ...Object.fromEntries(overrides) } : defaults);
+    const params = quorumParams(operations, overrides.length > 0 ? { ...defaults, ...Object.fromEntries(overrides) } : defaults);
+    if (this.resolve && operations.some(({ op }) => op === "get")) params.resolve = this.resolve;
+    return params;
   }
 
   /**

@@ -27,7 +27,7 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
     for (const type of ["default", "consistent"]) {
       test(`values keep their type and replace each other in the ${type} type`, async () => {
         const bucket = db.bucket(uniqueName(), { type });
-        const large = { id: -(2n ** 63n), text: 'a \\" 12345678901234567890', fraction: 0.1234567890123456 };
+        const large = { id: -(2n ** 63n), text: 'a \\" 12345678901234567890', numbers: [0.1234567890123456, 1e16, -(2 ** 60), 1e300] };
         for (const value of ["", "\ufeffé", "1", 0, null, false, large, Uint8Array.of(), Uint8Array.of(65), Uint8Array.of(255, 0)]) {
           await bucket.put("k", value);
           assert.deepEqual(await bucket.get("k"), value);
@@ -136,6 +136,35 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
         return value + 1;
       });
       assert.deepEqual(new Set((await plain.fetch("k")).values), new Set([4, 10]));
+    });
+
+    test("identical siblings are one value, and the server resolves different siblings on request", async () => {
+      warnings.length = 0;
+      const name = uniqueName();
+      const [plain, latest] = [db.bucket(name), db.bucket(name, { resolve: "lww", w: "all" })];
+      for (const value of [1, 1]) await latest.put("k", value, { context: "" });
+      assert.equal(await plain.get("k"), 1);
+      await latest.put("k", 2, { context: "" });
+      await assert.rejects(plain.get("k"), { name: "SiblingsError" });
+      assert.equal(await latest.get("k"), 2);
+      for (const entries of [
+        await latest.batch().get("k").put("other", 1).exec(),
+        await collect(latest.entries()),
+        await collect(latest.query("$key", "k")),
+      ]) {
+        assert.equal(entries.find(({ key }) => key === "k").value, 2);
+      }
+      await latest.put("k", 3);
+      assert.equal(await plain.get("k"), 3);
+      assert.deepEqual(warnings, []);
+    });
+
+    test("version 0 means that the key is absent", async () => {
+      const bucket = db.bucket(uniqueName(), { type: "consistent" });
+      await bucket.put("k", 1, { ifVersion: 0n });
+      await assert.rejects(bucket.put("k", 2, { ifVersion: 0 }), { name: "ConditionError" });
+      await assert.rejects(bucket.delete("k", { ifVersion: 0n }), { name: "ConditionError" });
+      assert.equal(await bucket.get("k"), 1);
     });
 
     test("a query returns a key once for each matching term", async () => {
@@ -272,5 +301,5 @@ test("TLS and tokens", { skip: !secureEndpoint && "set CARTWHEEL_TEST_SECURE_END
   assert.equal(events.find(({ key }) => key === "k").value, 1);
   assert.equal(await open({ tls: { ca: [tls.ca, String(tls.ca)] }, token, retries: 3 }).get("k"), 1);
   await assert.rejects(open({ tls }).get("k"), { name: "AuthError", status: 401 });
-  await assert.rejects(open({ token }).put("k", 2, { context: "" }), { name: "UnavailableError", message: /certificate/ });
+  await assert.rejects(open({ token }).put("k", 2, { context: "" }), { name: "UnavailableError", message: /Check the option "tls"/ });
 });

@@ -68,7 +68,16 @@ function setUp(t, { receipt = "n=3", ...options } = {}) {
     }
     return Promise.all(calls);
   }
-  return { world, run };
+
+  /** Starts all puts at once, and returns their errors. */
+  async function burst(count) {
+    let outcomes;
+    const calls = Array.from({ length: count }, () => bucket.put("k", 1, { context: "" }));
+    void Promise.allSettled(calls).then((settled) => (outcomes = settled));
+    for (; !outcomes; tick()) await new Promise(setImmediate);
+    return outcomes.flatMap(({ reason }) => reason ?? []);
+  }
+  return { world, run, burst };
 }
 
 const stutters = (world) => (host) => (host === "a" ? Math.max(400 - (world.now % 500), 0) : 0);
@@ -125,6 +134,24 @@ test("the timeout limits a trickled response", async (t) => {
   const { world, run } = setUp(t, { timeout: 50, retries: 0 });
   world.chunks = 100;
   await assert.rejects(run(1), /no response within 100 ms/);
+});
+
+test("in an outage, the waiting calls fail with the running calls, and are not sent", async (t) => {
+  const { world, burst } = setUp(t, { timeout: 10, retries: 0 });
+  world.delay = () => 1e6;
+  const errors = await burst(1280);
+  assert.ok(world.now < 30, `${world.now} ms`);
+  assert.equal(world.requests.length, 128);
+  assert.equal(errors.filter(({ name }) => name === "UnavailableError").length, 1280 - 128);
+  world.delay = () => 0;
+  assert.deepEqual(await burst(200), []);
+});
+
+test("calls wait much longer than the timeout while the queue advances, even if one call fails", async (t) => {
+  const { world, burst } = setUp(t, { timeout: 10, retries: 0 });
+  world.delay = (_, isProbe) => (!isProbe && world.requests.length === 1 ? 1e6 : 4);
+  assert.equal((await burst(1280)).length, 1);
+  assert.ok(world.now > 50);
 });
 
 test("a slow probe displaces an earlier slow endpoint", async (t) => {

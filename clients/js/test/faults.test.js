@@ -6,6 +6,7 @@ import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { runInNewContext } from "node:vm";
 import * as browser from "../src/browser.js";
 import { Health } from "../src/health.js";
 import * as node from "../src/node.js";
@@ -98,6 +99,51 @@ test("a put is not sent if no node responds to its read", async (t) => {
   await assert.rejects(bucket.put("k", 1), { name: "UnavailableError" });
   await assert.rejects(bucket.batch().put("k", 1).exec(), ({ results }) => results[0].name === "UnavailableError");
   assert.deepEqual(sent("method"), ["GET", "POST"]);
+});
+
+for (const [title, put, accepted] of [
+  ["a put", (bucket, options) => bucket.put("k", 1, options), stored],
+  ["a put in a batch", (bucket, options) => bucket.batch().put("k", 1, options).exec(), lines({ key: "k", status: 204 })],
+]) {
+  const tooMany = respond(409, "the object has too many siblings");
+
+  test(`${title} reads its context again after too many siblings`, async (t) => {
+    const { bucket, sent } = await setUp(t, [found, tooMany, lines({ key: "k", status: 200, context: "newer", receipt: "n=3" }), accepted]);
+    await put(bucket);
+    assert.equal(sent("x-riak-vclock")[3] ?? JSON.parse(sent("body")[3]).context, "newer");
+  });
+
+  test(`${title} gives up after too many siblings if it has a context, may have been applied, or has no retries left`, async (t) => {
+    t.mock.method(Math, "random", () => -1); // Every backoff is then zero.
+    t.mock.method(Health.prototype, "lateAfter", () => Infinity);
+    for (const [script, options] of [[[tooMany], { context: "" }], [[found, drop, tooMany]], [Array(11).fill([found, tooMany]).flat()]]) {
+      const { bucket, sent } = await setUp(t, script);
+      await assert.rejects(put(bucket, options), (error) => (error.cause ?? error).status === 409);
+      assert.equal(sent("method").length, script.length);
+    }
+  });
+}
+
+test("a token for remote endpoints without TLS causes one warning", async () => {
+  for (const [endpoints, token, count] of [
+    [["http://a.invalid", "http://b.invalid"], "secret", 1],
+    ["http://127.0.0.1.invalid", "secret", 1],
+    [["https://a.invalid", "http://localhost", "http://127.0.0.2", "http://[::1]"], "secret", 0],
+    ["http://a.invalid", undefined, 0],
+  ]) {
+    const warnings = [];
+    node.createClient({ endpoints, token, onWarning: (message) => warnings.push(message) }); // Only a call would connect.
+    await sleep(0);
+    assert.equal(warnings.length, count, String(endpoints));
+  }
+});
+
+test("objects of another realm are recognized", async (t) => {
+  const { bucket, sent } = await setUp(t, [stored]);
+  const [bytes, ttl, map] = runInNewContext("[Uint8Array.of(65), new Date(0), new Map()]");
+  await bucket.put("k", bytes, { context: "", ttl });
+  await assert.rejects(bucket.put("k", { map }), TypeError);
+  assert.deepEqual([...sent("body"), ...sent("x-cartwheel-expires")], ["A", "1970-01-01T00:00:00.000Z"]);
 });
 
 test("an unknown outcome has the context for the repeated write", async (t) => {

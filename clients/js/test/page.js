@@ -16,6 +16,15 @@ export async function run(endpoint) {
     if (event.exists) seen[event.key] = String(event.value);
   }
 
+  const raw = db.bucket("raw");
+  await raw.put("bytes", Uint8Array.of(0, 255), { ttl: 600_000 });
+  const { value, expires } = await raw.fetch("bytes");
+  seen.bytes = `${value} ${expires instanceof Date}`;
+  await raw.put("bytes", "sibling", { context: "" });
+  seen.siblings = String((await raw.fetch("bytes")).values.length);
+  await fetch(`${endpoint}/buckets/raw/keys/encoded`, { method: "PUT", headers: { "Content-Encoding": "gzip" }, body: "AB" });
+  seen.encoded = String(await raw.get("encoded"));
+
   const counter = db.counter("browser", "lose-response");
   seen.before = String(await counter.get());
   await counter.increment(2n ** 53n + 1n);

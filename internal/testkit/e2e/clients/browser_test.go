@@ -46,7 +46,10 @@ func TestJavaScriptInBrowser(t *testing.T) {
 	tab.WaitUntil("the page's result", "window.seen", e2e.ShortTimeout)
 
 	got := browser.Eval[map[string]string](tab, "window.seen")
-	want := map[string]string{"..": "2", "a+b/é": "2", "before": "0", "after": "9007199254740993", "contender": "LockedError"}
+	want := map[string]string{
+		"..": "2", "a+b/é": "2", "before": "0", "after": "9007199254740993", "contender": "LockedError",
+		"bytes": "0,255 true", "siblings": "2", "encoded": "65,66",
+	}
 	if !maps.Equal(got, want) {
 		t.Errorf("the page saw %v, want %v", got, want)
 	}
