@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"cartwheel/internal/data/register"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
+	"cartwheel/storage/internal/lsm"
 	"cartwheel/vclock"
 )
 
@@ -144,12 +147,12 @@ func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 	}
 	if b.isNearReserve(r, o) {
 		after := previewPut(record.Object, &o.write)
-		if o.err = s.admitChange(b, r, after, classifyWrite(r.record.Object, after)); o.err != nil {
+		if o.err = s.space.admitChange(b, r, after, classifyWrite(r.record.Object, after)); o.err != nil {
 			return
 		}
 	}
 	if o.key.Hint != "" {
-		if o.err = s.admitHint(b, r, maxRecordSizeAfterPut(record.Object, &o.write)); o.err != nil {
+		if o.err = s.hints.admitHint(b, r, maxRecordSizeAfterPut(record.Object, &o.write)); o.err != nil {
 			return
 		}
 	}
@@ -210,9 +213,9 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 	if changed && b.isNearReserve(r, o) {
 		class := classifyWrite(r.record.Object, record.Object)
 		if o.recovery {
-			class = max(class, classRecovery)
+			class = max(class, engine.ClassRecovery)
 		}
-		if o.err = s.admitChange(b, r, record.Object, class); o.err != nil {
+		if o.err = s.space.admitChange(b, r, record.Object, class); o.err != nil {
 			return
 		}
 	}
@@ -225,7 +228,7 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 		return
 	}
 	if o.key.Hint != "" {
-		if o.err = s.admitHint(b, r, recordSize(record)); o.err != nil {
+		if o.err = s.hints.admitHint(b, r, codec.RecordSize(record)); o.err != nil {
 			return
 		}
 	}
@@ -249,7 +252,7 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 func (s *Store) detectRollback(r vclock.Record, o vclock.Object) bool {
 	back, known := r.SetBack(o, s.actors)
 	if back && !known {
-		s.actors.Renew(randomRunID())
+		s.actors.Renew(codec.RandomRunID())
 		s.log.Error("other nodes have writes that this node made but no longer remembers, probably because a virtual machine snapshot " +
 			"was restored; the node now uses a new id in vector clocks")
 		s.reportStoreCorrupt("")
@@ -276,9 +279,9 @@ func (s *Store) applyDrop(b *batch, r *batchRecord, o *op) {
 	case corrupt && o.digest != 0:
 		o.err = r.before.err
 	case corrupt, objectDigest(r.record.Object) == o.digest && o.digest != 0:
-		markers := int64(keyBytes(r.key)+entryOverheadBytes) + b.indexBytes(r, vclock.Object{})
+		markers := int64(codec.KeyBytes(r.key)+lsm.EntryOverheadBytes) + b.indexBytes(r, vclock.Object{})
 		if b.readOnly || b.bytes+markers > b.valueBudget {
-			if o.err = s.admitLowOnSpace(b, classDrop, markers); o.err != nil {
+			if o.err = s.space.admitLowOnSpace(b, engine.ClassDrop, markers); o.err != nil {
 				return
 			}
 		}
@@ -293,7 +296,7 @@ func (s *Store) applyDrop(b *batch, r *batchRecord, o *op) {
 
 // batchBytes returns how many bytes a record with the key k and the object o adds to a batch.
 func batchBytes(k Key, o vclock.Object) int64 {
-	return int64(o.Size() + keyBytes(k) + recordOverheadBytes)
+	return int64(o.Size() + codec.KeyBytes(k) + recordOverheadBytes)
 }
 
 // setRecord makes record the current state of r, and marks r to be written with the batch. A zero
@@ -304,7 +307,7 @@ func (s *Store) setRecord(b *batch, r *batchRecord, record vclock.Record) {
 	var size, charge int64
 	if !record.Object.Missing() {
 		size = batchBytes(r.key, record.Object)
-		charge = s.hintSpaceFor(r.key, recordSize(record))
+		charge = s.hints.hintSpaceFor(r.key, codec.RecordSize(record))
 	}
 	// The batch may have changed the record before. Only the final state is written, so count only
 	// the difference.
@@ -315,4 +318,50 @@ func (s *Store) setRecord(b *batch, r *batchRecord, record vclock.Record) {
 		r.dirty = true
 		b.dirty = append(b.dirty, r)
 	}
+}
+
+// checkPutLimits returns an error if the value of w, or the object that w would make of o, exceeds
+// a configured limit. It runs before a dot is assigned. Merges can grow an object beyond the
+// limits, so a put that does not make such an object larger is accepted. Otherwise no client could
+// shrink it.
+func (s *Store) checkPutLimits(o vclock.Object, w *vclock.Write) error {
+	if n := int64(len(w.Value)); n > s.cfg.MaxValueBytes {
+		return &TooLargeError{Size: n, Limit: s.cfg.MaxValueBytes}
+	}
+	if len(o.Siblings) < s.cfg.MaxSiblings && int64(o.Size())+writeSize(w) <= s.cfg.MaxObjectBytes {
+		return nil // The put fits even if it replaces no sibling.
+	}
+	after := previewPut(o, w)
+	if n := len(after.Siblings); n > s.cfg.MaxSiblings && n > len(o.Siblings) {
+		return &TooManySiblingsError{Count: n, Limit: s.cfg.MaxSiblings}
+	}
+	if n := int64(after.Size()); n > s.cfg.MaxObjectBytes && n > int64(o.Size()) {
+		return &TooLargeError{Size: n, Limit: s.cfg.MaxObjectBytes}
+	}
+	return nil
+}
+
+// previewPut returns the object that applying w to o would produce, for use in size checks. The new
+// sibling has a placeholder dot with its own actor and the longest possible encoding, so the real
+// object is never larger.
+func previewPut(o vclock.Object, w *vclock.Write) vclock.Object {
+	context := w.Context
+	if w.TakeLocal {
+		// The bucket keeps a single value, so the write replaces all local siblings, whether or not
+		// the client has read them.
+		context = context.Join(o.Clock)
+	}
+	const largest = ^uint64(0)
+	dot := vclock.Dot{Actor: vclock.Actor{Run: largest, Epoch: largest}, Counter: largest}
+	after := vclock.Object{Clock: o.Clock.Join(context).Join(vclock.Clock{dot})}
+	for i := range o.Siblings {
+		if s := &o.Siblings[i]; !context.Replaces(s) {
+			after.Siblings = append(after.Siblings, *s)
+		}
+	}
+	after.Siblings = append(after.Siblings, vclock.Sibling{
+		Dot: dot, RequestID: w.RequestID, Time: vclock.Time(largest), Expiry: w.Expiry, Deleted: w.Deleted,
+		ContentType: w.ContentType, Meta: w.Meta, Value: w.Value,
+	})
+	return after
 }

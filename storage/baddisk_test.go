@@ -13,6 +13,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/storage/internal/salvage"
 )
 
@@ -24,7 +26,7 @@ func twoTablesFirstCorrupt(t *testing.T, damage func(table []byte)) Config {
 	db := openBareDB(t, cfg, nil) // The store's own tables all start with the anchor, and would overlap.
 	for _, name := range []string{"a", "m"} {
 		source.write(name)
-		k := recordKey(key(name))
+		k := codec.RecordKey(key(name))
 		db.set(rawValue(t, source.Store, k), k)
 		db.reopen(nil)
 	}
@@ -47,7 +49,7 @@ func TestUnreadableTableDoesNotAffectOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openLayoutStore(t, twoTablesFirstCorrupt(t, func(table []byte) { clear(table[:32]) }))
 		s.write("zz")
-		s.flushMemTable(s)
+		s.db.FlushMemTable()
 		s.mustCompact(0, 0)
 		s.expect("m", true)
 	})
@@ -57,7 +59,7 @@ func TestUnreadableTableDoesNotAffectOthers(t *testing.T) {
 func TestCorruptLastKeyDoesNotAffectOtherTables(t *testing.T) {
 	skipUnlessPatched(t, "corrupt-block")
 	s := openLayoutStore(t, twoTablesFirstCorrupt(t, func(table []byte) {
-		table[bytes.Index(table, recordKeyspace.appendKey(nil, key("a")))+1] ^= 1
+		table[bytes.Index(table, codec.RecordKeyspace.AppendKey(nil, key("a")))+1] ^= 1
 	}))
 	s.write("zz")
 	mustCompact(t, s.Store, 0)
@@ -76,7 +78,7 @@ func TestReadersWaitForCorruptBlockReport(t *testing.T) {
 	var readers sync.WaitGroup
 	for range 2 {
 		readers.Go(func() {
-			if s.reportCorruptBlock(blockID{1, 1}, nil, nil, ErrCorrupt); !reported.Load() {
+			if s.reportCorruptBlock(engine.BlockID{Table: 1, Block: 1}, nil, nil, ErrCorrupt); !reported.Load() {
 				t.Error("a reader goes on before the report")
 			}
 		})
@@ -89,7 +91,7 @@ func TestVerifyReturnsWhenCommitHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var hangs, ended atomic.Bool
 		cfg, h, disk := smallConfig(t.TempDir()), defaultHooks(), make(chan struct{})
-		h.commit = func(txn *badger.Txn, at uint64) error {
+		h.Commit = func(txn *badger.Txn, at uint64) error {
 			if hangs.Load() {
 				<-disk
 			}

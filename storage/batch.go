@@ -2,6 +2,7 @@ package storage
 
 import (
 	"cartwheel/internal/data/register"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
 )
 
@@ -50,10 +51,10 @@ type batch struct {
 	sync           bool           // whether an operation requires a sync even with Durability OS
 	err            error          // cause of failure; if set, the outcome of every operation is unknown
 
-	disk        diskState // measured when the batch was opened
-	valueBudget int64     // limit up to which bytes may grow without using the reserve
-	readOnly    bool      // whether the batch accepts only operations that may use the reserve
-	indexer     Indexer   // set only if the disk is so full that index entries must be counted
+	disk        engine.DiskState // measured when the batch was opened
+	valueBudget int64            // limit up to which bytes may grow without using the reserve
+	readOnly    bool             // whether the batch accepts only operations that may use the reserve
+	indexer     Indexer          // set only if the disk is so full that index entries must be counted
 
 	reapEpoch uint64 // written after the records, if it exceeds the stored epoch
 
@@ -81,10 +82,10 @@ func (s *Store) newBatch(previous *batch, expectedOps int) *batch {
 	// After an error here, the batch only collects operations in order to fail them with that
 	// error.
 	if b.err = s.queue.failureErr(); b.err == nil {
-		b.disk, b.err = s.measureDisk()
+		b.disk, b.err = s.db.MeasureDisk()
 	}
-	b.valueBudget, b.readOnly = b.disk.budgetFor(classValue)-b.previousBytes, s.lowSpace.Load() != nil
-	b.indexer = s.indexerToCount(b.valueBudget)
+	b.valueBudget, b.readOnly = b.disk.BudgetFor(engine.ClassValue)-b.previousBytes, s.space.lowSpace.Load() != nil
+	b.indexer = s.derived.IndexerToCount(b.valueBudget)
 	return b
 }
 

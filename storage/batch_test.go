@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
-
-	"github.com/dgraph-io/badger/v4"
 )
 
 // Operations that arrive while a batch is being written are applied immediately. They complete, and
@@ -33,7 +33,7 @@ func TestPipelinedBatchWaitsForPreviousBatch(t *testing.T) {
 			f.drop("drop", key("k"), first.Digest())
 			f.drop("nothing to drop", key("k"), 1)
 			f.put("second", key("l"), blindWrite("v"))
-			f.snapshot("mark", func(txn *badger.Txn) {
+			f.snapshot("mark", func(txn engine.Snapshot) {
 				for name, want := range map[string]string{"k": "", "l": "v", "later": ""} {
 					if got := values(f.s.readRecord(txn, key(name), readAll).record.Object); got != want {
 						t.Errorf("the scan sees %q of %s", got, name)
@@ -133,15 +133,15 @@ func changeInSuccession(t *testing.T, k Key, sizes []int, late bool) {
 	f.inFlight.Wait()
 	want := 0
 	if size := sizes[len(sizes)-1]; size > 1000 {
-		want = expectedChunks(size, f.s.limits.inline)
+		want = expectedChunks(size, f.s.db.Limits.Inline)
 	}
 	for range 2 {
 		awaitGarbageDeleted(t, f.s)
 		if got := mustGet(t, f.s, k); !got.Equal(o) {
 			t.Errorf("%d bytes, want %d", got.Size(), o.Size())
 		}
-		chunks := countKeysWithPrefix(f.s, chunkKeyspace.prefix) + countKeysWithPrefix(f.s, chunkKeyspace.prefix|hintFlag)
-		if garbage := countKeysWithPrefix(f.s, garbageKeyspace.prefix) + countKeysWithPrefix(f.s, garbageKeyspace.prefix|hintFlag); chunks != want ||
+		chunks := countKeysWithPrefix(f.s, codec.ChunkKeyspace.Prefix) + countKeysWithPrefix(f.s, codec.ChunkKeyspace.Prefix|codec.HintFlag)
+		if garbage := countKeysWithPrefix(f.s, codec.GarbageKeyspace.Prefix) + countKeysWithPrefix(f.s, codec.GarbageKeyspace.Prefix|codec.HintFlag); chunks != want ||
 			garbage != 0 {
 			t.Errorf("%d chunks, want %d; %d garbage entries", chunks, want, garbage)
 		}
@@ -233,7 +233,7 @@ func TestCorruptionBetweenTwoBatchesIsRepaired(t *testing.T) {
 	held := setBreakpoint(f.after)
 	f.merge("known", key("k"), o)
 	<-held.reached
-	flipBit(t, f.s, recordKey(key("k")))
+	flipBit(t, f.s, codec.RecordKey(key("k")))
 	f.merge("repair", key("k"), o)
 	f.put("applied", key("l"), blindWrite("v"))
 	held.resume <- nil
@@ -251,7 +251,7 @@ func TestCloseWithAnOpenBatch(t *testing.T) {
 	f.put("first", key("a"), blindWrite("1"))
 	<-held.reached
 	f.put("second", key("b"), blindWrite("2"))
-	f.snapshot("mark", func(*badger.Txn) {})
+	f.snapshot("mark", func(engine.Snapshot) {})
 	f.s.queue.close() // This is the first step of Close.
 	held.resume <- nil
 	mustClose(t, f.s)
@@ -284,7 +284,7 @@ func TestHangFailsBothBatches(t *testing.T) {
 			hanging.Store(both)
 			f.putAsync("second", key("k"))
 			synctest.Wait()
-			f.snapshot("mark", func(*badger.Txn) {})
+			f.snapshot("mark", func(engine.Snapshot) {})
 			f.merge("third", key("k"), vclock.Object{})
 			time.Sleep(29 * time.Second)
 			if f.expectEvents(map[bool][]string{false: {"minted"}, true: nil}[both]...); t.Failed() {

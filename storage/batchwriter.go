@@ -1,16 +1,15 @@
 package storage
 
 import (
-	"fmt"
 	"time"
 
-	"cartwheel/storage/internal/disk"
+	"cartwheel/storage/internal/engine"
 )
 
 // runBatchWriter is the batch writer's goroutine. It writes batches and runs the tasks from s.tasks
 // between them, until batches is closed.
 func (s *Store) runBatchWriter(batches <-chan *batch) {
-	defer s.awaitBlobDeletion()
+	defer s.blobs.AwaitDeletion()
 	for {
 		select {
 		case b, open := <-batches:
@@ -28,7 +27,7 @@ func (s *Store) runBatchWriter(batches <-chan *batch) {
 // for the next batch to grow, and signals that it is ready. An error fails the store.
 func (s *Store) processBatch(b *batch) {
 	start := time.Now()
-	s.committing.start(s.openedAt)
+	s.committing.start()
 	if b.err == nil {
 		b.err = s.writeBatch(b)
 	}
@@ -46,7 +45,7 @@ func (s *Store) processBatch(b *batch) {
 	if err := s.deleteGarbage(); err != nil {
 		s.markFailed(err, false)
 	}
-	s.startBlobDeletion()
+	s.blobs.StartDeletion()
 	s.delayNextBatch(start, len(b.ops))
 	s.queue.notify(writerEvents{ready: true})
 }
@@ -79,15 +78,15 @@ func (s *Store) writeBatch(b *batch) error {
 	if err := s.queue.failureErr(); err != nil {
 		return err
 	}
-	w := writer{s: s, cacheUpdates: make([]entry, 0, len(b.dirty)), syncBeforeVisible: b.syncBeforeVisible}
-	defer w.discard()
-	if err := w.applyDerivedRules(); err != nil {
+	w := writer{s.db.NewBatch(len(b.dirty)), s}
+	w.SyncBeforeVisible = b.syncBeforeVisible
+	if err := s.derived.ApplyRules(&w.Batch); err != nil {
 		return err
 	}
 	if err := s.encodeRecords(b.dirty); err != nil {
 		return err
 	}
-	logs, err := w.logChanges(b)
+	logs, err := s.derived.LogChanges(&w.Batch, len(b.dirty), b.nameToLog, b.versionToLog)
 	if err != nil {
 		return err
 	}
@@ -102,7 +101,7 @@ func (s *Store) writeBatch(b *batch) error {
 	// acknowledged.
 	for _, r := range b.dirty {
 		if r.key.Hint == "" {
-			if err := w.clearPristine(); err != nil {
+			if err := s.derived.ClearPristine(&w.Batch); err != nil {
 				return err
 			}
 		}
@@ -112,11 +111,11 @@ func (s *Store) writeBatch(b *batch) error {
 		deleted += bytesFreedByDelete(r)
 	}
 	if deleted > 0 {
-		if err := w.addDeletedBytes(deleted); err != nil {
+		if err := w.AddDeletedBytes(deleted); err != nil {
 			return err
 		}
 	}
-	if err := w.commit(); err != nil {
+	if err := w.Commit(); err != nil {
 		return err
 	}
 	if b.acceptor != nil {
@@ -125,7 +124,7 @@ func (s *Store) writeBatch(b *batch) error {
 	if b.sync {
 		// With Durability OS, a commit is only in the page cache. An operation requires a sync when
 		// its sender will delete its own copy afterwards, as in hinted handoff.
-		if err := s.syncAll(); err != nil {
+		if err := s.db.SyncAll(); err != nil {
 			return err
 		}
 	}
@@ -135,23 +134,10 @@ func (s *Store) writeBatch(b *batch) error {
 	s.stats.batches.Add(1)
 	// Notify the observers before acknowledging, so that the Merkle trees include every
 	// acknowledged write.
-	s.reportChanges(b)
-	s.derived.publishLogs(logs)
+	s.observers.reportChanges(b)
+	s.derived.PublishLogs(logs)
 	s.hooks.synced()
 	return nil
-}
-
-// syncAll syncs all commits so far. It does nothing with Durability Fsync, which syncs each commit.
-func (s *Store) syncAll() error {
-	if s.cfg.Durability == Fsync {
-		return nil
-	}
-	if !disk.OwnSync {
-		if err := s.db.Sync(); err != nil {
-			return fmt.Errorf("sync the logs: %w", err)
-		}
-	}
-	return s.wals.SyncAll()
 }
 
 // deleteGarbage deletes the chunks that the last batch has replaced. It does nothing once the store
@@ -164,15 +150,57 @@ func (s *Store) deleteGarbage() error {
 	if len(s.pendingGarbage) == 0 || s.queue.failureErr() != nil {
 		return nil
 	}
-	s.committing.start(s.openedAt)
+	s.committing.start()
 	defer s.committing.stop()
-	w := writer{s: s}
-	defer w.discard()
+	w := writer{s.db.NewBatch(0), s}
 	for _, g := range s.pendingGarbage {
 		if err := w.deleteChunks(g); err != nil {
 			return err
 		}
 	}
 	s.pendingGarbage = nil
-	return w.commit()
+	return w.Commit()
+}
+
+// commitBetweenBatches makes the batch writer call add and commit the added entries between two
+// batches. It waits, and reports whether the commit succeeded. If the disk has too little space, it
+// returns false immediately. An error from add or from the commit fails the store.
+func (s *Store) commitBetweenBatches(add func(*engine.Batch) error) bool {
+	if !s.db.CanFlush() {
+		return false
+	}
+	done := make(chan bool, 1)
+	// Poll for a failure of the store, because the batch writer never responds if the disk hangs.
+	for tasks := s.tasks; s.Failed() == nil; {
+		select {
+		case tasks <- func() { done <- s.commitStandalone(func(w *writer) error { return add(&w.Batch) }) }:
+			tasks = nil
+		case ok := <-done:
+			return ok
+		case <-s.stopMonitors:
+			return false
+		case <-time.After(engine.MonitorInterval):
+		}
+	}
+	return false
+}
+
+// commitStandalone calls add and commits the added entries outside any batch. It reports whether
+// that succeeded, and an error fails the store. It must run on the batch writer's goroutine, or
+// during Open.
+func (s *Store) commitStandalone(add func(*writer) error) bool {
+	if s.Failed() != nil {
+		return false
+	}
+	s.committing.start()
+	defer s.committing.stop()
+	w := writer{s.db.NewBatch(0), s}
+	err := add(&w)
+	if err == nil {
+		err = w.Commit()
+	}
+	if err != nil {
+		s.markFailed(err, false)
+	}
+	return err == nil
 }

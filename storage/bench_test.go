@@ -8,10 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/vclock"
-
 	"github.com/dgraph-io/badger/v4"
 	"golang.org/x/sys/unix"
+
+	"cartwheel/storage/internal/codec"
+	"cartwheel/vclock"
 )
 
 const (
@@ -43,7 +44,7 @@ func BenchmarkPut(b *testing.B) {
 	value := make([]byte, 1024)
 	var single float64
 	b.Run("update-per-write/writers=64/bytes=1024", func(b *testing.B) {
-		o := badgerOptions(Config{Dir: b.TempDir()}.WithDefaults(), nil)
+		o := optionsFor(Config{Dir: b.TempDir()}.WithDefaults())
 		db, err := badger.Open(o)
 		if err != nil {
 			b.Fatal(err)
@@ -56,9 +57,9 @@ func BenchmarkPut(b *testing.B) {
 		var mu sync.Mutex
 		runWriters(b, func(i int64) {
 			err := db.Update(func(txn *badger.Txn) error {
-				key := recordKey(benchKey(i))
+				key := codec.RecordKey(benchKey(i))
 				var record vclock.Record
-				raw, err := getCopy(txn, key)
+				raw, err := getBare(txn, key)
 				if err == nil {
 					record, err = vclock.DecodeRecord(raw)
 				}
@@ -146,7 +147,7 @@ func BenchmarkReport(b *testing.B) {
 			b.ReportAllocs()
 			cpu := cpuTime(b)
 			for b.Loop() {
-				s.reportChanges(batch)
+				s.observers.reportChanges(batch)
 			}
 			b.ReportMetric(float64((cpuTime(b)-cpu).Nanoseconds())/float64(b.N), "cpu-ns/op")
 		})

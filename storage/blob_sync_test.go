@@ -18,12 +18,12 @@ func TestBlobDirectoriesAreSyncedBeforeCommit(t *testing.T) {
 	cfg, h := blobConfig(t.TempDir()), defaultHooks()
 	var s *Store
 	var uncommitted []string
-	durable, checked, commit := map[string]bool{}, 0, h.commit
+	durable, checked, commit := map[string]bool{}, 0, h.Commit
 	h.writeBlob = func(g *blob.Group, id blob.ID, data []byte) error {
-		uncommitted = append(uncommitted, s.blobs.dir.Path(id))
+		uncommitted = append(uncommitted, s.blobs.Dir.Path(id))
 		return g.Write(id, data)
 	}
-	h.commit = func(txn *badger.Txn, at uint64) error {
+	h.Commit = func(txn *badger.Txn, at uint64) error {
 		for _, path := range uncommitted {
 			for checked++; path != cfg.Dir; path = filepath.Dir(path) {
 				if !durable[path] {
@@ -35,7 +35,7 @@ func TestBlobDirectoriesAreSyncedBeforeCommit(t *testing.T) {
 		return commit(txn, at)
 	}
 	s = mustOpenHooked(t, cfg, h)
-	s.blobs.dir.SyncDir = func(dir *os.File) error {
+	s.blobs.Dir.SyncDir = func(dir *os.File) error {
 		names, err := dir.Readdirnames(0)
 		for _, name := range names {
 			durable[filepath.Join(dir.Name(), name)] = true
@@ -53,7 +53,7 @@ func TestBlobDirectoriesAreSyncedBeforeCommit(t *testing.T) {
 	delete(durable, subdirectory)
 	write("in a deleted subdirectory")
 
-	full, err := s.blobs.dir.NewGroup(blob.MaxGroup)
+	full, err := s.blobs.Dir.NewGroup(blob.MaxGroup)
 	if err == nil {
 		err = full.Commit()
 	}
@@ -70,7 +70,7 @@ func TestBlobDirectoriesAreSyncedBeforeCommit(t *testing.T) {
 func TestFailedBlobDirectorySyncCommitsNothing(t *testing.T) {
 	for failAt := 1; failAt <= 3; failAt++ {
 		s, syncs := mustOpen(t, blobConfig(t.TempDir())), 0
-		s.blobs.dir.SyncDir = func(*os.File) error {
+		s.blobs.Dir.SyncDir = func(*os.File) error {
 			if syncs++; syncs == failAt {
 				return syscall.EIO
 			}

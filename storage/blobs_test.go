@@ -16,6 +16,8 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/blob"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/storage/internal/salvage"
 	"cartwheel/storage/storagetest"
 	"cartwheel/vclock"
@@ -36,7 +38,7 @@ func replacingWrite(value string) vclock.Write {
 
 func blobFiles(t *testing.T, dir string) []string {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(dir, blobDir, "*", "*"))
+	files, err := filepath.Glob(filepath.Join(dir, blob.DirName, "*", "*"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,8 +47,7 @@ func blobFiles(t *testing.T, dir string) []string {
 
 func blobPathOf(s *Store, k Key) string {
 	txn := readTxn(s)
-	defer txn.Discard()
-	return s.blobs.dir.Path(s.readRecord(txn, k, readAll).blob.id)
+	return s.blobs.Dir.Path(s.readRecord(txn, k, readAll).blob.ID)
 }
 
 // checkBlobFiles closes s, and checks that exactly the given objects' files are left and are counted.
@@ -55,11 +56,10 @@ func checkBlobFiles(t *testing.T, s *Store, objects map[Key]vclock.Object) {
 	var want, bytes int64
 	txn := readTxn(s)
 	for k := range objects {
-		if s.readRecord(txn, k, readAll).blob.isSet() {
+		if s.readRecord(txn, k, readAll).blob.IsSet() {
 			want++
 		}
 	}
-	txn.Discard()
 	counted := s.Stats().BlobBytes
 	mustClose(t, s)
 	files := blobFiles(t, s.cfg.Dir)
@@ -126,7 +126,7 @@ func TestReplacedBlobFileOutlivesScan(t *testing.T) {
 		err := s.Scan(Scan{Partition: 7, Visit: func(i Item) bool {
 			if i.Key.Name == "a" {
 				mustPut(t, s, key("b"), replacingWrite(largeValue("new")))
-				time.Sleep(3 * monitorInterval)
+				time.Sleep(3 * engine.MonitorInterval)
 			}
 			seen = values(i.Object)
 			return true
@@ -134,7 +134,7 @@ func TestReplacedBlobFileOutlivesScan(t *testing.T) {
 		if err != nil || seen != largeValue("old") {
 			t.Errorf("the scan saw %.10q, %v", seen, err)
 		}
-		time.Sleep(2 * monitorInterval)
+		time.Sleep(2 * engine.MonitorInterval)
 		if files := blobFiles(t, cfg.Dir); len(files) != 1 {
 			t.Errorf("files after the scan: %v", files)
 		}
@@ -151,7 +151,7 @@ func TestCorruptBlobFileIsReportedAndKept(t *testing.T) {
 	}
 	for name, corrupt := range map[string]func(path, older string) error{
 		"flipped bit":   edit(func(b []byte) []byte { b[len(b)/2] ^= 1; return b }),
-		"flipped key":   edit(func(b []byte) []byte { b[sealBytes+blobIDBytes+4] ^= 1; return b }),
+		"flipped key":   edit(func(b []byte) []byte { b[codec.SealBytes+16+4] ^= 1; return b }),
 		"truncated":     edit(func(b []byte) []byte { return b[:len(b)-1] }),
 		"zeroed":        edit(func(b []byte) []byte { clear(b); return b }),
 		"older version": func(path, older string) error { return os.Rename(older, path) },
@@ -179,7 +179,7 @@ func TestCorruptBlobFileIsReportedAndKept(t *testing.T) {
 				mustMerge(t, s, key("k"), good)
 				mustClose(t, s)
 				s = mustOpen(t, cfg)
-				s.blobs.sweeping.Wait()
+				s.blobs.Sweeping.Wait()
 				mustHaveValue(t, s, key("k"), largeValue("2"))
 				mustClose(t, s)
 				if _, err := os.Stat(path); (err != nil) != (name == "missing") {
@@ -206,7 +206,7 @@ func TestInaccessibleBlobFileFailsTheStore(t *testing.T) {
 	if _, err := put(s, key("k"), blindWrite("2")); !errors.Is(err, ErrFenced) || !errors.Is(err, syscall.ELOOP) {
 		t.Errorf("put: %v", err)
 	}
-	if err := s.Scan(Scan{Partition: 7, Visit: func(Item) bool { return true }}); !errors.Is(err, errBlobInaccessible) {
+	if err := s.Scan(Scan{Partition: 7, Visit: func(Item) bool { return true }}); !errors.Is(err, blob.ErrInaccessible) {
 		t.Errorf("scan: %v", err)
 	}
 	mustClose(t, s)
@@ -222,7 +222,7 @@ func TestMissingBlobDirectoryIsDataLoss(t *testing.T) {
 	s := mustOpen(t, cfg)
 	mustPut(t, s, key("k"), blindWrite(largeValue("")))
 	mustClose(t, s)
-	if err := os.RemoveAll(filepath.Join(cfg.Dir, blobDir)); err != nil {
+	if err := os.RemoveAll(filepath.Join(cfg.Dir, blob.DirName)); err != nil {
 		t.Fatal(err)
 	}
 	mustClose(t, mustOpen(t, cfg))
@@ -239,7 +239,7 @@ func openWithoutBlobDirectory(t *testing.T) (s *Store, stored vclock.Object, sav
 	s = mustOpen(t, cfg)
 	stored = mustPut(t, s, key("k"), blindWrite(largeValue("1")))
 	mustClose(t, s)
-	if err := os.Rename(filepath.Join(cfg.Dir, blobDir), saved); err != nil {
+	if err := os.Rename(filepath.Join(cfg.Dir, blob.DirName), saved); err != nil {
 		t.Fatal(err)
 	}
 	return mustOpen(t, cfg), stored, saved
@@ -254,7 +254,7 @@ func TestBlobBytesAfterRecoveryOfDirectory(t *testing.T) {
 
 func TestBlobFilesRestoredWhileRunning(t *testing.T) {
 	s, _, saved := openWithoutBlobDirectory(t)
-	if err := os.CopyFS(filepath.Join(s.cfg.Dir, blobDir), os.DirFS(saved)); err != nil {
+	if err := os.CopyFS(filepath.Join(s.cfg.Dir, blob.DirName), os.DirFS(saved)); err != nil {
 		t.Fatal(err)
 	}
 	mustHaveValue(t, s, key("k"), largeValue("1"))
@@ -281,7 +281,7 @@ func TestSweepOfOnceCorruptKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	s = mustOpen(t, cfg)
-	s.blobs.sweeping.Wait()
+	s.blobs.Sweeping.Wait()
 	mustClose(t, s)
 	if files := blobFiles(t, cfg.Dir); len(files) != 1 || files[0] != quarantined {
 		t.Errorf("the files are %v, want only %s", files, quarantined)
@@ -298,7 +298,7 @@ func TestVanishedBlobDirectoryFailsTheStore(t *testing.T) {
 		mustPut(t, s, key("existing"), blindWrite(largeValue("")))
 		mustClose(t, s)
 		s = mustOpen(t, cfg)
-		if err := os.RemoveAll(filepath.Join(cfg.Dir, blobDir)); err != nil {
+		if err := os.RemoveAll(filepath.Join(cfg.Dir, blob.DirName)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := put(s, key(name), blindWrite(value)); !errors.Is(err, ErrFenced) {
@@ -340,7 +340,7 @@ func TestPowerCutAroundBlobCommits(t *testing.T) {
 		}
 		var cuts []cut
 		var failed error
-		acknowledged, commit := -1, h.commit
+		acknowledged, commit := -1, h.Commit
 		copyNow := func() {
 			if acknowledged >= 0 {
 				cuts = append(cuts, cut{t.TempDir(), acknowledged})
@@ -348,7 +348,7 @@ func TestPowerCutAroundBlobCommits(t *testing.T) {
 			}
 		}
 		h.synced = copyNow
-		h.commit = func(txn *badger.Txn, at uint64) error {
+		h.Commit = func(txn *badger.Txn, at uint64) error {
 			copyNow()
 			defer copyNow()
 			return commit(txn, at)
@@ -367,7 +367,7 @@ func TestPowerCutAroundBlobCommits(t *testing.T) {
 		}
 		for _, c := range cuts {
 			s := mustOpen(t, blobConfig(c.dir))
-			s.blobs.sweeping.Wait()
+			s.blobs.Sweeping.Wait()
 			o := mustGet(t, s, key("k"))
 			if got := values(o); got != largeValue(fmt.Sprint(c.acknowledged)) && got != largeValue(fmt.Sprint(c.acknowledged+1)) {
 				t.Errorf("value %d was acknowledged, but the copy has %.5q", c.acknowledged, got)
@@ -383,10 +383,12 @@ func TestBlobSweep(t *testing.T) {
 		files   int
 	}{
 		"after a clean shutdown": {func(string) error { return nil }, 2},
-		"after a crash":          {func(dir string) error { return os.Remove(filepath.Join(dir, sweptMarkerFile)) }, 1},
-		"with an old marker":     {func(dir string) error { return os.WriteFile(filepath.Join(dir, sweptMarkerFile), []byte("1"), 0o600) }, 1},
+		"after a crash":          {func(dir string) error { return os.Remove(filepath.Join(dir, engine.SweptMarkerFile)) }, 1},
+		"with an old marker": {func(dir string) error {
+			return os.WriteFile(filepath.Join(dir, engine.SweptMarkerFile), []byte("1"), 0o600)
+		}, 1},
 		"with quarantined tables": {func(dir string) error {
-			return errors.Join(os.Remove(filepath.Join(dir, sweptMarkerFile)), os.Mkdir(filepath.Join(dir, salvage.QuarantineDir), 0o700))
+			return errors.Join(os.Remove(filepath.Join(dir, engine.SweptMarkerFile)), os.Mkdir(filepath.Join(dir, salvage.QuarantineDir), 0o700))
 		}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -401,7 +403,7 @@ func TestBlobSweep(t *testing.T) {
 				t.Fatal(err)
 			}
 			s = mustOpen(t, cfg)
-			s.blobs.sweeping.Wait()
+			s.blobs.Sweeping.Wait()
 			mustHaveValue(t, s, key("k"), largeValue("2"))
 			mustClose(t, s)
 			if files := blobFiles(t, cfg.Dir); len(files) != c.files {
@@ -419,7 +421,7 @@ func TestSweepKeepsTheFileOfALostCommit(t *testing.T) {
 	mustClose(t, s)
 	s = mustOpen(t, cfg)
 	mustPut(t, s, key("k"), replacingWrite(largeValue("2")))
-	s.commitBetweenBatches(func(*writer) error { s.awaitBlobDeletion(); return nil })
+	s.commitBetweenBatches(func(*engine.Batch) error { s.blobs.AwaitDeletion(); return nil })
 	if err := storagetest.KillCopy(cfg.Dir, crashed); err != nil {
 		t.Fatal(err)
 	}
@@ -428,7 +430,7 @@ func TestSweepKeepsTheFileOfALostCommit(t *testing.T) {
 		t.Fatalf("cannot remove the logs %v: %v", logs, err)
 	}
 	s = mustOpen(t, blobConfig(crashed))
-	s.blobs.sweeping.Wait()
+	s.blobs.Sweeping.Wait()
 	mustClose(t, s)
 	if files := blobFiles(t, crashed); len(files) != 1 {
 		t.Errorf("the files are %v", files)
@@ -454,7 +456,7 @@ func TestRemoveBlobFiles(t *testing.T) {
 	observerOf(&cfg).StoreCorrupt = func(string) { t.Error("the store reports data loss") }
 	for failAt, h := 2, defaultHooks(); ; failAt++ {
 		commits := 0
-		h.commit = func(txn *badger.Txn, at uint64) error {
+		h.Commit = func(txn *badger.Txn, at uint64) error {
 			if commits++; commits == failAt {
 				return syscall.EIO
 			}
@@ -495,8 +497,8 @@ func TestOutlineDecidesLiveness(t *testing.T) {
 			}
 			object, _ = vclock.Merge(object, vclock.Record{}.Put(w, vclock.NewActors(uint64(i+1))).Object)
 		}
-		key := recordKey(key("k"))
-		_, outline, err := decodeBlobRef(encodeBlobRef(key, blobRef{size: 100}, vclock.Record{Object: object})[sealBytes:])
+		key := codec.RecordKey(key("k"))
+		_, outline, err := blob.DecodeRef(blob.EncodeRef(key, blob.Ref{Size: 100}, vclock.Record{Object: object})[codec.SealBytes:])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -539,14 +541,14 @@ func TestNamesOfBlobRecords(t *testing.T) {
 }
 
 func TestBlobFormat(t *testing.T) {
-	key, ref := recordKey(key("k")), blobRef{blob.ID{Series: 1, Sequence: 2}, 300}
+	key, ref := codec.RecordKey(key("k")), blob.Ref{ID: blob.ID{Series: 1, Sequence: 2}, Size: 300}
 	actor := vclock.Actor{Run: 3, Epoch: 4}
 	dot := vclock.Dot{Actor: actor, Counter: 5}
 	record := vclock.Record{Actor: actor, Object: vclock.Object{Clock: vclock.Clock{dot}, Siblings: []vclock.Sibling{{Dot: dot, Time: 6, Value: []byte("v")}}}}
 	for name, c := range map[string]struct{ got, want string }{
-		"reference": {fmt.Sprintf("%x", encodeBlobRef(key, ref, record)),
+		"reference": {fmt.Sprintf("%x", blob.EncodeRef(key, ref, record)),
 			"7cdc38460800000000000000010000000000000002000000000000012c000000000000000000010100000000000000030405010000000000000000000006000000"},
-		"file": {fmt.Sprintf("%x", encodeBlob(key, ref.id, record, recordSize(record))),
+		"file": {fmt.Sprintf("%x", blob.Encode(key, ref.ID, record, codec.RecordSize(record))),
 			"54ff44100900000000000000010000000000000002040200076b00000000000000030401010000000000000003040501000000000000000000000600000176"},
 		"path": {blob.NewDir("blobs", true, 9).Path(blob.ID{Series: 0xab, Sequence: 0x801}), "blobs/ad/00000000000000ab-801"},
 	} {
@@ -607,7 +609,7 @@ func TestBlobRemovalExplainsLinkedDirectory(t *testing.T) {
 	s := mustOpen(t, cfg)
 	mustPut(t, s, key("k"), blindWrite(largeValue("")))
 	mustClose(t, s)
-	link, target := filepath.Join(cfg.Dir, blobDir), filepath.Join(t.TempDir(), blobDir)
+	link, target := filepath.Join(cfg.Dir, blob.DirName), filepath.Join(t.TempDir(), blob.DirName)
 	if err := errors.Join(os.Rename(link, target), os.Symlink(target, link)); err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,9 @@ package storage
 import (
 	"hash/maphash"
 	"sync"
+
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 )
 
 const (
@@ -93,21 +96,21 @@ func (c *cache) get(key []byte) []byte {
 
 // addIfCurrent caches an entry that a reader found at the snapshot timestamp at, unless there has
 // been a later commit.
-func (c *cache) addIfCurrent(e entry, at uint64) {
-	s, hash := c.shardFor(e.key)
+func (c *cache) addIfCurrent(e engine.Entry, at uint64) {
+	s, hash := c.shardFor(e.Key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// For example, a reader finds v1 at snapshot 7, and commit 8 caches v2 before the reader gets
 	// here. v1 must not replace v2.
 	if at >= c.lastCommitTS {
-		s.set(hash, e.cacheableValue(), c.limit)
-		s.digests.set(hash, e.digest)
+		s.set(hash, cacheableValue(e), c.limit)
+		s.digests.set(hash, e.Digest)
 	}
 }
 
 // applyCommit atomically calls publish, which makes the commit with timestamp at visible to
 // readers, and updates the cache with that commit's changes.
-func (c *cache) applyCommit(changes []entry, at uint64, publish func()) {
+func (c *cache) applyCommit(changes []engine.Entry, at uint64, publish func()) {
 	// Without all the locks, a reader could find the new value in the database and then the old
 	// value in the cache.
 	for i := range c.shards {
@@ -121,9 +124,9 @@ func (c *cache) applyCommit(changes []entry, at uint64, publish func()) {
 	publish()
 	c.lastCommitTS = at
 	for _, e := range changes {
-		s, hash := c.shardFor(e.key)
-		s.set(hash, e.cacheableValue(), c.limit)
-		s.digests.set(hash, e.digest)
+		s, hash := c.shardFor(e.Key)
+		s.set(hash, cacheableValue(e), c.limit)
+		s.digests.set(hash, e.Digest)
 	}
 }
 
@@ -151,11 +154,11 @@ func (c *cache) clear() {
 
 // cacheableValue returns the value of e, or nil if it should not be cached. Only complete local
 // records are cached, because hints are short-lived, and a chunk header or a blob reference is useless on its own.
-func (e entry) cacheableValue() []byte {
-	if e.key[0] != recordKeyspace.prefix || len(e.value) < sealBytes || e.value[4] != formRecord && e.value[4] != formBlob {
+func cacheableValue(e engine.Entry) []byte {
+	if e.Key[0] != codec.RecordKeyspace.Prefix || len(e.Value) < codec.SealBytes || e.Value[4] != codec.FormRecord && e.Value[4] != codec.FormBlob {
 		return nil
 	}
-	return e.value
+	return e.Value
 }
 
 // set stores value under hash in the younger generation, which may hold limit bytes. If value is

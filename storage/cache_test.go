@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
 )
 
@@ -37,9 +39,9 @@ func cacheContents(t *testing.T, c *cache) map[uint64][]byte {
 	return all
 }
 
-func cacheEntry(k Key, form byte, body string) entry {
-	key := recordKey(k)
-	return entry{key: key, value: seal(key, append(newValue(form, len(body)), body...))}
+func cacheEntry(k Key, form byte, body string) engine.Entry {
+	key := codec.RecordKey(k)
+	return engine.Entry{Key: key, Value: codec.Seal(key, append(codec.NewValue(form, len(body)), body...))}
 }
 
 // After any sequence of operations, the cache is within its limit, and has either the newest value
@@ -49,7 +51,7 @@ func TestCacheAgainstAMap(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	c := newCache(64<<10, 0)
 	model := map[string][]byte{}
-	forms := []byte{formRecord, formRecord, formRecord, formChunkHeader}
+	forms := []byte{codec.FormRecord, codec.FormRecord, codec.FormRecord, codec.FormChunkHeader}
 	c.lastCommitTS = 1
 	hits := 0
 	for at := uint64(2); at < 20_000; at++ {
@@ -58,20 +60,20 @@ func TestCacheAgainstAMap(t *testing.T) {
 		switch random.IntN(4) {
 		case 0:
 			if random.IntN(8) == 0 {
-				e.value = nil
+				e.Value = nil
 			}
-			c.applyCommit([]entry{e}, at, func() { model[string(e.key)] = e.value })
+			c.applyCommit([]engine.Entry{e}, at, func() { model[string(e.Key)] = e.Value })
 		case 1: // a read at an outdated snapshot
 			c.addIfCurrent(e, c.lastCommitTS-1)
 		case 2: // a read of the current value
-			if v := model[string(e.key)]; v != nil {
-				c.addIfCurrent(entry{key: e.key, value: v}, c.lastCommitTS)
+			if v := model[string(e.Key)]; v != nil {
+				c.addIfCurrent(engine.Entry{Key: e.Key, Value: v}, c.lastCommitTS)
 			}
 		case 3:
-			if got := c.get(e.key); got != nil {
+			if got := c.get(e.Key); got != nil {
 				hits++
-				if !bytes.Equal(got, model[string(e.key)]) || got[4] != formRecord {
-					t.Fatalf("at %d: the cache has %q, the database %q", at, got, model[string(e.key)])
+				if !bytes.Equal(got, model[string(e.Key)]) || got[4] != codec.FormRecord {
+					t.Fatalf("at %d: the cache has %q, the database %q", at, got, model[string(e.Key)])
 				}
 			}
 		}
@@ -92,8 +94,8 @@ func TestKeysWithOneHashDoNotMix(t *testing.T) {
 	s := mustOpen(t, smallConfig(t.TempDir()))
 	mustPut(t, s, key("a"), blindWrite("of a"))
 	mustPut(t, s, key("b"), blindWrite("of b"))
-	shard, hash := s.cache.shardFor(recordKey(key("a")))
-	other := s.cache.get(recordKey(key("b")))
+	shard, hash := s.cache.shardFor(codec.RecordKey(key("a")))
+	other := s.cache.get(codec.RecordKey(key("b")))
 	shard.mu.Lock()
 	shard.set(hash, other, s.cache.limit)
 	shard.mu.Unlock()
@@ -108,16 +110,16 @@ func TestKeysWithOneHashDoNotMix(t *testing.T) {
 // A value that is read regularly stays cached while many others are evicted.
 func TestCacheKeepsRecentlyUsedValues(t *testing.T) {
 	c := newCache(64<<10, 0)
-	used := cacheEntry(key("used"), formRecord, "value")
-	unused := cacheEntry(key("unused"), formRecord, "value")
-	c.applyCommit([]entry{used, unused}, 1, func() {})
+	used := cacheEntry(key("used"), codec.FormRecord, "value")
+	unused := cacheEntry(key("unused"), codec.FormRecord, "value")
+	c.applyCommit([]engine.Entry{used, unused}, 1, func() {})
 	for i := range 5000 {
-		c.applyCommit([]entry{cacheEntry(key(fmt.Sprint(i)), formRecord, "value")}, uint64(i+2), func() {})
-		if c.get(used.key) == nil {
+		c.applyCommit([]engine.Entry{cacheEntry(key(fmt.Sprint(i)), codec.FormRecord, "value")}, uint64(i+2), func() {})
+		if c.get(used.Key) == nil {
 			t.Fatalf("gone after %d others", i)
 		}
 	}
-	if c.get(unused.key) != nil {
+	if c.get(unused.Key) != nil {
 		t.Error("what was not used is still there")
 	}
 	cacheContents(t, c)
@@ -128,16 +130,16 @@ func TestCacheSkipsUncacheableValues(t *testing.T) {
 	c := newCache(64<<10, 0)
 	hint := key("hint")
 	hint.Hint = "owner"
-	for name, e := range map[string]entry{
-		"hint":   cacheEntry(hint, formRecord, "value"),
-		"head":   cacheEntry(key("head"), formChunkHeader, "value"),
-		"short":  {key: recordKey(key("short")), value: []byte("1234")},
-		"large":  cacheEntry(key("large"), formRecord, strings.Repeat("v", 64<<10)),
-		"delete": {key: recordKey(key("delete"))},
+	for name, e := range map[string]engine.Entry{
+		"hint":   cacheEntry(hint, codec.FormRecord, "value"),
+		"head":   cacheEntry(key("head"), codec.FormChunkHeader, "value"),
+		"short":  {Key: codec.RecordKey(key("short")), Value: []byte("1234")},
+		"large":  cacheEntry(key("large"), codec.FormRecord, strings.Repeat("v", 64<<10)),
+		"delete": {Key: codec.RecordKey(key("delete"))},
 	} {
-		c.applyCommit([]entry{e}, 1, func() {})
+		c.applyCommit([]engine.Entry{e}, 1, func() {})
 		c.addIfCurrent(e, 1)
-		if c.get(e.key) != nil {
+		if c.get(e.Key) != nil {
 			t.Errorf("%s is in the cache", name)
 		}
 	}
@@ -166,10 +168,10 @@ func TestCacheReadsAreMonotonic(t *testing.T) {
 		}
 		return 0
 	}
-	body := func(k Key, n uint64) entry {
-		return cacheEntry(k, formRecord, string(binary.BigEndian.AppendUint64(nil, n))+strings.Repeat("v", 100))
+	body := func(k Key, n uint64) engine.Entry {
+		return cacheEntry(k, codec.FormRecord, string(binary.BigEndian.AppendUint64(nil, n))+strings.Repeat("v", 100))
 	}
-	number := func(value []byte) uint64 { return binary.BigEndian.Uint64(value[sealBytes:]) }
+	number := func(value []byte) uint64 { return binary.BigEndian.Uint64(value[codec.SealBytes:]) }
 	var answered [keys]atomic.Uint64
 	done := make(chan struct{})
 	var wg sync.WaitGroup
@@ -187,11 +189,11 @@ func TestCacheReadsAreMonotonic(t *testing.T) {
 				k := key(fmt.Sprint(i))
 				least := max(seen[i], answered[i].Load())
 				var got uint64
-				if value := c.get(recordKey(k)); value != nil {
+				if value := c.get(codec.RecordKey(k)); value != nil {
 					got = number(value)
 				} else {
 					at := snapshot()
-					got = read(string(recordKey(k)), at)
+					got = read(string(codec.RecordKey(k)), at)
 					if e := body(k, got); got > 0 {
 						c.addIfCurrent(e, at)
 					}
@@ -210,9 +212,9 @@ func TestCacheReadsAreMonotonic(t *testing.T) {
 		e := body(key(fmt.Sprint(i)), at)
 		mu.Lock()
 		// All versions stay, because a reader can be descheduled for any number of commits.
-		database[string(e.key)] = append(database[string(e.key)], version{at, at})
+		database[string(e.Key)] = append(database[string(e.Key)], version{at, at})
 		mu.Unlock()
-		c.applyCommit([]entry{e}, at, func() {
+		c.applyCommit([]engine.Entry{e}, at, func() {
 			mu.Lock()
 			defer mu.Unlock()
 			visible = at
@@ -277,7 +279,7 @@ func TestCorruptCacheEntryIsNotReturned(t *testing.T) {
 	if o, ok := s.GetCached(key("k")); !ok || values(o) != "value" {
 		t.Fatalf("a written object is not in memory: %v", o)
 	}
-	value := s.cache.get(recordKey(key("k")))
+	value := s.cache.get(codec.RecordKey(key("k")))
 	value[len(value)-1] ^= 1
 	if o, ok := s.GetCached(key("k")); ok {
 		t.Errorf("read %v", o)
@@ -316,8 +318,8 @@ func TestCacheOpensEmptyAndCloses(t *testing.T) {
 // database and the old one in the cache, or the other way round.
 func TestCommitIsVisibleUnderAllLocks(t *testing.T) {
 	c := newCache(64<<10, 0)
-	e := cacheEntry(key("k"), formRecord, "value")
-	c.applyCommit([]entry{e}, 1, func() {
+	e := cacheEntry(key("k"), codec.FormRecord, "value")
+	c.applyCommit([]engine.Entry{e}, 1, func() {
 		for i := range c.shards {
 			if c.shards[i].mu.TryLock() {
 				c.shards[i].mu.Unlock()
@@ -328,7 +330,7 @@ func TestCommitIsVisibleUnderAllLocks(t *testing.T) {
 			}
 		}
 	})
-	if c.get(e.key) == nil {
+	if c.get(e.Key) == nil {
 		t.Error("what is visible is not in the cache")
 	}
 }
@@ -343,9 +345,9 @@ func TestCacheDoesNotHideCorruption(t *testing.T) {
 	observerOf(&cfg).Committed = func(Change, vclock.Object, vclock.Object) { changed++ }
 	s := mustOpen(t, cfg)
 	object := mustPut(t, s, key("k"), blindWrite("value"))
-	good := bytes.Clone(rawValue(t, s, recordKey(key("k"))))
-	flipBit(t, s, recordKey(key("k")))
-	s.cache.addIfCurrent(entry{key: recordKey(key("k")), value: good}, s.lastCommitTS)
+	good := bytes.Clone(rawValue(t, s, codec.RecordKey(key("k"))))
+	flipBit(t, s, codec.RecordKey(key("k")))
+	s.cache.addIfCurrent(engine.Entry{Key: codec.RecordKey(key("k")), Value: good}, s.db.LastCommitTS)
 	countCorrupt := func() (n int) {
 		err := s.Scan(Scan{Partition: key("k").Partition, Visit: func(i Item) bool {
 			if i.Err != nil {

@@ -7,10 +7,11 @@ import (
 	"sync"
 	"testing"
 
-	"cartwheel/vclock"
+	"github.com/dgraph-io/badger/v4"
 
 	"cartwheel/internal/testkit/longtest"
-	"github.com/dgraph-io/badger/v4"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/vclock"
 )
 
 // Observer.Committed is called once for each local record that a batch has changed, after readers
@@ -74,8 +75,8 @@ func TestCommittedReportsEachChangedRecord(t *testing.T) {
 func TestFailedBatchReportsNoChanges(t *testing.T) {
 	for size, succeeding := range map[int]int{10: 0, 500_000: 1} {
 		h := defaultHooks()
-		commit, left := h.commit, 100
-		h.commit = func(txn *badger.Txn, at uint64) error {
+		commit, left := h.Commit, 100
+		h.Commit = func(txn *badger.Txn, at uint64) error {
 			if left--; left < 0 {
 				return errors.New("injected")
 			}
@@ -120,7 +121,7 @@ func TestCorruptionIsReportedBeforeCompletion(t *testing.T) {
 			for _, k := range []Key{key("k"), hint("owner", "k")} {
 				mustPut(t, s, k, blindWrite("v"))
 				awaitGarbageDeleted(t, s)
-				flipBit(t, s, recordKey(k))
+				flipBit(t, s, codec.RecordKey(k))
 				changes = nil
 				want, err := write(s, k)
 				if err != nil {

@@ -9,24 +9,25 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"cartwheel/internal/testkit/longtest"
-	"cartwheel/vclock"
-
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/internal/testkit/longtest"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
+	"cartwheel/storage/internal/lsm"
+	"cartwheel/vclock"
 )
 
 // readTxn returns a transaction at the newest snapshot. It is safe while the committer is running.
-func readTxn(s *Store) *badger.Txn {
-	s.snapshots.mu.Lock()
-	defer s.snapshots.mu.Unlock()
-	return s.db.NewTransactionAt(s.snapshots.visible, false)
+func readTxn(s *Store) engine.Snapshot {
+	_, newest := s.db.Snapshots.TimestampRange()
+	return s.db.At(newest)
 }
 
 // countKeysWithPrefix returns the number of database keys that start with the byte kind.
 func countKeysWithPrefix(s *Store, kind byte) int {
-	txn := readTxn(s)
-	defer txn.Discard()
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{kind}})
+	_, newest := s.db.Snapshots.TimestampRange()
+	it := s.hooks.DB.NewTransactionAt(newest, false).NewIterator(badger.IteratorOptions{Prefix: []byte{kind}})
 	defer it.Close()
 	n := 0
 	for it.Rewind(); it.Valid(); it.Next() {
@@ -52,7 +53,7 @@ func TestLargeObjects(t *testing.T) {
 		t.Run(fmt.Sprint("memtable=", memTable), func(t *testing.T) {
 			dir := t.TempDir()
 			cfg := Config{Dir: dir, MemTableBytes: memTable}
-			inline := newLimits(memTable).inline
+			inline := lsm.NewLimits(memTable).Inline
 			s := mustOpen(t, cfg)
 			check := func(name, want string, chunked bool) {
 				t.Helper()
@@ -60,9 +61,8 @@ func TestLargeObjects(t *testing.T) {
 					t.Fatalf("%s: %d bytes, want %d", name, len(got), len(want))
 				}
 				txn := readTxn(s)
-				defer txn.Discard()
-				if h := s.readRecord(txn, key(name), readAll).head; (h.count > 0) != chunked {
-					t.Errorf("%s: %d chunks", name, h.count)
+				if h := s.readRecord(txn, key(name), readAll).head; (h.Count > 0) != chunked {
+					t.Errorf("%s: %d chunks", name, h.Count)
 				}
 			}
 			rewrite := func(name, value string) {
@@ -78,14 +78,14 @@ func TestLargeObjects(t *testing.T) {
 			rewrite("k", repeated(700_000, "d"))
 			check("k", repeated(700_000, "d"), true)
 			awaitGarbageDeleted(t, s)
-			if n, want := countKeysWithPrefix(s, chunkKeyspace.prefix), expectedChunks(inline, inline)+expectedChunks(700_000, inline); n != want {
+			if n, want := countKeysWithPrefix(s, codec.ChunkKeyspace.Prefix), expectedChunks(inline, inline)+expectedChunks(700_000, inline); n != want {
 				t.Errorf("%d chunks, want the %d of two live records", n, want)
 			}
 			rewrite("k", "small")
 			check("k", "small", false)
 			rewrite("over", "small")
 			awaitGarbageDeleted(t, s)
-			if n := countKeysWithPrefix(s, chunkKeyspace.prefix) + countKeysWithPrefix(s, garbageKeyspace.prefix); n != 0 {
+			if n := countKeysWithPrefix(s, codec.ChunkKeyspace.Prefix) + countKeysWithPrefix(s, codec.GarbageKeyspace.Prefix); n != 0 {
 				t.Errorf("%d chunks and garbage entries are left", n)
 			}
 
@@ -107,7 +107,7 @@ func TestLargeObjects(t *testing.T) {
 
 // expectedChunks returns how many chunks a value of n bytes needs, including the record's overhead.
 func expectedChunks(n, inline int) int {
-	return (n + 100 + inline - sealBytes - 1) / (inline - sealBytes)
+	return (n + 100 + inline - codec.SealBytes - 1) / (inline - codec.SealBytes)
 }
 
 // The process crashes before the n-th transaction of a large write, for every n. After the restart,
@@ -122,10 +122,10 @@ func TestCrashBetweenChunkTransactions(t *testing.T) {
 		for crashAt := 1; ; crashAt++ {
 			dir := t.TempDir()
 			h := defaultHooks()
-			commit := h.commit
+			commit := h.Commit
 			var crashed string
 			countdown := 0
-			h.commit = func(txn *badger.Txn, at uint64) error {
+			h.Commit = func(txn *badger.Txn, at uint64) error {
 				if countdown--; countdown == 0 {
 					crashed = copyDir(t, dir)
 					return errors.New("crashed here")
@@ -161,11 +161,11 @@ func TestCrashBetweenChunkTransactions(t *testing.T) {
 			}
 			want := 0
 			if len(got) > 1000 {
-				want = expectedChunks(len(got), s.limits.inline)
+				want = expectedChunks(len(got), s.db.Limits.Inline)
 			}
-			if n := countKeysWithPrefix(s, chunkKeyspace.prefix); n != want || countKeysWithPrefix(s, garbageKeyspace.prefix) != 0 {
+			if n := countKeysWithPrefix(s, codec.ChunkKeyspace.Prefix); n != want || countKeysWithPrefix(s, codec.GarbageKeyspace.Prefix) != 0 {
 				t.Errorf("crash at %d after %d bytes: %d chunks, want %d; %d garbage entries", crashAt, len(first),
-					n, want, countKeysWithPrefix(s, garbageKeyspace.prefix))
+					n, want, countKeysWithPrefix(s, codec.GarbageKeyspace.Prefix))
 			}
 			mustPut(t, s, key("k"), vclock.Write{TakeLocal: true, Value: []byte(old)})
 			if got := values(mustGet(t, s, key("k"))); got != old {
@@ -220,53 +220,19 @@ func TestReadersSeeOneVersionOfALargeObject(t *testing.T) {
 func TestSnapshotsOutliveCompaction(t *testing.T) {
 	s := mustOpen(t, smallConfig(t.TempDir()))
 	mustPut(t, s, key("k"), blindWrite("first"))
-	at, _ := s.snapshots.acquire()
+	at, _ := s.db.Snapshots.Acquire()
 	for i := range 60 {
 		mustPut(t, s, key("k"), vclock.Write{TakeLocal: true, Value: []byte("later")})
 		mustPut(t, s, key(fmt.Sprint("fill", i)), blindWrite(repeated(200_000, "f")))
 	}
-	if err := s.db.Flatten(2); err != nil {
+	if err := s.hooks.DB.Flatten(2); err != nil {
 		t.Fatal(err)
 	}
-	txn := s.db.NewTransactionAt(at, false)
+	txn := s.db.At(at)
 	if got := values(s.readRecord(txn, key("k"), readAll).record.Object); got != "first" {
 		t.Errorf("the old snapshot reads %q", got)
 	}
-	txn.Discard()
-	s.snapshots.release(at)
-}
-
-func TestSnapshots(t *testing.T) {
-	s := newSnapshots(5)
-	a, _ := s.acquire()
-	b, _ := s.acquire()
-	if got := s.publish(6); a != 5 || b != 5 || got != 5 {
-		t.Errorf("acquired %d and %d, oldest %d, want 5", a, b, got)
-	}
-	c, _ := s.acquire()
-	s.release(a)
-	if got := s.publish(7); c != 6 || got != 5 {
-		t.Errorf("acquired %d, oldest %d, want 6 and 5", c, got)
-	}
-	s.release(b)
-	if got := s.publish(8); got != 6 {
-		t.Errorf("oldest %d, want 6", got)
-	}
-	synctest.Test(t, func(t *testing.T) {
-		s := newSnapshots(1)
-		at, _ := s.acquire()
-		closed := false
-		go func() { s.close(); closed = true }()
-		synctest.Wait()
-		if _, ok := s.acquire(); ok || closed {
-			t.Errorf("acquired after close: %t, close returned under a reader: %t", ok, closed)
-		}
-		s.release(at)
-		synctest.Wait()
-		if !closed {
-			t.Error("close still blocks after the last reader")
-		}
-	})
+	s.db.Snapshots.Release(at)
 }
 
 // A failed batch leaves the old records and their chunks intact.
@@ -295,7 +261,7 @@ func TestConcurrentLargeReadsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mustOpen(t, smallConfig(dir))
 		defer mustClose(t, s)
-		value := repeated(2*s.limits.inline, "v")
+		value := repeated(2*s.db.Limits.Inline, "v")
 		mustPut(t, s, key("large"), blindWrite(value))
 		mustPut(t, s, key("small"), blindWrite("v"))
 		for range defaultLargeReads {

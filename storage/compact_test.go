@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/storage/storagetest"
 	"cartwheel/vclock"
 )
@@ -39,17 +41,17 @@ func TestOverwrittenSpaceIsReclaimed(t *testing.T) {
 				}
 				s := mustOpen(t, cfg)
 				c.write(s)
-				at, _ := s.snapshots.acquire()
+				at, _ := s.db.Snapshots.Acquire()
 				if name == "smaller" {
 					c.size = 1 << 10
 				}
 				c.write(s)
-				if db := any(s.db).(patchedDB); name == "kept for a reader" && s.flushMemTable(db) {
-					for s.db.Levels()[0].NumTables > 0 {
-						s.runCompaction(t.Context(), db, 0, 0)
+				if name == "kept for a reader" && s.db.FlushMemTable() {
+					for s.hooks.DB.Levels()[0].NumTables > 0 {
+						s.db.RunCompaction(t.Context(), 0, 0)
 					}
 				}
-				s.snapshots.release(at)
+				s.db.Snapshots.Release(at)
 				switch name {
 				case "an hour":
 					idle = time.Hour
@@ -60,8 +62,8 @@ func TestOverwrittenSpaceIsReclaimed(t *testing.T) {
 					})
 					c.records = 0
 				case "earlier version":
-					s.commitBetweenBatches(func(w *writer) error {
-						return w.add(entry{key: metadataKeyspace.appendKey(nil, Key{Name: obsoleteBytesKey})})
+					s.commitBetweenBatches(func(w *engine.Batch) error {
+						return w.Add(engine.Entry{Key: codec.MetadataKey(engine.ObsoleteBytesKey)})
 					})
 				case "crash":
 					synctest.Wait()
@@ -77,13 +79,13 @@ func TestOverwrittenSpaceIsReclaimed(t *testing.T) {
 				full := onDisk(t, cfg.Dir)
 				time.Sleep(idle)
 				now, live := onDisk(t, cfg.Dir), int64(c.records*c.size)
-				t.Logf("%s before, %s after, %s of values", megabytes(full), megabytes(now), megabytes(live))
+				t.Logf("%s before, %s after, %s of values", engine.Megabytes(full), engine.Megabytes(now), engine.Megabytes(live))
 				if rounds := s.Stats().Reclaims; now > live*12/10+mib/4 || rounds != 1 {
 					t.Errorf("the space has not come back in one round: %d rounds", rounds)
 				}
 				mustClose(t, s)
-				if s = mustOpen(t, cfg); s.obsoleteBytes.Load() != 0 {
-					t.Errorf("%d bytes count as stale after a restart", s.obsoleteBytes.Load())
+				if s = mustOpen(t, cfg); s.db.ObsoleteBytes.Load() != 0 {
+					t.Errorf("%d bytes count as stale after a restart", s.db.ObsoleteBytes.Load())
 				}
 				for i := range c.records {
 					if o := mustGet(t, s, c.key(i)); len(o.Siblings) != 1 || len(o.Siblings[0].Value) != c.size {
@@ -110,18 +112,18 @@ func TestReclaimIsThrottledAndResumed(t *testing.T) {
 			t.Fatal("a round under load")
 		}
 		// The round waits for this reader. Otherwise it could begin and end between two checks.
-		at, _ := s.snapshots.acquire()
+		at, _ := s.db.Snapshots.Acquire()
 		c.write(s)
-		for !s.reclaiming.Load() {
+		for !s.db.Reclaiming.Load() {
 			time.Sleep(10 * time.Millisecond)
 		}
-		s.snapshots.release(at)
+		s.db.Snapshots.Release(at)
 		mustClose(t, s)
 		s = mustOpen(t, cfg)
 		if time.Sleep(90 * time.Second); s.Stats().Reclaims != 1 {
 			t.Error("the round was forgotten")
 		}
-		pace := s.newCompactionThrottle()
+		pace := s.db.NewCompactionThrottle()
 		for _, used := range []bool{false, true} {
 			began := time.Now()
 			if pace(mib); time.Since(began) > 0 != used {
@@ -156,11 +158,11 @@ func TestLatencyWhileReclaiming(t *testing.T) {
 		go func() { defer close(done); during() }()
 		gets, puts := c.latencies(s, done)
 		t.Logf("%-10s %4.1f s  get p50 %8v p99 %8v  put p50 %8v p99 %8v  tables %s", what, time.Since(began).Seconds(),
-			gets[len(gets)/2], gets[len(gets)*99/100], puts[len(puts)/2], puts[len(puts)*99/100], megabytes(s.tableBytes.Load()))
+			gets[len(gets)/2], gets[len(gets)*99/100], puts[len(puts)/2], puts[len(puts)*99/100], engine.Megabytes(s.db.TableBytes.Load()))
 	}
 	calm := func() { time.Sleep(8 * time.Second) } // real time, because this is a measurement
 	measure("calm", calm)
-	measure("reclaiming", func() { s.reclaimSpace(any(s.db).(patchedDB)) })
+	measure("reclaiming", func() { s.db.ReclaimSpace() })
 	measure("calm again", calm)
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/disk"
+	"cartwheel/storage/internal/lsm"
 )
 
 // fillLevel0 creates a database whose level 0 needs a compaction as soon as it is opened. It
@@ -28,9 +29,9 @@ func fillLevel0(t *testing.T, cfg Config) (writes int) {
 	t.Helper()
 	cfg.Durability = OS // Skipping syncs makes the test faster.
 	h := defaultHooks()
-	h.options = func(o *badger.Options) { o.NumCompactors = 0 }
+	h.Options = func(o *badger.Options) { o.NumCompactors = 0 }
 	s := mustOpenHooked(t, cfg, h)
-	for ; s.db.Levels()[0].NumTables < level0Tables; writes++ {
+	for ; s.hooks.DB.Levels()[0].NumTables < lsm.Level0Tables; writes++ {
 		mustPut(t, s, scatteredKey(writes), blindWrite(strings.Repeat("v", 8<<10)))
 	}
 	mustClose(t, s)
@@ -149,7 +150,7 @@ func TestFailedCompactionKeepsItsInput(t *testing.T) {
 				t.Error(err)
 			}
 			s = mustOpen(t, cfg)
-			await(t, "the next compaction", func() bool { return s.db.Levels()[0].NumTables < level0Tables })
+			await(t, "the next compaction", func() bool { return s.hooks.DB.Levels()[0].NumTables < lsm.Level0Tables })
 			if n := countMissing(s, writes); n != 0 {
 				t.Errorf("%d of %d acknowledged writes are gone after a restart", n, writes)
 			}
@@ -191,7 +192,7 @@ func TestCorruptBlockDoesNotAffectOthers(t *testing.T) {
 				}
 			}
 			s := mustOpen(t, cfg)
-			await(t, "the compaction", func() bool { return s.db.Levels()[0].NumTables < level0Tables })
+			await(t, "the compaction", func() bool { return s.hooks.DB.Levels()[0].NumTables < lsm.Level0Tables })
 			if n, told := countMissing(s, writes), reports.Load(); n > 1 || told != 1 || s.Fenced() != nil {
 				t.Errorf("%d of %d acknowledged writes are gone; reported %d times; %v", n, writes, told, s.Fenced())
 			}
@@ -272,7 +273,7 @@ func TestCompactionInParts(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(20))
 	cfg, h := Config{Dir: t.TempDir(), Durability: OS, Logger: slog.New(slog.DiscardHandler)}, defaultHooks()
 	smallTables := func(o *badger.Options) { o.BaseTableSize = 64 << 10 }
-	h.options = smallTables
+	h.Options = smallTables
 	const records = 1500
 	s := mustOpenHooked(t, cfg, h)
 	for i := range records {
@@ -282,7 +283,7 @@ func TestCompactionInParts(t *testing.T) {
 	}
 	mustClose(t, s)
 	last := slices.Max(tableIDs(t, cfg.Dir))
-	h.options = func(o *badger.Options) { smallTables(o); compactAll(o) }
+	h.Options = func(o *badger.Options) { smallTables(o); compactAll(o) }
 	for _, nth := range []uint64{1, 9, 20} {
 		again := cfg
 		again.Dir = copyDir(t, cfg.Dir)
@@ -296,7 +297,7 @@ func TestCompactionInParts(t *testing.T) {
 		await(t, "read-only mode", func() bool { return s.Fenced() != nil })
 		_ = s.Close() // Close may return the store's failure.
 		s = mustOpenHooked(t, again, h)
-		await(t, "the compaction", func() bool { return s.db.Levels()[0].NumTables == 0 })
+		await(t, "the compaction", func() bool { return s.hooks.DB.Levels()[0].NumTables == 0 })
 		if n := countMissing(s, records); n > 0 {
 			t.Errorf("table %d could not be written: %d of %d records are gone", nth, n, records)
 		}

@@ -9,7 +9,20 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/engine"
+	"cartwheel/storage/internal/lsm"
 )
+
+// badgerEvents is the logger through which the patched Badger reports to the engine.
+type badgerEvents interface {
+	badger.Logger
+	StartCompaction(input int64) (grew func(int64), done func(), ok bool)
+	CorruptBlock(table uint64, block int, from, to []byte, cause error)
+	DiskFull(error) bool
+}
+
+func eventsOf(s *Store) badgerEvents { return s.hooks.DB.Opts().Logger.(badgerEvents) }
 
 // compactionSteps calls step after each report of a compaction, and before the compaction ends.
 type compactionSteps struct {
@@ -28,15 +41,14 @@ func TestCompactionDoesNotDistortTheFreeSpace(t *testing.T) {
 	skipUnlessPatched(t, "compaction-space")
 	synctest.Test(t, func(t *testing.T) {
 		d := newFakeDisk(t, 1<<40)
-		s := newStore(d.config().WithDefaults(), defaultHooks())
-		s.hooks.free = func(string) (int64, error) { return d.free(), nil }
+		s := d.open(smallConfig(t.TempDir())) // The store only keeps the accounts, so its own files are not on d.
 		var before, steps atomic.Int64
 		db := openBareDB(t, d.config(), func(o *badger.Options) {
-			o.Logger = compactionSteps{s.newBadgerEvents(nil), func() {
+			o.Logger = compactionSteps{eventsOf(s), func() {
 				steps.Add(1)
-				now, err := s.measureDisk()
+				now, err := s.db.MeasureDisk()
 				// The table that is being written or deleted may be missing from the figure.
-				if change := now.freeAfterCompactions() - before.Load(); err != nil || change > mib/2 || change < -3*mib {
+				if change := now.FreeAfterCompactions() - before.Load(); err != nil || change > mib/2 || change < -3*mib {
 					t.Errorf("the free space has changed by %d bytes (error: %v)", change, err)
 				}
 			}}
@@ -45,7 +57,7 @@ func TestCompactionDoesNotDistortTheFreeSpace(t *testing.T) {
 			db.addInterleavedKeys(round, 100)
 			synctest.Wait() // The last log is deleted.
 			before.Store(d.free())
-			if !<-any(db.DB).(patchedDB).CompactSoon(0, 0, math.MaxInt64, nil) {
+			if !<-any(db.DB).(lsm.PatchedDB).CompactSoon(0, 0, math.MaxInt64, nil) {
 				t.Fatal("level 0 was not compacted")
 			}
 		}
@@ -68,10 +80,10 @@ func TestLevelsCountCompactedDataOnce(t *testing.T) {
 	for round := range 8 {
 		db.addInterleavedKeys(round, 16)
 		before := size()
-		done := any(db.DB).(patchedDB).CompactSoon(0, 0, math.MaxInt64, nil)
+		done := any(db.DB).(lsm.PatchedDB).CompactSoon(0, 0, math.MaxInt64, nil)
 		for len(done) == 0 {
 			if now := size(); now > before+mib/4 {
-				t.Fatalf("the levels have grown from %s to %s", megabytes(before), megabytes(now))
+				t.Fatalf("the levels have grown from %s to %s", engine.Megabytes(before), engine.Megabytes(now))
 			}
 		}
 		if !<-done {
@@ -87,51 +99,10 @@ func (db *bareDB) addInterleavedKeys(round, n int) {
 		rand.Read(value) // The file system must not be able to compress the tables.
 		db.set(value, numberedKey(i%10*1_000_000+i*100+round))
 	}
-	patched := any(db.DB).(patchedDB)
+	patched := any(db.DB).(lsm.PatchedDB)
 	patched.FlushSoon()
 	db.set(nil, numberedKey(0))
 	for patched.Flushing() {
 		time.Sleep(time.Millisecond)
-	}
-}
-
-func TestCompactionWritesDuringAMeasurement(t *testing.T) {
-	const size = 100 * mib
-	s := newStore(smallConfig("unused").WithDefaults(), defaultHooks())
-	free, meanwhile := int64(size), func() {}
-	s.hooks.free = func(string) (int64, error) { meanwhile(); return free, nil }
-	grew, done, ok := s.startCompaction(40 * mib)
-	if !ok {
-		t.Fatal("the compaction was vetoed")
-	}
-	defer done()
-	meanwhile = func() {
-		meanwhile = func() {}
-		free -= 30 * mib
-		grew(30 * mib)
-	}
-	if d, err := s.measureDisk(); err != nil || d.freeAfterCompactions() != size {
-		t.Errorf("%s of %s will be free (error: %v)", megabytes(d.freeAfterCompactions()), megabytes(size), err)
-	}
-}
-
-// A reader keeps the input of a compaction on the disk. That must not count against the space for commits a second time.
-func TestCompactionReservesNoMoreThanItsInput(t *testing.T) {
-	s := newStore(smallConfig("unused").WithDefaults(), defaultHooks())
-	free := int64(50 * mib)
-	s.hooks.free = func(string) (int64, error) { return free, nil }
-	grew, done, ok := s.startCompaction(40 * mib)
-	if !ok {
-		t.Fatal("the compaction was vetoed")
-	}
-	free -= 30 * mib
-	grew(30 * mib)
-	grew(-40 * mib)
-	if d, err := s.measureDisk(); err != nil || d.spareBytes() < 0 {
-		t.Errorf("%s are reserved, but only %s are free (error: %v)", megabytes(d.reserved), megabytes(d.free), err)
-	}
-	done()
-	if d, err := s.measureDisk(); err != nil || d.reserved != 0 || d.compacted != 0 {
-		t.Errorf("the state after the compaction is %+v (error: %v)", d, err)
 	}
 }

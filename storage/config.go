@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"cartwheel/storage/internal/lsm"
 	"cartwheel/vclock"
 )
 
@@ -160,7 +161,7 @@ type Config struct {
 // WithDefaults returns a copy of c in which zero fields have their defaults. It does not choose a
 // Run.
 func (c Config) WithDefaults() Config {
-	c.MemTableBytes = cmp.Or(c.MemTableBytes, defaultMemTableBytes)
+	c.MemTableBytes = cmp.Or(c.MemTableBytes, lsm.DefaultMemTableBytes)
 	c.CacheBytes = cmp.Or(c.CacheBytes, 32*mib)
 	c.DigestBytes = cmp.Or(c.DigestBytes, 16*mib)
 	c.LargeReads = cmp.Or(c.LargeReads, defaultLargeReads)

@@ -7,14 +7,16 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
 )
 
 // overwrite replaces the raw value of a database key; the committer must be idle.
 func overwrite(t *testing.T, s *Store, key, value []byte) {
 	t.Helper()
-	w := writer{s: s}
-	if err := errors.Join(w.add(entry{key: key, value: value}), w.commit()); err != nil {
+	w := writer{s.db.NewBatch(0), s}
+	if err := errors.Join(w.Add(engine.Entry{Key: key, Value: value}), w.Commit()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -22,8 +24,7 @@ func overwrite(t *testing.T, s *Store, key, value []byte) {
 func rawValue(t *testing.T, s *Store, key []byte) []byte {
 	t.Helper()
 	txn := readTxn(s)
-	defer txn.Discard()
-	value, err := getCopy(txn, key)
+	value, err := txn.GetCopy(key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,19 +42,19 @@ func TestCorruptRecordIsFound(t *testing.T) {
 	s := mustOpen(t, smallConfig(t.TempDir()))
 	mustPut(t, s, key("k"), blindWrite("value"))
 	mustPut(t, s, key("moved"), blindWrite("value"))
-	good := rawValue(t, s, recordKey(key("k")))
+	good := rawValue(t, s, codec.RecordKey(key("k")))
 	cases := map[string][]byte{
-		"another key's": rawValue(t, s, recordKey(key("moved"))),
+		"another key's": rawValue(t, s, codec.RecordKey(key("moved"))),
 		"empty":         {},
 		"short":         good[:4],
 		"cut":           good[:len(good)-1],
-		"unknown form":  seal(recordKey(key("k")), newValue(99, 0)),
-		"chunk":         seal(recordKey(key("k")), append(newValue(formChunk, 1), 1)),
-		"no record":     seal(recordKey(key("k")), append(newValue(formRecord, 1), 1)),
-		"short head":    seal(recordKey(key("k")), append(newValue(formChunkHeader, 1), 1)),
-		"head of zeros": seal(recordKey(key("k")), chunkHeader{}.append(newValue(formChunkHeader, chunkHeaderBytes))),
-		"head of nobody": seal(recordKey(key("k")),
-			chunkHeader{generation: 1, count: 1 << 31, length: 1 << 62}.append(newValue(formChunkHeader, chunkHeaderBytes))),
+		"unknown form":  codec.Seal(codec.RecordKey(key("k")), codec.NewValue(99, 0)),
+		"chunk":         codec.Seal(codec.RecordKey(key("k")), append(codec.NewValue(codec.FormChunk, 1), 1)),
+		"no record":     codec.Seal(codec.RecordKey(key("k")), append(codec.NewValue(codec.FormRecord, 1), 1)),
+		"short head":    codec.Seal(codec.RecordKey(key("k")), append(codec.NewValue(codec.FormChunkHeader, 1), 1)),
+		"head of zeros": codec.Seal(codec.RecordKey(key("k")), codec.ChunkHeader{}.Append(codec.NewValue(codec.FormChunkHeader, codec.ChunkHeaderBytes))),
+		"head of nobody": codec.Seal(codec.RecordKey(key("k")),
+			codec.ChunkHeader{Generation: 1, Count: 1 << 31, Length: 1 << 62}.Append(codec.NewValue(codec.FormChunkHeader, codec.ChunkHeaderBytes))),
 	}
 	for i := range good {
 		flipped := bytes.Clone(good)
@@ -62,7 +63,7 @@ func TestCorruptRecordIsFound(t *testing.T) {
 	}
 	count := int64(0)
 	for name, value := range cases {
-		overwrite(t, s, recordKey(key("k")), value)
+		overwrite(t, s, codec.RecordKey(key("k")), value)
 		if o, err := s.Get(key("k")); !errors.Is(err, ErrCorrupt) || !o.Missing() {
 			t.Errorf("%s: read %v, %v", name, o, err)
 		}
@@ -70,7 +71,7 @@ func TestCorruptRecordIsFound(t *testing.T) {
 			t.Errorf("%s: %d counted, want %d", name, s.Stats().Corrupt, count)
 		}
 	}
-	overwrite(t, s, recordKey(key("k")), good)
+	overwrite(t, s, codec.RecordKey(key("k")), good)
 	if got := values(mustGet(t, s, key("k"))); got != "value" {
 		t.Errorf("the valid record reads %q", got)
 	}
@@ -95,20 +96,20 @@ func TestWritesReplaceACorruptRecord(t *testing.T) {
 				s := mustOpen(t, smallConfig(t.TempDir()))
 				mustPut(t, s, key("k"), blindWrite(strings.Repeat("v", size)))
 				if size == 10 {
-					flipBit(t, s, recordKey(key("k")))
+					flipBit(t, s, codec.RecordKey(key("k")))
 				} else {
 					h := s.readRecord(readTxn(s), key("k"), readAll).head
-					if h.count < 2 {
-						t.Fatalf("%d chunks", h.count)
+					if h.Count < 2 {
+						t.Fatalf("%d chunks", h.Count)
 					}
-					flipBit(t, s, chunkKey(key("k"), h.generation, 1))
+					flipBit(t, s, codec.ChunkKey(key("k"), h.Generation, 1))
 				}
-				damaged := rawValue(t, s, recordKey(key("k")))
+				damaged := rawValue(t, s, codec.RecordKey(key("k")))
 				want := write(t, s)
 				if got := values(mustGet(t, s, key("k"))); got != want {
 					t.Errorf("stored %q, want %q", got, want)
 				}
-				if kept := rawValue(t, s, quarantineKeyspace.appendKey(nil, key("k"))); !bytes.Equal(kept, damaged) {
+				if kept := rawValue(t, s, codec.QuarantineKeyspace.AppendKey(nil, key("k"))); !bytes.Equal(kept, damaged) {
 					t.Errorf("%d bytes in quarantine, want the %d damaged ones", len(kept), len(damaged))
 				}
 			})
@@ -125,7 +126,7 @@ func TestRetryOfALostWriteIsAWrite(t *testing.T) {
 			s := mustOpen(t, smallConfig(t.TempDir()))
 			w := vclock.Write{RequestID: id, Value: []byte("v")}
 			mustPut(t, s, key("k"), w)
-			flipBit(t, s, recordKey(key("k")))
+			flipBit(t, s, codec.RecordKey(key("k")))
 			if replaced {
 				mustPut(t, s, key("k"), blindWrite("other"))
 			}
@@ -145,17 +146,16 @@ func TestCorruptChunks(t *testing.T) {
 	mustPut(t, s, key("k"), blindWrite(value))
 	txn := readTxn(s)
 	h := s.readRecord(txn, key("k"), readAll).head
-	txn.Discard()
-	first, second := chunkKey(key("k"), h.generation, 0), chunkKey(key("k"), h.generation, 1)
+	first, second := codec.ChunkKey(key("k"), h.Generation, 0), codec.ChunkKey(key("k"), h.Generation, 1)
 	good, other := rawValue(t, s, first), rawValue(t, s, second)
-	resealed := seal(first, append(append(newValue(formChunk, 0), good[sealBytes:]...), 'x'))
+	resealed := codec.Seal(first, append(append(codec.NewValue(codec.FormChunk, 0), good[codec.SealBytes:]...), 'x'))
 	altered := bytes.Clone(good)
 	altered[len(altered)-1]++ // This byte is in the value, so the record still decodes.
-	altered = seal(first, altered)
+	altered = codec.Seal(first, altered)
 	cases := map[string][]byte{
 		"another version of it": altered,
 		"another chunk":         other, "missing": nil, "empty": {}, "longer": resealed,
-		"a record": seal(first, append(newValue(formRecord, 0), good[sealBytes:]...)),
+		"a record": codec.Seal(first, append(codec.NewValue(codec.FormRecord, 0), good[codec.SealBytes:]...)),
 	}
 	for name, value := range cases {
 		overwrite(t, s, first, value)

@@ -14,6 +14,8 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/storage/internal/salvage"
 )
 
@@ -102,8 +104,7 @@ func openCountingReverts(t *testing.T, cfg Config) (*Store, *atomic.Int64) {
 func mustCompact(t *testing.T, s *Store, level int) {
 	t.Helper()
 	skipUnlessPatched(t, "compaction-on-request")
-	db := any(s.db).(patchedDB)
-	if !s.flushMemTable(db) || !s.runCompaction(t.Context(), db, level, 0) {
+	if !s.db.FlushMemTable() || !s.db.RunCompaction(t.Context(), level, 0) {
 		t.Fatal("no compaction: ", s.Fenced())
 	}
 }
@@ -193,7 +194,7 @@ func TestSalvagedTableResurrectsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	s = mustOpen(t, cfg)
-	for _, level := range slices.Backward(s.db.Levels()[:6]) {
+	for _, level := range slices.Backward(s.hooks.DB.Levels()[:6]) {
 		if level.NumTables > 0 {
 			mustCompact(t, s, level.Level)
 		}
@@ -235,11 +236,11 @@ func TestCorruptBlockWithMetadataIsReported(t *testing.T) {
 	cfg, reports := smallConfig(t.TempDir()), 0
 	observerOf(&cfg).MetadataCorrupt = func() { reports++ }
 	s := mustOpen(t, cfg)
-	metadata := func(name string) []byte { return metadataKeyspace.appendKey(nil, Key{Name: name}) }
-	if s.reportCorruptBlock(blockID{1, 1}, recordKey(key("a")), recordKey(key("b")), ErrCorrupt); reports != 0 {
+	metadata := func(name string) []byte { return codec.MetadataKey(name) }
+	if s.reportCorruptBlock(engine.BlockID{Table: 1, Block: 1}, codec.RecordKey(key("a")), codec.RecordKey(key("b")), ErrCorrupt); reports != 0 {
 		t.Error("a block with only records was reported as corrupt metadata")
 	}
-	if s.reportCorruptBlock(blockID{1, 2}, metadata("owner"), metadata("run"), ErrCorrupt); reports != 1 {
+	if s.reportCorruptBlock(engine.BlockID{Table: 1, Block: 2}, metadata("owner"), metadata("run"), ErrCorrupt); reports != 1 {
 		t.Errorf("a block with the store's promises was reported %d times", reports)
 	}
 }

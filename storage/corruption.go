@@ -2,23 +2,19 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/binary"
 	"fmt"
-	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
 
-	"github.com/dgraph-io/badger/v4"
-
-	"cartwheel/storage/internal/guard"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 )
 
 // Patched reports whether this program was built with the Badger patches (internal/devtools/badgerpatch).
-func Patched() bool {
-	_, ok := any((*badger.DB)(nil)).(interface{ Patched() })
-	return ok
-}
+func Patched() bool { return engine.Patched() }
 
 const (
 	// maxTrackedBlocks limits how many corrupt blocks the store remembers. Further blocks are
@@ -38,24 +34,19 @@ const (
 // anti-entropy writes their records again, into other tables.
 type corruptBlockSet struct {
 	mu     sync.Mutex
-	errors map[blockID]string // last error of each block
-	found  atomic.Bool        // whether any block has been found corrupt
-}
-
-type blockID struct {
-	table uint64
-	block int
+	errors map[engine.BlockID]string // last error of each block
+	found  atomic.Bool               // whether any block has been found corrupt
 }
 
 // add records a corrupt block, and reports whether the block or its error is new. The error can
 // change when a block that was still usable becomes unreadable. The caller must hold d.mu.
-func (d *corruptBlockSet) add(id blockID, cause error) bool {
+func (d *corruptBlockSet) add(id engine.BlockID, cause error) bool {
 	if d.errors[id] == cause.Error() {
 		return false
 	}
 	d.found.Store(true)
 	if d.errors == nil {
-		d.errors = map[blockID]string{}
+		d.errors = map[engine.BlockID]string{}
 	}
 	// A block beyond the limit counts as new every time. That costs a sync per report, but loses
 	// nothing.
@@ -70,7 +61,7 @@ func (d *corruptBlockSet) add(id blockID, cause error) bool {
 // be missing or may have reverted to an older version. A block is reported only once per error, and
 // a nil cause means that the block is valid again. Badger may hold locks while it calls this
 // function. A new report also clears the cache.
-func (s *Store) reportCorruptBlock(id blockID, from, to []byte, cause error) {
+func (s *Store) reportCorruptBlock(id engine.BlockID, from, to []byte, cause error) {
 	// A second reader of the block must wait until the observers have been notified.
 	s.corruptBlocks.mu.Lock()
 	defer s.corruptBlocks.mu.Unlock()
@@ -87,11 +78,11 @@ func (s *Store) reportCorruptBlock(id blockID, from, to []byte, cause error) {
 	s.stats.corrupt.Add(1)
 	s.log.Error("a table block is corrupt; its records will be fetched from other replicas, or must be restored "+
 		"from a backup if there are none",
-		"table", id.table, "block", id.block, "err", cause)
+		"table", id.Table, "block", id.Block, "err", cause)
 	// The cache would hide that the disk has lost these records (see reportIfCorrupt).
 	s.cache.clear()
 	// The name distinguishes this corruption from others.
-	name := fmt.Sprintf("(block %d of table %d)", id.block, id.table)
+	name := fmt.Sprintf("(block %d of table %d)", id.Block, id.Table)
 	partitions, known := partitionsBetween(from, to)
 	if !known {
 		// The end of the block is unknown, or the block spans too many partitions to list.
@@ -104,11 +95,11 @@ func (s *Store) reportCorruptBlock(id blockID, from, to []byte, cause error) {
 		s.observers.notifyRecordCorrupt(Key{Partition: p, Name: name})
 	}
 	// The metadata sorts before all other keys.
-	if bytes.Compare(from, []byte{metadataKeyspace.prefix + 1}) < 0 {
+	if bytes.Compare(from, []byte{codec.MetadataKeyspace.Prefix + 1}) < 0 {
 		s.observers.notifyMetadataCorrupt()
 	}
 	// Hints sort after all other keys.
-	if len(to) == 0 || to[0]&hintFlag != 0 {
+	if len(to) == 0 || to[0]&codec.HintFlag != 0 {
 		s.observers.notifyHintCorrupt(name)
 	}
 }
@@ -127,20 +118,20 @@ func (s *Store) reportStoreCorrupt(name string) {
 func partitionsBetween(from, to []byte) (partitions []uint16, known bool) {
 	// Each keyspace is sorted by partition, and a block may span the end of one keyspace and the
 	// start of the next. Hints are ignored, because they are not part of the local replica.
-	for _, ks := range keyspaces {
-		if !ks.holdsObjects {
+	for _, ks := range codec.Keyspaces {
+		if !ks.HoldsObjects {
 			continue
 		}
-		if to != nil && bytes.Compare(to, ks.localPrefix()) <= 0 || bytes.Compare(from, []byte{ks.prefix + 1}) >= 0 {
+		if to != nil && bytes.Compare(to, ks.LocalPrefix()) <= 0 || bytes.Compare(from, []byte{ks.Prefix + 1}) >= 0 {
 			// The block lies entirely before or after this keyspace.
 			continue
 		}
 		first, last := 0, 1<<16-1
-		if len(from) >= 3 && from[0] == ks.prefix {
+		if len(from) >= 3 && from[0] == ks.Prefix {
 			// The block starts inside this keyspace. Otherwise it also covers the first partition.
 			first = int(binary.BigEndian.Uint16(from[1:]))
 		}
-		if len(to) >= 3 && to[0] == ks.prefix {
+		if len(to) >= 3 && to[0] == ks.Prefix {
 			last = int(binary.BigEndian.Uint16(to[1:]))
 		}
 		if last-first >= maxReportedPartitions || last < first {
@@ -153,65 +144,29 @@ func partitionsBetween(from, to []byte) (partitions []uint16, known bool) {
 	return partitions, true
 }
 
-// badgerEvents receives what Badger reports. Only the patched Badger calls CorruptBlock, StartCompaction and
-// DiskFull.
-type badgerEvents struct {
-	badgerLogger
-	s     *Store
-	audit *guard.Audit
+// Verify selects the tables that Store.Verify reads from disk. A Scan cannot check the disk,
+// because it reads from the page cache and the memtable, which can stay valid for months while the
+// disk is corrupt.
+type Verify struct {
+	// The tables are divided into Parts groups, at least 1, and Part selects one group. Part 0
+	// first flushes the memtable. After all parts, every record that existed at the start has
+	// therefore been read, or rewritten by a compaction.
+	Part, Parts int
+	// Keep copies each corrupt table to the directory "damaged" before the table is replaced. It is
+	// for records of which no other member has a replica. A table that cannot be copied is not
+	// replaced.
+	Keep bool
+	// Wait is called with the size of each read before the read, and may throttle it. An error from
+	// Wait stops the verification.
+	Wait func(bytes int) error
 }
 
-// newBadgerEvents returns the logger for a database. An unpatched Badger may panic or hang after an error, so an error then
-// halts the audit, which also fails the store.
-func (s *Store) newBadgerEvents(audit *guard.Audit) badgerEvents {
-	failed := s.reportFailure
-	if audit != nil {
-		failed = audit.Halt
+// Verify reads tables from disk, checks their checksums, and rewrites the corrupt tables.
+// Unreadable records are reported to the observers. Verify returns how many tables were corrupt,
+// and how many of those could not be rewritten. It blocks, and must return before Close is called.
+func (s *Store) Verify(ctx context.Context, v Verify) (corrupt, left int, err error) {
+	if s.db.CanReclaim() && v.Part == 0 && !s.db.FlushMemTable() {
+		return 0, 0, cmp.Or(s.Fenced(), ErrClosed)
 	}
-	return badgerEvents{badgerLogger{s.log, failed}, s, audit}
-}
-
-// Debugf informs the audit of the progress of compactions.
-func (b badgerEvents) Debugf(format string, args ...any) { b.audit.Observe(format, args) }
-
-// Warningf logs a warning from Badger, and informs the audit.
-func (b badgerEvents) Warningf(format string, args ...any) {
-	b.badgerLogger.Warningf(format, args...)
-	b.audit.Observe(format, args)
-}
-
-// CorruptBlock logs a corrupt table block that Badger has found, and notifies the observers (see
-// Store.reportCorruptBlock).
-func (b badgerEvents) CorruptBlock(table uint64, block int, from, to []byte, cause error) {
-	b.s.reportCorruptBlock(blockID{table, block}, from, to, cause)
-}
-
-// StartCompaction reserves disk space for a compaction of input bytes, or vetoes the compaction
-// (see Store.startCompaction).
-func (b badgerEvents) StartCompaction(input int64) (grew func(int64), done func(), ok bool) {
-	return b.s.startCompaction(input)
-}
-
-// DiskFull reports whether Badger's error err only means that the disk is full, so that Badger may
-// retry (see Store.isDiskFullError).
-func (b badgerEvents) DiskFull(err error) bool { return b.s.isDiskFullError(err) }
-
-// Errorf logs an error from Badger and fails the store, unless Badger has only run out of disk
-// space for a table. A manifest that could not be written always fails the store.
-func (b badgerEvents) Errorf(format string, args ...any) {
-	err := fmt.Errorf(format, args...)
-	ofTable := strings.HasPrefix(format, "cannot start subcompaction") || strings.Contains(err.Error(), "error while creating table")
-	if Patched() && ofTable && b.s.isDiskFullError(err) {
-		b.logger.Warn("not enough disk space to write a table; the database will retry", "dir", b.s.cfg.Dir)
-		return
-	}
-	b.badgerLogger.Errorf(format, args...)
-}
-
-// logIfUnpatched says what this binary lacks if it was built without the Badger patches.
-func logIfUnpatched(log *slog.Logger) {
-	if !Patched() {
-		log.Info("this binary was built without the Badger patches; a binary from make is faster, frees disk space " +
-			"sooner, and copes better with a full or failing disk")
-	}
+	return s.db.Verify(ctx, v.Part, v.Parts, v.Keep, v.Wait)
 }

@@ -120,8 +120,8 @@ func TestDid(t *testing.T) {
 func TestDidAfterFailedCommit(t *testing.T) {
 	k, id, other := key("k"), vclock.RequestID{2: 1}.Lasting(), vclock.RequestID{2: 2}.Lasting()
 	h, fails := defaultHooks(), false
-	commit := h.commit
-	h.commit = func(txn *badger.Txn, at uint64) error {
+	commit := h.Commit
+	h.Commit = func(txn *badger.Txn, at uint64) error {
 		if fails {
 			return errors.New("the disk is gone")
 		}

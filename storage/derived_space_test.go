@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
 )
 
@@ -19,7 +20,7 @@ func TestDeletionsOfDerivedEntriesLeaveRoomForCompactions(t *testing.T) {
 	if err := s.SyncDerived(); err != nil {
 		t.Fatal(err)
 	}
-	limit := minFreeFor(classDelete, 0, s.cfg.MemTableBytes)
+	limit := engine.MinFreeFor(engine.ClassDelete, 0, s.cfg.MemTableBytes)
 	for _, c := range []struct {
 		free int64
 		want error
@@ -28,7 +29,7 @@ func TestDeletionsOfDerivedEntriesLeaveRoomForCompactions(t *testing.T) {
 		_, trimErr := s.TrimChangeLog(testScope, time.Time{}, 0)
 		dropErr := s.DeleteUnusedIndexes(func(int) error { return nil })
 		if !errors.Is(trimErr, c.want) || !errors.Is(dropErr, c.want) {
-			t.Errorf("%s free: the errors are %v and %v, want %v", megabytes(c.free), trimErr, dropErr, c.want)
+			t.Errorf("%s free: the errors are %v and %v, want %v", engine.Megabytes(c.free), trimErr, dropErr, c.want)
 		}
 	}
 }
@@ -69,7 +70,7 @@ func TestIndexEntriesOfWritesRespectTheReserve(t *testing.T) {
 					open.Wait()
 					synctest.Wait()
 					if errs[0] != nil || d.free() < d.used() {
-						t.Fatalf("step %d left %s free to compact %s; first error: %v", step, megabytes(d.free()), megabytes(d.used()), errs[0])
+						t.Fatalf("step %d left %s free to compact %s; first error: %v", step, engine.Megabytes(d.free()), engine.Megabytes(d.used()), errs[0])
 					}
 				}
 			})

@@ -1,7 +1,7 @@
 package storage
 
 import (
-	"encoding/hex"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -16,6 +16,9 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/derived"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/storage/storagetest"
 	"cartwheel/vclock"
 )
@@ -33,7 +36,7 @@ func (wordRules) Scopes() []string      { return []string{testScope} }
 func (wordRules) ScopeOf(string) string { return testScope }
 func (wordRules) Entries(name string, o vclock.Object) (entries []IndexEntry) {
 	for _, word := range slices.Compact(slices.Sorted(strings.FieldsSeq(values(o)))) {
-		entries = append(entries, IndexEntry{wordIndex, word + "=" + name})
+		entries = append(entries, IndexEntry{Index: wordIndex, Key: word + "=" + name})
 	}
 	return entries
 }
@@ -77,22 +80,6 @@ func wantEntries(t *testing.T, s *Store, names ...string) {
 				t.Fatalf("the entry %.40q is missing (%v)", e.Key, err)
 			}
 		}
-	}
-}
-
-func TestDerivedFormat(t *testing.T) {
-	d := derived{generation: 2}
-	for want, e := range map[string]entry{
-		"010000696e6465783a0000000000000009 05000000000000000200030161": d.indexStateEntry(9, &IndexState{Partition: 3, Name: "a"}),
-		"0100006c6f673a73 0500000000000000020000000000000009030405":     d.logStateEntry("s", ChangeLog{9, 3, 4, 5}),
-	} {
-		if got := fmt.Sprintf("%x %x", e.key, e.value[4:]); got != want {
-			t.Errorf("got %s, want %s", got, want)
-		}
-	}
-	got := hex.EncodeToString(append(IndexEntry{9, "a"}.databaseKey(), logEntryKey(9, 3)...))
-	if got != "06000000000000000961"+"0700000000000000090000000000000003" || formIndexEntry != 6 || formLogEntry != 7 {
-		t.Errorf("the keys are %s", got)
 	}
 }
 
@@ -143,8 +130,8 @@ func TestDerivedDataSurvivesPowerCuts(t *testing.T) {
 	cfg, h := smallConfig(t.TempDir()), defaultHooks()
 	var cuts []string
 	var copyErr error
-	commit, isCutting := h.commit, false
-	h.commit = func(txn *badger.Txn, at uint64) error {
+	commit, isCutting := h.Commit, false
+	h.Commit = func(txn *badger.Txn, at uint64) error {
 		if isCutting {
 			cuts = append(cuts, filepath.Join(t.TempDir(), "cut"))
 			copyErr = errors.Join(copyErr, storagetest.CrashCopy(cfg.Dir, cuts[len(cuts)-1], at))
@@ -188,12 +175,12 @@ func TestDerivedDataIsDiscardedUnlessComplete(t *testing.T) {
 	for name, event := range map[string]func(*testing.T, *Store, Config) *Store{
 		"restart": reopen,
 		"older version": func(t *testing.T, s *Store, cfg Config) *Store {
-			s.commitBetweenBatches(func(w *writer) error { return putMetadata(w, "run", 77) })
+			s.commitBetweenBatches(func(w *engine.Batch) error { return w.PutMetadata("run", 77) })
 			return reopen(t, s, cfg)
 		},
 		"both run ids lost": func(t *testing.T, s *Store, cfg Config) *Store {
-			flipBit(t, s, stateKey("run", ""))
-			flipBit(t, s, stateKey(derivedRunKey, ""))
+			flipBit(t, s, codec.MetadataKey("run"))
+			flipBit(t, s, codec.MetadataKey(derived.RunKey))
 			return reopen(t, s, cfg)
 		},
 		"write without rules": func(t *testing.T, s *Store, cfg Config) *Store {
@@ -203,7 +190,7 @@ func TestDerivedDataIsDiscardedUnlessComplete(t *testing.T) {
 		},
 		"reset before a restart": func(t *testing.T, s *Store, cfg Config) *Store { s.ResetDerived(); return reopen(t, s, cfg) },
 		"corrupt entry": func(t *testing.T, s *Store, _ Config) *Store {
-			flipBit(t, s, IndexEntry{wordIndex, "a=k"}.databaseKey())
+			flipBit(t, s, append(binary.BigEndian.AppendUint64(codec.IndexKeyspace.LocalPrefix(), uint64(wordIndex)), "a=k"...))
 			if _, err := indexedWords(s); !errors.Is(err, ErrIndexNotReady) {
 				t.Errorf("the scan returned %v", err)
 			}
@@ -211,8 +198,8 @@ func TestDerivedDataIsDiscardedUnlessComplete(t *testing.T) {
 		},
 		// The records of the block come back, although they were missing when the index was built.
 		"block readable again": func(t *testing.T, s *Store, _ Config) *Store {
-			s.corruptBlocks.add(blockID{1, 1}, ErrCorrupt)
-			s.reportCorruptBlock(blockID{1, 1}, nil, nil, nil)
+			s.corruptBlocks.add(engine.BlockID{Table: 1, Block: 1}, ErrCorrupt)
+			s.reportCorruptBlock(engine.BlockID{Table: 1, Block: 1}, nil, nil, nil)
 			return s
 		},
 	} {
@@ -227,7 +214,7 @@ func TestDerivedDataIsDiscardedUnlessComplete(t *testing.T) {
 			if isKept := name == "restart"; state.Ready != isKept || (after.ID == before.ID) != isKept || (after.Horizon == 0) != isKept {
 				t.Errorf("the index is %+v, and the log %+v became %+v", state, before, after)
 			}
-			if _, err := os.Stat(filepath.Join(cfg.Dir, resetMarkerFile)); !errors.Is(err, os.ErrNotExist) {
+			if _, err := os.Stat(filepath.Join(cfg.Dir, derived.ResetMarkerFile)); !errors.Is(err, os.ErrNotExist) {
 				t.Errorf("the marker file remains: %v", err)
 			}
 		})
@@ -254,11 +241,11 @@ func TestNewLogIsCompleteOnlyIfStoreNeverHadRecords(t *testing.T) {
 			}
 		}, false},
 		"older version": {func(_ *testing.T, s *Store) {
-			s.commitBetweenBatches(func(w *writer) error {
-				return errors.Join(putMetadata(w, "run", 77), putMetadata(w, derivedRunKey, 77))
+			s.commitBetweenBatches(func(w *engine.Batch) error {
+				return errors.Join(w.PutMetadata("run", 77), w.PutMetadata(derived.RunKey, 77))
 			})
 		}, false},
-		"corrupt entry": {func(t *testing.T, s *Store) { flipBit(t, s, stateKey(pristineRunKey, "")) }, false},
+		"corrupt entry": {func(t *testing.T, s *Store) { flipBit(t, s, codec.MetadataKey(derived.PristineRunKey)) }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			original, crashed := smallConfig(t.TempDir()), smallConfig(t.TempDir())
@@ -299,7 +286,7 @@ func TestDerivedChangeLog(t *testing.T) {
 	mustMerge(t, s, key("b"), a)
 	mustDrop(t, s, key("a"), a.Digest(), true)
 	log, changes := loggedChanges(t, s)
-	if len(changes) != 3 || changes[0].Version != a.Digest() || changes[1].Name != "b" || changes[2] != (LoggedChange{log.End, "a", 0}) {
+	if len(changes) != 3 || changes[0].Version != a.Digest() || changes[1].Name != "b" || changes[2] != (LoggedChange{Sequence: log.End, Name: "a", Version: 0}) {
 		t.Fatalf("the log has %+v", changes)
 	}
 	if _, err := s.TrimChangeLog(testScope, time.UnixMicro(int64(changes[1].Sequence)), math.MaxInt64); err != nil {

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
 )
 
@@ -71,9 +73,9 @@ func TestDigestFollowsTheRecord(t *testing.T) {
 			want("a second put", o)
 			mustPut(t, s, Key{Partition: k.Partition, Name: k.Name, Hint: "other"}, w)
 			want("a hint", o)
-			s.reportCorruptBlock(blockID{}, nil, nil, ErrCorrupt)
+			s.reportCorruptBlock(engine.BlockID{}, nil, nil, ErrCorrupt)
 			want("a damaged block", vclock.Object{})
-			s.cache.addIfCurrent(entry{key: recordKey(k), digest: 1}, s.lastCommitTS-1)
+			s.cache.addIfCurrent(engine.Entry{Key: codec.RecordKey(k), Digest: 1}, s.db.LastCommitTS-1)
 			want("a late read", vclock.Object{})
 			want("a read", mustGet(t, s, k))
 			s.reportIfCorrupt(k, storedRecord{err: ErrCorrupt})

@@ -13,22 +13,16 @@
 //
 // # Files
 //
-//	store.go, config.go       the API; prepare.go, metadata.go, replay.go: the work of Open
+//	store.go, config.go       the API; metadata.go: the work of Open
 //	queue.go, committer.go    the write path; then apply.go, batch.go, batchwriter.go, writer.go
 //	read.go, cache.go         the read path; scan.go, names.go: range reads
-//	keyspace.go, record.go    the format of database keys and values
-//	prefetch.go, encode.go    the work on single records, which runs on several goroutines (parallel.go)
-//	blobs.go, blob_*.go       large records in files of their own; internal/blob, link.go: their directory
-//	observer.go, change.go    notifications of commits and corruption
-//	index.go, changelog.go    secondary indexes and change logs; derived.go: when they can be trusted
-//	hints.go, dedup_*.go      the space limit for hints; the detection of retried writes
-//	failure.go, stall.go      disk failures; back pressure when compactions fall behind
-//	reserve.go, space.go      read-only mode on a full disk; also compactionspace.go
-//	reclaim.go, compact.go    manual compactions that reclaim disk space
-//	corruption.go, verify.go  corrupt table blocks; the scrub of tables
-//	guards.go, internal/guard the guards that make an unpatched Badger safe
-//	internal/salvage          the repair of corrupt files; Badger's file formats
-//	badger.go, internal/disk  Badger's options; syncing its write-ahead log
+//	observer.go               notifications of commits and of corruption (corruption.go)
+//	hints.go, dedup.go        the space limit for hints; the detection of retried writes
+//	failure.go, space.go      disk failures; read-only mode on a full disk
+//	internal/derived          secondary indexes and change logs; derived.go: their API
+//	internal/blob             large records in files of their own; blobs.go: which records get one
+//	internal/codec            the format of database keys and values
+//	internal/engine           Badger, with compactions, the free-space reserve and the scrub of tables
 //
 // To store a new kind of entry, declare a [Keyspace]. To follow commits, add an [Observer].
 //

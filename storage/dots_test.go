@@ -4,11 +4,13 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/dgraph-io/badger/v4"
+
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/storage/storagetest"
 	"cartwheel/vclock"
-
-	"github.com/dgraph-io/badger/v4"
 )
 
 // dotLog fails the test if a dot is assigned twice.
@@ -81,8 +83,8 @@ func TestNoDotTwiceAfterAFailedCommit(t *testing.T) {
 	log := &dotLog{t: t, seen: map[Key]map[vclock.Dot]string{}}
 	dir := t.TempDir()
 	h := defaultHooks()
-	commit, fail := h.commit, false
-	h.commit = func(txn *badger.Txn, at uint64) error {
+	commit, fail := h.Commit, false
+	h.Commit = func(txn *badger.Txn, at uint64) error {
 		if fail {
 			return errors.New("injected")
 		}
@@ -149,12 +151,12 @@ func TestWriteAfterDataLossKeepsSurvivingValues(t *testing.T) {
 	longtest.Heavy(t)
 	lose := map[string]func(t *testing.T, s *Store){
 		"record deleted": func(t *testing.T, s *Store) {
-			w := writer{s: s}
-			if err := errors.Join(w.add(entry{key: recordKey(key("k"))}), w.commit()); err != nil {
+			w := writer{s.db.NewBatch(0), s}
+			if err := errors.Join(w.Add(engine.Entry{Key: codec.RecordKey(key("k"))}), w.Commit()); err != nil {
 				t.Fatal(err)
 			}
 		},
-		"record corrupt": func(t *testing.T, s *Store) { flipBit(t, s, recordKey(key("k"))) },
+		"record corrupt": func(t *testing.T, s *Store) { flipBit(t, s, codec.RecordKey(key("k"))) },
 	}
 	for name, lose := range lose {
 		for _, restart := range []bool{false, true} {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"cartwheel/storage/internal/codec"
 	"cartwheel/vclock"
 )
 
@@ -58,8 +59,8 @@ func TestDropComparesAndDeletes(t *testing.T) {
 				if got := mustGet(t, s, k); !got.Missing() {
 					t.Errorf("it came back: %d siblings", len(got.Siblings))
 				}
-				for _, kind := range []byte{recordKeyspace.prefix, chunkKeyspace.prefix, garbageKeyspace.prefix, quarantineKeyspace.prefix} {
-					if n := countKeysWithPrefix(s, kind) + countKeysWithPrefix(s, kind|hintFlag); n != 0 {
+				for _, kind := range []byte{codec.RecordKeyspace.Prefix, codec.ChunkKeyspace.Prefix, codec.GarbageKeyspace.Prefix, codec.QuarantineKeyspace.Prefix} {
+					if n := countKeysWithPrefix(s, kind) + countKeysWithPrefix(s, kind|codec.HintFlag); n != 0 {
 						t.Errorf("%d keys of kind %d are left", n, kind)
 					}
 				}
@@ -197,8 +198,8 @@ func TestDropOfACorruptRecord(t *testing.T) {
 		s := mustOpen(t, smallConfig(t.TempDir()))
 		k := hint("owner", "k")
 		o := mustPut(t, s, k, blindWrite(repeated(size, "v")))
-		flipBit(t, s, recordKey(k))
-		damaged := rawValue(t, s, recordKey(k))
+		flipBit(t, s, codec.RecordKey(k))
+		damaged := rawValue(t, s, codec.RecordKey(k))
 		if dropped, err := drop(s, k, o.Digest()); dropped || !errors.Is(err, ErrCorrupt) {
 			t.Errorf("dropped %t, %v, want ErrCorrupt", dropped, err)
 		}
@@ -206,7 +207,7 @@ func TestDropOfACorruptRecord(t *testing.T) {
 		if o := mustGet(t, s, k); !o.Missing() {
 			t.Errorf("left %q", values(o))
 		}
-		if kept := rawValue(t, s, quarantineKeyspace.appendKey(nil, k)); string(kept) != string(damaged) {
+		if kept := rawValue(t, s, codec.QuarantineKeyspace.AppendKey(nil, k)); string(kept) != string(damaged) {
 			t.Errorf("%d bytes in quarantine, want the %d damaged ones", len(kept), len(damaged))
 		}
 		if h := s.Hints(); len(h) != 0 {

@@ -3,6 +3,9 @@ package storage
 import (
 	"errors"
 	"fmt"
+
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 )
 
 var (
@@ -15,7 +18,7 @@ var (
 	// space for the operation, and ErrFenced otherwise.
 	ErrNoSpace = errors.New("storage: the disk is full")
 	// ErrClosed is the error of operations after Close.
-	ErrClosed = errors.New("storage: closed")
+	ErrClosed = engine.ErrClosed
 	// ErrBusy means that a write was rejected because the queue is full or compactions are far
 	// behind. Nothing was written.
 	ErrBusy = errors.New("storage: too many writes are waiting")
@@ -28,7 +31,7 @@ var (
 	ErrOwner = errors.New("storage: the store belongs to another node")
 	// ErrCorrupt is wrapped by the error of a read whose record has a wrong checksum or cannot be
 	// decoded.
-	ErrCorrupt = errors.New("storage: corrupt record")
+	ErrCorrupt = codec.ErrCorrupt
 )
 
 // ReadOnlyError is the error of [Store.Fenced]. It lets a caller show the cause without the advice that follows it.

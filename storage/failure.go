@@ -4,20 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
-	"cartwheel/storage/internal/disk"
-	"cartwheel/storage/internal/guard"
-	"cartwheel/storage/internal/salvage"
+	"cartwheel/storage/internal/engine"
 )
 
-const (
-	// monitorInterval is how often the monitor goroutines check for a hung commit and measure the
-	// free space.
-	monitorInterval = time.Second
-	// hungCloseWait is how long Close waits for a hung commit beyond CommitTimeout.
-	hungCloseWait = 5 * time.Second
-)
+// hungCloseWait is how long Close waits for a hung commit beyond CommitTimeout.
+const hungCloseWait = 5 * time.Second
 
 // markFailed rejects all writes until the process restarts, and fails the queued operations. The
 // committer fails the operations that are already in a batch. If hung is set, the committer may be
@@ -25,9 +19,9 @@ const (
 //
 //	cause                                     detected by
 //	a commit or a sync fails                  the batch writer
-//	Badger logs an error                      reportFailure, which passes it to watchCommits
-//	an unpatched compaction fails             the audit, through reportFailure
-//	a blob file cannot be opened              its reader (see errBlobInaccessible)
+//	Badger logs an error                      ReportFailure, which passes it to watchCommits
+//	an unpatched compaction fails             the audit, through ReportFailure
+//	a blob file cannot be opened              its reader (see blob.ErrInaccessible)
 //	a batch takes longer than CommitTimeout   watchCommits; the only case that sets hung
 //	the free space cannot be measured         watchSpace, and the start of each batch and transaction
 //
@@ -36,7 +30,7 @@ const (
 func (s *Store) markFailed(cause error, hung bool) {
 	err := &ReadOnlyError{Cause: cause.Error(),
 		err: fmt.Errorf("%w: %w; it serves reads but rejects writes until it is restarted", ErrFenced, cause)}
-	if errors.Is(cause, guard.ErrHalted) { // Reads fail too.
+	if errors.Is(cause, engine.ErrHalted) { // Reads fail too.
 		err.err = fmt.Errorf("%w: %w", ErrFenced, cause)
 	}
 	orphans, reason, first := s.queue.fail(err, hung)
@@ -56,27 +50,17 @@ func (s *Store) Fenced() error { return cmp.Or(s.Failed(), s.LowOnSpace()) }
 // wraps ErrFenced.
 func (s *Store) Failed() error { return s.queue.failureErr() }
 
-// reportFailure asks the watchdog to fail the store with err, and never blocks. Badger reports
-// errors while it holds locks, so it cannot call markFailed directly, which calls back into the
-// node.
-func (s *Store) reportFailure(err error) {
-	select {
-	case s.failures <- err:
-	default: // One pending error is enough to fail the store.
-	}
-}
-
-// watchCommits is the watchdog goroutine. It fails the store when a batch hangs or reportFailure
+// watchCommits is the watchdog goroutine. It fails the store when a batch hangs or ReportFailure
 // passes it an error. It uses neither the disk nor the database, so it keeps working when they
 // hang.
 func (s *Store) watchCommits() {
-	tick := time.NewTicker(monitorInterval)
+	tick := time.NewTicker(engine.MonitorInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-s.stopMonitors:
 			return
-		case err := <-s.failures:
+		case err := <-s.db.Failures:
 			s.markFailed(err, false)
 		case <-tick.C:
 			// This condition is true every second while the disk hangs, but only the first call of
@@ -89,41 +73,26 @@ func (s *Store) watchCommits() {
 	}
 }
 
-// watchSpace is a monitor goroutine. Every monitorInterval it measures the database, tracks the
+// watchSpace is a monitor goroutine. Every engine.MonitorInterval it measures the database, tracks the
 // progress of compactions, and enters or leaves read-only mode according to the free space.
 // watchSpace also disables read-ahead for new tables, and fails the store if the free space cannot
 // be measured.
 func (s *Store) watchSpace() {
-	tick := time.NewTicker(monitorInterval)
+	tick := time.NewTicker(engine.MonitorInterval)
 	defer tick.Stop()
-	advised := int64(-1) // total table size when read-ahead was last disabled
-	var seen tableState
 	for {
 		select {
 		case <-s.stopMonitors:
 			return
 		case <-tick.C:
-			s.measureTables()
-			s.refreshBlockChecker()
-			s.requestBlobDeletion()
-			seen = s.trackCompactionProgress(seen)
-			if size := s.tableBytes.Load(); size != advised {
-				// New tables have new memory mappings, in which the kernel reads ahead by default.
-				s.disableTableReadAhead()
-				advised = size
+			if s.db.Monitor() {
+				s.sinceCompactionProgress.start()
 			}
-			if err := s.updateReadOnlyMode(); err != nil {
+			s.requestBlobDeletion()
+			if err := s.space.updateReadOnlyMode(); err != nil {
 				s.markFailed(err, false)
 			}
 		}
-	}
-}
-
-// disableTableReadAhead stops the kernel from reading ahead in table files (see disk.NoReadAhead).
-// An error is only logged, because it merely makes reads slower.
-func (s *Store) disableTableReadAhead() {
-	if err := disk.NoReadAhead(s.cfg.Dir, disk.TableSuffix); err != nil {
-		s.log.Warn("could not disable read-ahead for the table files; disk reads may be slower than necessary", "err", err)
 	}
 }
 
@@ -140,7 +109,7 @@ func (s *Store) Close() error {
 
 // shutdown implements Close. It stops the committer, then the monitors, then the readers, and
 // finally closes the database. shutdown returns an error without closing the database if the
-// committer hangs or checkSpaceToClose fails.
+// committer hangs or the disk is too full to close it.
 func (s *Store) shutdown() error {
 	s.queue.close()
 	// Keep the watchdog running, because the last batch can hang too.
@@ -151,25 +120,19 @@ func (s *Store) shutdown() error {
 	}
 	close(s.stopMonitors)
 	s.monitors.Wait()
-	// Without the cache, every read needs a snapshot, and snapshots.close denies new ones.
+	// Without the cache, every read needs a snapshot, and snapshots.Close denies new ones.
 	s.cache.close()
 	// Wait for the reads in flight, because Badger must not unmap tables that they are using.
-	s.snapshots.close()
-	s.blobs.sweeping.Wait()
-	s.closeBlobs()
-	if err := s.checkSpaceToClose(); err != nil {
-		return errors.Join(err, s.wals.Close())
-	}
-	if err := errors.Join(salvage.UnmarkOpen(s.cfg.Dir), s.closeBadger(s.db), s.wals.Close(), s.unlinkDatabaseDir()); err != nil {
-		return fmt.Errorf("close database in %s: %w", s.cfg.Dir, err)
-	}
-	return nil
+	s.db.Snapshots.Close()
+	s.blobs.Sweeping.Wait()
+	s.blobs.Close(s.cfg.Run)
+	return s.db.Close()
 }
 
 // awaitCommitter waits until the committer and the batch writer have exited. It returns an error if
 // they hang.
 func (s *Store) awaitCommitter() error {
-	tick := time.NewTicker(monitorInterval)
+	tick := time.NewTicker(engine.MonitorInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -183,4 +146,45 @@ func (s *Store) awaitCommitter() error {
 			return errors.Join(err, s.Failed())
 		}
 	}
+}
+
+// timeWithoutProgress returns how long the committer or the batch writer has been busy with its
+// current work, counting only the time since compactions last made progress during a stall. It
+// returns 0 if both are idle.
+func (s *Store) timeWithoutProgress() time.Duration {
+	took := max(s.applying.elapsed(), s.committing.elapsed())
+	if s.sinceCompactionProgress.since.Load() == 0 {
+		return took
+	}
+	// For example, if a commit has waited for 40 s but a compaction finished 3 s ago, the disk is
+	// working and the result is 3 s.
+	return min(took, s.sinceCompactionProgress.elapsed())
+}
+
+// stopwatch measures how long a goroutine has been doing work that may hang. Other goroutines may
+// read it. It uses the monotonic clock, because a jump of the wall clock must not fail every busy
+// store.
+type stopwatch struct {
+	zero  time.Time
+	since atomic.Int64 // start time in nanoseconds after zero, plus 1; 0 while stopped
+}
+
+// start starts or restarts the stopwatch at the current time.
+func (w *stopwatch) start() { w.since.Store(int64(time.Since(w.zero)) + 1) }
+
+func (w *stopwatch) stop() { w.since.Store(0) }
+
+func (w *stopwatch) measure(work func()) {
+	w.start()
+	defer w.stop()
+	work()
+}
+
+// elapsed returns the time since start, or 0 if the stopwatch is stopped.
+func (w *stopwatch) elapsed() time.Duration {
+	since := w.since.Load()
+	if since == 0 {
+		return 0
+	}
+	return time.Since(w.zero) - time.Duration(since) + 1
 }

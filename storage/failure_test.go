@@ -11,9 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cartwheel/vclock"
-
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/disk"
+	"cartwheel/vclock"
 )
 
 // checkReadOnly checks that writes are rejected with the given reason, and that reads still work.
@@ -39,8 +40,8 @@ func TestFailedCommitMakesStoreReadOnly(t *testing.T) {
 	for _, cause := range []error{syscall.EIO, syscall.EROFS, syscall.ENOSPC, badger.ErrTxnTooBig} {
 		t.Run(cause.Error(), func(t *testing.T) {
 			h := defaultHooks()
-			commit, fail := h.commit, false
-			h.commit = func(txn *badger.Txn, at uint64) error {
+			commit, fail := h.Commit, false
+			h.Commit = func(txn *badger.Txn, at uint64) error {
 				if fail {
 					fail = false // The disk works again, but the store must stay failed.
 					return cause
@@ -73,7 +74,7 @@ func TestUnknownFreeSpaceMakesStoreReadOnly(t *testing.T) {
 		if fail.Load() {
 			return 0, syscall.EIO
 		}
-		return freeBytes(dir)
+		return disk.FreeBytes(dir)
 	}
 	s := mustOpenHooked(t, smallConfig(t.TempDir()), h)
 	mustPut(t, s, key("acknowledged"), blindWrite("v"))
@@ -86,7 +87,7 @@ func TestBadgerErrorMakesStoreReadOnly(t *testing.T) {
 	s := mustOpen(t, smallConfig(t.TempDir()))
 	mustPut(t, s, key("acknowledged"), blindWrite("v"))
 	for range 3 { // Reporting more errors than the channel holds must not block.
-		badgerLogger{s.log, s.reportFailure}.Errorf("error flushing memtable to disk: %v, retrying", syscall.EIO)
+		eventsOf(s).Errorf("error flushing memtable to disk: %v, retrying", syscall.EIO)
 	}
 	for s.Fenced() == nil {
 		if _, err := put(s, key("k"), blindWrite("v")); err != nil && !errors.Is(err, ErrFenced) {
@@ -105,10 +106,10 @@ func TestHungCommitMakesStoreReadOnly(t *testing.T) {
 			dir := t.TempDir()
 			synctest.Test(t, func(t *testing.T) {
 				h := defaultHooks()
-				commit := h.commit
+				commit := h.Commit
 				hang := make(chan struct{})
 				var hanging atomic.Bool
-				h.commit = func(txn *badger.Txn, at uint64) error {
+				h.Commit = func(txn *badger.Txn, at uint64) error {
 					if hanging.Load() {
 						<-hang
 					}
@@ -153,7 +154,7 @@ func TestHungCommitMakesStoreReadOnly(t *testing.T) {
 					// goroutines would remain.
 					close(hang)
 					<-s.done
-					s.db.Close()
+					s.hooks.DB.Close()
 				}
 				synctest.Wait()
 				if n := len(results); n != 0 {

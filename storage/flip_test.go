@@ -87,7 +87,7 @@ func TestFlippedBitIsNoticed(t *testing.T) {
 			var told corruptionReports
 			told.observe(&cfg)
 			h := defaultHooks()
-			h.options = compactAll
+			h.Options = compactAll
 			s := mustOpenHooked(t, cfg, h)
 			check := func(when string) {
 				silent := 0
@@ -105,7 +105,7 @@ func TestFlippedBitIsNoticed(t *testing.T) {
 				}
 			}
 			check("after the start")
-			await(t, "the compaction", func() bool { return s.db.Levels()[0].NumTables == 0 })
+			await(t, "the compaction", func() bool { return s.hooks.DB.Levels()[0].NumTables == 0 })
 			s.cache.clear()
 			check("after a compaction")
 			if err := s.Fenced(); err != nil {

@@ -10,6 +10,9 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
+	"cartwheel/storage/internal/lsm"
 )
 
 // Level 0 is at its limit, the disk has no space to compact it, and all memtables are waiting to be
@@ -22,7 +25,7 @@ func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
 		openOn := func(d *fakeDisk) (*Store, error) {
 			h := defaultHooks()
 			h.free = func(string) (int64, error) { return d.free(), nil }
-			h.options = func(o *badger.Options) { o.NumLevelZeroTablesStall = level0Tables + 1 }
+			h.Options = func(o *badger.Options) { o.NumLevelZeroTablesStall = lsm.Level0Tables + 1 }
 			return open(d.config(), h)
 		}
 		// finishes frees the disk if the call hangs, so that the test can end.
@@ -42,10 +45,10 @@ func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
 			t.Fatal(err)
 		}
 		// One memtable is stuck in its flush, and the others fill the queue.
-		for range level0Tables + 1 - s.db.Levels()[0].NumTables + 1 + memTables {
-			if !s.commitBetweenBatches(func(w *writer) error {
-				any(s.db).(patchedDB).FlushSoon()
-				return w.addDeletedBytes(0)
+		for range lsm.Level0Tables + 1 - s.hooks.DB.Levels()[0].NumTables + 1 + lsm.MemTables {
+			if !s.commitBetweenBatches(func(w *engine.Batch) error {
+				any(s.hooks.DB).(lsm.PatchedDB).FlushSoon()
+				return w.AddDeletedBytes(0)
 			}) {
 				t.Fatal("the commit was refused")
 			}
@@ -68,11 +71,11 @@ func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
 func TestTableWithLongKeysFitsItsEstimate(t *testing.T) {
 	longtest.Heavy(t)
 	skipUnlessPatched(t, "long-keys")
-	for _, length := range []int{500, 1400, 2100, 4096, maxNameBytes} {
+	for _, length := range []int{500, 1400, 2100, 4096, codec.MaxNameBytes} {
 		cfg := smallConfig(t.TempDir())
 		cfg.Durability = OS
 		s := mustOpen(t, cfg)
-		db, random := any(s.db).(patchedDB), rand.NewChaCha8([32]byte{})
+		db, random := any(s.hooks.DB).(lsm.PatchedDB), rand.NewChaCha8([32]byte{})
 		for db.MemTableBytes() < cfg.MemTableBytes*3/4 {
 			name := make([]byte, length/2)
 			random.Read(name)
@@ -80,7 +83,7 @@ func TestTableWithLongKeysFitsItsEstimate(t *testing.T) {
 		}
 		memTable := db.MemTableBytes()
 		mustClose(t, s)
-		if table, err := tableFilesSize(cfg.Dir); err != nil || table > memTable*5/4 {
+		if table, err := engine.TableFilesSize(cfg.Dir); err != nil || table > memTable*5/4 {
 			t.Errorf("keys of %d bytes: a memtable of %d bytes became a table of %d bytes: %v", length, memTable, table, err)
 		}
 	}

@@ -112,7 +112,7 @@ func TestGuardCoversCompactionsDuringClose(t *testing.T) {
 			<-started
 			closed := make(chan error)
 			go func() { closed <- s.Close() }()
-			await(t, "the last flush", func() bool { return s.hasTable(2) })
+			await(t, "the last flush", func() bool { return s.db.HasTable(2) })
 			if fails {
 				occupyTable(t, cfg.Dir, 3)
 			}
@@ -172,17 +172,17 @@ func TestGuardStopsACompactionOfACorruptBlock(t *testing.T) {
 			broken := cfg
 			broken.Logger = loggerWithTrigger("tables opened in", func() { corrupt(t, cfg.Dir) })
 			h := defaultHooks()
-			h.options = compactAll
+			h.Options = compactAll
 			s, err := open(broken, h) // On a slow machine, the compaction halts before Open returns.
 			if err == nil {
-				await(t, "the compaction", func() bool { return s.Failed() != nil || s.audit.MayDiscard() })
+				await(t, "the compaction", func() bool { return s.Failed() != nil || s.hooks.Audit.MayDiscard() })
 				err = s.Close()
 			}
 			if !errors.Is(err, guard.ErrHalted) {
 				t.Errorf("the compaction has not halted: %v", err)
 			}
 			s, reports := openCountingReverts(t, smallConfig(copyDir(t, cfg.Dir)))
-			if reports.Load() == 0 || !s.hasQuarantinedFiles() {
+			if reports.Load() == 0 || !s.db.HasQuarantinedFiles() {
 				t.Error("the start has not reported and quarantined the table")
 			}
 			lost := 0
@@ -278,7 +278,7 @@ func TestGuardReportsACorruptCheckpoint(t *testing.T) {
 	})
 	<-started
 	s.fillMemTables("later", 1)
-	await(t, "the flush", func() bool { return s.hasTable(2) })
+	await(t, "the flush", func() bool { return s.db.HasTable(2) })
 	occupyTable(t, cfg.Dir, 3)
 	close(opened)
 	await(t, "the compaction", func() bool { return s.Failed() != nil })

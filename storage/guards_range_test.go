@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 )
 
 // rangeReads are the ways to visit the names in partition 7.
@@ -25,9 +28,9 @@ var rangeReads = map[string]func(s *Store, visit func(name string)) error{
 		})
 	},
 	"iterate": func(s *Store, visit func(string)) error {
-		prefix := recordKey(key(""))
-		return s.view(func(txn *badger.Txn) error {
-			return s.iterate(txn, prefix, nil, func(key, _ []byte) bool {
+		prefix := codec.RecordKey(key(""))
+		return s.db.View(func(txn engine.Snapshot) error {
+			return txn.Iterate(prefix, nil, func(key, _ []byte) bool {
 				visit(string(key[len(prefix):]))
 				return true
 			})
@@ -39,7 +42,7 @@ var rangeReads = map[string]func(s *Store, visit func(name string)) error{
 func corruptTrailer(t *testing.T, dir string) {
 	const headerBytes = 4
 	path := tablePath(dir, 1)
-	nextBlock := findInFile(t, path, string(recordKey(key("2")))) - headerBytes // Only a block's first key is stored in full.
+	nextBlock := findInFile(t, path, string(codec.RecordKey(key("2")))) - headerBytes // Only a block's first key is stored in full.
 	flipInPlace(t, path, nextBlock-3, 0x20)
 }
 
@@ -94,8 +97,8 @@ func TestGuardChecksARangeReadAcrossACompaction(t *testing.T) {
 						t.Error(err)
 					}
 				}
-				await(t, "the compaction", func() bool { return s.Failed() != nil || s.audit.MayDiscard() })
-				s.refreshBlockChecker()
+				await(t, "the compaction", func() bool { return s.Failed() != nil || s.hooks.Audit.MayDiscard() })
+				s.db.RefreshBlockChecker()
 			})
 			if !errors.Is(err, want) || err == nil && visited != len(names) {
 				t.Errorf("the scan returned %v after %d of %d records", err, visited, len(names))

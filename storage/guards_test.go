@@ -13,6 +13,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/storage/storagetest"
 )
 
@@ -41,7 +43,7 @@ func openPlainLayout(t *testing.T, cfg Config, options func(*badger.Options)) la
 	t.Helper()
 	cfg.Durability = OS
 	h := defaultHooks()
-	h.options = options
+	h.Options = options
 	return layoutStore{Store: mustOpenHooked(t, cfg, h), t: t}
 }
 
@@ -70,8 +72,8 @@ func TestGuardCompactsAllOfLevel0Together(t *testing.T) {
 		s := openPlainLayout(t, smallConfig(t.TempDir()), func(o *badger.Options) { o.NumLevelZeroTables = 3 })
 		s.fillMemTables("k", 3)
 		time.Sleep(2 * time.Second)
-		if n := s.db.Levels()[0].NumTables; n > 0 || len(s.db.Tables()) == 0 {
-			t.Errorf("%d of %d tables have stayed in level 0", n, len(s.db.Tables()))
+		if n := s.hooks.DB.Levels()[0].NumTables; n > 0 || len(s.hooks.DB.Tables()) == 0 {
+			t.Errorf("%d of %d tables have stayed in level 0", n, len(s.hooks.DB.Tables()))
 		}
 	})
 }
@@ -114,7 +116,7 @@ func mergeDuringCompaction(t *testing.T, hasLowerLevel bool) (hasMerged bool) {
 		s.remove("zzz")
 		s.fillMemTables("b", 4)
 		time.Sleep(time.Second)
-		hasMerged = s.db.Levels()[0].NumTables < 5
+		hasMerged = s.hooks.DB.Levels()[0].NumTables < 5
 		s.expect("zzz", false)
 	}
 	close(slow)
@@ -128,15 +130,15 @@ func TestGuardBridgesTablesOfEarlierReleases(t *testing.T) {
 		cfg := smallConfig(t.TempDir())
 		db := openBareDB(t, cfg, nil)
 		txn := db.NewTransactionAt(0, true)
-		db.must(errors.Join(txn.Delete(recordKey(key("k"))), txn.CommitAt(9, nil)))
+		db.must(errors.Join(txn.Delete(codec.RecordKey(key("k"))), txn.CommitAt(9, nil)))
 		for _, name := range []string{"z", "k"} {
 			db.reopen(nil)
-			db.set([]byte("v"), recordKey(key(name)))
+			db.set([]byte("v"), codec.RecordKey(key(name)))
 		}
 		db.must(db.Close())
 		s := openPlainLayout(t, cfg, func(o *badger.Options) { o.NumLevelZeroTables = 3 })
 		time.Sleep(2 * time.Second)
-		if n := s.db.Levels()[0].NumTables; n > 0 {
+		if n := s.hooks.DB.Levels()[0].NumTables; n > 0 {
 			t.Errorf("%d tables have stayed in level 0, above the delete marker", n)
 		}
 		s.expect("k", false)
@@ -150,7 +152,7 @@ func TestGuardBridgesLogsOfEarlierReleases(t *testing.T) {
 		s := openPlainLayout(t, smallConfig(copyDir(t, cfg.Dir)), func(o *badger.Options) { o.NumLevelZeroTables = 2 })
 		s.fillMemTables("k", 1)
 		time.Sleep(2 * time.Second)
-		if n := s.db.Levels()[0].NumTables; n > 0 {
+		if n := s.hooks.DB.Levels()[0].NumTables; n > 0 {
 			t.Errorf("%d tables have stayed in level 0", n)
 		}
 	})
@@ -167,7 +169,7 @@ func TestGuardRemovesFlushedLogs(t *testing.T) {
 		s.remove("k")
 		mustClose(t, s.Store)
 		compactLevel0(t, cfg.Dir)
-		marker := filepath.Join(copied, sweptMarkerFile)
+		marker := filepath.Join(copied, engine.SweptMarkerFile)
 		if err := errors.Join(storagetest.KillCopy(cfg.Dir, copied), os.WriteFile(marker, nil, 0o600)); err != nil {
 			t.Fatal(err)
 		}
@@ -200,8 +202,8 @@ func expectCleanStart(t *testing.T, dir string, names []string) {
 	for _, name := range names {
 		s.expect(name, true)
 	}
-	if n := s.stats.corrupt.Load(); n > 0 || s.hasQuarantinedFiles() {
-		t.Errorf("the start has found %d corruptions; it has quarantined files: %t", n, s.hasQuarantinedFiles())
+	if n := s.stats.corrupt.Load(); n > 0 || s.db.HasQuarantinedFiles() {
+		t.Errorf("the start has found %d corruptions; it has quarantined files: %t", n, s.db.HasQuarantinedFiles())
 	}
 	mustClose(t, s.Store)
 }

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
+	"cartwheel/storage/internal/codec"
 	"cartwheel/vclock"
-
-	"github.com/dgraph-io/badger/v4"
 )
 
 // HintCount is the number and size of the hints that are stored for one owner.
@@ -27,6 +27,10 @@ type HintCount struct {
 //
 // The committer counts a batch's hints when it completes the batch.
 type hintSpace struct {
+	limit     int64 // Config.MaxHintBytes
+	maxInline int   // size of the largest value that is not split into chunks
+	refused   atomic.Int64
+
 	mu     sync.Mutex
 	owners map[string]HintCount // only owners that have hints
 	// byPartition counts the hints of each owner in each partition. It has no zero counts.
@@ -81,39 +85,64 @@ func (s *Store) Hints() []HintCount {
 // admitHint returns an error that wraps ErrHintsFull if growing the record r to n bytes would
 // exceed Config.MaxHintBytes. It must be called before a dot is assigned or anything is changed. It
 // always accepts a local record.
-func (s *Store) admitHint(b *batch, r *batchRecord, n int) error {
-	growth := s.hintSpaceFor(r.key, n) - r.hintBytes
+func (h *hintSpace) admitHint(b *batch, r *batchRecord, n int) error {
+	growth := h.hintSpaceFor(r.key, n) - r.hintBytes
 	// Add up the stored hints, those that the previous batch is writing, and those of this batch.
-	used := s.hints.used + b.previousHintBytes + b.hintBytes
-	if growth <= 0 || used+growth <= s.cfg.MaxHintBytes {
+	used := h.used + b.previousHintBytes + b.hintBytes
+	if growth <= 0 || used+growth <= h.limit {
 		return nil
 	}
-	s.stats.hintsRefused.Add(1)
+	h.refused.Add(1)
 	return fmt.Errorf("%w: hints already use %d bytes, and this hint would be %d bytes over the limit of %d",
-		ErrHintsFull, used, used+growth-s.cfg.MaxHintBytes, s.cfg.MaxHintBytes)
+		ErrHintsFull, used, used+growth-h.limit, h.limit)
 }
 
-// recordSize returns the length of a record's encoding.
-func recordSize(r vclock.Record) int { return 8 + uvarintBytes(r.Actor.Epoch) + r.Object.Size() }
+// hintSpaceFor returns how many bytes a record of n bytes under k counts toward
+// Config.MaxHintBytes. The result is 0 for a local record.
+func (h *hintSpace) hintSpaceFor(k Key, n int) int64 {
+	if k.Hint == "" {
+		return 0
+	}
+	if n+codec.SealBytes <= h.maxInline {
+		return inlineRecordSpace(k, n+codec.SealBytes)
+	}
+	return chunkedRecordSpace(k, chunkCount(n, h.maxInline), uint64(n))
+}
+
+// countWrittenHints adds the hint changes of the durable batch b to h. It must run on the
+// committer, which adds the hints of unfinished batches to those totals when it admits a hint. On
+// another goroutine, a change could be counted twice.
+func (h *hintSpace) countWrittenHints(b *batch) {
+	for _, r := range b.dirty {
+		if r.key.Hint != "" {
+			h.countWrittenHint(r)
+		}
+	}
+}
+
+// countWrittenHint updates the number and size of the hints for one owner in h, after a batch
+// has created, replaced or dropped the hint r.
+func (h *hintSpace) countWrittenHint(r *batchRecord) {
+	// A new hint counts as 1 and a dropped hint as -1. A hint that was replaced, or created and
+	// dropped in one batch, counts as 0.
+	var count int64
+	if r.before.size == 0 && r.before.err == nil {
+		count++
+	}
+	if r.record.Object.Missing() {
+		count--
+	}
+	if bytes := r.hintBytes - storedHintSpace(r.key, r.before); count != 0 || bytes != 0 {
+		h.add(r.key, count, bytes)
+	}
+}
 
 // maxRecordSizeAfterPut returns an upper bound on the encoded size of the record after w is applied
 // to o.
 func maxRecordSizeAfterPut(o vclock.Object, w *vclock.Write) int {
 	// The real actor is chosen later, so assume the longest encoding.
 	const largest = ^uint64(0)
-	return recordSize(vclock.Record{Actor: vclock.Actor{Run: largest, Epoch: largest}, Object: previewPut(o, w)})
-}
-
-// hintSpaceFor returns how many bytes a record of n bytes under k counts toward
-// Config.MaxHintBytes. The result is 0 for a local record.
-func (s *Store) hintSpaceFor(k Key, n int) int64 {
-	if k.Hint == "" {
-		return 0
-	}
-	if n+sealBytes <= s.limits.inline {
-		return inlineRecordSpace(k, n+sealBytes)
-	}
-	return chunkedRecordSpace(k, chunkCount(n, s.limits.inline), uint64(n))
+	return codec.RecordSize(vclock.Record{Actor: vclock.Actor{Run: largest, Epoch: largest}, Object: previewPut(o, w)})
 }
 
 // storedHintSpace is like hintSpaceFor, but for a record that was read from the database. For a
@@ -123,72 +152,46 @@ func storedHintSpace(k Key, st storedRecord) int64 {
 	case k.Hint == "":
 		return 0
 	// Check this before the errors, because the header gives the size even if a chunk is corrupt.
-	case st.head.count > 0:
-		return chunkedRecordSpace(k, st.head.count, st.head.length)
+	case st.head.Count > 0:
+		return chunkedRecordSpace(k, st.head.Count, st.head.Length)
 	case st.err != nil && st.raw == nil, st.err == nil && st.size == 0:
 		return 0 // The record is unreadable or missing.
 	case st.err != nil:
 		return inlineRecordSpace(k, len(st.raw))
 	}
-	return inlineRecordSpace(k, st.size+sealBytes)
+	return inlineRecordSpace(k, st.size+codec.SealBytes)
 }
 
 // inlineRecordSpace returns the size of a database entry with the key k and a value of valueBytes.
-func inlineRecordSpace(k Key, valueBytes int) int64 { return int64(keyBytes(k) + valueBytes) }
+func inlineRecordSpace(k Key, valueBytes int) int64 { return int64(codec.KeyBytes(k) + valueBytes) }
 
 // chunkedRecordSpace returns the total size of the header and chunk entries of a record of length
 // bytes that is split into count chunks.
 func chunkedRecordSpace(k Key, count uint32, length uint64) int64 {
-	perChunk := int64(keyBytes(k) + chunkKeyspace.suffixBytes + sealBytes)
-	return inlineRecordSpace(k, sealBytes+chunkHeaderBytes) + int64(count)*perChunk + int64(length)
+	perChunk := int64(codec.KeyBytes(k) + codec.ChunkKeyspace.SuffixBytes + codec.SealBytes)
+	return inlineRecordSpace(k, codec.SealBytes+codec.ChunkHeaderBytes) + int64(count)*perChunk + int64(length)
 }
 
 // countHints initializes s.hints during Open. It reads the key and size of every hint, and the
 // headers of chunked hints.
 func (s *Store) countHints() {
 	s.hints.owners, s.hints.byPartition = map[string]HintCount{}, map[HintedReplica]int64{}
-	// Badger can panic on a corrupt block (see recoverRead). The store starts anyway, with a count
-	// that is too low until the next start.
-	defer func() {
-		if p := recover(); p != nil {
-			s.log.Error("could not count all hints; hints may use more space than their limit", "err", fmt.Sprint(p))
-		}
-	}()
-	txn := s.db.NewTransactionAt(s.lastCommitTS, false)
-	defer txn.Discard()
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: recordKeyspace.hintPrefix()})
-	defer it.Close()
-	for it.Rewind(); it.Valid(); it.Next() {
-		k, _, ok := recordKeyspace.parseKey(it.Item().Key())
+	err := s.db.At(s.db.LastCommitTS).Iterate(codec.RecordKeyspace.HintPrefix(), nil, func(key, value []byte) bool {
+		k, _, ok := codec.RecordKeyspace.ParseKey(key)
 		if !ok {
 			s.stats.corrupt.Add(1)
 			s.log.Error("the key of a hint is corrupt; ignoring the hint",
-				"key", fmt.Sprintf("%q", it.Item().Key()))
-			continue
+				"key", fmt.Sprintf("%q", key))
+			return true
 		}
-		charge := inlineRecordSpace(k, int(it.Item().ValueSize()))
-		// Only a value of this length can be a chunk header, so other values need not be read.
-		if it.Item().ValueSize() == sealBytes+chunkHeaderBytes {
-			if h, err := readChunkHeader(it.Item()); err == nil {
-				charge = chunkedRecordSpace(k, h.count, h.length)
-			}
+		charge := inlineRecordSpace(k, len(value))
+		if h := codec.ChunkHeaderIn(key, value); h.Count > 0 {
+			charge = chunkedRecordSpace(k, h.Count, h.Length)
 		}
 		s.hints.add(k, 1, charge)
+		return true
+	})
+	if err != nil { // The store starts anyway, with a count that is too low until the next start.
+		s.log.Error("could not count all hints; hints may use more space than their limit", "err", err)
 	}
-}
-
-// readChunkHeader verifies the value of item and decodes it as a chunk header.
-func readChunkHeader(item *badger.Item) (chunkHeader, error) {
-	value, err := item.ValueCopy(nil)
-	if err != nil {
-		return chunkHeader{}, err
-	}
-	form, body, err := unseal(item.Key(), value)
-	if err == nil && form != formChunkHeader {
-		err = fmt.Errorf("%w: expected a chunk header, found entry type %d", ErrCorrupt, form)
-	}
-	if err != nil {
-		return chunkHeader{}, err
-	}
-	return decodeChunkHeader(body)
 }

@@ -10,11 +10,12 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/dgraph-io/badger/v4"
+
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/storagetest"
 	"cartwheel/vclock"
-
-	"github.com/dgraph-io/badger/v4"
 )
 
 // hintState holds a hint's value after the last acknowledged operation, and after the operation in
@@ -87,10 +88,10 @@ func hintPowerCuts(t *testing.T, durability Durability, cuts int) (checked, wron
 		failed error
 		seed   = longtest.Seed(t)
 		h      = defaultHooks()
-		commit = h.commit
+		commit = h.Commit
 		count  = 0
 	)
-	h.commit = func(txn *badger.Txn, at uint64) error {
+	h.Commit = func(txn *badger.Txn, at uint64) error {
 		if count++; count%60 != 0 || len(copies) >= cuts || failed != nil {
 			return commit(txn, at)
 		}
@@ -137,7 +138,7 @@ func hintPowerCuts(t *testing.T, durability Durability, cuts int) (checked, wron
 			}
 		}
 		checkHints(t, s)
-		if n := countKeysWithPrefix(s, garbageKeyspace.prefix|hintFlag); n != 0 {
+		if n := countKeysWithPrefix(s, codec.GarbageKeyspace.Prefix|codec.HintFlag); n != 0 {
 			t.Errorf("%d garbage entries are left", n)
 		}
 		mustClose(t, s)

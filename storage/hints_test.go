@@ -6,9 +6,10 @@ import (
 	"slices"
 	"testing"
 
-	"cartwheel/vclock"
-
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/codec"
+	"cartwheel/vclock"
 )
 
 // checkHints compares the store's incremental hint counts with a full recount, as Open makes it.
@@ -16,7 +17,7 @@ func checkHints(t *testing.T, s *Store) {
 	t.Helper()
 	awaitGarbageDeleted(t, s) // the committer is idle after this
 	got := s.Hints()
-	again := &Store{cfg: s.cfg, log: s.log, db: s.db, lastCommitTS: s.lastCommitTS}
+	again := &Store{cfg: s.cfg, log: s.log, db: s.db}
 	again.countHints()
 	if want := again.Hints(); !slices.Equal(got, want) {
 		t.Errorf("counted %+v\n    there is %+v", got, want)
@@ -53,11 +54,13 @@ func TestHintsAreCounted(t *testing.T) {
 		func() { mustDrop(t, s, hint("b", "k"), mustGet(t, s, hint("b", "k")).Digest(), true) },
 		func() { mustDrop(t, s, hint("b", "k"), 1, true) },
 		// Replace a corrupt inline hint, and drop a corrupt chunked hint.
-		func() { flipBit(t, s, recordKey(hint("a", "k2"))); mustPut(t, s, hint("a", "k2"), blindWrite("new")) },
+		func() {
+			flipBit(t, s, codec.RecordKey(hint("a", "k2")))
+			mustPut(t, s, hint("a", "k2"), blindWrite("new"))
+		},
 		func() {
 			txn := readTxn(s)
-			defer txn.Discard()
-			flipBit(t, s, chunkKey(hint("a", "k"), s.readRecord(txn, hint("a", "k"), readAll).head.generation, 0))
+			flipBit(t, s, codec.ChunkKey(hint("a", "k"), s.readRecord(txn, hint("a", "k"), readAll).head.Generation, 0))
 			mustDrop(t, s, hint("a", "k"), 0, true)
 		},
 		func() { mustPut(t, s, hint("a", "k"), vclock.Write{TakeLocal: true, Value: []byte("v")}) },
@@ -74,7 +77,7 @@ func TestHintsAreCounted(t *testing.T) {
 	// If a hint's chunk header is corrupt, its chunks are orphaned. They stay counted until a
 	// restart.
 	mustPut(t, s, hint("a", "k"), vclock.Write{TakeLocal: true, Value: []byte(repeated(100_000, "w"))})
-	flipBit(t, s, recordKey(hint("a", "k")))
+	flipBit(t, s, codec.RecordKey(hint("a", "k")))
 	mustPut(t, s, hint("a", "k"), blindWrite("v"))
 	if n := s.Stats().HintBytes; n < 100_000 || n > 101_000 {
 		t.Errorf("%d bytes counted, want the orphaned chunks to be included", n)
@@ -209,8 +212,8 @@ func TestHintSpaceIsBoundedWithinABatch(t *testing.T) {
 func TestCrashedHintLeavesNoChunks(t *testing.T) {
 	dir := t.TempDir()
 	h := defaultHooks()
-	commit, left, crashed := h.commit, -1, ""
-	h.commit = func(txn *badger.Txn, at uint64) error {
+	commit, left, crashed := h.Commit, -1, ""
+	h.Commit = func(txn *badger.Txn, at uint64) error {
 		if left--; left == 0 {
 			crashed = copyDir(t, dir)
 			return errors.New("crashed here")
@@ -225,18 +228,18 @@ func TestCrashedHintLeavesNoChunks(t *testing.T) {
 	}
 	mustClose(t, s)
 	s = mustOpen(t, smallConfig(crashed))
-	if n := countKeysWithPrefix(s, chunkKeyspace.prefix|hintFlag) + countKeysWithPrefix(s, garbageKeyspace.prefix|hintFlag); n != 0 || len(s.Hints()) != 0 {
+	if n := countKeysWithPrefix(s, codec.ChunkKeyspace.Prefix|codec.HintFlag) + countKeysWithPrefix(s, codec.GarbageKeyspace.Prefix|codec.HintFlag); n != 0 || len(s.Hints()) != 0 {
 		t.Errorf("%d chunks and garbage entries are left, hints %+v", n, s.Hints())
 	}
 }
 
 func TestOwnersOfHints(t *testing.T) {
 	s := mustOpen(t, smallConfig(t.TempDir()))
-	if _, err := put(s, hint(repeated(maxHintOwnerBytes+1, "o"), "k"), blindWrite("v")); err == nil {
+	if _, err := put(s, hint(repeated(codec.MaxHintOwnerBytes+1, "o"), "k"), blindWrite("v")); err == nil {
 		t.Error("an owner of 65 bytes was accepted")
 	}
-	mustPut(t, s, hint(repeated(maxHintOwnerBytes, "o"), repeated(maxNameBytes, "n")), blindWrite(repeated(100_000, "v")))
-	if got := mustGet(t, s, hint(repeated(maxHintOwnerBytes, "o"), repeated(maxNameBytes, "n"))); len(got.Siblings) != 1 {
+	mustPut(t, s, hint(repeated(codec.MaxHintOwnerBytes, "o"), repeated(codec.MaxNameBytes, "n")), blindWrite(repeated(100_000, "v")))
+	if got := mustGet(t, s, hint(repeated(codec.MaxHintOwnerBytes, "o"), repeated(codec.MaxNameBytes, "n"))); len(got.Siblings) != 1 {
 		t.Errorf("the longest key has %d siblings", len(got.Siblings))
 	}
 	checkHints(t, s)
@@ -255,7 +258,7 @@ func TestRunIDsAreRecorded(t *testing.T) {
 	}
 	// A corrupt entry counts as missing.
 	s := mustOpen(t, cfg)
-	overwrite(t, s, metadataKeyspace.appendKey(nil, Key{Name: "run"}), []byte("damaged"))
+	overwrite(t, s, codec.MetadataKey("run"), []byte("damaged"))
 	mustClose(t, s)
 	s = mustOpen(t, cfg)
 	if s.FormerRun() != 0 {

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/storage/internal/disk"
 	"cartwheel/vclock"
 )
 
@@ -21,7 +22,7 @@ func TestNoDotIsAssignedAfterAHang(t *testing.T) {
 			if hanging.Load() {
 				<-hang
 			}
-			return freeBytes(dir)
+			return disk.FreeBytes(dir)
 		}
 		s := mustOpenHooked(t, smallConfig(t.TempDir()), h)
 		hanging.Store(true)

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dgraph-io/badger/v4"
-
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 )
 
 // Badger verifies a table's index when it opens the table, but keeps reading the index from disk
@@ -47,9 +47,9 @@ func TestCorruptIndexHidesNoRecordSilently(t *testing.T) {
 	outcomes := map[string]int{}
 	for bit := 8 * begin; bit < 8*end; bit++ {
 		flipInPlace(t, path, bit/8, 1<<(bit%8))
-		for how, read := range map[string]func(*badger.Txn, []Key) []storedRecord{"gets": getEach, "a walk": walkAll} {
+		for how, read := range map[string]func(engine.Snapshot, []Key) []storedRecord{"gets": getEach, "a walk": walkAll} {
 			doubted, reportedAll, s.corruptBlocks.errors = nil, false, nil
-			txn := s.db.NewTransactionAt(math.MaxUint64, false)
+			txn := s.db.At(math.MaxUint64)
 			for i, st := range read(txn, keys) {
 				switch got := values(st.record.Object); {
 				case strings.HasPrefix(got, "new"):
@@ -62,7 +62,6 @@ func TestCorruptIndexHidesNoRecordSilently(t *testing.T) {
 					}
 				}
 			}
-			txn.Discard()
 		}
 		flipInPlace(t, path, bit/8, 1<<(bit%8))
 	}
@@ -82,7 +81,7 @@ func indexOf(t *testing.T, path string) (begin, end int) {
 	return end - int(binary.BigEndian.Uint32(table[end:])), end
 }
 
-func getEach(txn *badger.Txn, keys []Key) (found []storedRecord) {
+func getEach(txn engine.Snapshot, keys []Key) (found []storedRecord) {
 	for _, k := range keys {
 		found = append(found, new(Store).readRecord(txn, k, readAll))
 	}
@@ -91,17 +90,20 @@ func getEach(txn *badger.Txn, keys []Key) (found []storedRecord) {
 
 // walkAll reads the records as a compaction does. A panic counts as reported corruption, because it
 // would crash the process before anything is dropped.
-func walkAll(txn *badger.Txn, keys []Key) (found []storedRecord) {
+func walkAll(txn engine.Snapshot, keys []Key) (found []storedRecord) {
 	found = make([]storedRecord, len(keys))
 	defer func() {
 		if recover() != nil {
 			found = slices.Repeat([]storedRecord{{err: ErrCorrupt}}, len(keys))
 		}
 	}()
-	it := txn.NewIterator(badger.IteratorOptions{})
+	it, err := txn.NewIterator(nil)
+	if err != nil {
+		return slices.Repeat([]storedRecord{{err: err}}, len(keys))
+	}
 	defer it.Close()
-	for it.Rewind(); it.Valid(); it.Next() {
-		if i := slices.IndexFunc(keys, func(k Key) bool { return bytes.Equal(recordKey(k), it.Item().Key()) }); i >= 0 {
+	for it.Seek(nil); it.Valid(); it.Next() {
+		if i := slices.IndexFunc(keys, func(k Key) bool { return bytes.Equal(codec.RecordKey(k), it.Item().Key()) }); i >= 0 {
 			found[i] = new(Store).readItem(txn, keys[i], it.Item(), readAll)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"cartwheel/storage/internal/blob"
 )
 
 // Each file that Badger visits during Open costs several allocations.
@@ -19,7 +21,7 @@ func TestBadgerDoesNotVisitBlobFiles(t *testing.T) {
 	reopen := func() { mustClose(t, mustOpen(t, cfg)) }
 	_, without := measureAllocs(reopen)
 	for i := range files {
-		if err := os.WriteFile(filepath.Join(cfg.Dir, blobDir, fmt.Sprint("other", i)), nil, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(cfg.Dir, blob.DirName, fmt.Sprint("other", i)), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

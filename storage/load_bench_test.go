@@ -10,9 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/vclock"
-
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/codec"
+	"cartwheel/vclock"
 )
 
 // loadBatch is how many writes of 64 clients one commit takes in a cluster of three.
@@ -158,15 +159,15 @@ func benchmarkBare(b *testing.B, keys int64) {
 	defer s.Close()
 	value := append(loadValue(), make([]byte, 130)...) // as large as a record
 	rng := rand.New(rand.NewPCG(1, 2))
-	at := s.lastCommitTS
+	at := s.db.LastCommitTS
 	b.ReportAllocs()
 	b.ResetTimer()
 	start, cpu := time.Now(), cpuTime(b)
 	for n := 0; n < b.N; n += loadBatch {
-		txn := s.db.NewTransactionAt(at, true)
+		txn := s.hooks.DB.NewTransactionAt(at, true)
 		for range loadBatch {
-			key := recordKey(loadKey(rng.Int64N(keys)))
-			if _, err := getCopy(txn, key); err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
+			key := codec.RecordKey(loadKey(rng.Int64N(keys)))
+			if _, err := getBare(txn, key); err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
 				b.Fatal(err)
 			}
 			if err := txn.Set(key, value); err != nil {
@@ -177,7 +178,7 @@ func benchmarkBare(b *testing.B, keys int64) {
 		if err := txn.CommitAt(at, nil); err != nil {
 			b.Fatal(err)
 		}
-		s.db.SetDiscardTs(at)
+		s.hooks.DB.SetDiscardTs(at)
 	}
 	reportCPU(b, start, cpu)
 }

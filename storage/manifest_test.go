@@ -13,6 +13,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/storage/internal/lsm"
 	"cartwheel/storage/internal/salvage"
 )
 
@@ -56,7 +57,7 @@ func TestNoCompactionFollowsAFailedManifest(t *testing.T) {
 	for range 8 { // Whether it tries is a matter of chance.
 		synctest.Test(t, func(t *testing.T) {
 			cfg, h := smallConfig(t.TempDir()), defaultHooks()
-			h.options = func(o *badger.Options) { o.NumLevelZeroTables = 2 }
+			h.Options = func(o *badger.Options) { o.NumLevelZeroTables = 2 }
 			s := newLayoutStore(t, mustOpenHooked(t, cfg, h))
 			for range 2 {
 				s.write("k")
@@ -107,16 +108,16 @@ const testStallTables = 4
 // flushed, until slow is closed.
 func openStalledStore(t *testing.T, cfg Config) (s layoutStore, slow chan struct{}) {
 	h := defaultHooks()
-	h.options = func(o *badger.Options) {
+	h.Options = func(o *badger.Options) {
 		o.NumLevelZeroTables, o.NumLevelZeroTablesStall = testStallTables-1, testStallTables
 	}
 	s = newLayoutStore(t, mustOpenHooked(t, cfg, h))
 	s.write("k")
-	s.flushMemTable(s)
+	s.db.FlushMemTable()
 	slow = make(chan struct{})
 	s.CompactSoon(0, 0, 1<<40, func(int) { <-slow })
 	time.Sleep(2 * time.Second)
-	for range testStallTables + memTables {
+	for range testStallTables + lsm.MemTables {
 		s.FlushSoon()
 		s.write("k")
 		synctest.Wait()
@@ -135,7 +136,7 @@ func TestOpenAfterAStallDoesNotWaitForAFailedFlush(t *testing.T) {
 		dir = copyDir(keep, s.cfg.Dir)
 		// The crash comes before the stalled flush has listed its table, so its log is needed too.
 		levels := map[uint64]uint8{}
-		for _, info := range s.db.Tables() {
+		for _, info := range s.hooks.DB.Tables() {
 			levels[info.ID] = 0
 		}
 		if err := os.WriteFile(filepath.Join(dir, badger.ManifestFilename), salvage.NewManifest(levels), 0o600); err != nil {
@@ -151,7 +152,7 @@ func TestOpenAfterAStallDoesNotWaitForAFailedFlush(t *testing.T) {
 	} else if !strings.Contains(err.Error(), "input/output error") {
 		t.Error(err)
 	}
-	if o := mustGet(t, mustOpen(t, smallConfig(dir)), key("k")); len(o.Siblings) != 1+testStallTables+memTables {
+	if o := mustGet(t, mustOpen(t, smallConfig(dir)), key("k")); len(o.Siblings) != 1+testStallTables+lsm.MemTables {
 		t.Errorf("%d values", len(o.Siblings))
 	}
 }
@@ -169,7 +170,7 @@ func TestCloseAfterAStallThatCannotEnd(t *testing.T) {
 		hangs := time.AfterFunc(time.Minute, func() { panic("Close waits for ever") })
 		closeFailedStore(t, s.Store)
 		hangs.Stop()
-		if o := mustGet(t, mustOpen(t, cfg), key("k")); len(o.Siblings) != 1+testStallTables+memTables {
+		if o := mustGet(t, mustOpen(t, cfg), key("k")); len(o.Siblings) != 1+testStallTables+lsm.MemTables {
 			t.Errorf("%d values", len(o.Siblings))
 		}
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/storage/internal/lsm"
 	"cartwheel/storage/internal/salvage"
 )
 
@@ -17,7 +18,7 @@ import (
 // run in a synctest bubble.
 type layoutStore struct {
 	*Store
-	patchedDB
+	lsm.PatchedDB
 	t *testing.T
 }
 
@@ -26,7 +27,7 @@ func openLayoutStore(t *testing.T, cfg Config) layoutStore {
 }
 
 func newLayoutStore(t *testing.T, s *Store) layoutStore {
-	return layoutStore{s, any(s.db).(patchedDB), t}
+	return layoutStore{s, any(s.hooks.DB).(lsm.PatchedDB), t}
 }
 
 func (s layoutStore) write(name string) { mustPut(s.t, s.Store, key(name), blindWrite("v")) }
@@ -41,7 +42,7 @@ func (s layoutStore) remove(name string) {
 
 func (s layoutStore) mustCompact(level int, table uint64) {
 	s.t.Helper()
-	if synctest.Wait(); !s.runCompaction(s.t.Context(), s, level, table) {
+	if synctest.Wait(); !s.db.RunCompaction(s.t.Context(), level, table) {
 		s.t.Fatal("no compaction")
 	}
 }
@@ -62,15 +63,15 @@ func TestLevel0IsNotMergedInItself(t *testing.T) {
 		time.Sleep(200 * 365 * 24 * time.Hour) // Badger merges only old files, and file times come from the real clock.
 		s := openLayoutStore(t, smallConfig(t.TempDir()))
 		s.write("k")
-		s.flushMemTable(s)
+		s.db.FlushMemTable()
 		slow := make(chan struct{})
 		done := s.CompactSoon(0, 0, 1<<40, func(int) { <-slow })
 		time.Sleep(2 * time.Second)
 		s.remove("k")
-		for range level0Tables {
-			s.flushMemTable(s)
+		for range lsm.Level0Tables {
+			s.db.FlushMemTable()
 		}
-		if time.Sleep(time.Second); s.db.Levels()[0].NumTables <= level0Tables {
+		if time.Sleep(time.Second); s.hooks.DB.Levels()[0].NumTables <= lsm.Level0Tables {
 			t.Error("level 0 was merged")
 		}
 		close(slow)
@@ -108,16 +109,16 @@ func TestMarkerDoesNotOvertakeValue(t *testing.T) {
 func dropUnderReader(t *testing.T, inTable bool) string {
 	s := openLayoutStore(t, smallConfig(t.TempDir()))
 	if s.write("k"); inTable {
-		s.flushMemTable(s)
+		s.db.FlushMemTable()
 	}
-	at, _ := s.snapshots.acquire()
-	defer s.snapshots.release(at)
-	txn := s.db.NewTransactionAt(at, false)
+	at, _ := s.db.Snapshots.Acquire()
+	defer s.db.Snapshots.Release(at)
+	txn := s.hooks.DB.NewTransactionAt(at, false)
 	defer txn.Discard()
 	defer txn.NewIterator(badger.IteratorOptions{}).Close()
-	s.flushMemTable(s)
+	s.db.FlushMemTable()
 	s.remove("k")
-	s.flushMemTable(s)
+	s.db.FlushMemTable()
 	s.mustCompact(0, 0)
 	return copyDir(t, s.cfg.Dir)
 }
@@ -125,7 +126,7 @@ func dropUnderReader(t *testing.T, inTable bool) string {
 func staysDropped(t *testing.T, dir string) {
 	s := openLayoutStore(t, smallConfig(dir))
 	s.expect("k", false)
-	tables := s.db.Tables()
+	tables := s.hooks.DB.Tables()
 	last := tables[len(tables)-1]
 	s.mustCompact(last.Level, last.ID)
 	s.expect("k", false)

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"cartwheel/storage/internal/guard"
+	"cartwheel/storage/internal/blob"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
-
-	"github.com/dgraph-io/badger/v4"
 )
 
 // Names iterates over the names of the local records, or of one owner's hints, at one snapshot. It
@@ -17,8 +17,8 @@ import (
 // to [Store.Names], on that function's goroutine.
 type Names struct {
 	s         *Store
-	txn       *badger.Txn
-	it        *guard.Iterator
+	txn       engine.Snapshot
+	it        *engine.Iterator
 	now       time.Time // time against which expiry is checked
 	hint      string    // owner whose hints are iterated, or "" for local records
 	prefixLen int       // length of a database key before the name
@@ -43,8 +43,8 @@ func (s *Store) Names(settled bool, read func(*Names) error) error {
 // HintNames is like [Store.Names], but iterates over the hints that are stored for one owner. The
 // snapshot contains every hint that the store acknowledged before the call and has not dropped.
 func (s *Store) HintNames(owner string, read func(*Names) error) error {
-	if owner == "" || len(owner) > maxHintOwnerBytes {
-		return fmt.Errorf("storage: the owner of a hint must have 1 to %d bytes, not %d", maxHintOwnerBytes, len(owner))
+	if owner == "" || len(owner) > codec.MaxHintOwnerBytes {
+		return fmt.Errorf("storage: the owner of a hint must have 1 to %d bytes, not %d", codec.MaxHintOwnerBytes, len(owner))
 	}
 	return s.iterateNames(owner, false, read)
 }
@@ -64,11 +64,9 @@ func (s *Store) iterateNames(hint string, settled bool, read func(*Names) error)
 	if err != nil {
 		return err
 	}
-	defer s.snapshots.release(at)
-	txn := s.db.NewTransactionAt(at, false)
-	defer discardTxn(txn)
-	n := &Names{s: s, txn: txn, now: s.cfg.Now(), hint: hint, prefixLen: keyBytes(Key{Hint: hint})}
-	defer n.close()
+	defer s.db.Snapshots.Release(at)
+	n := &Names{s: s, txn: s.db.At(at), now: s.cfg.Now(), hint: hint, prefixLen: codec.KeyBytes(Key{Hint: hint})}
+	defer func() { n.it.Close() }()
 	return read(n)
 }
 
@@ -82,18 +80,18 @@ func (n *Names) Seek(partition uint16, name string) bool {
 	if n.hint != "" && partition != n.partition {
 		// Hints get an iterator for each partition. With a shared iterator, every seek in an empty
 		// partition would step over the deletion markers of all delivered hints that follow it.
-		n.close()
+		n.it.Close()
 		n.it = nil
 	}
 	n.partition = partition
-	n.seekBuf = append(recordKeyspace.appendPartitionPrefix(n.seekBuf[:0], n.hint, partition), name...)
+	n.seekBuf = append(codec.RecordKeyspace.AppendPartitionPrefix(n.seekBuf[:0], n.hint, partition), name...)
 	return n.advance(func() {
 		if n.it == nil {
-			prefix := recordKeyspace.localPrefix()
+			prefix := codec.RecordKeyspace.LocalPrefix()
 			if n.hint != "" {
-				prefix = recordKeyspace.appendPartitionPrefix(nil, n.hint, partition)
+				prefix = codec.RecordKeyspace.AppendPartitionPrefix(nil, n.hint, partition)
 			}
-			if n.it, n.err = n.s.newIterator(n.txn, prefix); n.err != nil {
+			if n.it, n.err = n.txn.NewIterator(prefix); n.err != nil {
 				return
 			}
 		}
@@ -121,7 +119,7 @@ func (n *Names) Err() error { return n.err }
 // corrupt.
 func (n *Names) advance(step func()) bool {
 	n.key = nil
-	if n.err == nil && n.s.snapshots.isClosed() {
+	if n.err == nil && n.s.db.Snapshots.IsClosed() {
 		n.err = ErrClosed
 	}
 	if n.err != nil {
@@ -141,7 +139,7 @@ func (n *Names) advance(step func()) bool {
 		// The iterator has reached a later partition.
 		return false
 	}
-	if name := len(key) - n.prefixLen; name < 1 || name > maxNameBytes {
+	if name := len(key) - n.prefixLen; name < 1 || name > codec.MaxNameBytes {
 		return n.fail("", fmt.Errorf("%w: invalid key %q", ErrCorrupt, key))
 	}
 	n.key = key
@@ -156,13 +154,9 @@ func (n *Names) fail(name string, err error) bool {
 }
 
 // catchPanic calls step, and converts a panic into an error that wraps ErrCorrupt. Badger panics on
-// some corrupt blocks (see recoverRead).
+// some corrupt blocks (see engine.RecoverRead).
 func (n *Names) catchPanic(step func()) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: badger panicked: %v", ErrCorrupt, p)
-		}
-	}()
+	defer engine.RecoverRead(&err)
 	step()
 	return nil
 }
@@ -187,24 +181,24 @@ func (n *Names) Live(lossy func(name []byte) bool) (live bool, err error) {
 
 // isCurrentLive implements Live. It reads the value in place, so most records need no copy.
 func (n *Names) isCurrentLive(lossy func([]byte) bool) (live bool, err error) {
-	var large chunkHeader
-	var withoutOutline blobRef
+	var large codec.ChunkHeader
+	var withoutOutline blob.Ref
 	// The iterator owns value, so no part of it may be retained after this function returns.
 	verr := n.it.Item().Value(func(value []byte) error {
-		form, body, err := unseal(n.key, value)
+		form, body, err := codec.Unseal(n.key, value)
 		switch {
 		case err != nil:
 			return err
-		case form == formChunkHeader:
-			large, err = decodeChunkHeader(body)
+		case form == codec.FormChunkHeader:
+			large, err = codec.DecodeChunkHeader(body)
 			return err
-		case form == formBlobRef:
-			var ref blobRef
-			if ref, body, err = decodeBlobRef(body); err != nil || len(body) == 0 {
+		case form == codec.FormBlobRef:
+			var ref blob.Ref
+			if ref, body, err = blob.DecodeRef(body); err != nil || len(body) == 0 {
 				withoutOutline = ref
 				return err
 			}
-		case form != formRecord:
+		case form != codec.FormRecord:
 			return fmt.Errorf("%w: expected a record, found entry type %d", ErrCorrupt, form)
 		}
 		live, err = n.isRecordLive(body, lossy)
@@ -213,14 +207,14 @@ func (n *Names) isCurrentLive(lossy func([]byte) bool) (live bool, err error) {
 	if verr != nil && !errors.Is(verr, ErrCorrupt) {
 		verr = fmt.Errorf("%w: %w", ErrCorrupt, verr)
 	}
-	if verr == nil && withoutOutline.isSet() {
-		_, record, err := n.s.readBlob(n.key, withoutOutline)
+	if verr == nil && withoutOutline.IsSet() {
+		_, record, err := n.s.blobs.Read(n.key, withoutOutline)
 		if err != nil {
 			return false, err
 		}
 		return n.isRecordLive(record, lossy)
 	}
-	if verr != nil || large.count == 0 {
+	if verr != nil || large.Count == 0 {
 		return live, verr
 	}
 	return n.isChunkedRecordLive(n.keyOf(string(n.Name())), large, lossy)
@@ -239,15 +233,15 @@ func (n *Names) isRecordLive(body []byte, lossy func([]byte) bool) (bool, error)
 // isChunkedRecordLive is like Live, but for a chunked record. Tombstones are small, so the first
 // chunk is usually enough. The whole record is read if it has several siblings in a last-write-wins
 // bucket, and for objects that another program has written.
-func (n *Names) isChunkedRecordLive(k Key, h chunkHeader, lossy func([]byte) bool) (bool, error) {
-	key := chunkKey(k, h.generation, 0)
-	value, err := getCopy(n.txn, key)
+func (n *Names) isChunkedRecordLive(k Key, h codec.ChunkHeader, lossy func([]byte) bool) (bool, error) {
+	key := codec.ChunkKey(k, h.Generation, 0)
+	value, err := n.txn.GetCopy(key)
 	if err != nil {
-		return false, fmt.Errorf("%w: chunk 0 of %d: %w", ErrCorrupt, h.count, err)
+		return false, fmt.Errorf("%w: chunk 0 of %d: %w", ErrCorrupt, h.Count, err)
 	}
-	form, body, err := unseal(key, value)
-	if err != nil || form != formChunk {
-		return false, fmt.Errorf("%w: chunk 0 of %d is unreadable", ErrCorrupt, h.count)
+	form, body, err := codec.Unseal(key, value)
+	if err != nil || form != codec.FormChunk {
+		return false, fmt.Errorf("%w: chunk 0 of %d is unreadable", ErrCorrupt, h.Count)
 	}
 	// An error here only means that the first chunk was not enough.
 	if live, err := n.isRecordLive(body, lossy); err == nil && live {
@@ -272,40 +266,24 @@ func (n *Names) Object() (vclock.Object, error) {
 // reads. Live may read less.
 func (n *Names) Bytes() int64 {
 	size := n.it.Item().ValueSize()
-	if size == sealBytes+chunkHeaderBytes {
-		// Ignore corruption here, because Live and Object report it.
-		_ = n.it.Item().Value(func(value []byte) error {
-			if form, body, err := unseal(n.key, value); err == nil && form == formChunkHeader {
-				h, _ := decodeChunkHeader(body)
-				size += int64(h.length)
-			}
-			return nil
-		})
+	if size == codec.SealBytes+codec.ChunkHeaderBytes {
+		value, _ := n.it.Item().ValueCopy() // Ignore corruption here, because Live and Object report it.
+		size += int64(codec.ChunkHeaderIn(n.key, value).Length)
 	}
-	return int64(len(n.key)) + size + n.blobRef().size
+	return int64(len(n.key)) + size + n.blobRef().Size
 }
 
 // blobRef returns the blob reference of the current record, which is zero if the record has none or is corrupt.
-func (n *Names) blobRef() (ref blobRef) {
-	if !n.s.blobs.inUse.Load() {
-		return blobRef{}
+func (n *Names) blobRef() (ref blob.Ref) {
+	if !n.s.blobs.InUse.Load() {
+		return blob.Ref{}
 	}
-	// Ignore corruption here, because Live and Object report it.
-	_ = n.catchPanic(func() {
-		_ = n.it.Item().Value(func(value []byte) (err error) {
-			if len(value) >= sealBytes && value[sealBytes-1] == formBlobRef {
-				ref, err = blobRefIn(n.key, value)
-			}
-			return err
-		})
+	defer engine.RecoverRead(new(error)) // Ignore corruption here, because Live and Object report it.
+	_ = n.it.Item().Value(func(value []byte) (err error) {
+		if len(value) >= codec.SealBytes && value[codec.SealBytes-1] == codec.FormBlobRef {
+			ref, err = blob.RefIn(n.key, value)
+		}
+		return err
 	})
 	return ref
-}
-
-func (n *Names) close() {
-	_ = n.catchPanic(func() { // See discardTxn.
-		if n.it != nil {
-			n.it.Close()
-		}
-	})
 }

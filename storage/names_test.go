@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/storage/internal/codec"
 	"cartwheel/vclock"
 )
 
@@ -111,9 +112,9 @@ func TestNamesReportCorruption(t *testing.T) {
 	for _, name := range []string{"a", "b", "c", "d", "e"} {
 		mustPut(t, s, key(name), blindWrite(map[bool]string{true: repeated(100_000, "v"), false: "v"}[name > "c"]))
 	}
-	flipBit(t, s, recordKey(key("b")))
+	flipBit(t, s, codec.RecordKey(key("b")))
 	h := s.readRecord(readTxn(s), key("d"), readAll).head
-	flipBit(t, s, chunkKey(key("d"), h.generation, 0))
+	flipBit(t, s, codec.ChunkKey(key("d"), h.Generation, 0))
 	all, live, damaged, err := walkNames(s, 7, "")
 	if err != nil || !slices.Equal(all, []string{"a", "b", "c", "d", "e"}) ||
 		!slices.Equal(live, []string{"a", "c", "e"}) ||
@@ -159,7 +160,7 @@ func TestCloseStopsNames(t *testing.T) {
 			s.Close()
 			close(closed)
 		}()
-		for !s.snapshots.isClosed() {
+		for !s.db.Snapshots.IsClosed() {
 		}
 		if n.Next() || n.Seek(7, "") {
 			t.Error("the iteration continues after Close")

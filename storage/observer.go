@@ -118,3 +118,48 @@ func (list observers) wantCommits() bool {
 	}
 	return false
 }
+
+// Change describes what a batch did to one local record. Observer.Committed receives the changes in
+// batch order. A Scan with Began reads a snapshot at a known position in that order, so the
+// snapshot plus the later changes equals the current state. Anti-entropy can therefore maintain its
+// Merkle trees without locking out writers.
+//
+// A failed batch fails the store, so no further changes are reported. Whether that batch was
+// written is known only after the next start.
+type Change struct {
+	Key Key
+	// Old and New are the digests ([vclock.Object.Digest]) of the object before and after the
+	// batch. A missing object has the digest 0.
+	Old, New uint64
+	// Lost means that the old record was corrupt. Its digest is then unknown, and Old is 0.
+	Lost bool
+}
+
+// objectDigest returns the digest of o, or 0 if o is missing.
+func objectDigest(o vclock.Object) uint64 {
+	if o.Missing() {
+		return 0
+	}
+	return o.Digest()
+}
+
+// reportChanges calls Observer.Committed for each local record that the durable batch b has
+// changed. Every write waits for this function, so it allocates nothing, and takes the old records
+// from the batch instead of reading them again.
+func (list observers) reportChanges(b *batch) {
+	if !list.wantCommits() {
+		return
+	}
+	for _, r := range b.dirty {
+		if r.key.Hint != "" {
+			continue
+		}
+		c := Change{
+			Key: r.key, Lost: r.before.err != nil,
+			Old: r.encoded.oldDigest, New: r.digest,
+		}
+		if c.Old != c.New || c.Lost { // Otherwise the batch created and dropped the record, or left it unchanged.
+			list.notifyCommitted(c, r.before.record.Object, r.record.Object)
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/storage/internal/codec"
 	"cartwheel/vclock"
 )
 
@@ -250,7 +251,7 @@ func TestBurstsAgainstAMap(t *testing.T) {
 		}
 		inFlight.Wait()
 		m.check(s)
-		if n := countKeysWithPrefix(s, garbageKeyspace.prefix) + countKeysWithPrefix(s, garbageKeyspace.prefix|hintFlag); n != 0 {
+		if n := countKeysWithPrefix(s, codec.GarbageKeyspace.Prefix) + countKeysWithPrefix(s, codec.GarbageKeyspace.Prefix|codec.HintFlag); n != 0 {
 			t.Errorf("%d garbage entries are left", n)
 		}
 		if t.Failed() {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"testing"
 
+	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/storagetest"
 )
 
@@ -53,7 +54,7 @@ func TestStoreWithLostOwnerEntryOpens(t *testing.T) {
 	cfg.Owner = "n1"
 	s := mustOpen(t, cfg)
 	mustPut(t, s, key("k"), blindWrite("v"))
-	overwrite(t, s, metadataKeyspace.appendKey(nil, Key{Name: "owner"}), nil)
+	overwrite(t, s, codec.MetadataKey("owner"), nil)
 	mustClose(t, s)
 	cfg.MustExist = true
 	if o := mustGet(t, mustOpen(t, cfg), key("k")); o.Missing() {

@@ -16,6 +16,8 @@ import (
 	"github.com/dgraph-io/badger/v4/skl"
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
+
+	"cartwheel/storage/internal/lsm"
 )
 
 // skipUnlessPatched skips a test that needs the named patch, if Badger is unpatched.
@@ -45,7 +47,7 @@ type bareDB struct {
 
 func openBareDB(t testing.TB, cfg Config, change func(*badger.Options)) *bareDB {
 	cfg.Durability = OS
-	db := &bareDB{t: t, options: badgerOptions(cfg.WithDefaults(), nil).WithBaseLevelSize(smallBaseLevel)}
+	db := &bareDB{t: t, options: optionsFor(cfg.WithDefaults()).WithBaseLevelSize(smallBaseLevel)}
 	db.reopen(change)
 	t.Cleanup(func() { db.must(db.Close()) })
 	return db
@@ -94,7 +96,7 @@ func (db *bareDB) fill(n, valueBytes int) {
 func (db *bareDB) get(k []byte) {
 	txn := db.NewTransactionAt(math.MaxUint64, false)
 	defer txn.Discard()
-	_, err := getCopy(txn, k)
+	_, err := getBare(txn, k)
 	db.must(err)
 }
 
@@ -107,7 +109,7 @@ func TestRequestedCompactionDropsDeletedRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openLayoutStore(t, smallConfig(t.TempDir()))
 		entries := func() (n uint32) {
-			for _, info := range s.db.Tables() {
+			for _, info := range s.hooks.DB.Tables() {
 				n += info.KeyCount
 			}
 			return n
@@ -115,11 +117,11 @@ func TestRequestedCompactionDropsDeletedRecords(t *testing.T) {
 		for i := range 50 {
 			s.write(fmt.Sprint(i))
 		}
-		s.flushMemTable(s)
+		s.db.FlushMemTable()
 		for i := range 50 {
 			s.remove(fmt.Sprint(i))
 		}
-		s.flushMemTable(s)
+		s.db.FlushMemTable()
 		before := entries()
 		if s.mustCompact(0, 0); entries() > before-50 {
 			t.Errorf("the tables have %d entries after the compaction, and had %d before", entries(), before)
@@ -133,12 +135,12 @@ func TestVersionKeptForAReaderCountsAsStale(t *testing.T) {
 		const valueBytes = 20 << 10
 		s := openLayoutStore(t, smallConfig(t.TempDir()))
 		mustPut(t, s.Store, key("k"), blindWrite(strings.Repeat("v", valueBytes)))
-		at, _ := s.snapshots.acquire()
-		defer s.snapshots.release(at)
+		at, _ := s.db.Snapshots.Acquire()
+		defer s.db.Snapshots.Release(at)
 		s.write("k")
-		s.flushMemTable(s)
+		s.db.FlushMemTable()
 		s.mustCompact(0, 0)
-		if tables := s.db.Tables(); len(tables) != 1 || tables[0].StaleDataSize < valueBytes {
+		if tables := s.hooks.DB.Tables(); len(tables) != 1 || tables[0].StaleDataSize < valueBytes {
 			t.Errorf("want one table with at least %d stale bytes, got %+v", valueBytes, tables)
 		}
 	})
@@ -207,4 +209,18 @@ func TestMemTableInsertDoesNotAllocate(t *testing.T) {
 	if objects >= entries {
 		t.Errorf("inserting %d entries allocated %d objects", entries, objects)
 	}
+}
+
+func optionsFor(cfg Config) badger.Options {
+	o := lsm.Options(cfg.Dir, cfg.MemTableBytes, cfg.Durability == Fsync)
+	return o.WithMemTableSize(lsm.JitteredMemTableSize(cfg.MemTableBytes, cfg.Owner))
+}
+
+// getBare returns a copy of a value, without the engine.
+func getBare(txn *badger.Txn, key []byte) ([]byte, error) {
+	item, err := txn.Get(key)
+	if err != nil {
+		return nil, err
+	}
+	return item.ValueCopy(nil)
 }

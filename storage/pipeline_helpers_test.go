@@ -6,9 +6,10 @@ import (
 	"sync"
 	"testing"
 
-	"cartwheel/vclock"
-
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/engine"
+	"cartwheel/vclock"
 )
 
 // batchGate pauses the batch writer after its first batch, so that the operations that arrive in
@@ -73,8 +74,8 @@ func newPipelineDriver(t *testing.T, cfg Config) *pipelineDriver {
 	if cfg.FreeBytes != nil {
 		h.free = func(string) (int64, error) { return cfg.FreeBytes(), nil }
 	}
-	commit := h.commit
-	h.commit = func(txn *badger.Txn, at uint64) error {
+	commit := h.Commit
+	h.Commit = func(txn *badger.Txn, at uint64) error {
 		if err := waitAtBreakpoint(f.before); err != nil {
 			return err
 		}
@@ -170,15 +171,14 @@ func (f *pipelineDriver) drop(name string, k Key, digest uint64) {
 }
 
 // snapshot queues an opSnapshot, and calls see with a transaction at that snapshot.
-func (f *pipelineDriver) snapshot(name string, see func(txn *badger.Txn)) {
+func (f *pipelineDriver) snapshot(name string, see func(txn engine.Snapshot)) {
 	answer := f.startOp(name)
 	f.s.submit(&op{kind: opSnapshot, size: opOverheadBytes, onSnapshot: func() { f.recordEvent("began", nil) },
 		doneSnapshot: func(at uint64, err error) {
 			if err == nil {
-				txn := f.s.db.NewTransactionAt(at, false)
+				txn := f.s.db.At(at)
 				see(txn)
-				txn.Discard()
-				f.s.snapshots.release(at)
+				f.s.db.Snapshots.Release(at)
 			}
 			answer(err)
 		}})

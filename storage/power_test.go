@@ -40,10 +40,10 @@ func powerCuts(t *testing.T, durability Durability, cuts int) (acknowledged, los
 		stop   = make(chan struct{})
 		seed   = longtest.Seed(t)
 		h      = defaultHooks()
-		commit = h.commit
+		commit = h.Commit
 		count  = 0
 	)
-	h.commit = func(txn *badger.Txn, at uint64) error {
+	h.Commit = func(txn *badger.Txn, at uint64) error {
 		if count++; count%50 != 0 || len(copies) >= cuts || failed != nil {
 			return commit(txn, at)
 		}

@@ -69,7 +69,7 @@ func (s *Store) prefetch(b *batch, ops []*op) {
 	forEach(count, workers, func(i int) {
 		o := ops[i]
 		o.prefetched = prefetched{batch: b.number}
-		if !o.hasRecord() || b.records[o.key] != nil || b.previous.changes(o.key) || readBytes.Load() >= s.limits.txnBytes {
+		if !o.hasRecord() || b.records[o.key] != nil || b.previous.changes(o.key) || readBytes.Load() >= s.db.Limits.TxnBytes {
 			return
 		}
 		st, took := s.readCommitted(o.key, skipLarge)

@@ -112,7 +112,7 @@ func TestPrefetchedRecordExpiresWithItsBatch(t *testing.T) {
 			submit(fmt.Sprint("small", i), "v", nil)
 		}
 		for i := range 3 {
-			submit(fmt.Sprint("fills a batch", i), repeated(int(s.limits.txnBytes), "v"), nil)
+			submit(fmt.Sprint("fills a batch", i), repeated(int(s.db.Limits.TxnBytes), "v"), nil)
 		}
 		submit("k", "second", nil)
 	})

@@ -7,10 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"cartwheel/storage/internal/disk"
-	"cartwheel/storage/storagetest"
-
 	"golang.org/x/sys/unix"
+
+	"cartwheel/storage/internal/disk"
+	"cartwheel/storage/internal/engine"
+	"cartwheel/storage/storagetest"
 )
 
 // A killed process's unsynced log must be synced before it is replayed. Otherwise a merge could be
@@ -44,7 +45,7 @@ func TestLogsOfAKilledProcessAreSyncedBeforeReplay(t *testing.T) {
 	if unsynced() == 0 {
 		t.Skip("the system has synced the logs by itself already")
 	}
-	if err := prepareDir(killed); err != nil {
+	if err := engine.PrepareDir(killed); err != nil {
 		t.Fatal(err)
 	}
 	if n := unsynced(); n != 0 {

@@ -7,9 +7,10 @@ import (
 	"hash/crc32"
 	"time"
 
+	"cartwheel/storage/internal/blob"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
-
-	"github.com/dgraph-io/badger/v4"
 )
 
 // storedRecord is the result of reading one record at one snapshot. The zero value is a missing
@@ -27,18 +28,18 @@ import (
 // Scans bypass the cache, because they must detect corruption in the database.
 type storedRecord struct {
 	record vclock.Record
-	size   int         // length of the record's encoding; 0 if the record is missing or corrupt
-	sealed []byte      // database value or blob file for the cache; record aliases it; nil for a very large record
-	head   chunkHeader // set for a chunked record
-	blob   blobRef     // set for a record in a blob file, even if that file is corrupt
-	raw    []byte      // database value of a corrupt record; nil if it was unreadable
-	err    error       // wraps ErrCorrupt, unless isUnavailable; record is then zero
+	size   int               // length of the record's encoding; 0 if the record is missing or corrupt
+	sealed []byte            // database value or blob file for the cache; record aliases it; nil for a very large record
+	head   codec.ChunkHeader // set for a chunked record
+	blob   blob.Ref          // set for a record in a blob file, even if that file is corrupt
+	raw    []byte            // database value of a corrupt record; nil if it was unreadable
+	err    error             // wraps ErrCorrupt, unless isUnavailable; record is then zero
 }
 
 // databaseBytes returns about how much of the record is in the database, where only a compaction can reclaim it.
 func (st *storedRecord) databaseBytes() int {
-	if st.blob.isSet() {
-		return blobRefBytes
+	if st.blob.IsSet() {
+		return blob.RefBytes
 	}
 	return st.size
 }
@@ -50,16 +51,16 @@ func (s *Store) readCached(k Key) storedRecord {
 		return storedRecord{}
 	}
 	var buf [128]byte // large enough for most keys
-	key := recordKeyspace.appendKey(buf[:0], k)
+	key := codec.RecordKeyspace.AppendKey(buf[:0], k)
 	value := s.cache.get(key)
 	if value == nil {
 		return storedRecord{}
 	}
-	var ref blobRef
-	form, body, err := unseal(key, value)
-	if err == nil && form == formBlob {
-		ref.size = int64(len(value))
-		ref.id, _, body, err = splitBlob(body)
+	var ref blob.Ref
+	form, body, err := codec.Unseal(key, value)
+	if err == nil && form == codec.FormBlob {
+		ref.Size = int64(len(value))
+		ref.ID, _, body, err = blob.Split(body)
 	}
 	if err != nil {
 		return storedRecord{}
@@ -77,16 +78,14 @@ func (s *Store) readCommitted(k Key, large largeRead) (st storedRecord, took tim
 	if st = s.readCached(k); st.size > 0 {
 		return st, 0
 	}
-	at, ok := s.snapshots.acquire()
-	if !ok { // This cannot happen, because Close stops the committer first.
-		return storedRecord{err: ErrClosed}, 0
+	at, err := s.db.Snapshots.Acquire()
+	if err != nil { // This cannot happen, because Close stops the committer first.
+		return storedRecord{err: err}, 0
 	}
-	defer s.snapshots.release(at)
-	txn := s.db.NewTransactionAt(at, false)
-	defer txn.Discard()
+	defer s.db.Snapshots.Release(at)
 	start := time.Now()
 	s.hooks.lookup(k)
-	st = s.readRecord(txn, k, large)
+	st = s.readRecord(s.db.At(at), k, large)
 	return st, max(1, s.stats.recordLookup(start))
 }
 
@@ -100,9 +99,6 @@ const (
 )
 
 var errSkipped = errors.New("storage: the record is too large to prefetch")
-
-// semaphore limits concurrency to its capacity.
-type semaphore chan struct{}
 
 // defaultLargeReads is the default of Config.LargeReads. Reading a very large record takes up to 16
 // MiB. More concurrent reads would not finish sooner, and a waiting read takes no memory. The limit
@@ -122,11 +118,11 @@ func (s *Store) readLarge(large largeRead, read func() ([]byte, error)) ([]byte,
 }
 
 // readRecord reads the record of k at a snapshot. The result is a copy that belongs to the caller.
-func (s *Store) readRecord(txn *badger.Txn, k Key, large largeRead) (st storedRecord) {
-	item, err := s.lookUp(txn, recordKey(k))
+func (s *Store) readRecord(txn engine.Snapshot, k Key, large largeRead) (st storedRecord) {
+	item, err := txn.LookUp(codec.RecordKey(k))
 	// Only this error means that there is no record. After any other error the record may exist,
 	// and a write must not silently treat it as missing.
-	if errors.Is(err, badger.ErrKeyNotFound) {
+	if errors.Is(err, engine.ErrNotFound) {
 		return storedRecord{}
 	}
 	if err != nil {
@@ -135,20 +131,15 @@ func (s *Store) readRecord(txn *badger.Txn, k Key, large largeRead) (st storedRe
 	return s.readItem(txn, k, item, large)
 }
 
-// recoverRead must be deferred by a read. It converts a panic into an ErrCorrupt in st. Badger
-// panics on a corrupt block whose offsets point outside the block, and one corrupt record must not
-// crash the process. Recovering is safe because the panic interrupts only a read.
-func recoverRead(st *storedRecord) {
-	if p := recover(); p != nil {
-		*st = storedRecord{err: fmt.Errorf("%w: badger panicked: %v", ErrCorrupt, p)}
-	}
-}
-
 // readItem verifies and decodes the record in item, which was found under k's key. It also reads the record's chunks or
 // blob file.
-func (s *Store) readItem(txn *badger.Txn, k Key, item *badger.Item, large largeRead) (st storedRecord) {
-	defer recoverRead(&st)
-	value, err := item.ValueCopy(nil)
+func (s *Store) readItem(txn engine.Snapshot, k Key, item engine.Item, large largeRead) (st storedRecord) {
+	defer func() {
+		if p := recover(); p != nil { // See engine.RecoverRead.
+			st = storedRecord{err: fmt.Errorf("%w: badger panicked: %v", ErrCorrupt, p)}
+		}
+	}()
+	value, err := item.ValueCopy()
 	if err != nil {
 		return storedRecord{err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
 	}
@@ -156,17 +147,17 @@ func (s *Store) readItem(txn *badger.Txn, k Key, item *badger.Item, large largeR
 	// quarantines them.
 	st.raw = value
 	var sealed []byte
-	form, body, err := unseal(item.Key(), value)
+	form, body, err := codec.Unseal(item.Key(), value)
 	switch {
 	case err != nil:
-	case form == formRecord:
+	case form == codec.FormRecord:
 		sealed = value
-	case form == formChunkHeader:
-		if st.head, err = decodeChunkHeader(body); err == nil {
+	case form == codec.FormChunkHeader:
+		if st.head, err = codec.DecodeChunkHeader(body); err == nil {
 			body, err = s.readLarge(large, func() ([]byte, error) { return readChunks(txn, k, st.head) })
 		}
-	case form == formBlobRef:
-		if st.blob, _, err = decodeBlobRef(body); err == nil {
+	case form == codec.FormBlobRef:
+		if st.blob, _, err = blob.DecodeRef(body); err == nil {
 			sealed, body, err = s.readBlobRecord(item.Key(), st.blob, large)
 		}
 	default:
@@ -185,13 +176,13 @@ func (s *Store) readItem(txn *badger.Txn, k Key, item *badger.Item, large largeR
 	return st
 }
 
-// readBlobRecord is like readBlob, but treats a very large file as large demands, and returns no content for such a file.
-func (s *Store) readBlobRecord(key []byte, ref blobRef, large largeRead) (content, record []byte, err error) {
-	if ref.size <= int64(s.limits.inline) {
-		return s.readBlob(key, ref)
+// readBlobRecord is like Read, but treats a very large file as large demands, and returns no content for such a file.
+func (s *Store) readBlobRecord(key []byte, ref blob.Ref, large largeRead) (content, record []byte, err error) {
+	if ref.Size <= int64(s.db.Limits.Inline) {
+		return s.blobs.Read(key, ref)
 	}
 	record, err = s.readLarge(large, func() ([]byte, error) {
-		_, record, err := s.readBlob(key, ref)
+		_, record, err := s.blobs.Read(key, ref)
 		return record, err
 	})
 	return nil, record, err
@@ -200,40 +191,37 @@ func (s *Store) readBlobRecord(key []byte, ref blobRef, large largeRead) (conten
 // readChunks reads, verifies and concatenates the chunks that h describes, and returns the encoded
 // record. The header and the chunks come from the same snapshot, so a missing chunk or a wrong
 // length always means corruption, never a concurrent write.
-func readChunks(txn *badger.Txn, k Key, h chunkHeader) ([]byte, error) {
-	var buf bytes.Buffer // Do not preallocate h.length, which may be corrupt and arbitrarily large.
-	for i := range h.count {
-		key := chunkKey(k, h.generation, i)
-		value, err := getCopy(txn, key)
+func readChunks(txn engine.Snapshot, k Key, h codec.ChunkHeader) ([]byte, error) {
+	var buf bytes.Buffer // Do not preallocate h.Length, which may be corrupt and arbitrarily large.
+	for i := range h.Count {
+		key := codec.ChunkKey(k, h.Generation, i)
+		value, err := txn.GetCopy(key)
 		if err != nil {
-			return nil, fmt.Errorf("%w: chunk %d of %d: %w", ErrCorrupt, i, h.count, err)
+			return nil, fmt.Errorf("%w: chunk %d of %d: %w", ErrCorrupt, i, h.Count, err)
 		}
-		form, body, err := unseal(key, value)
+		form, body, err := codec.Unseal(key, value)
 		if err != nil {
-			return nil, fmt.Errorf("chunk %d of %d: %w", i, h.count, err)
+			return nil, fmt.Errorf("chunk %d of %d: %w", i, h.Count, err)
 		}
-		if form != formChunk {
-			return nil, fmt.Errorf("%w: chunk %d of %d has the wrong entry type %d", ErrCorrupt, i, h.count, form)
+		if form != codec.FormChunk {
+			return nil, fmt.Errorf("%w: chunk %d of %d has the wrong entry type %d", ErrCorrupt, i, h.Count, form)
 		}
 		// All chunks except the last have the length of the first. A header that claims a greater
 		// total is corrupt.
-		if i == 0 && h.length <= uint64(len(body))*uint64(h.count) {
-			buf.Grow(int(h.length))
+		if i == 0 && h.Length <= uint64(len(body))*uint64(h.Count) {
+			buf.Grow(int(h.Length))
 		}
 		buf.Write(body)
 	}
 	b := buf.Bytes()
-	if uint64(len(b)) != h.length || crc32.Checksum(b, castagnoli) != h.sum {
-		return nil, fmt.Errorf("%w: %d bytes in %d chunks do not match the chunk header", ErrCorrupt, len(b), h.count)
+	if uint64(len(b)) != h.Length || crc32.Checksum(b, codec.Castagnoli) != h.Sum {
+		return nil, fmt.Errorf("%w: %d bytes in %d chunks do not match the chunk header", ErrCorrupt, len(b), h.Count)
 	}
 	return b, nil
 }
 
-// getCopy returns a copy of the value under a database key, or badger.ErrKeyNotFound.
-func getCopy(txn *badger.Txn, key []byte) ([]byte, error) {
-	item, err := txn.Get(key)
-	if err != nil {
-		return nil, err
-	}
-	return item.ValueCopy(nil)
+// isUnavailable reports whether a read has failed although its record may be intact. Such an error fails the store, because
+// treating the record as corrupt would let a write replace it.
+func isUnavailable(err error) bool {
+	return errors.Is(err, blob.ErrInaccessible) || errors.Is(err, engine.ErrHalted)
 }

@@ -130,8 +130,8 @@ func TestScansReadAhead(t *testing.T) {
 		}
 		return used.Majflt
 	}
-	evict(t, tablePath(cfg.Dir, s.db.Tables()[0].ID))
-	txn := s.db.NewTransactionAt(math.MaxUint64, false)
+	evict(t, tablePath(cfg.Dir, s.hooks.DB.Tables()[0].ID))
+	txn := s.hooks.DB.NewTransactionAt(math.MaxUint64, false)
 	defer txn.Discard()
 	entries := txn.NewIterator(badger.IteratorOptions{})
 	defer entries.Close()

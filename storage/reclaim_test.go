@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
 )
 
@@ -89,9 +90,9 @@ func (c recordSet) remove(s *Store, tombstones bool) {
 func (c recordSet) checkShrinks(s *Store, full int64) {
 	time.Sleep(time.Minute)
 	now, live := onDisk(c.t, s.cfg.Dir), int64(c.records*c.size)*3/5
-	c.t.Logf("%s before, %s after, %s of values", megabytes(full), megabytes(now), megabytes(live))
-	if now > live*13/10 || s.deletedBytes.Load() != 0 {
-		c.t.Errorf("the space has not come back; %d bytes count as deleted", s.deletedBytes.Load())
+	c.t.Logf("%s before, %s after, %s of values", engine.Megabytes(full), engine.Megabytes(now), engine.Megabytes(live))
+	if now > live*13/10 || s.db.DeletedBytes.Load() != 0 {
+		c.t.Errorf("the space has not come back; %d bytes count as deleted", s.db.DeletedBytes.Load())
 	}
 	mustClose(c.t, s)
 	s = mustOpen(c.t, smallConfig(s.cfg.Dir))
@@ -122,44 +123,26 @@ func TestDeletedSpaceIsReclaimed(t *testing.T) {
 				cfg := smallConfig(t.TempDir())
 				s := mustOpenHooked(t, cfg, h)
 				full := c.fill(s)
-				at, _ := s.snapshots.acquire()
+				at, _ := s.db.Snapshots.Acquire()
 				c.remove(s, name == "tombstones")
 				if name == "old reader" {
 					time.Sleep(time.Minute)
 				}
-				s.snapshots.release(at)
+				s.db.Snapshots.Release(at)
 				switch name {
 				case "restart":
 					mustClose(t, s)
 					s = mustOpenHooked(t, cfg, h)
 				case "no room":
-					free.Store(minimumSpace(cfg.MemTableBytes) + mib)
+					free.Store(engine.MinimumSpace(cfg.MemTableBytes) + mib)
 					time.Sleep(time.Minute)
 					if now := onDisk(t, cfg.Dir); now < full*8/10 {
-						t.Errorf("tables were rewritten without room for them: %s", megabytes(now))
+						t.Errorf("tables were rewritten without room for them: %s", engine.Megabytes(now))
 					}
 					free.Store(1 << 40)
 				}
 				c.checkShrinks(s, full)
 			})
 		})
-	}
-}
-
-func TestNeedsReclaim(t *testing.T) {
-	for _, c := range []struct {
-		name                    string
-		deleted, before, tables int64
-		want                    bool
-	}{
-		{"less than a memtable", 7, 7, 10, false},
-		{"a small part", 100, 100, 1000, false},
-		{"a large part", 200, 200, 1000, true},
-		{"deletions go on", 200, 100, 1000, false},
-		{"deletions trickle", 200, 195, 1000, true},
-	} {
-		if got := needsReclaim(c.deleted, c.before, c.tables, 8); got != c.want {
-			t.Errorf("%s: %t", c.name, got)
-		}
 	}
 }

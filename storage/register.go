@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/dgraph-io/badger/v4"
-
 	"cartwheel/internal/data/register"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
 )
 
@@ -57,7 +57,7 @@ type VoteResult struct {
 
 // Vote queues v and returns immediately.
 func (s *Store) Vote(v Vote) {
-	s.submit(&op{kind: opVote, key: v.Key, vote: &voteOp{Vote: v}, sync: true, size: int64(v.Object.Size()+keyBytes(v.Key)) + opOverheadBytes})
+	s.submit(&op{kind: opVote, key: v.Key, vote: &voteOp{Vote: v}, sync: true, size: int64(v.Object.Size()+codec.KeyBytes(v.Key)) + opOverheadBytes})
 }
 
 type voteOp struct {
@@ -127,9 +127,9 @@ func (s *Store) setRegister(b *batch, r *batchRecord, o *op, acceptor register.A
 	if b.isNearReserve(r, o) {
 		class := classifyRegisterWrite(r.record.Object, record.Object)
 		if o.recovery {
-			class = max(class, classRecovery)
+			class = max(class, engine.ClassRecovery)
 		}
-		if err := s.admitChange(b, r, record.Object, class); err != nil {
+		if err := s.space.admitChange(b, r, record.Object, class); err != nil {
 			return err
 		}
 	}
@@ -141,10 +141,10 @@ func (s *Store) setRegister(b *batch, r *batchRecord, o *op, acceptor register.A
 // classifyRegisterWrite is like classifyWrite for a linearizable key. A promise, or a proposal that keeps the value, adds
 // no value. A delete or a read may need both, so they count as deletes. They only replace the record with a copy, and a
 // compaction reclaims the space of the original.
-func classifyRegisterWrite(before, after vclock.Object) writeClass {
+func classifyRegisterWrite(before, after vclock.Object) engine.WriteClass {
 	if !before.Missing() && !before.Siblings[0].Deleted && !after.Siblings[0].Deleted &&
 		bytes.Equal(before.Siblings[0].Value, after.Siblings[0].Value) {
-		return classDelete
+		return engine.ClassDelete
 	}
 	return classifyWrite(before, after)
 }
@@ -175,7 +175,7 @@ func (s *Store) RaiseFloor(round uint64) error {
 func (s *Store) applyFloor(b *batch, o *op) {
 	acceptor := s.acceptor
 	if acceptor.RaiseFloor(o.floor); acceptor != s.acceptor && (b.readOnly || b.bytes+o.size > b.valueBudget) {
-		if o.err = s.admitLowOnSpace(b, classDrop, o.size); o.err != nil {
+		if o.err = s.space.admitLowOnSpace(b, engine.ClassDrop, o.size); o.err != nil {
 			return
 		}
 	}
@@ -193,21 +193,20 @@ func acceptorEntries(a *register.Acceptor) map[string]*uint64 {
 // writeAcceptor adds the entries of an acceptor to w. They must precede the batch's records, because a batch may take
 // several transactions.
 func writeAcceptor(w *writer, a *register.Acceptor) error {
-	var entries []entry
+	var entries []engine.Entry
 	for name, n := range acceptorEntries(a) {
-		key := metadataKeyspace.appendKey(nil, Key{Name: name})
-		entries = append(entries, entry{key: key, value: encodeMetadata(key, *n)})
+		entries = append(entries, engine.MetadataEntry(name, *n))
 	}
-	return w.add(entries...)
+	return w.Add(entries...)
 }
 
 // loadAcceptor reads the store-wide promises. If an entry is corrupt, the store has forgotten promises for all partitions.
 // It reports that as corruption, and writes the entries again through w so that the next start does not.
-func (s *Store) loadAcceptor(txn *badger.Txn, w *writer) error {
+func (s *Store) loadAcceptor(txn engine.Snapshot, w *writer) error {
 	corrupt := false
 	for name, n := range acceptorEntries(&s.acceptor) {
 		var err error
-		if *n, _, err = readMetadata(txn, name); errors.Is(err, ErrCorrupt) {
+		if *n, _, err = txn.ReadMetadata(name); errors.Is(err, ErrCorrupt) {
 			corrupt = true
 		} else if err != nil {
 			return fmt.Errorf("read the store's promises for linearizable keys: %w", err)

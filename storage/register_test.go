@@ -14,6 +14,8 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"cartwheel/internal/data/register"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/storage/storagetest"
 	"cartwheel/vclock"
 )
@@ -172,12 +174,14 @@ func TestAcceptorIsWrittenBeforeRecords(t *testing.T) {
 		checking atomic.Bool
 		commits  int
 	)
-	commit := gate.hooks.commit
-	gate.hooks.commit = func(txn *badger.Txn, at uint64) error {
+	commit := gate.hooks.Commit
+	gate.hooks.Commit = func(txn *badger.Txn, at uint64) error {
 		if checking.Load() {
 			commits++
 			for name, want := range map[string]uint64{"register-highest": 9, "register-dropped": 4} {
-				if got, _, err := readMetadata(txn, name); err != nil || got != want {
+				value, readErr := getBare(txn, codec.MetadataKey(name))
+				got, err := codec.DecodeMetadata(codec.MetadataKey(name), value)
+				if err = errors.Join(readErr, err); err != nil || got != want {
 					t.Errorf("in transaction %d, %s is %d (%v), want %d", commits, name, got, err, want)
 				}
 			}
@@ -190,7 +194,7 @@ func TestAcceptorIsWrittenBeforeRecords(t *testing.T) {
 	checking.Store(true)
 	s.Drop(Drop{Key: key("dropped"), Digest: register.Placeholder().Digest(), Done: func(bool, error) {}})
 	applied, done := make(chan struct{}), make(chan error, 1)
-	large := register.State{Ballot: ballot(9, 1), Version: 1, Value: &register.Value{Body: make([]byte, 3*s.limits.txnBytes)}}
+	large := register.State{Ballot: ballot(9, 1), Version: 1, Value: &register.Value{Body: make([]byte, 3*s.db.Limits.TxnBytes)}}
 	s.Vote(Vote{
 		Key: key("large"), Kind: Propose, Object: large.Object(),
 		Proposed: func() { close(applied) }, Done: func(_ VoteResult, err error) { done <- err },
@@ -216,7 +220,7 @@ func TestRegistersAreSyncedBeforeTheyAreVisible(t *testing.T) {
 		checking atomic.Bool
 		checks   atomic.Int64
 		h        = defaultHooks()
-		commit   = h.commit
+		commit   = h.Commit
 	)
 	h.synced = func() {
 		if !checking.Load() {
@@ -227,7 +231,7 @@ func TestRegistersAreSyncedBeforeTheyAreVisible(t *testing.T) {
 			t.Errorf("%d visible bytes are not synced (%v)", n, err)
 		}
 	}
-	h.commit = func(txn *badger.Txn, at uint64) error {
+	h.Commit = func(txn *badger.Txn, at uint64) error {
 		h.synced()
 		return commit(txn, at)
 	}
@@ -235,7 +239,7 @@ func TestRegistersAreSyncedBeforeTheyAreVisible(t *testing.T) {
 	mustVote(t, s, prepareVote(key("dropped"), 2), true)
 	checking.Store(true)
 	mustDrop(t, s, key("dropped"), register.Placeholder().Digest(), true)
-	mustMerge(t, s, key("merged"), proposal(ballot(3, 1), strings.Repeat("v", 2*int(s.limits.txnBytes))))
+	mustMerge(t, s, key("merged"), proposal(ballot(3, 1), strings.Repeat("v", 2*int(s.db.Limits.TxnBytes))))
 	if checking.Store(false); checks.Load() < 6 {
 		t.Errorf("only %d states were checked", checks.Load())
 	}
@@ -256,7 +260,7 @@ func TestRecoveringPartitionDoesNotVote(t *testing.T) {
 	observerOf(&cfg).RecordCorrupt = func(Key) { recovering.Store(true) }
 	s := mustOpen(t, cfg)
 	mustVote(t, s, acceptVote(k, ballot(1, 1), "v"), true)
-	flipBit(t, s, recordKey(k))
+	flipBit(t, s, codec.RecordKey(k))
 	for _, v := range []Vote{prepareVote(k, 9), acceptVote(k, ballot(9, 1), "v"), proposeVote(k, ballot(9, 1), 0)} {
 		if _, err := vote(s, v); !errors.Is(err, ErrRecovering) {
 			t.Errorf("a vote of kind %d has the error %v", v.Kind, err)
@@ -280,7 +284,7 @@ func TestCorruptAcceptorIsReportedOnce(t *testing.T) {
 	if err := s.RaiseFloor(5); err != nil {
 		t.Fatal(err)
 	}
-	flipBit(t, s, metadataKeyspace.appendKey(nil, Key{Name: "register-floor"}))
+	flipBit(t, s, codec.MetadataKey("register-floor"))
 	for range 2 {
 		if s = restart(t, s, cfg); reports != 1 || s.Acceptor().Highest != 5 {
 			t.Errorf("%d reports of corruption, and the acceptor is %+v", reports, s.Acceptor())
@@ -318,7 +322,7 @@ func TestKindsOfKeysDoNotMix(t *testing.T) {
 
 // A read or a delete may need a prepare, so both must work for as long as the delete of an ordinary value does.
 func TestFullDiskCanReadAndDeleteRegisters(t *testing.T) {
-	for name, class := range map[string]writeClass{"no space for values": classTombstone, "space only for deletes": classDelete} {
+	for name, class := range map[string]engine.WriteClass{"no space for values": engine.ClassTombstone, "space only for deletes": engine.ClassDelete} {
 		t.Run(name, func(t *testing.T) {
 			disk, k := newFakeDisk(t, 1<<30), key("k")
 			synctest.Test(t, func(t *testing.T) {
@@ -326,8 +330,8 @@ func TestFullDiskCanReadAndDeleteRegisters(t *testing.T) {
 				defer mustClose(t, s)
 				mustPut(t, s, key("ordinary"), blindWrite("v"))
 				mustVote(t, s, acceptVote(k, ballot(1, 1), "v"), true)
-				disk.setFree(minFreeFor(class, 0, mib) + tableSpace(mib)/4)
-				time.Sleep(3 * monitorInterval)
+				disk.setFree(engine.MinFreeFor(class, 0, mib) + engine.TableSpace(mib)/4)
+				time.Sleep(3 * engine.MonitorInterval)
 
 				mustPut(t, s, key("ordinary"), tombstone())
 				mustVote(t, s, prepareVote(k, 2), true)

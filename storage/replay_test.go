@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"cartwheel/internal/testkit/longtest"
@@ -47,8 +48,8 @@ func TestLogsOfLargerMemTables(t *testing.T) {
 					t.Fatalf("%d has %d siblings", i, len(o.Siblings))
 				}
 			}
-			if odd, err := largestMismatchedLog(dir, logFactor*mib); err != nil || odd != 0 {
-				t.Errorf("a log of %s is left: %v", megabytes(odd), err)
+			if sizes, err := disk.FileSizes(dir, disk.LogSuffix); err != nil || slices.ContainsFunc(sizes, func(n int64) bool { return n != 0 && n != 2*mib }) {
+				t.Errorf("logs of the sizes %v are left: %v", sizes, err)
 			}
 		})
 	}

@@ -28,14 +28,14 @@ func TestOlderManifest(t *testing.T) {
 			for life := range 2 {
 				h := defaultHooks()
 				if life == 1 && compacted {
-					h.options = compactAll
+					h.Options = compactAll
 				}
 				s := mustOpenHooked(t, cfg, h)
 				for i := range records / 2 {
 					mustPut(t, s, scatteredKey(life*records/2+i), blindWrite(strings.Repeat("v", 8<<10)))
 				}
 				if life == 1 && compacted {
-					await(t, "the compaction", func() bool { return s.db.Levels()[0].NumTables == 0 })
+					await(t, "the compaction", func() bool { return s.hooks.DB.Levels()[0].NumTables == 0 })
 				}
 				mustClose(t, s)
 				if life == 0 {

@@ -1,13 +1,13 @@
 package storage
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
-	"cartwheel/storage/internal/guard"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
-
-	"github.com/dgraph-io/badger/v4"
 )
 
 // Scan describes a range of records to read at one snapshot.
@@ -59,13 +59,11 @@ func (s *Store) Scan(r Scan) error {
 	if err != nil {
 		return err
 	}
-	defer s.snapshots.release(at)
-	txn := s.db.NewTransactionAt(at, false)
-	defer discardTxn(txn)
-	c := cursor{s: s, txn: txn, scan: r}
-	defer c.close()
+	defer s.db.Snapshots.Release(at)
+	c := cursor{s: s, txn: s.db.At(at), scan: r}
+	defer func() { c.it.Close() }()
 	// Close waits for this reader, so a long scan must check for it.
-	for !s.snapshots.isClosed() {
+	for !s.db.Snapshots.IsClosed() {
 		k, st, ok := c.next()
 		if !ok && st.err == nil {
 			return nil
@@ -86,8 +84,8 @@ func (r *Scan) validate() error {
 	switch {
 	case r.AllPartitions && r.Hint == "":
 		return errors.New("storage: only hints can be scanned across all partitions")
-	case len(r.Hint) > maxHintOwnerBytes:
-		return fmt.Errorf("storage: the owner of a hint must have at most %d bytes, not %d", maxHintOwnerBytes, len(r.Hint))
+	case len(r.Hint) > codec.MaxHintOwnerBytes:
+		return fmt.Errorf("storage: the owner of a hint must have at most %d bytes, not %d", codec.MaxHintOwnerBytes, len(r.Hint))
 	case r.After == (Key{}):
 		return nil
 	case r.After.Hint != r.Hint, !r.AllPartitions && r.After.Partition != r.Partition:
@@ -99,9 +97,9 @@ func (r *Scan) validate() error {
 // keyPrefix returns the common prefix of the database keys in the range.
 func (r *Scan) keyPrefix() []byte {
 	if r.AllPartitions {
-		return recordKeyspace.appendOwnerPrefix(nil, r.Hint)
+		return codec.RecordKeyspace.AppendOwnerPrefix(nil, r.Hint)
 	}
-	return recordKeyspace.appendPartitionPrefix(nil, r.Hint, r.Partition)
+	return codec.RecordKeyspace.AppendPartitionPrefix(nil, r.Hint, r.Partition)
 }
 
 // acquireSnapshot returns a snapshot timestamp, which the caller must release. If onSnapshot is not
@@ -109,11 +107,7 @@ func (r *Scan) keyPrefix() []byte {
 // takes the snapshot and calls onSnapshot before it applies further writes.
 func (s *Store) acquireSnapshot(onSnapshot func()) (uint64, error) {
 	if onSnapshot == nil {
-		at, ok := s.snapshots.acquire()
-		if !ok {
-			return 0, ErrClosed
-		}
-		return at, nil
+		return s.db.Snapshots.Acquire()
 	}
 	type snapshot struct {
 		at  uint64
@@ -130,49 +124,31 @@ func (s *Store) acquireSnapshot(onSnapshot func()) (uint64, error) {
 	return a.at, a.err
 }
 
-// takeSnapshot executes an opSnapshot: it acquires a snapshot for o and calls o.onSnapshot. Only
-// the committer calls it, at a point where every visible change has been reported to the observers.
-func (s *Store) takeSnapshot(o *op) error {
-	if err := s.queue.failureErr(); err != nil {
-		return err
-	}
-	// No batch is in flight, so the snapshot has exactly the changes that Observer.Committed has
-	// received.
-	at, ok := s.snapshots.acquire()
-	if !ok { // This cannot happen, because Close stops the committer first.
-		o.err = ErrClosed
-		return nil
-	}
-	o.snapshotTS = at
-	o.onSnapshot()
-	return nil
-}
-
 // cursor iterates over the records of a Scan's range.
 type cursor struct {
 	s    *Store
-	txn  *badger.Txn
+	txn  engine.Snapshot
 	scan Scan
-	it   *guard.Iterator
+	it   *engine.Iterator
 }
 
 // next returns the next record. ok is false at the end of the range. If corruption has stopped the
 // iterator, ok is false and st.err is set, and next must not be called again.
 func (c *cursor) next() (k Key, st storedRecord, ok bool) {
 	k = Key{Partition: c.scan.Partition, Hint: c.scan.Hint}
-	defer func() { // See recoverRead.
+	defer func() { // See engine.RecoverRead.
 		if p := recover(); p != nil {
 			err := fmt.Errorf("%w: the scan stopped at a corrupt block: badger panicked: %v", ErrCorrupt, p)
 			st, ok = storedRecord{err: err}, false
 		}
 	}()
 	if c.it == nil {
-		if c.it, st.err = c.s.newIterator(c.txn, c.scan.keyPrefix()); st.err != nil {
+		if c.it, st.err = c.txn.NewIterator(c.scan.keyPrefix()); st.err != nil {
 			return k, st, false
 		}
 		if after := c.scan.After; after != (Key{}) {
 			// Appending a zero byte gives the smallest key that is greater than after.
-			c.it.Seek(append(recordKey(after), 0))
+			c.it.Seek(append(codec.RecordKey(after), 0))
 		} else {
 			c.it.Rewind()
 		}
@@ -185,28 +161,45 @@ func (c *cursor) next() (k Key, st storedRecord, ok bool) {
 	key := c.it.Item().Key()
 	// A corrupt key is reported as an unknown record of the partition, and the scan continues after
 	// it.
-	parsed, _, ok := recordKeyspace.parseKey(key)
+	parsed, _, ok := codec.RecordKeyspace.ParseKey(key)
 	if !ok {
 		return k, storedRecord{err: fmt.Errorf("%w: invalid key %q", ErrCorrupt, key)}, true
 	}
 	return parsed, c.s.readItem(c.txn, parsed, c.it.Item(), readAll), true
 }
 
-// discardTxn discards a transaction that had iterators, and ignores a panic. Badger panics if an
-// iterator was not closed. That happens when the iterator itself panicked on a corrupt table while
-// it was being created or closed, and then nothing is left to close.
-func discardTxn(txn *badger.Txn) {
-	defer func() {
-		_ = recover() // The corruption has already been reported.
-	}()
-	txn.Discard()
-}
-
-func (c *cursor) close() {
-	defer func() {
-		_ = recover() // See discardTxn.
-	}()
-	if c.it != nil {
-		c.it.Close()
+// HasPrefix reports whether any partition has a local record whose name starts with prefix.
+// Tombstones and corrupt records count. It costs one seek for each partition that has records. The
+// error is ErrClosed, or wraps ErrCorrupt if corruption prevents the search.
+func (s *Store) HasPrefix(prefix string) (found bool, err error) {
+	at, err := s.db.Snapshots.Acquire()
+	if err != nil {
+		return false, err
 	}
+	defer s.db.Snapshots.Release(at)
+	defer engine.RecoverRead(&err)
+	it, err := s.db.At(at).NewIterator(codec.RecordKeyspace.LocalPrefix())
+	if err != nil {
+		return false, err
+	}
+	defer it.Close()
+	for partition := 0; partition <= 0xffff; partition++ {
+		// Names with the prefix, such as the keys of a bucket, can be in any partition, so each
+		// partition needs a seek.
+		want := codec.RecordKeyspace.AppendKey(nil, Key{Partition: uint16(partition), Name: prefix})
+		it.Seek(want)
+		if !it.Valid() {
+			return false, nil
+		}
+		key := it.Item().Key()
+		if bytes.HasPrefix(key, want) {
+			return true, nil
+		}
+		// The seek has found a record without the prefix, in this partition or a later one. The
+		// partitions in between are empty, so skip them.
+		if p := int(key[1])<<8 | int(key[2]); p > partition {
+			partition = p - 1
+		}
+	}
+	return false, nil
 }

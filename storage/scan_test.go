@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -14,10 +15,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cartwheel/internal/testkit/longtest"
-	"cartwheel/vclock"
-
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/internal/testkit/longtest"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
+	"cartwheel/vclock"
 )
 
 // collectScan runs a scan and returns its items.
@@ -43,7 +46,7 @@ func TestScanRanges(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, smallConfig(dir))
 	// Use owners that are prefixes of each other, and partitions whose bytes look like names.
-	owners := []string{"", "a", "aa", "b", strings.Repeat("o", maxHintOwnerBytes)}
+	owners := []string{"", "a", "aa", "b", strings.Repeat("o", codec.MaxHintOwnerBytes)}
 	partitions := []uint16{0, 1, 7, 0x0161, 65535}
 	names := []string{"\x00", "a", "a\x00", "aa", "b", "\xff\xff"}
 	for _, owner := range owners {
@@ -148,7 +151,7 @@ func TestScanStopsAndReadsOneSnapshot(t *testing.T) {
 	if err != nil || fmt.Sprint(got) != "[0old 1old 2old 3old]" {
 		t.Errorf("got %v, %v", got, err)
 	}
-	if n := len(s.snapshots.open); n != 0 {
+	if n := snapshotsInUse(s); n != 0 {
 		t.Errorf("%d snapshots are still in use", n)
 	}
 }
@@ -163,14 +166,13 @@ func TestScanDeliversCorruptItems(t *testing.T) {
 			mustPut(t, s, hint(owner, name), blindWrite(repeated(100_000, name)))
 		}
 		mustPut(t, s, hint(owner, "e"), blindWrite("e"))
-		flipBit(t, s, recordKey(hint(owner, "b"))) // a chunk header
+		flipBit(t, s, codec.RecordKey(hint(owner, "b"))) // a chunk header
 		txn := readTxn(s)
 		h := s.readRecord(txn, hint(owner, "c"), readAll).head
-		txn.Discard()
-		flipBit(t, s, chunkKey(hint(owner, "c"), h.generation, 1))
-		flipBit(t, s, recordKey(hint(owner, "e")))
+		flipBit(t, s, codec.ChunkKey(hint(owner, "c"), h.Generation, 1))
+		flipBit(t, s, codec.RecordKey(hint(owner, "e")))
 		// The store never writes such a key.
-		overwrite(t, s, recordKey(hint(owner, strings.Repeat("n", maxNameBytes+1))), []byte("x"))
+		overwrite(t, s, codec.RecordKey(hint(owner, strings.Repeat("n", codec.MaxNameBytes+1))), []byte("x"))
 
 		before := s.Stats().Corrupt
 		var got []string
@@ -242,7 +244,7 @@ func TestScanSurvivesCorruptBlocks(t *testing.T) {
 				t.Errorf("%d items of 200", items)
 			}
 		}
-		if n := len(s.snapshots.open); n != 0 {
+		if n := snapshotsInUse(s); n != 0 {
 			t.Errorf("%d snapshots are in use", n)
 		}
 		s.Close()
@@ -318,7 +320,7 @@ func TestBeganIsOrderedWithWrites(t *testing.T) {
 	if got, want := fmt.Sprint(scans), "[[0] [0 1 2] [0 1 2]]"; got != want {
 		t.Errorf("scans read %s, want %s", got, want)
 	}
-	if n := len(s.snapshots.open); n != 0 {
+	if n := snapshotsInUse(s); n != 0 {
 		t.Errorf("%d snapshots are still in use", n)
 	}
 }
@@ -351,9 +353,9 @@ func TestScanOfAFailedStore(t *testing.T) {
 func TestScanBehindAHungCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := defaultHooks()
-		commit, hang := h.commit, make(chan struct{})
+		commit, hang := h.Commit, make(chan struct{})
 		var hanging, began atomic.Bool
-		h.commit = func(txn *badger.Txn, at uint64) error {
+		h.Commit = func(txn *badger.Txn, at uint64) error {
 			if hanging.Load() {
 				<-hang
 			}
@@ -372,8 +374,8 @@ func TestScanBehindAHungCommit(t *testing.T) {
 		}
 		close(hang)
 		mustClose(t, s)
-		if began.Load() || len(s.snapshots.open) != 0 {
-			t.Errorf("began: %t, %d snapshots in use", began.Load(), len(s.snapshots.open))
+		if began.Load() || snapshotsInUse(s) != 0 {
+			t.Errorf("began: %t, %d snapshots in use", began.Load(), snapshotsInUse(s))
 		}
 		// The record has become durable after all, so the observers were notified.
 		if changes.Load() != 1 {
@@ -385,13 +387,15 @@ func TestScanBehindAHungCommit(t *testing.T) {
 // The watchdog fails the store just as a scan takes its snapshot. The caller has already received
 // an error, so the committer must release the snapshot.
 func TestSnapshotOfAnAbandonedScanIsReleased(t *testing.T) {
-	s := &Store{queue: newQueue(1, 1), snapshots: newSnapshots(5)}
+	s := &Store{queue: newQueue(1, 1), db: &engine.Engine{}}
+	s.db.Snapshots = engine.NewSnapshots(5)
+	c := committer{commitEnv: commitEnv{queue: s.queue, snapshots: s.db.Snapshots}}
 	o := &op{kind: opSnapshot, onSnapshot: func() {}, doneSnapshot: func(uint64, error) { t.Error("completed twice") }}
-	if err := s.takeSnapshot(o); err != nil || o.snapshotTS != 5 {
+	if err := c.takeSnapshot(o); err != nil || o.snapshotTS != 5 {
 		t.Fatalf("snapshot %d, %v", o.snapshotTS, err)
 	}
-	s.completeOps([]*op{o}, nil) // nothing is in flight any more
-	if n := len(s.snapshots.open); n != 0 {
+	c.completeOps([]*op{o}, nil) // nothing is in flight any more
+	if n := snapshotsInUse(s); n != 0 {
 		t.Errorf("%d snapshots are in use", n)
 	}
 }
@@ -399,7 +403,9 @@ func TestSnapshotOfAnAbandonedScanIsReleased(t *testing.T) {
 // A scan reads the snapshot that the committer took when it called Began, however late the scan's
 // goroutine runs.
 func TestScanReadsTheSnapshotOfBegan(t *testing.T) {
-	s := &Store{queue: newQueue(1, 1), snapshots: newSnapshots(5)}
+	s := &Store{queue: newQueue(1, 1), db: &engine.Engine{}}
+	s.db.Snapshots = engine.NewSnapshots(5)
+	c := committer{commitEnv: commitEnv{queue: s.queue, snapshots: s.db.Snapshots}}
 	got := make(chan uint64, 1)
 	go func() {
 		at, err := s.acquireSnapshot(func() {})
@@ -409,13 +415,13 @@ func TestScanReadsTheSnapshotOfBegan(t *testing.T) {
 		got <- at
 	}()
 	ops, _, _ := s.queue.waitForWork(1, true)
-	if err := s.takeSnapshot(ops[0]); err != nil {
+	if err := c.takeSnapshot(ops[0]); err != nil {
 		t.Error(err)
 	}
-	if oldest := s.snapshots.publish(6); oldest != 5 { // as the next batch would
+	if oldest := s.db.Snapshots.Publish(6); oldest != 5 { // as the next batch would
 		t.Errorf("compaction may drop what is older than %d", oldest)
 	}
-	s.completeOps(ops, nil)
+	c.completeOps(ops, nil)
 	if at := <-got; at != 5 {
 		t.Errorf("reads at %d, Began was called at 5", at)
 	}
@@ -455,29 +461,6 @@ func TestCloseStopsScans(t *testing.T) {
 	})
 }
 
-// During a long scan, short readers use many timestamps. Their entries must not accumulate, because
-// every later release searches the list.
-func TestSnapshotListStaysShortDuringALongRead(t *testing.T) {
-	s := newSnapshots(1)
-	long, _ := s.acquire()
-	for at := uint64(2); at < 1000; at++ {
-		if got := s.publish(at); got != long {
-			t.Fatalf("oldest %d, want %d", got, long)
-		}
-		short, _ := s.acquire()
-		other, _ := s.acquire()
-		s.release(short)
-		s.release(other)
-		if n := len(s.open); n != 1 {
-			t.Fatalf("%d entries after %d short readers", n, at)
-		}
-	}
-	s.release(long)
-	if got := s.publish(1000); got != 1000 || len(s.open) != 0 {
-		t.Errorf("oldest %d, %d entries", got, len(s.open))
-	}
-}
-
 // If the disk disappears, Badger can be left without a memtable when it needs the next one.
 // Creating an iterator then panics, and so does discarding its transaction.
 func TestReadsAfterTheDiskIsGone(t *testing.T) {
@@ -507,7 +490,7 @@ func TestReadsAfterTheDiskIsGone(t *testing.T) {
 	if _, err := s.Get(key("a")); err != nil && !isUnavailable(err) {
 		t.Errorf("get: %v", err)
 	}
-	if n := len(s.snapshots.open); n != 0 {
+	if n := snapshotsInUse(s); n != 0 {
 		t.Errorf("%d snapshots are in use", n)
 	}
 	// Badger's Close waits until it can flush.
@@ -515,4 +498,9 @@ func TestReadsAfterTheDiskIsGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = s.Close() // The store has failed, so Close may return an error.
+}
+
+// snapshotsInUse returns the number of timestamps that have readers. The engine has no other use for that number.
+func snapshotsInUse(s *Store) int {
+	return reflect.ValueOf(s.db.Snapshots).Elem().FieldByName("open").Len()
 }

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/storage/internal/engine"
+	"cartwheel/storage/internal/lsm"
 	"cartwheel/vclock"
-
-	"github.com/dgraph-io/badger/v4"
 )
 
 // fakeDisk is a disk of a chosen size that holds the directory of a store.
@@ -87,7 +87,7 @@ func fillUp(t *testing.T, s *Store, from int, w vclock.Write) (next int) {
 		if next += len(errs); errs[len(errs)-1] == nil {
 			continue
 		}
-		time.Sleep(3 * monitorInterval)
+		time.Sleep(3 * engine.MonitorInterval)
 		if _, err := put(s, partitionedKey(next), w); errors.Is(err, ErrNoSpace) {
 			return next
 		}
@@ -110,49 +110,18 @@ func TestClassesOfWrites(t *testing.T) {
 	deleted := value.Put(tombstone(), actors)
 	for name, c := range map[string]struct {
 		before, after vclock.Record
-		want          writeClass
+		want          engine.WriteClass
 	}{
-		"new key":                  {vclock.Record{}, value, classValue},
-		"overwrite":                {value, value.Put(vclock.Write{TakeLocal: true}, actors), classValue},
-		"delete":                   {value, deleted, classDelete},
-		"delete of one sibling":    {siblings, siblings.Put(vclock.Write{Deleted: true, Context: value.Object.Clock}, actors), classDelete},
-		"tombstone beside a value": {value, value.Put(vclock.Write{Deleted: true}, actors), classTombstone},
-		"delete of an absent key":  {vclock.Record{}, deleted, classTombstone},
-		"second delete":            {deleted, deleted.Put(tombstone(), actors), classTombstone},
+		"new key":                  {vclock.Record{}, value, engine.ClassValue},
+		"overwrite":                {value, value.Put(vclock.Write{TakeLocal: true}, actors), engine.ClassValue},
+		"delete":                   {value, deleted, engine.ClassDelete},
+		"delete of one sibling":    {siblings, siblings.Put(vclock.Write{Deleted: true, Context: value.Object.Clock}, actors), engine.ClassDelete},
+		"tombstone beside a value": {value, value.Put(vclock.Write{Deleted: true}, actors), engine.ClassTombstone},
+		"delete of an absent key":  {vclock.Record{}, deleted, engine.ClassTombstone},
+		"second delete":            {deleted, deleted.Put(tombstone(), actors), engine.ClassTombstone},
 	} {
 		if got := classifyWrite(c.before.Object, c.after.Object); got != c.want {
 			t.Errorf("%s: class %d, want %d", name, got, c.want)
-		}
-	}
-}
-
-// At every size of the database, each class has space that the classes before it cannot use, and a compaction has
-// space that no class can use.
-func TestEachClassHasItsOwnPartOfTheReserve(t *testing.T) {
-	for _, memTable := range []int64{mib, 4 * mib, 8 * mib} {
-		for data := int64(0); data < 1<<44; data = data*9/8 + mib {
-			above := reserveFor(data, memTable)
-			for _, limit := range []int64{
-				minFreeFor(classTombstone, data, memTable), minFreeFor(classRecovery, data, memTable),
-				minFreeFor(classDelete, data, memTable), minFreeFor(classDrop, data, memTable), compactionHeadroom(data, memTable),
-			} {
-				if above-limit < tableSpace(memTable)/2 {
-					t.Fatalf("%s of data, memtables of %s: the limit %s follows %s", megabytes(data), megabytes(memTable),
-						megabytes(limit), megabytes(above))
-				}
-				above = limit
-			}
-		}
-	}
-}
-
-func TestDeletesLeaveRoomToCompactAFullLevel0(t *testing.T) {
-	o := badgerOptions(Config{}.WithDefaults(), nil)
-	input := int64(o.NumLevelZeroTablesStall)*tableSpace(o.MemTableSize) + o.BaseLevelSize
-	for data := input; data < 1<<44; data *= 2 {
-		d := diskState{free: minFreeFor(classDrop, data, o.MemTableSize), data: data, memTable: o.MemTableSize}
-		if d.spareBytes() < input {
-			t.Errorf("%s of data: a compaction of %s has only %s", megabytes(data), megabytes(input), megabytes(d.spareBytes()))
 		}
 	}
 }
@@ -180,15 +149,15 @@ func TestReadOnlyModeFollowsTheFreeSpace(t *testing.T) {
 		mustPut(t, s, key("k"), vclock.Write{Value: []byte("v"), RequestID: vclock.RequestID{1}})
 
 		d.setFree(s.Stats().FloorBytes + 100_000)
-		time.Sleep(3 * monitorInterval)
+		time.Sleep(3 * engine.MonitorInterval)
 		_, err := put(s, key("new"), blindWrite("v"))
 		wantNoSpace(t, "just above the reserve", err)
 		d.setFree(s.Stats().FloorBytes + 2*mib)
-		time.Sleep(3 * monitorInterval)
+		time.Sleep(3 * engine.MonitorInterval)
 		mustPut(t, s, key("new"), blindWrite("v"))
 
 		d.setFree(0)
-		time.Sleep(3 * monitorInterval)
+		time.Sleep(3 * engine.MonitorInterval)
 		wantNoSpace(t, "an idle store", s.LowOnSpace())
 		// The health summary of older nodes searches the reason for these words.
 		if err := s.Fenced(); err == nil || !strings.Contains(err.Error(), "too full even for deletes") {
@@ -203,7 +172,7 @@ func TestReadOnlyModeFollowsTheFreeSpace(t *testing.T) {
 			t.Errorf("waiting for the queue at 0 bytes: %v, and the reap number is %d", err, s.ReapNumber())
 		}
 		d.setFree(1 << 40)
-		time.Sleep(3 * monitorInterval)
+		time.Sleep(3 * engine.MonitorInterval)
 		mustPut(t, s, key("later"), blindWrite("v"))
 		if got := values(mustGet(t, s, key("k"))); got != "v" {
 			t.Errorf("refused operations have changed the value to %q", got)
@@ -222,7 +191,7 @@ func TestReserveFollowsWrites(t *testing.T) {
 			if grown := s.Stats().FloorBytes - empty; grown < 500_000 || grown > 600_000 {
 				t.Errorf("%s the next measurement, the reserve has grown by %d bytes", when, grown)
 			}
-			time.Sleep(2 * monitorInterval)
+			time.Sleep(2 * engine.MonitorInterval)
 		}
 	})
 }
@@ -378,48 +347,24 @@ func TestCompactionsWaitForDiskSpace(t *testing.T) {
 		d.setFree(5 * mib)
 		s := d.open(d.config())
 		time.Sleep(time.Minute)
-		if n := s.db.Levels()[0].NumTables; n < level0Tables {
+		if n := s.hooks.DB.Levels()[0].NumTables; n < lsm.Level0Tables {
 			t.Fatalf("level 0 was compacted without room, and has %d tables", n)
 		}
 		d.setFree(s.Stats().FloorBytes + 2*mib)
 		time.Sleep(time.Minute)
-		if n := s.db.Levels()[0].NumTables; n >= level0Tables {
+		if n := s.hooks.DB.Levels()[0].NumTables; n >= lsm.Level0Tables {
 			t.Errorf("level 0 still has %d tables", n)
 		}
-		grew, done, ok := s.startCompaction(10 * mib)
-		if _, _, second := s.startCompaction(d.free() - 10*mib); !ok || second {
+		grew, done, ok := eventsOf(s).StartCompaction(10 * mib)
+		if _, _, second := eventsOf(s).StartCompaction(d.free() - 10*mib); !ok || second {
 			t.Fatalf("admitted the first compaction: %t; admitted a second one for the same space: %t", ok, second)
 		}
 		d.size.Add(-10 * mib)
 		grew(10 * mib)
-		time.Sleep(3 * monitorInterval)
+		time.Sleep(3 * engine.MonitorInterval)
 		mustPut(t, s, key("during the compaction"), blindWrite("v"))
 		done()
 	})
-}
-
-func TestOnlyTableWritesTolerateAFullDisk(t *testing.T) {
-	skipUnlessPatched(t, "table-write")
-	const flush = "error flushing memtable to disk: %v, retrying"
-	table := func(cause error) error { return fmt.Errorf("error while creating table err: %w", cause) }
-	for name, c := range map[string]struct {
-		free  int64
-		err   error
-		fails bool
-	}{
-		"full disk":             {0, table(syscall.ENOSPC), false},
-		"free space is claimed": {1 << 40, table(syscall.ENOSPC), true},
-		"I/O error":             {0, table(syscall.EIO), true},
-		"manifest":              {0, syscall.ENOSPC, true},
-	} {
-		h := defaultHooks()
-		h.free = func(string) (int64, error) { return c.free, nil }
-		s := newStore(smallConfig("unused").WithDefaults(), h)
-		s.newBadgerEvents(nil).Errorf(flush, c.err)
-		if fails := len(s.failures) > 0; fails != c.fails {
-			t.Errorf("%s: fails the store: %t", name, fails)
-		}
-	}
 }
 
 // Scattered deletes produce one small table that overlaps the whole last level. The disk has no
@@ -430,47 +375,31 @@ func TestScatteredDeletesAreCompactedInParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFakeDisk(t, 1<<40)
 		s := d.open(d.config())
-		db := any(s.db).(patchedDB)
+		db := any(s.hooks.DB).(lsm.PatchedDB)
 		c := recordSet{t, 5000, 16 << 10}
 		c.fill(s)
-		s.reclaimSpace(db)
+		s.db.ReclaimSpace()
 		c.remove(s, true)
 		// The table must come from a compaction that does not look at the overlap, as Badger's own rarely do.
-		if !s.flushMemTable(db) || !<-db.CompactSoon(0, 0, 1<<40, nil) {
+		if !s.db.FlushMemTable() || !<-db.CompactSoon(0, 0, 1<<40, nil) {
 			t.Fatal("the tombstones were not compacted")
 		}
-		if len(wideTables(s.db.Tables())) == 0 {
-			t.Fatalf("no table is wide, so nothing is tested: %s", s.db.LevelsToString())
+		if len(lsm.WideTables(s.hooks.DB.Tables())) == 0 {
+			t.Fatalf("no table is wide, so nothing is tested: %s", s.hooks.DB.LevelsToString())
 		}
 		before := d.used()
 		d.setFree(before * 2 / 3)
 		// No round may start: its compaction of level 0 would happen to split this table as well.
-		s.obsoleteBytes.Store(0)
-		s.deletedBytes.Store(0)
+		s.db.ObsoleteBytes.Store(0)
+		s.db.DeletedBytes.Store(0)
 		for range 20 {
-			s.runCompaction(t.Context(), db, 5, 0)
-			time.Sleep(2 * monitorInterval)
+			s.db.RunCompaction(t.Context(), 5, 0)
+			time.Sleep(2 * engine.MonitorInterval)
 		}
 		if after := d.used(); after > before*7/10 {
-			t.Errorf("two fifths of %s were deleted, and %s are left", megabytes(before), megabytes(after))
+			t.Errorf("two fifths of %s were deleted, and %s are left", engine.Megabytes(before), engine.Megabytes(after))
 		}
 	})
-}
-
-func TestWideTables(t *testing.T) {
-	at := func(i int) []byte { return fmt.Appendf(nil, "%04d12345678", i) }
-	var tables []badger.TableInfo
-	for i := range 40 {
-		tables = append(tables, badger.TableInfo{Level: 6, Left: at(10 * i), Right: at(10*i + 9)})
-	}
-	tables = append(tables,
-		badger.TableInfo{ID: 1, Level: 5, Left: at(9), Right: at(119)},   // overlaps 12 tables
-		badger.TableInfo{ID: 2, Level: 5, Left: at(129), Right: at(240)}, // overlaps 13
-		badger.TableInfo{ID: 3, Level: 5, Left: at(300), Right: at(999)}, // overlaps 10
-	)
-	if wide := wideTables(tables); len(wide) != 1 || wide[0].ID != 2 {
-		t.Errorf("wide tables: %+v", wide)
-	}
 }
 
 func TestDataBytesIncludeUnflushedWrites(t *testing.T) {

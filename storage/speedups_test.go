@@ -11,6 +11,8 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/lsm"
 )
 
 // The patched Badger skips tables in gets. Every open snapshot
@@ -27,12 +29,11 @@ func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 		var open []view
 		defer func() { // Close waits for them, also after a failure
 			for _, v := range open {
-				s.snapshots.release(v.at)
+				s.db.Snapshots.Release(v.at)
 			}
 		}()
 		check := func(step int, v view) {
-			txn := s.db.NewTransactionAt(v.at, false)
-			defer txn.Discard()
+			txn := s.db.At(v.at)
 			for i, want := range v.values {
 				if st := s.readRecord(txn, key(fmt.Sprint(i)), readAll); st.err != nil || values(st.record.Object) != want {
 					t.Fatalf("step %d: key %d has %q at %d, want %q: %v", step, i, values(st.record.Object), v.at, want, st.err)
@@ -46,14 +47,14 @@ func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 				s.remove(fmt.Sprint(i))
 				now.values[i] = ""
 			case dice == 4, dice == 5:
-				now.at, _ = s.snapshots.acquire()
+				now.at, _ = s.db.Snapshots.Acquire()
 				open = append(open, now)
 			case dice >= 6 && dice <= 8 && len(open) > 0:
-				s.snapshots.release(open[0].at)
+				s.db.Snapshots.Release(open[0].at)
 				open = open[1:]
 			case dice == 9, dice == 10:
-				s.flushMemTable(s)
-			case dice == 11 && s.db.Levels()[0].NumTables > 1:
+				s.db.FlushMemTable()
+			case dice == 11 && s.hooks.DB.Levels()[0].NumTables > 1:
 				s.mustCompact(0, 0)
 			default:
 				k := key(fmt.Sprint(i))
@@ -61,7 +62,7 @@ func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 				w.Context = mustGet(t, s.Store, k).Clock
 				now.values[i] = values(mustPut(t, s.Store, k, w))
 			}
-			_, now.at = s.snapshots.timestampRange()
+			_, now.at = s.db.Snapshots.TimestampRange()
 			for _, v := range append(slices.Clone(open), now) {
 				check(step, v)
 			}
@@ -75,7 +76,7 @@ func TestBloomFiltersHaveFewFalsePositives(t *testing.T) {
 	const keys, others = 8000, 100_000
 	errs := func(o badger.Options) (n int) {
 		hash := func(i int) uint32 {
-			return y.Hash(recordKey(Key{Partition: uint16(i % 256), Name: fmt.Sprint("key-", i)}))
+			return y.Hash(codec.RecordKey(Key{Partition: uint16(i % 256), Name: fmt.Sprint("key-", i)}))
 		}
 		var hashes []uint32
 		for i := range keys {
@@ -89,9 +90,9 @@ func TestBloomFiltersHaveFewFalsePositives(t *testing.T) {
 		}
 		return n
 	}
-	ours := errs(badgerOptions(smallConfig("").WithDefaults(), nil))
+	ours := errs(optionsFor(smallConfig("").WithDefaults()))
 	t.Logf("wrong for %d of %d keys; with Badger's default for %d", ours, others, errs(badger.DefaultOptions("")))
-	if ours*level0Stall > others/10 {
+	if ours*lsm.Level0Stall > others/10 {
 		t.Error("the filters are too small")
 	}
 }

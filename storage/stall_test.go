@@ -9,9 +9,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cartwheel/vclock"
-
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/engine"
+	"cartwheel/storage/internal/lsm"
+	"cartwheel/vclock"
 )
 
 // While compactions are behind, writes are rejected before any of them has to block, and the store
@@ -19,7 +21,7 @@ import (
 func TestWritesAreRefusedBeforeAStall(t *testing.T) {
 	cfg := smallConfig(t.TempDir())
 	h := defaultHooks()
-	h.options = func(o *badger.Options) { o.NumCompactors = 0 }
+	h.Options = func(o *badger.Options) { o.NumCompactors = 0 }
 	s := mustOpenHooked(t, cfg, h)
 	var busy atomic.Bool
 	for i := 0; !busy.Load(); {
@@ -40,7 +42,7 @@ func TestWritesAreRefusedBeforeAStall(t *testing.T) {
 			return
 		}
 	}
-	if n := s.db.Levels()[0].NumTables; n < level0Busy || n >= level0Stall || s.Fenced() != nil {
+	if n := s.hooks.DB.Levels()[0].NumTables; n < engine.Level0Busy || n >= lsm.Level0Stall || s.Fenced() != nil {
 		t.Errorf("%d tables in level 0; %v", n, s.Fenced())
 	}
 	if err := s.Scan(Scan{Partition: 7, Began: func() {}, Visit: func(Item) bool { return false }}); err != nil {
@@ -48,7 +50,7 @@ func TestWritesAreRefusedBeforeAStall(t *testing.T) {
 	}
 	mustClose(t, s)
 	s = mustOpen(t, cfg)
-	await(t, "the compaction", func() bool { return s.db.Levels()[0].NumTables < level0Busy })
+	await(t, "the compaction", func() bool { return s.hooks.DB.Levels()[0].NumTables < engine.Level0Busy })
 	await(t, "a write", func() bool {
 		_, err := put(s, key("later"), blindWrite("v"))
 		return err == nil
@@ -61,9 +63,9 @@ func TestWaitingForCompactionsIsNotAHang(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		h := defaultHooks()
-		commit := h.commit
+		commit := h.Commit
 		hang := make(chan struct{})
-		h.commit = func(txn *badger.Txn, at uint64) error {
+		h.Commit = func(txn *badger.Txn, at uint64) error {
 			if at > 1 {
 				<-hang
 			}
@@ -74,7 +76,7 @@ func TestWaitingForCompactionsIsNotAHang(t *testing.T) {
 		s.Put(Put{Key: key("k"), Write: blindWrite("v"), Done: func(_ vclock.Object, err error) { answer <- err }})
 		for range 10 {
 			time.Sleep(s.cfg.CommitTimeout / 2)
-			s.sinceCompactionProgress.start(s.openedAt) // as trackCompactionProgress does
+			s.sinceCompactionProgress.start() // as trackCompactionProgress does
 		}
 		if s.Fenced() != nil {
 			t.Error(s.Fenced())

@@ -3,6 +3,8 @@ package storage
 import (
 	"sync/atomic"
 	"time"
+
+	"cartwheel/storage/internal/engine"
 )
 
 // Stats holds the store's counters since Open, and its current state.
@@ -48,9 +50,8 @@ type Stats struct {
 type counters struct {
 	gets, puts, merges, drops                             atomic.Int64
 	replays, unchanged, refused, busy, corrupt, conflicts atomic.Int64
-	batches, transactions, hintsRefused, reclaims         atomic.Int64
-	lookups                                               atomic.Int64
-	commitTime, lookupTime                                atomic.Int64 // nanoseconds
+	batches, lookups                                      atomic.Int64
+	lookupTime                                            atomic.Int64 // nanoseconds
 	lastSiblingRefusal                                    atomic.Value // a time.Time
 }
 
@@ -70,24 +71,24 @@ func (s *Store) Stats() Stats {
 		Merges: s.stats.merges.Load(), Drops: s.stats.drops.Load(),
 		Replays: s.stats.replays.Load(), UnchangedMerges: s.stats.unchanged.Load(), Refused: s.stats.refused.Load(),
 		Busy: s.stats.busy.Load(), Corrupt: s.stats.corrupt.Load(), Conflicts: s.stats.conflicts.Load(),
-		Batches: s.stats.batches.Load(), Transactions: s.stats.transactions.Load(),
-		HintsRefused: s.stats.hintsRefused.Load(), CommitTime: time.Duration(s.stats.commitTime.Load()),
+		Batches: s.stats.batches.Load(), Transactions: s.db.Transactions.Load(),
+		HintsRefused: s.hints.refused.Load(), CommitTime: time.Duration(s.db.CommitNanos.Load()),
 		Lookups: s.stats.lookups.Load(), LookupTime: time.Duration(s.stats.lookupTime.Load()),
-		TableBytes: s.tableBytes.Load(), FreeBytes: -1, Fenced: s.Fenced() != nil,
+		TableBytes: s.db.TableBytes.Load(), FreeBytes: -1, Fenced: s.Fenced() != nil,
 	}
 	for _, h := range s.Hints() {
 		st.HintCount += h.Count
 		st.HintBytes += h.Bytes
 	}
-	st.Reclaims, st.Reclaiming = s.stats.reclaims.Load(), s.reclaiming.Load()
+	st.Reclaims, st.Reclaiming = s.db.Reclaims.Load(), s.db.Reclaiming.Load()
 	st.LastSiblingRefusal, _ = s.stats.lastSiblingRefusal.Load().(time.Time)
 	st.QueueOps, st.QueueBytes = s.queue.size()
-	d, err := s.measureDisk()
-	st.BlobBytes = s.blobs.bytes.Load()
-	st.DataBytes = d.data + st.BlobBytes
-	if st.FloorBytes = d.reserve(); err == nil {
-		st.FreeBytes = d.free
-		st.RecoveryBytes = max(0, min(d.free, d.reserve())-minFreeFor(classRecovery, d.data, d.memTable))
+	d, err := s.db.MeasureDisk()
+	st.BlobBytes = s.blobs.Bytes.Load()
+	st.DataBytes = d.Data + st.BlobBytes
+	if st.FloorBytes = d.Reserve(); err == nil {
+		st.FreeBytes = d.Free
+		st.RecoveryBytes = max(0, min(d.Free, d.Reserve())-engine.MinFreeFor(engine.ClassRecovery, d.Data, d.MemTable))
 	}
 	return st
 }

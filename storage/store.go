@@ -1,54 +1,48 @@
 package storage
 
 import (
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
 	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/register"
 	"cartwheel/storage/internal/blob"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/derived"
 	"cartwheel/storage/internal/disk"
-	"cartwheel/storage/internal/guard"
-	"cartwheel/storage/internal/salvage"
+	"cartwheel/storage/internal/engine"
+	"cartwheel/storage/internal/lsm"
 	"cartwheel/vclock"
-
-	"github.com/dgraph-io/badger/v4"
 )
+
+// Key identifies a stored record by its Partition and Name. Its Hint is empty, or the uuid of the owner for which it is a hint.
+type Key = codec.Key
+
+// Keyspace is the range of database keys that holds one kind of entry.
+type Keyspace = codec.Keyspace
 
 // Store is one node's object store. All methods are safe for concurrent use. It must be closed with
 // Close.
 type Store struct {
 	cfg       Config
 	log       *slog.Logger
-	limits    limits
-	db        *badger.DB
-	badgerDir string // the path under which Badger opens Config.Dir (see link.go)
+	db        *engine.Engine
 	queue     *queue
 	hooks     hooks
-
-	// These guards are nil if Badger is patched (see guards.go).
-	audit  *guard.Audit
-	blocks atomic.Pointer[guard.BlockChecker]
-
 	observers observers // Config.Observers, followed by the deprecated callbacks
 
 	previousRun     uint64 // run id of the previous incarnation
 	reapEpoch       atomic.Uint64
 	durableAcceptor atomic.Pointer[register.Acceptor] // the state of acceptor after the last durable batch
 
-	derived derived
-	blobs   blobStore
+	derived derived.Data
+	blobs   blob.Files
 
 	// After Open, only the committer's goroutine uses these fields.
 	actors        *vclock.Actors
@@ -63,34 +57,17 @@ type Store struct {
 	recentWrites    *recentWrites
 	updateHistory   *crdt.History
 
-	// After Open, only the batch writer's goroutine uses these fields.
-	lastCommitTS   uint64
-	pendingGarbage []garbage // replaced chunks that have yet to be deleted
-	wals           *disk.LogWatch
+	pendingGarbage []garbage   // replaced chunks that have yet to be deleted; after Open, only the batch writer uses it
+	tasks          chan func() // functions that the batch writer runs between two batches
 
-	tasks         chan func()  // functions that the batch writer runs between two batches
-	deletedBytes  atomic.Int64 // size of the deleted records that may still be on disk (see reclaim.go)
-	obsoleteBytes atomic.Int64 // like deletedBytes, but including overwritten records
-
-	reclaiming      atomic.Bool // whether a reclaim round is running
-	isReclaimWanted atomic.Bool // whether a deletion of derived entries waits for a reclaim round
-	// compactionSem serializes manual compactions, because Badger keeps only one pending request.
-	compactionSem semaphore
-
-	snapshots     *snapshots
-	largeReadSem  semaphore // limits the very large records that Get reads concurrently
+	largeReadSem  chan struct{} // limits the very large records that Get reads concurrently
 	cache         *cache
 	corruptBlocks corruptBlockSet
-	tableBytes    atomic.Int64 // size of Badger's tables at the last measurement
-	dataBytes     atomic.Int64 // size of the tables and memtables at that time, plus the bytes written since
-	compactions   compactionSpace
-	lowSpace      atomic.Pointer[ReadOnlyError] // set while the store is in read-only mode for lack of space
+	space         spaceGate
 
-	openedAt                time.Time  // reference time of the stopwatches
-	applying                stopwatch  // runs while the committer works
-	committing              stopwatch  // runs while the batch writer works
-	sinceCompactionProgress stopwatch  // restarted whenever a compaction makes progress during a stall
-	failures                chan error // errors for the watchdog; holds one, and further errors are dropped
+	applying                stopwatch // runs while the committer works
+	committing              stopwatch // runs while the batch writer works
+	sinceCompactionProgress stopwatch // restarted whenever a compaction makes progress during a stall
 	stats                   counters
 
 	done         chan struct{} // closed when the committer and the batch writer have exited
@@ -102,25 +79,23 @@ type Store struct {
 
 // hooks are the points at which tests inject faults.
 type hooks struct {
-	commit func(txn *badger.Txn, at uint64) error // makes a transaction durable
-	synced func()                                 // called when a batch is durable but not yet acknowledged
-	lookup func(Key)                              // called before a write reads the database
+	lsm.Probe
+	synced func()    // called when a batch is durable but not yet acknowledged
+	lookup func(Key) // called before a write reads the database
 	free   func(dir string) (int64, error)
 	// writeBlob writes one blob file. It is called concurrently.
 	writeBlob func(*blob.Group, blob.ID, []byte) error
 	cores     int // number of goroutines that can run at once
-	// options, if not nil, changes Badger's options before the database is opened.
-	options func(*badger.Options)
 }
 
 // defaultHooks returns the hooks for production, which inject no faults: they commit to Badger and
 // measure the real free space.
 func defaultHooks() hooks {
 	return hooks{
-		commit: func(txn *badger.Txn, at uint64) error { return txn.CommitAt(at, nil) },
+		Probe:  lsm.Probe{Commit: lsm.CommitThrough(nil)},
 		synced: func() {},
 		lookup: func(Key) {},
-		free:   freeBytes,
+		free:   disk.FreeBytes,
 
 		writeBlob: (*blob.Group).Write,
 		cores:     runtime.GOMAXPROCS(0),
@@ -136,12 +111,7 @@ func defaultHooks() hooks {
 // cfg.MustExist fail.
 func Open(cfg Config) (*Store, error) {
 	h := defaultHooks()
-	// Simulations wrap the commit in a simulated disk, which may be slow or fail.
-	if commit := h.commit; cfg.Commit != nil {
-		h.commit = func(txn *badger.Txn, at uint64) error {
-			return cfg.Commit(func() error { return commit(txn, at) })
-		}
-	}
+	h.Commit = lsm.CommitThrough(cfg.Commit)
 	if cfg.FreeBytes != nil {
 		h.free = func(string) (int64, error) { return cfg.FreeBytes(), nil }
 	}
@@ -155,29 +125,17 @@ func open(cfg Config, h hooks) (*Store, error) {
 		return nil, err
 	}
 	if cfg.Run == 0 {
-		cfg.Run = randomRunID()
+		cfg.Run = codec.RandomRunID()
 	}
 	s := newStore(cfg, h)
-	var logs salvage.Result
-	err := withDirLock(cfg.Dir, func() (err error) {
-		if err = s.prepareFiles(); err == nil {
-			logs, err = s.newSalvager().RepairAll()
+	if err := s.db.Open(); err != nil {
+		if _, isFull := errors.AsType[engine.NoSpaceError](err); isFull {
+			err = &noSpaceError{text: err.Error()}
 		}
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	s.badgerDir = s.linkDatabaseDir()
-	if err := s.flushOldLogs(logs); err != nil {
-		return nil, err
-	}
-	// From here on, an error path must close the database, or the directory stays locked.
-	if s.db, err = s.openBadger(func(*badger.Options) {}); err != nil {
 		return nil, err
 	}
 	if err := s.initialize(); err != nil {
-		return nil, errors.Join(err, s.closeBadger(s.db), s.wals.Close())
+		return nil, errors.Join(err, s.db.Abort())
 	}
 	s.start()
 	return s, nil
@@ -185,12 +143,10 @@ func open(cfg Config, h hooks) (*Store, error) {
 
 // newStore returns a store whose database is not open yet.
 func newStore(cfg Config, h hooks) *Store {
-	return &Store{
-		cfg: cfg, log: cfg.Logger, hooks: h, badgerDir: cfg.Dir,
+	s := &Store{
+		cfg: cfg, log: cfg.Logger, hooks: h,
 		observers:       append(slices.Clone(cfg.Observers), cfg.deprecatedObserver()),
-		limits:          newLimits(cfg.MemTableBytes),
 		queue:           newQueue(cfg.MaxQueueOps, cfg.MaxQueueBytes),
-		openedAt:        time.Now(),
 		actors:          vclock.NewActors(cfg.Run),
 		clock:           vclock.HybridClock{Wall: cfg.Now},
 		idempotencyKeys: newIdempotencyKeys(idempotencyKeysPerGeneration),
@@ -198,70 +154,36 @@ func newStore(cfg Config, h hooks) *Store {
 		recentWrites:    newRecentWrites(recentWritesPerGeneration),
 		updateHistory:   crdt.NewHistory(updatesPerGeneration),
 		cache:           newCache(cfg.CacheBytes, cfg.DigestBytes),
-		largeReadSem:    make(semaphore, cfg.LargeReads),
+		largeReadSem:    make(chan struct{}, cfg.LargeReads),
 		tasks:           make(chan func()),
-		failures:        make(chan error, 1),
 		done:            make(chan struct{}),
 		stopMonitors:    make(chan struct{}),
-
-		compactionSem: make(semaphore, 1),
 	}
-}
-
-// withDirLock calls repair while it holds the lock that Badger takes on the directory of an open database. It fails
-// immediately if another store holds that lock, because a repair would mistake that store's unfinished files for corrupt files.
-func withDirLock(dir string, repair func() error) error {
-	f, err := os.Open(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return repair() // No store has the directory open.
-	} else if err != nil {
-		return fmt.Errorf("read database directory: %w", err)
+	s.db = engine.New(engine.Config{
+		Dir: cfg.Dir, Owner: cfg.Owner, MemTableBytes: cfg.MemTableBytes, MinFreeBytes: cfg.MinFreeBytes,
+		Fsync: cfg.Durability == Fsync, CompactsEarly: cfg.CompactsEarly, MayHaveBlobs: cfg.MinBlobBytes > 0,
+		CommitTimeout: cfg.CommitTimeout, FreeBytes: h.free, ReleaseSpace: cfg.ReleaseSpace, Log: s.log, Probe: &s.hooks.Probe,
+		Stop: s.stopMonitors, Failed: s.Failed, LowOnSpace: s.LowOnSpace, BetweenBatches: s.commitBetweenBatches,
+		Operations: func() int64 { return s.stats.gets.Load() + s.stats.batches.Load() },
+		Publish:    s.cache.applyCommit, SetStalled: s.queue.setStalled,
+		CorruptBlock: s.reportCorruptBlock, Lost: s.reportStoreCorrupt, Corruptions: &s.stats.corrupt,
+	})
+	if cfg.MustExist {
+		s.db.ErrIfMissing = s.emptyStoreError()
 	}
-	defer f.Close()
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
-		return fmt.Errorf("another process is using the database in %s; stop that process, or use another directory", dir)
-	} else if err != nil {
-		return fmt.Errorf("lock database directory %s: %w", dir, err)
-	}
-	// Close alone would not release the lock while a newly forked child process shares the descriptor.
-	defer syscall.Flock(int(f.Fd()), syscall.LOCK_UN)
-	return repair()
-}
-
-// prepareFiles brings the directory into a state in which it can be repaired. It creates the
-// directory if necessary. It fails if Config.MustExist is set and there is no database, or if the
-// disk has too little space.
-//
-// The order matters. Logs are synced before anything reads them, and the free space is checked before
-// any data is written.
-func (s *Store) prepareFiles() error {
-	if s.cfg.MustExist {
-		// Check this before creating anything, because the directory's disk may not be mounted.
-		if used, err := salvage.HasDatabaseFiles(s.cfg.Dir); err != nil {
-			return err
-		} else if !used {
-			return s.emptyStoreError()
-		}
-	}
-	if err := prepareDir(s.cfg.Dir); err != nil {
-		return err
-	}
-	logIfUnpatched(s.log)
-	largestLog, err := largestMismatchedLog(s.cfg.Dir, 0)
-	if err != nil {
-		return err
-	}
-	var flush int64 // A clean shutdown leaves no log, and therefore nothing to flush.
-	if largestLog > 0 {
-		flush = tableSpace(s.cfg.MemTableBytes)
-	}
-	return s.checkSpaceToStart(flush)
+	s.space = spaceGate{db: s.db}
+	s.hints = hintSpace{limit: cfg.MaxHintBytes, maxInline: s.db.Limits.Inline}
+	s.derived = derived.Data{DB: s.db, Now: cfg.Now}
+	s.blobs = blob.Files{DB: s.db, FoundCorruptBlock: &s.corruptBlocks.found, Fail: func(err error) { s.markFailed(err, false) }, Watch: s.committing.measure}
+	now := time.Now()
+	s.applying.zero, s.committing.zero, s.sinceCompactionProgress.zero = now, now, now
+	return s
 }
 
 // start starts the store's goroutines, which Close stops. The last three are called the monitors.
 //
 //	goroutine       function         job
-//	committer       runCommitter     applies and completes operations
+//	committer       committer.run    applies and completes operations
 //	batch writer    runBatchWriter   writes and syncs one batch at a time
 //	watchdog        watchCommits     fails the store when the disk hangs
 //	space monitor   watchSpace       enters and leaves read-only mode
@@ -269,29 +191,21 @@ func (s *Store) prepareFiles() error {
 //
 // After a crash, another goroutine sweeps the blob files. Badger has its own goroutines for flushes and compactions.
 func (s *Store) start() {
+	c := committer{commitEnv: commitEnv{
+		queue: s.queue, snapshots: s.db.Snapshots, hints: &s.hints, txnBytes: s.db.Limits.TxnBytes, applying: &s.applying,
+		newBatch: s.newBatch, prefetch: s.prefetch, applyOp: s.applyOp, runBatchWriter: s.runBatchWriter,
+	}}
 	// This goroutine is not in s.monitors, because Close must be able to abandon it when the disk
 	// hangs.
 	go func() {
 		defer close(s.done)
-		s.runCommitter()
+		c.run()
 	}()
-	s.startBlockChecker()
-	s.disableTableReadAhead()
+	s.db.StartServing()
 	s.monitors.Go(s.watchCommits)
 	s.monitors.Go(s.watchSpace)
-	s.monitors.Go(s.runReclaimer)
-	s.startBlobSweep()
-}
-
-// randomRunID returns a random, nonzero run id.
-func randomRunID() (run uint64) {
-	// Zero means "no run id" in Config and in FormerRun.
-	for run == 0 {
-		var b [8]byte
-		rand.Read(b[:]) // This never fails.
-		run = binary.BigEndian.Uint64(b[:])
-	}
-	return run
+	s.monitors.Go(s.db.RunReclaimer)
+	s.blobs.StartSweep(s.previousRun)
 }
 
 // Now returns the time on the store's clock (see Config.Now).
@@ -312,24 +226,22 @@ func (s *Store) Get(k Key) (vclock.Object, error) {
 
 // readUncached reads the record of k from the database, and adds it to the cache.
 func (s *Store) readUncached(k Key) (vclock.Record, error) {
-	at, ok := s.snapshots.acquire()
-	if !ok {
-		return vclock.Record{}, ErrClosed
+	at, err := s.db.Snapshots.Acquire()
+	if err != nil {
+		return vclock.Record{}, err
 	}
-	defer s.snapshots.release(at)
-	txn := s.db.NewTransactionAt(at, false)
-	defer txn.Discard()
+	defer s.db.Snapshots.Release(at)
 	s.stats.gets.Add(1)
 	// A very large record takes much memory, so the read may wait for the semaphore.
 	corruptBefore, began := s.stats.corrupt.Load(), time.Now()
-	st := s.readRecord(txn, k, waitTurn)
+	st := s.readRecord(s.db.At(at), k, waitTurn)
 	s.stats.recordLookup(began)
 	s.reportIfCorrupt(k, st)
 	// A very large record has no sealed value, so only its digest is cached.
 	if st.size > 0 && k.Hint == "" {
-		s.cache.addIfCurrent(entry{key: recordKey(k), value: st.sealed, digest: objectDigest(st.record.Object)}, at)
+		s.cache.addIfCurrent(engine.Entry{Key: codec.RecordKey(k), Value: st.sealed, Digest: objectDigest(st.record.Object)}, at)
 		if s.stats.corrupt.Load() != corruptBefore {
-			s.cache.remove(recordKey(k)) // The newly found corruption may affect this very record.
+			s.cache.remove(codec.RecordKey(k)) // The newly found corruption may affect this very record.
 		}
 	}
 	return st.record, st.err
@@ -351,7 +263,7 @@ func (s *Store) GetCached(k Key) (o vclock.Object, ok bool) {
 // the digest is evicted.
 func (s *Store) CachedDigest(k Key) (digest uint64, ok bool) {
 	var buf [128]byte // large enough for most keys
-	if digest = s.cache.getDigest(recordKeyspace.appendKey(buf[:0], k)); digest != 0 {
+	if digest = s.cache.getDigest(codec.RecordKeyspace.AppendKey(buf[:0], k)); digest != 0 {
 		s.stats.gets.Add(1)
 	}
 	return digest, digest != 0
@@ -364,7 +276,7 @@ func (s *Store) CachedDigest(k Key) (digest uint64, ok bool) {
 // *TooManySiblingsError, and errors that wrap ErrHintsFull, ErrNoSpace or ErrFenced. The callbacks
 // must not block or call Close.
 func (s *Store) Put(p Put) {
-	size := writeSize(&p.Write) + int64(keyBytes(p.Key))
+	size := writeSize(&p.Write) + int64(codec.KeyBytes(p.Key))
 	if p.Update != nil {
 		size += p.Update.Size()
 	}
@@ -380,7 +292,7 @@ func (s *Store) Put(p Put) {
 func (s *Store) Merge(m Merge) {
 	s.submit(&op{
 		kind: opMerge, key: m.Key, object: m.Object, sync: m.Sync, cold: m.Cold, recovery: m.Recovery, unlogged: m.Unlogged, doneMerge: m.Done,
-		size: int64(m.Object.Size()+keyBytes(m.Key)) + opOverheadBytes,
+		size: int64(m.Object.Size()+codec.KeyBytes(m.Key)) + opOverheadBytes,
 	})
 }
 
@@ -390,7 +302,7 @@ func (s *Store) Merge(m Merge) {
 func (s *Store) Drop(d Drop) {
 	s.submit(&op{
 		kind: opDrop, key: d.Key, digest: d.Digest, unlogged: d.Unlogged, doneDrop: d.Done,
-		size: int64(keyBytes(d.Key)) + opOverheadBytes,
+		size: int64(codec.KeyBytes(d.Key)) + opOverheadBytes,
 	})
 }
 
@@ -414,11 +326,11 @@ func validateOp(o *op) error {
 	if !o.hasRecord() {
 		return nil
 	}
-	if n := len(o.key.Name); n == 0 || n > maxNameBytes {
-		return fmt.Errorf("storage: a key name must have 1 to %d bytes, not %d", maxNameBytes, n)
+	if n := len(o.key.Name); n == 0 || n > codec.MaxNameBytes {
+		return fmt.Errorf("storage: a key name must have 1 to %d bytes, not %d", codec.MaxNameBytes, n)
 	}
-	if n := len(o.key.Hint); n > maxHintOwnerBytes {
-		return fmt.Errorf("storage: the owner of a hint must have at most %d bytes, not %d", maxHintOwnerBytes, n)
+	if n := len(o.key.Hint); n > codec.MaxHintOwnerBytes {
+		return fmt.Errorf("storage: the owner of a hint must have at most %d bytes, not %d", codec.MaxHintOwnerBytes, n)
 	}
 	// Every decoder rejects such a sibling, so the stored record would count as corrupt.
 	if w := &o.write; w.Expiry < 0 || w.Deleted && len(w.Value) > 0 {
@@ -446,6 +358,6 @@ func (s *Store) reportIfCorrupt(k Key, st storedRecord) {
 	}
 	// The cache may have a valid copy. The merge that repairs the object would then seem to change
 	// nothing, and the record on disk would stay corrupt.
-	s.cache.remove(recordKey(k))
+	s.cache.remove(codec.RecordKey(k))
 	s.observers.notifyRecordCorrupt(k)
 }

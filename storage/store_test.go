@@ -16,9 +16,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cartwheel/vclock"
-
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/codec"
+	"cartwheel/vclock"
 )
 
 // smallConfig returns a configuration with memtables of 1 MiB.
@@ -36,8 +37,8 @@ const smallBaseLevel = 16 * mib
 
 func mustOpenHooked(t testing.TB, cfg Config, h hooks) *Store {
 	t.Helper()
-	if adjust := h.options; cfg.MemTableBytes == minMemTableBytes {
-		h.options = func(o *badger.Options) {
+	if adjust := h.Options; cfg.MemTableBytes == minMemTableBytes {
+		h.Options = func(o *badger.Options) {
 			o.BaseLevelSize = smallBaseLevel
 			if adjust != nil {
 				adjust(o)
@@ -280,8 +281,8 @@ func TestMintedComesBeforeCommit(t *testing.T) {
 		events = append(events, e)
 		mu.Unlock()
 	}
-	commit := h.commit
-	h.commit = func(txn *badger.Txn, at uint64) error { note("commit"); return commit(txn, at) }
+	commit := h.Commit
+	h.Commit = func(txn *badger.Txn, at uint64) error { note("commit"); return commit(txn, at) }
 	s := mustOpenHooked(t, smallConfig(t.TempDir()), h)
 	mu.Lock()
 	events = nil // Ignore the commit during Open.
@@ -314,10 +315,10 @@ func TestUnchangedMergeWritesNothing(t *testing.T) {
 // in its batch is durable.
 func TestUnchangedMergeWaitsForItsBatch(t *testing.T) {
 	h := defaultHooks()
-	commit := h.commit
+	commit := h.Commit
 	entered, held := make(chan struct{}), make(chan struct{})
 	commits := 0
-	h.commit = func(txn *badger.Txn, at uint64) error {
+	h.Commit = func(txn *badger.Txn, at uint64) error {
 		switch commits++; commits {
 		case 2: // the first commit after Open
 			close(entered)
@@ -502,12 +503,12 @@ func TestPreviewIsAnUpperBound(t *testing.T) {
 
 func TestKeyNameLimits(t *testing.T) {
 	s := mustOpen(t, smallConfig(t.TempDir()))
-	for _, name := range []string{"", strings.Repeat("n", maxNameBytes+1)} {
+	for _, name := range []string{"", strings.Repeat("n", codec.MaxNameBytes+1)} {
 		if _, err := put(s, key(name), blindWrite("v")); err == nil {
 			t.Errorf("a name of %d bytes was accepted", len(name))
 		}
 	}
-	longest := strings.Repeat("n", maxNameBytes)
+	longest := strings.Repeat("n", codec.MaxNameBytes)
 	mustPut(t, s, key(longest), blindWrite("v"))
 	if got := values(mustGet(t, s, key(longest))); got != "v" {
 		t.Errorf("got %q", got)
@@ -553,10 +554,10 @@ func TestQueueReleasesCompletedOps(t *testing.T) {
 
 func TestFullQueueIsBusyAtOnce(t *testing.T) {
 	h := defaultHooks()
-	commit := h.commit
+	commit := h.Commit
 	hold := make(chan struct{})
 	holding := false
-	h.commit = func(txn *badger.Txn, at uint64) error {
+	h.Commit = func(txn *badger.Txn, at uint64) error {
 		if holding {
 			<-hold
 		}
@@ -731,7 +732,7 @@ func TestInBubble(t *testing.T) {
 			mustPut(t, s, key(fmt.Sprint(i)), blindWrite(strings.Repeat("v", 50_000)))
 			time.Sleep(time.Second)
 		}
-		if n := s.wals.Switches(); n < 2 {
+		if n := s.hooks.Logs.Switches(); n < 2 {
 			t.Errorf("%d directory syncs though the memtable was rotated", n)
 		}
 		if n := s.Stats().TableBytes; n == 0 {

@@ -6,6 +6,7 @@ import (
 	"hash/maphash"
 
 	"cartwheel/internal/data/crdt"
+	"cartwheel/storage/internal/codec"
 	"cartwheel/vclock"
 )
 
@@ -80,11 +81,11 @@ func (s *Store) prepareUpdate(b *batch, r *batchRecord, o *op) error {
 
 // admitUpdate returns an error if the disk or the hint space has no room for replacing r with record.
 func (s *Store) admitUpdate(b *batch, r *batchRecord, record vclock.Record) error {
-	if err := s.admitChange(b, r, record.Object, classifyWrite(r.record.Object, record.Object)); err != nil {
+	if err := s.space.admitChange(b, r, record.Object, classifyWrite(r.record.Object, record.Object)); err != nil {
 		return err
 	}
 	if r.key.Hint != "" {
-		return s.admitHint(b, r, recordSize(record))
+		return s.hints.admitHint(b, r, codec.RecordSize(record))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/crdt"
+	"cartwheel/storage/internal/codec"
 	"cartwheel/vclock"
 )
 
@@ -249,8 +250,8 @@ func TestFullDiskAcceptsOnlyTypedDeletesAndRetries(t *testing.T) {
 func TestUpdateOfACorruptRecordStartsANewShare(t *testing.T) {
 	s, k := openForUpdates(t), key("k")
 	replicated := mustUpdate(t, s, k, increment(1000, 1))
-	flipBit(t, s, recordKey(k))
-	s.cache = newCache(s.cfg.CacheBytes, s.cfg.DigestBytes)
+	flipBit(t, s, codec.RecordKey(k))
+	s.cache.clear()
 	mustUpdate(t, s, k, increment(1, 2))
 	wantTypedValue(t, s, k, "1")
 	mustUpdate(t, s, k, increment(1000, 1)) // The record lacks this request, although the history has it.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4/table"
 
+	"cartwheel/storage/internal/disk"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/storage/internal/salvage"
 )
 
@@ -38,13 +40,13 @@ func TestVerify(t *testing.T) {
 				d.observe(&cfg)
 				s := mustOpen(t, cfg)
 				c.write(s)
-				if damaged, _ := mustVerify(t, s, true); damaged != 0 || len(s.db.Tables()) != 1 {
-					t.Fatalf("%d damaged of %d sound tables", damaged, len(s.db.Tables()))
+				if damaged, _ := mustVerify(t, s, true); damaged != 0 || len(s.hooks.DB.Tables()) != 1 {
+					t.Fatalf("%d damaged of %d sound tables", damaged, len(s.hooks.DB.Tables()))
 				}
 				if name == "last level" {
-					s.reclaimSpace(any(s.db).(patchedDB))
+					s.db.ReclaimSpace()
 				}
-				path := table.NewFilename(s.db.Tables()[0].ID, cfg.Dir)
+				path := table.NewFilename(s.hooks.DB.Tables()[0].ID, cfg.Dir)
 				data, err := os.ReadFile(path)
 				if err == nil && name == "sound in memory" {
 					err = os.Remove(path) // Badger's mapping keeps the old content, as the page cache would
@@ -100,11 +102,11 @@ func TestVerifyReadsTheDisk(t *testing.T) {
 			return u.Inblock * 512
 		}
 		before := fromDisk()
-		if f, err := os.OpenFile(table.NewFilename(s.db.Tables()[0].ID, s.cfg.Dir), os.O_RDONLY|openDirect, 0); err == nil {
+		if f, err := os.OpenFile(table.NewFilename(s.hooks.DB.Tables()[0].ID, s.cfg.Dir), os.O_RDONLY|disk.OpenDirect, 0); err == nil {
 			defer f.Close()
-			_, _ = f.Read(make([]byte, directReadBytes)) // Only the I/O count matters.
+			_, _ = f.Read(make([]byte, engine.DirectReadBytes)) // Only the I/O count matters.
 		}
-		if fromDisk()-before < directReadBytes {
+		if fromDisk()-before < engine.DirectReadBytes {
 			t.Skip("this file system has no direct reads, or does not count them")
 		}
 		before = fromDisk()

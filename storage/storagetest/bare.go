@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
-	"github.com/dgraph-io/badger/v4/options"
 
 	"cartwheel/storage/internal/disk"
+	"cartwheel/storage/internal/lsm"
 )
 
 // These are the limits of a Bare. A batch always fits in one transaction.
@@ -72,43 +72,8 @@ func OpenBare(dir string, spread int64) (*Bare, error) {
 	return b, nil
 }
 
-// BareOptions returns the Badger options that the real store uses by default, except for the
-// logger. They are duplicated here because the tests of package storage import this package. One of
-// those tests checks that the options match.
-func BareOptions(dir string) badger.Options {
-	const mib = 1 << 20
-	o := badger.DefaultOptions(dir)
-	o.SyncWrites = !disk.OwnSync
-	o.NumVersionsToKeep = 1
-	o.DetectConflicts = false
-	o.MetricsEnabled = false
-	o.Logger = nil
-
-	o.MemTableSize = 8 * mib
-	o.NumMemtables = 2
-	o.NumLevelZeroTables = 20
-	o.NumLevelZeroTablesStall = 40
-	o.NumCompactors = 2
-	o.BaseTableSize = 4 * mib
-	o.BaseLevelSize = 384 * mib
-	o.LevelSizeMultiplier = 10
-	o.TableSizeMultiplier = 2
-	o.MaxLevels = 7
-	o.CompactL0OnClose = false
-	o.LmaxCompaction = false
-
-	o.Compression = options.None
-	o.ChecksumVerificationMode = options.NoVerification
-	o.BlockSize = 4 << 10
-	o.BloomFalsePositive = 0.0001
-	o.BlockCacheSize = 0
-	o.IndexCacheSize = 0
-
-	o.ValueThreshold = 1 * mib
-	o.ValueLogFileSize = 1 * mib
-	o.ValueLogMaxEntries = 1 << 20
-	return o
-}
+// BareOptions returns the Badger options that the real store uses by default, except for the logger.
+func BareOptions(dir string) badger.Options { return lsm.Options(dir, lsm.DefaultMemTableBytes, true) }
 
 // Put queues a write and returns immediately. done is called once on the committing goroutine, when
 // the value is on disk or its batch has failed, and must not block. If the store is closed or the

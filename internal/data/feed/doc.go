@@ -3,7 +3,7 @@
 //
 // # Logs and events
 //
-// Each member logs which of its records have changed, whatever the cause (see storage/changelog.go). A reader follows the
+// Each member logs which of its records have changed, whatever the cause (see storage/internal/derived/changelog.go). A reader follows the
 // logs of all members, so nothing has to fail over when a member goes down, and a cursor has one position for each member.
 // A log entry has only a key and its version. The event is a quorum read of that key:
 //

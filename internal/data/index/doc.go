@@ -5,7 +5,7 @@
 //
 // Each store indexes its own records, in one sorted range for all partitions. A member checks every entry against its
 // record before it reports a hit, so a surplus entry is harmless. A missing entry is not, so a member serves an index only
-// while the store knows the index to be complete (see storage/derived.go).
+// while the store knows the index to be complete (see storage/internal/derived/derived.go).
 //
 // One index holds the terms of the X-Riak-Index headers of all buckets. Each declaration has a further index, which holds
 // the terms that the declaration finds in JSON values, and the header terms of the same field.

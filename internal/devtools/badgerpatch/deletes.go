@@ -14,7 +14,7 @@ var deletePatches = []patch{
 	{
 		name: "compaction-on-request",
 		reason: "Badger compacts only when a level is too large, so deletes free no disk space. The store needs to request " +
-			"throttled flushes and compactions (storage/reclaim.go).",
+			"throttled flushes and compactions (storage/internal/engine/reclaim.go).",
 		tests: []string{"TestRequestedCompactionDropsDeletedRecords"},
 		edits: []edit{
 			{"db.go", "\tif !db.mt.isFull", "\tif !db.flushSoon.Swap(false) && !db.mt.isFull"},

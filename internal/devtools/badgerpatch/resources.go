@@ -5,7 +5,7 @@ var resourcePatches = []patch{
 	{
 		name: "compaction-space",
 		reason: "Badger starts compactions regardless of free space, so their output can fill the disk. The store needs to delay " +
-			"them, and to measure the disk and the tables while they run (storage/compactionspace.go).",
+			"them, and to measure the disk and the tables while they run (storage/internal/engine/compact.go).",
 		tests: []string{"TestCompactionsWaitForDiskSpace", "TestCompactionDoesNotDistortTheFreeSpace"},
 		edits: []edit{
 			{"db.go", "// Size returns the size of lsm and value log files in bytes.", `// spaceGuard is an optional interface of the logger.

@@ -76,7 +76,10 @@ func TestImportRules(t *testing.T) {
 		{"storage/storagetest/a.go", "m/internal/testkit/memnet", true},
 		{"internal/cli/a.go", "m/internal/devtools/repocheck", false},
 
-		{"storage/a.go", "github.com/dgraph-io/badger/v4/options", true},
+		{"storage/internal/engine/a.go", "github.com/dgraph-io/badger/v4/options", true},
+		{"storage/internal/derived/a.go", "github.com/dgraph-io/badger/v4/options", false},
+		{"storage/a.go", "github.com/dgraph-io/badger/v4/options", false},
+		{"storage/a_test.go", "github.com/dgraph-io/badger/v4/options", true},
 		{"httpapi/a_test.go", "github.com/dgraph-io/badger/v4", false},
 		{"httpapi/a.go", "github.com/dgraph-io/badgers", true},
 		{"node/a.go", "github.com/hashicorp/memberlist", false},

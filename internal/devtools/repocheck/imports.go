@@ -16,7 +16,8 @@ type Rule struct {
 	Reason      string   // shown with each violation
 }
 
-// Library restricts a third-party library to certain packages. The restriction also applies to tests.
+// Library restricts a third-party library to certain packages. The restriction also applies to tests, and the entry "dir_test"
+// allows the library in only the test files of dir.
 type Library struct {
 	Path     string // an import path, which includes the paths below it
 	Packages []string
@@ -39,7 +40,7 @@ func CheckImports(t *Tree, rules []Rule, libraries []Library) []string {
 				if dir, ok := strings.CutPrefix(imported, t.Module+"/"); ok {
 					reason = rules[i].moduleViolation(p.Dir, dir, f.Test)
 				} else if !isStandardLibrary(imported) {
-					reason = rules[i].libraryViolation(p.Dir, imported, libraries)
+					reason = rules[i].libraryViolation(p.Dir, imported, f.Test, libraries)
 				}
 				if reason != "" {
 					problems = append(problems, fmt.Sprintf("%s must not import %s: %s", f.Path, imported, reason))
@@ -66,10 +67,10 @@ func (r Rule) moduleViolation(dir, importedDir string, isTestFile bool) string {
 }
 
 // libraryViolation returns the reason why the package in dir must not import a third-party package, or "" if the import is allowed.
-func (r Rule) libraryViolation(dir, imported string, libraries []Library) string {
+func (r Rule) libraryViolation(dir, imported string, isTest bool, libraries []Library) string {
 	for _, library := range libraries {
 		if isWithin(imported, library.Path) {
-			if matchesAny(library.Packages, dir) {
+			if matchesAny(library.Packages, dir) || isTest && slices.Contains(library.Packages, dir+"_test") {
 				return ""
 			}
 			return library.Reason

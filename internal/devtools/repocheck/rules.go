@@ -81,8 +81,9 @@ var toolImports = []string{
 // package whose rule does not set NoLibraries.
 func Libraries() []Library {
 	return []Library{
-		{"github.com/dgraph-io/badger", []string{"storage/..."},
-			"only the store may depend on the storage engine"},
+		{"github.com/dgraph-io/badger", []string{"storage/internal/engine", "storage/internal/guard", "storage/internal/lsm",
+			"storage/internal/salvage", "storage/storagetest", "storage_test"},
+			"storage/internal/engine hides Badger, so that an upgrade of Badger stays below one boundary"},
 		{"github.com/hashicorp/memberlist", []string{"gossip/..."},
 			"other packages learn about failures through the cluster view"},
 		{"github.com/cespare/xxhash", []string{"ring", "antientropy/...", "internal/data/crdt"},

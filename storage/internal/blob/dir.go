@@ -1,5 +1,5 @@
-// Package blob manages a directory of immutable files, each of which holds one large record. It knows
-// nothing about the content of the files, or about which of them are in use.
+// Package blob stores large records in immutable files, one record each. Dir holds the files, and Files knows their content
+// and which of them are in use.
 //
 // The files are spread over 256 subdirectories. Files that are written together share a subdirectory, so that a single
 // directory sync makes all their names durable.

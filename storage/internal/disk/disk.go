@@ -5,8 +5,12 @@ package disk
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"strings"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // These are the suffixes of Badger's file names.
@@ -41,4 +45,37 @@ func IsDataLoss(err error) bool {
 		}
 	}
 	return false
+}
+
+// FreeBytes returns how many bytes an unprivileged process can still write to the file system of
+// dir.
+func FreeBytes(dir string) (int64, error) {
+	var st unix.Statfs_t
+	err := unix.Statfs(dir, &st)
+	for err == unix.EINTR { // Calls to network and FUSE file systems can be interrupted.
+		err = unix.Statfs(dir, &st)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return int64(st.Bavail) * blockBytes(&st), nil
+}
+
+// FileSizes returns the sizes of the files in dir whose names have the suffix.
+func FileSizes(dir, suffix string) (sizes []int64, err error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, fmt.Errorf("read database directory: %w", err)
+	}
+	for _, e := range entries {
+		if !strings.HasSuffix(e.Name(), suffix) {
+			continue
+		}
+		if info, err := e.Info(); err == nil {
+			sizes = append(sizes, info.Size())
+		} else if !errors.Is(err, fs.ErrNotExist) { // A compaction may just have deleted the file.
+			return nil, fmt.Errorf("read database directory: %w", err)
+		}
+	}
+	return sizes, nil
 }

@@ -88,3 +88,15 @@ func Evict(f *os.File) error {
 
 // errCorruptFileSystem is how ext4 and XFS report corrupt metadata.
 const errCorruptFileSystem = unix.EUCLEAN
+
+// OpenDirect is the open flag that makes reads bypass the page cache.
+const OpenDirect = unix.O_DIRECT
+
+// blockBytes returns the unit of the block counts in st. Bsize is the preferred I/O size, which is
+// 1 MiB on virtiofs. It is the unit only on older file systems that leave Frsize zero.
+func blockBytes(st *unix.Statfs_t) int64 {
+	if st.Frsize > 0 {
+		return int64(st.Frsize)
+	}
+	return int64(st.Bsize)
+}

@@ -5,6 +5,8 @@ package disk
 import (
 	"os"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // OwnSync is false, so Badger syncs its logs itself. POSIX guarantees a sync of mapped writes only
@@ -21,3 +23,9 @@ func NoReadAhead(string, string) error { return nil }
 func Evict(*os.File) error { return nil }
 
 const errCorruptFileSystem = syscall.EIO
+
+// OpenDirect has no effect on this system, so reads may come from the page cache.
+const OpenDirect = 0
+
+// blockBytes returns the unit of the counts in st.
+func blockBytes(st *unix.Statfs_t) int64 { return int64(st.Bsize) }

@@ -15,6 +15,7 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 
 	"cartwheel/storage/internal/guard"
+	"cartwheel/storage/internal/lsm"
 )
 
 // bridgeTableID is the id of the table that BridgeLevel0 adds. Badger's own ids start at 1.
@@ -49,7 +50,7 @@ func (v Salvager) BridgeLevel0() error {
 		return nil
 	}
 	const afterAllKeys, deleteMarker = "\xff\xff\xff\xff", 1
-	b := table.NewTableBuilder(v.TableOptions)
+	b := table.NewTableBuilder(table.Options{BlockSize: lsm.TableBlockBytes, BloomFalsePositive: lsm.BloomFalsePositive})
 	defer b.Close()
 	b.Add(y.KeyWithTs([]byte(guard.Anchor), 1), y.ValueStruct{}, 0)
 	b.Add(y.KeyWithTs([]byte(afterAllKeys), 1), y.ValueStruct{Meta: deleteMarker}, 0)
@@ -105,7 +106,7 @@ func (v Salvager) dropCorruptBlocks(name string) (isGone bool, err error) {
 		return false, err
 	}
 	v.ReportLoss(name, err)
-	b := table.NewTableBuilder(v.TableOptions)
+	b := table.NewTableBuilder(table.Options{BlockSize: lsm.TableBlockBytes, BloomFalsePositive: lsm.BloomFalsePositive})
 	defer b.Close()
 	if err := visitBlocks(path, func(block []byte) { copyEntries(b, block) }); err != nil && !errors.Is(err, errCorruptBlocks) {
 		return false, err

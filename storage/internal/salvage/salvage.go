@@ -17,7 +17,6 @@ import (
 	"syscall"
 
 	"github.com/dgraph-io/badger/v4"
-	"github.com/dgraph-io/badger/v4/table"
 
 	"cartwheel/storage/internal/disk"
 )
@@ -70,8 +69,6 @@ type Salvager struct {
 	ReportLoss func(file string, why error)
 	// VerifiesBlocks makes the repair read all tables and drop their corrupt blocks, which an unpatched Badger cannot skip.
 	VerifiesBlocks bool
-	// TableOptions are the options of the tables that the salvager writes.
-	TableOptions table.Options
 }
 
 // MoveToQuarantine moves the named file to QuarantineDir.

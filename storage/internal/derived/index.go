@@ -1,0 +1,215 @@
+package derived
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+
+	"cartwheel/internal/base/wire"
+	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
+	"cartwheel/vclock"
+)
+
+// An index is a sorted set of entries that point to local records. The store does not know what an entry means: an
+// [Indexer] computes the entries of each record.
+//
+// The invariant is that every durable local record has all its entries in every ready index. Surplus entries are allowed,
+// so a reader must check each entry against its record. The batch writer therefore adds a record's new entries before the
+// record, and deletes its old entries after the record, which is safe even if a crash separates the three steps.
+
+// IndexID identifies an index. An id must always stand for the same rule for computing entries.
+type IndexID uint64
+
+// IndexEntry is one entry of an index.
+type IndexEntry struct {
+	Index IndexID
+	Key   string // at most 16 KiB
+}
+
+// Indexer defines the indexes of a store. It must be immutable and comparable, as a pointer is.
+type Indexer interface {
+	Indexes() []IndexID
+	// Entries returns the distinct entries of a local record. It runs for every write, possibly on several goroutines at once.
+	Entries(name string, o vclock.Object) []IndexEntry
+}
+
+// IndexState is the progress of an index's build. The zero value is a build that has not started.
+type IndexState struct {
+	Ready bool
+	// Until the index is ready, the records before this partition and name have their entries.
+	Partition uint16
+	Name      string
+
+	// build is replaced whenever the build starts again, so that the steps of an earlier build can be recognized.
+	build *IndexID
+}
+
+const indexStatePrefix = "index:"
+
+var errMalformedState = errors.New("storage: malformed state entry")
+
+func (id IndexID) stateName() string { return string(binary.BigEndian.AppendUint64(nil, uint64(id))) }
+
+func (d *Data) indexStateEntry(id IndexID, st *IndexState) engine.Entry {
+	body := wire.AppendBytes(wire.AppendUint(wire.AppendBool(nil, st.Ready), st.Partition), st.Name)
+	return d.stateEntry(indexStatePrefix, id.stateName(), body)
+}
+
+// loadIndexState decodes a state entry into states, and reports whether the entry is valid.
+func loadIndexState(states map[IndexID]*IndexState, name string, body []byte) bool {
+	r := wire.Read(body, errMalformedState)
+	st := &IndexState{Ready: r.Bool(), Partition: uint16(r.Uint(math.MaxUint16)), Name: r.Text(), build: new(IndexID)}
+	if r.End() != nil || len(name) != IDBytes {
+		return false
+	}
+	states[IndexID(binary.BigEndian.Uint64([]byte(name)))] = st
+	return true
+}
+
+func (d *Data) SetIndexer(indexer Indexer) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.mu.indexer = indexer
+	d.outdated.Store(true)
+}
+
+// updateIndexStates returns the states of the indexer's indexes. It adds the state entries of the new indexes to w, and
+// deletes those of the indexes that have ended. After a reset, all indexes are new.
+func (d *Data) updateIndexStates(w *engine.Batch, indexer Indexer, isReset bool) (map[IndexID]*IndexState, error) {
+	states := map[IndexID]*IndexState{}
+	var ids []IndexID
+	if indexer != nil {
+		ids = indexer.Indexes()
+	}
+	for _, id := range ids {
+		if states[id] = d.mu.indexes[id]; states[id] != nil && !isReset {
+			continue
+		}
+		states[id] = &IndexState{Ready: d.pristine, build: new(IndexID)}
+		if err := w.Add(d.indexStateEntry(id, states[id])); err != nil {
+			return nil, err
+		}
+	}
+	for id := range d.mu.indexes {
+		if states[id] == nil {
+			if err := w.Add(engine.Entry{Key: codec.MetadataKey(indexStatePrefix + id.stateName())}); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return states, nil
+}
+
+func (d *Data) IndexState(id IndexID) (state IndexState, ok bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if st := d.mu.indexes[id]; st != nil && !d.isResettingLocked() {
+		return *st, true
+	}
+	return IndexState{}, false
+}
+
+func (d *Data) AddIndexEntries(id IndexID, from IndexState, keys []string, to IndexState) error {
+	if err := d.admitBuild(keys); err != nil {
+		return err
+	}
+	return d.writeDerived(func(w *engine.Batch) error {
+		st := d.mu.indexes[id]
+		if st == nil || *st != from {
+			return nil
+		}
+		for _, key := range keys {
+			if err := AddIndexEntry(w, IndexEntry{id, key}); err != nil {
+				return err
+			}
+		}
+		to.build = from.build
+		if err := w.Add(d.indexStateEntry(id, &to)); err != nil {
+			return err
+		}
+		if err := w.Commit(); err != nil {
+			return err
+		}
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		*st = to
+		return nil
+	})
+}
+
+func (d *Data) DeleteUnusedIndexes(wait func(entries int) error) error {
+	return d.deleteUnused(codec.IndexKeyspace, func(id uint64) bool { return d.mu.indexes[IndexID(id)] != nil }, wait)
+}
+
+func (e IndexEntry) databaseKey() []byte {
+	key := append(make([]byte, 0, 1+IDBytes+len(e.Key)), codec.IndexKeyspace.Prefix)
+	return append(binary.BigEndian.AppendUint64(key, uint64(e.Index)), e.Key...)
+}
+
+// DeleteIndexEntries adds the deletion of entries to w.
+func DeleteIndexEntries(w *engine.Batch, entries []IndexEntry) error {
+	keys := make([][]byte, len(entries))
+	for i, e := range entries {
+		keys[i] = e.databaseKey()
+	}
+	return deleteDerived(w, keys)
+}
+
+// AddIndexEntry adds e to w.
+func AddIndexEntry(w *engine.Batch, e IndexEntry) error {
+	key := e.databaseKey()
+	return w.Add(engine.Entry{Key: key, Value: codec.Seal(key, codec.NewValue(codec.FormIndexEntry, 0))})
+}
+
+// DiffEntries returns the entries that are only in after, and those that are only in before. It reuses both slices.
+func DiffEntries(before, after []IndexEntry) (added, removed []IndexEntry) {
+	if len(before) == 0 || len(after) == 0 {
+		return after, before
+	}
+	isKept := make(map[IndexEntry]bool, len(before))
+	for _, e := range before {
+		isKept[e] = false
+	}
+	added, removed = after[:0], before[:0]
+	for _, e := range after {
+		if _, existed := isKept[e]; existed {
+			isKept[e] = true
+		} else {
+			added = append(added, e)
+		}
+	}
+	for _, e := range before {
+		if !isKept[e] {
+			removed = append(removed, e)
+		}
+	}
+	return added, removed
+}
+
+func (d *Data) ScanIndex(id IndexID, prefix, from string, visit func(key []byte, txn engine.Snapshot) bool) error {
+	before, _ := d.IndexState(id)
+	if !before.Ready {
+		return ErrIndexNotReady
+	}
+	err := d.DB.View(func(txn engine.Snapshot) error {
+		keyPrefix := IndexEntry{id, prefix}.databaseKey()
+		err := txn.Iterate(keyPrefix, []byte(from), func(key, value []byte) bool {
+			if form, _, err := codec.Unseal(key, value); err != nil || form != codec.FormIndexEntry {
+				d.reportCorruptDerived(append([]byte(nil), key...), fmt.Errorf("%w: the index entry %.80q is invalid", codec.ErrCorrupt, key))
+				return false
+			}
+			return visit(key[len(keyPrefix):], txn)
+		})
+		if errors.Is(err, codec.ErrCorrupt) {
+			d.reportCorruptDerived(nil, err)
+			return nil
+		}
+		return err
+	})
+	if after, _ := d.IndexState(id); err == nil && after != before {
+		return ErrIndexNotReady
+	}
+	return err
+}

@@ -1,0 +1,79 @@
+package engine
+
+import (
+	"fmt"
+	"log/slog"
+	"syscall"
+	"testing"
+)
+
+// newUnopened returns an engine without a database.
+func newUnopened() *Engine {
+	return New(Config{MemTableBytes: mib, Log: slog.New(slog.DiscardHandler)})
+}
+
+func TestCompactionWritesDuringAMeasurement(t *testing.T) {
+	const size = 100 * mib
+	e := newUnopened()
+	free, meanwhile := int64(size), func() {}
+	e.FreeBytes = func(string) (int64, error) { meanwhile(); return free, nil }
+	grew, done, ok := badgerEvents{e: e}.StartCompaction(40 * mib)
+	if !ok {
+		t.Fatal("the compaction was vetoed")
+	}
+	defer done()
+	meanwhile = func() {
+		meanwhile = func() {}
+		free -= 30 * mib
+		grew(30 * mib)
+	}
+	if d, err := e.MeasureDisk(); err != nil || d.FreeAfterCompactions() != size {
+		t.Errorf("%s of %s will be free (error: %v)", Megabytes(d.FreeAfterCompactions()), Megabytes(size), err)
+	}
+}
+
+// A reader keeps the input of a compaction on the disk. That must not count against the space for commits a second time.
+func TestCompactionReservesNoMoreThanItsInput(t *testing.T) {
+	e := newUnopened()
+	free := int64(50 * mib)
+	e.FreeBytes = func(string) (int64, error) { return free, nil }
+	grew, done, ok := badgerEvents{e: e}.StartCompaction(40 * mib)
+	if !ok {
+		t.Fatal("the compaction was vetoed")
+	}
+	free -= 30 * mib
+	grew(30 * mib)
+	grew(-40 * mib)
+	if d, err := e.MeasureDisk(); err != nil || d.SpareBytes() < 0 {
+		t.Errorf("%s are reserved, but only %s are free (error: %v)", Megabytes(d.reserved), Megabytes(d.Free), err)
+	}
+	done()
+	if d, err := e.MeasureDisk(); err != nil || d.reserved != 0 || d.compacted != 0 {
+		t.Errorf("the state after the compaction is %+v (error: %v)", d, err)
+	}
+}
+
+func TestOnlyTableWritesTolerateAFullDisk(t *testing.T) {
+	if !Patched() {
+		t.Skip("this test needs the Badger patch table-write; make test runs it with the patches")
+	}
+	const flush = "error flushing memtable to disk: %v, retrying"
+	table := func(cause error) error { return fmt.Errorf("error while creating table err: %w", cause) }
+	for name, c := range map[string]struct {
+		free  int64
+		err   error
+		fails bool
+	}{
+		"full disk":             {0, table(syscall.ENOSPC), false},
+		"free space is claimed": {1 << 40, table(syscall.ENOSPC), true},
+		"I/O error":             {0, table(syscall.EIO), true},
+		"manifest":              {0, syscall.ENOSPC, true},
+	} {
+		e := newUnopened()
+		e.FreeBytes = func(string) (int64, error) { return c.free, nil }
+		badgerEvents{e: e}.Errorf(flush, c.err)
+		if fails := len(e.Failures) > 0; fails != c.fails {
+			t.Errorf("%s: fails the store: %t", name, fails)
+		}
+	}
+}

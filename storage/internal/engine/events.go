@@ -1,0 +1,132 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"strings"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/table"
+
+	"cartwheel/storage/internal/guard"
+	"cartwheel/storage/internal/salvage"
+)
+
+// BlockID identifies a block of a table.
+type BlockID struct {
+	Table uint64
+	Block int
+}
+
+// badgerEvents receives what Badger reports. Only the patched Badger calls CorruptBlock, StartCompaction and
+// DiskFull.
+type badgerEvents struct {
+	e     *Engine
+	audit *guard.Audit
+}
+
+// Debugf informs the audit of the progress of compactions.
+func (b badgerEvents) Debugf(format string, args ...any) { b.audit.Observe(format, args) }
+
+// Warningf logs a warning from Badger, and informs the audit.
+func (b badgerEvents) Warningf(format string, args ...any) {
+	b.e.Log.Warn("Badger reported a warning", "text", strings.TrimSpace(fmt.Sprintf(format, args...)))
+	b.audit.Observe(format, args)
+}
+
+// CorruptBlock reports a corrupt table block that Badger has found to the store.
+func (b badgerEvents) CorruptBlock(table uint64, block int, from, to []byte, cause error) {
+	b.e.CorruptBlock(BlockID{table, block}, from, to, cause)
+}
+
+// Errorf logs an error from Badger and fails the store, unless Badger has only run out of disk
+// space for a table. A manifest that could not be written always fails the store. Badger retries a failing flush
+// forever and ignores a failing sync of its value log, so a logged error is the only sign of those failures.
+func (b badgerEvents) Errorf(format string, args ...any) {
+	err := fmt.Errorf(format, args...)
+	ofTable := strings.HasPrefix(format, "cannot start subcompaction") || strings.Contains(err.Error(), "error while creating table")
+	if Patched() && ofTable && b.DiskFull(err) {
+		b.e.Log.Warn("not enough disk space to write a table; the database will retry", "dir", b.e.Dir)
+		return
+	}
+	text := strings.TrimSpace(fmt.Sprintf(format, args...))
+	b.e.Log.Error("Badger reported an error", "text", text)
+	// A flipped bit can make a value look like a pointer into the value log. Badger logs these two
+	// messages and returns no bytes, so the record is treated as corrupt. Failing the store would
+	// prevent the record's repair, again after every restart.
+	if strings.HasPrefix(format, "Unable to read: Key: ") || strings.HasPrefix(format, "Key: ") {
+		return
+	}
+	if strings.HasPrefix(format, "Received err: ") { // Open also returns this error, and may succeed after a repair.
+		return
+	}
+	if err = fmt.Errorf("badger: %s", text); b.audit != nil {
+		b.audit.Halt(err) // An unpatched Badger may panic or hang after an error. This also fails the store.
+	} else {
+		b.e.ReportFailure(err)
+	}
+}
+
+// Infof logs an informational message from Badger at the debug level.
+func (b badgerEvents) Infof(format string, args ...any) {
+	b.e.Log.Debug("badger", "text", strings.TrimSpace(fmt.Sprintf(format, args...)))
+}
+
+// newAudit returns the audit for a database that is about to be opened, or nil if Badger is patched.
+func (e *Engine) newAudit() *guard.Audit {
+	if Patched() {
+		return nil
+	}
+	v := e.newSalvager()
+	return guard.NewAudit(guard.Config{
+		SaveCheckpoint:  v.SaveCheckpoint,
+		ClearCheckpoint: v.ClearCheckpoint,
+		VerifyTable:     func(id uint64) error { return salvage.VerifyBlocks(table.NewFilename(id, e.Dir)) },
+		Halted:          e.ReportFailure,
+		Lost:            func() { e.Lost("") },
+		Compacted:       e.RefreshBlockChecker,
+	})
+}
+
+// StartServing disables read-ahead, and makes lookups verify their table blocks, unless Badger is patched and does that itself.
+func (e *Engine) StartServing() {
+	if !Patched() {
+		e.blocks.Store(&guard.BlockChecker{DB: e.db, Audit: e.audit, Dir: e.Dir, Corrupt: e.reportCorruptTable})
+		e.RefreshBlockChecker()
+	}
+	e.disableTableReadAhead()
+}
+
+// RefreshBlockChecker extends the verification of lookups to the new tables.
+func (e *Engine) RefreshBlockChecker() {
+	if err := e.blocks.Load().Refresh(); err != nil {
+		e.Log.Warn("could not open a table file to verify reads from it; the node will retry", "err", err)
+	}
+}
+
+var errCorruptTable = errors.New("restart the node to replace the table")
+
+// reportCorruptTable reports that all records of t may be lost, because the scans of an unpatched Badger stop reading a
+// table at a corrupt block.
+func (e *Engine) reportCorruptTable(t badger.TableInfo) {
+	const unknownBlock = -1
+	e.CorruptBlock(BlockID{t.ID, unknownBlock}, t.Left, t.Right, errCorruptTable)
+}
+
+// guardedVersion is the version of Badger whose log messages and file formats the guards know.
+const guardedVersion = "v4.9.6"
+
+// logUnpatched says what a binary without the Badger patches lacks. build is nil if it is unknown.
+func logUnpatched(log *slog.Logger, build *debug.BuildInfo) {
+	log.Info("this binary was built without the Badger patches; a binary from make is faster, frees disk space " +
+		"sooner, and copes better with a full or failing disk")
+	for _, m := range cmp.Or(build, &debug.BuildInfo{}).Deps {
+		if used := cmp.Or(m.Replace, m); m.Path == "github.com/dgraph-io/badger/v4" && (used.Path != m.Path || used.Version != guardedVersion) {
+			log.Warn("this binary was built with a version of Badger that Cartwheel's guards do not know, so a crash or disk error "+
+				"could lose data silently; build it with the supported version", "badger", used.Path+" "+used.Version, "supported", guardedVersion)
+		}
+	}
+}

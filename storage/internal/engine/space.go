@@ -1,0 +1,166 @@
+package engine
+
+import (
+	"fmt"
+	"time"
+
+	"cartwheel/internal/base/humanize"
+	"cartwheel/storage/internal/disk"
+)
+
+const (
+	// startupSpace is the disk space for the small files that Open writes.
+	startupSpace = 512 << 10
+	// fileCreationSpace is the free space that a file system may need to create a file, however
+	// small the file is.
+	fileCreationSpace = 512 << 10
+	// spaceRetryInterval is how often a transaction that waits for disk space checks again.
+	spaceRetryInterval = 100 * time.Millisecond
+	// measureAttempts limits how often the disk is measured if a compaction changes it during each measurement.
+	measureAttempts = 3
+)
+
+// MeasureDisk returns the current free space and database size. After an error, all fields of d
+// except free are still valid.
+func (e *Engine) MeasureDisk() (d DiskState, err error) {
+	d = DiskState{MemTable: e.MemTableBytes, minFree: e.MinFreeBytes}
+	for range measureAttempts {
+		d.Data, d.compacted, d.reserved = e.dataBytes.Load(), e.compactions.written.Load(), e.compactions.reserved.Load()
+		if d.Free, err = e.FreeBytes(e.Dir); err != nil {
+			return d, fmt.Errorf("check the free space of %s: %w", e.Dir, err)
+		}
+		if d.compacted == e.compactions.written.Load() {
+			break
+		}
+	}
+	return d, nil
+}
+
+// MeasureTables updates the store's cached sizes of Badger's memtables and tables. This costs more than a
+// transaction, so it runs only once a second. The database must be open.
+func (e *Engine) MeasureTables() {
+	// Data moves from commits to memtables to tables. Reading in the same order may count a memtable twice,
+	// but misses none.
+	estimate := e.dataBytes.Load()
+	var unflushed, tables int64
+	if e.patched != nil {
+		unflushed = e.patched.MemTableBytes()
+	}
+	for _, level := range e.db.Levels() {
+		tables += level.Size
+	}
+	if e.dataBytes.Load()-estimate > e.MemTableBytes {
+		return // The measurement was delayed, and all writes since its start might count twice.
+	}
+	if e.patched == nil { // An unpatched Badger does not report its memtables, so the growth of the tables counts as flushed.
+		unflushed = min(max(0, estimate-max(tables, e.TableBytes.Load())), e.MemTableBytes)
+	}
+	e.TableBytes.Store(tables)
+	e.dataBytes.Add(tables + unflushed - estimate)
+}
+
+// ensureFree calls Config.ReleaseSpace if fewer than need bytes are free, and returns the resulting
+// disk state. The caller must check whether the space is now sufficient.
+func (e *Engine) ensureFree(need int64) (DiskState, error) {
+	d, err := e.MeasureDisk()
+	if err != nil || d.Free >= need || e.ReleaseSpace == nil {
+		return d, err
+	}
+	if err := e.ReleaseSpace(need - d.Free); err != nil {
+		return d, err
+	}
+	return e.MeasureDisk()
+}
+
+// awaitSpaceToCommit blocks until the disk has space for one transaction. The operations were
+// admitted with far more free space, so it waits only if another program has filled the disk since.
+// They can no longer be rejected, because other replicas may already have their dots. It returns an
+// error after half of CommitTimeout.
+func (e *Engine) awaitSpaceToCommit() error {
+	need := TxnSpace(e.MemTableBytes)
+	for waited := time.Duration(0); ; waited += spaceRetryInterval {
+		d, err := e.ensureFree(need)
+		if err != nil || d.Free-d.reserved >= need {
+			return err
+		}
+		if waited >= e.CommitTimeout/2 {
+			return fmt.Errorf("the disk of %s filled up during a write, and has only %s free", e.Dir, Megabytes(d.Free))
+		}
+		time.Sleep(spaceRetryInterval)
+	}
+}
+
+// MeasureOrFail is like MeasureDisk, but an error fails the store.
+func (e *Engine) MeasureOrFail() (d DiskState, ok bool) {
+	d, err := e.MeasureDisk()
+	if err != nil {
+		e.ReportFailure(err)
+	}
+	return d, err == nil
+}
+
+// CanFlush reports whether the disk has space to commit a metadata entry and to flush the memtable.
+// If the space cannot be measured, the store fails.
+func (e *Engine) CanFlush() bool {
+	d, ok := e.MeasureOrFail()
+	return ok && d.SpareBytes() >= 0
+}
+
+// NoSpaceError means that the disk is too full to open the database.
+type NoSpaceError string
+
+func (e NoSpaceError) Error() string { return string(e) }
+
+// checkSpaceToStart returns an error if the disk has too little space to open the database, even
+// after Config.ReleaseSpace. flush is the space that is needed to replay the logs.
+// checkSpaceToStart also initializes e.TableBytes and e.dataBytes from the table files.
+func (e *Engine) checkSpaceToStart(flush int64) error {
+	tables, err := TableFilesSize(e.Dir)
+	if err != nil {
+		return err
+	}
+	// The database is not open, so the files are measured instead of Badger's levels.
+	e.TableBytes.Store(tables)
+	e.dataBytes.Store(tables)
+	need := startupSpace + TxnSpace(e.MemTableBytes) + flush
+	if !Patched() {
+		// Without the patches Badger starts compactions whether or not they fit.
+		need += CompactionHeadroom(tables, e.MemTableBytes)
+	}
+	d, err := e.ensureFree(need)
+	if err == nil && d.Free < need {
+		err = NoSpaceError(fmt.Sprintf("storage: cannot start: the disk of %s has %s free, but opening the database needs %s; "+
+			"remove other files from the disk or enlarge it", e.Dir, Megabytes(d.Free), Megabytes(need)))
+	}
+	return err
+}
+
+// checkSpaceToClose tries to free the space for Badger's final flush, and returns an error if it is
+// not safe to attempt that flush. The patched Badger reports a full disk as an error, but the
+// unpatched Badger would crash the process.
+func (e *Engine) checkSpaceToClose() error {
+	need := TableSpace(e.MemTableBytes)
+	if e.patched != nil {
+		// Space that is released now may be taken before the next start, so release no more than is
+		// needed.
+		need = min(need, fileCreationSpace+e.patched.MemTableBytes()*5/4)
+	}
+	d, err := e.ensureFree(need)
+	if err == nil && d.Free < need && !Patched() {
+		err = fmt.Errorf("storage: the disk of %s has %s free, too little to flush the memtable at shutdown; "+
+			"the next start replays the log", e.Dir, Megabytes(d.Free))
+	}
+	return err
+}
+
+// TableFilesSize returns the total size of the table files in dir, in bytes.
+func TableFilesSize(dir string) (n int64, err error) {
+	sizes, err := disk.FileSizes(dir, disk.TableSuffix)
+	for _, size := range sizes {
+		n += size
+	}
+	return n, err
+}
+
+// Megabytes formats n bytes as MiB, for messages.
+func Megabytes(n int64) string { return humanize.MiB(n, 1) }
