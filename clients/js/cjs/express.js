@@ -1,0 +1,139 @@
+// Code generated from src/express.js by "npm run generate". DO NOT EDIT.
+"use strict";
+const { createHash } = require("node:crypto");
+const { nextTick } = require("node:process");
+const session = require("express-session");
+const { checkNumber, checkOptions } = require("./arguments.js");
+const { ConditionError, UnavailableError, UnknownOutcomeError } = require("./errors.js");
+const { isUpToDate, mergeSession } = require("./express-rules.js");
+const { backoff, sleep } = require("./timing.js");
+const ONE_DAY = 86_400_000;
+const MAX_ATTEMPTS = 100;
+const MAX_UNKNOWN_OUTCOMES = 3;
+class CartwheelStore extends session.Store {
+  #bucket;
+  #ttl;
+  #snapshots = new WeakMap();
+  #writes = new Map();
+  constructor(client, options = {}) {
+    super();
+    if (typeof client?.bucket !== "function") throw new TypeError("The first argument must be a client from createClient.");
+    checkOptions(options, ["bucket", "ttl"]);
+    const { bucket = "express-sessions", ttl = ONE_DAY } = options;
+    checkNumber("ttl", ttl, 1, Number.MAX_SAFE_INTEGER);
+    this.#bucket = client.bucket(bucket, { type: "consistent", consistency: "linearizable" });
+    this.#ttl = ttl;
+  }
+  get(id, callback) {
+    report("load", this.#load(id), callback);
+  }
+  set(id, data, callback) {
+    report("save", this.#save(id, data), callback);
+  }
+  touch(id, data, callback) {
+    report("extend", this.#extend(id, data), callback);
+  }
+  destroy(id, callback) {
+    const remove = () => retry(() => this.#bucket.delete(keyOf(id)));
+    report("delete", this.#enqueue(id, remove), callback);
+  }
+  createSession(request, data) {
+    const created = super.createSession(request, data);
+    const snapshot = this.#snapshots.get(data);
+    if (snapshot) this.#snapshots.set(created, snapshot);
+    return created;
+  }
+  async #load(id) {
+    await this.#awaitWrites(id);
+    const text = await this.#bucket.get(keyOf(id));
+    if (text === undefined) return null;
+    const data = JSON.parse(text);
+    this.#snapshots.set(data, { id, fields: JSON.parse(text) });
+    return data;
+  }
+  async #save(id, data) {
+    const fields = toFields(data);
+    await this.#enqueue(id, async () => {
+      const before = this.#snapshotOf(id, data) ?? (await retry(() => this.#create(id, fields)));
+      this.#snapshots.set(data, { id, fields: before }); // Even if the update fails, the session must not be created again.
+      await retry(() => this.#update(id, before, fields));
+      this.#snapshots.set(data, { id, fields });
+    });
+  }
+  async #extend(id, data) {
+    const after = toFields({ cookie: data.cookie });
+    await this.#enqueue(id, () => {
+      const cookie = this.#snapshotOf(id, data)?.cookie ?? {};
+      return retry(() => this.#update(id, { cookie }, after));
+    });
+  }
+  async #create(id, { cookie }) {
+    const empty = JSON.stringify({ cookie });
+    try {
+      await this.#bucket.put(keyOf(id), empty, { ifAbsent: true, ttl: Math.max(this.#lifetimeOf({ cookie }), 1) });
+      return { cookie };
+    } catch (error) {
+      if (!(error instanceof ConditionError)) throw error;
+      return JSON.parse((await this.#bucket.get(keyOf(id))) ?? empty);
+    }
+  }
+  async #update(id, before, after) {
+    const { key, value, version, expires } = await this.#bucket.fetch(keyOf(id));
+    if (value === undefined) return; // The session has ended.
+    const stored = JSON.parse(value);
+    const merged = mergeSession(before, after, stored);
+    const ttl = this.#lifetimeOf(merged);
+    if (ttl <= 0) {
+      await this.#bucket.delete(key, { ifVersion: version });
+    } else if (!isUpToDate(stored, (expires?.getTime() ?? Infinity) - Date.now(), merged, ttl)) {
+      await this.#bucket.put(key, JSON.stringify(merged), { ifVersion: version, ttl });
+    }
+  }
+  async #enqueue(id, write) {
+    const done = this.#awaitWrites(id).then(write);
+    this.#writes.set(id, done);
+    try {
+      await done;
+    } finally {
+      if (this.#writes.get(id) === done) this.#writes.delete(id);
+    }
+  }
+  async #awaitWrites(id) {
+    try {
+      await this.#writes.get(id);
+    } catch (error) {
+      if (error instanceof UnavailableError) throw error;
+    }
+  }
+  #snapshotOf(id, data) {
+    const snapshot = this.#snapshots.get(data);
+    return snapshot?.id === id ? snapshot.fields : undefined;
+  }
+  #lifetimeOf({ cookie }) {
+    return cookie.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttl;
+  }
+}
+function keyOf(id) {
+  return createHash("sha256").update(id).digest("hex");
+}
+function toFields(data) {
+  return { cookie: {}, ...JSON.parse(JSON.stringify(data)) };
+}
+async function retry(write) {
+  for (let attempt = 1, unknown = 0; ; attempt++) {
+    try {
+      return await write();
+    } catch (error) {
+      const mayRepeat = error instanceof UnknownOutcomeError ? ++unknown < MAX_UNKNOWN_OUTCOMES : error instanceof ConditionError;
+      if (!mayRepeat || attempt === MAX_ATTEMPTS) throw error;
+    }
+    await sleep(backoff(attempt - 1));
+  }
+}
+function report(action, result, callback = (error) => error && console.warn(error)) {
+  result.then(
+    (value) => nextTick(callback, null, value),
+    (cause) => nextTick(callback, new Error(`Could not ${action} the web session. ${cause.message}`, { cause })),
+  );
+}
+module.exports = { CartwheelStore };
