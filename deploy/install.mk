@@ -50,7 +50,7 @@ uninstall: ## remove the installed files, but keep the data and the configuratio
 	@# With PREFIX=~/.local, this directory may also hold the user's data, so remove it only if it is empty.
 	rm -f "$(TO)/share/cartwheel/cartwheel.yaml"; rmdir "$(TO)/share/cartwheel" 2>/dev/null || true
 
-package: ## build an archive, a .deb, an .rpm and checksums for Linux in dist/ (GOARCH=arm64)
+package: ## build a Linux archive, a .deb, an .rpm, the client packages and checksums in dist/ (GOARCH=arm64)
 	rm -rf dist/stage dist/cartwheel[-_]* dist/SHA256SUMS
 	GOOS=linux $(GOBUILD) -o dist/stage/cartwheel ./cmd/cartwheel
 	GOOS=linux $(LIST_LICENSES) dist/stage/$(LICENSES)
@@ -58,6 +58,7 @@ package: ## build an archive, a .deb, an .rpm and checksums for Linux in dist/ (
 	$(MAKE) -s install INSTALLED=dist/stage/cartwheel DESTDIR=dist/stage/package PREFIX=/usr
 	arch=$$(go env GOARCH); $(PACKAGING) \
 		go run $(RELEASE_FLAGS) . -version '$(VERSION)' -time $(SOURCE_DATE_EPOCH) -arch "$$arch" -stage ../dist/stage -out ../dist
+	GOOS= GOARCH= CGO_ENABLED=0 go run $(RELEASE_FLAGS) ./internal/devtools/clientpack -out dist >>dist/SHA256SUMS
 	rm -rf dist/stage
 	@cat dist/SHA256SUMS
 	@$(CHECK_GO)
