@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Web sessions with curl: log in, read the session with every request, change it from two tabs at
-# once, log out. It says each step before it does it and stops with status 1 at the first answer
-# that is not the expected one.
+# Keeps a visitor's preferences in a session, and changes them from two tabs at once. The script
+# announces each step, and exits with status 1 at the first unexpected response. Logins need
+# linearizable keys instead (docs/develop/web-sessions.md).
 #
 #   ./sessions.sh
 #
@@ -25,13 +25,13 @@ echo '1. Configure the bucket, so that reads merge the fields of concurrent writ
 echo '   a session expires 30 minutes after its last write.'
 request 204 --request PUT --header "$json" --data '{"resolve":"json_merge","ttl":"30m"}' "$endpoint/v1/buckets/sessions/props"
 
-echo '2. Log in. The server generates a key of 130 random bits, which serves as the session id.'
+echo '2. Start a session. The server generates a key of 130 random bits, which serves as the session id.'
 echo '   If the response is lost, a retry with the same Idempotency-Key does not create a'
 echo '   second session.'
-login=(--request POST --header "$json" --header "Idempotency-Key: login-$$-$RANDOM" --data '{"user":"anna"}')
-request 201 "${login[@]}" "$endpoint/v1/buckets/sessions/keys"
+create=(--request POST --header "$json" --header "Idempotency-Key: create-$$-$RANDOM" --data '{"user":"anna"}')
+request 201 "${create[@]}" "$endpoint/v1/buckets/sessions/keys"
 path=$(header Location)
-request 201 "${login[@]}" "$there/v1/buckets/sessions/keys"
+request 201 "${create[@]}" "$there/v1/buckets/sessions/keys"
 [[ -n $path && $(header Location) == "$path" ]] || fail "the retry created $(header Location), but the first attempt created $path"
 printf '   %s\n' "$path"
 
@@ -60,8 +60,8 @@ write "$there$path" application/json '{"page":8,"theme":"dark","user":"anna"}' "
 request 200 "$endpoint$path?resolve=siblings"
 expect '{"page":8,"theme":"dark","user":"anna"}'
 
-echo '7. Log out. The delete sends the context of the last read, so it removes all earlier writes.'
+echo '7. End the session. The delete sends the context of the last read, so it removes all earlier writes.'
 request 204 --request DELETE --header "X-Cartwheel-Context: $context" "$endpoint$path"
 request 404 "$there$path"
 
-echo 'Logged out.'
+echo 'Deleted the session.'

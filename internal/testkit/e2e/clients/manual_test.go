@@ -30,6 +30,9 @@ func TestGuides(t *testing.T) {
 		if page == clientsPage {
 			continue // TestFromAnotherModule and TestInstallAsModule run its shell commands.
 		}
+		if page == "docs/develop/web-sessions.md" {
+			continue // Package frameworks runs its examples.
+		}
 		guide := lab.ReadFile(t, page)
 		session, err := e2e.ParseConsole(guide)
 		if err != nil {
