@@ -1,0 +1,106 @@
+"""Tests of the session engine's methods. The argument is the URL of a node."""
+
+import sys
+import unittest
+from unittest import mock
+
+import cartwheel
+import django
+from cartwheel.django import SessionStore
+from django.conf import settings
+from django.contrib.sessions.backends.base import CreateError, UpdateError
+from django.core.exceptions import ImproperlyConfigured
+from django.core.management import call_command
+
+
+class EngineTest(unittest.IsolatedAsyncioTestCase):
+    def setUp(self) -> None:
+        self.session = SessionStore()
+        self.session.update({"user": 1, "cart": []})
+        self.session.save()
+        self.key = self.session.session_key
+        self.other = SessionStore(self.key)
+
+    def stored(self) -> dict[str, object]:
+        return SessionStore(self.session.session_key).load()
+
+    async def test_save_after_logout(self) -> None:
+        self.assertEqual(await self.other.aget("user"), 1)
+        await self.other.aflush()
+        with self.assertRaises(UpdateError):
+            await self.session.asave()
+        self.assertFalse(await self.session.aexists(self.key))
+
+    async def test_cycle_key_after_logout(self) -> None:
+        await self.other.aflush()
+        await self.session.acycle_key()
+        await self.session.asave()
+        self.assertEqual(self.stored(), {})
+
+    def test_cycle_key_keeps_all_changes(self) -> None:
+        cart = self.session["cart"]
+        self.other["theme"] = "dark"
+        self.other.save()
+        self.session.cycle_key()
+        cart.append("tea")
+        self.session.save()
+        self.assertEqual(self.stored(), {"user": 1, "cart": ["tea"], "theme": "dark"})
+        self.assertFalse(self.session.exists(self.key))
+
+    def test_late_copy_of_creation(self) -> None:
+        with mock.patch.object(cartwheel.Bucket, "put", autospec=True, side_effect=cartwheel.Bucket.put) as put:
+            self.session.cycle_key()
+        self.session.delete()
+        first = put.call_args_list[0]
+        cartwheel.Bucket.put(*first.args, **first.kwargs)
+        self.assertEqual(self.stored(), {})
+
+    def test_creation_with_unknown_outcome(self) -> None:
+        def fail_once(*_: object, **__: object) -> None:
+            patch.stop()
+            raise cartwheel.UnknownOutcomeError("forgotten")
+
+        patch = mock.patch.object(cartwheel.Bucket, "put", fail_once)
+        patch.start()
+        self.session.cycle_key()
+        self.assertEqual(self.stored(), {"user": 1, "cart": []})
+
+    def test_clear_without_load(self) -> None:
+        self.other.clear()
+        self.other.save()
+        self.session.save()
+        self.assertEqual(self.stored(), {})
+
+    def test_equal_value_of_another_type(self) -> None:
+        self.session["user"] = True
+        self.session.save()
+        self.assertIs(self.stored()["user"], True)
+
+    def test_unknown_keys_are_replaced(self) -> None:
+        for key in ("x" * 8000, "../../../\0\udc80", "short"):
+            session = SessionStore(key)
+            session.save()
+            self.assertRegex(session.session_key, "^[a-z0-9]{32}$")
+
+    def test_must_create(self) -> None:
+        self.assertRaises(CreateError, self.other.save, must_create=True)
+
+    def test_clearsessions(self) -> None:
+        call_command("clearsessions")
+        self.assertTrue(self.session.exists(self.key))
+
+    def test_settings(self) -> None:
+        self.assertEqual(list(settings.CARTWHEEL_CLIENT.buckets(type="consistent")), ["logins"])
+        with mock.patch.object(settings, "CARTWHEEL_CLIENT", "a URL"):
+            self.assertRaises(ImproperlyConfigured, SessionStore)
+
+
+settings.configure(
+    CARTWHEEL_CLIENT=cartwheel.Client(sys.argv.pop()),
+    CARTWHEEL_SESSION_BUCKET="logins",
+    INSTALLED_APPS=["django.contrib.sessions"],
+    SECRET_KEY="test",
+    SESSION_ENGINE="cartwheel.django",
+)
+django.setup()
+unittest.main()

@@ -1,0 +1,65 @@
+// Tests of the store's methods, which Jest runs without a configuration.
+const { promisify } = require("node:util");
+const { createClient, UnknownOutcomeError } = require("cartwheel-client");
+const { CartwheelStore } = require("cartwheel-client/express");
+
+const db = createClient({ endpoints: process.env.ENDPOINT });
+const bucket = db.bucket("logins", { type: "consistent" });
+const put = jest.spyOn(Object.getPrototypeOf(bucket), "put");
+const store = new CartwheelStore(db, { bucket: "logins" });
+const [get, load, set, touch, destroy] = ["get", "load", "set", "touch", "destroy"].map((name) => promisify(store[name]).bind(store));
+const cookie = {};
+
+jest.setTimeout(120_000);
+beforeEach(() => put.mockClear());
+afterAll(() => db.close());
+
+test("a new object replaces the session, and is encoded by JSON.stringify", async () => {
+  await set("json", { cookie, old: 1 });
+  await set("json", { cookie, quantity: 1e16, date: new Date(0), ratio: NaN });
+  expect(await get("json")).toEqual({ cookie, quantity: 1e16, date: "1970-01-01T00:00:00.000Z", ratio: null });
+});
+
+test("calls take effect in their order", async () => {
+  const data = { cookie, user: 1 };
+  const results = await Promise.all([set("order", data), get("order"), destroy("order"), set("order", data), get("order")]);
+  expect(results[1]).toEqual(data);
+  expect(results[4]).toBeNull();
+});
+
+test("loaded sessions and touch create nothing", async () => {
+  await set("ended", { cookie, user: 1 });
+  const loaded = [await get("ended"), await load("ended")];
+  await destroy("ended");
+  for (const data of loaded) await set("ended", data);
+  await touch("ended", { cookie });
+  expect(await get("ended")).toBeNull();
+});
+
+test("a late copy of the first write brings no login back", async () => {
+  await set("late", { cookie, user: 1 });
+  await destroy("late");
+  await bucket.put(...put.mock.calls[0]);
+  expect(await get("late")).toEqual({ cookie });
+});
+
+test("a creation with an unknown outcome is repeated", async () => {
+  put.mockImplementationOnce(async (...args) => {
+    await bucket.put(...args);
+    throw new UnknownOutcomeError("forgotten", {});
+  });
+  await set("unknown", { cookie, user: 1 });
+  expect(await get("unknown")).toEqual({ cookie, user: 1 });
+});
+
+test("a session that is up to date is not written", async () => {
+  await set("fresh", { cookie: { expires: new Date(Date.now() + 86_400_000) }, user: 1 });
+  put.mockClear();
+  await set("fresh", await get("fresh"));
+  expect(put).not.toHaveBeenCalled();
+});
+
+test("wrong arguments are rejected", () => {
+  expect(() => new CartwheelStore({ client: db })).toThrow("must be a client");
+  expect(() => new CartwheelStore(db, { prefix: "a" })).toThrow("no option");
+});
