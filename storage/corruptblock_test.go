@@ -69,6 +69,23 @@ func TestFalseValuePointerDoesNotFailTheStore(t *testing.T) {
 	}
 }
 
+// Open counts a hint with a false value pointer and the hints after it, and does not take the pointer's length for a size.
+func TestFalseValuePointerDoesNotInflateHints(t *testing.T) {
+	skipUnlessPatched(t, "corrupt-block")
+	cfg := smallConfig(t.TempDir())
+	s := mustOpen(t, cfg)
+	mustPut(t, s, hint("a", "victim"), blindWrite("v"))
+	mustPut(t, s, hint("b", "k"), blindWrite("v"))
+	before := s.Stats().HintBytes
+	mustClose(t, s)
+	path := tablePath(cfg.Dir, tableIDs(t, cfg.Dir)[0])
+	const timestamp, pointer = 8, 1 << 1
+	flipInPlace(t, path, findInFile(t, path, "victim")+len("victim")+timestamp, pointer)
+	if st := mustOpen(t, cfg).Stats(); st.HintCount != 2 || st.HintBytes >= before {
+		t.Errorf("%d hints use %d bytes, want 2 hints and fewer than %d bytes", st.HintCount, st.HintBytes, before)
+	}
+}
+
 // A block is reported again when its corruption gets worse, because the first repair has left its
 // valid records in place.
 func TestWorseningBlockIsReportedAgain(t *testing.T) {
