@@ -23,6 +23,8 @@
 //	internal/blob             large records in files of their own; blobs.go: which records get one
 //	internal/codec            the format of database keys and values
 //	internal/engine           Badger, with compactions, the free-space reserve and the scrub of tables
+//	internal/guard, salvage   the guards that make an unpatched Badger safe; the repair of corrupt files
+//	internal/lsm, disk        Badger's options; syncing its write-ahead log
 //
 // To store a new kind of entry, declare a [Keyspace]. To follow commits, add an [Observer].
 //

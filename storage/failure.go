@@ -120,7 +120,7 @@ func (s *Store) shutdown() error {
 	}
 	close(s.stopMonitors)
 	s.monitors.Wait()
-	// Without the cache, every read needs a snapshot, and snapshots.Close denies new ones.
+	// Without the cache, every read needs a snapshot, and Snapshots.Close denies new ones.
 	s.cache.close()
 	// Wait for the reads in flight, because Badger must not unmap tables that they are using.
 	s.db.Snapshots.Close()

@@ -176,7 +176,7 @@ func (s *Store) readItem(txn engine.Snapshot, k Key, item engine.Item, large lar
 	return st
 }
 
-// readBlobRecord is like Read, but treats a very large file as large demands, and returns no content for such a file.
+// readBlobRecord is like blob.Files.Read, but treats a very large file as large demands, and returns no content for such a file.
 func (s *Store) readBlobRecord(key []byte, ref blob.Ref, large largeRead) (content, record []byte, err error) {
 	if ref.Size <= int64(s.db.Limits.Inline) {
 		return s.blobs.Read(key, ref)

@@ -187,7 +187,7 @@ func newStore(cfg Config, h hooks) *Store {
 //	batch writer    runBatchWriter   writes and syncs one batch at a time
 //	watchdog        watchCommits     fails the store when the disk hangs
 //	space monitor   watchSpace       enters and leaves read-only mode
-//	reclaimer       runReclaimer     reclaims the space of deleted and overwritten records
+//	reclaimer       RunReclaimer     reclaims the space of deleted and overwritten records
 //
 // After a crash, another goroutine sweeps the blob files. Badger has its own goroutines for flushes and compactions.
 func (s *Store) start() {

@@ -118,7 +118,7 @@ func (e *Engine) disableTableReadAhead() {
 }
 
 // ReportFailure asks the watchdog to fail the store with err, and never blocks. Badger reports
-// errors while it holds locks, so it cannot call markFailed directly, which calls back into the
+// errors while it holds locks, so it cannot fail the store directly, which calls back into the
 // node.
 func (e *Engine) ReportFailure(err error) {
 	select {
@@ -138,7 +138,7 @@ func (e *Engine) Sleep(d time.Duration) bool {
 	}
 }
 
-// SleepWhile polls holds every MonitorInterval until it returns false. sleepWhile returns false if
+// SleepWhile polls holds every MonitorInterval until it returns false. SleepWhile returns false if
 // the store closes or fails first.
 func (e *Engine) SleepWhile(holds func() bool) bool {
 	for holds() {

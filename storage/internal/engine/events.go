@@ -28,7 +28,7 @@ type badgerEvents struct {
 	audit *guard.Audit
 }
 
-// Debugf informs the audit of the progress of compactions.
+// Debugf informs the audit of the progress of compactions. It logs nothing, because Badger calls it several times per transaction.
 func (b badgerEvents) Debugf(format string, args ...any) { b.audit.Observe(format, args) }
 
 // Warningf logs a warning from Badger, and informs the audit.

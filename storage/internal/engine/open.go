@@ -52,7 +52,7 @@ func (e *Engine) Open() error {
 			e.db.SetDiscardTs(oldest)
 		}
 	}
-	e.makeVisible()
+	e.makeVisible() // No reader from before the restart exists, so compactions may drop all but the newest version of each key.
 	if e.wals, err = disk.WatchLogs(e.Dir, !e.Fsync, e.Log); err != nil {
 		return errors.Join(err, e.Abort())
 	}

@@ -13,7 +13,8 @@ import (
 	"cartwheel/storage/internal/guard"
 )
 
-// Snapshot reads the database as of one commit. It holds no resources.
+// Snapshot reads the database as of one commit. It holds no resources: in managed mode, Badger does not track transactions,
+// so they need not be discarded.
 type Snapshot struct {
 	e   *Engine
 	txn *badger.Txn
@@ -88,7 +89,7 @@ func (v Snapshot) NewIterator(prefix []byte) (*Iterator, error) {
 	return it, nil
 }
 
-// GetCopy returns a copy of the value under a database key, or ErrNotFound.
+// GetCopy returns a copy of the value under a database key, or ErrNotFound. Unlike LookUp, it bypasses the guards, and may panic.
 func (v Snapshot) GetCopy(key []byte) ([]byte, error) {
 	item, err := v.txn.Get(key)
 	if err != nil {
@@ -175,7 +176,7 @@ func (v Snapshot) HasLocalRecords() (found bool) {
 // have finished, compactions keep the versions that are visible at 7.
 type Snapshots struct {
 	mu      sync.Mutex
-	idle    sync.Cond // signaled when the last reader finishes after close
+	idle    sync.Cond // signaled when the last reader finishes after Close
 	visible uint64    // the newest committed timestamp
 	// open counts the readers of each timestamp in use, oldest first. Since visible only increases,
 	// a new reader always belongs at the end. The list is never longer than the number of readers.
@@ -197,7 +198,7 @@ func NewSnapshots(visible uint64) *Snapshots {
 }
 
 // Acquire registers a reader at the newest visible timestamp and returns that timestamp. The caller
-// must pass it to release. The error is ErrClosed after Close.
+// must pass it to Release. The error is ErrClosed after Close.
 func (s *Snapshots) Acquire() (at uint64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -212,11 +213,11 @@ func (s *Snapshots) Acquire() (at uint64, err error) {
 	return s.visible, nil
 }
 
-// Release unregisters a reader that acquire has registered at the timestamp at.
+// Release unregisters a reader that Acquire has registered at the timestamp at.
 func (s *Snapshots) Release(at uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// The entry exists, because acquire has created it and it remains while it has readers.
+	// The entry exists, because Acquire has created it and it remains while it has readers.
 	i, _ := slices.BinarySearchFunc(s.open, at, func(r readers, at uint64) int { return cmp.Compare(r.at, at) })
 	if s.open[i].n--; s.open[i].n == 0 {
 		s.open = slices.Delete(s.open, i, i+1)
@@ -251,7 +252,7 @@ func (s *Snapshots) TimestampRange() (oldest, visible uint64) {
 	return s.visible, s.visible
 }
 
-// IsClosed reports whether close has been called, in which case readers should stop.
+// IsClosed reports whether Close has been called, in which case readers should stop.
 func (s *Snapshots) IsClosed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
