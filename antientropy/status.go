@@ -155,8 +155,27 @@ func (m *Manager) Stats() Stats {
 	}
 }
 
-// KeysPerPartitionAt returns the mean number of keys with the n_val n in the partitions that this node
-// owns for n. It ignores partitions that are recovering or have no valid trees, and returns 0 if none is left.
+// KeysPerPartition returns the mean number of keys in the partitions that this node owns, according
+// to their trees. It ignores partitions that are recovering or have no valid trees, and returns 0
+// if none is left.
+func (m *Manager) KeysPerPartition() float64 {
+	p := m.currentPlacement()
+	var keys, counted int64
+	for _, partition := range p.ownedPartitions() {
+		// Count only partitions that this node owns for the default n_val. A bucket with a higher
+		// n_val gives it a few keys of further partitions.
+		state := m.trees.localPartition(partition)
+		if state == nil || m.IsRecovering(partition) || !p.view.Ring.Owns(p.view.Self, partition, 0) {
+			continue
+		}
+		if _, ready := state.treeStatus(); ready {
+			keys, counted = keys+state.keyCount(), counted+1
+		}
+	}
+	return float64(keys) / float64(max(1, counted))
+}
+
+// KeysPerPartitionAt is like KeysPerPartition, but counts only the keys of buckets with the n_val n.
 func (m *Manager) KeysPerPartitionAt(n int) float64 {
 	p := m.currentPlacement()
 	var keys, counted int64
