@@ -22,11 +22,9 @@ function createTransport(tls = {}) {
       const pool = pools.get(origin) ?? createPool(endpoint, credentials);
       pools.set(origin, pool);
       const { library, readyEvent, agent, host, port } = pool;
-      const list = ["Host", endpoint.host, "Cache-Control", "no-cache"];
-      for (const name of Object.keys(headers)) list.push(name, headers[name]);
-      if (method !== "GET") list.push("Content-Length", String(body?.length ?? 0));
+      const fields = { "Cache-Control": "no-cache", ...headers };
       return new Promise((resolve, reject) => {
-        const request = library.request({ host, port, method, path: target, headers: list, agent, maxHeaderSize: MAX_HEADER_BYTES });
+        const request = library.request({ host, port, method, path: target, headers: fields, agent, maxHeaderSize: MAX_HEADER_BYTES });
         scope.onAbort = () => request.destroy();
         request.on("error", reject);
         request.on("socket", (socket) => {

@@ -38,12 +38,10 @@ function createTransport(tls = {}) {
       const pool = pools.get(origin) ?? createPool(endpoint, credentials);
       pools.set(origin, pool);
       const { library, readyEvent, agent, host, port } = pool;
-      // Node.js writes a list of headers as it is, which is cheaper than an object. A proxy must not respond from its cache.
-      const list = ["Host", endpoint.host, "Cache-Control", "no-cache"];
-      for (const name of Object.keys(headers)) list.push(name, headers[name]);
-      if (method !== "GET") list.push("Content-Length", String(body?.length ?? 0));
+      // A proxy must not respond from its cache. A list of headers would be cheaper, but OpenTelemetry corrupts it.
+      const fields = { "Cache-Control": "no-cache", ...headers };
       return new Promise((resolve, reject) => {
-        const request = library.request({ host, port, method, path: target, headers: list, agent, maxHeaderSize: MAX_HEADER_BYTES });
+        const request = library.request({ host, port, method, path: target, headers: fields, agent, maxHeaderSize: MAX_HEADER_BYTES });
         scope.onAbort = () => request.destroy();
         request.on("error", reject);
         request.on("socket", (socket) => {

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer } from "node:http";
+import http, { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -136,6 +136,14 @@ test("a token for remote endpoints without TLS causes one warning", async () => 
     await sleep(0);
     assert.equal(warnings.length, count, String(endpoints));
   }
+});
+
+test("headers survive instrumentation that copies them, as OpenTelemetry does", async (t) => {
+  const { bucket, sent } = await setUp(t, [stored]);
+  const { request } = http;
+  t.mock.method(http, "request", (options) => request({ ...options, headers: { ...options.headers, traceparent: "trace" } }));
+  await bucket.put("k", 1, { ifVersion: 7n });
+  assert.deepEqual(["traceparent", "if-match", "content-type"].flatMap(sent), ["trace", '"7"', "application/json"]);
 });
 
 test("objects of another realm are recognized", async (t) => {
