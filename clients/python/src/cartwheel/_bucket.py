@@ -31,8 +31,7 @@ from ._retry import backoff
 from ._transport import Transport
 
 _MAX_UPDATE_CONFLICTS = 100
-# Unlike a JSON document, a raw value does not tell a caching proxy to revalidate it.
-_RAW_READ_HEADERS = {"Accept": "multipart/mixed, */*", "Cache-Control": "no-cache"}
+_RAW_READ_HEADERS = {"Accept": "multipart/mixed, */*", "Cache-Control": "no-cache, no-store"}
 
 
 class Bucket:
