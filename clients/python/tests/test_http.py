@@ -59,6 +59,9 @@ class ParserTest(unittest.TestCase):
             with self.assertRaises(MessageError, msg=response[:200]):
                 run(start(response).read_body())
 
+    def test_a_header_keeps_spaces_that_are_not_ascii(self) -> None:
+        self.assertEqual(start(OK + "A: \tb\xa0 \r\n\r\n".encode()).headers, {"a": "b\xa0"})
+
     def test_surplus_bytes_prevent_reuse(self) -> None:
         reader = start(SIZED + SIZED)
         self.assertEqual((run(reader.read_body()), reader.allows_reuse), (b"ab\ncd", False))

@@ -53,8 +53,8 @@ def parse_headers(text: str) -> dict[str, str]:
     headers: dict[str, str] = {}
     for line in text.split("\n"):
         name, _, value = line.partition(":")
-        name = name.lower()
-        headers[name] = f"{headers[name]}, {value.strip()}" if name in headers else value.strip()
+        name, value = name.lower(), value.strip(" \t\r")
+        headers[name] = f"{headers[name]}, {value}" if name in headers else value
     return headers
 
 
