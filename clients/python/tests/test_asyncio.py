@@ -4,6 +4,7 @@ import asyncio
 import hashlib
 import inspect
 import itertools
+import pickle
 import socket
 import threading
 import time
@@ -228,3 +229,9 @@ class InterfaceTest(unittest.TestCase):
         for name in cartwheel.asyncio.__all__:
             self.assertEqual(methods(getattr(cartwheel.asyncio, name)), methods(getattr(cartwheel, name)))
         self.assertEqual(inspect.signature(Client), inspect.signature(cartwheel.Client))
+
+    def test_a_blocking_method_does_not_pass_for_its_coroutine(self) -> None:
+        for method in (cartwheel.Bucket.get, cartwheel.Batch.put, cartwheel.Client.lock):
+            self.assertFalse(inspect.iscoroutinefunction(inspect.unwrap(method)))  # the test of Mock in Python 3.13
+            self.assertIs(pickle.loads(pickle.dumps(method)), method)
+        self.assertIs(cartwheel.Client.lock.__annotations__["return"], cartwheel.Lease)

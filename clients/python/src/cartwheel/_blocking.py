@@ -1,6 +1,5 @@
 """The blocking interface. Each class runs the coroutines of the class with the same name in cartwheel.asyncio."""
 
-import functools
 import inspect
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable, Iterator
 from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
@@ -23,6 +22,13 @@ class _Wrapper(Generic[_Inner]):
         self._inner = inner
 
 
+def _describe(call: Any, method: Any, result_type: object) -> None:
+    """With functools.wraps, Mock(spec=Bucket) would find the coroutine, and create an AsyncMock."""
+    call.__name__, call.__qualname__, call.__doc__ = method.__name__, method.__qualname__, method.__doc__
+    call.__annotations__ = {**method.__annotations__, "return": result_type}
+    call.__signature__ = inspect.signature(method).replace(return_annotation=result_type)
+
+
 def _converted(
     method: Callable[Concatenate[Any, _P], T], convert: Callable[[T], _Result]
 ) -> Callable[Concatenate[Any, _P], _Result]:
@@ -31,10 +37,10 @@ def _converted(
     def call(self: _Wrapper[Any], /, *args: _P.args, **kwargs: _P.kwargs) -> _Result:
         return convert(method(self._inner, *args, **kwargs))
 
-    functools.update_wrapper(call, method)
-    if not inspect.iscoroutinefunction(method):  # help() must not show the asynchronous type of the result.
-        result_type = convert if isinstance(convert, type) else convert.__annotations__["return"]
-        vars(call)["__signature__"] = inspect.signature(method).replace(return_annotation=result_type)
+    if inspect.iscoroutinefunction(method):
+        _describe(call, method, method.__annotations__["return"])
+    else:
+        _describe(call, method, convert if isinstance(convert, type) else convert.__annotations__["return"])
     return call
 
 
@@ -61,7 +67,7 @@ def _chaining(method: Callable[Concatenate[Any, _P], _batch.Batch]) -> "Callable
         method(self._inner, *args, **kwargs)
         return self
 
-    functools.update_wrapper(call, method)
+    _describe(call, method, "Batch")
     return call
 
 
@@ -171,7 +177,7 @@ class Lease(_Wrapper[_lease.Lease]):
     release = _blocking(_lease.Lease.release)
 
 
-class _Store(_Wrapper[_client.Store]):
+class Store(_Wrapper[_client.Store]):
     bucket = _converted(_client.Store.bucket, Bucket)
     buckets = _iterating(_client.Store.buckets)
     counter = _converted(_client.Store.counter, Counter)
@@ -180,13 +186,13 @@ class _Store(_Wrapper[_client.Store]):
     lock = _converted(_client.Store.lock, Lease)
 
 
-class Session(_Store):
+class Session(Store):
     __doc__ = _client.Session.__doc__
 
     export = _converted(_client.Session.export, str)
 
 
-class Client(_Store):
+class Client(Store):
     """A client of one cluster. Create it once, and share it among threads. It connects when it is first used.
 
     Args:
