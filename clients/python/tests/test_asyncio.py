@@ -165,6 +165,53 @@ class ConcurrencyTest(ClusterTest):
             self.assertEqual(run(self.endpoints, program), 20)
 
 
+class TurnTest(ScriptedTest):
+    def setUp(self) -> None:
+        super().setUp()
+        mock.patch("cartwheel._asyncio_runtime._MAX_REQUESTS", 1).start()
+
+    def test_calls_and_batches_share_the_connections(self) -> None:
+        async def program(db: Client) -> None:
+            bucket = db.bucket("b")
+            await asyncio.gather(bucket.get("k"), bucket.batch().get("k").execute(), bucket.get("k"))
+
+        self.script = [Scripted(200, [{"key": "k", "status": 200}])] * 3
+        run(self.urls[:1], program)
+        self.assertEqual(len({request.connection for request in self.received}), 1)
+
+    def test_a_cancelled_call_passes_its_turn_on(self) -> None:
+        async def program(db: Client) -> None:
+            end_turn = await db._transport.take_turn()
+            first, second, third = [asyncio.create_task(db.bucket("b").get("k", 3)) for _ in range(3)]
+            await asyncio.sleep(0)
+            second.cancel()
+            end_turn(True)
+            first.cancel()
+            self.assertEqual(await third, 3)
+
+        self.script = [MISSING]
+        run(self.urls, program)
+
+    def test_a_call_fails_behind_requests_that_are_not_served(self) -> None:
+        async def program(db: Client) -> None:
+            await db._transport.take_turn()
+            with self.assertRaisesRegex(cartwheel.UnavailableError, "was not sent"):
+                await db.bucket("b").get("k")
+
+        db = Client(self.urls, timeout=0.001)
+        for _ in range(2):  # The second loop must not inherit the turn that has never ended.
+            asyncio.run(use(db, program))
+
+    def test_a_lease_does_not_wait_behind_other_calls(self) -> None:
+        async def program(db: Client) -> None:
+            lease = await db.lock("b", "k", ttl=3600)
+            await db._transport.take_turn()
+            self.assertTrue(await lease._claim.write())
+
+        self.script = [MISSING, WRITTEN, WRITTEN]
+        run(self.urls, program)
+
+
 class WaitTest(ScriptedTest):
     def cancel_then(self, task: asyncio.Future[Any], respond: Callable[[], Scripted]) -> Callable[[], Scripted]:
         def step() -> Scripted:

@@ -12,16 +12,20 @@ import ssl
 import sys
 import threading
 import time
+from collections import OrderedDict
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
 
-from ._runtime import Join, T, Transfer, Work, observe_future
+from ._errors import UnavailableError
+from ._runtime import EndTurn, Join, T, Transfer, Work, observe_future
 
 # A block that defers a cancellation may continue for this many seconds.
 _GRACE_PERIOD = 2
+# The connections of this many requests fit into the pool of one endpoint.
+_MAX_REQUESTS = 64
 
 
 @dataclass
@@ -53,6 +57,8 @@ class _Waiter:
         deadline = time.monotonic() + timeout
         deferral = _deferral.get()
         while True:
+            if self._future.done():
+                self._future = self.loop.create_future()
             if deferral:
                 timeout = min(deadline, deferral.deadline) - time.monotonic()
             timer = self.loop.call_later(timeout, self._resume)
@@ -69,7 +75,6 @@ class _Waiter:
                 raise asyncio.CancelledError
             if self._is_woken or not deferral or time.monotonic() >= deadline:
                 return self._is_woken
-            self._future = self.loop.create_future()
 
     def _resume(self) -> None:
         if not self._future.done():
@@ -97,7 +102,59 @@ async def _wait_for_socket(sock: socket.socket, is_write: bool, timeout: float) 
         (loop.remove_writer if is_write else loop.remove_reader)(descriptor)
 
 
+class _Turns:
+    """A fair semaphore. Unlike that of asyncio, it observes a deferred cancellation."""
+
+    def __init__(self) -> None:
+        self.loop = asyncio.get_running_loop()
+        self._free = _MAX_REQUESTS
+        self._waiters: OrderedDict[_Waiter, None] = OrderedDict()
+        self._served_at = -math.inf
+
+    async def take(self, patience: float) -> None:
+        if self._free:
+            self._free -= 1
+            return
+        waiter, queued_at = _Waiter(), time.monotonic()
+        self._waiters[waiter] = None
+        try:
+            while not await waiter.wait(max(queued_at, self._served_at) + patience - time.monotonic()):
+                if time.monotonic() >= max(queued_at, self._served_at) + patience:
+                    raise UnavailableError(
+                        f"the request was not sent, because no node has served an earlier request for {patience:g} "
+                        "seconds; check the endpoints or try again later"
+                    )
+        except BaseException:
+            if waiter in self._waiters:
+                del self._waiters[waiter]
+            else:  # The turn has arrived together with a cancellation.
+                self.end(False)
+            raise
+
+    def end(self, was_served: bool) -> None:
+        if was_served:
+            self._served_at = time.monotonic()
+        if not self._waiters:
+            self._free += 1
+        elif not self.loop.is_closed():
+            self._waiters.popitem(last=False)[0].wake()
+
+
 class AsyncioRuntime:
+    def __init__(self) -> None:
+        self._turns: dict[bool, _Turns] = {}
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return AsyncioRuntime, ()
+
+    async def take_turn(self, is_for_lock: bool, patience: float) -> EndTurn:
+        loop = asyncio.get_running_loop()
+        turns = self._turns.get(is_for_lock)
+        if turns is None or turns.loop is not loop:  # The requests of an earlier loop or a parent process never end.
+            turns = self._turns[is_for_lock] = _Turns()
+        await turns.take(patience)
+        return turns.end
+
     async def sleep(self, seconds: float, wake: threading.Event | None = None) -> None:
         await _Waiter().wait(seconds)
 

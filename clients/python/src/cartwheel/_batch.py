@@ -193,11 +193,15 @@ class Batch:
                     operation.error = error
         for part in _split_by_size([operation for operation in operations if operation.error is None]):
             pending = part
-            for attempt in self._transport.attempts():
-                await self._attempt(attempt, pending, options)
-                pending = [operation for operation in pending if not operation.outcome.is_final]
-                if not pending:
-                    break
+            end_turn = await self._transport.take_turn()
+            try:
+                for attempt in self._transport.attempts():
+                    await self._attempt(attempt, pending, options)
+                    pending = [operation for operation in pending if not operation.outcome.is_final]
+                    if not pending:
+                        break
+            finally:
+                end_turn(len(pending) < len(part))
             if not any(operation.outcome.has_reply for operation in part):
                 raise part[0].outcome.latest.to_error()  # Each further request would only wait for its timeouts.
 

@@ -58,6 +58,7 @@ class Claim:
         self.ttl = ttl
         self.owner = f"{new_request_id()} host={socket.gethostname()} pid={os.getpid()}"
         self.token = 0
+        transport = replace(transport, is_for_lock=True)
         # A renewal that hangs must leave time for an attempt at another node.
         self._writer = Bucket(transport.with_timeout_at_most(ttl / 4), path, None, _LINEARIZABLE)
         self._bucket = Bucket(transport, path, None, _LINEARIZABLE)

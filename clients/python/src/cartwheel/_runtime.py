@@ -20,6 +20,8 @@ Transfer = Literal["write", "read", "read rest"]
 Work = Callable[[], Coroutine[Any, Any, None]]
 # Waits for the end of background work, for up to the given time. A task is cancelled, but a thread must end by itself.
 Join = Callable[[float | None], Awaitable[None]]
+# Ends the turn of a request. The argument says whether a node has served the request.
+EndTurn = Callable[[bool], None]
 
 
 class Runtime(Protocol):
@@ -27,6 +29,9 @@ class Runtime(Protocol):
 
     async def sleep(self, seconds: float, wake: threading.Event | None = None) -> None:
         """Pause. The event wakes a thread, which unlike a task cannot be cancelled."""
+
+    async def take_turn(self, is_for_lock: bool, patience: float) -> EndTurn:
+        """Wait until a request may start. Raise UnavailableError if none was served for `patience` seconds."""
 
     async def resolve(self, host: str, port: int, timeout: float) -> Sequence[Any]:
         """Return the result of getaddrinfo."""
@@ -86,6 +91,9 @@ class BlockingRuntime:
             wake.wait(seconds)
         else:
             time.sleep(seconds)
+
+    async def take_turn(self, is_for_lock: bool, patience: float) -> EndTurn:
+        return lambda _: None  # The number of threads limits the connections.
 
     async def resolve(self, host: str, port: int, timeout: float) -> Sequence[Any]:
         return socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM)  # The resolver has its own time limit.

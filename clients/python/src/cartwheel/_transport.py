@@ -4,7 +4,7 @@ import logging
 import math
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Protocol
@@ -15,7 +15,7 @@ from ._prober import Prober
 from ._protocol import ATTEMPT_HEADER, SESSION_HEADER, NoReplyError, Outcome, Reply, Request, check_session_token
 from ._replies import check_sender
 from ._retry import Attempt, rate_limit_pause
-from ._runtime import Runtime
+from ._runtime import EndTurn, Runtime
 from ._session import TokenStore
 from ._socket import STOP_POLL_INTERVAL, Limits, StoppedError
 
@@ -63,6 +63,7 @@ class Transport:
     on_warning: Callable[[str], None]
     session: TokenStore | None = None
     stop: threading.Event | None = None  # ends the waits of one feed
+    is_for_lock: bool = False  # The renewal of a lease must not wait behind ordinary requests.
     feeds: _Feeds = field(default_factory=_Feeds)
     warnings: set[str] = field(default_factory=set)
 
@@ -89,6 +90,10 @@ class Transport:
 
     def with_timeout_at_most(self, seconds: float) -> "Transport":
         return replace(self, timeout=min(self.timeout, seconds))
+
+    def take_turn(self) -> Awaitable[EndTurn]:
+        """Call this before `attempts`, so that the wait counts against neither an endpoint nor the timeout."""
+        return self.runtime.take_turn(self.is_for_lock, self.timeout * (self.retries + 1))
 
     def attempts(self) -> Iterator[Attempt]:
         """Yield each attempt of a call."""
@@ -143,6 +148,15 @@ class Transport:
 
     async def send(self, request: Request) -> Reply:
         """Send a request with retries, and return its successful reply."""
+        outcome = None
+        end_turn = await self.take_turn()
+        try:
+            outcome = await self._send(request)
+        finally:
+            end_turn(outcome is not None and outcome.is_final)
+        return outcome.result()
+
+    async def _send(self, request: Request) -> Outcome:
         outcome = Outcome(request.request_id, request.headers.get("X-Riak-Vclock"))
         for attempt in self.attempts():
             if outcome.may_have_applied:
@@ -160,12 +174,12 @@ class Transport:
             if request.is_shortcut and not reply.document:
                 request.drop_shortcut()
                 if not reply.is_transient:
-                    return await self.send(request)
+                    return await self._send(request)
             outcome.record(reply)
             if outcome.is_final:
                 break
             await self.wait_if_rate_limited(reply, attempt)
-        return outcome.result()
+        return outcome
 
     async def send_for_key(self, key_path: str, request: Request) -> Reply:
         """Send a request about one key, as part of the session if there is one."""
