@@ -19,6 +19,7 @@ from unittest import mock
 from support import LOST, TIMEOUT, ClusterTest, Scripted, ScriptedTest, setting
 
 import cartwheel
+from cartwheel._asyncio_runtime import AsyncioRuntime
 from cartwheel.asyncio import Client
 
 Program = Callable[[Client], Coroutine[Any, Any, object]]
@@ -259,6 +260,22 @@ class WaitTest(ScriptedTest):
         self.script = [Scripted(200, [{"cursor": "c"}], {"Content-Length": "999"})] * 2
         run(self.urls, program)
         self.assertEqual([request.query["since"] for request in self.received], ["now", "c"])
+
+    def test_data_that_arrived_while_the_loop_was_blocked_is_no_timeout(self) -> None:
+        async def program() -> bytes:
+            def fire_before_the_poll(_: float, callback: Callable[[], None]) -> mock.Mock:  # as uvloop can
+                patch.stop()
+                callback()
+                return mock.Mock()
+
+            patch = mock.patch.object(asyncio.get_running_loop(), "call_later", fire_before_the_poll)
+            patch.start()
+            return await AsyncioRuntime().transfer(client, lambda: client.recv(1), "read", TIMEOUT)
+
+        client, server = socket.socketpair()
+        with client, server:
+            server.send(b"x")
+            self.assertEqual(asyncio.run(program()), b"x")
 
     def test_an_unresponsive_node_times_out(self) -> None:
         with socket.create_server(("127.0.0.1", 0)) as listener:

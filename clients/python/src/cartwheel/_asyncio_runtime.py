@@ -26,6 +26,8 @@ from ._runtime import EndTurn, Join, T, Transfer, Work, observe_future
 _GRACE_PERIOD = 2
 # The connections of this many requests fit into the pool of one endpoint.
 _MAX_REQUESTS = 64
+# This is the shortest timer of uvloop.
+_LAST_POLL_SECONDS = 0.001
 
 
 @dataclass
@@ -96,7 +98,8 @@ async def _wait_for_socket(sock: socket.socket, is_write: bool, timeout: float) 
     except NotImplementedError:
         raise RuntimeError("this event loop cannot wait for sockets; use asyncio.SelectorEventLoop") from None
     try:
-        if not await waiter.wait(timeout):
+        # After the loop was blocked, uvloop runs the timers before it polls the sockets.
+        if not await waiter.wait(timeout) and not await waiter.wait(_LAST_POLL_SECONDS):
             raise TimeoutError("timed out")
     finally:
         (loop.remove_writer if is_write else loop.remove_reader)(descriptor)
