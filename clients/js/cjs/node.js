@@ -22,7 +22,7 @@ function createTransport(tls = {}) {
       const pool = pools.get(origin) ?? createPool(endpoint, credentials);
       pools.set(origin, pool);
       const { library, readyEvent, agent, host, port } = pool;
-      const fields = { "Cache-Control": "no-cache", ...headers };
+      const fields = { "Cache-Control": "no-cache, no-store", ...headers };
       return new Promise((resolve, reject) => {
         const request = library.request({ host, port, method, path: target, headers: fields, agent, maxHeaderSize: MAX_HEADER_BYTES });
         scope.onAbort = () => request.destroy();

@@ -39,7 +39,7 @@ function createTransport(tls = {}) {
       pools.set(origin, pool);
       const { library, readyEvent, agent, host, port } = pool;
       // A proxy must not respond from its cache. A list of headers would be cheaper, but OpenTelemetry corrupts it.
-      const fields = { "Cache-Control": "no-cache", ...headers };
+      const fields = { "Cache-Control": "no-cache, no-store", ...headers };
       return new Promise((resolve, reject) => {
         const request = library.request({ host, port, method, path: target, headers: fields, agent, maxHeaderSize: MAX_HEADER_BYTES });
         scope.onAbort = () => request.destroy();
