@@ -4,7 +4,8 @@ The setting CARTWHEEL_CLIENT is a `cartwheel.Client`, by default for the local n
 bucket in the bucket type `consistent`, by default "django-sessions".
 
 A session is a linearizable key, and its fields are written only on the condition of a version. Such a write cannot
-bring back a deleted key, with or without a tombstone.
+bring back a deleted key, with or without a tombstone. A session is stored as text. `cycle_key` replaces that text with
+a short-lived JSON marker, so that a parallel `cycle_key` can tell the move from a logout.
 """
 
 import functools
@@ -29,6 +30,7 @@ _Fields = dict[str, Any]
 _MAX_ATTEMPTS = 100
 _MAX_UNKNOWN_OUTCOMES = 3
 _MAX_EXPIRY_SLACK = 60  # seconds
+_MARKER_TTL = 60  # seconds
 
 _default_client = functools.cache(Client)
 
@@ -88,7 +90,7 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         self._snapshot: _Fields | None = None
 
     def exists(self, session_key: str | None) -> bool:
-        return session_key is not None and _key_of(session_key) in self._bucket
+        return session_key is not None and isinstance(self._bucket.get(_key_of(session_key)), str)
 
     def load(self) -> _Fields:
         fields = self._read()
@@ -136,15 +138,15 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
     def cycle_key(self) -> None:
         """Move the session to a new key. If the session has ended since it was loaded, the new session is empty."""
         fields = self._get_session()
-        if self.session_key is not None:
-            stored = self._read()
-            current = {} if stored is None else self._apply(self._copy(fields), stored)
-            # The view may still refer to the objects of the unchanged fields.
-            self._session_cache = {
-                name: fields[name] if name in fields and fields[name] == value else value
-                for name, value in current.items()
-            }
-        super().cycle_key()
+        if self.session_key is None:
+            self.create()
+            return
+        old_key, before = _key_of(self.session_key), self._snapshot
+        successor = SessionStore()
+        successor.create()
+        self._session_key = successor.session_key
+        self.modified = True
+        _retry(lambda: self._move(old_key, before, fields))
 
     async def acycle_key(self) -> None:
         await sync_to_async(self.cycle_key)()
@@ -155,14 +157,36 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
 
     def _read(self) -> _Fields | None:
         text = None if self.session_key is None else self._bucket.get(_key_of(self.session_key))
-        return None if text is None else dict(self.decode(text))
+        return dict(self.decode(text)) if isinstance(text, str) else None
+
+    def _move(self, old_key: str, before: _Fields | None, fields: _Fields) -> None:
+        """Copy the old session to the current key, and end the old session unless it has changed meanwhile."""
+        marker = {"moved_to": _key_of(self.session_key)}
+        entry = self._bucket.fetch(old_key)
+        old = entry.value if entry.exists else None
+        if old == marker:
+            return  # An attempt with an unknown outcome has succeeded.
+        if isinstance(old, str):
+            current = self._apply(before, self._copy(fields), self.decode(old))
+        elif old is not None and isinstance(self._bucket.get(old["moved_to"]), str):
+            current = fields  # The old cookie must not give access to the fields under the other request's new key.
+        else:
+            current = {}
+        # The view may still refer to the objects of the unchanged fields.
+        self._session_cache = {
+            name: fields[name] if name in fields and fields[name] == value else value for name, value in current.items()
+        }
+        self._snapshot = None
+        self.save()
+        if isinstance(old, str):
+            self._bucket.put(old_key, marker, if_version=entry.version, ttl=_MARKER_TTL)
 
     def _update(self, key: str, fields: _Fields) -> None:
         entry = self._bucket.fetch(key)
-        if not entry.exists:
+        if not entry.exists or not isinstance(entry.value, str):
             raise UpdateError
         stored = self.decode(entry.value)
-        merged = self._apply(fields, stored)
+        merged = self._apply(self._snapshot, fields, stored)
         ttl = self.get_expiry_age(expiry=merged.get("_session_expiry"))
         serialize = self.serializer().dumps
         if ttl <= 0:
@@ -170,8 +194,8 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         elif serialize(merged) != serialize(stored) or _needs_new_expiry(entry, ttl, time.time()):
             self._bucket.put(key, self.encode(merged), if_version=entry.version, ttl=ttl)
 
-    def _apply(self, fields: _Fields, stored: _Fields) -> _Fields:
-        return fields if self._snapshot is None else _merge(self._snapshot, fields, stored, self.serializer().dumps)
+    def _apply(self, before: _Fields | None, fields: _Fields, stored: _Fields) -> _Fields:
+        return fields if before is None else _merge(before, fields, stored, self.serializer().dumps)
 
     def _copy(self, fields: _Fields) -> _Fields:
         """Return the fields as a later request would load them."""

@@ -2,6 +2,8 @@
 
 import sys
 import unittest
+from collections.abc import Callable
+from typing import Any
 from unittest import mock
 
 import cartwheel
@@ -46,6 +48,55 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
         self.session.save()
         self.assertEqual(self.stored(), {"user": 1, "cart": ["tea"], "theme": "dark"})
         self.assertFalse(self.session.exists(self.key))
+
+    def test_parallel_cycle_key_keeps_the_login(self) -> None:
+        self.other["private"] = True
+        self.other.cycle_key()
+        self.assertRaises(UpdateError, self.session.save)
+        self.assertEqual(self.stored(), {})
+        self.session.cycle_key()
+        self.assertEqual(self.stored(), {"user": 1, "cart": []})
+
+    def test_cycle_key_after_logout_under_the_new_key(self) -> None:
+        self.other.cycle_key()
+        self.other.flush()
+        self.session.cycle_key()
+        self.assertEqual(self.stored(), {})
+
+    def interrupt_cycle_key(self, action: Callable[[], None]) -> None:
+        """Run the action after cycle_key has read the old session."""
+
+        def decode(text: str) -> object:
+            patch.stop()
+            action()
+            return self.session.decode(text)
+
+        patch = mock.patch.object(self.session, "decode", decode)
+        patch.start()
+        self.session.cycle_key()
+
+    def test_logout_during_cycle_key(self) -> None:
+        self.interrupt_cycle_key(self.other.flush)
+        self.assertEqual(self.stored(), {})
+
+    def test_change_during_cycle_key(self) -> None:
+        self.other["theme"] = "dark"
+        self.interrupt_cycle_key(self.other.save)
+        self.assertEqual(self.stored(), {"user": 1, "cart": [], "theme": "dark"})
+
+    def test_move_with_unknown_outcome(self) -> None:
+        put = cartwheel.Bucket.put
+
+        def lose_response(*args: Any, **options: Any) -> None:
+            put(*args, **options)
+            if not self.other.exists(self.key):
+                raise cartwheel.UnknownOutcomeError("forgotten")
+
+        self.other["theme"] = "dark"
+        self.other.save()
+        with mock.patch.object(cartwheel.Bucket, "put", lose_response):
+            self.session.cycle_key()
+        self.assertEqual(self.stored(), {"user": 1, "cart": [], "theme": "dark"})
 
     def test_late_copy_of_creation(self) -> None:
         with mock.patch.object(cartwheel.Bucket, "put", autospec=True, side_effect=cartwheel.Bucket.put) as put:
