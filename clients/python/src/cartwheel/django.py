@@ -52,6 +52,10 @@ def _merge(before: _Fields, after: _Fields, stored: _Fields, serialize: Callable
         was_removed = before.get(name) is not None and stored.get(name) is None
         if is_changed and not was_removed:
             merged[name] = value
+    # django.contrib.messages removes its field after showing the messages, which must not discard a newer message.
+    for fields in (after, stored):
+        if fields.get("_messages") not in (None, before.get("_messages")):
+            merged.setdefault("_messages", fields["_messages"])
     return merged
 
 

@@ -98,6 +98,21 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
             self.session.cycle_key()
         self.assertEqual(self.stored(), {"user": 1, "cart": [], "theme": "dark"})
 
+    def test_message_added_while_others_are_shown(self) -> None:
+        for order in (1, -1):
+            with self.subTest(order=order):
+                first, reader, writer = (SessionStore(self.key) for _ in range(3))
+                first["_messages"] = "old"
+                first.save()
+                del reader["_messages"]
+                writer["_messages"] += ", new"
+                for session in (reader, writer)[::order]:
+                    session.save()
+                self.assertEqual(self.stored().get("_messages"), "old, new")
+        del writer["_messages"]
+        writer.save()
+        self.assertNotIn("_messages", self.stored())
+
     def test_late_copy_of_creation(self) -> None:
         with mock.patch.object(cartwheel.Bucket, "put", autospec=True, side_effect=cartwheel.Bucket.put) as put:
             self.session.cycle_key()
