@@ -3,11 +3,14 @@
 const MAX_AGE_DRIFT = 1000;
 const MAX_EXPIRY_SLACK = 60_000;
 const isEqual = (a, b) => JSON.stringify(a) === JSON.stringify(b);
-const isSet = (value) => value !== undefined && value !== null;
+function isSet(fields, name) {
+  const value = name === "passport" ? Object(fields.get(name)).user : fields.get(name);
+  return value !== undefined && value !== null;
+}
 function mergeSession(before, after, stored) {
   const [old, own, merged] = [before, after, stored].map((fields) => new Map(Object.entries(fields)));
   for (const name of new Set([...old.keys(), ...own.keys()])) {
-    const wasRemoved = isSet(old.get(name)) && !isSet(merged.get(name));
+    const wasRemoved = isSet(old, name) && !isSet(merged, name);
     if (!own.has(name)) merged.delete(name);
     else if (!wasRemoved && !isEqual(old.get(name), own.get(name))) merged.set(name, own.get(name));
   }

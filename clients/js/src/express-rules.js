@@ -10,8 +10,15 @@ const MAX_EXPIRY_SLACK = 60_000;
 /** @type {(a: unknown, b: unknown) => boolean} */
 const isEqual = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 
-/** @type {(value: unknown) => boolean} */
-const isSet = (value) => value !== undefined && value !== null;
+/**
+ * Passport logs out by removing `user` from its field, and before version 0.6 it keeps the session.
+ * @param {Map<string, unknown>} fields
+ * @param {string} name
+ */
+function isSet(fields, name) {
+  const value = name === "passport" ? Object(fields.get(name)).user : fields.get(name);
+  return value !== undefined && value !== null;
+}
 
 /**
  * Applies the differences between `before` and `after` to `stored`. If another request has removed a field, the field stays
@@ -24,7 +31,7 @@ const isSet = (value) => value !== undefined && value !== null;
 export function mergeSession(before, after, stored) {
   const [old, own, merged] = [before, after, stored].map((fields) => new Map(Object.entries(fields)));
   for (const name of new Set([...old.keys(), ...own.keys()])) {
-    const wasRemoved = isSet(old.get(name)) && !isSet(merged.get(name));
+    const wasRemoved = isSet(old, name) && !isSet(merged, name);
     if (!own.has(name)) merged.delete(name);
     else if (!wasRemoved && !isEqual(old.get(name), own.get(name))) merged.set(name, own.get(name));
   }

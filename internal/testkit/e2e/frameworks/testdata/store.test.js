@@ -36,6 +36,20 @@ test("loaded sessions and touch create nothing", async () => {
   expect(await get("ended")).toBeNull();
 });
 
+test("a change of passport's user does not undo a logout", async () => {
+  await set("passport", { cookie, passport: { user: { token: "old" } } });
+  const [logout, refresh] = [await load("passport"), await load("passport")];
+  delete logout.passport.user;
+  await set("passport", logout);
+  refresh.passport.user.token = "new";
+  await set("passport", refresh);
+  const login = await load("passport");
+  expect(login.passport).toEqual({});
+  login.passport.user = 2;
+  await set("passport", login);
+  expect((await get("passport")).passport).toEqual({ user: 2 });
+});
+
 test("a late copy of the first write brings no login back", async () => {
   await set("late", { cookie, user: 1 });
   await destroy("late");
