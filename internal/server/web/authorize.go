@@ -38,7 +38,7 @@ func (c *Context) Authorize(need Permission, r *http.Request) *Error {
 	cl := &c.caller
 	d := cl.denial
 	if cl.token != nil && !need.isGrantedTo(cl.token, need.targetKey(c, r)) {
-		d = &denial{http.StatusForbidden, Forbidden, "beyond its role or buckets", need.deniedMessage(cl.token)}
+		d = &denial{http.StatusForbidden, Forbidden, "beyond its role or buckets", need.deniedMessage(cl.token, need.targetKey(c, r))}
 	}
 	if d == nil {
 		return nil

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 
@@ -76,7 +77,7 @@ func (need Permission) isGrantedTo(t *auth.Token, key ring.Key) bool {
 
 // deniedMessage returns the text of a 403 response, which compares the token's role with the
 // required one.
-func (need Permission) deniedMessage(t *auth.Token) string {
+func (need Permission) deniedMessage(t *auth.Token, key ring.Key) string {
 	has, wanted := "all buckets", "the admin role for all buckets"
 	if len(t.Buckets) > 0 {
 		has = fmt.Sprint(t.Patterns())
@@ -90,6 +91,9 @@ func (need Permission) deniedMessage(t *auth.Token) string {
 		wanted = "the write role for this bucket"
 	case AdminBucket:
 		wanted = "the admin role for this bucket"
+	}
+	if key.Bucket != "" {
+		wanted += fmt.Sprintf(", which a token names as %q", cmp.Or(key.Type, "default")+"/"+key.Bucket)
 	}
 	return fmt.Sprintf("Permission denied: the token %s has the %s role for %s, but this request requires %s\n", t.Name, t.Role, has, wanted)
 }
