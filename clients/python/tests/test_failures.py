@@ -9,6 +9,7 @@ import select
 import socket
 import threading
 import time
+import traceback
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
@@ -36,6 +37,18 @@ def with_token(token: str) -> Scripted:
 
 
 class RetryTest(ScriptedTest):
+    def test_local_variables_of_a_traceback_hide_the_token(self) -> None:
+        db = cartwheel.Client(self.urls, timeout=TIMEOUT, retries=1, token="secret")
+        self.addCleanup(db.close)
+        self.script = [LOST, LOST]
+        report = ""
+        try:
+            db.bucket("b").put("k", "v", context="")
+        except cartwheel.UnknownOutcomeError as error:
+            report = "".join(traceback.TracebackException.from_exception(error, capture_locals=True).format())
+        self.assertIn("request = ", report)
+        self.assertNotIn("secret", report)
+
     def test_the_error_of_a_write_describes_all_attempts(self) -> None:
         for script, expected in [
             ([NOT_READY, failure(503, "not-applied")], cartwheel.UnavailableError),

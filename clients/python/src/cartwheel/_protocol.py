@@ -108,7 +108,7 @@ class Request:
     method: str
     path: str
     query: dict[str, Option] = field(default_factory=dict)
-    headers: dict[str, str] = field(default_factory=dict)
+    headers: dict[str, str] = field(default_factory=dict, repr=False)  # They may include the token.
     body: bytes | None = None
     request_id: str | None = None  # None for a read
     bucket_path: str = ""  # empty unless the request is about one key

@@ -107,7 +107,8 @@ class Transport:
         if attempt.pause:
             await self.sleep(attempt.pause)
         if self.token:
-            request.headers["Authorization"] = f"Bearer {self.token}"
+            # The caller's dictionary must not get the token, because error pages show local variables.
+            request.headers = {**request.headers, "Authorization": f"Bearer {self.token}"}
         if idle_timeout is None:
             request.query["timeout"] = math.ceil(self.timeout * 1000)
         endpoint = self.endpoints[attempt.endpoint.index]
