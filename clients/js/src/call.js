@@ -5,7 +5,7 @@ import { AuthError, ConditionError, RequestError, UnavailableError, UnknownOutco
 /** @import { Result } from "./internal.js" */
 
 const RETRIABLE_STATUSES = [0, 408, 425, 429, 499, 502, 503, 504];
-const TLS_ERROR_CODE = /CERT|^ERR_(TLS|SSL|OSSL)_|^UNABLE_TO_|^INVALID_(CA|PURPOSE)$/;
+const TLS_ERROR_CODE = /CERT|^EPROTO$|^ERR_(TLS|SSL|OSSL)_|^UNABLE_TO_|^INVALID_(CA|PURPOSE)$/;
 
 /** @param {Result} result */
 export function isRetriable({ status }) {
@@ -94,7 +94,7 @@ export class Call {
     const failure = `Could not ${this.action}.`;
     if (isRetriable(this.result) || status >= 500) {
       const advice = TLS_ERROR_CODE.test(Object(cause).code)
-        ? 'Nothing was changed. Check the option "tls" and the certificate of the node.'
+        ? 'Nothing was changed. Check the option "tls", the certificate of the node, and that the node serves https.'
         : "Nothing was changed, so you can try again.";
       return new UnavailableError(`${failure} ${advice} ${reason}`, details);
     }

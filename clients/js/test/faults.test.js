@@ -362,3 +362,10 @@ test("each raw read has its own URL, so that a proxy cannot respond with a cache
   assert.deepEqual([await bucket.get("k"), await bucket.get("k")], ["old", "new"]);
   assert.notDeepEqual(...sent("params"));
 });
+
+test("https to a port without TLS gets advice about TLS", async (t) => {
+  const { server } = await setUp(t, []);
+  const db = node.createClient({ endpoints: [`https://127.0.0.1:${server.address().port}`], retries: 0 });
+  t.after(() => db.close());
+  await assert.rejects(db.bucket("b").get("k"), /that the node serves https/);
+});
