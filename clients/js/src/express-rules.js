@@ -1,5 +1,7 @@
 // The rules that combine a request's web session with the stored session. This module does no I/O.
 
+import { builtInType } from "./encoding.js";
+
 /** @typedef {{expires?: string | null, originalMaxAge?: number | null}} Cookie */
 /** @typedef {{cookie: Cookie, [field: string]: unknown}} Fields A session after a round trip through JSON. */
 
@@ -10,14 +12,22 @@ const MAX_EXPIRY_SLACK = 60_000;
 /** @type {(a: unknown, b: unknown) => boolean} */
 const isEqual = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 
+/** @type {(value: unknown) => boolean} */
+const isSet = (value) => value !== undefined && value !== null;
+
 /**
- * Passport logs out by removing `user` from its field, and before version 0.6 it keeps the session.
- * @param {Map<string, unknown>} fields
- * @param {string} name
+ * Returns `own` without the properties, at any depth, that another request has removed. Passport logs out in that way.
+ * @param {unknown} before
+ * @param {unknown} own
+ * @param {unknown} stored
+ * @returns {unknown}
  */
-function isSet(fields, name) {
-  const value = name === "passport" ? Object(fields.get(name)).user : fields.get(name);
-  return value !== undefined && value !== null;
+function withoutRemoved(before, own, stored) {
+  if (isSet(before) && !isSet(stored)) return stored;
+  const versions = [before, own, stored];
+  if (versions.some((value) => builtInType(value) !== "Object")) return own;
+  const [old, kept, current] = versions.map((value) => new Map(Object.entries(Object(value))));
+  return Object.fromEntries([...kept].map(([name, value]) => [name, withoutRemoved(old.get(name), value, current.get(name))]));
 }
 
 /**
@@ -31,9 +41,10 @@ function isSet(fields, name) {
 export function mergeSession(before, after, stored) {
   const [old, own, merged] = [before, after, stored].map((fields) => new Map(Object.entries(fields)));
   for (const name of new Set([...old.keys(), ...own.keys()])) {
-    const wasRemoved = isSet(old, name) && !isSet(merged, name);
     if (!own.has(name)) merged.delete(name);
-    else if (!wasRemoved && !isEqual(old.get(name), own.get(name))) merged.set(name, own.get(name));
+    else if (isEqual(old.get(name), own.get(name))) continue;
+    // connect-flash removes the messages that it has shown, which must not discard a newer message.
+    else merged.set(name, name === "flash" ? own.get(name) : withoutRemoved(old.get(name), own.get(name), merged.get(name)));
   }
   const isChanged = !hasSameSettings(before.cookie, after.cookie);
   const isExtension = hasSameSettings(stored.cookie, after.cookie) && (after.cookie.expires ?? "") > (stored.cookie.expires ?? "");

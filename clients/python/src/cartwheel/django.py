@@ -40,6 +40,19 @@ def _key_of(session_key: str) -> str:
     return hashlib.sha256(session_key.encode(errors="surrogatepass")).hexdigest()
 
 
+def _without_removed(before: Any, own: Any, stored: Any) -> Any:
+    """Return `own` without the entries, at any depth, that another request has removed or set to None."""
+    if not all(isinstance(value, dict) for value in (before, own, stored)):
+        return own
+    kept = {}
+    for name, value in own.items():
+        if before.get(name) is None or stored.get(name) is not None:
+            kept[name] = _without_removed(before.get(name), value, stored.get(name))
+        elif name in stored:
+            kept[name] = None
+    return kept
+
+
 def _merge(before: _Fields, after: _Fields, stored: _Fields, serialize: Callable[[_Fields], bytes]) -> _Fields:
     """Apply the differences between `before` and `after` to `stored`.
 
@@ -51,7 +64,7 @@ def _merge(before: _Fields, after: _Fields, stored: _Fields, serialize: Callable
         is_changed = name not in before or serialize({name: value}) != serialize({name: before[name]})
         was_removed = before.get(name) is not None and stored.get(name) is None
         if is_changed and not was_removed:
-            merged[name] = value
+            merged[name] = _without_removed(before.get(name), value, stored.get(name))
     # django.contrib.messages removes its field after showing the messages, which must not discard a newer message.
     for fields in (after, stored):
         if fields.get("_messages") not in (None, before.get("_messages")):

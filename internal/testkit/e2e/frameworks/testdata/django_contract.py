@@ -113,6 +113,16 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
         writer.save()
         self.assertNotIn("_messages", self.stored())
 
+    def test_removal_inside_a_field(self) -> None:
+        first, logout, other = (SessionStore(self.key) for _ in range(3))
+        first["auth"] = {"user": 1, "role": "admin", "seen": 1}
+        first.save()
+        other["auth"]["seen"] = 2
+        logout["auth"] = {"role": None, "seen": 1}
+        logout.save()
+        other.save()
+        self.assertEqual(self.stored()["auth"], {"role": None, "seen": 2})
+
     def test_late_copy_of_creation(self) -> None:
         with mock.patch.object(cartwheel.Bucket, "put", autospec=True, side_effect=cartwheel.Bucket.put) as put:
             self.session.cycle_key()

@@ -50,6 +50,17 @@ test("a change of passport's user does not undo a logout", async () => {
   expect((await get("passport")).passport).toEqual({ user: 2 });
 });
 
+test("a removal inside a field stays, but a new flash message is kept", async () => {
+  await set("nested", { cookie, auth: { user: 1, role: "admin", seen: 1 }, flash: { info: ["old"] } });
+  const [logout, other] = [await load("nested"), await load("nested")];
+  await set("nested", Object.assign(logout, { auth: { role: null, seen: 1 }, flash: {} }));
+  other.auth.seen = 2;
+  other.flash.info.push("new");
+  await set("nested", other);
+  const { auth, flash } = await get("nested");
+  expect([auth, flash]).toEqual([{ role: null, seen: 2 }, { info: ["old", "new"] }]);
+});
+
 test("a late copy of the first write brings no login back", async () => {
   await set("late", { cookie, user: 1 });
   await destroy("late");
