@@ -8,6 +8,9 @@ const (
 	// A local scan is cheaper than a transfer. It costs one unit for this many records or bytes.
 	scannedRecordsPerObject = 16
 	scannedBytesPerObject   = 16 << 10
+	// Reclaiming space is not urgent and runs in addition to the other work, so it gets a quarter of
+	// the rate of transfers.
+	compactedBytesPerObject = ObjectBytes / 4
 )
 
 // Cost returns what to pass to [Throttle.Wait], [Throttle.Move] or [Throttle.ChargeReceived] for

@@ -1,9 +1,11 @@
 // Package throttle limits the rate of a node's background work: hinted handoff, anti-entropy,
-// rebalancing and cleanup. All of that work shares one [Throttle] per node.
+// rebalancing, cleanup and the reclaiming of space. All of that work shares one [Throttle] per node.
 //
-// The limit is a rate in objects per second between [Config.Floor] and [Config.Ceiling]. It falls
-// when client requests take longer than their baseline latency, and rises otherwise. controller.go
-// has the rules.
+// The limit counts bytes in units of 4 KiB. A unit is called an object, because it is also the
+// minimum cost of an object (cost.go). The limit falls when client requests take longer than their
+// baseline latency, and otherwise rises to a cap (controller.go). The cap starts at a value that
+// suits a small machine. It rises while the work uses it, and while clients keep their throughput
+// and latency (headroom.go).
 //
 // # Guarantees
 //
@@ -11,7 +13,8 @@
 //     default of 1,500 objects per second, 60,000 hints take 40 s if nothing else is sent. Only an
 //     operator can lower the rate further, with [Throttle.SetOperatorLimit].
 //   - In any period t, at most rate*t objects plus one burst of 256 pass in each direction,
-//     regardless of the number of goroutines and senders.
+//     regardless of the number of goroutines and senders. The exception is a large object that would
+//     miss its deadline (see [Throttle.Wait]).
 //   - Sent objects ([Throttle.Wait]) and received objects ([Throttle.ChargeReceived]) are counted
 //     separately, each against the full rate. With a shared budget, two nodes that have hints for
 //     each other would each refuse the other's hints because of those that they are about to send.

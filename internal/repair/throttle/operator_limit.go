@@ -29,6 +29,18 @@ func (t *Throttle) SetOperatorLimit(paused bool, maxRate float64) {
 	}
 }
 
+// SetOperatorMinimum keeps the rate at or above bytesPerSecond, even if clients suffer. 0 removes
+// the minimum. A change discards the baselines, because they were measured at the old minimum.
+func (t *Throttle) SetOperatorMinimum(bytesPerSecond int64) {
+	c := newController(t.cfg, float64(bytesPerSecond)/ObjectBytes)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if c.minRate != t.mu.minRate {
+		t.mu.controller = c
+		t.setRate(c.minRate)
+	}
+}
+
 // SetAbortCheck sets a function that Move calls every second while it waits for the operator's
 // limit. If f returns an error, Move returns that error. Call SetAbortCheck before the first Move.
 func (t *Throttle) SetAbortCheck(f func() error) { t.checkAbort = f }

@@ -22,7 +22,8 @@ const (
 	maxLatency = time.Second
 )
 
-// Config limits the rate, in objects per second. A zero field selects the default.
+// Config limits the rate, in objects per second. A zero field selects the default. If both Busy and
+// Ceiling are zero, the rate may exceed their defaults on a machine that has capacity to spare.
 type Config struct {
 	Floor   float64 // the minimum rate; default 1500
 	Busy    float64 // the maximum while clients send at least 100 operations per second; default 6000
@@ -40,10 +41,12 @@ func (c Config) WithDefaults() Config {
 // Throttle limits the background work of a node. It is safe for concurrent use and needs no
 // closing.
 type Throttle struct {
+	cfg       Config
 	started   time.Time
 	latencies atomic.Uint64 // the current window's total microseconds << countBits | operations
-	objects   atomic.Int64  // objects that passed in the current window
 	windowEnd atomic.Int64  // the earliest end of the current window, in nanoseconds since started
+
+	used struct{ sent, received, compacted atomic.Int64 } // objects that passed in the current window
 
 	mu struct {
 		sync.Mutex
@@ -63,16 +66,15 @@ const countBits = 24
 // New returns a Throttle for a valid configuration. The throttle starts at the minimum rate, in
 // order to measure the baseline latency.
 func New(cfg Config) *Throttle {
-	cfg = cfg.WithDefaults()
+	c := newController(cfg, 0)
 	t := &Throttle{
+		cfg:        cfg,
 		started:    time.Now(),
 		checkAbort: func() error { return nil },
-		sent:       rate.NewLimiter(rate.Limit(cfg.Floor), burst),
-		received:   rate.NewLimiter(rate.Limit(cfg.Floor), burst),
+		sent:       rate.NewLimiter(rate.Limit(c.minRate), burst),
+		received:   rate.NewLimiter(rate.Limit(c.minRate), burst),
 	}
-	t.mu.controller = controller{
-		minRate: cfg.Floor, busyLimit: cfg.Busy, maxRate: cfg.Ceiling, rate: cfg.Floor, calibrationLeft: calibrationTime,
-	}
+	t.mu.controller = c
 	t.windowEnd.Store(int64(window))
 	return t
 }
@@ -102,37 +104,61 @@ func (t *Throttle) closeWindow() {
 		return
 	}
 	g := t.latencies.Swap(0)
-	w := sample{operations: int64(g & (1<<countBits - 1)), duration: duration, hadBackground: t.objects.Swap(0) > 0}
+	w := sample{operations: int64(g & (1<<countBits - 1)), duration: duration}
+	w.objects = max(t.used.sent.Swap(0), t.used.received.Swap(0), t.used.compacted.Swap(0))
 	if w.operations > 0 {
 		w.mean = time.Duration(g>>countBits) * time.Microsecond / time.Duration(w.operations)
 	}
 	before := t.mu.effectiveRate()
 	t.mu.adjustRate(w)
 	if after := t.mu.effectiveRate(); after != before {
-		t.sent.SetLimit(rate.Limit(after))
-		t.received.SetLimit(rate.Limit(after))
+		t.setRate(after)
 	}
 	t.mu.windowStart = now
 	t.windowEnd.Store(int64(now + window))
 }
 
-// Wait blocks until n more objects may be sent. Callers are served in order. Wait returns ctx's
-// error, and fails immediately if the wait would exceed ctx's deadline. Part of n may have been
-// counted in that case.
+func (t *Throttle) setRate(objectsPerSecond float64) {
+	t.sent.SetLimit(rate.Limit(objectsPerSecond))
+	t.received.SetLimit(rate.Limit(objectsPerSecond))
+}
+
+// Wait blocks until n more objects may be sent (see [Cost] and [ScanCost]). Callers are served in
+// order, one burst at a time. Wait returns ctx's error, and fails immediately if the wait for the
+// first burst would exceed ctx's deadline. Further bursts get at most half of the time that then
+// remains, and pass uncounted after that, because a large object could otherwise never be sent.
 func (t *Throttle) Wait(ctx context.Context, n int) error {
-	for n > 0 {
+	if !t.waitForBursts(ctx, min(n, burst)) && ctx.Err() == nil {
+		return fmt.Errorf("throttle: wait to send %d objects: %w", n, context.DeadlineExceeded)
+	}
+	rest := ctx
+	if deadline, ok := ctx.Deadline(); ok && n > burst {
+		var cancel context.CancelFunc
+		rest, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
+	t.waitForBursts(rest, n-burst)
+	return ctx.Err()
+}
+
+// waitForBursts counts n objects as sent, and reports whether ctx left enough time for all of them.
+func (t *Throttle) waitForBursts(ctx context.Context, n int) bool {
+	for ; n > 0; n -= burst {
 		t.closeWindow()
 		part := min(n, burst)
-		if err := t.sent.WaitN(ctx, part); err != nil {
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-			return fmt.Errorf("throttle: wait to send %d objects: %w", n, context.DeadlineExceeded)
+		if t.sent.WaitN(ctx, part) != nil {
+			return false
 		}
-		t.objects.Add(int64(part))
-		n -= part
+		t.used.sent.Add(int64(part))
 	}
-	return ctx.Err()
+	return true
+}
+
+// ChargeCompacted counts bytes that a compaction has read, and returns the rate at which it may
+// continue. It does not wait, because a compaction that queued behind repair could stall writes.
+func (t *Throttle) ChargeCompacted(bytes int) (bytesPerSecond float64) {
+	t.used.compacted.Add(int64(divideUp(bytes, compactedBytesPerObject)))
+	return t.Rate() * compactedBytesPerObject
 }
 
 // ChargeReceived counts n objects as received, and returns how long their sender must pause before
@@ -146,7 +172,7 @@ func (t *Throttle) ChargeReceived(n int) time.Duration {
 	for n > 0 && delay < maxPause {
 		part := min(n, burst)
 		delay = t.received.ReserveN(now, part).DelayFrom(now)
-		t.objects.Add(int64(part))
+		t.used.received.Add(int64(part))
 		n -= part
 	}
 	return min(delay, maxPause)

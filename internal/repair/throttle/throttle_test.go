@@ -36,11 +36,11 @@ func runBackgroundWork(ctx context.Context, t *Throttle, passed *atomic.Int64) {
 }
 
 // withBackgroundLoad runs f under synctest, with a throttle and with background work that saturates
-// it.
+// it. The caps are fixed at their defaults.
 func withBackgroundLoad(t *testing.T, f func(t *testing.T, th *Throttle, passed *atomic.Int64)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		th := New(Config{})
+		th := New(Config{}.WithDefaults())
 		ctx, cancel := context.WithCancel(t.Context())
 		var passed atomic.Int64
 		var wg sync.WaitGroup
