@@ -105,9 +105,6 @@ func (n *Node) openRepair() error {
 	return nil
 }
 
-// readsPerMove is the number of record reads that the throttle counts as one transferred object.
-const readsPerMove = 16
-
 // openCleanup creates the components that transfer misplaced records to their owners.
 func (n *Node) openCleanup() {
 	n.repair.cleanupPeers = &cleanup.PeerService{
@@ -116,8 +113,8 @@ func (n *Node) openCleanup() {
 	n.repair.cleanup = cleanup.New(cleanup.Config{
 		View: n.clusterView, Misplaced: n.misplacedPartitions, Store: cleanupStore{n.store, &n.repair.drops}, Grace: &n.repair.grace,
 		ConfirmOwners: n.repair.cleanupPeers.ConfirmOwners, HasVersions: cleanup.NewHasVersions(n.peers.Call), Sender: n.repair.sender, Logger: n.log,
-		WaitToRead: func(ctx context.Context, records int) error {
-			return n.repair.throttle.Wait(ctx, (records+readsPerMove-1)/readsPerMove)
+		WaitToRead: func(ctx context.Context, records, bytes int) error {
+			return n.repair.throttle.Wait(ctx, throttle.ScanCost(records, bytes))
 		},
 	})
 }

@@ -18,6 +18,7 @@ import (
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/listing"
+	"cartwheel/internal/repair/throttle"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -69,6 +70,7 @@ type drop struct {
 	options              quorum.Options
 	consistent           bool // the bucket's type is consistent
 	total, dropped, kept atomic.Int64
+	unchargedBytes       atomic.Int64 // the size of the values read since the last wait for the throttle
 }
 
 // dropProgress is one line of a drop's response. The last line has Done or Error set.
@@ -315,7 +317,8 @@ func dropCause(err error) string {
 func (d *drop) produceKeys(ctx context.Context, keys chan<- string) error {
 	return d.group.listNames(ctx, d.listQuery(), func(names []string) error {
 		for chunk := range slices.Chunk(names, dropWorkers) {
-			if err := d.group.cfg.Background.Wait(ctx, dropCost*len(chunk)); err != nil {
+			cost := max(dropCost*len(chunk), throttle.ScanCost(0, int(d.unchargedBytes.Swap(0))))
+			if err := d.group.cfg.Background.Wait(ctx, cost); err != nil {
 				return err
 			}
 			for _, key := range chunk {
@@ -373,6 +376,7 @@ func (d *drop) deleteIfOld(ctx context.Context, key ring.Key, isRetry bool) (kep
 	if err != nil || got.Object.Missing() || !isRetry && !got.Object.Lives(time.Now(), false) {
 		return false, err
 	}
+	d.unchargedBytes.Add(int64(got.Object.Size()))
 	if slices.ContainsFunc(got.Object.Siblings, func(s vclock.Sibling) bool { return !s.Deleted && s.Time.Wall().After(d.before) }) {
 		return true, nil
 	}

@@ -23,6 +23,7 @@ func (d *drop) deleteVersionIfOld(ctx context.Context, key ring.Key) (kept bool,
 	if err != nil || got.Value == nil {
 		return false, err
 	}
+	d.unchargedBytes.Add(int64(len(got.Value.Body)))
 	if got.Value.Time.Wall().After(d.before) {
 		return true, nil
 	}

@@ -10,6 +10,7 @@ import (
 
 	"cartwheel/internal/base/metric"
 	"cartwheel/internal/base/worker"
+	"cartwheel/internal/repair/throttle"
 	"cartwheel/storage"
 )
 
@@ -22,9 +23,9 @@ const (
 
 // stepCost converts the work of a step into the throttle's unit, which is one transferred object. Even an empty step costs
 // one unit. All members build at once, so a build must be slower than a repair, which involves only two.
-func stepCost(recordsRead, entriesChanged int) int {
-	const recordsPerUnit = 4
-	return 1 + recordsRead/recordsPerUnit + entriesChanged
+func stepCost(recordsRead, bytesRead, entriesChanged int) int {
+	const readsPerUnit = 4
+	return 1 + throttle.Cost(recordsRead, bytesRead)/readsPerUnit + entriesChanged
 }
 
 // errCatalogChanged interrupts the deletion of dropped indexes, so that a new index does not have to wait for it.
@@ -47,7 +48,7 @@ func (s *Service) runBuilder(ctx context.Context) {
 				if s.catalog.Load() != c {
 					return errCatalogChanged
 				}
-				return s.cfg.Throttle(ctx, stepCost(0, entries))
+				return s.cfg.Throttle(ctx, stepCost(0, 0, entries))
 			})
 			if err == nil {
 				cleaned = c
@@ -112,7 +113,7 @@ func (s *Service) buildStep(ctx context.Context, c *catalog) (more bool, err err
 		if step.next.Ready && d != headersIndex {
 			s.cfg.Logger.Info("built a secondary index", "type", d.scope.Type, "bucket", d.scope.Bucket, "index", d.Field)
 		}
-		if err := s.cfg.Throttle(ctx, stepCost(step.records, len(step.entries))); err != nil {
+		if err := s.cfg.Throttle(ctx, stepCost(step.records, int(step.bytes), len(step.entries))); err != nil {
 			return true, err
 		}
 	}

@@ -68,7 +68,7 @@ func newCluster(t *testing.T, misplaced ...string) *fakeCluster {
 		c.put(name, "v")
 	}
 	c.cleaner = New(Config{View: c.view, Misplaced: c.misplaced, Store: c, ConfirmOwners: c.confirmOwners, Sender: c, HasVersions: c.hasVersions,
-		WaitToRead: func(ctx context.Context, n int) error { return ctx.Err() }})
+		WaitToRead: func(ctx context.Context, _, _ int) error { return ctx.Err() }})
 	return c
 }
 
@@ -497,4 +497,17 @@ func TestUnreadableMisplacedRecord(t *testing.T) {
 		c.runFor(time.Minute)
 		c.checkRecords(nil, "b")
 	})
+}
+
+func TestScanIsChargedForItsBytes(t *testing.T) {
+	for _, size := range []int{readStepBytes / 2, 2 * readStepBytes} {
+		synctest.Test(t, func(t *testing.T) {
+			c, charged := newCluster(t, "a"), 0
+			c.put(owned, string(make([]byte, size)))
+			c.cleaner.cfg.WaitToRead = func(_ context.Context, _, bytes int) error { charged += bytes; return nil }
+			if c.runFor(time.Minute); charged < size {
+				t.Errorf("a scan over %d bytes was charged for %d", size, charged)
+			}
+		})
+	}
 }

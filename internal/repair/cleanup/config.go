@@ -48,8 +48,8 @@ type Config struct {
 	// that version or a newer one. See [NewHasVersions].
 	HasVersions func(ctx context.Context, owner string, items []cluster.Item) ([]bool, error)
 	Sender      cluster.Sender
-	// WaitToRead blocks until the throttle allows n more records to be read.
-	WaitToRead func(ctx context.Context, n int) error
+	// WaitToRead blocks until the throttle allows more records with the given total size to be read.
+	WaitToRead func(ctx context.Context, records, bytes int) error
 
 	Interval time.Duration // time between checks, with a jitter of one third; default 3 s
 	Logger   *slog.Logger  // nil discards the log

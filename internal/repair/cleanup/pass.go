@@ -17,8 +17,9 @@ const (
 	pageRecords  = 64
 	pageBytes    = 256 << 10
 	pageOverhead = 64
-	// readStep is the number of records that are read between two calls of Config.WaitToRead.
-	readStep = 256
+	// readStep and readStepBytes limit the records that are read between two calls of Config.WaitToRead.
+	readStep      = 256
+	readStepBytes = 1 << 20
 	// readsPerRecord is the number of reads that the throttle charges for a misplaced record,
 	// because each owner reads its replica and this node commits a deletion.
 	readsPerRecord = 16
@@ -83,6 +84,8 @@ type delivery struct {
 	records    []Record
 	nVals      []int // the n_val of each record
 	acksNeeded []int // missing acknowledgements per record
+
+	unchargedBytes int // bytes that the scan has read since it last waited for the throttle
 }
 
 // transferPartition sends the misplaced records of one partition to their owners, and deletes the
@@ -97,7 +100,7 @@ func (p *pass) transferPartition(ctx context.Context, partition uint16) (all boo
 			p.recordReason(fmt.Errorf("read partition %d: %w", partition, err))
 			return false
 		}
-		if p.cleaner.cfg.WaitToRead(ctx, len(d.records)*readsPerRecord) != nil {
+		if p.cleaner.cfg.WaitToRead(ctx, len(d.records)*readsPerRecord, d.unchargedBytes) != nil {
 			return false // ctx is done.
 		}
 		p.deliverPage(ctx, partition, d)
@@ -124,10 +127,12 @@ func (p *pass) readPage(
 	var waitErr error
 	count, size := 0, 0
 	err = p.cleaner.cfg.Store.Scan(partition, after, func(r Record) bool {
-		if count++; count%readStep == 0 {
-			if waitErr = p.cleaner.cfg.WaitToRead(ctx, readStep); waitErr != nil {
+		d.unchargedBytes += r.Object.Size()
+		if count++; count == readStep || d.unchargedBytes >= readStepBytes {
+			if waitErr = p.cleaner.cfg.WaitToRead(ctx, count, d.unchargedBytes); waitErr != nil {
 				return false
 			}
+			count, d.unchargedBytes = 0, 0
 		}
 		if r.Name == "" {
 			return true // The owners of a record without a readable name are unknown.

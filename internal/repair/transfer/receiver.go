@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/repair/throttle"
 	"cartwheel/vclock"
 )
 
@@ -98,7 +99,7 @@ func (r *Receiver) Serve(payload []byte, merge MergeFunc, reply func([]byte, err
 	}
 	b := &batch{r: r, size: len(payload), reply: reply, start: time.Now()}
 	b.response = response{version: version, items: make([]outcome, len(items))}
-	b.pause = r.cfg.Pause(throttleCost(len(items), len(payload)))
+	b.pause = r.cfg.Pause(throttle.Cost(len(items), len(payload)))
 	b.pending.Store(int64(len(items)))
 	senderRing := view.At(version)
 	for i := range items {

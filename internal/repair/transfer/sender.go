@@ -11,6 +11,7 @@ import (
 
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/repair/throttle"
 )
 
 // Send can return these errors in addition to those of the call. Match them with errors.Is.
@@ -130,7 +131,7 @@ func (resp response) recordAcks(acked []bool, member string, partial *cluster.Re
 // size is at most size. It records the next pause that the member requests, and retries while the
 // member is busy, up to maxBusyAttempts.
 func (s *Sender) sendBatch(ctx context.Context, member string, items []cluster.Item, size int, kind func() cluster.Kind) (response, error) {
-	if err := s.cfg.Wait(ctx, throttleCost(len(items), size)); err != nil {
+	if err := s.cfg.Wait(ctx, throttle.Cost(len(items), size)); err != nil {
 		return response{}, err
 	}
 	version := s.startBatch()

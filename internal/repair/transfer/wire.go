@@ -48,10 +48,6 @@ func nextBatch(items []cluster.Item) (n, size int) {
 	return n, size
 }
 
-// throttleCost returns the number of objects that the sender's and the receiver's throttles charge
-// for a batch. That is the number of items, or the size in units of 4 KiB if that is larger.
-func throttleCost(items, size int) int { return max(items, (size+4<<10-1)/(4<<10)) }
-
 // encodeBatch encodes items with the sender's ring version. size is a hint for the buffer's
 // capacity.
 func encodeBatch(version uint64, items []cluster.Item, size int) []byte {

@@ -67,16 +67,6 @@ func TestItemsAreSplitIntoBatches(t *testing.T) {
 	}
 }
 
-func TestThrottleCost(t *testing.T) {
-	for _, c := range []struct{ items, size, want int }{
-		{256, 256 << 10, 256}, {1, 100, 1}, {1, 16 << 20, 4096}, {3, 256 << 10, 64}, {1, 4097, 2},
-	} {
-		if got := throttleCost(c.items, c.size); got != c.want {
-			t.Errorf("%d items of %d bytes cost %d, want %d", c.items, c.size, got, c.want)
-		}
-	}
-}
-
 func TestResponseRoundTrip(t *testing.T) {
 	for _, a := range []response{
 		{items: []outcome{itemStored, itemRefused, itemFailed}, version: 9, text: "why"},
