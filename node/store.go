@@ -64,6 +64,7 @@ func (n *Node) openStore() error {
 	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.incarnation, n.log
 	c.Observers = append(n.repair.storeObservers(), n.corruptionObserver())
 	c.MayHaveLostData = n.repair.recovery.MayHaveLostData
+	c.CompactionRate = n.repair.throttle.ChargeCompacted
 	c.MinBlobBytes, c.AllowBlobFiles, c.RemoveBlobFiles = cmp.Or(c.MinBlobBytes, minBlobBytes), n.allowBlobFiles, n.cfg.NoBlobFiles
 	if n.hasRealDisk() {
 		c.ReleaseSpace = n.dir.ReleaseBallast

@@ -134,6 +134,25 @@ func TestReclaimIsThrottledAndResumed(t *testing.T) {
 	})
 }
 
+func TestCompactionRate(t *testing.T) {
+	for rate, want := range map[float64]time.Duration{mib: 25 * time.Second, 100 * mib: time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			c, cfg := recordSet{t, 1, 10}, smallConfig(t.TempDir())
+			cfg.CompactionRate = func(int) float64 { return rate }
+			s := mustOpen(t, cfg)
+			c.write(s)
+			pace, began := s.db.NewCompactionThrottle(), time.Now()
+			for range 800 {
+				mustGet(t, s, c.key(0))
+				pace(mib / 8)
+			}
+			if took := time.Since(began); took.Round(100*time.Millisecond) != want {
+				t.Errorf("100 MiB at %v bytes per second took %v, want %v", rate, took, want)
+			}
+		})
+	}
+}
+
 // TestLatencyWhileReclaiming prints the latencies during a reclaim round. It takes a minute.
 func TestLatencyWhileReclaiming(t *testing.T) {
 	skipUnlessPatched(t, "compaction-on-request")

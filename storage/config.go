@@ -82,6 +82,9 @@ type Config struct {
 	// the disk, and there is no space to start, to finish a commit or to close. It may be called
 	// from any goroutine.
 	ReleaseSpace func(bytes int64) error
+	// CompactionRate, if not nil, can let the store reclaim space faster than 4 MiB per second while it
+	// serves requests. It receives the bytes read since the last call, from any goroutine, and must not block.
+	CompactionRate func(read int) (bytesPerSecond float64)
 
 	// MinBlobBytes is the size from which a local record is stored in a blob file instead of the database.
 	// If it is 0, or with Durability OS, the store writes no new blob files.

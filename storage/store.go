@@ -163,7 +163,7 @@ func newStore(cfg Config, h hooks) *Store {
 		Dir: cfg.Dir, Owner: cfg.Owner, MemTableBytes: cfg.MemTableBytes, MinFreeBytes: cfg.MinFreeBytes,
 		Fsync: cfg.Durability == Fsync, CompactsEarly: cfg.CompactsEarly, MayHaveBlobs: cfg.MinBlobBytes > 0,
 		CommitTimeout: cfg.CommitTimeout, FreeBytes: h.free, ReleaseSpace: cfg.ReleaseSpace, Log: s.log, Probe: &s.hooks.Probe,
-		Stop: s.stopMonitors, Failed: s.Failed, LowOnSpace: s.LowOnSpace, BetweenBatches: s.commitBetweenBatches,
+		Stop: s.stopMonitors, Failed: s.Failed, LowOnSpace: s.LowOnSpace, BetweenBatches: s.commitBetweenBatches, CompactionRate: cfg.CompactionRate,
 		Operations: func() int64 { return s.stats.gets.Load() + s.stats.batches.Load() },
 		Publish:    s.cache.applyCommit, SetStalled: s.queue.setStalled,
 		CorruptBlock: s.reportCorruptBlock, Lost: s.reportStoreCorrupt, Corruptions: &s.stats.corrupt,

@@ -15,12 +15,14 @@ import (
 	"cartwheel/storage/internal/lsm"
 )
 
-// While the store is serving requests, a manual compaction sleeps for throttleDelay after every
-// throttleBytes, which limits it to 4 MiB per second. Sleeping between compactions would not be
-// enough, because one compaction can take seconds.
+// While the store is serving requests, a manual compaction checks its rate after every throttleBytes.
+// Sleeping between compactions would not be enough, because one compaction can take seconds.
 const (
 	throttleBytes = 32 << 10
-	throttleDelay = 8 * time.Millisecond
+	// minCompactionRate applies unless Config.CompactionRate allows more bytes per second.
+	minCompactionRate = 4 << 20
+	// Delays are added up to minThrottleSleep, because shorter sleeps are too imprecise.
+	minThrottleSleep = 4 * time.Millisecond
 	// throttleEntryBytes is added to the size of each entry, because a small entry costs nearly as
 	// much CPU time as a large one.
 	throttleEntryBytes = 128
@@ -71,6 +73,7 @@ func (e *Engine) RunCompaction(ctx context.Context, level int, table uint64) boo
 // requests.
 func (e *Engine) NewCompactionThrottle() func(int) {
 	var used time.Time
+	var delay time.Duration
 	read, seen := 0, e.Operations()
 	return func(n int) {
 		if read += n + throttleEntryBytes; read < throttleBytes {
@@ -82,7 +85,14 @@ func (e *Engine) NewCompactionThrottle() func(int) {
 		// In read-only mode, clients are waiting for the space, so the compaction runs at full
 		// speed.
 		if time.Since(used) < activityWindow && e.LowOnSpace() == nil && e.db.Levels()[0].NumTables < level0Unthrottled {
-			e.Sleep(throttleDelay * time.Duration(read) / throttleBytes)
+			rate := float64(minCompactionRate)
+			if e.CompactionRate != nil {
+				rate = max(rate, e.CompactionRate(read))
+			}
+			if delay += time.Duration(float64(read) / rate * float64(time.Second)); delay >= minThrottleSleep {
+				e.Sleep(delay)
+				delay = 0
+			}
 		}
 		read = 0
 	}

@@ -42,6 +42,7 @@ type Config struct {
 	Stop               <-chan struct{}
 	Failed, LowOnSpace func() error
 	Operations         func() int64                      // grows while the store serves requests
+	CompactionRate     func(read int) float64            // see storage.Config; may be nil
 	BetweenBatches     func(add func(*Batch) error) bool // commits on the writer's goroutine, and reports success
 
 	// The engine reports these events.
