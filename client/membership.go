@@ -48,6 +48,11 @@ type Change struct {
 	// Limit is the rate limit that [Client.LimitCopying] has set, in objects per second for each
 	// member. It is 0 if there is none.
 	Limit float64 `json:"limit"`
+	// MinBytesPerSecond is the minimum that [Client.SpeedUpCopying] has set, or 0.
+	MinBytesPerSecond int64 `json:"min_bytes_per_second,omitempty"`
+	// CurrentLimit is the number of objects per second that the responding node allows now, unless
+	// copying is paused. It is 0 if the node runs release 0.7.0 or older.
+	CurrentLimit float64 `json:"current_limit,omitempty"`
 	// Joining and Leaving are the names of the members that the change adds and removes.
 	Joining []string `json:"joining"`
 	Leaving []string `json:"leaving"`
@@ -169,6 +174,14 @@ func (c *Client) ResumeCopying(ctx context.Context) error {
 // and repair. A limit of 0 removes the limit.
 func (c *Client) LimitCopying(ctx context.Context, objectsPerSecond float64) error {
 	_, err := c.postJSON(ctx, changePath+"/throttle", map[string]float64{"objects_per_second": objectsPerSecond}, true)
+	return err
+}
+
+// SpeedUpCopying makes each member allow at least the given rate for rebalancing and repair, even if
+// clients slow down. It replaces the limit of [Client.LimitCopying], and any call of that method
+// removes the minimum. Members that run release 0.7.0 or older reject or ignore the minimum.
+func (c *Client) SpeedUpCopying(ctx context.Context, minBytesPerSecond int64) error {
+	_, err := c.postJSON(ctx, changePath+"/throttle", map[string]int64{"min_bytes_per_second": minBytesPerSecond}, true)
 	return err
 }
 

@@ -329,6 +329,9 @@ func TestPauseResumeAndThrottle(t *testing.T) {
 		{"throttle", `{}`, 400, httpapi.Pace{Paused: true, Rate: 500}},
 		{"throttle", `5`, 400, httpapi.Pace{Paused: true, Rate: 500}},
 		{"resume", ``, 204, httpapi.Pace{Rate: 500}},
+		{"throttle", `{"min_bytes_per_second":200}`, 400, httpapi.Pace{Rate: 500}},
+		{"throttle", `{"min_bytes_per_second":9000000,"objects_per_second":1}`, 400, httpapi.Pace{Rate: 500}},
+		{"throttle", `{"min_bytes_per_second":9000000}`, 204, httpapi.Pace{MinBytes: 9e6}},
 		{"throttle", `{"objects_per_second":0}`, 204, httpapi.Pace{}},
 	} {
 		r := Do(a, "POST", "/cluster/change/"+tc.path, tc.body)

@@ -1129,7 +1129,7 @@ paths:
     post:
       operationId: limitCopying
       tags: [node]
-      summary: Limit the rate at which each member copies data.
+      summary: Limit or raise the rate at which each member copies data.
       requestBody: {$ref: "#/components/requestBodies/Throttle"}
       responses:
         "204": {description: The setting is in effect on all members that are up.}
@@ -1375,7 +1375,14 @@ components:
       content: {application/json: {schema: {$ref: "#/components/schemas/Wish"}}}
     Throttle:
       required: true
-      content: {application/json: {schema: {type: object, required: [objects_per_second], properties: {objects_per_second: {type: number, minimum: 0, maximum: 1000000000, description: "The limit must be at least 1, or 0 for no limit."}}}}}
+      content:
+        application/json:
+          schema:
+            type: object
+            description: Set exactly one field. The request replaces any earlier limit or minimum.
+            properties:
+              objects_per_second: {type: number, minimum: 0, maximum: 1000000000, description: "The limit must be at least 1, or 0 for no limit."}
+              min_bytes_per_second: {type: integer, minimum: 1048576, description: "Members allow at least this rate, even if clients slow down."}
 
   headers:
     Context: {description: The context (an opaque vector clock) of the values in this response. Send it with the next write or delete of the key., schema: {type: string}}
@@ -2416,6 +2423,8 @@ components:
         waits: {type: string, description: What the current or the next membership change is waiting for. Empty if it is not waiting.}
         paused: {type: boolean, description: True if an operator has paused the copying of data.}
         limit: {type: number, description: The maximum number of objects per second that each member copies. 0 means that no operator has set a limit.}
+        min_bytes_per_second: {type: integer, description: "The rate that each member allows at least, if an operator has set one."}
+        current_limit: {type: number, description: "The objects per second that the responding node allows now, unless copying is paused. Each 4 KiB of a large object count as one object."}
         joining: {type: array, items: {type: string}}
         leaving: {type: array, items: {type: string}}
         copies: {type: integer, description: The number of partition replicas that the new owners must synchronise with the current owners.}

@@ -22,7 +22,7 @@ func (n *Node) newReconfigurer() (*membership.Reconfigurer, error) {
 		RemovalRisk: n.removalRisk, CallAddr: n.peers.CallAddr, AnnouncedVersion: n.announcedRingVersion,
 		PartitionKeys:   n.rebalanceProgress.PartitionKeys,
 		HasZonedQuorums: func() bool { return n.props.Set().HasZonedQuorums() },
-		OnThrottle:      func(p membership.Throttle) { n.repair.throttle.SetOperatorLimit(p.Paused, p.Rate) },
+		OnThrottle:      n.applyThrottle,
 		OnRing: func(doc ring.Document) {
 			if err := n.installRing(doc); err != nil {
 				n.log.Error("could not apply a new ring version", "err", err)
@@ -196,6 +196,12 @@ func (c *membershipAPI) Replace(ctx context.Context, node ring.Member, member st
 		return httpapi.ReplaceRefusedError(refused)
 	}
 	return err
+}
+
+// applyThrottle puts the operator's settings into effect on this node.
+func (n *Node) applyThrottle(p membership.Throttle) {
+	n.repair.throttle.SetOperatorLimit(p.Paused, p.Rate)
+	n.repair.throttle.SetOperatorMinimum(p.MinBytes)
 }
 
 // Steer changes the throttle settings of rebalancing, to pause it or limit its rate.

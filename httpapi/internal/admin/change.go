@@ -11,6 +11,7 @@ import (
 
 	"cartwheel/internal/cluster/plan"
 	"cartwheel/internal/monitor/status"
+	"cartwheel/internal/repair/throttle"
 	"cartwheel/internal/server/web"
 	"cartwheel/ring"
 )
@@ -82,6 +83,9 @@ type ChangeResponse struct {
 	Paused bool    `json:"paused"` // an operator has paused rebalancing
 	Limit  float64 `json:"limit"`  // the operator's limit in objects per second and member, or 0
 
+	MinBytes     int64   `json:"min_bytes_per_second,omitzero"` // the operator's minimum for each member
+	CurrentLimit float64 `json:"current_limit,omitzero"`        // the objects per second that this node allows now, unless it is paused
+
 	Joining []string `json:"joining"` // member names
 	Leaving []string `json:"leaving"`
 
@@ -113,13 +117,16 @@ func (g *Group) getChange(c *web.Context, r *http.Request) *web.Error {
 	if e != nil {
 		return e
 	}
-	c.JSON(http.StatusOK, newChangeResponse(current, g.cfg.Collector.ClusterProgress(r.Context(), current), time.Now()))
+	p := g.cfg.Collector.ClusterProgress(r.Context(), current)
+	v := newChangeResponse(current, p, time.Now())
+	v.CurrentLimit = applyThrottle(p.Pace, math.Round(g.cfg.Node.Repair().Rate))
+	c.JSON(http.StatusOK, v)
 	return nil
 }
 
 func newChangeResponse(r *ring.Ring, p status.Progress, now time.Time) ChangeResponse {
 	v := ChangeResponse{RingVersion: r.Version(), Open: !r.Settled(), Stage: stageOf(r), Waits: p.Waits, Paused: p.Pace.Paused, Limit: p.Pace.Rate,
-		Joining: []string{}, Leaving: []string{}, Waiting: []waitingNode{}}
+		MinBytes: p.Pace.MinBytes, Joining: []string{}, Leaving: []string{}, Waiting: []waitingNode{}}
 	v.Replication, _ = r.NextReplication()
 	for _, m := range r.Members() {
 		if old := r.Predecessor(m); old != nil {
@@ -294,6 +301,6 @@ func (g *Group) planInputs(ctx context.Context, current *ring.Ring, p status.Pro
 	}
 	rate := applyThrottle(p.Pace, g.cfg.Node.Repair().Rate)
 	object, partition := estimateSizes(g.cfg.Changes, current.DefaultNVal())
-	known.Rate, known.PartitionBytes = object*rate, partition
+	known.Rate, known.PartitionBytes = min(object, throttle.ObjectBytes)*rate, partition
 	return known
 }

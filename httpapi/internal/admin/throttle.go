@@ -37,19 +37,28 @@ func (g *Group) addThrottleRoutes(rt *web.Router) {
 const maxThrottleRate = 1e9
 
 // postThrottle sets the cluster-wide rate limit for rebalancing and repair, in objects per second.
-// A rate of 0 removes the limit.
+// It can set a minimum in bytes per second instead. Each setting replaces the other, and a limit of 0
+// removes both.
 func (g *Group) postThrottle(c *web.Context, r *http.Request) *web.Error {
 	body, e := readAdminBody(c, r)
 	if e != nil {
 		return e
 	}
 	var req struct {
-		Rate *float64 `json:"objects_per_second"`
+		Rate     *float64 `json:"objects_per_second"`
+		MinBytes *int64   `json:"min_bytes_per_second"`
 	}
-	if err := json.Unmarshal(body, &req); err != nil || req.Rate == nil || *req.Rate != 0 && !(*req.Rate >= 1 && *req.Rate <= maxThrottleRate) {
+	err := json.Unmarshal(body, &req)
+	if req.MinBytes != nil {
+		if err != nil || req.Rate != nil || *req.MinBytes < 1<<20 {
+			return web.BadRequest(web.BadBody, "min_bytes_per_second must be a whole number of at least 1048576, and cannot be combined with objects_per_second")
+		}
+		return g.updateThrottle(r.Context(), c, func(p *membership.Throttle) { p.Rate, p.MinBytes = 0, *req.MinBytes })
+	}
+	if err != nil || req.Rate == nil || *req.Rate != 0 && !(*req.Rate >= 1 && *req.Rate <= maxThrottleRate) {
 		return web.BadRequest(web.BadBody, `the body must be a rate limit such as {"objects_per_second": 500}; use 1 to 1e9, or 0 for no limit`)
 	}
-	return g.updateThrottle(r.Context(), c, func(p *membership.Throttle) { p.Rate = *req.Rate })
+	return g.updateThrottle(r.Context(), c, func(p *membership.Throttle) { p.Rate, p.MinBytes = *req.Rate, 0 })
 }
 
 // updateThrottle applies change to the cluster's throttle setting, and responds with 204.

@@ -38,6 +38,10 @@ func TestClusterChanges(t *testing.T) {
 		"resume as JSON":             {"resume --json", 204, "", exit.OK, "/resume{}", `"paused": false`},
 		"throttle":                   {"throttle 500", 204, "", exit.OK, `/throttle{"objects_per_second":500}`, "throttle: each member transfers at most 500 objects per second"},
 		"no throttle":                {"throttle off", 204, "", exit.OK, `/throttle{"objects_per_second":0}`, "the throttle is off"},
+		"minimum":                    {"throttle --at-least 200MiB", 204, "", exit.OK, `/throttle{"min_bytes_per_second":209715200}`, "allows at least 200"},
+		"minimum without a unit":     {"throttle --at-least 200", 204, "", exit.Usage, "", "such as 200MiB"},
+		"minimum and limit":          {"throttle 5 --at-least 1GiB", 204, "", exit.Usage, "", "not both"},
+		"minimum, older":             {"throttle --at-least 1MiB", 400, `{"error":"x"}`, exit.Failed, `/throttle{"min_bytes_per_second":1048576}`, "upgrade all members"},
 		"bad throttle":               {"throttle 0", 204, "", exit.Usage, "", "is not a valid rate"},
 		"no terminal":                {"leave n1", 202, clitest.SamplePlan, exit.Usage, "", "add --yes"},
 		"bad weight":                 {"commit --yes --weight n1=x", 202, clitest.SamplePlan, exit.Usage, "", "whole number from 1 to 100"},
@@ -78,6 +82,19 @@ func TestClusterChanges(t *testing.T) {
 	clitest.ServeChanges(t, 503, `{"error":"member n2 does not answer"}`, waiting)
 	if got := clitest.Run(t, "", "cluster", "leave", "n1", "--yes"); got.Code != exit.Quorum || !strings.Contains(got.Stderr, "cartwheel: member n2 does not answer") {
 		t.Errorf("no majority: %+v", got)
+	}
+}
+
+func TestShowThrottle(t *testing.T) {
+	for response, want := range map[string]string{
+		`{"current_limit":6000}`:                                   "MiB or 6000 objects per second",
+		`{"current_limit":51200,"min_bytes_per_second":209715200}`: "allows at least 200",
+		`{"limit":0}`: "older release",
+	} {
+		clitest.ServeChanges(t, 204, "", response)
+		if got := clitest.Run(t, "", "cluster", "throttle"); got.Code != exit.OK || !strings.Contains(got.Stdout, want) {
+			t.Errorf("%s: %+v", response, got)
+		}
 	}
 }
 

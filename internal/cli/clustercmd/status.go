@@ -75,12 +75,7 @@ func renderChange(s *client.Change) string {
 		}
 		b.WriteByte('\n')
 	}
-	if s.Limit > 0 {
-		b.WriteString(describeThrottle(s.Limit))
-	}
-	if s.Paused {
-		b.WriteString("rebalancing and repair are paused; run \"cartwheel cluster resume\" to continue\n")
-	}
+	b.WriteString(describeThrottleSettings(s))
 	if s.Waits != "" {
 		fmt.Fprintf(&b, "waiting: %s\n", output.Printable(s.Waits))
 	}

@@ -3,15 +3,20 @@ package clustercmd
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"net/http"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/humanize"
+	"cartwheel/internal/base/memlimit"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/connect"
 	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/repair/throttle"
 )
 
 // newThrottleCmds returns the commands that pause, resume and throttle rebalancing and repair.
@@ -53,20 +58,32 @@ func newActionCmd(remote *connect.Remote, do func(*client.Client, context.Contex
 	return cmd
 }
 
-// newThrottleCmd returns "cluster throttle", which sets or removes the rate limit for rebalancing
-// and repair on all members.
+// newThrottleCmd returns "cluster throttle", which shows the rate limit for rebalancing and repair,
+// or changes it on all members.
 func newThrottleCmd(remote *connect.Remote) *cobra.Command {
 	var asJSON bool
+	var atLeast string
 	cmd := &cobra.Command{
-		Use:   "throttle RATE",
-		Short: "Limit the rate of rebalancing and repair",
-		Long: `Limit rebalancing and repair to RATE objects per second on each member. A large object counts as
-several objects. Use "off" to remove the limit. With or without a limit, members slow down
-automatically when client latency rises.`,
-		Example: `  cartwheel cluster throttle 500
+		Use:   "throttle [RATE]",
+		Short: "Show, limit or raise the rate of rebalancing and repair",
+		Long: `Limit rebalancing and repair to RATE objects per second on each member. Each 4 KiB of a large object
+count as one object. With or without a limit, members slow down automatically when client latency
+rises. To finish sooner at the expense of clients, use --at-least instead. Each setting replaces the
+previous one, and "off" removes it. Without arguments, the command shows the current limit.`,
+		Example: `  cartwheel cluster throttle
+  cartwheel cluster throttle 500
+  cartwheel cluster throttle --at-least 200MiB
   cartwheel cluster throttle off`,
-		Args: cmdutil.RangeArgs(1, 1),
+		Args: cmdutil.RangeArgs(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			switch raise := cmd.Flags().Changed("at-least"); {
+			case raise && len(args) > 0:
+				return exit.Usagef("use either RATE or --at-least, but not both")
+			case raise:
+				return raiseThrottle(cmd, remote, atLeast, asJSON)
+			case len(args) == 0:
+				return remote.WithClient(func(c *client.Client) error { return showThrottle(cmd, c, asJSON) })
+			}
 			rate, err := strconv.ParseFloat(args[0], 64)
 			text := describeThrottle(rate)
 			if args[0] == "off" {
@@ -83,7 +100,58 @@ automatically when client latency rises.`,
 		},
 	}
 	cmdutil.AddJSONFlag(cmd, &asJSON)
+	cmd.Flags().StringVar(&atLeast, "at-least", "", "allow each member at least this `size` per second, such as 200MiB, even if clients slow down")
 	return cmd
+}
+
+func raiseThrottle(cmd *cobra.Command, remote *connect.Remote, size string, asJSON bool) error {
+	bytes, err := memlimit.ParseSize(size, 1<<20)
+	if err != nil {
+		return exit.Usagef("%q is not valid for --at-least; use a size of 1MiB or more, such as 200MiB", size)
+	}
+	return remote.WithClient(func(c *client.Client) error {
+		err := c.SpeedUpCopying(cmd.Context(), bytes)
+		if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusBadRequest {
+			return errors.New("the node runs an older version that does not support --at-least; upgrade all members first")
+		}
+		if err != nil {
+			return ChangeError(cmd, err)
+		}
+		return cmdutil.PrintResult(cmd, asJSON, json.RawMessage(fmt.Sprintf(`{"min_bytes_per_second":%d}`, bytes)), describeMinimum(bytes))
+	})
+}
+
+func showThrottle(cmd *cobra.Command, c *client.Client, asJSON bool) error {
+	s, err := c.Change(cmd.Context())
+	if err != nil {
+		return ChangeError(cmd, err)
+	}
+	text := describeThrottleSettings(s)
+	if s.CurrentLimit == 0 {
+		text += "this node runs an older release, which reports its current limit in the metric cartwheel_repair_rate\n"
+	} else if !s.Paused {
+		text += fmt.Sprintf("current limit on this node: %s or %.0f objects per second\n",
+			humanize.Bytes(int64(s.CurrentLimit*throttle.ObjectBytes)), s.CurrentLimit)
+	}
+	return cmdutil.PrintResult(cmd, asJSON, s.Raw, text)
+}
+
+// describeThrottleSettings returns a line for each setting that an operator has made.
+func describeThrottleSettings(s *client.Change) (text string) {
+	if s.Limit > 0 {
+		text += describeThrottle(s.Limit)
+	}
+	if s.MinBytesPerSecond > 0 {
+		text += describeMinimum(s.MinBytesPerSecond)
+	}
+	if s.Paused {
+		text += "rebalancing and repair are paused; run \"cartwheel cluster resume\" to continue\n"
+	}
+	return text
+}
+
+func describeMinimum(bytesPerSecond int64) string {
+	return "throttle: each member allows at least " + humanize.Bytes(bytesPerSecond) + " per second, even if clients slow down\n"
 }
 
 // describeThrottle returns the line that reports a rate limit, which is in objects per second and

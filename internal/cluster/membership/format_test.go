@@ -172,13 +172,13 @@ var jsonFormats = []formattest.Case{
 		Value: progressRequest{
 			Version: 1, Drained: true, Document: []byte("document"), FromLeader: true,
 			WaitReason: "waits",
-			Throttle:   versionedThrottle{Throttle: Throttle{Paused: true, Rate: 2}, Version: 3, By: "by"},
+			Throttle:   versionedThrottle{Throttle: Throttle{Paused: true, Rate: 2, MinBytes: 4}, Version: 3, By: "by"},
 			Removal:    removal{Part: "part", By: []string{"by"}},
 		},
 		JSON: `{
 				"Version": 1, "Drained": true, "Document": "ZG9jdW1lbnQ=", "Looks": true,
 				"Waits": "waits",
-				"Pace": {"Paused": true, "Rate": 2, "Turn": 3, "By": "by"},
+				"Pace": {"Paused": true, "Rate": 2, "MinBytes": 4, "Turn": 3, "By": "by"},
 				"Removal": {"Part": "part", "By": ["by"]}
 			}`,
 	},
@@ -198,7 +198,7 @@ var jsonFormats = []formattest.Case{
 				Replace: "replace", Staged: true, Waited: 10, AvailableBytes: new(int64(11)),
 			}},
 			Accepted: []byte("accepted"),
-			Throttle: versionedThrottle{Throttle: Throttle{Paused: true, Rate: 12}, Version: 13, By: "by"},
+			Throttle: versionedThrottle{Throttle: Throttle{Paused: true, Rate: 12, MinBytes: 4}, Version: 13, By: "by"},
 			Removal:  removal{Part: "part", By: []string{"by"}},
 		},
 		JSON: `{
@@ -215,7 +215,7 @@ var jsonFormats = []formattest.Case{
 					"Replace": "replace", "Staged": true, "Waited": 10, "Room": 11
 				}],
 				"Accepted": "YWNjZXB0ZWQ=",
-				"Pace": {"Paused": true, "Rate": 12, "Turn": 13, "By": "by"},
+				"Pace": {"Paused": true, "Rate": 12, "MinBytes": 4, "Turn": 13, "By": "by"},
 				"Removal": {"Part": "part", "By": ["by"]}
 			}`,
 	},

@@ -9,6 +9,8 @@ import (
 type Throttle struct {
 	Paused bool    `json:"Paused"` // all transfers are paused
 	Rate   float64 `json:"Rate"`   // objects per second for each member, or 0 for no limit
+	// MinBytes is the rate in bytes per second below which no member throttles its background work, or 0.
+	MinBytes int64 `json:"MinBytes,omitzero"`
 }
 
 // versionedThrottle is a Throttle as a last-write-wins register. Members include it in every poll,
@@ -21,7 +23,8 @@ type versionedThrottle struct {
 }
 
 func (o versionedThrottle) isNewerThan(other versionedThrottle) bool {
-	return cmp.Or(cmp.Compare(o.Version, other.Version), cmp.Compare(o.By, other.By)) > 0
+	// Release 0.7.0 passes a throttle on without MinBytes, so the complete copy must win.
+	return cmp.Or(cmp.Compare(o.Version, other.Version), cmp.Compare(o.By, other.By), cmp.Compare(o.MinBytes, other.MinBytes)) > 0
 }
 
 // UpdateThrottle applies change to the cluster's throttle. When it returns, all reachable members

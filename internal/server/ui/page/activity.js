@@ -12,6 +12,7 @@ import { colourClass, isUp, state } from "./state.js";
  * @property {string} [waits] What the change is waiting for.
  * @property {boolean} [paused]
  * @property {number} [limit] The operator's limit in objects per second and node, or 0.
+ * @property {number} [min_bytes_per_second] The operator's minimum for each node.
  * @property {string[]} [joining]
  * @property {string[]} [leaving]
  * @property {{n: number, per_zone?: boolean}} [replication] The new N, if N changes.
@@ -55,6 +56,7 @@ export function rebalancingPanel(change) {
 /** @returns {string} What an operator has set with "cartwheel cluster throttle" or "cartwheel cluster pause". */
 function operatorLimit() {
   if (state.change?.paused) return "paused by an operator";
+  if (state.change?.min_bytes_per_second) return "raised by an operator";
   return state.change?.limit ? `${formatCount(state.change.limit)} objects/s per node` : "automatic";
 }
 
