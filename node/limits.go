@@ -15,7 +15,10 @@ func (c Config) withMemoryBudgets() Config {
 	b := c.memoryBudgets()
 	setDefault(&c.Storage.CacheBytes, b.Cache)
 	setDefault(&c.Storage.DigestBytes, b.Digests)
-	setDefault(&c.Storage.MemTableBytes, b.MemTable)
+	if c.Storage.MemTableBytes == 0 {
+		c.Storage.MemTableBytes = b.MemTable
+		setDefault(&c.Storage.LargeMemTableBytes, b.LargeMemTable)
+	}
 	setDefault(&c.Storage.MaxQueueBytes, b.Queue)
 	setDefault(&c.Storage.LargeReads, b.LargeReads)
 	setDefault(&c.Breaker.MaxBytes, b.PeerCalls)

@@ -202,7 +202,7 @@ func (n *Node) hasRealDisk() bool { return n.cfg.Storage.FreeBytes == nil }
 // free-space reserve. The ballast file reserves space that the store can release in order to open
 // on a full disk.
 func (n *Node) refillBallast(s storage.Stats) {
-	size := n.cfg.Storage.BallastBytes()
+	size := n.store.BallastBytes()
 	if !n.hasRealDisk() || s.Fenced || s.FreeBytes < s.FloorBytes+2*size {
 		return
 	}

@@ -66,6 +66,10 @@ type Config struct {
 	// transaction (15% of the size), the tables and levels, and the free-space reserve. The value
 	// may change between restarts.
 	MemTableBytes int64
+	// LargeMemTableBytes, if it exceeds MemTableBytes, is the size of a memtable while the disk has plenty of free space.
+	// Compactions then write less. It does not raise the free-space reserve, which allows for up to four times MemTableBytes.
+	// It has no effect without the Badger patches.
+	LargeMemTableBytes int64
 	// CacheBytes limits the memory for recently read or written records. The default is 32 MiB.
 	CacheBytes int64
 	// DigestBytes limits the memory for cached digests, which take 19 to 24 bytes each. The default
@@ -192,7 +196,7 @@ func (c Config) WithDefaults() Config {
 
 // BallastBytes returns how many bytes of disk space the caller should set aside, so that
 // Config.ReleaseSpace can free them when the disk is full. That is enough to finish the commits in
-// flight, and then to start after a crash.
+// flight, and then to start after a crash. With LargeMemTableBytes, use Store.BallastBytes.
 func (c Config) BallastBytes() int64 { return 3 * c.WithDefaults().MemTableBytes }
 
 // Validate returns an error that lists every invalid field of c. Call WithDefaults first.
@@ -207,6 +211,9 @@ func (c Config) Validate() error {
 	check(c.Durability <= OS, "durability %d is unknown", c.Durability)
 	check(c.MemTableBytes >= minMemTableBytes && c.MemTableBytes <= maxMemTableBytes,
 		"the memtable size is %d bytes, but must be between %d and %d", c.MemTableBytes, minMemTableBytes, maxMemTableBytes)
+	largest := min(4*c.MemTableBytes, maxMemTableBytes)
+	check(c.LargeMemTableBytes == 0 || c.LargeMemTableBytes > 0 && c.LargeMemTableBytes <= largest,
+		"the size of large memtables is %d bytes, but must be between 0 and %d", c.LargeMemTableBytes, largest)
 	check(c.CacheBytes > 0, "the cache size must be positive, got %d", c.CacheBytes)
 	check(c.DigestBytes > 0, "the digest cache size must be positive, got %d", c.DigestBytes)
 	check(c.LargeReads > 0, "the limit of concurrent large reads must be positive, got %d", c.LargeReads)

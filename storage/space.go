@@ -21,6 +21,11 @@ func (s *Store) LowOnSpace() error {
 	return nil
 }
 
+// BallastBytes is like Config.BallastBytes, for the memtable size with which the store was opened.
+func (s *Store) BallastBytes() int64 {
+	return Config{MemTableBytes: s.db.ChosenMemTableBytes()}.BallastBytes()
+}
+
 // spaceGate decides which operations the disk has space for.
 type spaceGate struct {
 	db       *engine.Engine

@@ -160,7 +160,7 @@ func newStore(cfg Config, h hooks) *Store {
 		stopMonitors:    make(chan struct{}),
 	}
 	s.db = engine.New(engine.Config{
-		Dir: cfg.Dir, Owner: cfg.Owner, MemTableBytes: cfg.MemTableBytes, MinFreeBytes: cfg.MinFreeBytes,
+		Dir: cfg.Dir, Owner: cfg.Owner, MemTableBytes: cfg.MemTableBytes, LargeMemTableBytes: cfg.LargeMemTableBytes, MinFreeBytes: cfg.MinFreeBytes,
 		Fsync: cfg.Durability == Fsync, CompactsEarly: cfg.CompactsEarly, MayHaveBlobs: cfg.MinBlobBytes > 0,
 		CommitTimeout: cfg.CommitTimeout, FreeBytes: h.free, ReleaseSpace: cfg.ReleaseSpace, Log: s.log, Probe: &s.hooks.Probe,
 		Stop: s.stopMonitors, Failed: s.Failed, LowOnSpace: s.LowOnSpace, BetweenBatches: s.commitBetweenBatches, CompactionRate: cfg.CompactionRate,

@@ -21,6 +21,7 @@ type Budgets struct {
 	Heap int64 // Go's soft memory limit; the rest is for the binary, sockets and Badger's mapped logs
 
 	Cache, Digests, MemTable int64
+	LargeMemTable            int64 // replaces MemTable while the disk has plenty of free space
 	Queue                    int64 // operations that wait for the storage committer
 	LargeReads               int   // concurrent reads of chunked objects
 
@@ -69,10 +70,11 @@ func Divide(total int64) Budgets {
 		Repairs:       scale(4, 256) * mib,
 		Transfers:     scale(8, 64) * mib,
 	}
-	// Memtables never grow beyond their default size, because the free-space reserve grows with
-	// them.
 	if total < gib {
 		b.MemTable = 4 * mib
+	}
+	if total >= largeTotal {
+		b.LargeMemTable = 32 * mib
 	}
 	// By default Linux gives a socket several MiB, and charges them to the container.
 	if total < largeTotal/2 {

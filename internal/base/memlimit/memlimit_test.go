@@ -37,6 +37,9 @@ func TestDivide(t *testing.T) {
 		if held > b.Heap || b.Heap >= total || min(b.Bodies, b.Responses) <= 17*mib {
 			t.Errorf("%s: %s are held by %+v", humanize.Bytes(total), humanize.Bytes(held), b)
 		}
+		if (b.LargeMemTable > 0) != (total >= largeTotal) || b.Heap+8*b.LargeMemTable >= total {
+			t.Errorf("%s: large memtables have %d bytes", humanize.Bytes(total), b.LargeMemTable)
+		}
 		released := b
 		released.MemTable, released.SocketBuffer, released.Queue, released.LargeReads = 0, 0, 32*mib, 8
 		released.Connections, released.Batches, released.Bodies, released.Responses = 10_000, 32, 512*mib, 256*mib

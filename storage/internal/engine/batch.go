@@ -138,6 +138,7 @@ func (w *Batch) Commit() error {
 	}
 	w.e.Publish(cacheUpdates, at, w.e.makeVisible)
 	w.e.Transactions.Add(1)
+	w.e.limitMemTable(size)
 	return nil
 }
 

@@ -30,6 +30,7 @@ var (
 type Config struct {
 	Dir, Owner                         string
 	MemTableBytes, MinFreeBytes        int64
+	LargeMemTableBytes                 int64
 	Fsync, CompactsEarly, MayHaveBlobs bool
 	CommitTimeout                      time.Duration
 	FreeBytes                          func(dir string) (int64, error)
@@ -77,6 +78,7 @@ type Engine struct {
 	wals          *disk.LogWatch
 	makeVisible   func()       // shows the last commit to readers; a field, so that commits do not allocate it
 	dataBytes     atomic.Int64 // size of the tables and memtables at the last measurement, plus the bytes written since
+	memTables     memTableSizes
 	compactions   compactionSpace
 	compactionSem chan struct{} // serializes manual compactions, because Badger keeps only one pending request
 	lastTables    tableState    // as of the last call of Monitor

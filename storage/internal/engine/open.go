@@ -35,6 +35,9 @@ func (e *Engine) Open() error {
 	if err != nil {
 		return err
 	}
+	if err := e.chooseMemTables(); err != nil {
+		return err
+	}
 	e.badgerDir = e.linkDatabaseDir()
 	if err := e.flushOldLogs(logs); err != nil {
 		return err
@@ -204,7 +207,7 @@ const maxReplayBytes = 1 << 30
 //   - A log lacks the anchor. Its table must exist before BridgeLevel0 runs.
 //   - Badger is unpatched. Its Open could wait for a compaction, while the audit of that compaction waits for Open.
 func (e *Engine) flushOldLogs(logs salvage.Result) error {
-	own := lsm.JitteredMemTableSize(e.MemTableBytes, e.Owner)
+	own := e.memTables.capacity()
 	largest, err := largestMismatchedLog(e.Dir, logFactor*own)
 	isNeeded := largest > 0 || logs.LacksAnchor || logs.HasCommits && !Patched()
 	if err != nil || !isNeeded {
@@ -265,7 +268,7 @@ func (e *Engine) tryOpenBadger(adjust func(*badger.Options)) (*badger.DB, error)
 	}
 	e.audit = e.newAudit()
 	o := lsm.Options(e.badgerDir, e.MemTableBytes, e.Fsync)
-	o.MemTableSize, o.Logger = lsm.JitteredMemTableSize(e.MemTableBytes, e.Owner), badgerEvents{e, e.audit}
+	o.MemTableSize, o.Logger = e.memTables.capacity(), badgerEvents{e, e.audit}
 	if e.CompactsEarly {
 		o.NumLevelZeroTables = 1
 	}

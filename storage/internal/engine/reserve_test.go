@@ -72,3 +72,14 @@ func TestMemTablesDifferByOwner(t *testing.T) {
 		t.Errorf("memtables have %v MiB", seen)
 	}
 }
+
+// The reserve of the normal memtable size lets a stalled level 0 of large memtables be compacted into the base level.
+func TestReserveCoversLargeMemTables(t *testing.T) {
+	const normal = lsm.DefaultMemTableBytes
+	input := lsm.Level0Stall*(lsm.MaxJitteredMemTableSize(normal)+3*normal) + lsm.LevelBytes(normal)
+	for data := int64(mib); data < 1<<42; data *= 2 {
+		if spare := ReserveFor(data, normal) - MinimumSpace(normal); spare < min(data, input) {
+			t.Errorf("with %d bytes of data, compactions have %d bytes, but need %d", data, spare, min(data, input))
+		}
+	}
+}

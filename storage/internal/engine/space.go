@@ -139,7 +139,7 @@ func (e *Engine) checkSpaceToStart(flush int64) error {
 // not safe to attempt that flush. The patched Badger reports a full disk as an error, but the
 // unpatched Badger would crash the process.
 func (e *Engine) checkSpaceToClose() error {
-	need := TableSpace(e.MemTableBytes)
+	need := TableSpace(e.ChosenMemTableBytes())
 	if e.patched != nil {
 		// Space that is released now may be taken before the next start, so release no more than is
 		// needed.

@@ -21,8 +21,8 @@ const (
 	// MemTables is how many full memtables may wait to be flushed. With the active memtable and the
 	// one being flushed, at most MemTables+2 exist.
 	MemTables = 2
-	// DefaultMemTableBytes is small because a flush is a burst of CPU and disk work that delays
-	// writes. With 32 MiB, writes waited for 0.3 s (docs/decisions/0002).
+	// DefaultMemTableBytes is small because the memory and the free-space reserve grow with it, and because a flush is a
+	// burst of CPU and disk work that delays writes (docs/decisions/0002).
 	DefaultMemTableBytes = 8 * mib
 	// memTableJitterDivisor limits the jitter of the memtable size to this fraction (1/2) of the
 	// configured size. Replicas receive the same writes, so with equal memtables they would all
