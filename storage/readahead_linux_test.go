@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -16,6 +17,7 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/disk"
+	"cartwheel/storage/internal/lsm"
 )
 
 // Read-ahead is disabled for every mapped log, both the first and those that are created when a
@@ -28,6 +30,10 @@ func TestLogsAreNotReadAhead(t *testing.T) {
 		mustPut(t, s, key(fmt.Sprint(i)), blindWrite(strings.Repeat("v", 64<<10)))
 	}
 	later := readAheadDisabled(t, s.cfg.Dir, disk.LogSuffix)
+	for begun := time.Now(); slices.Contains(slices.Collect(maps.Values(later)), false) && time.Since(begun) < 2*time.Minute; {
+		<-time.After(20 * time.Millisecond) // New logs are advised in the background.
+		later = readAheadDisabled(t, s.cfg.Dir, disk.LogSuffix)
+	}
 	if len(first) == 0 || len(later) == 0 {
 		t.Fatalf("no mapped logs: %v, then %v", first, later)
 	}
@@ -82,6 +88,24 @@ func TestTablesAreNotReadAhead(t *testing.T) {
 		if time.Since(begun) > 2*time.Minute {
 			t.Fatalf("tables at first %v, later %v", first, later)
 		}
+	}
+}
+
+// Only an unpatched Badger needs the kernel to read ahead in the input of a compaction.
+func TestInputOfAPlainCompactionIsReadAhead(t *testing.T) {
+	longtest.Heavy(t)
+	cfg, h := smallConfig(t.TempDir()), defaultHooks()
+	h.Options = func(o *badger.Options) { o.NumCompactors = 0 }
+	s := mustOpenHooked(t, cfg, h)
+	for s.hooks.Logs.Switches() < lsm.Level0Tables {
+		countFlushes(t, s, 2)
+	}
+	mustClose(t, s)
+	s = mustOpenHooked(t, cfg, h)
+	defer mustClose(t, s)
+	tables := readAheadDisabled(t, cfg.Dir, disk.TableSuffix)
+	if len(tables) < lsm.Level0Tables || slices.Contains(slices.Collect(maps.Values(tables)), !Patched()) {
+		t.Errorf("read-ahead is disabled: %v", tables)
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 )
 
 // LogWatch makes commits durable by syncing Badger's current write-ahead log.
@@ -32,6 +34,11 @@ type LogWatch struct {
 	nextPath string   // path of that log
 	file     *os.File // Badger's current log; nil with noSync
 	switches int      // number of times that a new log has appeared
+
+	advising       sync.WaitGroup // at most one goroutine that advises, and one that waits for adviceMu
+	isAdviceQueued atomic.Bool
+	adviceMu       sync.Mutex
+	readAhead      ReadAhead
 }
 
 // WatchLogs returns a LogWatch for the open database in dir, and syncs the files that Badger
@@ -61,6 +68,7 @@ func WatchLogs(dir string, noSync bool, log *slog.Logger) (*LogWatch, error) {
 	if w.noSync {
 		return w, Sync(dir)
 	}
+	defer w.advising.Wait()
 	return w, w.switchLog()
 }
 
@@ -127,7 +135,7 @@ func (w *LogWatch) logPath(number int) string {
 // commits was synced and no commit spans two logs.
 func (w *LogWatch) switchLog() error {
 	w.disableReadAhead()
-	if err := w.Close(); err != nil {
+	if err := w.closeFile(); err != nil {
 		return err
 	}
 	file, err := os.OpenFile(w.logPath(w.next-1), os.O_RDWR, 0)
@@ -149,18 +157,33 @@ func (w *LogWatch) syncFile() error {
 	return nil
 }
 
-// disableReadAhead stops the kernel from reading ahead in the logs (see NoReadAhead). An error is
-// only logged, because it merely makes syncs write more data.
+// disableReadAhead stops the kernel from reading ahead in the logs (see ReadAhead). It works in the background, because it
+// must search the mappings of all tables. An error is only logged, because it merely makes syncs write more data.
 func (w *LogWatch) disableReadAhead() {
-	if err := NoReadAhead(w.dir, LogSuffix); err != nil {
-		w.log.Warn("could not disable read-ahead for the write-ahead log; syncs may write more data than necessary",
-			"err", err)
+	if w.isAdviceQueued.Swap(true) {
+		return
 	}
+	w.advising.Go(func() {
+		w.adviceMu.Lock()
+		defer w.adviceMu.Unlock()
+		w.isAdviceQueued.Store(false)
+		if err := w.readAhead.Advise(w.dir, LogSuffix, nil); err != nil {
+			w.log.Warn("could not disable read-ahead for the write-ahead log; syncs may write more data than necessary", "err", err)
+		}
+	})
 }
 
 // Close closes the log. Nothing may be committed afterwards.
 func (w *LogWatch) Close() error {
-	if w == nil || w.file == nil {
+	if w == nil {
+		return nil
+	}
+	w.advising.Wait()
+	return w.closeFile()
+}
+
+func (w *LogWatch) closeFile() error {
+	if w.file == nil {
 		return nil
 	}
 	file := w.file

@@ -2,6 +2,7 @@ package disk
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -12,8 +13,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// NoReadAhead disables the kernel's read-ahead for this process's memory mappings of the files in
-// dir whose names end in suffix.
+// ReadAhead controls the kernel's read-ahead for one set of mapped files. It is not safe for concurrent use.
+type ReadAhead struct {
+	advised map[string]uintptr // the current advice, by line of /proc/self/maps
+}
+
+// Advise disables read-ahead for this process's memory mappings of the files in dir whose names end in suffix, but enables it
+// for the names in sequential. It skips the mappings whose advice is unchanged, because madvise locks the address space.
 //
 // For logs, this makes syncs cheaper. Badger writes a log sequentially through a mapping of a
 // sparse file, and each page is read before its first write. The kernel sees a sequential reader
@@ -27,7 +33,7 @@ import (
 //
 // Badger does not expose its mappings, so they are read from /proc. If another mapping has replaced
 // one of them in the meantime, that mapping only gets less read-ahead, and no content changes.
-func NoReadAhead(dir, suffix string) error {
+func (r *ReadAhead) Advise(dir, suffix string, sequential map[string]bool) error {
 	dir, err := filepath.EvalSymlinks(dir)
 	if err != nil {
 		return fmt.Errorf("find mapped files: %w", err)
@@ -40,12 +46,24 @@ func NoReadAhead(dir, suffix string) error {
 		return fmt.Errorf("find mapped files: %w", err)
 	}
 	defer f.Close()
+	advised := make(map[string]uintptr, len(r.advised))
 	lines := bufio.NewScanner(f)
 	for lines.Scan() {
 		// A line looks like this: 7f00-7f40 rw-s 00000000 fe:00 1234 /data/objects/00001.mem
-		span, rest, _ := strings.Cut(lines.Text(), " ")
+		if !bytes.HasSuffix(lines.Bytes(), []byte(suffix)) {
+			continue
+		}
+		line := lines.Text()
+		span, rest, _ := strings.Cut(line, " ")
 		at := strings.Index(rest, dir+"/")
-		if at < 0 || !strings.HasSuffix(rest, suffix) || filepath.Dir(rest[at:]) != dir {
+		if at < 0 || filepath.Dir(rest[at:]) != dir {
+			continue
+		}
+		advice := uintptr(unix.MADV_RANDOM)
+		if sequential[filepath.Base(rest)] {
+			advice = unix.MADV_SEQUENTIAL
+		}
+		if advised[line] = advice; r.advised[line] == advice {
 			continue
 		}
 		from, to, _ := strings.Cut(span, "-")
@@ -54,7 +72,7 @@ func NoReadAhead(dir, suffix string) error {
 		if err1 != nil || err2 != nil || end <= begin {
 			continue
 		}
-		_, _, errno := unix.Syscall(unix.SYS_MADVISE, uintptr(begin), uintptr(end-begin), unix.MADV_RANDOM)
+		_, _, errno := unix.Syscall(unix.SYS_MADVISE, uintptr(begin), uintptr(end-begin), advice)
 		if errno != 0 && errno != unix.ENOMEM { // ENOMEM means that the mapping no longer exists.
 			return fmt.Errorf("advise on %s: %w", rest[at:], errno)
 		}
@@ -62,6 +80,7 @@ func NoReadAhead(dir, suffix string) error {
 	if err := lines.Err(); err != nil {
 		return fmt.Errorf("find mapped files: %w", err)
 	}
+	r.advised = advised
 	return nil
 }
 

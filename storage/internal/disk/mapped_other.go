@@ -16,8 +16,11 @@ const OwnSync = false
 // SyncData makes a file's content durable.
 func SyncData(f *os.File) error { return f.Sync() }
 
-// NoReadAhead does nothing on systems other than Linux.
-func NoReadAhead(string, string) error { return nil }
+// ReadAhead controls the kernel's read-ahead on Linux.
+type ReadAhead struct{}
+
+// Advise does nothing on systems other than Linux.
+func (*ReadAhead) Advise(string, string, map[string]bool) error { return nil }
 
 // Evict does nothing on systems other than Linux.
 func Evict(*os.File) error { return nil }

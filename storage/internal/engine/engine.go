@@ -82,12 +82,12 @@ type Engine struct {
 	compactions   compactionSpace
 	compactionSem chan struct{} // serializes manual compactions, because Badger keeps only one pending request
 	lastTables    tableState    // as of the last call of Monitor
-	advisedBytes  int64         // TableBytes when read-ahead was last disabled
+	advice        tableAdvice
 }
 
 // New returns an engine that is not open yet.
 func New(cfg Config) *Engine {
-	return &Engine{Config: cfg, Limits: lsm.NewLimits(cfg.MemTableBytes), Failures: make(chan error, 1), compactionSem: make(chan struct{}, 1), advisedBytes: -1}
+	return &Engine{Config: cfg, Limits: lsm.NewLimits(cfg.MemTableBytes), Failures: make(chan error, 1), compactionSem: make(chan struct{}, 1)}
 }
 
 // Patched reports whether this program was built with the Badger patches (internal/devtools/badgerpatch).
@@ -104,20 +104,8 @@ func (e *Engine) Monitor() (hasProgressed bool) {
 	e.MeasureTables()
 	e.RefreshBlockChecker()
 	hasProgressed = e.trackCompactionProgress()
-	if size := e.TableBytes.Load(); size != e.advisedBytes {
-		// New tables have new memory mappings, in which the kernel reads ahead by default.
-		e.disableTableReadAhead()
-		e.advisedBytes = size
-	}
+	e.adviseTables()
 	return hasProgressed
-}
-
-// disableTableReadAhead stops the kernel from reading ahead in table files (see disk.NoReadAhead).
-// An error is only logged, because it merely makes reads slower.
-func (e *Engine) disableTableReadAhead() {
-	if err := disk.NoReadAhead(e.Dir, disk.TableSuffix); err != nil {
-		e.Log.Warn("could not disable read-ahead for the table files; disk reads may be slower than necessary", "err", err)
-	}
 }
 
 // ReportFailure asks the watchdog to fail the store with err, and never blocks. Badger reports

@@ -82,12 +82,18 @@ func (e *Engine) newAudit() *guard.Audit {
 	}
 	v := e.newSalvager()
 	return guard.NewAudit(guard.Config{
-		SaveCheckpoint:  v.SaveCheckpoint,
+		SaveCheckpoint: func(tables []badger.TableInfo) error {
+			e.adviseTables() // This is the first sign that a compaction is running.
+			return v.SaveCheckpoint(tables)
+		},
 		ClearCheckpoint: v.ClearCheckpoint,
 		VerifyTable:     func(id uint64) error { return salvage.VerifyBlocks(table.NewFilename(id, e.Dir)) },
 		Halted:          e.ReportFailure,
 		Lost:            func() { e.Lost("") },
-		Compacted:       e.RefreshBlockChecker,
+		Compacted: func() {
+			e.RefreshBlockChecker()
+			e.adviseTables()
+		},
 	})
 }
 
@@ -97,7 +103,7 @@ func (e *Engine) StartServing() {
 		e.blocks.Store(&guard.BlockChecker{DB: e.db, Audit: e.audit, Dir: e.Dir, Corrupt: e.reportCorruptTable})
 		e.RefreshBlockChecker()
 	}
-	e.disableTableReadAhead()
+	e.startAdvising()
 }
 
 // RefreshBlockChecker extends the verification of lookups to the new tables.
