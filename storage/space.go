@@ -55,9 +55,17 @@ func (g *spaceGate) enterReadOnly(d engine.DiskState) {
 	cause := fmt.Sprintf("the disk of %s is %s (%s free, %s needed)", g.db.Dir, state, engine.Megabytes(d.Free), engine.Megabytes(d.ResumeAt()))
 	err := &ReadOnlyError{Cause: cause, TooFull: tooFull, err: &noSpaceError{text: cause + "; writes are refused until space is freed"}}
 	if g.lowSpace.Swap(err) == nil {
-		g.db.Log.Warn("the disk is full: the node is in read-only mode until you delete data, add nodes or enlarge the disk",
+		g.db.Log.Warn("the disk is full: the node is in read-only mode until you "+g.remedies(),
 			"dir", g.db.Dir, "free_bytes", d.Free, "needed_bytes", d.ResumeAt())
 	}
+}
+
+// remedies returns what an operator can do about a full disk. Deleting data and adding nodes help only if the store can reclaim space.
+func (g *spaceGate) remedies() string {
+	if g.db.CanReclaim() {
+		return "delete data, add nodes or enlarge the disk"
+	}
+	return "enlarge the disk or remove other files from it (without the Badger patches, deletes free no space on a full disk)"
 }
 
 // isNearReserve reports whether applying o to r might use the free-space reserve. While the disk has
@@ -96,7 +104,7 @@ func (g *spaceGate) admitLowOnSpace(b *batch, class engine.WriteClass, size int6
 	// These messages contain no figures, because peers log every distinct error.
 	switch {
 	case class < engine.ClassDelete:
-		return &noSpaceError{text: "the disk of " + g.db.Dir + " is full; delete data, add nodes or enlarge the disk"}
+		return &noSpaceError{text: "the disk of " + g.db.Dir + " is full; " + g.remedies()}
 	case g.db.CanReclaim() && g.db.ObsoleteBytes.Load() >= engine.ObsoleteStep && b.disk.FreeAfterCompactions() >= engine.CompactionHeadroom(b.disk.Data, b.disk.MemTable):
 		return &noSpaceError{busy: true, text: "the disk of " + g.db.Dir +
 			" is full, and the node is reclaiming the space of earlier deletes; try again shortly"}

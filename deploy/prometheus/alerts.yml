@@ -117,7 +117,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} is in read-only mode.'
-          description: Run "cartwheel status" to see the cause. If the disk is full, free disk space, delete data or add nodes. After an I/O error, restart the node.
+          description: Run "cartwheel status" to see the cause and the remedies. If the disk is full, enlarge it or remove other programs' files. After an I/O error, restart the node.
       - alert: CartwheelDiskNearFence
         # -1 means that the free space is unknown.
         expr: (cartwheel_storage_free_bytes >= 0) < 2 * cartwheel_storage_floor_bytes + 256 * 2^20
@@ -134,7 +134,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: At the current rate, the disk of {{ $labels.instance }} will be full within a day.
-          description: Enlarge the disk, add nodes or delete data.
+          description: Enlarge the disk. Adding nodes or deleting data frees space promptly only if cartwheel_storage_unpatched is 0.
       - alert: CartwheelDiskSlow
         expr: rate(cartwheel_storage_commit_seconds_total[5m]) > 0.05 * rate(cartwheel_storage_commits_total[5m])
         for: 15m
@@ -163,7 +163,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} runs a binary that was built without the Badger patches.'
-          description: The patches make a node faster, free disk space sooner, and help it to survive a corrupt or full disk. Install a release package, or build the binary with "make".
+          description: The patches make a node faster, free disk space after deletes, and help it to survive a corrupt or full disk. Install a release package, or build the binary with "make".
       - alert: CartwheelScrubLate
         expr: cartwheel_scrub_age_seconds > 8 * 86400
         for: 1h

@@ -101,7 +101,7 @@ func (s *Service) buildStep(ctx context.Context, c *catalog) (more bool, err err
 		switch err := s.cfg.Store.AddIndexEntries(d.id, from, step.entries, step.next); {
 		case errors.Is(err, storage.ErrPaused):
 			if paused = append(paused, d.id); !s.isPaused(d.id) {
-				s.cfg.Logger.Warn("paused the build of a secondary index for lack of disk space; enlarge the disk, delete data or drop an index",
+				s.cfg.Logger.Warn("paused the build of a secondary index for lack of disk space; enlarge the disk, or see docs/operate/full-disks.md",
 					"type", d.scope.Type, "bucket", d.scope.Bucket, "index", d.Field)
 			}
 			continue

@@ -138,6 +138,9 @@ func (e *evaluator) checkMember(m Member) {
 			f.Do = "free up space on its disk, delete data or add nodes; the node then accepts writes again without a restart"
 			if r.TooFull || strings.Contains(r.ReadOnlyReason, "too full even for deletes") { // Older members send only the text.
 				f.Do = "enlarge its disk, or remove files that do not belong to Cartwheel; the node then accepts writes again without a restart"
+			} else if r.Build != nil && !r.Build.Patched {
+				f.Do = "enlarge its disk, or remove files that do not belong to Cartwheel; deletes and new nodes free no space " +
+					`until you restart the node with a release package or a binary from "make"`
 			}
 		}
 		e.blockedUntil[m.Name] = "when it accepts writes again"

@@ -45,7 +45,7 @@ const (
 // The risk of a binary without the Badger patches. UnpatchedRisk follows the words that name the binary.
 const (
 	UnpatchedKind = "uncorrected"
-	UnpatchedRisk = "was built without the Badger patches, which make a node faster, free disk space sooner, " +
+	UnpatchedRisk = "was built without the Badger patches, which make a node faster, free disk space after deletes, " +
 		"and help it to survive a corrupt or full disk"
 	UnpatchedAdvice = `install a release package, or build the binary with "make"`
 )

@@ -128,7 +128,7 @@ const guardedVersion = "v4.9.6"
 // logUnpatched says what a binary without the Badger patches lacks. build is nil if it is unknown.
 func logUnpatched(log *slog.Logger, build *debug.BuildInfo) {
 	log.Info("this binary was built without the Badger patches; a binary from make is faster, frees disk space " +
-		"sooner, and copes better with a full or failing disk")
+		"after deletes, and copes better with a full or failing disk")
 	for _, m := range cmp.Or(build, &debug.BuildInfo{}).Deps {
 		if used := cmp.Or(m.Replace, m); m.Path == "github.com/dgraph-io/badger/v4" && (used.Path != m.Path || used.Version != guardedVersion) {
 			log.Warn("this binary was built with a version of Badger that Cartwheel's guards do not know, so a crash or disk error "+
