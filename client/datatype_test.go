@@ -281,3 +281,10 @@ func TestBatchOfUpdates(t *testing.T) {
 		t.Errorf("the rejected removal returned %+v", r[3])
 	}
 }
+
+func TestOnlyEndpointIsRetriedWhileItStarts(t *testing.T) {
+	c, sent := serveUpdates(t, respondWith(503, "this node is not ready: it is starting (opening the store)"), respondWith(204, ""))
+	if _, err := c.Apply(t.Context(), typedKey, client.SetOp{Add: []string{"a"}}, client.ApplyOptions{}); err != nil || len(sent()) != 2 {
+		t.Errorf("after %d requests: %v", len(sent()), err)
+	}
+}

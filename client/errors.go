@@ -143,6 +143,11 @@ func matchesUnavailable(message string, target error) bool {
 // retried, because the caller would wait longer than it asked to.
 func (e *QuorumError) timedOut() bool { return e.Is(ErrServerTimeout) }
 
+// isStarting reports whether the response comes from a node that is still opening its store.
+func (r *response) isStarting() bool {
+	return r.isNotReady() && strings.HasPrefix(r.errorMessage(), notReadyText+": it is starting")
+}
+
 // isNotReady reports whether the response comes from a node that is starting or has stopped serving
 // requests.
 func (r *response) isNotReady() bool {

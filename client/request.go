@@ -152,7 +152,8 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 			i, ok := c.endpoints.pick(time.Now(), tried)
 			if !ok {
 				// Only a retry can settle a linearizable write, so it gets further rounds even after a 503.
-				if unavailable != nil && !(cl.linearizable && maybeExecuted) || onlyTLSErrors || cl.avoid != nil {
+				// A node that is starting counts like a refused connection.
+				if unavailable != nil && !unavailable.isStarting() && !(cl.linearizable && maybeExecuted) || onlyTLSErrors || cl.avoid != nil {
 					break
 				}
 				if err := sleepBackoff(ctx, round); err != nil {

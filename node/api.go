@@ -11,7 +11,7 @@ import (
 	"cartwheel/ring"
 )
 
-// openAPI creates the HTTP API and its server.
+// openAPI creates the HTTP API.
 func (n *Node) openAPI() (err error) {
 	b := n.cfg.memoryBudgets()
 	n.api, err = httpapi.New(httpapi.Config{
@@ -26,11 +26,7 @@ func (n *Node) openAPI() (err error) {
 		LearnConsistentType: n.learnBuiltInType, Go: n.keyTasks.Go, CheckRemoved: n.checkRemoved,
 		Memory: n.cfg.Memory, MaxBodies: b.Bodies, MaxAnswers: b.Responses, MaxBatches: int64(b.Batches),
 	})
-	if err != nil {
-		return err
-	}
-	n.http = httpserver.New(n.drainer.Wrap(n.api), httpserver.Config{DisableFastPath: n.cfg.NoLeanHTTP, HeaderMemory: b.Headers, Logger: n.log})
-	return nil
+	return err
 }
 
 // ownerAddress implements httpapi.Config.OwnerAddress.

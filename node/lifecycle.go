@@ -26,11 +26,14 @@ func (n *Node) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	n.transport.Start()
+	api := n.drainer.Wrap(n.api)
+	n.startup.api.Store(&api)
+	n.startHTTP()
 	var serveErr error
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		defer cancel()
-		serveErr = n.serveHTTP()
+		serveErr = n.awaitHTTP()
 	})
 	wg.Go(func() {
 		defer cancel()
@@ -53,6 +56,16 @@ func (n *Node) Run(ctx context.Context) error {
 	n.logDedup.Flush(time.Now())
 	n.log.Info("node stopped", "clean", err == nil)
 	return err
+}
+
+// startHTTP runs serveHTTP in the background, unless a slow start has already done so.
+func (n *Node) startHTTP() {
+	if n.awaitHTTP != nil {
+		return
+	}
+	result := make(chan error, 1)
+	go func() { result <- n.serveHTTP() }()
+	n.awaitHTTP = sync.OnceValue(func() error { return <-result })
 }
 
 // serveHTTP serves clients until the HTTP server is shut down, and then returns nil.
@@ -146,6 +159,9 @@ func (n *Node) closeComponents() error {
 	var errs []error
 	if n.http != nil {
 		errs = append(errs, n.http.Close())
+	}
+	if n.awaitHTTP != nil {
+		_ = n.awaitHTTP() // Run reports this error, which does not matter to a node that never runs.
 	}
 	if n.listener != nil {
 		if err := n.listener.Close(); !errors.Is(err, net.ErrClosed) {

@@ -26,6 +26,24 @@ func (n *Node) openPorts() (err error) {
 		return err
 	}
 	n.peers.Transport = n.transport
+	if err := n.listenHTTP(); err != nil {
+		return err
+	}
+	n.warnIfLoopback("--peer", n.cfg.Peer, n.transport.Addr())
+	n.warnIfLoopback("--http", n.cfg.HTTP, n.listener.Addr())
+	n.self = cluster.Node{
+		UUID: n.dir.Node(), Name: n.cfg.Name, Zone: n.cfg.Zone, Weight: n.cfg.Weight,
+		HTTP: advertisedAddr(n.cfg.httpHost(), n.listener.Addr().String()),
+		Peer: advertisedAddr(n.cfg.Advertise, n.transport.Addr().String()),
+	}
+	return nil
+}
+
+// listenHTTP listens on the HTTP port and creates its server, unless a slow start has already done so.
+func (n *Node) listenHTTP() error {
+	if n.listener != nil {
+		return nil
+	}
 	ln, err := n.cfg.Network.Listen(n.cfg.HTTP)
 	if err != nil {
 		return fmt.Errorf("cannot listen on the HTTP address: %w; check --http, and that no other process uses the port", err)
@@ -33,13 +51,7 @@ func (n *Node) openPorts() (err error) {
 	n.listener = httpserver.NewListener(ln, n.cfg.maxConns())
 	n.listener.SocketBuffer = n.cfg.memoryBudgets().SocketBuffer
 	n.tls.Attach(n.listener)
-	n.warnIfLoopback("--peer", n.cfg.Peer, n.transport.Addr())
-	n.warnIfLoopback("--http", n.cfg.HTTP, ln.Addr())
-	n.self = cluster.Node{
-		UUID: n.dir.Node(), Name: n.cfg.Name, Zone: n.cfg.Zone, Weight: n.cfg.Weight,
-		HTTP: advertisedAddr(n.cfg.httpHost(), n.listener.Addr().String()),
-		Peer: advertisedAddr(n.cfg.Advertise, n.transport.Addr().String()),
-	}
+	n.http = httpserver.New(&n.startup, httpserver.Config{DisableFastPath: n.cfg.NoLeanHTTP, HeaderMemory: n.cfg.memoryBudgets().Headers, Logger: n.log})
 	return nil
 }
 

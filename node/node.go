@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -116,8 +117,10 @@ type Node struct {
 	monitor *status.Monitor
 	tracer  *tracing.Tracer // nil without a collector
 
-	// Lifecycle (lifecycle.go).
-	used      atomic.Bool // whether Run or Close has been called
+	// Lifecycle (startup.go, lifecycle.go).
+	startup   startup
+	awaitHTTP func() error // waits until the HTTP server has stopped; nil until it has started
+	used      atomic.Bool  // whether Run or Close has been called
 	closeOnce sync.Once
 	closeErr  error
 }
@@ -126,6 +129,17 @@ type Node struct {
 // handles no traffic until Run is called. If New fails, it releases everything, and its error is
 // written for the operator. A node that is never run must be closed.
 func New(cfg Config) (*Node, error) {
+	return newNode(cfg, func(n *Node) error { return n.openStore(cfg.Storage.Progress) })
+}
+
+// Open is like [New], for a node under a supervisor. If the store is slow to open, the node serves /livez meanwhile, and responds to
+// other requests with 503 until Run is called. Open calls report, which must not be nil, about once a second as long as the store
+// makes progress. If ctx is canceled, Open stops at the next file, with an error that wraps the cause.
+func Open(ctx context.Context, cfg Config, report func(status string)) (*Node, error) {
+	return newNode(cfg, func(n *Node) error { return n.openStoreWithProgress(ctx, report) })
+}
+
+func newNode(cfg Config, openStore func(*Node) error) (*Node, error) {
 	cfg = cfg.WithDefaults().withMemoryBudgets()
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -139,7 +153,8 @@ func New(cfg Config) (*Node, error) {
 		// Security comes first, so that a wrong file is reported at once and leaves no data directory.
 		n.openAuth, n.openCerts,
 		// The store comes after the components that observe its commits and its corruption.
-		n.openDataDir, n.openDataLoss, n.openReapState, n.openRecovery, n.openRPC, n.openAntiEntropy, n.openStore,
+		n.openDataDir, n.openDataLoss, n.openReapState, n.openRecovery, n.openRPC, n.openAntiEntropy,
+		func() error { return openStore(n) },
 		// The network and membership.
 		n.openPorts, n.openBootstrapper, n.openTrust,
 		// The request path, repair and the other services, and finally the APIs that expose them.

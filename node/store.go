@@ -59,8 +59,9 @@ func (n *Node) openRecovery() (err error) {
 
 // openStore opens and checks the object store with its observers (see openAndCheckStore), creates
 // the reaper, and loads the tombstone counts.
-func (n *Node) openStore() error {
+func (n *Node) openStore(progress func(storage.OpenProgress) error) error {
 	c := n.cfg.Storage
+	c.Progress = progress
 	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.incarnation, n.log
 	c.Observers = append(n.repair.storeObservers(), n.corruptionObserver())
 	c.MayHaveLostData = n.repair.recovery.MayHaveLostData

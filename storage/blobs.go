@@ -101,7 +101,13 @@ func (s *Store) EvictBlobFiles(partition uint16, wait func(bytes int) error) err
 func (s *Store) removeBlobFiles() error {
 	s.log.Info("moving large values from blob files into the database", "size", engine.Megabytes(s.blobs.Bytes.Load()))
 	keepUnused, lastReport := s.db.HasQuarantinedFiles(), time.Now()
+	progress := OpenProgress{Step: "moving large values into the database", Total: s.blobs.Bytes.Load()}
 	err := s.blobs.Dir.WalkEarlier(func(id blob.ID, size int64) error {
+		if progress.Done += size; s.cfg.Progress != nil {
+			if err := s.cfg.Progress(progress); err != nil {
+				return err
+			}
+		}
 		if time.Since(lastReport) >= 10*time.Second {
 			s.log.Info("still moving large values into the database", "left", engine.Megabytes(s.blobs.Bytes.Load()))
 			lastReport = time.Now()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/storage/internal/lsm"
+	"cartwheel/storage/internal/salvage"
 	"cartwheel/vclock"
 )
 
@@ -40,6 +41,9 @@ const (
 	// offsets.
 	maxMemTableBytes = 512 * mib
 )
+
+// OpenProgress says how far a long step of Open has come. Step describes the step, and Done and Total count bytes.
+type OpenProgress = salvage.Progress
 
 // Config configures a Store. A zero field means its default.
 type Config struct {
@@ -128,6 +132,8 @@ type Config struct {
 	// BeforeRun, if not nil, is called by Open with the previous run id, before Run replaces that id
 	// in the database. If BeforeRun returns an error, Open fails with that error.
 	BeforeRun func(former uint64) error
+	// Progress, if not nil, is called by Open after each file of a long step. If it returns an error, Open fails with that error.
+	Progress func(OpenProgress) error
 
 	// Changed is called like Observer.Committed, but without the objects. This callback and the
 	// five that follow act as one more observer at the end of Observers.

@@ -56,6 +56,7 @@ spec:
           ports:
             - {name: https, containerPort: 8098}
             - {name: peer, containerPort: 8099}
+          # /livez succeeds while the node opens its store, so this limit need not grow with the data.
           startupProbe:
             httpGet: {path: /livez, port: https, scheme: HTTPS}
             periodSeconds: 2

@@ -3,6 +3,7 @@ package nodecmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"strings"
@@ -14,19 +15,33 @@ import (
 
 // startSystemdNotifier reports the node's status to the service manager at socket with the
 // sd_notify protocol, until stop is called. It does nothing if socket is empty. The node reports
-// READY as soon as it listens, because the first node of a new cluster cannot serve requests until
+// READY as soon as its store is open, because the first node of a new cluster cannot serve requests until
 // the other nodes have been started.
 func startSystemdNotifier(ctx context.Context, socket string, ready func() error, log *slog.Logger) (stop func()) {
 	if socket == "" {
 		return func() {}
 	}
 	return concurrent.Start(ctx, func(ctx context.Context) {
-		reportStates(ctx, ready, func(state string) {
-			if err := sendState(socket, state); err != nil {
-				log.Warn("could not send the node's status to the service manager", "err", err)
-			}
-		})
+		reportStates(ctx, ready, func(state string) { notifySystemd(socket, state, log) })
 	})
+}
+
+// startupExtension is how long systemd waits for further progress of a starting node.
+const startupExtension = 10 * time.Minute
+
+// startingState returns the sd_notify message of a node that has made progress in opening its store.
+func startingState(status string) string {
+	return fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d\nSTATUS=%s", startupExtension.Microseconds(), status)
+}
+
+// notifySystemd sends one sd_notify message and logs a failure. It does nothing if socket is empty.
+func notifySystemd(socket, state string, log *slog.Logger) {
+	if socket == "" {
+		return
+	}
+	if err := sendState(socket, state); err != nil {
+		log.Warn("could not send the node's status to the service manager", "err", err)
+	}
 }
 
 // reportStates polls ready once a second, and calls send with an sd_notify message whenever the

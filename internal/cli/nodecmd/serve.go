@@ -2,6 +2,7 @@ package nodecmd
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -75,13 +76,17 @@ See docs/operate/deploy.md and docs/reference/configuration.md.`,
 		if cfg.AwaitAddresses(ctx) != nil {
 			return nil // a signal arrived during the wait
 		}
-		n, err := node.New(cfg)
+		n, err := node.Open(ctx, cfg, func(status string) { notifySystemd(os.Getenv("NOTIFY_SOCKET"), startingState(status), cfg.Logger) })
+		if ctx.Err() != nil && errors.Is(err, context.Cause(ctx)) {
+			cfg.Logger.Info("node stopped before its store was open", "node", cfg.Name, "reason", err)
+			return nil
+		}
 		if err != nil {
 			return err
 		}
 		running.Store(n)
 		self := n.Self()
-		data, _ := filepath.Abs(cfg.DataDir) // node.New has already resolved it
+		data, _ := filepath.Abs(cfg.DataDir) // node.Open has already resolved it
 		cfg.Logger.Info("node is starting", "name", self.Name, "uuid", self.UUID, "http", self.HTTP, "peer", self.Peer,
 			"durability", cfg.Durability.String(), "version", version, "memory", humanize.Bytes(cfg.Memory), "data", data)
 		if cfg.Insecure && !cfg.WithDefaults().Protected() {

@@ -13,6 +13,7 @@ import (
 	"cartwheel/storage/internal/disk"
 	"cartwheel/storage/internal/guard"
 	"cartwheel/storage/internal/lsm"
+	"cartwheel/storage/internal/salvage"
 )
 
 const mib = 1 << 20
@@ -51,6 +52,7 @@ type Config struct {
 	SetStalled   func(bool)                                           // whether writes must wait for compactions
 	CorruptBlock func(id BlockID, from, to []byte, cause error)       // the keys in [from, to) may be lost
 	Lost         func(name string)                                    // any key may be lost
+	Progress     func(salvage.Progress) error
 	Corruptions  *atomic.Int64
 }
 

@@ -190,7 +190,7 @@ func (e *Engine) newSalvager() salvage.Salvager {
 		e.Corruptions.Add(1)
 		e.Lost("")
 	}
-	return salvage.Salvager{Dir: e.Dir, ReportLoss: report, VerifiesBlocks: !Patched()}
+	return salvage.Salvager{Dir: e.Dir, ReportLoss: report, VerifiesBlocks: !Patched(), Progress: e.Progress}
 }
 
 // logFactor is the ratio in Badger between the size of a write-ahead log and the size of its

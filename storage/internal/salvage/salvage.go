@@ -69,6 +69,8 @@ type Salvager struct {
 	ReportLoss func(file string, why error)
 	// VerifiesBlocks makes the repair read all tables and drop their corrupt blocks, which an unpatched Badger cannot skip.
 	VerifiesBlocks bool
+	// Progress, if not nil, is called after each table. An error interrupts the repair, which can be repeated as after a crash.
+	Progress func(Progress) error
 }
 
 // MoveToQuarantine moves the named file to QuarantineDir.

@@ -51,20 +51,26 @@ func (v Salvager) repairTables(logs []logFile) (flushed uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
+	unverified := map[uint64]string{}
 	for id := range levels {
 		if _, isListed := listed[id]; !isListed { // The process may have been killed before it synced the table.
 			if err := disk.Sync(filepath.Join(v.Dir, found[id].name)); err != nil {
 				return 0, err
 			}
 		}
-		if !v.VerifiesBlocks {
-			continue
+		if v.VerifiesBlocks {
+			unverified[id] = found[id].name
 		}
-		if isGone, err := v.dropCorruptBlocks(found[id].name); err != nil {
-			return 0, err
-		} else if isGone {
+	}
+	err = v.visitTables("verifying tables", unverified, func(id uint64, name string) error {
+		isGone, err := v.dropCorruptBlocks(name)
+		if isGone {
 			delete(levels, id)
 		}
+		return err
+	})
+	if err != nil {
+		return 0, err
 	}
 	if !intact || !maps.Equal(levels, listed) {
 		err = v.replaceFile(badger.ManifestFilename, data, NewManifest(levels))
@@ -241,18 +247,18 @@ func (v Salvager) inspectTables() (map[uint64]tableFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read database directory: %w", err)
 	}
-	found := map[uint64]tableFile{}
+	names, found := map[uint64]string{}, map[uint64]tableFile{}
 	for _, e := range entries {
 		number, isTable := strings.CutSuffix(e.Name(), disk.TableSuffix)
 		id, err := strconv.ParseUint(number, 10, 64)
-		if !isTable || err != nil {
-			continue
-		}
-		if found[id], err = inspectTable(filepath.Join(v.Dir, e.Name())); err != nil {
-			return nil, err
+		if isTable && err == nil {
+			names[id] = e.Name()
 		}
 	}
-	return found, nil
+	return found, v.visitTables("checking table indexes", names, func(id uint64, name string) (err error) {
+		found[id], err = inspectTable(filepath.Join(v.Dir, name))
+		return err
+	})
 }
 
 // inspectTable verifies the footer and the index of a table file. Corruption is part of the result, and not an error.
