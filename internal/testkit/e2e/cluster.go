@@ -143,11 +143,25 @@ func (n *Node) GetJSON(tb testing.TB, path string, v any) {
 // exactly as /metrics prints them. The test fails if the metric does not exist.
 func (n *Node) Metric(tb testing.TB, name string) float64 {
 	tb.Helper()
+	return n.Metrics(tb, name)[0]
+}
+
+// Metrics is like Metric, but reads several metrics with one request.
+func (n *Node) Metrics(tb testing.TB, names ...string) (values []float64) {
+	tb.Helper()
 	body, err := n.Lab.Get("http://" + n.HTTP + "/metrics")
 	if err != nil {
 		tb.Fatalf("%s: %v", n.Name, err)
 	}
-	for line := range strings.Lines(string(body)) {
+	for _, name := range names {
+		values = append(values, n.parseMetric(tb, string(body), name))
+	}
+	return values
+}
+
+func (n *Node) parseMetric(tb testing.TB, page, name string) float64 {
+	tb.Helper()
+	for line := range strings.Lines(page) {
 		if value, ok := strings.CutPrefix(line, name+" "); ok {
 			v, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
 			if err != nil {
