@@ -115,6 +115,38 @@ func TestOnlyLargeLocalRecordsGetBlobFiles(t *testing.T) {
 	}
 }
 
+func TestScanOfOutlinesOpensOnlySelectedBlobFiles(t *testing.T) {
+	s := mustOpen(t, blobConfig(t.TempDir()))
+	mustPut(t, s, key("small"), blindWrite("v"))
+	mustPut(t, s, key("selected"), blindWrite(largeValue("")))
+	mustPut(t, s, key("outlined"), vclock.Write{Value: []byte(largeValue("")), Time: 5 << 20, Expiry: 1 << 50})
+	mustPut(t, s, key("outlined"), vclock.Write{Deleted: true, Time: 6 << 20})
+	want := map[string]vclock.Object{"small": mustGet(t, s, key("small")), "selected": mustGet(t, s, key("selected"))}
+	whole := mustGet(t, s, key("outlined"))
+	outline := vclock.Object{Clock: whole.Clock}
+	for _, sibling := range whole.Siblings {
+		sibling.Value = nil
+		outline.Siblings = append(outline.Siblings, sibling)
+	}
+	if want["outlined"] = outline; len(outline.Siblings) != 2 || outline.Digest() != whole.Digest() {
+		t.Fatalf("the outline is %+v", outline)
+	}
+	if err := os.Remove(blobPathOf(s, key("outlined"))); err != nil {
+		t.Fatal(err)
+	}
+	isSelected := func(name string, _ vclock.Object) bool { return name == "selected" }
+	err := s.Scan(Scan{Partition: 7, NeedsValues: isSelected, Visit: func(i Item) bool {
+		if i.Err != nil || !i.Object.Equal(want[i.Key.Name]) {
+			t.Errorf("%s: the scan returned a wrong object, with the error %v", i.Key.Name, i.Err)
+		}
+		delete(want, i.Key.Name)
+		return true
+	}})
+	if err != nil || len(want) > 0 {
+		t.Errorf("the scan omitted %d records: %v", len(want), err)
+	}
+}
+
 // A replaced file stays while a scan can see it, and is deleted afterwards even if nothing else is written.
 func TestReplacedBlobFileOutlivesScan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"cartwheel/storage/internal/blob"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
@@ -31,6 +32,13 @@ type Scan struct {
 	// the snapshot, which costs disk space and memory. Callers should therefore stop after a few
 	// seconds, and continue in a new scan with After.
 	Visit func(Item) bool
+	// NeedsValues, if not nil, receives the outline of a record before its blob file is opened. If it
+	// returns false, the file is neither read nor verified, and Visit receives the outline. The few
+	// records that have a blob file but no outline are always read.
+	//
+	// An outline has the object's clock, and the dot, time, expiry and Deleted flag of each sibling, so
+	// it has the object's digest. It lacks values, metadata and request ids, and must never be stored or sent.
+	NeedsValues func(name string, outline vclock.Object) bool
 }
 
 // Item is one record that a Scan found.
@@ -165,7 +173,21 @@ func (c *cursor) next() (k Key, st storedRecord, ok bool) {
 	if !ok {
 		return k, storedRecord{err: fmt.Errorf("%w: invalid key %q", ErrCorrupt, key)}, true
 	}
+	if c.scan.NeedsValues != nil {
+		if outline, ok := readOutline(c.it.Item()); ok && !c.scan.NeedsValues(parsed.Name, outline.Object) {
+			return parsed, storedRecord{record: outline}, true
+		}
+	}
 	return parsed, c.s.readItem(c.txn, parsed, c.it.Item(), readAll), true
+}
+
+// readOutline returns the outline in item. ok is false if there is none, or if item is corrupt, which readItem then reports.
+func readOutline(item engine.Item) (outline vclock.Record, ok bool) {
+	err := item.Value(func(value []byte) (err error) {
+		outline, err = blob.OutlineIn(item.Key(), value)
+		return err
+	})
+	return outline, err == nil && !outline.Object.Missing()
 }
 
 // HasPrefix reports whether any partition has a local record whose name starts with prefix.

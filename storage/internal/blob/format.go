@@ -1,6 +1,7 @@
 package blob
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -82,6 +83,22 @@ func outlineOf(record vclock.Record) vclock.Record {
 		}
 	}
 	return outline
+}
+
+// OutlineIn returns a verified copy of the outline in the database value of a record, or zero if the value has none.
+func OutlineIn(key, value []byte) (vclock.Record, error) {
+	// Checking the form first saves a second checksum of every small record.
+	if len(value) < codec.SealBytes || value[codec.SealBytes-1] != codec.FormBlobRef {
+		return vclock.Record{}, nil
+	}
+	_, body, err := codec.Unseal(key, value)
+	if err != nil {
+		return vclock.Record{}, err
+	}
+	if _, body, err = DecodeRef(body); err != nil || len(body) == 0 {
+		return vclock.Record{}, err
+	}
+	return vclock.DecodeRecord(bytes.Clone(body))
 }
 
 // Encode returns the content of the blob file for a record whose encoding has size bytes.
