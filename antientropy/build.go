@@ -9,13 +9,15 @@ import (
 
 	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
+	"cartwheel/internal/repair/throttle"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
 const (
-	// scanStep is the number of records that a scan reads between two waits for the throttle.
-	scanStep = 256
+	// scanStep and scanStepBytes limit the records and bytes that a scan reads between two waits for the throttle.
+	scanStep      = 256
+	scanStepBytes = 1 << 20
 	// scanRetryDelay is the delay after a scan that failed or whose trees were discarded.
 	scanRetryDelay = time.Second
 )
@@ -23,10 +25,11 @@ const (
 // A treeSet holds the Merkle trees of all local partitions, and builds them from the store.
 type treeSet struct {
 	*environment
-	onCorrupt  func(partition uint16)           // called without a lock when a record is newly found corrupt
-	partitions atomic.Pointer[[]partitionState] // indexed by partition; nil before Load or the first view
-	scanSignal chan struct{}                    // wakes buildTrees; holds one token when there may be work to do
-	scrubScans chan func()                      // scans of the scrubber, which buildTrees runs when it is idle
+	onCorrupt    func(partition uint16) // called without a lock when a record is newly found corrupt
+	isRecovering func(partition uint16) bool
+	partitions   atomic.Pointer[[]partitionState] // indexed by partition; nil before Load or the first view
+	scanSignal   chan struct{}                    // wakes buildTrees; holds one token when there may be work to do
+	scrubScans   chan func()                      // scans of the scrubber, which buildTrees runs when it is idle
 }
 
 // allPartitions returns the state of each partition, or nil before Load or the first view.
@@ -116,14 +119,25 @@ func (ts *treeSet) nextScan(cursor *int) (partition uint16, found bool) {
 // record was replaced during the scan.
 var errScanInvalidated = errors.New("antientropy: a corrupt record was replaced during the scan, so the partition must be scanned again")
 
-// readsPerMove is the number of record reads that the throttle counts as one transferred object,
-// which costs a message and a commit. If reads counted in full, a scan would use up the whole rate
-// and delay transfers.
-const readsPerMove = 16
+// scanOutlines calls [OutlineStore.ScanOutlines] if the store has that method, and otherwise reads whole records.
+func (ts *treeSet) scanOutlines(partition uint16, after string, onSnapshot func(), needsValues func(string, vclock.Object) bool,
+	visit func(string, vclock.Object, error) bool) error {
+	if s, ok := ts.cfg.Store.(OutlineStore); ok {
+		return s.ScanOutlines(partition, after, onSnapshot, needsValues, visit)
+	}
+	return ts.cfg.Store.Scan(partition, after, onSnapshot, visit)
+}
 
-// waitToRead blocks until the throttle allows n more records to be read.
-func (ts *treeSet) waitToRead(ctx context.Context, n int) error {
-	return ts.cfg.Throttle.Wait(ctx, (n+readsPerMove-1)/readsPerMove)
+// A scanDebt is what a scan has read since it last waited for the throttle.
+type scanDebt struct{ records, bytes int }
+
+func (d *scanDebt) isDue() bool { return d.records >= scanStep || d.bytes >= scanStepBytes }
+
+// takeCost returns the debt in the throttle's unit, and clears it.
+func (d *scanDebt) takeCost() int {
+	cost := throttle.ScanCost(d.records, d.bytes)
+	*d = scanDebt{}
+	return cost
 }
 
 // scanPartition builds new trees for a partition from a snapshot of the store, and installs them.
@@ -137,24 +151,29 @@ func (ts *treeSet) waitToRead(ctx context.Context, n int) error {
 //	the store reports A -> B    -A +B
 //	the scan reads the key      -A +B +A = B
 func (ts *treeSet) scanPartition(ctx context.Context, partition uint16) error {
-	return ts.scanAndVisit(ctx, partition, func(vclock.Object, error) error { return nil })
+	return ts.scanAndVisit(ctx, partition, nil)
 }
 
-// scanAndVisit is like scanPartition, but also calls visit with every record. An error from visit
-// aborts the scan.
-func (ts *treeSet) scanAndVisit(ctx context.Context, partition uint16, visit func(vclock.Object, error) error) error {
+// scanAndVisit is like scanPartition, but if scrub is not nil, it verifies every whole record and passes it
+// to scrub, which charges its bytes to the throttle. An error from scrub aborts the scan.
+func (ts *treeSet) scanAndVisit(ctx context.Context, partition uint16, scrub func(vclock.Object, error) error) error {
 	p := ts.localPartition(partition)
 	corruptNames := make(map[string]bool)
 	corruptCount := 0
-	count := 0
+	// A partition may be recovering because the previous process found a corrupt record in it.
+	readsValues := scrub != nil || p.mayHaveCorruptRecords() || ts.isRecovering(partition)
+	needsValues := func(string, vclock.Object) bool { return readsValues }
+	var debt scanDebt
 	var abortErr error
-	err := ts.cfg.Store.Scan(partition, "", p.startScan, func(name string, o vclock.Object, err error) bool {
-		if abortErr = visit(o, err); abortErr != nil {
+	err := ts.scanOutlines(partition, "", p.startScan, needsValues, func(name string, o vclock.Object, err error) bool {
+		if scrub == nil {
+			debt.bytes += o.Size()
+		} else if abortErr = scrub(o, err); abortErr != nil {
 			return false
 		}
-		if count++; count%scanStep == 0 {
+		if debt.records++; debt.isDue() {
 			// The snapshot stays open during the wait, and keeps old versions on disk.
-			if abortErr = ts.waitToRead(ctx, scanStep); abortErr != nil {
+			if abortErr = ts.cfg.Throttle.Wait(ctx, debt.takeCost()); abortErr != nil {
 				return false
 			}
 		}
@@ -179,8 +198,8 @@ func (ts *treeSet) scanAndVisit(ctx context.Context, partition uint16, visit fun
 		err = abortErr
 	}
 	// Also count the records since the last wait. In a small partition, these are all records.
-	if rest := count % scanStep; err == nil && rest > 0 {
-		err = ts.waitToRead(ctx, rest)
+	if err == nil && debt.records > 0 {
+		err = ts.cfg.Throttle.Wait(ctx, debt.takeCost())
 	}
 	if err != nil {
 		p.abortScan()

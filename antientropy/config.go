@@ -31,6 +31,15 @@ type Store interface {
 	Merge(partition uint16, name string, o vclock.Object, done func(error))
 }
 
+// OutlineStore is a [Store] that can find the digest of a large object without reading its values.
+type OutlineStore interface {
+	Store
+	// ScanOutlines is like Scan, but may first pass an outline to needsValues. An outline is an object
+	// without its values, which has the same digest. If needsValues returns false, visit receives the outline.
+	ScanOutlines(partition uint16, after string, onSnapshot func(), needsValues func(name string, outline vclock.Object) bool,
+		visit func(name string, o vclock.Object, err error) bool) error
+}
+
 // Throttle limits the rate of the node's background work. Config.Sender throttles the objects that
 // it sends by itself.
 type Throttle interface {
@@ -73,6 +82,7 @@ type Config struct {
 	CallTimeout  time.Duration // timeout of one request; default 10 s
 	MaxExchanges int           // limit on concurrent sessions, in each direction; default 2
 	Parallel     int           // partitions that one session repairs concurrently; default 4
+	HistoryBytes int64         // memory for the names of recently changed keys; default 16 MiB
 }
 
 // WithDefaults returns a copy of c in which zero fields have their default values.
@@ -83,6 +93,7 @@ func (c Config) WithDefaults() Config {
 	c.CallTimeout = cmp.Or(c.CallTimeout, 10*time.Second)
 	c.MaxExchanges = cmp.Or(c.MaxExchanges, 2)
 	c.Parallel = cmp.Or(c.Parallel, 4)
+	c.HistoryBytes = cmp.Or(c.HistoryBytes, 16<<20)
 	if c.Fenced == nil {
 		c.Fenced = func() error { return nil }
 	}
@@ -123,5 +134,6 @@ func (c Config) Validate() error {
 	}
 	check(c.MaxExchanges > 0, "MaxExchanges must be positive, got %d", c.MaxExchanges)
 	check(c.Parallel > 0, "Parallel must be positive, got %d", c.Parallel)
+	check(c.HistoryBytes > 0, "HistoryBytes must be positive, got %d", c.HistoryBytes)
 	return errors.Join(errs...)
 }

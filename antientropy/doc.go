@@ -21,6 +21,10 @@
 // one of the nodes. An object that differs is merged on both nodes. A session never creates a new
 // version.
 //
+// Each partition also has a bounded history of the names that its latest commits changed. If the two
+// histories of a leaf lead back to a common state, they name exactly the keys that differ, and the
+// session reads only those. Otherwise both nodes scan the partition for the keys of that leaf.
+//
 // # Membership changes
 //
 // During a membership change, the current and the next owners all share a partition. A new owner
@@ -53,6 +57,7 @@
 //	tree.go, partition.go, build.go  the trees, and the treeSet that builds them
 //	session.go, compare.go           a session, and how it finds differences
 //	repair.go, repair_tree.go        how a session repairs differences
+//	history.go, catchup.go           how it finds recently missed writes without a scan
 //	serve.go, responder.go, page.go  the peer's side of a session, and pages of keys
 //	ledger.go, dirty.go              what sessions have proved, and the replicas that need repair
 //	schedule.go, placement.go        the choice of the next session, and the trees shared with each member

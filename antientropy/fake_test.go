@@ -19,18 +19,21 @@ import (
 
 // fakeStore keeps objects in maps. Its lock serializes commits.
 type fakeStore struct {
-	mu         sync.Mutex
-	ring       *ring.Ring
-	objects    []map[string]vclock.Object
-	corrupt    map[string]bool // the unreadable records
-	onCommit   func(partition uint16, name string, before, after uint64, lost bool)
-	onCorrupt  func(partition uint16, name string) // called for a corrupt record before the read returns
-	scanErrs   map[uint16]error                    // partitions whose scans fail
-	failMerge  func(name string) error             // if set, decides which merges fail
-	mergeDelay time.Duration
-	midScan    func() // if set, called halfway through each scan
-	actors     *vclock.Actors
-	scans      atomic.Int64
+	mu          sync.Mutex
+	ring        *ring.Ring
+	objects     []map[string]vclock.Object
+	corrupt     map[string]bool // the unreadable records
+	onCommit    func(partition uint16, name string, before, after uint64, lost bool)
+	onCorrupt   func(partition uint16, name string) // called for a corrupt record before the read returns
+	scanErrs    map[uint16]error                    // partitions whose scans fail
+	failMerge   func(name string) error             // if set, decides which merges fail
+	mergeDelay  time.Duration
+	midScan     func() // if set, called halfway through each scan
+	actors      *vclock.Actors
+	scans, gets atomic.Int64
+
+	scannedValues atomic.Int64 // records whose values a scan has read
+	keepsOutlines bool         // the outlines of unreadable records are intact
 }
 
 var errUnreadable = errors.New("corrupt")
@@ -47,6 +50,20 @@ func newFakeStore(r *ring.Ring, run uint64) *fakeStore {
 
 func (s *fakeStore) Scan(partition uint16, after string, onSnapshot func(),
 	visit func(string, vclock.Object, error) bool) error {
+	return s.ScanOutlines(partition, after, onSnapshot, func(string, vclock.Object) bool { return true }, visit)
+}
+
+func outlineOf(o vclock.Object) vclock.Object {
+	outline := vclock.Object{Clock: o.Clock}
+	for _, sibling := range o.Siblings {
+		outline.Siblings = append(outline.Siblings, vclock.Sibling{Dot: sibling.Dot})
+	}
+	return outline
+}
+
+// ScanOutlines treats every record as if it had a blob file.
+func (s *fakeStore) ScanOutlines(partition uint16, after string, onSnapshot func(), needsValues func(string, vclock.Object) bool,
+	visit func(string, vclock.Object, error) bool) error {
 	type record struct {
 		object vclock.Object
 		err    error
@@ -61,7 +78,7 @@ func (s *fakeStore) Scan(partition uint16, after string, onSnapshot func(),
 	for name, o := range s.objects[partition] {
 		r := record{object: o}
 		if s.corrupt[name] {
-			r = record{err: errUnreadable}
+			r.err = errUnreadable
 		}
 		snapshot[name] = r
 	}
@@ -77,10 +94,17 @@ func (s *fakeStore) Scan(partition uint16, after string, onSnapshot func(),
 		if name <= after {
 			continue
 		}
-		if snapshot[name].err != nil {
+		r := snapshot[name]
+		if outline := outlineOf(r.object); (r.err == nil || s.keepsOutlines) && !needsValues(name, outline) {
+			r = record{object: outline}
+		} else {
+			s.scannedValues.Add(1)
+		}
+		if r.err != nil {
+			r.object = vclock.Object{}
 			s.onCorrupt(partition, name)
 		}
-		if !visit(name, snapshot[name].object, snapshot[name].err) {
+		if !visit(name, r.object, r.err) {
 			break
 		}
 	}
@@ -88,6 +112,7 @@ func (s *fakeStore) Scan(partition uint16, after string, onSnapshot func(),
 }
 
 func (s *fakeStore) Get(partition uint16, name string) (vclock.Object, error) {
+	s.gets.Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.corrupt[name] {
@@ -269,6 +294,16 @@ func (c *fakeCluster) setCallFailure(f func(from, to string, kind cluster.Kind) 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fail = f
+}
+
+// refuseHistories makes all nodes respond like a release without histories, so that sessions scan.
+func (c *fakeCluster) refuseHistories() {
+	c.setCallFailure(func(_, _ string, kind cluster.Kind) error {
+		if kind == cluster.KindHistory {
+			return cluster.ErrUnknownKind
+		}
+		return nil
+	})
 }
 
 // setLiveness makes every node see all members as up or as down. The members listed in except get

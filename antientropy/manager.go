@@ -15,7 +15,7 @@ const maxPartitions = 1 << 16
 // of the other owners. Create it with [New], call Run once, and then call Close. All methods are
 // safe for concurrent use.
 type Manager struct {
-	// A part refers only to parts above it, except that the trees report corruption through a callback.
+	// A part refers only to parts above it, except that the trees reach recovery through callbacks.
 	*environment
 	trees      treeSet
 	ledger     ledger
@@ -47,7 +47,10 @@ func New(cfg Config) (*Manager, error) {
 	}
 	env := &environment{cfg: cfg, log: cfg.Logger, jobSignal: make(chan struct{}, 1)}
 	m := &Manager{environment: env}
-	m.trees = treeSet{environment: env, onCorrupt: m.recovery.setLost, scanSignal: make(chan struct{}, 1), scrubScans: make(chan func())}
+	m.trees = treeSet{
+		environment: env, onCorrupt: m.recovery.setLost, isRecovering: m.IsRecovering,
+		scanSignal: make(chan struct{}, 1), scrubScans: make(chan func()),
+	}
 	m.ledger = ledger{dirty: map[replicaID]dirtyMark{}, verified: map[replicaID]verification{}, falseMismatches: map[falseMismatch]leafSet{}}
 	m.recovery = recovery{environment: env, ledger: &m.ledger, recoveringSeq: map[uint16]uint64{}, raised: map[uint16]floorScope{}}
 	m.rebalancer = rebalancer{environment: env, trees: &m.trees, ledger: &m.ledger, recovery: &m.recovery}
@@ -77,7 +80,7 @@ func (m *Manager) Close() error {
 // them and schedules a scan.
 //
 // The store must call Update for every changed record, in commit order. Update does not block, and
-// allocates only for the first key of a branch.
+// allocates only for the first key of a branch, and when the history of a partition doubles.
 func (m *Manager) Update(partition uint16, name string, before, after uint64, wasCorrupt bool) {
 	p := m.trees.localPartition(partition)
 	if p == nil {
@@ -156,6 +159,7 @@ func (m *Manager) syncWithRing() *placement {
 	}
 	m.applied = p
 	m.trees.requestFirstScans(p.view.Ring.Partitions())
+	m.trees.divideHistory(p)
 	m.ledger.pruneLocked(p)
 	m.scheduler.prunePeersLocked(p)
 	m.rebalancer.startCopyLocked(p)

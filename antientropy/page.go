@@ -3,8 +3,11 @@ package antientropy
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
+	"cartwheel/internal/repair/throttle"
 	"cartwheel/vclock"
 )
 
@@ -25,6 +28,9 @@ type pageQuery struct {
 	after, upto string
 	withObjects bool // include the objects, and not only their digests
 	forPeer     bool // the objects will be sent to a peer
+	// peerEntries is the peer's page for the same range. An object that has the same digest there needs
+	// no repair, so its entry may hold only an outline.
+	peerEntries []entry
 }
 
 // readPage reads one page from the local store. The page reports the range of names that it covers.
@@ -37,14 +43,15 @@ type pageQuery struct {
 //	the partition has no more keys      ""                   true
 func (ts *treeSet) readPage(ctx context.Context, query pageQuery) (page, error) {
 	r := pageReader{trees: ts, query: query, deadline: time.Now().Add(maxPageTime)}
-	err := ts.cfg.Store.Scan(query.id.partition, query.after, nil, func(name string, o vclock.Object, err error) bool {
+	err := ts.scanOutlines(query.id.partition, query.after, nil, r.needsValues, func(name string, o vclock.Object, err error) bool {
 		return r.visitRecord(ctx, name, o, err)
 	})
+	ts.stats.scanned.Add(uint64(r.scanned))
 	if err != nil {
 		return page{}, fmt.Errorf("scan partition %d: %w", query.id.partition, err)
 	}
-	if rest := r.scanned - r.chargedRecords; rest > 0 && r.waitErr == nil {
-		r.waitErr = r.waitForThrottle(ctx, rest)
+	if r.debt.records > 0 && r.waitErr == nil {
+		r.waitErr = r.waitForThrottle(ctx)
 	}
 	// A short page is still useful if it covers at least one record.
 	if r.waitErr != nil && r.last == "" {
@@ -67,10 +74,11 @@ type pageReader struct {
 	deadline time.Time
 
 	page           page
-	size           int    // bytes in the page
-	scanned        int    // records that the page covers
-	chargedRecords int    // records that the throttle has counted as read
+	size           int // bytes in the page
+	scanned        int // records that the page covers
+	debt           scanDebt
 	chargedEntries int    // entries that the throttle has counted as transferred
+	chargedSize    int    // bytes in those entries
 	last           string // the last name that the page covers
 	truncated      bool   // the page ends before the end of the query
 	waitErr        error  // the error of the last wait for the throttle
@@ -99,10 +107,12 @@ func (r *pageReader) visitRecord(ctx context.Context, name string, o vclock.Obje
 	// The page also covers the records that the query does not select.
 	r.last = name
 	r.scanned++
+	r.debt.records++
+	r.debt.bytes += o.Size()
 	return true
 }
 
-// waitForNextRecord waits for the throttle after every scanStep records, and reports whether
+// waitForNextRecord waits for the throttle whenever the debt is due, and reports whether
 // another record may be read. It returns false at the page's record or size limit, or if a wait
 // fails or ends after the page's deadline. It stores the error of the wait in r.waitErr.
 func (r *pageReader) waitForNextRecord(ctx context.Context) bool {
@@ -111,29 +121,48 @@ func (r *pageReader) waitForNextRecord(ctx context.Context) bool {
 	}
 	// The first records are read without waiting, so that every page makes progress even on a busy
 	// node.
-	if r.scanned == 0 || r.scanned%scanStep != 0 {
+	if !r.debt.isDue() {
 		return true
 	}
-	r.waitErr = r.waitForThrottle(ctx, scanStep)
+	r.waitErr = r.waitForThrottle(ctx)
 	return r.waitErr == nil && !time.Now().After(r.deadline)
 }
 
-// waitForThrottle charges the given number of scanned records to the throttle, and waits. Objects
+// waitForThrottle charges the newly scanned records to the throttle, and waits. Objects
 // that go to a peer count as full transfers. The sender has to throttle them, because a new member
 // has no clients yet and cannot notice that copying slows requests down.
-func (r *pageReader) waitForThrottle(ctx context.Context, records int) error {
-	r.chargedRecords += records
+func (r *pageReader) waitForThrottle(ctx context.Context) error {
+	cost := r.debt.takeCost()
 	if r.query.forPeer {
-		records += (len(r.page.entries) - r.chargedEntries) * (readsPerMove - 1)
-		r.chargedEntries = len(r.page.entries)
+		cost = max(cost, throttle.Cost(len(r.page.entries)-r.chargedEntries, r.size-r.chargedSize))
+		r.chargedEntries, r.chargedSize = len(r.page.entries), r.size
 	}
-	return r.trees.waitToRead(ctx, records)
+	return r.trees.cfg.Throttle.Wait(ctx, cost)
+}
+
+// selects reports whether the query selects a key.
+func (r *pageReader) selects(name string) bool {
+	q := &r.query
+	return q.leaves.has(leafOfName(name)) && r.trees.cfg.N(name) == q.id.n && (q.upto == "" || name <= q.upto)
+}
+
+// needsValues reports whether the page needs more of a record than its outline.
+func (r *pageReader) needsValues(name string, outline vclock.Object) bool {
+	if !r.selects(name) {
+		return false
+	}
+	if p := r.trees.localPartition(r.query.id.partition); p == nil || p.mayHaveCorruptRecords() {
+		return true
+	}
+	known := r.query.peerEntries
+	i, found := slices.BinarySearchFunc(known, name, func(e entry, name string) int { return strings.Compare(e.name, name) })
+	return r.query.withObjects && (!found || known[i].digest != digestOf(outline))
 }
 
 // addRecord adds a record to the page if the query selects it. It returns false if the page is
 // full. If the read error err is set, the entry gets corruptDigest.
 func (r *pageReader) addRecord(name string, o vclock.Object, err error) bool {
-	if r.trees.cfg.N(name) != r.query.id.n || !r.query.leaves.has(leafOfName(name)) {
+	if !r.selects(name) {
 		return true
 	}
 	e := entry{name: name, digest: corruptDigest}

@@ -31,6 +31,7 @@ type partitionState struct {
 	ready      bool
 	trees      []*tree // sorted by n_val
 	generation uint64  // incremented when the trees turn out to be wrong
+	history    history // the latest commits, also of times without valid trees
 
 	scanWanted    bool    // a scan has been requested, and has not started yet
 	scanning      bool    // a scan is running, so commits also go into scanTrees
@@ -40,6 +41,7 @@ type partitionState struct {
 
 	corrupt      map[string]bool // records that are in the trees with corruptDigest
 	newlyCorrupt map[string]bool // records found unreadable since the trees were built
+	wasNotSaved  bool            // the previous process saved no trees, possibly because of corrupt records, and none were built since
 	claimedBy    string          // the member with which this node is repairing the partition, or ""
 }
 
@@ -71,12 +73,14 @@ func (p *partitionState) applyCommit(c commit) (rescan bool) {
 		c.before = corruptDigest
 		delete(p.corrupt, c.name)
 	}
+	leaf, delta := leafOfHash(hash), deltaOf(hash, c.before, c.after)
+	p.history.add(leaf, change{c.name, delta})
 	if p.scanning {
 		// The leaf may be inconsistent until the scan has added the previous digest, so ignore the
 		// result.
-		getOrAddTree(&p.scanTrees, c.n).replaceDigest(hash, c.before, c.after)
+		getOrAddTree(&p.scanTrees, c.n).addDelta(leaf, delta)
 	}
-	if p.ready && !getOrAddTree(&p.trees, c.n).replaceDigest(hash, c.before, c.after) {
+	if p.ready && !getOrAddTree(&p.trees, c.n).addDelta(leaf, delta) {
 		// The leaf is inconsistent. For example, it has no keys but a nonzero XOR, because an
 		// update was lost or applied twice.
 		p.invalidateTreesLocked()
@@ -125,6 +129,14 @@ func (p *partitionState) reportCorrupt(name string) (isNew bool) {
 	p.scanWanted = p.scanWanted || !p.scanning
 	p.discardTreesLocked()
 	return true
+}
+
+// mayHaveCorruptRecords reports whether scans must read whole records. The outline of a corrupt record may be intact, and
+// would hide that the record needs repair.
+func (p *partitionState) mayHaveCorruptRecords() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.corrupt) > 0 || len(p.newlyCorrupt) > 0 || p.wasNotSaved
 }
 
 // invalidateTrees discards trees that may be wrong, and requests a scan.
@@ -219,7 +231,7 @@ func (p *partitionState) finishScan(corruptNames map[string]bool) (result scanRe
 		// Invalidate the results of sessions that used the old trees.
 		p.generation++
 	}
-	p.trees, p.ready, p.corrupt = next, true, corruptNames
+	p.trees, p.ready, p.corrupt, p.wasNotSaved = next, true, corruptNames, false
 	return result
 }
 

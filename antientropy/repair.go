@@ -69,7 +69,7 @@ func (s *session) repairPartition(ctx context.Context, group []*comparison) erro
 }
 
 // repairTree compares the keys in the marked leaves page by page, and repairs both nodes. It first
-// calls recheckTree, and returns early if no repair is needed.
+// calls recheckTree and catchUp, and scans the partition only if they leave some leaves marked.
 //
 // The peer's pages and the local pages end at different names, so they have to be aligned:
 //
@@ -82,8 +82,11 @@ func (s *session) repairTree(ctx context.Context, c *comparison) (treeResult, er
 		return c.result, err
 	}
 	repair := &treeRepair{session: s, c: c}
+	if err := repair.catchUp(ctx); err != nil {
+		return resultPending, err
+	}
 	var remote page
-	for after, done := "", false; !done; {
+	for after, done := "", c.leaves.isEmpty(); !done; {
 		// The peer's page has been consumed.
 		if !remote.done && remote.upto <= after {
 			var err error
@@ -94,7 +97,7 @@ func (s *session) repairTree(ctx context.Context, c *comparison) (treeResult, er
 		// Read the local objects with the page, because most of them will be merged or sent to the
 		// peer.
 		local, err := s.manager.trees.readPage(ctx, pageQuery{
-			id: c.treeID, leaves: &c.leaves, after: after, upto: remote.upto, withObjects: true,
+			id: c.treeID, leaves: &c.leaves, after: after, upto: remote.upto, withObjects: true, peerEntries: remote.entries,
 		})
 		if err != nil {
 			return resultPending, err
@@ -117,7 +120,7 @@ func (s *session) repairTree(ctx context.Context, c *comparison) (treeResult, er
 
 // recheckTree compares a tree again just before its repair, and reports whether the repair can be
 // omitted. The last comparison may be old, so slow writes may have arrived, or another session may
-// have transferred the objects. An unnecessary repair would scan the whole partition. recheckTree
+// have transferred the objects. An unnecessary repair could scan the whole partition. recheckTree
 // updates the marked leaves of c, and sets c.result if the repair is omitted.
 func (s *session) recheckTree(ctx context.Context, c *comparison) (bool, error) {
 	remaining := []*comparison{c}
@@ -152,16 +155,24 @@ func (s *session) requestKeys(ctx context.Context, c *comparison, after string) 
 	if err != nil {
 		return page{}, err
 	}
-	// A key of another partition would be stored where no read can find it.
 	for _, e := range pg.entries {
-		if _, err := ring.ParseName(e.name); err != nil {
-			return page{}, fmt.Errorf("%w: %w", errMalformed, err)
-		}
-		if s.placement.view.Ring.Partition(e.name) != c.partition || !c.leaves.has(leafOfName(e.name)) {
-			return page{}, fmt.Errorf("%w: key %.64q does not belong to partition %d", errMalformed, e.name, c.partition)
+		if err := s.checkPeerKey(c, e.name); err != nil {
+			return page{}, err
 		}
 	}
 	return pg, nil
+}
+
+// checkPeerKey returns an error unless a name from the peer belongs to the marked leaves of c. A key
+// of another partition would be stored where no read can find it.
+func (s *session) checkPeerKey(c *comparison, name string) error {
+	if _, err := ring.ParseName(name); err != nil {
+		return fmt.Errorf("%w: %w", errMalformed, err)
+	}
+	if s.placement.view.Ring.Partition(name) != c.partition || !c.leaves.has(leafOfName(name)) {
+		return fmt.Errorf("%w: key %.64q does not belong to partition %d", errMalformed, name, c.partition)
+	}
+	return nil
 }
 
 // A difference is a key whose objects differ on the two nodes. A node that lacks the key has the

@@ -8,6 +8,7 @@ import (
 
 	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/repair/throttle"
 )
 
 // A treeRepair repairs the keys of one tree, in both directions:
@@ -93,25 +94,17 @@ func (r *treeRepair) mergeBothWays(ctx context.Context, list []difference) error
 func (r *treeRepair) fetchObjects(ctx context.Context, list []difference) (n int, err error) {
 	var names []string
 	var wanted []int
-	for bytes := 0; n < len(list); n++ {
+	for ; n < len(list) && len(names) < maxFetchKeys; n++ {
 		if !list[n].remote.isReadable() {
 			// The peer does not have this key, or cannot read it.
 			continue
-		}
-		// The size of the request is limited too.
-		if bytes += len(list[n].name); len(names) == maxFetchKeys || bytes > maxFetchBytes && len(names) > 0 {
-			break
 		}
 		names, wanted = append(names, list[n].name), append(wanted, n)
 	}
 	if len(names) == 0 {
 		return n, nil
 	}
-	response, err := r.session.callPeer(ctx, cluster.KindFetch, encodeFetch(r.session.ringVersion, r.c.treeID, names))
-	if err != nil {
-		return 0, err
-	}
-	got, err := decodeFetchResults(response, len(names))
+	got, err := r.requestObjects(ctx, names)
 	if err != nil {
 		return 0, err
 	}
@@ -124,10 +117,23 @@ func (r *treeRepair) fetchObjects(ctx context.Context, list []difference) (n int
 		}
 	}
 	if len(got) < len(wanted) {
-		// The response was full. The next call continues with the first key that has no object yet.
+		// A message was full. The next call continues with the first key that has no object yet.
 		n = wanted[len(got)]
 	}
 	return n, nil
+}
+
+// requestObjects fetches the peer's objects for the first name, and for as many more as fit into one request and its response.
+func (r *treeRepair) requestObjects(ctx context.Context, names []string) ([]fetchResult, error) {
+	n := 1
+	for bytes := len(names[0]); n < min(len(names), maxFetchKeys) && bytes+len(names[n]) <= maxFetchBytes; n++ {
+		bytes += len(names[n])
+	}
+	response, err := r.session.callPeer(ctx, cluster.KindFetch, encodeFetch(r.session.ringVersion, r.c.treeID, names[:n]))
+	if err != nil {
+		return nil, err
+	}
+	return decodeFetchResults(response, n)
 }
 
 // maxQueuedMerges limits the merges of one partition that wait in the store's queue.
@@ -140,7 +146,11 @@ const maxQueuedMerges = 512
 func (r *treeRepair) mergeLocally(ctx context.Context, items []cluster.Item) error {
 	m := r.session.manager
 	for chunk := range slices.Chunk(items, maxQueuedMerges) {
-		if err := m.cfg.Throttle.Move(ctx, len(chunk)); err != nil {
+		size := 0
+		for _, it := range chunk {
+			size += it.Object.Size()
+		}
+		if err := m.cfg.Throttle.Move(ctx, throttle.Cost(len(chunk), size)); err != nil {
 			return err
 		}
 		// The channel is buffered because the callbacks run on the store's committer, which must

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cartwheel/internal/base/concurrent"
+	"cartwheel/internal/repair/throttle"
 )
 
 // responder handles one request of a peer's session. It refuses a request that names a tree which
@@ -159,6 +160,26 @@ func (rs *responder) shouldRefuseRepair(partition uint16) bool {
 	return claimedBy != "" && (claimedBy != rs.from || rs.placement.self < rs.from)
 }
 
+// serveHistory responds with the histories of the requested leaves, as many as fit into one response. It
+// returns errClaimed if shouldRefuseRepair is true.
+func (rs *responder) serveHistory(r *reader) ([]byte, error) {
+	id, leaves, err := r.readHistoryRequest()
+	if err != nil {
+		return nil, err
+	}
+	if err := rs.checkShared(id); err != nil {
+		return nil, err
+	}
+	if rs.shouldRefuseRepair(id.partition) {
+		return nil, errClaimed
+	}
+	list := rs.manager.trees.readHistories(id, &leaves)
+	if list == nil {
+		return nil, errNoTrees
+	}
+	return appendHistories([]byte{byte(outcomeOK)}, list), nil
+}
+
 // serveKeys responds with a page of keys, each with its digest or its object. It returns errClaimed
 // if shouldRefuseRepair is true, and errBusy if the throttle allows no read within serveTimeout.
 func (rs *responder) serveKeys(r *reader) ([]byte, error) {
@@ -194,7 +215,7 @@ func (rs *responder) serveKeys(r *reader) ([]byte, error) {
 
 // serveFetch responds with the objects of the requested keys, as many as fit into one response.
 // Missing and unreadable objects are flagged in the response. It returns errBusy if the throttle
-// does not allow the reads within serveTimeout.
+// does not allow a read within serveTimeout.
 func (rs *responder) serveFetch(r *reader) ([]byte, error) {
 	id, names, err := r.readFetchRequest()
 	if err != nil {
@@ -208,11 +229,10 @@ func (rs *responder) serveFetch(r *reader) ([]byte, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), serveTimeout)
 	defer cancel()
-	// These objects go to a peer, so they count in full at the throttle. See
-	// pageReader.waitForThrottle.
-	if err := rs.manager.cfg.Throttle.Wait(ctx, len(names)); err != nil {
+	if err := rs.manager.cfg.Throttle.Wait(ctx, 1); err != nil {
 		return nil, errBusy
 	}
+	served := 0
 	b := []byte{byte(outcomeOK)}
 	for i, name := range names {
 		// A key of another partition would be looked up in the wrong place, and reported as
@@ -236,6 +256,12 @@ func (rs *responder) serveFetch(r *reader) ([]byte, error) {
 			break
 		}
 		b = appendFetchResult(b, f)
+		served++
+	}
+	// These objects go to a peer, so they count in full (see pageReader.waitForThrottle). They are sent
+	// even if the wait times out, because a large object could otherwise never be repaired at a low rate.
+	if rest := throttle.Cost(served, len(b)) - 1; rest > 0 {
+		_ = rs.manager.cfg.Throttle.Wait(ctx, rest)
 	}
 	rs.manager.stats.served.Add(uint64(len(b)))
 	return b, nil

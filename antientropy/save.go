@@ -108,6 +108,9 @@ func (m *Manager) Load(data []byte, previousRun uint64) bool {
 			states[partition].trees, states[partition].ready = trees, true
 		}
 	}
+	for i := range states {
+		states[i].wasNotSaved = !states[i].ready
+	}
 	// If the partitions already exist, they may have received commits that the loaded trees lack.
 	m.trees.partitions.CompareAndSwap(nil, &states)
 	return true

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/concurrent"
+	"cartwheel/internal/repair/throttle"
 	"cartwheel/vclock"
 )
 
@@ -18,8 +19,8 @@ const (
 	// scrubSaveInterval is the minimum time between two saves that only record progress, because
 	// each save costs two syncs.
 	scrubSaveInterval = time.Second
-	// bytesPerRead is the number of bytes that the throttle counts as the read of one small record.
-	bytesPerRead = 1 << 10
+	// scrubStepBytes is the number of bytes that the scrub reads between two waits for the throttle.
+	scrubStepBytes = 256 << 10
 )
 
 // A Round is one scrub of all data on a node. It has one step per partition.
@@ -196,12 +197,12 @@ func (s *Scrubber) scrubPartition(ctx context.Context, r *Round, steps int) erro
 	}
 	partition, unchargedBytes := uint16(r.Done), 0
 	wait := func(bytes int) error {
-		if unchargedBytes += bytes; unchargedBytes < scanStep*bytesPerRead {
+		if unchargedBytes += bytes; unchargedBytes < scrubStepBytes {
 			return nil
 		}
-		reads := unchargedBytes / bytesPerRead
+		cost := throttle.ScanCost(0, unchargedBytes)
 		unchargedBytes = 0
-		return s.trees.waitToRead(ctx, reads)
+		return s.cfg.Throttle.Wait(ctx, cost)
 	}
 	count := func(o vclock.Object, readErr error) error {
 		if r.Records++; readErr != nil {

@@ -71,6 +71,7 @@ func newRefusal(format string, args ...any) error {
 
 var (
 	errBusy    = &refusal{outcomeBusy, "too many concurrent anti-entropy sessions"}
+	errNoTrees = &refusal{outcomeBusy, "the Merkle trees of the partition are being rebuilt"}
 	errClaimed = &refusal{outcomeClaimed, "the partition is already being repaired with another member"}
 )
 
@@ -95,6 +96,7 @@ var endpoints = []rpc.RawEndpoint{
 	rpc.Raw(cluster.KindRoots, rpc.NoObjects),
 	rpc.Raw(cluster.KindBranches, rpc.NoObjects),
 	rpc.Raw(cluster.KindLeaves, rpc.NoObjects),
+	rpc.Raw(cluster.KindHistory, rpc.ServesObjects),
 	rpc.Raw(cluster.KindKeys, rpc.ServesObjects),
 	rpc.Raw(cluster.KindFetch, rpc.ServesObjects),
 	rpc.Raw(cluster.KindRescan, rpc.NoObjects),
@@ -110,7 +112,7 @@ func (m *Manager) Register(s *rpc.Server) {
 }
 
 // Serve handles a session request from the member with the given UUID. The kinds range from
-// [cluster.KindRoots] to [cluster.KindEndSession]. Serve blocks for a few seconds at most. It
+// [cluster.KindHistory] to [cluster.KindEndSession]. Serve blocks for a few seconds at most. It
 // returns an error if the request is malformed, the store fails, or the Manager is closed. A
 // refusal is encoded in the response instead.
 func (m *Manager) Serve(from string, kind cluster.Kind, payload []byte) ([]byte, error) {
@@ -230,6 +232,8 @@ func (m *Manager) dispatchRequest(from string, kind cluster.Kind, payload []byte
 		return rs.serveBranches(r)
 	case cluster.KindLeaves:
 		return rs.serveLeaves(r)
+	case cluster.KindHistory:
+		return rs.serveHistory(r)
 	case cluster.KindKeys:
 		return rs.serveKeys(r)
 	case cluster.KindFetch:

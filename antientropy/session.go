@@ -53,10 +53,12 @@ type comparison struct {
 //	  (a pause of 1 s)
 //	leaves of branch 5 again         number 12 still differs
 //	the same when the repair starts  number 12 still differs
-//	keys in leaf 12                  their names and digests, without k
+//	history of leaf 12               a state that the local leaf had before k was written
+//	object of k                      k is missing
 //	store k (through Config.Sender)  k is durable
 //	end of the session
 //
+// If the histories do not reach back that far, both nodes scan the partition for the keys in leaf 12.
 // If nothing differs, only the first and the last request are sent.
 type session struct {
 	manager            *Manager
@@ -68,6 +70,7 @@ type session struct {
 	comparisons        []*comparison
 	toRescan           []uint16 // partitions with a repeated false mismatch; guarded by ledger.mu
 	peerRefusesObjects atomic.Bool
+	peerLacksHistory   atomic.Bool // the peer's release does not serve cluster.KindHistory
 }
 
 var errSessionActive = errors.New("antientropy: a session with this member is already in progress")

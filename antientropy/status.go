@@ -129,10 +129,11 @@ type Stats struct {
 	Drift         uint64 // times that trees turned out to be wrong
 	Lost          uint64 // commits that replaced a corrupt record and thereby caused a scan
 	Corrupt       uint64 // corrupt records that scans have newly found
+	Scanned       uint64 // records that sessions have scanned to find differing keys
 }
 
 type counters struct {
-	sessions, failed, repairedLocal, repairedRemote, bytesIn, bytesOut, served, rebuilds, drift, lost, corrupt atomic.Uint64
+	sessions, failed, repairedLocal, repairedRemote, bytesIn, bytesOut, served, rebuilds, drift, lost, corrupt, scanned atomic.Uint64
 }
 
 // countSession counts a session as accepted or failed, given the error of its first request.
@@ -151,7 +152,7 @@ func (m *Manager) Stats() Stats {
 		Exchanges: c.sessions.Load(), Failed: c.failed.Load(),
 		RepairedHere: c.repairedLocal.Load(), RepairedThere: c.repairedRemote.Load(),
 		BytesIn: c.bytesIn.Load(), BytesOut: c.bytesOut.Load(), Served: c.served.Load(),
-		Rebuilds: c.rebuilds.Load(), Drift: c.drift.Load(), Lost: c.lost.Load(), Corrupt: c.corrupt.Load(),
+		Rebuilds: c.rebuilds.Load(), Drift: c.drift.Load(), Lost: c.lost.Load(), Corrupt: c.corrupt.Load(), Scanned: c.scanned.Load(),
 	}
 }
 

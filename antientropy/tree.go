@@ -104,27 +104,21 @@ func leafOfName(name string) int { return leafOfHash(hashName(name)) }
 // digest of 0 means that the key is missing. It returns false if the leaf is inconsistent
 // afterwards.
 func (t *tree) replaceDigest(hash, before, after uint64) bool {
-	leaf := leafOfHash(hash)
+	return t.addDelta(leafOfHash(hash), deltaOf(hash, before, after))
+}
+
+// addDelta is like replaceDigest for a result of deltaOf.
+func (t *tree) addDelta(leaf int, delta summary) bool {
 	b := t.blocks[leaf/fanout]
 	if b == nil {
 		b = new(leafBlock)
 		t.blocks[leaf/fanout] = b
 	}
 	at := leaf % fanout
-	var delta uint64
-	if before != 0 {
-		// XOR is its own inverse, so this removes the previous contribution.
-		delta = mixHashes(hash, before)
-		b.count[at]--
-		t.root.count--
-	}
-	if after != 0 {
-		delta ^= mixHashes(hash, after)
-		b.count[at]++
-		t.root.count++
-	}
-	b.xor[at] ^= delta
-	t.root.xor ^= delta
+	b.xor[at] ^= delta.xor
+	b.count[at] += int32(delta.count)
+	t.root.xor ^= delta.xor
+	t.root.count += delta.count
 	return isConsistentLeaf(b.xor[at], b.count[at])
 }
 
@@ -171,6 +165,13 @@ func (t *tree) leafHashes(branch int) (hashes [fanout]uint64) {
 		}
 	}
 	return hashes
+}
+
+func (t *tree) leafSummary(leaf int) summary {
+	if b := t.blocks[leaf/fanout]; b != nil {
+		return summary{b.xor[leaf%fanout], int64(b.count[leaf%fanout])}
+	}
+	return summary{}
 }
 
 // equal reports whether both trees summarize the same keys and digests.
@@ -240,6 +241,16 @@ func allLeaves() (s leafSet) {
 func (s *leafSet) add(leaf int)      { s[leaf/fanout] |= 1 << (leaf % fanout) }
 func (s *leafSet) has(leaf int) bool { return s[leaf/fanout]>>(leaf%fanout)&1 == 1 }
 func (s *leafSet) isEmpty() bool     { return *s == leafSet{} }
+
+// list returns the leaves in ascending order.
+func (s *leafSet) list() (leaves []int) {
+	for leaf := range leavesPerTree {
+		if s.has(leaf) {
+			leaves = append(leaves, leaf)
+		}
+	}
+	return leaves
+}
 
 // subtract returns the leaves that are in s but not in o.
 func (s leafSet) subtract(o leafSet) leafSet {

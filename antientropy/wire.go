@@ -19,13 +19,14 @@ const maxPageBytes = 256 << 10
 //	roots     [n_val] [tree hash]         -> [state (if it differs: hash count)]
 //	branches  [tree]                      -> [state (if OK: 32 hashes)]
 //	leaves    [tree branches]             -> [state (if OK: 32 hashes per branch)]
+//	history   tree leaves                 -> [count xor [name count+1 xor]]
 //	keys      tree objects leaves after   -> done upto [name digest | name object]
 //	fetch     tree [name]                 -> [state object]
 //	rescan    [partition]                 -> nothing
 //	dirty     [member partition]          -> nothing
 //	end                                   -> nothing
 //
-// The response to fetch covers the longest prefix of the names that fits.
+// The response to history or fetch covers the longest prefix of the leaves or names that fits.
 
 // An outcome is the first byte of a response, and says whether the request was served. The
 // requesting node reacts as follows:
@@ -183,6 +184,53 @@ func decodeHashes(b []byte, groups []int) ([][][fanout]uint64, error) {
 	return all, r.End()
 }
 
+func encodeHistoryRequest(version uint64, id treeID, leaves *leafSet) []byte {
+	return appendLeafSet(appendTreeID(newRequest(version), id), leaves)
+}
+
+func (r *reader) readHistoryRequest() (id treeID, leaves leafSet, err error) {
+	if id, leaves = r.readTreeID(), r.readLeafSet(); leaves.isEmpty() {
+		r.Fail("no leaf")
+	}
+	return id, leaves, r.End()
+}
+
+// appendHistories appends the histories that fit into about maxPageBytes. If even the first is too long, its oldest
+// changes are left out.
+func appendHistories(b []byte, list []leafHistory) []byte {
+	for i, h := range list {
+		n := 0
+		for size := len(b); n < len(h.changes) && size < maxPageBytes; n++ {
+			size += len(h.changes[n].name) + entryOverhead
+		}
+		if i > 0 && n < len(h.changes) {
+			break
+		}
+		b = binary.BigEndian.AppendUint64(wire.AppendUint(b, uint64(h.current.count)), h.current.xor)
+		b = wire.AppendUint(b, n)
+		for _, c := range h.changes[:n] {
+			b = wire.AppendUint(wire.AppendBytes(b, c.name), uint64(c.delta.count+1))
+			b = binary.BigEndian.AppendUint64(b, c.delta.xor)
+		}
+	}
+	return b
+}
+
+// decodeHistories decodes the response to a history request, which covers at least the first of the requested leaves.
+func decodeHistories(b []byte, requested *leafSet) (list []leafHistory, err error) {
+	r := newReader(b)
+	for _, leaf := range requested.list() {
+		h := leafHistory{leaf: leaf, current: summary{count: int64(r.Uint(math.MaxInt32)), xor: r.Uint64()}}
+		for range r.Count(10) {
+			h.changes = append(h.changes, change{r.Text(), summary{count: int64(r.Uint(2)) - 1, xor: r.Uint64()}})
+		}
+		if list = append(list, h); r.Len() == 0 {
+			break
+		}
+	}
+	return list, r.End()
+}
+
 // A keysRequest asks for the page of keys in some leaves that starts after a given name.
 type keysRequest struct {
 	id          treeID
@@ -194,21 +242,12 @@ type keysRequest struct {
 // encodeKeys encodes a request for one page of the keys in the selected leaves of a tree.
 func encodeKeys(version uint64, q keysRequest) []byte {
 	b := wire.AppendBool(appendTreeID(newRequest(version), q.id), q.withObjects)
-	// The leaves always take 128 bytes, with one bit per leaf.
-	for _, set := range q.leaves {
-		b = binary.BigEndian.AppendUint32(b, set)
-	}
-	return wire.AppendBytes(b, q.after)
+	return wire.AppendBytes(appendLeafSet(b, &q.leaves), q.after)
 }
 
 func (r *reader) readKeysRequest() (q keysRequest, err error) {
 	q.id, q.withObjects = r.readTreeID(), r.Bool()
-	for i := range q.leaves {
-		if b := r.Take(4); b != nil {
-			q.leaves[i] = binary.BigEndian.Uint32(b)
-		}
-	}
-	q.after = r.Text()
+	q.leaves, q.after = r.readLeafSet(), r.Text()
 	return q, r.End()
 }
 

@@ -35,6 +35,21 @@ func (r *reader) readHashGroup() (h [fanout]uint64) {
 	return h
 }
 
+func (r *reader) readLeafSet() (leaves leafSet) {
+	for i := range leaves {
+		leaves[i] = r.Uint32()
+	}
+	return leaves
+}
+
+// appendLeafSet appends 128 bytes, with one bit per leaf.
+func appendLeafSet(b []byte, leaves *leafSet) []byte {
+	for _, set := range leaves {
+		b = binary.BigEndian.AppendUint32(b, set)
+	}
+	return b
+}
+
 func appendTreeID(b []byte, id treeID) []byte {
 	return wire.AppendUint(wire.AppendUint(b, id.partition), id.n)
 }

@@ -145,6 +145,7 @@ func FuzzServe(f *testing.F) {
 	f.Add(uint8(cluster.KindLeaves), encodeLeaves(1, []leavesRequest{{q, 3}}))
 	f.Add(uint8(cluster.KindKeys), encodeKeys(1, keysRequest{q, false, allLeaves(), ""}))
 	f.Add(uint8(cluster.KindKeys), encodeKeys(1, keysRequest{q, true, allLeaves(), "\x07"}))
+	f.Add(uint8(cluster.KindHistory), encodeHistoryRequest(1, q, &leafSet{1, 2}))
 	f.Add(uint8(cluster.KindFetch), encodeFetch(1, q, c.nodes[0].store.sortedNames(1)[:3]))
 	f.Add(uint8(cluster.KindRescan), encodeRescan(1, []uint16{1, 60000}))
 	f.Add(uint8(cluster.KindDirty), encodeDirty(1, []replicaID{{"node-1", 1}}))

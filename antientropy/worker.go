@@ -22,6 +22,7 @@ func (m *Manager) collectMetrics() []metric.Sample {
 			float64(stats.RepairedHere+stats.RepairedThere)),
 		metric.Counter("antientropy_bytes_total", "Bytes sent and received in anti-entropy sessions.", float64(stats.BytesIn+stats.BytesOut)),
 		metric.Counter("antientropy_scans_total", "Partition scans to build a Merkle tree.", float64(stats.Rebuilds)),
+		metric.Counter("antientropy_scanned_records_total", "Records that anti-entropy sessions scanned to find differing keys.", float64(stats.Scanned)),
 		metric.Counter("antientropy_drift_total", "Merkle trees that did not match the stored records.", float64(stats.Drift)),
 		metric.Gauge("antientropy_last_verified_seconds",
 			"Time since anti-entropy checked the least recently verified partition, or -1 if some partition has not been verified yet.",

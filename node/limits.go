@@ -23,6 +23,7 @@ func (c Config) withMemoryBudgets() Config {
 	setDefault(&c.Storage.LargeReads, b.LargeReads)
 	setDefault(&c.Breaker.MaxBytes, b.PeerCalls)
 	setDefault(&c.Quorum.MaxFollowUpBytes, b.Repairs)
+	setDefault(&c.AntiEntropy.HistoryBytes, b.History)
 	return c
 }
 

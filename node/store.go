@@ -135,6 +135,7 @@ func (n *Node) openAndCheckStore(cfg storage.Config) (err error) {
 	if err != nil {
 		return err
 	}
+	n.loadHistory()
 	cause, err := n.repair.recovery.CheckStartup(recovery.Startup{
 		Expected: previous, LastRun: n.store.FormerRun(), CleanShutdown: clean, Emptied: emptied,
 		StateFileLost: n.inventory.WasLost(recovery.StateFile),
@@ -189,6 +190,7 @@ func (n *Node) closeStore() error {
 	if err := n.dir.Save(treesFile, n.repair.antiEntropy.Save()); err != nil {
 		return fmt.Errorf("save the Merkle trees: %w", err)
 	}
+	n.saveHistory()
 	if n.repair.reaper == nil {
 		return nil // New failed before the counts were loaded.
 	}

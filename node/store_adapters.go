@@ -3,6 +3,7 @@ package node
 import (
 	"sync/atomic"
 
+	"cartwheel/antientropy"
 	"cartwheel/hintedhandoff"
 	"cartwheel/internal/repair/cleanup"
 	"cartwheel/storage"
@@ -55,31 +56,37 @@ func (c *replicaStore) merge(partition uint16, name string, o vclock.Object, unl
 // a non-nil onStart is a rebuild of the Merkle tree. Scan uses such a scan to recount the
 // partition's tombstones as well.
 func (c *replicaStore) Scan(partition uint16, after string, onStart func(), visit func(string, vclock.Object, error) bool) error {
-	if onStart == nil || after != "" {
-		return c.scanRecords(partition, after, onStart, visit)
-	}
-	counts, complete := c.repair.reapCounts, true
-	err := c.scanRecords(partition, "", func() { onStart(); counts.StartScan(partition) }, func(name string, o vclock.Object, err error) bool {
-		counts.AddScanned(partition, name, o)
-		complete = visit(name, o, err)
-		return complete
-	})
-	if err == nil && complete {
-		counts.FinishScan(partition)
-	}
-	return err
+	return c.ScanOutlines(partition, after, onStart, nil, visit)
 }
 
-// scanRecords visits the records of a partition that follow the name after, until visit returns
-// false. onStart, if not nil, is called when the scan takes its snapshot.
-func (c *replicaStore) scanRecords(partition uint16, after string, onStart func(), visit func(string, vclock.Object, error) bool) error {
-	s := storage.Scan{Partition: partition, Began: onStart, Visit: func(i storage.Item) bool {
+var _ antientropy.OutlineStore = (*replicaStore)(nil)
+
+// ScanOutlines is like Scan, but opens only the blob files that needsValues selects, or all if it is nil.
+func (c *replicaStore) ScanOutlines(partition uint16, after string, onStart func(), needsValues func(string, vclock.Object) bool,
+	visit func(string, vclock.Object, error) bool) error {
+	s := storage.Scan{Partition: partition, Began: onStart, NeedsValues: needsValues, Visit: func(i storage.Item) bool {
 		return visit(i.Key.Name, i.Object, i.Err)
 	}}
 	if after != "" {
 		s.After = storage.Key{Partition: partition, Name: after}
 	}
-	return c.store.Scan(s)
+	if onStart == nil || after != "" {
+		return c.store.Scan(s)
+	}
+	// An outline gives the same counts as its object. It lacks the request ids that can postpone reaping, which is
+	// harmless because the earliest reap times are only lower bounds.
+	counts, complete := c.repair.reapCounts, true
+	s.Began = func() { onStart(); counts.StartScan(partition) }
+	s.Visit = func(i storage.Item) bool {
+		counts.AddScanned(partition, i.Key.Name, i.Object)
+		complete = visit(i.Key.Name, i.Object, i.Err)
+		return complete
+	}
+	err := c.store.Scan(s)
+	if err == nil && complete {
+		counts.FinishScan(partition)
+	}
+	return err
 }
 
 // hintStore adapts the store for hinted handoff.

@@ -32,6 +32,7 @@ func TestKindNumbers(t *testing.T) {
 		KindConsoleStatus:   36,
 		KindStoreLag:        31,
 		KindProbe:           37,
+		KindHistory:         39,
 		KindRoots:           40,
 		KindBranches:        41,
 		KindLeaves:          42,

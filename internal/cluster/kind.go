@@ -64,6 +64,7 @@ const (
 
 // Requests of an anti-entropy session between two owners, served by package antientropy.
 const (
+	KindHistory    Kind = 39 // fetches the recent changes of some leaves
 	KindRoots      Kind = 40 // compares the roots of Merkle trees, which starts a session
 	KindBranches   Kind = 41 // fetches the hashes of all branches of some trees
 	KindLeaves     Kind = 42 // fetches the leaf hashes of some branches

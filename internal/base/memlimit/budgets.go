@@ -33,6 +33,7 @@ type Budgets struct {
 	PeerCalls, PeerResponses int64 // requests and responses that are queued for one peer
 	Repairs                  int64 // objects that reads retain for read repair after they have responded
 	Transfers                int64 // objects that peers have sent for repair
+	History                  int64 // names of recently written keys, from which other owners catch up
 }
 
 // Divide splits a node's memory limit of total bytes into budgets. All budgets are zero if total is
@@ -69,6 +70,7 @@ func Divide(total int64) Budgets {
 		PeerResponses: scale(8, 256) * mib,
 		Repairs:       scale(4, 256) * mib,
 		Transfers:     scale(8, 64) * mib,
+		History:       min(total/64, 256*mib),
 	}
 	if total < gib {
 		b.MemTable = 4 * mib

@@ -33,7 +33,7 @@ func TestDivide(t *testing.T) {
 	for total := int64(SafeTotal); total < 1<<50; total += total / 10 {
 		b := Divide(total)
 		held := b.Cache + b.Digests + b.Queue + b.Headers + b.Bodies + b.Responses + 8*int64(b.List) + b.Repairs + b.Transfers +
-			b.PeerCalls + b.PeerResponses + int64(b.Connections)*(64<<10)
+			b.History + b.PeerCalls + b.PeerResponses + int64(b.Connections)*(64<<10)
 		if held > b.Heap || b.Heap >= total || min(b.Bodies, b.Responses) <= 17*mib {
 			t.Errorf("%s: %s are held by %+v", humanize.Bytes(total), humanize.Bytes(held), b)
 		}
