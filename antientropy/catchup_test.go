@@ -100,6 +100,25 @@ func TestCatchUpWithoutACommonState(t *testing.T) {
 	})
 }
 
+func TestRefusedCatchUpVerifiesNothing(t *testing.T) {
+	withFilledPair(t, 0, func(t *testing.T, c *fakeCluster, a, b *fakeNode) {
+		names := a.store.sortedNames(0)[:2]
+		b.store.failMerge = func(name string) error {
+			if name == names[0] {
+				return errors.New("the queue is full")
+			}
+			return nil
+		}
+		for i, n := range c.nodes {
+			a.store.put(names[0], "=refused")
+			a.store.put(names[1], "=stored")
+			if n.manager().Exchange(t.Context(), c.nodes[1-i].uuid) == nil {
+				t.Errorf("%s verified a partition that still differs", n.uuid)
+			}
+		}
+	})
+}
+
 func TestOnlyThePartitionWhoseHistoryOverflowedIsScanned(t *testing.T) {
 	withFilledPair(t, 4096, func(t *testing.T, c *fakeCluster, a, b *fakeNode) {
 		for _, name := range slices.Concat(a.store.sortedNames(0)[:1000], a.store.sortedNames(1)[:10]) {
