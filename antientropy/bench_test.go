@@ -215,8 +215,13 @@ func BenchmarkFillEmptyNode(b *testing.B) {
 }
 
 // BenchmarkUpdate measures the cost per commit. The goal is 500 ns and no allocation.
-func BenchmarkUpdate(b *testing.B) {
-	c := newCluster(b, 1, 256)
+func BenchmarkUpdate(b *testing.B) { benchmarkUpdate(b, 1) }
+
+// Only a partition with several owners has a history.
+func BenchmarkUpdateWithHistory(b *testing.B) { benchmarkUpdate(b, 3) }
+
+func benchmarkUpdate(b *testing.B, members int) {
+	c := newCluster(b, members, 256)
 	mgr := c.nodes[0].manager()
 	c.buildTrees()
 	mgr.cfg.N = func(string) int { return 3 }

@@ -119,6 +119,21 @@ func TestRefusedCatchUpVerifiesNothing(t *testing.T) {
 	})
 }
 
+func TestHistoryDoesNotHideAWrongTree(t *testing.T) {
+	withFilledPair(t, 0, func(t *testing.T, c *fakeCluster, a, b *fakeNode) {
+		a.store.put(nameOf("b", 0), "=w")
+		b.store.onCommit = func(uint16, string, uint64, uint64, bool) {}
+		a.copyKeyTo(b, nameOf("b", 0))
+		for range 2 {
+			if a.manager().Exchange(t.Context(), b.uuid) == nil {
+				t.Error("the session verified a partition whose trees differ")
+			}
+		}
+		b.buildTrees()
+		b.checkTrees()
+	})
+}
+
 func TestOnlyThePartitionWhoseHistoryOverflowedIsScanned(t *testing.T) {
 	withFilledPair(t, 4096, func(t *testing.T, c *fakeCluster, a, b *fakeNode) {
 		for _, name := range slices.Concat(a.store.sortedNames(0)[:1000], a.store.sortedNames(1)[:10]) {
@@ -158,6 +173,9 @@ func TestSavedHistory(t *testing.T) {
 		c.setLiveness(true, b.index)
 		a.store.put(nameOf("b", 0), "=missed")
 		saved := a.manager().SaveHistory()
+		if saved == nil {
+			t.Fatal("nothing was saved although an owner is down")
+		}
 		a.restartWithoutHistory()
 		if a.manager().LoadHistory(saved[:len(saved)-1]) == nil {
 			t.Error("a truncated history was accepted")
