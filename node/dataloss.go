@@ -36,6 +36,7 @@ func (n *Node) openDataLoss() error {
 		Save:    func(data []byte) error { return n.inventory.Save(lossFile, data) },
 		Buckets: func() []props.Properties { return n.props.Set().InUse() },
 		Publish: n.publishLosses, InSync: n.isClusterInSync, RolledBack: n.onForgottenStart, Logger: n.log,
+		RanOnOldCopy: func() { n.witness.NoteUse() },
 	}, saved)
 	if _, loadErr := n.dir.Load(lossFile); err != nil || errors.Is(loadErr, datadir.ErrDamaged) {
 		n.log.Warn("a metadata file is corrupt; fetching it from the other members", "file", lossFile)
@@ -116,6 +117,10 @@ func (n *Node) onRollback() {
 		n.repair.antiEntropy.AwaitRing(n.newestRingVersion.Load())
 	}
 	n.recoverAllPartitions(dataloss.RolledBack, n.storeIncidentName())
+	if n.witness.IsLate() && n.mayHaveConsistentTypes() {
+		n.losses.ReportStaleVotes()
+	}
+	n.witness.Resolve()
 }
 
 // onMissedRings handles a ring document that is so far ahead that the data directory must be an old
@@ -150,6 +155,9 @@ func (n *Node) corruptionObserver() (o storage.Observer) {
 			n.recoverAllPartitions(dataloss.Corruption, n.storeIncidentName())
 		default:
 			n.recoverAllPartitions(dataloss.Corruption, fmt.Sprint("corruption ", n.incarnation, count.Add(1)))
+		}
+		if n.ringState.Load() == nil {
+			n.witness.Resolve() // The corruption may have destroyed the last commits, which is not a rollback.
 		}
 	}
 	o.RecordCorrupt = func(k storage.Key) {

@@ -18,6 +18,7 @@ func (n *Node) registerServices() {
 	r.scrubber.Register(s)
 	n.monitor.Collector().Register(s)
 	n.bootstrapper.Register(s)
+	n.witness.Register(s)
 	n.propSync.Register(s)
 	n.linearizable.Register(s)
 	n.lists.Register(s)
@@ -38,6 +39,7 @@ func (n *Node) addWorkers() error {
 		w.Add(n.peerKeys.Worker(func() { n.gossip.Load().Publish() }, n.log))
 	}
 	w.Add(n.losses.Worker())
+	w.Add(n.witness.Worker())
 	w.Add(n.catchUpGate.Worker(n.fetchMetadata))
 	w.Add(r.scrubber.Worker())
 	w.Add(worker.Worker{Name: "membership", Run: n.runMembershipChanges})

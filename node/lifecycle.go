@@ -211,6 +211,7 @@ func (n *Node) closeComponents() error {
 	mountedOver := n.dir != nil && n.bootstrapper != nil && n.bootstrapper.Chain().Document() == nil && n.dir.CheckPath() != nil
 	if n.store != nil && !mountedOver {
 		errs = append(errs, n.closeStore())
+		n.witness.Flush()
 	}
 	if n.props != nil && !mountedOver {
 		if err := n.props.Table().Checkpoint(); err != nil {

@@ -79,10 +79,17 @@ func (n *Node) fetchMetadata(ctx context.Context, members map[string]string) {
 
 // fetchDocuments requests the named gossip documents from the addresses in members and from every
 // address that seeds resolve to, and merges the responses into the local documents. It returns the
-// names of the documents that at least one node has supplied.
+// names of the documents that at least one node has supplied. It also compares commit numbers with
+// each node, which reveals whether either of the two has been restored from a snapshot.
 func (n *Node) fetchDocuments(ctx context.Context, seeds, members []string, names ...string) (fetched []string) {
 	documents, supplied := n.gossipDocuments(), make([]atomic.Bool, len(names))
+	var fetching sync.WaitGroup
 	fetch := func(addr string) {
+		fetching.Go(func() {
+			if err := n.witness.Compare(ctx, addr); err != nil {
+				n.log.Debug("could not compare commit numbers", "address", addr, "err", err)
+			}
+		})
 		for i, name := range names {
 			data, err := gossip.DocumentEndpoint.Call(ctx, n.peers.CallAddr, addr, name)
 			if err == nil {
@@ -95,7 +102,6 @@ func (n *Node) fetchDocuments(ctx context.Context, seeds, members []string, name
 			supplied[i].Store(true)
 		}
 	}
-	var fetching sync.WaitGroup
 	for _, addr := range slices.Compact(slices.Sorted(slices.Values(members))) {
 		fetching.Go(func() { fetch(addr) })
 	}

@@ -31,6 +31,7 @@ import (
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/repair/rebalance"
+	"cartwheel/internal/repair/witness"
 	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/httpserver"
 	"cartwheel/internal/server/tlsmanager"
@@ -49,13 +50,14 @@ type Node struct {
 	self        cluster.Node      // the identity and addresses that other nodes see
 	incarnation uint64            // random ID of this process, which is part of the dots that it assigns
 
-	// Local storage (store.go, dataloss.go).
+	// Local storage (store.go, dataloss.go, witness.go).
 	dir          *datadir.Dir
 	inventory    *datadir.Inventory // detects missing and stale metadata files
 	store        *storage.Store
 	replicaStore *replicaStore // the store as repair and backups use it
 	props        *props.Store  // bucket properties
 	losses       *dataloss.Tracker
+	witness      *witness.Witness
 	storeWasLost bool // the store had lost writes when this process started
 
 	// Security (tls.go, auth.go, reload.go).
@@ -153,7 +155,7 @@ func newNode(cfg Config, openStore func(*Node) error) (*Node, error) {
 		// Security comes first, so that a wrong file is reported at once and leaves no data directory.
 		n.openAuth, n.openCerts,
 		// The store comes after the components that observe its commits and its corruption.
-		n.openDataDir, n.openDataLoss, n.openReapState, n.openRecovery, n.openRPC, n.openAntiEntropy,
+		n.openDataDir, n.openDataLoss, n.openReapState, n.openRecovery, n.openRPC, n.openAntiEntropy, n.openWitness,
 		func() error { return openStore(n) },
 		// The network and membership.
 		n.openPorts, n.openBootstrapper, n.openTrust,

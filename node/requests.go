@@ -23,7 +23,9 @@ func (n *Node) openRequestPath() error {
 	n.replicaServer = replica.NewServer(n.localReplica, n.coordinator, n.view.Load)
 	n.linearizable = cas.New(cas.Config{
 		View: n.view.Load, Store: n.store, Call: n.peers.Call, Grace: &n.repair.grace, Now: n.cfg.Storage.Now,
-		MayHaveLostPromises: n.repair.mayHaveLostPromises,
+		// A node without a view has not yet asked the other members whether it is running on a snapshot.
+		MayHaveLostPromises: func() bool { return n.view.Load() == nil || n.repair.mayHaveLostPromises() },
+		Voted:               n.witness.Voted,
 	})
 	n.repair.floors.Floors = n.linearizable
 	return nil

@@ -64,8 +64,8 @@ func (n *Node) openStore(progress func(storage.OpenProgress) error) error {
 	c.Progress = progress
 	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.incarnation, n.log
 	c.Observers = append(n.repair.storeObservers(), n.corruptionObserver())
-	c.MayHaveLostData = n.repair.recovery.MayHaveLostData
 	c.CompactionRate = n.repair.throttle.ChargeCompacted
+	c.MayHaveLostData, c.RunEnded = n.mustNotVote, n.witness.RecordEnd
 	c.MinBlobBytes, c.AllowBlobFiles, c.RemoveBlobFiles = cmp.Or(c.MinBlobBytes, minBlobBytes), n.allowBlobFiles, n.cfg.NoBlobFiles
 	if n.hasRealDisk() {
 		c.ReleaseSpace = n.dir.ReleaseBallast
@@ -147,6 +147,7 @@ func (n *Node) openAndCheckStore(cfg storage.Config) (err error) {
 		n.storeWasLost = true
 		n.store.ResetDerived()
 		n.losses.ReportStore(cause, n.storeIncidentName())
+		n.witness.Resolve()
 	}
 	if err := n.repair.reapEpochs.InitFromStore(n.store.ReapNumber()); err != nil {
 		return fmt.Errorf("save the tombstone reaping history: %w", err)

@@ -134,6 +134,8 @@ type Config struct {
 	BeforeRun func(former uint64) error
 	// Progress, if not nil, is called by Open after each file of a long step. If it returns an error, Open fails with that error.
 	Progress func(OpenProgress) error
+	// RunEnded is like BeforeRun, but also receives the last commit of the previous run (see Store.LastCommit).
+	RunEnded func(run, lastCommit uint64) error
 
 	// Changed is called like Observer.Committed, but without the objects. This callback and the
 	// five that follow act as one more observer at the end of Observers.

@@ -125,6 +125,11 @@ func (s *Store) registerRun(txn engine.Snapshot, w *writer) error {
 			return err
 		}
 	}
+	if s.cfg.RunEnded != nil {
+		if err := s.cfg.RunEnded(run, s.db.LastCommitTS); err != nil {
+			return err
+		}
+	}
 	return w.PutMetadata("run", s.cfg.Run)
 }
 
@@ -134,6 +139,17 @@ func (s *Store) Run() uint64 { return s.cfg.Run }
 // FormerRun returns the run id with which this database was previously opened. It is 0 for a new
 // database, and if the stored id was corrupt.
 func (s *Store) FormerRun() uint64 { return s.previousRun }
+
+// LastCommit returns the number of the latest commit that readers can see, or 0 once the store is closed. With Durability
+// Fsync, that commit is on disk. The numbers keep rising across restarts.
+func (s *Store) LastCommit() uint64 {
+	at, err := s.db.Snapshots.Acquire()
+	if err != nil {
+		return 0
+	}
+	s.db.Snapshots.Release(at)
+	return at
+}
 
 // emptyStoreError returns the error for a missing or empty store when Config.MustExist is set.
 func (s *Store) emptyStoreError() error {

@@ -65,6 +65,7 @@ func TestKindNumbers(t *testing.T) {
 		KindScrub:           72,
 		KindScrubNow:        73,
 		KindTrace:           80,
+		KindWitness:         84,
 	} {
 		if uint8(kind) != want {
 			t.Errorf("the kind that was released as number %d now has number %d", want, kind)

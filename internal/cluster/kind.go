@@ -119,6 +119,9 @@ const (
 // KindTrace announces the tracing span of a request that follows it. Package replica serves it.
 const KindTrace Kind = 80
 
+// KindWitness exchanges commit numbers, which reveal a restored snapshot. Package witness serves it.
+const KindWitness Kind = 84
+
 // Requests for the change feed, served by package feed.
 const (
 	KindChanges      Kind = 88 // fetches the entries of a member's change log after a position

@@ -92,6 +92,9 @@ func (s *Service) voteLocally(vote storage.Vote) {
 	call, done := view.Lag.Begin(view.Self, lag.Writes), vote.Done
 	vote.Done = func(result storage.VoteResult, err error) {
 		call.End(err)
+		if err == nil && result.Granted && s.cfg.Voted != nil {
+			s.cfg.Voted()
+		}
 		done(result, err)
 	}
 	s.cfg.Store.Vote(vote)

@@ -36,7 +36,7 @@ type Peer interface {
 	Send(replica.Message)
 }
 
-// Config holds the dependencies of a [Service]. All fields are required, except for the last two.
+// Config holds the dependencies of a [Service]. All fields are required, except for the last three.
 type Config struct {
 	View  func() *quorum.View // returns nil before the ring is known
 	Store Store
@@ -46,6 +46,8 @@ type Config struct {
 	Now func() time.Time
 	// MayHaveLostPromises reports whether the store has lost data and has not raised its floor since. The default is false.
 	MayHaveLostPromises func() bool
+	// Voted is called when a promise or a vote of the local store has become durable. It must not block.
+	Voted func()
 }
 
 // Service serves the linearizable keys of a node. It is safe for concurrent use, and must be closed.

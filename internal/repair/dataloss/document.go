@@ -190,3 +190,13 @@ func (d document) lacksStart(other document, member string) bool {
 		return !slices.Contains(own, s) && (len(own) < maxStarts || s.compare(own[0]) > 0)
 	})
 }
+
+// lacksEarlierStart is like lacksStart, but considers only the starts with a lower count than the member's latest start in d.
+// If d lacks such a start, the member has started more than once on the old copy.
+func (d document) lacksEarlierStart(other document, member string) bool {
+	own := d.Starts[member]
+	earlier := slices.DeleteFunc(slices.Clone(other.Starts[member]), func(s processStart) bool {
+		return len(own) == 0 || s.Count >= own[len(own)-1].Count
+	})
+	return d.lacksStart(document{Starts: map[string][]processStart{member: earlier}}, member)
+}

@@ -17,7 +17,7 @@ import (
 	"cartwheel/ring"
 )
 
-// Config connects a [Tracker] to the node. All fields are required.
+// Config connects a [Tracker] to the node. All fields except RanOnOldCopy are required.
 type Config struct {
 	Self, Name string // this node's UUID and name
 	Run        uint64 // identifies this process
@@ -30,6 +30,8 @@ type Config struct {
 	InSync func(context.Context) bool
 	// RolledBack is called when another member proves that this node's data directory is an old copy.
 	RolledBack func()
+	// RanOnOldCopy is called before RolledBack if an earlier process has run on that copy too.
+	RanOnOldCopy func()
 
 	Logger *slog.Logger
 }
@@ -152,9 +154,21 @@ func (t *Tracker) addIncident(d document, cause Cause, name string, scope Scope,
 // ReportMetadata reports possible data loss, because this node has lost metadata that no member
 // could supply.
 func (t *Tracker) ReportMetadata(cause Cause) {
+	t.reportPossibleLoss(cause, "no other member had an up-to-date replica")
+}
+
+// ReportStaleVotes reports possible data loss, because this node has detected a rollback only after it was used for
+// linearizable keys. One such node is enough to form a majority that lacks an acknowledged write.
+func (t *Tracker) ReportStaleVotes() {
+	t.reportPossibleLoss(RolledBack, "may have voted on linearizable keys before it noticed, "+
+		"so such keys may have lost writes, and a lock or a unique name may have been granted twice")
+}
+
+// reportPossibleLoss records an incident that needs neither an assessment nor a repair.
+func (t *Tracker) reportPossibleLoss(cause Cause, text string) {
 	t.updateAndPublish(func(d document) {
 		i := newIncident(Copies{Member: t.cfg.Self, Name: t.cfg.Name}, cause, fmt.Sprint(cause, t.cfg.Run))
-		i.Pending, i.Repaired, i.Risk = false, true, Risk{Possible, "no other member had an up-to-date replica"}
+		i.Pending, i.Repaired, i.Risk = false, true, Risk{Possible, text}
 		d.Incidents[i.ID] = i
 	})
 }
@@ -302,11 +316,15 @@ func (t *Tracker) Merge(data []byte) error {
 	// Report a rollback before the merge, because a node that restarts after the merge could not
 	// detect the rollback again. Assess only after the merge, because an old copy may list
 	// incidents as open that have been repaired.
-	rolledBack := t.state.Load().lacksStart(other, t.cfg.Self)
+	local := t.state.Load()
+	rolledBack := local.lacksStart(other, t.cfg.Self)
 	if rolledBack {
 		t.mu.Lock()
 		t.merging++
 		t.mu.Unlock()
+		if t.cfg.RanOnOldCopy != nil && local.lacksEarlierStart(other, t.cfg.Self) {
+			t.cfg.RanOnOldCopy()
+		}
 		t.cfg.RolledBack()
 	}
 	return t.updateDocument(func(d document) {
