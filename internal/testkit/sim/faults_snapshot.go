@@ -37,7 +37,7 @@ func (x *nemesis) restoreOldSnapshot() bool {
 	if x.plan.reaps {
 		withObjects, snapshotAge = true, snapshotAge+8*time.Second // allow for several rounds of reaping
 	}
-	// A node cannot notice that its whole directory is old, which exempts the linearizable keys. If
+	// A node may notice too late that its whole directory is old, which exempts the linearizable keys. If
 	// they are the only workload, most restores therefore replace only a part of the directory.
 	onlyObjects := changing
 	if x.plan.workload == Linearizable && !changing && withObjects && rng.IntN(8) > 0 {

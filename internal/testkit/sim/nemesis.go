@@ -76,6 +76,9 @@ var baseFaults = []fault{
 // run injects faults until the deadline, and then heals all of them except clock skew. If
 // longPartition is positive, it starts with a network partition of that duration.
 func (x *nemesis) run(until time.Time, longPartition time.Duration) {
+	if x.plan.liveSnapshot {
+		x.restoreLiveSnapshot()
+	}
 	if longPartition > 0 {
 		x.startLongPartition(longPartition)
 	}

@@ -35,6 +35,7 @@ type plan struct {
 	maxThinkMillis   int           // maximum pause between two requests of a client
 	hintBytes        int64         // each node's limit for hints; 0 selects the default
 	allowDataLoss    bool          // one disk may lose data in each round
+	liveSnapshot     bool          // the history starts with restoreLiveSnapshot
 	noRestarts       bool          // excludes the faults with scopeDisk, so nodes keep their memory
 	nval             int           // the n_val of the clients' bucket
 	lastWriteWins    bool          // a property of the clients' bucket
@@ -91,6 +92,9 @@ func newPlan(seed uint64, workload Workload, rng *rand.Rand) plan {
 	}
 	if isZoneSeed(seed) && workload != Linearizable {
 		p.spreadOverZones(rand.New(rand.NewPCG(seed, 53)))
+	}
+	if isSnapshotSeed(seed) {
+		p.addLiveSnapshot()
 	}
 	if isReplicationSeed(seed) {
 		p.changeReplication(rand.New(rand.NewPCG(seed, 62)))
@@ -194,6 +198,9 @@ func (p plan) String() string {
 	}
 	if p.isReplicationHistory() {
 		text = fmt.Sprintf("seed %d, %s workload, %d nodes, %s", p.seed, p.workload, p.nodes, p.scenario)
+	}
+	if p.liveSnapshot {
+		text += ", snapshot of a running node"
 	}
 	if p.blobFiles {
 		text += ", blob files"

@@ -130,6 +130,10 @@ func (r *recovery) verifyScenario() bool {
 		return false
 	}
 	problems, reports := r.model.checkContents(current), r.dataLossReports()
+	if r.c.registers.isExempt { // A report about linearizable keys must not excuse the loss of ordinary keys.
+		r.acknowledge(slices.DeleteFunc(slices.Clone(reports), func(i dataloss.Incident) bool { return !isStaleVotes(i) }))
+		reports = slices.DeleteFunc(slices.Clone(reports), isStaleVotes)
+	}
 	if len(reports) > 0 && !r.mayReportLoss {
 		r.c.t.Errorf("data loss is reported without a cause: %v", reports)
 	}

@@ -115,6 +115,15 @@ func (r *recovery) recoverFromLoss(reports []dataloss.Incident) (current content
 		r.restoreBackup(r.backups[len(r.backups)-1], r.rng.IntN(2) == 0)
 	}
 	r.backups, r.snapshots = nil, nil
+	r.acknowledge(reports)
+	if current, ok = r.waitForConvergence(); ok && len(r.dataLossReports()) > 0 {
+		r.c.t.Errorf("after the acknowledgement, the cluster still reports %v", r.dataLossReports())
+	}
+	return current, ok
+}
+
+// acknowledge acknowledges data-loss reports through a running member.
+func (r *recovery) acknowledge(reports []dataloss.Incident) {
 	var ids []string
 	for _, i := range reports {
 		ids = append(ids, i.ID)
@@ -127,10 +136,6 @@ func (r *recovery) recoverFromLoss(reports []dataloss.Incident) (current content
 			r.c.t.Errorf("acknowledge the loss: %s", text)
 		}
 	}
-	if current, ok = r.waitForConvergence(); ok && len(r.dataLossReports()) > 0 {
-		r.c.t.Errorf("after the acknowledgement, the cluster still reports %v", r.dataLossReports())
-	}
-	return current, ok
 }
 
 // snapshotMembers stops the given members, copies their data directories, and restarts them.

@@ -150,6 +150,7 @@ func Run(t testing.TB, seed uint64, workload Workload) Outcome {
 			break
 		}
 	}
+	c.checkRollbackAlarms(trace.String(), r.out.Faults)
 	r.out.Feed = r.mirrors.stop()
 	r.out.Linearizable = c.registers.finish()
 	r.out.Acknowledged = r.h.countAcknowledged()
@@ -358,6 +359,12 @@ func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.Write(b)
+}
+
+func (l *logBuffer) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.String()
 }
 
 func (l *logBuffer) logIfFailed(t testing.TB) {

@@ -118,6 +118,12 @@ func TestHistories(t *testing.T) {
 			step *= 2 // only the odd seeds
 		}
 	}
+	if os.Getenv("CARTWHEEL_SIM_SNAPSHOTS") != "" {
+		first, step = first/30*30+snapshotSeedOffset, snapshotSeedStep
+		if os.Getenv("CARTWHEEL_SIM_REAPING") != "" {
+			step *= 2 // only the odd seeds
+		}
+	}
 	var next atomic.Int64
 	var mu sync.Mutex
 	var total Outcome // guarded by mu
