@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -16,6 +17,9 @@ const (
 	reapCountsFile = "tombstones.json" // the tombstone counts at the last clean shutdown
 )
 
+// defaultCandidateBytes limits the lists of records to reap on a node without a memory limit.
+const defaultCandidateBytes = 256 << 20
+
 // openReapState loads the reap epochs and creates the tombstone counts. It must run before the
 // store opens, because the store reports commits and corruption from the start.
 func (n *Node) openReapState() error {
@@ -24,7 +28,7 @@ func (n *Node) openReapState() error {
 		return fmt.Errorf("read the tombstone reaping history: %w", err)
 	}
 	n.repair.reapEpochs = reap.NewEpochs(data, func(data []byte) error { return n.dir.Save(reapEpochsFile, data) })
-	n.repair.reapCounts = reap.NewCounts(n.reapRules)
+	n.repair.reapCounts = reap.NewCounts(n.reapRules, int(cmp.Or(n.cfg.Memory/16, defaultCandidateBytes)))
 	return nil
 }
 

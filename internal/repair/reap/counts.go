@@ -64,30 +64,33 @@ func (b Bucket) reapTimesWithDue(o vclock.Object, due int64) reapTimes {
 	return e
 }
 
-// partitionCounts holds the counts and the earliest reap times of one partition.
+// partitionCounts holds the counts, the earliest reap times and the candidates of one partition.
 type partitionCounts struct {
 	Counted  bool         `json:"Counted"`
-	Counts   recordCounts `json:"Counts"` // exact once Counted is true
-	Earliest reapTimes    `json:"First"`  // a lower bound, because removing a record does not raise it
+	Counts   recordCounts `json:"Counts"`            // exact once Counted is true
+	Earliest reapTimes    `json:"First"`             // a lower bound, because removing a record does not raise it
+	Scanned  int64        `json:"Scanned,omitempty"` // the number of all records when the candidates were last refilled
 
 	scanCounts  recordCounts // the counts of the running scan, plus the commits since its snapshot
-	sinceSearch reapTimes    // the earliest times of the commits since the last search started
+	candidates  candidates
+	isSearching bool // a search has taken candidates, which only Earliest covers in the meantime
 }
 
-// Counts tracks the tombstones and expiring records of each partition, so that the reaper scans
-// only partitions that have something to reap. It observes the store's commits, and the scans that
+// Counts tracks the tombstones and expiring records of each partition, so that the reaper reads
+// only the records that it may remove. It observes the store's commits, and the scans that
 // build the Merkle trees. It is safe for concurrent use.
 type Counts struct {
 	bucketOf func(name string) Bucket
+	maxBytes int // for the candidates of all partitions
 
 	mu         sync.Mutex
 	partitions map[uint16]*partitionCounts
 }
 
 // NewCounts returns a Counts in which no partition has been counted yet. bucket returns the
-// properties for a key's name, and must not block.
-func NewCounts(bucket func(name string) Bucket) *Counts {
-	return &Counts{bucketOf: bucket, partitions: map[uint16]*partitionCounts{}}
+// properties for a key's name, and must not block. maxBytes limits the memory for candidates.
+func NewCounts(bucket func(name string) Bucket, maxBytes int) *Counts {
+	return &Counts{bucketOf: bucket, maxBytes: maxBytes, partitions: map[uint16]*partitionCounts{}}
 }
 
 // updatePartition calls f with the counts of a partition, while holding the lock.
@@ -95,14 +98,15 @@ func (c *Counts) updatePartition(partition uint16, f func(*partitionCounts)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.partitions[partition] == nil {
-		c.partitions[partition] = &partitionCounts{Earliest: noRecords}
+		c.partitions[partition] = &partitionCounts{Earliest: noRecords, candidates: candidates{unlisted: noRecords}}
 	}
 	f(c.partitions[partition])
 }
 
-// forPartition returns a copy of the counts of a partition.
+// forPartition returns a copy of the counts of a partition, without the listed candidates.
 func (c *Counts) forPartition(partition uint16) (t partitionCounts) {
 	c.updatePartition(partition, func(now *partitionCounts) { t = *now })
+	t.candidates.listed = nil
 	return t
 }
 
@@ -114,22 +118,29 @@ func (c *Counts) ObserveCommit(partition uint16, name string, before, after vclo
 	}
 	c.updatePartition(partition, func(t *partitionCounts) {
 		if t.Counts.addObject(before, -1); t.Counted && t.Counts.Tombstones == 0 {
-			t.Earliest.Deleted = never
+			t.Earliest.Deleted, t.candidates.unlisted.Deleted = never, never
 		}
 		t.Counts.addObject(after, 1)
 		t.scanCounts.addObject(before, -1)
+		t.candidates.remove(name)
 		c.addLocked(t, name, after)
 	})
 }
 
-// addLocked adds an object to the scan counts and the earliest times of its partition.
+// addLocked adds an object to the scan counts and the candidates of its partition.
 func (c *Counts) addLocked(t *partitionCounts, name string, o vclock.Object) {
 	if mayBecomeReapable(o) {
 		e := c.bucketOf(name).earliestReapTimesOf(o)
+		e.Due = min(e.Due, recheckTime(o, 0))
 		t.scanCounts.addObject(o, 1)
-		t.Earliest.keepEarliest(e)
-		t.sinceSearch.keepEarliest(e)
+		c.addCandidateLocked(t, name, e)
 	}
+}
+
+func (c *Counts) addCandidateLocked(t *partitionCounts, name string, e reapTimes) {
+	records := int(max(t.Scanned, t.Counts.Tombstones+t.Counts.Expiring, t.scanCounts.Tombstones+t.scanCounts.Expiring))
+	t.candidates.add(name, e, min(max(minCandidateBytes, records*candidateBytesPerRecord), c.maxBytes/len(c.partitions)))
+	t.Earliest.keepEarliest(e)
 }
 
 // StartScan starts to recount a partition. Call it between two commits, when a scan of the whole
@@ -160,6 +171,7 @@ func (c *Counts) canDropByTTL(name string, o vclock.Object, now int64) bool {
 type savedCounts struct {
 	Run        uint64                     `json:"Run"`
 	Partitions map[uint16]partitionCounts `json:"Tallies"`
+	Candidates map[uint16][]byte          `json:"Candidates,omitempty"`
 }
 
 // Save encodes the counts for [Counts.Load] after a restart. The store must be closed, and run is
@@ -167,9 +179,12 @@ type savedCounts struct {
 func (c *Counts) Save(run uint64) ([]byte, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	saved := savedCounts{run, make(map[uint16]partitionCounts, len(c.partitions))}
+	saved := savedCounts{run, make(map[uint16]partitionCounts, len(c.partitions)), map[uint16][]byte{}}
 	for p, t := range c.partitions {
 		saved.Partitions[p] = *t
+		if !t.isSearching {
+			saved.Candidates[p] = t.candidates.encode()
+		}
 	}
 	return json.Marshal(saved)
 }
@@ -183,6 +198,10 @@ func (c *Counts) Load(data []byte, formerRun uint64) bool {
 		return false
 	}
 	for p, counts := range saved.Partitions {
+		var err error
+		if counts.candidates, err = decodeCandidates(saved.Candidates[p], c.maxBytes/len(saved.Partitions)); err != nil {
+			counts.candidates = candidates{unlisted: counts.Earliest} // For example, an older version has saved none.
+		}
 		c.updatePartition(p, func(t *partitionCounts) { *t = counts })
 	}
 	return true

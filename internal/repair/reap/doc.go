@@ -48,7 +48,8 @@
 // Start with round.go.
 //
 //	rules.go                      when a record may be reaped
-//	counts.go, find.go            how many such records exist, and how they are found
+//	counts.go, candidates.go      how many such records exist, and which are due first
+//	find.go, search.go            which partitions are searched, and how
 //	round.go, serve.go, hints.go  the leader's and the members' sides of a round
 //	register.go                   the additional rules for linearizable keys
 //	wire.go                       the messages

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/data/register"
+	"cartwheel/internal/repair/throttle"
 	"cartwheel/storage"
 )
 
@@ -26,11 +26,12 @@ const (
 	// is unavailable in the meantime.
 	scansPerMove = 16
 	readsPerMove = 8
-	scanStep     = 256 // records scanned between two waits for the throttle
+	// A readMeter waits for the throttle whenever its reads have reached this cost.
+	meterStep = 16
 
 	// wastedScansPerSecond limits the rate, across the whole ring, at which records are scanned
-	// only to find a few reapable ones among them. A single tombstone may therefore wait 7 minutes
-	// among a million keys, and 11 hours among a hundred million.
+	// only to refill the lists of candidates. A record that did not fit on its list may therefore
+	// wait 7 minutes among a million keys, and 11 hours among a hundred million.
 	wastedScansPerSecond = 2500
 )
 
@@ -42,31 +43,43 @@ type record struct {
 	isRegister bool // set only on the node that has found the record
 }
 
-// searchResult is the result of searching one partition for records to reap.
-type searchResult struct {
-	partition uint16
-	records   []record  // the candidates for reaping
-	unsettled []string  // the linearizable keys that are due, but need a Paxos round first
-	remaining reapTimes // the earliest times of all other records
-	scanned   int64
-	truncated bool // the round's memory budget ran out
-}
-
-// A cooldown postpones the next search of a partition, unless many of its records are tombstones.
+// A cooldown postpones the next scan of a partition, unless many of its records are tombstones.
 type cooldown struct {
 	until   time.Time
 	scanned int64
+}
+
+// A readMeter charges local reads to the throttle.
+type readMeter struct {
+	wait           func(ctx context.Context, objects int) error
+	records, bytes int // not charged yet
+}
+
+// add counts reads that cost as much as a scan of the given records and bytes. It may block.
+func (m *readMeter) add(ctx context.Context, records, bytes int) error {
+	m.records, m.bytes = m.records+records, m.bytes+bytes
+	if throttle.ScanCost(m.records, m.bytes) < meterStep {
+		return nil
+	}
+	return m.flush(ctx)
+}
+
+// flush waits until the throttle allows the reads so far.
+func (m *readMeter) flush(ctx context.Context) error {
+	cost := throttle.ScanCost(m.records, m.bytes)
+	if m.records, m.bytes = 0, 0; cost == 0 {
+		return nil
+	}
+	return m.wait(ctx, cost)
 }
 
 // scanThrottled calls visit with the readable records of a scan until visit returns false, at the
 // rate that the throttle allows.
 func (r *Reaper) scanThrottled(ctx context.Context, s storage.Scan, visit func(storage.Item) bool) error {
 	var waitErr error
-	count := 0
+	meter := readMeter{wait: r.cfg.Wait}
 	s.Visit = func(i storage.Item) bool {
-		if count++; count%scanStep == 0 {
-			waitErr = r.cfg.Wait(ctx, scanStep/scansPerMove)
-		}
+		waitErr = meter.add(ctx, 1, i.Object.Size())
 		// Skip a corrupt record. The store reports it to the node, and anti-entropy replaces it.
 		return waitErr == nil && (i.Err != nil || visit(i))
 	}
@@ -74,41 +87,7 @@ func (r *Reaper) scanThrottled(ctx context.Context, s storage.Scan, visit func(s
 	return errors.Join(err, waitErr, ctx.Err())
 }
 
-// searchPartition scans a partition for records whose reap times satisfy wanted, at the rate that
-// the throttle allows. It subtracts their size from *budget, and selects no more records once the
-// budget is used up. It also starts tracking the commits that updateEarliestTimes needs.
-func (r *Reaper) searchPartition(ctx context.Context, partition uint16, budget *int, wanted func(reapTimes) bool) (*searchResult, error) {
-	f := &searchResult{partition: partition, remaining: noRecords}
-	r.cfg.Counts.updatePartition(partition, func(t *partitionCounts) { t.sinceSearch = noRecords })
-	err := r.scanThrottled(ctx, storage.Scan{Partition: partition}, func(i storage.Item) bool {
-		if f.scanned++; !mayBecomeReapable(i.Object) {
-			return true
-		}
-		e := r.cfg.Counts.bucketOf(i.Key.Name).reapTimesOf(i.Object, r.cfg.Store.Remembers(i.Key))
-		if *budget > 0 && wanted(e) {
-			*budget -= recordOverhead + len(i.Key.Name)
-			f.records = append(f.records, record{i.Key.Name, i.Object.Digest(), e, register.Is(i.Object)})
-		} else {
-			f.remaining.keepEarliest(e)
-		}
-		return true
-	})
-	if err != nil {
-		return nil, fmt.Errorf("read partition %d: %w", partition, err)
-	}
-	return f, nil
-}
-
-// updateEarliestTimes recomputes the earliest reap times of a partition after the records of a
-// search have been dropped.
-func (r *Reaper) updateEarliestTimes(f *searchResult) {
-	r.cfg.Counts.updatePartition(f.partition, func(t *partitionCounts) {
-		t.Earliest = f.remaining
-		t.Earliest.keepEarliest(t.sinceSearch)
-	})
-}
-
-// cooldownAfter returns how long a partition must not be searched again after the search f. The
+// cooldownAfter returns how long a partition must not be scanned again after the scan f. The
 // pause grows with the number of records that were scanned without being reaped.
 func cooldownAfter(f *searchResult, partitions int) cooldown {
 	wasted := max(0, f.scanned-scansPerMove*int64(len(f.records)+len(f.unsettled))) * int64(partitions)
@@ -116,12 +95,13 @@ func cooldownAfter(f *searchResult, partitions int) cooldown {
 }
 
 // duePartitions returns the partitions that this node leads, that may have records due by cutoff,
-// and that are not cooling down. The order is round-robin.
+// and that need no scan during their cooldown. The order is round-robin.
 func (r *Reaper) duePartitions(v *cluster.View, cutoff int64) (due []uint16) {
 	for i := range v.Ring.Partitions() {
 		p := uint16((r.nextPartition + i) % v.Ring.Partitions())
 		if t := r.cfg.Counts.forPartition(p); t.Earliest.Due <= cutoff && isLeader(v, p) {
-			if pause := r.cooldowns[p]; !time.Now().Before(pause.until) || t.Counts.Tombstones*scansPerMove >= pause.scanned {
+			pause := r.cooldowns[p]
+			if t.candidates.unlisted.Due > cutoff || !time.Now().Before(pause.until) || t.Counts.Tombstones*scansPerMove >= pause.scanned {
 				due = append(due, p)
 			}
 		}
@@ -131,13 +111,13 @@ func (r *Reaper) duePartitions(v *cluster.View, cutoff int64) (due []uint16) {
 
 // findDue searches the partitions that this node leads for records that are due by cutoff. more is
 // true if the round's memory budget ran out. The next call continues after the last partition that
-// was searched.
+// was searched. The caller must pass each result to finishSearch, even after an error.
 func (r *Reaper) findDue(ctx context.Context, v *cluster.View, cutoff int64) (results []*searchResult, more bool, err error) {
 	budget := roundBytes
 	for _, p := range r.duePartitions(v, cutoff) {
 		f, err := r.searchPartition(ctx, p, &budget, func(e reapTimes) bool { return e.Due <= cutoff })
 		if err != nil {
-			return nil, false, err
+			return results, false, err
 		}
 		results, r.nextPartition = append(results, f), int(p)+1
 		if f.truncated = budget <= 0; f.truncated {
@@ -161,11 +141,14 @@ func (r *Reaper) dropExpiredByTTL(ctx context.Context, v *cluster.View) error {
 			return err
 		}
 		for page := range slices.Chunk(f.records, pageRecords) {
-			if err := r.dropRecords(ctx, f.partition, page, never); err != nil {
-				return err
+			if err = r.dropRecords(ctx, f.partition, page, never); err != nil {
+				break
 			}
 		}
-		r.updateEarliestTimes(f)
+		f.dropped = err == nil
+		if r.finishSearch(f); err != nil {
+			return err
+		}
 	}
 	return nil
 }

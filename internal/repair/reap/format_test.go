@@ -71,15 +71,17 @@ var jsonFormats = []formattest.Case{
 			Run: 1,
 			Partitions: map[uint16]partitionCounts{2: {
 				Counted: true, Counts: recordCounts{Tombstones: 3, Expiring: 4},
-				Earliest: reapTimes{Deleted: 5, Due: 6, TTLDrop: 7},
+				Earliest: reapTimes{Deleted: 5, Due: 6, TTLDrop: 7}, Scanned: 8,
 			}},
+			Candidates: map[uint16][]byte{2: (&candidates{unlisted: reapTimes{1, 9, 3}, listed: map[string]reapTimes{"k": {4, 5, 6}}}).encode()},
 		},
 		JSON: `{
 				"Run": 1,
 				"Tallies": {"2": {
 					"Counted": true, "Counts": {"Tombstones": 3, "Expiring": 4},
-					"First": {"Deleted": 5, "Due": 6, "Lapse": 7}
-				}}
+					"First": {"Deleted": 5, "Due": 6, "Lapse": 7}, "Scanned": 8
+				}},
+				"Candidates": {"2": "AAAAAAAAAAEAAAAAAAAACQAAAAAAAAADAAAAAAAAAAEBawAAAAAAAAAEAAAAAAAAAAUAAAAAAAAABg=="}
 			}`,
 	},
 }

@@ -72,8 +72,8 @@ func (rnd *round) excludeHinted(ctx context.Context, results []*searchResult, pr
 }
 
 // excludeHintedOn asks one member which records of f it has hints for, at the rate that the
-// throttle allows. It removes those records from f.records, and keeps their reap times in
-// f.remaining for a later round. It fails if the member refuses to reap, or has restarted or
+// throttle allows. It moves those records from f.records to f.postponed, where they wait for a
+// later round. It fails if the member refuses to reap, or has restarted or
 // dropped a hint or misplaced record since promised, its vote in stepPromise.
 func (rnd *round) excludeHintedOn(ctx context.Context, f *searchResult, member int, promised vote) error {
 	var kept []record
@@ -95,7 +95,7 @@ func (rnd *round) excludeHintedOn(ctx context.Context, f *searchResult, member i
 		}
 		for i, rec := range records {
 			if slices.Contains(v.Hinted, i) {
-				f.remaining.keepEarliest(rec.times)
+				f.postponed = append(f.postponed, rec)
 			} else {
 				kept = append(kept, rec)
 			}

@@ -42,7 +42,7 @@ func TestHintsCountOnlyIfNothingChangedSinceThePromise(t *testing.T) {
 					return json.Marshal(response)
 				},
 			}}}
-			f := &searchResult{remaining: noRecords}
+			f := &searchResult{}
 			for i := range pageRecords + 2 {
 				f.records = append(f.records, record{name: fmt.Sprint(i)})
 			}
@@ -55,6 +55,9 @@ func TestHintsCountOnlyIfNothingChangedSinceThePromise(t *testing.T) {
 			}
 			if len(f.records) != pageRecords {
 				t.Errorf("%d records may be reaped, want %d", len(f.records), pageRecords)
+			}
+			if len(f.postponed) != 2 {
+				t.Errorf("%d records are postponed, want 2", len(f.postponed))
 			}
 			for _, rec := range f.records {
 				if rec.name == "1" || rec.name == fmt.Sprint(pageRecords) {

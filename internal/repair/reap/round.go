@@ -45,6 +45,11 @@ func (r *Reaper) leadRound(ctx context.Context, view *cluster.View) (more bool, 
 		return false, err
 	}
 	results, more, err := r.findDue(ctx, view, cutoff)
+	defer func() {
+		for _, f := range results {
+			r.finishSearch(f)
+		}
+	}()
 	if err != nil {
 		return false, err
 	}
@@ -192,9 +197,9 @@ func (rnd *round) excludeUnverified(ctx context.Context, f *searchResult, cutoff
 			})
 			switch {
 			case refused:
-				f.remaining.keepEarliest(rec.times)
+				f.postponed = append(f.postponed, rec)
 			case slices.ContainsFunc(responses, func(a []byte) bool { return a[i] == verifyUnsettled }):
-				f.remaining.keepEarliest(rec.times)
+				f.postponed = append(f.postponed, rec)
 				f.unsettled = append(f.unsettled, rec.name)
 			default:
 				kept = append(kept, rec)
@@ -206,17 +211,16 @@ func (rnd *round) excludeUnverified(ctx context.Context, f *searchResult, cutoff
 }
 
 // dropOnAllOwners has the owners drop the records of f, page by page. All owners drop a page at the
-// same time, because anti-entropy would otherwise copy the records back. It then updates the
-// partition's earliest reap times, and starts its cooldown unless the memory budget has left due
-// records for the next round.
+// same time, because anti-entropy would otherwise copy the records back. After a scan, it then starts
+// the partition's cooldown, unless the memory budget has left due records for the next round.
 func (rnd *round) dropOnAllOwners(ctx context.Context, f *searchResult) error {
 	for records := range rnd.splitIntoPages(f.records) {
 		if _, err := rnd.callOwners(ctx, cluster.KindReapDrop, pageRequest{ownersVersionOf(rnd.view), f.partition, rnd.epoch, records}); err != nil {
 			return err
 		}
 	}
-	rnd.updateEarliestTimes(f)
-	if !f.truncated || len(f.records) == 0 {
+	f.dropped = true
+	if f.scanned > 0 && (!f.truncated || len(f.records) == 0) {
 		rnd.cooldowns[f.partition] = cooldownAfter(f, rnd.view.Ring.Partitions())
 	}
 	return nil

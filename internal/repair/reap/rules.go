@@ -81,6 +81,16 @@ func (b Bucket) dueTime(o vclock.Object, hasIdempotencyKey bool) int64 {
 	return b.deadFrom(o)
 }
 
+// recheckTime returns when o must be read again even if it is not due, or never. Its bucket may
+// switch to last-write-wins, in which a dead winner hides the other siblings. No commit announces
+// that switch, so such a record is read once a day. lastRead may be 0.
+func recheckTime(o vclock.Object, lastRead int64) int64 {
+	if len(o.Siblings) < 2 {
+		return never
+	}
+	return min(max(Bucket{LastWriteWins: true}.deadFrom(o), lastRead), never-day) + day
+}
+
 // ttlDropTime returns the time from which an owner may drop o without a round, or never. By then,
 // every value that o has replaced has expired, even by a clock that is a day behind. The time is
 // rounded up to a full hour, so that all owners drop the same records at the same time.

@@ -42,7 +42,7 @@ func TestRecordsAreReapableOnlyWhenInvisible(t *testing.T) {
 // The counts stay exact although records change during a scan.
 func TestCountsMatchTheStore(t *testing.T) {
 	rng := rand.New(rand.NewPCG(2, 2))
-	c := NewCounts(func(string) Bucket { return Bucket{} })
+	c := NewCounts(func(string) Bucket { return Bucket{} }, 1<<20)
 	var store [50]vclock.Object
 	for i := range store {
 		store[i] = randomObject(rng)
