@@ -80,6 +80,7 @@ type pageReader struct {
 	chargedEntries int    // entries that the throttle has counted as transferred
 	chargedSize    int    // bytes in those entries
 	last           string // the last name that the page covers
+	unselected     string // the last name whose values were not read because the query did not select it
 	truncated      bool   // the page ends before the end of the query
 	waitErr        error  // the error of the last wait for the throttle
 }
@@ -149,6 +150,7 @@ func (r *pageReader) selects(name string) bool {
 // needsValues reports whether the page needs more of a record than its outline.
 func (r *pageReader) needsValues(name string, outline vclock.Object) bool {
 	if !r.selects(name) {
+		r.unselected = name
 		return false
 	}
 	if p := r.trees.localPartition(r.query.id.partition); p == nil || p.mayHaveCorruptRecords() {
@@ -162,7 +164,8 @@ func (r *pageReader) needsValues(name string, outline vclock.Object) bool {
 // addRecord adds a record to the page if the query selects it. It returns false if the page is
 // full. If the read error err is set, the entry gets corruptDigest.
 func (r *pageReader) addRecord(name string, o vclock.Object, err error) bool {
-	if !r.selects(name) {
+	// The bucket's n_val may have changed since needsValues, and an outline must not pass for an object.
+	if name == r.unselected || !r.selects(name) {
 		return true
 	}
 	e := entry{name: name, digest: corruptDigest}
