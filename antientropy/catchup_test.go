@@ -274,3 +274,23 @@ func TestChangeOfNValPutsNoOutlineIntoAPage(t *testing.T) {
 	}
 	t.Error("the key is missing from a page that was read after the change")
 }
+
+// A sole owner stops recovering at once, so that mark cannot make the repeated scan read the values.
+func TestCorruptionReportedDuringAScanOfOutlinesIsRemembered(t *testing.T) {
+	c := newCluster(t, 1, 2)
+	a, name := c.nodes[0], nameOf("b", 0)
+	m, partition := a.manager(), c.ring.Partition(name)
+	a.store.put(name, "v")
+	c.buildTrees()
+	a.store.keepsOutlines = true
+	a.store.corruptRecord(name)
+	a.store.midScan = func() { m.MarkCorrupt(partition, name) }
+	if err := m.trees.scanPartition(t.Context(), partition); !errors.Is(err, errScanInvalidated) {
+		t.Fatalf("the scan returned %v", err)
+	}
+	a.store.midScan = nil
+	m.recovery.clearRecovered(m.currentPlacement())
+	if a.buildTrees(); !m.trees.localPartition(partition).corrupt[name] {
+		t.Error("the trees count the corrupt record as intact")
+	}
+}

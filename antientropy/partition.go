@@ -41,7 +41,7 @@ type partitionState struct {
 
 	corrupt      map[string]bool // records that are in the trees with corruptDigest
 	newlyCorrupt map[string]bool // records found unreadable since the trees were built
-	wasNotSaved  bool            // the previous process saved no trees, possibly because of corrupt records, and none were built since
+	isSuspect    bool            // no trees were built since a record was reported corrupt, or since the previous process saved none
 	claimedBy    string          // the member with which this node is repairing the partition, or ""
 }
 
@@ -125,6 +125,7 @@ func (p *partitionState) reportCorrupt(name string) (isNew bool) {
 	case !p.ready:
 		return false // The scan that is already pending will find this record too.
 	}
+	p.isSuspect = true
 	// A running scan is sufficient if it finds the record.
 	p.scanWanted = p.scanWanted || !p.scanning
 	p.discardTreesLocked()
@@ -136,7 +137,7 @@ func (p *partitionState) reportCorrupt(name string) (isNew bool) {
 func (p *partitionState) mayHaveCorruptRecords() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.corrupt) > 0 || len(p.newlyCorrupt) > 0 || p.wasNotSaved
+	return len(p.corrupt) > 0 || p.isSuspect
 }
 
 // invalidateTrees discards trees that may be wrong, and requests a scan.
@@ -231,7 +232,7 @@ func (p *partitionState) finishScan(corruptNames map[string]bool) (result scanRe
 		// Invalidate the results of sessions that used the old trees.
 		p.generation++
 	}
-	p.trees, p.ready, p.corrupt, p.wasNotSaved = next, true, corruptNames, false
+	p.trees, p.ready, p.corrupt, p.isSuspect = next, true, corruptNames, false
 	return result
 }
 

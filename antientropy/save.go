@@ -109,7 +109,7 @@ func (m *Manager) Load(data []byte, previousRun uint64) bool {
 		}
 	}
 	for i := range states {
-		states[i].wasNotSaved = !states[i].ready
+		states[i].isSuspect = !states[i].ready // Save omits partitions with corrupt records.
 	}
 	// If the partitions already exist, they may have received commits that the loaded trees lack.
 	m.trees.partitions.CompareAndSwap(nil, &states)
