@@ -131,7 +131,8 @@ func TestScanOfOutlinesOpensOnlySelectedBlobFiles(t *testing.T) {
 	if want["outlined"] = outline; len(outline.Siblings) != 2 || outline.Digest() != whole.Digest() {
 		t.Fatalf("the outline is %+v", outline)
 	}
-	if err := os.Remove(blobPathOf(s, key("outlined"))); err != nil {
+	// Reading this content would fail.
+	if err := os.WriteFile(blobPathOf(s, key("outlined")), make([]byte, 2*whole.Size()), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	isSelected := func(name string, _ vclock.Object) bool { return name == "selected" }
@@ -144,6 +145,26 @@ func TestScanOfOutlinesOpensOnlySelectedBlobFiles(t *testing.T) {
 	}})
 	if err != nil || len(want) > 0 {
 		t.Errorf("the scan omitted %d records: %v", len(want), err)
+	}
+}
+
+// After a crash, a check of the file system may have removed or truncated files. The rebuilt Merkle trees must show that.
+func TestScanOfOutlinesReportsLostBlobFiles(t *testing.T) {
+	s := mustOpen(t, blobConfig(t.TempDir()))
+	mustPut(t, s, key("removed"), blindWrite(largeValue("")))
+	mustPut(t, s, key("truncated"), blindWrite(largeValue("")))
+	if err := errors.Join(os.Remove(blobPathOf(s, key("removed"))), os.Truncate(blobPathOf(s, key("truncated")), 100)); err != nil {
+		t.Fatal(err)
+	}
+	corrupt := 0
+	err := s.Scan(Scan{Partition: 7, NeedsValues: func(string, vclock.Object) bool { return false }, Visit: func(i Item) bool {
+		if errors.Is(i.Err, ErrCorrupt) {
+			corrupt++
+		}
+		return true
+	}})
+	if err != nil || corrupt != 2 {
+		t.Errorf("the scan reported %d of 2 lost files: %v", corrupt, err)
 	}
 }
 

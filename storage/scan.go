@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"cartwheel/storage/internal/blob"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
@@ -33,7 +32,7 @@ type Scan struct {
 	// seconds, and continue in a new scan with After.
 	Visit func(Item) bool
 	// NeedsValues, if not nil, receives the outline of a record before its blob file is opened. If it
-	// returns false, the file is neither read nor verified, and Visit receives the outline. The few
+	// returns false, only the size of the file is checked, and Visit receives the outline. The few
 	// records that have a blob file but no outline are always read.
 	//
 	// An outline has the object's clock, and the dot, time, expiry and Deleted flag of each sibling, so
@@ -174,7 +173,7 @@ func (c *cursor) next() (k Key, st storedRecord, ok bool) {
 		return k, storedRecord{err: fmt.Errorf("%w: invalid key %q", ErrCorrupt, key)}, true
 	}
 	if c.scan.NeedsValues != nil {
-		if outline, ok := readOutline(c.it.Item()); ok && !c.scan.NeedsValues(parsed.Name, outline.Object) {
+		if outline, ok := c.s.readOutline(c.it.Item()); ok && !c.scan.NeedsValues(parsed.Name, outline.Object) {
 			return parsed, storedRecord{record: outline}, true
 		}
 	}
@@ -182,9 +181,9 @@ func (c *cursor) next() (k Key, st storedRecord, ok bool) {
 }
 
 // readOutline returns the outline in item. ok is false if there is none, or if item is corrupt, which readItem then reports.
-func readOutline(item engine.Item) (outline vclock.Record, ok bool) {
+func (s *Store) readOutline(item engine.Item) (outline vclock.Record, ok bool) {
 	err := item.Value(func(value []byte) (err error) {
-		outline, err = blob.OutlineIn(item.Key(), value)
+		outline, err = s.blobs.Dir.OutlineIn(item.Key(), value)
 		return err
 	})
 	return outline, err == nil && !outline.Object.Missing()

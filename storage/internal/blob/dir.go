@@ -79,6 +79,12 @@ func (d *Dir) Has(id ID) bool {
 	return err == nil
 }
 
+// hasWhole reports whether a file certainly exists and is long enough, without opening it.
+func (d *Dir) hasWhole(ref Ref) bool {
+	info, err := os.Stat(d.Path(ref.ID))
+	return err == nil && info.Size() >= ref.Size
+}
+
 // Read returns the first n bytes of a file.
 func (d *Dir) Read(id ID, n int64) ([]byte, error) {
 	d.readers <- struct{}{}

@@ -86,7 +86,8 @@ func outlineOf(record vclock.Record) vclock.Record {
 }
 
 // OutlineIn returns a verified copy of the outline in the database value of a record, or zero if the value has none.
-func OutlineIn(key, value []byte) (vclock.Record, error) {
+// It also returns zero if the record's file is missing or truncated, so that the caller reads the file and reports the loss.
+func (d *Dir) OutlineIn(key, value []byte) (vclock.Record, error) {
 	// Checking the form first saves a second checksum of every small record.
 	if len(value) < codec.SealBytes || value[codec.SealBytes-1] != codec.FormBlobRef {
 		return vclock.Record{}, nil
@@ -95,7 +96,8 @@ func OutlineIn(key, value []byte) (vclock.Record, error) {
 	if err != nil {
 		return vclock.Record{}, err
 	}
-	if _, body, err = DecodeRef(body); err != nil || len(body) == 0 {
+	ref, body, err := DecodeRef(body)
+	if err != nil || len(body) == 0 || !d.hasWhole(ref) {
 		return vclock.Record{}, err
 	}
 	return vclock.DecodeRecord(bytes.Clone(body))
