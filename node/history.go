@@ -11,9 +11,10 @@ import (
 // changes. Without the file, anti-entropy only reads more, so its errors are merely logged.
 const historyFile = "history"
 
-// saveHistory writes historyFile if it is needed, and if the disk is not nearly full. The store must be closed.
+// saveHistory writes historyFile if it is needed, and if it leaves the free-space reserve intact. The store must be closed.
 func (n *Node) saveHistory() {
-	if data := n.repair.antiEntropy.SaveHistory(); data != nil && n.store.LowOnSpace() == nil {
+	data, disk := n.repair.antiEntropy.SaveHistory(), n.store.Stats()
+	if data != nil && disk.FreeBytes-int64(len(data)) >= disk.FloorBytes {
 		if err := n.dir.Save(historyFile, data); err != nil {
 			n.log.Warn("could not save the names of recently changed keys; anti-entropy may have to scan partitions", "err", err)
 		}

@@ -2,11 +2,15 @@ package recovery_test
 
 import (
 	"net/http"
+	"os"
+	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 )
 
 func putNumbered(m *nodetest.Node, prefix string, count int) {
@@ -115,5 +119,27 @@ func TestCatchUpFromNodesThatHaveRestarted(t *testing.T) {
 		}
 		env.AwaitUp(nodes...)
 		wantCatchUpWithoutScans(env, nodes)
+	})
+}
+
+// The store needs its reserve in order to open, which happens before the saved history is deleted.
+func TestSavedHistoryStaysOutOfTheFreeSpaceReserve(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		const reserve = 1 << 40
+		var used atomic.Int64
+		nodes := env.StartCluster(3, nodetest.TwoPartitions, func(c *node.Config) {
+			c.Storage.MinFreeBytes = reserve
+			c.Storage.FreeBytes = func() int64 { return 2*reserve - used.Load() }
+		})
+		nodes[2].Stop()
+		env.AwaitDown(nodes[:2], nodes[2])
+		putNumbered(nodes[0], "new", 5)
+		for i, wantsFile := range []bool{true, false} {
+			nodes[i].Stop()
+			if _, err := os.Stat(filepath.Join(nodes[i].Config.DataDir, "history")); (err == nil) != wantsFile {
+				t.Errorf("with %d bytes above the reserve, looking for the history gives %v", reserve-used.Load(), err)
+			}
+			used.Store(reserve - 10)
+		}
 	})
 }
