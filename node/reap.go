@@ -57,7 +57,7 @@ func (n *Node) loadReapCounts() error {
 }
 
 func (n *Node) saveReapCounts() error {
-	data, err := n.repair.reapCounts.Save(n.incarnation)
+	data, err := n.repair.reapCounts.Save(n.incarnation, n.store.LowOnSpace() == nil)
 	if err == nil {
 		err = n.dir.Save(reapCountsFile, data)
 	}

@@ -14,6 +14,10 @@ const (
 	// a store of any size. A small partition gets minCandidateBytes.
 	candidateBytesPerRecord = 4
 	minCandidateBytes       = 32 << 10
+
+	// maxSavedCandidateBytes limits the candidates that a shutdown saves. Encoding them takes several
+	// times their size in memory, and on a full disk their space comes out of the ballast file.
+	maxSavedCandidateBytes = 4 << 20
 )
 
 // candidates lists the records of one partition that are due first (docs/decisions/0049).
@@ -87,6 +91,15 @@ func (c *candidates) earliest() reapTimes {
 		e.keepEarliest(times)
 	}
 	return e
+}
+
+// shortened returns a copy whose list takes at most maxBytes.
+func (c *candidates) shortened(maxBytes int) *candidates {
+	short := &candidates{unlisted: c.unlisted}
+	for name, times := range c.listed {
+		short.add(name, times, maxBytes)
+	}
+	return short
 }
 
 // encode returns the unlisted times, the length of the list, and each record's name and times.

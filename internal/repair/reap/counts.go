@@ -175,15 +175,15 @@ type savedCounts struct {
 }
 
 // Save encodes the counts for [Counts.Load] after a restart. The store must be closed, and run is
-// its run ID.
-func (c *Counts) Save(run uint64) ([]byte, error) {
+// its run ID. If withLists is false, it leaves out the candidates to save disk space.
+func (c *Counts) Save(run uint64, withLists bool) ([]byte, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	saved := savedCounts{run, make(map[uint16]partitionCounts, len(c.partitions)), map[uint16][]byte{}}
 	for p, t := range c.partitions {
 		saved.Partitions[p] = *t
-		if !t.isSearching {
-			saved.Candidates[p] = t.candidates.encode()
+		if withLists && !t.isSearching {
+			saved.Candidates[p] = t.candidates.shortened(maxSavedCandidateBytes / len(c.partitions)).encode()
 		}
 	}
 	return json.Marshal(saved)

@@ -74,7 +74,7 @@ func (x *searchFixture) write(prefix string, count int, write func(i int) vclock
 
 // restart saves and loads the counts. An older version saves no candidates.
 func (x *searchFixture) restart(fromOlderVersion bool) {
-	data, err := x.cfg.Counts.Save(1)
+	data, err := x.cfg.Counts.Save(1, true)
 	x.must(err)
 	if fromOlderVersion {
 		var saved savedCounts
@@ -206,4 +206,28 @@ func TestRefillOpensOnlyDueBlobFiles(t *testing.T) {
 		t.Errorf("the throttle was charged %d, and one blob file costs %d", x.charged, blobCost)
 	}
 	x.reapAt(day, 3)
+}
+
+func TestSavedListsAreLimited(t *testing.T) {
+	const partitions, perPartition = 16, 1000
+	c := NewCounts(func(string) Bucket { return Bucket{} }, 32<<20)
+	for p := range uint16(partitions) {
+		c.updatePartition(p, func(t *partitionCounts) { t.Scanned = 1 << 20 })
+		for i := range int64(perPartition) {
+			c.AddScanned(p, fmt.Sprintf("%0500d", i), vclock.Object{Siblings: []vclock.Sibling{{Expiry: 1 + i}}})
+		}
+	}
+	for withLists, limit := range map[bool]int{true: 6 << 20, false: 4 << 10} {
+		data, err := c.Save(1, withLists)
+		loaded := NewCounts(c.bucketOf, c.maxBytes)
+		if err != nil || len(data) > limit || !loaded.Load(data, 1) {
+			t.Errorf("withLists=%v: saved %d bytes with the error %v, want at most %d loadable bytes", withLists, len(data), err, limit)
+			continue
+		}
+		// The list must hold exactly the records that are due before the next scan.
+		got := loaded.partitions[0].candidates
+		if n := int64(len(got.listed)); (n > 0) != withLists || got.unlisted.Due != n+1 {
+			t.Errorf("withLists=%v: %d records are listed, and the next scan is at %d", withLists, n, got.unlisted.Due)
+		}
+	}
 }
