@@ -54,6 +54,7 @@ func (s *Store) Failed() error { return s.queue.failureErr() }
 // passes it an error. It uses neither the disk nor the database, so it keeps working when they
 // hang.
 func (s *Store) watchCommits() {
+	var stalled time.Duration
 	tick := time.NewTicker(engine.MonitorInterval)
 	defer tick.Stop()
 	for {
@@ -65,9 +66,9 @@ func (s *Store) watchCommits() {
 		case <-tick.C:
 			// This condition is true every second while the disk hangs, but only the first call of
 			// markFailed finds operations to fail.
-			if elapsed := s.timeWithoutProgress(); elapsed >= s.cfg.CommitTimeout {
+			if stalled = s.stallAfterTick(stalled); stalled >= s.cfg.CommitTimeout {
 				s.markFailed(fmt.Errorf("a write to the disk of %s has not completed after %v",
-					s.cfg.Dir, elapsed.Round(time.Second)), true)
+					s.cfg.Dir, stalled.Round(time.Second)), true)
 			}
 		}
 	}
@@ -132,6 +133,7 @@ func (s *Store) shutdown() error {
 // awaitCommitter waits until the committer and the batch writer have exited. It returns an error if
 // they hang.
 func (s *Store) awaitCommitter() error {
+	stalled := s.timeWithoutProgress()
 	tick := time.NewTicker(engine.MonitorInterval)
 	defer tick.Stop()
 	for {
@@ -140,12 +142,18 @@ func (s *Store) awaitCommitter() error {
 			return nil
 		case <-tick.C:
 		}
-		if s.timeWithoutProgress() >= s.cfg.CommitTimeout+hungCloseWait {
+		if stalled = s.stallAfterTick(stalled); stalled >= s.cfg.CommitTimeout+hungCloseWait {
 			err := fmt.Errorf("storage: the disk of %s is not responding; the database was not closed cleanly, "+
 				"and the next start will recover it", s.cfg.Dir)
 			return errors.Join(err, s.Failed())
 		}
 	}
+}
+
+// stallAfterTick is like timeWithoutProgress, but exceeds its result for the previous tick by at most
+// engine.MonitorInterval. A paused process misses its ticks, so the pause does not count as a hung disk.
+func (s *Store) stallAfterTick(previous time.Duration) time.Duration {
+	return min(s.timeWithoutProgress(), previous+engine.MonitorInterval)
 }
 
 // timeWithoutProgress returns how long the committer or the batch writer has been busy with its

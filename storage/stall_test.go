@@ -88,3 +88,48 @@ func TestWaitingForCompactionsIsNotAHang(t *testing.T) {
 		mustClose(t, s)
 	})
 }
+
+// A process that is paused in the middle of a commit must not blame its disk when it resumes.
+func TestPauseDuringCommitIsNotAHang(t *testing.T) {
+	for name, c := range map[string]struct {
+		isClosing  bool
+		afterPause time.Duration // how much longer the commit takes
+		want       error
+	}{
+		"healthy disk":  {false, 3 * time.Second, nil},
+		"while closing": {true, 3 * time.Second, nil},
+		"hung disk":     {false, 32 * time.Second, ErrFenced},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			synctest.Test(t, func(t *testing.T) {
+				h := defaultHooks()
+				commit, release := h.Commit, make(chan struct{})
+				h.Commit = func(txn *badger.Txn, at uint64) error {
+					if at > 1 {
+						<-release
+					}
+					return commit(txn, at)
+				}
+				cfg := smallConfig(dir)
+				cfg.CommitTimeout = 30 * time.Second
+				s := mustOpenHooked(t, cfg, h)
+				result := make(chan error, 1)
+				s.Put(Put{Key: key("k"), Write: blindWrite("v"), Done: func(_ vclock.Object, err error) { result <- err }})
+				var closing sync.WaitGroup
+				if c.isClosing {
+					closing.Go(func() { _ = s.Close() }) // mustClose gets the same error.
+				}
+				synctest.Wait()
+				s.committing.since.Add(-int64(time.Hour)) // An hour passes without a tick.
+				time.Sleep(c.afterPause)
+				close(release)
+				if err := <-result; !errors.Is(err, c.want) || !errors.Is(s.Failed(), c.want) {
+					t.Errorf("the put returns %v and the store reports %v, want %v", err, s.Failed(), c.want)
+				}
+				closing.Wait()
+				mustClose(t, s)
+			})
+		})
+	}
+}
