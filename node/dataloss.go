@@ -36,7 +36,11 @@ func (n *Node) openDataLoss() error {
 		Save:    func(data []byte) error { return n.inventory.Save(lossFile, data) },
 		Buckets: func() []props.Properties { return n.props.Set().InUse() },
 		Publish: n.publishLosses, InSync: n.isClusterInSync, RolledBack: n.onForgottenStart, Logger: n.log,
-		RanOnOldCopy: func() { n.witness.NoteUse() },
+		RolledBackTo: func(run uint64) {
+			if !n.isDocumentLost(lossDocument) {
+				n.witness.RolledBackTo(run)
+			}
+		},
 	}, saved)
 	if _, loadErr := n.dir.Load(lossFile); err != nil || errors.Is(loadErr, datadir.ErrDamaged) {
 		n.log.Warn("a metadata file is corrupt; fetching it from the other members", "file", lossFile)
@@ -117,9 +121,6 @@ func (n *Node) onRollback() {
 		n.repair.antiEntropy.AwaitRing(n.newestRingVersion.Load())
 	}
 	n.recoverAllPartitions(dataloss.RolledBack, n.storeIncidentName())
-	if n.witness.IsLate() && n.mayHaveConsistentTypes() {
-		n.losses.ReportStaleVotes()
-	}
 	n.witness.Resolve()
 }
 

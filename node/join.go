@@ -63,6 +63,7 @@ func (n *Node) joinCluster(ctx context.Context, doc ring.Document) error {
 	if err != nil {
 		return err
 	}
+	n.witness.BeforeServing()
 	cfg := n.cfg.Gossip
 	cfg.Self, cfg.Address, cfg.Cluster, cfg.Roster = n.self, n.bootstrapper.Address(), doc.Cluster, withoutForceRemoved(doc.Members)
 	cfg.RingVersion, cfg.Seeds, cfg.Lookup, cfg.Settings = n.ringVersion, n.cfg.Join, n.cfg.Lookup, n.monitor.GossipSettings()

@@ -10,6 +10,11 @@ func (n *Node) openWitness() (err error) {
 	n.witness, err = witness.Open(witness.Config{
 		Self: n.dir.Node(), Files: n.dir, View: n.clusterView, Call: n.peers.Call, CallAddr: n.peers.CallAddr,
 		Position: n.syncedPosition, LowOnSpace: n.replicaStore.isLowOnSpace, RolledBack: n.onRollback, Logger: n.log,
+		StaleVotes: func() {
+			if n.mayHaveConsistentTypes() {
+				n.losses.ReportStaleVotes()
+			}
+		},
 	})
 	return err
 }
@@ -25,9 +30,5 @@ func (n *Node) syncedPosition() witness.Position {
 
 // mustNotVote is called by the store whenever it is about to use a linearizable key.
 func (n *Node) mustNotVote(partition uint16) bool {
-	if n.repair.recovery.MayHaveLostData(partition) {
-		return true
-	}
-	n.witness.NoteUse()
-	return false
+	return n.witness.MustNotVote(partition, n.repair.recovery.MayHaveLostData)
 }

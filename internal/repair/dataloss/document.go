@@ -182,21 +182,27 @@ func (d document) openLosses(except string) (all []Copies) {
 }
 
 // lacksStart reports whether the document other lists a process start of the member that is missing
-// from d, which proves that d is an old copy. If d's list is full, starts before its oldest entry
-// do not count, because d may have dropped them.
+// from d, which proves that d is an old copy.
 func (d document) lacksStart(other document, member string) bool {
+	return d.firstMissingStart(other, member) >= 0
+}
+
+// firstMissingStart returns the index in other of the member's oldest start that d lacks, or -1. If d's list is full, starts
+// before its oldest entry do not count, because d may have dropped them.
+func (d document) firstMissingStart(other document, member string) int {
 	own := d.Starts[member]
-	return slices.ContainsFunc(other.Starts[member], func(s processStart) bool {
+	return slices.IndexFunc(other.Starts[member], func(s processStart) bool {
 		return !slices.Contains(own, s) && (len(own) < maxStarts || s.compare(own[0]) > 0)
 	})
 }
 
-// lacksEarlierStart is like lacksStart, but considers only the starts with a lower count than the member's latest start in d.
-// If d lacks such a start, the member has started more than once on the old copy.
-func (d document) lacksEarlierStart(other document, member string) bool {
-	own := d.Starts[member]
-	earlier := slices.DeleteFunc(slices.Clone(other.Starts[member]), func(s processStart) bool {
-		return len(own) == 0 || s.Count >= own[len(own)-1].Count
-	})
-	return d.lacksStart(document{Starts: map[string][]processStart{member: earlier}}, member)
+// lastRunOfCopy returns the member's last run before the old copy d was made, or 0. d must lack a start that other lists.
+func (d document) lastRunOfCopy(other document, member string) (run uint64) {
+	missing := other.Starts[member][d.firstMissingStart(other, member)]
+	for _, s := range d.Starts[member] {
+		if s.Count < missing.Count {
+			run = s.Run
+		}
+	}
+	return run
 }

@@ -17,7 +17,7 @@ import (
 	"cartwheel/ring"
 )
 
-// Config connects a [Tracker] to the node. All fields except RanOnOldCopy are required.
+// Config connects a [Tracker] to the node. All fields except RolledBackTo are required.
 type Config struct {
 	Self, Name string // this node's UUID and name
 	Run        uint64 // identifies this process
@@ -30,8 +30,8 @@ type Config struct {
 	InSync func(context.Context) bool
 	// RolledBack is called when another member proves that this node's data directory is an old copy.
 	RolledBack func()
-	// RanOnOldCopy is called before RolledBack if an earlier process has run on that copy too.
-	RanOnOldCopy func()
+	// RolledBackTo is called after RolledBack, with the last run before the copy was made.
+	RolledBackTo func(run uint64)
 
 	Logger *slog.Logger
 }
@@ -322,10 +322,10 @@ func (t *Tracker) Merge(data []byte) error {
 		t.mu.Lock()
 		t.merging++
 		t.mu.Unlock()
-		if t.cfg.RanOnOldCopy != nil && local.lacksEarlierStart(other, t.cfg.Self) {
-			t.cfg.RanOnOldCopy()
-		}
 		t.cfg.RolledBack()
+		if t.cfg.RolledBackTo != nil {
+			t.cfg.RolledBackTo(local.lastRunOfCopy(other, t.cfg.Self))
+		}
 	}
 	return t.updateDocument(func(d document) {
 		if rolledBack {

@@ -3,6 +3,7 @@ package witness_test
 import (
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -166,4 +167,58 @@ func TestCrashedNodeVotesWithoutItsWitness(t *testing.T) {
 			t.Error("a crash was mistaken for a restored snapshot")
 		}
 	})
+}
+
+// Another check starts the recovery before the witness can prove that an earlier process ran on the snapshot.
+func TestStaleVotesAreReportedAfterRecoveryHasStarted(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := startOwners(env)
+		loseClaim(nodes)
+		nodes[1].Stop()
+		restart(env, nodes, 0, 2)
+		env.AwaitUp(nodes[0], nodes[2])
+		claim(nodes[0], http.StatusNoContent)
+		nodes[0].Stop()
+		nodetest.Must(t, os.RemoveAll(filepath.Join(nodes[0].Config.DataDir, "objects")))
+		restart(env, nodes, 0, 1)
+		env.AwaitSettled(nodes...)
+		nodes[0].WantLoss("may have been granted twice")
+
+		nodes[0].Stop()
+		restart(env, nodes, 0)
+		if reports := nodes[0].DataLoss(); len(reports) != 1 {
+			t.Errorf("the reports are %v, want only one", reports)
+		}
+	})
+}
+
+func TestFailedStartOnSnapshotIsNotReported(t *testing.T) {
+	for name, lacksStart := range map[string]bool{"lacks a commit": false, "lacks a start": true} {
+		t.Run(name, func(t *testing.T) {
+			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+				nodes := startOwners(env)
+				restore := snapshot(nodes[0])
+				claim(nodes[0], http.StatusNoContent)
+				time.Sleep(2 * time.Second)
+				if lacksStart {
+					nodes[0].Stop()
+					restart(env, nodes, 0)
+					env.AwaitMetadata(nodes)
+					nodes[0].Stop()
+				}
+				restore()
+				failed, err := node.New(nodes[0].Config) // It opens the store, but never serves.
+				nodetest.Must(t, err)
+				nodetest.Must(t, failed.Close())
+				restart(env, nodes, 0)
+				if !nodes[0].Recovery.MayHaveLostData(0) {
+					t.Error("the restored node may vote")
+				}
+				env.AwaitSettled(nodes...)
+				if reports := nodes[0].DataLoss(); len(reports) > 0 {
+					t.Errorf("the node never voted, but reports %v", reports)
+				}
+			})
+		})
+	}
 }

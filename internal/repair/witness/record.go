@@ -17,6 +17,8 @@ const (
 type record struct {
 	Ends []Position            `json:"ends,omitempty"` // where the earlier runs end in the local store
 	Seen map[string][]Position `json:"seen,omitempty"` // by member UUID
+	// Served lists the ends after which a process has served requests without a recovery. It outlasts a later recovery.
+	Served []Position `json:"served,omitempty"`
 }
 
 // withPosition returns a list of at most limit runs in which the run of p has at least the commit of p.

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -30,6 +31,8 @@ type Config struct {
 	// RolledBack is called when a member proves that the store has lost commits. It must start the recovery of all
 	// partitions, and then call [Witness.Resolve]. Calls may overlap.
 	RolledBack func()
+	// StaleVotes is called at most once, if the store may have been used for linearizable keys after a rollback.
+	StaleVotes func()
 	Logger     *slog.Logger
 }
 
@@ -38,15 +41,17 @@ type Config struct {
 type Witness struct {
 	cfg     Config
 	voted   chan struct{} // holds a token while a vote has not been announced
-	wasUsed atomic.Bool   // the store may have been used for linearizable keys since a rollback
+	wasUsed atomic.Bool   // this process has used the store for linearizable keys
+	report  sync.Once
 
 	saving sync.Mutex // held while the file is saved, so that the latest record is written last
 
-	mu       sync.Mutex
-	record   record
-	unsaved  bool
-	resolved bool
-	peers    map[string]peer // by UUID
+	mu            sync.Mutex
+	record        record
+	servedEarlier []Position // record.Served without the additions of this process
+	unsaved       bool
+	resolved      bool
+	peers         map[string]peer // by UUID
 }
 
 // Open returns a Witness with the saved record, or with an empty one if the file is missing or corrupt.
@@ -61,7 +66,7 @@ func Open(cfg Config) (*Witness, error) {
 	if saved.Seen == nil {
 		saved.Seen = map[string][]Position{}
 	}
-	return &Witness{cfg: cfg, voted: make(chan struct{}, 1), record: saved, peers: map[string]peer{}}, nil
+	return &Witness{cfg: cfg, voted: make(chan struct{}, 1), record: saved, servedEarlier: saved.Served, peers: map[string]peer{}}, nil
 }
 
 // RecordEnd durably records where the previous run ends in the store. Call it before this process commits anything.
@@ -74,29 +79,64 @@ func (w *Witness) RecordEnd(run, commit uint64) error {
 	return w.save()
 }
 
-// NoteUse records that the store has been trusted with a linearizable key. It does not block.
-func (w *Witness) NoteUse() {
-	if !w.wasUsed.Load() {
-		w.wasUsed.Store(true)
+// BeforeServing records that this process may vote from now on. A start that fails earlier has not voted.
+func (w *Witness) BeforeServing() {
+	w.mu.Lock()
+	for _, end := range w.record.Ends {
+		if served, changed := withPosition(w.record.Served, end, maxEnds); changed {
+			w.record.Served, w.unsaved = served, true
+		}
 	}
+	w.mu.Unlock()
+	w.Flush()
 }
 
-// IsLate reports whether the store may have been used for linearizable keys between a rollback and its detection. Call it
-// after the recovery has started, and before Resolve.
-func (w *Witness) IsLate() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return !w.resolved && w.wasUsed.Load()
+// MustNotVote returns the result of isRecovering, and otherwise records that the store is being trusted with a linearizable key.
+func (w *Witness) MustNotVote(partition uint16, isRecovering func(uint16) bool) bool {
+	if !w.wasUsed.Load() {
+		if isRecovering(partition) {
+			return true
+		}
+		w.wasUsed.Store(true)
+	}
+	return isRecovering(partition) // Either this check sees a concurrent recovery, or Resolve sees the use.
 }
 
 // Resolve records that all partitions have been marked as recovering. That recovery replaces whatever the store lacks from
-// earlier runs, so no witness raises an alarm about those runs again.
+// earlier runs, so no witness starts another one. Resolve calls Config.StaleVotes if this process has already voted.
 func (w *Witness) Resolve() {
 	w.mu.Lock()
+	isLate := !w.resolved && w.wasUsed.Load()
+	w.mu.Unlock()
+	if isLate {
+		w.reportStaleVotes()
+	}
+	w.mu.Lock()
 	w.unsaved = w.unsaved || len(w.record.Ends) > 0
-	w.record.Ends, w.resolved = nil, true
+	w.record.Ends, w.record.Served, w.resolved = nil, w.servedEarlier, true
 	w.mu.Unlock()
 	w.Flush()
+}
+
+// RolledBackTo calls Config.StaleVotes if an earlier process has served requests on a snapshot whose last run is run.
+func (w *Witness) RolledBackTo(run uint64) {
+	w.mu.Lock()
+	hasServed := slices.ContainsFunc(w.servedEarlier, func(end Position) bool { return end.Run == run })
+	w.mu.Unlock()
+	if hasServed {
+		w.reportStaleVotes()
+	}
+}
+
+// reportStaleVotes reports first and then drops the evidence, so that a crash can repeat the report but cannot lose it.
+func (w *Witness) reportStaleVotes() {
+	w.report.Do(func() {
+		w.cfg.StaleVotes()
+		w.mu.Lock()
+		w.record.Served, w.servedEarlier, w.unsaved = nil, nil, true
+		w.mu.Unlock()
+		w.Flush()
+	})
 }
 
 // receive remembers the position of a member, and calls Config.RolledBack if the member has seen commits that the store lacks.
@@ -105,17 +145,15 @@ func (w *Witness) receive(member string, m message) {
 	if seen, changed := withPosition(w.record.Seen[member], m.Position, maxSeen); changed {
 		w.record.Seen[member], w.unsaved = seen, true
 	}
-	ends := w.record.Ends
+	ends, served := w.record.Ends, w.servedEarlier
 	w.mu.Unlock()
-	i := firstTruncated(ends, m.Seen)
-	if i < 0 {
-		return
+	if i := firstTruncated(ends, m.Seen); i >= 0 {
+		w.cfg.Logger.Warn("another member has seen commits of this node that its store lacks", "member", member, "last_commit", ends[i].Commit)
+		w.cfg.RolledBack()
 	}
-	w.cfg.Logger.Warn("another member has seen commits of this node that its store lacks", "member", member, "last_commit", ends[i].Commit)
-	if i < len(ends)-1 {
-		w.NoteUse() // An earlier process has run on the snapshot too, and may have voted.
+	if firstTruncated(served, m.Seen) >= 0 { // Another check may have started the recovery already.
+		w.reportStaleVotes()
 	}
-	w.cfg.RolledBack()
 }
 
 // Flush saves the record if it has changed. It only logs a failure, and the next call tries again.
@@ -129,7 +167,7 @@ func (w *Witness) save() error {
 	w.saving.Lock()
 	defer w.saving.Unlock()
 	w.mu.Lock()
-	current, unsaved := record{w.record.Ends, maps.Clone(w.record.Seen)}, w.unsaved
+	current, unsaved := record{w.record.Ends, maps.Clone(w.record.Seen), w.record.Served}, w.unsaved
 	w.unsaved = false
 	w.mu.Unlock()
 	if !unsaved {
