@@ -42,6 +42,7 @@ func TestClusterChanges(t *testing.T) {
 		"minimum without a unit":     {"throttle --at-least 200", 204, "", exit.Usage, "", "such as 200MiB"},
 		"minimum and limit":          {"throttle 5 --at-least 1GiB", 204, "", exit.Usage, "", "not both"},
 		"minimum, older":             {"throttle --at-least 1MiB", 400, `{"error":"x"}`, exit.Failed, `/throttle{"min_bytes_per_second":1048576}`, "upgrade all members"},
+		"size as a limit":            {"throttle 50MiB", 204, "", exit.Usage, "", "to speed up, use --at-least"},
 		"bad throttle":               {"throttle 0", 204, "", exit.Usage, "", "is not a valid rate"},
 		"no terminal":                {"leave n1", 202, clitest.SamplePlan, exit.Usage, "", "add --yes"},
 		"bad weight":                 {"commit --yes --weight n1=x", 202, clitest.SamplePlan, exit.Usage, "", "whole number from 1 to 100"},
@@ -89,7 +90,8 @@ func TestShowThrottle(t *testing.T) {
 	for response, want := range map[string]string{
 		`{"current_limit":6000}`:                                   "MiB or 6000 objects per second",
 		`{"current_limit":51200,"min_bytes_per_second":209715200}`: "allows at least 200",
-		`{"limit":0}`: "older release",
+		`{"current_limit":100}`:                                    "400 KiB or 100 objects",
+		`{"limit":0}`:                                              "older release",
 	} {
 		clitest.ServeChanges(t, 204, "", response)
 		if got := clitest.Run(t, "", "cluster", "throttle"); got.Code != exit.OK || !strings.Contains(got.Stdout, want) {

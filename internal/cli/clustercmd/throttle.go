@@ -89,7 +89,8 @@ previous one, and "off" removes it. Without arguments, the command shows the cur
 			if args[0] == "off" {
 				rate, text = 0, "the throttle is off; rebalancing and repair still slow down when client latency rises\n"
 			} else if err != nil || !(rate >= 1 && rate <= 1e9) {
-				return exit.Usagef(`%q is not a valid rate; use a number of objects per second (at least 1), or "off"`, args[0])
+				return exit.Usagef(`%q is not a valid rate; to slow down, give a number of objects per second (at least 1; 256 is 1 MiB); `+
+					`to speed up, use --at-least 200MiB; for the automatic limit, use "off"`, args[0])
 			}
 			return remote.WithClient(func(c *client.Client) error {
 				if err := c.LimitCopying(cmd.Context(), rate); err != nil {
@@ -130,8 +131,13 @@ func showThrottle(cmd *cobra.Command, c *client.Client, asJSON bool) error {
 	if s.CurrentLimit == 0 {
 		text += "this node runs an older release, which reports its current limit in the metric cartwheel_repair_rate\n"
 	} else if !s.Paused {
+		bytes := int64(s.CurrentLimit * throttle.ObjectBytes)
+		size := humanize.Bytes(bytes)
+		if bytes < 1<<20 {
+			size = fmt.Sprintf("%d KiB", bytes>>10)
+		}
 		text += fmt.Sprintf("current limit on this node: %s or %.0f objects per second\n",
-			humanize.Bytes(int64(s.CurrentLimit*throttle.ObjectBytes)), s.CurrentLimit)
+			size, s.CurrentLimit)
 	}
 	return cmdutil.PrintResult(cmd, asJSON, s.Raw, text)
 }
