@@ -22,7 +22,9 @@ Next steps:
   2. Restore the last backup from before the loss: "cartwheel restore DIR". Lost keys that it lists as "reaped"
      need --revive, which also brings back keys that were deleted on purpose since the backup.
   3. If metadata is lost, check the properties of your buckets: "cartwheel props BUCKET".
-  4. Acknowledge the loss: "cartwheel data-loss acknowledge". Later backups lack what you have not restored.
+  4. If you use linearizable keys, check whether a lock or a unique name was granted twice, and write the
+     correct values again. A restore does not undo a second grant.
+  5. Acknowledge the loss: "cartwheel data-loss acknowledge". Later backups lack what you have not restored.
 `
 
 // newDataLossCmd returns "data-loss", which lists the cluster's data loss reports, and exits with
