@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 
 	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/cluster"
@@ -32,10 +33,25 @@ func (s *session) repairAll(ctx context.Context, remaining []*comparison) error 
 		start := rand.IntN(len(groups))
 		groups = slices.Concat(groups[start:], groups[:start])
 	}
-	// An error stops the other repairs too, because the peer is unreachable or the store refuses all objects.
-	return concurrent.Each(ctx, len(groups), s.manager.cfg.Parallel, func(ctx context.Context, i int) error {
-		return s.repairPartition(ctx, groups[i])
+	// An error stops the other repairs too, because the peer is unreachable or the store refuses all objects. If the peer
+	// refuses objects, the first repairs still run, because a read-only peer relies on these sessions to fetch its objects.
+	var refused atomic.Pointer[error]
+	parallel := s.manager.cfg.Parallel
+	err := concurrent.Each(ctx, len(groups), parallel, func(ctx context.Context, i int) error {
+		if i >= parallel && refused.Load() != nil {
+			return nil
+		}
+		err := s.repairPartition(ctx, groups[i])
+		if isRefusal(err) {
+			refused.Store(&err)
+			return nil
+		}
+		return err
 	})
+	if cause := refused.Load(); err == nil && cause != nil {
+		return *cause
+	}
+	return err
 }
 
 // repairPartition repairs all trees of one partition, and sets the result of each comparison. It
