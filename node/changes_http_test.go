@@ -138,7 +138,7 @@ func TestChangesCheckTokens(t *testing.T) {
 		}
 		a := env.StartCluster(1, func(c *node.Config) { c.Tokens = file })[0]
 		const path = "/buckets/b/changes"
-		nodetest.WantContains(t, a.Want(403, "POST", path, "", as[auth.Write]...), `the admin role for this bucket, which a token names as "default/`)
+		nodetest.WantContains(t, a.Want(403, "POST", path, "", as[auth.Write]...), `the admin role for this bucket, which a token names as \"default/b\"`)
 		a.Want(409, "GET", path, "", as[auth.Admin]...)
 		admin := a.OpenFeed("POST", path, as[auth.Admin]...)
 		if logs := env.Logs.String(); !regexp.MustCompile(`msg=audit.*admin.*POST.*/changes.*allowed`).MatchString(logs) {
