@@ -42,6 +42,9 @@ func newForwardOp(p *putOp, cause error) *forwardOp {
 		route: p.core.route, quorums: p.core.quorums, timeout: p.request.Timeout, deadline: p.core.deadline,
 		includeSelf: cause == nil,
 	}}
+	if p.request.Update != nil {
+		f.core.peers = p.c.peers.forRing(p.core.route.view.Ring)
+	}
 	if p.mayHedge() {
 		f.core.hedges = &p.c.hedges
 		p.c.hedges.Earn()
@@ -69,10 +72,20 @@ func (f *forwardOp) start() {
 	f.applyStep(s, PutResult{})
 }
 
+// forwardAttempt receives the result from one candidate of a forwardOp.
+type forwardAttempt struct {
+	op     *forwardOp
+	member int
+	sentAt time.Duration
+}
+
 // onResult handles the result from one candidate, which may be this node acting as a fallback. It
 // responds to the client if the result is final, and otherwise tries the next candidate.
-func (f *forwardOp) onResult(result PutResult, err error) {
-	now := f.c.peers.now()
+func (a forwardAttempt) onResult(result PutResult, err error) {
+	f, now := a.op, a.op.c.peers.now()
+	if err == nil && f.core.peers != nil {
+		f.core.peers[a.member].recordUpdate(now-a.sentAt, now)
+	}
 	f.mu.Lock()
 	s := f.core.onReply(err, now)
 	f.setTimerLocked(s.wakeAt, now)
@@ -121,7 +134,8 @@ func (f *forwardOp) applyStep(s forwardStep, result PutResult) {
 // as a fallback. first is false if the put was already sent to another member.
 func (f *forwardOp) sendTo(member int, first bool) {
 	p, route := f.put, &f.core.route
-	remaining := f.core.deadline - f.c.peers.now()
+	attempt := forwardAttempt{op: f, member: member, sentAt: f.c.peers.now()}
+	remaining := f.core.deadline - attempt.sentAt
 	r := p.request
 	r.Timeout, r.Zone = remaining, route.countedZone()
 	// Mark the put as a retry, so that it replaces any sibling that an earlier candidate has
@@ -145,7 +159,7 @@ func (f *forwardOp) sendTo(member int, first bool) {
 		route.hold.Again()
 		// This node acts as a fallback, or is an owner that was not the first choice. It runs an ordinary put,
 		// whose result goes to this forwardOp instead of the client.
-		localPut := &putOp{request: r, base: p.base, inBase: p.inBase, asFallback: true, handler: f}
+		localPut := &putOp{request: r, base: p.base, inBase: p.inBase, asFallback: true, handler: attempt}
 		localPut.c, localPut.core.route, localPut.core.quorums, localPut.core.deadline = f.c, *route, f.core.quorums, f.core.deadline
 		localPut.start()
 		return
@@ -156,7 +170,7 @@ func (f *forwardOp) sendTo(member int, first bool) {
 	}
 	route.view.Replicas[member].Forward(Forward{
 		Request: r, Ring: route.target.Ring, StandIn: slices.Contains(route.fallbacks, member),
-		Budget: remaining + budgetSlack, Done: func(result PutResult, err error) { f.onResult(result, f.maskIfForceRemoved(member, err)) },
+		Budget: remaining + budgetSlack, Done: func(result PutResult, err error) { attempt.onResult(result, f.maskIfForceRemoved(member, err)) },
 	})
 }
 

@@ -28,6 +28,7 @@ type forwardCore struct {
 	candidates     []int         // the members to try, in order
 	attemptTimeout time.Duration // how long to wait before also trying the next candidate
 	hedges         *lag.Budget   // nil if the put must not get an early second attempt
+	peers          []*peer       // nil unless the put is an update
 	timeout        time.Duration
 	deadline       time.Duration // like all times here, relative to peers.start
 
@@ -180,16 +181,24 @@ func (f *forwardCore) onTimer(now time.Duration) forwardStep {
 // attemptDeadline returns the time at which the next candidate is also tried. Signs of life from
 // the latest candidate extend the wait, because that node is probably just busy and a second
 // attempt would double the work.
+//
+// An update also waits while its delay is usual for the candidate, even if that uses up a short timeout. Each second
+// attempt makes the key's state larger, and so slows down all later updates. If mere queueing caused second attempts,
+// a busy key would never recover from an overload.
 func (f *forwardCore) attemptDeadline(now time.Duration) time.Duration {
-	last := f.candidates[f.next-1]
-	switch {
-	case f.next == len(f.candidates): // no other candidate is left
+	if f.next == len(f.candidates) { // no other candidate is left
 		return f.deadline
-	case last == f.route.view.Self: // the local node reports no signs of life
-		return f.lastSentAt + f.attemptTimeout
 	}
-	unresponsiveAt := max(f.lastSentAt, f.route.lastHeardFrom(last, now)) + f.attemptTimeout
-	return min(unresponsiveAt, f.lastSentAt+max(f.attemptTimeout, min(hangTimeout, f.timeout/minForwardShares)), f.deadline)
+	last, wait := f.candidates[f.next-1], f.attemptTimeout
+	if f.peers != nil {
+		wait = max(wait, f.peers[last].timeForUpdate(now))
+	}
+	if last == f.route.view.Self { // the local node reports no signs of life
+		return min(f.lastSentAt+min(wait, hangTimeout), f.deadline)
+	}
+	unresponsiveAt := max(f.lastSentAt, f.route.lastHeardFrom(last, now)) + min(wait, maxForwardAttemptTimeout)
+	hungAt := f.lastSentAt + min(max(wait, f.timeout/minForwardShares), hangTimeout)
+	return min(unresponsiveAt, hungAt, f.deadline)
 }
 
 // respondWith returns the step that responds to the client with err, which is nil for a success.

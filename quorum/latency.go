@@ -118,3 +118,22 @@ func (l *latencyEstimator) rank(now time.Duration) int {
 	}
 	return bits.Len64(uint64(l.average / (4 * latencyUnit)))
 }
+
+// recentPeak remembers the longest latency for latencyMaxAge, even if shorter ones follow. It keeps one peak for each half
+// of that time, so that a later peak is known when the highest one expires.
+type recentPeak [3]struct{ latency, at time.Duration }
+
+func (r *recentPeak) add(latency, now time.Duration) {
+	if p := &r[int(now/(latencyMaxAge/2))%len(r)]; latency >= p.latency || now-p.at > latencyMaxAge {
+		p.latency, p.at = latency, now
+	}
+}
+
+func (r *recentPeak) get(now time.Duration) (longest time.Duration) {
+	for _, p := range r {
+		if now-p.at <= latencyMaxAge {
+			longest = max(longest, p.latency)
+		}
+	}
+	return longest
+}

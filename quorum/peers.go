@@ -10,10 +10,10 @@ import (
 
 // peer holds the coordinator's latency statistics for one member. It is safe for concurrent use.
 type peer struct {
-	mu           sync.Mutex
-	latency      latencyEstimator // for reads
-	slowestAck   time.Duration    // the slowest recent acknowledgement of a write
-	slowestAckAt time.Duration    // when slowestAck was recorded, or 0
+	mu            sync.Mutex
+	latency       latencyEstimator // for reads
+	slowestAck    recentPeak       // for acknowledgements of writes
+	slowestUpdate recentPeak       // for successful updates that this node has forwarded to the peer
 
 	// These fields are atomic instead of guarded by mu, because every write updates them.
 	pendingWrites atomic.Int64 // number of writes in flight
@@ -103,12 +103,23 @@ func (p *peer) recordAck(elapsed, minWait, now time.Duration) {
 	p.lastAckAt.Store(int64(now))
 	if elapsed > minWait {
 		p.mu.Lock()
-		// The slowest acknowledgement counts for latencyMaxAge, even if faster ones follow.
-		if elapsed > p.slowestAck || now-p.slowestAckAt > latencyMaxAge {
-			p.slowestAck, p.slowestAckAt = elapsed, now
-		}
+		p.slowestAck.add(elapsed, now)
 		p.mu.Unlock()
 	}
+}
+
+// recordUpdate records that the peer has coordinated a forwarded update successfully.
+func (p *peer) recordUpdate(elapsed, now time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.slowestUpdate.add(elapsed, now)
+}
+
+// timeForUpdate returns how long a forwarded update may take on the peer before its delay is unusual.
+func (p *peer) timeForUpdate(now time.Duration) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return 2 * p.slowestUpdate.get(now)
 }
 
 // timePerWrite is the additional time that a peer gets for each other write in flight, because it
@@ -138,9 +149,7 @@ const hangTimeout = 5 * time.Second
 func (p *peer) unresponsiveAt(sentAt, minWait, lastHeard, now time.Duration) time.Duration {
 	timeout := minWait + time.Duration(p.pendingWrites.Load()-1)*timePerWrite // excluding this write
 	p.mu.Lock()
-	if p.slowestAckAt != 0 && now-p.slowestAckAt <= latencyMaxAge {
-		timeout = max(timeout, 2*p.slowestAck)
-	}
+	timeout = max(timeout, 2*p.slowestAck.get(now))
 	p.mu.Unlock()
 	// The acknowledgement of any write is progress. It shows that the disk works, so this write
 	// will be committed soon.

@@ -114,7 +114,7 @@ type putOp struct {
 	inBase     bool           // see Mint.InBase
 	passOn     bool           // the result of prefersAnotherOwner, on which needsBase and start must agree
 	client     putClient
-	handler    putResultHandler // receives the result: client, or the forwardOp that started this put
+	handler    putResultHandler // receives the result: client, or the forwardAttempt that started this put
 	core       putCore
 
 	object vclock.Object // the object after the local replica has assigned the dot
