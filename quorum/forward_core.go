@@ -167,6 +167,9 @@ func (f *forwardCore) onTimer(now time.Duration) forwardStep {
 	case f.responded:
 		return forwardStep{sendTo: noMember}
 	case f.deadline <= now:
+		if f.isWatchingFirst() {
+			f.route.view.Lag.ProbeAfterTimeout(f.candidates[0])
+		}
 		return f.respondWith(ErrTimeout)
 	}
 	// Keep waiting if the latest candidate has shown signs of life since the timer was set.

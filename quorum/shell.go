@@ -57,7 +57,7 @@ func (s *shell) flushTimer() {
 	}
 }
 
-// putResultHandler receives the result of a put. It is either a putClient or a forwardOp.
+// putResultHandler receives the result of a put. It is either a putClient or a forwardAttempt.
 type putResultHandler interface {
 	onResult(PutResult, error)
 }

@@ -1,9 +1,11 @@
 package quorum
 
 import (
+	"errors"
 	"testing"
 	"time"
 
+	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/data/crdt"
 )
 
@@ -77,4 +79,37 @@ func TestUpdateLeavesOwnerThatStops(t *testing.T) {
 			wantMints(t, nodes[:3], 1, 1, 0)
 		})
 	}
+}
+
+// One slow update makes later updates wait for their whole timeout, and also makes that wait too usual to cause a probe.
+func TestUpdateThatTimesOutProbesOwner(t *testing.T) {
+	const timeout = 500 * time.Millisecond
+	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+		nodes := c.preferenceList(testKey)
+		var meters lag.Members
+		for range nodes {
+			meters = append(meters, new(lag.Meter))
+		}
+		sender := &testNode{coordinator: New(Config{}, func() *View {
+			v := nodes[3].view()
+			v.Lag = meters
+			return v
+		})}
+		defer sender.coordinator.Close()
+		meter, toOwner := meters[nodes[0].index], nodes[3].links[nodes[0].index]
+		meter.SetProbe(func(done func(time.Duration, error)) { done(0, nil) })
+		toOwner.delay = 900 * time.Millisecond
+		sender.timeIncrement(t, time.Minute)
+
+		meter.SetProbe(func(done func(time.Duration, error)) { done(timeout, nil) })
+		toOwner.unresponsive = true
+		r := newUpdateRequest(t, crdt.Counter, `1`)
+		r.Timeout = timeout
+		if err := sender.update(r); !errors.Is(err, ErrTimeout) {
+			t.Fatalf("the first update after the owner's disk hung returned %v, want a timeout", err)
+		}
+		if got := sender.timeIncrement(t, timeout); got != 0 {
+			t.Errorf("the next update waited %v for the hung owner", got)
+		}
+	})
 }

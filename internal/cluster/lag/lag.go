@@ -58,6 +58,14 @@ func (ms Members) HasStalled(member int, owners []int, waited time.Duration) boo
 	return ms.IsSlow(member, owners)
 }
 
+// ProbeAfterTimeout probes a member for which a forwarded request has waited until its deadline. HasStalled may have
+// taken that wait as usual, in which case later requests would time out on the same member.
+func (ms Members) ProbeAfterTimeout(member int) {
+	if ms != nil {
+		ms[member].probeIfIdle(time.Now())
+	}
+}
+
 // NextCheck returns when to call HasStalled next for a request that has waited for the given time.
 func NextCheck(waited time.Duration) (after time.Duration) { return max(minLag/2, waited/4) }
 
