@@ -72,10 +72,16 @@ func (limit *operatorLimit) waitToMove(ctx context.Context, n int, checkAbort fu
 		if limit.limiter == nil {
 			return false, nil
 		}
-		delay := limit.limiter.ReserveN(time.Now(), n).Delay()
+		reservation := limit.limiter.ReserveN(time.Now(), n)
+		delay := reservation.Delay()
 		if delay == 0 {
 			return false, nil
 		}
+		defer func() {
+			if err != nil {
+				reservation.Cancel() // Otherwise later callers would wait for objects that were never moved.
+			}
+		}()
 		timer := time.NewTimer(delay)
 		defer timer.Stop()
 		due = timer.C

@@ -55,3 +55,20 @@ func TestOperatorLimit(t *testing.T) {
 		}
 	})
 }
+
+func TestAbandonedMovesDoNotDelayLaterOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		th, start := New(Config{Floor: 2000, Ceiling: 2000}), time.Now()
+		th.SetOperatorLimit(false, burst/16)
+		for range 5 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			if err := th.Move(ctx, 2*burst); !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("got %v, want a timeout", err)
+			}
+			cancel()
+		}
+		if err := th.Move(t.Context(), burst); err != nil || time.Since(start) > 17*time.Second {
+			t.Errorf("the move ended after %v with %v, want 16s", time.Since(start), err)
+		}
+	})
+}
