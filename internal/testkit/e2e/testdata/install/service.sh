@@ -59,4 +59,9 @@ cp settings /etc/cartwheel/cartwheel.yaml
 systemctl start cartwheel
 await '[[ $(show StatusText) == serving ]]'
 [[ $(cartwheel get carts anna --r 1) == milk ]]
+
+: the node can list the addresses of its machine, and so notices that a seed could not reach it
+sed -i 's|^peer:.*|peer: 127.0.0.1:8099|; s|^join:.*|join: [192.0.2.1:8099]|; s|^data:.*|data: /var/lib/cartwheel/new|' /etc/cartwheel/cartwheel.yaml
+systemctl restart cartwheel
+await '[[ $(show StatusText) == *"cannot reach this node at the loopback address"* ]]'
 set +x
