@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,8 +45,8 @@ func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// One memtable is stuck in its flush, and the others fill the queue.
-		for range lsm.Level0Tables + 1 - s.hooks.DB.Levels()[0].NumTables + 1 + lsm.MemTables {
+		// One memtable is stuck in its flush, and the others fill the queue. Level 0 may already exceed its limit.
+		for range max(0, lsm.Level0Tables+1-s.hooks.DB.Levels()[0].NumTables) + 1 + lsm.MemTables {
 			if !s.commitBetweenBatches(func(w *engine.Batch) error {
 				any(s.hooks.DB).(lsm.PatchedDB).FlushSoon()
 				return w.AddDeletedBytes(0)
@@ -53,6 +54,9 @@ func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
 				t.Fatal("the commit was refused")
 			}
 			synctest.Wait()
+		}
+		if logs, err := filepath.Glob(filepath.Join(d.dir, "*.mem")); err != nil || len(logs) != lsm.MemTables+2 {
+			t.Errorf("the memtables have the logs %v (%v), want a stuck one, %d queued ones and the current one", logs, err, lsm.MemTables)
 		}
 		crashed := &fakeDisk{t: t, dir: copyDir(t, d.dir)}
 		finishes("Close", d, s.Close)
