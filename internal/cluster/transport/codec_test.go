@@ -176,7 +176,8 @@ func FuzzHello(f *testing.F) {
 			return
 		}
 		b := h.appendTo(nil)
-		if !bytes.HasPrefix(body, b[magicBytes+6:]) {
+		// An older version sends only the first fields of the position, and the others are then 0.
+		if !bytes.HasPrefix(body, bytes.TrimRight(b[magicBytes+6:], "\x00")) {
 			t.Fatalf("%+v is encoded in two ways", h)
 		}
 		again, err := readHello(bytes.NewReader(b[magicBytes:]))
