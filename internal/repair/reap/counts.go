@@ -73,7 +73,8 @@ type partitionCounts struct {
 
 	scanCounts  recordCounts // the counts of the running scan, plus the commits since its snapshot
 	candidates  candidates
-	isSearching bool // a search has taken candidates, which only Earliest covers in the meantime
+	isSearching bool            // a search has taken candidates, which only Earliest covers in the meantime
+	selected    map[string]bool // the names that this search has selected, and that no commit has changed since
 }
 
 // Counts tracks the tombstones and expiring records of each partition, so that the reaper reads
@@ -103,10 +104,10 @@ func (c *Counts) updatePartition(partition uint16, f func(*partitionCounts)) {
 	f(c.partitions[partition])
 }
 
-// forPartition returns a copy of the counts of a partition, without the listed candidates.
+// forPartition returns a copy of the counts of a partition, without the listed and the selected names.
 func (c *Counts) forPartition(partition uint16) (t partitionCounts) {
 	c.updatePartition(partition, func(now *partitionCounts) { t = *now })
-	t.candidates.listed = nil
+	t.candidates.listed, t.selected = nil, nil
 	return t
 }
 
@@ -123,6 +124,7 @@ func (c *Counts) ObserveCommit(partition uint16, name string, before, after vclo
 		t.Counts.addObject(after, 1)
 		t.scanCounts.addObject(before, -1)
 		t.candidates.remove(name)
+		delete(t.selected, name)
 		c.addLocked(t, name, after)
 	})
 }

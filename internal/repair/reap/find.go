@@ -145,7 +145,6 @@ func (r *Reaper) dropExpiredByTTL(ctx context.Context, v *cluster.View) error {
 				break
 			}
 		}
-		f.dropped = err == nil
 		if r.finishSearch(f); err != nil {
 			return err
 		}

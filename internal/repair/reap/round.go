@@ -219,7 +219,6 @@ func (rnd *round) dropOnAllOwners(ctx context.Context, f *searchResult) error {
 			return err
 		}
 	}
-	f.dropped = true
 	if f.scanned > 0 && (!f.truncated || len(f.records) == 0) {
 		rnd.cooldowns[f.partition] = cooldownAfter(f, rnd.view.Ring.Partitions())
 	}

@@ -20,7 +20,6 @@ type searchResult struct {
 	unsettled []string // the linearizable keys that are due, but need a Paxos round first
 	scanned   int64    // 0 if the list of candidates was enough
 	truncated bool     // the round's memory budget ran out
-	dropped   bool     // records have all been dropped, unless they had changed
 }
 
 // search is a running call of searchPartition.
@@ -43,7 +42,7 @@ func (r *Reaper) searchPartition(ctx context.Context, partition uint16, budget *
 	var mustScan bool
 	var listed []record
 	r.cfg.Counts.updatePartition(partition, func(t *partitionCounts) {
-		t.isSearching = true
+		t.isSearching, t.selected = true, map[string]bool{}
 		if mustScan = wanted(t.candidates.unlisted); mustScan {
 			t.candidates = candidates{unlisted: noRecords}
 		} else {
@@ -117,6 +116,7 @@ func (s search) examine(key storage.Key, o vclock.Object, isOutline bool) {
 	if *s.budget > 0 && !isOutline && s.wanted(e) {
 		*s.budget -= recordBytes(key.Name)
 		s.records = append(s.records, record{key.Name, o.Digest(), e, register.Is(o)})
+		counts.updatePartition(s.partition, func(t *partitionCounts) { t.selected[key.Name] = true })
 		return
 	}
 	e.Due = min(e.Due, recheckTime(o, s.nowMillis()))
@@ -125,13 +125,22 @@ func (s search) examine(key storage.Key, o vclock.Object, isOutline bool) {
 
 // finishSearch makes the records that were not dropped candidates again, and recomputes the earliest
 // reap times of the partition.
+//
+// Only a commit shows that a record is gone. A successful drop does not, because a prepare or a
+// repair may store the same record again in the same batch, and the store then reports no change.
 func (r *Reaper) finishSearch(f *searchResult) {
-	counts, remaining := r.cfg.Counts, f.postponed
-	if !f.dropped {
-		remaining = append(remaining, f.records...)
-	}
-	for _, rec := range remaining { // Commits wait for the lock, so it is taken for each record.
+	counts := r.cfg.Counts
+	for _, rec := range f.postponed { // Commits wait for the lock, so it is taken for each record.
 		counts.updatePartition(f.partition, func(t *partitionCounts) { counts.addCandidateLocked(t, rec.name, rec.times) })
 	}
-	counts.updatePartition(f.partition, func(t *partitionCounts) { t.Earliest, t.isSearching = t.candidates.earliest(), false })
+	for _, rec := range f.records {
+		counts.updatePartition(f.partition, func(t *partitionCounts) {
+			if t.selected[rec.name] {
+				counts.addCandidateLocked(t, rec.name, rec.times)
+			}
+		})
+	}
+	counts.updatePartition(f.partition, func(t *partitionCounts) {
+		t.Earliest, t.isSearching, t.selected = t.candidates.earliest(), false, nil
+	})
 }

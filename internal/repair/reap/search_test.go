@@ -100,7 +100,7 @@ func (x *searchFixture) reapAt(now int64, want int) (read int64) {
 		f, err := x.search(roundBytes)
 		x.must(err)
 		x.must(x.dropRecords(x.t.Context(), 0, f.records, never))
-		f.dropped, read = true, f.scanned
+		read = f.scanned
 		x.finishSearch(f)
 	}
 	if got := int(x.reaped.Load() - reaped); got != want {
@@ -185,6 +185,39 @@ func TestRecordThatChangesDuringARoundStaysACandidate(t *testing.T) {
 	})
 	x.reapAt(1, 0)
 	x.reapAt(hour, 1)
+}
+
+// The store reports no commit for a record that one batch drops and creates again.
+func TestRecordThatReturnsInTheBatchOfItsDropStaysACandidate(t *testing.T) {
+	key := storage.Key{Name: "k"}
+	tombstone := vclock.Record{}.Put(vclock.Write{Deleted: true}, vclock.NewActors(1)).Object
+	for name, create := range map[string]func(*storage.Store, chan<- error){
+		"a prepare stores a placeholder": func(s *storage.Store, done chan<- error) {
+			s.Vote(storage.Vote{
+				Key: key, Kind: storage.Prepare, Round: s.Acceptor().Highest + 1, Done: func(_ storage.VoteResult, err error) { done <- err },
+			})
+		},
+		"repair stores a tombstone": func(s *storage.Store, done chan<- error) {
+			s.Merge(storage.Merge{Key: key, Object: tombstone, Done: func(err error) { done <- err }})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := newSearchFixture(t, 1<<20)
+			store, done := x.cfg.Store, make(chan error, 2)
+			create(store, done)
+			x.must(<-done)
+			f, err := x.search(roundBytes)
+			x.must(err)
+			// Began runs on the committer's goroutine, so both operations are queued before the next batch starts.
+			x.must(store.Scan(storage.Scan{Visit: func(storage.Item) bool { return false }, Began: func() {
+				store.Drop(storage.Drop{Key: key, Digest: f.records[0].digest, Done: func(_ bool, err error) { done <- err }})
+				create(store, done)
+			}}))
+			x.must(errors.Join(<-done, <-done))
+			x.finishSearch(f)
+			x.reapAt(1, 1)
+		})
+	}
 }
 
 func TestSwitchToLastWriteWinsIsNoticed(t *testing.T) {
