@@ -53,11 +53,13 @@ func (m *mirror) compare(keys []ring.Key) (differences, ahead []string) {
 	n, _ := c.runningNode(c.activeMachines()[0])
 	objects := map[string]vclock.Object{}
 	for _, key := range keys {
-		o, reason := c.readOwners(n, key, func(vclock.Object) {})
-		if reason != "" {
+		var replicas []vclock.Object
+		o, reason := c.readOwners(n, key, func(o vclock.Object) { replicas = append(replicas, o) })
+		if reason == "" {
+			objects[key.Key] = o
+		} else if !c.registers.hasReusedBallot(replicas) {
 			return []string{reason}, nil
 		}
-		objects[key.Key] = o
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -65,7 +67,7 @@ func (m *mirror) compare(keys []ring.Key) (differences, ahead []string) {
 		differences = append(differences, "it has never caught up")
 	}
 	for key := range m.entries {
-		if _, ok := objects[key]; !ok {
+		if !slices.ContainsFunc(keys, func(k ring.Key) bool { return k.Key == key }) {
 			differences = append(differences, fmt.Sprintf("key %s was never written", key))
 		}
 	}
