@@ -22,7 +22,9 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
   describe(`the ${transport} transport`, needsCluster, () => {
     const warnings = [];
     const db = createClient({ endpoints, timeout: 60_000, onWarning: (message) => warnings.push(message) });
-    after(() => db.close());
+    // A write that is rejected after a speculative retry has an unknown outcome. A client with one endpoint makes no such retry.
+    const oneNode = createClient({ endpoints: endpoints[0], timeout: 60_000 });
+    after(() => [db, oneNode].forEach((client) => client.close()));
 
     for (const type of ["default", "consistent"]) {
       test(`values keep their type and replace each other in the ${type} type`, async () => {
@@ -108,7 +110,7 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
       await bucket.delete("k");
       assert.deepEqual(warnings, []);
       await assert.rejects(bucket.get("k", { r: 4 }), { name: "RequestError", status: 400 });
-      await assert.rejects(bucket.put("k", 1, { w: 4 }), { name: "RequestError", status: 400 });
+      await assert.rejects(oneNode.bucket(uniqueName()).put("k", 1, { w: 4 }), { name: "RequestError", status: 400 });
     });
 
     test("a missing bucket type is not a missing key", async () => {
@@ -183,7 +185,7 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
       assert.equal(value, 3);
       const written = await bucket.put("k", 4, { ifVersion: version });
       await assert.rejects(bucket.delete("k", { ifVersion: version }), { name: "ConditionError", version: written.version });
-      await assert.rejects(db.bucket(name).put("k", 1, { ifAbsent: true }), { name: "RequestError", status: 400 });
+      await assert.rejects(oneNode.bucket(name).put("k", 1, { ifAbsent: true }), { name: "RequestError", status: 400 });
     });
 
     test("counters have 64 bits, and count a named event once", async () => {

@@ -207,6 +207,7 @@ test("a response that hangs times out", async (t) => {
 test("requests reuse their connection, and avoid an endpoint after its failure until probes have tested it", async (t) => {
   const clock = t.mock.method(performance, "now", () => 1);
   const { bucket, server, sent } = await setUp(t, [notReady, missing, missing, missing, missing]);
+  t.mock.method(Health.prototype, "probe", async () => {}); // The probe of a slow request would open a second connection.
   const onConnection = t.mock.fn();
   server.on("connection", onConnection);
   for (let i = 0; i < 3; i++) await bucket.get("k");
