@@ -45,6 +45,7 @@ func TestJavaScriptPackage(t *testing.T) {
 		"CARTWHEEL_TEST_CERTS="+filepath.Join(secureDir, "certs"))
 	output, err := cmd.CombinedOutput()
 	if err != nil {
+		reportFailedCases(t, output, `(?ms)^ *(not ok [^\n]*).*?^ *error: (.*?)^ *(?:stack:|\.\.\.$)`)
 		t.Fatalf("node --test: %v\n%s", err, output)
 	}
 	if len(files) == 0 || strings.Contains(string(output), "# SKIP") {

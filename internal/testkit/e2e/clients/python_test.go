@@ -33,6 +33,7 @@ func TestPython(t *testing.T) {
 	// After a skipped test, the last line has more than "OK".
 	passed := regexp.MustCompile(`\nRan ([1-9]\d*) tests .*\n\nOK\n`).FindSubmatch(out)
 	if err != nil || passed == nil {
+		reportFailedCases(t, out, `(?ms)^((?:FAIL|ERROR): [^\n]*).*?^Traceback.*?^(\S.*?)\n\n`)
 		t.Fatalf("not all tests have passed (error: %v):\n%s", err, out)
 	}
 	t.Attr("tests", string(passed[1]))
