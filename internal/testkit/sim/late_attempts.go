@@ -93,10 +93,12 @@ func (c *Cluster) checkLateAttempts(rng *rand.Rand) (checked int) {
 		return 0
 	}
 	c.resetClocks()
-	order := rng.Perm(len(active))
-	l := &lateAttempts{c: c, paused: active[order[0]], via: active[order[1]]}
-	n, _ := c.runningNode(l.paused)
-	l.ring = n.View().Ring
+	n, _ := c.runningNode(active[0])
+	l := &lateAttempts{c: c, ring: n.View().Ring}
+	// With so few partitions, a random node may be the first owner of none.
+	l.paused = l.machineOf(l.ring.Owners(uint16(rng.IntN(l.ring.Partitions())), ring.DefaultN)[0])
+	others := slices.DeleteFunc(active, func(i int) bool { return i == l.paused })
+	l.via = others[rng.IntN(len(others))]
 	l.isForwarded = rng.IntN(3) > 0
 	l.isForwarded = l.isForwarded && l.chooseKey(lateCase{bucket: lateLWWBucket}) != nil
 	var keys []*lateKey
@@ -115,11 +117,12 @@ func (c *Cluster) checkLateAttempts(rng *rand.Rand) (checked int) {
 	return checked
 }
 
+func (l *lateAttempts) machineOf(member int) int {
+	return slices.IndexFunc(l.c.machines, func(m *machine) bool { return m.name == l.ring.Members()[member].Name })
+}
+
 // chooseKey finds a key whose first owner is the paused node. It returns nil if no preference list is suitable.
 func (l *lateAttempts) chooseKey(test lateCase) *lateKey {
-	machineOf := func(member int) int {
-		return slices.IndexFunc(l.c.machines, func(m *machine) bool { return m.name == l.ring.Members()[member].Name })
-	}
 	for i := range 200 {
 		key := ring.Key{Type: ring.DefaultType, Bucket: test.bucket, Key: fmt.Sprint(test.name, i)}
 		path := "/buckets/" + key.Bucket + "/keys/" + key.Key
@@ -127,8 +130,8 @@ func (l *lateAttempts) chooseKey(test lateCase) *lateKey {
 			key.Type, path = "late-counters", "/types/late-counters/buckets/"+key.Bucket+"/datatypes/"+key.Key
 		}
 		owners := l.ring.Owners(l.ring.Partition(key.Name()), ring.DefaultN)
-		viaOwns := slices.ContainsFunc(owners, func(m int) bool { return machineOf(m) == l.via })
-		if machineOf(owners[0]) == l.paused && !(l.isForwarded && viaOwns) {
+		viaOwns := slices.ContainsFunc(owners, func(m int) bool { return l.machineOf(m) == l.via })
+		if l.machineOf(owners[0]) == l.paused && !(l.isForwarded && viaOwns) {
 			return &lateKey{lateCase: test, path: path}
 		}
 	}
