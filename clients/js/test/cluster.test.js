@@ -110,7 +110,7 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
       await bucket.delete("k");
       assert.deepEqual(warnings, []);
       await assert.rejects(bucket.get("k", { r: 4 }), { name: "RequestError", status: 400 });
-      await assert.rejects(oneNode.bucket(uniqueName()).put("k", 1, { w: 4 }), { name: "RequestError", status: 400 });
+      await assert.rejects(oneNode.bucket(uniqueName(), { w: "all" }).put("k", 1, { w: 4 }), { name: "RequestError", status: 400 });
     });
 
     test("a missing bucket type is not a missing key", async () => {
