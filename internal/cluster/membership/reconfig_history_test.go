@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -67,16 +66,15 @@ func runReconfigHistory(t *testing.T, seed uint64) {
 }
 
 // requestChange starts one of several kinds of change on a member, and does not wait for the
-// result.
+// result. The command ends if the member crashes.
 func (w *testCluster) requestChange(n *testNode, uuid string, choice int) {
 	w.mu.Lock()
-	c := n.reconfigurer
+	c, ctx := n.reconfigurer, n.ctx
 	w.mu.Unlock()
 	if c == nil {
 		return
 	}
-	w.background.Go(func() {
-		ctx := context.Background()
+	n.commands.Go(func() {
 		switch choice {
 		case 0:
 			_ = c.Cancel(ctx)
@@ -86,6 +84,27 @@ func (w *testCluster) requestChange(n *testNode, uuid string, choice int) {
 			_ = c.Change(ctx, ring.Change{Dead: []string{uuid}})
 		default:
 			_ = c.Change(ctx, ring.Change{Place: map[string]ring.Place{uuid: {Weight: 1 + choice}}})
+		}
+	})
+}
+
+// The histories rely on a crash ending the node's commands. A surviving command would share the
+// store and the simulated progress with the node's next process, which would then report a ring
+// version that it does not have, and would never receive that ring.
+func TestCrashEndsCommands(t *testing.T) {
+	runWithCluster(t, func(t *testing.T, w *testCluster) {
+		n := w.node(3)
+		w.isolate(n.addr, 3, true)
+		for range 2 { // One command would decide a ring, and the other would report its version.
+			w.requestChange(n, n.uuid, 4)
+		}
+		synctest.Wait()
+		w.crash(n)
+		w.startNode(3, 3)
+		w.isolate(n.addr, 3, false)
+		time.Sleep(decisionTimeout) // A surviving command would retry for this long.
+		if doc := w.waitForMembers(3, time.Minute); doc.Version != 1 {
+			t.Errorf("a command of the crashed process has changed the ring to version %d", doc.Version)
 		}
 	})
 }

@@ -78,6 +78,8 @@ type testNode struct {
 	bootstrapper *Bootstrapper // nil while the node is down
 	reconfigurer *Reconfigurer
 	incarnation  uint64
+	ctx          context.Context // cancelled when the process crashes
+	commands     sync.WaitGroup  // tracks the operator's commands that run in the process
 	stop         context.CancelFunc
 	done         chan struct{}
 	doc          ring.Document
@@ -146,6 +148,7 @@ func (w *testNetwork) run(n *testNode, cfg BootstrapConfig) *testNode {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n.bootstrapper, n.reconfigurer, n.stop, n.done, n.doc, n.err = f, nil, stop, make(chan struct{}), ring.Document{}, nil
+	n.ctx = ctx
 	go func(done chan struct{}) {
 		defer close(done)
 		doc, err := f.Run(ctx)
@@ -161,7 +164,8 @@ func (w *testNetwork) run(n *testNode, cfg BootstrapConfig) *testNode {
 	return n
 }
 
-// crash stops a node's process. Its requests in flight are still delivered.
+// crash stops a node's process, and waits for its commands to end. Its requests in flight are
+// still delivered.
 func (w *testNetwork) crash(n *testNode) {
 	w.mu.Lock()
 	n.bootstrapper = nil
@@ -169,6 +173,7 @@ func (w *testNetwork) crash(n *testNode) {
 	done := n.done
 	w.mu.Unlock()
 	<-done
+	n.commands.Wait()
 }
 
 func (w *testNetwork) close() {
