@@ -1,0 +1,57 @@
+package clustertest
+
+import (
+	"fmt"
+	"net/http"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/longtest"
+	"cartwheel/internal/testkit/nodetest"
+)
+
+// The allocated bytes show how often the node reads a document. They include those of other tests, so this test must not
+// run in parallel with any.
+func TestRangeQueryReadsEachDocumentOnce(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1)[0]
+		m.SetProps(http.StatusNoContent, "b", `{"indexes":{"n_int":"/n"}}`)
+		const documents, size, termsEach = 30, 200_000, 50
+		value := strings.Repeat(" ", size) + `{"n":[0`
+		for n := 1; n < termsEach; n++ {
+			value += fmt.Sprint(",", n)
+		}
+		for i := range documents {
+			m.Put(fmt.Sprint("k", i), value+"]}")
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		const path = "/buckets/b/index/n_int/0/99?max_results=40"
+		page := m.AwaitPage(path)
+		hits := len(page.Keys)
+		for ; page.Continuation != ""; hits += len(page.Keys) {
+			page = m.AwaitPage(path + "&continuation=" + page.Continuation)
+		}
+		runtime.ReadMemStats(&after)
+		if reads := (after.TotalAlloc - before.TotalAlloc) / (documents * size); hits != documents*termsEach || reads > 10 {
+			t.Errorf("%d hits allocated %d times the size of the documents", hits, reads)
+		}
+	})
+}
+
+func TestLaterPagesSeeChangedRecords(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1)[0]
+		m.SetProps(http.StatusNoContent, "b", `{"indexes":{"n_int":"/n"}}`)
+		m.Put("changed", `{"n":[1,3]}`)
+		m.Want(http.StatusNoContent, "PUT", "/buckets/b/keys/expiring", `{"n":[1,3]}`, nodetest.WithHeaders(nodetest.AsJSON, "X-Cartwheel-Expires", "+5s")...)
+		const path = "/buckets/b/index/n_int/0/9?"
+		first := m.AwaitPage(path + "max_results=2")
+		m.Overwrite("/buckets/b/keys/changed", `{"n":[1,2,3]}`)
+		time.Sleep(5 * time.Second)
+		m.WantKeys(path+"continuation="+first.Continuation, "changed changed")
+	})
+}

@@ -1,0 +1,123 @@
+package clustertest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/client"
+	"cartwheel/internal/repair/throttle"
+	"cartwheel/internal/testkit/longtest"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
+	"cartwheel/ring"
+	"cartwheel/vclock"
+)
+
+// A bucket drop is canceled, resumed, and then loses its coordinator. It must keep every key that
+// was written after its first attempt started.
+func TestResumedDropKeepsNewKeys(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(4, func(c *node.Config) { c.Pace = throttle.Config{Floor: 60, Ceiling: 60} })
+		const keys = 500
+		var lines strings.Builder
+		for i := range keys {
+			fmt.Fprintf(&lines, `{"op":"put","key":"%d","value":"old"}`+"\n", i)
+		}
+		nodes[0].Want(200, "POST", "/buckets/b/batch", lines.String(), nodetest.AsBatch...)
+		nodes[0].Put("0", "a sibling")
+		nodes[0].Want(204, "PUT", "/buckets/bb/keys/0", "of a neighbour", nodetest.AsText...)
+		drop := func(ctx context.Context, opts client.DropOptions, at ...*nodetest.Node) (client.Dropped, error) {
+			cfg := client.Config{HTTPClient: env.HTTP}
+			for _, m := range at {
+				cfg.Endpoints = append(cfg.Endpoints, m.Self().HTTP)
+			}
+			c, err := client.New(cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			return c.DropBucket(ctx, client.Bucket{Name: "b"}, opts)
+		}
+		count := func() string { return nodes[3].Want(200, "GET", "/buckets/b/keys?keys=count", "").Body }
+
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		first, err := drop(ctx, client.DropOptions{Progress: func(d client.Dropped) {
+			if d.Dropped > 0 {
+				cancel()
+			}
+		}}, nodes[0])
+		time.Sleep(5 * time.Second)
+		if left := fmt.Sprintf("{\"count\":%d}\n", keys-first.Dropped); !errors.Is(err, context.Canceled) || first.Total != keys || count() != left {
+			t.Fatalf("canceled: %+v, %v, %s", first, err, count())
+		}
+
+		nodes[1].Put("new", "new")
+		again := client.DropOptions{Before: first.Before, Progress: func(d client.Dropped) {
+			if d.Dropped > 0 {
+				nodes[0].Cancel()
+			}
+		}}
+		if done, err := drop(t.Context(), again, nodes[0]); err == nil {
+			t.Fatalf("the node has stopped, and the drop is complete: %+v", done)
+		}
+		if done, err := drop(t.Context(), again, nodes...); err != nil || done.Kept != 1 || count() != "{\"count\":1}\n" {
+			t.Fatalf("resumed: %+v, %v, %s", done, err, count())
+		}
+		nodes[2].Get("new", "new")
+		nodes[2].Want(200, "GET", "/buckets/bb/keys/0", "")
+
+		nodes[1].Stop()
+		_, err = drop(t.Context(), client.DropOptions{}, nodes[3])
+		if _, ok := errors.AsType[*client.QuorumError](err); !ok {
+			t.Errorf("without a majority: %v", err)
+		}
+	})
+}
+
+// Two fallbacks have acknowledged a write that no read of the owners can see yet. A drop must not
+// report success while that key is still listed, whether or not the owners have an older value.
+func TestDropWaitsForWritesThatExistOnlyAsHints(t *testing.T) {
+	longtest.Heavy(t)
+	for _, older := range []bool{false, true} {
+		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+			nodes := env.InPreferenceOrder(env.StartCluster(5), "b", "k")
+			nodetest.PauseRepair(nodes, true)
+			k, now := ring.Key{Bucket: "b", Key: "k"}, vclock.TimeOf(time.Now().Add(-time.Second))
+			if older {
+				env.StoreObject(k, nodetest.NewObject(1, now, false), nodes[:3]...)
+			}
+			for i := range 2 {
+				nodes[3+i].StoreHint(nodes[i], k, nodetest.NewObject(2, now, false))
+			}
+			drop := func() nodetest.Response { return nodes[2].Want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", "") }
+			nodetest.WantContains(t, drop(), "repeat the drop when hinted handoff has finished")
+
+			time.AfterFunc(5*time.Second, func() { nodetest.PauseRepair(nodes, false) })
+			nodetest.WantContains(t, drop(), `"dropped":1,"kept":0,"done":true`)
+			env.AwaitInSync(nodes)
+			nodes[0].WantList(nodetest.KeyQueries[0], nil)
+		})
+	}
+}
+
+func TestDropWithABrokenLink(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(5)
+		env.Net.Partition([]string{nodes[0].Host()}, []string{nodes[1].Host()})
+		for _, m := range nodes[:3] {
+			for i, key := range nodetest.NumberedKeys(m.Config.Name, 40) {
+				nodes[i%2].Put(key, "v")
+			}
+			time.Sleep(time.Millisecond)
+			nodetest.WantContains(t, m.Want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", ""), `"dropped":40,"kept":0,"done":true`)
+			nodes[4].WantList(nodetest.KeyQueries[0], nil)
+		}
+	})
+}
