@@ -14,7 +14,7 @@ GOBUILD = CGO_ENABLED=0 go build $(RELEASE_FLAGS) -buildvcs=false -ldflags '-s -
 export TEST_TIMEOUT ?= 40m
 
 ifeq ($(MAKECMDGOALS),test)
-$(info Compiling and running the tests. This takes several minutes.)
+$(info Compiling and running the tests. This takes a few minutes.)
 endif
 
 # Build everything with the Badger patches, whose flags do not work in a Go workspace. "sudo make install" must work without Go.
@@ -37,12 +37,12 @@ quick: ## run the short tests that your change can affect, in about a minute
 	@.ci/test quick
 lint: ## check formatting, modules and other platforms, and run vet and staticcheck
 	@.ci/lint
-test: ## run the tests once; this needs only Go, and installs nothing
+test: ## run the tests that cannot depend on real time; this needs only Go, and installs nothing
 	@.ci/test all
 unit: test
 e2e: ## run only the end-to-end tests
-	@.ci/test e2e
-check: ## run lint, the race detector, new seeds, an upgrade and the other slow checks (ONLY='lint race')
+	@.ci/check e2e
+check: ## run the end-to-end tests, lint, the race detector, new seeds and the other slow checks (ONLY='lint race')
 	@.ci/check $(ONLY)
 test-long: check test-plain ## also fuzz (FUZZ_FOR=60s), run heavy tests with the race detector, and simulate (HISTORIES=4000)
 	@.ci/test long

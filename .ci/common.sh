@@ -12,8 +12,11 @@ export GOGC=400
 compare_module=internal/devtools/compare
 apicompat_module=internal/devtools/apicompat
 
-# The packages that wait longest start first, so that the others can use the cores meanwhile.
-slowest_first='./storage ./internal/testkit/e2e/... ./node ./internal/testkit/sim ./...'
+# The tests below this directory start the binary, Node.js or Python, and depend on real time. "make check" runs them.
+e2e=internal/testkit/e2e
+
+# The packages that take longest start first, so that the others can use the cores meanwhile.
+slowest_first='./storage ./node ./internal/testkit/sim'
 
 # This flag adds the tests that drive Chromium.
 with_browser=-tags=nethttpomithttp2,browser

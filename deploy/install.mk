@@ -85,5 +85,5 @@ vuln: ## check the binary for known vulnerabilities (VULNDB=URL selects another 
 test-install: ## test the packages, the systemd service and the container manifests (needs root)
 	@.ci/packages rpm:rpm systemctl:systemd ip:iproute2 curl:curl
 	$(PACKAGING) go mod tidy -diff && go test $(RELEASE_FLAGS) -vet=off -count=1 .
-	CARTWHEEL_E2E_PACKAGES=1 CARTWHEEL_TEST_CHECK=1 CGO_ENABLED=0 \
+	CARTWHEEL_E2E_PACKAGES=1 CGO_ENABLED=0 \
 		go test $(RELEASE_FLAGS) -vet=off -count=1 -timeout $(TEST_TIMEOUT) -v -run '^TestInstall' ./internal/testkit/e2e/install

@@ -95,11 +95,8 @@ func clientOf(env *nodetest.Env, m *nodetest.Node) *client.Client {
 
 func TestFullClusterRecoversByDeletes(t *testing.T) {
 	longtest.Heavy(t)
-	for _, how := range []string{"plain deletes", "deletes with a request id", "bucket drop"} {
+	for _, how := range longtest.Variants([]string{"deletes with a request id", "bucket drop"}, "plain deletes") {
 		t.Run(how, func(t *testing.T) {
-			if how == "plain deletes" {
-				longtest.SkipUnlessEnabled(t, "the other two variants")
-			}
 			nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
 				nodes, keys := startFullCluster(env, disks, 3)
 				if env.CountMissing(nodes[1], keys) == 0 {
@@ -197,11 +194,8 @@ func TestHintBlocksReapingOfItsKeyOnly(t *testing.T) {
 // With five old members, the change usually also moves partitions between them.
 func TestFullClusterRecoversByNewMembers(t *testing.T) {
 	longtest.Heavy(t)
-	for _, old := range []int{3, 5} {
+	for _, old := range longtest.Variants([]int{3}, 5) {
 		t.Run(fmt.Sprint(old, " members"), func(t *testing.T) {
-			if old == 5 {
-				longtest.SkipUnlessEnabled(t, "the variant with 3 members")
-			}
 			nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
 				nodes, keys := startFullCluster(env, disks, old)
 				var names []string

@@ -19,11 +19,8 @@ import (
 func TestAllNodesCrashAtEachVersion(t *testing.T) {
 	longtest.Heavy(t)
 	for version := uint64(2); version <= 6; version++ {
-		for _, order := range [][]int{{1, 2, 3, 4}, {4, 3, 2, 1}, {2, 4, 1, 3}, {3, 1, 4, 2}} {
+		for _, order := range longtest.Variants([][]int{{1, 2, 3, 4}, {2, 4, 1, 3}}, []int{4, 3, 2, 1}, []int{3, 1, 4, 2}) {
 			t.Run(fmt.Sprint(version, order), func(t *testing.T) {
-				if order[0] > 2 {
-					longtest.SkipUnlessEnabled(t, "the orders that start with n1 and n2")
-				}
 				runWithCluster(t, func(t *testing.T, w *testCluster) { crashAllAtVersion(t, w, version, order) })
 			})
 		}

@@ -2,7 +2,6 @@ package membership
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -110,10 +109,10 @@ var scenarios = []scenario{
 func TestStages(t *testing.T) {
 	longtest.Heavy(t)
 	for _, c := range scenarios {
+		if c.long && !longtest.Enabled() {
+			continue
+		}
 		t.Run(c.name, func(t *testing.T) {
-			if c.long && os.Getenv("CARTWHEEL_E2E_LONG") == "" {
-				t.Skip("make test-long runs it")
-			}
 			s := explore(t, c, noOmission)
 			if s.violation != "" {
 				t.Fatalf("%s\n%s", s.violation, s.formatTrace())

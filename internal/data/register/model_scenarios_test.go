@@ -1,9 +1,10 @@
 package register
 
 import (
-	"os"
 	"strings"
 	"testing"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // The nodes a, b and c own the key at first.
@@ -274,20 +275,21 @@ var variants = [ruleCount]struct{ instead, scenario string }{
 
 func TestEveryHistoryIsLinearizable(t *testing.T) {
 	for name, s := range scenarios {
-		t.Run(name, func(t *testing.T) {
-			wantNoViolation(t, s, noRule)
-		})
+		wantNoViolation(t, name, s, noRule)
 	}
 }
 
-func wantNoViolation(t *testing.T, s scenario, without rule) {
-	if s.large && os.Getenv("CARTWHEEL_E2E_LONG") == "" {
-		t.Skip("a large search: make test-long runs it")
+// wantNoViolation searches a scenario in a subtest. Only the long tests search the large scenarios.
+func wantNoViolation(t *testing.T, name string, s scenario, without rule) {
+	if s.large && !longtest.Enabled() {
+		return
 	}
-	worlds, trace := search(&s, without)
-	if t.Logf("%d states", worlds); trace != nil {
-		t.Errorf("the search has found a violation:\n%s", strings.Join(trace, "\n"))
-	}
+	t.Run(name, func(t *testing.T) {
+		worlds, trace := search(&s, without)
+		if t.Logf("%d states", worlds); trace != nil {
+			t.Errorf("the search has found a violation:\n%s", strings.Join(trace, "\n"))
+		}
+	})
 }
 
 // A recovering owner raises its own floor, but safety does not depend on that if it has raised the floors of all other
@@ -296,7 +298,7 @@ func wantNoViolation(t *testing.T, s scenario, without rule) {
 // other owner is left, because it keeps the versions rising.
 func TestOwnFloorIsRedundant(t *testing.T) {
 	for _, name := range []string{"lost vote", "lost proposal", "lost floor", "disk and reap"} {
-		t.Run(name, func(t *testing.T) { wantNoViolation(t, scenarios[name], ownFloor) })
+		wantNoViolation(t, name, scenarios[name], ownFloor)
 	}
 }
 

@@ -48,7 +48,7 @@ func Rules() []Rule {
 		{Packages: []string{"examples/..."}, Imports: []string{"client"}, TestImports: testkit,
 			Reason: "examples show what a user's program can do"},
 
-		{Packages: []string{"internal/testkit/e2e/..."},
+		{Packages: []string{"internal/testkit/e2e/...", "internal/testkit/smoke"},
 			Imports:     slices.Concat(base, []string{"client", "internal/tools/...", "internal/testkit/e2e"}),
 			TestImports: slices.Concat(testkit, []string{"ring", "vclock", "internal/data/backup/archive"}),
 			Reason:      "end-to-end tests use the binary and the client as a user does"},

@@ -21,13 +21,12 @@ func SkipUnlessEnabled(tb testing.TB, coveredBy string) {
 	}
 }
 
-// SkipUnlessChecking leaves a test to "make check", because the test downloads a tool, compiles the code
-// a second time, or keeps real processes busy for long.
-func SkipUnlessChecking(tb testing.TB) {
-	tb.Helper()
-	if !Enabled() && os.Getenv("CARTWHEEL_TEST_CHECK") == "" {
-		tb.Skip("make check runs it")
+// Variants returns the variants of a test that always run, and in the long tests also the expensive ones.
+func Variants[T any](always []T, long ...T) []T {
+	if Enabled() {
+		return append(always, long...)
 	}
+	return always
 }
 
 // Heavy marks a test that takes about half a second or more, and whose concurrency other tests cover. -short skips the

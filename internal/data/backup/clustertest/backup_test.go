@@ -76,7 +76,7 @@ func TestBackupsOfFirstFormatRestore(t *testing.T) {
 	for _, name := range []string{"format1", "format1.cwb"} {
 		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 			m := env.StartCluster(1)[0]
-			m.RestoreFrom("testdata/"+name, backup.Options{}, "restored:5")
+			m.RestoreFrom("../testdata/"+name, backup.Options{}, "restored:5")
 			wantSampleData(m)
 		})
 	}

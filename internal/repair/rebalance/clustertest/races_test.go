@@ -51,11 +51,9 @@ func TestAllAddressesChangeInEachStage(t *testing.T) {
 // The writes that it has acknowledged survive, and it exits soon after the network heals.
 func TestForceRemovalOfPartitionedMember(t *testing.T) {
 	longtest.Heavy(t)
-	for name, replaced := range map[string]bool{"force-removed": false, "replaced": true} {
+	for _, name := range longtest.Variants([]string{"force-removed"}, "replaced") {
 		t.Run(name, func(t *testing.T) {
-			if replaced {
-				longtest.SkipUnlessEnabled(t, "the variant force-removed, and TestReplace")
-			}
+			replaced := name == "replaced"
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 				nodes := env.StartCluster(4)
 				isolated, others := nodes[3], nodes[:3]

@@ -75,10 +75,10 @@ func TestReplacementThatLosesItsDirectory(t *testing.T) {
 	longtest.Heavy(t)
 	for _, stage := range []ring.Stage{ring.StageNone, ring.StageCopying, ring.StageSwitching} {
 		for _, name := range []string{"n3", "n4"} {
+			if name == "n4" && stage != ring.StageCopying && !longtest.Enabled() {
+				continue
+			}
 			t.Run(fmt.Sprintf("%s in stage %q", name, stage), func(t *testing.T) {
-				if name == "n4" && stage != ring.StageCopying {
-					longtest.SkipUnlessEnabled(t, "n3 in every stage, and n4 while it copies")
-				}
 				nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 					nodes := env.StartCluster(3)
 					keys := nodetest.NumberedKeys("k", 20)

@@ -12,7 +12,6 @@ import (
 
 	"cartwheel/internal/testkit/browser"
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 // openConsole starts a cluster of three nodes and opens the web console of the first node.
@@ -33,7 +32,6 @@ func cellSelector(name, column string) string {
 
 // TestConsoleDataBrowser browses from the buckets to a key, and uses the TTL and DW fields of both forms.
 func TestConsoleDataBrowser(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	p, node := openConsole(t)
 	p.click("Data")

@@ -7,13 +7,11 @@ import (
 	"net/http"
 	"testing"
 
-	"cartwheel/internal/testkit/longtest"
 )
 
 // TestConsoleShowsJoinAndLeave follows a node from staged through joining to up, and then while it
 // leaves. Rebalancing is paused, so that each change stays in progress while the test checks it.
 func TestConsoleShowsJoinAndLeave(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	p, first := openConsole(t)
 	postChange := func(path, body string) {

@@ -13,7 +13,6 @@ import (
 
 	"cartwheel/internal/testkit/browser"
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 // console drives the web console in a real browser.
@@ -92,7 +91,6 @@ const failedRequestMessage = "Failed to load resource"
 // TestConsoleTour uses the web console as a person would. It views the cluster, completes the
 // guided steps of the Lab tab, resolves siblings, and sees that a killed node is reported.
 func TestConsoleTour(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	p, d := openChaosConsole(t)
 	p.awaitText("The cluster is healthy")

@@ -10,12 +10,10 @@ import (
 
 	"cartwheel/internal/testkit/browser"
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 // TestConsoleDataTypes creates, reads and updates values of data types in the web console.
 func TestConsoleDataTypes(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	b := browser.Open(t)
 	address := lab.StartCluster(t, 1)[0].HTTP

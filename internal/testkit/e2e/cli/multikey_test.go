@@ -12,7 +12,6 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 const (
@@ -58,7 +57,6 @@ type multiKeySuite struct {
 
 // TestMultiKeyExamples checks that checkout sells nothing twice, and that neither checkout nor transfer loses money.
 func TestMultiKeyExamples(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	e2e.RequireTools(t, "go")
 	t.Parallel()
 	nodes := lab.StartCluster(t, 3)

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 // quorumExamples is the directory of the examples that need a cluster with fault injection.
@@ -31,7 +30,6 @@ func quorumSession(t *testing.T, zones bool) e2e.Session {
 }
 
 func TestQuorumExampleWithZones(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	session := quorumSession(t, true)
 	d := lab.StartChaosDev(t, 6, "--zones", "2", "--latency", "60ms")

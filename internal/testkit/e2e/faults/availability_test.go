@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/tools/chaos/control"
 )
 
@@ -38,7 +37,6 @@ var requiredOwners = map[string]int{"yes": 0, "1 owner": 1, "2 owners": 2, "no":
 
 // TestAvailabilityTable checks every cell of the manual's table against a cluster of five nodes.
 func TestAvailabilityTable(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	table, err := parseAvailability(lab.ReadFile(t, availabilityPage))
 	if err != nil {

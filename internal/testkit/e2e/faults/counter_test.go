@@ -11,7 +11,6 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/tools/chaos/control"
 )
 
@@ -19,7 +18,6 @@ import (
 // first owner of the hot counter is killed, paused and partitioned. The clients retry every
 // increment until it is acknowledged, so each counter must equal the number of its increments.
 func TestCounterIsExactUnderFaults(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	c := startCounterCluster(t, 3)
 	c.runRound(t, c.preference[0], time.Second)

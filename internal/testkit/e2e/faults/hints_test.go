@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 // foregroundLoad is a group of clients that each write a key and read it back, in a loop until they
@@ -65,7 +64,6 @@ func (f *foregroundLoad) measureRate(t *testing.T, d time.Duration) float64 {
 // under load. All hints must be delivered, and no client request may fail. The test reports how
 // long the delivery takes and how much it slows the clients.
 func TestHintedHandoffUnderLoad(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	hints := int64(3_000)
 	if e2e.IsLong() {
 		hints = 60_000

@@ -13,12 +13,10 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 // TestMembershipChanges runs a membershipScenario on a small cluster without network faults.
 func TestMembershipChanges(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel() // The test mostly waits.
 	nodes := lab.StartCluster(t, 3)
 	dir := t.TempDir()

@@ -10,13 +10,11 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 // TestNetworkPartitions runs five nodes in network namespaces and partitions the network between
 // them.
 func TestNetworkPartitions(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel() // The test mostly waits.
 	network := e2e.NewNetwork(t, lab, 5)
 	nodes := network.StartCluster(t, 5)

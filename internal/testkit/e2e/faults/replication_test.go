@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
 
@@ -21,7 +20,6 @@ const coldKeys = 500
 
 // TestChangeNWithKills takes five loaded nodes from N=3 to 5 to 2, and kills a node in each stage of both changes.
 func TestChangeNWithKills(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	nodes := lab.StartCluster(t, 5, "--partitions", "16")
 	writeSmallKeys(t, nodes, 0, coldKeys)
@@ -106,7 +104,6 @@ func expectColdReplicas(t *testing.T, members []*e2e.Node, want int) {
 
 // TestMoveToAnotherZone adds a zone to three loaded nodes that had no zone, and then retires those three nodes.
 func TestMoveToAnotherZone(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	east := lab.StartCluster(t, 3, "--partitions", "16")
 	writeSmallKeys(t, east, 0, coldKeys)

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 // smallBucket holds keys with values of 100 bytes. Each value is derived from the number of its
@@ -100,7 +99,6 @@ func (r *readLoad) run(ctx context.Context, n *e2e.Node, source *rand.Rand) {
 // half of the keys and restarts at the same time, so two of the three replicas lack those keys.
 // Reads must nevertheless not return 404, and all replicas must end up in sync.
 func TestWipedNode(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	keys := 10_000
 	if e2e.IsLong() {
 		keys = 1_000_000

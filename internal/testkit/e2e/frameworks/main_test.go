@@ -1,5 +1,5 @@
 // Package frameworks installs the Python and JavaScript packages outside the checkout, and tests them in Express, Django,
-// FastAPI, Jest and TypeScript. Only "make check" runs these tests, because .ci/frameworks downloads the frameworks.
+// FastAPI, Jest and TypeScript. .ci/frameworks downloads the frameworks.
 package frameworks
 
 import (
@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 var lab *e2e.Lab
@@ -24,7 +23,6 @@ var projects = map[string]string{}
 // newProject returns a directory that has the frameworks of a language and the programs of testdata, but no client package.
 func newProject(t *testing.T, language string) string {
 	t.Helper()
-	longtest.SkipUnlessChecking(t)
 	e2e.RequireTools(t, map[string][]string{"python": {"bash", "micromamba"}, "js": {"bash", "node", "npm"}}[language]...)
 	// Unlike the other commands, this one keeps the user's proxy settings.
 	proxies := []string{"NO_PROXY=" + os.Getenv("NO_PROXY"), "no_proxy=" + os.Getenv("no_proxy")}

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 const (
@@ -58,7 +57,6 @@ func checkServiceLifecycle(t *testing.T, work, method string, finalSteps ...e2e.
 }
 
 func TestInstallService(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	checkServiceLifecycle(t, newBuiltTree(t), "source")
 }

@@ -14,11 +14,9 @@ import (
 
 	"cartwheel/internal/testkit/browser"
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 func TestSite(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	if _, err := exec.LookPath("micromamba"); err != nil {
 		e2e.RequireTools(t, "mdbook")

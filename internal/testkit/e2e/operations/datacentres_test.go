@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 const dataCentresPage = "docs/operate/data-centres.md"
@@ -20,7 +19,6 @@ type dataCentres struct {
 }
 
 func newDataCentres(t *testing.T) *dataCentres {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	e2e.RequireTools(t, "curl")
 	return &dataCentres{t: t}

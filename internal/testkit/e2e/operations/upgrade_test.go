@@ -13,7 +13,6 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 // release is an earlier version, which is built from the git history once for all tests.
@@ -37,9 +36,7 @@ var (
 // the repository has the release's commit.
 func (r release) newLab(t *testing.T) *e2e.Lab {
 	t.Helper()
-	if r.commit == latestRelease.commit {
-		longtest.SkipUnlessChecking(t)
-	} else if !e2e.IsLong() {
+	if r.commit != latestRelease.commit && !e2e.IsLong() {
 		t.Skip("building " + r.commit + " takes a minute; make test-long runs this test")
 	}
 	e2e.RequireTools(t, "git", "tar")

@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 // localRun is the part of the benchmark's documented JSON output that compares configurations.
@@ -75,7 +74,6 @@ var readmeBenchmark = regexp.MustCompile(`(?m)^\$ bin/cartwheel (bench .*)$`)
 // only two of the four configurations, for a short time. It repeats them with a longer time if the
 // machine was too busy to collect enough samples.
 func TestReadmeBenchmark(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	readme := lab.ReadFile(t, "README.md")
 	command := readmeBenchmark.FindStringSubmatch(readme)
@@ -121,7 +119,6 @@ func TestReadmeBenchmark(t *testing.T) {
 // shows: with R+W>N, sloppy quorums return stale reads during a partition, and strict quorums fail
 // requests instead.
 func TestBenchShowsSloppyQuorumsInAPartition(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	var run localRun
 	for _, length := range []string{"6s", "12s", "30s"} { // On a busy machine, all probes of a short run may time out.
@@ -142,7 +139,6 @@ func TestBenchShowsSloppyQuorumsInAPartition(t *testing.T) {
 
 // With local quorums, reads see the writes of their own zone, and both zones serve requests while they are cut apart.
 func TestBenchShowsLocalQuorums(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	for _, length := range []string{"3s", "12s", "30s"} { // On a busy machine, all probes of a short run may time out.
 		run, _ := runLocalBench(t, "bench", "--local", "4", "--zones", "2", "--latency", "60ms", "--during", "partition",

@@ -16,7 +16,6 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 // chaosDev is a running "cartwheel dev --chaos" with three nodes.
@@ -239,7 +238,6 @@ func (d chaosDev) checkOneWayLink(t *testing.T) {
 
 // TestChaosLinks cuts links between nodes, and checks which requests still succeed.
 func TestChaosLinks(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	d := startChaos(t)
 	d.awaitPutAll(t, 0, "k")

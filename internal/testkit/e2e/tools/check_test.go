@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 )
 
 // lwwLossLine matches the line in which the checker reports lost writes in the last-write-wins
@@ -61,7 +60,6 @@ func TestCheckPassesOnHealthyCluster(t *testing.T) {
 // The workloads on data types must be exact on a healthy cluster, although the clients repeat some
 // requests. Both tools must drop their typed buckets afterwards.
 func TestCheckAndBenchUseDataTypes(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
@@ -161,7 +159,6 @@ func (l historyLine) validate(endpoints []string, lastSeq int) error {
 
 // Local quorums in different zones do not overlap, so the checker must not compare them.
 func TestCheckLoadsOneZone(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	d := lab.StartChaosDev(t, 2, "--zones", "2", "--latency", "200ms", "--partitions", "8")
 	p, code := lab.Run(t, e2e.LongTimeout, e2e.Command{Args: []string{"check", "--keep", "--for", "3s", "--clients", "8", "--keys", "2",

@@ -8,14 +8,12 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/tools/bench/result"
 )
 
 // check must find the workloads cas and lock linearizable, in the long form also under faults, and
 // bench must measure all four steps of consistency. Both tools must drop their buckets afterwards.
 func TestCheckAndBenchUseLinearizableKeys(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	t.Parallel()
 	d := startChaos(t)
 	// On a busy machine, a short phase may end before any of its operations does. bench is then

@@ -44,7 +44,6 @@ const alwaysPlanted = "dropped-siblings"
 // TestCheckFindsPlantedBugs proves that "cartwheel check" can fail. The checker must report a
 // violation for each planted bug, and none for the same scenario without the bug.
 func TestCheckFindsPlantedBugs(t *testing.T) {
-	longtest.SkipUnlessChecking(t)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for _, p := range plantedBugs {

@@ -1,4 +1,4 @@
-package client_test
+package clients
 
 import (
 	"os"
@@ -16,10 +16,7 @@ func TestFromAnotherModule(t *testing.T) {
 	if _, err := exec.LookPath("go"); err != nil {
 		t.Skipf("there is no Go command: %v", err)
 	}
-	root, err := filepath.Abs("..")
-	if err != nil {
-		t.Fatal(err)
-	}
+	root := lab.Root
 	page, err := os.ReadFile(filepath.Join(root, "docs", "develop", "clients.md"))
 	if err != nil {
 		t.Fatal(err)
