@@ -2,9 +2,12 @@
 "use strict";
 const { Scope, setBackgroundTimeout } = require("./timing.js");
 const PROBE_TIMEOUT = 1500;
+const PROBE_GRACE = 500;
 async function sendProbe({ transport, token, closed }, url) {
   const scope = new Scope(closed);
-  const timer = setBackgroundTimeout(() => scope.abort(), PROBE_TIMEOUT);
+  let timer = setBackgroundTimeout(() => {
+    timer = setBackgroundTimeout(() => scope.abort(), PROBE_GRACE);
+  }, PROBE_TIMEOUT - PROBE_GRACE);
   try {
     scope.throwIfAborted();
     const response = await transport.send(url, {

@@ -4,6 +4,9 @@ import { Scope, setBackgroundTimeout } from "./timing.js";
 /** @typedef {{succeeded: boolean, timedOut: boolean}} Probe */
 
 const PROBE_TIMEOUT = 1500;
+// This last part of the timeout has its own timer. Otherwise a pause of the client could use up the whole timeout, and a healthy
+// endpoint would count as unresponsive.
+const PROBE_GRACE = 500;
 
 /**
  * Sends GET /ping, without keeping the process alive. It never throws.
@@ -13,7 +16,9 @@ const PROBE_TIMEOUT = 1500;
  */
 export async function sendProbe({ transport, token, closed }, url) {
   const scope = new Scope(closed);
-  const timer = setBackgroundTimeout(() => scope.abort(), PROBE_TIMEOUT);
+  let timer = setBackgroundTimeout(() => {
+    timer = setBackgroundTimeout(() => scope.abort(), PROBE_GRACE);
+  }, PROBE_TIMEOUT - PROBE_GRACE);
   try {
     scope.throwIfAborted();
     const response = await transport.send(url, {

@@ -130,6 +130,16 @@ test("without measurements, a call leaves a frozen node after a probe, on a new 
   assert.ok(world.closedPools.includes("b"));
 });
 
+test("a pause of the client during a probe does not make a call leave its node", async (t) => {
+  const { world, run } = setUp(t);
+  world.delay = (_, isProbe) => {
+    if (isProbe && world.now < 3000) world.now += 3000;
+    return isProbe ? 0 : 4000;
+  };
+  await run(1);
+  assert.deepEqual(world.requests, ["a"]);
+});
+
 test("the timeout limits a trickled response", async (t) => {
   const { world, run } = setUp(t, { timeout: 50, retries: 0 });
   world.chunks = 100;
