@@ -16,6 +16,9 @@ const (
 	// probeTimeout is the time limit of a probe. It allows for a new connection to the other side
 	// of the world.
 	probeTimeout = 1500 * time.Millisecond
+	// probeGrace is the last part of probeTimeout, and has its own timer. Otherwise a pause of the client could use up
+	// the whole timeout, and a healthy endpoint would count as unresponsive.
+	probeGrace = 500 * time.Millisecond
 	// minFailoverWait is how long a request stays at an unresponsive endpoint. By then, the node can tell that it was
 	// paused or cut off, and looks for a retry before it applies a write.
 	minFailoverWait = 2 * time.Second
@@ -192,18 +195,31 @@ func (e *endpointPool) startProbeLocked(i int) bool {
 
 // probe implements probeFunc with GET /ping.
 func (c *Client) probe(ctx context.Context, base string) (status int, timedOut bool) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := withProbeTimeout(ctx, time.AfterFunc)
 	defer cancel()
 	httpResp, err := c.sendPing(ctx, base)
 	if err != nil {
 		if pool := c.pools[base]; pool != nil {
 			pool.CloseIdle() // The next probe must not take another dead connection.
 		}
-		return 0, errors.Is(ctx.Err(), context.DeadlineExceeded)
+		return 0, errors.Is(context.Cause(ctx), context.DeadlineExceeded)
 	}
 	_, _ = io.CopyN(io.Discard, httpResp.Body, maxMessageBytes) // drain the body, so that the connection can be reused
 	_ = httpResp.Body.Close()
 	return httpResp.StatusCode, false
+}
+
+// withProbeTimeout returns a context that ends after probeTimeout, with the cause context.DeadlineExceeded. afterFunc is
+// time.AfterFunc, unless a test simulates a pause.
+func withProbeTimeout(ctx context.Context, afterFunc func(time.Duration, func()) *time.Timer) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := afterFunc(probeTimeout-probeGrace, func() {
+		afterFunc(probeGrace, func() { cancel(context.DeadlineExceeded) })
+	})
+	return ctx, func() {
+		timer.Stop()
+		cancel(nil)
+	}
 }
 
 // finishProbe applies the result of a probe. If the probe timed out and no call got a response

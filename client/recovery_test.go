@@ -2,6 +2,7 @@ package client
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -17,4 +18,17 @@ func TestSlowProbeDisplacesAnEarlierSlowEndpoint(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestPauseOfTheClientLeavesAProbeTimeToFinish(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pauseEnd := time.Now().Add(3 * time.Second)
+		afterPause := func(d time.Duration, f func()) *time.Timer { return time.AfterFunc(max(d, time.Until(pauseEnd)), f) }
+		ctx, cancel := withProbeTimeout(t.Context(), afterPause)
+		defer cancel()
+		<-ctx.Done()
+		if left := time.Since(pauseEnd); left != probeGrace {
+			t.Errorf("the probe had %v after the pause, want %v", left, probeGrace)
+		}
+	})
 }
