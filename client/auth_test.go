@@ -74,11 +74,11 @@ func TestRejectedHandshakeIsTriedOncePerEndpoint(t *testing.T) {
 		t.Cleanup(s.Close)
 		return s.URL
 	}
-	err := newClient(t, client.Config{Endpoints: []string{start(), start()}, Retries: 20}).GetJSON(t.Context(), "/cluster", nil, new(any))
+	err := client.NewForSockets(t, client.Config{Endpoints: []string{start(), start()}, Retries: 20}).GetJSON(t.Context(), "/cluster", nil, new(any))
 	if !errors.Is(err, client.ErrTLS) || !errors.Is(err, client.ErrUnreachable) || !client.Denied(err) {
 		t.Errorf("got %v", err)
 	}
-	if n := handshakes.Load(); n < 2 || n > 20 { // on a slow machine, probes add handshakes
+	if n := handshakes.Load(); n != 2 {
 		t.Errorf("%d handshakes with 2 endpoints", n)
 	}
 }

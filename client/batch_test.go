@@ -167,7 +167,7 @@ func TestLargeBatchIsSplit(t *testing.T) {
 	n := &batchNode{ids: map[string]int{}}
 	c := serve(t, n.ServeHTTP)
 	got, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, putOps(2500), client.BatchOptions{Quorum: client.Quorum{W: "1"}})
-	if err != nil || len(got) != 2500 || fmt.Sprint(n.requests) != "[1000 1000 500]" || n.queries[0] != "timeout=15000&w=1" {
+	if err != nil || len(got) != 2500 || fmt.Sprint(n.requests) != "[1000 1000 500]" || n.queries[0] != "timeout=300000&w=1" {
 		t.Errorf("%v, %v, %v", err, n.requests, n.queries)
 	}
 	n.requests = nil

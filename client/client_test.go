@@ -137,9 +137,9 @@ func TestRequestsCarryTheirOptions(t *testing.T) {
 	check("put", "PUT", all+"returnbody=true&rw=3&sloppy_quorum=false&timeout=1500&w=2", map[string]string{
 		"X-Riak-Vclock": "ctx", "X-Cartwheel-Request-Id": id, "Content-Type": "a/b", "X-Riak-Meta-X": "y", "Link": "<l>"})
 	_, _ = c.Delete(ctx, key, client.DeleteOptions{Context: "ctx", RequestID: id, Quorum: client.Quorum{RW: "all"}})
-	check("delete", "DELETE", "rw=all&timeout=15000", map[string]string{"X-Riak-Vclock": "ctx", "X-Cartwheel-Request-Id": id})
+	check("delete", "DELETE", "rw=all&timeout=300000", map[string]string{"X-Riak-Vclock": "ctx", "X-Cartwheel-Request-Id": id})
 	_, _ = c.Put(ctx, key, client.Value{}, client.PutOptions{})
-	check("blind put", "PUT", "timeout=15000", map[string]string{"X-Riak-Vclock": "", "Content-Type": "application/octet-stream"})
+	check("blind put", "PUT", "timeout=300000", map[string]string{"X-Riak-Vclock": "", "Content-Type": "application/octet-stream"})
 	if len(got.Header.Get("X-Cartwheel-Request-Id")) != 32 {
 		t.Errorf("a put without an id sent %q", got.Header.Get("X-Cartwheel-Request-Id"))
 	}

@@ -32,9 +32,6 @@ func serveUpdates(t *testing.T, handlers ...http.HandlerFunc) (*client.Client, f
 	cfg := client.Config{Retries: max(len(handlers)-1, 1)}
 	for range handlers {
 		srv := httptest.NewServer(asNode(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path == "/ping" {
-				return
-			}
 			body, err := io.ReadAll(r.Body)
 			if err != nil {
 				t.Error(err)
@@ -48,7 +45,7 @@ func serveUpdates(t *testing.T, handlers ...http.HandlerFunc) (*client.Client, f
 		t.Cleanup(srv.Close)
 		cfg.Endpoints = append(cfg.Endpoints, srv.URL)
 	}
-	return newClient(t, cfg), func() []sentUpdate {
+	return client.NewForSockets(t, cfg), func() []sentUpdate {
 		mu.Lock()
 		defer mu.Unlock()
 		return slices.Clone(sent)

@@ -3,7 +3,6 @@ package client_test
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"sync/atomic"
 	"testing"
 
@@ -14,21 +13,18 @@ func TestResumedDropKeepsCutoffTime(t *testing.T) {
 	const before = "2026-01-31T12:00:00.123Z"
 	responses := []string{`"total":9,"dropped":4,"kept":1`, `"total":5,"dropped":1,"error":"stopping"`, `"total":4,"dropped":2,"kept":2,"done":true`}
 	var requests atomic.Int64
-	srv := httptest.NewServer(asNode(func(w http.ResponseWriter, r *http.Request) {
+	handler := func(w http.ResponseWriter, r *http.Request) {
 		n := requests.Add(1)
 		if r.FormValue("confirm") != "a+b" || (r.FormValue("before") == before) != (n > 1) {
 			t.Errorf("request %d is %s", n, r.URL)
 		}
 		fmt.Fprintf(w, "{\"before\":%q,%s}\n", before, responses[n-1])
-	}))
-	defer srv.Close()
-	c, err := client.New(client.Config{Endpoints: []string{srv.URL}})
-	if err != nil {
-		t.Fatal(err)
 	}
-	defer c.Close()
-	got, err := c.DropBucket(t.Context(), client.Bucket{Name: "a+b"}, client.DropOptions{})
-	if err != nil || got.Total != 9 || got.Dropped != 7 || got.Kept != 2 {
-		t.Errorf("got %+v, %v", got, err)
-	}
+	node := func(*requestLog) http.HandlerFunc { return handler }
+	withCluster(t, client.Config{}, nodes{"a": node}, func(t *testing.T, c *client.Client, _ *requestLog) {
+		got, err := c.DropBucket(t.Context(), client.Bucket{Name: "a+b"}, client.DropOptions{})
+		if err != nil || got.Total != 9 || got.Dropped != 7 || got.Kept != 2 {
+			t.Errorf("got %+v, %v", got, err)
+		}
+	})
 }

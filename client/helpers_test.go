@@ -13,7 +13,7 @@ import (
 	"cartwheel/client"
 )
 
-// newClient returns a client that is closed when the test ends.
+// newClient returns a client for a test in virtual time. The client is closed when the test ends.
 func newClient(t testing.TB, cfg client.Config) *client.Client {
 	t.Helper()
 	c, err := client.New(cfg)
@@ -37,7 +37,7 @@ func serve(t testing.TB, h http.HandlerFunc) *client.Client {
 	t.Helper()
 	srv := httptest.NewServer(asNode(h))
 	t.Cleanup(srv.Close)
-	return newClient(t, client.Config{Endpoints: []string{srv.URL}, Retries: -1})
+	return client.NewForSockets(t, client.Config{Endpoints: []string{srv.URL}, Retries: -1})
 }
 
 // multipartBody encodes siblings as a node does. Each part is preceded by a line break and the

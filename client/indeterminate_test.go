@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cartwheel/client"
@@ -37,7 +38,7 @@ func TestFailedBatchRetryIsIndeterminate(t *testing.T) {
 			defer srv.Close()
 			transport := &http.Transport{}
 			defer transport.CloseIdleConnections()
-			c := newClient(t, client.Config{Endpoints: []string{srv.URL}, HTTPClient: &http.Client{
+			c := client.NewForSockets(t, client.Config{Endpoints: []string{srv.URL}, HTTPClient: &http.Client{
 				Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
 					if requests.Add(1) > 1 && then == nil {
 						return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}
@@ -207,29 +208,32 @@ func TestConnectionsAreReused(t *testing.T) {
 	}
 	srv.Start()
 	defer srv.Close()
-	c := newClient(t, client.Config{Endpoints: []string{srv.URL}})
-	for name, request := range map[string]func() error{
-		"batch": func() error {
-			_, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, putOps(2), client.BatchOptions{})
-			return err
-		},
-		"list": func() error {
-			_, err := collect(c.Keys(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{}))
-			return err
-		},
-		"put": func() error {
-			_, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{})
-			return err
-		},
-	} {
-		connections.Store(0)
-		for range 5 {
-			if err := request(); err != nil {
-				t.Fatalf("%s: %v", name, err)
+	// In real time, net/http discards a connection if the goroutine that wrote the request is delayed by 50 ms.
+	synctest.Test(t, func(t *testing.T) {
+		c := newClient(t, client.Config{Endpoints: []string{srv.URL}})
+		for name, request := range map[string]func() error{
+			"batch": func() error {
+				_, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, putOps(2), client.BatchOptions{})
+				return err
+			},
+			"list": func() error {
+				_, err := collect(c.Keys(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{}))
+				return err
+			},
+			"put": func() error {
+				_, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{})
+				return err
+			},
+		} {
+			connections.Store(0)
+			for range 5 {
+				if err := request(); err != nil {
+					t.Fatalf("%s: %v", name, err)
+				}
+			}
+			if n := connections.Load(); n > 1 {
+				t.Errorf("%s: five requests took %d new connections", name, n)
 			}
 		}
-		if n := connections.Load(); n > 1 {
-			t.Errorf("%s: five requests took %d new connections", name, n)
-		}
-	}
+	})
 }

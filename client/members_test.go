@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 )
 
 // A client with https endpoints uses the member that has TLS and accepts its token. It sends its token only after the member
@@ -39,22 +40,19 @@ func TestMemberChecksWithTLS(t *testing.T) {
 		defer server.Close()
 		servers, members = append(servers, server), append(members, RouteMember{ID: id, HTTP: server.Listener.Addr().String(), Up: true})
 	}
-	c, err := New(Config{Endpoints: []string{servers[0].URL}, Token: "secret", HTTPClient: servers[0].Client()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	s := newMemberSet(c, members)
-	defer s.close()
-	for range 5 { // On a busy machine, a check may time out.
+	// The check of a member has a fixed timeout. Virtual time stands still while the client waits for a socket.
+	synctest.Test(t, func(t *testing.T) {
+		c := NewForSockets(t, Config{Endpoints: []string{servers[0].URL}, Token: "secret", HTTPClient: servers[0].Client()})
+		s := newMemberSet(c, members)
+		defer s.close()
 		s.update(t.Context(), members)
-	}
-	for i, m := range members {
-		if got := s.usable[i].Load(); got != (m.ID == "secure") {
-			t.Errorf("the member %q is usable: %v", m.ID, got)
+		for i, m := range members {
+			if got := s.usable[i].Load(); got != (m.ID == "secure") {
+				t.Errorf("the member %q is usable: %v", m.ID, got)
+			}
 		}
-	}
-	if n := plainRequests.Load(); n > 0 {
-		t.Errorf("the member without TLS received %d requests", n)
-	}
+		if n := plainRequests.Load(); n > 0 {
+			t.Errorf("the member without TLS received %d requests", n)
+		}
+	})
 }

@@ -20,11 +20,7 @@ func TestMembershipChangeRequests(t *testing.T) {
 		_, _ = io.WriteString(w, responseBody)
 	}))
 	defer srv.Close()
-	c, err := New(Config{Endpoints: []string{srv.URL}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	c := NewForSockets(t, Config{Endpoints: []string{srv.URL}})
 
 	responseBody = `{"open":true,"stage":"copying","left":3,"waiting":[{"name":"n4"}],"more":1}`
 	if v, err := c.Change(t.Context()); err != nil || !v.Open || *v.Left != 3 || v.Waiting[0].Name != "n4" || string(v.Raw) != responseBody {
@@ -48,7 +44,7 @@ func TestMembershipChangeRequests(t *testing.T) {
 		}
 	}
 	status, responseBody = http.StatusConflict, `{"error":"no membership change is in progress"}`
-	err = c.CancelChange(t.Context())
+	err := c.CancelChange(t.Context())
 	if e, ok := errors.AsType[*StatusError](err); !ok || e.Status != 409 || e.Message != "no membership change is in progress" || request != "POST /cluster/change/cancel {}" {
 		t.Errorf("%v: %s", err, request)
 	}

@@ -25,11 +25,7 @@ func TestWriteToDyingNodeHasUnknownOutcome(t *testing.T) {
 	})
 	server.Start()
 	defer server.Close()
-	c, err := client.New(client.Config{Endpoints: []string{server.URL}, Retries: -1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	c := client.NewForSockets(t, client.Config{Endpoints: []string{server.URL}, Retries: -1})
 	put := func() error {
 		_, err := c.Put(t.Context(), registerKey, client.Value{Body: []byte("v")}, client.PutOptions{Conditions: client.Conditions{IfVersion: 1}})
 		return err
@@ -37,7 +33,7 @@ func TestWriteToDyingNodeHasUnknownOutcome(t *testing.T) {
 	if err := put(); err != nil {
 		t.Fatal(err)
 	}
-	err = put()
+	err := put()
 	if unknown, ok := errors.AsType[*client.IndeterminateError](err); !ok || unknown.IdempotencyKey == "" {
 		t.Errorf("got the error %v, want an unknown outcome with the idempotency key", err)
 	}

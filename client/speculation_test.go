@@ -190,7 +190,7 @@ func TestRetryUsesANewConnection(t *testing.T) {
 		}
 		srv.Start()
 		t.Cleanup(srv.Close)
-		c := newClient(t, client.Config{Endpoints: []string{srv.URL}, Retries: 1, Timeout: time.Minute})
+		c := client.NewForSockets(t, client.Config{Endpoints: []string{srv.URL}, Retries: 1})
 		put := func(name string) {
 			if _, err := c.Put(t.Context(), client.Key{Bucket: "b", Key: name}, client.Value{Body: make([]byte, size)}, client.PutOptions{}); err != nil {
 				t.Errorf("%d bytes: %v", size, err)

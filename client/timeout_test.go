@@ -14,14 +14,14 @@ import (
 )
 
 // No timeout makes a call hang. A negative timeout is rejected, and a huge timeout is capped at a
-// value that the server can parse.
+// value that the server can parse. The default is 15 seconds.
 func TestExtremeTimeouts(t *testing.T) {
 	for _, c := range []struct {
 		timeout time.Duration
 		want    error
 	}{
 		{-1, client.ErrBadRequest}, {math.MinInt64, client.ErrBadRequest},
-		{1, nil}, {30 * 24 * time.Hour, nil}, {math.MaxInt64, nil},
+		{0, nil}, {1, nil}, {30 * 24 * time.Hour, nil}, {math.MaxInt64, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			net := &pipeNet{}
@@ -44,7 +44,7 @@ func TestExtremeTimeouts(t *testing.T) {
 			default:
 				t.Fatalf("timeout %d: the call hangs", c.timeout)
 			}
-			if c.want == nil && (asked == "" || asked[0] == '-' || len(asked) > 9) {
+			if c.want == nil && (asked == "" || asked[0] == '-' || len(asked) > 9) || c.timeout == 0 && asked != "15000" {
 				t.Errorf("timeout %d: the server was asked for %q ms", c.timeout, asked)
 			}
 		})
@@ -57,9 +57,6 @@ func TestHeadTimeoutIsNotRetried(t *testing.T) {
 	var requests atomic.Int64
 	var endpoints []string
 	node := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/ping" { // the client probes if a response is late
-			return
-		}
 		requests.Add(1)
 		w.Header().Set("X-Cartwheel-Receipt", "replicas=1 n=3")
 		w.WriteHeader(http.StatusServiceUnavailable)
@@ -69,7 +66,7 @@ func TestHeadTimeoutIsNotRetried(t *testing.T) {
 		defer srv.Close()
 		endpoints = append(endpoints, srv.URL)
 	}
-	c := newClient(t, client.Config{Endpoints: endpoints})
+	c := client.NewForSockets(t, client.Config{Endpoints: endpoints})
 	for what, err := range map[string]error{
 		"head":   func() error { _, err := c.Head(t.Context(), key, client.GetOptions{}); return err }(),
 		"delete": func() error { _, err := c.Delete(t.Context(), key, client.DeleteOptions{}); return err }(),

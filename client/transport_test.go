@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cartwheel/client/internal/synchttp"
@@ -35,51 +36,50 @@ func TestWhichRequestsUseNetHTTP(t *testing.T) {
 		_, _ = io.WriteString(w, `{"id":"n1"}`)
 	}))
 	defer server.Close()
-	open := func(httpClient *http.Client) *Client {
-		c, err := New(Config{Endpoints: []string{server.URL}, HTTPClient: httpClient})
-		if err != nil {
-			t.Fatal(err)
+	// The check of a member has a fixed timeout. Virtual time stands still while the client waits for a socket.
+	synctest.Test(t, func(t *testing.T) {
+		open := func(httpClient *http.Client) *Client {
+			t.Cleanup(server.Client().CloseIdleConnections)
+			return NewForSockets(t, Config{Endpoints: []string{server.URL}, HTTPClient: httpClient})
 		}
-		t.Cleanup(c.Close)
-		return c
-	}
-	member := func(parent *Client, id string) *Client {
-		s := newMemberSet(parent, []RouteMember{{ID: id, HTTP: server.Listener.Addr().String()}})
-		t.Cleanup(s.close)
-		return s.client
-	}
-	closed := open(nil)
-	closed.Close()
-	get := call{method: "GET", path: "/" + escapeSegment("a b/ü"), accept: acceptValues, query: url.Values{"r": {"2"}}}
-	for _, tc := range []struct {
-		name   string
-		client *Client
-		call   call
-		want   int
-	}{
-		{"read", open(nil), get, 0},
-		{"write", open(nil), call{method: "PUT", path: "/a", write: true, body: make([]byte, 1<<10)}, 0},
-		{"session", open(nil).Session().Client, get, 0},
-		{"member", member(open(nil), "n1"), get, 0},
-		{"large write", open(nil), call{method: "PUT", path: "/a", write: true, body: make([]byte, 16<<10)}, 1},
-		{"stream", open(nil), call{method: "GET", path: "/a", stream: true}, 1},
-		{"after Close", closed, get, 1},
-		{"HTTPClient", open(server.Client()), get, 1},
-		{"member with HTTPClient", member(open(server.Client()), "n1"), get, 1},
-	} {
-		counter := &countingTransport{RoundTripper: tc.client.http.Transport}
-		tc.client.http = &http.Client{Transport: counter}
-		resp, err := tc.client.roundTrip(t.Context(), server.URL, tc.call, time.Minute)
-		if err != nil || counter.requests != tc.want {
-			t.Fatalf("%s: net/http sent %d requests, want %d; the error is %v", tc.name, counter.requests, tc.want, err)
+		member := func(parent *Client, id string) *Client {
+			s := newMemberSet(parent, []RouteMember{{ID: id, HTTP: server.Listener.Addr().String()}})
+			t.Cleanup(s.close)
+			return s.client
 		}
-		if resp.stream != nil {
-			resp.stream.Close()
+		closed := open(nil)
+		closed.Close()
+		get := call{method: "GET", path: "/" + escapeSegment("a b/ü"), accept: acceptValues, query: url.Values{"r": {"2"}}}
+		for _, tc := range []struct {
+			name   string
+			client *Client
+			call   call
+			want   int
+		}{
+			{"read", open(nil), get, 0},
+			{"write", open(nil), call{method: "PUT", path: "/a", write: true, body: make([]byte, 1<<10)}, 0},
+			{"session", open(nil).Session().Client, get, 0},
+			{"member", member(open(nil), "n1"), get, 0},
+			{"large write", open(nil), call{method: "PUT", path: "/a", write: true, body: make([]byte, 16<<10)}, 1},
+			{"stream", open(nil), call{method: "GET", path: "/a", stream: true}, 1},
+			{"after Close", closed, get, 1},
+			{"HTTPClient", open(server.Client()), get, 1},
+			{"member with HTTPClient", member(open(server.Client()), "n1"), get, 1},
+		} {
+			counter := &countingTransport{RoundTripper: tc.client.http.Transport}
+			tc.client.http = &http.Client{Transport: counter}
+			resp, err := tc.client.roundTrip(t.Context(), server.URL, tc.call, time.Minute)
+			if err != nil || counter.requests != tc.want {
+				t.Fatalf("%s: net/http sent %d requests, want %d; the error is %v", tc.name, counter.requests, tc.want, err)
+			}
+			if resp.stream != nil {
+				resp.stream.Close()
+			}
 		}
-	}
-	if _, err := member(open(nil), "n2").roundTrip(t.Context(), server.URL, get, time.Minute); !neverSent(err) {
-		t.Errorf("a request to the wrong member returned the error %v, want an error that shows that nothing was sent", err)
-	}
+		if _, err := member(open(nil), "n2").roundTrip(t.Context(), server.URL, get, time.Minute); !neverSent(err) {
+			t.Errorf("a request to the wrong member returned the error %v, want an error that shows that nothing was sent", err)
+		}
+	})
 }
 
 // The error of an interrupted handshake is an ordinary EOF or reset, so only the transport knows that nothing was sent.
@@ -101,12 +101,8 @@ func TestWriteAfterInterruptedHandshakeWasNotSent(t *testing.T) {
 		}
 	})
 	for name, httpClient := range map[string]*http.Client{"pool": nil, "net/http": {Transport: newTransport(nil)}} {
-		c, err := New(Config{Endpoints: []string{"https://" + listener.Addr().String()}, HTTPClient: httpClient, Retries: -1})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		_, err = c.Put(t.Context(), Key{Bucket: "b", Key: "k"}, Value{}, PutOptions{})
+		c := NewForSockets(t, Config{Endpoints: []string{"https://" + listener.Addr().String()}, HTTPClient: httpClient, Retries: -1})
+		_, err := c.Put(t.Context(), Key{Bucket: "b", Key: "k"}, Value{}, PutOptions{})
 		if !errors.Is(err, ErrUnreachable) || errors.As(err, new(*IndeterminateError)) {
 			t.Errorf("%s: got the error %v, want ErrUnreachable without an unknown outcome", name, err)
 		}

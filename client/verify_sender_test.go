@@ -59,7 +59,7 @@ func TestNoCallTrustsAForeignServer(t *testing.T) {
 		"404 page, with /ping passed on": withPing(new(atomic.Int32), respond(404, "<html>Not here</html>", "Content-Type", "text/html")),
 		"a redirect to a login page":     respond(302, "", "Location", "/login?state=secret"),
 	} {
-		c := newClient(t, client.Config{Endpoints: []string{listen(t, handler)}, Retries: -1})
+		c := client.NewForSockets(t, client.Config{Endpoints: []string{listen(t, handler)}, Retries: -1})
 		ctx, bucket := t.Context(), client.Bucket{Name: "b"}
 		key := bucket.Key("k")
 		_, _, created := c.Create(ctx, bucket, client.Value{}, client.PutOptions{})
@@ -92,7 +92,7 @@ func TestNoCallTrustsAForeignServer(t *testing.T) {
 }
 
 func TestForeignEndpointIsSkipped(t *testing.T) {
-	c := newClient(t, client.Config{Endpoints: []string{
+	c := client.NewForSockets(t, client.Config{Endpoints: []string{
 		listen(t, respond(200, "Back soon")), listen(t, respond(204, "", "X-Cartwheel-Receipt", "replicas=2")),
 	}})
 	for range 3 {
@@ -105,7 +105,7 @@ func TestForeignEndpointIsSkipped(t *testing.T) {
 // An http.Client repeats a PUT as a GET when it follows a 301, and the node then returns the old value.
 func TestRedirectThatTurnsAWriteIntoARead(t *testing.T) {
 	node := listen(t, respond(200, "old", "X-Riak-Vclock", "c"))
-	c := newClient(t, client.Config{Endpoints: []string{listen(t, respond(301, "", "Location", node))}, Retries: -1, HTTPClient: &http.Client{}})
+	c := client.NewForSockets(t, client.Config{Endpoints: []string{listen(t, respond(301, "", "Location", node))}, Retries: -1, HTTPClient: &http.Client{}})
 	key := client.Key{Bucket: "b", Key: "k"}
 	if _, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{}); !errors.Is(err, client.ErrNotNode) {
 		t.Errorf("Put: got %v, want ErrNotNode", err)
@@ -125,7 +125,7 @@ func TestNodesAndRiakAreRecognized(t *testing.T) {
 		"Riak behind a proxy": {[]string{"Server", "nginx"}, true},
 	} {
 		var pings atomic.Int32
-		c := newClient(t, client.Config{Retries: -1, Endpoints: []string{listen(t, withPing(&pings, func(w http.ResponseWriter, r *http.Request) {
+		c := client.NewForSockets(t, client.Config{Retries: -1, Endpoints: []string{listen(t, withPing(&pings, func(w http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodGet {
 				respond(404, "not found\n", server.headers...)(w, r)
 			} else {

@@ -35,7 +35,7 @@ func TestConditionsAndIdempotencyKeys(t *testing.T) {
 	_, _ = c.Get(ctx, key, client.GetOptions{Resolve: client.ResolveSiblings, Quorum: client.Quorum{Consistency: client.ConsistencyStrict},
 		Conditions: client.Conditions{IfNoneMatch: "set.a", IfModifiedSince: day}})
 	check("get", map[string]string{"If-None-Match": `"set.a"`, "If-Modified-Since": "Sun, 22 Nov 2026 08:30:00 GMT"})
-	if got.URL.RawQuery != "consistency=strict&resolve=siblings&timeout=15000" {
+	if got.URL.RawQuery != "consistency=strict&resolve=siblings&timeout=300000" {
 		t.Errorf("query %s", got.URL.RawQuery)
 	}
 	_, _ = c.Put(ctx, key, client.Value{}, client.PutOptions{IdempotencyKey: "order/17", Conditions: client.Conditions{IfMatch: "v", IfUnmodifiedSince: day}})
@@ -147,11 +147,11 @@ func TestTLSAndTokens(t *testing.T) {
 	srv.StartTLS()
 	t.Cleanup(srv.Close)
 	trusted := srv.Client().Transport.(*http.Transport).TLSClientConfig
-	c := newClient(t, client.Config{Endpoints: []string{srv.URL}, TLS: trusted, Token: "secret"})
+	c := client.NewForSockets(t, client.Config{Endpoints: []string{srv.URL}, TLS: trusted, Token: "secret"})
 	if _, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{}); err != nil || token != "Bearer secret" {
 		t.Errorf("token %q, %v", token, err)
 	}
-	untrusting := newClient(t, client.Config{Endpoints: []string{srv.URL}, Retries: -1})
+	untrusting := client.NewForSockets(t, client.Config{Endpoints: []string{srv.URL}, Retries: -1})
 	if _, err := untrusting.Get(t.Context(), key, client.GetOptions{}); !errors.Is(err, client.ErrUnreachable) {
 		t.Errorf("an unknown CA: %v", err)
 	}

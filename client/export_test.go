@@ -1,0 +1,26 @@
+package client
+
+import (
+	"net"
+	"testing"
+	"time"
+)
+
+// NewForSockets returns a client for a test that uses real sockets and therefore real time. The client sends no probes and no
+// speculative retries, and its timeouts only detect hangs. It is closed when the test ends. Test timers with synctest instead.
+func NewForSockets(t testing.TB, cfg Config) *Client {
+	t.Helper()
+	const hangTimeout = 5 * time.Minute
+	cfg.Timeout, cfg.Cooldown = hangTimeout, hangTimeout
+	c, err := New(cfg)
+	if err != nil {
+		t.Fatalf("New(%+v): %v", cfg, err)
+	}
+	t.Cleanup(c.Close)
+	c.endpoints.watchRequests = false
+	if own := c.ownTransport; own != nil {
+		own.DialContext = new(net.Dialer).DialContext
+		own.TLSHandshakeTimeout, own.ExpectContinueTimeout, own.IdleConnTimeout = hangTimeout, hangTimeout, hangTimeout
+	}
+	return c
+}
