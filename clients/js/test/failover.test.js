@@ -4,32 +4,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client } from "../src/client.js";
 import { Health } from "../src/health.js";
-
-/** Returns a function that advances `world.now` by a millisecond, and runs the timers that are due. */
-function simulateClock(t, world) {
-  const real = { setTimeout, clearTimeout };
-  const timers = new Set();
-  performance.now = () => world.now;
-  globalThis.clearTimeout = (timer) => timers.delete(timer);
-  globalThis.setTimeout = (action, delay) => {
-    const timer = { action, due: world.now + delay };
-    timers.add(timer);
-    return timer;
-  };
-  t.after(() => {
-    delete performance.now;
-    Object.assign(globalThis, real);
-  });
-  return () => {
-    assert.ok(++world.now < 60_000, "a call has not ended");
-    for (const timer of timers) if (timer.due <= world.now && timers.delete(timer)) timer.action();
-  };
-}
+import { simulateClock } from "./helpers.js";
 
 /** Returns a client whose nodes a, b and c respond after 2 ms, plus what `world.delay` returns. */
 function setUp(t, { receipt = "n=3", ...options } = {}) {
   const world = { now: 1, delay: () => 0, chunks: 0, requests: [], closedPools: [] };
-  const tick = simulateClock(t, world);
+  const advance = simulateClock(t, world);
+  const tick = () => {
+    advance(1);
+    assert.ok(world.now < 60_000, "a call has not ended");
+  };
   const wait = (delay, signal) =>
     new Promise((resolve, reject) => {
       signal.throwIfAborted();

@@ -4,18 +4,19 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import http, { createServer } from "node:http";
 import { text } from "node:stream/consumers";
-import { test } from "node:test";
+import { mock, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runInNewContext } from "node:vm";
 import * as browser from "../src/browser.js";
-import { Health } from "../src/health.js";
+import { Exchange } from "../src/exchange.js";
 import * as node from "../src/node.js";
-import { collect } from "./helpers.js";
+import { collect, simulateClock } from "./helpers.js";
+
+mock.method(Math, "random", () => -1); // Every backoff is then zero, so a retry does not wait for the clock.
 
 const respond = (status, body, headers) => (response) => response.writeHead(status, { "X-Cartwheel-Receipt": "n=3", ...headers }).end(body);
 const lines = (...objects) => respond(200, objects.map((object) => `${JSON.stringify(object)}\n`).join(""));
 const drop = (response) => response.destroy();
-const hang = () => {};
 const stored = respond(204, "", { "X-Cartwheel-Version": "9007199254740993" });
 const missing = respond(404, "not found\n");
 const plainText = (body, headers) => respond(200, body, { "Content-Type": "text/plain", ...headers });
@@ -26,13 +27,17 @@ const notApplied = respond(503, "no majority", { "X-Cartwheel-Outcome": "not-app
 const conditionFailed = respond(412, "precondition failed", { "X-Cartwheel-Outcome": "not-applied" });
 const loginPage = (response) => response.end("{}");
 
-/** Starts a server that takes one step of the script for each request. Its endpoints differ in their path. */
+/**
+ * Starts a server that takes one step of the script for each request. Its endpoints differ in their path. The client's clock
+ * stands still unless the test moves it, so a slow machine causes no timeout, probe or speculative retry.
+ */
 async function setUp(t, script, { createClient = node.createClient, ...options } = {}) {
+  const clock = { now: 1 };
+  const advance = simulateClock(t, clock);
   const requests = [];
-  const server = createServer(async (request, response) => {
+  const server = createServer({ keepAliveTimeout: 0, requestTimeout: 0 }, async (request, response) => {
     const body = await text(request);
     const { pathname, searchParams } = new URL(request.url, "http://127.0.0.1");
-    if (pathname.endsWith("/ping")) return void response.end(); // The client may probe at any time.
     const step = script[requests.length] ?? drop;
     requests.push({ method: request.method, endpoint: pathname[1], params: Object.fromEntries(searchParams), body, ...request.headers });
     step(response, requests);
@@ -46,7 +51,7 @@ async function setUp(t, script, { createClient = node.createClient, ...options }
     server.close();
     server.closeAllConnections();
   });
-  return { db, bucket: db.bucket("b"), server, warnings, sent: (field) => requests.map((request) => request[field]) };
+  return { db, bucket: db.bucket("b"), server, clock, advance, warnings, sent: (field) => requests.map((request) => request[field]) };
 }
 
 for (const [title, script, name, attempts] of [
@@ -114,8 +119,6 @@ for (const [title, put, accepted] of [
   });
 
   test(`${title} gives up after too many siblings if it has a context, may have been applied, or has no retries left`, async (t) => {
-    t.mock.method(Math, "random", () => -1); // Every backoff is then zero.
-    t.mock.method(Health.prototype, "lateAfter", () => Infinity);
     for (const [script, options] of [[[tooMany], { context: "" }], [[found, drop, tooMany]], [Array(11).fill([found, tooMany]).flat()]]) {
       const { bucket, sent } = await setUp(t, script);
       await assert.rejects(put(bucket, options), (error) => (error.cause ?? error).status === 409);
@@ -200,25 +203,27 @@ test("a put does not download the value that it replaces", async (t) => {
 
 test("a response that hangs times out", async (t) => {
   const hangInBody = (response) => response.writeHead(200, { "X-Cartwheel-Receipt": "n=3" }).write("{");
-  const { bucket } = await setUp(t, [hang, hangInBody], { timeout: 20 });
+  const { bucket, advance } = await setUp(t, [() => advance(40), hangInBody], { timeout: 20 });
+  const { readBytes } = Exchange.prototype;
+  t.mock.method(Exchange.prototype, "readBytes", function () {
+    setImmediate(advance, 40);
+    return readBytes.call(this);
+  });
   await assert.rejects(bucket.get("k"), { name: "UnavailableError", message: /no response within/ });
 });
 
 test("requests reuse their connection, and avoid an endpoint after its failure until probes have tested it", async (t) => {
-  const clock = t.mock.method(performance, "now", () => 1);
-  const { bucket, server, sent } = await setUp(t, [notReady, missing, missing, missing, missing]);
-  t.mock.method(Health.prototype, "probe", async () => {}); // The probe of a slow request would open a second connection.
+  const { bucket, server, clock, sent } = await setUp(t, [notReady, missing, missing, missing, missing]);
   const onConnection = t.mock.fn();
   server.on("connection", onConnection);
   for (let i = 0; i < 3; i++) await bucket.get("k");
   assert.equal(onConnection.mock.callCount(), 1);
-  clock.mock.mockImplementation(() => 60_000);
+  clock.now = 60_000;
   await bucket.get("k");
   assert.deepEqual(sent("endpoint"), ["a", "b", "c", "b", "c"]);
 });
 
 test("a burst of calls waits, but neither an abort nor a lock waits behind it", async (t) => {
-  t.mock.method(Health.prototype, "lateAfter", () => Infinity); // The last read must not get a speculative retry.
   const heldResponses = [];
   const hold = (response) => heldResponses.push(response);
   const { db, bucket, sent } = await setUp(t, [...Array(128).fill(hold), stored, missing]);
@@ -295,13 +300,12 @@ test("a feed that breaks off before its first cursor is gone", async (t) => {
 });
 
 test("a blocked feed moves to another endpoint", async (t) => {
-  const clock = t.mock.method(performance, "now", () => 1);
   const blocked = { cursor: "c", waiting: "no majority" };
-  const { bucket } = await setUp(t, [lines(blocked, blocked, blocked), lines({ cursor: "elsewhere" })]);
+  const { bucket, clock } = await setUp(t, [lines(blocked, blocked, blocked), lines({ cursor: "elsewhere" })]);
   const feed = bucket.watch();
   await feed.next();
   await feed.next();
-  clock.mock.mockImplementation(() => 60_000);
+  clock.now = 60_000;
   assert.equal((await feed.next()).value.position, "elsewhere");
 });
 
@@ -315,18 +319,15 @@ test("a lock recognizes its own write after lost responses", async (t) => {
 
 test("a lock is left to an older waiter", async (t) => {
   const { db, sent } = await setUp(t, [plainText("2001-01-01T00:00:00.000000Z owner")]);
-  t.mock.timers.enable({ apis: ["setTimeout"] }); // On a slow machine, the read of the reservation could time out.
   await assert.rejects(db.acquire("b", "k", { wait: 0 }), { name: "LockedError" });
   assert.deepEqual(sent("method"), ["GET"]);
 });
 
 test("a lease has an exact token, and ends on time even if no timer has run", async (t) => {
-  const clock = t.mock.method(performance, "now", () => 0);
-  const { db } = await setUp(t, [missing, stored, stored]);
-  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { db, clock } = await setUp(t, [missing, stored, stored]);
   const lease = await db.acquire("b", "k", { ttl: 1000 });
   assert.deepEqual([lease.token, lease.held], [9007199254740993n, true]);
-  clock.mock.mockImplementation(() => 900);
+  clock.now += 900;
   assert.equal(lease.held, false);
   await assert.rejects(lease.release(), { name: "LeaseLostError" });
 });
