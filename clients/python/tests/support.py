@@ -1,5 +1,6 @@
 """Fixtures for tests against a real cluster, and against scripted responses."""
 
+import itertools
 import json
 import os
 import secrets
@@ -99,7 +100,11 @@ class Received:
 
 
 class ScriptedTest(unittest.TestCase):
-    """Runs a client without pauses against two servers, which take their responses from one script."""
+    """Runs a client without pauses against two servers, which take their responses from one script.
+
+    The client's clock stands still unless the test moves it, so a slow machine causes no timeout, probe or speculative
+    retry. When a wait for a socket times out, the client looks at that clock and keeps waiting.
+    """
 
     def setUp(self) -> None:
         self.script: list[Scripted | Callable[[], Scripted]] = []
@@ -109,11 +114,15 @@ class ScriptedTest(unittest.TestCase):
         self.addCleanup(self.db.close)
         self.bucket = self.db.bucket("b")
         self.sleep = mock.patch("time.sleep").start()
-        mock.patch("cartwheel._retry._PROBE_AFTER", TIMEOUT).start()  # A slow machine must not cause extra requests.
-        mock.patch("cartwheel._latency._MIN_LATE_AFTER", TIMEOUT).start()
+        self.clock = mock.patch("time.monotonic", return_value=1).start()
+        mock.patch("asyncio.BaseEventLoop.time", time.perf_counter).start()  # The event loop keeps the real time.
         self.addCleanup(mock.patch.stopall)
         self.has_ended = threading.Event()
         self.addCleanup(self.has_ended.set)
+
+    def let_time_pass(self) -> None:
+        """Advance the clock by a millisecond whenever the client looks at it."""
+        self.clock.side_effect = itertools.count(self.clock.return_value, 0.001).__next__
 
     def hang(self) -> Scripted:
         self.has_ended.wait()
@@ -142,7 +151,7 @@ class ScriptedTest(unittest.TestCase):
         return f"http://127.0.0.1:{server.server_port}"
 
     def respond(self, handler: BaseHTTPRequestHandler) -> None:
-        if urlsplit(handler.path).path == "/ping":  # The client may probe at any time.
+        if urlsplit(handler.path).path == "/ping":  # Probes take no step of the script.
             handler.send_response_only(204)
             handler.end_headers()
             return

@@ -199,6 +199,7 @@ class TurnTest(ScriptedTest):
             with self.assertRaisesRegex(cartwheel.UnavailableError, "was not sent"):
                 await db.bucket("b").get("k")
 
+        self.let_time_pass()
         db = Client(self.urls, timeout=0.001)
         for _ in range(2):  # The second loop must not inherit the turn that has never ended.
             asyncio.run(use(db, program))
@@ -231,8 +232,6 @@ class WaitTest(ScriptedTest):
             await asyncio.wait([task])
             self.assertTrue(task.cancelled())
 
-        mock.patch("cartwheel._asyncio_runtime._GRACE_PERIOD", TIMEOUT).start()
-        mock.patch("cartwheel._transport._TIMEOUT_MARGIN", 1000).start()
         run(self.urls, program)
         self.assertEqual([request.method for request in self.received], ["GET", "PUT", "PUT", "GET", "DELETE"])
 
@@ -241,11 +240,11 @@ class WaitTest(ScriptedTest):
             self.script = [MISSING, WRITTEN]
             task = asyncio.create_task((await db.lock("b", "k", ttl=3600)).release())
             self.script = [self.cancel_then(task, self.hang)]
+            self.let_time_pass()
             await asyncio.wait([task])
             self.assertTrue(task.cancelled())
 
         mock.patch("cartwheel._asyncio_runtime._GRACE_PERIOD", 0.01).start()
-        mock.patch("cartwheel._transport._TIMEOUT_MARGIN", 1000).start()
         run(self.urls, program)
 
     def test_a_feed_continues_after_a_cancelled_read_and_ends_with_its_client(self) -> None:
@@ -278,6 +277,7 @@ class WaitTest(ScriptedTest):
             self.assertEqual(asyncio.run(program()), b"x")
 
     def test_an_unresponsive_node_times_out(self) -> None:
+        self.let_time_pass()
         with socket.create_server(("127.0.0.1", 0)) as listener:
             db = Client(f"http://127.0.0.1:{listener.getsockname()[1]}", timeout=0.01, retries=0)
             self.assertRaisesRegex(cartwheel.UnavailableError, "timed out", asyncio.run, db.bucket("b").get("k"))

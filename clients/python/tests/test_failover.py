@@ -3,7 +3,6 @@
 import gc
 import itertools
 import socket
-import threading
 import time
 import unittest
 import weakref
@@ -86,20 +85,12 @@ class PolicyTest(unittest.TestCase):
 
 class FailoverTest(ScriptedTest):
     def test_a_late_read_moves_to_another_node(self) -> None:
-        finished = threading.Event()
-        self.addCleanup(finished.set)
-
         def hang() -> Scripted:
-            finished.wait(TIMEOUT)
-            return Scripted(400)
+            self.clock.return_value += 0.002
+            return self.hang()
 
-        def check_after_arrival(attempt: Attempt, now: float) -> str:
-            return check(attempt, now) if hang not in self.script else ""
-
-        check = Attempt.check
         self.script = [hang, MISSING]
         mock.patch.object(Health, "late_after", return_value=0.001).start()
-        mock.patch.object(Attempt, "check", check_after_arrival).start()
         self.assertIsNone(self.bucket.get("k"))
         self.assertNotEqual(self.received[0].server_port, self.received[1].server_port)
 
@@ -124,13 +115,13 @@ class FailoverTest(ScriptedTest):
 
     def test_a_dead_address_leaves_time_for_the_next_address(self) -> None:
         def connect_unless_first(sock: socket.socket, address: tuple[str, int]) -> None:
-            if clock.return_value == 0:
-                clock.return_value = sock.gettimeout()
+            if self.clock.return_value == 0:
+                self.clock.return_value = sock.gettimeout()
                 raise TimeoutError("timed out")
             connect(sock, address)
 
         connect, resolve = socket.socket.connect, socket.getaddrinfo
-        clock = mock.patch("time.monotonic", return_value=0).start()
+        self.clock.return_value = 0
         mock.patch("socket.getaddrinfo", lambda *arguments: 2 * resolve(*arguments)).start()
         mock.patch("socket.socket.connect", connect_unless_first).start()
         self.script = [MISSING]

@@ -187,16 +187,16 @@ class RetryTest(ScriptedTest):
         self.assertGreaterEqual(self.sleep.call_args.args[0], 7)
 
     def test_an_unresponsive_node_times_out(self) -> None:
+        self.let_time_pass()
         with socket.create_server(("127.0.0.1", 0)) as listener:
             db = cartwheel.Client(f"http://127.0.0.1:{listener.getsockname()[1]}", timeout=0.01)
             self.assertRaisesRegex(cartwheel.UnavailableError, "timed out", db.bucket("b").get, "k")
 
     def test_later_calls_avoid_a_failed_node_and_share_a_connection(self) -> None:
         self.script = [LOST, *[DONE, MISSING] * 5]
-        with mock.patch("time.monotonic", return_value=1):
-            for _ in range(5):
-                self.bucket.delete("k", context="")
-                self.bucket.get("k")
+        for _ in range(5):
+            self.bucket.delete("k", context="")
+            self.bucket.get("k")
         self.assertNotEqual(self.received[0].server_port, self.received[1].server_port)
         self.assertEqual(len({request.connection for request in self.received[1:]}), 1)
 
@@ -325,12 +325,6 @@ class FeedTest(ScriptedTest):
 
 
 class LockTest(ScriptedTest):
-    def setUp(self) -> None:
-        super().setUp()
-        # Neither a lease nor a request runs out of time, however slow the machine is.
-        self.clock = mock.patch("time.monotonic", return_value=1).start()
-        mock.patch("cartwheel._transport._TIMEOUT_MARGIN", 1000).start()
-
     def latest_write(self) -> Scripted:
         body = [request.body for request in self.received if request.method == "PUT"][-1]
         return Scripted(200, [{"status": 200, "value": body.decode(), "version": "8"}])
