@@ -29,13 +29,13 @@ class PolicyTest(unittest.TestCase):
         self.now = 1.0
         self.recovering: list[EndpointState] = []
         self.health = Health(
-            3, lambda health, e: health.finish_probe(e, self.now, self.now), lambda _, e: self.recovering.append(e)
+            3, lambda h, e: h.finish_probe(e, self.now, self.now, True), lambda _, e: self.recovering.append(e)
         )
         self.run_reads(400, lambda _: 0.002)
 
     def test_slow_probe_displaces_an_earlier_slow_endpoint(self) -> None:
         for slow in self.health.endpoints[:2]:
-            self.health.finish_probe(slow, self.now - 0.4, self.now)
+            self.health.finish_probe(slow, self.now - 0.4, self.now, True)
             self.assertEqual([e for e in self.health.endpoints if not e.is_healthy], [slow])
 
     def run_reads(self, count: int, latency_at: Callable[[int], float], size: int = 1) -> list[int]:
@@ -106,6 +106,28 @@ class FailoverTest(ScriptedTest):
         self.script = [MISSING]
         self.bucket.get("k")
         wait_until(lambda: suspect.is_healthy)
+
+    def probe_fails(self, db: cartwheel.Client) -> bool:
+        health = db._transport.prober.health
+        state = health.endpoints[0]
+        health.probe(state, time.monotonic())
+        wait_until(lambda: state.probe_start is None)
+        return state.unresponsive_at > 0
+
+    def test_a_pause_of_the_client_does_not_fail_a_probe(self) -> None:
+        def connect_and_pause(sock: socket.socket, address: tuple[str, int]) -> None:
+            connect(sock, address)
+            self.clock.return_value += 3
+            self.let_time_pass()
+
+        connect = socket.socket.connect
+        mock.patch("socket.socket.connect", connect_and_pause).start()
+        self.assertFalse(self.probe_fails(self.db))
+
+    def test_an_unresponsive_node_fails_a_probe(self) -> None:
+        self.clock.side_effect = itertools.count(1, 0.49).__next__
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            self.assertTrue(self.probe_fails(cartwheel.Client(f"http://127.0.0.1:{listener.getsockname()[1]}")))
 
     def test_a_forked_child_does_not_wait_for_the_probes_of_its_parent(self) -> None:
         prober = cartwheel.Client(self.urls)._transport.prober

@@ -156,9 +156,9 @@ class Health:
             endpoint.probe_start = now
             self._start_probe(self, endpoint)
 
-    def finish_probe(self, endpoint: EndpointState, sent_at: float, now: float) -> None:
-        """Only the latency matters, because a refused connection delays no call."""
-        if now - sent_at >= PROBE_TIMEOUT and endpoint.last_response <= sent_at:
+    def finish_probe(self, endpoint: EndpointState, sent_at: float, now: float, passed: bool) -> None:
+        """A quick failure does not count, because a refused connection delays no call."""
+        if not passed and now - sent_at >= PROBE_TIMEOUT and endpoint.last_response <= sent_at:
             endpoint.unresponsive_at = now
             endpoint.suspect(now)
         elif now - sent_at > self.slow_probe_after:

@@ -11,6 +11,29 @@ from ._protocol import NoReplyError, Request
 from ._runtime import Join, Runtime, Work
 from ._socket import Limits
 
+_PROBE_GRACE = 0.5
+
+
+class _ProbeLimits(Limits):
+    """Starts the last part of the timeout only when the client sees that the first part has ended.
+
+    Otherwise a pause of the client could use up the whole timeout, and a healthy endpoint would count as unresponsive.
+    """
+
+    def __init__(self) -> None:
+        super().__init__(time.monotonic() + PROBE_TIMEOUT - _PROBE_GRACE)
+        self._has_grace = True
+
+    def remaining(self) -> float:
+        now = time.monotonic()
+        if now < self.deadline:
+            return self.deadline - now
+        if not self._has_grace:
+            raise TimeoutError("timed out")
+        self._has_grace = False
+        self.deadline = now + _PROBE_GRACE
+        return _PROBE_GRACE
+
 
 class Prober:
     """Owns the health of a client's endpoints. Each has up to two threads or tasks, which end within seconds."""
@@ -61,13 +84,14 @@ class _Probes:
 
     def start_probe(self, health: Health, state: EndpointState) -> None:
         sent_at = time.monotonic()
+        passed = False
 
         async def probe() -> None:
-            nonlocal sent_at
+            nonlocal sent_at, passed
             sent_at = time.monotonic()
-            await self._send(state)
+            passed = await self._send(state)
 
-        if not self._spawn(probe, lambda: health.finish_probe(state, sent_at, time.monotonic())):
+        if not self._spawn(probe, lambda: health.finish_probe(state, sent_at, time.monotonic(), passed)):
             state.probe_start = None
 
     def start_recovery(self, health: Health, state: EndpointState) -> None:
@@ -90,7 +114,7 @@ class _Probes:
     async def _send(self, state: EndpointState) -> bool:
         endpoint = self._endpoints[state.index]
         try:
-            with await endpoint.open(self._ping, Limits(time.monotonic() + PROBE_TIMEOUT)) as response:
+            with await endpoint.open(self._ping, _ProbeLimits()) as response:
                 await response.read_body()
                 return response.status < 500
         except NoReplyError:
