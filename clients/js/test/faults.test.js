@@ -213,14 +213,14 @@ test("a response that hangs times out", async (t) => {
 });
 
 test("requests reuse their connection, and avoid an endpoint after its failure until probes have tested it", async (t) => {
-  const { bucket, server, clock, sent } = await setUp(t, [notReady, missing, missing, missing, missing]);
+  const { bucket, server, clock, sent } = await setUp(t, [notReady, ...Array(5).fill(missing)]);
   const onConnection = t.mock.fn();
   server.on("connection", onConnection);
   for (let i = 0; i < 3; i++) await bucket.get("k");
   assert.equal(onConnection.mock.callCount(), 1);
   clock.now = 60_000;
-  await bucket.get("k");
-  assert.deepEqual(sent("endpoint"), ["a", "b", "c", "b", "c"]);
+  for (let i = 0; i < 2; i++) await bucket.get("k");
+  assert.deepEqual(sent("endpoint"), ["a", "b", "c", "b", "c", "b"]);
 });
 
 test("a burst of calls waits, but neither an abort nor a lock waits behind it", async (t) => {
