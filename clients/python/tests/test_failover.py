@@ -87,7 +87,8 @@ class FailoverTest(ScriptedTest):
     def test_a_late_read_moves_to_another_node(self) -> None:
         def hang() -> Scripted:
             self.clock.return_value += 0.002
-            return self.hang()
+            self.has_ended.wait(TIMEOUT)
+            return Scripted(400)
 
         self.script = [hang, MISSING]
         mock.patch.object(Health, "late_after", return_value=0.001).start()
