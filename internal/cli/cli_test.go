@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,10 +19,9 @@ import (
 )
 
 func TestCommandsFailAgainstAMaintenancePage(t *testing.T) {
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	srv := clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "<html>Back soon</html>")
 	}))
-	defer srv.Close()
 	for _, args := range [][]string{
 		{"put", "b", "k", "v"}, {"cluster", "pause"},
 		{"backup", filepath.Join(t.TempDir(), "all.cwb"), "--retry-for", "1ms"},
@@ -113,14 +111,13 @@ func TestCommandsEscapeTextButNotData(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/props") {
 			_, _ = io.WriteString(w, `{"props":{"note":"`+key+`"}}`)
 			return
 		}
 		_, _ = w.Write(page)
 	}))
-	t.Cleanup(srv.Close)
 	t.Setenv(config.EndpointVariable, srv.URL)
 	if r := clitest.Run(t, "", "props", "b", "--json"); !strings.Contains(r.Stdout, `a\u009b\u202e`) {
 		t.Errorf("props: got %+v", r)

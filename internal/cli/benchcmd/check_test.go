@@ -5,15 +5,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"cartwheel/internal/cli/config"
 	"cartwheel/internal/cli/exit"
@@ -48,8 +45,7 @@ func startSiblingStore(t *testing.T) *siblingStore {
 	n := &siblingStore{keys: map[string][]storedValue{}, props: map[string]string{}}
 	var urls []string
 	for range 2 {
-		srv := httptest.NewServer(rawhttp.AsNode(n.ServeHTTP))
-		t.Cleanup(srv.Close)
+		srv := clitest.StartServer(t, rawhttp.AsNode(n.ServeHTTP))
 		urls = append(urls, srv.URL)
 	}
 	t.Setenv(config.EndpointVariable, strings.Join(urls, ","))
@@ -131,25 +127,10 @@ func (n *siblingStore) get(w http.ResponseWriter, values []storedValue) {
 	_, _ = io.WriteString(w, "\r\n--XyZ--\r\n")
 }
 
-// retryWithLongerLoad calls enough with a doubling duration until it returns true, because a busy
-// machine may complete no operation in a short run. It gives up at 30 seconds, and leaves the
-// failure to the test's assertions.
-func retryWithLongerLoad(length time.Duration, enough func(length string) bool) {
-	for !enough(length.String()) && length < 30*time.Second {
-		length *= 2
-	}
-}
-
 func TestCheckPassesOnACorrectStore(t *testing.T) {
-	var file string
-	var got clitest.Result
-	onlyIdle := regexp.MustCompile(`not clean: \d+ unverified in `)
-	retryWithLongerLoad(400*time.Millisecond, func(length string) bool {
-		startSiblingStore(t)
-		file = filepath.Join(t.TempDir(), "history.ndjson")
-		got = clitest.Run(t, "", "check", "--for", length, "--timeout", "1m", "--clients", "8", "--rate", "200", "--seed", "7", "--history", file)
-		return !onlyIdle.MatchString(got.Stdout) || !strings.Contains(got.Stdout, "no write was acknowledged")
-	})
+	startSiblingStore(t)
+	file := filepath.Join(t.TempDir(), "history.ndjson")
+	got := clitest.Run(t, "", "check", "--for", "2s", "--timeout", "1m", "--clients", "8", "--rate", "200", "--seed", "7", "--history", file)
 	if got.Code != exit.OK || !strings.HasPrefix(got.Stderr, "seed 7\n") {
 		t.Fatalf("got %+v", got)
 	}
@@ -169,17 +150,10 @@ func TestCheckPassesOnACorrectStore(t *testing.T) {
 }
 
 func TestCheckFindsLoss(t *testing.T) {
-	var n *siblingStore
-	var got clitest.Result
-	retryWithLongerLoad(400*time.Millisecond, func(length string) bool {
-		n = startSiblingStore(t)
-		n.loseEvery = 5
-		got = clitest.Run(t, "", "check", "--for", length, "--timeout", "1m", "--clients", "8", "--rate", "200", "--settle", "10ms",
-			"--workload", "sets,register", "--json")
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		return n.lostAdds >= 3 || got.Stderr != ""
-	})
+	n := startSiblingStore(t)
+	n.loseEvery = 5
+	got := clitest.Run(t, "", "check", "--for", "2s", "--timeout", "1m", "--clients", "8", "--rate", "200", "--settle", "10ms",
+		"--workload", "sets,register", "--json")
 	var result struct {
 		Clean      bool `json:"clean"`
 		Violations []check.Violation
@@ -206,14 +180,13 @@ func TestCheckFindsLoss(t *testing.T) {
 // A store that accepts no writes cannot lose any, but it must not pass the check.
 func TestCheckNeedsAcknowledgements(t *testing.T) {
 	n := startSiblingStore(t)
-	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(r.URL.Path, "/keys/") {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
 		n.ServeHTTP(w, r)
 	}))
-	defer srv.Close()
 	got := clitest.Run(t, "", "check", "--for", "100ms", "--settle", "10ms", "--clients", "2", "--workload", "sets", "--endpoint", srv.URL)
 	if got.Code != exit.Failed || !strings.Contains(got.Stdout, "no write was acknowledged") {
 		t.Errorf("got %+v", got)

@@ -3,7 +3,6 @@ package bulkcmd_test
 import (
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"path/filepath"
 	"testing"
 
@@ -14,7 +13,7 @@ import (
 
 // Scripts tell complete, failed and partial backups apart by the exit code.
 func TestExitCodeOfAPartialBackup(t *testing.T) {
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := archive.Header{Cluster: "c", Partitions: 2}
 		switch q := r.URL.Query(); {
 		case r.Method == http.MethodPost:
@@ -33,7 +32,6 @@ func TestExitCodeOfAPartialBackup(t *testing.T) {
 		}
 		_, _ = w.Write(page)
 	}))
-	t.Cleanup(srv.Close)
 	t.Setenv(config.EndpointVariable, srv.URL)
 	dir := filepath.Join(t.TempDir(), "backup")
 	const gap = "gap in partition 1: too few owners could be read for n_val 3: member n2: it is down\n"

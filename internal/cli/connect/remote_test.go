@@ -66,7 +66,7 @@ func expectAllCommandsFail(t *testing.T, flags, want string) {
 
 func TestDeniedAccessFailsEveryCommand(t *testing.T) {
 	for status, want := range map[int]string{401: "pass a valid token with --token-file", 403: "permission denied: why", 426: "use https://"} {
-		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		s := clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(status)
 			_, _ = io.WriteString(w, `{"error": "why"}`)
@@ -78,12 +78,11 @@ func TestDeniedAccessFailsEveryCommand(t *testing.T) {
 
 func TestBackupHonoursRetryAfter(t *testing.T) {
 	var requests atomic.Int64
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	s := clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		requests.Add(1)
 		w.Header().Set("Retry-After", "7")
 		w.WriteHeader(http.StatusTooManyRequests)
 	}))
-	defer s.Close()
 	clitest.Run(t, "", "backup", filepath.Join(t.TempDir(), "new"), "--retry-for=500ms", "--endpoint", s.URL).
 		Expect(t, "backup", exit.Failed, "", "is rate limiting this client", "try again in 7s")
 	if n := requests.Load(); n != 2 {
@@ -168,7 +167,7 @@ func TestRejectedClientCertificateIsExplained(t *testing.T) {
 func TestPeerPortAsEndpoint(t *testing.T) {
 	// A peer port without TLS resets the connection, and a peer port with TLS sends a rejection.
 	for _, answer := range []string{"", "\x00\x20no HTTP at all\n"} {
-		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		s := clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			c, _, _ := http.NewResponseController(w).Hijack()
 			defer c.Close()
 			if _, _ = io.WriteString(c, answer); answer == "" {

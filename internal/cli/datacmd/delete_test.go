@@ -2,7 +2,6 @@ package datacmd_test
 
 import (
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -13,7 +12,7 @@ import (
 // The server acts like the last running node of three: it cannot read from a majority, which a delete with a request id
 // but without a context requires.
 func TestDeleteWithOneNodeLeft(t *testing.T) {
-	server := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	server := clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path == "/buckets/weak/props":
 			_, _ = w.Write([]byte(`{"props":{"r":"quorum","rw":1}}`))
@@ -27,7 +26,6 @@ func TestDeleteWithOneNodeLeft(t *testing.T) {
 			http.Error(w, "R-value unsatisfied: 1/2", http.StatusServiceUnavailable)
 		}
 	}))
-	defer server.Close()
 	run := func(flags string) clitest.Result {
 		return clitest.Run(t, "", strings.Fields("delete b k --endpoint "+server.URL+" "+flags)...)
 	}

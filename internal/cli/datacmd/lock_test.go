@@ -2,7 +2,6 @@ package datacmd_test
 
 import (
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -14,11 +13,10 @@ import (
 
 // The node advises a retry with the same request id, but "lock" has no flag for that id.
 func TestLockWithUnknownOutcomeOmitsTheAdviceOfTheNode(t *testing.T) {
-	node := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, _ *http.Request) {
+	node := clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("X-Cartwheel-Outcome", "unknown")
 		http.Error(w, "the outcome is unknown; repeat the request with the same request id\nBecause: n2 is down", http.StatusServiceUnavailable)
 	}))
-	defer node.Close()
 	got := clitest.Run(t, "", "lock", "b", "k", "--endpoint", node.URL, "--", os.Args[0], "-test.run=^$")
 	got.Expect(t, "lock", exit.Quorum, "", "the command was not run", "the lock could not be acquired", "Because: n2 is down")
 	if strings.Contains(got.Stderr, "request id") {

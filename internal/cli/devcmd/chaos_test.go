@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -21,7 +20,7 @@ import (
 func startFakeController(t *testing.T, status int, response string) (last *string) {
 	t.Helper()
 	last = new(string)
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)                                        // a short body fails the test's comparison
 		if r.Method != http.MethodGet || !strings.HasPrefix(*last, "POST") { // "chaos start" polls the state afterwards
 			*last = strings.TrimSpace(r.Method + " " + r.URL.Path + " " + string(body))
@@ -30,14 +29,12 @@ func startFakeController(t *testing.T, status int, response string) (last *strin
 		w.WriteHeader(status)
 		_, _ = io.WriteString(w, response)
 	}))
-	t.Cleanup(srv.Close)
 	t.Setenv(config.ChaosVariable, srv.URL)
 	return last
 }
 
 func TestChaosCommands(t *testing.T) {
-	node := httptest.NewServer(http.NotFoundHandler())
-	t.Cleanup(node.Close)
+	node := clitest.StartServer(t, http.NotFoundHandler())
 	last := startFakeController(t, http.StatusOK, fmt.Sprintf(`{"nodes":[{"name":"n1","state":"running","http":%q}]}`, node.Listener.Addr()))
 	for command, want := range map[string]string{
 		"kill n1": `kill {"node":"n1"}`, "stop n1": `stop {"node":"n1"}`, "wipe n1": `wipe {"node":"n1"}`, "start n1": `start {"node":"n1"}`,
@@ -102,18 +99,16 @@ func TestChaosUsage(t *testing.T) {
 		t.Errorf("exit code %d:\n%s", r.Code, r.Stdout)
 	}
 	// Another HTTP server, such as a node, is not mistaken for the controller.
-	srv := httptest.NewServer(http.NotFoundHandler())
-	defer srv.Close()
+	srv := clitest.StartServer(t, http.NotFoundHandler())
 	clitest.Run(t, "", "chaos", "kill", "n1", "--chaos-url", srv.URL).Expect(t, "a node", exit.Failed, "", "responded with status 404, but is not the chaos controller")
 }
 
 func TestChaosStartWaitsForTheNode(t *testing.T) {
-	node := httptest.NewServer(http.NotFoundHandler())
-	t.Cleanup(node.Close)
+	node := clitest.StartServer(t, http.NotFoundHandler())
 	closed := clitest.RefusingAddress(t)
 	const refusedPolls = 3
 	var polls atomic.Int32
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		address := closed
 		if r.Method == http.MethodGet && polls.Add(1) > refusedPolls {
 			address = node.Listener.Addr().String()
@@ -121,7 +116,6 @@ func TestChaosStartWaitsForTheNode(t *testing.T) {
 		w.Header().Set("Server", control.ServerHeader)
 		fmt.Fprintf(w, `{"nodes":[{"name":"n1","state":"running","http":%q},{"name":"n2","state":"dead"}]}`, address)
 	}))
-	t.Cleanup(srv.Close)
 	t.Setenv(config.ChaosVariable, srv.URL)
 	for _, command := range []string{"start", "restart"} {
 		polls.Store(0)

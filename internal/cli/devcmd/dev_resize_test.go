@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strconv"
 	"testing"
@@ -21,7 +20,7 @@ import (
 // The controller is notified only after the cluster has accepted the membership change.
 func TestDevResize(t *testing.T) {
 	var requests []string
-	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Server", control.ServerHeader)
 		if r.Method == http.MethodPost {
@@ -29,7 +28,6 @@ func TestDevResize(t *testing.T) {
 		}
 		_, _ = fmt.Fprintf(w, `{"nodes":[{"name":"n1","state":"running","http":%q},{"name":"n2","state":"dead","http":"x:1"},{"name":"n3","state":"running","http":%q,"pid":7}]}`, r.Host, r.Host)
 	}))
-	t.Cleanup(srv.Close)
 	_, text, err := net.SplitHostPort(srv.Listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)

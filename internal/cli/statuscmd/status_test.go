@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
-	"os"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -60,14 +58,13 @@ func TestStatusLimitsFindings(t *testing.T) {
 func TestStatusWatch(t *testing.T) {
 	var asked atomic.Int32
 	responses := []string{clitest.DegradedStatus, clitest.DegradedStatus, clitest.RepairingStatus, clitest.HealthyStatus}
-	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/ping" { // the client pings when a response is late
 			return
 		}
 		n := int(asked.Add(1))
 		_, _ = fmt.Fprint(w, responses[min(n, len(responses))-1])
 	}))
-	t.Cleanup(srv.Close)
 	t.Setenv(config.EndpointVariable, srv.URL)
 	got := clitest.Run(t, "", "status", "--check", "--watch")
 	if got.Code != exit.OK || asked.Load() != 4 || strings.Count(got.Stdout, "degraded") != 1 || strings.Count(got.Stdout, "repairing") != 2 || !strings.HasSuffix(got.Stdout, "healthy: fine\n") {
@@ -101,25 +98,6 @@ func interruptAtOutput(t *testing.T, args ...string) clitest.Result {
 	var errs strings.Builder
 	code := cli.Run(ctx, clitest.Version, args, strings.NewReader(""), &out, &errs)
 	return clitest.Result{Code: code, Stdout: out.text.String(), Stderr: errs.String()}
-}
-
-// A node that accepts connections but never responds must not block a command for long, even if it
-// is the only endpoint.
-func TestUnresponsiveNodeTimesOut(t *testing.T) {
-	end := make(chan struct{})
-	unresponsive := httptest.NewServer(rawhttp.AsNode(func(http.ResponseWriter, *http.Request) { <-end }))
-	t.Cleanup(unresponsive.Close)
-	t.Cleanup(func() { close(end) })
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // the command would take 68 s if it did not give up
-	defer cancel()
-	t.Setenv(config.EndpointVariable, unresponsive.URL)
-	clitest.RunContext(ctx, "", "status").Expect(t, "alone", exit.Failed, "", "cartwheel: no node responded ("+unresponsive.URL+": ", "may be hung, paused", "--endpoint")
-	clitest.RunContext(ctx, "", "put", "b", "k", "v").Expect(t, "a write", exit.Failed, "", "may or may not have been stored", "--request-id")
-	clitest.ServeJSON(t, "/cluster", clitest.HealthyStatus)
-	t.Setenv(config.EndpointVariable, unresponsive.URL+","+os.Getenv(config.EndpointVariable))
-	if got := clitest.RunContext(ctx, "", "status", "--check"); got.Code != exit.OK {
-		t.Errorf("beside another node: %+v", got)
-	}
 }
 
 // Right after a crash, only the findings show that a member does not respond.

@@ -3,7 +3,6 @@ package statuscmd_test
 import (
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -21,11 +20,10 @@ func TestTop(t *testing.T) {
 		"/cluster/history": `{"columns":["t","reads","writes","failed","p50","p99","misses","hints","repaired"],"series":{
 			"n1":[[1,1,1,1,1,1,1,1,1],[3,1234.4,2.25,0,null,12.34,0,7,0]],"n2":[],"all":[[4,1234,2,0,0.04,12,0,7,0]]}}`,
 	}
-	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = io.WriteString(w, answers[r.URL.Path])
 	}))
-	t.Cleanup(srv.Close)
 	t.Setenv(config.EndpointVariable, srv.URL)
 	clitest.Run(t, "", "top", "--once").Expect(t, "top", exit.OK, `degraded: n2 is \x1b[31maway; start it
 repairing: n2 lacks 7 writes; wait
@@ -49,11 +47,10 @@ func TestTopRowsAgree(t *testing.T) {
 			"n1":[[3,10,1,0,1,2,0,3],[4.5,999,999,9,9,9,9,9]],"n2":[[2.5,500,50,5,1,2,5,5]],"n3":[[3.9,20,2,1,1,2,1,4]],
 			"all":[[4,530,53,6,1,2,6,12]]}}`,
 	}
-	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = io.WriteString(w, answers[r.URL.Path])
 	}))
-	t.Cleanup(srv.Close)
 	got := clitest.Run(t, "", "top", "--once", "--endpoint", srv.URL)
 	const want = "n1 up 10 1 0 1 2 0 3 - - n2 down - - - - - - - - - n3 up 20 2 1 1 2 1 4 - - all 30 3 1 1 2 1 7"
 	if !strings.HasSuffix(strings.Join(strings.Fields(got.Stdout), " "), want) {

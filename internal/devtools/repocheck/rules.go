@@ -48,6 +48,8 @@ func Rules() []Rule {
 		{Packages: []string{"examples/..."}, Imports: []string{"client"}, TestImports: testkit,
 			Reason: "examples show what a user's program can do"},
 
+		{Packages: []string{"internal/testkit/e2e/realtime"}, TestImports: everything,
+			Reason: "this package has only tests, which run commands in the test process"},
 		{Packages: []string{"internal/testkit/e2e/...", "internal/testkit/smoke"},
 			Imports:     slices.Concat(base, []string{"client", "internal/tools/...", "internal/testkit/e2e"}),
 			TestImports: slices.Concat(testkit, []string{"ring", "vclock", "internal/data/backup/archive"}),

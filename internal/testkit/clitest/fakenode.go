@@ -54,8 +54,7 @@ const FakeReceipt = "replicas=2 primaries=2 fallbacks=0 durable=2 n=3 ring=17"
 func StartFakeNode(t *testing.T) *FakeNode {
 	t.Helper()
 	f := &FakeNode{Objects: map[string]*FakeObject{}}
-	srv := httptest.NewServer(rawhttp.AsNode(f.ServeHTTP))
-	t.Cleanup(srv.Close)
+	srv := StartServer(t, rawhttp.AsNode(f.ServeHTTP))
 	t.Setenv(config.EndpointVariable, srv.URL)
 	return f
 }

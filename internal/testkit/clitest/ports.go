@@ -3,6 +3,7 @@ package clitest
 import (
 	"fmt"
 	"os"
+	"os/signal"
 	"syscall"
 	"testing"
 
@@ -26,6 +27,10 @@ func Main(m *testing.M) {
 	for _, name := range []string{"CA", "TOKEN", "TOKEN_FILE", "CERT", "CERT_KEY"} { // the credentials for a real cluster
 		_ = os.Unsetenv("CARTWHEEL_" + name) // the name is valid
 	}
+	// The first call of Notify starts goroutines that never exit, so it must not happen in the virtual time of Run.
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGUSR2)
+	signal.Stop(signals)
 	os.Exit(m.Run())
 }
 

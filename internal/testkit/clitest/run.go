@@ -7,6 +7,8 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"cartwheel/internal/cli"
 )
@@ -41,13 +43,20 @@ func (r Result) Expect(t *testing.T, what string, code int, stdout string, words
 	}
 }
 
-// Run runs a command line in this process, with stdin as its standard input.
-func Run(t *testing.T, stdin string, args ...string) Result {
+// Run runs a command line in this process, with stdin as its standard input. The command runs in virtual time, which
+// starts at the real time and stands still while the command waits for a socket. A slow machine therefore cannot trigger
+// the command's timeouts, probes and hedged reads, and pauses take no time. Servers must come from [StartServer].
+func Run(t *testing.T, stdin string, args ...string) (r Result) {
 	t.Helper()
-	return RunContext(t.Context(), stdin, args...)
+	now := time.Now()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(now))
+		r = RunContext(t.Context(), stdin, args...)
+	})
+	return r
 }
 
-// RunContext is like Run, but the command is interrupted when ctx is cancelled.
+// RunContext is like Run, but the command runs in real time, and is interrupted when ctx is cancelled.
 func RunContext(ctx context.Context, stdin string, args ...string) Result {
 	var out, errs bytes.Buffer
 	code := cli.Run(ctx, Version, args, strings.NewReader(stdin), &out, &errs)

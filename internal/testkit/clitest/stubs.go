@@ -9,17 +9,28 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"cartwheel/internal/cli/config"
 	"cartwheel/internal/testkit/rawhttp"
 )
 
+// StartServer serves h on a loopback port until the test finishes. The server closes each connection after one response,
+// because net/http keeps reading from an idle connection, which would stop the virtual time of [Run] forever.
+func StartServer(t *testing.T, h http.Handler) *httptest.Server {
+	srv := httptest.NewUnstartedServer(h)
+	srv.Config.SetKeepAlivesEnabled(false)
+	srv.Start()
+	t.Cleanup(srv.Close)
+	return srv
+}
+
 // ServeJSON starts a stub node that responds to path with body and to all other paths with 404, and
 // points CARTWHEEL_ENDPOINT to it.
 func ServeJSON(t *testing.T, path, body string) {
 	t.Helper()
-	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		// Ignore the timeout parameter and the type parameter that follows it.
 		got, _, _ := strings.Cut(r.RequestURI, "&timeout=")
@@ -30,7 +41,6 @@ func ServeJSON(t *testing.T, path, body string) {
 		}
 		_, _ = io.WriteString(w, body)
 	}))
-	t.Cleanup(srv.Close)
 	t.Setenv(config.EndpointVariable, srv.URL)
 }
 
@@ -62,7 +72,7 @@ func ServeChanges(t *testing.T, status int, response, change string) *[]string {
 func ServeChangesWithPlan(t *testing.T, plan string, status int, response, change string) *[]string {
 	t.Helper()
 	requests := &[]string{}
-	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Content-Type", "application/json")
 		switch {
@@ -76,7 +86,6 @@ func ServeChangesWithPlan(t *testing.T, plan string, status int, response, chang
 			_, _ = io.WriteString(w, response)
 		}
 	}))
-	t.Cleanup(srv.Close)
 	t.Setenv(config.EndpointVariable, srv.URL)
 	return requests
 }
@@ -87,7 +96,7 @@ func ServeChangesWithPlan(t *testing.T, plan string, status int, response, chang
 func ServeBucket(t *testing.T, keys []string, props string, response func(key string) string) {
 	t.Helper()
 	var mu sync.Mutex
-	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil { // the client has disconnected
 			return
@@ -139,7 +148,6 @@ func ServeBucket(t *testing.T, keys []string, props string, response func(key st
 			_, _ = io.WriteString(w, "alone")
 		}
 	}))
-	t.Cleanup(srv.Close)
 	t.Setenv(config.EndpointVariable, srv.URL)
 }
 
@@ -148,7 +156,7 @@ func ServeBucket(t *testing.T, keys []string, props string, response func(key st
 // last records the method, path and body of the most recent write.
 func ServeProperties(t *testing.T) (last *string) {
 	last = new(string)
-	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		switch {
 		case r.URL.Path == "/types":
@@ -167,7 +175,41 @@ func ServeProperties(t *testing.T) (last *string) {
 			w.WriteHeader(http.StatusNoContent)
 		}
 	}))
-	t.Cleanup(srv.Close)
 	t.Setenv(config.EndpointVariable, srv.URL)
 	return last
+}
+
+// StartBenchNode starts a fake one-node cluster that accepts every write and finds every key, and
+// makes it the endpoint. If status is not 0, object requests get that status instead. The result
+// counts the object requests.
+func StartBenchNode(t *testing.T, status int) *atomic.Int64 {
+	t.Helper()
+	objects := &atomic.Int64{}
+	srv := StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		switch {
+		case r.URL.Path == "/cluster":
+			_, _ = io.WriteString(w, `{"cluster":"c","node":"n1","ready":true,"n":3,"partitions":64,"version":"v1","durability":"os","cores":2,"members":[{"name":"n1","alive":true}]}`)
+		case strings.HasSuffix(r.URL.Path, "/props") && r.Method == http.MethodGet:
+			_, _ = io.WriteString(w, `{"props":{"allow_mult":false,"n_val":1}}`)
+		case strings.HasSuffix(r.URL.Path, "/props"):
+			w.WriteHeader(http.StatusNoContent)
+		case r.URL.Query().Has("confirm"):
+			_, _ = io.WriteString(w, `{"done":true}`)
+		case strings.HasPrefix(r.URL.Path, "/buckets/"):
+			objects.Add(1)
+			w.Header().Set("X-Cartwheel-Receipt", "n=3")
+			if status != 0 {
+				w.WriteHeader(status)
+			} else if r.Method == http.MethodPut {
+				w.WriteHeader(http.StatusNoContent)
+			} else {
+				_, _ = io.WriteString(w, "value")
+			}
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	t.Setenv(config.EndpointVariable, srv.URL)
+	return objects
 }
