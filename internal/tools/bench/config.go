@@ -62,6 +62,8 @@ type Config struct {
 	Seed   uint64   // seed of all random choices; 0 is an ordinary seed
 	// Command and Version are copied into the result.
 	Command, Version string
+
+	dial dialFunc // replaces TCP connections in tests that run in virtual time
 }
 
 // DefaultWarmUp is long enough for a local cluster to open its connections, fill its caches and
@@ -281,7 +283,7 @@ func isHTTPS(target string) bool { return strings.HasPrefix(strings.ToLower(targ
 // bucketAccess returns the connection settings with which the load generator reaches a bucket
 // through the nodes at the given addresses.
 func (c Config) bucketAccess(addresses []string, bucket string) load.Access {
-	a := load.Access{Targets: addresses, Bucket: bucket, Timeout: c.Timeout, Token: c.Token}
+	a := load.Access{Targets: addresses, Bucket: bucket, Timeout: c.Timeout, Token: c.Token, Dial: c.dial}
 	if slices.ContainsFunc(c.Targets, isHTTPS) {
 		a.TLS = cmp.Or(c.TLS, &tls.Config{})
 	}

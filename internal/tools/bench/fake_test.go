@@ -2,21 +2,52 @@ package bench
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/rawhttp"
 	"cartwheel/internal/tools/chaos/control"
 )
+
+// network is the network of the running test, so the tests of this package must not run in parallel.
+var network *memnet.Net
+
+// inVirtualTime runs test in a synctest bubble with a new network. Without the network's delay, time would stand still
+// under a closed-loop load.
+func inVirtualTime(t *testing.T, test func(*testing.T)) {
+	synctest.Test(t, func(t *testing.T) {
+		network = memnet.New(memnet.Config{Link: memnet.Link{Delay: time.Millisecond}})
+		t.Cleanup(func() { time.Sleep(time.Second) }) // Idle connections learn meanwhile that their servers have closed.
+		test(t)
+	})
+}
+
+func dial(ctx context.Context, _, address string) (net.Conn, error) {
+	return network.Host("generator").Dial(ctx, address)
+}
+
+// serve serves h on the network until the test finishes, and returns the server's URL.
+func serve(t *testing.T, h http.Handler) string {
+	l, err := network.Host("127.0.0.1").Listen(":0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	rawhttp.Serve(t, &http.Server{Handler: h}, l)
+	return "http://" + l.Addr().String()
+}
 
 // fakeCluster is a set of fake nodes that share their objects in memory. Tests set the fields that
 // mu does not guard before they send any request.
@@ -56,9 +87,7 @@ func startCluster(t *testing.T, count int) *fakeCluster {
 			"cluster": "c", "node": fmt.Sprintf("n%d", i+1), "ready": true, "partitions": 64, "n": 3,
 			"version": "v1", "durability": "fsync", "cores": 2,
 		}
-		srv := httptest.NewServer(rawhttp.AsNode(n.ServeHTTP))
-		t.Cleanup(srv.Close)
-		n.url = srv.URL
+		n.url = serve(t, rawhttp.AsNode(n.ServeHTTP))
 		c.nodes = append(c.nodes, n)
 	}
 	return c
@@ -180,9 +209,7 @@ type fakeControl struct {
 func startControl(t *testing.T) *fakeControl {
 	t.Helper()
 	c := &fakeControl{state: map[string]string{"n1": control.Running, "n2": control.Running, "n3": control.Running}}
-	srv := httptest.NewServer(c)
-	t.Cleanup(srv.Close)
-	c.url = srv.URL
+	c.url = serve(t, c)
 	return c
 }
 

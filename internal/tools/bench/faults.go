@@ -78,8 +78,8 @@ type faultInjector struct {
 // newFaultInjector reads the cluster's state from the chaos controller at url, and plans one fault
 // of each given kind. It fails unless all nodes are running and connected. The caller closes the
 // injector.
-func newFaultInjector(ctx context.Context, url string, kinds []string) (*faultInjector, error) {
-	controller, err := control.New(url)
+func newFaultInjector(ctx context.Context, url string, dial dialFunc, kinds []string) (*faultInjector, error) {
+	controller, err := control.NewWithDial(url, dial)
 	if err != nil {
 		return nil, fmt.Errorf("bench: %w", err)
 	}

@@ -57,7 +57,7 @@ func (r *Run) MeasureIndexes(ctx context.Context, largeKeys int64) ([]IndexRatio
 	r.meter = r.cfg.newUsageMeter(surveyed.monitored)
 	defer r.meter.close()
 	x := &indexRun{Run: r}
-	if x.api, err = client.New(client.Config{Endpoints: r.cfg.Targets, TLS: r.cfg.TLS, Token: r.cfg.Token, Timeout: r.cfg.Timeout}); err != nil {
+	if x.api, err = r.cfg.newClient(client.Config{Endpoints: r.cfg.Targets, TLS: r.cfg.TLS, Token: r.cfg.Token, Timeout: r.cfg.Timeout}); err != nil {
 		return nil, err
 	}
 	defer x.api.Close()

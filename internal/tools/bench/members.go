@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"net"
 	"net/http"
 
 	"cartwheel/client"
@@ -53,9 +54,19 @@ func (c Config) advertisedNodes(ctx context.Context, status *client.Cluster) (no
 	return nodes
 }
 
+type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// newClient is like [client.New], but uses c.dial if that is set.
+func (c Config) newClient(cfg client.Config) (*client.Client, error) {
+	if c.dial != nil && cfg.HTTPClient == nil {
+		cfg.HTTPClient = &http.Client{Transport: &http.Transport{DialContext: c.dial}}
+	}
+	return client.New(cfg)
+}
+
 // fetchRoutes reads the routing table from one of the targets.
 func (c Config) fetchRoutes(ctx context.Context) (*client.Routes, error) {
-	api, err := client.New(client.Config{Endpoints: c.Targets, TLS: c.TLS, Token: c.Token, Timeout: statusTimeout})
+	api, err := c.newClient(client.Config{Endpoints: c.Targets, TLS: c.TLS, Token: c.Token, Timeout: statusTimeout})
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +90,7 @@ func (c Config) newNodeClient(n node) (api *client.Client, closeClient func(), e
 	if n.member != nil {
 		cfg.TLS, cfg.HTTPClient = nil, c.newHTTPClient(n)
 	}
-	if api, err = client.New(cfg); err != nil {
+	if api, err = c.newClient(cfg); err != nil {
 		return nil, nil, err
 	}
 	return api, func() {

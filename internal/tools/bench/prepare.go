@@ -28,7 +28,7 @@ const minPreloadClients = 64
 // the same name in a typed bucket type, because the probes write plain objects.
 func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
 	r.setPhase("creating the bucket " + s.bucket)
-	api, err := client.New(client.Config{Endpoints: r.cfg.Targets, TLS: r.cfg.TLS, Token: r.cfg.Token})
+	api, err := r.cfg.newClient(client.Config{Endpoints: r.cfg.Targets, TLS: r.cfg.TLS, Token: r.cfg.Token})
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package bench
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -45,14 +44,15 @@ func TestConfigurationsWithNPerZone(t *testing.T) {
 }
 
 func TestChangeOfNInvalidatesAMeasurement(t *testing.T) {
-	for body, valid := range map[string]bool{ // the response of both /cluster and /cluster/change
-		`{"n":3,"settled":true}`: true, `{"n":3}`: true,
-		`{"n":5,"settled":true}`: false, `{"n":3,"per_zone":true}`: false, `{"n":3,"replication":{"n":5}}`: false,
-	} {
-		srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) }))
-		if err := (Config{Targets: []string{srv.URL}}).checkNUnchanged(t.Context(), threeNodes); (err == nil) != valid {
-			t.Errorf("%s: %v", body, err)
+	inVirtualTime(t, func(t *testing.T) {
+		for body, valid := range map[string]bool{ // the response of both /cluster and /cluster/change
+			`{"n":3,"settled":true}`: true, `{"n":3}`: true,
+			`{"n":5,"settled":true}`: false, `{"n":3,"per_zone":true}`: false, `{"n":3,"replication":{"n":5}}`: false,
+		} {
+			url := serve(t, rawhttp.AsNode(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) }))
+			if err := (Config{Targets: []string{url}, dial: dial}).checkNUnchanged(t.Context(), threeNodes); (err == nil) != valid {
+				t.Errorf("%s: %v", body, err)
+			}
 		}
-		srv.Close()
-	}
+	})
 }

@@ -138,7 +138,7 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 	r.meter = r.cfg.newUsageMeter(surveyed.monitored)
 	defer r.meter.close()
 	if r.cfg.Chaos != "" {
-		if r.faults, err = newFaultInjector(ctx, r.cfg.Chaos, r.cfg.During); err != nil {
+		if r.faults, err = newFaultInjector(ctx, r.cfg.Chaos, r.cfg.dial, r.cfg.During); err != nil {
 			return nil, err
 		}
 		defer r.faults.close()

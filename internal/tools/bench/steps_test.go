@@ -21,10 +21,12 @@ func TestInvalidComparisonsOfSteps(t *testing.T) {
 
 // A node that ignores the session header must not yield figures for the step session.
 func TestSessionStepNeedsTokens(t *testing.T) {
-	cfg := shortConfig(startCluster(t, 1))
-	cfg.Matrix = MatrixConsistency
-	run, err := runBenchmark(t, cfg)
-	if err == nil || !strings.Contains(err.Error(), "does not support sessions") || run == nil || len(run.Cells) != 1 || run.Cells[0].Consistency != "eventual" {
-		t.Errorf("got %v with the results %+v", err, run)
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		cfg := shortConfig(startCluster(t, 1))
+		cfg.Matrix = MatrixConsistency
+		run, err := runBenchmark(t, cfg)
+		if err == nil || !strings.Contains(err.Error(), "does not support sessions") || run == nil || len(run.Cells) != 1 || run.Cells[0].Consistency != "eventual" {
+			t.Errorf("got %v with the results %+v", err, run)
+		}
+	})
 }

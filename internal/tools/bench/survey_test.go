@@ -6,7 +6,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"cartwheel/internal/tools/bench/result"
 )
@@ -20,41 +19,45 @@ func nodeNames(nodes []result.Node) string {
 }
 
 func TestSurveyDescribesTargetsAndOtherMembers(t *testing.T) {
-	c := startCluster(t, 4)
-	c.nodes[1].status["durability"] = "os"
-	c.nodes[2].status["version"], c.nodes[2].status["cores"] = "", 0
-	// A node of another cluster listens at n4's address.
-	c.nodes[3].status["cluster"] = "another"
-	s, err := Config{Targets: []string{c.nodes[1].url, c.nodes[0].url, c.nodes[0].url}}.surveyCluster(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if nodeNames(s.cluster.Nodes) != "n2 n1" || nodeNames(s.describeNodes()) != "n2 n1 n3" || s.cluster.Members != 4 || s.cluster.N != 3 || s.cluster.Partitions != 64 {
-		t.Errorf("targets %s, monitored %s, %+v", nodeNames(s.cluster.Nodes), nodeNames(s.describeNodes()), s.cluster)
-	}
-	if s.cluster.Durability != "fsync,os,unknown" {
-		t.Errorf("durability %q", s.cluster.Durability)
-	}
-	if want := (result.Node{Name: "n2", URL: c.nodes[1].url, Version: "v1", Durability: "os", Cores: 2, Zone: "z-n2"}); s.monitored[0].Node != want {
-		t.Errorf("%+v, want %+v", s.monitored[0].Node, want)
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		c := startCluster(t, 4)
+		c.nodes[1].status["durability"] = "os"
+		c.nodes[2].status["version"], c.nodes[2].status["cores"] = "", 0
+		// A node of another cluster listens at n4's address.
+		c.nodes[3].status["cluster"] = "another"
+		s, err := Config{dial: dial, Targets: []string{c.nodes[1].url, c.nodes[0].url, c.nodes[0].url}}.surveyCluster(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if nodeNames(s.cluster.Nodes) != "n2 n1" || nodeNames(s.describeNodes()) != "n2 n1 n3" || s.cluster.Members != 4 || s.cluster.N != 3 || s.cluster.Partitions != 64 {
+			t.Errorf("targets %s, monitored %s, %+v", nodeNames(s.cluster.Nodes), nodeNames(s.describeNodes()), s.cluster)
+		}
+		if s.cluster.Durability != "fsync,os,unknown" {
+			t.Errorf("durability %q", s.cluster.Durability)
+		}
+		if want := (result.Node{Name: "n2", URL: c.nodes[1].url, Version: "v1", Durability: "os", Cores: 2, Zone: "z-n2"}); s.monitored[0].Node != want {
+			t.Errorf("%+v, want %+v", s.monitored[0].Node, want)
+		}
+	})
 }
 
 func TestSurveyRejectsUnusableTargets(t *testing.T) {
-	c := startCluster(t, 3)
-	c.nodes[1].status["cluster"] = "another"
-	c.nodes[2].status["ready"], c.nodes[2].status["not_ready"] = false, "it waits for 2 more nodes"
-	_, err := Config{Targets: append(c.urls(), "http://127.0.0.1:1")}.surveyCluster(t.Context())
-	if err == nil {
-		t.Fatal("no error")
-	}
-	for _, want := range []string{
-		"belong to different clusters", "is not ready yet (it waits for 2 more nodes)", "read the cluster status from http://127.0.0.1:1",
-	} {
-		if !strings.Contains(err.Error(), want) {
-			t.Errorf("%v; want %s", err, want)
+	inVirtualTime(t, func(t *testing.T) {
+		c := startCluster(t, 3)
+		c.nodes[1].status["cluster"] = "another"
+		c.nodes[2].status["ready"], c.nodes[2].status["not_ready"] = false, "it waits for 2 more nodes"
+		_, err := Config{dial: dial, Targets: append(c.urls(), "http://127.0.0.1:1")}.surveyCluster(t.Context())
+		if err == nil {
+			t.Fatal("no error")
 		}
-	}
+		for _, want := range []string{
+			"belong to different clusters", "is not ready yet (it waits for 2 more nodes)", "read the cluster status from http://127.0.0.1:1",
+		} {
+			if !strings.Contains(err.Error(), want) {
+				t.Errorf("%v; want %s", err, want)
+			}
+		}
+	})
 }
 
 func TestDurabilityModes(t *testing.T) {
@@ -126,32 +129,33 @@ process_start_time_seconds{label="x"} 7
 
 // If a node's usage cannot be determined, the meter reports 0 instead of a wrong value.
 func TestUsageMeterReportsZeroForUnknownUsage(t *testing.T) {
-	c := startCluster(t, 5)
-	c.nodes[1].metrics = "nothing 1\n"
-	c.nodes[2].metrics = metricCPU + " x\n"
-	s, err := Config{Targets: c.urls()}.surveyCluster(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.monitored[3].URL = "http://127.0.0.1:1"
-	m := Config{}.newUsageMeter(s.monitored)
-	defer m.close()
-	before := m.takeSample(t.Context())
-	c.nodes[0].cpu.Add(40)
-	c.nodes[4].metrics = metricCPU + " 1000\n" + metricStart + " 6\n" // The node has restarted.
-	busy := time.Now().Add(20 * time.Millisecond)
-	for time.Now().Before(busy) { // Use some CPU time in this process.
-	}
-	nodes, own := m.usageBetween(before, m.takeSample(t.Context()))
-	want := []result.Usage{{Name: "n1", CPUSeconds: 41, RSSBytes: 1 << 20}, {Name: "n2"}, {Name: "n3"}, {Name: "n4"}, {Name: "n5"}}
-	for i, u := range nodes {
-		if u != want[i] {
-			t.Errorf("%+v, want %+v", u, want[i])
+	inVirtualTime(t, func(t *testing.T) {
+		c := startCluster(t, 5)
+		c.nodes[1].metrics = "nothing 1\n"
+		c.nodes[2].metrics = metricCPU + " x\n"
+		s, err := Config{dial: dial, Targets: c.urls()}.surveyCluster(t.Context())
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	if own.Name != "generator" || own.CPUSeconds <= 0 || own.CPUSeconds > 60 || runtime.GOOS == "linux" && own.RSSBytes < 1<<20 {
-		t.Errorf("%+v", own)
-	}
+		s.monitored[3].URL = "http://127.0.0.1:1"
+		m := Config{dial: dial}.newUsageMeter(s.monitored)
+		defer m.close()
+		before := m.takeSample(t.Context())
+		c.nodes[0].cpu.Add(40)
+		c.nodes[4].metrics = metricCPU + " 1000\n" + metricStart + " 6\n"        // The node has restarted.
+		for start := processCPUTime(); start > 0 && processCPUTime() == start; { // Use some CPU time in this process.
+		}
+		nodes, own := m.usageBetween(before, m.takeSample(t.Context()))
+		want := []result.Usage{{Name: "n1", CPUSeconds: 41, RSSBytes: 1 << 20}, {Name: "n2"}, {Name: "n3"}, {Name: "n4"}, {Name: "n5"}}
+		for i, u := range nodes {
+			if u != want[i] {
+				t.Errorf("%+v, want %+v", u, want[i])
+			}
+		}
+		if own.Name != "generator" || own.CPUSeconds <= 0 || own.CPUSeconds > 60 || runtime.GOOS == "linux" && own.RSSBytes < 1<<20 {
+			t.Errorf("%+v", own)
+		}
+	})
 }
 
 func TestCPUSecondsBetween(t *testing.T) {

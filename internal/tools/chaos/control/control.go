@@ -34,6 +34,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -166,13 +167,16 @@ type Client struct {
 
 // New returns a client for the controller at address, which has the form http://HOST:PORT. It does
 // not connect yet.
-func New(address string) (*Client, error) {
+func New(address string) (*Client, error) { return NewWithDial(address, nil) }
+
+// NewWithDial is like New, but connects with dial unless that is nil. Tests use it to run in virtual time.
+func NewWithDial(address string, dial func(ctx context.Context, network, address string) (net.Conn, error)) (*Client, error) {
 	base, err := url.Parse(address)
 	if err != nil || base.Scheme != "http" || base.Host == "" {
 		return nil, fmt.Errorf("invalid chaos controller URL %q; use http://HOST:PORT", address)
 	}
 	// Bypass any proxy, because the controller is on this machine.
-	return &Client{base: base, http: &http.Client{Timeout: RequestTimeout, Transport: &http.Transport{}}}, nil
+	return &Client{base: base, http: &http.Client{Timeout: RequestTimeout, Transport: &http.Transport{DialContext: dial}}}, nil
 }
 
 // Close closes the idle connections. It may be called more than once.
