@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"cartwheel/httpapi"
 	"cartwheel/internal/server/httpserver"
@@ -45,55 +46,57 @@ func testGuardAppliesToEveryRoute(t *testing.T, prefix string) {
 // Every response that a browser could display has the sandbox policy: values, siblings, lists and
 // errors.
 func TestResponsesHaveSandboxPolicy(t *testing.T) {
-	c := NewCluster(t)
-	a := c.NewAPI(t)
-	const page = "<script>alert(1)</script>"
-	html := []string{"Content-Type", "text/html"}
-	WantResponse(t, Do(a, "PUT", "/buckets/b/keys/one", page, html...), 204, "")
-	for range 2 {
-		WantResponse(t, Do(a, "PUT", "/buckets/b/keys/two", page, html...), 204, "")
-	}
-	for _, test := range []struct {
-		method, path, body string
-		header             []string
-		status             int
-	}{
-		{"GET", "/buckets/b/keys/one", "", nil, 200},
-		{"HEAD", "/buckets/b/keys/one", "", nil, 200},
-		{"GET", "/riak/b/one", "", nil, 200},
-		// Otherwise a browser could display its cached value without the policy.
-		{"GET", "/buckets/b/keys/one", "", []string{"If-None-Match", "*"}, 304},
-		{"GET", "/buckets/b/keys/two", "", nil, 300},
-		{"GET", "/buckets/b/keys/two", "", []string{"Accept", "multipart/mixed"}, 300},
-		{"PUT", "/buckets/b/keys/three?returnbody=true", page, html, 200},
-		{"POST", "/buckets/b/keys?returnbody=true", page, html, 201},
-		{"POST", "/buckets/b/batch", `{"op":"get","key":"one"}`, []string{"Content-Type", "application/x-ndjson"}, 200},
-		{"GET", "/buckets/b/keys?keys=true", "", nil, 200},
-		{"GET", "/buckets/b/keys?keys=stream", "", nil, 200},
-		{"GET", "/buckets/b/keys/" + "%3Cscript%3E", "", nil, 404},
-		{"GET", "/buckets/b/keys/one?r=%3Cscript%3E", "", nil, 400},
-		{"GET", "/%3Cscript%3E", "", nil, 404},
-		{"GET", "/%zz", "", nil, 400},
-		{"GET", "/", "", nil, 200},
-	} {
-		target := test.path
-		if target == "/%zz" {
-			target = "/"
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCluster(t)
+		a := c.NewAPI(t)
+		const page = "<script>alert(1)</script>"
+		html := []string{"Content-Type", "text/html"}
+		WantResponse(t, Do(a, "PUT", "/buckets/b/keys/one", page, html...), 204, "")
+		for range 2 {
+			WantResponse(t, Do(a, "PUT", "/buckets/b/keys/two", page, html...), 204, "")
 		}
-		r := httptest.NewRequest(test.method, target, strings.NewReader(test.body))
-		if target != test.path {
-			r.URL.Path, r.URL.RawPath = test.path+"//", test.path+"//"
+		for _, test := range []struct {
+			method, path, body string
+			header             []string
+			status             int
+		}{
+			{"GET", "/buckets/b/keys/one", "", nil, 200},
+			{"HEAD", "/buckets/b/keys/one", "", nil, 200},
+			{"GET", "/riak/b/one", "", nil, 200},
+			// Otherwise a browser could display its cached value without the policy.
+			{"GET", "/buckets/b/keys/one", "", []string{"If-None-Match", "*"}, 304},
+			{"GET", "/buckets/b/keys/two", "", nil, 300},
+			{"GET", "/buckets/b/keys/two", "", []string{"Accept", "multipart/mixed"}, 300},
+			{"PUT", "/buckets/b/keys/three?returnbody=true", page, html, 200},
+			{"POST", "/buckets/b/keys?returnbody=true", page, html, 201},
+			{"POST", "/buckets/b/batch", `{"op":"get","key":"one"}`, []string{"Content-Type", "application/x-ndjson"}, 200},
+			{"GET", "/buckets/b/keys?keys=true", "", nil, 200},
+			{"GET", "/buckets/b/keys?keys=stream", "", nil, 200},
+			{"GET", "/buckets/b/keys/" + "%3Cscript%3E", "", nil, 404},
+			{"GET", "/buckets/b/keys/one?r=%3Cscript%3E", "", nil, 400},
+			{"GET", "/%3Cscript%3E", "", nil, 404},
+			{"GET", "/%zz", "", nil, 400},
+			{"GET", "/", "", nil, 200},
+		} {
+			target := test.path
+			if target == "/%zz" {
+				target = "/"
+			}
+			r := httptest.NewRequest(test.method, target, strings.NewReader(test.body))
+			if target != test.path {
+				r.URL.Path, r.URL.RawPath = test.path+"//", test.path+"//"
+			}
+			for i := 0; i < len(test.header); i += 2 {
+				r.Header.Set(test.header[i], test.header[i+1])
+			}
+			w := httptest.NewRecorder()
+			a.ServeHTTP(w, r)
+			h := w.Result().Header
+			if w.Code != test.status || !strings.HasSuffix(h.Get("Content-Security-Policy"), "; sandbox") || h.Get("X-Content-Type-Options") != "nosniff" {
+				t.Errorf("%s %s: %d %v", test.method, test.path, w.Code, http.Header(h))
+			}
 		}
-		for i := 0; i < len(test.header); i += 2 {
-			r.Header.Set(test.header[i], test.header[i+1])
-		}
-		w := httptest.NewRecorder()
-		a.ServeHTTP(w, r)
-		h := w.Result().Header
-		if w.Code != test.status || !strings.HasSuffix(h.Get("Content-Security-Policy"), "; sandbox") || h.Get("X-Content-Type-Options") != "nosniff" {
-			t.Errorf("%s %s: %d %v", test.method, test.path, w.Code, http.Header(h))
-		}
-	}
+	})
 }
 
 // Only values that browsers never execute omit the policy.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	. "cartwheel/internal/testkit/apitest"
 )
@@ -56,34 +57,36 @@ func TestLegacyPaths(t *testing.T) {
 
 // /riak/BUCKET returns the properties, the keys, or both.
 func TestLegacyBucketPath(t *testing.T) {
-	c := NewCluster(t)
-	a := c.NewAPI(t)
-	c.StoreKeys("k")
-	WantResponse(t, Do(a, "PUT", "/riak/b", `{"props":{"allow_mult":false}}`, "Content-Type", "application/json"), 204, "")
-	props := strings.TrimSuffix(ReadText(t, Do(a, "GET", "/buckets/b/props", "")), "\n")
-	if !strings.Contains(props, `"allow_mult":false`) {
-		t.Fatal(props)
-	}
-	for query, body := range map[string]string{
-		"":                             props + "\n",
-		"?props=true":                  props + "\n",
-		"?props=True&keys=False":       props + "\n",
-		"?props=false":                 "{}\n",
-		"?keys=true":                   props[:len(props)-1] + `,"keys":["k"]}` + "\n",
-		"?keys=true&props=false":       `{"keys":["k"]}` + "\n",
-		"?keys=stream":                 props + `{"keys":["k"]}{"keys":[]}`,
-		"?keys=stream&props=false":     `{"keys":["k"]}{"keys":[]}`,
-		"?keys=stream&prefix=x":        props + `{"keys":[]}`,
-		"?keys=count":                  `{"count":1}` + "\n",
-		"?keys=true&limit=1&props=no":  props[:len(props)-1] + `,"keys":["k"]}` + "\n",
-		"?keys=true&props=FALSE&start": `{"keys":["k"]}` + "\n",
-	} {
-		WantResponse(t, Do(a, "GET", "/riak/b"+query, ""), 200, body)
-	}
-	WantResponse(t, Do(a, "GET", "/riak", ""), 200, `{"buckets":[]}`+"\n")
-	WantResponse(t, Do(a, "GET", "/riak/?buckets=true", ""), 200, `{"buckets":["b"]}`+"\n")
-	WantResponse(t, Do(a, "GET", "/riak/b?timeout=x", ""), 400, `{"error":"Bad timeout value \"x\". `+TimeoutHint+`"}`+"\n")
-	if !json.Valid([]byte(ReadText(t, Do(a, "GET", "/riak/b?keys=true", "")))) {
-		t.Error("not JSON")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCluster(t)
+		a := c.NewAPI(t)
+		c.StoreKeys("k")
+		WantResponse(t, Do(a, "PUT", "/riak/b", `{"props":{"allow_mult":false}}`, "Content-Type", "application/json"), 204, "")
+		props := strings.TrimSuffix(ReadText(t, Do(a, "GET", "/buckets/b/props", "")), "\n")
+		if !strings.Contains(props, `"allow_mult":false`) {
+			t.Fatal(props)
+		}
+		for query, body := range map[string]string{
+			"":                             props + "\n",
+			"?props=true":                  props + "\n",
+			"?props=True&keys=False":       props + "\n",
+			"?props=false":                 "{}\n",
+			"?keys=true":                   props[:len(props)-1] + `,"keys":["k"]}` + "\n",
+			"?keys=true&props=false":       `{"keys":["k"]}` + "\n",
+			"?keys=stream":                 props + `{"keys":["k"]}{"keys":[]}`,
+			"?keys=stream&props=false":     `{"keys":["k"]}{"keys":[]}`,
+			"?keys=stream&prefix=x":        props + `{"keys":[]}`,
+			"?keys=count":                  `{"count":1}` + "\n",
+			"?keys=true&limit=1&props=no":  props[:len(props)-1] + `,"keys":["k"]}` + "\n",
+			"?keys=true&props=FALSE&start": `{"keys":["k"]}` + "\n",
+		} {
+			WantResponse(t, Do(a, "GET", "/riak/b"+query, ""), 200, body)
+		}
+		WantResponse(t, Do(a, "GET", "/riak", ""), 200, `{"buckets":[]}`+"\n")
+		WantResponse(t, Do(a, "GET", "/riak/?buckets=true", ""), 200, `{"buckets":["b"]}`+"\n")
+		WantResponse(t, Do(a, "GET", "/riak/b?timeout=x", ""), 400, `{"error":"Bad timeout value \"x\". `+TimeoutHint+`"}`+"\n")
+		if !json.Valid([]byte(ReadText(t, Do(a, "GET", "/riak/b?keys=true", "")))) {
+			t.Error("not JSON")
+		}
+	})
 }

@@ -304,46 +304,48 @@ func TestFailedLongListIsTruncated(t *testing.T) {
 
 // Large lists arrive completely in both forms, and are written in bounded pieces.
 func TestLargeList(t *testing.T) {
-	longtest.Heavy(t)
-	c := NewCluster(t)
-	const names = 30_000
-	c.OnList = func(_ context.Context, _ listing.Query, visit func([]string) error) error {
-		batch := make([]string, 0, 1000)
-		for i := range names {
-			if batch = append(batch, fmt.Sprintf("a key that is not short %d", i)); len(batch) == cap(batch) {
-				if err := visit(batch); err != nil {
-					return err
+	synctest.Test(t, func(t *testing.T) {
+		longtest.Heavy(t)
+		c := NewCluster(t)
+		const names = 30_000
+		c.OnList = func(_ context.Context, _ listing.Query, visit func([]string) error) error {
+			batch := make([]string, 0, 1000)
+			for i := range names {
+				if batch = append(batch, fmt.Sprintf("a key that is not short %d", i)); len(batch) == cap(batch) {
+					if err := visit(batch); err != nil {
+						return err
+					}
+					batch = batch[:0]
 				}
-				batch = batch[:0]
 			}
+			return nil
 		}
-		return nil
-	}
-	a := c.NewAPI(t)
-	for _, form := range []string{"true", "stream"} {
-		w := &maxWriteRecorder{header: http.Header{}}
-		r, err := http.NewRequest("GET", "/buckets/b/keys?keys="+form, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		a.ServeHTTP(w, r)
-		n := 0
-		for d := json.NewDecoder(strings.NewReader(w.body.String())); d.More(); {
-			var o struct{ Keys []string }
-			if err := d.Decode(&o); err != nil {
+		a := c.NewAPI(t)
+		for _, form := range []string{"true", "stream"} {
+			w := &maxWriteRecorder{header: http.Header{}}
+			r, err := http.NewRequest("GET", "/buckets/b/keys?keys="+form, nil)
+			if err != nil {
 				t.Fatal(err)
 			}
-			for _, k := range o.Keys {
-				if k != fmt.Sprintf("a key that is not short %d", n) {
-					t.Fatalf("%s: got %q at %d", form, k, n)
+			a.ServeHTTP(w, r)
+			n := 0
+			for d := json.NewDecoder(strings.NewReader(w.body.String())); d.More(); {
+				var o struct{ Keys []string }
+				if err := d.Decode(&o); err != nil {
+					t.Fatal(err)
 				}
-				n++
+				for _, k := range o.Keys {
+					if k != fmt.Sprintf("a key that is not short %d", n) {
+						t.Fatalf("%s: got %q at %d", form, k, n)
+					}
+					n++
+				}
+			}
+			if n != names || w.maxWrite > listBufferBytes+1000 {
+				t.Errorf("%s: %d names, %d bytes in one piece", form, n, w.maxWrite)
 			}
 		}
-		if n != names || w.maxWrite > listBufferBytes+1000 {
-			t.Errorf("%s: %d names, %d bytes in one piece", form, n, w.maxWrite)
-		}
-	}
+	})
 }
 
 // maxWriteRecorder is a ResponseWriter that records the size of its largest write.

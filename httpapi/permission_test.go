@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"cartwheel/internal/server/auth"
 	. "cartwheel/internal/testkit/apitest"
@@ -119,27 +120,29 @@ func testPermissionsUseTheDecodedKey(t *testing.T, prefix string) {
 }
 
 func TestListsHideOtherBuckets(t *testing.T) {
-	g := NewAuthServer(t, auth.Require, 0)
-	for _, bucket := range []string{"a1", "a2", "a3", "c1", "c2", "z"} {
-		g.StoreDirectly(ring.Key{Bucket: bucket, Key: "k"}, vclock.Write{Value: []byte("v")})
-	}
-	next := ""
-	for _, name := range []string{"c1", "c2"} {
-		var page struct {
-			Buckets      []string
-			Continuation string
+	synctest.Test(t, func(t *testing.T) {
+		g := NewAuthServer(t, auth.Require, 0)
+		for _, bucket := range []string{"a1", "a2", "a3", "c1", "c2", "z"} {
+			g.StoreDirectly(ring.Key{Bucket: bucket, Key: "k"}, vclock.Write{Value: []byte("v")})
 		}
-		err := json.NewDecoder(g.DoAs("other", "GET", "/buckets?buckets=true&limit=1"+next, "").Body).Decode(&page)
-		if err != nil || !slices.Equal(page.Buckets, []string{name}) || (page.Continuation == "") != (name == "c2") {
-			t.Fatalf("the page of %s: %+v, %v", name, page, err)
+		next := ""
+		for _, name := range []string{"c1", "c2"} {
+			var page struct {
+				Buckets      []string
+				Continuation string
+			}
+			err := json.NewDecoder(g.DoAs("other", "GET", "/buckets?buckets=true&limit=1"+next, "").Body).Decode(&page)
+			if err != nil || !slices.Equal(page.Buckets, []string{name}) || (page.Continuation == "") != (name == "c2") {
+				t.Fatalf("the page of %s: %+v, %v", name, page, err)
+			}
+			next = "&continuation=" + page.Continuation
 		}
-		next = "&continuation=" + page.Continuation
-	}
-	WantResponse(t, g.DoAs("other", "GET", "/riak?buckets=count", ""), 200, `{"count":2}`+"\n")
-	WantResponse(t, g.DoAs("read", "GET", "/riak?buckets=count", ""), 200, `{"count":6}`+"\n")
-	if got := ReadText(t, g.DoAs("other", "GET", "/buckets?buckets=stream", "")); strings.ContainsAny(got, "az") || !strings.Contains(got, "c2") {
-		t.Errorf("the stream is %s", got)
-	}
+		WantResponse(t, g.DoAs("other", "GET", "/riak?buckets=count", ""), 200, `{"count":2}`+"\n")
+		WantResponse(t, g.DoAs("read", "GET", "/riak?buckets=count", ""), 200, `{"count":6}`+"\n")
+		if got := ReadText(t, g.DoAs("other", "GET", "/buckets?buckets=stream", "")); strings.ContainsAny(got, "az") || !strings.Contains(got, "c2") {
+			t.Errorf("the stream is %s", got)
+		}
+	})
 }
 
 const mixedBatch = `{"op":"get","key":"k"}

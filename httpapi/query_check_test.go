@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"cartwheel/internal/server/web"
 	. "cartwheel/internal/testkit/apitest"
@@ -55,29 +56,31 @@ func TestQueryWarnings(t *testing.T) {
 }
 
 func TestQueriesWithoutWarning(t *testing.T) {
-	a := NewCluster(t).NewAPI(t)
-	for _, request := range []string{
-		"GET " + KeyPath + "?r=1&pr=1&basic_quorum=true&notfound_ok=false&timeout=5000",
-		"GET " + KeyPath + "?%72=1&&w=default&returnbody=false&_=17&format=json",
-		"PUT " + KeyPath + "?w=3&dw=quorum&pw=one&sync_on_write=all&asis=false&returnbody=",
-		"PUT " + KeyPath + "?returnbody=True&resolve=lww&format=json",
-		"DELETE " + KeyPath + "?rw=default&r=default&w=default&dw=default&pr=default&pw=default",
-		"GET /buckets?buckets=stream&timeout=5000",
-		"GET /buckets?buckets=false",
-		"GET /buckets/b/keys?keys=stream&props=false&chunked=true",
-		"GET /buckets/b/props?props=true&keys=false",
-		"PUT /buckets/b/props?timeout=5000",
-		"GET /riak/b",
-		"GET /riak/b?props=true&keys=false",
-		"GET /ping?anything=1",
-	} {
-		if got := DoRequest(a, request).Header.Get(WarningHeader); got != "" {
-			t.Errorf("%s: unexpected warning %q", request, got)
+	synctest.Test(t, func(t *testing.T) {
+		a := NewCluster(t).NewAPI(t)
+		for _, request := range []string{
+			"GET " + KeyPath + "?r=1&pr=1&basic_quorum=true&notfound_ok=false&timeout=5000",
+			"GET " + KeyPath + "?%72=1&&w=default&returnbody=false&_=17&format=json",
+			"PUT " + KeyPath + "?w=3&dw=quorum&pw=one&sync_on_write=all&asis=false&returnbody=",
+			"PUT " + KeyPath + "?returnbody=True&resolve=lww&format=json",
+			"DELETE " + KeyPath + "?rw=default&r=default&w=default&dw=default&pr=default&pw=default",
+			"GET /buckets?buckets=stream&timeout=5000",
+			"GET /buckets?buckets=false",
+			"GET /buckets/b/keys?keys=stream&props=false&chunked=true",
+			"GET /buckets/b/props?props=true&keys=false",
+			"PUT /buckets/b/props?timeout=5000",
+			"GET /riak/b",
+			"GET /riak/b?props=true&keys=false",
+			"GET /ping?anything=1",
+		} {
+			if got := DoRequest(a, request).Header.Get(WarningHeader); got != "" {
+				t.Errorf("%s: unexpected warning %q", request, got)
+			}
 		}
-	}
-	if got := DoRequest(a, "PUT "+KeyPath+"?r=3", "If-None-Match", "*").Header.Get(WarningHeader); strings.Contains(got, `"r"`) {
-		t.Errorf("a conditional write uses r, but the warning is %q", got)
-	}
+		if got := DoRequest(a, "PUT "+KeyPath+"?r=3", "If-None-Match", "*").Header.Get(WarningHeader); strings.Contains(got, `"r"`) {
+			t.Errorf("a conditional write uses r, but the warning is %q", got)
+		}
+	})
 }
 
 // Every query parameter that openapi.yaml documents for a route is in the rules of the route.

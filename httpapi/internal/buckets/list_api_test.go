@@ -24,45 +24,47 @@ import (
 const maxLists = 8
 
 func TestListResponses(t *testing.T) {
-	c := NewCluster(t)
-	a := c.NewAPI(t)
-	for _, path := range []string{"/buckets/b/keys", "/types/default/buckets/b/keys"} {
-		WantResponse(t, Do(a, "GET", path, ""), 200, "{}\n")
-		WantResponse(t, Do(a, "GET", path+"?keys=true", ""), 200, `{"keys":[]}`+"\n")
-		WantResponse(t, Do(a, "GET", path+"?keys=stream", ""), 200, `{"keys":[]}`)
-		WantResponse(t, Do(a, "GET", path+"?keys=count", ""), 200, `{"count":0}`+"\n")
-	}
-	WantResponse(t, Do(a, "GET", "/buckets?buckets=true", ""), 200, `{"buckets":[]}`+"\n")
-	c.StoreKeys("a", "b", "c", "d", "e", "é\"\\\n<", "\x01\xff")
-	c.StoreDirectly(ring.Key{Type: "default", Bucket: "b", Key: "gone"}, vclock.Write{Deleted: true})
-	c.StoreDirectly(ring.Key{Type: "default", Bucket: "other", Key: "o"}, vclock.Write{})
-	for _, test := range []struct{ path, body string }{
-		{"/buckets/b/keys?keys=true&sort=true", `{"keys":["\u0001` + "\uFFFD" + `","a","b","c","d","e","é\"\\\n<"]}` + "\n"},
-		{"/buckets/b/keys?keys=true&sort=true&encoding=url", `{"keys":["%01%FF","a","b","c","d","e","%C3%A9%22%5C%0A%3C"]}` + "\n"},
-		{"/buckets/b/keys/?keys=TRUE&sort=True&start=b&prefix=", `{"keys":["b","c","d","e","é\"\\\n<"]}` + "\n"},
-		{"/buckets/b/keys?keys=true&prefix=%01%ff", `{"keys":["\u0001` + "\uFFFD" + `"]}` + "\n"},
-		{"/buckets/b/keys?keys=true&prefix=%C3", `{"keys":["é\"\\\n<"]}` + "\n"},
-		{"/buckets/b/keys?keys=stream&sort=true&start=a&prefix=", `{"keys":["a"]}{"keys":["b","c","d","e","é\"\\\n<"]}{"keys":[]}`},
-		{"/buckets/b/keys?keys=count", `{"count":7}` + "\n"},
-		{"/buckets/b/keys?keys=count&start=c", `{"count":4}` + "\n"},
-		{"/buckets/b/keys?keys=false", "{}\n"},
-		{"/buckets/b/keys?buckets=true", "{}\n"},
-		{"/buckets", `{"buckets":[]}` + "\n"},
-		{"/buckets?keys=true", `{"buckets":[]}` + "\n"},
-		{"/buckets?buckets=true&sort=true", `{"buckets":["b","other"]}` + "\n"},
-		{"/types/default/buckets?buckets=stream&sort=true", `{"buckets":["b","other"]}{"buckets":[]}`},
-		{"/buckets?buckets=count&prefix=o", `{"count":1}` + "\n"},
-	} {
-		r := WantResponse(t, Do(a, "GET", test.path, ""), 200, test.body)
-		if r.Header.Get("Content-Type") != "application/json" {
-			t.Errorf("%s: %v", test.path, r.Header)
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCluster(t)
+		a := c.NewAPI(t)
+		for _, path := range []string{"/buckets/b/keys", "/types/default/buckets/b/keys"} {
+			WantResponse(t, Do(a, "GET", path, ""), 200, "{}\n")
+			WantResponse(t, Do(a, "GET", path+"?keys=true", ""), 200, `{"keys":[]}`+"\n")
+			WantResponse(t, Do(a, "GET", path+"?keys=stream", ""), 200, `{"keys":[]}`)
+			WantResponse(t, Do(a, "GET", path+"?keys=count", ""), 200, `{"count":0}`+"\n")
 		}
-	}
-	var keys struct{ Keys []string }
-	GetJSON(t, a, "/buckets/b/keys?keys=true", &keys)
-	if len(keys.Keys) != 7 {
-		t.Errorf("got %q", keys.Keys)
-	}
+		WantResponse(t, Do(a, "GET", "/buckets?buckets=true", ""), 200, `{"buckets":[]}`+"\n")
+		c.StoreKeys("a", "b", "c", "d", "e", "é\"\\\n<", "\x01\xff")
+		c.StoreDirectly(ring.Key{Type: "default", Bucket: "b", Key: "gone"}, vclock.Write{Deleted: true})
+		c.StoreDirectly(ring.Key{Type: "default", Bucket: "other", Key: "o"}, vclock.Write{})
+		for _, test := range []struct{ path, body string }{
+			{"/buckets/b/keys?keys=true&sort=true", `{"keys":["\u0001` + "\uFFFD" + `","a","b","c","d","e","é\"\\\n<"]}` + "\n"},
+			{"/buckets/b/keys?keys=true&sort=true&encoding=url", `{"keys":["%01%FF","a","b","c","d","e","%C3%A9%22%5C%0A%3C"]}` + "\n"},
+			{"/buckets/b/keys/?keys=TRUE&sort=True&start=b&prefix=", `{"keys":["b","c","d","e","é\"\\\n<"]}` + "\n"},
+			{"/buckets/b/keys?keys=true&prefix=%01%ff", `{"keys":["\u0001` + "\uFFFD" + `"]}` + "\n"},
+			{"/buckets/b/keys?keys=true&prefix=%C3", `{"keys":["é\"\\\n<"]}` + "\n"},
+			{"/buckets/b/keys?keys=stream&sort=true&start=a&prefix=", `{"keys":["a"]}{"keys":["b","c","d","e","é\"\\\n<"]}{"keys":[]}`},
+			{"/buckets/b/keys?keys=count", `{"count":7}` + "\n"},
+			{"/buckets/b/keys?keys=count&start=c", `{"count":4}` + "\n"},
+			{"/buckets/b/keys?keys=false", "{}\n"},
+			{"/buckets/b/keys?buckets=true", "{}\n"},
+			{"/buckets", `{"buckets":[]}` + "\n"},
+			{"/buckets?keys=true", `{"buckets":[]}` + "\n"},
+			{"/buckets?buckets=true&sort=true", `{"buckets":["b","other"]}` + "\n"},
+			{"/types/default/buckets?buckets=stream&sort=true", `{"buckets":["b","other"]}{"buckets":[]}`},
+			{"/buckets?buckets=count&prefix=o", `{"count":1}` + "\n"},
+		} {
+			r := WantResponse(t, Do(a, "GET", test.path, ""), 200, test.body)
+			if r.Header.Get("Content-Type") != "application/json" {
+				t.Errorf("%s: %v", test.path, r.Header)
+			}
+		}
+		var keys struct{ Keys []string }
+		GetJSON(t, a, "/buckets/b/keys?keys=true", &keys)
+		if len(keys.Keys) != 7 {
+			t.Errorf("got %q", keys.Keys)
+		}
+	})
 }
 
 // Invalid list requests are rejected without calling the lister.
@@ -148,34 +150,36 @@ func TestListQuery(t *testing.T) {
 
 // A list that fails before its first byte gets an error status.
 func TestListFailures(t *testing.T) {
-	c := NewCluster(t)
-	a := c.NewAPI(t)
-	for _, test := range []struct {
-		err    error
-		status int
-		text   string
-		retry  bool
-	}{
-		{&listing.IncompleteError{Partitions: []uint16{3, 4, 9}, Total: 16, Reasons: []string{"n2 is away"}}, 503,
-			"partitions 3-4, 9 (of 16) cannot be listed completely at the moment: n2 is away", true},
-		{fmt.Errorf("list: %w", context.DeadlineExceeded), 503, "timeout", false},
-		{context.Canceled, 499, "the client closed the connection", false},
-		{listing.ErrNoRing, 503, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200", true},
-		{listing.ErrClosed, 503, "the node is shutting down", true},
-		{errors.New("odd"), 503, "odd", true},
-	} {
-		c.OnList = func(context.Context, listing.Query, func([]string) error) error { return test.err }
-		for _, path := range []string{"/buckets/b/keys?keys=true", "/buckets/b/keys?keys=stream", "/buckets/b/keys?keys=count", "/riak/b?keys=stream"} {
-			r := Do(a, "GET", path, "")
-			var body struct{ Error string }
-			if err := json.Unmarshal([]byte(ReadText(t, r)), &body); err != nil || r.StatusCode != test.status || body.Error != test.text ||
-				(r.Header.Get("Retry-After") == "1") != test.retry {
-				t.Errorf("%v: %s: got %d %q %v %v", test.err, path, r.StatusCode, body.Error, r.Header, err)
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCluster(t)
+		a := c.NewAPI(t)
+		for _, test := range []struct {
+			err    error
+			status int
+			text   string
+			retry  bool
+		}{
+			{&listing.IncompleteError{Partitions: []uint16{3, 4, 9}, Total: 16, Reasons: []string{"n2 is away"}}, 503,
+				"partitions 3-4, 9 (of 16) cannot be listed completely at the moment: n2 is away", true},
+			{fmt.Errorf("list: %w", context.DeadlineExceeded), 503, "timeout", false},
+			{context.Canceled, 499, "the client closed the connection", false},
+			{listing.ErrNoRing, 503, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200", true},
+			{listing.ErrClosed, 503, "the node is shutting down", true},
+			{errors.New("odd"), 503, "odd", true},
+		} {
+			c.OnList = func(context.Context, listing.Query, func([]string) error) error { return test.err }
+			for _, path := range []string{"/buckets/b/keys?keys=true", "/buckets/b/keys?keys=stream", "/buckets/b/keys?keys=count", "/riak/b?keys=stream"} {
+				r := Do(a, "GET", path, "")
+				var body struct{ Error string }
+				if err := json.Unmarshal([]byte(ReadText(t, r)), &body); err != nil || r.StatusCode != test.status || body.Error != test.text ||
+					(r.Header.Get("Retry-After") == "1") != test.retry {
+					t.Errorf("%v: %s: got %d %q %v %v", test.err, path, r.StatusCode, body.Error, r.Header, err)
+				}
 			}
 		}
-	}
-	a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.Lister = nil })
-	WantResponse(t, Do(a, "GET", "/buckets/b/keys?keys=true", ""), 503, "-")
+		a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.Lister = nil })
+		WantResponse(t, Do(a, "GET", "/buckets/b/keys?keys=true", ""), 503, "-")
+	})
 }
 
 // listAllPages follows the continuations of a list, and returns all names. It calls between after
@@ -221,85 +225,89 @@ func listAllPages(t *testing.T, a *API, path, noun string, between func()) (name
 // The pages of a list add up to the whole list for any page size. A name that exists throughout
 // appears exactly once, even if other names are added or deleted.
 func TestListPages(t *testing.T) {
-	c := NewCluster(t)
-	a := c.NewAPI(t)
-	keys := []string{"\x00", "\x00\x00", "a", "a\x00", "ab", "b", "b\xff", "b\xff\xff", "c", "c" + strings.Repeat("x", 200), "d"}
-	slices.Sort(keys)
-	c.StoreKeys(keys...)
-	shown := func(keys []string) (s []string) {
-		for _, k := range keys {
-			s = append(s, web.EncodeSegment(k))
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCluster(t)
+		a := c.NewAPI(t)
+		keys := []string{"\x00", "\x00\x00", "a", "a\x00", "ab", "b", "b\xff", "b\xff\xff", "c", "c" + strings.Repeat("x", 200), "d"}
+		slices.Sort(keys)
+		c.StoreKeys(keys...)
+		shown := func(keys []string) (s []string) {
+			for _, k := range keys {
+				s = append(s, web.EncodeSegment(k))
+			}
+			return s
 		}
-		return s
-	}
-	for limit := 1; limit <= len(keys)+1; limit++ {
-		for _, form := range []string{"true", "stream"} {
-			for start := range keys {
-				path := fmt.Sprintf("/buckets/b/keys?keys=%s&limit=%d&encoding=url&start=%s", form, limit, url.QueryEscape(keys[start]))
-				if got := listAllPages(t, a, path, "keys", func() {}); !slices.Equal(got, shown(keys[start:])) {
-					t.Fatalf("%s: got %q", path, got)
+		for limit := 1; limit <= len(keys)+1; limit++ {
+			for _, form := range []string{"true", "stream"} {
+				for start := range keys {
+					path := fmt.Sprintf("/buckets/b/keys?keys=%s&limit=%d&encoding=url&start=%s", form, limit, url.QueryEscape(keys[start]))
+					if got := listAllPages(t, a, path, "keys", func() {}); !slices.Equal(got, shown(keys[start:])) {
+						t.Fatalf("%s: got %q", path, got)
+					}
 				}
 			}
 		}
-	}
-	if got := listAllPages(t, a, "/buckets/b/keys?keys=true&limit=2&prefix=b&encoding=url", "keys", func() {}); !slices.Equal(got, shown(keys[5:8])) {
-		t.Errorf("got %q", got)
-	}
-	// With both start and a continuation, the later position applies.
-	after := continuationAfter(t, a, "ab")
-	for start, first := range map[string]string{"a": "b", "c": "c"} {
-		WantResponse(t, Do(a, "GET", "/buckets/b/keys?keys=true&limit=1&start="+start+"&continuation="+after, ""), 200,
-			`{"keys":["`+first+`"],"continuation":"`+continuationAfter(t, a, first)+`"}`+"\n")
-	}
-	n := 0
-	got := listAllPages(t, a, "/riak/b?keys=true&limit=3&encoding=url", "keys", func() {
-		n++
-		c.StoreKeys(fmt.Sprint("a/", n), fmt.Sprint("z", n))
-		Do(a, "DELETE", "/buckets/b/keys/c", "")
-	})
-	for _, k := range keys {
-		if k != "c" && !slices.Contains(got, web.EncodeSegment(k)) {
-			t.Errorf("%q is missing", k)
+		if got := listAllPages(t, a, "/buckets/b/keys?keys=true&limit=2&prefix=b&encoding=url", "keys", func() {}); !slices.Equal(got, shown(keys[5:8])) {
+			t.Errorf("got %q", got)
 		}
-	}
-	if len(slices.Compact(slices.Sorted(slices.Values(got)))) != len(got) {
-		t.Errorf("a name came twice: %q", got)
-	}
+		// With both start and a continuation, the later position applies.
+		after := continuationAfter(t, a, "ab")
+		for start, first := range map[string]string{"a": "b", "c": "c"} {
+			WantResponse(t, Do(a, "GET", "/buckets/b/keys?keys=true&limit=1&start="+start+"&continuation="+after, ""), 200,
+				`{"keys":["`+first+`"],"continuation":"`+continuationAfter(t, a, first)+`"}`+"\n")
+		}
+		n := 0
+		got := listAllPages(t, a, "/riak/b?keys=true&limit=3&encoding=url", "keys", func() {
+			n++
+			c.StoreKeys(fmt.Sprint("a/", n), fmt.Sprint("z", n))
+			Do(a, "DELETE", "/buckets/b/keys/c", "")
+		})
+		for _, k := range keys {
+			if k != "c" && !slices.Contains(got, web.EncodeSegment(k)) {
+				t.Errorf("%q is missing", k)
+			}
+		}
+		if len(slices.Compact(slices.Sorted(slices.Values(got)))) != len(got) {
+			t.Errorf("a name came twice: %q", got)
+		}
+	})
 }
 
 // A list beyond the node's limit gets 503, until another list finishes.
 func TestConcurrentListLimit(t *testing.T) {
-	c := NewCluster(t)
-	started, release := make(chan struct{}), make(chan struct{})
-	c.OnList = func(context.Context, listing.Query, func([]string) error) error {
-		started <- struct{}{}
-		<-release
-		return nil
-	}
-	a := c.NewAPI(t)
-	done := make(chan int)
-	forms := []string{"true", "stream", "count"}
-	for i := range maxLists {
-		go func() { done <- Do(a, "GET", "/buckets/b/keys?keys="+forms[i%3], "").StatusCode }()
-		<-started
-	}
-	r := WantResponse(t, Do(a, "GET", "/buckets?buckets=true", ""), 503, `{"error":"this node is already running its maximum of 8 lists; try again later"}`+"\n")
-	if r.Header.Get("Retry-After") != "1" {
-		t.Errorf("%v", r.Header)
-	}
-	WantResponse(t, Do(a, "GET", "/buckets/b/keys", ""), 200, "{}\n") // This request lists nothing.
-	release <- struct{}{}
-	if status := <-done; status != 200 {
-		t.Errorf("status %d", status)
-	}
-	go func() { done <- Do(a, "GET", "/buckets?buckets=true", "").StatusCode }()
-	<-started
-	close(release)
-	for range maxLists {
-		if status := <-done; status != http.StatusOK {
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCluster(t)
+		started, release := make(chan struct{}), make(chan struct{})
+		c.OnList = func(context.Context, listing.Query, func([]string) error) error {
+			started <- struct{}{}
+			<-release
+			return nil
+		}
+		a := c.NewAPI(t)
+		done := make(chan int)
+		forms := []string{"true", "stream", "count"}
+		for i := range maxLists {
+			go func() { done <- Do(a, "GET", "/buckets/b/keys?keys="+forms[i%3], "").StatusCode }()
+			<-started
+		}
+		r := WantResponse(t, Do(a, "GET", "/buckets?buckets=true", ""), 503, `{"error":"this node is already running its maximum of 8 lists; try again later"}`+"\n")
+		if r.Header.Get("Retry-After") != "1" {
+			t.Errorf("%v", r.Header)
+		}
+		WantResponse(t, Do(a, "GET", "/buckets/b/keys", ""), 200, "{}\n") // This request lists nothing.
+		release <- struct{}{}
+		if status := <-done; status != 200 {
 			t.Errorf("status %d", status)
 		}
-	}
+		go func() { done <- Do(a, "GET", "/buckets?buckets=true", "").StatusCode }()
+		<-started
+		close(release)
+		for range maxLists {
+			if status := <-done; status != http.StatusOK {
+				t.Errorf("status %d", status)
+			}
+		}
+	})
 }
 
 // continuationAfter returns the continuation of a page that ends with key, which must exist in bucket b

@@ -107,33 +107,35 @@ func numberedKeys(n int) (keys []string) {
 }
 
 func TestPagesWithValuesAreLimited(t *testing.T) {
-	longtest.Heavy(t)
-	for _, size := range []struct{ keys, valueBytes, firstPage int }{{1002, 1, 1000}, {9, 1 << 20, 8}} {
-		c, keys, value := NewCluster(t), numberedKeys(size.keys), strings.Repeat("v", size.valueBytes)
-		for _, key := range keys {
-			c.StoreDirectly(ring.Key{Type: "default", Bucket: "b", Key: key}, vclock.Write{Value: []byte(value)})
+	synctest.Test(t, func(t *testing.T) {
+		longtest.Heavy(t)
+		for _, size := range []struct{ keys, valueBytes, firstPage int }{{1002, 1, 1000}, {9, 1 << 20, 8}} {
+			c, keys, value := NewCluster(t), numberedKeys(size.keys), strings.Repeat("v", size.valueBytes)
+			for _, key := range keys {
+				c.StoreDirectly(ring.Key{Type: "default", Bucket: "b", Key: key}, vclock.Write{Value: []byte(value)})
+			}
+			a := newIndexAPI(t, c, scanKeys(c, keys))
+			for path, firstPage := range map[string]int{
+				"index/f_bin/t?": size.firstPage, "index/$bucket/_?": size.firstPage, "keys?keys=true&": size.firstPage,
+				"index/f_bin/t?stream=true&": size.keys, "index/$key/k/l?stream=true&": size.keys, "keys?keys=stream&sort=true&": size.keys,
+			} {
+				target := "/buckets/b/" + path + "values=true"
+				page := readPage(t, Do(a, "GET", target, ""))
+				if len(page.Objects) != firstPage {
+					t.Fatalf("%s: the first page has %d objects, want %d", path, len(page.Objects), firstPage)
+				}
+				if page.Continuation != "" {
+					page.Objects = append(page.Objects, readPage(t, Do(a, "GET", target+"&continuation="+page.Continuation, "")).Objects...)
+				}
+				if !slices.EqualFunc(page.Objects, keys, func(o struct{ Key, Value string }, key string) bool { return o.Key == key && o.Value == value }) {
+					t.Errorf("%s: the pages do not have each of the %d objects once", path, size.keys)
+				}
+				if used := a.Router.ResponseBudget.Used(); used != 0 {
+					t.Errorf("%s: %d bytes are still reserved", path, used)
+				}
+			}
 		}
-		a := newIndexAPI(t, c, scanKeys(c, keys))
-		for path, firstPage := range map[string]int{
-			"index/f_bin/t?": size.firstPage, "index/$bucket/_?": size.firstPage, "keys?keys=true&": size.firstPage,
-			"index/f_bin/t?stream=true&": size.keys, "index/$key/k/l?stream=true&": size.keys, "keys?keys=stream&sort=true&": size.keys,
-		} {
-			target := "/buckets/b/" + path + "values=true"
-			page := readPage(t, Do(a, "GET", target, ""))
-			if len(page.Objects) != firstPage {
-				t.Fatalf("%s: the first page has %d objects, want %d", path, len(page.Objects), firstPage)
-			}
-			if page.Continuation != "" {
-				page.Objects = append(page.Objects, readPage(t, Do(a, "GET", target+"&continuation="+page.Continuation, "")).Objects...)
-			}
-			if !slices.EqualFunc(page.Objects, keys, func(o struct{ Key, Value string }, key string) bool { return o.Key == key && o.Value == value }) {
-				t.Errorf("%s: the pages do not have each of the %d objects once", path, size.keys)
-			}
-			if used := a.Router.ResponseBudget.Used(); used != 0 {
-				t.Errorf("%s: %d bytes are still reserved", path, used)
-			}
-		}
-	}
+	})
 }
 
 func TestKeyQueriesContinueWithoutMemoryForLargePages(t *testing.T) {
@@ -147,19 +149,21 @@ func TestKeyQueriesContinueWithoutMemoryForLargePages(t *testing.T) {
 }
 
 func TestValuesOmitVanishedKeysButNotUnreadableOnes(t *testing.T) {
-	c := NewCluster(t)
-	c.StoreKeys("b")
-	c.StoreDirectly(ring.Key{Type: "default", Bucket: "b", Key: "a"}, vclock.Write{Value: []byte("v"), Expiry: 1})
-	a := newIndexAPI(t, c, scanKeys(c, []string{"a", "b"}))
-	for _, path := range []string{"index/f_bin/t?max_results=1", "index/$bucket/_?max_results=1", "keys?keys=true&limit=1"} {
-		if page := readPage(t, Do(a, "GET", "/buckets/b/"+path+"&values=true", "")); len(page.Objects) != 0 || page.Continuation == "" {
-			t.Errorf("%s: the page of an expired key is %+v", path, page)
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCluster(t)
+		c.StoreKeys("b")
+		c.StoreDirectly(ring.Key{Type: "default", Bucket: "b", Key: "a"}, vclock.Write{Value: []byte("v"), Expiry: 1})
+		a := newIndexAPI(t, c, scanKeys(c, []string{"a", "b"}))
+		for _, path := range []string{"index/f_bin/t?max_results=1", "index/$bucket/_?max_results=1", "keys?keys=true&limit=1"} {
+			if page := readPage(t, Do(a, "GET", "/buckets/b/"+path+"&values=true", "")); len(page.Objects) != 0 || page.Continuation == "" {
+				t.Errorf("%s: the page of an expired key is %+v", path, page)
+			}
 		}
-	}
-	c.OnGet = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrOverloaded }
-	for _, path := range []string{"index/$bucket/_?", "keys?keys=true&", "keys?keys=stream&"} {
-		WantResponse(t, Do(a, "GET", "/buckets/b/"+path+"values=true", ""), 503, "-")
-	}
+		c.OnGet = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrOverloaded }
+		for _, path := range []string{"index/$bucket/_?", "keys?keys=true&", "keys?keys=stream&"} {
+			WantResponse(t, Do(a, "GET", "/buckets/b/"+path+"values=true", ""), 503, "-")
+		}
+	})
 }
 
 func TestFailedQueryNeverLooksComplete(t *testing.T) {
