@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/testkit/longtest"
@@ -178,131 +179,137 @@ func (c *changingCluster) replicaStates(_ context.Context, v *cluster.View, _ []
 func TestListingContinuesDuringMembershipChange(t *testing.T) {
 	longtest.Heavy(t)
 	t.Parallel()
-	through, whole := 0, 0
-	for seed := range uint64(100) {
-		rnd := rand.New(rand.NewPCG(seed, 4))
-		c := newChangingCluster(t)
-		want := c.fill(rnd)
-		if hinted := rnd.IntN(2) * rnd.IntN(40); hinted > 0 { // These keys exist only as hints.
-			c.hints = &fakeStore{parts: map[uint16][]record{}}
-			for _, i := range rnd.Perm(300)[:hinted] {
-				k := ring.Key{Bucket: "b", Key: fmt.Sprintf("key-%03d-hinted", i)}
-				c.hints.merge(c.rings[0].Partition(k.Name()), record{name: k.Name(), live: true})
-				want = append(want, k.Key)
-			}
-			slices.Sort(want)
-		}
-		for range rnd.IntN(4) { // Start at a random ring version.
-			for uuid := range c.ringIndex {
-				c.advance(uuid)
-			}
-		}
-		if c.hints == nil && seed%4 > 0 { // Keys are written again, as hints, after the list may have passed them.
-			c.hints, c.hintsAfter = &fakeStore{parts: map[uint16][]record{}}, c.view("uuid-00").Ring.Version()
-			for _, key := range want[:20] {
-				name := ring.Key{Bucket: "b", Key: key}.Name()
-				c.hints.merge(c.rings[0].Partition(name), record{name: name, live: true, version: 3})
-			}
-		}
-		var mu sync.Mutex
-		pause, calls, versions := 1+rnd.IntN(6), 0, map[uint64]bool{}
-		uuids := []string{"uuid-00", "uuid-00-next", "uuid-01", "uuid-02", "uuid-03"}
-		co := New(Config{
-			View: func() *cluster.View { return c.view("uuid-00") }, PageBytes: minPageBytes, BufferBytes: 1 << (seed % 12),
-			ReplicaStates: c.replicaStates, IsLive: newestIsLive,
-			FetchPage: func(ctx context.Context, uuid string, payload []byte) ([]byte, error) {
-				q, err := decodeRequest(payload)
-				if err != nil {
-					return nil, err
+	synctest.Test(t, func(t *testing.T) {
+		through, whole := 0, 0
+		for seed := range uint64(100) {
+			rnd := rand.New(rand.NewPCG(seed, 4))
+			c := newChangingCluster(t)
+			want := c.fill(rnd)
+			if hinted := rnd.IntN(2) * rnd.IntN(40); hinted > 0 { // These keys exist only as hints.
+				c.hints = &fakeStore{parts: map[uint16][]record{}}
+				for _, i := range rnd.Perm(300)[:hinted] {
+					k := ring.Key{Bucket: "b", Key: fmt.Sprintf("key-%03d-hinted", i)}
+					c.hints.merge(c.rings[0].Partition(k.Name()), record{name: k.Name(), live: true})
+					want = append(want, k.Key)
 				}
-				mu.Lock()
-				versions[q.ringVersion] = true
-				if calls++; calls%pause == 0 {
-					c.advance(uuids[rnd.IntN(len(uuids))])
+				slices.Sort(want)
+			}
+			for range rnd.IntN(4) { // Start at a random ring version.
+				for uuid := range c.ringIndex {
+					c.advance(uuid)
 				}
-				mu.Unlock()
-				if c.view(uuid).Ring.Version() < q.ringVersion {
-					c.advance(uuid) // A real node fetches a newer ring before it responds.
+			}
+			if c.hints == nil && seed%4 > 0 { // Keys are written again, as hints, after the list may have passed them.
+				c.hints, c.hintsAfter = &fakeStore{parts: map[uint16][]record{}}, c.view("uuid-00").Ring.Version()
+				for _, key := range want[:20] {
+					name := ring.Key{Bucket: "b", Key: key}.Name()
+					c.hints.merge(c.rings[0].Partition(name), record{name: name, live: true, version: 3})
 				}
-				return c.servers[uuid].Serve(ctx, payload)
-			},
-		})
-		q := []Query{{Bucket: "b"}, {Bucket: "b", Sorted: true}, {Bucket: "b", Limit: 200}, {}}[rnd.IntN(4)]
-		if q.Limit > 0 {
-			want = want[:q.Limit]
+			}
+			var mu sync.Mutex
+			pause, calls, versions := 1+rnd.IntN(6), 0, map[uint64]bool{}
+			uuids := []string{"uuid-00", "uuid-00-next", "uuid-01", "uuid-02", "uuid-03"}
+			co := New(Config{
+				View: func() *cluster.View { return c.view("uuid-00") }, PageBytes: minPageBytes, BufferBytes: 1 << (seed % 12),
+				ReplicaStates: c.replicaStates, IsLive: newestIsLive,
+				FetchPage: func(ctx context.Context, uuid string, payload []byte) ([]byte, error) {
+					q, err := decodeRequest(payload)
+					if err != nil {
+						return nil, err
+					}
+					mu.Lock()
+					versions[q.ringVersion] = true
+					if calls++; calls%pause == 0 {
+						c.advance(uuids[rnd.IntN(len(uuids))])
+					}
+					mu.Unlock()
+					if c.view(uuid).Ring.Version() < q.ringVersion {
+						c.advance(uuid) // A real node fetches a newer ring before it responds.
+					}
+					return c.servers[uuid].Serve(ctx, payload)
+				},
+			})
+			q := []Query{{Bucket: "b"}, {Bucket: "b", Sorted: true}, {Bucket: "b", Limit: 200}, {}}[rnd.IntN(4)]
+			if q.Limit > 0 {
+				want = want[:q.Limit]
+			}
+			if q.Bucket == "" {
+				want = []string{"b"}
+			}
+			got, err := list(co, q)
+			if !q.Sorted && q.Limit == 0 {
+				slices.Sort(got)
+			}
+			if err != nil || !slices.Equal(got, want) {
+				t.Fatalf("seed %d: %+v: %v\n got %d names %.2000q\nwant %d names", seed, q, err, len(got), got, len(want))
+			}
+			if n, err := co.Count(t.Context(), q); err != nil || n != int64(len(want)) {
+				t.Fatalf("seed %d: count %+v: %d, %v; want %d", seed, q, n, err, len(want))
+			}
+			if len(versions) > 1 {
+				through++
+			} else {
+				whole++
+			}
 		}
-		if q.Bucket == "" {
-			want = []string{"b"}
+		t.Attr("listings", fmt.Sprintf("%d continued under another ring, %d did not", through, whole))
+		if through < 50 {
+			t.Errorf("only %d listings continued under another ring", through)
 		}
-		got, err := list(co, q)
-		if !q.Sorted && q.Limit == 0 {
-			slices.Sort(got)
-		}
-		if err != nil || !slices.Equal(got, want) {
-			t.Fatalf("seed %d: %+v: %v\n got %d names %.2000q\nwant %d names", seed, q, err, len(got), got, len(want))
-		}
-		if n, err := co.Count(t.Context(), q); err != nil || n != int64(len(want)) {
-			t.Fatalf("seed %d: count %+v: %d, %v; want %d", seed, q, n, err, len(want))
-		}
-		if len(versions) > 1 {
-			through++
-		} else {
-			whole++
-		}
-	}
-	t.Attr("listings", fmt.Sprintf("%d continued under another ring, %d did not", through, whole))
-	if through < 50 {
-		t.Errorf("only %d listings continued under another ring", through)
-	}
+	})
 }
 
 // A member serves a partition only if it serves reads under the request's ring. A member that is
 // still receiving the partition refuses, and so does a member that has handed it over.
 func TestOnlyReadOwnersServePages(t *testing.T) {
 	t.Parallel()
-	c := newChangingCluster(t)
-	c.fill(rand.New(rand.NewPCG(1, 4)))
-	for has := range c.rings {
-		for uuid, s := range c.servers {
-			c.ringIndex[uuid] = has
-			for asked, r := range c.rings {
-				for p := range uint16(r.Partitions()) {
-					q := request{mode: keysSequential, ringVersion: r.Version(), nVal: 3, typ: "default", bucket: "b",
-						pageBytes: minPageBytes, partitions: []uint16{p}}
-					a, err := serveRequest(s, q)
-					i, known := r.Index(uuid)
-					reads := known && slices.Contains(r.Preference(p)[:3], i)
-					near := asked == has || asked == has-1
-					if err != nil || (a.status == statusOK) != near || near && (len(a.refused) == 0) != reads {
-						t.Fatalf("%s has version %d, got a request with version %d for partition %d: %+v, %v", uuid, has+1, asked+1, p, a, err)
+	synctest.Test(t, func(t *testing.T) {
+		c := newChangingCluster(t)
+		c.fill(rand.New(rand.NewPCG(1, 4)))
+		for has := range c.rings {
+			for uuid, s := range c.servers {
+				c.ringIndex[uuid] = has
+				for asked, r := range c.rings {
+					for p := range uint16(r.Partitions()) {
+						q := request{mode: keysSequential, ringVersion: r.Version(), nVal: 3, typ: "default", bucket: "b",
+							pageBytes: minPageBytes, partitions: []uint16{p}}
+						a, err := serveRequest(s, q)
+						i, known := r.Index(uuid)
+						reads := known && slices.Contains(r.Preference(p)[:3], i)
+						near := asked == has || asked == has-1
+						if err != nil || (a.status == statusOK) != near || near && (len(a.refused) == 0) != reads {
+							t.Fatalf("%s has version %d, got a request with version %d for partition %d: %+v, %v", uuid, has+1, asked+1, p, a, err)
+						}
 					}
 				}
 			}
 		}
-	}
+	})
 }
 
 // A member may delete a partition that has moved while it is building a page from that partition.
 func TestPageIsRefusedIfRingExpiresDuringWalk(t *testing.T) {
 	t.Parallel()
-	c := newChangingCluster(t)
-	c.fill(rand.New(rand.NewPCG(1, 4)))
-	i, _ := c.rings[0].Index("uuid-02")
-	q := request{mode: keysSequential, ringVersion: 1, nVal: 3, typ: "default", bucket: "b", pageBytes: minPageBytes}
-	for p := range uint16(16) {
-		if c.rings[0].Owns(i, p, 3) {
-			q.partitions = append(q.partitions, p)
-		}
-	}
-	s := c.servers["uuid-02"]
-	for steps, want := range []status{statusOK, statusOK, statusRefused} { // The walks start at ring versions 1, 1 and 2.
-		s.cfg.Store = hookedStore{changingStore{c, "uuid-02"}, func() {
-			for uuid := range c.ringIndex {
-				c.ringIndex[uuid] = steps
+	synctest.Test(t, func(t *testing.T) {
+		c := newChangingCluster(t)
+		c.fill(rand.New(rand.NewPCG(1, 4)))
+		i, _ := c.rings[0].Index("uuid-02")
+		q := request{mode: keysSequential, ringVersion: 1, nVal: 3, typ: "default", bucket: "b", pageBytes: minPageBytes}
+		for p := range uint16(16) {
+			if c.rings[0].Owns(i, p, 3) {
+				q.partitions = append(q.partitions, p)
 			}
-		}}
-		if a, err := serveRequest(s, q); err != nil || a.status != want || len(a.refused) > 0 {
-			t.Errorf("%d steps: %+v, %v", steps, a, err)
 		}
-	}
+		s := c.servers["uuid-02"]
+		for steps, want := range []status{statusOK, statusOK, statusRefused} { // The walks start at ring versions 1, 1 and 2.
+			s.cfg.Store = hookedStore{changingStore{c, "uuid-02"}, func() {
+				for uuid := range c.ringIndex {
+					c.ringIndex[uuid] = steps
+				}
+			}}
+			if a, err := serveRequest(s, q); err != nil || a.status != want || len(a.refused) > 0 {
+				t.Errorf("%d steps: %+v, %v", steps, a, err)
+			}
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"cartwheel/internal/base/wire"
 	"cartwheel/internal/testkit/longtest"
@@ -97,144 +98,152 @@ func selected(names []string, q Query) []string {
 func TestListingMatchesSloppyQuorumWrites(t *testing.T) {
 	longtest.Heavy(t)
 	t.Parallel()
-	complete, windowed, failed := 0, 0, 0
-	for seed := range uint64(600) {
-		rnd := rand.New(rand.NewPCG(seed, 5))
-		c := newCluster(t, 4+rnd.IntN(4), 1<<rnd.IntN(4), 3)
-		c.useStates = true
-		want, buckets := c.sloppyHistory(rnd)
-		q := randomQuery(rnd, []string{"b"})
-		if q.Type = ""; q.Bucket == "" {
-			q.Type, want = "t", buckets
-		}
-		want = selected(want, q)
-		if rnd.IntN(4) > 0 {
-			c.smallPages(rnd)
-			c.server.PageRecords, c.config.BufferBytes = 1+rnd.IntN(8), 1+rnd.IntN(3)*rnd.IntN(500)
-		}
-		if rnd.IntN(3) > 0 {
-			c.beforeStep = func() { c.deliverSome(rnd) }
-		}
-		victim, pagesLeft := 1+rnd.IntN(len(c.members)-1), rnd.IntN(6)
-		c.down[victim] = rnd.IntN(3) == 0
-		c.intercept = func(_ context.Context, m int, _ request) error {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			if m != victim || seed%2 == 0 {
+	synctest.Test(t, func(t *testing.T) {
+		complete, windowed, failed := 0, 0, 0
+		for seed := range uint64(600) {
+			rnd := rand.New(rand.NewPCG(seed, 5))
+			c := newCluster(t, 4+rnd.IntN(4), 1<<rnd.IntN(4), 3)
+			c.useStates = true
+			want, buckets := c.sloppyHistory(rnd)
+			q := randomQuery(rnd, []string{"b"})
+			if q.Type = ""; q.Bucket == "" {
+				q.Type, want = "t", buckets
+			}
+			want = selected(want, q)
+			if rnd.IntN(4) > 0 {
+				c.smallPages(rnd)
+				c.server.PageRecords, c.config.BufferBytes = 1+rnd.IntN(8), 1+rnd.IntN(3)*rnd.IntN(500)
+			}
+			if rnd.IntN(3) > 0 {
+				c.beforeStep = func() { c.deliverSome(rnd) }
+			}
+			victim, pagesLeft := 1+rnd.IntN(len(c.members)-1), rnd.IntN(6)
+			c.down[victim] = rnd.IntN(3) == 0
+			c.intercept = func(_ context.Context, m int, _ request) error {
+				c.mu.Lock()
+				defer c.mu.Unlock()
+				if m != victim || seed%2 == 0 {
+					return nil
+				}
+				if pagesLeft--; pagesLeft < 0 {
+					c.down[m] = true
+					return errors.New("connection reset")
+				}
 				return nil
 			}
-			if pagesLeft--; pagesLeft < 0 {
-				c.down[m] = true
-				return errors.New("connection reset")
+			mixed := rnd.IntN(5) == 0
+			for _, m := range c.members {
+				m.old = mixed && rnd.IntN(2) == 0
 			}
-			return nil
+			co := c.newCoordinator()
+			got, err := list(co, q)
+			if !q.Sorted && q.Limit == 0 {
+				slices.Sort(got)
+			}
+			// A fallback that fails after reporting its hints has the same effect as a fallback that
+			// cannot list hints.
+			if _, incomplete := errors.AsType[*IncompleteError](err); incomplete && (mixed || pagesLeft < 0) &&
+				strings.Contains(err.Error(), "could not be read") {
+				failed++
+				continue
+			}
+			if err != nil || !slices.Equal(got, want) {
+				t.Fatalf("seed %d: %+v: %v\n got %q\nwant %q", seed, q, err, got, want)
+			}
+			complete++
+			if slices.ContainsFunc(c.calls, func(q request) bool { return q.hintsFor != "" && q.from != "" }) {
+				windowed++
+			}
+			if mixed || seed%2 == 1 {
+				continue
+			}
+			if n, err := co.Count(t.Context(), q); err != nil || n != int64(len(want)) {
+				t.Fatalf("seed %d: count %+v: %d, %v; want %d", seed, q, n, err, len(want))
+			}
 		}
-		mixed := rnd.IntN(5) == 0
-		for _, m := range c.members {
-			m.old = mixed && rnd.IntN(2) == 0
+		t.Attr("listings", fmt.Sprintf("%d complete, %d of them with several pages of hints, %d failed", complete, windowed, failed))
+		if complete < 400 || windowed < 50 || failed < 20 {
+			t.Errorf("%d complete, %d with several pages of hints, %d failed: the cases are not covered", complete, windowed, failed)
 		}
-		co := c.newCoordinator()
-		got, err := list(co, q)
-		if !q.Sorted && q.Limit == 0 {
-			slices.Sort(got)
-		}
-		// A fallback that fails after reporting its hints has the same effect as a fallback that
-		// cannot list hints.
-		if _, incomplete := errors.AsType[*IncompleteError](err); incomplete && (mixed || pagesLeft < 0) &&
-			strings.Contains(err.Error(), "could not be read") {
-			failed++
-			continue
-		}
-		if err != nil || !slices.Equal(got, want) {
-			t.Fatalf("seed %d: %+v: %v\n got %q\nwant %q", seed, q, err, got, want)
-		}
-		complete++
-		if slices.ContainsFunc(c.calls, func(q request) bool { return q.hintsFor != "" && q.from != "" }) {
-			windowed++
-		}
-		if mixed || seed%2 == 1 {
-			continue
-		}
-		if n, err := co.Count(t.Context(), q); err != nil || n != int64(len(want)) {
-			t.Fatalf("seed %d: count %+v: %d, %v; want %d", seed, q, n, err, len(want))
-		}
-	}
-	t.Attr("listings", fmt.Sprintf("%d complete, %d of them with several pages of hints, %d failed", complete, windowed, failed))
-	if complete < 400 || windowed < 50 || failed < 20 {
-		t.Errorf("%d complete, %d with several pages of hints, %d failed: the cases are not covered", complete, windowed, failed)
-	}
+	})
 }
 
 // Two fallbacks have acknowledged a write. Both hints are delivered at each possible step of the
 // list, and the owner that lists never receives the write.
 func TestHintsDeliveredDuringListingAreNotMissed(t *testing.T) {
 	t.Parallel()
-	for name, q := range queries {
-		for moment := range 20 {
-			c := newCluster(t, 5, 1, 3)
-			c.useStates = true
-			order := c.ring.Preference(0)
-			c.self = order[0]
-			for i := range 2 {
-				c.hint(order[3+i], order[1+i], record{name: ring.Key{Bucket: "b", Key: "b"}.Name(), live: true})
-			}
-			// The owners report before the fallbacks.
-			c.reportOrder = order
-			steps := 0
-			c.beforeStep = func() {
-				if steps++; steps == moment {
-					for i := range 2 {
-						c.deliver(order[3+i], c.ring.Members()[order[1+i]].UUID, 0)
+	synctest.Test(t, func(t *testing.T) {
+		for name, q := range queries {
+			for moment := range 20 {
+				c := newCluster(t, 5, 1, 3)
+				c.useStates = true
+				order := c.ring.Preference(0)
+				c.self = order[0]
+				for i := range 2 {
+					c.hint(order[3+i], order[1+i], record{name: ring.Key{Bucket: "b", Key: "b"}.Name(), live: true})
+				}
+				// The owners report before the fallbacks.
+				c.reportOrder = order
+				steps := 0
+				c.beforeStep = func() {
+					if steps++; steps == moment {
+						for i := range 2 {
+							c.deliver(order[3+i], c.ring.Members()[order[1+i]].UUID, 0)
+						}
 					}
 				}
-			}
-			if got, err := list(c.newCoordinator(), q); err != nil || !slices.Equal(got, []string{"b"}) {
-				t.Errorf("%s, delivered at step %d: %q, %v", name, moment, got, err)
+				if got, err := list(c.newCoordinator(), q); err != nil || !slices.Equal(got, []string{"b"}) {
+					t.Errorf("%s, delivered at step %d: %q, %v", name, moment, got, err)
+				}
 			}
 		}
-	}
+	})
 }
 
 // A hint makes a list merge the replicas of its own partition only, and only for its own bucket.
 func TestHintsAffectOnlyTheirPartitionAndBucket(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 5, 16, 3)
-	c.useStates = true
-	for i := range 50 {
-		k := ring.Key{Bucket: "other", Key: fmt.Sprint(i)}
-		if i == 0 {
-			k.Bucket = "b"
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5, 16, 3)
+		c.useStates = true
+		for i := range 50 {
+			k := ring.Key{Bucket: "other", Key: fmt.Sprint(i)}
+			if i == 0 {
+				k.Bucket = "b"
+			}
+			order := c.ring.Preference(c.ring.Partition(k.Name()))
+			c.hint(order[3], order[0], record{name: k.Name(), live: true})
 		}
-		order := c.ring.Preference(c.ring.Partition(k.Name()))
-		c.hint(order[3], order[0], record{name: k.Name(), live: true})
-	}
-	got, err := list(c.newCoordinator(), Query{Bucket: "b"})
-	merged := map[uint16]bool{}
-	for _, q := range c.calls {
-		for _, p := range q.partitions {
-			if q.hintsFor == "" && q.mode == keysWithVersions {
-				merged[p] = true
+		got, err := list(c.newCoordinator(), Query{Bucket: "b"})
+		merged := map[uint16]bool{}
+		for _, q := range c.calls {
+			for _, p := range q.partitions {
+				if q.hintsFor == "" && q.mode == keysWithVersions {
+					merged[p] = true
+				}
 			}
 		}
-	}
-	if err != nil || !slices.Equal(got, []string{"0"}) || len(merged) != 1 {
-		t.Errorf("listed %q, %v, and merged the partitions %v; want one key and one partition", got, err, merged)
-	}
+		if err != nil || !slices.Equal(got, []string{"0"}) || len(merged) != 1 {
+			t.Errorf("listed %q, %v, and merged the partitions %v; want one key and one partition", got, err, merged)
+		}
+	})
 }
 
 // A corrupt hint may be the only copy of a write that can be reached, so it is never skipped.
 func TestCorruptHintFailsTheList(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 5, 1, 3)
-	order := c.ring.Preference(0)
-	c.useStates, c.self, c.down[order[2]] = true, order[0], true
-	c.hint(order[3], order[1], record{name: ring.Key{Bucket: "b", Key: "k"}.Name(), live: true, corrupt: true})
-	for name, q := range queries {
-		_, err := list(c.newCoordinator(), q)
-		if _, incomplete := errors.AsType[*IncompleteError](err); !incomplete || !strings.Contains(err.Error(), "corrupt") {
-			t.Errorf("%s: %v", name, err)
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5, 1, 3)
+		order := c.ring.Preference(0)
+		c.useStates, c.self, c.down[order[2]] = true, order[0], true
+		c.hint(order[3], order[1], record{name: ring.Key{Bucket: "b", Key: "k"}.Name(), live: true, corrupt: true})
+		for name, q := range queries {
+			_, err := list(c.newCoordinator(), q)
+			if _, incomplete := errors.AsType[*IncompleteError](err); !incomplete || !strings.Contains(err.Error(), "corrupt") {
+				t.Errorf("%s: %v", name, err)
+			}
 		}
-	}
+	})
 }
 
 // After a ring change, a list continues with partitions at different positions. A hint for a key

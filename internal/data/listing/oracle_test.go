@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/testkit/longtest"
@@ -25,21 +26,23 @@ func (c *fakeCluster) smallPages(rnd *rand.Rand) {
 func TestListingMatchesOracle(t *testing.T) {
 	longtest.Heavy(t)
 	t.Parallel()
-	for seed := range uint64(60) {
-		rnd := rand.New(rand.NewPCG(seed, 1))
-		c := newCluster(t, 1+rnd.IntN(5), 1<<rnd.IntN(6), 1+rnd.IntN(3))
-		buckets := c.fill(rnd, rnd.IntN(1200))
-		if rnd.IntN(3) > 0 {
-			c.smallPages(rnd)
+	synctest.Test(t, func(t *testing.T) {
+		for seed := range uint64(60) {
+			rnd := rand.New(rand.NewPCG(seed, 1))
+			c := newCluster(t, 1+rnd.IntN(5), 1<<rnd.IntN(6), 1+rnd.IntN(3))
+			buckets := c.fill(rnd, rnd.IntN(1200))
+			if rnd.IntN(3) > 0 {
+				c.smallPages(rnd)
+			}
+			co := c.newCoordinator()
+			for range 12 {
+				checkListing(t, c, co, randomQuery(rnd, buckets))
+			}
+			if t.Failed() {
+				t.Fatalf("seed %d", seed)
+			}
 		}
-		co := c.newCoordinator()
-		for range 12 {
-			checkListing(t, c, co, randomQuery(rnd, buckets))
-		}
-		if t.Failed() {
-			t.Fatalf("seed %d", seed)
-		}
-	}
+	})
 }
 
 // Members are down, recovering or corrupt, or fail during the listing. If each partition has one
@@ -47,92 +50,96 @@ func TestListingMatchesOracle(t *testing.T) {
 // Otherwise the error names the affected partitions, and all names that were visited exist.
 func TestListUnderFaults(t *testing.T) {
 	t.Parallel()
-	complete, incomplete, moved := 0, 0, 0
-	for seed := range uint64(250) {
-		rnd := rand.New(rand.NewPCG(seed, 2))
-		c := newCluster(t, 3+rnd.IntN(3), 1<<rnd.IntN(6), 1+rnd.IntN(3))
-		buckets := c.fill(rnd, rnd.IntN(800))
-		if rnd.IntN(3) > 0 {
-			c.smallPages(rnd)
-		}
-		c.injectFaults(rnd)
-		q := randomQuery(rnd, buckets)
-		co := c.newCoordinator()
-		got, err := list(co, q)
-		want := c.oracle(q)
-		if !q.Sorted && q.Limit == 0 {
-			slices.Sort(got)
-		}
-		var incompleteErr *IncompleteError
-		switch {
-		case errors.As(err, &incompleteErr):
-			incomplete++
-			if err := c.checkPartial(got, q); err != nil {
-				t.Errorf("seed %d: %+v: %v", seed, q, err)
+	synctest.Test(t, func(t *testing.T) {
+		complete, incomplete, moved := 0, 0, 0
+		for seed := range uint64(250) {
+			rnd := rand.New(rand.NewPCG(seed, 2))
+			c := newCluster(t, 3+rnd.IntN(3), 1<<rnd.IntN(6), 1+rnd.IntN(3))
+			buckets := c.fill(rnd, rnd.IntN(800))
+			if rnd.IntN(3) > 0 {
+				c.smallPages(rnd)
 			}
-			for _, p := range incompleteErr.Partitions {
-				if c.hasHealthyOwner(p) && c.isHalfUp(p) {
-					t.Errorf("seed %d: %+v: partition %d has a healthy owner: %v", seed, q, p, err)
+			c.injectFaults(rnd)
+			q := randomQuery(rnd, buckets)
+			co := c.newCoordinator()
+			got, err := list(co, q)
+			want := c.oracle(q)
+			if !q.Sorted && q.Limit == 0 {
+				slices.Sort(got)
+			}
+			var incompleteErr *IncompleteError
+			switch {
+			case errors.As(err, &incompleteErr):
+				incomplete++
+				if err := c.checkPartial(got, q); err != nil {
+					t.Errorf("seed %d: %+v: %v", seed, q, err)
+				}
+				for _, p := range incompleteErr.Partitions {
+					if c.hasHealthyOwner(p) && c.isHalfUp(p) {
+						t.Errorf("seed %d: %+v: partition %d has a healthy owner: %v", seed, q, p, err)
+					}
+				}
+				if len(incompleteErr.Reasons) == 0 {
+					t.Errorf("seed %d: no reason: %v", seed, err)
+				}
+			case err != nil:
+				t.Errorf("seed %d: %+v: %v", seed, q, err)
+			case !slices.Equal(got, want):
+				t.Errorf("seed %d: %+v:\n got %d names %.1000q\nwant %d names %.1000q", seed, q, len(got), got,
+					len(want), want)
+			default:
+				complete++
+				if c.countFailovers() > 0 {
+					moved++
 				}
 			}
-			if len(incompleteErr.Reasons) == 0 {
-				t.Errorf("seed %d: no reason: %v", seed, err)
-			}
-		case err != nil:
-			t.Errorf("seed %d: %+v: %v", seed, q, err)
-		case !slices.Equal(got, want):
-			t.Errorf("seed %d: %+v:\n got %d names %.1000q\nwant %d names %.1000q", seed, q, len(got), got,
-				len(want), want)
-		default:
-			complete++
-			if c.countFailovers() > 0 {
-				moved++
+			if t.Failed() {
+				return
 			}
 		}
-		if t.Failed() {
-			return
+		t.Attr("listings", fmt.Sprintf("%d complete, %d of them with another owner, %d incomplete", complete, moved,
+			incomplete))
+		if complete < 50 || incomplete < 20 || moved < 30 {
+			t.Errorf("%d complete, %d with another owner, %d incomplete: the faults do not cover all cases", complete,
+				moved, incomplete)
 		}
-	}
-	t.Attr("listings", fmt.Sprintf("%d complete, %d of them with another owner, %d incomplete", complete, moved,
-		incomplete))
-	if complete < 50 || incomplete < 20 || moved < 30 {
-		t.Errorf("%d complete, %d with another owner, %d incomplete: the faults do not cover all cases", complete,
-			moved, incomplete)
-	}
+	})
 }
 
 // A partial listing never fails for lack of owners, and lacks keys only in the gaps that it reports.
 func TestPartialListingReportsItsGaps(t *testing.T) {
 	t.Parallel()
-	missing := 0
-	for seed := range uint64(100) {
-		rnd := rand.New(rand.NewPCG(seed, 4))
-		c := newCluster(t, 3+rnd.IntN(3), 16, 1+rnd.IntN(3))
-		c.useStates = true
-		for i := range 50 {
-			c.write(rnd, ring.Key{Bucket: "b", Key: fmt.Sprint(i)}, 1, true)
-		}
-		c.smallPages(rnd)
-		c.injectFaults(rnd)
-		gaps := coverage.Gaps{}
-		got, err := list(c.newCoordinator(), Query{Bucket: "b", Sorted: true, Gaps: &gaps})
-		if err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
-		}
-		for i := range 50 {
-			key := ring.Key{Bucket: "b", Key: fmt.Sprint(i)}
-			if slices.Contains(got, key.Key) {
-				continue
+	synctest.Test(t, func(t *testing.T) {
+		missing := 0
+		for seed := range uint64(100) {
+			rnd := rand.New(rand.NewPCG(seed, 4))
+			c := newCluster(t, 3+rnd.IntN(3), 16, 1+rnd.IntN(3))
+			c.useStates = true
+			for i := range 50 {
+				c.write(rnd, ring.Key{Bucket: "b", Key: fmt.Sprint(i)}, 1, true)
 			}
-			missing++
-			if gaps[c.ring.Partition(key.Name())].Reason() == "" {
-				t.Fatalf("seed %d: no gap explains the missing key %s", seed, key.Key)
+			c.smallPages(rnd)
+			c.injectFaults(rnd)
+			gaps := coverage.Gaps{}
+			got, err := list(c.newCoordinator(), Query{Bucket: "b", Sorted: true, Gaps: &gaps})
+			if err != nil {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+			for i := range 50 {
+				key := ring.Key{Bucket: "b", Key: fmt.Sprint(i)}
+				if slices.Contains(got, key.Key) {
+					continue
+				}
+				missing++
+				if gaps[c.ring.Partition(key.Name())].Reason() == "" {
+					t.Fatalf("seed %d: no gap explains the missing key %s", seed, key.Key)
+				}
 			}
 		}
-	}
-	if missing == 0 {
-		t.Error("the faults have hidden no key")
-	}
+		if missing == 0 {
+			t.Error("the faults have hidden no key")
+		}
+	})
 }
 
 // injectFaults gives the members random faults.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/testkit/longtest"
@@ -99,105 +100,111 @@ func (c *fakeCluster) write(rnd *rand.Rand, k ring.Key, version byte, live bool)
 func TestListingMatchesQuorumWrites(t *testing.T) {
 	longtest.Heavy(t)
 	t.Parallel()
-	complete, merged, incomplete := 0, 0, 0
-	for seed := range uint64(400) {
-		rnd := rand.New(rand.NewPCG(seed, 3))
-		c := newCluster(t, 3+rnd.IntN(3), 1<<rnd.IntN(5), 1+rnd.IntN(3))
-		c.useStates = true
-		ever, shown := map[string]bool{}, map[string]bool{}
-		for version := range byte(1 + rnd.IntN(200)) {
-			name := randomName(rnd, 3)
-			ever[name], shown[name] = true, rnd.IntN(3) > 0
-			c.write(rnd, ring.Key{Bucket: "b", Key: name}, version, shown[name])
-		}
-		if rnd.IntN(2) == 0 {
-			c.smallPages(rnd)
-		}
-		if rnd.IntN(3) > 0 {
-			c.injectFaults(rnd)
-		}
-		plain := rnd.IntN(4) == 0
-		if plain {
-			c.members[rnd.IntN(len(c.members))].state.Legacy = true
-		}
-		var want []string
-		for name, live := range shown {
-			if live {
-				want = append(want, name)
+	synctest.Test(t, func(t *testing.T) {
+		complete, merged, incomplete := 0, 0, 0
+		for seed := range uint64(400) {
+			rnd := rand.New(rand.NewPCG(seed, 3))
+			c := newCluster(t, 3+rnd.IntN(3), 1<<rnd.IntN(5), 1+rnd.IntN(3))
+			c.useStates = true
+			ever, shown := map[string]bool{}, map[string]bool{}
+			for version := range byte(1 + rnd.IntN(200)) {
+				name := randomName(rnd, 3)
+				ever[name], shown[name] = true, rnd.IntN(3) > 0
+				c.write(rnd, ring.Key{Bucket: "b", Key: name}, version, shown[name])
+			}
+			if rnd.IntN(2) == 0 {
+				c.smallPages(rnd)
+			}
+			if rnd.IntN(3) > 0 {
+				c.injectFaults(rnd)
+			}
+			plain := rnd.IntN(4) == 0
+			if plain {
+				c.members[rnd.IntN(len(c.members))].state.Legacy = true
+			}
+			var want []string
+			for name, live := range shown {
+				if live {
+					want = append(want, name)
+				}
+			}
+			slices.Sort(want)
+			q := Query{Bucket: "b", Sorted: rnd.IntN(2) == 0}
+			co := c.newCoordinator()
+			got, err := list(co, q)
+			slices.Sort(got)
+			if _, incompleteErr := errors.AsType[*IncompleteError](err); incompleteErr {
+				incomplete++
+				continue
+			}
+			complete++
+			if slices.ContainsFunc(c.calls, func(q request) bool { return q.mode == keysWithVersions }) {
+				merged++
+			}
+			extra := slices.DeleteFunc(slices.Clone(got), func(name string) bool { return slices.Contains(want, name) })
+			for _, name := range want {
+				if !slices.Contains(got, name) {
+					t.Errorf("seed %d: %+v lacks %q", seed, q, name)
+				}
+			}
+			// A member that cannot send versions may list a key that was deleted on the other replicas.
+			if err != nil || len(slices.Compact(slices.Clone(got))) != len(got) || len(extra) > 0 && !plain {
+				t.Errorf("seed %d: %+v: %v, %q too much of %q", seed, q, err, extra, got)
+			}
+			if n, err := co.Count(context.Background(), q); err == nil && !plain && n != int64(len(want)) {
+				t.Errorf("seed %d: counted %d, want %d", seed, n, len(want))
+			}
+			if t.Failed() {
+				return
 			}
 		}
-		slices.Sort(want)
-		q := Query{Bucket: "b", Sorted: rnd.IntN(2) == 0}
-		co := c.newCoordinator()
-		got, err := list(co, q)
-		slices.Sort(got)
-		if _, incompleteErr := errors.AsType[*IncompleteError](err); incompleteErr {
-			incomplete++
-			continue
+		t.Attr("listings", fmt.Sprintf("%d complete, %d of them merged from several replicas, %d incomplete", complete,
+			merged, incomplete))
+		if complete < 100 || merged < 50 || incomplete < 20 {
+			t.Errorf("%d complete, %d merged, %d incomplete: the faults do not cover all cases", complete, merged, incomplete)
 		}
-		complete++
-		if slices.ContainsFunc(c.calls, func(q request) bool { return q.mode == keysWithVersions }) {
-			merged++
-		}
-		extra := slices.DeleteFunc(slices.Clone(got), func(name string) bool { return slices.Contains(want, name) })
-		for _, name := range want {
-			if !slices.Contains(got, name) {
-				t.Errorf("seed %d: %+v lacks %q", seed, q, name)
-			}
-		}
-		// A member that cannot send versions may list a key that was deleted on the other replicas.
-		if err != nil || len(slices.Compact(slices.Clone(got))) != len(got) || len(extra) > 0 && !plain {
-			t.Errorf("seed %d: %+v: %v, %q too much of %q", seed, q, err, extra, got)
-		}
-		if n, err := co.Count(context.Background(), q); err == nil && !plain && n != int64(len(want)) {
-			t.Errorf("seed %d: counted %d, want %d", seed, n, len(want))
-		}
-		if t.Failed() {
-			return
-		}
-	}
-	t.Attr("listings", fmt.Sprintf("%d complete, %d of them merged from several replicas, %d incomplete", complete,
-		merged, incomplete))
-	if complete < 100 || merged < 50 || incomplete < 20 {
-		t.Errorf("%d complete, %d merged, %d incomplete: the faults do not cover all cases", complete, merged, incomplete)
-	}
+	})
 }
 
 // If all replicas are equal, a listing reads one replica of each partition, as it does without
 // replica states.
 func TestEqualReplicasAreReadOnce(t *testing.T) {
 	t.Parallel()
-	for name, q := range queries {
-		c := newFilledCluster(t, 400)
-		before := c.newCoordinator()
-		checkListing(t, c, before, q)
-		pages := c.requestCount()
-		c.useStates = true
-		checkListing(t, c, c.newCoordinator(), q)
-		if n := c.requestCount() - pages; n >= 2*pages { // On a busy machine, some pages reach their deadline early.
-			t.Errorf("%s: %d pages, %d without replica states", name, n, pages)
+	synctest.Test(t, func(t *testing.T) {
+		for name, q := range queries {
+			c := newFilledCluster(t, 400)
+			before := c.newCoordinator()
+			checkListing(t, c, before, q)
+			pages := c.requestCount()
+			c.useStates = true
+			checkListing(t, c, c.newCoordinator(), q)
+			if n := c.requestCount() - pages; n >= 2*pages { // On a busy machine, some pages reach their deadline early.
+				t.Errorf("%s: %d pages, %d without replica states", name, n, pages)
+			}
 		}
-	}
+	})
 }
 
 // A listing of buckets must read the owners for every n_val in use. The only owner for n_val 1 may
 // have missed the writes to a bucket with n_val 3.
 func TestBucketListingReadsOwnersOfEveryNVal(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, 8, 3)
-	c.useStates = true
-	c.nVals = []int{1, 3}
-	var want []string
-	for i := range 40 {
-		k := ring.Key{Bucket: fmt.Sprintf("b%02d", i), Key: "k"}
-		want = append(want, k.Bucket)
-		c.put(k, 3, true)
-		p := c.ring.Partition(k.Name())
-		s := c.members[c.ring.Preference(p)[0]].store // The first owner has missed the write.
-		s.parts[p] = slices.DeleteFunc(s.parts[p], func(r record) bool { return r.name == k.Name() })
-	}
-	got, err := list(c.newCoordinator(), Query{Sorted: true})
-	if err != nil || !slices.Equal(got, want) {
-		t.Errorf("%d of %d buckets, %v", len(got), len(want), err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, 8, 3)
+		c.useStates = true
+		c.nVals = []int{1, 3}
+		var want []string
+		for i := range 40 {
+			k := ring.Key{Bucket: fmt.Sprintf("b%02d", i), Key: "k"}
+			want = append(want, k.Bucket)
+			c.put(k, 3, true)
+			p := c.ring.Partition(k.Name())
+			s := c.members[c.ring.Preference(p)[0]].store // The first owner has missed the write.
+			s.parts[p] = slices.DeleteFunc(s.parts[p], func(r record) bool { return r.name == k.Name() })
+		}
+		got, err := list(c.newCoordinator(), Query{Sorted: true})
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("%d of %d buckets, %v", len(got), len(want), err)
+		}
+	})
 }

@@ -33,23 +33,25 @@ var queries = map[string]Query{
 
 func TestListingStopsOnVisitorErrorOrCancellation(t *testing.T) {
 	t.Parallel()
-	for name, q := range queries {
-		c := newFilledCluster(t, 3000)
-		co := c.newCoordinator()
-		enough := errors.New("enough")
-		if err := co.List(context.Background(), q, func([]string) error { return enough }); err != enough {
-			t.Errorf("%s: an error of the visitor: %v", name, err)
+	synctest.Test(t, func(t *testing.T) {
+		for name, q := range queries {
+			c := newFilledCluster(t, 3000)
+			co := c.newCoordinator()
+			enough := errors.New("enough")
+			if err := co.List(context.Background(), q, func([]string) error { return enough }); err != enough {
+				t.Errorf("%s: an error of the visitor: %v", name, err)
+			}
+			ctx, cancel := context.WithCancel(context.Background())
+			c.intercept = func(context.Context, int, request) error { cancel(); return nil }
+			if err := co.List(ctx, q, func([]string) error { return nil }); !errors.Is(err, context.Canceled) {
+				t.Errorf("%s: cancelled: %v", name, err)
+			}
+			err := co.List(ctx, q, func([]string) error { t.Error("visited"); return nil })
+			if !errors.Is(err, context.Canceled) {
+				t.Errorf("%s: cancelled before: %v", name, err)
+			}
 		}
-		ctx, cancel := context.WithCancel(context.Background())
-		c.intercept = func(context.Context, int, request) error { cancel(); return nil }
-		if err := co.List(ctx, q, func([]string) error { return nil }); !errors.Is(err, context.Canceled) {
-			t.Errorf("%s: cancelled: %v", name, err)
-		}
-		err := co.List(ctx, q, func([]string) error { t.Error("visited"); return nil })
-		if !errors.Is(err, context.Canceled) {
-			t.Errorf("%s: cancelled before: %v", name, err)
-		}
-	}
+	})
 }
 
 func TestListNeedsARing(t *testing.T) {
@@ -164,61 +166,65 @@ func TestUnresponsiveAndBusyMembers(t *testing.T) {
 
 func TestIncompleteError(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, 16, 1)
-	c.down[1] = true
-	var lost []uint16
-	for p := range uint16(16) {
-		if c.ring.Preference(p)[0] == 1 {
-			lost = append(lost, p)
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, 16, 1)
+		c.down[1] = true
+		var lost []uint16
+		for p := range uint16(16) {
+			if c.ring.Preference(p)[0] == 1 {
+				lost = append(lost, p)
+			}
 		}
-	}
-	for name, q := range queries {
-		got, err := list(c.newCoordinator(), q)
-		var incompleteErr *IncompleteError
-		if !errors.As(err, &incompleteErr) || !slices.Equal(incompleteErr.Partitions, lost) || incompleteErr.Total != 16 || len(got) > 0 {
-			t.Errorf("%s: %v, %d names; want partitions %v", name, err, len(got), lost)
-			continue
+		for name, q := range queries {
+			got, err := list(c.newCoordinator(), q)
+			var incompleteErr *IncompleteError
+			if !errors.As(err, &incompleteErr) || !slices.Equal(incompleteErr.Partitions, lost) || incompleteErr.Total != 16 || len(got) > 0 {
+				t.Errorf("%s: %v, %d names; want partitions %v", name, err, len(got), lost)
+				continue
+			}
+			if !strings.Contains(err.Error(), formatRanges(lost)) || !strings.Contains(err.Error(), "member n1 is down") {
+				t.Errorf("%s: %v", name, err)
+			}
 		}
-		if !strings.Contains(err.Error(), formatRanges(lost)) || !strings.Contains(err.Error(), "member n1 is down") {
-			t.Errorf("%s: %v", name, err)
+		gap := coverage.Of([]int{0, 1, 2}).Without(0, "b").Without(1, "a")
+		e := newIncompleteError(coverage.Gaps{9: gap, 3: gap, 5: gap, 4: gap}, 16)
+		if want := "partitions 3-5, 9 (of 16) cannot be listed completely at the moment: a; b; a complete list needs 2 owners of each partition"; e.Error() != want {
+			t.Errorf("%v, want %s", e, want)
 		}
-	}
-	gap := coverage.Of([]int{0, 1, 2}).Without(0, "b").Without(1, "a")
-	e := newIncompleteError(coverage.Gaps{9: gap, 3: gap, 5: gap, 4: gap}, 16)
-	if want := "partitions 3-5, 9 (of 16) cannot be listed completely at the moment: a; b; a complete list needs 2 owners of each partition"; e.Error() != want {
-		t.Errorf("%v, want %s", e, want)
-	}
+	})
 }
 
 // A limit or a prefix avoids a full scan, and a listing of buckets does not walk over their keys.
 func TestListingAvoidsFullScans(t *testing.T) {
 	t.Parallel()
-	c := newFilledCluster(t, 20_000)
-	for i := range 100 {
-		c.put(ring.Key{Bucket: fmt.Sprint("other", i), Key: "k"}, 0, true)
-	}
-	co := c.newCoordinator()
-	looked := func() (n int) {
-		for _, m := range c.members {
-			n += m.store.visited
+	synctest.Test(t, func(t *testing.T) {
+		c := newFilledCluster(t, 20_000)
+		for i := range 100 {
+			c.put(ring.Key{Bucket: fmt.Sprint("other", i), Key: "k"}, 0, true)
 		}
-		return n
-	}
-	for name, v := range map[string]struct {
-		q    Query
-		most int
-	}{
-		"buckets": {Query{}, 1500},
-		"limit":   {Query{Bucket: "b", Limit: 50, Start: "key-1"}, 4000},
-		"prefix":  {Query{Bucket: "b", Prefix: "key-1234"}, 200},
-	} {
-		before := looked()
-		got, err := list(co, v.q)
-		if err != nil || len(got) == 0 {
-			t.Errorf("%s: %d names, %v", name, len(got), err)
+		co := c.newCoordinator()
+		looked := func() (n int) {
+			for _, m := range c.members {
+				n += m.store.visited
+			}
+			return n
 		}
-		if n := looked() - before; n > v.most {
-			t.Errorf("%s: %d records looked at for %d names, want at most %d", name, n, len(got), v.most)
+		for name, v := range map[string]struct {
+			q    Query
+			most int
+		}{
+			"buckets": {Query{}, 1500},
+			"limit":   {Query{Bucket: "b", Limit: 50, Start: "key-1"}, 4000},
+			"prefix":  {Query{Bucket: "b", Prefix: "key-1234"}, 200},
+		} {
+			before := looked()
+			got, err := list(co, v.q)
+			if err != nil || len(got) == 0 {
+				t.Errorf("%s: %d names, %v", name, len(got), err)
+			}
+			if n := looked() - before; n > v.most {
+				t.Errorf("%s: %d records looked at for %d names, want at most %d", name, n, len(got), v.most)
+			}
 		}
-	}
+	})
 }

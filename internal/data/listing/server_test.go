@@ -41,40 +41,42 @@ func serveRequest(s *Server, q request) (response, error) {
 
 func TestServerRefuses(t *testing.T) {
 	t.Parallel()
-	c, m, q := newServerFixture(t)
-	if a := m.mustServe(t, q); a.status != statusOK || a.finished != 3 || a.count == 0 {
-		t.Errorf("%+v", a)
-	}
-	other := q
-	other.ringVersion = 2
-	if a := m.mustServe(t, other); a.status != statusRefused || !strings.Contains(a.reason, "version") {
-		t.Errorf("another ring: %+v", a)
-	}
-	m.recovering[5] = true
-	if a := m.mustServe(t, q); len(a.refused) != 1 || a.refused[0].index != 1 || a.count != 0 {
-		t.Errorf("recovering: %+v", a)
-	}
-	delete(m.recovering, 5)
-	foreign := q
-	foreign.nVal = 1
-	want := 0
-	for _, p := range q.partitions {
-		if !c.ring.Owns(0, p, 1) {
-			want++
+	synctest.Test(t, func(t *testing.T) {
+		c, m, q := newServerFixture(t)
+		if a := m.mustServe(t, q); a.status != statusOK || a.finished != 3 || a.count == 0 {
+			t.Errorf("%+v", a)
 		}
-	}
-	if a := m.mustServe(t, foreign); len(a.refused) != want || want == 0 {
-		t.Errorf("not an owner: %+v; want %d refused", a, want)
-	}
-	m.server.cfg.View = func() *cluster.View { return nil }
-	if a := m.mustServe(t, q); a.status != statusRefused {
-		t.Errorf("no ring: %+v", a)
-	}
-	for _, b := range [][]byte{nil, {formatVersion}, q.encode()[1:], append(q.encode(), 0), bytes.Repeat([]byte{0xff}, 100)} {
-		if _, err := m.server.Serve(context.Background(), b); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%x: %v", b, err)
+		other := q
+		other.ringVersion = 2
+		if a := m.mustServe(t, other); a.status != statusRefused || !strings.Contains(a.reason, "version") {
+			t.Errorf("another ring: %+v", a)
 		}
-	}
+		m.recovering[5] = true
+		if a := m.mustServe(t, q); len(a.refused) != 1 || a.refused[0].index != 1 || a.count != 0 {
+			t.Errorf("recovering: %+v", a)
+		}
+		delete(m.recovering, 5)
+		foreign := q
+		foreign.nVal = 1
+		want := 0
+		for _, p := range q.partitions {
+			if !c.ring.Owns(0, p, 1) {
+				want++
+			}
+		}
+		if a := m.mustServe(t, foreign); len(a.refused) != want || want == 0 {
+			t.Errorf("not an owner: %+v; want %d refused", a, want)
+		}
+		m.server.cfg.View = func() *cluster.View { return nil }
+		if a := m.mustServe(t, q); a.status != statusRefused {
+			t.Errorf("no ring: %+v", a)
+		}
+		for _, b := range [][]byte{nil, {formatVersion}, q.encode()[1:], append(q.encode(), 0), bytes.Repeat([]byte{0xff}, 100)} {
+			if _, err := m.server.Serve(context.Background(), b); !errors.Is(err, ErrMalformed) {
+				t.Errorf("%x: %v", b, err)
+			}
+		}
+	})
 }
 
 // hookedStore calls afterWalk after each walk, for example to start a recovery as a corrupt record
@@ -92,14 +94,16 @@ func (d hookedStore) Names(waitForWrites bool, read func(Walker) error) error {
 // A partition that starts recovering while a page is being built is refused.
 func TestServerRefusesPartitionThatStartsRecovering(t *testing.T) {
 	t.Parallel()
-	for _, mode := range []mode{keysSequential, keysSorted, countKeys} {
-		_, m, q := newServerFixture(t)
-		q.mode = mode
-		m.server.cfg.Store = hookedStore{m.store, func() { m.recovering[9] = true }}
-		if a := m.mustServe(t, q); len(a.refused) != 1 || a.refused[0].index != 2 || a.count != 0 || a.decodedNames != "" {
-			t.Errorf("mode %d: %+v", mode, a)
+	synctest.Test(t, func(t *testing.T) {
+		for _, mode := range []mode{keysSequential, keysSorted, countKeys} {
+			_, m, q := newServerFixture(t)
+			q.mode = mode
+			m.server.cfg.Store = hookedStore{m.store, func() { m.recovering[9] = true }}
+			if a := m.mustServe(t, q); len(a.refused) != 1 || a.refused[0].index != 2 || a.count != 0 || a.decodedNames != "" {
+				t.Errorf("mode %d: %+v", mode, a)
+			}
 		}
-	}
+	})
 }
 
 // The server builds one page at a time, queues two requests, and rejects the rest as busy.
@@ -146,42 +150,46 @@ func TestServerIsBounded(t *testing.T) {
 // A page ends when its budget is spent, even if it has found only tombstones.
 func TestPagesOverTombstonesStayWithinBudget(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, 4, 1)
-	for i := range 4000 {
-		c.put(ring.Key{Bucket: "b", Key: fmt.Sprintf("key-%05d", i)}, 0, false)
-	}
-	c.put(ring.Key{Bucket: "b", Key: "last"}, 0, true)
-	c.server.PageRecords = 100
-	co := c.newCoordinator()
-	for name, q := range queries {
-		before, looked := c.requestCount(), c.members[0].store.visited
-		got, err := list(co, q)
-		pages, records := c.requestCount()-before, c.members[0].store.visited-looked
-		if err != nil || len(got) != 1 || pages < 40 {
-			t.Errorf("%s: %q, %v, %d pages", name, got, err, pages)
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 4, 1)
+		for i := range 4000 {
+			c.put(ring.Key{Bucket: "b", Key: fmt.Sprintf("key-%05d", i)}, 0, false)
 		}
-		if records > 6000 {
-			t.Errorf("%s: %d records were looked at", name, records)
+		c.put(ring.Key{Bucket: "b", Key: "last"}, 0, true)
+		c.server.PageRecords = 100
+		co := c.newCoordinator()
+		for name, q := range queries {
+			before, looked := c.requestCount(), c.members[0].store.visited
+			got, err := list(co, q)
+			pages, records := c.requestCount()-before, c.members[0].store.visited-looked
+			if err != nil || len(got) != 1 || pages < 40 {
+				t.Errorf("%s: %q, %v, %d pages", name, got, err, pages)
+			}
+			if records > 6000 {
+				t.Errorf("%s: %d records were looked at", name, records)
+			}
 		}
-	}
+	})
 }
 
 // A merged page stays within its budget, and does not read large records whose names it would
 // discard.
 func TestPagesOverLargeRecords(t *testing.T) {
 	t.Parallel()
-	const keys = 1000
-	c := newCluster(t, 1, 256, 1)
-	for i := range keys {
-		c.put(ring.Key{Bucket: "b", Key: fmt.Sprintf("key-%05d", i)}, 0, true)
-	}
-	store := c.members[0].store
-	store.size = 1 << 20
-	got, err := list(c.newCoordinator(), queries["sorted"])
-	if err != nil || len(got) != keys {
-		t.Fatalf("%d names, %v", len(got), err)
-	}
-	if pages := c.requestCount(); store.read != keys || pages != (keys+31)/32 {
-		t.Errorf("%d records of 1 MiB were read for %d names, in %d pages of 32 MiB", store.read, keys, pages)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const keys = 1000
+		c := newCluster(t, 1, 256, 1)
+		for i := range keys {
+			c.put(ring.Key{Bucket: "b", Key: fmt.Sprintf("key-%05d", i)}, 0, true)
+		}
+		store := c.members[0].store
+		store.size = 1 << 20
+		got, err := list(c.newCoordinator(), queries["sorted"])
+		if err != nil || len(got) != keys {
+			t.Fatalf("%d names, %v", len(got), err)
+		}
+		if pages := c.requestCount(); store.read != keys || pages != (keys+31)/32 {
+			t.Errorf("%d records of 1 MiB were read for %d names, in %d pages of 32 MiB", store.read, keys, pages)
+		}
+	})
 }
