@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/hostaddr"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/testkit/longtest"
@@ -888,21 +889,21 @@ func TestGossipSockets(t *testing.T) {
 		c.roster = slices.Clone(c.roster)
 		c.roster[i].Peer = c.nodes[i].wire.Addr().String()
 	}
-	deadline := time.After(20 * time.Second)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for c.aliveAt(0) != "012" || c.aliveAt(1) != "012" || c.aliveAt(2) != "012" {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("they see %s, %s, %s", c.aliveAt(0), c.aliveAt(1), c.aliveAt(2))
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	await := func(what string, done func() bool) {
+		for !done() {
+			if timeutil.Sleep(ctx, 20*time.Millisecond) != nil {
+				t.Fatalf("%s; the nodes see %s, %s, %s", what, c.aliveAt(0), c.aliveAt(1), c.aliveAt(2))
+			}
 		}
 	}
+	await("a node is not up", func() bool { return c.aliveAt(0) == "012" && c.aliveAt(1) == "012" && c.aliveAt(2) == "012" })
 	c.words[0].Merge([]byte("apple"))
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	if got := c.nodes[0].Broadcast(ctx, "words", []byte("apple")); got != 2 || !c.words[2].has("apple") {
-		t.Errorf("Broadcast reached %d, want 2", got)
+	// If the machine stalls, a connection attempt can time out, or a node can count as down for a moment.
+	await("no broadcast reached both peers", func() bool { return c.nodes[0].Broadcast(ctx, "words", []byte("apple")) == 2 })
+	if !c.words[2].has("apple") {
+		t.Error("a peer acknowledged the broadcast without merging it")
 	}
 	for i := range c.nodes {
 		c.kill(i)

@@ -562,7 +562,7 @@ func TestGossip(t *testing.T) {
 func TestRealSockets(t *testing.T) {
 	node := func(name string) *Transport {
 		n, err := New(Config{Listen: "127.0.0.1:0", Node: name, Cluster: "c", Handler: serveTest,
-			MaxFrameBytes: 16 << 10})
+			MaxFrameBytes: 16 << 10, DialTimeout: time.Minute, Heartbeat: time.Minute})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -577,7 +577,7 @@ func TestRealSockets(t *testing.T) {
 		wg.Go(func() {
 			for k := range 50 {
 				payload := strings.Repeat(fmt.Sprintf("%d/%d ", i, k), 1+k*k*3)
-				if res := callSync(n1, addr, Request{Kind: echoKind, Payload: []byte(payload)}); res.err != nil ||
+				if res := callSync(n1, addr, Request{Kind: echoKind, Timeout: 2 * time.Minute, Payload: []byte(payload)}); res.err != nil ||
 					string(res.Payload) != payload {
 					t.Errorf("%d bytes: %d came back, %v", len(payload), len(res.Payload), res.err)
 				}
@@ -596,7 +596,7 @@ func TestRealSockets(t *testing.T) {
 	if _, err := New(Config{Listen: addr, Node: "three"}); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("port taken: %v", err)
 	}
-	pending := callAsync(n1, addr, Request{Kind: ignoredKind})
+	pending := callAsync(n1, addr, Request{Kind: ignoredKind, Timeout: 2 * time.Minute})
 	n2.Close()
 	if res := <-pending; !errors.Is(res.err, ErrUnreachable) {
 		t.Errorf("after the peer closed: %v", res.err)

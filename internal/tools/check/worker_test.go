@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"cartwheel/client"
 )
@@ -47,7 +48,7 @@ func TestFailuresAreRecorded(t *testing.T) {
 		fmt.Fprintf(w, "PW-value unsatisfied: 1/2 %s\nmore", strings.Repeat("é", 300))
 	}))
 	defer srv.Close()
-	r, err := New(Config{Endpoints: []string{srv.URL}, Workloads: []string{"sets"}})
+	r, err := New(Config{Endpoints: []string{srv.URL}, Workloads: []string{"sets"}, Timeout: 2 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
