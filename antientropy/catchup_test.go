@@ -250,29 +250,31 @@ func TestCorruptValueBehindAnOutlineIsRepaired(t *testing.T) {
 
 // The n_val of a bucket can change at any moment, even between the choice of an outline and the visit of its record.
 func TestChangeOfNValPutsNoOutlineIntoAPage(t *testing.T) {
-	c := newCluster(t, 2, 2, 2, 3)
-	a, name, leaves := c.nodes[0], nameOf("b", 0), allLeaves()
-	a.store.put(name, "v")
-	c.buildTrees()
-	n := 2
-	a.manager().cfg.N = func(string) (current int) {
-		current, n = n, 3
-		return current
-	}
-	id := treeID{partition: c.ring.Partition(name), n: 3}
-	for range 2 {
-		pg, err := a.manager().trees.readPage(t.Context(), pageQuery{id: id, leaves: &leaves, withObjects: true, forPeer: true})
-		if err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, 2, 2, 3)
+		a, name, leaves := c.nodes[0], nameOf("b", 0), allLeaves()
+		a.store.put(name, "v")
+		c.buildTrees()
+		n := 2
+		a.manager().cfg.N = func(string) (current int) {
+			current, n = n, 3
+			return current
 		}
-		if len(pg.entries) > 0 {
-			if got := pg.entries[0].object; !got.Equal(a.store.objects[id.partition][name]) {
-				t.Errorf("the peer would store %+v", got)
+		id := treeID{partition: c.ring.Partition(name), n: 3}
+		for range 2 {
+			pg, err := a.manager().trees.readPage(t.Context(), pageQuery{id: id, leaves: &leaves, withObjects: true, forPeer: true})
+			if err != nil {
+				t.Fatal(err)
 			}
-			return
+			if len(pg.entries) > 0 {
+				if got := pg.entries[0].object; !got.Equal(a.store.objects[id.partition][name]) {
+					t.Errorf("the peer would store %+v", got)
+				}
+				return
+			}
 		}
-	}
-	t.Error("the key is missing from a page that was read after the change")
+		t.Error("the key is missing from a page that was read after the change")
+	})
 }
 
 // A sole owner stops recovering at once, so that mark cannot make the repeated scan read the values.
