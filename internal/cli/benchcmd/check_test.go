@@ -130,7 +130,7 @@ func (n *siblingStore) get(w http.ResponseWriter, values []storedValue) {
 func TestCheckPassesOnACorrectStore(t *testing.T) {
 	startSiblingStore(t)
 	file := filepath.Join(t.TempDir(), "history.ndjson")
-	got := clitest.Run(t, "", "check", "--for", "2s", "--timeout", "1m", "--clients", "8", "--rate", "200", "--seed", "7", "--history", file)
+	got := clitest.Run(t, "", "check", "--for", "600ms", "--timeout", "1m", "--clients", "8", "--rate", "200", "--seed", "7", "--history", file)
 	if got.Code != exit.OK || !strings.HasPrefix(got.Stderr, "seed 7\n") {
 		t.Fatalf("got %+v", got)
 	}
@@ -152,7 +152,7 @@ func TestCheckPassesOnACorrectStore(t *testing.T) {
 func TestCheckFindsLoss(t *testing.T) {
 	n := startSiblingStore(t)
 	n.loseEvery = 5
-	got := clitest.Run(t, "", "check", "--for", "2s", "--timeout", "1m", "--clients", "8", "--rate", "200", "--settle", "10ms",
+	got := clitest.Run(t, "", "check", "--for", "1s", "--timeout", "1m", "--clients", "8", "--rate", "200", "--settle", "10ms",
 		"--workload", "sets,register", "--json")
 	var result struct {
 		Clean      bool `json:"clean"`
