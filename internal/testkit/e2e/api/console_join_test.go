@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
-
 )
 
 // TestConsoleShowsJoinAndLeave follows a node from staged through joining to up, and then while it
