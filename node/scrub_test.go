@@ -59,7 +59,7 @@ func flipInTable(m *nodetest.Node, text string) {
 func TestScrubRepairsAFlippedBit(t *testing.T) {
 	longtest.Heavy(t)
 	if !storage.Patched() {
-		t.Skip("replacing a corrupt table needs the Badger patches (internal/devtools/badgerpatch); make test runs this test with them")
+		t.Skip("replacing a corrupt table needs the Badger patches (internal/devtools/badgerpatch); make check runs this test with them")
 	}
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
@@ -94,7 +94,7 @@ func TestScrubRepairsAFlippedBit(t *testing.T) {
 func TestScrubCountsEveryCorruptTable(t *testing.T) {
 	longtest.Heavy(t)
 	if !storage.Patched() {
-		t.Skip("replacing a corrupt table needs the Badger patches (internal/devtools/badgerpatch); make test runs this test with them")
+		t.Skip("replacing a corrupt table needs the Badger patches (internal/devtools/badgerpatch); make check runs this test with them")
 	}
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes, keys := env.StartCluster(3), nodetest.NumberedKeys("k", 3)
@@ -118,7 +118,7 @@ func TestScrubCountsEveryCorruptTable(t *testing.T) {
 // nor a restart finds a problem.
 func TestCorruptOnlyReplicaIsKeptAndRestored(t *testing.T) {
 	if !storage.Patched() {
-		t.Skip("finding a corrupt block needs the Badger patches (internal/devtools/badgerpatch); make test runs this test with them")
+		t.Skip("finding a corrupt block needs the Badger patches (internal/devtools/badgerpatch); make check runs this test with them")
 	}
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
