@@ -85,7 +85,7 @@ func (s *session) repairPartition(ctx context.Context, group []*comparison) erro
 }
 
 // repairTree compares the keys in the marked leaves page by page, and repairs both nodes. It first
-// calls recheckTree and catchUp, and scans the partition only if they leave some leaves marked.
+// calls recheckTree and repairFromHistories, and scans the partition only if they leave some leaves marked.
 //
 // The peer's pages and the local pages end at different names, so they have to be aligned:
 //
@@ -98,7 +98,7 @@ func (s *session) repairTree(ctx context.Context, c *comparison) (treeResult, er
 		return c.result, err
 	}
 	repair := &treeRepair{session: s, c: c}
-	if err := repair.catchUp(ctx); err != nil {
+	if err := repair.repairFromHistories(ctx); err != nil {
 		return resultPending, err
 	}
 	var remote page

@@ -8,29 +8,29 @@ import (
 	"cartwheel/internal/repair/throttle"
 )
 
-// catchUpRounds limits how often a repair compares the histories of a leaf. The first round usually suffices.
-const catchUpRounds = 3
+// historyRounds limits how often a repair compares the histories of a leaf. The first round usually suffices.
+const historyRounds = 3
 
-// errNeedsScan means that catching up has met a case that only pages of keys handle.
+// errNeedsScan means that a historyRepair has met a case that only pages of keys handle.
 var errNeedsScan = errors.New("antientropy: the partition must be scanned")
 
-// A catchUp repairs a tree from the histories of the two nodes, so that it reads only the keys that differ.
-type catchUp struct {
+// A historyRepair repairs a tree from the histories of the two nodes, so that it reads only the keys that differ.
+type historyRepair struct {
 	*treeRepair
 	compared map[int][2]summary // by leaf, the local and the peer's summary in the previous round
 }
 
-// catchUp repairs and unmarks the marked leaves whose differences the histories explain. The other leaves need a scan.
+// repairFromHistories repairs and unmarks the marked leaves whose differences the histories explain. The other leaves need a scan.
 //
 // Two replicas of a leaf have no common state if, for example, they committed writes in different orders just before one
 // of them restarted. A round then repairs the keys that the histories name, so that the next round can find a common state.
-func (r *treeRepair) catchUp(ctx context.Context) error {
+func (r *treeRepair) repairFromHistories(ctx context.Context) error {
 	if r.c.localCount == 0 || r.c.peerCount == 0 || r.session.peerLacksHistory.Load() {
 		return nil // If one replica is empty, a scan reads only keys that differ.
 	}
-	u := catchUp{r, make(map[int][2]summary)}
+	u := historyRepair{r, make(map[int][2]summary)}
 	pending := r.c.leaves
-	for range catchUpRounds {
+	for range historyRounds {
 		var again leafSet
 		for !pending.isEmpty() {
 			if err := u.repairNextLeaves(ctx, &pending, &again); errors.Is(err, errNeedsScan) {
@@ -46,7 +46,7 @@ func (r *treeRepair) catchUp(ctx context.Context) error {
 
 // repairNextLeaves repairs as many of the pending leaves as one response covers, and removes them from pending. It adds
 // the leaves in which it has read keys to again.
-func (u catchUp) repairNextLeaves(ctx context.Context, pending, again *leafSet) error {
+func (u historyRepair) repairNextLeaves(ctx context.Context, pending, again *leafSet) error {
 	remote, err := u.requestHistories(ctx, pending)
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func (u catchUp) repairNextLeaves(ctx context.Context, pending, again *leafSet) 
 }
 
 // requestHistories returns the peer's histories of the first of the given leaves, and of as many more as fit.
-func (u catchUp) requestHistories(ctx context.Context, leaves *leafSet) ([]leafHistory, error) {
+func (u historyRepair) requestHistories(ctx context.Context, leaves *leafSet) ([]leafHistory, error) {
 	s := u.session
 	response, err := s.callPeer(ctx, cluster.KindHistory, encodeHistoryRequest(s.ringVersion, u.c.treeID, leaves))
 	if cluster.IsUnknownKind(err) {
@@ -116,7 +116,7 @@ func (u catchUp) requestHistories(ctx context.Context, leaves *leafSet) ([]leafH
 }
 
 // repairNames reads the current objects of the first n > 0 names on both nodes, and repairs those that differ.
-func (u catchUp) repairNames(ctx context.Context, names []string) (n int, err error) {
+func (u historyRepair) repairNames(ctx context.Context, names []string) (n int, err error) {
 	cfg := &u.session.manager.cfg
 	fetched, err := u.requestObjects(ctx, names)
 	if err != nil {

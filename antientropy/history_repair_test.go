@@ -52,7 +52,7 @@ func countReadsOfSession(t *testing.T, from, to *fakeNode) (scans, gets int64) {
 	return from.store.scans.Load() + to.store.scans.Load(), from.store.gets.Load() + to.store.gets.Load()
 }
 
-func TestCatchUpReadsOnlyMissedKeys(t *testing.T) {
+func TestHistoryRepairReadsOnlyMissedKeys(t *testing.T) {
 	// The larger number needs several responses, and would be a full sync without histories.
 	for _, missed := range []int{300, 20_000} {
 		for starter := range 2 {
@@ -76,7 +76,7 @@ func TestCatchUpReadsOnlyMissedKeys(t *testing.T) {
 	}
 }
 
-func TestCatchUpWhileAKeyIsAlwaysInFlight(t *testing.T) {
+func TestHistoryRepairWhileAKeyIsAlwaysInFlight(t *testing.T) {
 	withFilledPair(t, 0, func(t *testing.T, c *fakeCluster, a, b *fakeNode) {
 		c.setCallFailure(func(string, string, cluster.Kind) error {
 			a.copyKeyTo(b, nameOf("b", 0))
@@ -89,7 +89,7 @@ func TestCatchUpWhileAKeyIsAlwaysInFlight(t *testing.T) {
 	})
 }
 
-func TestCatchUpWithoutACommonState(t *testing.T) {
+func TestHistoryRepairWithoutACommonState(t *testing.T) {
 	withFilledPair(t, 0, func(t *testing.T, c *fakeCluster, a, b *fakeNode) {
 		a.store.put(nameOf("b", 0), "a")
 		b.store.put(nameOf("b", 0), "b")
@@ -100,7 +100,7 @@ func TestCatchUpWithoutACommonState(t *testing.T) {
 	})
 }
 
-func TestRefusedCatchUpVerifiesNothing(t *testing.T) {
+func TestRefusedHistoryRepairVerifiesNothing(t *testing.T) {
 	withFilledPair(t, 0, func(t *testing.T, c *fakeCluster, a, b *fakeNode) {
 		names := a.store.sortedNames(0)[:2]
 		b.store.failMerge = func(name string) error {
