@@ -5,51 +5,67 @@ import (
 	"time"
 
 	"cartwheel/internal/data/crdt"
+	"cartwheel/vclock"
 )
 
 // Delete writes a tombstone. If the request has a context, the tombstone replaces the values that
-// the client has read.
+// the client has read. In a bucket with a data type, a delete is an update that removes the whole value.
 //
 // Without a context, Delete first reads the object. If the object has no live value, Delete writes
 // nothing and sets NotFound. Otherwise the tombstone replaces the values that Delete has read, and
-// a concurrently written value survives as a sibling. Delete returns the same errors as Get and
-// Put.
-func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (DeleteResult, error) {
+// a concurrent write survives. Delete returns the same errors as Get and Put.
+func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (result DeleteResult, err error) {
 	if ctx.Err() != nil {
-		return DeleteResult{}, contextError(ctx)
+		return result, contextError(ctx)
 	}
 	c.stats.deletes.Add(1)
-	if r.DataType != crdt.None {
-		return c.deleteTyped(ctx, r)
+	w := PutRequest{Key: r.Key, RequestID: r.RequestID, Attempt: r.Attempt, ReturnBody: r.ReturnBody, Options: r.Options}
+	if r.DataType == crdt.None {
+		w.Context, w.Deleted = r.Context, true
+	} else {
+		w.Update = &crdt.Update{Operation: crdt.Delete(r.DataType), Context: r.Context.Unmarked(), HasContext: r.HasContext}
 	}
-	deadline := time.Now().Add(r.Timeout)
-	w := PutRequest{Key: r.Key, Context: r.Context, RequestID: r.RequestID, Attempt: r.Attempt, Deleted: true, Options: r.Options}
-	w.ReturnBody = r.ReturnBody
-	var status SessionStatus
 	if !r.HasContext {
-		read, err := c.readBeforeDelete(ctx, &r, w)
-		if err != nil {
-			return DeleteResult{Receipt: read.Receipt}, err
+		var mustWrite bool
+		if result, mustWrite, err = c.findValuesToDelete(ctx, &r, &w); !mustWrite {
+			return result, err
 		}
-		// Expired values count as absent, because no reader can see them.
-		if !read.Object.Lives(time.Now(), false) {
-			return DeleteResult{NotFound: true, Session: read.Session, Object: read.Object, Receipt: read.Receipt}, nil
-		}
-		w.Context, status = read.Object.Context(), read.Session
-		w.Timeout = time.Until(deadline)
 	}
-	written, err := c.runPut(ctx, &putOp{request: w, mayForward: true})
-	return DeleteResult{Session: status, Written: written.Object, Receipt: written.Receipt}, err
+	written, err := c.runWrite(ctx, w, true, false)
+	result.Written, result.Receipt = written.Object, written.Receipt
+	return result, err
 }
 
-// readBeforeDelete reads the object for a delete without a context. It first validates the quorums
-// of the write w, so that their error does not depend on what the read finds.
-func (c *Coordinator) readBeforeDelete(ctx context.Context, r *DeleteRequest, w PutRequest) (GetResult, error) {
-	p := &putOp{request: w}
-	p.c = c
+// findValuesToDelete reads the object for a delete without a context, and completes the write w. It first validates the
+// quorums of w, so that their error does not depend on what the read finds.
+func (c *Coordinator) findValuesToDelete(ctx context.Context, r *DeleteRequest, w *PutRequest) (result DeleteResult, mustWrite bool, err error) {
+	p := &putOp{shell: shell{c: c}, request: *w}
 	if err := p.resolveRoute(); err != nil {
 		c.stats.countResult(err)
-		return GetResult{}, err
+		return result, false, err
 	}
-	return c.runSessionGet(ctx, &GetRequest{Key: r.Key, Room: r.Room, Session: r.Session, Options: r.Options})
+	plan := p.planRead(ForDeletion)
+	plan.Room, plan.Session = r.Room, r.Session
+	read, err := plan.Run(ctx, c.runSessionGet, &w.Timeout)
+	if result.Session, result.Receipt = read.Session, read.Receipt; err != nil {
+		return result, false, err
+	}
+	now := time.Now()
+	mustWrite = read.Object.Lives(now, false) // Expired values count as absent, because no reader can see them.
+	if w.Update == nil {
+		w.Context, result.NotFound = read.Object.Context(), !mustWrite
+	} else {
+		if read.Session != SessionLapsed {
+			w.Update.Context = r.Session
+		}
+		value, err := crdt.Read(r.DataType, read.Object, now)
+		result.NotFound = err == nil && !value.Exists() && !crdt.HasRequest(read.Object, r.RequestID)
+		// A sibling can be live although the join is empty, and keeps the key in lists. A delete with
+		// a request id is written in any case, so that its retry cannot remove a newer value.
+		mustWrite = mustWrite || !result.NotFound || r.RequestID != vclock.RequestID{}
+	}
+	if result.NotFound {
+		result.Object = read.Object
+	}
+	return result, mustWrite, nil
 }

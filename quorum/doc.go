@@ -28,7 +28,7 @@
 //	zone.go                the route of a request with a local quorum, or a quorum in each zone
 //	level.go, tally.go     the quorum arithmetic
 //	peers.go, latency.go   latency estimates for hedged reads and for hints
-//	put_precheck.go        the read that precedes a retried write
+//	read_plan.go           which reads precede a write; put_prepare.go runs the coordinator's own
 //	get_writeback.go       the write that follows a monotonic read during a membership change
 //	session.go             the further reads that find the writes of a client's session
 //	update.go              operations on data types, which are puts without a value

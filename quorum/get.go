@@ -25,12 +25,12 @@ func (c *Coordinator) Get(ctx context.Context, r GetRequest) (GetResult, error) 
 		return GetResult{}, contextError(ctx)
 	}
 	c.stats.gets.Add(1)
-	return c.runSessionGet(ctx, &r)
+	return c.runSessionGet(ctx, r)
 }
 
 // runGet runs a read and waits for its result. During a membership change, a read with RepairBefore
-// also waits for writeBack. Unlike Get, runGet does not count towards Stats.Gets, so deletes and
-// write prechecks use it too.
+// also waits for writeBack. Unlike Get, runGet does not count towards Stats.Gets, so the reads
+// before a write use it too.
 func (c *Coordinator) runGet(ctx context.Context, r *GetRequest) (GetResult, error) {
 	g := &getOp{requestID: r.RequestID, uncounted: r.uncounted, done: make(chan struct{})}
 	g.c = c
@@ -55,7 +55,7 @@ func (c *Coordinator) runGet(ctx context.Context, r *GetRequest) (GetResult, err
 	}
 	if r.votesOnly && g.err == ErrTimeout {
 		g.mu.Lock()
-		r.timeoutCauses = slices.Clone(g.core.causes)
+		g.result.timeoutCauses = slices.Clone(g.core.causes)
 		g.mu.Unlock()
 	}
 	result := g.result

@@ -28,13 +28,10 @@ func (c *Coordinator) Put(ctx context.Context, r PutRequest) (PutResult, error) 
 		return PutResult{}, contextError(ctx)
 	}
 	c.stats.puts.Add(1)
-	switch {
-	case r.Update != nil:
-		return c.runUpdate(ctx, r, true, false)
-	case r.DataType != crdt.None:
+	if r.Update == nil && r.DataType != crdt.None {
 		return PutResult{}, errPlainWrite(r.DataType)
 	}
-	return c.runPut(ctx, &putOp{request: r, mayForward: true})
+	return c.runWrite(ctx, r, true, false)
 }
 
 // Coordinate runs a put that another node has forwarded to this node. It is like Put, but never
@@ -46,31 +43,31 @@ func (c *Coordinator) Put(ctx context.Context, r PutRequest) (PutResult, error) 
 // can coordinate it instead.
 func (c *Coordinator) Coordinate(ctx context.Context, r PutRequest, asFallback bool) (PutResult, error) {
 	c.stats.coordinated.Add(1)
-	if r.Update != nil {
-		return c.runUpdate(ctx, r, false, asFallback)
+	if r.Update == nil {
+		r.Attempt = 1 // the sender has marked a retry in the context
 	}
-	r.Attempt = 1 // the sender has marked a retry in the context
-	// Leave mayForward unset. A put makes at most one hop, so it cannot loop.
-	return c.runPut(ctx, &putOp{request: r, asFallback: asFallback})
+	return c.runWrite(ctx, r, false, asFallback)
 }
 
-// runPut validates, admits and starts p, and waits for its result. It computes a new route if the
-// ring changes before p is admitted. Before admitting p, it runs a precheck if p needs one, which
-// can fail the put. The same holds for the read before an update.
+// runWrite runs a put, a delete or an update. Only the node that has received the write may forward it, so it cannot loop.
+func (c *Coordinator) runWrite(ctx context.Context, r PutRequest, mayForward, asFallback bool) (PutResult, error) {
+	if r.Update != nil {
+		return c.runUpdate(ctx, r, mayForward, asFallback)
+	}
+	return c.runPut(ctx, &putOp{request: r, mayForward: mayForward, asFallback: asFallback})
+}
+
+// runPut routes, prepares, admits and starts p, and waits for its result. It computes a new route if the
+// ring changes before p is admitted.
 func (c *Coordinator) runPut(ctx context.Context, p *putOp) (PutResult, error) {
+	// The hold spans the reads and the write. Otherwise a value that was read could be deleted and reaped before it is merged.
+	defer c.cfg.Grace.Hold().Release()
 	p.c = c
 	p.client = putClient{c: c, done: make(chan struct{})}
 	p.handler = &p.client
 	err := p.resolveRoute()
-	if err == nil && p.mayBeLate() {
-		defer c.cfg.Grace.Hold().Release() // see runUpdate
-		err = p.catchUp(ctx)
-	} else if err == nil && p.needsPrecheck() {
-		err = p.precheck(ctx)
-	}
-	p.passOn = err == nil && !p.isKnownOnlyFromMemory() && p.prefersAnotherOwner()
-	if err == nil && p.needsBase() {
-		err = p.readBase(ctx)
+	if err == nil {
+		err = p.prepare(ctx)
 	}
 	if err == nil {
 		err = p.admit()
@@ -97,7 +94,7 @@ func (c *Coordinator) runPut(ctx context.Context, p *putOp) (PutResult, error) {
 // putOp is one put in flight that this node coordinates or is about to forward. It is the shell
 // around a [putCore]. Its methods run in this order:
 //
-//	resolveRoute ─> precheck (if needed) ─> admit ─> start
+//	resolveRoute ─> prepare ─> admit ─> start
 //
 // The put then takes one of three paths:
 //
@@ -110,9 +107,9 @@ type putOp struct {
 	mayForward bool
 	asFallback bool           // this node may coordinate the put without owning the key
 	mustRead   bool           // the local store has refused this update with ReadFirst
-	base       *vclock.Object // the result of readBase or catchUp, or nil
+	base       *vclock.Object // the result of readBase, or nil
 	inBase     bool           // see Mint.InBase
-	passOn     bool           // the result of prefersAnotherOwner, on which needsBase and start must agree
+	passOn     bool           // the result of prefersAnotherOwner, on which prepare and start must agree
 	client     putClient
 	handler    putResultHandler // receives the result: client, or the forwardAttempt that started this put
 	core       putCore

@@ -145,9 +145,9 @@ func TestReadOfDeleteUsesQuota(t *testing.T) {
 	}
 }
 
-// Clients retry their puts when memory is short, so the precheck of a retry must not retain a large
+// Clients retry their puts when memory is short, so the read before a retry must not retain a large
 // object.
-func TestPrecheckRetainsNoLargeObject(t *testing.T) {
+func TestReachabilityCheckRetainsNoLargeObject(t *testing.T) {
 	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
 		n := c.nodes[0]
 		n.links[1].delay, n.links[2].delay = 100*time.Millisecond, 100*time.Millisecond

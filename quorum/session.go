@@ -31,19 +31,19 @@ var ErrSessionUnsatisfied = errors.New("quorum: session unsatisfied: no reachabl
 const maxWideningTime = 5 * time.Second
 
 // runSessionGet is like runGet, but widens the read if its result does not descend r.Session.
-func (c *Coordinator) runSessionGet(ctx context.Context, r *GetRequest) (GetResult, error) {
+func (c *Coordinator) runSessionGet(ctx context.Context, r GetRequest) (GetResult, error) {
 	if len(r.Session) == 0 {
-		return c.runGet(ctx, r)
+		return c.runGet(ctx, &r)
 	}
 	// The hold spans the read and the repair after widening. Otherwise a value that was read could be
 	// deleted and reaped before it is merged.
 	defer c.cfg.Grace.Hold().Release()
 	deadline := c.peers.now() + r.Timeout
-	got, err := c.runGet(ctx, r)
+	got, err := c.runGet(ctx, &r)
 	if err != nil || got.Object.Clock.Descends(r.Session) {
 		return got, err
 	}
-	w := &widening{c: c, request: *r, result: got, deadline: deadline, digests: map[int]uint64{}}
+	w := &widening{c: c, request: r, result: got, deadline: deadline, digests: map[int]uint64{}}
 	if err = w.run(ctx); err != nil && !r.Partial {
 		return GetResult{Receipt: w.result.Receipt}, err
 	}

@@ -71,8 +71,6 @@ type GetRequest struct {
 
 	uncounted bool // a failure does not count in Stats, because no request fails with it
 	votesOnly bool // only the votes matter, so a large object is neither kept nor repaired
-	// timeoutCauses receives the errors of the replicas if a read with votesOnly times out.
-	timeoutCauses []error
 }
 
 // Quota is a memory budget that requests share. Its methods must not block.
@@ -93,6 +91,8 @@ type GetResult struct {
 	Unanimous bool
 	Session   SessionStatus
 	Receipt   Receipt
+
+	timeoutCauses []error // the errors of the replicas, if a read with votesOnly has timed out
 }
 
 // PutRequest is the argument of [Coordinator.Put]. It writes a value, or a tombstone if Deleted is

@@ -17,9 +17,9 @@ func (op *Op) delete(ctx context.Context) error {
 	}
 	idempotent := op.identifyDelete()
 	// The replicas recognize the retry of a typed delete. Only its conditions need to know about the first attempt.
-	why := precheckReasons{conditional: op.Conditional, idempotent: idempotent && (op.Bucket.DataType == crdt.None || op.Conditional)}
+	why := reasonIf(op.Conditional, quorum.ForCondition) | reasonIf(idempotent && (op.Bucket.DataType == crdt.None || op.Conditional), quorum.ForRetry)
 	// Without any other reason for a precheck, the coordinator reads the current values itself.
-	why.deletesCurrent = !op.HasContext && why != precheckReasons{}
+	why |= reasonIf(!op.HasContext && why != 0, quorum.ForDeletion)
 	state, got, err := op.precheck(ctx, why)
 	switch {
 	case err != nil:
@@ -32,7 +32,7 @@ func (op *Op) delete(ctx context.Context) error {
 		op.Context = got.Object.Context()
 	}
 	del := quorum.DeleteRequest{Key: op.Key, RequestID: op.RequestID, Attempt: op.Attempt, Room: op.Config.WriteQuota, Options: op.Options,
-		Context: op.Context, HasContext: op.HasContext || why.deletesCurrent,
+		Context: op.Context, HasContext: op.HasContext || why.Has(quorum.ForDeletion),
 		ReturnBody: idempotent} // isOutdatedDelete needs the object.
 	op.Result.Submitted = true
 	done, err := op.deleteInSession(ctx, del)
@@ -43,7 +43,7 @@ func (op *Op) delete(ctx context.Context) error {
 	case done.NotFound:
 		op.Result.View = op.view(done.Object, done.Receipt)
 		return ErrNotFound
-	case state == writeNew && why.deletesCurrent:
+	case state == writeNew && why.Has(quorum.ForDeletion):
 		// An idempotent delete has written a tombstone even if there was no value. The replicas would otherwise not remember
 		// the request id, and a retry could delete a newer value.
 		if before := op.view(got.Object, got.Receipt); !before.Exists() {

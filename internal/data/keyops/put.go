@@ -67,7 +67,7 @@ func (op *Op) write(ctx context.Context, put *quorum.PutRequest) error {
 	var deadline time.Time
 	if op.Session != nil {
 		deadline = time.Now().Add(put.Timeout)
-		if err := op.addSessionToWrite(ctx, put, deadline); err != nil {
+		if err := op.addSessionToWrite(ctx, put); err != nil {
 			return err
 		}
 	}
@@ -82,7 +82,7 @@ func (op *Op) write(ctx context.Context, put *quorum.PutRequest) error {
 		op.warn(replayWarning)
 	}
 	if op.Session != nil && op.ReturnBody {
-		return op.catchUp(ctx, deadline)
+		return op.addSessionToResult(ctx, deadline)
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package keyops
 import (
 	"context"
 	"encoding/hex"
-	"errors"
 
 	"cartwheel/quorum"
 	"cartwheel/vclock"
@@ -35,22 +34,22 @@ func (op *Op) identifyPut() {
 	op.applyIdempotencyKey(purposePut)
 }
 
-// readToReplace is like readBeforeWrite, but also returns the context that the put may use.
-func (op *Op) readToReplace(ctx context.Context, why precheckReasons) (got quorum.GetResult, seen vclock.Clock, err error) {
-	got, err = op.readBeforeWrite(ctx, why)
-	seen = got.Object.Context()
-	if why.idempotent && isOwnerMajority(got.Receipt) && !got.Unanimous && !got.Did {
+// findValuesToReplace completes the precheck of a replacement, given the result of its read. It also returns the context
+// that the put may use.
+func (op *Op) findValuesToReplace(ctx context.Context, read *quorum.ReadPlan, got quorum.GetResult, err error) (quorum.GetResult, vclock.Clock, error) {
+	seen, hasID := got.Object.Context(), read.Reasons.Has(quorum.ForRetry)
+	if hasID && isOwnerMajority(got.Receipt) && !got.Unanimous && !got.Did {
 		// One owner may have replied before another attempt arrived, and the next owner after a later write. Only replies
 		// that follow all the values in the context can rule that out.
-		got, err = op.readBeforeWrite(ctx, why)
+		got, err = op.runRead(ctx, read)
 	}
 	if op.givenID != (vclock.RequestID{}) && objectKnows(got.Object, op.givenID) { // An earlier attempt did not use Replace.
 		op.RequestID, got.Did = op.givenID, true
 	}
-	if err != nil && !why.tolerates(err) {
+	if err != nil && !read.Tolerates(err) {
 		return got, nil, err
 	}
-	mayBeRetry := why.idempotent && (!isOwnerMajority(got.Receipt) || err != nil && op.mayHaveChangedZones())
+	mayBeRetry := hasID && (!isOwnerMajority(got.Receipt) || err != nil && read.MayHaveChangedZones)
 	switch {
 	case got.Did && err != nil && !objectKnows(got.Object, op.RequestID):
 		// Only the memory of some replica knows the earlier attempt, so another replica would apply the write again.
@@ -71,19 +70,8 @@ func (op *Op) readToReplace(ctx context.Context, why precheckReasons) (got quoru
 	return got, seen, err
 }
 
-// mayHaveChangedZones reports whether the put may be a retry whose earlier attempt is known only in another zone.
-func (op *Op) mayHaveChangedZones() bool {
-	return op.Attempt != 1 && op.Options.CountsOneZone(op.Bucket.PerZone)
-}
-
 func objectKnows(o vclock.Object, id vclock.RequestID) bool {
 	return o.HasRequest(id) || o.Replaced(id)
 }
 
 func isOwnerMajority(r quorum.Receipt) bool { return r.Primaries > r.N/2 }
-
-// lacksReplicas reports whether a read has failed only because some replicas did not reply.
-func lacksReplicas(err error) bool {
-	_, missed := errors.AsType[*quorum.UnsatisfiedError](err)
-	return missed || errors.Is(err, quorum.ErrTimeout) || errors.Is(err, quorum.ErrSessionUnsatisfied)
-}

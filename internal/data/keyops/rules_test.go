@@ -3,10 +3,8 @@ package keyops
 import (
 	"encoding/hex"
 	"testing"
-	"time"
 
 	"cartwheel/internal/data/props"
-	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -43,37 +41,7 @@ func TestDeriveRequestID(t *testing.T) {
 	}
 }
 
-func TestPrecheckOptions(t *testing.T) {
-	o := quorum.Options{N: 5, R: 1, W: 2, Timeout: time.Minute}
-	for _, test := range []struct {
-		need    precheckReasons
-		r, want quorum.Level
-		before  bool
-		timeout time.Duration
-	}{
-		{precheckReasons{conditional: true}, 1, 1, false, time.Minute},
-		{precheckReasons{contextMissing: true}, 1, 1, false, time.Minute},
-		{precheckReasons{idempotent: true}, 1, quorum.LevelQuorum, true, time.Second},
-		{precheckReasons{idempotent: true, conditional: true}, 2, quorum.LevelQuorum, true, time.Minute},
-		{precheckReasons{idempotent: true, contextMissing: true}, quorum.LevelQuorum, quorum.LevelQuorum, true, time.Minute},
-		{precheckReasons{idempotent: true}, 4, 4, true, time.Second},
-		{precheckReasons{idempotent: true}, quorum.LevelAll, quorum.LevelAll, true, time.Second},
-	} {
-		wanted := o
-		wanted.R, wanted.RepairBefore, wanted.Timeout = test.want, test.before, test.timeout
-		given := o
-		given.R = test.r
-		if got := precheckOptions(given, o.N, test.need); got != wanted {
-			t.Errorf("%+v, r=%v: got %+v", test.need, test.r, got)
-		}
-	}
-	o.Timeout = time.Second
-	if got := precheckOptions(o, o.N, precheckReasons{idempotent: true}).Timeout; got != time.Second/2 {
-		t.Errorf("the precheck has %v, want half of the timeout", got)
-	}
-}
 
-// Each value of the property resolve maps to its own rule, and an unknown value merges nothing.
 func TestEveryResolveModeHasItsOwnRule(t *testing.T) {
 	v := View{Visible: []vclock.Sibling{
 		{ContentType: "application/json", Value: []byte("1")}, {ContentType: "application/json", Value: []byte("2")}}}

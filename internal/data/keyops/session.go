@@ -57,7 +57,7 @@ func (op *Op) readInSession(ctx context.Context, r quorum.GetRequest) (quorum.Ge
 }
 
 // addSessionToWrite makes a put or update follow the writes that the session has seen.
-func (op *Op) addSessionToWrite(ctx context.Context, put *quorum.PutRequest, deadline time.Time) error {
+func (op *Op) addSessionToWrite(ctx context.Context, put *quorum.PutRequest) error {
 	switch {
 	case put.Update == nil && put.Lossy:
 		// Otherwise the wall clocks of two coordinators would decide between the session's own writes.
@@ -65,17 +65,17 @@ func (op *Op) addSessionToWrite(ctx context.Context, put *quorum.PutRequest, dea
 	case put.Update != nil && put.Update.RequiresRead() && len(op.Session.next) > 0:
 		// A removal without a context must find what the session has seen. This read fails early if that is
 		// impossible, and drops lapsed dots. The owner that applies the update then reads the other dots.
-		if err := op.readResult(ctx); err != nil {
-			return err
-		}
-		put.Update.Context = op.Session.next
-		put.Timeout = time.Until(deadline)
+		read := op.planRead(quorum.ForSession)
+		read.Room = op.Config.ResultQuota
+		got, err := read.Run(ctx, op.readInSession, &put.Timeout)
+		put.Update.Context, op.Result.Receipt = op.Session.next, got.Receipt
+		return err
 	}
 	return nil
 }
 
-// catchUp reads the session's writes that Result.Object lacks after a write, if there are any, and merges them into it.
-func (op *Op) catchUp(ctx context.Context, deadline time.Time) error {
+// addSessionToResult reads the session's writes that Result.Object lacks after a write, if there are any, and merges them into it.
+func (op *Op) addSessionToResult(ctx context.Context, deadline time.Time) error {
 	r := quorum.GetRequest{Key: op.Key, Room: op.Config.ResultQuota, Options: op.Options}
 	r.Session = slices.DeleteFunc(slices.Clone(op.Session.next), op.Result.Object.Clock.Covers)
 	if len(r.Session) == 0 {
