@@ -91,7 +91,8 @@ func (s *Store) admitUpdate(b *batch, r *batchRecord, record vclock.Record) erro
 }
 
 // cancelDuplicateUpdates returns merged, the result of merging o into r. If the merge has brought two
-// attempts of one increment together, it adds a sibling that cancels the duplicate.
+// attempts of one increment together, it adds a sibling that cancels the duplicate, or both
+// attempts if one has been removed.
 func (s *Store) cancelDuplicateUpdates(r *batchRecord, o *op, merged vclock.Record) vclock.Record {
 	if crdt.TypeOf(o.object) == crdt.None {
 		return merged

@@ -53,11 +53,15 @@ func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, app
 	if s.clock.Covers(sibling.Dot) {
 		return record, false, wrongTypeError(u.typ, "a state that names operations which have not happened")
 	}
+	var copies map[vclock.Dot]bool
+	if u.HasContext && len(u.removals) > 0 { // This comes first, because the ledger lacks the dots that the clock gains below.
+		copies = s.removableCopies(u.Context, s.ledger)
+	}
 	// The object's clock also covers the siblings that have expired or were replaced by plain writes. Their entries count
 	// as removed from now on.
 	s.clock = s.clock.Join(before.Clock.Unmarked())
 	sizeBefore := s.contentBytes()
-	if err := s.apply(u, sibling.Dot, r.Time); err != nil {
+	if err := s.apply(u, copies, sibling.Dot, r.Time); err != nil {
 		return record, false, err
 	}
 	encoded, err := s.encodeWithinLimit(r.MaxBytes, sizeBefore)
@@ -121,9 +125,9 @@ func (s *state) isRetry(u *Update, clock vclock.Clock, history KeyHistory) (bool
 }
 
 // apply changes the state by the update, which has the given dot and time. After an error, the state is unusable.
-func (s *state) apply(u *Update, dot vclock.Dot, t vclock.Time) error {
+func (s *state) apply(u *Update, copies map[vclock.Dot]bool, dot vclock.Dot, t vclock.Time) error {
 	now := t.Wall().UnixMilli()
-	if err := s.applyRemovals(u, now); err != nil {
+	if err := s.applyRemovals(u, copies, now); err != nil {
 		return err
 	}
 	increments, err := s.applyWrites(u, dot, t)

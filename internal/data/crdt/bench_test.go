@@ -49,3 +49,25 @@ func BenchmarkReadCounter(b *testing.B) {
 		text = v.AppendJSON(text[:0])
 	}
 }
+
+// newSiblings returns a replica with two concurrent states, whose full ledgers have no duplicates.
+func newSiblings(b *testing.B, typ Type, body string) *testReplica {
+	r, other, _ := newReplicas(b, typ)
+	for i := range ledgerOperations {
+		r.apply(body, withID(i))
+	}
+	other.merge(r)
+	other.apply(body, withID(1000))
+	r.apply(body, withID(1001))
+	r.merge(other)
+	return r
+}
+
+func BenchmarkIncrementWithSiblings(b *testing.B) {
+	benchmarkUpdate(b, newSiblings(b, Counter, `1`), newUpdate(b, Counter, `1`))
+}
+
+func BenchmarkRemoveWithSiblings(b *testing.B) {
+	r := newSiblings(b, Set, `{"add":"a"}`)
+	benchmarkUpdate(b, r, newUpdate(b, Set, `{"remove":"a"}`, withContext(r.clock()[:1])))
+}

@@ -33,7 +33,9 @@
 //
 // A replica does not apply an operation whose request id is in the ledger or in its [History]. A
 // retry can still be applied a second time by a replica that has not received the first attempt.
-// Whichever replica sees both attempts then cancels the increments of the one with the higher dot.
+// The two copies are one write. Whichever replica sees both cancels the increments of the one with
+// the higher dot, and removes a copy if the other has been removed or overwritten. That is exact for
+// counters. Other entries stay if they may stand for another operation (see removableCopies).
 //
 // # Where to read
 //
@@ -44,5 +46,6 @@
 //	value.go, json.go        how the siblings of an object become a value
 //	counter.go, hll.go       the arithmetic of counters and sketches
 //	ledger.go, history.go    the detection of retries and duplicates
+//	copies.go                how the copies of a request become one write
 //	path.go                  the names of entries
 package crdt

@@ -2,8 +2,10 @@ package crdt
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"slices"
+	"time"
 
 	"cartwheel/vclock"
 )
@@ -74,22 +76,30 @@ func (k KeyHistory) Observe(before vclock.Clock, o vclock.Object, remember bool)
 		return correction, false
 	}
 	var duplicates []cancellation
-	ledgers := ledgerSearch{object: o}
+	var joined *state // without the ledgers, which are large on a key with many duplicates
+	searches, mustJoin := 0, false
 	for i := range o.Siblings {
 		if s := &o.Siblings[i]; s.ContentType == t.ContentType() && !before.Covers(s.Dot) {
 			visitNewRequests(encodedState(s), t, before, func(e *ledgerEntry) {
 				seen, known := k.recall(e.request, o.Clock)
-				if known && seen.dot != e.dot && seen.checksum == e.checksum {
-					duplicates = e.appendCancellations(duplicates, higherDot(e.dot, seen.dot))
+				if known && seen.dot != e.dot && seen.checksum == e.checksum && len(e.increments) > 0 {
+					if joined == nil {
+						joined = joinAll(t, o, valueSections)
+					}
+					duplicates = joined.appendDuplicates(duplicates, e, seen.dot)
 				}
 				if remember && (!known || seen.checksum == e.checksum && e.dot.Compare(seen.dot) < 0) {
 					k.remember(e)
 				}
-				if !known {
-					duplicates = ledgers.appendDuplicates(duplicates, e, i)
+				if !known && !mustJoin && len(e.increments) > 0 && len(o.Siblings) > 1 {
+					searches++
+					mustJoin = searches > maxLedgerSearches || mayBeInAnother(o, e.request, i)
 				}
 			})
 		}
+	}
+	if mustJoin { // The join finds the duplicates that the history does not know, but the ledgers do.
+		duplicates = slices.DeleteFunc(append(duplicates, joinAll(t, o, allSections).cancelled...), func(c cancellation) bool { return !c.duplicate })
 	}
 	if len(duplicates) == 0 {
 		return correction, false
@@ -125,32 +135,35 @@ func isCorrection(sibling *vclock.Sibling, t Type) bool {
 	return err == nil && len(s.clock) == 0 && len(s.deferred) == 0
 }
 
-// maxLedgerScans is the number of requests up to which scanning the encoded states is cheaper than decoding their ledgers.
-const maxLedgerScans = 32
-
-// ledgerSearch finds the attempts that the history does not know in the ledgers of an object's siblings. A merge usually brings one new request
-// that no other sibling has, so the ledgers are decoded only if the bytes of another sibling contain the request's hash.
-type ledgerSearch struct {
-	object   vclock.Object
-	scans    int
-	attempts attemptIndex // nil until the ledgers have been decoded
+// joinAll returns the join of an object's states, including those that have expired. The result is empty if the object
+// also has a plain value.
+func joinAll(t Type, o vclock.Object, wanted sections) *state {
+	v, _ := readValue(t, o, time.UnixMilli(0), wanted)
+	return cmp.Or(v.state, &state{typ: t})
 }
 
-// appendDuplicates appends the cancellations for the duplicates of e, which is in the sibling with the given index.
-func (l *ledgerSearch) appendDuplicates(list []cancellation, e *ledgerEntry, sibling int) []cancellation {
-	if l.attempts == nil {
-		if l.scans++; len(l.object.Siblings) == 1 || l.scans <= maxLedgerScans && !l.mayBeInAnother(e.request, sibling) {
-			return list
-		}
-		l.attempts = indexAttempts(decodeLedgers(l.object))
+// appendDuplicates is like cancelDuplicates for the operation e and a copy of it that the ledgers may have forgotten.
+func (s *state) appendDuplicates(list []cancellation, e *ledgerEntry, other vclock.Dot) []cancellation {
+	lower, higher := e.dot, other
+	if lower.Compare(higher) > 0 {
+		lower, higher = higher, lower
 	}
-	return l.attempts.takeDuplicates(list, e)
+	for n := range e.allIncrements() {
+		if list = append(list, n.cancelAt(higher)); s.clock.Covers(higher) && s.hasRemoved(n.path, higher) {
+			list = append(list, n.cancelAt(lower))
+		}
+	}
+	return list
 }
 
-func (l *ledgerSearch) mayBeInAnother(request uint64, sibling int) bool {
+// maxLedgerSearches is the number of requests up to which searching the encoded states is cheaper than joining them.
+const maxLedgerSearches = 32
+
+// mayBeInAnother reports whether a sibling other than the one with the given index contains the bytes of the request's hash.
+func mayBeInAnother(o vclock.Object, request uint64, sibling int) bool {
 	hash := binary.BigEndian.AppendUint64(make([]byte, 0, 8), request)
-	for i := range l.object.Siblings {
-		if i != sibling && bytes.Contains(encodedState(&l.object.Siblings[i]), hash) {
+	for i := range o.Siblings {
+		if i != sibling && bytes.Contains(encodedState(&o.Siblings[i]), hash) {
 			return true
 		}
 	}
@@ -165,10 +178,7 @@ func visitNewRequests(encoded []byte, t Type, before vclock.Clock, visit func(*l
 		return
 	}
 	// The newest operations come first, so the loop usually ends after one entry.
-	r, unseen := &parts.ledger, uint64(0)
-	for _, d := range r.actors {
-		unseen = min(unseen+d.Counter-min(d.Counter, before.Get(d.Actor)), maxCounter)
-	}
+	r, unseen := &parts.ledger, countUnseen(parts.ledger.actors, before)
 	var e ledgerEntry
 	var previous *ledgerEntry
 	for n := r.Count(minLedgerEntryBytes); n > 0 && unseen > 0; n-- {
@@ -182,38 +192,6 @@ func visitNewRequests(encoded []byte, t Type, before vclock.Clock, visit func(*l
 			visit(&e)
 		}
 	}
-}
-
-// attemptIndex holds the attempts of each request with increments in the ledgers of several states.
-type attemptIndex map[requestKey][]*ledgerEntry
-
-func indexAttempts(states []*state) attemptIndex {
-	index := attemptIndex{}
-	for _, s := range states {
-		for i := range s.ledger {
-			if e := &s.ledger[i]; e.request != 0 && len(e.increments) > 0 {
-				index[e.requestKey()] = append(index[e.requestKey()], e)
-			}
-		}
-	}
-	return index
-}
-
-// takeDuplicates appends the cancellations for all but the lowest attempt of e's request. It removes the request from the
-// index, so that the result stays proportional to the size of the ledgers.
-func (x attemptIndex) takeDuplicates(list []cancellation, e *ledgerEntry) []cancellation {
-	attempts := x[e.requestKey()]
-	if len(attempts) < 2 {
-		return list
-	}
-	delete(x, e.requestKey())
-	lowest := slices.MinFunc(attempts, func(a, b *ledgerEntry) int { return a.dot.Compare(b.dot) })
-	for _, attempt := range attempts {
-		if attempt.dot != lowest.dot {
-			list = attempt.appendCancellations(list, attempt.dot)
-		}
-	}
-	return list
 }
 
 // hasCancelled reports whether one of the state's cancellations includes c.

@@ -94,45 +94,6 @@ func (e *ledgerEntry) allIncrements() iter.Seq[increment] {
 	}
 }
 
-// appendCancellations appends the cancellations for a duplicate of e's request that has the given dot. The
-// duplicate may be e itself or the other attempt, because both have the same increments.
-func (e *ledgerEntry) appendCancellations(list []cancellation, duplicate vclock.Dot) []cancellation {
-	for n := range e.allIncrements() {
-		list = append(list, cancellation{n.path, duplicate.Actor, duplicate.Counter, duplicate.Counter, n.amount, true})
-	}
-	return list
-}
-
-// higherDot returns which of two attempts of a request is the duplicate. Every replica makes the same choice,
-// and the attempt with the lowest dot is never cancelled.
-func higherDot(a, b vclock.Dot) vclock.Dot {
-	if a.Compare(b) > 0 {
-		return a
-	}
-	return b
-}
-
-// cancelDuplicates cancels the increments of all but one attempt of each request in the ledger.
-func (s *state) cancelDuplicates() {
-	lowest := make(map[requestKey]vclock.Dot, len(s.ledger))
-	var duplicates []cancellation
-	for i := range s.ledger {
-		e := &s.ledger[i]
-		if e.request == 0 || len(e.increments) == 0 {
-			continue
-		}
-		key := e.requestKey()
-		other, seen := lowest[key]
-		if seen && other != e.dot {
-			duplicates = e.appendCancellations(duplicates, higherDot(e.dot, other))
-		}
-		if !seen || e.dot.Compare(other) < 0 {
-			lowest[key] = e.dot
-		}
-	}
-	s.addCancellations(slices.DeleteFunc(duplicates, s.hasCancelled))
-}
-
 // findRequest reports whether the ledger has the request, and whether it has it with this checksum.
 func (s *state) findRequest(request uint64, checksum uint32) (found, same bool) {
 	for i := range s.ledger {

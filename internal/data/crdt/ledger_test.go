@@ -121,6 +121,17 @@ func TestMergeCancelsADuplicateThatHasLeftTheLedger(t *testing.T) {
 	}
 }
 
+func TestMergeCancelsADuplicateThatOnlyTheLedgersKnow(t *testing.T) {
+	busy, other, _ := newReplicas(t, Counter)
+	busy.apply(`5`, withID(1))
+	other.apply(`5`, withID(1))
+	other.restart(9)
+	other.merge(busy)
+	busy.fillLedger()
+	other.merge(busy)
+	other.wantValue(`5`)
+}
+
 func TestDifferentOperationsUnderOneRequestIDBothCount(t *testing.T) {
 	a, b, _ := newReplicas(t, Counter)
 	a.apply(`5`, withID(1))

@@ -34,6 +34,7 @@ type model struct {
 	oracle
 	sign      int64 // of all increments
 	forgetful bool  // days pass, so that the ledgers lose their entries
+	expiring  bool  // the value expires when a day passes
 	replicas  []*testReplica
 	requests  []*oracleRequest
 	contexts  []vclock.Clock  // every clock that a client could have read
@@ -103,6 +104,9 @@ func (m *model) step() {
 		for _, r := range m.replicas {
 			r.now = r.now.Add(ledgerAge + time.Second)
 		}
+		for _, a := range m.attempts {
+			a.expired = m.expiring
+		}
 	}
 }
 
@@ -121,7 +125,10 @@ func (m *model) send(i int, r *oracleRequest, hasContext bool) {
 	replica := m.replicas[i]
 	u, before := newUpdate(m.t, m.typ, r.body), replica.clock()
 	u.RequestID, u.Retry = r.id, len(r.attempts) > 0
-	a := &oracleAttempt{request: r, context: before, hasContext: hasContext}
+	if m.expiring {
+		u.Expiry = replica.now.Add(time.Hour).UnixMilli()
+	}
+	a := &oracleAttempt{request: r, context: before, replaced: before, hasContext: hasContext}
 	if hasContext {
 		// A quorum read joins the clocks of several replicas.
 		if a.context = pickRecent(m.rng, m.contexts); m.rng.IntN(3) == 0 {
@@ -131,7 +138,7 @@ func (m *model) send(i int, r *oracleRequest, hasContext bool) {
 	}
 	m.record("request", "replica %d, request %d, %s, context %t %v", i, slices.Index(m.requests, r), r.body, hasContext, a.context)
 	known := slices.ContainsFunc(r.attempts, func(a *oracleAttempt) bool { return before.Covers(a.dot) })
-	lacksItem := !hasContext && m.lacksItem(before, r)
+	lacksItem := !hasContext && m.lacksItem(before, r, seenAttempts)
 	applied, err := replica.applyUpdate(u)
 	switch {
 	case known && !applied && err == nil:
@@ -139,14 +146,14 @@ func (m *model) send(i int, r *oracleRequest, hasContext bool) {
 		return
 	case known && !m.forgetful:
 		m.fail("a retry was not recognized: %v", err)
-	case lacksItem && errors.Is(err, ErrNotPresent):
+	case errors.Is(err, ErrNotPresent) && !hasContext && m.lacksItem(before, r, allAttempts):
 		m.record("not present", "%v", err)
 		return
 	case lacksItem || !applied || err != nil:
 		m.fail("applied is %t and the error is %v, but the oracle says that an item is absent: %t", applied, err, lacksItem)
 	}
 	sibling := replica.record.Object.Siblings[0]
-	a.dot, a.time, a.sketch = sibling.Dot, sibling.Time, append(sketchElements(m.liveWrites(before)[""]), r.elements...)
+	a.dot, a.time, a.sketch = sibling.Dot, sibling.Time, append(sketchElements(m.liveWrites(before, seenAttempts)[""]), r.elements...)
 	r.attempts, m.attempts = append(r.attempts, a), append(m.attempts, a)
 	m.record(fmt.Sprint("attempt ", len(r.attempts)), "dot %v", a.dot)
 	if len(r.removals) > 0 && !before.Descends(a.context) {
@@ -216,41 +223,91 @@ func (m *model) check(i int) {
 	if err := d.Decode(&got); err != nil {
 		m.fail("replica %d shows %s: %v", i, text, err)
 	}
-	want := m.value(r.clock())
-	if m.forgetful {
-		got = m.withoutExcess(r.clock(), got, want)
-	}
-	if !reflect.DeepEqual(got, want) {
+	if clock := r.clock(); m.forgetful || m.hasCopies(clock) {
+		m.checkBounds(i, got)
+	} else if want := m.value(clock); !reflect.DeepEqual(got, want) {
 		m.fail("replica %d shows\n%v, want\n%v", i, got, want)
 	}
 }
 
-// withoutExcess returns got, but with the counters of want wherever the difference is allowed once the ledger has lost
-// entries. A duplicate or removed increment may then count, but never more often than it was applied. No increment may be lost.
-func (m *model) withoutExcess(clock vclock.Clock, got, want any) any {
-	if fields, ok := got.(map[string]any); ok {
-		wanted, _ := want.(map[string]any)
-		for name := range fields {
-			fields[name] = m.withoutExcess(clock, fields[name], wanted[name])
+// checkBounds checks that the value of replica i has every request of which no attempt was removed, and has no request of
+// which all attempts were removed. Counters must follow the first bound exactly, unless the ledgers have lost entries.
+func (m *model) checkBounds(i int, value any) {
+	clock, shown := m.replicas[i].clock(), map[string]any{}
+	flatten(shown, "", value)
+	least, most := m.liveWrites(clock, allAttempts), m.liveWrites(clock, seenAttempts)
+	for item := range least {
+		if shown[item] == nil {
+			m.fail("replica %d has lost %q: %v", i, item, value)
 		}
 	}
-	gotNumber, _ := got.(json.Number)
-	wantNumber, _ := want.(json.Number)
-	g, gotErr := gotNumber.Int64()
-	w, wantErr := wantNumber.Int64()
-	if gotErr != nil || wantErr != nil || g*m.sign < 0 {
-		return got
+	for item := range most {
+		if shown[item] == nil {
+			m.events["copy removed"]++
+		}
 	}
+	for item, got := range shown {
+		if most[item] == nil || !m.isWithinBounds(clock, got, least[item], most[item]) {
+			m.fail("replica %d shows %v for %q: %v", i, got, item, value)
+		}
+	}
+}
+
+// flatten adds a decoded value and everything in it to items, under the oracle's names.
+func flatten(items map[string]any, item string, value any) {
+	switch value := value.(type) {
+	case nil:
+		return
+	case map[string]any:
+		for name, field := range value {
+			flatten(items, item+"/"+name, field)
+		}
+	case []any:
+		for _, element := range value {
+			items[item+"/="+element.(string)] = struct{}{}
+		}
+	}
+	items[item] = value
+}
+
+// isWithinBounds reports whether an item may have the value got, given the writes that must count and those that may count.
+func (m *model) isWithinBounds(clock vclock.Clock, got any, least, most []liveWrite) bool {
+	enables := func(w liveWrite) bool { return w.text == "enable" }
+	switch got := got.(type) {
+	case bool:
+		return got && slices.ContainsFunc(most, enables) || !got && !slices.ContainsFunc(least, enables)
+	case string:
+		return slices.ContainsFunc(most, func(w liveWrite) bool {
+			return w.text == got && !slices.ContainsFunc(least, func(v liveWrite) bool { return v.time > w.time && v.request != w.request && !m.isOverwritten(clock, v) })
+		})
+	case json.Number:
+		n, _ := got.Int64()
+		if m.typ != HLL {
+			return m.isCountWithinBounds(n*m.sign, least)
+		}
+		added := map[string]bool{}
+		for _, w := range least {
+			added[w.request.elements[0]] = true
+		}
+		return len(added) <= int(n) && int(n) <= len(sketchElements(most))
+	}
+	return true
+}
+
+// isCountWithinBounds checks each digit of a counter. Once the ledger has lost entries, a duplicate or removed increment may
+// count, but never more often than it was applied. No increment may be lost.
+func (m *model) isCountWithinBounds(total int64, least []liveWrite) bool {
 	for n, r := range m.requests {
-		applied := slices.DeleteFunc(slices.Clone(r.attempts), func(a *oracleAttempt) bool { return !clock.Covers(a.dot) })
-		if count := g * m.sign >> (2 * n) & 3; count < w*m.sign>>(2*n)&3 || count > int64(len(applied)) {
-			return got
+		count, want := int(total>>(2*n)&3), 0
+		if slices.ContainsFunc(least, func(w liveWrite) bool { return w.request == r }) {
+			want = 1
 		}
+		if count < want || count > want && !m.forgetful || count > len(r.attempts) {
+			return false
+		}
+		m.events["excess"] += count - want
 	}
-	if g != w {
-		m.events["excess"]++
-	}
-	return want
+	return total >= 0 && (len(least) > 0 || m.forgetful)
 }
 
 func wantEvents(t *testing.T, events map[string]int, names ...string) {
@@ -272,21 +329,21 @@ func TestReplicasShowTheOperationsThatTheirClocksCover(t *testing.T) {
 			}
 		})
 	}
-	wantEvents(t, events, "attempt 2", "attempt 3", "retry", "correction", "deferred", "not present", "restart", "handoff", "reap")
+	wantEvents(t, events, "attempt 2", "attempt 3", "retry", "correction", "deferred", "not present", "restart", "handoff", "reap", "copy removed")
 }
 
-func TestNoIncrementIsLostWhenLedgersForget(t *testing.T) {
+func TestNoOperationIsLostWhenLedgersForgetOrValuesExpire(t *testing.T) {
 	events := map[string]int{}
-	for _, typ := range []Type{Counter, Map} {
+	for _, typ := range allTypes {
 		t.Run(typ.String(), func(t *testing.T) {
-			for seed := range *histories {
-				m := newModel(t, typ, seed, events)
-				m.forgetful = true
+			for seed := range 2 * *histories {
+				m := newModel(t, typ, seed/2, events)
+				m.forgetful, m.expiring = true, seed%2 == 1
 				m.run()
 			}
 		})
 	}
-	wantEvents(t, events, "day", "excess", "correction")
+	wantEvents(t, events, "day", "excess", "correction", "copy removed")
 }
 
 // reachableStates returns the encoded states that occur in one random history since its last reaping.

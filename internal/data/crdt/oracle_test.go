@@ -43,6 +43,8 @@ type oracleAttempt struct {
 	time       vclock.Time
 	context    vclock.Clock // the replica's clock if the client sent no context
 	hasContext bool
+	replaced   vclock.Clock // the replica's clock before the attempt
+	expired    bool
 	sketch     []string // the elements of the whole sketch, which is written and removed as a unit
 }
 
@@ -55,7 +57,7 @@ func isInside(item, outer string) bool { return item == outer || strings.HasPref
 
 // isRemoved reports whether a removal that the clock covers has seen the attempt's write to the item.
 func (o *oracle) isRemoved(clock vclock.Clock, a *oracleAttempt, item string) bool {
-	return slices.ContainsFunc(o.attempts, func(by *oracleAttempt) bool {
+	return a.expired || slices.ContainsFunc(o.attempts, func(by *oracleAttempt) bool {
 		return clock.Covers(by.dot) && by.context.Covers(a.dot) &&
 			slices.ContainsFunc(by.request.removals, func(r oracleRemoval) bool { return isInside(item, r.item) })
 	})
@@ -66,12 +68,23 @@ type liveWrite struct {
 	*oracleAttempt
 }
 
+// A reading says which attempts of a request a removal takes away. The value of a replica must lie between the two readings.
+type reading bool
+
+const (
+	seenAttempts reading = false // only the attempts that the removal has seen
+	allAttempts  reading = true
+)
+
 // liveWrites returns the writes that the clock covers and that have not been removed, by item.
-func (o *oracle) liveWrites(clock vclock.Clock) map[string][]liveWrite {
+func (o *oracle) liveWrites(clock vclock.Clock, removes reading) map[string][]liveWrite {
 	live := map[string][]liveWrite{}
 	for _, a := range o.attempts {
 		for _, w := range a.request.writes {
-			if clock.Covers(a.dot) && (!w.retracted || a.hasContext) && !o.isRemoved(clock, a, w.item) {
+			isGone := func(b *oracleAttempt) bool {
+				return (b == a || removes == allAttempts) && clock.Covers(b.dot) && (w.retracted && !b.hasContext || o.isRemoved(clock, b, w.item))
+			}
+			if clock.Covers(a.dot) && !slices.ContainsFunc(a.request.attempts, isGone) {
 				live[w.item] = append(live[w.item], liveWrite{w, a})
 			}
 		}
@@ -80,8 +93,8 @@ func (o *oracle) liveWrites(clock vclock.Clock) map[string][]liveWrite {
 }
 
 // lacksItem reports whether the request, if it has no context, removes an item that does not exist.
-func (o *oracle) lacksItem(clock vclock.Clock, r *oracleRequest) bool {
-	live := o.liveWrites(clock)
+func (o *oracle) lacksItem(clock vclock.Clock, r *oracleRequest, removes reading) bool {
+	live := o.liveWrites(clock, removes)
 	return slices.ContainsFunc(r.removals, func(m oracleRemoval) bool {
 		removedWithField := slices.ContainsFunc(r.removals, func(n oracleRemoval) bool { return n.item != m.item && isInside(m.item, n.item) })
 		return m.mustExist && (live[m.item] == nil || removedWithField)
@@ -101,25 +114,37 @@ func sketchElements(writes []liveWrite) (elements []string) {
 	return slices.Compact(elements)
 }
 
+// hasCopies reports whether the clock covers two attempts of one request.
+func (o *oracle) hasCopies(clock vclock.Clock) bool {
+	return slices.ContainsFunc(o.attempts, func(a *oracleAttempt) bool { return clock.Covers(a.dot) && !isFirstAttempt(clock, a) })
+}
+
+// isOverwritten reports whether another request has replaced an attempt of the write w.
+func (o *oracle) isOverwritten(clock vclock.Clock, w liveWrite) bool {
+	return slices.ContainsFunc(o.attempts, func(by *oracleAttempt) bool {
+		return clock.Covers(by.dot) && by.request != w.request &&
+			slices.ContainsFunc(by.request.writes, func(v oracleWrite) bool { return v.item == w.item }) &&
+			slices.ContainsFunc(w.request.attempts, func(a *oracleAttempt) bool { return by.replaced.Covers(a.dot) })
+	})
+}
+
 // value returns the value that follows from the operations that the clock covers, in the types that encoding/json
-// decodes it to, or nil if the key has no value.
+// decodes it to, or nil if the key has no value. The clock must cover at most one attempt of each request.
 func (o *oracle) value(clock vclock.Clock) any {
-	live := o.liveWrites(clock)
+	live := o.liveWrites(clock, allAttempts)
 	if len(live) == 0 {
 		return nil
 	}
-	return itemValue(clock, live, "", o.typ.String())
+	return itemValue(live, "", o.typ.String())
 }
 
-func itemValue(clock vclock.Clock, live map[string][]liveWrite, item, kind string) any {
+func itemValue(live map[string][]liveWrite, item, kind string) any {
 	writes := live[item]
 	switch kind {
 	case "counter":
 		var sum int64
 		for _, w := range writes {
-			if isFirstAttempt(clock, w.oracleAttempt) {
-				sum += w.request.amount
-			}
+			sum += w.request.amount
 		}
 		return json.Number(fmt.Sprint(sum))
 	case "hll":
@@ -141,7 +166,7 @@ func itemValue(clock vclock.Clock, live map[string][]liveWrite, item, kind strin
 		switch {
 		case !ok || strings.Contains(name, "/"):
 		case kind == "map":
-			fields[name] = itemValue(clock, live, inner, name[strings.LastIndex(name, "_")+1:])
+			fields[name] = itemValue(live, inner, name[strings.LastIndex(name, "_")+1:])
 		default:
 			elements = append(elements, name[1:])
 		}

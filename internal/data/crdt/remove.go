@@ -41,7 +41,8 @@ func withoutSubsumed(list []deferredRemoval) []deferredRemoval {
 // many removals from a large set take linear time.
 type remover struct {
 	*state
-	increments    incrementIndex // built on first use
+	copies        map[vclock.Dot]bool // operations that count as covered by the context
+	increments    incrementIndex      // built on first use
 	cancellations []cancellation
 }
 
@@ -61,10 +62,11 @@ func (r *remover) removeCovered(p path, context vclock.Clock) (existed bool) {
 		}
 		existed = true
 		// A counter's entry sums many operations, so the context may cover a part of it without covering its dot.
-		if e.path.kindIn(r.typ) == kindCounter {
+		isCounter := e.path.kindIn(r.typ) == kindCounter
+		if isCounter {
 			r.cancelShare(e, context.Get(e.dot.Actor))
 		}
-		if context.Covers(e.dot) {
+		if context.Covers(e.dot) || !isCounter && r.copies[e.dot] {
 			markRemoved(e)
 		}
 	}
@@ -110,8 +112,8 @@ func (s *state) applyDeferred() {
 }
 
 // applyRemovals applies the removals of an update at the given time in Unix milliseconds. Without a context, they
-// remove everything that the state has, and the item of a removal must exist.
-func (s *state) applyRemovals(u *Update, now int64) error {
+// remove everything that the state has, and the item of a removal must exist. A context also covers the given copies.
+func (s *state) applyRemovals(u *Update, copies map[vclock.Dot]bool, now int64) error {
 	s.deferred = slices.DeleteFunc(s.deferred, func(d deferredRemoval) bool {
 		return s.clock.Covers(d.through) || now-d.time > deferredAge.Milliseconds()
 	})
@@ -122,7 +124,7 @@ func (s *state) applyRemovals(u *Update, now int64) error {
 	if u.HasContext {
 		context = u.Context.Unmarked()
 	}
-	r := remover{state: s}
+	r := remover{state: s, copies: copies}
 	for _, removal := range u.removals {
 		existed := r.removeCovered(removal.path, context)
 		if !existed && removal.mustExist && !u.HasContext {
@@ -131,6 +133,9 @@ func (s *state) applyRemovals(u *Update, now int64) error {
 		}
 	}
 	r.finish()
+	if len(r.cancellations) > 0 && !context.Descends(s.clock) {
+		s.cancelDuplicates() // The context may have covered only some copies of an increment.
+	}
 	return s.deferRemovals(u.removals, context, now)
 }
 

@@ -87,11 +87,11 @@ func (s *state) compareIgnoringVersion(a, b *entry) int {
 	return compareEntries(a, b)
 }
 
-// settle draws the conclusions from a join: it cancels the increments of requests that two replicas have
-// applied, and applies the deferred removals to the entries that have arrived.
+// settle draws the conclusions from a join: it applies the deferred removals to the entries that have
+// arrived, and cancels the increments of requests that two replicas have applied.
 func (s *state) settle() {
-	s.cancelDuplicates()
 	s.applyDeferred()
+	s.cancelDuplicates()
 }
 
 // entriesIn returns the entries of the item at p and of the items inside it, as a part of s.entries.

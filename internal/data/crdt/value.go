@@ -122,6 +122,8 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 			continue
 		}
 		if states++; states > 1 {
+			v.state.dropRemovedCopies(s)
+			s.dropRemovedCopies(v.state)
 			s = join(v.state, s)
 		}
 		v.state = s
