@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/data/crdt"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )
@@ -103,15 +104,15 @@ func (c typedCheck) mayBeRemoved(q *typedRequest, i item) bool {
 // certainRemoval returns a removal that must have removed the item i of the request q from the
 // value, or nil if there is none.
 //
-// A request that two nodes have applied may outlive a removal that saw only one of its dots. The
-// ledger shows whether that has happened, so a mere retry is no excuse.
+// An add that two nodes have applied may outlive a removal that saw only one of its dots, but an
+// increment may not. The ledger shows whether that has happened, so a mere retry is no excuse.
 func (c typedCheck) certainRemoval(q *typedRequest, i item) *typedRequest {
 	for _, d := range c.k.requests {
 		if !d.targets(i) || d.revocable || !c.hasSeen(d, q) || !c.mustInclude(d) || c.mayBeUndoneByStaleStore(d) {
 			continue
 		}
 		dots := c.r.dotsOf(q.id)
-		if d.source == nil && len(dots) <= 1 ||
+		if c.k.typ != crdt.Set || d.source == nil && len(dots) <= 1 ||
 			d.source != nil && !slices.ContainsFunc(dots, func(dot vclock.Dot) bool { return !d.source.clock.Covers(dot) }) {
 			return d
 		}

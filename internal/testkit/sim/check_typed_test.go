@@ -112,8 +112,14 @@ func TestCheckTyped(t *testing.T) {
 		{"no context removes a later operation", func(s script) { s.remove("", nil); s.add(a) }, nil, lost},
 		{"second dot of a delete without a context is late", func(s script) { d := s.remove("", nil); s.add(a); s.applyAgain(d) }, nil, ""},
 		{"unknown delete without a context is late", func(s script) { unknown(s.remove("", nil)); s.add(a) }, nil, ""},
-		{"second dot outlives the delete", func(s script) { q := s.add(a); s.remove("", s.value(a)); s.applyAgain(q) }, []item{a}, ""},
-		{"delete has seen both dots", func(s script) { s.applyAgain(s.add(a)); s.remove("", s.value(a)) }, []item{a}, back},
+		{"second dot of an increment outlives the delete", func(s script) { q := s.add(a); s.remove("", s.value(a)); s.applyAgain(q) }, []item{a}, back},
+		{"second dot of an add outlives the delete", func(s script) {
+			s.k.typ = crdt.Set
+			q := s.add(a)
+			s.remove("", s.value(a))
+			s.applyAgain(q)
+		}, []item{a}, ""},
+		{"delete has seen both dots", func(s script) { s.k.typ = crdt.Set; s.applyAgain(s.add(a)); s.remove("", s.value(a)) }, []item{a}, back},
 
 		{"add wins", func(s script) { s.add(a, shared); s.add(b, shared); s.remove("e", s.value(a, shared)) }, []item{a, b, shared}, ""},
 		{"remove wins", func(s script) { s.add(a, shared); s.add(b, shared); s.remove("e", s.value(a, shared)) }, []item{a, b}, lost},

@@ -101,7 +101,7 @@
 //
 // The rules for plain writes decide which acknowledged operations a read must see, and which ones a
 // lost disk excuses. The last invariant has two more exceptions, which are limits of the design. An
-// operation that two nodes have applied may outlive a removal that saw only one of its dots. A node
+// add that two nodes have applied may outlive a removal that saw only one of its dots. A node
 // that starts on an old snapshot and applies an operation may bring back the reaped value of that key.
 //
 // # Linearizable keys
