@@ -18,14 +18,16 @@ func (n *Node) openRequestPath() error {
 	c := n.cfg.Quorum
 	c.Missed, c.Grace, c.Trace = n.repair.antiEntropy.MarkDirty, &n.repair.grace, n.tracedView
 	c.OmitEncoded = true // replica.Remote encodes objects without copying their large values.
-	c.WasInterrupted = n.transport.WasInterrupted
+	c.WasInterrupted, c.HasJustResumed = n.transport.WasInterrupted, n.transport.HasJustResumed
 	n.coordinator = quorum.New(c, n.view.Load)
 	n.replicaServer = replica.NewServer(n.localReplica, n.coordinator, n.view.Load)
+	n.replicaServer.Leases = replica.Leases{Now: n.cfg.Storage.Now, HasJustResumed: n.transport.HasJustResumed}
 	n.linearizable = cas.New(cas.Config{
 		View: n.view.Load, Store: n.store, Call: n.peers.Call, Grace: &n.repair.grace, Now: n.cfg.Storage.Now,
 		// A node without a view has not yet asked the other members whether it is running on a snapshot.
 		MayHaveLostPromises: func() bool { return n.view.Load() == nil || n.repair.mayHaveLostPromises() },
 		Voted:               n.witness.Voted,
+		Leases:              n.replicaServer.Leases,
 	})
 	n.repair.floors.Floors = n.linearizable
 	return nil

@@ -50,8 +50,8 @@ type Config struct {
 	// Merge.Object.
 	OmitEncoded bool
 	// WasInterrupted reports whether this node has recently been paused or cut off, in which case
-	// writes read the other owners first. It must not block, and may be nil.
-	WasInterrupted func() bool
+	// writes read the other owners first. HasJustResumed says that such an interruption has ended. Neither may block, and both may be nil.
+	WasInterrupted, HasJustResumed func() bool
 }
 
 // WithDefaults returns c with each zero field set to its default.

@@ -101,6 +101,7 @@ const (
 	WrongType                          // the key or its bucket does not have the data type of the write
 	NotPresent                         // an update without a context removes an element or field that does not exist
 	ReadFirst                          // the local replica needs Mint.Base for this update; the coordinator handles this reason
+	Abandoned                          // the sender of the write has stopped waiting
 )
 
 // RefusedError is the failure of a replica operation. All errors of Replica and Local have this

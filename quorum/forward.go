@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/cluster"
 	"cartwheel/vclock"
 )
@@ -74,6 +75,7 @@ func (f *forwardOp) start() {
 
 // forwardAttempt receives the result from one candidate of a forwardOp.
 type forwardAttempt struct {
+	sender.Sender
 	op     *forwardOp
 	member int
 	sentAt time.Duration
@@ -134,7 +136,7 @@ func (f *forwardOp) applyStep(s forwardStep, result PutResult) {
 // as a fallback. first is false if the put was already sent to another member.
 func (f *forwardOp) sendTo(member int, first bool) {
 	p, route := f.put, &f.core.route
-	attempt := forwardAttempt{op: f, member: member, sentAt: f.c.peers.now()}
+	attempt := forwardAttempt{Sender: p.handler, op: f, member: member, sentAt: f.c.peers.now()}
 	remaining := f.core.deadline - attempt.sentAt
 	r := p.request
 	r.Timeout, r.Zone = remaining, route.countedZone()
@@ -170,6 +172,7 @@ func (f *forwardOp) sendTo(member int, first bool) {
 	}
 	route.view.Replicas[member].Forward(Forward{
 		Request: r, Ring: route.target.Ring, StandIn: slices.Contains(route.fallbacks, member),
+		Sender: p.handler, WithLease: route.view.Supports(cluster.CapWriteLeases),
 		Budget: remaining + budgetSlack, Done: func(result PutResult, err error) { attempt.onResult(result, f.maskIfForceRemoved(member, err)) },
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/ring"
@@ -16,6 +17,7 @@ import (
 // and the object is sent to the other owners while the local store syncs. Otherwise the put is
 // forwarded. A fallback node stores a hint for each owner that fails, is unresponsive or is down.
 //
+// The write gets no dot once the [sender.Sender] in ctx has left, or the timeout has expired.
 // Put returns when the quorums are met or can no longer be met, when the timeout expires, or when
 // ctx is done. Replica calls continue after Put has returned, so the write may become visible even
 // after an error. It is certainly not applied after a *LevelError, a *ZoneError, a *RefusedError,
@@ -63,7 +65,7 @@ func (c *Coordinator) runPut(ctx context.Context, p *putOp) (PutResult, error) {
 	// The hold spans the reads and the write. Otherwise a value that was read could be deleted and reaped before it is merged.
 	defer c.cfg.Grace.Hold().Release()
 	p.c = c
-	p.client = putClient{c: c, done: make(chan struct{})}
+	p.client = putClient{c: c, sender: sender.Of(ctx), done: make(chan struct{})}
 	p.handler = &p.client
 	err := p.resolveRoute()
 	if err == nil {
@@ -267,6 +269,7 @@ func (p *putOp) start() {
 		Update: p.request.toUpdate(),
 		Base:   p.base,
 		InBase: p.inBase,
+		Sender: p.handler,
 		Minted: p.onDotAssigned,
 		Done:   p.onLocalResult,
 	})
@@ -337,7 +340,7 @@ func (p *putOp) onLocalRefusal(err error, late bool) {
 // refuse the write.
 func isPermanentRefusal(err error) bool {
 	e, ok := errors.AsType[*RefusedError](err)
-	return ok && slices.Contains([]Reason{TooLarge, TooManySiblings, RequestIDReused, InvalidOperation, WrongType, NotPresent}, e.Reason)
+	return ok && slices.Contains([]Reason{TooLarge, TooManySiblings, RequestIDReused, InvalidOperation, WrongType, NotPresent, Abandoned}, e.Reason)
 }
 
 // forward hands the put to another node, or fails it if it has already been forwarded once. cause

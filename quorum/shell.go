@@ -3,6 +3,8 @@ package quorum
 import (
 	"sync"
 	"time"
+
+	"cartwheel/internal/base/sender"
 )
 
 // Each request consists of a core and a shell. The core ([putCore], [getCore], [forwardCore]) is a
@@ -59,15 +61,27 @@ func (s *shell) flushTimer() {
 
 // putResultHandler receives the result of a put. It is either a putClient or a forwardAttempt.
 type putResultHandler interface {
+	sender.Sender
 	onResult(PutResult, error)
 }
 
 // putClient passes the result of a put to the goroutine that waits in runPut.
 type putClient struct {
 	c      *Coordinator
+	sender sender.Sender
 	done   chan struct{} // closed after result and err are set
 	result PutResult
 	err    error
+}
+
+// HasLeft reports whether the put has already responded, usually with a timeout, or its sender has left.
+func (w *putClient) HasLeft() bool {
+	select {
+	case <-w.done:
+		return true
+	default:
+		return sender.HasLeft(w.sender)
+	}
 }
 
 // onResult stores the put's result, counts the put as responded, and wakes the waiting goroutine.

@@ -3,6 +3,7 @@ package quorum
 import (
 	"time"
 
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/data/crdt"
@@ -259,11 +260,13 @@ type WriteReply struct {
 
 // Forward asks another node to coordinate a client's put. That node never forwards the put again.
 type Forward struct {
-	Request PutRequest
-	Ring    uint64 // the sender's ring version
-	StandIn bool   // the receiver may coordinate the put as a fallback node
-	Budget  time.Duration
-	Done    func(PutResult, error)
+	Request   PutRequest
+	Ring      uint64        // the sender's ring version
+	StandIn   bool          // the receiver may coordinate the put as a fallback node
+	Sender    sender.Sender // the put is not sent once its sender has left
+	WithLease bool          // the receiver refuses the put if it is late
+	Budget    time.Duration
+	Done      func(PutResult, error)
 }
 
 // Local is this node's replica. Only the local replica can assign the dot of a new write.
@@ -289,6 +292,7 @@ type Mint struct {
 	Update *crdt.Update   // an operation on a data type, which replaces Write
 	Base   *vclock.Object // the result of a read, which the replica merges before it applies the write
 	InBase bool           // another replica knows that Base includes Write, which therefore gets no new dot
+	Sender sender.Sender  // the write is refused if its sender has left
 	Minted func(vclock.Object)
 	Done   func(vclock.Object, WriteReply)
 }

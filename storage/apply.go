@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/data/register"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
@@ -131,6 +132,9 @@ func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 		o.notifyMinted()
 		return
 	}
+	if o.write.Time, o.err = s.timestampWhileSenderWaits(r, o); o.err != nil {
+		return
+	}
 	record := r.record
 	if o.err = s.checkPutLimits(record.Object, &o.write); o.err != nil {
 		// Siblings that no reader can see must not cause a write to be rejected. This node removes
@@ -162,12 +166,21 @@ func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 	if read := o.write.Context; s.detectRollback(record, vclock.Object{Clock: read}) {
 		record = record.MergeAfterSetBack(vclock.Object{Clock: read.Unmarked()}, s.actors)
 	}
-	// In a last-write-wins bucket, the timestamps decide between siblings. This write must win even
-	// if an existing sibling comes from a node whose clock is ahead.
-	o.write.Time = s.clock.Now(r.record.Object.LatestTime())
 	s.setRecord(b, r, record.Put(o.write, s.actors))
 	o.result = r.record.Object
 	o.notifyMinted()
+}
+
+// timestampWhileSenderWaits returns the time of the put o, or an error if its sender has left. The context, the record and the
+// time decide what the put replaces, and all three are fixed before the check. A put that passes therefore cannot replace a
+// write that its sender has made after giving up, however long the rest takes.
+func (s *Store) timestampWhileSenderWaits(r *batchRecord, o *op) (vclock.Time, error) {
+	// With last-write-wins, the put must win even if an existing sibling comes from a node whose clock is ahead.
+	t := s.clock.Now(r.record.Object.LatestTime())
+	if sender.HasLeft(o.sender) {
+		return t, sender.ErrLeft
+	}
+	return t, nil
 }
 
 // mergeBase merges Put.Base into r. That merge stays even if the put o is then rejected.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/vclock"
 )
@@ -22,6 +23,8 @@ type Put struct {
 	Base *vclock.Object
 	// InBase says that Write has already been applied to Base, although Base may no longer show that.
 	InBase bool
+	// Sender may be nil. If it has left when the put is about to get its dot, the put fails with [sender.ErrLeft].
+	Sender sender.Sender
 	// Minted, if not nil, is called once with the resulting object, after the dot is assigned and
 	// before the object is durable. The coordinator sends the object to the other replicas at that
 	// point, so that all replicas write concurrently. It must not count the local write as stored
@@ -92,6 +95,7 @@ type op struct {
 	update    *crdt.Update   // for opPut, in place of write
 	base      *vclock.Object // for opPut
 	inBase    bool           // for opPut
+	sender    sender.Sender  // for opPut
 	object    vclock.Object  // for opMerge
 	digest    uint64         // for opDrop
 	reapEpoch uint64         // for opReapEpoch

@@ -283,7 +283,7 @@ func (s *Store) Put(p Put) {
 	if p.Base != nil {
 		size += int64(p.Base.Size())
 	}
-	s.submit(&op{kind: opPut, key: p.Key, write: p.Write, update: p.Update, base: p.Base, inBase: p.InBase,
+	s.submit(&op{kind: opPut, key: p.Key, write: p.Write, update: p.Update, base: p.Base, inBase: p.InBase, sender: p.Sender,
 		minted: p.Minted, donePut: p.Done, size: size})
 }
 

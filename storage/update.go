@@ -30,13 +30,17 @@ func (s *Store) applyUpdate(b *batch, r *batchRecord, o *op) {
 	if o.err = s.prepareUpdate(b, r, o); o.err != nil {
 		return
 	}
+	t, err := s.timestampWhileSenderWaits(r, o)
+	if o.err = err; err != nil {
+		return
+	}
 	if o.base == nil && o.update.ShouldReadFirst(r.record.Object, now) {
 		o.err = ErrReadFirst
 		return
 	}
 	before, history := r.record.Object, s.updateHistoryOf(o.key)
 	record, applied, err := crdt.Apply(r.record, o.update, crdt.Replica{
-		Actors: s.actors, History: history, Time: s.clock.Now(before.LatestTime()), Now: now, MaxBytes: s.cfg.MaxValueBytes,
+		Actors: s.actors, History: history, Time: t, Now: now, MaxBytes: s.cfg.MaxValueBytes,
 	})
 	switch {
 	case err != nil:

@@ -22,6 +22,7 @@ const (
 	CapAutomaticTypes                    // claims the name of a built-in type before it gives that name another meaning
 
 	CapReplication // reads rings that change N or count it per zone, and serves local requests with numeric quorums
+	CapWriteLeases // accepts forwarded writes with a lease, and keeps the markers of numbered retries apart from the others
 	capabilityCount
 )
 

@@ -27,6 +27,8 @@ func (g *gapDetector) observe(now, minGap time.Duration) {
 	// recentUntil is written before last and read after it, so a concurrent hasRecentGap cannot miss the gap.
 	if gap := now - last; last != 0 && gap >= minGap {
 		g.recentUntil.Store(max(g.recentUntil.Load(), int64(now+min(2*gap, maxAftermath))))
+	} else if gap < -minGap { // The clock was set back.
+		g.recentUntil.Store(0)
 	}
 	g.last.Store(int64(max(now, 1)))
 }
@@ -42,9 +44,13 @@ func (t *Transport) noteArrival() {
 	t.arrivals.observe(time.Since(t.clock.start), minSilentHeartbeats*t.cfg.Heartbeat)
 }
 
-// WasInterrupted reports whether this process has recently been paused, or has heard from none of its peers. A request that
-// arrives now may then have waited for so long that its sender has repeated it elsewhere.
+// WasInterrupted reports whether this process has recently been paused or suspended, or has heard from none of its peers. A
+// request that arrives now may then have waited for so long that its sender has repeated it elsewhere.
 func (t *Transport) WasInterrupted() bool {
-	now := time.Since(t.clock.start)
-	return t.clock.ticks.hasRecentGap(now, minPause) || t.arrivals.hasRecentGap(now, minSilentHeartbeats*t.cfg.Heartbeat)
+	return t.HasJustResumed() || t.arrivals.hasRecentGap(time.Since(t.clock.start), minSilentHeartbeats*t.cfg.Heartbeat)
+}
+
+// HasJustResumed is like WasInterrupted, but ignores a silence of the peers that has not ended.
+func (t *Transport) HasJustResumed() bool {
+	return t.clock.ticks.hasRecentGap(t.clock.wallTime(), minPause) || time.Since(t.clock.start) < time.Duration(t.arrivals.recentUntil.Load())
 }

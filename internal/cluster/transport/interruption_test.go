@@ -9,7 +9,9 @@ import (
 
 func TestPauseIsAnInterruption(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tr := &Transport{clock: pauseClock{start: time.Now()}}
+		var skew time.Duration
+		tr := &Transport{clock: pauseClock{start: time.Now(), wall: func() time.Time { return time.Now().Add(skew) }}}
+		suspend := func(d time.Duration) { skew += d } // Only the wall clock advances.
 		run := func(d time.Duration) {
 			ctx, cancel := context.WithTimeout(t.Context(), d)
 			defer cancel()
@@ -28,6 +30,10 @@ func TestPauseIsAnInterruption(t *testing.T) {
 			{run, 200 * time.Millisecond, false},
 			{time.Sleep, time.Hour, true},
 			{run, maxAftermath + time.Second, false},
+			{suspend, 5 * time.Second, true},
+			{run, time.Second, true},
+			{suspend, -time.Hour, true},
+			{run, time.Second, false},
 		} {
 			if step.pass(step.duration); tr.WasInterrupted() != step.want {
 				t.Errorf("after step %d, WasInterrupted is %v", i, !step.want)

@@ -19,8 +19,11 @@ type pauseClock struct {
 	start  time.Time
 	due    atomic.Int64 // deadline of the next tick, as a time.Duration since start
 	paused atomic.Int64 // total duration of all pauses
-	ticks  gapDetector
+	ticks  gapDetector  // by the wall clock, because the monotonic clock stops while the machine is suspended
+	wall   func() time.Time
 }
+
+func (a *pauseClock) wallTime() time.Duration { return time.Duration(a.wall().UnixNano()) }
 
 // now returns the time for which the process has been running since start.
 func (a *pauseClock) now() time.Duration {
@@ -38,7 +41,7 @@ func (a *pauseClock) run(ctx context.Context) {
 			return
 		case <-tick.C:
 			now := time.Since(a.start)
-			a.ticks.observe(now, minPause)
+			a.ticks.observe(a.wallTime(), minPause)
 			a.paused.Add(int64(max(0, now-time.Duration(a.due.Load()))))
 			a.due.Store(int64(now + 2*pauseCheckInterval)) // Timers are always slightly late.
 			tick.Reset(pauseCheckInterval)

@@ -66,7 +66,7 @@ func New(cfg Config) (*Transport, error) {
 		cfg.Advertise = ln.Addr().String()
 	}
 	t := &Transport{
-		cfg: cfg, log: cfg.Logger, incarnation: rand.Uint64(), clock: pauseClock{start: time.Now()}, ln: ln,
+		cfg: cfg, log: cfg.Logger, incarnation: rand.Uint64(), clock: pauseClock{start: time.Now(), wall: time.Now}, ln: ln,
 	}
 	if cfg.Trust != nil {
 		t.packets = t.newPacketPort(packets)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/data/register"
 	"cartwheel/quorum"
@@ -30,6 +31,7 @@ const (
 type pending struct {
 	register.Request
 	deadline     time.Time
+	sender       sender.Sender                     // may be nil
 	done         func(Response, *UnavailableError) // called exactly once; must not block
 	rounds       int
 	needsPrepare bool // the request must start a new round; see Settle
@@ -131,14 +133,18 @@ func (s *Service) runBatch(key ring.Key, batch []*pending) {
 	}
 }
 
-// failExpired fails the requests of the batch whose deadline has passed.
+// failExpired fails the requests of the batch whose deadline has passed, or whose sender has left.
 func (r *round) failExpired() {
 	now := time.Now()
 	r.batch = slices.DeleteFunc(r.batch, func(p *pending) bool {
-		if now.Before(p.deadline) {
+		switch {
+		case !now.Before(p.deadline):
+			p.fail(quorum.ErrTimeout, r.lastErr)
+		case sender.HasLeft(p.sender):
+			p.fail(sender.ErrLeft)
+		default:
 			return false
 		}
-		p.fail(quorum.ErrTimeout, r.lastErr)
 		return true
 	})
 }

@@ -1,8 +1,11 @@
 package cas
 
 import (
+	"cmp"
+	"errors"
 	"time"
 
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
@@ -81,11 +84,18 @@ func checkOwner(v *quorum.View, version uint64, k storage.Key) error {
 
 // serveSubmit adds a request that another node has received to the queue of its key.
 func (s *Service) serveSubmit(_ transport.Peer, req transport.Request, reply func(transport.Response)) {
-	done := func(r Response, err *UnavailableError) { reply(transport.Response{Payload: encodeSubmitReply(r, err)}) }
+	lease, leaseErr := s.cfg.Leases.Open(&req)
+	done := func(r Response, err *UnavailableError) {
+		if err != nil && !err.MayBeApplied && errors.Is(err, sender.ErrLeft) {
+			reply(lease.Refusal())
+			return
+		}
+		reply(transport.Response{Payload: encodeSubmitReply(r, err)})
+	}
 	key, request, timeout, err := decodeSubmit(req.Payload)
-	if err != nil {
+	if err = cmp.Or(leaseErr, err); err != nil {
 		done(Response{}, &UnavailableError{Causes: []error{err}})
 		return
 	}
-	s.enqueue(key, &pending{Request: request, deadline: time.Now().Add(timeout), done: done})
+	s.enqueue(key, &pending{Request: request, deadline: time.Now().Add(timeout), sender: lease, done: done})
 }

@@ -36,7 +36,7 @@ type Peer interface {
 	Send(replica.Message)
 }
 
-// Config holds the dependencies of a [Service]. All fields are required, except for the last three.
+// Config holds the dependencies of a [Service]. All fields are required, except for the last four.
 type Config struct {
 	View  func() *quorum.View // returns nil before the ring is known
 	Store Store
@@ -48,6 +48,8 @@ type Config struct {
 	MayHaveLostPromises func() bool
 	// Voted is called when a promise or a vote of the local store has become durable. It must not block.
 	Voted func()
+	// Leases checks the writes that other nodes submit.
+	Leases replica.Leases
 }
 
 // Service serves the linearizable keys of a node. It is safe for concurrent use, and must be closed.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/data/register"
@@ -29,6 +30,7 @@ type submission struct {
 	s        *Service
 	key      ring.Key
 	request  register.Request
+	sender   sender.Sender // nil for a read
 	deadline time.Time
 	// maxAttemptTime is how long to wait for an owner that shows signs of life, before the next owner is also tried.
 	maxAttemptTime time.Duration
@@ -54,6 +56,9 @@ type proposerReply struct {
 // submit has an owner propose the request.
 func (s *Service) submit(ctx context.Context, key ring.Key, r register.Request, deadline time.Time) (Response, error) {
 	u := submission{s: s, key: key, request: r, deadline: deadline, maxAttemptTime: time.Until(deadline) / attemptShares}
+	if r.Kind != register.Get {
+		u.sender = sender.Of(ctx)
+	}
 	s.hedges.Earn()
 	for {
 		var err error
@@ -230,11 +235,12 @@ func (u *submission) sendRequest(attempt int) {
 		replies <- proposerReply{attempt: attempt, Response: r, err: err}
 	}
 	if member == u.view.Self {
-		u.s.enqueue(u.key, &pending{Request: u.request, deadline: u.sentAt.Add(timeout), done: done})
+		u.s.enqueue(u.key, &pending{Request: u.request, deadline: u.sentAt.Add(timeout), sender: u.sender, done: done})
 		return
 	}
 	u.peer(member).Send(replica.Message{
 		Kind: cluster.KindSubmit, Ring: u.view.Ring.Version(), Budget: remaining, Payload: encodeSubmit(u.route.key.Name, &u.request, timeout),
+		Sender: u.sender, WithLease: u.request.Kind != register.Get && u.view.Supports(cluster.CapWriteLeases),
 		Done: func(response []byte, err error) {
 			if err != nil {
 				done(Response{}, &UnavailableError{MayBeApplied: !errors.Is(err, replica.ErrNotSent), Causes: []error{err}})

@@ -96,7 +96,8 @@ type Breaker struct {
 
 	opened, failedFast, full atomic.Uint64
 
-	meter lag.Meter // times the calls, but has no influence on the breaker
+	meter      lag.Meter                  // times the calls, but has no influence on the breaker
+	leaseTerms atomic.Pointer[leaseTerms] // kept here because they outlive a Remote; nil at first
 
 	mu         sync.Mutex
 	idleTime   func() time.Duration // returns the time since anything arrived from the peer

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"cartwheel/internal/base/concurrent"
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/quorum"
@@ -216,7 +217,7 @@ func (l *Local) Merge(m quorum.Merge) {
 // treated as a retry, so "b" would be acknowledged but never stored.
 func (l *Local) Mint(m quorum.Mint) {
 	call := l.meter.Begin(lag.Writes)
-	l.store.Put(storage.Put{Key: storeKey(m.Target), Write: m.Write, Update: m.Update, Base: m.Base, InBase: m.InBase,
+	l.store.Put(storage.Put{Key: storeKey(m.Target), Write: m.Write, Update: m.Update, Base: m.Base, InBase: m.InBase, Sender: m.Sender,
 		Minted: func(o vclock.Object) {
 			if !o.Contradicts(&m.Write) {
 				m.Minted(o)
@@ -292,6 +293,8 @@ func toRefusedError(err error) error {
 		reason = quorum.Corrupt
 	case errors.Is(err, storage.ErrHintsFull):
 		reason = quorum.HintsFull
+	case errors.Is(err, sender.ErrLeft):
+		reason = quorum.Abandoned
 	case errors.Is(err, errRecovering):
 		reason = quorum.Recovering
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/cluster/transport"
@@ -67,7 +68,7 @@ func (p *Remote) Behind() bool {
 // statusRefusedBase plus the [quorum.Reason], and the payload is the error text.
 const statusRefusedBase = transport.StatusHandler
 
-// lastReason is the highest [quorum.Reason].
+// lastReason is the highest [quorum.Reason] that is sent with a text. Only statusExpired is higher.
 const lastReason = quorum.ReadFirst
 
 // Read implements [quorum.Replica].
@@ -138,7 +139,7 @@ func (p *Remote) Forward(q quorum.Forward) {
 	req := transport.Request{Kind: transport.Kind(kind), Ring: q.Ring, Timeout: q.Budget, Node: p.node}
 	req.Payload, req.Tail = encode(&q.Request, q.StandIn)
 	done := q.Done
-	p.caller.Call(p.addr, req, func(resp transport.Response, err error) {
+	p.callFor(q.Sender, q.WithLease, req, func(resp transport.Response, err error) {
 		f.finish(err)
 		if err := p.responseError(resp, err); err != nil {
 			if kind == cluster.KindUpdate && cluster.IsUnknownKind(err) {
@@ -189,6 +190,8 @@ func (p *Remote) responseError(resp transport.Response, err error) error {
 	switch {
 	case errors.Is(err, transport.ErrBusy):
 		reason, text = quorum.Busy, err.Error()
+	case errors.Is(err, sender.ErrLeft):
+		reason, text = quorum.Abandoned, err.Error()
 	case errors.Is(err, transport.ErrTooLarge):
 		reason, text = quorum.TooLarge, err.Error()
 	case err != nil:

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/quorum"
@@ -21,6 +22,8 @@ type Coordinator interface {
 // Server serves the requests of peers from the local replica. It is safe for concurrent use, and
 // Close waits for the forwarded puts.
 type Server struct {
+	Leases Leases // must be set before the first request
+
 	local       *Local
 	coordinator Coordinator
 	view        func() *quorum.View
@@ -135,17 +138,28 @@ func (s *Server) serveForward(ctx context.Context, view *quorum.View, req transp
 	if cluster.Kind(req.Kind) == cluster.KindUpdate {
 		decode = decodeUpdate
 	}
+	lease, err := s.Leases.Open(&req)
+	if err != nil {
+		return err
+	}
 	p, asFallback, err := decode(req.Payload, req.Timeout)
 	if err == nil {
 		_, err = ringAtVersion(view, req.Ring)
 	}
 	if err != nil {
 		return err
+	} else if lease.HasLeft() {
+		reply(lease.Refusal())
+		return nil
 	}
 	// A put waits for other nodes, so it must not run on the goroutine that reads the connection.
 	s.forwards.Go(func() {
 		// p.Timeout holds the sender's remaining time, which limits the put.
-		res, err := s.coordinator.Coordinate(ctx, p, asFallback)
+		res, err := s.coordinator.Coordinate(sender.NewContext(ctx, lease), p, asFallback)
+		if e, ok := err.(*quorum.RefusedError); ok && e.Reason == quorum.Abandoned && lease != nil {
+			reply(lease.Refusal())
+			return
+		}
 		payload, tail := encodeResult(res, err, p.ReturnBody)
 		reply(transport.Response{Ring: req.Ring, Payload: payload, Tail: tail})
 	})
@@ -211,7 +225,9 @@ func sendRefusal(reply func(transport.Response), version uint64, err error) {
 // ErrorOf returns the error in a response that [Server.Serve] produced for a request of the given
 // kind. It returns nil if the request succeeded.
 func ErrorOf(kind cluster.Kind, resp transport.Response) error {
-	if resp.Status != transport.StatusOK {
+	if resp.Status == statusExpired {
+		return toRefusedError(sender.ErrLeft)
+	} else if resp.Status != transport.StatusOK {
 		return &quorum.RefusedError{Reason: quorum.Reason(resp.Status - statusRefusedBase), Text: string(resp.Payload)}
 	}
 	if kind != cluster.KindForward && kind != cluster.KindUpdate {

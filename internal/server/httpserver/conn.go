@@ -7,6 +7,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -16,12 +17,14 @@ import (
 type conn struct {
 	net.Conn // the socket
 
-	mu                          sync.Mutex // guards the fields up to timedOut
+	mu                          sync.Mutex // guards the fields up to closeKind
 	readDeadline, writeDeadline lazyDeadline
 	changed                     sync.Cond // signalled when readDeadline or closed changes
 	closed                      bool
-	requestStarted              bool // request bytes have arrived since the last write
-	timedOut                    bool // the last read timed out
+	requestStarted              bool      // request bytes have arrived since the last write
+	timedOut                    bool      // the last read timed out
+	readAt                      time.Time // when a read last returned a part of a request
+	closeKind                   closeKind
 
 	header          headerCharge // memory charged for the request header that net/http is reading
 	unread          []byte       // bytes that the fast path has left for net/http; owned by the reader
@@ -31,7 +34,8 @@ type conn struct {
 	spareUntil      time.Time    // caps all read deadlines of a spare connection, else zero; set before use
 	gotFirstByte    atomic.Bool
 	writeFailed     atomic.Bool
-	onUnexpectedTLS func() // if not nil, called when the first byte starts a TLS handshake; set before use
+	hasJustResumed  func() bool // see Listener; set before use
+	onUnexpectedTLS func()      // if not nil, called when the first byte starts a TLS handshake; set before use
 }
 
 func newConn(nc net.Conn, onClose func()) *conn {
@@ -54,8 +58,14 @@ func (c *conn) Read(p []byte) (int, error) { return c.readVia(p, c.readSocket) }
 func (c *conn) readVia(p []byte, read func([]byte) (int, error)) (n int, err error) {
 	if n = copy(p, c.unread); n > 0 {
 		c.unread = c.unread[n:]
-	} else if n, err = read(p); err == io.EOF {
-		return n, c.holdEOF()
+	} else if n, err = read(p); n > 0 {
+		c.mu.Lock()
+		c.readAt = time.Now()
+		c.mu.Unlock()
+	} else if err == io.EOF || errors.Is(err, syscall.ECONNRESET) {
+		if c.classifyClose(true); err == io.EOF {
+			return 0, c.holdEOF()
+		}
 	}
 	if !c.header.chargeBytes(p[:n]) {
 		return 0, net.ErrClosed

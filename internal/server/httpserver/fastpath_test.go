@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/testkit/rawhttp"
 )
 
@@ -253,7 +254,7 @@ func TestWriteDeadlineIsResetAfterResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		served := make(chan *conn, 1)
 		c := serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-			served <- r.Context().Value(connKey{}).(*conn)
+			served <- sender.Of(r.Context()).(*conn)
 		}), Config{WriteTimeout: time.Second}).Dial()
 		rawhttp.Exchange(t, c, bufio.NewReader(c), commonRequests[0])
 		go io.Copy(io.Discard, c)

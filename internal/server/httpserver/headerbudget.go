@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"sync/atomic"
 	"time"
+
+	"cartwheel/internal/base/sender"
 )
 
 const (
@@ -57,7 +59,7 @@ func (b *headerBudget) onConnState(nc net.Conn, state http.ConnState) {
 // not report it for a request that was already buffered.
 func markHeaderDone(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if c, ok := r.Context().Value(connKey{}).(*conn); ok {
+		if c, ok := sender.Of(r.Context()).(*conn); ok {
 			c.header.reading.Store(false)
 		}
 		next.ServeHTTP(w, r)

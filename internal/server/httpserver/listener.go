@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
+
+	"cartwheel/internal/base/sender"
 )
 
 // Listener limits the number of open client connections. Each connection uses a file descriptor,
@@ -29,6 +31,9 @@ type Listener struct {
 	// SocketBuffer, if not 0, limits the kernel's send and receive buffers of each connection. It
 	// must be set before the first Accept.
 	SocketBuffer int
+
+	// HasJustResumed, if not nil, reports whether the node has recently been paused or cut off. It must be set before the first Accept.
+	HasJustResumed func() bool
 
 	maxConns              int64
 	open, refused, failed atomic.Int64
@@ -84,6 +89,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 				_, _ = tcp.SetReadBuffer(l.SocketBuffer), tcp.SetWriteBuffer(l.SocketBuffer)
 			}
 			c := newConn(nc, func() { l.open.Add(-1) })
+			c.hasJustResumed = l.HasJustResumed
 			if open > l.maxConns && l.maxConns > 0 {
 				c.spareUntil = time.Now().Add(spareTimeout)
 			}
@@ -107,9 +113,6 @@ const (
 	spareTimeout = time.Second
 )
 
-// connKey is the context key for a request's *conn.
-type connKey struct{}
-
 // listenerKey is the context key for a request's *Listener. It is set only if the listener has TLS.
 type listenerKey struct{}
 
@@ -129,7 +132,7 @@ func connContext(ctx context.Context, nc net.Conn) context.Context {
 		ctx = context.WithValue(ctx, listenerKey{}, c.listener)
 	}
 	if c := unwrapConn(nc); c != nil {
-		return context.WithValue(ctx, connKey{}, c)
+		return sender.NewContext(ctx, c)
 	}
 	return ctx
 }
@@ -138,7 +141,7 @@ func connContext(ctx context.Context, nc net.Conn) context.Context {
 // handler must serve such a request only if it concerns the node itself, and must close the
 // connection.
 func IsSpare(r *http.Request) bool {
-	c, ok := r.Context().Value(connKey{}).(*conn)
+	c, ok := sender.Of(r.Context()).(*conn)
 	return ok && !c.spareUntil.IsZero()
 }
 
@@ -146,7 +149,7 @@ func IsSpare(r *http.Request) bool {
 // sending side. The server cannot tell whether such a client is gone or is waiting for the
 // response.
 func FinishAfterHalfClose(r *http.Request, enable bool) {
-	if c, ok := r.Context().Value(connKey{}).(*conn); ok {
+	if c, ok := sender.Of(r.Context()).(*conn); ok {
 		c.finishAfterEOF.Store(enable)
 	}
 }

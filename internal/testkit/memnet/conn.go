@@ -1,6 +1,7 @@
 package memnet
 
 import (
+	"cmp"
 	"io"
 	"math"
 	"net"
@@ -22,6 +23,7 @@ type conn struct {
 	unread      int       // bytes that the peer has written and this end has not read
 	sent        int64     // total bytes written by this end
 	lastArrival time.Time // arrival time of the last segment that this end sent
+	readDataAt  time.Time // arrival time of the last segment that this end has read
 	resetAfter  int64     // the stream is reset when sent reaches this; 0 means never
 
 	closed                      bool  // this end was closed
@@ -97,7 +99,7 @@ func (c *conn) consumeLocked(b []byte, now time.Time) int {
 	for k < len(b) && c.isReadableLocked(now) && c.inbound[0].data != nil {
 		s := &c.inbound[0]
 		m := copy(b[k:], s.data)
-		k += m
+		k, c.readDataAt = k+m, s.at
 		if s.data = s.data[m:]; len(s.data) == 0 {
 			c.inbound[0] = segment{}
 			c.inbound = c.inbound[1:]
@@ -204,6 +206,25 @@ func (c *conn) sawPeerCloseLocked(now time.Time) bool {
 	}
 	s := c.inbound[len(c.inbound)-1]
 	return (s.fin && s.closed || s.reset) && !s.held && !s.at.After(now)
+}
+
+// Arrivals returns when the peer's close and its last data have arrived, as a kernel would. Both are zero if no close has arrived.
+func (c *conn) Arrivals() (closedAt, dataAt time.Time) {
+	c.n.mu.Lock()
+	defer c.n.mu.Unlock()
+	if len(c.inbound) == 0 {
+		return closedAt, dataAt
+	}
+	if s := c.inbound[len(c.inbound)-1]; s.data != nil || s.held || s.at.After(time.Now()) {
+		return closedAt, dataAt
+	}
+	for _, s := range c.inbound {
+		if s.data == nil {
+			return s.at, cmp.Or(dataAt, c.readDataAt)
+		}
+		dataAt = s.at
+	}
+	return closedAt, dataAt
 }
 
 // Close closes both directions of the stream. Bytes that were already written are still delivered.

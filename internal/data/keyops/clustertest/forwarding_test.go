@@ -56,6 +56,8 @@ func TestWriteWithTwoDotsStaysReplaced(t *testing.T) {
 					for _, i := range list[1:] {
 						others = append(others, nodes[i].Host())
 					}
+					// The owner would refuse the first write that this node forwards, because that write has no valid lease.
+					nonOwner.Want(http.StatusNoContent, "DELETE", path, "", "X-Riak-Vclock", nonOwner.Want(http.StatusNotFound, "GET", "/v1"+path, "").Header.Get("X-Cartwheel-Context"))
 					inject(env, unresponsive, others)
 					nonOwner.Want(http.StatusNoContent, "PUT", path, "v0", append(c.headers, plain...)...)
 					read := second.Want(http.StatusOK, "GET", path, "")

@@ -12,8 +12,8 @@ import (
 )
 
 // startInOrder returns the nodes of a new cluster in the preference order of every key. Bucket b has the given properties.
-func startInOrder(env *nodetest.Env, n int, props string) []*nodetest.Node {
-	nodes := env.StartCluster(n, func(cfg *node.Config) { cfg.Partitions, cfg.Durability = 1, storage.OS })
+func startInOrder(env *nodetest.Env, n int, props string, change ...func(*node.Config)) []*nodetest.Node {
+	nodes := env.StartCluster(n, append(change, func(cfg *node.Config) { cfg.Partitions, cfg.Durability = 1, storage.OS })...)
 	nodes[0].SetProps(204, "b", props)
 	env.AwaitMetadata(nodes)
 	env.AwaitSettled(nodes...)

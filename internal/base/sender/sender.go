@@ -1,0 +1,33 @@
+// Package sender tells the code that stores a write whether anybody still waits for its result. A program that has given up
+// may already have written the key again, so a node stores a write only while its sender waits. See docs/decisions/0051.
+package sender
+
+import (
+	"context"
+	"errors"
+)
+
+// ErrLeft is the error of a write that was not stored, because its sender has left.
+var ErrLeft = errors.New("the write was not stored, because its sender has closed the connection or has stopped waiting")
+
+// Sender is the client or the node that has sent a write.
+type Sender interface {
+	// HasLeft reports whether the sender may have stopped waiting. It does not block, and is safe for concurrent use.
+	HasLeft() bool
+}
+
+// HasLeft is like s.HasLeft, but a nil sender waits for ever.
+func HasLeft(s Sender) bool { return s != nil && s.HasLeft() }
+
+type contextKey struct{}
+
+// NewContext returns a context for the requests of s.
+func NewContext(ctx context.Context, s Sender) context.Context {
+	return context.WithValue(ctx, contextKey{}, s)
+}
+
+// Of returns the sender of a request, or nil if it is unknown.
+func Of(ctx context.Context) Sender {
+	s, _ := ctx.Value(contextKey{}).(Sender)
+	return s
+}
