@@ -42,6 +42,7 @@ type Local struct {
 
 	readers concurrent.Pool
 	meter   lag.Meter
+	updates updateGate
 
 	mu struct {
 		sync.Mutex
@@ -61,7 +62,9 @@ var _ quorum.Local = (*Local)(nil)
 // replica refuses to read its own objects there. The function must be cheap, must not block, and
 // must be safe for concurrent use.
 func NewLocal(store Store, durable bool, isRecovering func(partition uint16) bool) *Local {
-	return &Local{store: store, durable: durable, isRecovering: isRecovering}
+	l := &Local{store: store, durable: durable, isRecovering: isRecovering}
+	l.updates.submit, l.updates.keys = l.submit, map[storage.Key]*gatedKey{}
+	return l
 }
 
 // Meter returns the measurements of the writes to the local store.
@@ -216,6 +219,14 @@ func (l *Local) Merge(m quorum.Merge) {
 // sends "a" with id 7 and later "b" with id 7. Without this check, the second write would be
 // treated as a retry, so "b" would be acknowledged but never stored.
 func (l *Local) Mint(m quorum.Mint) {
+	if m.Update != nil {
+		l.updates.enter(m)
+	} else {
+		l.submit(m)
+	}
+}
+
+func (l *Local) submit(m quorum.Mint) {
 	call := l.meter.Begin(lag.Writes)
 	l.store.Put(storage.Put{Key: storeKey(m.Target), Write: m.Write, Update: m.Update, Base: m.Base, InBase: m.InBase, Sender: m.Sender,
 		Minted: func(o vclock.Object) {
