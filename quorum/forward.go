@@ -147,11 +147,8 @@ func (f *forwardOp) sendTo(member int, first bool) {
 	}
 	// Put the request marker of a retry into the context, because Attempt is sent only with an update,
 	// and the receiver treats any other put as a first attempt.
-	if r.Update == nil {
-		r.Context = r.toWrite().Context
-	}
-	if !route.view.Supports(cluster.CapRequestMarkers) {
-		// The receiver may be an older node, which would keep the markers forever.
+	w := r.toWrite(route.view)
+	if r.Context = w.Context; w.Unmarked { // The receiver may be an older node, which would keep the markers forever.
 		r.Context = r.Context.Unmarked()
 	}
 	if member == route.view.Self {

@@ -216,29 +216,22 @@ func (p *putOp) chooseLocalSlot() int {
 	return slices.IndexFunc(route.owners, mayReplace)
 }
 
-// buildWrite returns the write for the local replica. It disables request markers while some member
-// does not support them.
-func (p *putOp) buildWrite() vclock.Write {
-	if p.request.Update != nil {
-		return vclock.Write{}
-	}
-	w := p.request.toWrite()
-	w.Unmarked = !p.core.route.view.Supports(cluster.CapRequestMarkers)
-	return w
-}
-
-// toWrite converts the request into a write, and marks it as a retry unless it is known to be the
-// first attempt.
-func (r *PutRequest) toWrite() vclock.Write {
+// toWrite returns the write of a plain put, which is marked as a retry unless it is known to be the first attempt. It uses
+// only the request markers that all members of the view support.
+func (r *PutRequest) toWrite(view *View) vclock.Write {
 	w := vclock.Write{
 		Context: r.Context, TakeLocal: r.Lossy, RequestID: r.RequestID, Expiry: r.Expiry, Deleted: r.Deleted,
-		ContentType: r.ContentType, Meta: r.Meta, Value: r.Value,
+		ContentType: r.ContentType, Meta: r.Meta, Value: r.Value, Unmarked: !view.Supports(cluster.CapRequestMarkers),
 	}
-	// An Attempt of 0 means that the number is unknown, so the request may be a retry.
-	if r.Attempt != 1 {
-		return w.Repeated()
+	switch {
+	case r.Update != nil:
+		return vclock.Write{}
+	case r.Attempt == 1:
+		return w
+	case r.Attempt > 1 && view.Supports(cluster.CapWriteLeases):
+		return w.Retried()
 	}
-	return w
+	return w.Repeated()
 }
 
 // start sets the timer and submits the write to the local replica. It forwards the put instead if
@@ -265,7 +258,7 @@ func (p *putOp) start() {
 	p.mu.Unlock()
 	core.route.view.Local.Mint(Mint{
 		Target: target,
-		Write:  p.buildWrite(),
+		Write:  p.request.toWrite(core.route.view),
 		Update: p.request.toUpdate(),
 		Base:   p.base,
 		InBase: p.inBase,

@@ -21,23 +21,25 @@ import (
 // shows that A1 was replaced too.
 //
 // A marker's run is a hash of the request id, and its epoch is markEpoch, which no process reaches.
-// Its counter has three fields:
+// Its counter has four fields:
 //
-//	bit 63         set if the request was a retry, so that another dot probably exists
-//	bits 62 to 20  the time of the write that stored the marker, in Unix milliseconds
+//	bit 63         set if the request may have been a retry, so that another dot may exist
+//	bit 62         set with bit 63 if the request was certainly a retry; older nodes take it for a part of the time
+//	bits 61 to 20  the time of the write that stored the marker, in Unix milliseconds
 //	bits 19 to 0   a checksum of the request's content
 const (
 	markEpoch    = 1 << 48
 	markSumBits  = 20
 	markSumMask  = 1<<markSumBits - 1
 	markUnstored = 1 << markSumBits // the time (1 ms) of a marker that no write has stored yet
-	markTimeMask = markRepeated - 1 - markSumMask
+	markTimeMask = markCertain - 1 - markSumMask
+	markCertain  = 1 << 62
 	markRepeated = 1 << 63
 )
 
 // These limits bound the request markers in a clock, which take 20 to 27 bytes each. A clock keeps
-// at most maxMarks markers of retried requests, and as many of other requests. Older requests are
-// known only by their dots.
+// at most maxMarks markers each of certain retries, of possible retries and of other requests. Older
+// requests are known only by their dots.
 //
 // A request that is not known to be a retry gets its marker only when its value is replaced. That
 // marker covers a duplicate that was in flight undetected, and such a duplicate shows up soon. Of
@@ -162,15 +164,16 @@ func (c Clock) trimMarkers() Clock {
 		return c
 	}
 	sorted := slices.DeleteFunc(slices.Clone(c), func(d Dot) bool { return !d.IsMark() })
-	slices.SortFunc(sorted, func(d, e Dot) int { // Sort the markers of retries first, and each kind newest first.
-		return cmp.Or(cmp.Compare(e.Counter, d.Counter), d.Actor.Compare(e.Actor))
+	slices.SortFunc(sorted, func(d, e Dot) int { // Sort the newest markers first.
+		return cmp.Or(cmp.Compare(e.Counter%markCertain, d.Counter%markCertain), d.Actor.Compare(e.Actor))
 	})
 	var old []Dot
-	var repeated, others, writes int
+	var repeated [2]int // the possible and the certain retries
+	var others, writes int
 	last := uint64(0)
 	for _, d := range sorted {
-		if d.Counter&markRepeated != 0 {
-			if repeated++; repeated > maxMarks {
+		if n := &repeated[d.Counter/markCertain%2]; d.Counter&markRepeated != 0 {
+			if *n++; *n > maxMarks {
 				old = append(old, d)
 			}
 			continue
@@ -215,12 +218,27 @@ func (o Object) WasRetried(id RequestID) bool {
 // Repeated returns w flagged as a retry of a request that another node may already have applied. It
 // adds the request's own marker to the context, so that [Record.Put] replaces a sibling from an
 // earlier attempt, whatever its dot.
-func (w Write) Repeated() Write {
+func (w Write) Repeated() Write { return w.withOwnMarker(markRepeated) }
+
+// Retried is like Repeated for a request that is certainly a retry. Possible retries do not displace its marker.
+func (w Write) Retried() Write { return w.withOwnMarker(markRepeated | markCertain) }
+
+func (w Write) withOwnMarker(flags uint64) Write {
 	s := w.toSibling()
 	marks := s.appendMarker(nil)
 	for i := range marks {
-		marks[i].Counter |= markRepeated
+		marks[i].Counter |= flags
 	}
 	w.Context = w.Context.withMarkers(marks)
 	return w
 }
+
+// BriefContext returns a context that replaces nothing, and records that the request with this idempotency key need not
+// be remembered once its value has expired. It has the marker of the id without its prefix.
+func (id RequestID) BriefContext() Clock {
+	clear(id[:len(idempotencyKeyPrefix)])
+	return Clock{{Actor: id.markerActor(), Counter: markUnstored}}
+}
+
+// IsBrief reports whether the request was written with its BriefContext.
+func (o Object) IsBrief(id RequestID) bool { return o.Clock.Get(id.BriefContext()[0].Actor) > 0 }

@@ -103,7 +103,7 @@ func TestReplacedWriteIsReplacedUnderEveryDot(t *testing.T) {
 				}
 				before := r.rec.Object.Clock
 				r.rec = r.rec.Put(q.write, r.ids)
-				q.write = q.write.Repeated() // All further attempts are retries.
+				q.write = []func(Write) Write{Write.Repeated, Write.Retried}[q.write.RequestID[0]%2](q.write) // All further attempts are retries.
 				dot := Dot{r.rec.Actor, r.rec.Object.Clock.Get(r.rec.Actor)}
 				if before.Covers(dot) {
 					t.Fatalf("seed %d step %d: %v was assigned twice", seed, step, dot)
@@ -223,6 +223,40 @@ func TestRetryMarkerSurvivesManyWrites(t *testing.T) {
 	}
 	if n := len(r.Object.Clock); n != 1+maxMarkedWrites+1 {
 		t.Errorf("%d entries", n)
+	}
+}
+
+func TestRetriesAndPossibleRetriesKeepTheirOwnMarkers(t *testing.T) {
+	ids := NewActors(1)
+	var r Record
+	write := func(kind byte, count int, flag func(Write) Write) {
+		for i := range count {
+			r = r.Put(flag(Write{Context: r.Object.Context(), RequestID: RequestID{kind, byte(i)}}), ids)
+		}
+	}
+	write(1, 1, Write.Retried)
+	write(2, 200, Write.Repeated)
+	if !r.Object.Replaced(RequestID{1}) {
+		t.Error("possible retries have displaced a certain one")
+	}
+	write(3, 200, Write.Retried)
+	if !r.Object.Replaced(RequestID{2, 200 - maxMarks}) || len(r.Object.Clock) != 1+2*maxMarks {
+		t.Errorf("certain retries have displaced a possible one, or the clock has grown to %d entries", len(r.Object.Clock))
+	}
+}
+
+// An older node takes markCertain for a part of the time, and copies that bit into all later markers.
+func TestMarkersFromADowngradeAreNotTheNewestForEver(t *testing.T) {
+	var r Record
+	for i := range uint64(maxMarkedWrites) {
+		r.Object.Clock = r.Object.Clock.Join(Clock{{Actor: RequestID{9, byte(i)}.markerActor(), Counter: markCertain | (10+i)*markUnstored}})
+	}
+	ids := NewActors(1)
+	for i := range byte(2) {
+		r = r.Put(Write{Context: r.Object.Context(), RequestID: RequestID{1, i}}, ids)
+	}
+	if !r.Object.Replaced(RequestID{1}) || r.Object.Replaced(RequestID{9}) {
+		t.Errorf("the clock has kept its oldest marker instead of the newest: %v", r.Object.Clock)
 	}
 }
 

@@ -75,7 +75,7 @@ func (b Bucket) dueTime(o vclock.Object, hasIdempotencyKey bool) int64 {
 		return max(b.deadFrom(o), register.KeepUntil(o))
 	}
 	hasIdempotencyKey = hasIdempotencyKey || crdt.HasIdempotencyKey(o)
-	if hasIdempotencyKey || slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return s.RequestID.IsLasting() }) {
+	if hasIdempotencyKey || slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return s.RequestID.IsLasting() && !o.IsBrief(s.RequestID) }) {
 		return max(b.deadFrom(o), o.LatestTime().Wall().UnixMilli()+day)
 	}
 	return b.deadFrom(o)

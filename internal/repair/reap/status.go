@@ -153,7 +153,7 @@ func (s *Survey) summarize(now time.Time) {
 		s.Waits = []string{fmt.Sprintf("the tombstones are younger than %v (--reap-after)", after)}
 	default:
 		s.Waits = []string{"reaping has not reached these tombstones yet, or they are being kept for a day to recognise retries; the one-day delay applies " +
-			"if the key was written with an Idempotency-Key or deleted with a request id (cartwheel delete and the Go client send one)"}
+			"if the key was written with an Idempotency-Key or overwritten or deleted with a request id (cartwheel delete and the Go client send one)"}
 	}
 	slices.Sort(s.Waits)
 	s.Waits = slices.Compact(s.Waits)

@@ -131,7 +131,7 @@ func TestReplaceAfterAPartialRead(t *testing.T) {
 			leaveFirstNodeStale(env, nodes, func() {
 				nodes[1].Want(204, "PUT", v1Key, "first", retry...)
 				for i := range 70 {
-					nodes[1].Want(204, "PUT", v1Key, "later", "Idempotency-Key", fmt.Sprint(i))
+					nodes[1].Want(204, "PUT", v1Key, "later", "Idempotency-Key", fmt.Sprint(i), "X-Cartwheel-Attempt", "2")
 				}
 			})
 			nodes[0].Want(503, "PUT", v1Key+"?r=all", "first", retry...)
