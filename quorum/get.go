@@ -25,7 +25,11 @@ func (c *Coordinator) Get(ctx context.Context, r GetRequest) (GetResult, error) 
 		return GetResult{}, contextError(ctx)
 	}
 	c.stats.gets.Add(1)
-	return c.runSessionGet(ctx, r)
+	got, err := c.runSessionGet(ctx, r)
+	if err != nil && r.Partial && ctx.Err() == nil && c.cfg.HasJustResumed != nil && c.cfg.HasJustResumed() {
+		return c.runSessionGet(ctx, r) // The replicas may have replied while this node was paused.
+	}
+	return got, err
 }
 
 // runGet runs a read and waits for its result. During a membership change, a read with RepairBefore

@@ -16,7 +16,7 @@ func (p *putOp) prepare(ctx context.Context) (err error) {
 	// A last-write-wins put without an id reads too, because it must record the requests that it replaces.
 	mayBeLate := (hasID || r.Lossy) && len(route.view.Replicas) > 1 && p.c.cfg.WasInterrupted()
 	// The sender of a forwarded put has checked the replicas, but does not know whether this node was interrupted.
-	if hasID && (mayBeLate && (p.replicasToReach() > 1 || p.chooseLocalSlot() < 0) ||
+	if hasID && !r.HasReadMajority && (mayBeLate && (p.replicasToReach() > 1 || p.chooseLocalSlot() < 0) ||
 		p.mayForward && (r.Attempt > 1 || p.countResponsive(route.owners)+p.countResponsive(route.fallbacks) < p.replicasToReach())) {
 		err = p.checkReachability(ctx)
 	}

@@ -14,7 +14,7 @@ const (
 	ForCondition      ReadReasons = 1 << iota // it has conditions
 	ForMissingContext                         // it has no context, and the bucket requires one
 	ForDeletion                               // it is a delete without a context
-	ForReplacement                            // it is a put below /v1 without a context
+	ForReplacement                            // it is a put below /v1 without a context; a read that a pause has cut short is repeated
 	// ForRetry applies to a write with an idempotency key, and to a write with a request id that deletes or replaces the current
 	// values. If the replicas differ, a replacement repeats this read.
 	ForRetry
@@ -24,7 +24,8 @@ const (
 	ForSession // it removes elements without a context, and must find those that its session has seen
 
 	// forReachability applies to a write with a request id that is a retry, or whose node appears to be cut off. An isolated node
-	// would otherwise store a copy, and bring it back after the retry has succeeded elsewhere and has been replaced.
+	// would otherwise store a copy, and bring it back after the retry has succeeded elsewhere and has been replaced. A put skips
+	// this read if the read for ForRetry has succeeded.
 	forReachability
 
 	// forInterruption applies after a pause or a network partition of this node, to a write with a request id or with

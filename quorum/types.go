@@ -111,7 +111,8 @@ type PutRequest struct {
 	ReturnBody  bool // return PutResult.Object even if the put is forwarded
 	// Update, if not nil, is an operation on a data type, which replaces Context, Deleted, ContentType,
 	// Meta and Value. The coordinator sets its RequestID, Retry and Expiry from the fields above.
-	Update *crdt.Update
+	Update          *crdt.Update
+	HasReadMajority bool // the caller has just read a majority of the replicas that the put counts
 	// Zone is set by a coordinator that forwards a local put, and is the zone in which the client's request has arrived.
 	Zone string
 	Options

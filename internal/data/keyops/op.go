@@ -116,6 +116,7 @@ type Op struct {
 	Result Result
 
 	givenID         vclock.RequestID // the client's request id, if identifyPut has replaced it
+	hasReadMajority bool             // see quorum.PutRequest
 	dataTypeMissing bool             // the bucket type is a built-in data type that has not been created
 }
 

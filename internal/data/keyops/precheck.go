@@ -143,5 +143,6 @@ func (op *Op) runRead(ctx context.Context, read *quorum.ReadPlan) (got quorum.Ge
 	if missed, ok := errors.AsType[*quorum.UnsatisfiedError](err); ok && read.Reasons.Has(quorum.ForRetry) {
 		missed.R1Suffices = false // The plan would raise r=1 to a majority again.
 	}
+	op.hasReadMajority = err == nil && read.Reasons.Has(quorum.ForRetry) && (read.R.IsZoned() || !op.Options.WritesLocally())
 	return got, err
 }

@@ -64,6 +64,7 @@ func (op *Op) skipSupersededPut(ctx context.Context, value []byte, got quorum.Ge
 // that Result.Object lacks writes which the session has seen, and must not be shown.
 func (op *Op) write(ctx context.Context, put *quorum.PutRequest) error {
 	put.Key, put.RequestID, put.Attempt, put.Options = op.Key, op.RequestID, op.Attempt, op.Options
+	put.HasReadMajority = op.hasReadMajority
 	// A session needs the resulting object, because a forwarded put reports its dot in no other way.
 	put.ReturnBody = op.ReturnBody || mayBeReplay(put) || op.Session != nil
 	op.Result.Submitted = true

@@ -41,7 +41,6 @@ func TestDeriveRequestID(t *testing.T) {
 	}
 }
 
-
 func TestEveryResolveModeHasItsOwnRule(t *testing.T) {
 	v := View{Visible: []vclock.Sibling{
 		{ContentType: "application/json", Value: []byte("1")}, {ContentType: "application/json", Value: []byte("2")}}}

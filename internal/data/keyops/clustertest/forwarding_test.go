@@ -12,6 +12,13 @@ import (
 	"cartwheel/storage"
 )
 
+// forwardOnce deletes a missing key through a node that is not its owner. The first owner refuses the first write that
+// a node forwards, and issues the time for later leases with that refusal.
+func forwardOnce(via *nodetest.Node, path string) {
+	context := via.Want(http.StatusNotFound, "GET", "/v1"+path, "").Header.Get("X-Cartwheel-Context")
+	via.Want(http.StatusNoContent, "DELETE", "/v1"+path, "", "X-Cartwheel-Context", context)
+}
+
 // One request gets two dots, because the first owner is unresponsive and the write is forwarded to
 // a second owner. The first owner comes back after the client has replaced or deleted the value.
 // The old value must not reappear.
@@ -56,8 +63,7 @@ func TestWriteWithTwoDotsStaysReplaced(t *testing.T) {
 					for _, i := range list[1:] {
 						others = append(others, nodes[i].Host())
 					}
-					// The owner would refuse the first write that this node forwards, because that write has no valid lease.
-					nonOwner.Want(http.StatusNoContent, "DELETE", path, "", "X-Riak-Vclock", nonOwner.Want(http.StatusNotFound, "GET", "/v1"+path, "").Header.Get("X-Cartwheel-Context"))
+					forwardOnce(nonOwner, path)
 					inject(env, unresponsive, others)
 					nonOwner.Want(http.StatusNoContent, "PUT", path, "v0", append(c.headers, plain...)...)
 					read := second.Want(http.StatusOK, "GET", path, "")
@@ -105,6 +111,7 @@ func TestForwardedAgainToABusyKey(t *testing.T) {
 			const path = "/buckets/b/keys/k"
 			list := nodetest.PreferenceIndices(nodes, ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"})
 			first, other, nonOwner := nodes[list[0]], nodes[list[3]], nodes[list[4]]
+			forwardOnce(nonOwner, path)
 			env.Net.Cut(first.Host(), nonOwner.Host())
 			done := make(chan struct{})
 			go func() { defer close(done); nonOwner.Put("k", "v0") }()
