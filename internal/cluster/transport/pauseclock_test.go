@@ -10,7 +10,7 @@ import (
 // The clock advances while its loop runs, and stops while the loop does not.
 func TestPauseClockStopsDuringPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := pauseClock{start: time.Now()}
+		a := pauseClock{start: time.Now(), wall: time.Now}
 		for i := range 3 {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second-time.Millisecond)
 			a.run(ctx)

@@ -30,7 +30,7 @@ func newGateFixture() *gateFixture {
 func (f *gateFixture) update(key string, times int, s fixedSender) {
 	for range times {
 		f.enter(quorum.Mint{
-			Target: quorum.Target{Name: key}, Update: &crdt.Update{}, Sender: s, Minted: func(vclock.Object) {},
+			Target: quorum.Target{Name: key}, Update: &crdt.Update{Operation: crdt.Delete(crdt.Set)}, Sender: s, Minted: func(vclock.Object) {},
 			Done: func(_ vclock.Object, w quorum.WriteReply) {
 				if w.Err != nil {
 					f.refusals = append(f.refusals, reasonOf(w.Err))
