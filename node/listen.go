@@ -50,7 +50,8 @@ func (n *Node) listenHTTP() error {
 	}
 	n.listener = httpserver.NewListener(ln, n.cfg.maxConns())
 	n.listener.SocketBuffer = n.cfg.memoryBudgets().SocketBuffer
-	n.listener.HasJustResumed = func() bool { return n.view.Load() != nil && n.transport.HasJustResumed() } // A slow start has no transport yet.
+	// During a slow start, the node has neither a view nor a transport.
+	n.listener.MayHaveDelayed = func(at time.Time) bool { return n.view.Load() != nil && n.transport.MayHaveDelayed(at) }
 	n.tls.Attach(n.listener)
 	n.http = httpserver.New(&n.startup, httpserver.Config{DisableFastPath: n.cfg.NoLeanHTTP, HeaderMemory: n.cfg.memoryBudgets().Headers, Logger: n.log})
 	return nil

@@ -340,7 +340,8 @@ func isPermanentRefusal(err error) bool {
 // is the local replica's error, or nil if this node may not coordinate the put.
 func (p *putOp) forward(cause error) {
 	if p.mayForward && p.isKnownOnlyFromMemory() {
-		p.failUnsent(errLateAttempt)
+		p.failUnsent(&RefusedError{Reason: Failed, Text: "another attempt of this write has already been applied and replaced, " +
+			"so this late attempt was not stored"})
 		return
 	}
 	if p.mayForward {

@@ -16,8 +16,8 @@ func (p *putOp) prepare(ctx context.Context) (err error) {
 	// A last-write-wins put without an id reads too, because it must record the requests that it replaces.
 	mayBeLate := (hasID || r.Lossy) && len(route.view.Replicas) > 1 && p.c.cfg.WasInterrupted()
 	// The sender of a forwarded put has checked the replicas, but does not know whether this node was interrupted.
-	if hasID && !r.HasReadMajority && (mayBeLate && (p.replicasToReach() > 1 || p.chooseLocalSlot() < 0) ||
-		p.mayForward && (r.Attempt > 1 || p.countResponsive(route.owners)+p.countResponsive(route.fallbacks) < p.replicasToReach())) {
+	if hasID && (mayBeLate && (p.replicasToReach() > 1 || p.chooseLocalSlot() < 0) ||
+		p.mayForward && !r.HasReadMajority && (r.Attempt > 1 || p.appearsCutOff())) {
 		err = p.checkReachability(ctx)
 	}
 	if err == nil && mayBeLate && !isRemoval {
@@ -78,23 +78,23 @@ func (p *putOp) isKnownOnlyFromMemory() bool {
 	return p.inBase && p.request.Update == nil && !p.base.HasRequest(id) && !p.base.Replaced(id)
 }
 
-var errLateAttempt = &RefusedError{Reason: Failed, Text: "another attempt of this write has already been applied and replaced, " +
-	"so this late attempt was not stored"}
-
 // replicasToReach returns the larger of W and PW, but at most a majority, because readers find a write on a majority even
 // if it has failed its quorum.
 func (p *putOp) replicasToReach() int {
 	return min(max(p.core.quorums.w, p.core.quorums.pw), len(p.core.route.owners)/2+1)
 }
 
-// countResponsive returns how many of the members are up and not known to be unresponsive.
-func (p *putOp) countResponsive(members []int) (n int) {
-	for _, m := range members {
-		if p.core.route.isUp(m) && healthRank(p.core.route.view.Replicas[m]) < 2 {
-			n++
+// appearsCutOff reports whether too few nodes are up and not known to be unresponsive.
+func (p *putOp) appearsCutOff() bool {
+	route, n := &p.core.route, 0
+	for _, members := range [][]int{route.owners, route.fallbacks} {
+		for _, m := range members {
+			if route.isUp(m) && healthRank(route.view.Replicas[m]) < 2 {
+				n++
+			}
 		}
 	}
-	return n
+	return n < p.replicasToReach()
 }
 
 // checkReachability returns an error if a read reaches fewer replicas than replicasToReach.

@@ -6,34 +6,35 @@ import (
 	"time"
 )
 
-// ReadReasons says why a key is read before it is written. A write without any of these reasons reads nothing.
+// ReadReasons says why a key is read before it is written. A write performs the numbered reads for which it has a reason, in
+// their order, and no others. For example, curl's PUT performs only read 1, and an increment none.
 type ReadReasons uint16
 
-// A write performs at most one read for each of these groups, in this order.
 const (
-	ForCondition      ReadReasons = 1 << iota // it has conditions
-	ForMissingContext                         // it has no context, and the bucket requires one
-	ForDeletion                               // it is a delete without a context
-	ForReplacement                            // it is a put below /v1 without a context; a read that a pause has cut short is repeated
-	// ForRetry applies to a write with an idempotency key, and to a write with a request id that deletes or replaces the current
-	// values. If the replicas differ, a replacement repeats this read.
+	// Read 1, on the receiving node, serves all of the following reasons at once. Updates skip it. For a replacement, it is repeated
+	// if a pause has cut it short, and with ForRetry if the replicas differ.
+	ForCondition      ReadReasons = 1 << iota // the write has conditions, and its key was not generated
+	ForMissingContext                         // a put has no context, and the bucket requires one
+	ForDeletion                               // a delete has no context
+	ForReplacement                            // a put below /v1 has no context
+	// ForRetry applies to a write with an idempotency key, and to one with a request id that deletes or replaces the current
+	// values. A delete of a data type needs it only for its conditions.
 	ForRetry
 
-	ForConfirmation // it is a retry whose value has been replaced, and asks for a majority in each zone
+	ForConfirmation // Read 2, on the receiving node: read 1 has found a replaced attempt, and the write needs a majority in each zone.
+	ForSession      // Read 3, on the receiving node: a removal without a context must find what its session has seen.
 
-	ForSession // it removes elements without a context, and must find those that its session has seen
-
-	// forReachability applies to a write with a request id that is a retry, or whose node appears to be cut off. An isolated node
-	// would otherwise store a copy, and bring it back after the retry has succeeded elsewhere and has been replaced. A put skips
-	// this read if the read for ForRetry has succeeded.
+	// Read 4 is for a write with a request id: on an interrupted node, and on a receiving node for a numbered retry or if that node
+	// appears to be cut off, unless read 1 has just reached a majority. An isolated node would otherwise store a copy, and bring
+	// it back after the retry has been replaced elsewhere.
 	forReachability
-
-	// forInterruption applies after a pause or a network partition of this node, to a write with a request id or with
-	// last-write-wins. The node may lack both the retry of such a write and the writes that followed. See docs/decisions/0047.
+	// Read 5, on each interrupted node, is for a write with a request id or last-write-wins, except for a removal. The node may lack
+	// both the retry and the writes that followed (docs/decisions/0047). If the zones rule it out, it reads all owners instead.
 	forInterruption
 
-	forUpdate  // it updates a data type, and another replica may have an earlier attempt or a state that this replica needs
-	forRemoval // it removes elements without a context
+	// Read 6, on the node that applies an update, has one of these two reasons.
+	forUpdate  // the update is a numbered retry or has an idempotency key, or the store has refused it with ReadFirst
+	forRemoval // the update removes something without a context
 )
 
 // Has reports whether any of the given reasons applies.

@@ -20,12 +20,14 @@ const (
 type gapDetector struct {
 	last        atomic.Int64 // the latest event, or 0 before the first one
 	recentUntil atomic.Int64
+	lastGapEnd  atomic.Int64
 }
 
 func (g *gapDetector) observe(now, minGap time.Duration) {
 	last := time.Duration(g.last.Load())
 	// recentUntil is written before last and read after it, so a concurrent hasRecentGap cannot miss the gap.
 	if gap := now - last; last != 0 && gap >= minGap {
+		g.lastGapEnd.Store(int64(now))
 		g.recentUntil.Store(max(g.recentUntil.Load(), int64(now+min(2*gap, maxAftermath))))
 	} else if gap < -minGap { // The clock was set back.
 		g.recentUntil.Store(0)
@@ -51,6 +53,11 @@ func (t *Transport) WasInterrupted() bool {
 }
 
 // HasJustResumed is like WasInterrupted, but ignores a silence of the peers that has not ended.
-func (t *Transport) HasJustResumed() bool {
-	return t.clock.ticks.hasRecentGap(t.clock.wallTime(), minPause) || time.Since(t.clock.start) < time.Duration(t.arrivals.recentUntil.Load())
+func (t *Transport) HasJustResumed() bool { return t.MayHaveDelayed(t.clock.start) }
+
+// MayHaveDelayed is like HasJustResumed for the data on a connection that was accepted at the given time. A network partition
+// cannot have delayed a connection that is newer than its end, whereas the kernel accepts connections during a pause.
+func (t *Transport) MayHaveDelayed(acceptedAt time.Time) bool {
+	return t.clock.ticks.hasRecentGap(t.clock.wallTime(), minPause) ||
+		time.Since(t.clock.start) < time.Duration(t.arrivals.recentUntil.Load()) && acceptedAt.Sub(t.clock.start) < time.Duration(t.arrivals.lastGapEnd.Load())
 }

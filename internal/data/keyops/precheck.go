@@ -74,7 +74,7 @@ func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retry
 	case got.Object.HasRequest(op.RequestID), op.Bucket.DataType != crdt.None && crdt.HasRequest(got.Object, op.RequestID):
 		return writeRepeated, got, nil
 	case got.Did, op.KeyGenerated && !got.Object.Missing():
-		got, err = op.confirmInZones(ctx, read.R, got)
+		got, err = op.confirmInZones(ctx, &read, got)
 		return writeSuperseded, got, err
 	case !read.IsOptional:
 		current := op.view(got.Object, got.Receipt)
@@ -91,19 +91,20 @@ func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retry
 	return writeNew, got, nil
 }
 
-// confirmInZones completes the precheck of a superseded retry, whose read had the quorum r and the result got. Such a retry
+// confirmInZones completes the precheck of a superseded retry, given its read and the result got. Such a retry
 // is acknowledged without a write, so read repair must have reached the majorities that the write asks for. A majority
 // of the cluster may include only one owner of a zone, so confirmInZones reads again with each_quorum if necessary.
-func (op *Op) confirmInZones(ctx context.Context, r quorum.Level, got quorum.GetResult) (quorum.GetResult, error) {
+func (op *Op) confirmInZones(ctx context.Context, first *quorum.ReadPlan, got quorum.GetResult) (quorum.GetResult, error) {
 	o := &op.Options
 	needsZones := o.W.IsZoned() || o.DW.IsZoned()
 	if op.Bucket.PerZone {
 		needsZones = !o.CountsOneZone(true)
 	}
-	if !needsZones || r.IsZoned() {
+	if !needsZones || first.R.IsZoned() {
 		return got, nil
 	}
 	read := op.planRead(quorum.ForConfirmation)
+	read.Sloppy = first.Sloppy
 	confirmed, err := read.Run(ctx, op.Config.Coordinator.Get, &o.Timeout)
 	got.Receipt, op.Result.Receipt = confirmed.Receipt, confirmed.Receipt
 	return got, err

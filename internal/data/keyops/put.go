@@ -23,7 +23,7 @@ func (op *Op) put(ctx context.Context, expiry int64) error {
 	if put.Value, err = op.admitWrite(); err != nil {
 		return err
 	}
-	if expiry != 0 && len(put.Context) == 0 && op.givenID != (vclock.RequestID{}) && op.IdempotencyKey == "" {
+	if expiry != 0 && state == writeNew && len(put.Context) == 0 && op.givenID != (vclock.RequestID{}) && op.IdempotencyKey == "" {
 		put.Context = op.RequestID.BriefContext() // The put has replaced nothing, so its id need not delay reaping.
 	}
 	r := &op.Result

@@ -24,8 +24,10 @@ const (
 	// An owner that is overloaded or far away issues leases of up to maxLease, which its peers use for longLeaseTime.
 	maxLease      = 5 * time.Second
 	longLeaseTime = 10 * time.Second
-	// The clock of an owner is assumed to fall behind by at most one part in maxDrift.
-	maxDrift = 1000
+	// The clock of an owner is assumed to fall behind by at most one part in maxDrift. Its time is used for maxTermsAge, so
+	// that this allowance stays a small part of a lease.
+	maxDrift    = 1000
+	maxTermsAge = 5 * time.Minute
 
 	leaseMark     = 0
 	maxMicros     = 1<<63 - 1
@@ -39,10 +41,10 @@ type leaseTerms struct {
 	receivedAt time.Time
 }
 
-// appendLease appends a lease that starts now or a little earlier. Without terms, the lease has long since expired.
+// appendLease appends a lease that starts now or a little earlier. Without recent terms, the lease has long since expired.
 func (t *leaseTerms) appendLease(b []byte, now time.Time) []byte {
 	start, length := uint64(0), minLease
-	if t != nil {
+	if t != nil && now.Sub(t.receivedAt) < maxTermsAge {
 		elapsed := max(0, now.Sub(t.receivedAt))
 		if start = t.ownerTime + uint64((elapsed - elapsed/maxDrift).Microseconds()); elapsed < longLeaseTime {
 			length = t.length

@@ -61,6 +61,7 @@ func TestLeases(t *testing.T) {
 			{"a clock that was set back", func() { owner.delay, owner.offset = 0, owner.offset-time.Hour }, time.Minute, 2, 1},
 			{"a clock that was set forward", func() { owner.offset += time.Hour }, time.Minute, 2, 1},
 			{"a time that may have drifted", func() { time.Sleep(time.Hour) }, time.Minute, 2, 1},
+			{"a delay after that, which the drift does not excuse", func() { owner.delay = 1100 * time.Millisecond }, time.Second, 1, 0},
 		} {
 			step.change()
 			owner.received, owner.stored = 0, 0

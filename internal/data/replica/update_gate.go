@@ -52,7 +52,7 @@ func (g *updateGate) enter(m quorum.Mint) {
 	if k == nil {
 		k = &gatedKey{valueBytes: maxQueuedWork}
 		g.keys[key] = k
-	} else if g.waitingBytes > 0 && g.waitingBytes+size > maxWaitingBytes {
+	} else if mustWait := len(k.waiting) > 0 || !k.hasRoom(); mustWait && g.waitingBytes > 0 && g.waitingBytes+size > maxWaitingBytes {
 		g.mu.Unlock()
 		m.Done(vclock.Object{}, quorum.WriteReply{Err: toRefusedError(storage.ErrBusy)})
 		return

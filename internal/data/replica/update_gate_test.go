@@ -93,9 +93,11 @@ func TestGateDropsAbandonedUpdates(t *testing.T) {
 func TestGateIsBoundedAndSurvivesAFailedStore(t *testing.T) {
 	const updates = 2 * maxWaitingBytes / waitingUpdateOverhead
 	f := newGateFixture()
+	f.update("counter", 2, false)
+	f.applyFirst(100)
 	f.update("large", updates, false)
-	f.update("other", 1, false)
-	if len(f.queue) != 2 || len(f.refusals) < updates/2-1 || f.refusals[0] != quorum.Busy {
+	f.update("counter", 1, false)
+	if len(f.queue) != 3 || len(f.refusals) < updates/2-1 || f.refusals[0] != quorum.Busy {
 		t.Fatalf("%d updates are queued, and %d were refused", len(f.queue), len(f.refusals))
 	}
 	fail := func(m quorum.Mint) {
@@ -106,7 +108,7 @@ func TestGateIsBoundedAndSurvivesAFailedStore(t *testing.T) {
 	for _, m := range queued {
 		fail(m)
 	}
-	if f.wantEmpty(t); len(f.refusals) != updates+1 {
-		t.Errorf("%d of %d updates have failed", len(f.refusals), updates+1)
+	if f.wantEmpty(t); len(f.refusals) != updates+2 {
+		t.Errorf("%d of %d updates have failed", len(f.refusals), updates+2)
 	}
 }

@@ -24,6 +24,7 @@ type conn struct {
 	requestStarted              bool      // request bytes have arrived since the last write
 	timedOut                    bool      // the last read timed out
 	readAt                      time.Time // when a read last returned a part of a request
+	isEncrypted                 bool
 	closeKind                   closeKind
 
 	header          headerCharge // memory charged for the request header that net/http is reading
@@ -34,8 +35,9 @@ type conn struct {
 	spareUntil      time.Time    // caps all read deadlines of a spare connection, else zero; set before use
 	gotFirstByte    atomic.Bool
 	writeFailed     atomic.Bool
-	hasJustResumed  func() bool // see Listener; set before use
-	onUnexpectedTLS func()      // if not nil, called when the first byte starts a TLS handshake; set before use
+	acceptedAt      time.Time
+	mayHaveDelayed  func(acceptedAt time.Time) bool // see Listener; set before use
+	onUnexpectedTLS func()                          // if not nil, called when the first byte starts a TLS handshake; set before use
 }
 
 func newConn(nc net.Conn, onClose func()) *conn {
@@ -99,6 +101,7 @@ func (c *conn) readSocket(p []byte) (n int, err error) {
 
 // Write implements net.Conn.
 func (c *conn) Write(p []byte) (n int, err error) {
+	c.classifyBeforeSlowResponse()
 	if err := c.startIO(&c.writeDeadline); err != nil {
 		return 0, err
 	}

@@ -31,16 +31,29 @@ type Arrivals interface {
 // HasLeft implements sender.Sender. It asks the kernel, which learns of a close even while this process is stopped.
 func (c *conn) HasLeft() bool {
 	kind, readAt := c.classifyClose(false)
-	switch {
-	case kind == closedLater:
-		return true
-	case kind == closedPromptly:
+	if kind == closedPromptly && c.mayHaveDelayed != nil && c.mayHaveDelayed(c.acceptedAt) {
 		// After an interruption, a late close can arrive together with the end of its request.
-		return c.hasJustResumed != nil && c.hasJustResumed()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.closeKind, kind = closedLater, closedLater
+	}
+	if kind != notClosed {
+		return kind == closedLater
 	}
 	// A suspended machine has missed the close, and may not receive it again for seconds.
 	now := time.Now()
 	return now.Round(0).Sub(readAt.Round(0))-now.Sub(readAt) >= minSuspend
+}
+
+// classifyBeforeSlowResponse looks for a close before the client acknowledges a slow response, which would make the close
+// of a pipeline of requests appear late.
+func (c *conn) classifyBeforeSlowResponse() {
+	c.mu.Lock()
+	isSlow := c.closeKind == notClosed && c.requestStarted && time.Since(c.readAt) >= maxPromptClose/2
+	c.mu.Unlock()
+	if isSlow {
+		c.classifyClose(false)
+	}
 }
 
 // classifyClose returns the kind of the client's close, and the time of the last read. hasReadEnd says that a read has met the
@@ -59,8 +72,11 @@ func (c *conn) classifyClose(hasReadEnd bool) (kind closeKind, readAt time.Time)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closeKind == notClosed && (!closedAt.IsZero() || c.closed) {
-		// TLS sends an alert with its close, so the request may have ended before the last data.
-		if c.closeKind = closedLater; !closedAt.IsZero() && max(closedAt.Sub(dataAt), closedAt.Sub(c.readAt)) < maxPromptClose {
+		delay := closedAt.Sub(dataAt)
+		if c.isEncrypted { // The last data is the alert that TLS sends with its close, so only the read shows the request's time.
+			delay = max(delay, closedAt.Sub(c.readAt).Abs())
+		}
+		if c.closeKind = closedLater; !closedAt.IsZero() && delay < maxPromptClose {
 			c.closeKind = closedPromptly
 		}
 	}

@@ -32,8 +32,9 @@ type Listener struct {
 	// must be set before the first Accept.
 	SocketBuffer int
 
-	// HasJustResumed, if not nil, reports whether the node has recently been paused or cut off. It must be set before the first Accept.
-	HasJustResumed func() bool
+	// MayHaveDelayed, if not nil, reports whether a recent pause or network partition of the node may have delayed what a
+	// connection has received. It must be set before the first Accept.
+	MayHaveDelayed func(acceptedAt time.Time) bool
 
 	maxConns              int64
 	open, refused, failed atomic.Int64
@@ -89,7 +90,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 				_, _ = tcp.SetReadBuffer(l.SocketBuffer), tcp.SetWriteBuffer(l.SocketBuffer)
 			}
 			c := newConn(nc, func() { l.open.Add(-1) })
-			c.hasJustResumed = l.HasJustResumed
+			c.acceptedAt, c.mayHaveDelayed = time.Now(), l.MayHaveDelayed
 			if open > l.maxConns && l.maxConns > 0 {
 				c.spareUntil = time.Now().Add(spareTimeout)
 			}

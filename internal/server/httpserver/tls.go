@@ -64,7 +64,9 @@ func (c *sniffingConn) ConnectionState() tls.ConnectionState {
 		c.listener.recordFailedHandshake(c, err)
 		return tls.ConnectionState{}
 	}
-	c.setRequestStarted(false) // The handshake is not part of a request.
+	c.mu.Lock()
+	c.requestStarted, c.isEncrypted = false, true // The handshake is not part of a request.
+	c.mu.Unlock()
 	c.tls.Store(tc)
 	return tc.ConnectionState()
 }

@@ -181,19 +181,37 @@ func TestPromptCloseKeepsItsWrite(t *testing.T) {
 			wantStored := func(m *nodetest.Node, query string) {
 				key := "/buckets/b/keys/" + m.Config.Name
 				nodetest.Must(t, call{"PUT", key + query, `"stored"`}.send(t, connect(m)).Close())
-				conn := call{"PUT", key + "-half" + query, "1"}.send(t, connect(m))
-				defer conn.Close()
-				nodetest.Must(t, conn.(interface{ CloseWrite() error }).CloseWrite())
-				if resp, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil || resp.StatusCode != 204 {
-					t.Errorf("%s%s: a half-closed PUT got %v, %v", m.Config.Name, query, resp, err)
-				}
+				halfClose(t, call{"PUT", key + "-half" + query, "1"}.send(t, connect(m)), 1)
 				m.AwaitText("/v1"+key+"?r=1", `"stored"`)
 			}
 			wantStored(nodes[0], "")
 			wantStored(nodes[3], "")
+
+			pipeline := connect(nodes[0]) // Its last request arrives while the node is busy with the first.
+			for i, pause := range []time.Duration{0, 10 * time.Millisecond, 400 * time.Millisecond} {
+				time.Sleep(pause)
+				call{"PUT", fmt.Sprint("/buckets/b/keys/k", i), "1"}.send(t, pipeline)
+			}
+			halfClose(t, pipeline, 3)
+
 			env.CutApart(nodes[1:2], []*nodetest.Node{nodes[0], nodes[2], nodes[3]})
 			wantStored(nodes[1], "?r=1&w=1&dw=1")
+			env.Net.HealAll()
+			env.AwaitUp(nodes...)
+			halfClose(t, call{"PUT", "/buckets/b/keys/healed?r=1&w=1&dw=1", "1"}.send(t, connect(nodes[1])), 1)
 		})
+	}
+}
+
+// halfClose closes the sending side of a connection, and expects a 204 for each of its requests.
+func halfClose(t *testing.T, conn net.Conn, requests int) {
+	t.Helper()
+	defer conn.Close()
+	nodetest.Must(t, conn.(interface{ CloseWrite() error }).CloseWrite())
+	for responses := bufio.NewReader(conn); requests > 0; requests-- {
+		if resp, err := http.ReadResponse(responses, nil); err != nil || resp.StatusCode != 204 {
+			t.Fatalf("a half-closed PUT got %v, %v", resp, err)
+		}
 	}
 }
 
