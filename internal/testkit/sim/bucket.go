@@ -12,10 +12,12 @@ import (
 	"time"
 )
 
-// newHTTPClient returns a client for the HTTP API of all nodes. The client has its own host, whose
-// links the nemesis never cuts.
+// clientHost is the host of all HTTP clients. The nemesis never cuts its links.
+const clientHost = "10.0.9.1"
+
+// newHTTPClient returns a client for the HTTP API of all nodes.
 func (c *Cluster) newHTTPClient() *http.Client {
-	from := c.net.Host("10.0.9.1")
+	from := c.net.Host(clientHost)
 	return &http.Client{
 		Timeout: 8 * time.Second,
 		Transport: &http.Transport{

@@ -52,6 +52,7 @@ type Cluster struct {
 	// hasStoppedUnsynced is set once a node with durability=os has stopped with a failed store. At its next start, such
 	// a node must assume that it has lost writes.
 	hasStoppedUnsynced atomic.Bool
+	hasSkewedClocks    atomic.Bool // stays set, because timestamps from a clock that was ahead remain in the stores
 	powerCuts          atomic.Int64
 
 	t         testing.TB

@@ -86,6 +86,9 @@
 //
 // With the [Mixed] workload, one client writes through /v1 without contexts (client_replace.go). Once a majority of the owners
 // have acknowledged a write, neither its retry nor its delayed first attempt may replace a later write.
+// The client also sends puts, deletes and removals without request ids, and gives up by closing the connection. Such an attempt
+// must not undo a later write. The exceptions are counted: last-write-wins after a clock was skewed, and last-write-wins
+// or a removal within the longest lease. Neither applies in the last phase, in which one node is paused (late_attempts.go).
 //
 // # Data types
 //

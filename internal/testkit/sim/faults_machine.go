@@ -128,6 +128,7 @@ func (x *nemesis) skewClock() bool {
 	jump := time.Duration(x.rng.Int64N(int64(2*maxClockSkew))) - maxClockSkew
 	x.log("the clock of %s is now off by %v", m.host, jump)
 	m.clock.offset.Store(int64(jump))
+	x.c.hasSkewedClocks.Store(true)
 	return true
 }
 

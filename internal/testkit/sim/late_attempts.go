@@ -19,11 +19,12 @@ import (
 // The guarantee about late first attempts assumes that only one node fails, so a history checks it at its end, when all
 // other faults have healed. One node is paused with the first attempts of several writes, while the other nodes serve the
 // second attempts and later writes. The paused node then gets its attempts in reverse order, and before it
-// hears from the other owners.
+// hears from the other owners. It also gets attempts without a request id, whose clients have closed their connections.
 
 const (
 	lateSiblingsBucket = "late-siblings"
 	lateLWWBucket      = "late-lww"
+	counterType        = "late-counters"
 	// manyLaterWrites exceeds the number of retries that a key remembers.
 	manyLaterWrites = 70
 )
@@ -72,6 +73,7 @@ type lateAttempts struct {
 	via         int  // the machine that receives the prompt attempts
 	isForwarded bool // via owns none of the keys, and itself sends the first attempts to the paused node
 	ids         atomic.Int64
+	abandoned   []*abandonedKey
 }
 
 // lateKey is a lateCase with its key and its progress.
@@ -82,11 +84,12 @@ type lateKey struct {
 	isAcked bool // a majority of the owners have acknowledged every write
 }
 
-// checkLateAttempts returns the number of keys that it has checked. All faults must be healed.
+// checkLateAttempts returns the number of keys that it has checked. All faults must be healed, and createAbandonedTypes must
+// have succeeded.
 func (c *Cluster) checkLateAttempts(rng *rand.Rand) (checked int) {
 	active := c.activeMachines()
 	if min(len(active), c.observeRings().N()) < ring.DefaultN ||
-		!c.createBucketType("late-counters", `{"props":{"datatype":"counter"}}`) ||
+		!c.createBucketType(counterType, `{"props":{"datatype":"counter"}}`) ||
 		!c.waitFor("a last-write-wins bucket", func() bool {
 			return !slices.ContainsFunc(active, func(i int) bool { return c.setProps(i, lateLWWBucket, map[string]any{"allow_mult": false}) != nil })
 		}) {
@@ -100,17 +103,36 @@ func (c *Cluster) checkLateAttempts(rng *rand.Rand) (checked int) {
 	others := slices.DeleteFunc(active, func(i int) bool { return i == l.paused })
 	l.via = others[rng.IntN(len(others))]
 	l.isForwarded = rng.IntN(3) > 0
-	l.isForwarded = l.isForwarded && l.chooseKey(lateCase{bucket: lateLWWBucket}) != nil
+	l.isForwarded = l.isForwarded && l.chooseKey(ring.DefaultType, lateLWWBucket, "") != ""
 	var keys []*lateKey
 	for _, test := range lateCases(rng) {
-		if k := l.chooseKey(test); k != nil {
-			keys = append(keys, k)
+		bucketType := ring.DefaultType
+		if test.isCounter {
+			bucketType = counterType
 		}
+		if path := l.chooseKey(bucketType, test.bucket, test.name); path != "" {
+			keys = append(keys, &lateKey{lateCase: test, path: strings.TrimPrefix(path, "/v1")})
+		}
+	}
+	for i, test := range abandonedCases {
+		k := &abandonedKey{abandonedCase: test, path: l.chooseKey(test.bucketType, "late", fmt.Sprint("abandoned", i, "-"))}
+		if k.path != "" && k.connect(c, l.via)(k.first, "w=all&pw=all", 5*time.Second) != nil {
+			l.abandoned = append(l.abandoned, k)
+		}
+	}
+	if l.isForwarded {
+		time.Sleep(longLeaseTime)
 	}
 	l.run(keys, 1600*time.Millisecond+time.Duration(rng.IntN(1<<rng.IntN(13)))*time.Millisecond)
 	for _, k := range keys {
 		if k.isAcked {
 			l.check(k)
+			checked++
+		}
+	}
+	for _, k := range l.abandoned {
+		if k.later != nil {
+			k.check(c, false)
 			checked++
 		}
 	}
@@ -121,32 +143,52 @@ func (l *lateAttempts) machineOf(member int) int {
 	return slices.IndexFunc(l.c.machines, func(m *machine) bool { return m.name == l.ring.Members()[member].Name })
 }
 
-// chooseKey finds a key whose first owner is the paused node. It returns nil if no preference list is suitable.
-func (l *lateAttempts) chooseKey(test lateCase) *lateKey {
+// keyPath returns the path of a key below /v1.
+func keyPath(bucketType, bucket, key string) string {
+	if bucketType == counterType || bucketType == setType {
+		return "/v1/types/" + bucketType + "/buckets/" + bucket + "/datatypes/" + key
+	}
+	return "/v1/types/" + bucketType + "/buckets/" + bucket + "/keys/" + key
+}
+
+// chooseKey returns the path of a key whose first owner is the paused node, or "" if no preference list is suitable.
+func (l *lateAttempts) chooseKey(bucketType, bucket, prefix string) string {
 	for i := range 200 {
-		key := ring.Key{Type: ring.DefaultType, Bucket: test.bucket, Key: fmt.Sprint(test.name, i)}
-		path := "/buckets/" + key.Bucket + "/keys/" + key.Key
-		if test.isCounter {
-			key.Type, path = "late-counters", "/types/late-counters/buckets/"+key.Bucket+"/datatypes/"+key.Key
-		}
+		key := ring.Key{Type: bucketType, Bucket: bucket, Key: fmt.Sprint(prefix, i)}
 		owners := l.ring.Owners(l.ring.Partition(key.Name()), ring.DefaultN)
 		viaOwns := slices.ContainsFunc(owners, func(m int) bool { return l.machineOf(m) == l.via })
 		if l.machineOf(owners[0]) == l.paused && !(l.isForwarded && viaOwns) {
-			return &lateKey{lateCase: test, path: path}
+			return keyPath(bucketType, bucket, key.Key)
 		}
 	}
-	return nil
+	return ""
 }
 
 // run pauses the node for at least the given time, and waits until its late attempts have ended.
 func (l *lateAttempts) run(keys []*lateKey, pause time.Duration) {
 	c, host := l.c, l.c.machines[l.paused].host
 	var wg sync.WaitGroup
+	target := l.paused
+	if l.isForwarded {
+		target = l.via
+	}
+	var abandon []func()
+	for _, k := range l.abandoned {
+		send := k.connect(c, target)
+		abandon = append(abandon, func() {
+			send(k.undoing, "", 500*time.Millisecond)
+			time.Sleep(minLease)
+			k.later = k.connect(c, l.via)(k.final, "pw=quorum", 5*time.Second)
+		})
+	}
 	c.net.Pause(host)
 	for i, m := range c.machines {
 		if i != l.paused && (i != l.via || !l.isForwarded) {
 			c.net.Cut(m.host, host)
 		}
+	}
+	for _, f := range abandon {
+		wg.Go(f)
 	}
 	for _, k := range keys {
 		wg.Go(func() { k.isAcked = l.writeAll(k) })
@@ -179,7 +221,7 @@ func (l *lateAttempts) writeAll(k *lateKey) bool {
 		case k.isCounter:
 			method, body = http.MethodPost, `{"increment":`+w.value+`}`
 		case k.bucket == lateSiblingsBucket:
-			status, _, context := l.send(l.via, http.MethodGet, k.path+"?pr=quorum", "", nil)
+			status, _, context := l.c.send(l.via, http.MethodGet, k.path+"?pr=quorum", "", nil)
 			if status != http.StatusOK && status != http.StatusNotFound {
 				return false
 			}
@@ -188,7 +230,7 @@ func (l *lateAttempts) writeAll(k *lateKey) bool {
 		attempt := func(via int, number string) int {
 			header := header.Clone()
 			header.Set("X-Cartwheel-Attempt", number)
-			status, text, _ := l.send(via, method, path+"?pw=quorum&timeout=5000", body, header)
+			status, text, _ := l.c.send(via, method, path+"?pw=quorum&timeout=5000", body, header)
 			if !slices.Contains([]int{0, http.StatusNoContent, http.StatusNotFound, http.StatusServiceUnavailable}, status) {
 				l.c.t.Errorf("attempt %s of %s %s: status %d: %s", number, method, path, status, text)
 			}
@@ -209,14 +251,7 @@ func (l *lateAttempts) writeAll(k *lateKey) bool {
 
 // check fails the test unless all owners together have the value that the acknowledged writes have left.
 func (l *lateAttempts) check(k *lateKey) {
-	var status int
-	var body string
-	if !l.c.waitFor("all owners of "+k.path+" to reply", func() bool {
-		status, body, _ = l.send(l.via, http.MethodGet, k.path+"?r=all&pr=all", "", nil)
-		return status != 0 && status != http.StatusServiceUnavailable
-	}) {
-		return
-	}
+	status, body := l.c.readFromAllOwners(k.path)
 	var counter struct{ Value json.Number }
 	if k.isCounter && json.Unmarshal([]byte(body), &counter) == nil {
 		body = counter.Value.String()
@@ -227,14 +262,23 @@ func (l *lateAttempts) check(k *lateKey) {
 	}
 }
 
+// readFromAllOwners repeats a read until all owners reply, and fails the test if they never do.
+func (c *Cluster) readFromAllOwners(path string) (status int, body string) {
+	c.waitFor("all owners of "+path+" to reply", func() bool {
+		status, body, _ = c.send(c.activeMachines()[0], http.MethodGet, path+"?r=all&pr=all", "", nil)
+		return status != 0 && status != http.StatusServiceUnavailable
+	})
+	return status, body
+}
+
 // send sends a request to a machine. If there is no response, the status is 0 and the text describes the error.
-func (l *lateAttempts) send(via int, method, path, body string, header http.Header) (status int, text, context string) {
-	req, err := http.NewRequest(method, "http://"+l.c.machines[via].host+":80"+path, strings.NewReader(body))
+func (c *Cluster) send(via int, method, path, body string, header http.Header) (status int, text, context string) {
+	req, err := http.NewRequest(method, "http://"+c.machines[via].host+":80"+path, strings.NewReader(body))
 	if err != nil {
 		return 0, err.Error(), ""
 	}
 	maps.Copy(req.Header, header)
-	resp, err := l.c.http.Do(req)
+	resp, err := c.http.Do(req)
 	if err != nil {
 		return 0, err.Error(), ""
 	}

@@ -22,7 +22,8 @@ func TestLateAttempts(t *testing.T) {
 				defer time.Sleep(time.Minute) // See Run.
 				defer c.stopAllNodes()
 				c.waitFor("all nodes to be up", func() bool { return c.allMembersUp() && c.allRecovered() })
-				if checked := c.checkLateAttempts(rng); checked < 9 {
+				c.createAbandonedTypes()
+				if checked := c.checkLateAttempts(rng); checked < 9+len(abandonedCases) {
 					t.Errorf("only %d keys were checked", checked)
 				}
 			})

@@ -33,6 +33,7 @@ type Outcome struct {
 	Woken          int // keys that were checked after a node woke up with their first attempts
 	Rings          int // ring versions after the initial one
 	Faults         map[string]int
+	Abandoned      map[string]int // writes that followed an abandoned attempt, by their fate
 	RepairStats    RepairStats
 	Typed          TypedStats
 	Linearizable   LinearizableStats
@@ -64,9 +65,10 @@ func (o *Outcome) add(p Outcome) {
 	o.Zones.add(p.Zones)
 	o.Replication.add(p.Replication)
 	if o.Faults == nil {
-		o.Faults = map[string]int{}
+		o.Faults, o.Abandoned = map[string]int{}, map[string]int{}
 	}
 	addCounts(o.Faults, p.Faults)
+	addCounts(o.Abandoned, p.Abandoned)
 }
 
 // formatCounts lists the counts in the order of their names.
@@ -82,11 +84,11 @@ func (o Outcome) String() string {
 	return fmt.Sprintf("%d operations, %d acknowledged writes, %d pairs compared, %d listings (%d more failed), "+
 		"%d writes resent (%d after they were replaced), %d keys with late attempts, %d more at a paused node, "+
 		"%d hints, %d read repairs, %d records reaped, %d quarantined, %d ring changes, %v, "+
-		"%v, %d refused rounds, %v, %v; faults: %s",
+		"%v, %d refused rounds, %v, %v; writes after abandoned attempts: %s; faults: %s",
 		o.Operations, o.Acknowledged, o.Compared, o.Listings, o.FailedListings, o.Resent, o.ResentChecked, o.Replaced, o.Woken,
 		o.RepairStats.Hints,
 		o.RepairStats.ReadRepairs, o.RepairStats.Reaped, o.RepairStats.Quarantined, o.Rings, o.Typed,
-		o.Linearizable, o.RepairStats.RefusedRounds, o.Index, o.Feed, formatCounts(o.Faults))
+		o.Linearizable, o.RepairStats.RefusedRounds, o.Index, o.Feed, formatCounts(o.Abandoned), formatCounts(o.Faults))
 }
 
 // Run runs the history for a seed and a workload, and reports each violation as an error of t. The caller must be
@@ -115,7 +117,7 @@ func Run(t testing.TB, seed uint64, workload Workload) Outcome {
 	defer c.stopAllNodes()
 	h := newHistory(p)
 	if !c.registers.createType() || workload != Linearizable && !(c.createBucket() && c.writeStaticKeys(h)) ||
-		p.dataTypes && !c.createTypedBuckets() {
+		p.dataTypes && !c.createTypedBuckets() || workload == Mixed && !c.createAbandonedTypes() {
 		return Outcome{}
 	}
 	if p.spare > 0 {
@@ -128,7 +130,7 @@ func Run(t testing.TB, seed uint64, workload Workload) Outcome {
 		defer close(stop)
 		go c.watchClocks(h, stop)
 	}
-	r := &runner{c: c, h: h, typedClients: newTypedClients(c, h), logf: logf, out: Outcome{Faults: map[string]int{}}}
+	r := &runner{c: c, h: h, typedClients: newTypedClients(c, h), logf: logf, out: Outcome{Faults: map[string]int{}, Abandoned: map[string]int{}}}
 	r.listClient = &listClient{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 4))}
 	r.newBucketClient = &newBucketClient{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 6))}
 	r.retryClient = newRetryClient(c, r.h, rand.New(rand.NewPCG(seed, 5)))
@@ -273,7 +275,7 @@ func (r *runner) checkOrdinaryKeys(final map[ring.Key]vclock.Object) {
 	r.listClient.checkConverged(final)
 	r.indexClient.checkConverged(allKeys(), c.plan.nValOf)
 	r.newBucketClient.checkConverged()
-	r.replaceClient.checkConverged()
+	r.replaceClient.checkConverged(r.out.Abandoned)
 	r.out.Replaced = r.replaceClient.checked
 	r.h.recordConvergence()
 	violations, compared := r.h.Check(final)

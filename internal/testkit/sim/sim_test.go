@@ -207,8 +207,8 @@ func requireCoverage(t *testing.T, total Outcome, histories int64, workload Work
 	if total.Acknowledged == 0 || !onlyRecovery && (total.Compared == 0 || total.Listings <= total.FailedListings/10) || total.Resent == 0 && hasAllKinds {
 		t.Error("the histories tested too little: no write was acknowledged or resent, no read followed a write, or almost all listings failed")
 	}
-	if workload == Mixed && histories >= 30 && !onlyRecovery && min(total.Replaced, total.Woken) == 0 {
-		t.Error("no write without a context, or none at a paused node, was checked against late attempts")
+	if workload == Mixed && histories >= 30 && !onlyRecovery && min(total.Replaced, total.Woken, total.Abandoned["kept"]) == 0 {
+		t.Error("no write without a context, none without a request id, or none at a paused node, was checked against late attempts")
 	}
 	if histories >= 10 && (total.Typed.Acknowledged == 0 || total.Typed.Retries == 0) {
 		t.Error("no operation on a data type was acknowledged or retried")

@@ -20,3 +20,17 @@ func TestSimulationFindsRetriesThatReplaceLaterWrites(t *testing.T) {
 		}},
 	})
 }
+
+func TestSimulationFindsAbandonedAttemptsThatUndoLaterWrites(t *testing.T) {
+	const violation = "an abandoned attempt has undone a later write"
+	findInSimulation(t, nil, []simulatedBug{
+		// The store does not ask whether the sender still waits.
+		{"unchecked", violation, []e2e.Edit{
+			{File: "storage/apply.go", Old: "if sender.HasLeft(o.sender) {", New: "if false {"},
+		}},
+		// The lease of a forwarded write never expires.
+		{"endless-lease", violation, []e2e.Edit{
+			{File: "internal/data/replica/lease.go", Old: "return l != nil && l.leases.now()", New: "return false && l.leases.now()"},
+		}},
+	})
+}
