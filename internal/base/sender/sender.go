@@ -8,7 +8,8 @@ import (
 )
 
 // ErrLeft is the error of a write that was not stored, because its sender has left.
-var ErrLeft = errors.New("the write was not stored, because its sender has closed the connection or has stopped waiting")
+var ErrLeft = errors.New("the write was not stored, because it was delayed and its sender may have stopped waiting; " +
+	"try again, and keep the connection open until the response has arrived")
 
 // Sender is the client or the node that has sent a write.
 type Sender interface {
