@@ -99,3 +99,30 @@ func TestReadsShareTheTimeoutOfTheirWrite(t *testing.T) {
 		}
 	})
 }
+
+// The replies to the first read arrive only after its time limit, as if this node had been paused.
+func TestPartialReadIsRepeatedAfterAPause(t *testing.T) {
+	for _, wasPaused := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var c *testCluster
+			setDelay := func(delay time.Duration) {
+				for _, l := range c.nodes[0].links[1:] {
+					l.mu.Lock()
+					l.delay = delay
+					l.mu.Unlock()
+				}
+			}
+			c = newCluster(t, 3, 3, Config{HasJustResumed: func() bool { setDelay(0); return wasPaused }})
+			defer c.close()
+			for _, n := range c.nodes[1:] {
+				n.seed(testKey, newObject(9, "old"))
+			}
+			setDelay(1200 * time.Millisecond)
+			plan, timeout := PlanRead(ForReplacement, &PlannedWrite{Options: Options{N: 3, R: 2, W: 2, NotFoundOK: true}}), time.Minute
+			plan.Key = testKey
+			if got, err := plan.Run(t.Context(), c.nodes[0].coordinator.Get, &timeout); (err == nil && !got.Object.Missing()) != wasPaused {
+				t.Errorf("paused: %v; the read has found %v, with the error %v", wasPaused, got.Object, err)
+			}
+		})
+	}
+}

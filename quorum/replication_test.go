@@ -74,7 +74,7 @@ func TestLevelsWithAnNPerZone(t *testing.T) {
 }
 
 // With two owners in three zones, each_quorum is not available for the read after a pause.
-func TestPausedNodeCatchesUpIfAZoneHasNoOwner(t *testing.T) {
+func TestPausedNodeReadsIfAZoneHasNoOwner(t *testing.T) {
 	runZones(t, "abc", func(t *testing.T, c *testCluster) {
 		owners := c.preferenceList(testKey)
 		owners[1].seed(testKey, newObject(9, "later"))

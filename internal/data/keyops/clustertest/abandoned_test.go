@@ -123,15 +123,13 @@ func TestAbandonedWriteAtAPausedNode(t *testing.T) {
 	}
 }
 
-// The network delays only what the forwarding node sends, so no owner notices an interruption.
+// The network delays only what the forwarding node sends to the first owner, so no owner notices an interruption.
 func TestAbandonedWriteIsForwardedLate(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := startInOrder(env, 4, `{"sloppy_quorum":false}`)
-		runAbandoned(env, nodes, nodes[3], nodes[1], 1200*time.Millisecond, func() func() {
-			for _, owner := range nodes[:3] {
-				env.Net.Cut(nodes[3].Host(), owner.Host())
-			}
+		runAbandoned(env, nodes, nodes[3], nodes[1], 300*time.Millisecond, func() func() {
+			env.Net.Cut(nodes[3].Host(), nodes[0].Host())
 			return func() {
 				time.Sleep(time.Second) // A forwarded write can outlive its client by one lease.
 				env.Net.HealAll()
@@ -149,7 +147,8 @@ func TestForwardedWriteExpiresDuringASuspend(t *testing.T) {
 		c.first.wantSuccess(nodes[3])
 		time.Sleep(15 * time.Second) // The nodes forget the slow calls of their start.
 		env.Net.Pause(nodes[0].Host())
-		conn := call{"PUT", "/buckets/b/keys/k", "2"}.send(t, connect(nodes[3]))
+		conn := connect(nodes[3]) // Without /v1, no read shows the node that the first owner is unresponsive.
+		fmt.Fprint(conn, "PUT /buckets/b/keys/k HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 1\r\n\r\n2")
 		time.Sleep(400 * time.Millisecond)
 		nodetest.Must(t, conn.Close())
 		c.last.wantSuccess(nodes[1])
