@@ -15,10 +15,11 @@ apicompat_module=internal/devtools/apicompat
 # The tests below this directory start the binary, Node.js or Python, and depend on real time. "make check" runs them.
 e2e=internal/testkit/e2e
 
-# The tests of these directories do not depend on real time, but would make "make test" half as long again. They cover the tools of
-# developers, the benchmarks, the wiring of a node, and moves of data that the simulation covers too. "make check" runs them.
-slow='internal/devtools/(badgerpatch|baseline|platforms)|testkit/(nodebench|sizebench|scale)|tools/bench|^cartwheel/node$'
-slow+='|(rebalance|coverage|index|feed|backup)/clustertest'
+# "make test" leaves these directories to "make check" too. The first two start, pause and kill child processes in real
+# time. The others would make "make test" half as long again, and have none of the tests behind the guarantees.
+only_in_check='tools/(devcluster|chaos)$'
+only_in_check+='|devtools/(badgerpatch|baseline|platforms)|testkit/(nodebench|sizebench|scale)|tools/bench|^cartwheel/node$'
+only_in_check+='|(rebalance|coverage|index|feed|backup)/clustertest'
 
 # The packages that take longest start first, so that the others can use the cores meanwhile.
 slowest_first='./storage ./internal/testkit/sim'
