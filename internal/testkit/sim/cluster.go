@@ -193,7 +193,10 @@ func (c *Cluster) detachNode(i int) (stop context.CancelFunc, done chan error, r
 	c.mu.Lock()
 	c.stoppedStats.add(repairStatsOf(m.node))
 	c.mu.Unlock()
-	readOnly = m.node.View() != nil && m.node.Ready() != nil
+	if v := m.node.View(); v != nil {
+		c.rings.record(v.Ring) // observeRings needs a ring even while all nodes are down.
+		readOnly = m.node.Ready() != nil
+	}
 	m.incarnation++
 	m.node = nil
 	return m.stop, m.done, readOnly
