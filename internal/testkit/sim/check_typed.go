@@ -105,15 +105,15 @@ func (c typedCheck) mayBeRemoved(q *typedRequest, i item) bool {
 // value, or nil if there is none.
 //
 // An add that two nodes have applied may outlive a removal that saw only one of its dots, but an
-// increment may not. The ledger shows whether that has happened, so a mere retry is no excuse.
+// increment may not, once the value includes that dot. The ledger shows whether that has happened, so a mere retry is no excuse.
 func (c typedCheck) certainRemoval(q *typedRequest, i item) *typedRequest {
 	for _, d := range c.k.requests {
 		if !d.targets(i) || d.revocable || !c.hasSeen(d, q) || !c.mustInclude(d) || c.mayBeUndoneByStaleStore(d) {
 			continue
 		}
 		dots := c.r.dotsOf(q.id)
-		if c.k.typ != crdt.Set || d.source == nil && len(dots) <= 1 ||
-			d.source != nil && !slices.ContainsFunc(dots, func(dot vclock.Dot) bool { return !d.source.clock.Covers(dot) }) {
+		covered := slices.DeleteFunc(slices.Clone(dots), func(dot vclock.Dot) bool { return d.source != nil && !d.source.clock.Covers(dot) })
+		if c.k.typ != crdt.Set && len(covered) > 0 || len(covered) == len(dots) && (d.source != nil || len(dots) <= 1) {
 			return d
 		}
 	}
