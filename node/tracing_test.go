@@ -146,7 +146,9 @@ func (c *tracedCluster) want(tree string) {
 func TestTraceShowsRequestPath(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		c := startTraced(env)
-		c.d.Put("untraced", "v")
+		// This request is not traced. It also fetches the terms of A's leases, without which A refuses a forwarded write once.
+		seen := c.d.Want(404, "GET", "/v1"+secretPath, "").Header.Get("X-Cartwheel-Context")
+		c.d.Want(204, "DELETE", "/v1"+secretPath, "", "X-Cartwheel-Context", seen)
 		c.send(c.d, 204, "PUT", secretPath, "secret")
 		c.want(`
 D: PUT /buckets/{bucket}/keys/{key} 204
