@@ -1,4 +1,4 @@
-// Package sender tells the code that stores a write whether anybody still waits for its result. A program that has given up
+// Package sender tells the code that stores a write whether anybody still waits for its result. A program that has timed out
 // may already have written the key again, so a node stores a write only while its sender waits. See docs/decisions/0051.
 package sender
 

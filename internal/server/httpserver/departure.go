@@ -2,7 +2,7 @@ package httpserver
 
 import "time"
 
-// A close can mean two things. A client that has given up closes its connection some time after its request. A client such
+// A close can mean two things. A client that has timed out closes its connection some time after its request. A client such
 // as "nc -N" closes its sending side right after the request and still waits, and some clients never wait at all. Only the
 // writes of the first kind are refused.
 

@@ -211,7 +211,7 @@ func (k *abandonedKey) check(c *Cluster, mayBeLost bool) string {
 	status, body := c.readFromAllOwners(k.path)
 	switch hasSurvived := strings.Contains(body, `"later"`); {
 	case hasSurvived && strings.Contains(body, `"earlier"`):
-		return "kept beside an attempt"
+		return "kept with a sibling"
 	case hasSurvived:
 		return "kept"
 	case mayBeLost:
