@@ -44,21 +44,22 @@ func (c consistency) receiptNote() string { return consistencyNotes[c] }
 
 // applyTo returns the bucket's properties with their quorums replaced by those of the preset.
 func (c consistency) applyTo(b props.Properties) props.Properties {
-	// A preset keeps the bucket's zones only if both r and w have them, because a majority of one zone need not overlap a
+	// A preset keeps local_quorum only if both r and w count zones, because a majority of one zone need not overlap a
 	// majority of the cluster.
 	r, w := props.Majority, props.Majority
 	if b.R.IsZoned() && b.W.IsZoned() {
 		r, w = b.R, b.W
+	}
+	if c == consistencySafe || c == consistencyQuorum || c == consistencyStrict {
+		b.R, b.W, b.DW, b.RW = keepEachZone(b.R, r), keepEachZone(b.W, w), keepEachZone(b.DW, w), keepEachZone(b.EffectiveRW(), w)
 	}
 	switch c {
 	case consistencyEventual, consistencyFast:
 		b.R, b.W, b.DW, b.RW = 1, 1, 1, 1
 		b.PR, b.PW = 0, 0
 	case consistencySafe:
-		b.R, b.W, b.DW, b.RW = r, w, w, w
 		b.PR, b.PW = 1, 1
 	case consistencyQuorum, consistencyStrict:
-		b.R, b.W, b.DW, b.RW = r, w, w, w
 		b.PR, b.PW = props.Majority, props.Majority
 		b.SloppyQuorum = false
 	default:
@@ -66,6 +67,14 @@ func (c consistency) applyTo(b props.Properties) props.Properties {
 	}
 	b.DWFollowsW = false // Each named consistency level sets dw.
 	return b
+}
+
+// keepEachZone returns the preset's majority, unless the bucket's own quorum asks for a majority in every zone.
+func keepEachZone(own, preset props.Quorum) props.Quorum {
+	if own == props.EachMajority {
+		return own
+	}
+	return preset
 }
 
 // setConsistency parses the parameter consistency into c. It returns an error message, or "" if the
