@@ -17,6 +17,9 @@ const (
 	staleRefreshInterval = time.Second
 	// maxKnownBuckets limits the buckets whose n_val the client remembers.
 	maxKnownBuckets = 10_000
+	// headerRouted marks a request for which the router has chosen the node. A node repeats the header if it refuses such a
+	// request, because quorums have come to depend on the zone.
+	headerRouted = "X-Cartwheel-Routed"
 )
 
 // router sends the first attempt of a call to an owner of its key, for [Config.RingAware]. It is safe for concurrent use.
@@ -32,7 +35,8 @@ type router struct {
 	mu          sync.Mutex
 	routes      *Routes    // nil until a refresh has succeeded
 	members     *memberSet // the members of routes
-	stale       bool       // a receipt has shown a newer ring than routes has
+	stale       bool       // a node has shown that routes is outdated
+	overdue     bool       // the client was idle when routes was due for a refresh, and that refresh has not ended
 	buckets     map[Bucket]bucketInfo
 	refreshing  bool
 	refreshedAt time.Time     // when the last refresh ended
@@ -94,10 +98,10 @@ func (r *router) usableOwners(dst []int, cl *call) (*memberSet, []int) {
 	}
 	r.mu.Lock()
 	if !r.refreshing && time.Since(r.refreshedAt) >= r.interval && r.ctx.Err() == nil {
-		r.refreshing, r.interval = true, refreshInterval
+		r.refreshing, r.interval, r.overdue = true, refreshInterval, time.Since(r.refreshedAt) > refreshInterval+staleRefreshInterval
 		r.background.Go(r.refresh)
 	}
-	routes, members, stale, bucket := r.routes, r.members, r.stale, r.buckets[Bucket{key.Type, key.Bucket}]
+	routes, members, stale, bucket := r.routes, r.members, r.stale || r.overdue, r.buckets[Bucket{key.Type, key.Bucket}]
 	r.mu.Unlock()
 	if routes == nil || stale || routes.LocalQuorums || cl.hasLocalQuorum() {
 		return nil, nil
@@ -131,6 +135,12 @@ func (r *router) tryOwner(ctx context.Context, cl call) (result attemptResult, s
 	}
 	tried[i], cl.toOwner = true, true
 	result = members.client.runAttempt(ctx, cl, i, tried)
+	if result.err == nil && result.resp.header.Get(headerRouted) != "" {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.stale, r.interval = true, staleRefreshInterval
+		return result, result.followsAbandoned || cl.hedge && cl.write // Another owner may have received the write too.
+	}
 	members.client.recordResult(ctx, result)
 	if !result.isFinal() && !result.isPermanentError() && ctx.Err() == nil {
 		r.recordFailure(members, result)
@@ -200,7 +210,7 @@ func (r *router) refresh() {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.refreshing, r.refreshedAt = false, time.Now()
+	r.refreshing, r.overdue, r.refreshedAt = false, false, time.Now()
 	if _, rejected := errors.AsType[*StatusError](err); err != nil && !rejected {
 		r.interval = min(r.interval, r.parent.cfg.Cooldown)
 	}

@@ -138,3 +138,19 @@ func TestLocalQuorumsAreNotRouted(t *testing.T) {
 		n.checkPut(t, c, nil, "entry:80")
 	})
 }
+
+// An older node does not refuse a request that an outdated table has routed.
+func TestIdleClientWaitsForANewTable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newRoutedNet(t)
+		httpClient, closeIdle := n.client()
+		t.Cleanup(closeIdle)
+		c := newClient(t, client.Config{Endpoints: []string{"http://entry:80"}, HTTPClient: httpClient, RingAware: true})
+		n.checkPut(t, c, nil, ownerAddr)
+		time.Sleep(45 * time.Second)
+		if name := c.Coordinator(client.Key{Bucket: "b", Key: "k"}); name != "" {
+			t.Errorf("the old table routes to %s", name)
+		}
+		n.checkPut(t, c, nil, ownerAddr)
+	})
+}

@@ -155,6 +155,9 @@ func (c *Client) appendHeader(header []synchttp.Field, cl call) []synchttp.Field
 	if len(cl.body) > expectContinueBytes {
 		header = append(header, synchttp.Field{Name: "Expect", Value: "100-continue"})
 	}
+	if cl.toOwner {
+		header = append(header, synchttp.Field{Name: headerRouted, Value: "true"})
+	}
 	own := header
 	for name, values := range cl.header {
 		if slices.ContainsFunc(own, func(f synchttp.Field) bool { return f.Name == name }) {

@@ -14,6 +14,7 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 	"cartwheel/ring"
 )
 
@@ -327,4 +328,36 @@ func checkStaleRing(t *testing.T, c *awareClient, nodes []*nodetest.Node) {
 	if forwarded != 0 || c.takeWritten()["10.0.0.6:80"] == "" {
 		t.Errorf("after the join, the nodes forwarded %d writes, or n6 received none", forwarded)
 	}
+}
+
+// The clients have a table that is only a second old when quorums become local.
+func TestOutdatedTableKeepsRequestsInTheirZone(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		zones := []string{"east", "east", "west", "west"}
+		nodes := env.StartCluster(4, func(c *node.Config) { c.Zone, zones = zones[0], zones[1:] })
+		env.AwaitInSync(nodes)
+		nodes[0].SetProps(http.StatusNoContent, "b", `{"n_val":4}`)
+		env.AwaitMetadata(nodes)
+		bucket := client.Bucket{Name: "b"}
+		var clients []*awareClient
+		var keys []client.Key
+		for range 2 {
+			c := newAwareClient(env, "10.0.9.1", client.Config{Endpoints: []string{nodes[0].Self().HTTP}, Retries: -1}, nil)
+			c.learn(bucket)
+			names := nodetest.NumberedKeys("new", 100)
+			i := slices.IndexFunc(names, func(name string) bool { return c.Coordinator(bucket.Key(name)) == nodes[2].Config.Name })
+			if i < 0 {
+				t.Fatal("the client routes no key to the other zone")
+			}
+			clients, keys = append(clients, c), append(keys, bucket.Key(names[i]))
+		}
+		nodes[2].SetProps(http.StatusNoContent, "b", `{"r":"local_quorum","w":"local_quorum"}`)
+		env.AwaitMetadata(nodes)
+		env.CutApart(nodes[:2], nodes[2:]) // The clients still reach both zones.
+		_, err := clients[0].Put(t.Context(), keys[0], client.Value{Body: []byte("v")}, client.PutOptions{})
+		nodetest.Must(t, err)
+		nodes[0].Get(keys[0].Key, "v")
+		_, err = clients[1].Get(t.Context(), keys[0], client.GetOptions{})
+		nodetest.Must(t, err)
+	})
 }

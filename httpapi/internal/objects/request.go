@@ -76,7 +76,10 @@ func (q *Request) parseTarget() (e *web.Error) {
 	if e := q.parseTTL(); e != nil {
 		return e
 	}
-	return q.classifyType()
+	if e := q.classifyType(); e != nil {
+		return e
+	}
+	return q.checkRouting()
 }
 
 // bindKey generates a key if the path has none, and opens the session of a single request that has one. From then on every

@@ -3,6 +3,7 @@ package objects
 import (
 	"cmp"
 
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
@@ -47,4 +48,18 @@ func alignWriteScope(o *quorum.Options, own quorum.Level) {
 func (p *params) keepsZoneOf(b props.Properties) bool {
 	return (p.consistency == consistencyEventual || p.consistency == consistencyFast) && b.R == props.LocalMajority && b.W == props.LocalMajority &&
 		b.NodeConfirms == 0 && !cmp.Or(p.r.Set, p.w.Set, p.rw.Set, p.dw.Set, p.pr.Set, p.pw.Set, p.nodeConfirms.Set)
+}
+
+// checkRouting refuses a request whose quorums may count this node's zone, if a routing table has sent it here. The client
+// may be in another zone, where its later reads would miss the write.
+func (q *Request) checkRouting() *web.Error {
+	if len(q.header[web.RoutedHeader]) == 0 || q.Kind != keyops.OrdinaryType {
+		return nil
+	}
+	q.LoadBucket()
+	current := q.group.cfg.Node.Ring()
+	if next, _ := current.NextReplication(); current.Replication().PerZone || next.PerZone || q.Bucket.HasLocalWrites() || q.Bucket.R == props.LocalMajority {
+		return q.c.Misrouted()
+	}
+	return nil
 }

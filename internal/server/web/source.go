@@ -26,6 +26,16 @@ const (
 // IsolatedHeader marks a response that rests on the metadata of a node without a majority. Clients try another node.
 const IsolatedHeader = "X-Cartwheel-Isolated"
 
+// RoutedHeader marks a request for which a ring-aware client has chosen the node, and the response that refuses such a request.
+const RoutedHeader = "X-Cartwheel-Routed"
+
+// Misrouted returns the error for a request with RoutedHeader whose result would depend on this node's zone.
+func (c *Context) Misrouted() *Error {
+	c.Header()[RoutedHeader] = []string{"refused"}
+	return TryLater(Unavailable, notReadyPrefix+"the client's routing table is outdated, because quorums now depend on the zone; "+
+		"send the request to the client's own endpoints\n")
+}
+
 // OutcomeNotApplied is the value of OutcomeHeader for a linearizable write that has had no effect.
 const OutcomeNotApplied = "not-applied"
 
