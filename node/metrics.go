@@ -86,6 +86,7 @@ func (s *apiNode) backgroundSamples() []metric.Sample {
 		metric.Gauge("storage_reclaiming", "1 while the store is reclaiming disk space, otherwise 0.", metric.Bool(st.Reclaiming)),
 		metric.Gauge("storage_queue_operations", "Writes that are queued or being committed.", float64(st.QueueOps)),
 		metric.Gauge("storage_blob_bytes", "Size of the blob files, which hold large values.", float64(st.BlobBytes)),
+		metric.Gauge("storage_max_clock_entries", "Entries in the largest vector clock that the node has written since it started.", float64(st.MaxClockEntries)),
 		metric.Gauge("storage_table_bytes", "Size of the database tables on disk.", float64(st.TableBytes)),
 		metric.Gauge("storage_free_bytes", "Free space on the file system of the data directory, or -1 if unknown.", float64(st.FreeBytes)),
 		metric.Gauge("storage_floor_bytes", "Free-space reserve. The node becomes read-only when the free space falls below this value.",

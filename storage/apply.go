@@ -86,8 +86,8 @@ func (s *Store) loadRecord(b *batch, o *op) *batchRecord {
 }
 
 // readBatchRecord reads the committed record of o, unless it has been prefetched, and returns it as
-// an unmodified batchRecord. Once any corrupt block has been found, it clears the record's actor,
-// so that a put uses a fresh one.
+// an unmodified batchRecord. If a corrupt block may hide a newer record, it clears the record's
+// actor, so that a put uses a fresh one.
 func (s *Store) readBatchRecord(b *batch, o *op) *batchRecord {
 	r := o.prefetchedFor(b)
 	if r == nil {
@@ -102,7 +102,7 @@ func (s *Store) readBatchRecord(b *batch, o *op) *batchRecord {
 		// version's actor could assign the same dot twice, so the record gets a fresh actor.
 		if register.Is(r.record.Object) {
 			r.record = register.WithoutHolder(r.record)
-		} else {
+		} else if s.corruptBlocks.mayHideWritesOf(o.key.Partition, r.record.Actor, s.actors.Last()) {
 			r.record.Actor = vclock.Actor{}
 		}
 	}
@@ -317,6 +317,9 @@ func batchBytes(k Key, o vclock.Object) int64 {
 // replaced writes for the detection of retries.
 func (s *Store) setRecord(b *batch, r *batchRecord, record vclock.Record) {
 	s.rememberReplacedWrites(r.key, r.record.Object.Siblings, record.Object)
+	if entries := int64(len(record.Object.Clock)); entries > s.stats.maxClockEntries.Load() {
+		s.stats.maxClockEntries.Store(entries)
+	}
 	var size, charge int64
 	if !record.Object.Missing() {
 		size = batchBytes(r.key, record.Object)

@@ -6,11 +6,14 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
+	"cartwheel/vclock"
 )
 
 // Patched reports whether this program was built with the Badger patches (internal/devtools/badgerpatch).
@@ -36,6 +39,22 @@ type corruptBlockSet struct {
 	mu     sync.Mutex
 	errors map[engine.BlockID]string // last error of each block
 	found  atomic.Bool               // whether any block has been found corrupt
+	// lastSuspect has the newest actor that a corrupt block may have hidden writes of, for each partition. A partition
+	// without an entry has had no write since its last corruption, so all actors are suspect there.
+	lastSuspect map[uint16]vclock.Actor
+}
+
+// mayHideWritesOf reports whether a record of the partition that has just been read may lack writes of its actor. newest
+// is the last actor that was allocated. Blocks are immutable, so a block cannot hide the writes of an actor that was
+// allocated after the block's report. Each report therefore costs a key at most one more actor.
+func (d *corruptBlockSet) mayHideWritesOf(partition uint16, actor, newest vclock.Actor) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if _, ok := d.lastSuspect[partition]; !ok {
+		d.lastSuspect[partition] = newest
+	}
+	last := d.lastSuspect[partition]
+	return actor.Run == last.Run && actor.Epoch <= last.Epoch
 }
 
 // add records a corrupt block, and reports whether the block or its error is new. The error can
@@ -46,7 +65,7 @@ func (d *corruptBlockSet) add(id engine.BlockID, cause error) bool {
 	}
 	d.found.Store(true)
 	if d.errors == nil {
-		d.errors = map[engine.BlockID]string{}
+		d.errors, d.lastSuspect = map[engine.BlockID]string{}, map[uint16]vclock.Actor{}
 	}
 	// A block beyond the limit counts as new every time. That costs a sync per report, but loses
 	// nothing.
@@ -84,6 +103,8 @@ func (s *Store) reportCorruptBlock(id engine.BlockID, from, to []byte, cause err
 	// The name distinguishes this corruption from others.
 	name := fmt.Sprintf("(block %d of table %d)", id.Block, id.Table)
 	partitions, known := partitionsBetween(from, to)
+	hasHints := len(to) == 0 || to[0]&codec.HintFlag != 0 // Hints sort after all other keys.
+	maps.DeleteFunc(s.corruptBlocks.lastSuspect, func(p uint16, _ vclock.Actor) bool { return !known || hasHints || slices.Contains(partitions, p) })
 	if !known {
 		// The end of the block is unknown, or the block spans too many partitions to list.
 		s.reportStoreCorrupt(name)
@@ -98,8 +119,7 @@ func (s *Store) reportCorruptBlock(id engine.BlockID, from, to []byte, cause err
 	if bytes.Compare(from, []byte{codec.MetadataKeyspace.Prefix + 1}) < 0 {
 		s.observers.notifyMetadataCorrupt()
 	}
-	// Hints sort after all other keys.
-	if len(to) == 0 || to[0]&codec.HintFlag != 0 {
+	if hasHints {
 		s.observers.notifyHintCorrupt(name)
 	}
 }

@@ -138,9 +138,12 @@ func TestMergeOfARegisterIsAnAccept(t *testing.T) {
 func TestHolderIsLost(t *testing.T) {
 	k := key("k")
 	for name, lose := range map[string]func(*testing.T, *Store, Config) *Store{
-		"restart":       restart,
-		"corrupt block": func(_ *testing.T, s *Store, _ Config) *Store { s.corruptBlocks.found.Store(true); return s },
-		"promise":       func(t *testing.T, s *Store, _ Config) *Store { mustVote(t, s, prepareVote(k, 2), true); return s },
+		"restart": restart,
+		"corrupt block": func(_ *testing.T, s *Store, _ Config) *Store {
+			s.corruptBlocks.add(engine.BlockID{}, ErrCorrupt)
+			return s
+		},
+		"promise": func(t *testing.T, s *Store, _ Config) *Store { mustVote(t, s, prepareVote(k, 2), true); return s },
 		"floor": func(t *testing.T, s *Store, _ Config) *Store {
 			if err := s.RaiseFloor(2); err != nil {
 				t.Fatal(err)

@@ -20,6 +20,7 @@ type Stats struct {
 	HintsRefused    int64 // puts and merges of hints that exceeded the hint space
 
 	LastSiblingRefusal time.Time // when a put last exceeded the sibling limit; zero if none has
+	MaxClockEntries    int64     // the actors and request markers in the largest clock that was written
 
 	Lookups    int64         // database reads by gets and writes after a cache miss
 	LookupTime time.Duration // their total duration
@@ -50,7 +51,7 @@ type Stats struct {
 type counters struct {
 	gets, puts, merges, drops                             atomic.Int64
 	replays, unchanged, refused, busy, corrupt, conflicts atomic.Int64
-	batches, lookups                                      atomic.Int64
+	batches, lookups, maxClockEntries                     atomic.Int64
 	lookupTime                                            atomic.Int64 // nanoseconds
 	lastSiblingRefusal                                    atomic.Value // a time.Time
 }
@@ -82,6 +83,7 @@ func (s *Store) Stats() Stats {
 	}
 	st.Reclaims, st.Reclaiming = s.db.Reclaims.Load(), s.db.Reclaiming.Load()
 	st.LastSiblingRefusal, _ = s.stats.lastSiblingRefusal.Load().(time.Time)
+	st.MaxClockEntries = s.stats.maxClockEntries.Load()
 	st.QueueOps, st.QueueBytes = s.queue.size()
 	d, err := s.db.MeasureDisk()
 	st.BlobBytes = s.blobs.Bytes.Load()

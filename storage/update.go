@@ -2,7 +2,6 @@ package storage
 
 import (
 	"errors"
-	"fmt"
 	"hash/maphash"
 
 	"cartwheel/internal/data/crdt"
@@ -18,18 +17,16 @@ const updatesPerGeneration = 112_000
 // written. The caller should read the key from a quorum, and submit the update again with the result.
 var ErrReadFirst = errors.New("storage: the key must be read from the other replicas before this operation")
 
-// maxActorsAfterCorruption limits how many actors a store that has found a corrupt block adds to one value of a
-// data type. Such a store needs a new actor for every write, and each actor makes the value larger for good.
-const maxActorsAfterCorruption = 64
-
 // applyUpdate is like applyPut, but for an operation on a data type. It first merges o.base into the
 // record. That merge stays even if the operation is then rejected.
 func (s *Store) applyUpdate(b *batch, r *batchRecord, o *op) {
 	s.stats.puts.Add(1)
 	now := s.cfg.Now()
-	if o.err = s.prepareUpdate(b, r, o); o.err != nil {
+	if o.err = s.mergeBase(b, r, o); o.err != nil {
 		return
 	}
+	// If the context proves a rollback, the store switches to a new run, and the update gets a new actor.
+	s.detectRollback(r.record, vclock.Object{Clock: o.update.Context})
 	t, err := s.timestampWhileSenderWaits(r, o)
 	if o.err = err; err != nil {
 		return
@@ -59,28 +56,6 @@ func (s *Store) applyUpdate(b *batch, r *batchRecord, o *op) {
 	}
 	o.result = r.record.Object
 	o.notifyMinted()
-}
-
-// prepareUpdate merges the base of the update o into r, and makes sure that the update gets an unused dot.
-func (s *Store) prepareUpdate(b *batch, r *batchRecord, o *op) error {
-	if err := s.mergeBase(b, r, o); err != nil {
-		return err
-	}
-	// If the context proves a rollback, the store switches to a new run, and the update gets a new actor.
-	s.detectRollback(r.record, vclock.Object{Clock: o.update.Context})
-	if !s.corruptBlocks.found.Load() {
-		return nil
-	}
-	ownActors, run := 0, s.Run()
-	for _, d := range r.record.Object.Clock {
-		if d.Actor.Run == run {
-			ownActors++
-		}
-	}
-	if ownActors >= maxActorsAfterCorruption {
-		return fmt.Errorf("%w: this node has found a corrupt block, and leaves the updates of this key to the other owners until it restarts", ErrCorrupt)
-	}
-	return nil
 }
 
 // admitUpdate returns an error if the disk or the hint space has no room for replacing r with record.

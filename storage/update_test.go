@@ -10,6 +10,7 @@ import (
 
 	"cartwheel/internal/data/crdt"
 	"cartwheel/storage/internal/codec"
+	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
 )
 
@@ -259,20 +260,25 @@ func TestUpdateOfACorruptRecordStartsANewShare(t *testing.T) {
 	wantTypedValue(t, s, k, "1001")
 }
 
-func TestCorruptBlockLimitsTheActorsOfAValue(t *testing.T) {
-	s, k := openForUpdates(t), key("k")
-	s.corruptBlocks.found.Store(true)
-	var accepted int
-	var err error
-	for err == nil && accepted < 1000 {
-		if _, err = submitUpdate(t, s, k, increment(1, 0), nil); err == nil {
-			accepted++
+func TestEachCorruptBlockAddsOneActor(t *testing.T) {
+	s, counter, plain := openForUpdates(t), key("counter"), key("plain")
+	here, elsewhere := codec.RecordKey(counter), codec.RecordKey(Key{Partition: counter.Partition + 1, Name: "k"})
+	var context vclock.Clock
+	for i, step := range []struct {
+		block  []byte
+		actors int
+	}{{nil, 1}, {here, 2}, {elsewhere, 2}, {here, 3}} {
+		if step.block != nil {
+			s.reportCorruptBlock(engine.BlockID{Table: uint64(i)}, step.block, step.block, ErrCorrupt)
 		}
-	}
-	o := mustGet(t, s, k)
-	if v, _ := crdt.Read(crdt.Counter, o, time.Now()); !errors.Is(err, ErrCorrupt) || len(o.Clock) != maxActorsAfterCorruption ||
-		string(v.AppendJSON(nil)) != strconv.Itoa(accepted) {
-		t.Errorf("%d increments by %d actors give %s, and then %v", accepted, len(o.Clock), v.AppendJSON(nil), err)
+		for range 100 {
+			mustUpdate(t, s, counter, increment(1, 0))
+			context = mustPut(t, s, plain, vclock.Write{Context: context, Value: []byte("v")}).Clock
+		}
+		wantTypedValue(t, s, counter, strconv.Itoa(100*(i+1)))
+		if got := mustGet(t, s, counter).Clock; len(got) != step.actors || len(context) != step.actors || s.Stats().MaxClockEntries != int64(step.actors) {
+			t.Fatalf("step %d: the clocks are %v and %v, and the maximum is %d; want %d actors", i, got, context, s.Stats().MaxClockEntries, step.actors)
+		}
 	}
 }
 

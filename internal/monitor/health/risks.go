@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"cartwheel/internal/base/humanize"
@@ -32,6 +33,8 @@ type Setup struct {
 	BlobFiles       bool `json:"blob_files,omitempty"` // the member's data directory has format 2
 	// the time at which the member last refused a write because the key had too many siblings
 	LastSiblingRefusal time.Time `json:"last_sibling_refusal,omitzero"`
+	// the entries in the largest vector clock that the member has written since the process started
+	MaxClockEntries int64 `json:"max_clock_entries,omitempty"`
 }
 
 const (
@@ -40,6 +43,8 @@ const (
 	slowCommit = 50 * time.Millisecond
 	// fewConnections is the number of client connections that a limit of 4096 open files allows.
 	fewConnections = 2048
+	// largeClock is the number of entries from which a context takes about half of the 16 KiB of headers that Node.js accepts.
+	largeClock = 500
 )
 
 // The risk of a binary without the Badger patches. UnpatchedRisk follows the words that name the binary.
@@ -66,7 +71,7 @@ func Risks(c Cluster) []Finding {
 	rc := riskChecker{Cluster: c, risks: []Finding{}}
 	rc.checkAccessControl()
 	rc.checkDataSafety()
-	rc.checkSiblingRefusals()
+	rc.checkLargeKeys()
 	rc.checkReplicaPlacement()
 	rc.checkLocalWrites()
 	rc.checkHostResources()
@@ -118,9 +123,12 @@ func (rc *riskChecker) checkDataSafety() {
 		"restart with --durability fsync")
 }
 
-// checkSiblingRefusals adds a risk if a key has recently reached the sibling limit. The risk does not name the key, because
-// its reader may have no access to the bucket.
-func (rc *riskChecker) checkSiblingRefusals() {
+// checkLargeKeys adds a risk if a key has a large clock, or has recently reached the sibling limit. The risk does not name the
+// key, because its reader may have no access to the bucket.
+func (rc *riskChecker) checkLargeKeys() {
+	rc.addIfAny(func(r *Report) bool { return r.Setup.MaxClockEntries >= largeClock }, Warning, "clocks",
+		"%s wrote a key whose vector clock has "+strconv.Itoa(largeClock)+" or more entries, so its context may soon exceed the header limits of clients",
+		"move long-lived, often written values to new keys, and find out whether a node restarts repeatedly")
 	rc.addIfAny(func(r *Report) bool {
 		last := r.Setup.LastSiblingRefusal
 		return !last.IsZero() && r.Clock.Sub(last) < 24*time.Hour

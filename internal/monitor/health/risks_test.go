@@ -55,6 +55,7 @@ func TestRisks(t *testing.T) {
 			c.Members[0].Zone = "x"
 			c.Members = append(c.Members, Member{Name: "d", Host: "c.example", Zone: "x"})
 		}, "", ""},
+		"large clock": {func(_ *Cluster, r *Report) { r.Setup.MaxClockEntries = 500 }, "clocks", "c wrote a key"},
 		"too many siblings": {func(_ *Cluster, r *Report) {
 			r.Setup.LastSiblingRefusal, r.Clock = time.Unix(0, 0), time.Unix(0, 0).Add(23*time.Hour)
 		}, "siblings", "c refused writes"},
