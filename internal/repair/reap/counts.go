@@ -1,6 +1,7 @@
 package reap
 
 import (
+	"cmp"
 	"encoding/json"
 	"sync"
 
@@ -59,7 +60,7 @@ func (b Bucket) earliestReapTimesOf(o vclock.Object) reapTimes {
 func (b Bucket) reapTimesWithDue(o vclock.Object, due int64) reapTimes {
 	e := reapTimes{never, due, b.ttlDropTime(o)}
 	if isTombstone(o) {
-		e.Deleted = Bucket{}.deadFrom(o)
+		e.Deleted = cmp.Or(Bucket{}.deadFrom(o), never) // A linearizable key that never had a value has no time.
 	}
 	return e
 }

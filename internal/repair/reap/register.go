@@ -18,7 +18,7 @@ import (
 // which a later reaping round removes.
 
 const (
-	// maxSettlesPerRound limits the Paxos rounds of one reaping round. Further keys wait for the next.
+	// maxSettlesPerRound limits the Paxos rounds of one reaping round. The next round follows at once.
 	maxSettlesPerRound = 4096
 	parallelSettles    = 16
 	settleCost         = 4 // a Paxos round, in the throttle's unit of one transferred object
@@ -46,19 +46,20 @@ func (r *Reaper) verifyRegister(key storage.Key, digest uint64) (byte, error) {
 }
 
 // settle runs a Paxos round for the unsettled keys of the search results, up to maxSettlesPerRound,
-// at the rate that the throttle allows. It stops after the first group of keys with a failure.
-func (rnd *round) settle(ctx context.Context, results []*searchResult) error {
+// at the rate that the throttle allows. It stops after the first group of keys with a failure. more is
+// true if keys may be left.
+func (rnd *round) settle(ctx context.Context, results []*searchResult) (more bool, err error) {
 	var names []string
 	for _, f := range results {
 		names = append(names, f.unsettled[:min(len(f.unsettled), maxSettlesPerRound-len(names))]...)
 	}
 	for group := range slices.Chunk(names, parallelSettles) {
 		if err := rnd.cfg.Wait(ctx, settleCost*len(group)); err != nil {
-			return err
+			return false, err
 		}
 		if err := cmp.Or(runParallel(len(group), func(i int) error { return rnd.cfg.Settle(ctx, group[i]) })...); err != nil {
-			return fmt.Errorf("confirm the deletion or expiry of a linearizable key: %w", err)
+			return false, fmt.Errorf("confirm the deletion or expiry of a linearizable key: %w", err)
 		}
 	}
-	return nil
+	return len(names) == maxSettlesPerRound, nil
 }

@@ -21,7 +21,7 @@ func TestReapTimesOfALinearizableKey(t *testing.T) {
 	if got, want := b.earliestReapTimesOf(tombstone), (reapTimes{Deleted: day, Due: day, TTLDrop: never}); got != want {
 		t.Errorf("the lower bound is %+v, want %+v", got, want)
 	}
-	if got := b.reapTimesOf(register.Placeholder(), false); got.Due != 0 || got.TTLDrop != never {
+	if got := b.reapTimesOf(register.Placeholder(), false); got != (reapTimes{Deleted: never, Due: 0, TTLDrop: never}) {
 		t.Errorf("a placeholder has the times %+v", got)
 	}
 }

@@ -72,10 +72,8 @@ func (r *Reaper) leadRound(ctx context.Context, view *cluster.View) (more bool, 
 			return false, err
 		}
 	}
-	if err := rnd.settle(ctx, results); err != nil {
-		return false, err
-	}
-	return more && len(partitions) > 0, nil
+	hasUnsettled, err := rnd.settle(ctx, results)
+	return err == nil && (hasUnsettled || more && len(partitions) > 0), err
 }
 
 // checkClusterReady returns an error if no round can succeed, because a membership change is in

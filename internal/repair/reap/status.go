@@ -65,7 +65,7 @@ func (r *Reaper) Status() Status {
 			continue
 		}
 		k := Keys{Tombstones: t.Counts.Tombstones, Expiring: t.Counts.Expiring}
-		if t.Earliest.Deleted != never && t.Earliest.Deleted != 0 { // A linearizable key that never had a value has no time.
+		if t.Earliest.Deleted != never && t.Earliest.Deleted != 0 { // An older version may have saved 0.
 			k.Oldest = time.UnixMilli(t.Earliest.Deleted).UTC()
 		}
 		s.Tombstones += k.Tombstones

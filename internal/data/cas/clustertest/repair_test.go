@@ -143,6 +143,30 @@ func TestNextOwnersTakeOverPromises(t *testing.T) {
 	})
 }
 
+// One reaping round settles at most 4,096 keys.
+func TestReapingOfManyLinearizableKeysDoesNotPause(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := startWithLocks(env, 1, func(c *node.Config) { c.ReapAfter, c.Durability = 20*time.Second, storage.OS })[0]
+		keys := nodetest.NumberedKeys("k", 4096+16)
+		for _, key := range keys {
+			promise(m, key, 1)
+		}
+		awaitUnsettled := func(limit int) {
+			env.Await("Paxos rounds for the keys", func() bool {
+				time.Sleep(time.Second)
+				keys = slices.DeleteFunc(keys, func(key string) bool { return !lockRecord(m, key).Equal(register.Placeholder()) })
+				return len(keys) <= limit
+			})
+		}
+		awaitUnsettled(16)
+		start := time.Now()
+		if awaitUnsettled(0); time.Since(start) >= 15*time.Second {
+			t.Errorf("the last keys waited for %v", time.Since(start))
+		}
+	})
+}
+
 func TestReapingOfLinearizableKeys(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		clocks := nodetest.ClockOffsets{}

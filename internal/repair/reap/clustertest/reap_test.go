@@ -343,13 +343,20 @@ func TestNothingIsReapedRightAfterAStart(t *testing.T) {
 }
 
 // A linearizable key that has never had a value can have such a tombstone.
-func TestTombstoneWithoutATimeHasNoAge(t *testing.T) {
+func TestTombstoneWithoutATimeHasNoAgeAndHidesNone(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := env.StartCluster(1)
+		nodes := env.StartCluster(1, nodetest.TwoPartitions)
 		env.AwaitInSync(nodes)
-		env.StoreObject(ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"}, nodetest.NewObject(1, 0, true), nodes...)
-		if got := nodes[0].Reaper.Status().Leads; got.Tombstones != 1 || !got.Oldest.IsZero() {
+		for _, key := range nodetest.NumberedKeys("k", 20) {
+			env.StoreObject(ring.Key{Type: ring.DefaultType, Bucket: "b", Key: key}, nodetest.NewObject(1, 0, true), nodes...)
+		}
+		if got := nodes[0].Reaper.Status().Leads; got.Tombstones != 20 || !got.Oldest.IsZero() {
 			t.Errorf("got %+v", got)
+		}
+		nodes[0].Put("deleted", "v")
+		nodes[0].Delete("deleted")
+		if got := nodes[0].Reaper.Status().Leads; got.Tombstones != 21 || time.Since(got.Oldest) > time.Minute {
+			t.Errorf("after a delete, got %+v", got)
 		}
 	})
 }
