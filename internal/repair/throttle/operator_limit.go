@@ -13,6 +13,8 @@ type operatorLimit struct {
 	paused   bool
 	limiter  *rate.Limiter // nil means no limit
 	replaced chan struct{}
+	// turn is held by the only caller that has a reservation, because the limiter refunds only its last reservation in full.
+	turn chan struct{}
 }
 
 // SetOperatorLimit restricts [Throttle.Move] regardless of the client load. While paused is true,
@@ -20,7 +22,7 @@ type operatorLimit struct {
 // only the adaptive rate applies. The new limit also applies to callers that are already waiting.
 // [Throttle.Wait] is not affected.
 func (t *Throttle) SetOperatorLimit(paused bool, maxRate float64) {
-	next := &operatorLimit{paused: paused, replaced: make(chan struct{})}
+	next := &operatorLimit{paused: paused, replaced: make(chan struct{}), turn: make(chan struct{}, 1)}
 	if maxRate > 0 {
 		next.limiter = rate.NewLimiter(rate.Limit(maxRate), burst)
 	}
@@ -67,27 +69,25 @@ func (t *Throttle) Move(ctx context.Context, n int) error {
 // and fails if that call fails or ctx is done. retry is true if the limit was replaced in the
 // meantime, so that the caller must wait for the new one.
 func (limit *operatorLimit) waitToMove(ctx context.Context, n int, checkAbort func() error) (retry bool, err error) {
-	var due <-chan time.Time // stays nil while paused
+	var turn chan struct{}   // is nil while paused, and once the caller has its turn
+	var due <-chan time.Time // is nil until then
 	if !limit.paused {
 		if limit.limiter == nil {
 			return false, nil
 		}
-		reservation := limit.limiter.ReserveN(time.Now(), n)
-		delay := reservation.Delay()
-		if delay == 0 {
-			return false, nil
-		}
-		defer func() {
-			if err != nil {
-				reservation.Cancel() // Otherwise later callers would wait for objects that were never moved.
-			}
-		}()
-		timer := time.NewTimer(delay)
-		defer timer.Stop()
-		due = timer.C
+		turn = limit.turn
 	}
 	for err == nil {
 		select {
+		case turn <- struct{}{}:
+			reservation := limit.limiter.ReserveN(time.Now(), n)
+			defer func() {
+				if err != nil {
+					reservation.Cancel() // Otherwise later callers would wait for objects that were never moved.
+				}
+				<-limit.turn
+			}()
+			turn, due = nil, time.After(reservation.Delay())
 		case <-due:
 			return false, nil
 		case <-limit.replaced:

@@ -60,13 +60,18 @@ func TestAbandonedMovesDoNotDelayLaterOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		th, start := New(Config{Floor: 2000, Ceiling: 2000}), time.Now()
 		th.SetOperatorLimit(false, burst/16)
-		for range 5 {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			if err := th.Move(ctx, 2*burst); !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("got %v, want a timeout", err)
-			}
-			cancel()
+		var moves sync.WaitGroup
+		for i := range 5 {
+			moves.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i+1)*time.Second)
+				defer cancel()
+				if err := th.Move(ctx, 2*burst); !errors.Is(err, context.DeadlineExceeded) {
+					t.Errorf("got %v, want a timeout", err)
+				}
+			})
+			synctest.Wait() // The moves give up in the order in which they have queued.
 		}
+		moves.Wait()
 		if err := th.Move(t.Context(), burst); err != nil || time.Since(start) > 17*time.Second {
 			t.Errorf("the move ended after %v with %v, want 16s", time.Since(start), err)
 		}
