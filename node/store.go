@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -30,6 +31,10 @@ func (n *Node) openDataDir() (err error) {
 		Tracked:  []string{props.SnapshotFile, props.LogFile, recovery.StateFile, lossFile},
 		RingFile: membership.RingFile, Logger: n.log,
 		DecodeRing: func(data []byte) (string, uint64, error) {
+			var probe struct{ Format int }
+			if json.Unmarshal(data, &probe) == nil && probe.Format > ring.MaxFormat() {
+				return "", 0, fmt.Errorf("its ring document has format %d: %w", probe.Format, datadir.ErrNewerFormat)
+			}
 			doc, err := ring.DecodeDocument(data)
 			return doc.Cluster, doc.Version, err
 		},

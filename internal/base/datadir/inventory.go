@@ -12,13 +12,16 @@ import (
 	"sync"
 )
 
+// ErrNewerFormat marks a file that only a newer version can read.
+var ErrNewerFormat = errors.New("a newer version of Cartwheel wrote it; nothing was changed, so start the node with that version")
+
 // InventoryConfig names the files that an [Inventory] protects.
 type InventoryConfig struct {
 	// Tracked lists the metadata files that must not be treated as empty when they are missing.
 	Tracked []string
 	// RingFile is the file of the ring document, of which the inventory keeps a second copy.
 	RingFile string
-	// DecodeRing returns the cluster id and the version of a ring document.
+	// DecodeRing returns the cluster id and the version of a ring document. Its error wraps ErrNewerFormat if that applies.
 	DecodeRing func(data []byte) (cluster string, version uint64, err error)
 	Logger     *slog.Logger
 }
@@ -143,6 +146,11 @@ func (inv *Inventory) restoreRingIfStale() error {
 		return nil
 	}
 	copyCluster, copyVersion, copyErr := inv.cfg.DecodeRing(inv.previous.Ring)
+	for _, err := range []error{err, copyErr} {
+		if errors.Is(err, ErrNewerFormat) {
+			return fmt.Errorf("data directory %s cannot be used: %w", inv.dir.Path(), err)
+		}
+	}
 	if copyErr != nil {
 		return nil // An earlier version wrote store.json, without a copy of the ring.
 	}
