@@ -80,6 +80,8 @@ type Config struct {
 	// AcceptEmptyStore lets the node start with an empty store, even though no other member has
 	// replicas of the data that it used to have.
 	AcceptEmptyStore bool
+	// ExitOnStoreFailure makes Run return an error if the store has failed and its disk works again.
+	ExitOnStoreFailure bool
 	// Drain is how long the node keeps serving after a shutdown was requested, so that a load
 	// balancer can stop sending it requests. 0 means 5 s if /readyz is being polled, and no
 	// draining otherwise. A negative value disables draining.

@@ -1,12 +1,14 @@
 package node
 
 import (
+	"path/filepath"
 	"slices"
 	"time"
 
 	"cartwheel/internal/base/metric"
 	"cartwheel/internal/base/worker"
 	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/repair/restart"
 )
 
 // registerServices lets the components serve the requests of other nodes.
@@ -47,6 +49,9 @@ func (n *Node) addWorkers() error {
 	w.Add(worker.Worker{Name: "housekeeping", Run: worker.Every(time.Second, n.runHousekeeping)})
 	w.Add(n.indexes.Worker())
 	w.Add(n.feed.Workers()...)
+	if n.cfg.ExitOnStoreFailure {
+		w.Add(restart.Worker(n.store.Failed, filepath.Join(n.dir.Path(), "objects"), n.log))
+	}
 	return nil
 }
 

@@ -48,6 +48,45 @@ func TestReadOnlyStore(t *testing.T) {
 	})
 }
 
+func TestFailedStoreExitsOnceItsDiskWorks(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(1, nodetest.TwoPartitions, func(c *node.Config) { c.ExitOnStoreFailure = true })
+		nodes[0].Put("k", "v")
+		objects := filepath.Join(nodes[0].Config.DataDir, "objects")
+		failStore := func() {
+			nodetest.Must(t, os.Rename(objects, objects+".away"))
+			env.Await("the failure of the store", func() bool { return nodes[0].Ready() != nil })
+		}
+		exitsWithin := func(d time.Duration) bool {
+			select {
+			case <-nodes[0].Exited:
+				return true
+			case <-time.After(d):
+				return false
+			}
+		}
+		restart := func() {
+			nodetest.WantErrorWith(t, nodes[0].Err, "exiting for a restart")
+			nodes[0].Err = nil
+			nodes[0] = env.Start(nodes[0].Config)
+			env.Await("the node to take writes again", func() bool { return nodes[0].Ready() == nil })
+			nodes[0].Get("k", "v")
+		}
+		if failStore(); exitsWithin(12 * time.Minute) {
+			t.Fatal("the node exited although its disk is dead")
+		}
+		if nodetest.Must(t, os.Rename(objects+".away", objects)); !exitsWithin(time.Minute) {
+			t.Fatal("the node did not exit")
+		}
+		restart()
+		failStore()
+		if nodetest.Must(t, os.Rename(objects+".away", objects)); exitsWithin(9*time.Minute) || !exitsWithin(2*time.Minute) {
+			t.Fatal("the node did not exit 10 minutes after its start")
+		}
+		restart()
+	})
+}
+
 // A read-only node falls further and further behind, but must not keep starting anti-entropy
 // sessions or flood the log. It still serves reads.
 func TestReadOnlyNodeStartsNoAntiEntropySessions(t *testing.T) {

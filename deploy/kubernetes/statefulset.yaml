@@ -38,6 +38,8 @@ spec:
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
             - {name: CARTWHEEL_CERTS, value: /certs/$(POD)}
+            # A node whose store has failed exits once its disk works again, so that it is restarted.
+            - {name: CARTWHEEL_EXIT_ON_STORE_FAILURE, value: "true"}
             # This ConfigMap exists only until the cluster has bootstrapped. Without it, a pod with an empty volume joins the
             # existing cluster and never creates a new one.
             - name: CARTWHEEL_EXPECT
@@ -63,6 +65,8 @@ spec:
             failureThreshold: 300
           readinessProbe:
             httpGet: {path: /readyz, port: https, scheme: HTTPS}
+            # Kubernetes before 1.34 ignores minReadySeconds with the policy Parallel, so this delay also spaces the restarts.
+            initialDelaySeconds: 30
             periodSeconds: 5
             timeoutSeconds: 5
           livenessProbe:

@@ -59,6 +59,7 @@ func AddFlags(f *pflag.FlagSet) {
 	f.String("audit-log", "", "file that records admin actions and rejected requests (default: the node's log, or none if --auth is off)")
 	f.Int("client-rate", 0, "maximum requests per second on this node for each token, or for each address that sends no token; 0 means no limit")
 	f.Bool("accept-empty-store", false, "start with an empty store, even though no other node has this node's data")
+	f.Bool("exit-on-store-failure", false, "exit with code 1 when the store has failed and its disk works again, so that a supervisor restarts the node")
 	f.Bool("blob-files", true, "store large values in files of their own; false moves them into the database at startup, which allows a downgrade to 0.5.0")
 	f.Bool("lean-http", true, "serve simple requests with Cartwheel's faster HTTP implementation instead of Go's; the responses are the same")
 	f.String("drain", "", "time between a shutdown signal and the shutdown, such as 10s, in which the node serves requests but /readyz fails (default: "+
@@ -127,7 +128,7 @@ func nodeConfig(k flagValues, logs io.Writer) (node.Config, error) {
 		Certs: k.String("certs"), PeerNames: k.String("peer-names"), HTTPCert: k.String("http-cert"), HTTPKey: k.String("http-key"),
 		Replace: k.String("replace"), Staged: k.Bool("staged"), NoLeanHTTP: !k.Bool("lean-http"), NoBlobFiles: !k.Bool("blob-files"), CORSOrigins: k.Strings("cors-origin"),
 		Tokens: k.String("tokens"), Auth: auth.Mode(strings.ToLower(strings.TrimSpace(k.String("auth")))),
-		AuditLog: k.String("audit-log"), ClientRate: k.Int("client-rate"),
+		AuditLog: k.String("audit-log"), ClientRate: k.Int("client-rate"), ExitOnStoreFailure: k.Bool("exit-on-store-failure"),
 	}
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(k.String("log-level"))); err != nil {
