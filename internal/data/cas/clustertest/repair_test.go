@@ -147,15 +147,17 @@ func TestNextOwnersTakeOverPromises(t *testing.T) {
 func TestReapingOfManyLinearizableKeysDoesNotPause(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		m := startWithLocks(env, 1, func(c *node.Config) { c.ReapAfter, c.Durability = 20*time.Second, storage.OS })[0]
+		clocks := nodetest.ClockOffsets{}
+		m := startWithLocks(env, 1, clocks.Attach, func(c *node.Config) { c.ReapAfter, c.Durability = 20*time.Second, storage.OS })[0]
 		keys := nodetest.NumberedKeys("k", 4096+16)
 		for _, key := range keys {
-			promise(m, key, 1)
+			doLock(m, key, register.Put, register.Value{Body: []byte("v"), Expiry: time.Now().Add(time.Second).UnixMilli()})
 		}
+		clocks.Set(10*time.Minute, m)
 		awaitUnsettled := func(limit int) {
 			env.Await("Paxos rounds for the keys", func() bool {
 				time.Sleep(time.Second)
-				keys = slices.DeleteFunc(keys, func(key string) bool { return !lockRecord(m, key).Equal(register.Placeholder()) })
+				keys = slices.DeleteFunc(keys, func(key string) bool { return !lockRecord(m, key).Expires() })
 				return len(keys) <= limit
 			})
 		}

@@ -24,7 +24,8 @@ type statefulSet struct {
 }
 
 type podProbe struct {
-	Get struct{ Path, Scheme string } `yaml:"httpGet"`
+	Get   struct{ Path, Scheme string } `yaml:"httpGet"`
+	Delay int                           `yaml:"initialDelaySeconds"`
 }
 
 type podVariable struct {

@@ -2,6 +2,7 @@ package install
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -88,6 +89,24 @@ func TestInstallMemoryLimits(t *testing.T) {
 	r := set.Spec.Template.Spec.Containers[0].Resources
 	if limit, request := r.Limits["memory"], r.Requests["memory"]; limit == "" || limit != request {
 		t.Errorf("the pods have the memory limit %q and request %q, want one amount for both", limit, request)
+	}
+}
+
+func TestInstallRestarts(t *testing.T) {
+	t.Parallel()
+	var set statefulSet
+	readManifest(t, "kubernetes/statefulset.yaml", &set)
+	pod := set.Spec.Template.Spec.Containers[0]
+	if pod.Readiness.Delay < 30 {
+		t.Errorf("Kubernetes 1.33 would wait only %d s between the restarts of two pods", pod.Readiness.Delay)
+	}
+	const setting = "CARTWHEEL_EXIT_ON_STORE_FAILURE"
+	if !slices.ContainsFunc(pod.Env, func(v podVariable) bool { return v.Name == setting && v.Value == "true" }) {
+		t.Error("a pod with a failed store would not be restarted")
+	}
+	unit, err := os.ReadFile(filepath.Join(lab.Root, "deploy", "cartwheel.service"))
+	if err != nil || !strings.Contains(string(unit), "\nEnvironment="+setting+"=true\n") {
+		t.Errorf("systemd would not restart a node with a failed store (%v)", err)
 	}
 }
 
