@@ -28,6 +28,7 @@ const (
 type restorePolicy struct {
 	revive                    bool
 	foreign                   bool   // the backup is from another cluster, so reap epochs are not comparable
+	diverged                  bool   // the backup is from the other side of a split; see hasDiverged
 	backupEpoch, currentEpoch uint64 // the partition's reap epoch in the backup and in the cluster
 	now                       time.Time
 	stamp                     vclock.Time   // a timestamp from before the current replicas were read
@@ -41,7 +42,11 @@ type restorePolicy struct {
 // setting.
 func (p *restorePolicy) decide(saved, current vclock.Object, lastWriteWins bool) (vclock.Object, Outcome) {
 	joined, changed := vclock.MergeOrLater(current, saved)
-	lived, reaped := saved.Lives(p.now, lastWriteWins), p.mayHaveReaped(saved, current)
+	writtenAt := saved.LatestTime()
+	for _, s := range saved.Siblings {
+		writtenAt = min(writtenAt, s.Time)
+	}
+	lived, reaped := saved.Lives(p.now, lastWriteWins), p.mayHaveReaped(saved, current, writtenAt)
 	unseen := func(s vclock.Sibling) bool { return !s.Deleted && !current.Clock.Replaces(&s) }
 	stillThere := func(s vclock.Sibling) bool {
 		return slices.ContainsFunc(joined.Siblings, func(t vclock.Sibling) bool { return !t.Deleted && bytes.Equal(t.Value, s.Value) })
@@ -75,15 +80,16 @@ func (p *restorePolicy) decide(saved, current vclock.Object, lastWriteWins bool)
 	return p.reviveValues(saved, current, lastWriteWins), Revived
 }
 
-// mayHaveReaped reports whether the key may have been deleted and reaped since the backup.
+// mayHaveReaped reports whether the key may have been deleted and reaped since the backup. writtenAt is
+// as for mayHaveReapedSince.
 //
 // Reaping removes the whole record. If the current record still has a sibling that the backup's
 // clock covers, the record has therefore not been reaped, whatever happened to other keys of the
 // partition. Only siblings prove this. A client can put an old clock into a new record by sending
 // an old context, and a request that is retried after the reaping is a new write with a new dot.
-func (p *restorePolicy) mayHaveReaped(saved, current vclock.Object) bool {
+func (p *restorePolicy) mayHaveReaped(saved, current vclock.Object, writtenAt vclock.Time) bool {
 	predatesBackup := func(s vclock.Sibling) bool { return saved.Clock.Covers(s.Dot) }
-	return !p.foreign && p.currentEpoch > p.backupEpoch && !slices.ContainsFunc(current.Siblings, predatesBackup)
+	return p.mayHaveReapedSince(writtenAt) && !slices.ContainsFunc(current.Siblings, predatesBackup)
 }
 
 // reviveValues returns an object that contains the saved values as new writes. Their dots belong to

@@ -32,7 +32,8 @@ func (p *restorePolicy) decideInBucket(saved, current vclock.Object, t crdt.Type
 // each other's content.
 func (p *restorePolicy) decideTyped(saved, current vclock.Object, value crdt.Value) (vclock.Object, Outcome) {
 	joined, changed := vclock.MergeOrLater(current, saved)
-	lived, reaped := value.Exists(), p.mayHaveReaped(saved, current)
+	// The time of a state says nothing about the age of its increments and elements.
+	lived, reaped := value.Exists(), p.mayHaveReaped(saved, current, 0)
 	unseen := func(s vclock.Sibling) bool { return !s.Deleted && !current.Clock.Covers(s.Dot) }
 	switch {
 	case lived && reaped && slices.ContainsFunc(saved.Siblings, unseen):

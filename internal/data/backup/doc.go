@@ -13,7 +13,8 @@
 //     all members that respond. If they do not cover the partition (see package coverage), the request
 //     fails. With [Query.Partial], it returns a page that reports the gap instead.
 //   - A restore overwrites nothing that was written since the backup. In the cluster that the backup
-//     came from, it resurrects no deleted value unless [Options.Revive] is set (decide.go).
+//     came from, it resurrects no deleted value unless [Options.Revive] is set (decide.go). That also
+//     holds for a backup from the other side of a split (history.go).
 //   - A restore counts no increment twice, because it merges the states of data types (decide_typed.go).
 //   - A restore writes linearizable keys by Paxos rounds, with versions above the saved ones (register.go).
 //   - After a page is restored, a majority of the owners has stored it durably. Anti-entropy copies

@@ -40,6 +40,7 @@ func (s *Service) Begin(bucket string) ([]byte, error) {
 	}
 	return archive.Encode(archive.Header{
 		Cluster: v.Ring.Realm(), Time: time.Now().UTC(), Partitions: v.Ring.Partitions(), Bucket: []byte(bucket), Properties: document,
+		Removed: removedMembers(v.Ring),
 	})
 }
 
@@ -101,7 +102,7 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 	s.refreshRootHashes(ctx, sv, slices.MaxFunc(nVals, coverage.ByReplicas(v.Ring)))
 	for { // Each retry excludes at least one member.
 		members, hashes, shortfall := sv.chooseSources(nVals)
-		h := archive.Header{Cluster: v.Ring.Realm(), Bucket: []byte(q.Bucket)}
+		h := archive.Header{Cluster: v.Ring.Realm(), Bucket: []byte(q.Bucket), Removed: removedMembers(v.Ring)}
 		if shortfall != "" {
 			// If the request has timed out, do not report a gap, because the owners may be readable
 			// on the next attempt.

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -137,16 +138,22 @@ func (r *pageRestore) raiseFloors(ctx context.Context, v *cluster.View, quorums 
 }
 
 // decideRegister compares the saved state of a linearizable key with the current one. write says that the key has to be set
-// to the saved value, or deleted if the backup has no value.
+// to the saved value, or deleted if the backup has no value. timeOrder compares the saved state's time with the current one's.
 //
-// Versions only rise, so in the cluster that the backup came from, a lower version means that the cluster has lost writes.
-func (p *restorePolicy) decideRegister(saved, current *register.State) (write bool, outcome Outcome) {
+// Within one history, the version and the time of a key rise together, and a lower version means that the cluster has lost
+// writes. If the times contradict the versions, or if one version has two values, neither state descends from the other,
+// whatever the backup's header says.
+func (p *restorePolicy) decideRegister(saved, current *register.State, timeOrder int) (write bool, outcome Outcome) {
 	lived, lives := p.hasLiveValue(saved), p.hasLiveValue(current)
+	versionOrder := cmp.Compare(saved.Version, current.Version)
+	diverged := p.diverged || !p.foreign && (versionOrder == 0 || versionOrder == -timeOrder) // if the values differ
 	// The version 0 belongs to a key that was never written, or whose tombstone has been reaped.
-	isOlder := !p.foreign && current.Version != 0 && current.Version < saved.Version
+	isOlder := !p.foreign && !diverged && current.Version != 0 && versionOrder > 0
 	switch {
 	case isOlder && (lived || lives):
 		return true, Restored
+	case lives && diverged && (!lived || !bytes.Equal(saved.Value.Body, current.Value.Body)):
+		return false, Rewritten
 	case !lived:
 		return false, Unchanged
 	case lives && p.revive && !bytes.Equal(saved.Value.Body, current.Value.Body):
@@ -155,7 +162,7 @@ func (p *restorePolicy) decideRegister(saved, current *register.State) (write bo
 		return false, Unchanged
 	case current.Version != 0:
 		outcome = Deleted
-	case !p.foreign && p.currentEpoch > p.backupEpoch:
+	case p.mayHaveReapedSince(saved.Value.Time):
 		outcome = Reaped
 	default:
 		return true, Restored
@@ -215,7 +222,7 @@ func (r *pageRestore) restoreRegister(ctx context.Context, policy *restorePolicy
 	if err := errors.Join(nameErr, savedErr, currentErr); err != nil {
 		return "", fmt.Errorf("%w: %w", ErrRequest, err)
 	}
-	write, outcome := policy.decideRegister(&saved, &current)
+	write, outcome := policy.decideRegister(&saved, &current, cmp.Compare(k.Object.LatestTime(), k.current.LatestTime()))
 	if !write || r.DryRun {
 		return outcome, nil
 	}

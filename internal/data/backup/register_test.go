@@ -54,7 +54,7 @@ func TestDecideRegister(t *testing.T) {
 	} {
 		for revive, want := range map[bool]Outcome{false: c.want, true: c.withRevive} {
 			c.policy.now, c.policy.revive = time.Now(), revive
-			if write, got := c.policy.decideRegister(c.saved, c.current); got != want || write != (want == Restored || want == Revived) {
+			if write, got := c.policy.decideRegister(c.saved, c.current, 0); got != want || write != (want == Restored || want == Revived) {
 				t.Errorf("%s, revive=%t: %s, write=%t; want %s", name, revive, got, write, want)
 			}
 		}

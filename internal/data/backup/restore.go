@@ -32,6 +32,7 @@ type Options struct {
 // Report describes the effect of restoring a page, or the expected effect in a dry run.
 type Report struct {
 	Foreign    bool                 `json:"other_cluster"`
+	Diverged   bool                 `json:"other_history,omitempty"` // the backup is from the other side of a split
 	Counts     map[Outcome]int64    `json:"counts"`
 	Keys       map[Outcome][]string `json:"keys,omitempty"` // keys as paths of the HTTP API
 	Properties []string             `json:"properties,omitempty"`
@@ -66,7 +67,8 @@ const stepTimeout = 30 * time.Second
 type pageRestore struct {
 	*Service
 	Options
-	report Report
+	savedRemoved []string // archive.Header.Removed
+	report       Report
 }
 
 // Restore restores an archive with at most one block: first its bucket properties, and then its
@@ -100,7 +102,8 @@ func (s *Service) Restore(ctx context.Context, page []byte, o Options) (Report, 
 	if o.Bucket = cmp.Or(o.Bucket, string(h.Bucket)); len(h.Bucket) > 0 && o.Bucket != string(h.Bucket) {
 		return Report{}, fmt.Errorf("%w: the backup contains a different bucket", ErrRequest)
 	}
-	r := pageRestore{s, o, Report{Foreign: h.Cluster != v.Ring.Realm(), Counts: map[Outcome]int64{}, Keys: map[Outcome][]string{}}}
+	r := pageRestore{s, o, h.Removed, Report{Foreign: h.Cluster != v.Ring.Realm(), Counts: map[Outcome]int64{}, Keys: map[Outcome][]string{}}}
+	r.report.Diverged = !r.report.Foreign && hasDiverged(h.Removed, removedMembers(v.Ring), 0, 0)
 	if len(h.Properties) > 0 {
 		if r.report.Properties, err = s.cfg.Properties.Restore(ctx, h.Properties, o); err != nil {
 			return Report{}, fmt.Errorf("restore the bucket properties: %w", err)
@@ -185,6 +188,7 @@ func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, 
 	// Read the reap epoch after the replicas. If a tombstone was missing from them because it was
 	// reaped, the epoch has increased by now.
 	policy.currentEpoch = r.cfg.ReapEpoch(p)
+	policy.diverged = !policy.foreign && hasDiverged(r.savedRemoved, removedMembers(v.Ring), backupEpoch, policy.currentEpoch)
 	items, holders := make([][]cluster.Item, len(replicas)), v.Ring.Holders(p, n)
 	var registers []savedRegister
 	for i, e := range entries[:done] {
@@ -229,7 +233,11 @@ func (r *pageRestore) fetchReplicas(
 ) (replicas [][]vclock.Object, count int, err error) {
 	q := peerRequest{partition: sv.partition}
 	for _, e := range entries {
-		q.versions = append(q.versions, objectVersion{e.Name, e.Object.Digest()})
+		version := objectVersion{e.Name, e.Object.Digest()}
+		if register.Is(e.Object) { // Two histories can use one ballot, and so one digest, for different states.
+			version.digest = 0
+		}
+		q.versions = append(q.versions, version)
 	}
 	decode := func(b []byte) ([]vclock.Object, error) { return decodeFetchResponse(b, entries) }
 	for { // Each retry excludes at least one member.

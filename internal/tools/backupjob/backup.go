@@ -298,7 +298,7 @@ func (j *Job) savePartition(ctx context.Context, cluster string, p int, dir, sin
 	err = writeFileAtomic(path, func(f io.Writer) error {
 		// The digest was computed before any page was read. If a later backup sees the same digest,
 		// no write happened between the pages either, so the file can be reused.
-		w, err := archive.NewWriter(f, archive.Header{Cluster: cluster, Bucket: first.Bucket, Digest: first.Digest})
+		w, err := archive.NewWriter(f, archive.Header{Cluster: cluster, Bucket: first.Bucket, Digest: first.Digest, Removed: first.Removed})
 		if err != nil {
 			return err
 		}

@@ -143,6 +143,10 @@ func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, feed func(sub
 		j.Notify("the backup comes from another cluster, so every key that this cluster does not have is restored; " +
 			"a key that was deleted here comes back if its tombstone has been reaped")
 	}
+	if first.Diverged {
+		j.Notify("the backup comes from the other side of a split cluster, so this cluster keeps its own linearizable values, " +
+			"and keys that it may have deleted stay deleted; review the keys that are listed")
+	}
 	for _, text := range first.Properties {
 		j.Notify(text)
 	}
@@ -155,7 +159,7 @@ func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, feed func(sub
 	// If feed fails, the blocks that it has already submitted are still restored.
 	feedErr := feed(func(b archive.Block) error {
 		requests.Go(func() error {
-			report, err := j.postRestore(requestCtx, archive.Header{Cluster: h.Cluster}, b)
+			report, err := j.postRestore(requestCtx, archive.Header{Cluster: h.Cluster, Removed: h.Removed}, b)
 			if err != nil {
 				return err
 			}

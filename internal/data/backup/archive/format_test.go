@@ -18,12 +18,12 @@ var jsonFormats = []formattest.Case{
 			Cluster: "cluster", Time: time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC),
 			Partitions: 2, Bucket: []byte("bucket"), Properties: json.RawMessage(`{}`),
 			Files: []uint32{3}, Digest: "digest", Next: []byte("next"),
-			Gaps: []Gap{{Partition: 4, Reason: "reason"}},
+			Gaps: []Gap{{Partition: 4, Reason: "reason"}}, Removed: []string{"removed"},
 		},
 		JSON: `{
 				"cluster": "cluster", "time": "2026-01-02T00:00:00Z", "partitions": 2,
 				"bucket": "YnVja2V0", "properties": {}, "files": [3], "digest": "digest",
-				"next": "bmV4dA==", "gaps": [{"partition": 4, "reason": "reason"}]
+				"next": "bmV4dA==", "gaps": [{"partition": 4, "reason": "reason"}], "removed": ["removed"]
 			}`,
 	},
 }

@@ -30,7 +30,7 @@ type Gap struct {
 
 // Header describes an archive. Only Cluster is required.
 type Header struct {
-	// UUID of the ring's realm, within which reap epochs are comparable
+	// UUID of the ring's realm, which the two sides of a split cluster share
 	Cluster    string          `json:"cluster"`
 	Time       time.Time       `json:"time,omitzero"`        // when the backup started
 	Partitions int             `json:"partitions,omitempty"` // number of partitions in the cluster
@@ -40,6 +40,10 @@ type Header struct {
 	Digest     string          `json:"digest,omitempty"`     // changes whenever the partition's objects change; "" if unknown
 	Next       []byte          `json:"next,omitempty"`       // in a page: the name after which the next page starts
 	Gaps       []Gap           `json:"gaps,omitempty"`       // set in a partial backup; see also [Reader.Blocks]
+
+	// Removed has the UUIDs of the members that the cluster had removed, which tell the sides of a split cluster apart. It is
+	// nil if the writer did not record them, and empty if there were none.
+	Removed []string `json:"removed,omitzero"`
 }
 
 // firstLine returns the line that identifies a file as an archive. An archive whose header lists
