@@ -62,8 +62,13 @@ func (s *Set) WithAutomaticType(typ string) *Set {
 		return s
 	}
 	c, _ := BuiltInTypeChange(typ) // It fails only for a name that is not built in.
-	created, _ := s.merge(map[bucketKey]state{c.key: c.toState(stamp{time: maxTime, node: "preview"})})
-	return created
+	return s.Preview(c)
+}
+
+// Preview returns the properties as they will be after c. The result must not be saved or sent.
+func (s *Set) Preview(c Change) *Set {
+	changed, _ := s.merge(map[bucketKey]state{c.key: c.toState(stamp{time: maxTime, node: "preview"})})
+	return changed
 }
 
 // FitsBuiltInType reports whether c, which concerns a type with a built-in name that does not exist in s, can be applied as

@@ -192,7 +192,7 @@ func (c Change) forConsistentType(s *Set) Change {
 }
 
 // EncodeForBackup is like Encode, but the document also describes the ring's consistent types, whether or not their
-// properties were stored. The document is meant for [Set.Lacking], and must not be merged.
+// properties were stored, and the cluster's N. The document is meant for [Set.Lacking], and must not be merged.
 func (s *Set) EncodeForBackup() []byte {
 	states := make(map[bucketKey]state)
 	for name, t := range s.listed {
@@ -207,6 +207,7 @@ func (s *Set) EncodeForBackup() []byte {
 			consistentName: {at, json.RawMessage("true")}, nValName: {at, mustMarshal(t.N)},
 		}}
 	}
+	states[flagsKey] = s.describeN()
 	described, _ := s.merge(states)
 	return described.withCountedNVals().Encode()
 }

@@ -130,8 +130,7 @@ func (s *Set) EffectsOf(next ring.Replication) (effects ReplicationEffects) {
 			}
 		}
 		if before.quorumsOverlap() && !after.quorumsOverlap() {
-			disjoint = append(disjoint, fmt.Sprintf("the %v will no longer have R+W>N, so its reads can miss acknowledged writes; "+
-				"set its r, w, rw, pr and pw to quorum where they are numbers", k))
+			disjoint = append(disjoint, describeDisjointQuorums(k))
 		}
 		switch will := (ring.Replication{N: after.Replicas(), PerZone: after.PerZone}); {
 		case s.buckets[k].props[nValName].value == nil:
@@ -142,6 +141,11 @@ func (s *Set) EffectsOf(next ring.Replication) (effects ReplicationEffects) {
 		}
 	}
 	return ReplicationEffects{firstFew(unreachable), append(firstFew(disjoint), firstFew(replaced)...)}
+}
+
+func describeDisjointQuorums(k bucketKey) string {
+	return fmt.Sprintf("the %v will no longer have R+W>N, so its reads can miss acknowledged writes; "+
+		"set its r, w, rw, pr and pw to quorum where they are numbers", k)
 }
 
 // quorumsOverlap reports whether the default read overlaps the default write and the default delete. Where both pr and pw are

@@ -56,9 +56,9 @@ func checkSavedSize(document []byte) error {
 // large or has an invalid value, or if a type exists in s with a data type or a consistency other than
 // the backup's.
 //
-// kept has a message for each bucket or type that keeps current properties that differ from the
-// backup's.
-func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes []Change, kept []string, err error) {
+// messages names each bucket or type that keeps current properties that differ from the backup's,
+// and the effects of an N that differs from the backup's.
+func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes []Change, messages []string, err error) {
 	if err := checkSavedSize(document); err != nil {
 		return nil, nil, err
 	}
@@ -66,6 +66,7 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 	if err != nil {
 		return nil, nil, err
 	}
+	adaptToN := s.newNAdapter(saved)
 	for _, k := range slices.SortedFunc(maps.Keys(saved), bucketKey.compare) {
 		if saved[k].countExplicit() == 0 || bucket != "" && k != newKey(typ, bucket) && k != typeKey(typ) {
 			continue
@@ -76,7 +77,7 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 		}
 		if e := s.buckets[k]; e != nil && (e.countExplicit() > 0 || !reset) {
 			if list := s.listDifferences(k, saved[k]); len(list) > 0 {
-				kept = append(kept, fmt.Sprintf("%v keeps its current properties; the backup has %s", k, strings.Join(list, ", ")))
+				messages = append(messages, fmt.Sprintf("%v keeps its current properties; the backup has %s", k, strings.Join(list, ", ")))
 			}
 			continue
 		}
@@ -100,6 +101,7 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 				delete(values, consistentName)
 			}
 		}
+		messages = append(messages, adaptToN(k, values)...)
 		// Validate the values like a client's change.
 		body := mustMarshal(map[string]any{"props": values})
 		var c Change
@@ -115,7 +117,7 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 		c.mayOutliveTTL = values[ttlEver] == nil
 		changes = append(changes, c)
 	}
-	return changes, kept, nil
+	return changes, messages, nil
 }
 
 // savedDataType returns the data type in the state of the bucket type typ.

@@ -51,6 +51,7 @@ func (p BackupProperties) DataType(name string) crdt.Type {
 // messages for the operator. With o.DryRun it only returns the messages. For a bucket that is not
 // empty, it skips the properties that would move, hide or expire existing objects, such as n_val,
 // allow_mult and ttl. If a member has no zone, it restores local_quorum and each_quorum as quorum.
+// It lowers a numeric quorum that exceeds the number of replicas.
 // It fails if a type exists with a data type or a consistency other than the backup's.
 func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup.Options) (messages []string, err error) {
 	var only ring.Key // zero for all buckets
@@ -68,6 +69,7 @@ func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup
 		batchStart time.Time
 	)
 	zoneless := p.memberWithoutZone()
+	withTypes := p.Set() // also has the types that a dry run would have restored
 	for i, c := range changes {
 		if len(batch) == 0 {
 			batchStart = time.Now()
@@ -89,6 +91,10 @@ func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup
 		c, ignored := c.WithStoredNVal(p.Set())
 		if ignored != "" {
 			text += "; the cluster's N replaces its n_val"
+		}
+		c, lowered := c.WithReachableQuorums(withTypes)
+		if text += lowered; bucket == "" {
+			withTypes = withTypes.Preview(c)
 		}
 		if plain, replaced := c.WithoutZonedQuorums(); zoneless != "" && len(replaced) > 0 {
 			c, text = plain, fmt.Sprintf("%s; quorum replaces %s, because the member %s has no zone", text, strings.Join(replaced, ", "), zoneless)
