@@ -139,10 +139,10 @@ func (j *Job) sendWithRetries(ctx context.Context, r request) error {
 		}
 		if failingSince.IsZero() {
 			failingSince = time.Now()
-			// A partial backup does not wait again for the time that the owners have already been down.
-			if _, unavailable := errors.AsType[unavailableError](err); unavailable && mayDegrade {
-				failingSince = failingSince.Add(-j.fetchOutageAge(ctx))
-			}
+		}
+		// A partial backup does not wait again for the time that the owners have already been down.
+		if _, unavailable := errors.AsType[unavailableError](err); unavailable && mayDegrade && j.fetchOutageAge(ctx) >= j.RetryFor {
+			return err
 		}
 		if !j.anyResponse.Load() || time.Since(failingSince) >= j.RetryFor || mayDegrade && j.degraded.Load() {
 			return err

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"cartwheel/client"
@@ -12,22 +13,34 @@ import (
 
 // fetchOutageAge returns for how long all the members that are down have been down, according to the node that last
 // responded. It returns 0 if that is unknown, or if another problem, which may soon pass, can keep an owner from being read.
+// An outage that the node reports as lasting counts as RetryFor.
 // Concurrent calls also return 0, because one page is enough to make the whole job accept gaps.
 func (j *Job) fetchOutageAge(ctx context.Context) time.Duration {
 	if j.askingOutage.Swap(true) {
 		return 0
 	}
 	defer j.askingOutage.Store(false)
-	var status client.Cluster
+	var status struct {
+		Verdict struct {
+			Findings []struct {
+				client.Finding
+				Lasting bool `json:"lasting"`
+			} `json:"findings"`
+		} `json:"verdict"`
+	}
 	err := j.sendWithWatchdog(ctx, j.Endpoints[j.lastEndpoint.Load()], request{
 		method: http.MethodGet, path: "/cluster", timeout: pingTimeout,
 		read: func(r io.Reader) error { return json.NewDecoder(r).Decode(&status) },
 	})
-	if err != nil || status.Verdict == nil {
+	if err != nil {
 		return 0
 	}
-	var latest time.Time
+	var ages []time.Duration
 	for _, f := range status.Verdict.Findings {
+		if f.Lasting {
+			ages = append(ages, j.RetryFor)
+			continue
+		}
 		switch f.Kind {
 		case "not_ready", "silent", "link", "unsure":
 			return 0
@@ -35,13 +48,11 @@ func (j *Job) fetchOutageAge(ctx context.Context) time.Duration {
 			if f.Since.IsZero() {
 				return 0
 			}
-			if f.Since.After(latest) {
-				latest = f.Since
-			}
+			ages = append(ages, time.Since(f.Since))
 		}
 	}
-	if latest.IsZero() {
+	if len(ages) == 0 {
 		return 0
 	}
-	return max(0, time.Since(latest))
+	return max(0, slices.Min(ages))
 }
