@@ -68,6 +68,11 @@ func runRecovery(t testing.TB, seed uint64, workload Workload) Outcome {
 		// Avoid sole replicas, because most scenarios would exempt their keys.
 		p.nodes, p.nval, scenarioCount = []int{2, 3, 3, 3, 4, 5}[rng.IntN(6)], []int{2, 3, 3, 3, 5}[rng.IntN(5)], 2
 	}
+	mirrored := []string{plainBucket, otherBucket}[seed/3%2]
+	if isSplitSeed(seed, workload) {
+		// The usual checks expect a fixed number of replicas. This n_val does not follow N, and covers all members.
+		p.nodes, p.nval, mirrored, scenarioCount = 3+rng.IntN(2), 4, otherBucket, 2
+	}
 	p.spare, p.zones = recoveryMachines-p.nodes, 3*rng.IntN(2)
 	r := &recovery{rng: rng, model: newModel(), typed: newHistory(p), out: Outcome{Faults: map[string]int{}}}
 	r.log = func(format string, args ...any) {
@@ -79,14 +84,18 @@ func runRecovery(t testing.TB, seed uint64, workload Workload) Outcome {
 	r.typed.finalOnly = true
 	r.typedClients = newTypedClients(r.c, r.typed)
 	r.indexClient = newIndexClient(r.c, r.log, plainBucket, otherBucket)
-	r.mirrors = newMirrors(r.c, r.typed, r.log, []string{plainBucket, otherBucket}[seed/3%2])
+	r.mirrors = newMirrors(r.c, r.typed, r.log, mirrored)
 	defer r.mirrors.stop()
 	if r.setProps(otherBucket, map[string]any{"n_val": p.nval}) && r.setProps(expiringBucket, map[string]any{"ttl": "1s"}) &&
 		(!p.dataTypes || r.c.createTypedBuckets()) && r.c.registers.createType() &&
 		r.indexClient.declareAtStart() && r.mirrors.begin() {
 		r.runClientsFor(3 * time.Second)
 		for done := 0; r.verifyScenario() && done < scenarioCount; done++ {
-			r.runRandomScenario()
+			if isSplitSeed(seed, workload) {
+				r.runSplitScenario(done == 0)
+			} else {
+				r.runRandomScenario()
+			}
 		}
 	}
 	r.out.Feed = r.mirrors.stop()

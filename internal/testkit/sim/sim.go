@@ -99,7 +99,7 @@ func Run(t testing.TB, seed uint64, workload Workload) Outcome {
 	if workload == Mixed && isPairSeed(seed) {
 		return runPairs(t, seed)
 	}
-	if isRecoverySeed(seed) {
+	if isRecoverySeed(seed) || isSplitSeed(seed, workload) {
 		return runRecovery(t, seed, workload)
 	}
 	rng := rand.New(rand.NewPCG(seed, 0xca47))

@@ -100,6 +100,12 @@ func TestHistories(t *testing.T) {
 	if onlyRecovery {
 		first, step = first/15*15+3, 15
 	}
+	if os.Getenv("CARTWHEEL_SIM_SPLITS") != "" {
+		if workload != Mixed {
+			t.Fatal("CARTWHEEL_SIM_SPLITS needs the workload mixed, because the other workloads have no split histories")
+		}
+		first, step, onlyRecovery = first/splitSeedStep*splitSeedStep+splitSeedOffset, splitSeedStep, true
+	}
 	if os.Getenv("CARTWHEEL_SIM_PAIRS") != "" {
 		first, step = first/pairSeedStep*pairSeedStep, pairSeedStep
 	}
