@@ -1179,6 +1179,7 @@ paths:
                 required: [other_cluster, counts]
                 properties:
                   other_cluster: {type: boolean}
+                  other_history: {type: boolean, description: The backup comes from the other side of a split cluster.}
                   counts: {type: object, additionalProperties: {type: integer}}
                   keys: {type: object, additionalProperties: {type: array, items: {type: string}}}
                   properties: {type: array, items: {type: string}}
@@ -2098,6 +2099,7 @@ components:
               kind: {type: string, enum: [data_loss, not_ready, away, silent, link, fenced, disk, certificate, settings, clock, defaults, tokens, audit, paused, unsure, behind, strays, comparing, changing]}
               member: {type: string, description: The member that the finding is about.}
               since: {type: string, format: date-time, description: "When the problem started, as far as this node can determine."}
+              lasting: {type: boolean, description: "Present if the outage is permanent, or if a whole zone has been down ever since this node started."}
               what: {type: string}
               do: {type: string, description: The recommended action.}
     Peers:

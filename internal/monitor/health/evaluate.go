@@ -79,6 +79,9 @@ func kindOrder(kind string) int {
 		KindUnverified}, kind)
 }
 
+// zoneContactTime is the time in which a node that has started normally reaches a running zone.
+const zoneContactTime = 10 * time.Second
+
 // evaluator accumulates the findings about a cluster. Its maps are keyed by member name.
 type evaluator struct {
 	Cluster
@@ -103,6 +106,7 @@ func (e *evaluator) checkMember(m Member) {
 		f.Kind, f.What = KindDown, e.describeState(m, "down")
 		f.Do = `start the node, and it will catch up automatically; if it is lost, replace it with "cartwheel serve --replace"`
 		if e.isZoneDown(m.Zone) {
+			f.Lasting = m.NeverUp && e.Now.Sub(m.Since) >= zoneContactTime
 			f.Do = "no member of zone " + m.Zone + " can be reached, so check the network first, because that zone may still be serving clients; " +
 				"if the zone is lost, see docs/operate/data-centres.md"
 		}

@@ -9,7 +9,7 @@ func DescribeRemoval(by []string) string {
 
 // reportRemoval adds the finding that a split has removed the evaluating node.
 func (e *evaluator) reportRemoval() {
-	e.add(Finding{State: Degraded, Kind: KindNotReady, Member: e.Node, What: e.Node + " is not ready: " + DescribeRemoval(e.RemovedBy),
+	e.add(Finding{State: Degraded, Kind: KindNotReady, Lasting: true, Member: e.Node, What: e.Node + " is not ready: " + DescribeRemoval(e.RemovedBy),
 		Do: `rescue its writes with "cartwheel backup --partial", and stop it; if the removal was a mistake, back up and stop the other cluster, ` +
 			`and run "cartwheel cluster remove ` + strings.Join(e.RemovedBy, " ") + ` --force" here (see docs/operate/data-centres.md)`})
 }

@@ -38,6 +38,9 @@ type Finding struct {
 	Since  time.Time `json:"since,omitzero"`   // zero if unknown
 	What   string    `json:"what"`             // the problem and its duration
 	Do     string    `json:"do"`               // the advice
+
+	// Lasting marks an outage that is older than the evaluating node's process, or permanent. A partial backup does not wait for its end.
+	Lasting bool `json:"lasting,omitempty"`
 }
 
 // The kinds of findings. Findings of the same severity are listed in this order.

@@ -147,6 +147,10 @@
 //     write is readable and no replaced value is resurrected.
 //   - The cluster reports data loss only if the lost replicas could have been the only ones.
 //
+// With the [Mixed] workload, another fifteenth of the seeds select a split history (recovery_split.go). That is a recovery
+// history in which the operator splits the cluster by mistake and repairs it, and restores backups across a change of N.
+// A restore must not resurrect a key, replace a linearizable value, or drop the other side's write without listing its key.
+//
 // # Pair histories
 //
 // With the [Mixed] workload, every fifth seed selects a pair history instead of any other kind
