@@ -23,7 +23,7 @@ var jsonFormats = []formattest.Case{
 				Exposed: true, Unsynced: true, Connections: 5, MaxConnections: 6,
 				LimitedByMemory: true, MeanCommitTime: 7, Unresolved: []string{"unresolved"},
 				Corrupt: true, Expiring: true, ExpiringUnknown: true, BlobFiles: true,
-				LastSiblingRefusal: time.Date(2026, 1, 8, 0, 0, 0, 0, time.UTC),
+				LastSiblingRefusal: time.Date(2026, 1, 8, 0, 0, 0, 0, time.UTC), MaxClockEntries: 7,
 			},
 			TLS: &TLS{
 				Mode: "mode", Serial: "serial",
@@ -71,7 +71,8 @@ var jsonFormats = []formattest.Case{
 					"exposed": true, "unsynced": true, "connections": 5, "max_connections": 6,
 					"by_memory": true, "commit": 7, "unresolved": ["unresolved"],
 					"damaged": true, "expiring": true, "uncounted": true, "blob_files": true,
-					"last_sibling_refusal": "2026-01-08T00:00:00Z"
+					"last_sibling_refusal": "2026-01-08T00:00:00Z",
+					"max_clock_entries": 7
 				},
 				"tls": {
 					"mode": "mode", "serial": "serial", "expires": "2026-01-09T00:00:00Z",
