@@ -22,6 +22,7 @@ func (n *Node) newReconfigurer() (*membership.Reconfigurer, error) {
 		RemovalRisk: n.removalRisk, CallAddr: n.peers.CallAddr, AnnouncedVersion: n.announcedRingVersion,
 		PartitionKeys:   n.rebalanceProgress.PartitionKeys,
 		HasZonedQuorums: func() bool { return n.props.Set().HasZonedQuorums() },
+		NVals:           func() []int { return n.props.Set().Levels() },
 		OnThrottle:      n.applyThrottle,
 		OnRing: func(doc ring.Document) {
 			if err := n.installRing(doc); err != nil {

@@ -118,18 +118,22 @@ func (d Document) Invites() bool {
 	return d.Stage == StageNone && slices.ContainsFunc(d.Members, func(m Member) bool { return m.Status == StatusJoining })
 }
 
-// Advance returns the next document of the membership change in progress, or false if there is no
-// such change. See [Document.Begin] for the sequence. If all next owners were force-removed, the
-// next document rolls the change back. See also [Document.MustRollBack].
-func (d Document) Advance() (next Document, open bool) {
+// Advance is [Document.AdvanceFor] for a cluster in which all buckets follow N.
+func (d Document) Advance() (next Document, open bool) { return d.AdvanceFor(nil) }
+
+// AdvanceFor returns the next document of the membership change in progress, or false if there is no
+// such change. See [Document.Begin] for the sequence. The change is rolled back instead if all next
+// owners were force-removed, or if [Document.MustRollBackFor] is true for the n_vals.
+func (d Document) AdvanceFor(nVals []int) (next Document, open bool) {
+	mustRollBack := d.MustRollBackFor(nVals)
 	switch {
 	case d.Stage != StageNone && !d.hasLiveMember(Member.isNextOwner):
 		// All next owners were force-removed, so roll the change back. That is safe because the
 		// current owners have received every write in both stages.
 		return d.rolledBack(), true
-	case d.Stage == StageCopying && d.MustRollBack():
+	case d.Stage == StageCopying && mustRollBack:
 		return d.rolledBack(), true
-	case d.MustRollBack():
+	case mustRollBack:
 		// Reads must return to the current owners before the next owners stop receiving writes.
 		next = d.nextVersion()
 		next.Stage = StageCopying

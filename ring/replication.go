@@ -54,36 +54,30 @@ func (d Document) SetsReplication() bool {
 	return d.Replication != Replication{} || d.NextReplication != Replication{}
 }
 
-// MustRollBack reports whether the change in progress lowers the number of replicas so far that a key could be left with only
-// force-removed owners, although one of its current owners is alive. Later owners would have no replica from which to copy that key.
-func (d Document) MustRollBack() bool {
-	if d.Stage == StageNone || !d.SetsReplication() {
+// MustRollBack is [Document.MustRollBackFor] for a cluster in which all buckets follow N.
+func (d Document) MustRollBack() bool { return d.MustRollBackFor(nil) }
+
+// MustRollBackFor reports whether all next owners of some key are force-removed, although one of its current owners is not.
+// If the change in progress continued, later owners would have no replica from which to copy that key. nVals lists the stored
+// n_vals that are in use, and may omit the cluster's N. The result is false for an invalid document, which has no owners.
+func (d Document) MustRollBackFor(nVals []int) bool {
+	if d.Stage == StageNone || !slices.ContainsFunc(d.Members, func(m Member) bool { return m.Dead && m.isNextOwner() }) {
 		return false
 	}
-	replicas, dead := d.countReplicasAndDeadOwners()
-	nextReplicas, nextDead := d.withChangeApplied().countReplicasAndDeadOwners()
-	return nextReplicas < replicas && nextDead >= nextReplicas && dead < replicas
-}
-
-// countReplicasAndDeadOwners returns the number of replicas of a key at the cluster's N in all zones together, and the number
-// of force-removed members that own partitions.
-func (d Document) countReplicasAndDeadOwners() (replicas, dead int) {
-	n, sizes := d.CurrentReplication(), map[string]int{}
-	for _, m := range d.Members {
-		if !m.isOwner() {
-			continue
-		}
-		if !n.PerZone {
-			m.Zone = ""
-		}
-		if sizes[m.Zone]++; sizes[m.Zone] <= n.N {
-			replicas++
-		}
-		if m.Dead {
-			dead++
+	d.Stage = StageCopying // In this stage, Also has the next owners.
+	r, err := New(d)
+	if err != nil {
+		return false
+	}
+	isLive := func(m int) bool { return !r.doc.Members[m].Dead }
+	for _, n := range append([]int{0}, nVals...) {
+		for p := range d.Partitions {
+			if slices.ContainsFunc(r.ReadOwners(uint16(p), n), isLive) && !slices.ContainsFunc(r.Also().Owners(uint16(p), n), isLive) {
+				return true
+			}
 		}
 	}
-	return replicas, dead
+	return false
 }
 
 // Replication returns the cluster's N in the placement that reads use.

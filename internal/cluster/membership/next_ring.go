@@ -20,6 +20,7 @@ type pollResult struct {
 	forkErr        error                    // wraps [ErrFork] once a fork has been detected
 	risk           RemovalRisk
 	partitionKeys  func() map[int]float64 // may be nil
+	nVals          []int                  // the stored n_vals in use
 }
 
 // nextRing returns the ring that the leader should propose now without an operator's command, or
@@ -64,7 +65,7 @@ func (p *pollResult) desiredRing() (next *ring.Document, waitReason string) {
 	if p.accepted != nil { // Its proposer may have crashed.
 		return p.accepted, ""
 	}
-	next, waitReason = advanceChange(p.doc, p.reports)
+	next, waitReason = advanceChange(p.doc, p.reports, p.nVals)
 	if p.doc.HasReservation() { // No change is in progress then.
 		next, waitReason = p.settleReservation()
 	}

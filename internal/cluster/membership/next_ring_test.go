@@ -146,3 +146,42 @@ func TestWaitReasonNamesMemberWithMostToCopy(t *testing.T) {
 		t.Errorf("the change waits for %q", got)
 	}
 }
+
+// The leader rolls a change back for any n_val in use, and does not finish it while it may lack a new bucket's n_val.
+func TestRollbackConsidersAllNVals(t *testing.T) {
+	begun, err := ringOfThree(t).Begin(ring.Change{Leave: []string{nodeIdentity(3).UUID}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	copying, err := begun.GiveUp(nodeIdentity(2).UUID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	switching, _ := copying.Advance()
+	for _, c := range []struct {
+		name  string
+		doc   ring.Document
+		nVals []int
+		n3    Report
+		want  string // the next stage and the status of n3, or the wait reason
+	}{
+		{"every key keeps a next owner", copying, []int{2, 3}, Report{Drained: true, Copied: true}, "switching leaving"},
+		{"a rollback does not wait for the copy", copying, []int{1, 3}, Report{Drained: true}, " member"},
+		{"a rollback waits for old requests", copying, []int{1, 3}, Report{WaitReason: "it is busy"}, "member n3: it is busy"},
+		{"reads return first", switching, []int{1, 3}, Report{Drained: true}, "copying leaving"},
+		{"the change ends", switching, []int{3}, Report{Drained: true}, " left"},
+		{"only n3 knows a new bucket", switching, []int{3}, Report{Drained: true, NVals: 7}, "the members have not finished synchronising their bucket properties"},
+	} {
+		c.n3.Version = c.doc.Version
+		p := pollResult{doc: c.doc, nVals: c.nVals, risk: noRisk, reports: map[string]Report{
+			nodeIdentity(1).UUID: {Version: c.doc.Version, Drained: true, Copied: true}, nodeIdentity(3).UUID: c.n3,
+		}}
+		next, got := p.nextRing()
+		if next != nil {
+			got = fmt.Sprint(next.Stage, " ", memberNamed(next, "n3").Status)
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}

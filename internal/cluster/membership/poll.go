@@ -91,6 +91,9 @@ func (c *Reconfigurer) pollMembers(ctx context.Context, asLeader bool) pollResul
 		c.cfg.Chain.mergeRemoval(a.Removal, c.cfg.Logger)
 	}
 	p.joiners = sortAndDedupJoiners(p.joiners)
+	if c.cfg.NVals != nil {
+		p.nVals = c.cfg.NVals()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.history.recordPoll(&p, c.cfg.Alive, time.Now())

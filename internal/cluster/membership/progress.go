@@ -54,15 +54,33 @@ type Report struct {
 //	copying     has drained, and has copied its new partitions after all members had drained
 //	switching   has drained, and has delivered its hints for joining members
 //	none        has drained and is clean; the next ring removes the members that have left
-func advanceChange(doc ring.Document, reports map[string]Report) (next *ring.Document, waitReason string) {
-	after, open := doc.Advance()
+//
+// nVals lists the n_vals in use, and must have been read after this node's own report. A rollback
+// waits only until the members have drained, like a cancellation.
+func advanceChange(doc ring.Document, reports map[string]Report, nVals []int) (next *ring.Document, waitReason string) {
+	after, open := doc.AdvanceFor(nVals)
 	if !open {
 		return nil, ""
 	}
-	if waitReason = cmp.Or(checkAllResponded(doc, reports), checkReady(doc, reports), checkJoinerHints(doc, reports)); waitReason != "" {
+	isRollback := doc.Stage == ring.StageCopying && after.Stage == ring.StageNone || after.Stage == ring.StageCopying
+	if isRollback {
+		waitReason = checkDrained(doc, reports)
+	} else {
+		waitReason = cmp.Or(checkReady(doc, reports), checkJoinerHints(doc, reports), checkSameNVals(doc, reports))
+	}
+	if waitReason = cmp.Or(checkAllResponded(doc, reports), waitReason); waitReason != "" {
 		return nil, waitReason
 	}
 	return &after, ""
+}
+
+// checkSameNVals returns a wait reason if a change with a force-removed member is about to become final, although the members
+// know different n_vals. This node could then overlook a new bucket for which the change must be rolled back.
+func checkSameNVals(doc ring.Document, reports map[string]Report) string {
+	if doc.Stage == ring.StageSwitching && slices.ContainsFunc(doc.Members, func(m ring.Member) bool { return m.Dead }) && !allDrained(doc, reports) {
+		return "the members have not finished synchronising their bucket properties"
+	}
+	return ""
 }
 
 // checkJoinerHints returns a wait reason if the ring is in the switching stage and a member still

@@ -48,6 +48,8 @@ type ReconfigConfig struct {
 	// HasZonedQuorums, if set, reports whether a bucket uses local_quorum or each_quorum. A node that would weaken
 	// those quorums then waits for an operator.
 	HasZonedQuorums func() bool
+	// NVals, if set, returns the stored n_vals of all buckets and types. Without it, only the cluster's N counts.
+	NVals func() []int
 	// PartitionKeys, if set, returns the value of plan.Measurements.PartitionKeys.
 	PartitionKeys func() map[int]float64
 	// OnRing is called after this node has adopted a new ring. Calls may arrive out of order.
@@ -151,6 +153,10 @@ func (c *Reconfigurer) runLeaderRound(ctx context.Context) {
 	p := c.pollMembers(ctx, true)
 	next, waitReason := p.nextRing()
 	if next != nil {
+		if p.doc.MustRollBackFor(p.nVals) {
+			c.cfg.Logger.Warn("rolling back the membership change, because all next owners of some keys were force-removed; "+
+				"start the change again when the cluster is healthy", "version", p.doc.Version)
+		}
 		_, waitReason = c.proposeRing(ctx, p.doc, *next)
 	}
 	c.mu.Lock()

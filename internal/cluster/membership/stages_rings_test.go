@@ -189,7 +189,7 @@ func (r *ringSequence) tryAdvance(t *testing.T, s reportedProgress, omitted omit
 		}
 		next = &decided
 	default:
-		next, _ = advanceChange(doc, reports)
+		next, _ = advanceChange(doc, reports, nil)
 	}
 	if err != nil {
 		t.Fatal(err)

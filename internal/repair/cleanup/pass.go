@@ -25,6 +25,8 @@ const (
 	readsPerRecord = 16
 )
 
+var errNoOwner = errors.New(`all owners of some records were force-removed; "cartwheel cluster status" shows how to continue`)
+
 // pass is one iteration over the partitions that have misplaced records.
 type pass struct {
 	cleaner      *Cleaner
@@ -150,7 +152,11 @@ func (p *pass) readPage(
 		last = r.Name
 		// If all owners were force-removed, no node can acknowledge the record. It stays until it
 		// has new owners.
-		acksNeeded := max(1, len(p.view.Ring.Holders(partition, n)))
+		acksNeeded := len(p.view.Ring.Holders(partition, n))
+		if acksNeeded == 0 {
+			acksNeeded = 1
+			p.recordReason(errNoOwner)
+		}
 		if r.Err != nil {
 			acksNeeded = 0 // An unreadable record cannot be sent, so it is just deleted.
 		}

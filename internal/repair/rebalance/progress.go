@@ -87,6 +87,11 @@ func (r *Reporter) Report(version uint64, allDrained bool) membership.Report {
 	default:
 		report.WaitReason = pendingHandoff
 	}
+	if pendingHandoff != "" && hasLeft(v) && hasKeysWithoutOwner(v) {
+		// The change is final, and those keys get new owners only in the next change, which waits for this member.
+		report.WaitReason += "; it cannot hand over keys whose owners were all force-removed, so when this number stops falling, " +
+			`discard its outdated copies with "cartwheel cluster remove ` + v.Ring.Members()[v.Self].Name + ` --force"`
+	}
 	if partitionsLeft > 0 || pendingHandoff != "" {
 		if err := r.cfg.Store.Failed(); err != nil {
 			report.WaitReason += "; its store has failed: " + err.Error()
@@ -169,6 +174,16 @@ func (r *Reporter) describePendingHandoff(v *cluster.View) string {
 		return "the node is still scanning its store for records that it has to hand off"
 	}
 	return ""
+}
+
+// hasKeysWithoutOwner reports whether all owners of some partition are force-removed, for any n_val in use.
+func hasKeysWithoutOwner(v *cluster.View) bool {
+	for p := range v.Ring.Partitions() {
+		if slices.ContainsFunc(v.Levels, func(n int) bool { return len(v.Ring.Holders(uint16(p), n)) == 0 }) {
+			return true
+		}
+	}
+	return false
 }
 
 // hasLeft reports whether this node has left the cluster, and so owns no partitions.
