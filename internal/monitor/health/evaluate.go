@@ -24,8 +24,12 @@ func Evaluate(c Cluster) Summary {
 	if len(c.RemovedBy) > 0 {
 		e.reportRemoval()
 	} else if c.NotReady != "" {
-		e.add(Finding{State: Degraded, Kind: KindNotReady, Member: c.Node, What: c.Node + " is not ready: " + c.NotReady,
-			Do: "this is normal while the node starts or stops; if it lasts, check the node's log"})
+		f := Finding{State: Degraded, Kind: KindNotReady, Member: c.Node, What: c.Node + " is not ready: " + c.NotReady,
+			Do: "this is normal while the node starts or stops; if it lasts, check the node's log"}
+		if change := e.describeOwnZoneChange(); change != "" {
+			f.State, f.Do = Repairing, "this is normal while its zone is "+change+`; send clients to another zone, and follow the progress with "cartwheel cluster status"`
+		}
+		e.add(f)
 	}
 	for _, m := range e.Members {
 		e.checkMember(m)

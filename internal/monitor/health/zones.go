@@ -36,6 +36,19 @@ func (e *evaluator) isZoneDown(zone string) bool {
 	return zone != "" && len(members) > 1 && !slices.ContainsFunc(members, func(m Member) bool { return m.Alive })
 }
 
+// describeOwnZoneChange returns "joining" or "retiring" if that applies to the whole zone of the evaluating node, and otherwise "".
+func (e *evaluator) describeOwnZoneChange() string {
+	self := slices.IndexFunc(e.Members, func(m Member) bool { return m.Name == e.Node })
+	switch {
+	case self < 0 || e.Members[self].Zone == "":
+	case countByZone(e.Members, func(m Member) bool { return !m.Joining })[e.Members[self].Zone] == 0:
+		return "joining"
+	case countByZone(e.Members, func(m Member) bool { return !m.Leaving })[e.Members[self].Zone] == 0:
+		return "retiring"
+	}
+	return ""
+}
+
 // checkReplicaCount adds a risk if N is below 3, or if too few members are staying for N replicas.
 func (rc *riskChecker) checkReplicaCount(staying []Member) {
 	flag, scope := "--n", ""

@@ -49,3 +49,24 @@ func TestLagByZone(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeOfAChangingZoneIsNotDegraded(t *testing.T) {
+	for _, test := range []struct {
+		n1, n2 Member
+		state  State
+		advice string
+	}{
+		{Member{Joining: true}, Member{Joining: true}, Repairing, "while its zone is joining"},
+		{Member{Leaving: true}, Member{Leaving: true}, Repairing, "while its zone is retiring"},
+		{Member{Joining: true}, Member{Leaving: true}, Degraded, "check the node's log"},
+		{Member{Leaving: true}, Member{}, Degraded, "check the node's log"},
+	} {
+		v := Evaluate(newTestCluster(func(c *Cluster, n1, n2, n3 *Member) {
+			c.NotReady, c.Changing, n1.Zone, n2.Zone, n3.Zone = "it holds no replicas", true, "west", "west", "east"
+			n1.Joining, n1.Leaving, n2.Joining, n2.Leaving = test.n1.Joining, test.n1.Leaving, test.n2.Joining, test.n2.Leaving
+		}))
+		if v.State != test.state || !strings.Contains(v.Text, test.advice) {
+			t.Errorf("got %s: %s; want %s and %q", v.State, v.Text, test.state, test.advice)
+		}
+	}
+}
