@@ -128,19 +128,23 @@ func (n *Node) checkSettingsAgainstRing(doc ring.Document) error {
 			}
 		}
 	}
-	n.warnOfOtherN(doc.FinalReplication())
+	n.warnOfOtherN(doc)
 	return nil
 }
 
 // warnOfOtherN logs a warning if the node's settings ask for another N than the cluster has.
-func (n *Node) warnOfOtherN(inRing ring.Replication) {
-	setting, given := "n", ring.Replication{N: n.cfg.N}
+func (n *Node) warnOfOtherN(doc ring.Document) {
+	inRing, setting, given := doc.FinalReplication(), "n", ring.Replication{N: n.cfg.N}
 	if n.cfg.NPerZone > 0 {
 		setting, given = "n-per-zone", ring.Replication{N: n.cfg.NPerZone, PerZone: true}
 	}
 	if given != inRing && given != (ring.Replication{N: ring.DefaultN}) {
+		advice := fmt.Sprintf("the cluster has %v; remove the setting", inRing)
+		if !doc.SetsReplication() { // Otherwise the setting probably predates a change of N, which the command would undo.
+			advice += fmt.Sprintf(", or apply it with: cartwheel cluster commit --%s %d", setting, given.N)
+		}
 		n.log.Warn("ignoring a setting because the ring already has a different value", "setting", setting, "given", given.N, "ring", inRing.N,
-			"advice", fmt.Sprintf("the cluster has %v; remove the setting, or apply it with: cartwheel cluster commit --%s %d", inRing, setting, given.N))
+			"advice", advice)
 	}
 }
 

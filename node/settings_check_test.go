@@ -79,3 +79,18 @@ func TestNPerZoneOnExistingClusterNamesTheCommand(t *testing.T) {
 		}
 	})
 }
+
+func TestOldNIsNotOfferedAfterAChangeOfN(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		var log nodetest.LogBuffer
+		nodes := env.StartCluster(1, func(c *node.Config) { c.N, c.Logger = 1, slog.New(slog.NewTextHandler(&log, nil)) })
+		nodes[0].PostChange(202, `{"n":2,"force":true}`)
+		env.AwaitSettled(nodes...)
+		nodes[0].Stop()
+		env.Restart(nodes, 0)
+		env.Await("the node to serve", func() bool { return nodes[0].Ready() == nil })
+		if got := log.String(); !strings.Contains(got, "the cluster has N=2; remove the setting") || strings.Contains(got, "commit --n 1") {
+			t.Errorf("the log is: %s", got)
+		}
+	})
+}
