@@ -40,6 +40,7 @@ func (n *Node) installRing(doc ring.Document) error {
 	old := n.ringState.Load()
 	if old != nil && r.Version() == old.current.Version()+1 {
 		next.previous = old.current
+		n.feed.RecordRingStep(old.current, r)
 	}
 	if old == nil || r.Version() > old.current.Version() {
 		n.ringState.Store(next)

@@ -2,6 +2,7 @@ package feed
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"cartwheel/internal/data/coverage"
@@ -107,9 +108,25 @@ func (c *cursor) start(member memberID, resp *pollResponse) {
 	*c.find(member) = position{member: member, log: resp.log, sequence: resp.end, closed: resp.closed, lost: resp.refilling}
 }
 
+// droppedJoiners holds the members that were removed while they were still joining, each with the ring version that has removed
+// it. No reader needs their logs, because every write also had its quorum among the current owners. The map is never modified.
+type droppedJoiners map[memberID]uint64
+
+// withStep returns d with the joining members of previous that its direct successor next has removed.
+func (d droppedJoiners) withStep(previous, next *ring.Ring) droppedJoiners {
+	all := droppedJoiners{}
+	maps.Copy(all, d)
+	for _, m := range previous.Members() {
+		if _, stays := next.Index(m.UUID); !stays && m.Status == ring.StatusJoining {
+			all[idOf(m.UUID)] = next.Version()
+		}
+	}
+	return all
+}
+
 // updateMembers adapts the cursor to a newer ring. A new member is read from the beginning of its log. A member that has
-// been removed or force-removed is a loss, unless its log was read until it closed.
-func (c *cursor) updateMembers(r *ring.Ring) {
+// been removed or force-removed is a loss, unless its log was read until it closed, or it is among the dropped joiners.
+func (c *cursor) updateMembers(r *ring.Ring, dropped droppedJoiners) {
 	if r.Version() <= c.ringVersion {
 		return
 	}
@@ -118,8 +135,14 @@ func (c *cursor) updateMembers(r *ring.Ring) {
 		c.fewestOwners = 1
 	}
 	removed := len(doc.Removed)
-	// Every removal counts at first, also that of a member that has come and gone since the cursor's ring.
-	c.lostMembers += max(0, removed-c.removed)
+	// Every other removal counts at first, also that of a member that has come and gone since the cursor's ring.
+	lost := removed - c.removed
+	for _, version := range dropped {
+		if c.ringVersion < version && version <= r.Version() {
+			lost--
+		}
+	}
+	c.lostMembers += max(0, lost)
 	positions := make([]position, 0, len(r.Members()))
 	for i, m := range r.Members() {
 		p := c.positionFor(r, i, position{member: idOf(m.UUID)})
@@ -133,7 +156,7 @@ func (c *cursor) updateMembers(r *ring.Ring) {
 	}
 	for _, old := range c.positions {
 		isMember := slices.ContainsFunc(positions, func(p position) bool { return p.member == old.member })
-		if !isMember && old.closed && !old.lost {
+		if !isMember && old.closed && !old.lost && dropped[old.member] == 0 {
 			c.lostMembers = max(0, c.lostMembers-1)
 		}
 	}

@@ -73,12 +73,39 @@ func TestUpdateMembers(t *testing.T) {
 		c := startedCursor(t)
 		p := c.find(idOf(uuidOf(2)))
 		p.closed, p.lost, c.phase = test.closed, test.lost, phaseReading
-		c.updateMembers(newRing(t, test.version, test.members, test.edit))
+		c.updateMembers(newRing(t, test.version, test.members, test.edit), nil)
 		if c.losses() != test.losses || len(c.positions) != test.positions || (c.phase == phaseNone) != (test.version > 2) {
 			t.Errorf("%s: got the cursor %+v, want %d losses and %d positions, and a new ring to reset the phase", test.name, c, test.losses, test.positions)
 		}
 		if joined := c.find(idOf(uuidOf(3))); joined != nil && *joined != (position{member: joined.member}) {
 			t.Errorf("%s: the new member starts at %+v, want the beginning of its log", test.name, *joined)
+		}
+	}
+}
+
+// A member that is removed while it joins is no loss, and hides no other loss.
+func TestDroppedJoinerIsNoLoss(t *testing.T) {
+	joining := newRing(t, 3, []int{0, 1, 2, 3}, func(d *ring.Document) { d.Members[3].Status = ring.StatusJoining })
+	cancelled := newRing(t, 4, []int{0, 1, 2}, func(d *ring.Document) { d.Removed = []string{uuidOf(3)} })
+	shrunk := newRing(t, 7, []int{0, 1}, func(d *ring.Document) { d.Removed = []string{uuidOf(2), uuidOf(3)} })
+	dropped := droppedJoiners(nil).withStep(joining, cancelled).withStep(cancelled, shrunk)
+	for i, test := range []struct {
+		rings  []*ring.Ring
+		losses int
+	}{
+		{[]*ring.Ring{cancelled}, 0}, {[]*ring.Ring{joining, cancelled}, 0},
+		{[]*ring.Ring{shrunk}, 1}, {[]*ring.Ring{joining, shrunk}, 1}, {[]*ring.Ring{cancelled, shrunk}, 1},
+	} {
+		for _, isClosed := range []bool{false, true} {
+			c := startedCursor(t)
+			for _, r := range test.rings {
+				if c.updateMembers(r, dropped); r == joining {
+					c.find(idOf(uuidOf(3))).closed = isClosed
+				}
+			}
+			if c.losses() != test.losses {
+				t.Errorf("case %d, closed log %v: got %d losses, want %d", i, isClosed, c.losses(), test.losses)
+			}
 		}
 	}
 }

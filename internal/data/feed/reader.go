@@ -148,7 +148,7 @@ func (r *reader) refresh() error {
 // updateMembers starts and stops following members according to the ring.
 func (r *reader) updateMembers(current *ring.Ring) {
 	r.isChanged = r.isChanged || r.cursor.ringVersion != current.Version()
-	r.cursor.updateMembers(current)
+	r.cursor.updateMembers(current, *r.s.dropped.Load())
 	for _, m := range current.Members() {
 		id := idOf(m.UUID)
 		if p := r.cursor.find(id); p != nil && !p.closed && r.members[id] == nil {

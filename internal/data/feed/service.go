@@ -94,7 +94,8 @@ type Service struct {
 	streamSlots chan struct{} // a semaphore for the streams that have a reader
 	listSlots   chan struct{}
 	logs        logRules
-	refilling   atomic.Bool // see IsCopy
+	refilling   atomic.Bool                    // see IsCopy
+	dropped     atomic.Pointer[droppedJoiners] // since this process started, because a ring has no history
 	heartbeat   broadcast
 	ringChanged broadcast
 	stats       struct{ events, lostLogs, gone, fellBehind atomic.Uint64 }
@@ -140,7 +141,13 @@ func New(cfg Config) *Service {
 	s.mu.topics = map[props.Scope]*topic{}
 	s.refilling.Store(cfg.StoreWasLost)
 	s.PropertiesChanged()
+	s.dropped.Store(&droppedJoiners{})
 	return s
+}
+
+// RecordRingStep must be called with a ring and its direct successor, before a view has that successor. Calls must not overlap.
+func (s *Service) RecordRingStep(previous, next *ring.Ring) {
+	s.dropped.Store(new(s.dropped.Load().withStep(previous, next)))
 }
 
 // RingChanged makes the readers of this node's logs, on all nodes, notice a new ring at once.
@@ -251,7 +258,7 @@ func (s *Service) Watch(ctx context.Context, o Options) (*Watcher, error) {
 		return nil, err
 	}
 	start.updateOwners(countOwners(v.Ring, set.Bucket(scope.Type, scope.Bucket), start.zone))
-	start.updateMembers(v.Ring)
+	start.updateMembers(v.Ring, *s.dropped.Load())
 	w.state, w.heartbeat = &group{cursor: start}, s.heartbeat.next()
 	if w.goal, err = s.locate(ctx, v, scope, start, isNew); err == nil {
 		err = s.attach(ctx, w)

@@ -54,7 +54,7 @@ func TestOldCursorAllowsForALowerNInBetween(t *testing.T) {
 	for version, want := range map[uint64]int{7: 3, 8: 1} {
 		c := newCursor(twoZones(t, 2, 0, 1, 2))
 		c.updateOwners(3)
-		if c.updateMembers(twoZones(t, version, 0, 1, 2)); c.fewestOwners != want {
+		if c.updateMembers(twoZones(t, version, 0, 1, 2), nil); c.fewestOwners != want {
 			t.Errorf("at version %d, the cursor counts %d owners, want %d", version, c.fewestOwners, want)
 		}
 	}
