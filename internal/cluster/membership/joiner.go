@@ -96,6 +96,8 @@ func (j joiner) checkAdmission(doc *ring.Document) error {
 		return j.checkRelease(doc)
 	case memberNamed(doc, j.Node.Name) != nil && j.Replace != j.Node.Name && (old == nil || old.Name != j.Node.Name):
 		return ErrNameTaken
+	// The member may have been removed with its whole zone. The node then waits for an operator, like any node of a new zone.
+	case old == nil && doc.FinalReplication().PerZone && j.Node.Zone != "" && j.zoneRisk(doc) != "":
 	// A node that replaces its own name cannot have mistyped it. If that member is gone, the node simply joins.
 	case j.Replace != "" && j.Replace != j.Node.Name && old == nil:
 		return unknownMemberError(j.Replace)

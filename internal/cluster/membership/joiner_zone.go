@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -26,6 +27,30 @@ func (j joiner) zoneRisk(doc *ring.Document) string {
 		return "it has no zone, so it would take replicas from the zones"
 	}
 	return fmt.Sprintf("no member is in its zone %q, so it would take replicas from the other zones", zone)
+}
+
+// withoutPartialZones removes from c the nodes that would bring back a zone without live members, but are too few for its
+// replicas. zoneRisk does not stop such nodes if they replace members of that zone. waitReason is "" if c is unchanged.
+func withoutPartialZones(doc ring.Document, c ring.Change) (complete ring.Change, waitReason string) {
+	n, size, live, joining := doc.FinalReplication().N, map[string]int{}, map[string]int{}, map[string]int{}
+	for _, m := range doc.Members {
+		if size[m.Zone]++; !m.Dead && !slices.Contains(c.Dead, m.UUID) {
+			live[m.Zone]++
+		}
+	}
+	for _, m := range c.Join {
+		joining[m.Zone]++
+	}
+	for _, m := range c.Join {
+		if need := min(n, cmp.Or(size[m.Zone], n)); m.Zone != "" && live[m.Zone] == 0 && joining[m.Zone] < need {
+			waitReason = fmt.Sprintf("zone %q has no live member, so node %s waits until %d nodes can join that zone together", m.Zone, m.Name, need)
+			continue
+		}
+		if complete.Join = append(complete.Join, m); m.Tokens != "" {
+			complete.Dead = append(complete.Dead, m.Tokens)
+		}
+	}
+	return complete, waitReason
 }
 
 // staysIn reports whether m is a member of the zone after the change in progress.

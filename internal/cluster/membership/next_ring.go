@@ -21,6 +21,7 @@ type pollResult struct {
 	risk           RemovalRisk
 	partitionKeys  func() map[int]float64 // may be nil
 	nVals          []int                  // the stored n_vals in use
+	countsZones    bool                   // see Reconfigurer.countsZones
 }
 
 // nextRing returns the ring that the leader should propose now without an operator's command, or
@@ -83,6 +84,9 @@ func (p *pollResult) desiredRing() (next *ring.Document, waitReason string) {
 		return nil, waitReason
 	}
 	change, waitReason := planJoins(p.doc, ready, p.unreachableFor)
+	if complete, reason := withoutPartialZones(p.doc, change); reason != "" && p.countsZones {
+		change, waitReason = complete, reason
+	}
 	dead := slices.ContainsFunc(p.doc.Members, func(m ring.Member) bool { return m.Dead })
 	// An operator's command that has just force-removed a member may still be about to start its
 	// own change, so give it time.

@@ -185,3 +185,37 @@ func TestRollbackConsidersAllNVals(t *testing.T) {
 		}
 	}
 }
+
+// Replacements bring back a zone without live members only if they are enough for its replicas.
+func TestReplacementsOfAWholeZoneJoinTogether(t *testing.T) {
+	for _, c := range []struct {
+		size, dead, replacements int // of the zone west
+		countsZones              bool
+		wantJoining              int
+	}{
+		{3, 3, 1, true, 0}, {3, 3, 2, true, 0}, {3, 3, 3, true, 3}, {4, 4, 3, true, 3},
+		{3, 2, 1, true, 1}, {1, 1, 1, true, 1}, {3, 3, 1, false, 1},
+	} {
+		p := pollResult{doc: ringOfThree(t), reports: map[string]Report{}, risk: noRisk, countsZones: c.countsZones, age: time.Minute}
+		for i := range p.doc.Members {
+			p.doc.Members[i].Zone = "east"
+		}
+		for i := range c.size {
+			old := joiner{Node: nodeIdentity(10 + i)}.asMember(&p.doc)
+			old.Zone, old.Dead = "west", i < c.dead
+			if p.doc.Members = append(p.doc.Members, old); i < c.replacements {
+				p.joiners = append(p.joiners, joiner{Node: nodeIdentity(20 + i), Replace: old.Name, Waited: time.Minute})
+			}
+		}
+		for _, m := range p.doc.Members {
+			p.reports[m.UUID] = Report{Version: p.doc.Version, Drained: true, Copied: true, Clean: true}
+		}
+		next, waitReason := p.nextRing()
+		if next == nil {
+			t.Fatalf("%+v: the dead members stay: %s", c, waitReason)
+		}
+		if joining := len(next.Members) - len(p.doc.Members); joining != c.wantJoining {
+			t.Errorf("%+v: %d nodes join", c, joining)
+		}
+	}
+}

@@ -90,7 +90,7 @@ func (c *Reconfigurer) pollMembers(ctx context.Context, asLeader bool) pollResul
 		c.mergeThrottle(a.Throttle)
 		c.cfg.Chain.mergeRemoval(a.Removal, c.cfg.Logger)
 	}
-	p.joiners = sortAndDedupJoiners(p.joiners)
+	p.joiners, p.countsZones = sortAndDedupJoiners(p.joiners), c.countsZones(&p.doc)
 	if c.cfg.NVals != nil {
 		p.nVals = c.cfg.NVals()
 	}

@@ -249,7 +249,7 @@ func (c *Reconfigurer) serveJoin(j joiner) joinResponse {
 	}
 	up := c.liveReplacedMember(j, doc) != nil
 	risk := j.zoneRisk(doc)
-	isStray := !j.Staged && risk != "" && (doc.FinalReplication().PerZone || c.cfg.HasZonedQuorums != nil && c.cfg.HasZonedQuorums())
+	isStray := !j.Staged && risk != "" && c.countsZones(doc)
 	j.Staged = j.Staged || isStray
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -265,6 +265,11 @@ func (c *Reconfigurer) serveJoin(j joiner) joinResponse {
 		return joinResponse{WaitReason: c.waitReason, MemberUp: up}
 	}
 	return joinResponse{WaitReason: "the members are voting on the next ring version", MemberUp: up}
+}
+
+// countsZones reports whether any quorum counts the replicas of a single zone.
+func (c *Reconfigurer) countsZones(doc *ring.Document) bool {
+	return doc.FinalReplication().PerZone || c.cfg.HasZonedQuorums != nil && c.cfg.HasZonedQuorums()
 }
 
 // serveBallot acts as the Paxos acceptor. It saves the new state before it grants a request.
