@@ -30,6 +30,7 @@ const (
 	scenarioMove   replicationScenario = "a cluster without zones moves to another zone"
 	scenarioDivide replicationScenario = "a cluster without zones is divided into two zones"
 	scenarioSix    replicationScenario = "two zones with n_val 6 switch to N per zone"
+	scenarioReturn replicationScenario = "a member dies during a return to a total N"
 )
 
 func (p plan) isReplicationHistory() bool { return p.scenario != "" }
@@ -37,6 +38,7 @@ func (p plan) isReplicationHistory() bool { return p.scenario != "" }
 // changeReplication turns p into the plan of a replication history. Such a history lasts until its changes are complete,
 // so it saves CPU time with slow clients.
 func (p *plan) changeReplication(rng *rand.Rand) {
+	defer p.useSingleReplicas(rand.New(rand.NewPCG(p.seed, 65)))
 	p.rounds, p.longPartition, p.maxThinkMillis = 1, 0, 1200
 	p.osDurabilityMask, p.blobFiles, p.allowDataLoss = 0, false, rng.IntN(3) > 0
 	p.nval, p.spare = []int{3, 3, 3, 2, 4}[rng.IntN(5)], 1
@@ -65,8 +67,9 @@ func (p plan) limitClients(usual int) int {
 // replicationStep is one membership change of a replication history.
 type replicationStep struct {
 	to           ring.Replication
-	assignsZones bool  // the initial members get their zones
-	join, leave  []int // machines
+	assignsZones bool       // the initial members get their zones
+	join, leave  []int      // machines
+	killIn       ring.Stage // the stage in which a member dies for good, if any
 }
 
 // replicationSteps returns the changes that the operator makes one after the other.
@@ -76,6 +79,8 @@ func (p plan) replicationSteps() []replicationStep {
 	switch p.scenario {
 	case scenarioResize:
 		return p.resizeSteps(rng)
+	case scenarioReturn:
+		return p.returnSteps(rng)
 	case scenarioMove:
 		n := perZone(p.spare)
 		steps := []replicationStep{{to: n}, {to: n, join: p.machinesIn("z1", p.nodes+p.spare)}, {to: n, leave: p.machinesIn("z0", p.nodes)}}
@@ -180,12 +185,14 @@ const (
 	eventLocalList      = "local lists"
 	eventLocalQuery     = "local queries"
 	eventLocalMirror    = "local mirrors at the end"
+	eventSingleDeath    = "deaths during a return to n_val 1"
+	eventSingleRead     = "reads with n_val 1 after such a death"
 )
 
 var replicationEvents = []string{
 	eventRaised, eventLowered, eventPassedNVal, eventCancelled, eventFromNoZones, eventFromSix, eventZoneAdded, eventZoneRetired,
 	eventCopyingFault, eventSwitchingFault, eventCopiedRead, eventJointRead, eventExpiring, eventLocalList, eventLocalQuery, eventLocalMirror,
-	eventStaleOwners,
+	eventStaleOwners, eventSingleDeath, eventSingleRead,
 }
 
 // ReplicationStats holds the statistics of replication histories.
@@ -220,7 +227,7 @@ func (s ReplicationStats) countStep(p plan, from ring.Replication, step replicat
 	s.countIf(step.assignsZones, eventFromNoZones)
 	s.countIf(p.scenario == scenarioSix && !from.PerZone, eventFromSix)
 	s.countIf(to.PerZone && step.join != nil, eventZoneAdded)
-	s.countIf(step.leave != nil, eventZoneRetired)
+	s.countIf(to.PerZone && step.leave != nil, eventZoneRetired)
 }
 
 // countRequests counts the requests of the main workload, whose clients must have stopped.

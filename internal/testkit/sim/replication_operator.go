@@ -50,6 +50,9 @@ func (r *runner) startReplicationOperator(wg *sync.WaitGroup, x *nemesis) (start
 
 // run makes all changes of the plan, with faults before, during and after each of them.
 func (x replicationOperator) run() {
+	if x.plan.scenario == scenarioReturn && !x.c.writeSingleKeys() {
+		return
+	}
 	for _, step := range x.plan.replicationSteps() {
 		from := x.c.rings.latest().Replication()
 		if !x.complete(step) {
@@ -57,7 +60,9 @@ func (x replicationOperator) run() {
 		}
 		x.stats.countStep(x.plan, from, step)
 	}
-	x.passTime()
+	if x.passTime(); x.plan.scenario == scenarioReturn {
+		x.checkSingleKeys()
+	}
 }
 
 // passTime lets the clients work between two changes. Faults take longer, so it injects them only in some calls.
@@ -105,7 +110,10 @@ func (x *nemesis) countAllFaults() (total int) {
 // it has failed the test.
 func (x replicationOperator) complete(step replicationStep) bool {
 	shouldCancel, disturbed := x.rng.IntN(5) == 0, map[ring.Stage]bool{ring.StageNone: true}
-	if x.rng.IntN(3) == 0 && step.join == nil {
+	if step.killIn != ring.StageNone { // Nothing may distract the operator, because a later death would lose keys.
+		shouldCancel, disturbed[ring.StageCopying] = false, true
+	}
+	if x.rng.IntN(3) == 0 && step.join == nil && step.killIn == ring.StageNone {
 		disturbed[ring.StageCopying] = x.beginWithStaleOwners(step)
 	} else {
 		x.passTime()
@@ -119,6 +127,9 @@ func (x replicationOperator) complete(step replicationStep) bool {
 			return true
 		case r.Settled():
 			x.request(step, x.c.stableMembers())
+		case r.Stage() != ring.StageNone && r.Stage() == step.killIn:
+			x.killDuringChange()
+			step.killIn, disturbed[ring.StageCopying] = ring.StageNone, false
 		case r.Stage() == ring.StageCopying && shouldCancel && !slices.ContainsFunc(r.Members(), func(m ring.Member) bool { return m.Dead }):
 			shouldCancel = false
 			x.cancel()
@@ -177,7 +188,7 @@ func (x replicationOperator) isApplied(step replicationStep, r *ring.Ring) bool 
 		!slices.ContainsFunc(step.join, func(i int) bool { return !isMember(i) })
 }
 
-// request asks one of the members for the step, and never forces it.
+// request asks one of the members for the step. It forces only a return to a total N, which always needs that.
 func (x replicationOperator) request(step replicationStep, members []int) changeResult {
 	// A cancellation removes the joining members for good, so new nodes have to take their names.
 	if !x.c.anyRingHasMember(func(m ring.Member) bool { return m.Status == ring.StatusJoining }) {
@@ -211,7 +222,10 @@ func (x replicationOperator) encode(step replicationStep) string {
 	if step.to.PerZone {
 		field = "n_per_zone"
 	}
-	body, err := json.Marshal(map[string]any{field: step.to.N, "zone": zones, "join": names(step.join), "leave": names(step.leave)})
+	body, err := json.Marshal(map[string]any{
+		field: step.to.N, "zone": zones, "join": names(step.join), "leave": names(step.leave),
+		"force": x.plan.scenario == scenarioReturn && !step.to.PerZone,
+	})
 	if err != nil {
 		x.c.t.Errorf("encode the change %+v: %v", step, err)
 	}

@@ -63,7 +63,8 @@ const localCursorLife = 6
 func (m *mirror) mayBeGone(via int, e *feed.GoneError) bool {
 	c, o := m.set.c, m.origin
 	if e.Reason != "" {
-		return o.zone != "" && (o.zone != c.plan.zoneOf(via) || c.observeRings().Version() >= o.ringVersion+localCursorLife)
+		return o.zone != "" && (o.zone != c.plan.zoneOf(via) || c.plan.scenario == scenarioReturn ||
+			c.observeRings().Version() >= o.ringVersion+localCursorLife)
 	}
 	// With another N, a cursor may no longer do without a member that was unreachable when the cursor was created.
 	return m.set.mayHaveLostLog() || o.isLate && c.plan.isReplicationHistory() && c.observeRings().Document().SetsReplication()
