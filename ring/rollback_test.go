@@ -103,6 +103,7 @@ func smallChanges(d Document) (changes []Change) {
 
 // A change never takes the last live owner from a key, and is not rolled back without that reason.
 func TestChangeRollsBackExactlyIfItWouldStrandAKey(t *testing.T) {
+	longtest.Heavy(t)
 	s := &rollbackSearch{t: t}
 	maxMembers, failures := 3, 2
 	if longtest.Enabled() {
