@@ -216,7 +216,7 @@ func (g *Group) postChange(c *web.Context, r *http.Request) *web.Error {
 	} else if !change.MovesData() {
 		// A force-removal is allowed during another change, which may be waiting for the dead
 		// members.
-		preview, err = plan.ComputeForceRemoval(doc, change.Dead)
+		preview, err = plan.ComputeForceRemoval(doc, change.Dead, g.cfg.Properties.Set().Levels())
 	} else {
 		return web.NewError(http.StatusConflict, web.Unavailable, ErrChangeOpen.Error())
 	}

@@ -106,8 +106,8 @@ func CheckDiskSpace(current ring.Document, c ring.Change, measured Measurements)
 
 // ComputeForceRemoval returns the plan for force-removing members while another change is in
 // progress. The plan lists only risks and blockers, because the change continues without those members and no
-// additional data moves. It fails if [ring.Document.GiveUp] fails.
-func ComputeForceRemoval(current ring.Document, uuids []string) (Plan, error) {
+// additional data moves. nVals lists the stored n_vals in use. It fails if [ring.Document.GiveUp] fails.
+func ComputeForceRemoval(current ring.Document, uuids []string, nVals []int) (Plan, error) {
 	next, err := current.GiveUp(uuids...)
 	if err != nil {
 		return Plan{}, err
@@ -117,8 +117,8 @@ func ComputeForceRemoval(current ring.Document, uuids []string) (Plan, error) {
 		return Plan{}, err
 	}
 	f := Plan{Members: []Member{}, Zones: []int{}, Risks: append([]string{}, describeSingleReplicas(r)...), Blockers: []string{}}
-	if next.MustRollBack() {
-		f.Risks = append(f.Risks, "the change in progress will be cancelled, because it could leave keys without a live owner; start it again afterwards")
+	if next.MustRollBackFor(nVals) {
+		f.Risks = append(f.Risks, "the change in progress will be cancelled, because it would leave keys without a live owner; start it again afterwards")
 	}
 	f.checkDroppedJoiners(current, next)
 	return f, nil

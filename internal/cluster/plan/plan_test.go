@@ -128,14 +128,14 @@ func TestForceRemovalDuringChange(t *testing.T) {
 	next, err := d.Begin(ring.Change{Leave: []string{"c"}})
 	for open := true; open && err == nil; next, open = next.Advance() {
 		var f Plan
-		if f, err = ComputeForceRemoval(next, []string{"a"}); len(f.Risks) != 1 || !strings.Contains(f.Risks[0], "only one replica") {
+		if f, err = ComputeForceRemoval(next, []string{"a"}, nil); len(f.Risks) != 1 || !strings.Contains(f.Risks[0], "only one replica") {
 			t.Errorf("stage %q: %+v", next.Stage, f)
 		}
 	}
 	if err != nil {
 		t.Error(err)
 	}
-	if _, err := ComputeForceRemoval(d, []string{"x"}); err == nil {
+	if _, err := ComputeForceRemoval(d, []string{"x"}, nil); err == nil {
 		t.Error("an unknown member can be force-removed")
 	}
 }

@@ -178,6 +178,9 @@
 // Faults occur in the stages of each change, and between changes (replication_operator.go). The usual clients run
 // with all levels, and lists, queries and feeds use both scopes (replication_scans.go). All nodes use fsync.
 //
+// Some of these histories use n_val=1. In some of those, a member dies during a return from N per zone to a total N,
+// and every key must keep a live owner (replication_single.go).
+//
 // The usual invariants apply, with these rules for the overlap of quorums (check_replication.go):
 //
 //   - The levels of a write and a read count in the read's placement, with that placement's N and scope.

@@ -89,7 +89,7 @@ func TestLeaveRollsBackWithoutTheOnlyNextOwner(t *testing.T) {
 		nodes := startLeaveOfOwner(env)
 		env.Await("the stage", func() bool { return nodes[0].View().Ring.Stage() == stage })
 		dead, rest := killOwner(env, nodes)
-		rest[0].PostChange(202, `{"remove":["`+dead.Config.Name+`"],"force":true}`)
+		nodetest.WantContains(t, rest[0].PostChange(202, `{"remove":["`+dead.Config.Name+`"],"force":true}`), "will be cancelled")
 		env.AwaitSettled(rest...)
 		wantSingleKeys(rest[0])
 	})
