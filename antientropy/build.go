@@ -115,9 +115,9 @@ func (ts *treeSet) nextScan(cursor *int) (partition uint16, found bool) {
 	return 0, false
 }
 
-// errScanInvalidated means that the trees of a scan were discarded, for example because a corrupt
-// record was replaced during the scan.
-var errScanInvalidated = errors.New("antientropy: a corrupt record was replaced during the scan, so the partition must be scanned again")
+// errScanInvalidated means that the trees of a scan were discarded, for example because the partition
+// started to recover, or a corrupt record was replaced, during the scan.
+var errScanInvalidated = errors.New("antientropy: the partition was marked for another scan while it was being scanned")
 
 // scanOutlines calls [OutlineStore.ScanOutlines] if the store has that method, and otherwise reads whole records.
 func (ts *treeSet) scanOutlines(partition uint16, after string, onSnapshot func(), needsValues func(string, vclock.Object) bool,

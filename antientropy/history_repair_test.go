@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -294,5 +295,17 @@ func TestCorruptionReportedDuringAScanOfOutlinesIsRemembered(t *testing.T) {
 	m.recovery.clearRecovered(m.currentPlacement())
 	if a.buildTrees(); !m.trees.localPartition(partition).corrupt[name] {
 		t.Error("the trees count the corrupt record as intact")
+	}
+}
+
+func TestScanThatARecoveryInterruptsReportsNoCorruption(t *testing.T) {
+	c := newCluster(t, 1, 2)
+	a, name := c.nodes[0], nameOf("b", 0)
+	a.store.put(name, "v")
+	c.buildTrees()
+	a.store.midScan = a.manager().MarkAllRecovering
+	err := a.manager().trees.scanPartition(t.Context(), c.ring.Partition(name))
+	if !errors.Is(err, errScanInvalidated) || strings.Contains(err.Error(), "corrupt") {
+		t.Errorf("the scan returned %v", err)
 	}
 }
