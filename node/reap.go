@@ -43,14 +43,14 @@ func (n *Node) reapRules(name string) (b reap.Bucket) {
 	return b
 }
 
-// loadReapCounts loads the tombstone counts of the last clean shutdown. If they are missing or
-// stale, it schedules a rebuild of the Merkle trees, whose scan recounts the tombstones.
-func (n *Node) loadReapCounts() error {
+// loadReapCounts loads the tombstone counts of the last clean shutdown. If they are missing or stale, or if the store is
+// not known to be at the commit of that shutdown, it schedules a rebuild of the Merkle trees, whose scan recounts the tombstones.
+func (n *Node) loadReapCounts(isAsSaved bool) error {
 	data, err := n.dir.LoadIfIntact(reapCountsFile)
 	if err != nil {
 		return fmt.Errorf("read the tombstone counts: %w", err)
 	}
-	if !n.repair.reapCounts.Load(data, n.store.FormerRun()) {
+	if !isAsSaved || !n.repair.reapCounts.Load(data, n.store.FormerRun()) {
 		n.repair.antiEntropy.Rebuild()
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/repair/recovery"
+	"cartwheel/internal/repair/witness"
 	"cartwheel/ring"
 	"cartwheel/storage"
 )
@@ -70,16 +71,17 @@ func (n *Node) openStore(progress func(storage.OpenProgress) error) error {
 	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.incarnation, n.log
 	c.Observers = append(n.repair.storeObservers(), n.corruptionObserver())
 	c.CompactionRate = n.repair.throttle.ChargeCompacted
-	c.MayHaveLostData, c.RunEnded = n.mustNotVote, n.witness.RecordEnd
+	c.MayHaveLostData = n.mustNotVote
 	c.MinBlobBytes, c.AllowBlobFiles, c.RemoveBlobFiles = cmp.Or(c.MinBlobBytes, minBlobBytes), n.allowBlobFiles, n.cfg.NoBlobFiles
 	if n.hasRealDisk() {
 		c.ReleaseSpace = n.dir.ReleaseBallast
 	}
-	if err := n.openAndCheckStore(c); err != nil {
+	isAsSaved, err := n.openAndCheckStore(c)
+	if err != nil {
 		return err
 	}
 	n.replicaStore.store, n.repair.reaper = n.store, n.newReaper()
-	return n.loadReapCounts()
+	return n.loadReapCounts(isAsSaved)
 }
 
 // minBlobBytes is the size from which a record is stored in a blob file. Creating, syncing and deleting a file has a
@@ -112,41 +114,48 @@ const treesFile = "trees"
 
 // openAndCheckStore opens the store, loads the saved Merkle trees, and records the start of this
 // process. If the store may lack acknowledged writes, it starts the recovery of all partitions and
-// reports any data loss.
+// reports any data loss. isAsSaved reports whether the store is known to be at the commit of the last clean shutdown.
 //
 // It refuses the store of another node. Without AcceptEmptyStore, it also refuses a store that has
 // become empty if no other member has replicas, because the disk may just not be mounted.
-func (n *Node) openAndCheckStore(cfg storage.Config) (err error) {
+func (n *Node) openAndCheckStore(cfg storage.Config) (isAsSaved bool, err error) {
 	previous := n.inventory.Previous()
 	cfg.Owner, cfg.MustExist = n.dir.Node(), previous != nil
-	cfg.BeforeRun = func(lastRun uint64) error { return n.inventory.RecordSuccessor(lastRun, cfg.Run) }
+	rolledBack := false
+	cfg.RunEnded = func(run, commit uint64) error {
+		// An old copy gets no successor, so that the next start recognizes it even if this start is interrupted.
+		if isAsSaved, rolledBack = n.witness.CheckShutdown(witness.Position{Run: run, Commit: commit}); rolledBack {
+			return nil
+		}
+		return errors.Join(n.inventory.RecordSuccessor(run, cfg.Run), n.witness.RecordEnd(run, commit))
+	}
 	n.store, err = storage.Open(cfg)
 	emptied := errors.Is(err, storage.ErrEmptied)
 	if emptied {
 		if !n.cfg.AcceptEmptyStore && !n.hasOtherReplicas() {
-			return fmt.Errorf("%w; mount or restore the store, or if it is lost, start with "+
+			return false, fmt.Errorf("%w; mount or restore the store, or if it is lost, start with "+
 				"--accept-empty-store to continue without its data, of which no other member has a replica", err)
 		}
 		cfg.MustExist = false
 		n.store, err = storage.Open(cfg)
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
 	if err := n.recordDirFormat(); err != nil {
-		return err
+		return false, err
 	}
-	clean, err := n.loadTrees()
+	clean, err := n.loadTrees() // A recovery discards them again.
 	if err != nil {
-		return err
+		return false, err
 	}
 	n.loadHistory()
 	cause, err := n.repair.recovery.CheckStartup(recovery.Startup{
-		Expected: previous, LastRun: n.store.FormerRun(), CleanShutdown: clean, Emptied: emptied,
+		Expected: previous, LastRun: n.store.FormerRun(), CleanShutdown: clean, RolledBack: rolledBack, Emptied: emptied,
 		StateFileLost: n.inventory.WasLost(recovery.StateFile),
 	})
 	if err != nil {
-		return err
+		return false, err
 	}
 	if cause != "" {
 		n.storeWasLost = true
@@ -155,11 +164,11 @@ func (n *Node) openAndCheckStore(cfg storage.Config) (err error) {
 		n.witness.Resolve()
 	}
 	if err := n.repair.reapEpochs.InitFromStore(n.store.ReapNumber()); err != nil {
-		return fmt.Errorf("save the tombstone reaping history: %w", err)
+		return false, fmt.Errorf("save the tombstone reaping history: %w", err)
 	}
 	n.losses.Started()
 	// This is the last step: see [datadir.StoreInfo].
-	return n.inventory.RecordStart(cfg.Run, cfg.Durability.String())
+	return isAsSaved, n.inventory.RecordStart(cfg.Run, cfg.Durability.String())
 }
 
 // hasOtherReplicas reports whether, according to the saved ring, other members have replicas of
@@ -186,13 +195,14 @@ func (n *Node) loadTrees() (clean bool, err error) {
 	return n.repair.antiEntropy.Load(data, n.store.FormerRun()), nil
 }
 
-// closeStore closes the store, and saves the Merkle trees and tombstone counts for the next start.
+// closeStore closes the store, and saves the Merkle trees and tombstone counts for the next start, with the commit to which they belong.
 // It saves nothing if the store has failed, because the trees could include a last commit that the
 // store has lost.
 func (n *Node) closeStore() error {
 	if err := n.store.Close(); err != nil || n.store.Failed() != nil || n.repair.antiEntropy == nil {
 		return err
 	}
+	n.witness.RecordShutdown(witness.Position{Run: n.incarnation, Commit: n.store.FinalCommit()})
 	if err := n.dir.Save(treesFile, n.repair.antiEntropy.Save()); err != nil {
 		return fmt.Errorf("save the Merkle trees: %w", err)
 	}

@@ -151,6 +151,9 @@ func (s *Store) LastCommit() uint64 {
 	return at
 }
 
+// FinalCommit returns the number of the commit with which the store has been closed. Call it only after Close has returned nil.
+func (s *Store) FinalCommit() uint64 { return s.db.LastCommitTS }
+
 // emptyStoreError returns the error for a missing or empty store when Config.MustExist is set.
 func (s *Store) emptyStoreError() error {
 	return fmt.Errorf("%w: %s contains no data of node %s, although the node has stored data there before",

@@ -14,6 +14,8 @@ type Startup struct {
 	LastRun uint64
 	// CleanShutdown is true if that process shut down cleanly.
 	CleanShutdown bool
+	// RolledBack is true if the store ends before the commit with which that process shut down.
+	RolledBack bool
 	// Emptied is true if the store was missing or empty although Expected is set.
 	Emptied bool
 	// StateFileLost is true if StateFile is missing or older than the other metadata files.
@@ -28,12 +30,13 @@ type Startup struct {
 //	run 7 used it last                       written by run 7         in sync
 //	run 7, with durability=os, was killed    written by run 7         recover: unclean stop
 //	run 7 used it last                       a copy from run 5        recover: store lost
+//	run 7 shut down at commit 90             run 7 up to commit 60    recover: store lost
 //	run 7 used it last                       empty                    recover: store lost
 func Diagnose(s Startup) (reason string, cause dataloss.Cause) {
 	switch {
 	case s.Emptied:
 		return "the store is missing or empty", dataloss.StoreLost
-	case s.Expected != nil && !s.Expected.IsCurrentStore(s.LastRun):
+	case s.RolledBack, s.Expected != nil && !s.Expected.IsCurrentStore(s.LastRun):
 		return "the store has been restored or replaced since this node last ran", dataloss.StoreLost
 	case s.Expected != nil && s.Expected.Durability == storage.OS.String() && !s.CleanShutdown:
 		return "the node was not shut down cleanly, and with durability=os the most recent writes may be lost", dataloss.UncleanStop

@@ -23,6 +23,7 @@ func TestDiagnose(t *testing.T) {
 		{"killed", Startup{Expected: fsync, LastRun: 7}, false, ""},
 		{"older copy", Startup{Expected: fsync, LastRun: 5, CleanShutdown: true}, true, dataloss.StoreLost},
 		{"the store's record of its run is lost", Startup{Expected: fsync}, true, dataloss.StoreLost},
+		{"older copy from the same run", Startup{Expected: osOnly, LastRun: 7, CleanShutdown: true, RolledBack: true}, true, dataloss.StoreLost},
 		{"emptied", Startup{Expected: fsync, Emptied: true}, true, dataloss.StoreLost},
 		{"os, clean shutdown", Startup{Expected: osOnly, LastRun: 7, CleanShutdown: true}, false, ""},
 		{"os, killed", Startup{Expected: osOnly, LastRun: 7}, true, dataloss.UncleanStop},

@@ -11,6 +11,8 @@
 // Any one commit after the snapshot is proof, so no request has to wait for a witness. Every message carries the sender's
 // position and what it has seen of the receiver, so a witness that was unreachable delivers its proof when it returns.
 //
+// At a clean shutdown, a node also records its own position, so it needs no witness if only its store is replaced.
+//
 // Runs of which the snapshot knows nothing are left to package dataloss, which compares process starts.
 //
 //	record.go    what a node remembers, and the rule

@@ -19,6 +19,8 @@ type record struct {
 	Seen map[string][]Position `json:"seen,omitempty"` // by member UUID
 	// Served lists the ends after which a process has served requests without a recovery. It outlasts a later recovery.
 	Served []Position `json:"served,omitempty"`
+	// Closed is where the local store ended at the last clean shutdown of a release that records it.
+	Closed Position `json:"closed,omitzero"`
 }
 
 // withPosition returns a list of at most limit runs in which the run of p has at least the commit of p.

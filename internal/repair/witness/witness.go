@@ -79,6 +79,22 @@ func (w *Witness) RecordEnd(run, commit uint64) error {
 	return w.save()
 }
 
+// RecordShutdown records where the store ends after a clean shutdown, and saves the record like [Witness.Flush].
+func (w *Witness) RecordShutdown(end Position) {
+	w.mu.Lock()
+	w.record.Closed, w.unsaved = end, true
+	w.mu.Unlock()
+	w.Flush()
+}
+
+// CheckShutdown compares where a store ends with the last clean shutdown. Both results are false if that shutdown was not
+// recorded, or was not that of the store's last run.
+func (w *Witness) CheckShutdown(end Position) (isSame, isRolledBack bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return end == w.record.Closed, firstTruncated([]Position{end}, []Position{w.record.Closed}) >= 0
+}
+
 // BeforeServing records that this process may vote from now on. A start that fails earlier has not voted.
 func (w *Witness) BeforeServing() {
 	w.mu.Lock()
@@ -167,7 +183,7 @@ func (w *Witness) save() error {
 	w.saving.Lock()
 	defer w.saving.Unlock()
 	w.mu.Lock()
-	current, unsaved := record{w.record.Ends, maps.Clone(w.record.Seen), w.record.Served}, w.unsaved
+	current, unsaved := record{w.record.Ends, maps.Clone(w.record.Seen), w.record.Served, w.record.Closed}, w.unsaved
 	w.unsaved = false
 	w.mu.Unlock()
 	if !unsaved {
