@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
@@ -162,7 +164,8 @@ func newOwnerView(m ring.Member, alive bool, c quorum.OwnerReplica) ownerView {
 	if v.Missing = c.Object.Missing(); v.Missing {
 		return v
 	}
-	v.Digest = strconv.FormatUint(c.Object.Digest(), 16)
+	// Object.Digest would hide two different values with the same dot.
+	v.Digest = strconv.FormatUint(xxhash.Sum64(c.Object.Append(nil)), 16)
 	for _, d := range c.Object.Clock {
 		if !d.IsMark() {
 			v.Clock = append(v.Clock, newDotView(d))

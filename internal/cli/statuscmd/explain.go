@@ -24,6 +24,7 @@ type explanation struct {
 	Key         string         `json:"key"`
 	Partition   int            `json:"partition"`
 	RingVersion uint64         `json:"ring_version"`
+	Consistent  bool           `json:"consistent"`
 	NVal        int            `json:"n_val"`
 	PerZone     bool           `json:"per_zone,omitempty"`
 	N           int            `json:"n"`          // the effective N, which is at most the number of members
@@ -145,7 +146,7 @@ func (e explanation) render(p output.Palette) string {
 		}
 		output.AppendTable(&b, rows)
 	}
-	fmt.Fprintf(&b, "\n%s\n", summarizeReplicas(p, e.Owners, states))
+	fmt.Fprintf(&b, "\n%s\n", summarizeReplicas(p, e.Owners, states, e.Consistent))
 	return b.String()
 }
 
@@ -207,7 +208,7 @@ func compareReplicas(replicas []replicaState) []health.ReplicaState {
 
 // summarizeReplicas returns one line that states whether the replicas are in sync, and which owners
 // did not respond.
-func summarizeReplicas(p output.Palette, replicas []replicaState, states []health.ReplicaState) string {
+func summarizeReplicas(p output.Palette, replicas []replicaState, states []health.ReplicaState, isLinearizable bool) string {
 	var outOfSync, unresponsive []string
 	found := false
 	for i, v := range states {
@@ -225,9 +226,13 @@ func summarizeReplicas(p output.Palette, replicas []replicaState, states []healt
 	if len(unresponsive) > 0 {
 		tail = p.Warn.Sprintf("; no response from %s", strings.Join(unresponsive, ", "))
 	}
+	advice := "; read the key with --r all to trigger read repair"
+	if isLinearizable {
+		advice = "; if they still differ when the cluster is healthy, write the key again"
+	}
 	switch {
 	case len(outOfSync) > 0:
-		return p.Bad.Sprintf("replicas out of sync: %s", strings.Join(outOfSync, ", ")) + "; read the key with --r all to trigger read repair" + tail
+		return p.Bad.Sprintf("replicas out of sync: %s", strings.Join(outOfSync, ", ")) + advice + tail
 	case !found:
 		return "none of the replicas that responded has this key" + tail
 	}

@@ -15,6 +15,13 @@ const explainBody = `{"type":"default","bucket":"b/1","key":"k&2","partition":17
 	 "siblings":[{"vtag":"T0","deleted":true,"bytes":0,"time":"2023-11-22T09:29:00Z","dot":{"run":"0123456789abcdef","epoch":1,"counter":1}}]},
 	{"name":"n3","uuid":"u3","alive":false,"error":"cannot be reached"}]}`
 
+func TestExplainAdvisesNoReadRepairForLinearizableKeys(t *testing.T) {
+	clitest.ServeJSON(t, "/cluster/explain?bucket=b&key=k", strings.Replace(explainBody, `"n":3`, `"n":3,"consistent":true`, 1))
+	if got := clitest.Run(t, "", "explain", "b", "k"); !strings.Contains(got.Stdout, "out of sync: n2; if they still differ") {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestExplain(t *testing.T) {
 	clitest.ServeJSON(t, "/cluster/explain?bucket=b%2F1&key=k%262", explainBody)
 	want := `key k&2 in bucket b/1 of type default

@@ -79,7 +79,7 @@ func TestSummarizeReplicas(t *testing.T) {
 		{[]replicaState{silent}, "none of the replicas that responded has this key; no response from z"},
 		{nil, "none of the replicas that responded has this key"},
 	} {
-		if got := summarizeReplicas(output.MakePalette(false), tc.replicas, compareReplicas(tc.replicas)); got != tc.want {
+		if got := summarizeReplicas(output.MakePalette(false), tc.replicas, compareReplicas(tc.replicas), false); got != tc.want {
 			t.Errorf("%+v: %q, want %q", tc.replicas, got, tc.want)
 		}
 	}
