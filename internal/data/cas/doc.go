@@ -31,6 +31,6 @@
 //	round.go        prepare and accept
 //	serve.go        the handlers for the requests of other nodes
 //	floor.go        the floors that make recovery and membership changes safe
-//	settle.go       the round that lets a tombstone be reaped
+//	settle.go       the rounds that let a tombstone be reaped, and that end a conflict after a rollback
 //	wire.go         the messages
 package cas

@@ -34,7 +34,8 @@ type pending struct {
 	sender       sender.Sender                     // may be nil
 	done         func(Response, *UnavailableError) // called exactly once; must not block
 	rounds       int
-	needsPrepare bool // the request must start a new round; see Settle
+	needsPrepare bool            // the request must start a new round; see Settle
+	winner       *register.State // see Resolve
 }
 
 // queue holds the requests for one key that wait for the next round. While a queue exists, one goroutine runs its rounds.

@@ -68,7 +68,11 @@ func (r *round) run(key ring.Key) (err error) {
 	if state, err = r.prepare(number, state); err != nil {
 		return err
 	}
-	return r.propose(state, register.StartOfRound(number), 0)
+	after := register.StartOfRound(number)
+	for _, p := range r.batch {
+		state, after = state.Resolve(p.winner, after)
+	}
+	return r.propose(state, after, 0)
 }
 
 // countRound counts a round trip between the owners for the receipts of the batch.

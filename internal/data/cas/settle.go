@@ -27,12 +27,17 @@ func (s *Service) Settle(ctx context.Context, key ring.Key, timeout time.Duratio
 // Decide runs a round with a majority for a key that this node owns, even if a read would need none. Afterwards, the
 // proposal that this node had accepted before has either been chosen, or never will be.
 func (s *Service) Decide(ctx context.Context, key ring.Key, timeout time.Duration) error {
+	return s.Resolve(ctx, key, timeout, nil)
+}
+
+// Resolve is like Decide, and ends a conflict in favour of the winner that [register.FindWinner] has returned.
+func (s *Service) Resolve(ctx context.Context, key ring.Key, timeout time.Duration, winner *register.State) error {
 	deadline := time.Now().Add(timeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	done := make(chan *UnavailableError, 1)
 	s.enqueue(key, &pending{
-		Request: register.Request{Kind: register.Get}, needsPrepare: true, deadline: deadline,
+		Request: register.Request{Kind: register.Get}, needsPrepare: true, winner: winner, deadline: deadline,
 		done: func(_ Response, err *UnavailableError) { done <- err },
 	})
 	select {

@@ -32,4 +32,5 @@
 //	state.go      the replicated state, and how it is stored as an object
 //	request.go    how requests change a state
 //	table.go      how a state recognizes retries
+//	conflict.go   which state remains if a restored snapshot has broken L1
 package register
