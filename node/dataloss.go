@@ -35,7 +35,7 @@ func (n *Node) openDataLoss() error {
 		Self: n.dir.Node(), Name: n.cfg.Name, Run: n.incarnation,
 		Save:    func(data []byte) error { return n.inventory.Save(lossFile, data) },
 		Buckets: func() []props.Properties { return n.props.Set().InUse() },
-		Publish: n.publishLosses, InSync: n.isClusterInSync, RolledBack: n.onForgottenStart, Logger: n.log,
+		Publish: n.publishLosses, InSync: n.isClusterInSync, RolledBack: n.onForgottenStart, CompareKeys: n.compareLinearizableKeys, Logger: n.log,
 		RolledBackTo: func(run uint64) {
 			if !n.isDocumentLost(lossDocument) {
 				n.witness.RolledBackTo(run)

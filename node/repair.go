@@ -145,6 +145,11 @@ func (n *Node) Repair() httpapi.Repair {
 	for _, h := range n.repair.handoff.Status() {
 		r.Hints = append(r.Hints, httpapi.Hints{Owner: h.Owner, Count: h.Hints, Bytes: h.Bytes, Error: h.LastError, Since: h.Since})
 	}
+	if len(n.losses.Uncompared()) > 0 { // Equal Merkle trees prove nothing while a ballot may identify two values.
+		for i := range st.Verified {
+			st.Verified[i].At = time.Time{}
+		}
+	}
 	r.Verified, r.Dirty = status.GroupVerified(st.Verified, time.Now()), status.GroupDirty(st.Dirty)
 	return r
 }

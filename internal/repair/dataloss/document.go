@@ -50,6 +50,10 @@ type Incident struct {
 	Risk         Risk     `json:"risk,omitzero"`
 	Repaired     bool     `json:"repaired,omitempty"`     // all members have been in sync since
 	Acknowledged Severity `json:"acknowledged,omitempty"` // the severity that an operator has accepted
+
+	// Keys holds the sorted names of linearizable keys that have lost a write. MoreKeys says that not all names have fit.
+	Keys     [][]byte `json:"keys,omitempty"`
+	MoreKeys bool     `json:"more_keys,omitempty"`
 }
 
 // Unacknowledged reports whether the incident is data loss that no operator has acknowledged.
@@ -78,6 +82,8 @@ func (i Incident) merge(o Incident) Incident {
 		All: i.Scope.All || o.Scope.All, Hints: i.Scope.Hints || o.Scope.Hints, NVal: i.Scope.NVal,
 		Partitions: slices.Compact(slices.Sorted(slices.Values(slices.Concat(i.Scope.Partitions, o.Scope.Partitions)))),
 	}
+	keys, isCut := mergeKeys(i.Keys, o.Keys)
+	i.Keys, i.MoreKeys = keys, i.MoreKeys || o.MoreKeys || isCut
 	i.Risk, i.NewFiles = maxRisk(i.Risk, o.Risk), i.NewFiles || o.NewFiles
 	i.Pending, i.Repaired, i.Acknowledged = i.Pending && o.Pending, i.Repaired || o.Repaired, max(i.Acknowledged, o.Acknowledged)
 	return i

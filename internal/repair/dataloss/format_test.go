@@ -22,7 +22,7 @@ var jsonFormats = []formattest.Case{
 				},
 				Cause: Corruption, Time: time.Date(2026, 1, 4, 0, 0, 0, 0, time.UTC),
 				NewFiles: true, Pending: true, Risk: Risk{Severity: 4, Text: "text"},
-				Repaired: true, Acknowledged: 5,
+				Repaired: true, Acknowledged: 5, Keys: [][]byte{{0xff}}, MoreKeys: true,
 			}},
 			Starts: map[string][]processStart{"key": {{Count: 6, Run: 7}}},
 		},
@@ -32,7 +32,7 @@ var jsonFormats = []formattest.Case{
 					"scope": {"all": true, "hints": true, "partitions": [1], "n_val": 2},
 					"cause": "corruption", "time": "2026-01-04T00:00:00Z", "new_files": true,
 					"pending": true, "risk": {"severity": 4, "text": "text"}, "repaired": true,
-					"acknowledged": 5
+					"acknowledged": 5, "keys": ["/w=="], "more_keys": true
 				}},
 				"starts": {"key": [{"count": 6, "run": 7}]}
 			}`,

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/concurrent"
+	"cartwheel/internal/base/worker"
 	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
@@ -32,6 +33,9 @@ type Config struct {
 	RolledBack func()
 	// RolledBackTo is called after RolledBack, with the last run before the copy was made.
 	RolledBackTo func(run uint64)
+	// CompareKeys makes the owners of the local linearizable keys agree, and calls report for each key that loses a write.
+	// It blocks, and returns false if ctx is done first.
+	CompareKeys func(ctx context.Context, report func(name string)) bool
 
 	Logger *slog.Logger
 }
@@ -49,9 +53,10 @@ const (
 //
 // If the document cannot be saved, a change still takes effect in memory, and Run saves it later.
 type Tracker struct {
-	cfg     Config
-	state   atomic.Pointer[snapshot]
-	changed chan struct{} // holds a token while a local change has not been published
+	cfg      Config
+	state    atomic.Pointer[snapshot]
+	changed  chan struct{} // holds a token while a local change has not been published
+	compared atomic.Value  // the []Incident that were open when the last comparison of keys began
 
 	mu      sync.Mutex // held from a change until it is saved
 	ring    *ring.Ring // nil while the current ring is not known; incidents stay pending until then
@@ -164,11 +169,11 @@ func (t *Tracker) ReportStaleVotes() {
 		"so such keys may have lost writes, and a lock or a unique name may have been granted twice")
 }
 
-// reportPossibleLoss records an incident that needs neither an assessment nor a repair.
+// reportPossibleLoss records an incident that needs no assessment. Only a rollback stays open, until the keys have been compared.
 func (t *Tracker) reportPossibleLoss(cause Cause, text string) {
 	t.updateAndPublish(func(d document) {
 		i := newIncident(Copies{Member: t.cfg.Self, Name: t.cfg.Name}, cause, fmt.Sprint(cause, t.cfg.Run))
-		i.Pending, i.Repaired, i.Risk = false, true, Risk{Possible, text}
+		i.Pending, i.Repaired, i.Risk = false, cause != RolledBack, Risk{Possible, text}
 		d.Incidents[i.ID] = i
 	})
 }
@@ -346,8 +351,11 @@ func (t *Tracker) Merge(data []byte) error {
 	})
 }
 
-// Run publishes local changes and closes repaired incidents until ctx is done.
+// Run publishes local changes, compares keys and closes repaired incidents until ctx is done.
 func (t *Tracker) Run(ctx context.Context) {
+	var comparing sync.WaitGroup
+	defer comparing.Wait()
+	comparing.Go(func() { _ = worker.Every(checkInterval, t.compareKeys)(ctx) }) // It always returns nil.
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	for {

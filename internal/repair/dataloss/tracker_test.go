@@ -43,10 +43,11 @@ func (m *member) restart(r *ring.Ring) {
 			}
 			return m.diskErr
 		},
-		Buckets:    func() []props.Properties { return []props.Properties{bucket(3)} },
-		Publish:    func(context.Context, []byte) {},
-		InSync:     func(context.Context) bool { return m.inSync },
-		RolledBack: func() { m.rolledBack++ },
+		Buckets:     func() []props.Properties { return []props.Properties{bucket(3)} },
+		Publish:     func(context.Context, []byte) {},
+		InSync:      func(context.Context) bool { return m.inSync },
+		RolledBack:  func() { m.rolledBack++ },
+		CompareKeys: func(context.Context, func(string)) bool { return true },
 	}, m.disk)
 	if err != nil {
 		m.t.Fatal(err)
