@@ -2330,6 +2330,15 @@ components:
               certain: {type: boolean, description: "True if no other replica existed. Otherwise only recent writes are at risk."}
               what: {type: string, description: A human-readable description of the loss.}
               acknowledged: {type: boolean}
+              keys:
+                type: array
+                description: The linearizable keys that had two values with the same version, and have lost the earlier value.
+                items:
+                  type: object
+                  required: [type, bucket, key]
+                  additionalProperties: false
+                  properties: {type: {type: string}, bucket: {type: string}, key: {type: string}}
+              more_keys: {type: boolean, description: "Present if `keys` is incomplete, because it is limited to 64 KiB and to the buckets that the caller may read."}
     Scrub:
       type: object
       required: [members]

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"cartwheel/internal/repair/dataloss"
+	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/web"
+	"cartwheel/ring"
 )
 
 // DataLoss is the cluster's record of data loss; *dataloss.Tracker implements it.
@@ -22,13 +24,15 @@ type DataLoss interface {
 
 // lossView is one report in the response of /cluster/data-loss.
 type lossView struct {
-	ID           string    `json:"id"`
-	Time         time.Time `json:"time"`
-	Member       string    `json:"member"`
-	Cause        string    `json:"cause"`
-	Certain      bool      `json:"certain"`
-	What         string    `json:"what"`
-	Acknowledged bool      `json:"acknowledged"`
+	ID           string              `json:"id"`
+	Time         time.Time           `json:"time"`
+	Member       string              `json:"member"`
+	Cause        string              `json:"cause"`
+	Certain      bool                `json:"certain"`
+	What         string              `json:"what"`
+	Acknowledged bool                `json:"acknowledged"`
+	Keys         []map[string]string `json:"keys,omitempty"`
+	MoreKeys     bool                `json:"more_keys,omitempty"` // the list is too long, or the caller may not read some of the keys
 }
 
 func (g *Group) addDataLossRoutes(rt *web.Router) {
@@ -51,12 +55,19 @@ func (g *Group) getDataLoss(c *web.Context, _ *http.Request) *web.Error {
 	if e := g.checkDataLossSupport(); e != nil {
 		return e
 	}
-	reports := []lossView{}
+	reports, token := []lossView{}, c.RestrictedToken()
 	for _, i := range g.cfg.DataLoss.Losses() {
-		reports = append(reports, lossView{
+		v := lossView{
 			ID: i.ID, Time: i.Time, Member: i.Name, Cause: string(i.Cause), Certain: i.Risk.Severity == dataloss.Certain,
 			What: i.String(), Acknowledged: !i.Unacknowledged(),
-		})
+		}
+		for _, name := range i.Keys {
+			if k, err := ring.ParseName(string(name)); err == nil && (token == nil || token.Allows(auth.Read, k.Type, k.Bucket)) {
+				v.Keys = append(v.Keys, map[string]string{"type": k.Type, "bucket": k.Bucket, "key": k.Key})
+			}
+		}
+		v.MoreKeys = i.MoreKeys || len(v.Keys) < len(i.Keys)
+		reports = append(reports, v)
 	}
 	c.JSON(http.StatusOK, map[string]any{"reports": reports})
 	return nil

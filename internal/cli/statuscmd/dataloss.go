@@ -1,6 +1,7 @@
 package statuscmd
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -26,6 +27,19 @@ Next steps:
      correct values again. A restore does not undo a second grant.
   5. Acknowledge the loss: "cartwheel data-loss acknowledge". Later backups lack what you have not restored.
 `
+
+// lossReport adds the lists of keys to the client's type, which has to stay comparable.
+type lossReport struct {
+	client.LossReport
+	Keys     []struct{ Type, Bucket, Key string } `json:"keys"`
+	MoreKeys bool                                 `json:"more_keys"`
+}
+
+// dataLoss is the response of GET /cluster/data-loss.
+type dataLoss struct {
+	Reports []lossReport    `json:"reports"`
+	Raw     json.RawMessage `json:"-"`
+}
 
 // newDataLossCmd returns "data-loss", which lists the cluster's data loss reports, and exits with
 // code 1 if any is unacknowledged.
@@ -119,20 +133,24 @@ func acknowledgeLoss(cmd *cobra.Command, c *client.Client, ids []string, asJSON 
 
 // fetchDataLoss requests the cluster's data loss reports. If the node is too old to record data
 // loss, the error says so.
-func fetchDataLoss(cmd *cobra.Command, c *client.Client) (*client.DataLoss, error) {
+func fetchDataLoss(cmd *cobra.Command, c *client.Client) (*dataLoss, error) {
 	loss, err := c.DataLoss(cmd.Context())
 	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
 		return nil, fmt.Errorf("%s runs an older version that does not record data loss; use --endpoint to connect to an upgraded node",
 			e.Endpoint)
 	}
-	return loss, err
+	if err != nil {
+		return nil, err
+	}
+	withKeys := &dataLoss{Raw: loss.Raw}
+	return withKeys, json.Unmarshal(loss.Raw, withKeys)
 }
 
-func unacknowledgedReports(reports []client.LossReport) []client.LossReport {
-	return slices.DeleteFunc(slices.Clone(reports), func(r client.LossReport) bool { return r.Acknowledged })
+func unacknowledgedReports(reports []lossReport) []lossReport {
+	return slices.DeleteFunc(slices.Clone(reports), func(r lossReport) bool { return r.Acknowledged })
 }
 
-func renderLossReports(reports []client.LossReport) string {
+func renderLossReports(reports []lossReport) string {
 	if len(reports) == 0 {
 		return "no data loss has been reported\n"
 	}
@@ -148,6 +166,12 @@ func renderLossReports(reports []client.LossReport) string {
 			state = "acknowledged"
 		}
 		fmt.Fprintf(&b, "%s  %s  %s, %s\n  %s\n", output.Printable(r.ID), r.Time.UTC().Format("2006-01-02 15:04:05 UTC"), extent, state, output.Printable(r.What))
+		for _, k := range r.Keys {
+			fmt.Fprintf(&b, "    key %s in bucket %s of type %s\n", output.Printable(k.Key), output.Printable(k.Bucket), output.Printable(k.Type))
+		}
+		if r.MoreKeys {
+			b.WriteString("    further keys are not shown, because the list is too long or your token may not read them\n")
+		}
 	}
 	return b.String()
 }
