@@ -53,13 +53,11 @@ func (m *mirror) compare(keys []ring.Key) (differences, ahead []string) {
 	n, _ := c.runningNode(c.activeMachines()[0])
 	objects := map[string]vclock.Object{}
 	for _, key := range keys {
-		var replicas []vclock.Object
-		o, reason := c.readOwners(n, key, func(o vclock.Object) { replicas = append(replicas, o) })
-		if reason == "" {
-			objects[key.Key] = o
-		} else if !c.registers.hasReusedBallot(replicas) {
+		o, reason := c.readOwners(n, key, func(vclock.Object) {})
+		if reason != "" {
 			return []string{reason}, nil
 		}
+		objects[key.Key] = o
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"cartwheel/internal/data/register"
 	"cartwheel/internal/tools/check/linearizable"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -198,9 +197,8 @@ func (g *registers) findDivergence(awaitReaping bool) (reason string) {
 	first := g.c.activeMachines()[0]
 	n, _ := g.c.runningNode(first)
 	for _, key := range g.keys {
-		var replicas []vclock.Object
-		o, reason := g.c.readOwners(n, registerKey(key), func(o vclock.Object) { replicas = append(replicas, o) })
-		if reason != "" && !g.hasReusedBallot(replicas) {
+		o, reason := g.c.readOwners(n, registerKey(key), func(vclock.Object) {})
+		if reason != "" {
 			return reason
 		}
 		if awaitReaping && !o.Missing() && !o.Lives(g.c.machines[first].clock.now(), false) {
@@ -208,14 +206,6 @@ func (g *registers) findDivergence(awaitReaping bool) (reason string) {
 		}
 	}
 	return ""
-}
-
-// hasReusedBallot reports whether the replicas are different states with one ballot, and a node on an old copy of its directory may
-// have used that ballot again. Such states stay until the next write.
-func (g *registers) hasReusedBallot(replicas []vclock.Object) bool {
-	return g.stats.Exemptions[exemptOldDirectory] > 0 && slices.ContainsFunc(replicas, func(o vclock.Object) bool {
-		return register.Is(o) && o.Clock.Equal(replicas[0].Clock) && !o.Equal(replicas[0])
-	})
 }
 
 // endExemption starts a new history with new keys if the current history is exempt. The old keys
