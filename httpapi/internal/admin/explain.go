@@ -2,13 +2,11 @@ package admin
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"time"
-
-	"github.com/cespare/xxhash/v2"
 
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/data/keyops"
@@ -165,7 +163,7 @@ func newOwnerView(m ring.Member, alive bool, c quorum.OwnerReplica) ownerView {
 		return v
 	}
 	// Object.Digest would hide two different values with the same dot.
-	v.Digest = strconv.FormatUint(xxhash.Sum64(c.Object.Append(nil)), 16)
+	v.Digest = fmt.Sprintf("%.8x", sha256.Sum256(c.Object.Append(nil)))
 	for _, d := range c.Object.Clock {
 		if !d.IsMark() {
 			v.Clock = append(v.Clock, newDotView(d))

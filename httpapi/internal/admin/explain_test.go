@@ -24,7 +24,7 @@ func TestDigestShowsDifferentValuesWithOneDot(t *testing.T) {
 		o := vclock.Object{Clock: vclock.Clock{dot}, Siblings: []vclock.Sibling{{Dot: dot, Value: []byte(value)}}}
 		return newOwnerView(ring.Member{}, true, quorum.OwnerReplica{Object: o}).Digest
 	}
-	if anna, again, bert := digest("anna"), digest("anna"), digest("bert"); anna != again || anna == bert {
+	if anna, again, bert := digest("anna"), digest("anna"), digest("bert"); len(anna) != 16 || anna != again || anna == bert {
 		t.Errorf("the digests of anna, anna and bert are %s, %s and %s", anna, again, bert)
 	}
 }
