@@ -13,8 +13,8 @@ func TestSimulationFindsPlantedLinearizabilityBugs(t *testing.T) {
 	findInSimulation(t, []string{"CARTWHEEL_SIM_WORKLOAD=linearizable"}, []simulatedBug{
 		// A store that has lost data votes before it has recovered.
 		{"recoveringvote", violation, []e2e.Edit{
-			{File: "node/store.go", Old: "= n.mustNotVote,",
-				New: "= func(uint16) bool { return false },"},
+			{File: "node/store.go", Old: "= n.mustNotVote",
+				New: "= func(uint16) bool { return false }"},
 		}},
 		// A write is reported as not applied while a proposer is still working on it.
 		{"notapplied", violation, []e2e.Edit{
