@@ -58,7 +58,7 @@ func (c *Coordinator) writeToOtherPlacement(ctx context.Context, g *getOp, rt *r
 		release()
 	})
 	timedOut := time.After(g.core.deadline - c.peers.now())
-	quorums, _ := g.core.options.limitedTo(math.MaxInt).resolveReadQuorums(owners) // the read has already validated the levels
+	quorums, _ := g.core.options.resolveReadQuorums(math.MaxInt, owners) // the read has already validated the levels
 	need := min(quorums.ownersNeeded(), owners)
 	unsatisfied := &UnsatisfiedError{Level: "R", Want: need, Receipt: g.result.Receipt}
 	acked := make([]int, 0, 8)

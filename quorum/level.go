@@ -122,24 +122,18 @@ func resolveAll(n, members int, levels ...namedLevel) ([4]int, error) {
 }
 
 // resolveReadQuorums converts the read levels into numbers for a key with the given number of
-// owners, which is at most o.N. The error is a *LevelError. A result may exceed members, in which
+// owners. The error is a *LevelError for a numeric level above limit. A result may exceed members, in which
 // case the tally reports the quorum as failed.
-func (o *Options) resolveReadQuorums(members int) (readQuorums, error) {
-	v, err := resolveAll(o.N, members, namedLevel{"R", o.R}, namedLevel{"PR", o.PR}, namedLevel{"node_confirms", o.NodeConfirms})
+func (o *Options) resolveReadQuorums(limit, members int) (readQuorums, error) {
+	v, err := resolveAll(limit, members, namedLevel{"R", o.R}, namedLevel{"PR", o.PR}, namedLevel{"node_confirms", o.NodeConfirms})
 	return readQuorums{r: max(v[0], 1), pr: v[1], nodeConfirms: v[2]}, err
 }
 
 // resolveWriteQuorums is like resolveReadQuorums, but for the write levels.
-func (o *Options) resolveWriteQuorums(members int) (writeQuorums, error) {
-	v, err := resolveAll(o.N, members,
+func (o *Options) resolveWriteQuorums(limit, members int) (writeQuorums, error) {
+	v, err := resolveAll(limit, members,
 		namedLevel{"W", o.W}, namedLevel{"PW", o.PW}, namedLevel{"DW", o.DW}, namedLevel{"node_confirms", o.NodeConfirms})
 	return writeQuorums{w: v[0], pw: v[1], dw: max(v[2], 1), nodeConfirms: v[3]}, err
-}
-
-// limitedTo returns a copy of o whose numeric levels may be as high as n. The copy serves only to resolve the levels.
-func (o Options) limitedTo(n int) *Options {
-	o.N = n
-	return &o
 }
 
 // clampTo lowers each quorum to at most the given number of members.

@@ -65,7 +65,7 @@ func TestTallyOfBothPlacements(t *testing.T) {
 		o := Options{N: 5, W: test.w, PW: test.pw, Sloppy: true}
 		p := putCore{dotAssigned: true, sloppy: true, route: route{owners: []int{0, 1, 2}, other: newOtherPlacement([]int{0, 1, 2}, test.other, o)}}
 		var err error
-		if p.quorums, err = o.resolveWriteQuorums(3); err != nil {
+		if p.quorums, err = o.resolveWriteQuorums(o.N, 3); err != nil {
 			t.Fatal(err)
 		}
 		for _, m := range p.route.writeOwners() {

@@ -46,7 +46,7 @@ type otherPlacement struct {
 // validated. A quorum that exceeds the number of owners in this placement is lowered to that
 // number.
 func (p *otherPlacement) setQuorums(o *Options) {
-	p.quorums, _ = o.limitedTo(math.MaxInt).resolveWriteQuorums(len(p.owners))
+	p.quorums, _ = o.resolveWriteQuorums(math.MaxInt, len(p.owners))
 	p.quorums.clampTo(len(p.owners))
 }
 
@@ -100,7 +100,7 @@ func (r *route) resolveRead(o *Options) (readQuorums, error) {
 	if err := r.applyScope(o.readScope(), ""); err != nil {
 		return readQuorums{}, err
 	}
-	return o.limitedTo(r.highestQuorum()).resolveReadQuorums(len(r.owners))
+	return o.resolveReadQuorums(r.highestQuorum(), len(r.owners))
 }
 
 // highestQuorum returns the highest numeric level that is valid for the key, whether or not the cluster has enough members.
@@ -114,7 +114,7 @@ func (r *route) resolveWrite(o *Options, zone string) (writeQuorums, error) {
 	if r.zones != nil {
 		r.zones.ownersOnly = o.PW == LevelQuorum || o.PW.IsZoned() || r.isPerZone() && int(o.PW) > r.view.Ring.N()/2
 	}
-	quorums, err := o.limitedTo(r.highestQuorum()).resolveWriteQuorums(len(r.owners))
+	quorums, err := o.resolveWriteQuorums(r.highestQuorum(), len(r.owners))
 	if err == nil && r.other != nil {
 		r.other.setQuorums(o)
 	}

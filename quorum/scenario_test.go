@@ -122,8 +122,8 @@ func parseLevel(t *testing.T, s string) Level {
 func runScenario(t *testing.T, line string) string {
 	s := parseScenario(t, line)
 	slots := min(s.options.N, s.members)
-	read, err := s.options.resolveReadQuorums(slots)
-	write, werr := s.options.resolveWriteQuorums(slots)
+	read, err := s.options.resolveReadQuorums(s.options.N, slots)
+	write, werr := s.options.resolveWriteQuorums(s.options.N, slots)
 	if err = cmp.Or(err, werr); err != nil {
 		return err.Error()
 	}

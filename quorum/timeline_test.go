@@ -172,8 +172,8 @@ func newTimelineCore(t *testing.T, line string) timelineCore {
 			at.fallbacks = append(at.fallbacks, m)
 		}
 	}
-	write, err := o.resolveWriteQuorums(len(at.owners))
-	read, rerr := o.resolveReadQuorums(o.N)
+	write, err := o.resolveWriteQuorums(o.N, len(at.owners))
+	read, rerr := o.resolveReadQuorums(o.N, o.N)
 	if err := errors.Join(err, rerr); err != nil {
 		t.Fatal(err)
 	}
