@@ -114,6 +114,7 @@ func newAssessment(r *ring.Ring, earlier, lost []Copies) *assessment {
 
 func (a *assessment) assess(buckets []props.Properties) Risk {
 	var quorums []writeQuorum
+	var nVals []int
 	for _, b := range buckets {
 		owners := len(previousOwners(a.ring, 0, b.NVal))
 		q := quorumOf(b, owners)
@@ -121,8 +122,10 @@ func (a *assessment) assess(buckets []props.Properties) Risk {
 		if a.previousN.PerZone && !b.Consistent { // assessLocalWrites covers everything but the loss of all replicas.
 			q.nodes, q.owners = owners, owners
 		}
-		quorums = append(quorums, q)
+		quorums, nVals = append(quorums, q), append(nVals, b.NVal)
 	}
+	next, err := a.ring.Document().GiveUp(a.removing...)
+	a.rollsBack = err == nil && next.MustRollBackFor(slices.Compact(slices.Sorted(slices.Values(nVals))))
 	slices.SortFunc(quorums, func(x, y writeQuorum) int {
 		return cmp.Or(cmp.Compare(x.replicas, y.replicas), cmp.Compare(x.nVal, y.nVal), cmp.Compare(x.nodes, y.nodes), cmp.Compare(x.owners, y.owners))
 	})
@@ -156,8 +159,10 @@ type assessment struct {
 
 	// hasLeft is true if a member has left. It may still store hints, however few members remain.
 	hasLeft bool
-	// isRemoval is true if the loss can still be avoided.
-	isRemoval bool
+	// removing has the members whose removal can still be avoided. It is empty if the loss has happened.
+	removing []string
+	// rollsBack is true if the membership change in progress will be rolled back, which discards the next owners' copies.
+	rollsBack bool
 }
 
 // A finding describes the partitions with the highest severity for one write quorum.
@@ -215,8 +220,10 @@ func (a *assessment) assessPartition(p uint16, owners []int, q writeQuorum) (Sev
 	for _, name := range lostRecords {
 		names = append(names, name)
 	}
-	if ownerIsNew && len(lostRecords) == len(owners) && !a.nextOwnerSurvives(p, q.nVal) {
-		return Certain, names
+	if len(lostRecords) == len(owners) {
+		if survives := a.nextOwnerSurvives(p, q.nVal); ownerIsNew && !survives || survives && a.rollsBack {
+			return Certain, names
+		}
 	}
 	for _, name := range lostHints {
 		names = append(names, name)

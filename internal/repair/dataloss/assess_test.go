@@ -175,7 +175,9 @@ func TestAssessLocalWrites(t *testing.T) {
 	} {
 		for isRemoval, want := range map[bool]Severity{false: c.report, true: c.removal} {
 			a := newAssessment(r, nil, c.lost)
-			a.isRemoval = isRemoval
+			if isRemoval {
+				a.removing = []string{c.lost[0].Member}
+			}
 			if got := a.assess([]props.Properties{c.bucket}); got.Severity != want {
 				t.Errorf("%s (removal: %v): %+v, want severity %d", name, isRemoval, got, want)
 			}
@@ -218,5 +220,37 @@ func TestAssessFollowsTheClustersN(t *testing.T) {
 		if (got.Severity == None) != (c.text == "") || !strings.Contains(got.Text, c.text) {
 			t.Errorf("%s: got %+v, want %q", name, got, c.text)
 		}
+	}
+}
+
+// A rollback discards the copies of the next owners, so they do not save the keys of a force-removed member.
+func TestRollbackLosesKeysThatOnlyNextOwnersHave(t *testing.T) {
+	d := documentOf(6)
+	d.Stage, d.Members[3].Status = ring.StageSwitching, ring.StatusLeaving
+	d.Members[4].Status, d.Members[5].Status = ring.StatusJoining, ring.StatusJoining
+	tracker, _ := New(Config{Buckets: func() []props.Properties { return []props.Properties{bucket(1)} }}, nil)
+	if got := tracker.RemovalRisk(ringOf(t, d), []string{"n6"}); got.Severity != None {
+		t.Errorf("the rollback alone has the risk %+v", got)
+	}
+	if got := tracker.RemovalRisk(ringOf(t, d), []string{"n4"}); got.Severity != Possible {
+		t.Errorf("the removal of the leaving member alone has the risk %+v", got)
+	}
+	oneDead, err := d.GiveUp("n4")
+	bothDead, err2 := oneDead.GiveUp("n6")
+	r, lost := ringOf(t, bothDead, err, err2), 0
+	for p := range uint16(d.Partitions) {
+		if r.Members()[previousOwners(r, p, 1)[0]].Dead {
+			lost++
+		}
+	}
+	want := Risk{Certain, fmt.Sprintf("the only replicas of %d partitions (n_val=1) are on n4", lost)}
+	if got := tracker.RemovalRisk(ringOf(t, d), []string{"n4", "n6"}); got != want {
+		t.Errorf("the removal of both has the risk %+v, want %+v", got, want)
+	}
+	if got := tracker.RemovalRisk(ringOf(t, oneDead), []string{"n6"}); got.Severity != Certain {
+		t.Errorf("the second removal has the risk %+v", got)
+	}
+	if got := Assess(r, []props.Properties{bucket(1)}, allDataOf("n4"), allDataOf("n6")); got.Severity != Certain {
+		t.Errorf("the second removal is reported as %+v", got)
 	}
 }

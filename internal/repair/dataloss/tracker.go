@@ -233,7 +233,7 @@ func (t *Tracker) RemovalRisk(r *ring.Ring, uuids []string) Risk {
 		return Risk{}
 	}
 	a := newAssessment(r, earlier, lost)
-	a.isRemoval = true
+	a.removing = uuids
 	return a.assess(t.cfg.Buckets())
 }
 

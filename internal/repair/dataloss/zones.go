@@ -30,7 +30,7 @@ func (a *assessment) assessLocalWrites(buckets []props.Properties) finding {
 func (a *assessment) assessPlacement(buckets []props.Properties, n ring.Replication, isNext bool) finding {
 	byNVal := map[int]localWrites{}
 	for _, b := range buckets {
-		if b.PerZone = n.PerZone; b.HasLocalWrites() || a.isRemoval && !b.Consistent {
+		if b.PerZone = n.PerZone; b.HasLocalWrites() || len(a.removing) > 0 && !b.Consistent {
 			known := byNVal[b.NVal]
 			byNVal[b.NVal] = localWrites{append(known.buckets, b), known.isDefault || b.HasLocalWrites()}
 		}
