@@ -173,6 +173,9 @@ func (b *batch) versionToLog(i int) (version uint64, ok bool) {
 	if after.Missing() && !slices.ContainsFunc(before.Siblings, func(s vclock.Sibling) bool { return !s.Deleted }) {
 		return 0, false
 	}
-	version = LoggedVersion(after)
-	return version, version != LoggedVersion(before)
+	if version = LoggedVersion(after); version != LoggedVersion(before) {
+		return version, true
+	}
+	// After a rollback, a round can replace a value without changing the version. Readers would skip that version, so log 0.
+	return 0, register.Is(after) && len(before.Siblings) > 0 && !after.Siblings[0].Deleted && after.Siblings[0].Time != before.Siblings[0].Time
 }

@@ -223,7 +223,8 @@ func (b *backlog) settle(c *cursor, changes []*change, now time.Time) (events []
 		if ch.event != nil && !ch.isLocal {
 			b.reads.recordRead(ch.key)
 		}
-		if ch.event != nil && !b.sent.has(ch.key, ch.version) {
+		// An entry with the version 0 may stand for another value with the version that was sent.
+		if ch.event != nil && (!b.sent.has(ch.key, ch.version) || ch.version != 0 && ch.countLogged(0, anyEntry) > 0) {
 			events = append(events, ch.event)
 			b.sent.record(ch.key, ch.version, ch.isAgreed)
 		}

@@ -44,7 +44,7 @@ type ChangeLog struct {
 type LoggedChange struct {
 	Sequence uint64
 	Name     string
-	Version  uint64 // see storage.LoggedVersion
+	Version  uint64 // see storage.LoggedVersion; also 0 if a linearizable key has another value with the same version
 }
 
 const logStatePrefix = "log:"

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
+	"time"
 
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/ring"
 )
 
 const sessions = "/types/names/buckets/b/keys/"
@@ -100,5 +102,29 @@ func TestNodeIsNotInSyncBeforeItHasComparedItsKeys(t *testing.T) {
 		if reports := nodes[0].DataLoss(); len(reports) != 1 || len(reports[0].Keys) > 0 {
 			t.Errorf("the reports are %+v, want one without keys", reports)
 		}
+	})
+}
+
+// A refused write runs a round before the comparison, and that round keeps the proposer's value under the common version.
+func TestFeedFollowsARoundThatEndsAConflict(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := startOwners(env)
+		proposer := nodetest.PreferenceIndices(nodes, ring.Key{Type: "names", Bucket: "b", Key: "k"})[0]
+		nodes[1], nodes[proposer] = nodes[proposer], nodes[1]
+		nodes[0].SetType(http.StatusNoContent, "names", `{"changes":"24h"}`)
+		env.AwaitSettled(nodes...)
+		const changes = "/types/names/buckets/b/changes?values=true"
+		cursor := nodetest.LastCursor(t, nodes[2].Want(http.StatusOK, "GET", changes+"&follow=false", "").Body)
+		reuseBallots(t, env, nodes, []string{"k"})
+		feed := nodes[2].OpenFeed("GET", changes+"&since="+cursor)
+		defer feed.Cancel()
+		feed.Await(time.Minute, `"value":"bert"`)
+		nodes[0].Stop() // The comparison waits for this owner.
+		restart(env, nodes, 1)
+		env.AwaitUp(nodes[1], nodes[2])
+		time.Sleep(5 * time.Second) // The feed reads the log of the returning owner.
+		nodes[1].WriteIdempotent(http.StatusPreconditionFailed, "PUT", sessions+"k", "carl", "id", "If-None-Match", "*")
+		nodes[2].AwaitText(sessions+"k", "anna")
+		feed.Await(time.Minute, `"value":"anna"`)
 	})
 }
