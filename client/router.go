@@ -139,7 +139,7 @@ func (r *router) tryOwner(ctx context.Context, cl call) (result attemptResult, s
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.stale, r.interval = true, staleRefreshInterval
-		return result, result.followsAbandoned || cl.hedge && cl.write // Another owner may have received the write too.
+		return result, result.followsAbandoned // Another owner may have received the abandoned request.
 	}
 	members.client.recordResult(ctx, result)
 	if !result.isFinal() && !result.isPermanentError() && ctx.Err() == nil {
