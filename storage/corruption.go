@@ -38,7 +38,7 @@ const (
 type corruptBlockSet struct {
 	mu     sync.Mutex
 	errors map[engine.BlockID]string // last error of each block
-	found  atomic.Bool               // whether any block has been found corrupt
+	found  atomic.Bool               // whether any block has been found corrupt, or any record lost
 	// lastSuspect has the newest actor that a corrupt block may have hidden writes of, for each partition. A partition
 	// without an entry has had no write since its last corruption, so all actors are suspect there.
 	lastSuspect map[uint16]vclock.Actor
@@ -122,6 +122,15 @@ func (s *Store) reportCorruptBlock(id engine.BlockID, from, to []byte, cause err
 	if hasHints {
 		s.observers.notifyHintCorrupt(name)
 	}
+}
+
+// reportLoss is like reportCorruptBlock for a loss that may concern any record.
+func (s *Store) reportLoss(name string) {
+	s.corruptBlocks.mu.Lock()
+	s.corruptBlocks.lastSuspect = map[uint16]vclock.Actor{}
+	s.corruptBlocks.found.Store(true)
+	s.corruptBlocks.mu.Unlock()
+	s.reportStoreCorrupt(name)
 }
 
 // reportStoreCorrupt notifies the observers that any partition may have lost writes or reverted to

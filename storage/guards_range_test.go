@@ -3,12 +3,14 @@ package storage
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
 
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
+	"cartwheel/vclock"
 )
 
 // rangeReads are the ways to visit the names in partition 7.
@@ -104,5 +106,25 @@ func TestGuardChecksARangeReadAcrossACompaction(t *testing.T) {
 				t.Errorf("the scan returned %v after %d of %d records", err, visited, len(names))
 			}
 		})
+	}
+}
+
+// An unpatched Badger prefers the old entry, whose timestamp now exceeds that of every entry in its table.
+func TestGuardReportsAnOldEntryWithARaisedTimestamp(t *testing.T) {
+	cfg, names := storeWithOneTable(t)
+	cfg.Durability = OS
+	var told corruptionReports
+	told.observe(&cfg)
+	s := mustOpen(t, cfg)
+	k := key(names[slices.IndexFunc(names, func(name string) bool { return strings.HasSuffix(name, "name-49") })])
+	newest := mustPut(t, s, k, blindWrite("new"))
+	for range 300 { // The raised timestamp must not be in the future.
+		mustPut(t, s, Key{Partition: 8, Name: "other"}, vclock.Write{TakeLocal: true})
+	}
+	path := tablePath(cfg.Dir, 1)
+	flipInPlace(t, path, findInFile(t, path, "name-49")+len("name-49")+6, 1)
+	s.cache.clear()
+	if o, err := s.Get(k); !o.Equal(newest) && !told.has(7) {
+		t.Errorf("the store returned %v, %v without reporting corruption", o.Clock, err)
 	}
 }

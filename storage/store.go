@@ -166,7 +166,7 @@ func newStore(cfg Config, h hooks) *Store {
 		Stop: s.stopMonitors, Failed: s.Failed, LowOnSpace: s.LowOnSpace, BetweenBatches: s.commitBetweenBatches, CompactionRate: cfg.CompactionRate,
 		Operations: func() int64 { return s.stats.gets.Load() + s.stats.batches.Load() },
 		Publish:    s.cache.applyCommit, SetStalled: s.queue.setStalled,
-		CorruptBlock: s.reportCorruptBlock, Lost: s.reportStoreCorrupt, Corruptions: &s.stats.corrupt, Progress: cfg.Progress,
+		CorruptBlock: s.reportCorruptBlock, Lost: s.reportLoss, Corruptions: &s.stats.corrupt, Progress: cfg.Progress,
 	})
 	if cfg.MustExist {
 		s.db.ErrIfMissing = s.emptyStoreError()

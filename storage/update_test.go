@@ -267,8 +267,10 @@ func TestEachCorruptBlockAddsOneActor(t *testing.T) {
 	for i, step := range []struct {
 		block  []byte
 		actors int
-	}{{nil, 1}, {here, 2}, {elsewhere, 2}, {here, 3}} {
-		if step.block != nil {
+	}{{nil, 1}, {nil, 2}, {here, 3}, {elsewhere, 3}, {here, 4}, {nil, 5}} {
+		if step.block == nil && i > 0 { // Records are lost in an unknown place.
+			s.db.Lost("")
+		} else if step.block != nil {
 			s.reportCorruptBlock(engine.BlockID{Table: uint64(i)}, step.block, step.block, ErrCorrupt)
 		}
 		for range 100 {

@@ -64,14 +64,10 @@ func (v Snapshot) LookUp(key []byte) (item Item, err error) {
 	defer func() { err = cmp.Or(v.e.audit.ConfirmRead(), err) }()
 	defer RecoverRead(&err)
 	item.item, err = v.txn.Get(key)
-	switch {
-	case err == nil:
-		v.e.blocks.Load().Check(key, item.Version())
-	case errors.Is(err, ErrNotFound):
-		v.e.blocks.Load().Check(key, 0)
-	default:
-		err = fmt.Errorf("%w: %w", codec.ErrCorrupt, err)
+	if err != nil && !errors.Is(err, ErrNotFound) {
+		return item, fmt.Errorf("%w: %w", codec.ErrCorrupt, err)
 	}
+	v.e.blocks.Load().Check(key)
 	return item, err
 }
 

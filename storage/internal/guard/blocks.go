@@ -136,9 +136,9 @@ func mapTable(path string) (t *table.Table, err error) {
 	return t, nil
 }
 
-// Check verifies the blocks that could hold a newer version of key than the version that a lookup has found, which is 0
-// if the lookup has found nothing. It calls Corrupt before it returns.
-func (c *BlockChecker) Check(key []byte, found uint64) {
+// Check verifies the blocks that could hold key. That includes older tables, because an entry with a corrupt timestamp can
+// win a lookup. It calls Corrupt before it returns.
+func (c *BlockChecker) Check(key []byte) {
 	if c == nil {
 		return
 	}
@@ -148,7 +148,7 @@ func (c *BlockChecker) Check(key []byte, found uint64) {
 	defer c.mu.RUnlock()
 	for _, run := range c.runs {
 		i := findTable(run, newest)
-		if i == len(run) || run[i].info.MaxVersion <= found {
+		if i == len(run) {
 			continue
 		}
 		if t := run[i]; !succeeds(func() bool { return t.DoesNotHave(hash) || t.canSeek(newest) }) {

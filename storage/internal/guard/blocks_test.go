@@ -70,7 +70,7 @@ func TestGuardChecksTheInputOfAnUnverifiedCompaction(t *testing.T) {
 		var refresh sync.WaitGroup
 		refresh.Go(func() { err = checker.Refresh() })
 		synctest.Wait()
-		checker.Check(key, 0)
+		checker.Check(key)
 		if !isReported {
 			t.Error("the lookup has missed its key silently")
 		}
