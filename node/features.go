@@ -50,7 +50,7 @@ func (n *Node) addWorkers() error {
 	w.Add(n.indexes.Worker())
 	w.Add(n.feed.Workers()...)
 	if n.cfg.ExitOnStoreFailure {
-		w.Add(restart.Worker(n.store.Failed, filepath.Join(n.dir.Path(), "objects"), n.log))
+		w.Add(restart.Worker(n.store, filepath.Join(n.dir.Path(), "objects"), n.log))
 	}
 	return nil
 }

@@ -50,11 +50,23 @@ func TestReadOnlyStore(t *testing.T) {
 
 func TestFailedStoreExitsOnceItsDiskWorks(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := env.StartCluster(1, nodetest.TwoPartitions, func(c *node.Config) { c.ExitOnStoreFailure = true })
+		var free atomic.Int64
+		var isFailing atomic.Bool
+		free.Store(1 << 40)
+		nodes := env.StartCluster(1, nodetest.TwoPartitions, func(c *node.Config) {
+			c.ExitOnStoreFailure, c.Storage.FreeBytes = true, free.Load
+			c.Storage.Commit = func(commit func() error) error {
+				if isFailing.Swap(false) {
+					return errors.New("input/output error")
+				}
+				return commit()
+			}
+		})
 		nodes[0].Put("k", "v")
 		objects := filepath.Join(nodes[0].Config.DataDir, "objects")
 		failStore := func() {
-			nodetest.Must(t, os.Rename(objects, objects+".away"))
+			isFailing.Store(true)
+			nodes[0].Want(http.StatusServiceUnavailable, "PUT", "/buckets/b/keys/other", "v", "Content-Type", "text/plain")
 			env.Await("the failure of the store", func() bool { return nodes[0].Ready() != nil })
 		}
 		exitsWithin := func(d time.Duration) bool {
@@ -72,15 +84,19 @@ func TestFailedStoreExitsOnceItsDiskWorks(t *testing.T) {
 			env.Await("the node to take writes again", func() bool { return nodes[0].Ready() == nil })
 			nodes[0].Get("k", "v")
 		}
-		if failStore(); exitsWithin(12 * time.Minute) {
-			t.Fatal("the node exited although its disk is dead")
+		failStore()
+		if free.Store(1 << 20); exitsWithin(12 * time.Minute) {
+			t.Fatal("the node exited although its disk is full")
 		}
-		if nodetest.Must(t, os.Rename(objects+".away", objects)); !exitsWithin(time.Minute) {
+		nodetest.Must(t, errors.Join(os.Rename(objects, objects+".away"), os.Mkdir(objects, 0o700)))
+		if free.Store(1 << 40); exitsWithin(time.Minute) {
+			t.Fatal("the node exited although its disk is not mounted")
+		}
+		if nodetest.Must(t, errors.Join(os.Remove(objects), os.Rename(objects+".away", objects))); !exitsWithin(time.Minute) {
 			t.Fatal("the node did not exit")
 		}
 		restart()
-		failStore()
-		if nodetest.Must(t, os.Rename(objects+".away", objects)); exitsWithin(9*time.Minute) || !exitsWithin(2*time.Minute) {
+		if failStore(); exitsWithin(9*time.Minute) || !exitsWithin(2*time.Minute) {
 			t.Fatal("the node did not exit 10 minutes after its start")
 		}
 		restart()

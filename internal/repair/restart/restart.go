@@ -5,13 +5,13 @@ package restart
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
 
 	"cartwheel/internal/base/worker"
+	"cartwheel/storage"
 )
 
 const (
@@ -20,9 +20,9 @@ const (
 	checkInterval = 10 * time.Second
 )
 
-// Worker returns a job that fails, and thereby stops the node, once failed returns an error and dir accepts a synced write.
-// On a dead disk the node keeps running, because it may still serve reads, and could not start again.
-func Worker(failed func() error, dir string, log *slog.Logger) worker.Worker {
+// Worker returns a job that fails, and thereby stops the node, once the store in dir has failed and its disk works.
+// On a dead, full or unmounted disk the node keeps running, because it may still serve reads, and could not start again.
+func Worker(store *storage.Store, dir string, log *slog.Logger) worker.Worker {
 	return worker.Worker{Name: "restart", Run: func(ctx context.Context) error {
 		for wait := minUptime; ; wait = checkInterval {
 			select {
@@ -30,21 +30,26 @@ func Worker(failed func() error, dir string, log *slog.Logger) worker.Worker {
 				return nil
 			case <-time.After(wait):
 			}
-			cause := failed()
-			if cause == nil {
+			if store.Failed() == nil {
 				continue
 			}
-			if err := probe(dir); err != nil {
+			if err := probe(store, dir); err != nil {
 				log.Warn("the node will exit for a restart when its disk accepts writes again", "err", err)
 				continue
 			}
-			return fmt.Errorf("exiting for a restart (--exit-on-store-failure): %w", cause)
+			return errors.New("exiting for a restart, because the store has failed and its disk works again (--exit-on-store-failure)")
 		}
 	}}
 }
 
-// probe writes, syncs and removes a small file. It blocks while the disk hangs.
-func probe(dir string) error {
+// probe returns an error unless dir has the database and free space, and accepts a synced write. It blocks while the disk hangs.
+func probe(store *storage.Store, dir string) error {
+	if _, err := os.Stat(filepath.Join(dir, "MANIFEST")); err != nil {
+		return err
+	}
+	if s := store.Stats(); s.FreeBytes < s.FloorBytes {
+		return errors.New("the free space is below the reserve")
+	}
 	f, err := os.Create(filepath.Join(dir, "PROBE"))
 	if err != nil {
 		return err
