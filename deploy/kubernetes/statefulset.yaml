@@ -7,8 +7,6 @@ spec:
   serviceName: cartwheel-peers
   # The pods must start together to bootstrap the cluster. Rolling updates still replace one pod at a time.
   podManagementPolicy: Parallel
-  # Give a restarted node time to receive its hints before the next node stops.
-  minReadySeconds: 30
   selector:
     matchLabels: {app.kubernetes.io/name: cartwheel}
   template:
@@ -65,8 +63,9 @@ spec:
             failureThreshold: 300
           readinessProbe:
             httpGet: {path: /readyz, port: https, scheme: HTTPS}
-            # Kubernetes before 1.34 ignores minReadySeconds with the policy Parallel, so this delay also spaces the restarts.
-            initialDelaySeconds: 30
+            # Give a restarted node 30 seconds to receive its hints before the next node stops. Kubernetes before 1.34 would
+            # ignore minReadySeconds with the policy Parallel.
+            successThreshold: 7
             periodSeconds: 5
             timeoutSeconds: 5
           livenessProbe:

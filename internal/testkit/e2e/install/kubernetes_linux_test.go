@@ -24,8 +24,9 @@ type statefulSet struct {
 }
 
 type podProbe struct {
-	Get   struct{ Path, Scheme string } `yaml:"httpGet"`
-	Delay int                           `yaml:"initialDelaySeconds"`
+	Get       struct{ Path, Scheme string } `yaml:"httpGet"`
+	Period    int                           `yaml:"periodSeconds"`
+	Successes int                           `yaml:"successThreshold"`
 }
 
 type podVariable struct {

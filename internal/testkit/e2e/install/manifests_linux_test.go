@@ -97,8 +97,8 @@ func TestInstallRestarts(t *testing.T) {
 	var set statefulSet
 	readManifest(t, "kubernetes/statefulset.yaml", &set)
 	pod := set.Spec.Template.Spec.Containers[0]
-	if pod.Readiness.Delay < 30 {
-		t.Errorf("Kubernetes 1.33 would wait only %d s between the restarts of two pods", pod.Readiness.Delay)
+	if pause := (pod.Readiness.Successes - 1) * pod.Readiness.Period; pause < 30 {
+		t.Errorf("Kubernetes 1.33 would wait only %d s between the restarts of two pods", pause)
 	}
 	const setting = "CARTWHEEL_EXIT_ON_STORE_FAILURE"
 	if !slices.ContainsFunc(pod.Env, func(v podVariable) bool { return v.Name == setting && v.Value == "true" }) {
