@@ -20,11 +20,11 @@ type fixedLosses struct {
 func (l fixedLosses) Losses() []dataloss.Incident { return []dataloss.Incident{l.incident} }
 
 func TestDataLossListsOnlyReadableKeys(t *testing.T) {
-	const b, c = `{"bucket":"b","key":"k","type":"t"}`, `{"bucket":"c","key":"k","type":"t"}`
+	const b, c = `"/types/t/buckets/b/keys/k%FF"`, `"/types/t/buckets/c/keys/k%FF"`
 	g := NewAuthServer(t, auth.Require, 0)
 	var losses fixedLosses
 	for _, bucket := range []string{"b", "c"} {
-		losses.incident.Keys = append(losses.incident.Keys, []byte(ring.Key{Type: "t", Bucket: bucket, Key: "k"}.Name()))
+		losses.incident.Keys = append(losses.incident.Keys, []byte(ring.Key{Type: "t", Bucket: bucket, Key: "k\xff"}.Name()))
 	}
 	g.API.Reconfigure(t, func(cfg *httpapi.Config) { cfg.DataLoss = losses })
 	for token, want := range map[string]string{

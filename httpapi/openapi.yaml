@@ -2332,12 +2332,8 @@ components:
               acknowledged: {type: boolean}
               keys:
                 type: array
-                description: The linearizable keys that had two values with the same version, and have lost the earlier value.
-                items:
-                  type: object
-                  required: [type, bucket, key]
-                  additionalProperties: false
-                  properties: {type: {type: string}, bucket: {type: string}, key: {type: string}}
+                description: The paths of the linearizable keys that had two values with the same version, and have lost the earlier value.
+                items: {type: string}
               more_keys: {type: boolean, description: "Present if `keys` is incomplete, because it is limited to 64 KiB and to the buckets that the caller may read."}
     Scrub:
       type: object

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"cartwheel/internal/data/backup"
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/web"
@@ -24,15 +25,15 @@ type DataLoss interface {
 
 // lossView is one report in the response of /cluster/data-loss.
 type lossView struct {
-	ID           string              `json:"id"`
-	Time         time.Time           `json:"time"`
-	Member       string              `json:"member"`
-	Cause        string              `json:"cause"`
-	Certain      bool                `json:"certain"`
-	What         string              `json:"what"`
-	Acknowledged bool                `json:"acknowledged"`
-	Keys         []map[string]string `json:"keys,omitempty"`
-	MoreKeys     bool                `json:"more_keys,omitempty"` // the list is too long, or the caller may not read some of the keys
+	ID           string    `json:"id"`
+	Time         time.Time `json:"time"`
+	Member       string    `json:"member"`
+	Cause        string    `json:"cause"`
+	Certain      bool      `json:"certain"`
+	What         string    `json:"what"`
+	Acknowledged bool      `json:"acknowledged"`
+	Keys         []string  `json:"keys,omitempty"`      // paths of the HTTP API
+	MoreKeys     bool      `json:"more_keys,omitempty"` // the list is too long, or the caller may not read some of the keys
 }
 
 func (g *Group) addDataLossRoutes(rt *web.Router) {
@@ -63,7 +64,7 @@ func (g *Group) getDataLoss(c *web.Context, _ *http.Request) *web.Error {
 		}
 		for _, name := range i.Keys {
 			if k, err := ring.ParseName(string(name)); err == nil && (token == nil || token.Allows(auth.Read, k.Type, k.Bucket)) {
-				v.Keys = append(v.Keys, map[string]string{"type": k.Type, "bucket": k.Bucket, "key": k.Key})
+				v.Keys = append(v.Keys, backup.PathOf(string(name)))
 			}
 		}
 		v.MoreKeys = i.MoreKeys || len(v.Keys) < len(i.Keys)

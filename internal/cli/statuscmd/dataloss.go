@@ -31,8 +31,8 @@ Next steps:
 // lossReport adds the lists of keys to the client's type, which has to stay comparable.
 type lossReport struct {
 	client.LossReport
-	Keys     []struct{ Type, Bucket, Key string } `json:"keys"`
-	MoreKeys bool                                 `json:"more_keys"`
+	Keys     []string `json:"keys"`
+	MoreKeys bool     `json:"more_keys"`
 }
 
 // dataLoss is the response of GET /cluster/data-loss.
@@ -167,7 +167,7 @@ func renderLossReports(reports []lossReport) string {
 		}
 		fmt.Fprintf(&b, "%s  %s  %s, %s\n  %s\n", output.Printable(r.ID), r.Time.UTC().Format("2006-01-02 15:04:05 UTC"), extent, state, output.Printable(r.What))
 		for _, k := range r.Keys {
-			fmt.Fprintf(&b, "    key %s in bucket %s of type %s\n", output.Printable(k.Key), output.Printable(k.Bucket), output.Printable(k.Type))
+			fmt.Fprintf(&b, "    %s\n", output.Printable(k))
 		}
 		if r.MoreKeys {
 			b.WriteString("    further keys are not shown, because the list is too long or your token may not read them\n")

@@ -14,7 +14,7 @@ func TestDataLoss(t *testing.T) {
 		old   = `{"id":"aa","time":"2026-01-02T03:04:05Z","cause":"removed","what":"n2 was removed","acknowledged":true}`
 		known = `{"reports":[` + old + `]}`
 		open  = `{"reports":[` + old + `,{"id":"bb","time":"2026-01-03T03:04:05Z","cause":"corruption","certain":true,"what":"n1 \u001b[31m"}]}`
-		keys  = `{"reports":[{"id":"cc","keys":[{"type":"t","bucket":"b","key":"k\u001b"}],"more_keys":true}]}`
+		keys  = `{"reports":[{"id":"cc","keys":["/types/t/buckets/b/keys/k\u001b"],"more_keys":true}]}`
 		sent  = `/cluster/data-loss/acknowledge{"ids":["bb"]}`
 	)
 	for name, tc := range map[string]struct {
@@ -29,7 +29,7 @@ func TestDataLoss(t *testing.T) {
 		"acknowledged":          {"", known, 0, exit.OK, "aa  2026-01-02 03:04:05 UTC  recent writes may be lost, acknowledged", ""},
 		"not acknowledged":      {"", open, 0, exit.Failed, "data is lost, NOT ACKNOWLEDGED", ""},
 		"next steps":            {"", open, 0, exit.Failed, "Keep your existing backups", ""},
-		"keys":                  {"", keys, 0, exit.Failed, "    key k\\x1b in bucket b of type t\n    further keys are not shown", ""},
+		"keys":                  {"", keys, 0, exit.Failed, "    /types/t/buckets/b/keys/k\\x1b\n    further keys are not shown", ""},
 		"as JSON":               {"--json", open, 0, exit.Failed, `"id": "bb"`, ""},
 		"acknowledge by ID":     {"acknowledge bb", open, 204, exit.OK, "acknowledged: bb", sent},
 		"acknowledge all":       {"acknowledge --yes", open, 204, exit.OK, "acknowledged: bb", sent},

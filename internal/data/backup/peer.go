@@ -200,7 +200,7 @@ func scanPage(q *peerRequest, wanted func(name string) bool, scan func(after str
 			return false
 		}
 		if err != nil {
-			corruptErr = fmt.Errorf("%s: %w; if no other owner can repair this key, restore it, overwrite it or delete it", pathOf(name), err)
+			corruptErr = fmt.Errorf("%s: %w; if no other owner can repair this key, restore it, overwrite it or delete it", PathOf(name), err)
 			return false
 		}
 		if wanted(name) {

@@ -44,11 +44,11 @@ func (r *Report) addOutcome(name string, o Outcome) {
 	if r.Counts[o]++; o == Restored || o == Unchanged {
 		return
 	}
-	r.Keys[o] = append(r.Keys[o], pathOf(name))
+	r.Keys[o] = append(r.Keys[o], PathOf(name))
 }
 
-// pathOf returns the path of a key in the HTTP API.
-func pathOf(name string) string {
+// PathOf returns the path of a key in the HTTP API.
+func PathOf(name string) string {
 	key, err := ring.ParseName(name)
 	if err != nil {
 		return "a record whose key cannot be read"

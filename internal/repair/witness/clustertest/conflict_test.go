@@ -85,7 +85,7 @@ func wantResolved(t *testing.T, nodes []*nodetest.Node, key, oldVersion string) 
 		} else if got := m.Want(http.StatusOK, "GET", sessions+key, ""); got.Body != "bert" || got.Header.Get("ETag") == oldVersion {
 			t.Errorf("%s returns %v for %s, want bert with another version than %s", m.Config.Name, got, key, oldVersion)
 		}
-		nodetest.WantContains(t, m.Want(http.StatusOK, "GET", "/cluster/data-loss", ""), fmt.Sprintf(`{"bucket":"b","key":%q,"type":"names"}`, key))
+		nodetest.WantContains(t, m.Want(http.StatusOK, "GET", "/cluster/data-loss", ""), fmt.Sprintf(`"/types/names/buckets/b/keys/%s"`, key))
 	}
 }
 
