@@ -1180,6 +1180,7 @@ paths:
                 properties:
                   other_cluster: {type: boolean}
                   other_history: {type: boolean, description: The backup comes from the other side of a split cluster.}
+                  misses_deletes: {type: boolean, description: "The backup has reaped tombstones that the cluster may never have had, so those keys stay."}
                   counts: {type: object, additionalProperties: {type: integer}}
                   keys: {type: object, additionalProperties: {type: array, items: {type: string}}}
                   properties: {type: array, items: {type: string}}

@@ -23,12 +23,12 @@ var jsonFormats = []formattest.Case{
 	{
 		Name: "restore report",
 		Value: Report{
-			Foreign: true, Diverged: true, Counts: map[Outcome]int64{Deleted: 1},
+			Foreign: true, Diverged: true, MissesDeletes: true, Counts: map[Outcome]int64{Deleted: 1},
 			Keys:       map[Outcome][]string{Deleted: {"keys"}},
 			Properties: []string{"properties"},
 		},
 		JSON: `{
-				"other_cluster": true, "other_history": true, "counts": {"deleted": 1},
+				"other_cluster": true, "other_history": true, "misses_deletes": true, "counts": {"deleted": 1},
 				"keys": {"deleted": ["keys"]}, "properties": ["properties"]
 			}`,
 	},

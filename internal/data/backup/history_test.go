@@ -55,7 +55,7 @@ func TestMissingKeyOfAnotherHistory(t *testing.T) {
 		}
 		lock := registerState(5, "v")
 		lock.Value.Time = vclock.TimeOf(time.UnixMilli(c.writtenAt[len(c.writtenAt)-1]))
-		if _, got := p.decideRegister(lock, registerState(0, ""), 1); got != c.want {
+		if _, got := p.decideRegister(lock, registerState(0, ""), 1, 0); got != c.want {
 			t.Errorf("%+v: a linearizable key is %s", c, got)
 		}
 	}
@@ -69,7 +69,7 @@ func TestLinearizableKeyOfAnotherHistoryIsNeverReplaced(t *testing.T) {
 			for values, want := range map[[2]string]Outcome{
 				{"v", "w"}: Rewritten, {"", "w"}: Rewritten, {"v", ""}: Deleted, {"v", "v"}: Unchanged, {"", ""}: Unchanged,
 			} {
-				if write, got := p.decideRegister(registerState(5, values[0]), registerState(version, values[1]), timeOrder); write || got != want {
+				if write, got := p.decideRegister(registerState(5, values[0]), registerState(version, values[1]), vclock.Time(1+timeOrder), 1); write || got != want {
 					t.Errorf("%q at version %d, time order %d: %s, write=%t; want %s", values, version, timeOrder, got, write, want)
 				}
 			}

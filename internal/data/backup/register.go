@@ -138,15 +138,16 @@ func (r *pageRestore) raiseFloors(ctx context.Context, v *cluster.View, quorums 
 }
 
 // decideRegister compares the saved state of a linearizable key with the current one. write says that the key has to be set
-// to the saved value, or deleted if the backup has no value. timeOrder compares the saved state's time with the current one's.
+// to the saved value, or deleted if the backup has no value. savedAt and currentAt are the times of the two states.
 //
 // Within one history, the version and the time of a key rise together, and a lower version means that the cluster has lost
 // writes. If the times contradict the versions, or if one version has two values, neither state descends from the other,
-// whatever the backup's header says.
-func (p *restorePolicy) decideRegister(saved, current *register.State, timeOrder int) (write bool, outcome Outcome) {
+// whatever the backup's header says. A restore between the two states also leaves their order unknown.
+func (p *restorePolicy) decideRegister(saved, current *register.State, savedAt, currentAt vclock.Time) (write bool, outcome Outcome) {
 	lived, lives := p.hasLiveValue(saved), p.hasLiveValue(current)
 	versionOrder := cmp.Compare(saved.Version, current.Version)
-	diverged := p.diverged || !p.foreign && (versionOrder == 0 || versionOrder == -timeOrder) // if the values differ
+	diverged := p.diverged || !p.foreign && (versionOrder == 0 || versionOrder == cmp.Compare(currentAt, savedAt)) || // if the values differ
+		mayBeRestoredOver(saved, savedAt, current) || mayBeRestoredOver(current, currentAt, saved)
 	// The version 0 belongs to a key that was never written, or whose tombstone has been reaped.
 	isOlder := !p.foreign && !diverged && current.Version != 0 && versionOrder > 0
 	switch {
@@ -171,6 +172,15 @@ func (p *restorePolicy) decideRegister(saved, current *register.State, timeOrder
 		return true, Revived
 	}
 	return false, outcome
+}
+
+// mayBeRestoredOver reports whether a restore may have written s, at the given time, with a version far above that of other.
+// Such a state has a new version and a new time, although its value may be the older one. Only a restore, and the writes
+// of the minutes after it, have a round that is restoreLead ahead of the clock.
+func mayBeRestoredOver(s *register.State, at vclock.Time, other *register.State) bool {
+	const slack = 5 * 60 // in seconds, for the duration of a step and for clocks that differ
+	otherRound := register.Ballot(other.Version).Round()
+	return register.Ballot(s.Version).Round() >= max(otherRound+restoreLead/2, register.NextFloor(0, at.Wall())+restoreLead-slack)
 }
 
 func (p *restorePolicy) hasLiveValue(s *register.State) bool {
@@ -222,7 +232,7 @@ func (r *pageRestore) restoreRegister(ctx context.Context, policy *restorePolicy
 	if err := errors.Join(nameErr, savedErr, currentErr); err != nil {
 		return "", fmt.Errorf("%w: %w", ErrRequest, err)
 	}
-	write, outcome := policy.decideRegister(&saved, &current, cmp.Compare(k.Object.LatestTime(), k.current.LatestTime()))
+	write, outcome := policy.decideRegister(&saved, &current, k.Object.LatestTime(), k.current.LatestTime())
 	if !write || r.DryRun {
 		return outcome, nil
 	}

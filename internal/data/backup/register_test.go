@@ -54,9 +54,39 @@ func TestDecideRegister(t *testing.T) {
 	} {
 		for revive, want := range map[bool]Outcome{false: c.want, true: c.withRevive} {
 			c.policy.now, c.policy.revive = time.Now(), revive
-			if write, got := c.policy.decideRegister(c.saved, c.current, 0); got != want || write != (want == Restored || want == Revived) {
+			if write, got := c.policy.decideRegister(c.saved, c.current, 0, 0); got != want || write != (want == Restored || want == Revived) {
 				t.Errorf("%s, revive=%t: %s, write=%t; want %s", name, revive, got, write, want)
 			}
+		}
+	}
+}
+
+func TestRestoredValueIsNotTakenForTheNewerOne(t *testing.T) {
+	written := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	restored, nextDay := written.Add(time.Hour), written.Add(24*time.Hour)
+	inRound := func(round uint64, body string) *register.State {
+		return registerState(uint64(register.StartOfRound(round))+1, body)
+	}
+	afterRecovery := register.NextFloor(0, restored)
+	afterRestore := afterRecovery + restoreLead
+	for name, c := range map[string]struct {
+		foreign            bool
+		saved, current     *register.State
+		savedAt, currentAt time.Time
+		want               Outcome
+	}{
+		"an older backup was restored first":       {false, inRound(1, "new"), inRound(afterRestore, "old"), written, restored, Rewritten},
+		"the same in a new cluster":                {true, inRound(1, "new"), inRound(afterRestore, "old"), written, restored, Rewritten},
+		"the same with a delete":                   {true, inRound(1, ""), inRound(afterRestore, "old"), written, restored, Rewritten},
+		"a repeated restore":                       {true, inRound(1, "old"), inRound(afterRestore, "old"), written, restored, Unchanged},
+		"a lost store was found after the restore": {false, inRound(afterRestore, "old"), inRound(1, "new"), restored, written, Rewritten},
+		"a client wrote long after the restore":    {false, inRound(afterRestore, "new"), inRound(1, "old"), nextDay, written, Restored},
+		"a client wrote after a recovery":          {false, inRound(afterRecovery, "new"), inRound(1, "old"), restored, written, Restored},
+		"both states follow the restore":           {false, inRound(afterRestore+1, "new"), inRound(afterRestore, "old"), restored.Add(time.Second), restored, Restored},
+	} {
+		p := restorePolicy{foreign: c.foreign, now: nextDay}
+		if write, got := p.decideRegister(c.saved, c.current, vclock.TimeOf(c.savedAt), vclock.TimeOf(c.currentAt)); got != c.want || write != (got == Restored) {
+			t.Errorf("%s: %s, write=%t; want %s", name, got, write, c.want)
 		}
 	}
 }

@@ -31,11 +31,12 @@ type Options struct {
 
 // Report describes the effect of restoring a page, or the expected effect in a dry run.
 type Report struct {
-	Foreign    bool                 `json:"other_cluster"`
-	Diverged   bool                 `json:"other_history,omitempty"` // the backup is from the other side of a split
-	Counts     map[Outcome]int64    `json:"counts"`
-	Keys       map[Outcome][]string `json:"keys,omitempty"` // keys as paths of the HTTP API
-	Properties []string             `json:"properties,omitempty"`
+	Foreign       bool                 `json:"other_cluster"`
+	Diverged      bool                 `json:"other_history,omitempty"`  // the backup is from the other side of a split
+	MissesDeletes bool                 `json:"misses_deletes,omitempty"` // the backup has reaped tombstones that the cluster may never have had
+	Counts        map[Outcome]int64    `json:"counts"`
+	Keys          map[Outcome][]string `json:"keys,omitempty"` // keys as paths of the HTTP API
+	Properties    []string             `json:"properties,omitempty"`
 }
 
 // addOutcome counts the outcome of restoring one key. Unless the outcome is Restored or Unchanged,
@@ -189,6 +190,7 @@ func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, 
 	// reaped, the epoch has increased by now.
 	policy.currentEpoch = r.cfg.ReapEpoch(p)
 	policy.diverged = !policy.foreign && hasDiverged(r.savedRemoved, removedMembers(v.Ring), backupEpoch, policy.currentEpoch)
+	r.report.MissesDeletes = !policy.foreign && backupEpoch > policy.currentEpoch
 	items, holders := make([][]cluster.Item, len(replicas)), v.Ring.Holders(p, n)
 	var registers []savedRegister
 	for i, e := range entries[:done] {

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -156,12 +157,19 @@ func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, feed func(sub
 	if j.Fast {
 		requests.SetLimit(8)
 	}
+	warnOfDeletes := sync.OnceFunc(func() {
+		j.Notify("the backup lacks the tombstones of some deletes that this cluster has not seen, so those keys stay, and a counter that " +
+			"was created again also keeps its old value; for the exact state of the backup, restore into a new cluster")
+	})
 	// If feed fails, the blocks that it has already submitted are still restored.
 	feedErr := feed(func(b archive.Block) error {
 		requests.Go(func() error {
 			report, err := j.postRestore(requestCtx, archive.Header{Cluster: h.Cluster, Removed: h.Removed}, b)
 			if err != nil {
 				return err
+			}
+			if report.MissesDeletes {
+				warnOfDeletes()
 			}
 			return j.recordReport(b, report)
 		})
