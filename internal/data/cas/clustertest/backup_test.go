@@ -53,7 +53,7 @@ func TestRestoreOfLinearizableKeys(t *testing.T) {
 		wantSavedState(other)
 		putLock(other, "overwritten", "later")
 		doLock(other, "created", register.Delete, register.Value{})
-		other.RestoreFrom(dir, backup.Options{}, "deleted:1 unchanged:2")
+		other.RestoreFrom(dir, backup.Options{}, "deleted:1 rewritten:1 unchanged:1") // So soon, another restore could have written the key.
 		wantLock(other, "created", "")
 		other.RestoreFrom(dir, backup.Options{Revive: true}, "revived:1 rewritten:1 unchanged:1")
 		wantLock(other, "created", "new")
