@@ -15,10 +15,10 @@ apicompat_module=internal/devtools/apicompat
 # The tests below this directory start the binary, Node.js or Python, and depend on real time. "make check" runs them.
 e2e=internal/testkit/e2e
 
-# "make test" leaves these directories to "make check" too. The first two start, pause and kill child processes in real
+# "make test" leaves these directories to "make check" too. Some of the tools start, pause and kill child processes in real
 # time. The others would make "make test" half as long again, and have none of the tests behind the guarantees.
-only_in_check='tools/(devcluster|chaos)$'
-only_in_check+='|devtools/(badgerpatch|baseline|platforms)|testkit/(nodebench|sizebench|scale)|tools/bench|^cartwheel/node$'
+only_in_check='internal/(tools/|cli/[a-z]+cmd$)'
+only_in_check+='|devtools/(badgerpatch|baseline|platforms)|testkit/(nodebench|sizebench|scale)|^cartwheel/node$'
 only_in_check+='|(rebalance|coverage|index|feed|backup)/clustertest'
 
 # The packages that take longest start first, so that the others can use the cores meanwhile.
