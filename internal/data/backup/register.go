@@ -155,6 +155,8 @@ func (p *restorePolicy) decideRegister(saved, current *register.State, savedAt, 
 		return true, Restored
 	case lives && diverged && (!lived || !bytes.Equal(saved.Value.Body, current.Value.Body)):
 		return false, Rewritten
+	case !lived && saved.Version != 0 && current.Version == 0 && !p.mayHaveReapedSince(savedAt):
+		return true, Restored // Without the tombstone, an older backup would bring the key back.
 	case !lived:
 		return false, Unchanged
 	case lives && p.revive && !bytes.Equal(saved.Value.Body, current.Value.Body):
@@ -236,9 +238,14 @@ func (r *pageRestore) restoreRegister(ctx context.Context, policy *restorePolicy
 	if !write || r.DryRun {
 		return outcome, nil
 	}
-	request := cas.Request{Key: key, Kind: register.Delete, Conditions: []register.Condition{{Negated: true}}, Timeout: registerWriteTimeout}
-	if policy.hasLiveValue(&saved) {
-		request.Kind, request.Value = register.Put, *saved.Value
+	request := cas.Request{Key: key, Kind: register.Put, Conditions: []register.Condition{{Negated: true}}, Timeout: registerWriteTimeout}
+	switch {
+	case policy.hasLiveValue(&saved):
+		request.Value = *saved.Value
+	case policy.hasLiveValue(&current):
+		request.Kind = register.Delete
+	default: // A delete of a missing key stores nothing, but a value that has already expired acts as a tombstone.
+		request.Value.Expiry = 1
 	}
 	if policy.hasLiveValue(&current) {
 		request.Conditions = []register.Condition{{Versions: []uint64{current.Version}}}

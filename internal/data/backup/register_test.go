@@ -49,8 +49,9 @@ func TestDecideRegister(t *testing.T) {
 		"lost delete":                  {same, tombstone, registerState(4, "w"), Restored, Restored},
 		"saved delete, newer value":    {same, tombstone, registerState(6, "w"), Unchanged, Unchanged},
 		"saved delete, key elsewhere":  {foreign, tombstone, registerState(4, "w"), Unchanged, Unchanged},
-		"saved delete, missing":        {same, tombstone, registerState(0, ""), Unchanged, Unchanged},
-		"saved value expired, missing": {same, expired, registerState(0, ""), Unchanged, Unchanged},
+		"saved delete, missing":        {same, tombstone, registerState(0, ""), Restored, Restored},
+		"saved delete, reaped since":   {reaped, tombstone, registerState(0, ""), Unchanged, Unchanged},
+		"saved value expired, missing": {same, expired, registerState(0, ""), Restored, Restored},
 	} {
 		for revive, want := range map[bool]Outcome{false: c.want, true: c.withRevive} {
 			c.policy.now, c.policy.revive = time.Now(), revive

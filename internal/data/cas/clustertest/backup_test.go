@@ -48,8 +48,8 @@ func TestRestoreOfLinearizableKeys(t *testing.T) {
 
 		other := env.Start(env.Config("other", 7, 1))
 		env.AwaitSettled(other)
-		other.RestoreFrom(dir, backup.Options{DryRun: true}, "restored:2 unchanged:1")
-		other.RestoreFrom(dir, backup.Options{}, "restored:2 unchanged:1")
+		other.RestoreFrom(dir, backup.Options{DryRun: true}, "restored:3")
+		other.RestoreFrom(dir, backup.Options{}, "restored:3")
 		wantSavedState(other)
 		putLock(other, "overwritten", "later")
 		doLock(other, "created", register.Delete, register.Value{})
@@ -58,6 +58,28 @@ func TestRestoreOfLinearizableKeys(t *testing.T) {
 		other.RestoreFrom(dir, backup.Options{Revive: true}, "revived:1 rewritten:1 unchanged:1")
 		wantLock(other, "created", "new")
 		wantLock(other, "overwritten", "later")
+	})
+}
+
+func TestOlderBackupDoesNotUndoARestoredDelete(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := startWithLocks(env, 1)[0]
+		putLock(m, "deleted", "old")
+		older, _ := m.BackUp("older", "")
+		doLock(m, "deleted", register.Delete, register.Value{})
+		newer, _ := m.BackUp("newer", "")
+
+		other := env.Start(env.Config("other", 7, 1))
+		env.AwaitSettled(other)
+		other.RestoreFrom(newer, backup.Options{}, "restored:1")
+		if got := other.Want(http.StatusOK, "GET", "/types/locks/buckets/b/keys?keys=true", "").Body; strings.TrimSpace(got) != `{"keys":[]}` {
+			t.Errorf("the list is %s", got)
+		}
+		other.RestoreFrom(older, backup.Options{}, "deleted:1")
+		wantLock(other, "deleted", "")
+		other.RestoreFrom(newer, backup.Options{}, "unchanged:1")
+		other.RestoreFrom(older, backup.Options{Revive: true}, "revived:1")
+		wantLock(other, "deleted", "old")
 	})
 }
 
