@@ -22,6 +22,7 @@ Next steps:
   1. Keep your existing backups. "cartwheel backup" fails until the loss is acknowledged.
   2. Restore the last backup from before the loss: "cartwheel restore DIR". Lost keys that it lists as "reaped"
      need --revive, which also brings back keys that were deleted on purpose since the backup.
+     If a member started from older data, deleted keys may be back, and a restore cannot repeat a reaped delete.
   3. If metadata is lost, check the properties of your buckets: "cartwheel props BUCKET".
   4. If you use linearizable keys, check whether a lock or a unique name was granted twice, and write the
      correct values again. A restore does not undo a second grant.

@@ -18,7 +18,8 @@ var (
 	ErrOtherCluster = errors.New("the node at the --join address belongs to a different cluster than this data directory; " +
 		"correct --join, or use the data directory that belongs to that cluster; " +
 		"to serve this directory's data as a separate cluster, start the node without --join")
-	ErrRemoved = errors.New("this node was removed from the cluster; start it with an empty data directory to join again")
+	ErrRemoved = errors.New("this node was removed from the cluster; start it with an empty data directory to join again; " +
+		"any writes that it acknowledged while it was cut off are not in the cluster")
 )
 
 // bootstrapState holds what a starting node knows about other nodes and rings, and has the rules
