@@ -144,17 +144,19 @@ func (g *Group) visibleNames(c *web.Context, ctx context.Context, q listing.Quer
 	if t == nil || q.Bucket != "" {
 		return g.listNames(ctx, q, visit)
 	}
-	q.Limit = 0 // Hidden names would use up the limit, so let the visitor stop the list.
-	return g.listNames(ctx, q, func(names []string) error {
-		var visible []string
-		for _, name := range names {
-			if t.Allows(auth.Read, q.Type, name) {
-				visible = append(visible, name)
+	// Hidden names use up the limit, so list ever larger pages until the visitor stops the list.
+	for ; ; q.Limit *= 4 {
+		listed := 0
+		err := g.listNames(ctx, q, func(names []string) error {
+			listed, q.Start = listed+len(names), names[len(names)-1]+"\x00"
+			visible := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !t.Allows(auth.Read, q.Type, name) })
+			if len(visible) == 0 {
+				return nil
 			}
+			return visit(visible)
+		})
+		if err != nil || q.Limit == 0 || listed < q.Limit {
+			return err
 		}
-		if len(visible) == 0 {
-			return nil
-		}
-		return visit(visible)
-	})
+	}
 }

@@ -146,7 +146,7 @@ func (c *Coordinator) List(ctx context.Context, q Query, visit func([]string) er
 	case q.Bucket == "" && q.Sorted:
 		return c.listSortedBuckets(ctx, q, visit)
 	case q.Bucket == "":
-		return c.listBuckets(ctx, q, visit)
+		return c.listBuckets(ctx, q, nil, visit)
 	case q.Sorted:
 		return c.runListing(ctx, q, keysSorted, func(r *run) error { return r.mergeAll(visit) })
 	}
@@ -160,9 +160,11 @@ func (c *Coordinator) List(ctx context.Context, q Query, visit func([]string) er
 	})
 }
 
-// listBuckets visits bucket names in storage order, which is by length and then bytewise.
-func (c *Coordinator) listBuckets(ctx context.Context, q Query, visit func([]string) error) error {
+// listBuckets visits bucket names in storage order, which is by length and then bytewise. If
+// wanted is not nil, the listing may omit names that wanted would discard.
+func (c *Coordinator) listBuckets(ctx context.Context, q Query, wanted *smallestNames, visit func([]string) error) error {
 	return c.runListing(ctx, q, bucketNames, func(r *run) error {
+		r.wanted = wanted
 		return r.mergeAll(func(entries []string) error {
 			for i, e := range entries {
 				entries[i] = bucketOf(e)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 )
 
 // A source is one input of a merge, which yields the names of a stream in ascending order.
@@ -242,16 +243,19 @@ func (h *sourceHeap) Pop() any {
 }
 
 // listSortedBuckets visits bucket names in bytewise order. Storage order is by length first, so
-// each pass lists all buckets and keeps the smallest names that fit into SortBytes. Further passes
-// follow until all names have been visited.
+// each pass reads the names of every length, and keeps the smallest that fit into the limit and
+// SortBytes. Further passes follow until all names have been visited.
 func (c *Coordinator) listSortedBuckets(ctx context.Context, q Query, visit func([]string) error) error {
 	pass := q
 	pass.Limit, pass.Sorted = 0, false
 	for remaining := q.Limit; ; {
 		keep := smallestNames{limit: remaining, bytes: c.cfg.SortBytes}
-		err := c.listBuckets(ctx, pass, func(names []string) error {
+		err := c.listBuckets(ctx, pass, &keep, func(names []string) error {
 			for _, name := range names {
 				keep.add(name)
+			}
+			if largest := keep.names[0]; keep.dropped {
+				keep.ceiling.Store(&largest)
 			}
 			return nil
 		})
@@ -280,6 +284,18 @@ type smallestNames struct {
 	names   maxHeap
 	used    int
 	dropped bool // whether any name was discarded
+	// ceiling, once it is set, is a name above which all names are discarded. Streams read it concurrently.
+	ceiling atomic.Pointer[string]
+}
+
+// skipUnwantedBuckets moves the stream on to the next length of bucket names, if its remaining names
+// of the current length are above the ceiling. The cost of a page of sorted buckets therefore grows
+// with the number of different lengths, and not with the number of buckets.
+func (s *stream) skipUnwantedBuckets() {
+	entry := s.run.nameRange.entryAt(s.from)
+	if ceiling, name := s.run.wanted.ceiling.Load(), bucketOf(entry); ceiling != nil && name > *ceiling {
+		s.from = prefixEnd(strings.TrimSuffix(entry, name))
+	}
 }
 
 // nameOverhead is the memory that a retained name uses in addition to its bytes.

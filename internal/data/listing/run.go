@@ -30,6 +30,7 @@ type run struct {
 	bucketName string // the name of the bucket's empty key, or "" if any bucket may matter
 	nVals      []int  // the n_vals whose owners are read
 	coveragePlan
+	wanted  *smallestNames // set in a sorted listing of buckets, after the hints have been read
 	hints   hintWindow
 	states  []ReplicaState
 	streams sync.WaitGroup
@@ -216,6 +217,9 @@ func (r *run) newStreams(partitions []uint16, from string) ([]*stream, error) {
 func (r *run) startStreams(list []*stream, total int, out func() chan event) {
 	for _, s := range list {
 		s.maxPageBytes = r.pageLimit(total)
+		if r.wanted != nil && r.wanted.limit > 0 { // A stream skips only between pages, so a page has about the wanted number of typical names.
+			s.maxPageBytes = min(s.maxPageBytes, minPageBytes+32*r.wanted.limit)
+		}
 		s.pageBytes = min(firstPageBytes, s.maxPageBytes) // A small first page returns the first names sooner.
 		s.out = out()
 		r.streams.Go(s.fetchPages)
@@ -281,6 +285,9 @@ func (r *run) readSequential(partitions []uint16, handlePage func(*response) err
 // the run is cancelled.
 func (s *stream) fetchPages() {
 	for len(s.partitions) > 0 {
+		if s.run.wanted != nil {
+			s.skipUnwantedBuckets()
+		}
 		requested := s.partitions[:min(len(s.partitions), maxPagePartitions)]
 		resp, err := s.nextPage(requested)
 		switch {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -225,6 +226,55 @@ func TestListingAvoidsFullScans(t *testing.T) {
 			if n := looked() - before; n > v.most {
 				t.Errorf("%s: %d records looked at for %d names, want at most %d", name, n, len(got), v.most)
 			}
+		}
+	})
+}
+
+// A page of buckets reads a bounded number of records for each length of names, however many buckets follow it.
+func TestPageOfBucketsSkipsLaterBuckets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const buckets = 9000
+		c := newCluster(t, 3, 16, 1)
+		for i := range buckets {
+			c.put(ring.Key{Bucket: fmt.Sprintf("%020d", i) + strings.Repeat("x", i%3), Key: "k"}, 0, true)
+		}
+		co := c.newCoordinator()
+		for _, start := range []int{0, buckets / 3, buckets - 10} {
+			q := Query{Start: fmt.Sprintf("%020d", start), Limit: 20}
+			got, err := list(co, q)
+			if err != nil || !slices.Equal(got, c.oracle(q)) {
+				t.Errorf("the page at %d is %q, %v", start, got, err)
+			}
+			read := 0
+			for _, m := range c.members {
+				read, m.store.read = read+m.store.read, 0
+			}
+			if read > buckets/3 {
+				t.Errorf("the page at %d has read %d of %d records", start, read, buckets)
+			}
+		}
+	})
+}
+
+// Skipping never loses a bucket, whatever the lengths and bytes of the names, and even if a member fails.
+func TestPagesOfManyBucketsMatchOracle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for seed := range uint64(20) {
+			rnd := rand.New(rand.NewPCG(seed, 5))
+			c := newCluster(t, 3, 8, 3)
+			for range 400 {
+				c.put(ring.Key{Bucket: randomName(rnd, 5) + strings.Repeat("\xff", 125*rnd.IntN(2)), Key: randomName(rnd, 2)}, 0, rnd.IntN(4) > 0)
+			}
+			c.smallPages(rnd)
+			c.config.SortBytes = 4000
+			failing := rnd.IntN(20)
+			c.intercept = func(_ context.Context, member int, _ request) error {
+				if member == 0 && c.requestCount() > failing {
+					return errors.New("connection reset")
+				}
+				return nil
+			}
+			checkListing(t, c, c.newCoordinator(), Query{Start: randomName(rnd, 2), Limit: rnd.IntN(30), Sorted: true})
 		}
 	})
 }
