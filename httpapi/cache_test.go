@@ -1,0 +1,51 @@
+package httpapi_test
+
+import (
+	"bufio"
+	"net/http"
+	"testing"
+	"testing/synctest"
+
+	"cartwheel/internal/server/httpserver"
+	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/rawhttp"
+)
+
+func TestV1ResponsesMustBeRevalidated(t *testing.T) {
+	for _, disableFastPath := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			a := NewCluster(t).NewAPI(t)
+			const counter = "/v1/types/counters/buckets/b/datatypes/"
+			WantResponse(t, Do(a, "PUT", v1Key, "old"), 204, "")
+			WantResponse(t, Do(a, "POST", counter+"k", "1"), 204, "")
+			l, s := rawhttp.Listen(), httpserver.New(a, httpserver.Config{DisableFastPath: disableFastPath})
+			done := make(chan error, 1)
+			go func() { done <- s.Serve(l) }()
+			defer func() { s.Close(); <-done }()
+			get := func(path, header string, status int) *http.Response {
+				t.Helper()
+				conn := l.Dial()
+				defer conn.Close()
+				r, _ := rawhttp.Exchange(t, conn, bufio.NewReader(conn), "GET "+path+" HTTP/1.1\r\nHost: x\r\n"+header+"\r\n")
+				if got := r.Header["Cache-Control"]; r.StatusCode != status || len(got) != 1 || got[0] != "no-cache" {
+					t.Errorf("%s returns %d with Cache-Control %q, want %d with no-cache", path, r.StatusCode, got, status)
+				}
+				return r
+			}
+			for status, paths := range map[int][]string{
+				200: {v1Key + "?format=json", counter + "k", "/v1/buckets", "/v1/buckets/b/keys", "/v1/buckets/b/keys?keys=stream",
+					"/v1/buckets/b/keys?values=true", "/v1/buckets/b/props", "/v1/types"},
+				301: {"/v1/types/default/buckets/b/datatypes/k"},
+				404: {v1Key + "/missing", counter + "missing", "/v1/buckets/b/counters/missing", "/v1/types/missing/buckets"},
+			} {
+				for _, path := range paths {
+					get(path, "", status)
+				}
+			}
+			condition := "If-None-Match: " + get(v1Key, "", 200).Header.Get("ETag") + "\r\n"
+			get(v1Key, condition, 304)
+			WantResponse(t, Do(a, "PUT", v1Key, "new"), 204, "")
+			get(v1Key, condition, 200)
+		})
+	}
+}
