@@ -53,10 +53,11 @@ var routePermissions = map[[len(callers)]int][]string{
 }
 
 func TestEveryRouteEnforcesItsPermission(t *testing.T) {
-	inBothAPIs(t, testEveryRouteEnforcesItsPermission)
+	inBothAPIs(t, func(t *testing.T, prefix string) { testEveryRouteEnforcesItsPermission(t, prefix, "k") })
+	t.Run("key with slashes", func(t *testing.T) { testEveryRouteEnforcesItsPermission(t, "/v1", "buckets/c/props") })
 }
 
-func testEveryRouteEnforcesItsPermission(t *testing.T, prefix string) {
+func testEveryRouteEnforcesItsPermission(t *testing.T, prefix, key string) {
 	g, open := NewAuthServer(t, auth.Require, 0), NewAuthServer(t, auth.Off, 0)
 	table := map[string][len(callers)]int{}
 	for row, routes := range routePermissions {
@@ -65,7 +66,7 @@ func testEveryRouteEnforcesItsPermission(t *testing.T, prefix string) {
 		}
 	}
 	general := strings.NewReplacer("HEAD", "GET", "/types/{type}/buckets", "/buckets")
-	filled := strings.NewReplacer("{type}", "t", "{bucket}", "b", "{key}", "k", "{file}", "app.js", "{profile}", "threadcreate",
+	filled := strings.NewReplacer("{type}", "t", "{bucket}", "b", "{key}", key, "{file}", "app.js", "{profile}", "threadcreate",
 		"{field}", "$key", "{term}", "k", "{from}", "a", "{to}", "z", "explain", "explain?bucket=b&key=k")
 	for path, item := range describedAPI(t, open.API).Paths.Map() {
 		for method, op := range item.Operations() {

@@ -25,5 +25,6 @@
 // The router splits a path at its slashes before it decodes anything, and ignores empty segments.
 // [PathKey] then percent-decodes each segment once, and reads a plus sign as a space. A key may
 // therefore contain any byte, including a slash written as "%2F", and "." and ".." are ordinary
-// keys. The router never redirects.
+// keys. The router never redirects. Below [V1Prefix], a plus sign is itself, and a key may also have
+// several segments, none of which may be empty, "." or "..".
 package web

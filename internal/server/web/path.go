@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"net/url"
@@ -14,15 +15,12 @@ var errEscape = errors.New("malformed percent-encoding in the path")
 // never a separator, and "." and ".." are ordinary segments. The result is usually r itself, and
 // otherwise a shallow copy.
 func withCanonicalPath(r *http.Request) (*http.Request, error) {
-	raw := r.URL.RawPath
-	if raw == "" {
-		raw = r.URL.EscapedPath()
-	}
+	escaped := r.URL.EscapedPath()
+	raw := cmp.Or(r.URL.RawPath, escaped)
 	// If net/url considers the raw path wrongly escaped, for example because it contains a quote or
 	// a byte above 127, EscapedPath re-encodes the decoded path. That would turn "%2F" into a
 	// slash.
-	valid := r.URL.RawPath == "" || r.URL.EscapedPath() == raw
-	if valid && strings.HasPrefix(raw, "/") && !strings.Contains(raw, "//") && (len(raw) == 1 || raw[len(raw)-1] != '/') {
+	if escaped == raw && strings.HasPrefix(raw, "/") && !strings.Contains(raw, "//") && (len(raw) == 1 || raw[len(raw)-1] != '/') {
 		return r, nil
 	}
 	path, err := reencodePath(raw)
@@ -38,6 +36,32 @@ func withCanonicalPath(r *http.Request) (*http.Request, error) {
 	c := *r
 	c.URL = &u
 	return &c, nil
+}
+
+// joinKeySegments makes the rest of a path one key, by escaping its slashes in u. It applies to the routes that end in a key,
+// and only if the key has several non-empty segments, so "keys/dir/" still names the key "dir".
+func (rt *Router) joinKeySegments(method string, u *url.URL) *Error {
+	raw := cmp.Or(u.RawPath, u.EscapedPath())
+	for _, t := range rt.keyTemplates {
+		key, ok := t.cutBeforeKey(raw)
+		if !ok {
+			continue
+		}
+		// A POST to KEY/incr is a common guess at a counter. It must get the advice for unknown routes, and not write another key.
+		if !strings.Contains(strings.Trim(key, "/"), "/") || method == http.MethodPost && strings.HasSuffix(key, "/incr") {
+			return nil
+		}
+		for segment := range strings.SplitSeq(key, "/") {
+			// withCanonicalPath reports a malformed escape.
+			if name, err := DecodeSegment(segment); err == nil && (name == "" || name == "." || name == "..") {
+				return BadRequest(BadPath, "the key "+quoteInput(key)+` has an empty, "." or ".." segment, which clients and proxies may remove; `+
+					"to use this key, write each of its slashes as %2F, and to list the keys below a path, GET .../keys?prefix=PATH")
+			}
+		}
+		u.RawPath = strings.TrimSuffix(raw, key) + strings.ReplaceAll(key, "/", "%2F")
+		return nil
+	}
+	return nil
 }
 
 // reencodePath drops the empty segments of a raw path and re-encodes the remaining ones.

@@ -28,6 +28,7 @@ type Route struct {
 	Method string
 	// Path is a template such as "/buckets/{bucket}/keys/{key}". A variable in braces matches any
 	// non-empty segment. PathKey and the permission check read the variables type, bucket and key.
+	// Below V1Prefix, a final {key} matches the rest of the path, so no other route may continue after it.
 	Path string
 	// Op is the kind of operation, which labels the route's metrics.
 	Op *Op
@@ -100,6 +101,9 @@ func (rt *Router) Add(route Route) {
 			rt.mux.MatcherFunc(newTemplate(route.Path).matchRequest).Handler(res)
 		} else {
 			rt.mux.Handle(route.Path, res)
+		}
+		if strings.HasSuffix(route.Path, "/{key}") {
+			rt.keyTemplates = append(rt.keyTemplates, newTemplate(route.Path))
 		}
 	}
 	if res.routes[route.Method] != nil {

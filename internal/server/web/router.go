@@ -61,11 +61,12 @@ type Router struct {
 	ResponseBudget Budget
 	Metrics        *Metrics
 
-	cfg       Config
-	mux       *mux.Router
-	resources map[string]*resource // by path template
-	params    knownParams
-	contexts  sync.Pool
+	cfg          Config
+	mux          *mux.Router
+	resources    map[string]*resource // by path template
+	params       knownParams
+	contexts     sync.Pool
+	keyTemplates []template // the paths that end in a key
 }
 
 // NewRouter returns a router without routes.
@@ -108,6 +109,12 @@ func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer c.endSpan(span, r.Method)
 	}
 	c.warnPlusInPath(r.URL)
+	if c.V1 { // The URL is a copy, which may be modified.
+		if e := rt.joinKeySegments(r.Method, r.URL); e != nil {
+			c.SendError(e)
+			return
+		}
+	}
 	r, err := withCanonicalPath(r)
 	if err != nil {
 		c.SendError(BadRequest(BadPath, err.Error()))

@@ -44,6 +44,18 @@ func (t template) matchesPath(path string) bool {
 	return path == ""
 }
 
+// cutBeforeKey matches all segments of t except the last, and returns the rest of the path. It ignores empty segments
+// before the rest.
+func (t template) cutBeforeKey(path string) (rest string, ok bool) {
+	for _, name := range t[:len(t)-1] {
+		var segment string
+		if segment, path, _ = strings.Cut(strings.TrimLeft(path, "/"), "/"); name[0] != '{' && segment != name {
+			return "", false
+		}
+	}
+	return path, true
+}
+
 // firstSegment splits the leading "/segment" from path. segment is "" if path does not start with a
 // slash.
 func firstSegment(path string) (segment, rest string) {
