@@ -38,6 +38,9 @@ func (q *Request) parseRequestID() *web.Error {
 	if text == "" {
 		return nil
 	}
+	if len(text) == 36 && text[8] == '-' && text[13] == '-' && text[18] == '-' && text[23] == '-' {
+		text = strings.ReplaceAll(text, "-", "") // A UUID is the same id with and without its dashes.
+	}
 	if len(text) == hex.EncodedLen(len(q.RequestID)) {
 		if _, err := hex.Decode(q.RequestID[:], []byte(text)); err == nil && q.RequestID != (vclock.RequestID{}) {
 			return nil

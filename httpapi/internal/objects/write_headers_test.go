@@ -32,3 +32,20 @@ func TestExpiryErrorNamesTheBounds(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestIDMayBeAUUID(t *testing.T) {
+	const uuid = "123e4567-e89b-12d3-A456-426614174000"
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	for _, id := range []string{uuid, strings.ReplaceAll(uuid, "-", "")} {
+		Put(t, a, KeyPath, "v", "X-Cartwheel-Request-Id", id)
+	}
+	line := `{"op":"put","key":"k","value":"v","content_type":"text/plain","request_id":"` + uuid + `"}`
+	WantMatch(t, Do(a, "POST", "/v1/buckets/b/batch", line), 200, `(?s).*"status":204.*`)
+	for _, id := range []string{"123e456-7e89b-12d3-a456-426614174000", uuid[:35] + "-", uuid + "0", "00000000-0000-0000-0000-000000000000"} {
+		WantResponse(t, Do(a, "PUT", "/v1"+KeyPath, "v", "X-Cartwheel-Request-Id", id), 400, "-")
+	}
+	if len(c.Puts) != 3 || c.Puts[0].RequestID != c.Puts[1].RequestID || c.Puts[0].RequestID != c.Puts[2].RequestID {
+		t.Errorf("the writes do not share one id: %+v", c.Puts)
+	}
+}
