@@ -39,13 +39,24 @@ type Dropped struct {
 // interrupted, the client resumes the drop, on another endpoint if possible. The result is valid
 // even if there is an error. A [*QuorumError] means that too few nodes responded.
 func (c *Client) DropBucket(ctx context.Context, bucket Bucket, opts DropOptions) (Dropped, error) {
+	return c.drop(ctx, bucket, url.Values{}, opts)
+}
+
+// DropPrefix is like [Client.DropBucket], but deletes only the keys that start with prefix. An empty
+// prefix is an error. Nodes of release 0.8.0 and older refuse the request, and delete nothing.
+func (c *Client) DropPrefix(ctx context.Context, bucket Bucket, prefix string, opts DropOptions) (Dropped, error) {
+	return c.drop(ctx, bucket, url.Values{"prefix": {prefix}}, opts)
+}
+
+// drop runs a drop, and resumes it after interruptions. Every attempt has the parameters in query.
+func (c *Client) drop(ctx context.Context, bucket Bucket, query url.Values, opts DropOptions) (Dropped, error) {
+	query.Set("confirm", bucket.Name)
 	progress := Dropped{Before: opts.Before}
 	path, err := bucket.urlPath()
 	if err != nil {
 		return progress, err
 	}
 	for failures := 0; ; failures++ {
-		query := url.Values{"confirm": {bucket.Name}}
 		if !progress.Before.IsZero() {
 			query.Set("before", progress.Before.UTC().Format(time.RFC3339Nano))
 		}

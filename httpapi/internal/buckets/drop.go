@@ -57,15 +57,18 @@ type Background struct {
 // for the limit maxLists.
 func (g *Group) addDropRoute(rt *web.Router) {
 	rt.AddTyped(web.Route{Method: http.MethodDelete, Path: "/buckets/{bucket}", Handler: g.dropBucket,
-		Op: web.OpList, Permission: web.AdminBucket, V1Params: []string{"confirm", "before", "timeout"}})
+		Op: web.OpList, Permission: web.AdminBucket, V1Params: dropParams})
 }
 
-// drop is a job that deletes the keys of a bucket that were not written after a cutoff time. The
-// cutoff is its only state. Lists omit deleted keys, so any node can resume the job if it is given
-// the same cutoff.
+var dropParams = []string{"confirm", "prefix", "before", "timeout"}
+
+// drop is a job that deletes the keys of a bucket that have a prefix and were not written after a
+// cutoff time. The cutoff is its only state. Lists omit deleted keys, so any node can resume the job
+// if it is given the same prefix and cutoff.
 type drop struct {
 	group                *Group
 	bucket               ring.Key
+	prefix               string // "" selects all keys
 	before               time.Time
 	options              quorum.Options
 	consistent           bool // the bucket's type is consistent
@@ -109,7 +112,7 @@ func (g *Group) dropBucket(c *web.Context, r *http.Request) *web.Error {
 	if d.currentProgress().send(c) != nil {
 		return nil
 	}
-	log := g.cfg.Logger.With("type", d.bucket.Type, "bucket", d.bucket.Bucket, "before", d.before)
+	log := g.cfg.Logger.With("type", d.bucket.Type, "bucket", d.bucket.Bucket, "prefix", d.prefix, "before", d.before)
 	log.Info("bucket drop started", "client", r.RemoteAddr)
 	err := d.runWithProgress(r.Context(), c)
 	last := d.currentProgress()
@@ -125,8 +128,8 @@ func (g *Group) dropBucket(c *web.Context, r *http.Request) *web.Error {
 }
 
 // newDrop validates a drop request and returns the job, without starting it. The parameter
-// "confirm" must repeat the bucket's name, and "before" is the cutoff, which defaults to now. It
-// fails with 503 if the node is not ready.
+// "confirm" must repeat the bucket's name, "prefix" selects keys, and "before" is the cutoff, which
+// defaults to now. It fails with 503 if the node is not ready.
 func (g *Group) newDrop(c *web.Context, r *http.Request) (*drop, *web.Error) {
 	bucket, e := web.PathKey(c)
 	if e != nil {
@@ -140,18 +143,23 @@ func (g *Group) newDrop(c *web.Context, r *http.Request) (*drop, *web.Error) {
 		return nil, web.BadRequest(web.BadParameter, web.MalformedQuery)
 	}
 	if q.Get("confirm") != bucket.Bucket {
-		return nil, web.BadRequest(web.BadParameter, "this request deletes all keys in the bucket; "+
+		return nil, web.BadRequest(web.BadParameter, "this request deletes all keys in the bucket, or those with the given prefix; "+
 			"to confirm, set the confirm query parameter to the bucket's name")
 	}
-	// Ignoring a prefix, a dry_run or a misspelled "before" would delete more than the client
-	// intended.
+	// Ignoring a dry_run or a misspelled "prefix" would delete more than the client intended. Every
+	// release has this check, so a node that lacks "prefix" refuses it.
 	for name := range q {
-		if name != "confirm" && name != "before" && name != "timeout" {
-			return nil, web.BadRequest(web.BadParameter, fmt.Sprintf("unknown query parameter %.40q: a drop applies to the whole bucket, "+
-				"and accepts only confirm, before and timeout", name))
+		if !slices.Contains(dropParams, name) {
+			return nil, web.BadRequest(web.BadParameter, fmt.Sprintf("unknown query parameter %.40q: a drop accepts only %s",
+				name, strings.Join(dropParams, ", ")))
 		}
 	}
-	d := &drop{group: g, bucket: bucket, before: vclock.TimeOf(time.Now()).Wall()}
+	d := &drop{group: g, bucket: bucket, prefix: q.Get("prefix"), before: vclock.TimeOf(time.Now()).Wall()}
+	// An empty prefix is probably an unset variable, and would select the whole bucket.
+	if q.Has("prefix") && (d.prefix == "" || len(d.prefix) > web.MaxNameBytes || len(q["prefix"]) > 1) {
+		return nil, web.BadRequest(web.BadParameter, fmt.Sprintf("prefix query parameter must be given once, with 1 to %d bytes; "+
+			"omit it only to delete all keys in the bucket", web.MaxNameBytes))
+	}
 	if q.Has("before") {
 		at, err := time.Parse(time.RFC3339, q.Get("before"))
 		if d.before = at.UTC(); err != nil || d.before.Year() < 1970 || d.before.Year() > 9999 {
@@ -245,12 +253,12 @@ func (d *drop) run(ctx context.Context, stop func(error)) {
 	}
 }
 
-// listQuery returns the query that lists all keys of the bucket that is being dropped.
+// listQuery returns the query that lists the keys that are being dropped.
 func (d *drop) listQuery() listing.Query {
-	return listing.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket}
+	return listing.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket, Prefix: d.prefix}
 }
 
-// forEachKey calls do for every key of the bucket, on dropWorkers goroutines and at the rate of the
+// forEachKey calls do for every key of listQuery, on dropWorkers goroutines and at the rate of the
 // repair throttle, and waits for the calls. It passes errors to stop.
 func (d *drop) forEachKey(ctx context.Context, stop func(error), do func(ctx context.Context, key string) error) {
 	keys := make(chan string)
@@ -312,7 +320,7 @@ func dropCause(err error) string {
 	return line
 }
 
-// produceKeys sends all keys of the bucket to the channel, at the rate that the repair throttle
+// produceKeys sends all keys of listQuery to the channel, at the rate that the repair throttle
 // allows.
 func (d *drop) produceKeys(ctx context.Context, keys chan<- string) error {
 	return d.group.listNames(ctx, d.listQuery(), func(names []string) error {

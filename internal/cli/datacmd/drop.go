@@ -25,16 +25,24 @@ func newBucketCmd(remote *connect.Remote) *cobra.Command {
 	return cmd
 }
 
-// newDropCmd returns "bucket drop", which deletes all keys in a bucket after confirmation.
+// describeDrop names the bucket of a drop in messages, with the prefix if there is one.
+func describeDrop(bucket client.Bucket, prefix string) string {
+	if prefix == "" {
+		return output.Printable(bucket.String())
+	}
+	return fmt.Sprintf("%s with the prefix %q", output.Printable(bucket.String()), prefix)
+}
+
+// newDropCmd returns "bucket drop", which deletes the keys in a bucket after confirmation.
 func newDropCmd(remote *connect.Remote) *cobra.Command {
 	var (
-		bucket      client.Bucket
-		before      string
-		yes, asJSON bool
+		bucket         client.Bucket
+		prefix, before string
+		yes, asJSON    bool
 	)
 	cmd := &cobra.Command{
 		Use:   "drop BUCKET",
-		Short: "Delete all keys in a bucket",
+		Short: "Delete all keys in a bucket, or those with a prefix",
 		Long: `Delete all keys in a bucket. The bucket's properties are kept, and so are keys that are written
 after the drop has started. The drop is throttled so that it does not slow down clients. Unless you
 pass --yes, you must type the bucket's name to confirm.
@@ -44,40 +52,45 @@ In a consistent bucket type, a drop also deletes locks that are held. Stop their
 Ctrl-C stops the drop, but does not bring back deleted keys. An interrupted drop prints the --before
 value with which you can resume it. If a node fails, the drop continues on another endpoint.`,
 		Example: `  cartwheel bucket drop fruit
+  cartwheel bucket drop config --prefix app/db/
   cartwheel bucket drop fruit --type shop --yes --before 2026-01-31T12:00:00Z`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			bucket.Name = args[0]
+			if cmd.Flags().Changed("prefix") && prefix == "" {
+				return exit.Usagef("--prefix is empty; omit it only to delete all keys in the bucket")
+			}
 			instant, err := time.Parse(time.RFC3339, before)
 			if cmd.Flags().Changed("before") && (err != nil || instant.Unix() < 0) {
 				return exit.Usagef("--before %q is not a valid time; use a time such as 2026-01-31T12:00:00Z", before)
 			}
 			if !yes && !output.IsTerminal(cmd.InOrStdin()) {
 				return exit.Usagef("cannot ask for confirmation because standard input is not a terminal; add --yes to delete all keys in %s",
-					output.Printable(bucket.String()))
+					describeDrop(bucket, prefix))
 			}
 			return remote.WithClient(func(c *client.Client) error {
 				if !yes {
-					if err := confirmDrop(cmd, c, bucket); err != nil {
+					if err := confirmDrop(cmd, c, bucket, prefix); err != nil {
 						return err
 					}
 				}
-				return runDrop(cmd, c, bucket, instant, asJSON)
+				return runDrop(cmd, c, bucket, prefix, instant, asJSON)
 			})
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&bucket.Type, "type", "", `bucket type (default: the type "default")`)
+	f.StringVar(&prefix, "prefix", "", "delete only keys that start with this `text`")
 	f.StringVar(&before, "before", "", "delete only keys that were written before this `time` (default: now)")
 	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	return cmd
 }
 
-// confirmDrop prints the number of keys in the bucket, and asks the operator to type the bucket's
+// confirmDrop prints the number of keys to delete, and asks the operator to type the bucket's
 // name. It returns an error unless the name matches.
-func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket) error {
-	n, err := c.Count(cmd.Context(), bucket, client.ListOptions{Scope: client.ScopeCluster})
+func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, prefix string) error {
+	n, err := c.Count(cmd.Context(), bucket, client.ListOptions{Prefix: prefix, Scope: client.ScopeCluster})
 	if err != nil {
 		return err
 	}
@@ -89,7 +102,8 @@ func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket) err
 	if properties["consistent"] == true && n > 0 { // The node's warning arrives only when the drop has started.
 		output.Warn(cmd.ErrOrStderr(), "If %s has locks, stop their holders first. Otherwise two clients can hold the same lock.", name)
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "%s has %s. Dropping a bucket cannot be undone. Type %s to confirm: ", name, output.Plural(n, "key"), name)
+	fmt.Fprintf(cmd.ErrOrStderr(), "%s has %s. A drop cannot be undone. Type %s to confirm: ",
+		describeDrop(bucket, prefix), output.Plural(n, "key"), name)
 	in := bufio.NewReader(cmdutil.NewInterruptibleReader(cmd.Context(), cmd.InOrStdin()))
 	reply, _ := in.ReadString('\n') // a read error counts as an empty reply
 	if err := cmd.Context().Err(); err != nil {
@@ -103,8 +117,8 @@ func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket) err
 
 // runDrop drops the keys that were written before the given time, where a zero time means now, and
 // prints the result. If the drop fails after it has started, runDrop prints how to resume.
-func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, before time.Time, asJSON bool) error {
-	done, err := DropWithProgress(cmd, c, bucket, before)
+func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, prefix string, before time.Time, asJSON bool) error {
+	done, err := dropKeys(cmd, c, bucket, prefix, before)
 	switch {
 	case err != nil && !done.Before.IsZero():
 		output.Warn(cmd.ErrOrStderr(), "dropped at least %s so far; to resume, repeat the command with --before %s",
@@ -113,7 +127,7 @@ func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, before 
 	case err != nil:
 		return err
 	}
-	text := fmt.Sprintf("dropped %s from %s", output.Plural(done.Dropped, "key"), output.Printable(bucket.String()))
+	text := fmt.Sprintf("dropped %s from %s", output.Plural(done.Dropped, "key"), describeDrop(bucket, prefix))
 	if done.Kept > 0 {
 		text += fmt.Sprintf("; kept %s written after %s", output.Plural(done.Kept, "key"), done.Before.Format(time.RFC3339Nano))
 	}
@@ -123,16 +137,28 @@ func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, before 
 // DropWithProgress deletes the bucket's keys that were written before the given time, and displays
 // the progress on standard error. A zero time means now.
 func DropWithProgress(cmd *cobra.Command, c *client.Client, bucket client.Bucket, before time.Time) (client.Dropped, error) {
+	return dropKeys(cmd, c, bucket, "", before)
+}
+
+// dropKeys is like DropWithProgress, but deletes only the keys with the prefix, unless the prefix is empty.
+func dropKeys(cmd *cobra.Command, c *client.Client, bucket client.Bucket, prefix string, before time.Time) (done client.Dropped, err error) {
 	var progress atomic.Pointer[client.Dropped]
 	progress.Store(new(client.Dropped))
 	stop := output.ShowTextProgress(cmd.ErrOrStderr(), func() string {
 		d := progress.Load()
-		return fmt.Sprintf("dropping %s: %d of %s", output.Printable(bucket.String()), d.Dropped, output.Plural(d.Total, "key"))
+		return fmt.Sprintf("dropping %s: %d of %s", describeDrop(bucket, prefix), d.Dropped, output.Plural(d.Total, "key"))
 	})
 	defer stop()
-	done, err := c.DropBucket(cmd.Context(), bucket, client.DropOptions{Before: before, Progress: func(d client.Dropped) { progress.Store(&d) }})
+	options := client.DropOptions{Before: before, Progress: func(d client.Dropped) { progress.Store(&d) }}
+	if prefix == "" {
+		done, err = c.DropBucket(cmd.Context(), bucket, options)
+	} else {
+		done, err = c.DropPrefix(cmd.Context(), bucket, prefix, options)
+	}
 	if e, ok := errors.AsType[*client.StatusError](err); ok && errmsg.IsUnknownRoute(e) {
 		err = fmt.Errorf("%s runs an older version that cannot drop buckets; use --endpoint to connect to an upgraded node", e.Endpoint)
+	} else if ok && prefix != "" && errors.Is(err, client.ErrBadRequest) {
+		output.Warn(cmd.ErrOrStderr(), "--prefix needs a node that is newer than 0.8.0; check the version of %s", e.Endpoint)
 	}
 	return done, err
 }

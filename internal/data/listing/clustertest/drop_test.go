@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -118,6 +119,29 @@ func TestDropWithABrokenLink(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			nodetest.WantContains(t, m.Want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", ""), `"dropped":40,"kept":0,"done":true`)
 			nodes[4].WantList(nodetest.KeyQueries[0], nil)
+		}
+	})
+}
+
+func TestDropOfAPrefix(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		for _, typ := range []struct{ name, route string }{{"default", "/keys/"}, {"counters", "/datatypes/"}, {"consistent", "/keys/"}} {
+			bucket := "/v1/types/" + typ.name + "/buckets/b"
+			for _, key := range []string{"app", "app/db/host", "app/name", "app0", "b/app/"} {
+				nodes[0].Want(204, "POST", bucket+typ.route+url.PathEscape(key), "1")
+			}
+			env.AwaitMetadata(nodes)
+			time.Sleep(time.Millisecond) // The cutoff must be later than the writes.
+			for _, query := range []string{"prefix=", "prefix", "prefix=app&prefix=b", "prefix=app&prefx=b", "prefix=" + strings.Repeat("a", 4097)} {
+				nodes[1].Want(400, "DELETE", bucket+"?confirm=b&"+query, "")
+				nodes[1].Want(400, "DELETE", strings.TrimPrefix(bucket, "/v1")+"?confirm=b&"+query, "")
+			}
+			nodes[1].Want(400, "DELETE", bucket+"?prefix=app/", "")
+			drop := bucket + "?confirm=b&prefix=app/"
+			nodetest.WantContains(t, nodes[1].Want(200, "DELETE", drop+"&before=1999-01-01T00:00:00Z", ""), `"dropped":0,"kept":2,"done":true`)
+			nodetest.WantContains(t, nodes[1].Want(200, "DELETE", drop, ""), `"total":2,"dropped":2,"kept":0,"done":true`)
+			nodetest.WantContains(t, nodes[2].Want(200, "GET", bucket+"/keys", ""), `["app","app0","b/app/"]`)
 		}
 	})
 }
