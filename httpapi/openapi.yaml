@@ -889,13 +889,14 @@ paths:
     delete:
       operationId: dropBucket
       tags: [objects]
-      summary: Delete all keys of a bucket.
+      summary: Delete all keys of a bucket, or those with a prefix.
       description: |
         The drop keeps the bucket's properties and any keys that were written after `before`. It stops if the client
         disconnects, and it is complete only if the last line of the response has `done`. To resume an incomplete drop,
         repeat the request on any node with the `before` value from any line of the response.
       parameters: &drop
         - {name: confirm, in: query, required: true, description: "The name of the bucket, repeated as a confirmation.", schema: {type: string}}
+        - {name: prefix, in: query, description: Delete only the keys that start with this prefix., schema: {type: string, minLength: 1, maxLength: 4096}}
         - {name: before, in: query, description: Keys that were written after this time are kept. The default is the current time., schema: {type: string, format: date-time}}
       responses:
         "200": {$ref: "#/components/responses/Drop"}
@@ -910,7 +911,7 @@ paths:
     delete:
       operationId: dropBucketTyped
       tags: [objects]
-      summary: Delete all keys of a typed bucket.
+      summary: Delete all keys of a typed bucket, or those with a prefix.
       parameters: *drop
       responses:
         "200": {$ref: "#/components/responses/Drop"}
@@ -1335,7 +1336,7 @@ components:
     indexStatusTimeout: {name: timeout, in: query, description: This parameter has no effect. A member that does not respond within one second is reported as unreachable., schema: {type: integer}}
     listTimeout: {name: timeout, in: query, description: "The timeout in milliseconds, up to one hour. The default is 8 minutes for keys and 5 minutes for buckets.", schema: {type: integer}}
     context: {name: X-Riak-Vclock, in: header, description: The context from the read that this write is based on. A write without a context is treated as concurrent with the stored values., schema: {type: string}}
-    requestId: {name: X-Cartwheel-Request-Id, in: header, description: A unique id for the write. A retry with the same id is not stored a second time., schema: {type: string, pattern: "^[0-9A-Fa-f]{32}$"}}
+    requestId: {name: X-Cartwheel-Request-Id, in: header, description: A unique id for the write. A retry with the same id is not stored a second time., schema: {type: string, pattern: "^([0-9A-Fa-f]{32}|[0-9A-Fa-f]{8}(-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12})$"}}
     session: {name: X-Cartwheel-Session, in: header, description: "`new`, a session token or a context of this key, or up to 8 of these with commas. A read then includes the writes that the tokens name. A batch accepts only `new`, which gives every line a session.", schema: {type: string}}
     attempt: {name: X-Cartwheel-Attempt, in: header, description: "The number of times that this write has been sent, starting at 1 for the first attempt.", schema: {type: integer, minimum: 1}}
     idempotencyKey: {name: Idempotency-Key, in: header, description: "A unique id for the write, in any format that the client chooses. It cannot be combined with `X-Cartwheel-Request-Id`.", schema: {type: string, minLength: 1, maxLength: 255}}
@@ -1417,7 +1418,7 @@ components:
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
-        Cache-Control: {description: Set to `no-cache` with `format=json` and on reads in a session or a consistent bucket type., schema: {type: string}}
+        Cache-Control: {description: Set to `no-cache` below /v1, with `format=json`, and on reads in a session or a consistent bucket type., schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
@@ -1450,7 +1451,7 @@ components:
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
-        Cache-Control: {description: Set to `no-cache` with `format=json` and on reads in a session or a consistent bucket type., schema: {type: string}}
+        Cache-Control: {description: Set to `no-cache` below /v1, with `format=json`, and on reads in a session or a consistent bucket type., schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
     NotFound:
       description: The key, the vtag or the bucket type does not exist.
@@ -1506,7 +1507,7 @@ components:
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
-        Cache-Control: {description: Set to `no-cache` with `format=json` and on reads in a session or a consistent bucket type., schema: {type: string}}
+        Cache-Control: {description: Set to `no-cache` below /v1, with `format=json`, and on reads in a session or a consistent bucket type., schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
@@ -1895,7 +1896,7 @@ components:
         if_match: {type: string, description: "For a put or delete in a consistent bucket type, the version that the key must have, or `*` for any value."}
         if_none_match: {type: string, description: "For a put or delete in a consistent bucket type, a version that the key must not have, or `*` for no value."}
         session: {type: string, description: "The session tokens of the key, as in `X-Cartwheel-Session`."}
-        request_id: {type: string, description: "The request id for a put, delete or update. A retry with the same id is not stored a second time.", pattern: "^[0-9A-Fa-f]{32}$"}
+        request_id: {type: string, description: "The request id for a put, delete or update. A retry with the same id is not stored a second time.", pattern: "^([0-9A-Fa-f]{32}|[0-9A-Fa-f]{8}(-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12})$"}
     BatchAnswer:
       type: object
       required: [status]

@@ -210,12 +210,44 @@ func TestV1DocumentHasEveryRouteAndParameter(t *testing.T) {
 			continue
 		}
 		for method, released := range item.Operations() {
-			got := parameterNames(doc.Paths.Value("/v1"+path).GetOperation(method).Parameters, "query")
+			got := parameterNames(doc.Paths.Value(strings.TrimSuffix("/v1"+path, "/")).GetOperation(method).Parameters, "query")
 			for _, name := range parameterNames(released.Parameters, "query") {
 				if slices.Contains(got, name) == slices.Contains([]string{"asis", "sync_on_write", "pagination_sort"}, name) {
 					t.Errorf("%s /v1%s has the parameters %v, which is wrong for %s", method, path, got, name)
 				}
 			}
 		}
+	}
+}
+
+// A request may fail for another reason, but a value that the document lists must not be called invalid.
+func TestV1AcceptsTheWordsOfItsDocument(t *testing.T) {
+	a := NewCluster(t).NewAPI(t)
+	doc, err := openapi3.NewLoader().LoadFromData([]byte(ReadText(t, Do(a, "GET", "/v1/openapi.yaml", ""))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	filled := strings.NewReplacer("{type}", "sets", "{bucket}", "b", "{key}", "k", "{field}", "$key", "{term}", "k", "{from}", "a", "{to}", "z")
+	tried := 0
+	for path, item := range doc.Paths.Map() {
+		for method, operation := range item.Operations() {
+			for _, p := range operation.Parameters {
+				if p.Value.In != "query" || !strings.Contains(path, "/buckets") {
+					continue
+				}
+				for _, schema := range append(openapi3.SchemaRefs{p.Value.Schema}, p.Value.Schema.Value.AnyOf...) {
+					for _, word := range schema.Value.Enum {
+						tried++
+						target := filled.Replace(path) + "?" + p.Value.Name + "=" + word.(string)
+						if body := ReadText(t, Do(a, method, target, "")); strings.Contains(body, "parameter must be") {
+							t.Errorf("%s %s: %s", method, target, body)
+						}
+					}
+				}
+			}
+		}
+	}
+	if tried == 0 {
+		t.Error("the document lists no value")
 	}
 }

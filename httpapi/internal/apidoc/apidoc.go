@@ -34,7 +34,7 @@ func V1(released []byte, routes map[string]map[string]web.Route) ([]byte, error)
 	components, paths := child(doc, "components"), object{}
 	for name := range child(doc, "paths") {
 		item := child(child(doc, "paths"), name)
-		paths[web.V1Prefix+name] = item
+		paths[path.Join(web.V1Prefix, name)] = item
 		for method, route := range routes[name] {
 			if operation := child(item, strings.ToLower(method)); operation != nil {
 				convertParameters(components, operation, route.V1Query().Names)

@@ -14,6 +14,7 @@ info:
 
     Metadata is sent in headers whose names the client chooses: `X-Cartwheel-Meta-NAME`, `X-Cartwheel-Index-NAME_bin` and
     `X-Cartwheel-Index-NAME_int`. Any response can have `X-Cartwheel-Warning`, which names a probable mistake.
+    Every response has `Cache-Control: no-cache` or `no-store`.
 paths:
   /riak: null
   /riak/{bucket}: null
@@ -38,6 +39,9 @@ components:
     sync_on_write: null
     pagination_sort: null
     props: null
+    key: {description: 'The rest of the path. Slashes need no encoding, unless the key has an empty, "." or ".." segment.'}
+    keys: {schema: {enum: ["true", stream, count]}}
+    buckets: {schema: {enum: ["true", stream, count]}}
     ttl:
       name: ttl
       in: query
@@ -65,6 +69,10 @@ components:
     TypedNotFound: {description: "The key has no value, or the bucket type does not exist."}
     BadProperties: {description: "A property is unknown or invalid, and nothing was changed."}
   schemas:
+    Switch: {anyOf: [{type: boolean}, {type: string, enum: ["true", "false"]}]}
+    Props:
+      description: An unknown property returns 400. A response can have further properties, which the Riak-compatible API has stored.
+      properties: {hll_precision: {description: "Only for the data type `hll`: an integer from 4 to 16 (default 14) that can be lowered but never raised."}}
     KeyError: null
     OldBucket: null
     Error:
