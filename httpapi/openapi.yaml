@@ -1418,7 +1418,7 @@ components:
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
-        Cache-Control: {description: Set to `no-cache` below /v1, with `format=json`, and on reads in a session or a consistent bucket type., schema: {type: string}}
+        Cache-Control: {description: "Set to `no-cache` below /v1, with `format=json`, and on reads in a session or a consistent bucket type.", schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
@@ -1451,7 +1451,7 @@ components:
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
-        Cache-Control: {description: Set to `no-cache` below /v1, with `format=json`, and on reads in a session or a consistent bucket type., schema: {type: string}}
+        Cache-Control: {description: "Set to `no-cache` below /v1, with `format=json`, and on reads in a session or a consistent bucket type.", schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
     NotFound:
       description: The key, the vtag or the bucket type does not exist.
@@ -1507,7 +1507,7 @@ components:
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
-        Cache-Control: {description: Set to `no-cache` below /v1, with `format=json`, and on reads in a session or a consistent bucket type., schema: {type: string}}
+        Cache-Control: {description: "Set to `no-cache` below /v1, with `format=json`, and on reads in a session or a consistent bucket type.", schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
@@ -1935,7 +1935,7 @@ components:
     FeedLine:
       anyOf:
         - description: An event. It has the fields of a batch's get, except for `receipt` and `error`, and has values only with `values=true`.
-          allOf: [{$ref: "#/components/schemas/BatchAnswer"}, {required: [key], properties: {status: {enum: [200, 300, 404, 409]}}}]
+          allOf: [{$ref: "#/components/schemas/BatchAnswer"}, {required: [key], properties: {key: {type: string}, status: {enum: [200, 300, 404, 409]}}}]
         - description: A cursor. A client stores it once it has handled all earlier lines.
           type: object
           required: [cursor]

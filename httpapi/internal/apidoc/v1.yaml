@@ -35,6 +35,7 @@ paths:
     post: {operationId: putTypedBytes, summary: Store bytes in a typed bucket., requestBody: {$ref: "#/components/requestBodies/Bytes"}}
 components:
   parameters:
+    file: null
     asis: null
     sync_on_write: null
     pagination_sort: null
@@ -64,6 +65,7 @@ components:
     Link: {description: The links that were stored with the value.}
   responses:
     NotAcceptable: null
+    Page: null
     OldBucket: null
     Siblings: {description: Concurrent writes have left several values. The body has them in `siblings`.}
     TypedNotFound: {description: "The key has no value, or the bucket type does not exist."}
