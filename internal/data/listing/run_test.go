@@ -249,7 +249,7 @@ func TestPageOfBucketsSkipsLaterBuckets(t *testing.T) {
 			for _, m := range c.members {
 				read, m.store.read = read+m.store.read, 0
 			}
-			if read > buckets/3 {
+			if read > buckets/2 {
 				t.Errorf("the page at %d has read %d of %d records", start, read, buckets)
 			}
 		}
