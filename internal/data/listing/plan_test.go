@@ -141,7 +141,7 @@ func TestSmallestNames(t *testing.T) {
 		got := k.sortedNames()
 		if !slices.Equal(got, all[:len(got)]) || k.dropped != (len(got) < len(all)) || len(got) == 0 && len(all) > 0 ||
 			k.limit > 0 && len(got) > k.limit {
-			t.Errorf("%+v of %q: %q", k, all, got)
+			t.Errorf("%+v of %q: %q", &k, all, got)
 		}
 	}
 }
