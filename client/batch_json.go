@@ -90,15 +90,15 @@ func (b *batchBody) UnmarshalJSON(data []byte) error {
 
 // encodeLine validates the operation, and returns it as one line of JSON.
 func (op *BatchOp) encodeLine(requestID string) ([]byte, error) {
-	l := batchLine{Op: op.Kind, Key: op.Key, Context: op.Context, RequestID: requestID}
+	l := batchLine{Op: op.Kind, Key: op.Key, Context: op.Context, RequestID: withoutDashes(requestID)}
 	switch op.Kind {
 	case BatchGet:
 		if op.Context != "" || op.RequestID != "" {
 			return nil, fmt.Errorf("a get must not have a context or a request id: %w", ErrBadRequest)
 		}
 	case BatchPut, BatchDelete, BatchUpdate:
-		if !isRequestID(requestID) {
-			return nil, fmt.Errorf("the request id %q must be 32 hexadecimal digits: %w", requestID, ErrBadRequest)
+		if !isRequestID(l.RequestID) {
+			return nil, fmt.Errorf("the request id %q must be a UUID or 32 hexadecimal digits: %w", requestID, ErrBadRequest)
 		}
 		if err := checkHeaderValue("context", op.Context); err != nil {
 			return nil, err

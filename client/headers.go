@@ -83,8 +83,8 @@ func (id writeID) setHeader(h http.Header, conditions Conditions) error {
 			request = NewRequestID()
 			h.Set(headerAttempt, "1") // a new id cannot have been sent before
 		}
-		if !isRequestID(request) {
-			return fmt.Errorf("client: the request id %q must be 32 hexadecimal digits: %w", request, ErrBadRequest)
+		if request = withoutDashes(request); !isRequestID(request) {
+			return fmt.Errorf("client: the request id %q must be a UUID or 32 hexadecimal digits: %w", id.requestID, ErrBadRequest)
 		}
 		if conditions == (Conditions{}) {
 			h.Set(headerRequestID, request)
@@ -100,6 +100,9 @@ func (id writeID) setHeader(h http.Header, conditions Conditions) error {
 	h.Set(headerIdempotency, key)
 	return nil
 }
+
+// withoutDashes turns a UUID into the equivalent request id that nodes of all releases accept.
+func withoutDashes(id string) string { return strings.ReplaceAll(id, "-", "") }
 
 // isRequestID reports whether s consists of exactly 32 hexadecimal digits.
 func isRequestID(s string) bool {

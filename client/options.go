@@ -91,8 +91,8 @@ type PutOptions struct {
 	// ReturnBody makes the write return the resulting object. Otherwise, the returned object has no
 	// Context and no Values.
 	ReturnBody bool
-	// RequestID identifies the write, so that a retry is not stored twice. It has 32 hexadecimal
-	// digits; see [NewRequestID]. By default, the client generates an id for each call, so set it
+	// RequestID identifies the write, so that a retry is not stored twice. It is a UUID, or 32
+	// hexadecimal digits; see [NewRequestID]. By default, the client generates an id for each call, so set it
 	// only if your application retries calls itself. Never use one id for two different writes.
 	// Conditional writes and Create send the id as an idempotency key.
 	RequestID string

@@ -178,17 +178,17 @@ func ttlSetter(ttl *time.Duration) func(string) error {
 
 // addRequestIDFlag adds --request-id, with which a write can be retried safely.
 func addRequestIDFlag(f *pflag.FlagSet, id *string) {
-	f.StringVar(id, "request-id", "", "32 hex digits that identify the write, so that a retry is stored only once (default: random)")
+	f.StringVar(id, "request-id", "", "a UUID or 32 hex digits that identify the write, so that a retry is stored only once (default: random)")
 }
 
 // resolveRequestID validates and returns the given request id, or returns a random one if none was
 // given.
 func resolveRequestID(given string) (string, error) {
-	switch {
+	switch digits := strings.ReplaceAll(given, "-", ""); {
 	case given == "":
 		return client.NewRequestID(), nil
-	case len(given) != 32 || strings.Trim(given, "0123456789abcdefABCDEF") != "":
-		return "", exit.Usagef("--request-id %q is not 32 hex digits", given)
+	case len(digits) != 32 || strings.Trim(digits, "0123456789abcdefABCDEF") != "":
+		return "", exit.Usagef("--request-id %q is not 32 hex digits or a UUID", given)
 	}
 	return given, nil
 }

@@ -57,7 +57,7 @@ class _Operation:
 class Batch:
     """Operations that `execute` sends together. A batch is not atomic, and belongs to one thread or task.
 
-    The methods work like those of Bucket, and return the batch. A `request_id` must have 32 hexadecimal digits.
+    The methods work like those of Bucket, and return the batch. A `request_id` must be a UUID or 32 hexadecimal digits.
     """
 
     def __init__(self, transport: Transport, path: str, merge: Merge | None, options: Options) -> None:
