@@ -33,7 +33,9 @@ func newBenchCmd(remote *connect.Remote, version string) *cobra.Command {
 		Use:   "bench",
 		Short: "Measure how N, R and W affect latency, stale reads and availability",
 		Long: `Run the same workload once for each configuration of N, R and W. The command prints throughput,
-latency, errors and stale reads, and recommends a configuration.
+latency, errors and stale reads, and recommends a configuration. It does so for two kinds of write:
+one that does not read first, like a PUT with a context, and the PUT below /v1 without a context,
+which reads first. The second kind is measured for an additional quarter of --for.
 
 With --local NODES, bench starts a temporary cluster on this machine, and --latency simulates the
 network of a LAN, of availability zones or of regions. Otherwise bench measures a running cluster.
@@ -71,8 +73,9 @@ and prints the ratios of their throughputs. It keeps the ordinary defaults even 
 With --rate, the load is an open loop. Latency is measured from the scheduled start of each
 operation, so a stall shows in every operation that it delays.
 
-bench creates buckets named PREFIX-RANDOM-nN with allow_mult=false, and drops them at the end unless
-you pass --keep. The exit code is 1 if a configuration had no successful operation.
+bench creates the buckets PREFIX-RANDOM-nN with allow_mult=false, and PREFIX-RANDOM-nN-v1 with the
+default properties. It drops them at the end unless you pass --keep. The exit code is 1 if a
+configuration had no successful operation.
 
 See docs/measure/benchmark.md.`,
 		Example: `  cartwheel bench --local 3 --latency regions --during kill --report report.html
@@ -180,7 +183,7 @@ func runBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions) error 
 	return nil
 }
 
-// writeResults prints the results as a table or as JSON, and writes the JSON file, HTML report and
+// writeResults prints the results as a table or as JSON, and writes the JSON, CSV, HTML report and
 // charts that the flags request. A failure of one output does not prevent the others.
 func writeResults(cmd *cobra.Command, o benchOptions, result *results.Run) error {
 	out, stderr := cmd.OutOrStdout(), cmd.ErrOrStderr()
@@ -204,6 +207,9 @@ func writeResults(cmd *cobra.Command, o benchOptions, result *results.Run) error
 	}
 	if o.json != "" && o.json != stdoutPath {
 		wrote(o.json, writeFile(o.json, asJSON))
+	}
+	if o.csv != "" {
+		wrote(o.csv, writeFile(o.csv, func(w io.Writer) error { return reports.CSV(w, result) }))
 	}
 	if o.html != "" {
 		wrote(o.html, writeFile(o.html, func(w io.Writer) error { return reports.HTML(w, result) }))

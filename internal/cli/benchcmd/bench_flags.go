@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -12,14 +13,24 @@ import (
 	"cartwheel/internal/cli/exit"
 )
 
-// checkOutputFile validates path, the value of the named flag, if that flag was given. It returns
-// an error if path is empty, is "-" or a directory, or lies in a directory that does not exist.
+// flagByExtension maps the extensions of well-known formats to the flag that writes the format, or to "" if no flag does.
+var flagByExtension = map[string]string{
+	".html": "report", ".htm": "report", ".json": "json", ".csv": "csv", ".png": "png",
+	".pdf": "", ".svg": "", ".jpg": "", ".md": "", ".tsv": "", ".xls": "", ".xlsx": "", ".xml": "", ".yaml": "", ".yml": "",
+}
+
+// checkOutputFile validates path, the value of the named flag, if that flag was given. It returns an error if path is
+// empty, is "-" or a directory, has the extension of another format, or lies in a directory that does not exist.
 func checkOutputFile(f *pflag.FlagSet, flag, path string) error {
 	if !f.Changed(flag) {
 		return nil
 	}
 	if path == "" || path == stdoutPath || isDirectory(path) {
 		return fmt.Errorf("--%s %q: specify a file name", flag, path)
+	}
+	extension := strings.ToLower(filepath.Ext(path))
+	if writer, known := flagByExtension[extension]; known && writer != flag || extension == ".txt" && flag == "report" {
+		return fmt.Errorf("--%s %s: the extension names another format; use --report for HTML, --json for JSON, or --csv for CSV", flag, path)
 	}
 	if dir := filepath.Dir(path); !isDirectory(dir) {
 		return fmt.Errorf("--%s %s: the directory %s does not exist; create it first", flag, path, dir)

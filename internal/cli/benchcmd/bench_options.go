@@ -27,6 +27,7 @@ type benchOptions struct {
 	zones   int    // the number of zones of the local cluster, or 0
 	latency string // the latency preset of the local cluster
 	json    string // the JSON output file, or "-" for standard output
+	csv     string // the CSV output file
 	html    string // the HTML report file
 	png     string // the directory for the charts
 	keep    bool
@@ -83,6 +84,7 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	f.BoolVar(&o.keep, "keep", false, "keep the test buckets at the end")
 	f.Uint64Var(&o.cfg.Seed, "seed", 0, "random `seed` (default: a random number, recorded in the result)")
 	f.StringVar(&o.json, "json", "", "write the result as JSON to this `file`; \"-\" prints JSON instead of the table")
+	f.StringVar(&o.csv, "csv", "", "write one row of CSV for each configuration to this `file`")
 	f.StringVar(&o.html, "report", "", "write an HTML report with charts to this `file`")
 	f.StringVar(&o.png, "png", "", "write the report's charts as PNG files to this `directory`")
 }
@@ -212,5 +214,5 @@ func (o *benchOptions) validate(f *pflag.FlagSet) error {
 	if o.json != stdoutPath {
 		errs = append(errs, checkOutputFile(f, "json", o.json))
 	}
-	return errors.Join(append(errs, checkOutputFile(f, "report", o.html), checkOutputDirectory(f, "png", o.png))...)
+	return errors.Join(append(errs, checkOutputFile(f, "csv", o.csv), checkOutputFile(f, "report", o.html), checkOutputDirectory(f, "png", o.png))...)
 }

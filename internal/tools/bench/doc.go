@@ -18,7 +18,8 @@
 // A run reads the status of the cluster, creates a bucket for each N, and preloads the keys. It
 // then measures the configurations of the [Matrix] one after the other. Each configuration has a
 // warm-up, the measured load, and optionally a measurement of stale reads. Requests carry only the
-// quorum parameters that the configuration names.
+// quorum parameters that the configuration names. The writes of that load do not read first. A shorter
+// load below /v1 comes before it, and measures the writes without a context, which do.
 //
 // A run with the workload [CompareDataTypes] has one configuration and several loads instead. Each
 // load has its own bucket and its own cell. So has each step of a run with [MatrixConsistency].
@@ -34,7 +35,7 @@
 //
 // Configurations are not independent. They share nodes, disks and a bucket, so compactions caused
 // by one configuration may run during the next. Objects do not grow, because the buckets keep only
-// one value for each key (allow_mult=false).
+// one value for each key (allow_mult=false), or because each write replaces the siblings (/v1).
 //
 // # Limits and concurrency
 //

@@ -57,7 +57,7 @@ type fakeCluster struct {
 	mu      sync.Mutex
 	objects map[string][]byte // by path
 	props   map[string]string // request bodies by path
-	queries map[string]int    // number of object requests by method and query
+	queries map[string]int    // number of object requests by method, "/v1" if it was used, and query
 	// operations has the bodies of all POST requests but the first to each key, which is in objects.
 	operations map[string]bool
 	refuse     func(method, query string) int
@@ -70,7 +70,7 @@ type fakeNode struct {
 	metrics  string         // if set, replaces the generated metrics
 	cpu      atomic.Int64   // CPU seconds; each metrics request adds 1
 	requests atomic.Int64   // number of object requests
-	isOlder  bool           // the node has neither a routing table nor an identity
+	isOlder  bool           // the node has no routing table, no identity and no /v1
 	// intercept, if set, sees each request first, and returns true if it has responded.
 	intercept func(http.ResponseWriter, *http.Request) bool
 }
@@ -118,6 +118,8 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, text)
 	case strings.HasSuffix(path, "/props"):
 		n.cluster.serveProperties(w, r, body)
+	case strings.HasPrefix(path, "/v1/") && n.isOlder:
+		http.NotFound(w, r)
 	case strings.Contains(path, "/buckets/"):
 		n.requests.Add(1)
 		n.cluster.serveObject(w, r, body)
@@ -164,7 +166,12 @@ func (c *fakeCluster) serveProperties(w http.ResponseWriter, r *http.Request, bo
 func (c *fakeCluster) serveObject(w http.ResponseWriter, r *http.Request, body []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.queries[r.Method+" "+r.URL.RawQuery]++
+	var isV1 bool
+	if r.URL.Path, isV1 = strings.CutPrefix(r.URL.Path, "/v1"); isV1 {
+		c.queries[r.Method+" /v1 "+r.URL.RawQuery]++
+	} else {
+		c.queries[r.Method+" "+r.URL.RawQuery]++
+	}
 	if c.refuse != nil {
 		if status := c.refuse(r.Method, r.URL.RawQuery); status != 0 {
 			http.Error(w, "no", status)

@@ -26,9 +26,8 @@ func timelineInterval(length time.Duration) time.Duration {
 	return 30 * time.Minute
 }
 
-// measureConfiguration runs the load with one combination of N, R and W. If the run injects faults,
-// it then waits for the cluster to recover. Finally it measures stale reads if Config.Staleness is
-// set.
+// measureConfiguration runs the load with one combination of N, R and W, first below /v1 and then on Riak's paths. If the
+// run injects faults, it then waits for the cluster to recover. Finally it measures stale reads if Config.Staleness is set.
 func (r *Run) measureConfiguration(ctx context.Context, s bucketGroup, cluster result.Cluster, levels result.Levels) (cell result.Cell, err error) {
 	cell = result.Cell{Name: ConfigurationName(levels), Levels: levels, Overlap: quorumsOverlap(levels, cluster), Seconds: r.cfg.For.Seconds()}
 	cell.EffectiveR, cell.EffectiveW = effectiveQuorums(levels, cluster)
@@ -42,6 +41,9 @@ func (r *Run) measureConfiguration(ctx context.Context, s bucketGroup, cluster r
 	access.GetQuery, access.PutQuery = QueryStrings(levels)
 	access, cell.Consistency = s.load.step.applyTo(access), string(s.load.step)
 	routed, err := r.routedAccess(ctx, access, s.n)
+	if err == nil && r.measuresV1() {
+		err = r.measureWithoutContext(ctx, s, routed, &cell)
+	}
 	if err != nil {
 		return cell, err
 	}
@@ -72,7 +74,7 @@ func (r *Run) loadConfig(l loadPlan, access load.Access) load.Config {
 	}
 }
 
-// runLoad runs the load of one configuration and injects the planned faults. It stores the
+// runLoad runs the load of one configuration and injects the planned faults, except below /v1. It stores the
 // latencies, the fault events and the resource usage in cell. If a fault cannot be injected or
 // undone, it aborts the load and returns that error.
 func (r *Run) runLoad(ctx context.Context, planned loadPlan, access load.Access, cell *result.Cell) error {
@@ -93,7 +95,9 @@ func (r *Run) runLoad(ctx context.Context, planned loadPlan, access load.Access,
 	afterWarmUp(func() { before = r.meter.takeSample(ctx) })
 	var faultErr error
 	c := r.loadConfig(planned, access)
-	if len(r.cfg.During) > 0 {
+	if access.V1 {
+		c.WarmUp, c.For = c.WarmUp/v1TimeDivisor, c.For/v1TimeDivisor
+	} else if len(r.cfg.During) > 0 {
 		c.Baseline = faultLength(r.cfg.For, len(r.cfg.During))
 		afterWarmUp(func() {
 			show := func(description string) { r.withLock(func() { r.progress.Fault = description }) }

@@ -23,9 +23,8 @@ const (
 // preloading over a slow network would take minutes.
 const minPreloadClients = 64
 
-// prepareBucket creates the bucket of s. It then writes the keys of the availability probes, and
-// preloads the keys of the load if that is necessary. A load on a data type uses a second bucket with
-// the same name in a typed bucket type, because the probes write plain objects.
+// prepareBucket creates the bucket of s, and preloads the keys of the load if that is necessary. A load on a data type
+// uses a second bucket with the same name in a typed bucket type, because the probes write plain objects.
 func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
 	r.setPhase("creating the bucket " + s.bucket)
 	api, err := r.cfg.newClient(client.Config{Endpoints: r.cfg.Targets, TLS: r.cfg.TLS, Token: r.cfg.Token})
@@ -45,9 +44,6 @@ func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
 		if err := r.createTypedBucket(ctx, api, s); err != nil {
 			return err
 		}
-	}
-	if err := r.prepareProbes(ctx, s.bucket); err != nil {
-		return err
 	}
 	if s.load.workload.Mix()["put"] == 1 && len(s.configurations) == 1 && len(r.plan.loads) == 1 {
 		// A single load of puts needs no existing keys, and no other measurement has to start from

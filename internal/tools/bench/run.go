@@ -39,6 +39,7 @@ type Run struct {
 
 	createdBuckets []client.Bucket
 	preloaded      atomic.Int64 // number of keys written to the bucket that is being prepared
+	noV1           atomic.Bool  // a target does not serve /v1
 
 	// mu guards the following fields, which Progress reads.
 	mu          sync.Mutex
@@ -158,7 +159,7 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 	out.Began = start
 	err = r.measureAll(ctx, groups, out)
 	out.Ratios = throughputRatios(r.plan.loads, out.Cells)
-	out.Seconds = time.Since(start).Seconds()
+	out.Seconds, out.Cluster.NoV1 = time.Since(start).Seconds(), r.noV1.Load()
 	if len(out.Cells) == 0 && err != nil {
 		if problem := out.Cluster.Problem; problem != "" && ctx.Err() == nil {
 			err = fmt.Errorf("%w; the cluster was already degraded before the run: %s", err, problem)
@@ -168,10 +169,13 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 	return out, err
 }
 
-// timePerConfiguration returns the planned duration of one configuration: its warm-up, its load,
+// timePerConfiguration returns the planned duration of one configuration: its warm-ups, its loads,
 // and its measurement of stale reads.
 func (r *Run) timePerConfiguration() time.Duration {
 	d := r.cfg.WarmUp + r.cfg.For
+	if r.measuresV1() {
+		d += d / v1TimeDivisor
+	}
 	if r.cfg.Staleness {
 		d += r.cfg.StalenessFor
 	}
@@ -236,7 +240,15 @@ func (r *Run) describeLoad(l loadPlan, bucket string, props map[string]any) resu
 // at the first error.
 func (r *Run) measureAll(ctx context.Context, groups []bucketGroup, out *result.Run) error {
 	for _, s := range groups {
+		if r.measuresV1() {
+			if err := r.prepareBucket(ctx, s.forV1()); err != nil {
+				return err
+			}
+		}
 		if err := r.prepareBucket(ctx, s); err != nil {
+			return err
+		}
+		if err := r.prepareProbes(ctx, s.bucket); err != nil {
 			return err
 		}
 		for i, l := range s.configurations {

@@ -89,6 +89,7 @@ func TestRunMeasuresEveryConfiguration(t *testing.T) {
 		defer c.mu.Unlock()
 		for _, sent := range []string{
 			"GET r=1", "PUT w=1", "GET r=2&sloppy_quorum=false", "PUT sloppy_quorum=false&w=2", "GET r=3", "PUT ",
+			"GET /v1 r=1", "PUT /v1 r=1&w=1", "PUT /v1 r=2&sloppy_quorum=false&w=2", "PUT /v1 r=3",
 		} {
 			if c.queries[sent] == 0 {
 				t.Errorf("nothing was sent with %q: %v", sent, c.queries)
@@ -100,13 +101,14 @@ func TestRunMeasuresEveryConfiguration(t *testing.T) {
 		}
 		for _, want := range []string{
 			`-n2/props {"props":{"allow_mult":false,"n_val":2}}`, `-n3/props {"props":{"allow_mult":false,"n_val":3}}`,
+			`-v1/props {"props":{"n_val":2}}`, `-v1/props {"props":{"n_val":3}}`,
 		} {
-			if !props[want] || len(props) != 2 {
+			if !props[want] || len(props) != 4 {
 				t.Errorf("buckets %v, want %s", props, want)
 			}
 		}
-		if keys := len(c.objects); keys != 2*50 {
-			t.Errorf("%d objects, want 50 in each of two buckets", keys)
+		if keys := len(c.objects); keys != 4*50 {
+			t.Errorf("%d objects, want 50 in each of four buckets", keys)
 		}
 		for i, n := range c.nodes {
 			if n.requests.Load() == 0 {
@@ -163,11 +165,11 @@ func TestWriteOnlyRunSkipsPreloading(t *testing.T) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		for path, body := range c.props {
-			if body != `{"props":{"allow_mult":false}}` {
+			if body != `{"props":{"allow_mult":false}}` && !strings.HasSuffix(path, "-v1/props") {
 				t.Errorf("%s: %s", path, body)
 			}
 		}
-		if len(c.objects) > most || len(c.queries) != 1 {
+		if len(c.objects) > most || len(c.queries) != 2 || c.queries["PUT /v1 "] == 0 {
 			t.Errorf("%d objects, %v", len(c.objects), c.queries)
 		}
 	})

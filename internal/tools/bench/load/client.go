@@ -27,6 +27,7 @@ var (
 	ErrNotFound  = errors.New("load: not found")
 	ErrTimeout   = errors.New("load: no response within the timeout")
 	ErrMalformed = errors.New("load: malformed response")
+	ErrNoV1      = errors.New("load: the target does not serve /v1")
 )
 
 // StatusError is the status code of an unsuccessful HTTP response.
@@ -35,7 +36,7 @@ type StatusError int
 func (s StatusError) Error() string { return "status " + strconv.Itoa(int(s)) }
 
 // ErrorKind returns the name under which results count an error: a status code such as "503",
-// "timeout", "malformed", or "connection" for all other errors.
+// "timeout", "malformed", "no /v1", or "connection" for all other errors.
 func ErrorKind(err error) string {
 	if status, ok := errors.AsType[StatusError](err); ok {
 		return strconv.Itoa(int(status))
@@ -45,6 +46,8 @@ func ErrorKind(err error) string {
 		return "timeout"
 	case errors.Is(err, ErrMalformed):
 		return "malformed"
+	case errors.Is(err, ErrNoV1):
+		return "no /v1"
 	}
 	return "connection"
 }
@@ -69,6 +72,9 @@ type Access struct {
 	Token              string        // sent as a bearer token, if not empty
 	// Zones has the zone of each target by address. It is nil unless the probes count stale reads by zone.
 	Zones map[string]string
+	// V1 sends the requests to /v1 instead of Riak's paths. A put without a context then reads first, with the read
+	// quorums in PutQuery. No request has a request id.
+	V1 bool
 	// Session makes each client send and keep a session token for each key.
 	Session bool
 	// Linearizable selects the bucket in [ConsistentType]. Writes then send no context, which would
@@ -124,6 +130,9 @@ func (a Access) Client(i int) *Client {
 	if a.Linearizable {
 		bucketType, path = ConsistentType, "/types/"+ConsistentType+path
 	}
+	if a.V1 {
+		path = "/v1" + path
+	}
 	return &Client{access: a, path: " " + path, bucketType: bucketType, target: i % len(a.Targets), link: link{in: bufio.NewReaderSize(nil, readBufferBytes)}}
 }
 
@@ -178,7 +187,7 @@ func (l *link) close() {
 }
 
 // Get reads a key, which must not need URL escaping. The returned value and context are valid only
-// until the next request.
+// until the next request. If a key below /v1 has siblings, the value is their JSON document.
 func (c *Client) Get(ctx context.Context, key string) (value, vclock []byte, err error) {
 	if err := c.connectFor(ctx, key, client.ReadRequest); err != nil {
 		return nil, nil, err
@@ -250,6 +259,7 @@ func (c *Client) roundTrip() error {
 	if broken = err != nil; broken || c.closing {
 		c.Close()
 	}
+	returnsSiblings := c.access.V1 && status == http.StatusConflict && bytes.HasPrefix(c.out, []byte(http.MethodGet))
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		// Move on to the next target. A hung node still accepts connections, so Connect would not
@@ -258,9 +268,11 @@ func (c *Client) roundTrip() error {
 		return ErrTimeout
 	case err != nil:
 		return err
+	case !c.fromStore && status == http.StatusNotFound && c.access.V1:
+		return ErrNoV1
 	case !c.fromStore && (status < 300 || status == http.StatusNotFound):
 		return fmt.Errorf("%w: status %d has no receipt, so it does not come from a Cartwheel node", ErrMalformed, status)
-	case status >= 300 && status != http.StatusNotFound:
+	case status >= 300 && status != http.StatusNotFound && !returnsSiblings:
 		return StatusError(status)
 	case c.access.Session:
 		err = c.continueSession()
@@ -306,7 +318,7 @@ func (c *Client) readResponse() (status int, err error) {
 			chunked = equalFold(value, "chunked")
 		case equalFold(name, "connection"):
 			c.closing = equalFold(value, "close")
-		case equalFold(name, "x-riak-vclock"):
+		case equalFold(name, "x-riak-vclock"), equalFold(name, "x-cartwheel-context"):
 			c.vclock, c.fromStore = append(c.vclock, value...), true
 		case equalFold(name, "x-cartwheel-session"):
 			c.sessionToken = append(c.sessionToken, value...)

@@ -19,11 +19,11 @@
 // # What is counted
 //
 //   - A 2xx response is a success. A 404 response to a read is a success too, and is also counted as
-//     not found.
+//     not found. A read below /v1 also succeeds if it returns siblings with 409.
 //   - Any other response is an error that is counted under its status code, such as "503". The other
 //     kinds of error are "timeout", "connection" (refused, reset or closed), "malformed" (invalid
-//     HTTP, or above the size limits), "unsent", and "unfinished" (still in flight one second after
-//     the end).
+//     HTTP, or above the size limits), "no /v1", "unsent", and "unfinished" (still in flight one
+//     second after the end).
 //   - An update is a read followed by a write with the read's context. Its latency covers both
 //     requests.
 //   - Latencies are recorded only for successful operations, in microseconds and up to one hour.

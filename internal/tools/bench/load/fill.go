@@ -48,7 +48,7 @@ func retryOperation(ctx context.Context, operate Operate, op workload.Op) error 
 		err := operate(ctx, op)
 		status, responded := errors.AsType[StatusError](err)
 		switch {
-		case err == nil || errors.Is(err, errNoSession) || responded && status != http.StatusServiceUnavailable && status != http.StatusTooManyRequests:
+		case err == nil || errors.Is(err, errNoSession) || errors.Is(err, ErrNoV1) || responded && status != http.StatusServiceUnavailable && status != http.StatusTooManyRequests:
 			return err
 		case time.Since(start) > fillRetryTimeout:
 			return fmt.Errorf("gave up after %v: %w", fillRetryTimeout, err)

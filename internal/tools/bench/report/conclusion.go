@@ -29,49 +29,61 @@ func Conclude(run *result.Run) *result.Conclusion {
 	if len(run.Cells) == 0 {
 		return nil
 	}
-	ranked, failing := rankByLatency(run.Cells)
+	ranked, _ := rankByLatency(run.Cells)
 	fresh := filterCells(ranked, neverStale)
 	c := &result.Conclusion{}
 	if problem := run.Cluster.Problem; problem != "" {
 		c.Findings = append(c.Findings, newFinding("The cluster was degraded before the run, so these figures may mislead: %s. "+
 			"See \"cartwheel status\".", strings.TrimSuffix(truncate(problem, 200), ".")))
 	}
-	if comparesSteps(run) {
-		c.Findings = append(c.Findings, stepsFinding(run))
-		return c
+	if run.Cluster.NoV1 {
+		c.Findings = append(c.Findings, newFinding("Writes without a context were not measured, because a target does not serve /v1, "+
+			"which needs version 0.8.0. They read first, so they are slower than these writes."))
 	}
 	if comparesLoads(run) {
 		c.Findings = append(c.Findings, ratioFinding(run))
 		return c
 	}
+	if c.Findings = append(c.Findings, findingsByWrite(run)...); comparesSteps(run) {
+		return c
+	}
 	if len(ranked) > 0 {
 		c.Fastest = ranked[0].Name
 	}
-	switch {
-	case len(ranked) == 0:
-	case len(fresh) > 0:
+	if len(fresh) > 0 {
 		c.FastestFresh = fresh[0].Name
-		c.Findings = append(c.Findings, recommendFastest(fresh, ranked), speedupFromStaleReads(ranked, failing, fresh[0]))
-	default:
-		c.Findings = append(c.Findings, withoutRecommendation(ranked, failing))
 	}
 	c.Findings = append(c.Findings, adviceOnN(run.Cluster, slices.Concat(fresh, ranked))...)
-	c.Findings = append(c.Findings, localQuorumFindings(ranked)...)
 	c.Findings = append(c.Findings, durabilityWarnings(run.Cells)...)
 	if unknown := filterCells(ranked, tooFewSamples); len(unknown) > 0 {
 		c.Findings = append(c.Findings, newFinding("Too few reads were sampled with %s. Increase --staleness-for to judge stale reads.",
 			namesOf(unknown)))
 	}
-	tooShort := func(c *result.Cell) bool { return faultFreeOp(c, kindAll).Count < minOperations }
-	if short := filterCells(failing, tooShort); len(short) > 0 {
-		c.Findings = append(c.Findings, newFinding("Too few operations finished to rank %s. Increase --for.", namesOf(short)))
-	}
-	if failed := filterCells(failing, func(c *result.Cell) bool { return !tooShort(c) }); len(failed) > 0 {
-		c.Findings = append(c.Findings, newFinding("Not ranked, because more than %s of the operations failed: %s.",
-			formatPercent(maxFailedShare), namesOf(failed)))
-	}
 	c.Findings = append(c.Findings, faultFindings(run)...)
 	return c
+}
+
+// speedFindings compares the latencies of the configurations, and names the configurations that cannot be ranked.
+func speedFindings(run *result.Run) (list []result.Finding) {
+	ranked, failing := rankByLatency(run.Cells)
+	switch fresh := filterCells(ranked, neverStale); {
+	case comparesSteps(run):
+		return []result.Finding{stepsFinding(run)}
+	case len(fresh) > 0:
+		list = append(list, recommendFastest(fresh, ranked), speedupFromStaleReads(ranked, failing, fresh[0]))
+	case len(ranked) > 0:
+		list = append(list, withoutRecommendation(ranked, failing))
+	}
+	list = append(list, localQuorumFindings(ranked)...)
+	tooShort := func(c *result.Cell) bool { return faultFreeOp(c, kindAll).Count < minOperations }
+	if short := filterCells(failing, tooShort); len(short) > 0 {
+		list = append(list, newFinding("Too few operations finished to rank %s. Increase --for.", namesOf(short)))
+	}
+	if failed := filterCells(failing, func(c *result.Cell) bool { return !tooShort(c) }); len(failed) > 0 {
+		list = append(list, newFinding("Not ranked, because more than %s of the operations failed: %s.",
+			formatPercent(maxFailedShare), namesOf(failed)))
+	}
+	return list
 }
 
 // adviceOnN says how to get the N of the first configuration, if the configurations differ in N and the user's cluster may not

@@ -54,7 +54,7 @@ func HTML(w io.Writer, run *result.Run) error {
 	page := map[string]any{
 		"Title": title, "ComparesLoads": comparesLoads(run), "ComparesSteps": comparesSteps(run),
 		"Light": template.CSS(cssVariables(false)), "Dark": template.CSS(cssVariables(true)),
-		"Setting": describeSetup(run), "Conclusion": Conclude(run), "Summary": summaryTable(run), "Notes": summaryNotes(run),
+		"Setting": describeSetup(run), "Conclusion": Conclude(run), "Summary": summaryTables(run), "Notes": summaryNotes(run),
 		"Faults": faultTable(run), "FaultNote": faultNote(run), "Sections": buildSections(run),
 		"Command": escapeUnprintable(run.Command), "Facts": setupFacts(run), "Nodes": nodeTable(run.Cluster), "Schema": run.Schema,
 	}
@@ -72,7 +72,12 @@ func HTML(w io.Writer, run *result.Run) error {
 // duplicate chart IDs.
 func buildSections(run *result.Run) (list []section) {
 	seen := map[string]int{}
-	for _, s := range []section{comparisonSection(run), latencySection(run), timelineSection(run), stalenessSection(run), cpuSection(run)} {
+	second := comparisonSection(withoutContext(run, false))
+	second.ID, second.Title = "without-context", "Configurations compared, with writes without a context"
+	for i, c := range second.Charts {
+		second.Charts[i].ID, second.Charts[i].subtitle = "without-context-"+c.ID, "no context; "+c.subtitle
+	}
+	for _, s := range []section{comparisonSection(run), second, latencySection(run), timelineSection(run), stalenessSection(run), cpuSection(run)} {
 		for i := range s.Charts {
 			c := &s.Charts[i]
 			if seen[c.ID]++; seen[c.ID] > 1 {

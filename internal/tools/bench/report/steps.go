@@ -13,7 +13,7 @@ func comparesSteps(run *result.Run) bool { return len(run.Cells) > 0 && run.Cell
 
 // stepsNote explains the rows of the summary table in a run that compares the steps.
 const stepsNote = "The steps eventual and session use R=1 W=1, and in a session a read has the token of the write. " +
-	"The step quorum uses majorities for R and W, and the step linearizable uses the bucket type consistent."
+	"The step quorum uses majorities for R and W, and the step linearizable uses the bucket type consistent, whose writes need no context."
 
 // stepsFinding states the cost and the stale reads of each step. It recommends no step, because the
 // guarantees differ.

@@ -118,7 +118,7 @@ const maxCellNotes = 10
 func summaryNotes(run *result.Run) (list []string) {
 	if comparesLoads(run) {
 		l := run.Cells[0].Levels
-		list = append(list, "All loads ran with "+cellName(&result.Cell{Levels: l})+".")
+		list = append(list, "All loads ran with "+cellName(&result.Cell{Levels: l})+". A put does not read first, like a PUT with a context.")
 	}
 	if comparesSteps(run) {
 		list = append(list, stepsNote)
@@ -140,6 +140,9 @@ func summaryNotes(run *result.Run) (list []string) {
 		c := &run.Cells[i]
 		if o := faultFreeOp(c, kindAll); o.Failed() > 0 {
 			cellNotes = append(cellNotes, "Errors with "+cellName(c)+": "+errorKinds(o.Errors)+".")
+		}
+		if v1 := c.WithoutContext; v1 != nil && v1.Ops[0].Failed() > 0 {
+			cellNotes = append(cellNotes, "Errors with "+cellName(c)+" and no context: "+errorKinds(v1.Ops[0].Errors)+".")
 		}
 		if otherStaleReads(c) > 0 && c.StaleReads.Stale == 0 {
 			cellNotes = append(cellNotes, "With "+cellName(c)+", "+describeStaleReads(c)+".")

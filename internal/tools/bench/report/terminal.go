@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -43,18 +44,23 @@ type terminal struct {
 	color bool
 }
 
-// writeReport writes the setup, the summary table, the fault table if there were faults, and the
+// writeReport writes the setup, the summary tables, the fault table if there were faults, and the
 // conclusion. The run must have at least one configuration.
 func (t *terminal) writeReport(run *result.Run) {
 	t.writeParagraph(describeSetup(run), "", "")
-	t.writeLine("", "")
-	t.writeTable(summaryTable(run), func(row int) bool { return faultFreeOp(&run.Cells[row], kindAll).Failed() > 0 })
+	tables := summaryTables(run)
+	for _, tbl := range tables {
+		if t.writeLine("", ""); len(tables) > 1 {
+			t.writeLine(tbl.Caption+":", "")
+		}
+		t.writeTable(tbl)
+	}
 	for _, note := range summaryNotes(run) {
 		t.writeParagraph(note, "", "")
 	}
 	if faults := faultTable(run); len(faults.Rows) > 0 {
 		t.writeLine("", "")
-		t.writeTable(faults, func(int) bool { return false })
+		t.writeTable(faults)
 		t.writeParagraph(faultNote(run), "", "")
 	}
 	t.writeLine("", "")
@@ -76,8 +82,8 @@ func (t *terminal) writeLine(text, attribute string) {
 	t.WriteString(text + "\n")
 }
 
-// writeTable writes a table with aligned columns. Rows for which failed returns true are red.
-func (t *terminal) writeTable(tbl table, failed func(row int) bool) {
+// writeTable writes a table with aligned columns. Rows with errors are red.
+func (t *terminal) writeTable(tbl table) {
 	widths := make([]int, len(tbl.Header))
 	for _, row := range append([][]string{tbl.Header}, tbl.Rows...) {
 		for i, text := range row {
@@ -95,9 +101,9 @@ func (t *terminal) writeTable(tbl table, failed func(row int) bool) {
 		return strings.TrimRight(strings.Join(fields, "  "), " ")
 	}
 	t.writeLine(aligned(tbl.Header), bold)
-	for i, row := range tbl.Rows {
+	for _, row := range tbl.Rows {
 		attribute := ""
-		if failed(i) {
+		if i := slices.Index(tbl.Header, "errors"); i >= 0 && row[i] != "0" {
 			attribute = red
 		}
 		t.writeLine(aligned(row), attribute)

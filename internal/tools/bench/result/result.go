@@ -54,7 +54,7 @@ type Ratio struct {
 type Conclusion struct {
 	// Fastest names the configuration with the lowest mean latency. FastestFresh names the fastest
 	// configuration that had enough samples and no stale read. Each is empty if there is no such
-	// configuration.
+	// configuration. Both ignore [Cell.WithoutContext].
 	Fastest      string `json:"fastest,omitempty"`
 	FastestFresh string `json:"fastest_without_stale_reads,omitempty"`
 	// Findings are meant for human readers, and their wording may change.
@@ -105,6 +105,8 @@ type Cluster struct {
 	// the run had access to the chaos controller.
 	Latency string `json:"latency,omitempty"`
 	Links   []Link `json:"links,omitempty"`
+	// NoV1 says that a target did not serve /v1, so that [Cell.WithoutContext] could not be measured.
+	NoV1 bool `json:"no_v1,omitempty"`
 }
 
 // Link is the simulated round-trip time between two nodes.
@@ -174,6 +176,9 @@ type Cell struct {
 	// BeforeFaults is like Ops, for the operations that finished before the first fault. It is
 	// empty in a run without faults.
 	BeforeFaults []Op `json:"ops_before_faults,omitempty"`
+	// WithoutContext has the results of the same load below /v1, where each put and insert reads first because it has no
+	// context. In all other fields, these writes do not read, like a write with a context. It has no faults or stale reads.
+	WithoutContext *Cell `json:"without_context,omitempty"`
 }
 
 // MinSamples is the minimum number of requests for which a share is reported. If none of 100 reads
