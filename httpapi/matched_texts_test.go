@@ -8,9 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/internal/data/feed"
+	"cartwheel/internal/data/index"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/httpserver"
+	"cartwheel/internal/server/web"
 	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/quorum"
 )
@@ -61,73 +64,96 @@ func TestTextsOfRiak(t *testing.T) {
 	WantMatch(t, Do(a, "GET", key, ""), 300, `^Siblings:\n(\w+\n)+$`)
 }
 
+// Released clients and commands match these texts. Later ones read the code, and match the texts only if there is no code.
 func TestTextsThatClientsMatch(t *testing.T) {
+	want := func(r *http.Response, status int, code, pattern string) {
+		t.Helper()
+		if WantMatch(t, r, status, pattern); r.Header.Get("X-Cartwheel-Error-Code") != code {
+			t.Errorf("the response %s has the code %q, want %q", pattern, r.Header.Get("X-Cartwheel-Error-Code"), code)
+		}
+	}
 	const key = "/buckets/b/keys/k"
+	plain, json := []string{"Content-Type", "text/plain"}, []string{"Content-Type", "application/json"}
 	missed := func(level string) error {
 		return &quorum.UnsatisfiedError{Level: level, Got: 1, Want: 2, Causes: []error{errors.New("a reason")}}
 	}
 	for _, test := range []struct {
-		err     error
-		status  int
-		pattern string
+		err           error
+		status        int
+		code, pattern string
 	}{
-		{quorum.ErrTimeout, 503, bodyStart("request timed out\n")},
-		{quorum.ErrNotReady, 503, bodyStart("this node is not ready")},
-		{missed("R"), 503, `(?s)^R-value unsatisfied: 1/2\n(.*\n)?Because: a reason\n$`},
-		{missed("PR"), 503, bodyStart("PR-value unsatisfied: 1/2\n")},
-		{missed("W"), 503, bodyStart("W-value unsatisfied: 1/2\n")},
-		{missed("DW"), 503, bodyStart("DW-value unsatisfied: 1/2\n")},
-		{missed("PW"), 503, bodyStart("PW-value unsatisfied: 1/2\n")},
-		{missed("node_confirms"), 503, bodyStart("node_confirms-value unsatisfied: 1/2\n")},
-		{errors.New("a surprise"), 500, wholeBody("Error:\na surprise\n")},
+		{quorum.ErrTimeout, 503, "timeout", bodyStart("request timed out\n")},
+		{quorum.ErrNotReady, 503, "not_ready", bodyStart("this node is not ready")},
+		{quorum.ErrSessionUnsatisfied, 503, "session_unsatisfied", bodyStart("session unsatisfied")},
+		{&quorum.RefusedError{Reason: quorum.TooManySiblings}, 409, "too_many_siblings", "has too many siblings"},
+		{missed("R"), 503, "quorum_not_reached", `(?s)^R-value unsatisfied: 1/2\n(.*\n)?Because: a reason\n$`},
+		{missed("PR"), 503, "quorum_not_reached", bodyStart("PR-value unsatisfied: 1/2\n")},
+		{missed("W"), 503, "quorum_not_reached", bodyStart("W-value unsatisfied: 1/2\n")},
+		{missed("DW"), 503, "quorum_not_reached", bodyStart("DW-value unsatisfied: 1/2\n")},
+		{missed("PW"), 503, "quorum_not_reached", bodyStart("PW-value unsatisfied: 1/2\n")},
+		{missed("node_confirms"), 503, "quorum_not_reached", bodyStart("node_confirms-value unsatisfied: 1/2\n")},
+		{errors.New("a surprise"), 500, "internal_error", wholeBody("Error:\na surprise\n")},
 	} {
 		c := NewCluster(t)
 		c.OnGet = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, test.err }
 		c.OnPut = func(quorum.PutRequest) (quorum.PutResult, error) { return quorum.PutResult{}, test.err }
 		a := c.NewAPI(t)
-		WantMatch(t, Do(a, "GET", key, ""), test.status, test.pattern)
-		WantMatch(t, Do(a, "PUT", key, "value", "Content-Type", "text/plain"), test.status, test.pattern)
+		want(Do(a, "GET", key, ""), test.status, test.code, test.pattern)
+		want(Do(a, "PUT", key, "value", plain...), test.status, test.code, test.pattern)
+		wantParts(t, Do(a, "POST", "/buckets/b/batch", `{"op":"get","key":"k"}`, "Content-Type", "application/x-ndjson"), 200, `"code":"`+test.code+`"`)
 	}
 
 	c := NewCluster(t)
 	a := c.NewAPI(t)
-	for err, pattern := range map[error]string{
-		context.DeadlineExceeded: wholeBody(`{"error":"timeout"}` + "\n"),
-		listing.ErrNoRing:        bodyStart(`{"error":"this node is not ready`),
-	} {
-		c.OnList = func(context.Context, listing.Query, func([]string) error) error { return err }
-		WantMatch(t, Do(a, "GET", "/buckets/b/keys?keys=true", ""), 503, pattern)
-	}
-	if !strings.Contains(httpserver.TLSRequiredMessage, "an HTTPS server") {
-		t.Errorf("the response to plain HTTP on a TLS port is %q", httpserver.TLSRequiredMessage)
-	}
-}
-
-func TestTextsThatReleasedCommandsMatch(t *testing.T) {
-	changes, a := newFakeChanges(t)
-
-	// "cartwheel drop" recognises a node that is too old to have a route.
-	WantMatch(t, Do(a, "GET", "/no/such/route", ""), 404, `^(\{"error":")?there is no such resource`)
-
-	// "cartwheel import" writes a value again without its context if the context is rejected.
-	WantResponse(t, Do(a, "PUT", "/buckets/b/keys/other", "value", "Content-Type", "text/plain"), 204, "")
-	ofOtherKey := Do(a, "GET", "/buckets/b/keys/other", "").Header.Get("X-Riak-Vclock")
-	for _, context := range []string{"corrupt", ofOtherKey} {
-		WantMatch(t, Do(a, "PUT", "/buckets/b/keys/k", "value", "Content-Type", "text/plain", "X-Riak-Vclock", context), 400, "X-Riak-Vclock")
+	want(Do(a, "GET", key, ""), 404, "not_found", wholeBody("not found\n"))
+	want(Do(a, "GET", "/no/such/route", ""), 404, "unknown_route", `^(\{"error":")?there is no such resource`)
+	WantResponse(t, Do(a, "PUT", "/buckets/b/keys/other", "value", plain...), 204, "")
+	for _, context := range []string{"corrupt", Do(a, "GET", "/buckets/b/keys/other", "").Header.Get("X-Riak-Vclock")} {
+		want(Do(a, "PUT", key, "value", append(plain, "X-Riak-Vclock", context)...), 400, "invalid_context", "X-Riak-Vclock")
 	}
 
-	// "cartwheel cluster" recognises a member that is down. Package membership writes the text, and the API passes it on.
+	const set = "/types/sets/buckets/b/datatypes/k"
+	want(Do(a, "GET", set, ""), 404, "not_found", `"error":"notfound"`)
+	want(Do(a, "POST", set, `{"remove":"a"}`, json...), 412, "not_present", "not_present")
+	want(Do(a, "PUT", "/types/sets"+key, "value", plain...), 409, "wrong_data_type", "this bucket has the data type")
+	want(Do(a, "POST", "/buckets/b/counters/other", "1"), 409, "wrong_data_type", "the key is not a ")
+	WantResponse(t, Do(a, "PUT", "/buckets/lossy/props", `{"props":{"allow_mult":false}}`, json...), 204, "")
+	want(Do(a, "POST", "/buckets/lossy/counters/k", "1"), 409, "lossy_counter", bodyStart("Counters require bucket property 'allow_mult=true'\n"))
+	WantResponse(t, Do(a, "PUT", "/types/plain/props", `{"props":{}}`, json...), 204, "")
+	want(Do(a, "GET", "/types/plain/buckets/b/datatypes/k", ""), 403, "wrong_data_type", bodyStart("Bucket datatype 'undefined' is not a supported type.\n"))
+
+	c.OnList = func(context.Context, listing.Query, func([]string) error) error { return context.DeadlineExceeded }
+	want(Do(a, "GET", "/buckets/b/keys?keys=true", ""), 503, "timeout", wholeBody(`{"error":"timeout"}`+"\n"))
+	c.OnList = func(context.Context, listing.Query, func([]string) error) error { return listing.ErrNoRing }
+	want(Do(a, "GET", "/buckets/b/keys?keys=true", ""), 503, "not_ready", bodyStart(`{"error":"this node is not ready`))
+	starting := web.NewStartingRouter(web.Config{}, func() string { return "opening the store" })
+	want(Do(starting, "GET", key, ""), 503, "starting", bodyStart("this node is not ready: it is starting"))
+
+	// Package membership writes this text, and the API passes it on.
+	changes, admin := newFakeChanges(t)
 	changes.err = errors.New("member n2 does not answer")
-	WantMatch(t, Do(a, "POST", "/cluster/change", `{"join":["n5"]}`, "Content-Type", "application/json"), 503, "does not answer")
+	want(Do(admin, "POST", "/cluster/change", `{"join":["n5"]}`, json...), 503, "unavailable", "does not answer")
 
 	// All commands cut the advice for programs off these two errors, and give their own.
 	g := NewAuthServer(t, auth.Require, 1)
-	WantMatch(t, g.DoAs("", "GET", "/buckets/b/keys/k", ""), 401, `^[^:\n]+: send Authorization`)
-	limited := g.DoAs("read", "GET", "/buckets/b/keys/k", "")
+	want(g.DoAs("", "GET", key, ""), 401, "unauthenticated", `^[^:\n]+: send Authorization`)
+	limited := g.DoAs("read", "GET", key, "")
 	for i := 0; i < 1000 && limited.StatusCode != http.StatusTooManyRequests; i++ {
-		limited = g.DoAs("read", "GET", "/buckets/b/keys/k", "")
+		limited = g.DoAs("read", "GET", key, "")
 	}
-	WantMatch(t, limited, 429, `^[^;\n]+; try again later\n$`)
+	want(limited, 429, "rate_limited", `^[^;\n]+; try again later\n$`)
+
+	// These errors need an index, a feed or a listener, so only their texts are checked here.
+	for text, part := range map[string]string{
+		httpserver.TLSRequiredMessage:                    "an HTTPS server",
+		(&index.IncompleteError{Building: true}).Error(): " is being built",
+		feed.ErrBadCursor.Error():                        "cursor",
+		(&feed.GoneError{}).Error():                      "; start again",
+	} {
+		if !strings.Contains(text, part) {
+			t.Errorf("the text %q lacks %q", text, part)
+		}
+	}
 }
 
 // The Go client recognizes a node by this header when a response has no receipt.

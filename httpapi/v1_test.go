@@ -75,7 +75,7 @@ func TestV1MistakesFailAndWriteNothing(t *testing.T) {
 		{"PUT " + v1Key + "?format=json", "", "", "invalid_parameter", "returnbody=true"},
 		{"PUT " + v1Key + "?resolve=lww", "", "", "invalid_parameter", "returnbody=true"},
 		{"PUT " + v1Key + "?context=x", "", "", "invalid_parameter", "X-Cartwheel-Context"},
-		{"PUT " + v1Key + "?sync_on_write=all", "", "", "invalid_parameter", "its parameters are w,"},
+		{"PUT " + v1Key + "?sync_on_write=all", "", "", "invalid_parameter", "Its main parameters are w,"},
 		{"PUT " + v1Key + "?r=4", "", "", "invalid_parameter", `"error":"The quorum r=4`},
 		{"PUT " + v1Key, "", "X-Cartwheel-Contxt", "invalid_header", "did you mean X-Cartwheel-Context?"},
 		{"PUT " + v1Key, "", "X-Cartwheel-Context", "invalid_context", "X-Cartwheel-Context is corrupt"},
@@ -114,7 +114,7 @@ func TestV1MistakesFailAndWriteNothing(t *testing.T) {
 		wantParts(t, Do(a, method, target, test.body, headers...), 400, `"code":"`+test.code+`"`, test.advice)
 	}
 	wantParts(t, Do(a, "POST", v1Key, "", "Content-Type", "multipart/form-data; boundary=x"), 400, "curl -T")
-	wantParts(t, Do(a, "POST", v1Key+"/incr", ""), 404, "/v1/buckets/BUCKET/counters/KEY", "/v1/types/sets")
+	wantParts(t, Do(a, "POST", v1Key+"/incr", ""), 404, "/v1/types/counters", "/v1/types/sets")
 	wantParts(t, Do(a, "PATCH", v1Key, ""), 501, "PUT the changed value")
 	if after := ReadText(t, Do(a, "GET", "/buckets/b/props", "")); len(c.Puts) > 0 || after != before {
 		t.Errorf("there were %d writes, and the properties are %s", len(c.Puts), after)

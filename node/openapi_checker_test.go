@@ -84,7 +84,7 @@ func (d *specChecker) check(method, path string, resp nodetest.Response) {
 // genericHeaders may appear in any response without being documented.
 var genericHeaders = []string{"Content-Length", "Content-Type", "Date", "Connection", "Allow", "Transfer-Encoding",
 	"Content-Security-Policy", "X-Content-Type-Options", "X-Accel-Buffering",
-	"Referrer-Policy", "Cache-Control", "Accept-Ranges", "X-Cartwheel-Warning", "X-Cartwheel-Isolated"}
+	"Referrer-Policy", "Cache-Control", "Accept-Ranges", "X-Cartwheel-Warning", "X-Cartwheel-Isolated", "X-Cartwheel-Error-Code"}
 
 func (d *specChecker) checkHeaders(spec *openapi3.ResponseRef, resp nodetest.Response) error {
 	for name, values := range resp.Header {

@@ -57,7 +57,7 @@ func readChangeRequest(c *web.Context, r *http.Request) (w changeRequest, e *web
 		err = errors.New("unexpected data after the JSON object")
 	}
 	if err != nil {
-		return w, web.BadRequest(web.BadBody, `the body must be a membership change such as {"leave": ["n3"], "plan": true}: `+err.Error())
+		return w, web.Errorf(http.StatusBadRequest, web.BadBody, `the body must be a membership change such as {"leave": ["n3"], "plan": true}: %.200s`, err)
 	}
 	return w, nil
 }

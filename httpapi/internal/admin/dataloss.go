@@ -88,7 +88,8 @@ func (g *Group) acknowledgeDataLoss(c *web.Context, r *http.Request) *web.Error 
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&request); err != nil || d.More() || len(request.IDs) == 0 {
-		return web.BadRequest(web.BadBody, `the body must name the reports to acknowledge, such as {"ids": ["3f2a9c01b7de"]}; GET /cluster/data-loss lists them`)
+		return web.Errorf(http.StatusBadRequest, web.BadBody, `the body must name the reports to acknowledge, such as {"ids": ["3f2a9c01b7de"]}; `+
+			"GET %s lists them", web.Path("/cluster/data-loss"))
 	}
 	if e := g.checkDataLossSupport(); e != nil {
 		return e

@@ -373,7 +373,7 @@ func TestBatchIdempotencyKey(t *testing.T) {
 		{`{"op":"put","key":"k","value":"1","request_id":"` + strings.Repeat("1", 32) + `"}`, "request_id cannot be combined with the Idempotency-Key header; send only one of them"},
 		{`{"op":"delete","key":"none"}` + "\n" + `{"op":"put","key":"none","value":"1"}`, "a batch with an Idempotency-Key may write each key only once"},
 	} {
-		if got := named(a, "x", v.lines); !strings.HasSuffix(got, `"status":400,"error":"`+v.want+`"}`+"\n") {
+		if got := named(a, "x", v.lines); !strings.Contains(got, `"status":400,`) || !strings.HasSuffix(got, `"error":"`+v.want+`"}`+"\n") {
 			t.Errorf("%s: %s", v.lines, got)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -88,7 +87,7 @@ func (d *lineDecoder) eachMember(member func(name string) error) error {
 		name := token.String()
 		folded := strings.ToLower(name)
 		if seen[folded] {
-			return fmt.Errorf("the field %s occurs twice", strconv.Quote(name))
+			return fmt.Errorf("the field %.80q occurs twice", name)
 		}
 		if !d.hasTooMuchMetadata() {
 			seen[folded] = true
@@ -145,7 +144,7 @@ func (d *lineDecoder) decodeField(f *lineFields, name string) (err error) {
 		f.indexes, err = d.optionalHeaders(d.indexValues)
 	default:
 		if name != "json" || !d.v1 {
-			return fmt.Errorf("unknown field %s", strconv.Quote(name))
+			return fmt.Errorf("unknown field %.80q", name)
 		}
 		f.json, err = d.rawValue()
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 
 	"cartwheel/httpapi/internal/objects"
@@ -69,7 +68,7 @@ func (f *lineFields) fillLine(l *objects.Line) error {
 			err = errors.New(`an update must have its operation in the field "update", and must not have a value or metadata`)
 		}
 	default:
-		err = fmt.Errorf("unknown op %s: use get, put, delete or update", strconv.Quote(*f.op))
+		err = fmt.Errorf("unknown op %.80q: use get, put, delete or update", *f.op)
 	}
 	if err != nil {
 		return err
@@ -98,7 +97,7 @@ func (f *lineFields) fillValue(l *objects.Line) error {
 	if f.contentType != nil {
 		stored, ok := web.ParseContentType(*f.contentType)
 		if !ok {
-			return fmt.Errorf("%s is not a valid media type", strconv.Quote(*f.contentType))
+			return fmt.Errorf("%.80q is not a valid media type", *f.contentType)
 		}
 		l.ContentType = stored
 	}
@@ -112,7 +111,7 @@ func (f *lineFields) fillHeader(l *objects.Line) error {
 	var err error
 	set := func(name, field, value string) {
 		if strings.ContainsFunc(value, func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }) || strings.TrimSpace(value) != value {
-			err = fmt.Errorf("%s contains a control character, or starts or ends with whitespace", field)
+			err = fmt.Errorf("%.80s contains a control character, or starts or ends with whitespace", field)
 		}
 		l.Header[name] = append(l.Header[name], value)
 	}
@@ -132,13 +131,13 @@ func (f *lineFields) fillHeader(l *objects.Line) error {
 	}
 	for name, values := range f.meta {
 		if !web.IsToken(name) {
-			return fmt.Errorf("%s is not a valid metadata name: use letters, digits and dashes", strconv.Quote(name))
+			return fmt.Errorf("%.80q is not a valid metadata name: use letters, digits and dashes", name)
 		}
 		set(http.CanonicalHeaderKey(keyops.MetaUser+name), "meta."+name, values[0])
 	}
 	for name, values := range f.indexes {
 		if !web.IsToken(name) {
-			return fmt.Errorf("%s is not a valid index name: use letters and digits, followed by _bin or _int", strconv.Quote(name))
+			return fmt.Errorf("%.80q is not a valid index name: use letters and digits, followed by _bin or _int", name)
 		}
 		for _, v := range values {
 			set(http.CanonicalHeaderKey(keyops.MetaIndex+name), "indexes."+name, v)

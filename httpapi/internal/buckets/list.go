@@ -228,7 +228,7 @@ func (g *Group) parseListRequest(c *web.Context, r *http.Request) (listRequest, 
 	if c.V1 && l.form == listNone { // The default is the first page. Of repeated parameters, the client's own value counts.
 		l, problems = parseList(key.Type, key.Bucket, fmt.Sprintf("%s&%s=true&limit=%d", r.URL.RawQuery, l.noun, MaxObjectsPerPage))
 		if l.form == listNone {
-			problems = append(problems, l.noun+invalidForm)
+			problems = []string{l.noun + invalidForm + "; " + web.BatchAdvice}
 		}
 	}
 	if problems != nil {

@@ -92,8 +92,7 @@ func (g *Group) sendFeed(s *sender, r *http.Request) *web.Error {
 // turnOn sets the bucket property that turns on the feed.
 func (g *Group) turnOn(c *web.Context, r *http.Request, q *request) *web.Error {
 	if e := c.Authorize(web.AdminBucket, r); e != nil {
-		e.Text = "The change feed of this bucket is off, and turning it on is an admin action. " + e.Text
-		return e
+		return e.Textf("The change feed of this bucket is off, and turning it on is an admin action. %s", e)
 	}
 	if err := g.cfg.Properties.Apply(r.Context(), props.EnableChanges(q.Type, q.Bucket)); err != nil {
 		c.AuditAsAdmin()
@@ -157,10 +156,10 @@ func (g *Group) explainError(q *request, err error) *web.Error {
 	case isRefused:
 		return buckets.ListError(err)
 	case errors.Is(err, feed.ErrOff):
-		return &web.Error{Status: http.StatusConflict, Code: "feed_off", Text: err.Error() + "; turn it on with POST " + q.path(),
-			IsMissing: func() bool { return g.cfg.Feed.IsOff(q.Type, q.Bucket) }}
+		e := &web.Error{Status: http.StatusConflict, Code: "feed_off", IsMissing: func() bool { return g.cfg.Feed.IsOff(q.Type, q.Bucket) }}
+		return e.Textf("%v; turn it on with POST %s", err, web.Path(q.path()))
 	case errors.Is(err, feed.ErrBadCursor):
-		return web.BadRequest(web.BadParameter, err.Error())
+		return web.BadRequest(web.BadParameter, err.Error()).WithRiakCode("invalid_cursor")
 	case isGone:
 		return &web.Error{Status: http.StatusGone, Text: err.Error()}
 	case isUnavailable:

@@ -177,6 +177,8 @@ func TestFailedQueryNeverLooksComplete(t *testing.T) {
 	const path, message = "/buckets/b/index/f_bin/t", "index f_bin is being built: 40%"
 	if r := WantResponse(t, Do(a, "GET", path+"?stream=true", ""), 503, message+"\n"); r.Header.Get("Retry-After") == "" {
 		t.Error("the 503 has no Retry-After")
+	} else if code := r.Header.Get("X-Cartwheel-Error-Code"); code != "index_building" {
+		t.Errorf("the 503 has the code %q", code)
 	}
 	hits = []index.Hit{{Key: "k"}}
 	WantResponse(t, Do(a, "GET", path, ""), 503, message+"\n")

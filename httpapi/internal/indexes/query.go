@@ -125,11 +125,15 @@ func (m *pageMemory) release() {
 // queryError converts the error of a query of a field into a response error.
 func queryError(field string, err error) *web.Error {
 	if incomplete, ok := errors.AsType[*index.IncompleteError](err); ok {
-		return web.TryLater(web.Unavailable, incomplete.Error()+"\n")
+		e := web.TryLater(web.Unavailable, incomplete.Error()+"\n")
+		if incomplete.Building {
+			e.RiakCode = "index_building"
+		}
+		return e
 	}
 	if unknown, ok := errors.AsType[index.UnknownError](err); ok {
 		return unknownIndexError(fmt.Sprintf(`%s To index a field of JSON values, PUT {"indexes":{%.140q:"/name/of/field"}} to `+
-			"/buckets/BUCKET/props, together with the existing indexes.", unknown, field))
+			"/v1/buckets/BUCKET/props, together with the existing indexes.", unknown, field))
 	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):

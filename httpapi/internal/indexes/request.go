@@ -69,7 +69,7 @@ func (g *Group) parseRequest(c *web.Context, r *http.Request) (*request, *web.Er
 	}
 	q := &request{Query: index.Query{Type: bucket.Type, Bucket: bucket.Bucket}}
 	if err := q.parsePath(c, r.RequestURI); err != nil {
-		return nil, web.BadRequest(web.BadPath, "Invalid query: "+err.Error())
+		return nil, web.Errorf(http.StatusBadRequest, web.BadPath, "%s%s\n", web.Wording{Riak: "Invalid query: "}, err)
 	}
 	if problems := q.parseParams(r.URL.RawQuery); problems != nil {
 		return nil, web.BadRequest(web.BadParameter, strings.Join(problems, "\n"))
@@ -101,7 +101,9 @@ func (q *request) parsePath(c *web.Context, target string) error {
 		kind, ok = terms.KindOf(q.Field)
 	}
 	if !ok {
-		return fmt.Errorf("{unknown_field_type,%.140q}\n%s", q.Field, "A field is $key, $bucket, or a name that ends in _bin, _int or _num.")
+		const advice = "\nA field is $key, $bucket, or a name that ends in _bin, _int or _num."
+		return &web.Error{Text: fmt.Sprintf("the field %.140q has no valid suffix"+advice, q.Field),
+			RiakText: fmt.Sprintf("{unknown_field_type,%.140q}"+advice, q.Field)}
 	}
 	for i, term := range [...]*terms.Term{&q.Low, &q.High} {
 		if *term, ok = terms.Parse(kind, segments[1+i]); !ok {
@@ -109,7 +111,8 @@ func (q *request) parsePath(c *web.Context, target string) error {
 			if kind == terms.Number {
 				advice = "The terms of a _num field are numbers, such as -12.5 or 1e6, with an exponent of at most three digits."
 			}
-			return fmt.Errorf("{field_parsing_failed,{%.140q,%.140q}}\n%s", q.Field, segments[1+i], advice)
+			return &web.Error{Text: fmt.Sprintf("%.140q is not a valid term of the field %.140q\n%s", segments[1+i], q.Field, advice),
+				RiakText: fmt.Sprintf("{field_parsing_failed,{%.140q,%.140q}}\n%s", q.Field, segments[1+i], advice)}
 		}
 	}
 	return nil
@@ -200,7 +203,7 @@ func (q *request) setRegex(value string) string {
 	}
 	var err error
 	if q.Regex, err = terms.CompilePattern(value); err != nil {
-		return "Invalid term regular expression: " + web.OneLine(err)
+		return fmt.Sprintf("Invalid term regular expression: %.200s", web.OneLine(err))
 	}
 	return ""
 }
@@ -221,7 +224,7 @@ func parseCount(value string) (n int, ok bool) {
 // showValue formats an invalid value as Riak's messages do, which quote everything except integers.
 func showValue(value string) string {
 	if _, err := strconv.Atoi(value); err == nil {
-		return value
+		return fmt.Sprintf("%.80s", value)
 	}
 	return fmt.Sprintf("%.80q", value)
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 
@@ -239,7 +238,7 @@ func (w *response) finishStream(continuation string, failure *web.Error) {
 	}
 	member, text := "continuation", continuation
 	if failure != nil {
-		member, text = "error", strings.TrimSuffix(failure.Text, "\n")
+		member, text = "error", failure.Message(w.c.V1)
 	}
 	if failure != nil || continuation != "" {
 		w.startDocument(member)

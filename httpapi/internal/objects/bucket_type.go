@@ -91,9 +91,9 @@ func CheckLinearizableGuard(properties func() *props.Set, bucketType, query stri
 }
 
 func notLinearizableError(properties func() *props.Set, bucketType string) *web.Error {
-	e := web.BadRequest(web.BadParameter, fmt.Sprintf("consistency=linearizable requires a consistent bucket type, but the type %q "+
-		"is not consistent or does not exist; use the built-in type at /types/consistent, or create a new type with the property "+
-		"consistent=true", bucketType))
+	e := web.Errorf(http.StatusBadRequest, web.BadParameter, "consistency=linearizable requires a consistent bucket type, but the type %.255q "+
+		"is not consistent or does not exist; use the built-in type at %s, or create a new type with the property "+
+		"consistent=true\n", bucketType, web.Path("/types/consistent"))
 	if bucketType != ring.DefaultType && !properties().HasType(bucketType) {
 		e.IsMissing = func() bool { return !properties().HasType(bucketType) }
 	}
@@ -173,10 +173,9 @@ func (q *Request) authorizeCreation(property string) *web.Error {
 		return nil
 	}
 	if e := q.c.Authorize(web.AdminCluster, q.r); e != nil {
-		e.Text = fmt.Sprintf("Permission denied: the built-in bucket type %s does not exist yet, and creating it requires the admin role "+
-			"for all buckets. Ask an administrator to create it once, with PUT /types/%[1]s/props and the body "+
-			`{"props":{%s}}`+"\n", q.Key.Type, property)
-		return e
+		return e.Textf("Permission denied: the built-in bucket type %s does not exist yet, and creating it requires the admin role "+
+			"for all buckets. Ask an administrator to create it once, with PUT %s/%[1]s/props and the body "+
+			`{"props":{%[3]s}}`+"\n", q.Key.Type, web.Path("/types"), property)
 	}
 	q.c.AuditAsAdmin()
 	return nil

@@ -89,7 +89,7 @@ func setConsistency(c *consistency, name, value string) string {
 	problem := name + " query parameter must be one of the following words: 'eventual', 'session', 'quorum' or 'linearizable'"
 	// Users of Cassandra write consistency=ONE or LOCAL_QUORUM.
 	word := strings.Replace(strings.ToLower(value), "local_one", "one", 1)
-	if q, ok := props.ParseQuorum(word); ok && word != "quorum" {
+	if q, ok := props.ParseQuorum(word); ok && word != "quorum" && len(word) < 80 {
 		problem += "\nTo set the quorum directly, use r=" + word + " for a read and w=" + word + " for a write."
 		if q.IsZoned() {
 			problem += " Add consistency=quorum to count only owners, as Cassandra does."

@@ -101,8 +101,8 @@ func parseVersionContext(name, text string, keyHash uint64) (uint64, *web.Error)
 	}
 	version, isVersion := register.VersionOfClock(clock)
 	if err != nil || !isVersion {
-		return 0, web.BadRequest(web.BadContext, name+" is not a context of this key: it is empty or corrupt, or belongs to an ordinary "+
-			"object, another key or another cluster; read this key and use the X-Riak-Vclock from that response")
+		return 0, web.Errorf(http.StatusBadRequest, web.BadContext, "%s is not a context of this key: it is empty or corrupt, or belongs to an ordinary "+
+			"object, another key or another cluster; read this key and use the %s from that response\n", web.HeaderName(name), web.HeaderName("X-Riak-Vclock"))
 	}
 	return version, nil
 }

@@ -174,7 +174,7 @@ func TestOnlyAValidWriteCreatesTheConsistentType(t *testing.T) {
 		return Do(f, "POST", ConsistentBucket+"/batch?consistency=linearizable", lines, "Content-Type", "application/x-ndjson")
 	}
 	WantResponse(t, Do(f, "GET", ConsistentKey+"?consistency=linearizable", ""), 404, "not found\n")
-	wantContains(t, Do(f, "GET", ConsistentKey+"?format=json", ""), 200, `"status":404,"error":"not found","context":"`)
+	wantContains(t, Do(f, "GET", ConsistentKey+"?format=json", ""), 200, `"status":404,"code":"not_found","error":"not found","context":"`)
 	WantResponse(t, Do(f, "DELETE", ConsistentKey, ""), 404, "not found\n")
 	WantResponse(t, f.Write("PUT", ConsistentKey, "1", "If-Match", "7"), 412, "-")
 	WantResponse(t, f.Write("PUT", ConsistentKey+"?w=x", "1"), 400, "-")
@@ -229,7 +229,7 @@ func TestLinearizableGuardRejectsOrdinaryTypes(t *testing.T) {
 		}
 	}
 	wantContains(t, Do(f, "POST", "/buckets/b/batch", `{"op":"delete","key":"k","if_match":"7"}`, "Content-Type", "application/x-ndjson"),
-		200, `"status":400,"error":"the fields \"if_match\"`)
+		200, `"status":400,"code":"invalid_body","error":"the fields \"if_match\"`)
 }
 
 func TestLinearizableBatch(t *testing.T) {

@@ -138,8 +138,8 @@ func redirectToCounter(c *web.Context, r *http.Request, k ring.Key) *web.Error {
 		location += "?" + r.URL.Query().Encode()
 	}
 	c.Header()["Location"] = []string{location}
-	return &web.Error{Status: http.StatusMovedPermanently, Text: "the default bucket type has no data type, and nothing was read or changed; " +
-		"use the counter at " + path + ", or a built-in bucket type such as /types/sets\n"}
+	return web.Errorf(http.StatusMovedPermanently, 0, "the default bucket type has no data type, and nothing was read or changed; "+
+		"use a built-in bucket type such as %s or %s, or the legacy counter at %s\n", web.Path("/types/counters"), web.Path("/types/sets"), web.Path(path))
 }
 
 // sendTypedDocument responds with the result's value as JSON, and with its context if the data type has removals.

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"regexp"
@@ -9,6 +10,7 @@ import (
 
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
+	"cartwheel/quorum"
 	"cartwheel/vclock"
 )
 
@@ -18,6 +20,7 @@ var responseOfCode = map[keyops.Code]web.Error{
 	keyops.InvalidValue:    {Status: http.StatusBadRequest, Reason: web.BadBody},
 	keyops.NoDataType:      {Status: http.StatusForbidden, Reason: web.WrongDataType},
 	keyops.WrongDataType:   {Status: http.StatusConflict, Reason: web.WrongDataType},
+	keyops.LossyCounter:    {Status: http.StatusConflict, Reason: web.WrongDataType, RiakCode: "lossy_counter"},
 	keyops.ContextRequired: {Status: http.StatusPreconditionRequired, Reason: web.ContextRequired},
 	keyops.ConditionFailed: {Status: http.StatusPreconditionFailed},
 	keyops.Conflict:        {Status: http.StatusConflict, Code: "precondition_failed"},
@@ -40,7 +43,7 @@ func (q *Request) explain(err error) (e *web.Error) {
 		return err
 	case *keyops.Error:
 		e = new(responseOfCode[err.Code])
-		e.Text = err.Text + web.FormatCauses(summarizeCauses(err.Causes))
+		e.Textf("%s%s", web.Wording{V1: err.Text, Riak: cmp.Or(err.RiakText, err.Text)}, web.FormatCauses(summarizeCauses(err.Causes)))
 		if err.Code == keyops.Conflict && q.Result.Outcome == keyops.OutcomeUnknown {
 			e.Code = "outcome_unknown"
 		}
@@ -49,15 +52,17 @@ func (q *Request) explain(err error) (e *web.Error) {
 	result := &q.Result
 	if result.Stored { // Unlike an update, a put cannot respond with 204, because after returnbody=true that means an empty value.
 		e, _ = web.ClassifyError(err)
-		e.Text += writeWasStored
-		return e
+		return e.Textf("%s%s", e, writeWasStored)
 	}
 	if result.Submitted {
 		err = q.withWriteHint(err)
 	}
-	e, result.Receipt = q.group.router.CoordinatorError(labelOfAction[q.Action], err, result.Receipt, result.Submitted && q.Options.Timeout > 0)
-	if q.v1 && q.Action == keyops.Update && q.RequestID == (vclock.RequestID{}) && strings.Contains(e.Text, "may still become visible") {
-		e.Text = strings.Replace(e.Text, "\n", "\nA retry may count twice; to prevent that, send the same Idempotency-Key from the first attempt on.\n", 1)
+	written := result.Submitted && q.Options.Timeout > 0
+	e, result.Receipt = q.group.router.CoordinatorError(labelOfAction[q.Action], err, result.Receipt, written)
+	missed, _ := errors.AsType[*quorum.UnsatisfiedError](err)
+	mayBeStored := missed != nil && missed.Written || written && errors.Is(err, quorum.ErrTimeout)
+	if mayBeStored && q.Action == keyops.Update && q.RequestID == (vclock.RequestID{}) {
+		e.Textf("%s%s", e, web.Wording{V1: "A retry may count twice; to prevent that, send the same Idempotency-Key from the first attempt on.\n"})
 	}
 	return e
 }

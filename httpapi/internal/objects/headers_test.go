@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -190,7 +191,7 @@ func TestMetadata(t *testing.T) {
 		"X-Riak-Meta-Big":    {strings.Repeat("x", 1000), "the metadata is 1015 bytes, but the limit is 1000\n", 431},
 	} {
 		_, f := parseMetadata(http.Header{http.CanonicalHeaderKey(name): {test.value}}, 1000)
-		if f == nil || f.Status != test.status || f.Text != test.text {
+		if f == nil || f.Status != test.status || cmp.Or(f.RiakText, f.Text) != test.text {
 			t.Errorf("%s: got %+v", name, f)
 		}
 	}

@@ -21,7 +21,7 @@ func reserveResponse(c *web.Context, n int64) *web.Error {
 func responseMemoryError(op *web.Op) *web.Error {
 	e := web.OutOfMemory()
 	if op == web.OpPut || op == web.OpUpdate {
-		e.Text += writeWasStored
+		e.Textf("%s%s", e, writeWasStored)
 	}
 	return e
 }

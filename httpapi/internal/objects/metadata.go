@@ -86,7 +86,8 @@ func addIndex(pairs []vclock.Pair, name string, lines []string, limit int64) ([]
 	field := name[len(keyops.MetaIndex):]
 	kind, ok := terms.KindOf(field)
 	if !ok || kind == terms.Number { // Only a declaration provides a _num field.
-		return nil, web.BadRequest(web.BadHeader, "Unknown field type for field: '"+field+"'.")
+		return nil, web.Errorf(http.StatusBadRequest, web.BadHeader, "%s'%.140s'%s\n", web.Wording{V1: "the name of the index ", Riak: "Unknown field type for field: "},
+			field, web.Wording{V1: " must end in _bin for text, or in _int for integers", Riak: "."})
 	}
 	for _, line := range lines {
 		for more := true; more; {
@@ -96,7 +97,7 @@ func addIndex(pairs []vclock.Pair, name string, lines []string, limit int64) ([]
 			var term string
 			term, line, more = cutTerm(line)
 			if kind == terms.Integer && !isInteger(term) {
-				return nil, web.BadRequest(web.BadHeader, "Could not parse field '"+field+"', value '"+term+"'.")
+				return nil, web.Errorf(http.StatusBadRequest, web.BadHeader, "Could not parse field '%.140s', value '%.140s'.\n", field, term)
 			}
 			pairs = append(pairs, vclock.Pair{Name: name, Value: term})
 		}

@@ -29,8 +29,8 @@ func checkUpdateHeaders(c *web.Context, h http.Header) *web.Error {
 	for name := range h {
 		switch name {
 		case "If-Match", "If-None-Match", "If-Unmodified-Since", "X-Riak-If-Not-Modified":
-			return web.BadRequest(web.BadHeader, "the header "+name+" is not allowed, because an update of a counter or another data type "+
-				"cannot be conditional; to make a retry safe, send an Idempotency-Key instead")
+			return web.Errorf(http.StatusBadRequest, web.BadHeader, "the header %s is not allowed, because an update of a counter or another data type "+
+				"cannot be conditional; to make a retry safe, send an Idempotency-Key instead\n", web.HeaderName(name))
 		case "Content-Encoding":
 			if coding := web.HeaderValue(h, name); coding != "" && !strings.EqualFold(coding, "identity") {
 				return web.NewError(http.StatusUnsupportedMediaType, web.BadHeader,
@@ -40,9 +40,11 @@ func checkUpdateHeaders(c *web.Context, h http.Header) *web.Error {
 			hasMetadata = hasMetadata || name == "Link" || strings.HasPrefix(name, "X-Riak-Meta-") || strings.HasPrefix(name, "X-Riak-Index-")
 		}
 	}
-	if hasMetadata {
-		return c.Ignore(web.BadHeader, "The headers X-Riak-Meta-*, X-Riak-Index-* and Link have no effect on an update, "+
-			"because a data type stores no metadata.")
+	const noEffect = " and Link have no effect on an update, because a data type stores no metadata."
+	if hasMetadata && c.V1 {
+		return web.BadRequest(web.BadHeader, "The headers X-Cartwheel-Meta-*, X-Cartwheel-Index-*"+noEffect)
+	} else if hasMetadata {
+		c.Warn("The headers X-Riak-Meta-*, X-Riak-Index-*" + noEffect)
 	}
 	return nil
 }
@@ -103,6 +105,6 @@ func parseOperation(t crdt.Type, body []byte, h http.Header, keyHash uint64) (*c
 }
 
 func contextNotAllowedError(t crdt.Type) *web.Error {
-	return web.BadRequest(web.BadContext, "an update of the data type "+t.String()+" must not have a context or an X-Riak-Vclock header, "+
-		"because only sets and maps have removals")
+	return web.Errorf(http.StatusBadRequest, web.BadContext, "an update of the data type %s must not have a context or an %s header, "+
+		"because only sets and maps have removals\n", t, web.HeaderName("X-Riak-Vclock"))
 }

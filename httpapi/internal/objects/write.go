@@ -6,7 +6,6 @@ import (
 	"crypto/md5"
 	"encoding/base64"
 	"net/http"
-	"strconv"
 
 	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/data/keyops"
@@ -71,8 +70,7 @@ func (q *Request) parsePut() *web.Error {
 	q.Conditional = isConditional(q.r.Method, q.header)
 	var ok bool
 	if q.ContentType, ok = web.ParseContentType(given); !ok {
-		return web.NewError(http.StatusUnsupportedMediaType, web.BadHeader,
-			strconv.Quote(given)+" is not a valid media type for the Content-type header.\n")
+		return web.Errorf(http.StatusUnsupportedMediaType, web.BadHeader, "%.140q is not a valid media type for the Content-type header.\n", given)
 	}
 	return nil
 }

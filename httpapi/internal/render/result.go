@@ -18,9 +18,9 @@ import (
 
 // Result is the JSON result of one batch line. It is also the response document of format=json.
 type Result struct {
-	Key     string `json:"key,omitempty"`  // "" if the line has no readable key
-	Status  int    `json:"status"`         // the HTTP status that a single request would have
-	Code    string `json:"code,omitempty"` // only with Options.V1
+	Key     string `json:"key,omitempty"` // "" if the line has no readable key
+	Status  int    `json:"status"`        // the HTTP status that a single request would have
+	Code    string `json:"code,omitempty"`
 	Error   string `json:"error,omitempty"`
 	Context string `json:"context,omitempty"`
 	Receipt string `json:"receipt,omitempty"` // formatted as in the HTTP header
@@ -62,10 +62,7 @@ type ResultValue struct {
 
 // ErrorResult returns e as the result of a line.
 func (o Options) ErrorResult(key string, e *web.Error) Result {
-	if o.V1 {
-		return Result{Key: key, Status: e.Status, Code: e.V1Code(), Error: web.V1Message(e.Text)}
-	}
-	return Result{Key: key, Status: e.Status, Error: strings.TrimSuffix(e.Text, "\n")}
+	return Result{Key: key, Status: e.Status, Code: e.CodeIn(o.V1), Error: e.Message(o.V1)}
 }
 
 // SetReceipt sets the receipt, unless the request failed before it reached the replicas.
@@ -79,7 +76,7 @@ func (r *Result) SetReceipt(receipt quorum.Receipt, notes string) {
 type Options struct {
 	IncludeSketch bool // adds the sketch of an hll
 	InlineJSON    bool // shows a JSON value as itself instead of as a string
-	V1            bool // errors have codes, and siblings are a conflict with the status 409
+	V1            bool // errors have plain messages, and siblings are a conflict with the status 409
 }
 
 // conflictAdvice tells the client how to resolve a conflict.
@@ -100,10 +97,7 @@ func NewResult(v *keyops.View, notes string, o Options) Result {
 	r.RefreshAt = keyops.FormatExpiry(v.RefreshAt)
 	switch {
 	case !v.Exists():
-		r.Status, r.Error, r.Deleted = http.StatusNotFound, "not found", v.IsDeleted()
-		if o.V1 {
-			r.Code = "not_found"
-		}
+		r.Status, r.Code, r.Error, r.Deleted = http.StatusNotFound, "not_found", "not found", v.IsDeleted()
 	case v.Typed.Type != crdt.None:
 		r.ETag = v.ETag()
 		r.typedJSON = appendTypedFields(nil, v.Typed, o.IncludeSketch)

@@ -61,8 +61,8 @@ func (op *Op) DataType() (crdt.Type, error) {
 	case op.Key.Type != ring.DefaultType:
 		return crdt.None, NoDataTypeError(op.Key.Type)
 	case op.Action == Update && op.Bucket.Lossy(): // Concurrent increments would be discarded. The first line is Riak's text.
-		return crdt.None, reject(WrongDataType, "Counters require bucket property 'allow_mult=true'\n"+
-			"Set allow_mult=true and last_write_wins=false on this bucket, or use /types/counters/buckets/BUCKET/datatypes/KEY.\n")
+		return crdt.None, reject(LossyCounter, "Counters require bucket property 'allow_mult=true'\n"+
+			"Use /v1/types/counters/buckets/BUCKET/datatypes/KEY, or set allow_mult=true and last_write_wins=false on this bucket.\n")
 	}
 	return crdt.Counter, nil
 }

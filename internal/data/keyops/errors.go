@@ -9,9 +9,11 @@ import (
 
 // Error reports that a rule has rejected an operation, or that a linearizable key is unavailable.
 type Error struct {
-	Code   Code
-	Text   string  // complete lines for the client
-	Causes []error // the failures of the owners, if the key is unavailable
+	Code Code
+	Text string // complete lines for the client
+	// RiakText, if set, is the released text that replaces Text in the Riak-compatible API.
+	RiakText string
+	Causes   []error // the failures of the owners, if the key is unavailable
 }
 
 func (e *Error) Error() string { return e.Text }
@@ -24,6 +26,7 @@ const (
 	InvalidValue
 	NoDataType    // the bucket holds plain values
 	WrongDataType // the action does not suit the bucket or the stored value
+	LossyCounter  // the bucket of a legacy counter discards siblings
 	ContextRequired
 	ConditionFailed
 	Conflict
@@ -39,17 +42,20 @@ var (
 	// may create the type, update Op.Kind, call LoadBucket, and run the operation again.
 	ErrTypeMissing = reject(Unavailable, "the built-in bucket type has not been created yet; try again\n")
 
-	errContextRequired = reject(ContextRequired, "the key already has a value, and this bucket requires a context to overwrite it "+
-		"(require_context); read the key, and send its X-Riak-Vclock with the write\n")
+	errContextRequired = &Error{Code: ContextRequired,
+		Text: fmt.Sprintf(contextRequired, "X-Cartwheel-Context"), RiakText: fmt.Sprintf(contextRequired, "X-Riak-Vclock")}
 )
+
+const contextRequired = "the key already has a value, and this bucket requires a context to overwrite it " +
+	"(require_context); read the key, and send its %s with the write\n"
 
 func reject(code Code, text string) error { return &Error{Code: code, Text: text} }
 
-// NoDataTypeError rejects an operation in a bucket type without a data type. The first line is Riak's.
+// NoDataTypeError rejects an operation in a bucket type without a data type.
 func NoDataTypeError(bucketType string) error {
-	return reject(NoDataType, fmt.Sprintf("Bucket datatype 'undefined' is not a supported type.\n"+
-		"The bucket type %q holds plain values. Use a built-in type (counters, sets, gsets, maps or hlls), "+
-		"or create a bucket type with the property datatype.\n", bucketType))
+	text := fmt.Sprintf("The bucket type %q holds plain values. Use a built-in type (counters, sets, gsets, maps or hlls), "+
+		"or create a bucket type with the property datatype.\n", bucketType)
+	return &Error{Code: NoDataType, Text: text, RiakText: "Bucket datatype 'undefined' is not a supported type.\n" + text}
 }
 
 // plainWriteError rejects a put in a bucket with the data type t.

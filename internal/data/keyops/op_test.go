@@ -145,7 +145,7 @@ func TestSiblingsAreShownMergedOrHidden(t *testing.T) {
 func TestDataTypeOfABucket(t *testing.T) {
 	f := newFixture(t, "default")
 	f.op(Update, "2").wantSuccess()
-	f.op(Update, "2", func(o *testOp) { o.Bucket.AllowMult = false }).wantCode(WrongDataType)
+	f.op(Update, "2", func(o *testOp) { o.Bucket.AllowMult = false }).wantCode(LossyCounter)
 	f.op(GetTyped, "").wantValues("2")
 	f.op(Put, "plain").wantSuccess()
 	f.op(GetTyped, "").wantCode(WrongDataType)

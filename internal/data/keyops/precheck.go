@@ -41,7 +41,7 @@ const (
 
 // nonAtomicWarning is the warning for a conditional write in an ordinary bucket.
 const nonAtomicWarning = "This conditional write is not atomic, so concurrent writers can all succeed; " +
-	"for a compare-and-set, use a consistent bucket type such as /types/consistent."
+	"for a compare-and-set, use a consistent bucket type such as /v1/types/consistent."
 
 // precheck reads the object if there is a reason to, and returns an error if the write must not proceed. It takes no lock,
 // so two concurrent writers can both pass.

@@ -19,20 +19,23 @@ import (
 var ignoredIfConsistent = []string{"r", "w", "rw", "dw", "pr", "pw", "node_confirms", "sloppy_quorum", "notfound_ok", "basic_quorum",
 	"read_repair", "allow_mult", "last_write_wins", "resolve"}
 
+var errStrictForm = errors.New(`the body must be a JSON object such as {"n":3,"w":2}:`)
+
 // StrictBody converts a document that may lack the wrapper "props", and may use the names N, R and W, into a body for
 // [ParseChange] or [ParseTypeChange]. It rejects a property that would have no effect, unless the property repeats its value in
-// current, because programs send back what they have read. It leaves a body that is not a JSON object to those functions.
+// current, because programs send back what they have read.
 func StrictBody(body []byte, current map[string]json.RawMessage) ([]byte, error) {
 	var given map[string]json.RawMessage
 	if !utf8.Valid(body) || json.Unmarshal(bytes.TrimPrefix(body, []byte("\ufeff")), &given) != nil || given == nil {
-		return body, nil
+		_, err := parseBody(body, errStrictForm)
+		return nil, err
 	}
 	if given["props"] != nil {
 		if len(given) > 1 {
 			return nil, errors.New(`the body has fields beside "props"; put all properties inside "props", or omit that wrapper`)
 		}
 		var err error
-		if given, err = parseBody(body, ErrForm); err != nil {
+		if given, err = parseBody(body, errStrictForm); err != nil {
 			return nil, err
 		}
 	}
@@ -110,7 +113,8 @@ var validValues = map[string]string{
 	"not_valid_read_repair": `"before" or "after"`,
 	"not_valid_resolve":     `"siblings", "lww", "union", "max" or "json_merge"`,
 	notTTL:                  `a number of seconds, or a duration such as "30m" or "7d"`,
-	"cannot_be_set":         "set when a bucket type is created, with PUT /types/TYPE/props",
+	"not_between_4_and_16":  "an integer from 4 to 16",
+	"cannot_be_set":         "set when a bucket type is created, with PUT /v1/types/TYPE/props",
 }
 
 // Explain describes the invalid properties in words.

@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -48,6 +49,7 @@ type Context struct {
 	audited       bool        // the handler has called AuditAsAdmin
 	counted       bool        // the request has been recorded in the metrics
 	status        int         // 0 until the header is written
+	errorCode     string      // for codeHeader, if the status does not imply it
 	unread        io.Reader   // the rest of the body, if it must be discarded before the response
 	bodyBytes     int64       // bytes reserved from Router.BodyBudget
 	responseBytes int64       // bytes reserved from Router.ResponseBudget
@@ -87,13 +89,13 @@ func (c *Context) sendErrorDocument(e *Error) {
 		Receipt string `json:"receipt,omitempty"`
 		Version string `json:"version,omitempty"`
 		Outcome string `json:"outcome,omitempty"`
-	}{Status: e.Status, Error: strings.TrimSuffix(e.Text, "\n"), Receipt: HeaderValue(c.Header(), "X-Cartwheel-Receipt"),
+	}{Status: e.Status, Error: e.Message(c.V1), Receipt: HeaderValue(c.Header(), "X-Cartwheel-Receipt"),
 		Version: HeaderValue(c.Header(), VersionHeader), Outcome: HeaderValue(c.Header(), OutcomeHeader)}
 	if key, e := PathKey(c); e == nil { // A malformed path has no key to report.
 		doc.Key = key.Key
 	}
 	if c.V1 {
-		doc.Code, doc.Error, doc.Context = e.V1Code(), V1Message(e.Text), HeaderValue(c.Header(), "X-Riak-Vclock")
+		doc.Code, doc.Context = e.V1Code(), HeaderValue(c.Header(), "X-Riak-Vclock")
 	}
 	c.JSON(e.Status, doc)
 }
@@ -120,7 +122,7 @@ func (c *Context) finish(r *http.Request) {
 			panic(http.ErrAbortHandler)
 		}
 		c.Header()["Connection"] = []string{"close"}
-		c.Text(http.StatusInternalServerError, "Error:\ninternal error\n")
+		c.SendError(InternalError("internal error"))
 	}
 	c.countRequest(c.status)
 	c.returnToPool()
@@ -235,16 +237,17 @@ func (c *Context) sendErrorAs(asText bool, e *Error) {
 	case c.V1:
 		c.sendErrorDocument(e)
 	case asText:
-		c.Text(e.Status, e.Text)
+		c.Text(e.Status, cmp.Or(e.RiakText, e.Text))
 	default:
-		c.jsonError(e.Status, strings.TrimSuffix(e.Text, "\n"))
+		c.jsonError(e.Status, e.Message(false))
 	}
 }
 
-// RecordError counts e as a rejection, and sets Retry-After if the request may be retried. It is
+// RecordError counts e as a rejection, notes its code, and sets Retry-After if the request may be retried. It is
 // for a handler that sends its own error response.
 func (c *Context) RecordError(e *Error) {
 	c.router.CountRejection(e)
+	c.errorCode = e.CodeIn(c.V1)
 	if e.Retry {
 		c.Header()["Retry-After"] = []string{"1"}
 	}
@@ -268,7 +271,7 @@ var (
 	nosniff = []string{"nosniff"}
 )
 
-// startResponse records the status and adds the security and CORS headers. Only its first call has
+// startResponse records the status and adds the security, CORS and error headers. Only its first call has
 // an effect. It keeps a policy that the handler has set, as the web console does.
 func (c *Context) startResponse(status int) {
 	if c.status != 0 {
@@ -282,6 +285,8 @@ func (c *Context) startResponse(status int) {
 	}
 	if c.V1 {
 		translateResponseHeaders(h)
+	} else if status >= http.StatusBadRequest {
+		h[codeHeader] = []string{cmp.Or(c.errorCode, codeOfStatus[status], "refused")}
 	}
 	if c.cors {
 		c.addCORS(h)

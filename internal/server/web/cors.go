@@ -10,7 +10,7 @@ var (
 	// exposedHeaders lists the response headers that a page may read. The wildcard covers user
 	// metadata and index entries.
 	exposedHeaders   = []string{"X-Riak-Vclock, ETag, X-Cartwheel-Receipt, *"}
-	exposedV1Headers = []string{V1Message(exposedHeaders[0])}
+	exposedV1Headers = []string{"X-Cartwheel-Context, ETag, X-Cartwheel-Receipt, *"}
 
 	// corsHeaders lists the request headers that a page may send, besides X-Riak-* and
 	// X-Cartwheel-*. Headers that proxies set must stay out of this list, because the guard trusts

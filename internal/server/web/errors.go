@@ -6,9 +6,12 @@ import "net/http"
 type Error struct {
 	Status int
 	Reason Reason // the label in cartwheel_rejected_total; 0 is not counted
-	Text   string // the message; JSON responses omit a final newline
+	Text   string // the message, in which a client's text is quoted and cut short; see Message
 	Code   string // replaces the code that the reason or the status would give; see V1Code
 	Retry  bool   // adds Retry-After, because the same request may succeed soon
+	// RiakText and RiakCode, if set, replace the message and the code in the Riak-compatible API. RiakText is a released text,
+	// which [Error.Textf] sets. RiakCode tells apart causes that share a released code below V1Prefix.
+	RiakText, RiakCode string
 	// IsMissing is set if the error rests on the absence of something from this node's metadata, such as a bucket type. It
 	// reports whether that is still absent. See [Router.Confirm].
 	IsMissing func() bool
@@ -71,12 +74,19 @@ func TryLater(r Reason, text string) *Error {
 	return &Error{Status: http.StatusServiceUnavailable, Reason: r, Text: text, Retry: true}
 }
 
-// notReadyPrefix starts the text of a 503 from which clients conclude that the request has had no effect.
-const notReadyPrefix = "this node is not ready: "
+// NotReadyBecause returns a 503 error from which clients conclude that the request has had no effect.
+func NotReadyBecause(reason string) *Error {
+	return TryLater(Unavailable, "this node is not ready: "+reason).WithRiakCode("not_ready")
+}
 
 // NotReady returns the error for a request that needs the ring before the node has one.
 func NotReady() *Error {
-	return TryLater(Unavailable, notReadyPrefix+"it has not joined a cluster yet; wait until /readyz returns 200\n")
+	return NotReadyBecause("it has not joined a cluster yet; wait until /readyz returns 200\n")
+}
+
+// InternalError returns a 500 error.
+func InternalError(text string) *Error {
+	return Errorf(http.StatusInternalServerError, 0, "%s%s\n", Wording{Riak: "Error:\n"}, text)
 }
 
 // OutOfMemory returns the error for a request whose object does not fit into the memory budget.

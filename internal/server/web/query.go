@@ -2,6 +2,7 @@ package web
 
 import (
 	"errors"
+	"fmt"
 	"net/url"
 	"slices"
 	"strconv"
@@ -84,7 +85,7 @@ func SetTimeout(o *Optional[time.Duration], value string) string {
 	// A 32-bit number of milliseconds allows 24 days, which is more than any request needs.
 	ms, err := strconv.ParseInt(value, 10, 32)
 	if err != nil {
-		problem := "Bad timeout value " + strconv.Quote(value)
+		problem := fmt.Sprintf("Bad timeout value %.80q", value)
 		if errors.Is(err, strconv.ErrRange) {
 			return problem + "\nThe timeout is out of range. Its unit is milliseconds, such as timeout=5000."
 		}

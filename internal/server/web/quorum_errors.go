@@ -27,7 +27,7 @@ func (c *Context) CoordinatorError(err error, receipt quorum.Receipt, written bo
 func (rt *Router) CoordinatorError(op *Op, err error, receipt quorum.Receipt, written bool) (*Error, quorum.Receipt) {
 	e, own := ClassifyError(err)
 	if written && errors.Is(err, quorum.ErrTimeout) {
-		e.Text += "The write may still become visible.\n"
+		e.Textf("%sThe write may still become visible.\n", e)
 	}
 	if op == OpUpdate && e.Status == http.StatusUnprocessableEntity {
 		e.Text = "this X-Cartwheel-Request-Id or Idempotency-Key was already used for a different operation on this key; " +
@@ -49,21 +49,18 @@ func ClassifyError(err error) (*Error, quorum.Receipt) {
 	return ExplainError(err), quorum.Receipt{}
 }
 
-// riakQuorumLine begins Riak's text for a quorum that exceeds the n_val. It names the write quorums even for a read.
-const riakQuorumLine = "Specified w/dw/pw/node_confirms values invalid for bucket n value of "
-
 // ExplainError converts an error of the coordinator other than a missed quorum into a response
 // error. An unknown error becomes a 500.
 func ExplainError(err error) *Error {
 	if level, ok := errors.AsType[*quorum.LevelError](err); ok {
-		return NewError(http.StatusBadRequest, BadParameter, fmt.Sprintf(
-			riakQuorumLine+"%d\n"+
-				"The quorum %s=%d is larger than the bucket's number of replicas (n_val=%[1]d).\n%[4]s",
-			level.N, strings.ToLower(level.Level), level.Value, hintOf(err)))
+		// Riak's line names the write quorums even for a read.
+		heading := Wording{Riak: fmt.Sprintf("Specified w/dw/pw/node_confirms values invalid for bucket n value of %d\n", level.N)}
+		return Errorf(http.StatusBadRequest, BadParameter, "%sThe quorum %s=%d is larger than the bucket's number of replicas (n_val=%d).\n%s",
+			heading, strings.ToLower(level.Level), level.Value, level.N, hintOf(err))
 	}
 	if zones, ok := errors.AsType[*quorum.ZoneError](err); ok {
 		if zones.Temporary {
-			return TryLater(Unavailable, notReadyPrefix+zones.Text+"; try another node\n")
+			return NotReadyBecause(zones.Text + "; try another node\n")
 		}
 		return NewError(http.StatusBadRequest, BadParameter, zones.Text+"\n")
 	}
@@ -74,7 +71,7 @@ func ExplainError(err error) *Error {
 		return &Error{Status: StatusClientClosed, Text: "the client closed the connection\n"}
 	case errors.Is(err, quorum.ErrSessionUnsatisfied):
 		return TryLater(Unavailable, "session unsatisfied: no reachable replica has the writes that this session has seen\n"+
-			"Another node may be able to reach these writes. To accept an older value, start a new session.\n")
+			"Another node may be able to reach these writes. To accept an older value, start a new session.\n").WithRiakCode("session_unsatisfied")
 	case errors.Is(err, quorum.ErrOverloaded):
 		return TryLater(Overloaded, "too many requests are in flight on this node; try again later\n")
 	case errors.Is(err, quorum.ErrQuotaExceeded):
@@ -87,20 +84,25 @@ func ExplainError(err error) *Error {
 	if refused, ok := errors.AsType[*quorum.RefusedError](err); ok {
 		return replicaRefusalError(refused)
 	}
-	return &Error{Status: http.StatusInternalServerError, Text: "Error:\n" + err.Error() + "\n"}
+	return InternalError(err.Error())
 }
 
 // missedQuorumError returns the 503 error for a missed quorum. A write that reached some replicas
 // is not rolled back, so the text warns that it may still become visible.
 func missedQuorumError(e *quorum.UnsatisfiedError, hint string) *Error {
-	text := UnsatisfiedLine(e) + "\n"
+	name, text := fmt.Sprintf("quorum %s=%d", e.Level, e.Want), ""
+	if e.Level == "W" || e.Level == "DW" { // The client may have set neither, and DW follows W.
+		name = "write quorum"
+	}
 	if e.Written {
 		text += "The write may have been stored on fewer replicas than requested and may still become visible.\n"
 	}
 	if e.R1Suffices {
 		text += SmallerQuorumHint("r", e.Got)
 	}
-	return &Error{Status: http.StatusServiceUnavailable, Code: "quorum_not_reached", Text: text + hint + FormatCauses(e.Causes), Retry: true}
+	first := Wording{fmt.Sprintf("the %s was not reached, because only %d of the replicas replied", name, e.Got), UnsatisfiedLine(e)}
+	missed := &Error{Status: http.StatusServiceUnavailable, Code: "quorum_not_reached", Retry: true}
+	return missed.Textf("%s\n%s", first, text+hint+FormatCauses(e.Causes))
 }
 
 // UnsatisfiedLine returns Riak's text for a missed quorum, which clients match.
@@ -148,8 +150,8 @@ func replicaRefusalError(e *quorum.RefusedError) *Error {
 	case quorum.TooLarge:
 		return NewError(http.StatusRequestEntityTooLarge, ValueTooLarge, "the object would be too large: "+e.Text+"\n")
 	case quorum.TooManySiblings:
-		return NewError(http.StatusConflict, TooManySiblings,
-			"the object has too many siblings; read it, merge the values, and write the result with the X-Riak-Vclock of that read\n")
+		return Errorf(http.StatusConflict, TooManySiblings,
+			"the object has too many siblings; read it, merge the values, and write the result with the %s of that read\n", HeaderName("X-Riak-Vclock"))
 	case quorum.RequestIDReused:
 		return NewError(http.StatusUnprocessableEntity, BadHeader, RequestIDReused)
 	case quorum.InvalidOperation:

@@ -32,7 +32,7 @@ const RoutedHeader = "X-Cartwheel-Routed"
 // Misrouted returns the error for a request with RoutedHeader whose result would depend on this node's zone.
 func (c *Context) Misrouted() *Error {
 	c.Header()[RoutedHeader] = []string{"refused"}
-	return TryLater(Unavailable, notReadyPrefix+"the client's routing table is outdated, because quorums now depend on the zone; "+
+	return NotReadyBecause("the client's routing table is outdated, because quorums now depend on the zone; " +
 		"send the request to the client's own endpoints\n")
 }
 
@@ -50,7 +50,7 @@ func (c *Context) serveRoute(route *Route, r *http.Request) *Error {
 	if rt.cfg.CheckRemoved != nil && (!route.Op.Operational || route.MembersOnly) {
 		if err := rt.cfg.CheckRemoved(); err != nil {
 			c.markNotApplied(route.Op, r)
-			return TryLater(Unavailable, notReadyPrefix+err.Error()+"; send requests to that cluster\n")
+			return NotReadyBecause(err.Error() + "; send requests to that cluster\n")
 		}
 	}
 	if route.Source == FromMembers {
@@ -80,8 +80,8 @@ func (c *Context) learnConsistentType(op *Op, r *http.Request) *Error {
 	if op.Writes {
 		c.Header()[OutcomeHeader] = []string{OutcomeNotApplied}
 	}
-	return TryLater(Unavailable, notReadyPrefix+"it cannot tell whether the other members have the bucket type consistent ("+
-		err.Error()+"); try another node\n")
+	return NotReadyBecause("it cannot tell whether the other members have the bucket type consistent (" +
+		err.Error() + "); try another node\n")
 }
 
 // MarkIsolated adds IsolatedHeader and a warning to the response.
@@ -107,7 +107,7 @@ func (rt *Router) Confirm(r *http.Request, e *Error) *Error {
 		return isolated
 	}
 	if !e.IsMissing() { // The contact with the other members has made this node catch up.
-		return TryLater(Unavailable, notReadyPrefix+"it has only just received the properties of this bucket; try again\n")
+		return NotReadyBecause("it has only just received the properties of this bucket; try again\n")
 	}
 	return e
 }
@@ -116,7 +116,7 @@ func (rt *Router) Confirm(r *http.Request, e *Error) *Error {
 // concludes from the local metadata that something does not exist.
 func (rt *Router) RequireMajority(r *http.Request) *Error {
 	if err := rt.cfg.CheckMajority(r.Context()); err != nil {
-		return TryLater(Unavailable, notReadyPrefix+"it "+err.Error()+", so it cannot tell whether the other members have the bucket type "+
+		return NotReadyBecause("it " + err.Error() + ", so it cannot tell whether the other members have the bucket type " +
 			"or the property that this request needs; check the names in the request, or try another node\n")
 	}
 	return nil

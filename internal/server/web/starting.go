@@ -14,8 +14,7 @@ func NewStartingRouter(cfg Config, progress func() string) *Router {
 	rt.mux.NotFoundHandler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := w.(*Context)
 		c.exceedsConnLimit(r) // This closes a spare connection. The response is a 503 in either case.
-		// The Go client matches the text up to the parenthesis.
-		c.SendError(TryLater(Unavailable, notReadyPrefix+"it is starting ("+progress()+"); wait until /readyz returns 200\n"))
+		c.SendError(NotReadyBecause("it is starting (" + progress() + "); wait until /readyz returns 200\n").WithRiakCode("starting"))
 	})
 	return rt
 }

@@ -2,8 +2,9 @@ package web
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
-	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -37,48 +38,78 @@ func (e *Error) V1Code() string {
 	return cmp.Or(e.Code, codeOfReason[e.Reason], codeOfStatus[e.Status], "refused")
 }
 
-// plainWords replaces the texts that exist only because Riak's clients match them, and the names of the Riak-compatible API.
-var plainWords = []struct {
-	riak  *regexp.Regexp
-	plain string
-}{
-	{regexp.MustCompile(`^(` + riakQuorumLine + `|Bucket datatype 'undefined'|Can not use term regular|Error:).*\n`), ""},
-	{regexp.MustCompile(`^bucket (type )?PUT must be .*\n.*\n`), `the body must be a JSON object such as {"n":3,"w":2}: `},
-	{regexp.MustCompile(`^the HTTP method PATCH .*`), "$0; GET the value, and PUT the changed value with the header X-Cartwheel-Context of that read"},
-	{regexp.MustCompile(`^D?W-value unsatisfied: (\d+)/\d+`), "the write quorum was not reached, because only $1 of the replicas replied"},
-	{regexp.MustCompile(`^(\w+)-value unsatisfied: (\d+)/(\d+)`), "the quorum $1=$3 was not reached, because only $2 of the replicas replied"},
-	{regexp.MustCompile(`^Invalid query: \{unknown_field_type,(.*)\}`), "the field $1 has no valid suffix"},
-	{regexp.MustCompile(`^Invalid query: \{field_parsing_failed,\{(".*?"),(.*)\}\}`), "$2 is not a valid term of the field $1"},
-	{regexp.MustCompile(`^Unknown field type for field: (.*)\.$`), "the name of the index $1 must end in _bin for text, or in _int for integers"},
-	{regexp.MustCompile(`^Unknown bucket type: .*$`), "$0; to create a type, send its properties with PUT /types/TYPE/props"},
-	{regexp.MustCompile(`X-Riak-Vclock`), "X-Cartwheel-Context"},
-	{regexp.MustCompile(`X-Riak-`), "X-Cartwheel-"},
-	{regexp.MustCompile(` /(buckets|types|cluster|openapi)\b`), " " + V1Prefix + "/$1"},
-	{regexp.MustCompile(`([.:?])\n`), "$1 "},
-	{regexp.MustCompile(`\n`), ". "},
+// codeHeader carries the code of an error in the Riak-compatible API, whose bodies have no room for it.
+const codeHeader = "X-Cartwheel-Error-Code"
+
+// CodeIn returns the code of the error below V1Prefix if v1 is true, and otherwise in the Riak-compatible API.
+func (e *Error) CodeIn(v1 bool) string {
+	if v1 || e.RiakCode == "" {
+		return e.V1Code()
+	}
+	return e.RiakCode
 }
 
-// V1Message returns the text of an error or a warning as one line, in the terms of the API below V1Prefix.
-func V1Message(text string) string {
-	text = strings.TrimSuffix(text, "\n")
-	if text == "" || text == "not found" { // These are frequent.
-		return text
+// WithRiakCode sets e.RiakCode, and returns e.
+func (e *Error) WithRiakCode(code string) *Error {
+	e.RiakCode = code
+	return e
+}
+
+// Wording is a part of a message that differs between the two APIs.
+type Wording struct{ V1, Riak string }
+
+// Path returns the wording of a path that is given without V1Prefix.
+func Path(path string) Wording { return Wording{V1Prefix + path, path} }
+
+// HeaderName returns the wording of a header that is given by its name in the Riak-compatible API.
+func HeaderName(riak string) Wording {
+	for _, n := range headerNames {
+		if v1, ok := renameHeader(riak, n.riak, n.v1); ok {
+			return Wording{v1, riak}
+		}
 	}
-	for _, words := range plainWords {
-		text = words.riak.ReplaceAllString(text, words.plain)
+	return Wording{riak, riak}
+}
+
+// Errorf is like NewError, but formats the message as [Error.Textf] does.
+func Errorf(status int, r Reason, format string, args ...any) *Error {
+	return NewError(status, r, "").Textf(format, args...)
+}
+
+// Textf formats the message of e for each API, and returns e. An argument that is a [Wording] or an *Error gives each
+// API its own text.
+func (e *Error) Textf(format string, args ...any) *Error {
+	v1, riak := slices.Clone(args), slices.Clone(args)
+	for i, arg := range args {
+		switch arg := arg.(type) {
+		case Wording:
+			v1[i], riak[i] = arg.V1, arg.Riak
+		case *Error:
+			v1[i], riak[i] = arg.Text, cmp.Or(arg.RiakText, arg.Text)
+		}
 	}
-	return text
+	e.Text, e.RiakText = fmt.Sprintf(format, v1...), fmt.Sprintf(format, riak...)
+	return e
+}
+
+var lineJoiner = strings.NewReplacer(".\n", ". ", ":\n", ": ", "?\n", "? ", "\n", ". ")
+
+// Message returns the message for a JSON response. Below V1Prefix, it is one line.
+func (e *Error) Message(v1 bool) string {
+	if v1 {
+		return lineJoiner.Replace(strings.TrimSuffix(e.Text, "\n"))
+	}
+	return strings.TrimSuffix(cmp.Or(e.RiakText, e.Text), "\n")
 }
 
 // AppendError appends the JSON members of an error that ends a response which has already begun.
 func (c *Context) AppendError(b []byte, e *Error) []byte {
-	text := strings.TrimSuffix(e.Text, "\n")
-	if c.V1 {
-		text = V1Message(text)
-	}
-	b, _ = jsontext.AppendQuote(append(b, `"error":`...), text) // The error only reports that invalid UTF-8 was replaced.
+	b, _ = jsontext.AppendQuote(append(b, `"error":`...), e.Message(c.V1)) // The error only reports that invalid UTF-8 was replaced.
 	if c.V1 {
 		b = append(b, `,"code":"`+e.V1Code()+`"`...)
 	}
 	return b
 }
+
+// V1Message returns a message as one line.
+func V1Message(text string) string { return (&Error{Text: text}).Message(true) }

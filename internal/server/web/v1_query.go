@@ -13,6 +13,9 @@ var (
 	riakOnlyParams = []string{"asis", "sync_on_write", "pagination_sort", "props"}
 	// lenientFlags are the Boolean parameters whose handlers treat an unclear value as false.
 	lenientFlags = []string{"returnbody", "returnvalue", "include_sketch", "inline_json", "stream"}
+	// rareParams are left out when an error lists parameters, because they would hide the ones that most requests need.
+	rareParams = []string{"pr", "pw", "dw", "node_confirms", "notfound_ok", "basic_quorum", "read_repair", "sloppy_quorum",
+		"vtag", "include_sketch", "inline_json", "encoding", "scope"}
 )
 
 // V1Query returns the rules for the route's query below V1Prefix.
@@ -95,7 +98,16 @@ func (r *QueryRules) unusedProblem(name string, known knownParams) string {
 	case name == "ttl" || strings.HasPrefix(name, "expir"):
 		return sentence + `; to make a value expire, write it with ?ttl=60, or with "expires":"+60s" in a line of a batch.`
 	case name == "watch" || name == "wait":
-		return sentence + "; to watch a bucket, follow /buckets/BUCKET/changes."
+		return sentence + "; to watch a bucket, follow /v1/buckets/BUCKET/changes."
+	case name == "vclock" || name == "context":
+		return sentence + "; send the context in the header X-Cartwheel-Context."
+	case name == "cas" || name == "version":
+		return sentence + "; send If-None-Match: * to create a key, or If-Match with the ETag of a read to change it. " +
+			"These conditions are atomic only in a consistent bucket type, such as /v1/types/consistent."
+	case name == "prefix" || strings.HasPrefix(name, "recurs"):
+		return sentence + "; to read the keys with a prefix, GET /v1/buckets/BUCKET/keys?prefix=PREFIX&values=true; " + prefixAdvice
+	case name == "key" || name == "keys" || name == "ids":
+		return sentence + "; " + BatchAdvice
 	case meant != "":
 		return sentence + "; did you mean " + meant + "?"
 	case parameterAdvice(name) != "":
@@ -105,9 +117,9 @@ func (r *QueryRules) unusedProblem(name string, known knownParams) string {
 	case len(r.Names) == 0:
 		return sentence + ", which has no parameters."
 	}
-	sentence += "; its parameters are " + strings.Join(r.Names, ", ") + "."
 	if slices.Contains(r.Names, "keys") {
-		sentence += " To find keys by a field, query /buckets/BUCKET/index/FIELD_bin/VALUE."
+		sentence += "; to find keys by a field, query /v1/buckets/BUCKET/index/FIELD_bin/VALUE"
 	}
-	return sentence
+	common := slices.DeleteFunc(slices.Clone(r.Names), func(name string) bool { return slices.Contains(rareParams, name) })
+	return sentence + ". Its main parameters are " + strings.Join(common, ", ") + "; /v1/openapi.yaml describes all parameters."
 }

@@ -20,9 +20,6 @@ const (
 // sentence must be printable ASCII, so pass any text from the client through quoteInput. A sentence that would make
 // the header longer than maxWarningBytes is dropped.
 func (c *Context) Warn(sentence string) {
-	if c.V1 {
-		sentence = V1Message(sentence)
-	}
 	h := c.Header()
 	if earlier := h[warningHeader]; len(earlier) > 0 {
 		sentence = earlier[0] + " " + sentence
