@@ -94,6 +94,7 @@ type QuorumError struct {
 	// NotApplied means that no attempt of this call's write was applied, and that none will be. Only a
 	// consistent bucket type reports this.
 	NotApplied bool
+	code       string
 }
 
 func (e *QuorumError) Error() string {
@@ -107,36 +108,53 @@ func (e *QuorumError) Error() string {
 }
 
 // Is reports whether the error matches [ErrNotReady], [ErrServerTimeout] or [ErrSession].
-func (e *QuorumError) Is(target error) bool { return matchesUnavailable(e.Message, target) }
+func (e *QuorumError) Is(target error) bool {
+	return hasCause(e.code, http.StatusServiceUnavailable, e.Message, target)
+}
 
-// Some conditions share a status code, and only the text of the response tells them apart. This file is the only place
-// that compares these texts. TestTextsThatClientsMatch in package httpapi keeps the server from changing them.
 const (
-	timedOutText     = "request timed out"      // the start of a 503 for an object request
-	listTimedOutText = "timeout"                // the whole error of a list
-	notReadyText     = "this node is not ready" // the start of a 503
-	sessionText      = "session unsatisfied"    // the start of a 503
-	badContextText   = "X-Riak-Vclock"          // part of a 400
-	tlsRequiredText  = "an HTTPS server"        // part of a 400, also from other servers written in Go
-
-	typedBucketText   = "this bucket has the data type" // part of a 409 for a plain write
-	wrongTypeText     = "the key is not a "             // part of a 409 for a key with another kind of value
-	notPresentText    = "not_present"                   // part of a 412
-	typedNotFoundText = "notfound"                      // the whole error of a 404 for a data type
+	headerErrorCode = "X-Cartwheel-Error-Code"
+	timedOutText    = "request timed out"
 )
 
-// matchesUnavailable reports whether the message of a 503 response or of a failed list corresponds
-// to the sentinel error target.
-func matchesUnavailable(message string, target error) bool {
-	switch target {
-	case ErrNotReady:
-		return strings.HasPrefix(message, notReadyText)
-	case ErrSession:
-		return strings.HasPrefix(message, sessionText)
-	case ErrServerTimeout:
-		return strings.HasPrefix(message, timedOutText) || message == listTimedOutText
+// olderTexts gives a code to the errors of nodes before 0.9.0, which send none. Only this table compares the text of an
+// error. A ^ stands for the start of the text.
+var olderTexts = [...]struct {
+	status     int
+	text, code string
+}{
+	{400, "X-Riak-Vclock", "invalid_context"}, {400, "cursor", "invalid_cursor"}, {400, `json: unknown field "n`, "unknown_field_n"},
+	{400, "an HTTPS server", "tls_required"}, // Other servers that are written in Go send this text too.
+	{403, "^Bucket datatype 'undefined'", "wrong_data_type"}, {404, "^Unknown bucket type", "unknown_type"},
+	{404, "^not found", "not_found"}, {404, "^notfound", "not_found"}, {404, "^there is no such resource", "unknown_route"},
+	{409, "this bucket has the data type", "wrong_data_type"}, {409, "the key is not a ", "wrong_data_type"}, {412, "not_present", "not_present"},
+	{503, "^this node is not ready: it is starting", "starting"}, {503, "^this node is not ready", "not_ready"},
+	{503, "^" + timedOutText, "timeout"}, {503, "^timeout", "timeout"},
+	{503, "^session unsatisfied", "session_unsatisfied"}, {503, " is being built", "index_building"},
+}
+
+// resolveCode returns the code that a node has sent, or else the code for the text of an older node, or "".
+func resolveCode(sent string, status int, message string) string {
+	for _, t := range olderTexts {
+		if sent == "" && t.status == status && strings.Contains("^"+message, t.text) {
+			return t.code
+		}
 	}
-	return false
+	return sent
+}
+
+// errorCode returns the code of an error response, or "".
+func (r *response) errorCode() string {
+	return resolveCode(r.header.Get(headerErrorCode), r.status, r.errorMessage())
+}
+
+// causeOfCode has the sentinel errors that the status alone does not determine.
+var causeOfCode = map[string]error{"not_ready": ErrNotReady, "starting": ErrNotReady, "session_unsatisfied": ErrSession, "timeout": ErrServerTimeout,
+	"tls_required": ErrTLSRequired, "invalid_context": ErrBadContext, "not_present": ErrNotPresent, "wrong_data_type": ErrWrongType}
+
+// hasCause reports whether target is the sentinel error for the code of an error.
+func hasCause(code string, status int, message string, target error) bool {
+	return causeOfCode[resolveCode(code, status, message)] == target
 }
 
 // timedOut reports whether the request's timeout expired on the server. Such a request is not
@@ -145,13 +163,13 @@ func (e *QuorumError) timedOut() bool { return e.Is(ErrServerTimeout) }
 
 // isStarting reports whether the response comes from a node that is still opening its store.
 func (r *response) isStarting() bool {
-	return r.isNotReady() && strings.HasPrefix(r.errorMessage(), notReadyText+": it is starting")
+	return r.isNotReady() && r.errorCode() == "starting"
 }
 
 // isNotReady reports whether the response comes from a node that is starting or has stopped serving
 // requests.
 func (r *response) isNotReady() bool {
-	return r.status == http.StatusServiceUnavailable && matchesUnavailable(r.errorMessage(), ErrNotReady)
+	return r.status == http.StatusServiceUnavailable && causeOfCode[r.errorCode()] == ErrNotReady
 }
 
 // ignoresEarlierAttempts reports whether the response is a rejection that says nothing about the
@@ -173,6 +191,7 @@ type StatusError struct {
 	Endpoint string
 	Status   int
 	Message  string // the server's error message, which may have several lines
+	Code     string // the cause, such as "unknown_type"; nodes before 0.9.0 leave it empty for most errors
 	// RetryAfter is the delay that the server asks for before a retry, as it does with 429. It is 0
 	// if the server gave none.
 	RetryAfter time.Duration
@@ -186,17 +205,15 @@ func (e *StatusError) Error() string {
 func (e *StatusError) Is(target error) bool {
 	switch e.Status {
 	case http.StatusBadRequest, http.StatusUnsupportedMediaType:
-		return target == ErrBadRequest ||
-			target == ErrTLSRequired && strings.Contains(e.Message, tlsRequiredText) ||
-			target == ErrBadContext && e.Status == http.StatusBadRequest && strings.Contains(e.Message, badContextText)
+		return target == ErrBadRequest || hasCause(e.Code, e.Status, e.Message, target)
 	case http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong:
 		return target == ErrTooLarge
 	case http.StatusNotModified:
 		return target == ErrNotModified
 	case http.StatusPreconditionFailed:
-		return target == ErrPrecondition || target == ErrNotPresent && strings.Contains(e.Message, notPresentText)
+		return target == ErrPrecondition || hasCause(e.Code, e.Status, e.Message, target)
 	case http.StatusConflict:
-		return target == ErrWrongType && (strings.Contains(e.Message, typedBucketText) || strings.Contains(e.Message, wrongTypeText))
+		return hasCause(e.Code, e.Status, e.Message, target)
 	case http.StatusUnprocessableEntity:
 		return target == ErrRequestIDReused
 	case http.StatusPreconditionRequired:
@@ -241,7 +258,7 @@ func (e *IndeterminateError) Unwrap() error { return e.Err }
 // quorumError converts a 503 response into an error.
 func (r *response) quorumError() *QuorumError {
 	e := &QuorumError{
-		Endpoint: r.endpoint, Message: r.errorMessage(),
+		Endpoint: r.endpoint, Message: r.errorMessage(), code: r.errorCode(),
 		RetryAfter: parseRetryAfter(r.header.Get("Retry-After")), Receipt: r.receipt(),
 		NotApplied: r.outcome() == outcomeNotApplied && !r.maybeExecuted,
 	}
@@ -260,7 +277,8 @@ func (r *response) statusError() error {
 	if r.status == http.StatusServiceUnavailable {
 		return r.quorumError()
 	}
-	err := &StatusError{Endpoint: r.endpoint, Status: r.status, Message: r.errorMessage(), RetryAfter: parseRetryAfter(r.header.Get("Retry-After"))}
+	err := &StatusError{Endpoint: r.endpoint, Status: r.status, Message: r.errorMessage(), Code: r.errorCode(),
+		RetryAfter: parseRetryAfter(r.header.Get("Retry-After"))}
 	if r.status == http.StatusPreconditionFailed && r.isLinearizable() {
 		return &ConditionError{Version: r.version(), Err: err}
 	}
@@ -275,4 +293,11 @@ func parseRetryAfter(s string) time.Duration {
 		return 0
 	}
 	return time.Duration(n) * time.Second
+}
+
+const typedNotFoundText = "notfound" // the whole error of a 404 for a data type
+
+// matchesUnavailable is like hasCause for a 503 whose code is not known.
+func matchesUnavailable(message string, target error) bool {
+	return hasCause("", http.StatusServiceUnavailable, message, target)
 }

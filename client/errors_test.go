@@ -3,11 +3,12 @@ package client
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"testing"
 )
 
-func TestSentinelsThatDependOnTheResponseText(t *testing.T) {
+func TestSentinelsThatDependOnTheCodeOrText(t *testing.T) {
 	const notReady = "this node is not ready: it is starting"
 	for _, test := range []struct {
 		err  error
@@ -22,6 +23,10 @@ func TestSentinelsThatDependOnTheResponseText(t *testing.T) {
 		{&StatusError{Status: 400, Message: "X-Riak-Vclock is corrupt"}, []error{ErrBadContext, ErrBadRequest}},
 		{&StatusError{Status: 400, Message: "Bad timeout value"}, []error{ErrBadRequest}},
 		{&StatusError{Status: 409, Message: "write the result with its X-Riak-Vclock"}, nil},
+		// A node's code takes precedence over its text, which may quote the client's input.
+		{&StatusError{Status: 400, Code: "invalid_body", Message: `unknown field "X-Riak-Vclock"`}, []error{ErrBadRequest}},
+		{&StatusError{Status: 400, Code: "invalid_context", Message: "reworded"}, []error{ErrBadContext, ErrBadRequest}},
+		{(&response{status: 503, header: http.Header{headerErrorCode: {"starting"}}}).statusError(), []error{ErrNotReady}},
 	} {
 		for _, sentinel := range []error{ErrNotReady, ErrServerTimeout, ErrBadContext, ErrBadRequest} {
 			got, want := errors.Is(fmt.Errorf("wrapped: %w", test.err), sentinel), slices.Contains(test.want, sentinel)

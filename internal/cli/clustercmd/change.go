@@ -256,10 +256,8 @@ func ChangeError(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("no response was received (%s); %s", errmsg.Cause(e.Err), advice)
 	}
 	if e, ok := errors.AsType[*client.QuorumError](err); ok && !errors.Is(e, client.ErrNotReady) {
-		advice := "try again later"
-		if errmsg.IsMemberDown(e) {
-			advice = `start that member and try again, or force-remove all permanently failed members with a single "cartwheel cluster remove" command`
-		}
+		const advice = `try again later; if a member is down, start that member first, ` +
+			`or force-remove all permanently failed members with a single "cartwheel cluster remove" command`
 		output.Warn(cmd.ErrOrStderr(), "cartwheel: %s; %s", output.Printable(errmsg.Plain(errors.New(e.Message))), advice)
 		return exit.Code(exit.Quorum)
 	}
@@ -269,8 +267,7 @@ func ChangeError(cmd *cobra.Command, err error) error {
 	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
 		return errors.New("the node runs an older version that does not support membership changes; upgrade all members first")
 	}
-	// Released nodes have no error code for an unknown field, but their text can no longer change.
-	if e, ok := errors.AsType[*client.StatusError](err); ok && strings.Contains(e.Message, `json: unknown field "n`) {
+	if errmsg.HasCode(err, "unknown_field_n") {
 		return errors.New("the node runs an older version that cannot change N; upgrade all members first")
 	}
 	return err

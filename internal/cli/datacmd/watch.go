@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -91,13 +90,13 @@ func (w *watchCommand) run(cmd *cobra.Command, c *client.Client) error {
 		}
 		reason := errmsg.Plain(err)
 		if e, ok := errors.AsType[*client.StatusError](err); ok {
-			reason, _, _ = strings.Cut(e.Message, "; start again")
+			reason = errmsg.StatusMessage(e)
 		}
 		output.Warn(cmd.ErrOrStderr(), "cartwheel: %s; %s", reason, advice)
 		err = exit.Code(exit.Gone)
-	case resumes && errors.Is(err, client.ErrBadRequest) && strings.Contains(err.Error(), "cursor"):
+	case resumes && errmsg.HasCode(err, "invalid_cursor"):
 		err = exit.Usagef("cannot use the cursor file %s: %s; %s", w.cursorPath, errmsg.Brief(err), cursorFileAdvice)
-	case errors.Is(err, client.ErrBadRequest) && strings.Contains(err.Error(), "cursor"):
+	case errmsg.HasCode(err, "invalid_cursor"):
 		err = exit.Usagef("--since must be now, all, or a cursor from an earlier run with the same bucket and --prefix; %s", errmsg.Brief(err))
 	}
 	if saveErr := file.save(); saveErr != nil {

@@ -193,11 +193,8 @@ func describeList(e *client.ListError) Message {
 // describeStatus describes an error response as a denial of access, a failure of the node, a
 // rejected request, or a sign that the server is not a node.
 func describeStatus(e *client.StatusError) Message {
-	if reason, ok := missingDataType(e); ok {
-		return Message{Problem: "the node rejected the request: " + reason}
-	}
-	text := statusMessage(e)
-	if m, ok := describeDenied(e, text); ok {
+	text := StatusMessage(e)
+	if m, ok := describeDenied(e, text); ok && e.Code != "wrong_data_type" { // As in Riak, a missing data type has the status 403.
 		return m
 	}
 	switch {

@@ -23,7 +23,7 @@ func TestPlainRemovesPackagePrefixes(t *testing.T) {
 }
 
 func TestMissingDataTypeIsNotADenialOfAccess(t *testing.T) {
-	err := &client.StatusError{Status: 403, Message: "Bucket datatype 'undefined' is not a supported type.\nThe type holds plain values."}
+	err := &client.StatusError{Status: 403, Code: "wrong_data_type", Message: "Bucket datatype 'undefined' is not a supported type.\nThe type holds plain values."}
 	if got, want := Full(err), "the node rejected the request: The type holds plain values."; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -102,7 +102,7 @@ func (c commandRunner) checkBucketTypes(t *testing.T) {
 	c.expect(t, []string{"type", "create", "solo", `{"props":{"n_val":1}}`}, 0, "")
 	c.expect(t, []string{"type", "create", "solo"}, 1, "", "exists", "type update")
 	c.expect(t, []string{"type", "update", "solo", `{"props":{"r":1}}`}, 0, "")
-	c.expect(t, []string{"type", "update", "solo", `{"props":{"w":"foo"}}`}, 1, "", "not_valid_quorum")
+	c.expect(t, []string{"type", "update", "solo", `{"props":{"w":"foo"}}`}, 1, "", "the property w must be a number of replicas")
 	c.expect(t, []string{"type", "update", "nope", `{"props":{"r":1}}`}, 3, "", "the bucket type nope does not exist")
 	c.expect(t, []string{"type", "update", "default", `{"props":{"r":1}}`}, 1, "", "rejected")
 	c.expect(t, []string{"type", "create", "solo", "r=1"}, 2, "", "not of the form")
