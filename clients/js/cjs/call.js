@@ -6,11 +6,18 @@ const TLS_ERROR_CODE = /CERT|^EPROTO$|^ERR_(TLS|SSL|OSSL)_|^UNABLE_TO_|^INVALID_
 function isRetriable({ status }) {
   return RETRIABLE_STATUSES.includes(status);
 }
-function isNotReady({ status, error = "" }) {
-  return status === 503 && error.startsWith("this node is not ready");
+function resolveCode({ status, code, error = "" }) {
+  if (code) return code;
+  if (status === 404 && /^not ?found$/m.test(error)) return "not_found";
+  if (status === 409 && error.includes("has too many siblings")) return "too_many_siblings";
+  return status === 503 && error.startsWith("this node is not ready") ? "not_ready" : undefined;
 }
-function isSuccess({ status, error }) {
-  if (status === 404) return error === undefined || /^not ?found$/m.test(error);
+function isNotReady(result) {
+  return ["not_ready", "starting"].includes(resolveCode(result) ?? "");
+}
+function isSuccess(result) {
+  const { status, error } = result;
+  if (status === 404) return error === undefined || resolveCode(result) === "not_found";
   return status >= 200 && status <= 300;
 }
 function mayTakeEffect(result, resends) {
@@ -39,7 +46,7 @@ class Call {
   toError() {
     if (isSuccess(this.result)) return undefined;
     const { status, outcome, version, cause } = this.result;
-    const details = { status: status || undefined, cause };
+    const details = { status: status || undefined, code: resolveCode(this.result), cause };
     const reason = describeFailure(this.result);
     const coversAllAttempts = status === 412 && outcome === "not-applied";
     if (this.maybeApplied && !coversAllAttempts) {

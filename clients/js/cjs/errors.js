@@ -2,9 +2,10 @@
 "use strict";
 class CartwheelError extends Error {
   name = "CartwheelError";
-  constructor(message, { status, cause } = {}) {
+  constructor(message, { status, code, cause } = {}) {
     super(message, cause === undefined ? undefined : { cause });
     this.status = status;
+    this.code = code;
   }
 }
 class UnknownOutcomeError extends CartwheelError {

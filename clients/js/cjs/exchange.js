@@ -52,6 +52,7 @@ class Exchange {
       status,
       endpoint: this.#origin,
       error: status > 300 ? parseErrorMessage(text) : undefined,
+      code: header("x-cartwheel-error-code"),
       context: header("x-riak-vclock"),
       version: header("x-cartwheel-version"),
       expires: header("x-cartwheel-expires"),

@@ -14,7 +14,7 @@ function readParams(params, form) {
   return form === "raw" ? { _: `${(readIdPrefix ||= randomId())}${rawReads++}`, ...params } : { ...params, format: "json" };
 }
 function needsNewContext(error, retries) {
-  const isSiblingLimit = error instanceof RequestError && error.status === 409 && error.message.includes("has too many siblings");
+  const isSiblingLimit = error instanceof RequestError && error.code === "too_many_siblings";
   return isSiblingLimit && retries < MAX_SIBLING_RETRIES;
 }
 function getOperation(key) {

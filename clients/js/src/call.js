@@ -13,19 +13,31 @@ export function isRetriable({ status }) {
 }
 
 /**
+ * Returns the code of an error. Nodes before 0.9.0 send none, so only this function compares their messages.
+ * @param {Result} result
+ */
+function resolveCode({ status, code, error = "" }) {
+  if (code) return code;
+  if (status === 404 && /^not ?found$/m.test(error)) return "not_found";
+  if (status === 409 && error.includes("has too many siblings")) return "too_many_siblings";
+  return status === 503 && error.startsWith("this node is not ready") ? "not_ready" : undefined;
+}
+
+/**
  * Reports whether the node is starting or has not joined, in which case it has contacted no replica.
  * @param {Result} result
  */
-export function isNotReady({ status, error = "" }) {
-  return status === 503 && error.startsWith("this node is not ready");
+export function isNotReady(result) {
+  return ["not_ready", "starting"].includes(resolveCode(result) ?? "");
 }
 
 /**
  * A missing key is a success, but a missing bucket type or route is not.
  * @param {Result} result
  */
-export function isSuccess({ status, error }) {
-  if (status === 404) return error === undefined || /^not ?found$/m.test(error);
+export function isSuccess(result) {
+  const { status, error } = result;
+  if (status === 404) return error === undefined || resolveCode(result) === "not_found";
   return status >= 200 && status <= 300;
 }
 
@@ -80,7 +92,7 @@ export class Call {
   toError() {
     if (isSuccess(this.result)) return undefined;
     const { status, outcome, version, cause } = this.result;
-    const details = { status: status || undefined, cause };
+    const details = { status: status || undefined, code: resolveCode(this.result), cause };
     const reason = describeFailure(this.result);
     // A linearizable key looks for earlier attempts before it rejects a condition. Other rejections cover only one attempt.
     const coversAllAttempts = status === 412 && outcome === "not-applied";

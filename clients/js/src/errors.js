@@ -1,7 +1,7 @@
 // The error classes, which api.d.ts documents.
 
 /** @import * as api from "./api.js" */
-/** @typedef {ErrorOptions & {status?: number}} Details */
+/** @typedef {ErrorOptions & {status?: number, code?: string}} Details */
 
 /** @implements {api.CartwheelError} */
 export class CartwheelError extends Error {
@@ -11,9 +11,10 @@ export class CartwheelError extends Error {
    * @param {string} message
    * @param {Details} [details]
    */
-  constructor(message, { status, cause } = {}) {
+  constructor(message, { status, code, cause } = {}) {
     super(message, cause === undefined ? undefined : { cause });
     this.status = status;
+    this.code = code;
   }
 }
 

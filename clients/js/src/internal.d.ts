@@ -93,6 +93,7 @@ export interface Result extends StoredValue {
   /** The status is 0 if no usable response arrived. */
   status: number;
   error?: string;
+  code?: string;
   key?: string;
   term?: string;
   context?: string;

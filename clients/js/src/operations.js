@@ -32,12 +32,12 @@ function readParams(params, form) {
 
 /**
  * Reports whether a put that has read its own context should read it again, because concurrent writes have reached the key's
- * limit of siblings. A RequestError proves that no attempt was applied. The errors of 0.7.0 nodes have no code.
+ * limit of siblings. A RequestError proves that no attempt was applied.
  * @param {unknown} error
  * @param {number} retries The number of earlier retries.
  */
 export function needsNewContext(error, retries) {
-  const isSiblingLimit = error instanceof RequestError && error.status === 409 && error.message.includes("has too many siblings");
+  const isSiblingLimit = error instanceof RequestError && error.code === "too_many_siblings";
   return isSiblingLimit && retries < MAX_SIBLING_RETRIES;
 }
 

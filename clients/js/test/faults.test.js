@@ -127,6 +127,14 @@ for (const [title, put, accepted] of [
   });
 }
 
+test("the code of an error takes precedence over its message", async (t) => {
+  const conflict = (code, message) => respond(409, message, { "X-Cartwheel-Error-Code": code });
+  const script = [found, conflict("too_many_siblings", "reworded"), found, conflict("wrong_data_type", "has too many siblings")];
+  const { bucket, sent } = await setUp(t, script);
+  await assert.rejects(bucket.put("k", 1), { code: "wrong_data_type" });
+  assert.equal(sent("method").length, script.length);
+});
+
 test("a token for remote endpoints without TLS causes one warning", async () => {
   for (const [endpoints, token, count] of [
     [["http://a.invalid", "http://b.invalid"], "secret", 1],

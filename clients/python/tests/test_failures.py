@@ -146,6 +146,15 @@ class RetryTest(ScriptedTest):
         self.assertRaisesRegex(cartwheel.RequestError, "siblings", self.bucket.put, "k", 1, context="")
         self.assertRaises(cartwheel.UnknownOutcomeError, self.bucket.put, "k", 1)
 
+    def test_the_code_of_an_error_takes_precedence_over_its_message(self) -> None:
+        full = Scripted(409, "reworded", {"X-Cartwheel-Error-Code": "too_many_siblings"})
+        quoting = Scripted(200, [{"key": "k", "status": 409, "code": "wrong_data_type", "error": "too many siblings"}])
+        self.script = [MISSING, full, FOUND, DONE, FOUND, quoting]
+        self.bucket.put("k", 1)
+        with self.assertRaises(cartwheel.BatchError) as caught:
+            self.bucket.batch().put("k", 1).execute()
+        self.assertEqual(caught.exception.results[0].code, "wrong_data_type")
+
     def test_a_read_asks_for_json_only_if_the_raw_value_is_not_exact(self) -> None:
         value = Scripted(200, [{"status": 200, "value": "tea"}])
         context = {"X-Riak-Vclock": "c"}

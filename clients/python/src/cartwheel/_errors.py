@@ -45,11 +45,15 @@ class ConditionError(CartwheelError):
 
 
 class RequestError(CartwheelError):
-    """A node has rejected the request with the HTTP status `status`. Repeating the request will not help."""
+    """A node has rejected the request with the HTTP status `status`. Repeating the request will not help.
 
-    def __init__(self, message: str, status: int = 0) -> None:
+    `code` names the cause, such as "unknown_type". Nodes before 0.9.0 leave it empty for most errors.
+    """
+
+    def __init__(self, message: str, status: int = 0, code: str = "") -> None:
         super().__init__(message)
         self.status = status
+        self.code = code
 
 
 class AuthError(CartwheelError):

@@ -45,8 +45,19 @@ MAX_PUT_ROUNDS = 10
 
 
 def is_sibling_limit(error: object) -> bool:
-    """Report whether a write was refused for too many siblings. The errors of 0.7.0 nodes have no code."""
-    return isinstance(error, RequestError) and error.status == 409 and "too many siblings" in str(error)
+    """Report whether a write was refused for too many siblings."""
+    return isinstance(error, RequestError) and error.code == "too_many_siblings"
+
+
+def resolve_code(sent: str | None, status: int, message: str) -> str:
+    """Return the code of an error. Nodes before 0.9.0 send none, so only this function compares their messages."""
+    if sent:
+        return sent
+    if status == 404 and message in ("not found", "notfound"):
+        return "not_found"
+    if status == 409 and "too many siblings" in message:
+        return "too_many_siblings"
+    return "not_ready" if message.startswith("this node is not ready") else ""
 
 
 def select_options(names: frozenset[str], defaults: Options, overrides: Options) -> dict[str, Option]:
@@ -154,6 +165,7 @@ class Reply:
     version: int = 0
     session_token: str = ""
     retry_after: int = 0
+    code: str = ""
 
     @classmethod
     def from_line(cls, endpoint: str, line: Document) -> "Reply":
@@ -165,6 +177,7 @@ class Reply:
             outcome=line.get("outcome", ""),
             version=parse_version(line.get("version")),
             session_token=line.get("session", ""),
+            code=resolve_code(line.get("code"), line.get("status", 500), line.get("error", "")),
         )
 
     def __str__(self) -> str:
@@ -173,7 +186,7 @@ class Reply:
     @property
     def succeeded(self) -> bool:
         """Whether the node has served the request. A missing key is a result, but a missing bucket type is not."""
-        return self.status <= 300 or (self.status == 404 and self.message in ("not found", "notfound"))
+        return self.status <= 300 or (self.status == 404 and self.code == "not_found")
 
     @property
     def is_transient(self) -> bool:
@@ -181,7 +194,7 @@ class Reply:
 
     @property
     def is_not_ready(self) -> bool:
-        return self.message.startswith("this node is not ready")
+        return self.code in ("not_ready", "starting")
 
     @property
     def may_have_applied(self) -> bool:
@@ -199,7 +212,7 @@ class Reply:
             return ConditionError(str(self), self.version)
         if self.status == 410:
             return FeedGoneError(str(self))
-        return RequestError(str(self), self.status)
+        return RequestError(str(self), self.status, self.code)
 
 
 class NoReplyError(Exception):

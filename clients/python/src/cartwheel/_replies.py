@@ -8,7 +8,7 @@ import json
 from contextlib import suppress
 
 from ._http import parse_headers
-from ._protocol import Document, NoReplyError, Reply, Request, parse_version
+from ._protocol import Document, NoReplyError, Reply, Request, parse_version, resolve_code
 
 _MAX_MESSAGE_BYTES = 2048
 # Every response of a node has either a receipt or this Content-Security-Policy.
@@ -35,14 +35,15 @@ def parse_document(url: str, text: bytes) -> Document:
 def parse_reply(url: str, request: Request, status: int, headers: dict[str, str], body: bytes) -> Reply:
     is_json = headers.get("content-type", "").startswith("application/json")
     document: Document = {}
-    message = ""
+    message = code = ""
     if status >= 400:
         if is_json:
             with suppress(NoReplyError):  # A gateway's error may have any body, and its status still counts.
                 document = parse_document(url, body)
         message = str(document.get("error") or body[:_MAX_MESSAGE_BYTES].decode(errors="replace")).strip()
+        code = resolve_code(headers.get("x-cartwheel-error-code"), status, message)
     if request.is_shortcut:
-        document = _parse_shortcut(request, status, headers, body, message)
+        document = _parse_shortcut(request, status, headers, body, code)
     elif status == 200 or (status < 400 and is_json and body):
         document = parse_document(url, body)
     retry_after = headers.get("retry-after", "")
@@ -55,10 +56,11 @@ def parse_reply(url: str, request: Request, status: int, headers: dict[str, str]
         version=parse_version(headers.get("x-cartwheel-version")),
         session_token=headers.get("x-cartwheel-session", ""),
         retry_after=int(retry_after) if retry_after.isdecimal() else 0,
+        code=code,
     )
 
 
-def _parse_shortcut(request: Request, status: int, headers: dict[str, str], body: bytes, message: str) -> Document:
+def _parse_shortcut(request: Request, status: int, headers: dict[str, str], body: bytes, code: str) -> Document:
     """Return an empty document if only format=json can give the exact result or error."""
     document: Document = {
         "status": status,
@@ -71,7 +73,7 @@ def _parse_shortcut(request: Request, status: int, headers: dict[str, str], body
         return {}
     if request.method == "HEAD":
         return document if status == 200 else {}
-    if status == 404 and message == "not found":
+    if status == 404 and code == "not_found":
         return document
     if "content-length" not in headers or "content-encoding" in headers or not document["context"]:
         return {}  # A proxy may have truncated, compressed or filtered the response.
