@@ -38,6 +38,7 @@ type batchLine struct {
 type batchResultLine struct {
 	Key      string       `json:"key"`
 	Status   int          `json:"status"`
+	Code     string       `json:"code"`
 	Error    string       `json:"error"`
 	Context  string       `json:"context"`
 	Receipt  string       `json:"receipt"`
@@ -219,7 +220,7 @@ func (a *batchResultLine) fillResult(r *BatchResult, resp *response, kind BatchK
 func (a *batchResultLine) toResponse(resp *response) *response {
 	return &response{
 		endpoint: resp.endpoint, status: a.Status, body: []byte(a.Error),
-		header:        http.Header{"X-Cartwheel-Receipt": {a.Receipt}, headerVersion: {a.Version}, headerOutcome: {a.Outcome}},
+		header:        http.Header{"X-Cartwheel-Receipt": {a.Receipt}, headerVersion: {a.Version}, headerOutcome: {a.Outcome}, headerErrorCode: {a.Code}},
 		maybeExecuted: resp.maybeExecuted,
 	}
 }

@@ -65,7 +65,7 @@ func (c *Client) GetTyped(ctx context.Context, key Key, opts TypedGetOptions) (*
 		return nil, err
 	case resp.status == http.StatusOK:
 		return resp.decodeTypedValue(key)
-	case resp.status == http.StatusNotFound && (resp.isKeyNotFound() || resp.errorMessage() == typedNotFoundText):
+	case resp.status == http.StatusNotFound && resp.isKeyNotFound():
 		return nil, resp.notFoundError(key)
 	}
 	return nil, resp.statusError()

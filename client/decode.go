@@ -45,7 +45,7 @@ func (r *response) decodeObject(method string, key Key) (*Object, error) {
 // isKeyNotFound reports whether a 404 response means that the key has no value. A 404 can also mean
 // that the bucket type is unknown, or that the server is not a node.
 func (r *response) isKeyNotFound() bool {
-	return r.header.Get(headerContext) != "" || r.header.Get("X-Cartwheel-Receipt") != "" || strings.TrimSpace(string(r.body)) == "not found"
+	return r.header.Get(headerContext) != "" || r.header.Get("X-Cartwheel-Receipt") != "" || r.errorCode() == "not_found"
 }
 
 func (r *response) notFoundError(key Key) error {

@@ -294,10 +294,3 @@ func parseRetryAfter(s string) time.Duration {
 	}
 	return time.Duration(n) * time.Second
 }
-
-const typedNotFoundText = "notfound" // the whole error of a 404 for a data type
-
-// matchesUnavailable is like hasCause for a 503 whose code is not known.
-func matchesUnavailable(message string, target error) bool {
-	return hasCause("", http.StatusServiceUnavailable, message, target)
-}

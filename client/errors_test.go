@@ -27,6 +27,8 @@ func TestSentinelsThatDependOnTheCodeOrText(t *testing.T) {
 		{&StatusError{Status: 400, Code: "invalid_body", Message: `unknown field "X-Riak-Vclock"`}, []error{ErrBadRequest}},
 		{&StatusError{Status: 400, Code: "invalid_context", Message: "reworded"}, []error{ErrBadContext, ErrBadRequest}},
 		{(&response{status: 503, header: http.Header{headerErrorCode: {"starting"}}}).statusError(), []error{ErrNotReady}},
+		{(&response{status: 503, header: http.Header{headerErrorCode: {"timeout"}}}).listError(), []error{ErrServerTimeout}},
+		{(&batchResultLine{Status: 503, Code: "not_ready"}).toResponse(&response{}).statusError(), []error{ErrNotReady}},
 	} {
 		for _, sentinel := range []error{ErrNotReady, ErrServerTimeout, ErrBadContext, ErrBadRequest} {
 			got, want := errors.Is(fmt.Errorf("wrapped: %w", test.err), sentinel), slices.Contains(test.want, sentinel)

@@ -64,6 +64,7 @@ type ListError struct {
 	RetryAfter time.Duration // the delay that the server suggests before a retry, or 0
 	Err        error         // the error from reading the response; nil if the server reported the failure
 	started    bool          // the server had started its response, so the list may be resumed
+	code       string
 }
 
 func (e *ListError) Error() string {
@@ -74,7 +75,9 @@ func (e *ListError) Error() string {
 func (e *ListError) Unwrap() error { return e.Err }
 
 // Is reports whether the error matches [ErrNotReady] or [ErrServerTimeout].
-func (e *ListError) Is(target error) bool { return matchesUnavailable(e.Message, target) }
+func (e *ListError) Is(target error) bool {
+	return hasCause(e.code, http.StatusServiceUnavailable, e.Message, target)
+}
 
 // timedOut reports whether the list's timeout expired, on the server or in the client.
 func (e *ListError) timedOut() bool {
@@ -266,5 +269,5 @@ func (r *response) listError() error {
 	if !ok {
 		return err
 	}
-	return &ListError{Endpoint: r.endpoint, Message: unavailable.Message, RetryAfter: unavailable.RetryAfter}
+	return &ListError{Endpoint: r.endpoint, Message: unavailable.Message, RetryAfter: unavailable.RetryAfter, code: unavailable.code}
 }

@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -86,6 +85,7 @@ type QueryError struct {
 	Message    string        // the server's reason
 	Building   bool          // the index is still being built; see [Client.AwaitIndex]
 	RetryAfter time.Duration // the delay that the server suggests before a retry, or 0
+	code       string
 }
 
 func (e *QueryError) Error() string {
@@ -93,7 +93,9 @@ func (e *QueryError) Error() string {
 }
 
 // Is reports whether the error matches [ErrNotReady] or [ErrServerTimeout].
-func (e *QueryError) Is(target error) bool { return matchesUnavailable(e.Message, target) }
+func (e *QueryError) Is(target error) bool {
+	return hasCause(e.code, http.StatusServiceUnavailable, e.Message, target)
+}
 
 // Query returns an iterator over the hits of a query, sorted by term and then by key. A key comes
 // once for each of its terms that matches. The client requests up to 1,000 hits at a time, and any
@@ -126,7 +128,7 @@ func (c *Client) QueryPage(ctx context.Context, bucket Bucket, q IndexQuery) (Hi
 	}
 	err = resp.statusError()
 	if e, ok := errors.AsType[*QuorumError](err); ok {
-		err = &QueryError{Endpoint: resp.endpoint, Message: e.Message, Building: strings.Contains(e.Message, " is being built"), RetryAfter: e.RetryAfter}
+		err = &QueryError{Endpoint: resp.endpoint, Message: e.Message, Building: e.code == "index_building", RetryAfter: e.RetryAfter, code: e.code}
 	}
 	return HitPage{}, err
 }

@@ -20,7 +20,8 @@ info:
     with `Retry-After`. If a request has several problems, the response reports the first problem that the node finds.
 
     Every error is JSON if `Accept` ranks `application/json` above both `text/plain` and `multipart/mixed`. The message is
-    in the field `error`, except that invalid bucket properties have one field each.
+    in the field `error`, except that invalid bucket properties have one field each. Outside `/v1`, the header
+    `X-Cartwheel-Error-Code` has the code of an error. docs/reference/errors-and-limits.md lists the codes.
 
     A node that requires tokens returns 401 with `WWW-Authenticate` if the request has no valid token. It returns 403 if
     the token's role or buckets do not allow the request, and 426 if the token was sent without TLS. Operations with an
@@ -1906,7 +1907,7 @@ components:
         key: {type: string, description: Absent if the request line had no readable key.}
         status: {type: integer, enum: [200, 204, 300, 400, 401, 403, 404, 408, 409, 412, 413, 414, 415, 421, 422, 426, 428, 429, 431, 500, 503]}
         error: {type: string}
-        code: {type: string, description: The stable code of an error. Only the paths below /v1 have it.}
+        code: {type: string, description: "The stable code of an error. Outside /v1, only the results of batches, lists, queries and feeds have it."}
         context: {type: string, description: "After a put, the context is returned only if the new value has no siblings."}
         receipt: {$ref: "#/components/schemas/Receipt"}
         deleted: {type: boolean}

@@ -118,8 +118,8 @@ func (g *Group) dropBucket(c *web.Context, r *http.Request) *web.Error {
 	last := d.currentProgress()
 	if last.Done = err == nil; !last.Done {
 		e := ListError(err)
-		if last.Error = e.Text; c.V1 {
-			last.Error, last.Code = web.V1Message(e.Text), e.V1Code()
+		if last.Error = e.Message(c.V1); c.V1 {
+			last.Code = e.V1Code()
 		}
 	}
 	log.Info("bucket drop ended", "dropped", last.Dropped, "kept", last.Kept, "err", err)
@@ -170,7 +170,7 @@ func (g *Group) newDrop(c *web.Context, r *http.Request) (*drop, *web.Error) {
 		return nil, web.NotReady()
 	}
 	if err := d.checkReady(); err != nil {
-		return nil, web.TryLater(web.Unavailable, err.Error())
+		return nil, ListError(err)
 	}
 	// With the bucket's own quorums, a read could miss a key that the list has found.
 	properties := g.cfg.Properties.Set().Bucket(bucket.Type, bucket.Bucket)
@@ -185,7 +185,7 @@ func (g *Group) newDrop(c *web.Context, r *http.Request) (*drop, *web.Error) {
 // this node is shutting down.
 func (d *drop) checkReady() error {
 	if reason := d.group.cfg.NotReady(); reason != "" {
-		return errors.New("this node is not ready: " + reason)
+		return web.NotReadyBecause(reason)
 	}
 	return nil
 }

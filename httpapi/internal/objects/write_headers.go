@@ -86,10 +86,10 @@ func (q *Request) parseContext() *web.Error {
 	case isSessionToken(text, q.KeyHash):
 		return tokenAsContextError("X-Riak-Vclock")
 	case errors.Is(err, vclock.ErrContextForeign):
-		return web.BadRequest(web.BadContext, "X-Riak-Vclock belongs to another key or another cluster; "+
-			"read this key and use the X-Riak-Vclock from that response")
+		return web.Errorf(http.StatusBadRequest, web.BadContext, "%s belongs to another key or another cluster; "+
+			"read this key and use the %[1]s from that response\n", web.HeaderName("X-Riak-Vclock"))
 	}
-	return web.BadRequest(web.BadContext, "X-Riak-Vclock is corrupt; send the header exactly as a read returned it")
+	return web.Errorf(http.StatusBadRequest, web.BadContext, "%s is corrupt; send the header exactly as a read returned it\n", web.HeaderName("X-Riak-Vclock"))
 }
 
 // isSessionToken reports whether text is a session token of any key, as opposed to a context or corrupt text.
@@ -103,6 +103,6 @@ func isSessionToken(text string, keyHash uint64) bool {
 
 // tokenAsContextError rejects a session token that was sent in place of the named context.
 func tokenAsContextError(name string) *web.Error {
-	return web.BadRequest(web.BadContext, name+" is a session token, which belongs in "+web.SessionHeader+
-		"; read this key and use the context from that response")
+	return web.Errorf(http.StatusBadRequest, web.BadContext, "%s is a session token, which belongs in "+web.SessionHeader+
+		"; read this key and use the context from that response\n", web.HeaderName(name))
 }

@@ -58,7 +58,7 @@ func TestTypeCommands(t *testing.T) {
 	clitest.Run(t, "", "type", "update", "logs", `{"props":{"n_val":2}}`).Expect(t, "update", 0, "")
 	clitest.Run(t, "", "type", "update", "logs", `{"props":{"nval":2}}`).Expect(t, "a typo", 0, "", `"nval" has no effect; did you mean n_val?`)
 	clitest.Run(t, "", "type", "update", "nope", `{"props":{"n_val":2}}`).Expect(t, "update of nothing", 3, "", "the bucket type nope does not exist")
-	clitest.Run(t, "", "type", "update", "logs", `{"props":{"w":"foo"}}`).Expect(t, "bad value", 1, "", "w must be a number of replicas, one, quorum or all (not_valid_quorum)")
+	clitest.Run(t, "", "type", "update", "logs", `{"props":{"w":"foo"}}`).Expect(t, "bad value", 1, "", `the property w must be a number of replicas, "one", "quorum" or "all"`)
 	clitest.Run(t, "", "type", "show", "carts").Expect(t, "show", 0, "allow_mult  true\nn_val       3\nw           \"quorum\"\n")
 	clitest.Run(t, "", "type", "show", "nope").Expect(t, "show of nothing", 3, "", "the bucket type nope does not exist")
 	var shown struct{ Props map[string]any }

@@ -72,12 +72,14 @@ func (rt *Router) CheckTypeCreated(k ring.Key) *Error {
 	case rt.hasType(k.Type): // The creation has finished since the first check.
 		return nil
 	}
-	text := "Unknown bucket type: " + k.Type // Clients match this line.
+	advice := Wording{V1: "; to create a type, send its properties with PUT /v1/types/TYPE/props"}
 	switch k.Type {
 	case "counter", "set", "gset", "map", "hll":
-		text += "\nThe built-in bucket type for this data type is called " + k.Type + "s.\n"
+		text := "\nThe built-in bucket type for this data type is called " + k.Type + "s.\n"
+		advice = Wording{text, text}
 	}
-	return &Error{Status: http.StatusNotFound, Reason: UnknownType, Text: text, IsMissing: func() bool { return !rt.hasType(k.Type) }}
+	e := &Error{Status: http.StatusNotFound, Reason: UnknownType, IsMissing: func() bool { return !rt.hasType(k.Type) }}
+	return e.Textf("Unknown bucket type: %.255s%s", Wording{strconv.Quote(k.Type), k.Type}, advice)
 }
 
 func (rt *Router) hasType(name string) bool { return rt.cfg.HasType != nil && rt.cfg.HasType(name) }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -204,8 +203,11 @@ func (c *Context) sendRouteError(r *http.Request, asText bool, e *Error) {
 // type takes precedence over the 405.
 func (s *resource) rejectMethod(c *Context, r *http.Request) {
 	if !isStandardMethod(r.Method) {
-		c.sendErrorAs(c.hasKey(), &Error{Status: http.StatusNotImplemented, Text: fmt.Sprintf("the HTTP method "+
-			"%.32s is not supported\n", r.Method)})
+		var advice Wording
+		if r.Method == http.MethodPatch {
+			advice.V1 = "; GET the value, and PUT the changed value with the header X-Cartwheel-Context of that read"
+		}
+		c.sendErrorAs(c.hasKey(), Errorf(http.StatusNotImplemented, 0, "the HTTP method %.32s is not supported%s\n", r.Method, advice))
 		return
 	}
 	// Every path below an unknown bucket type is a 404. Check the permission first, because the

@@ -110,6 +110,3 @@ func (c *Context) AppendError(b []byte, e *Error) []byte {
 	}
 	return b
 }
-
-// V1Message returns a message as one line.
-func V1Message(text string) string { return (&Error{Text: text}).Message(true) }
