@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"mime"
 	"mime/multipart"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 )
@@ -90,6 +92,36 @@ func parseSiblings(contentType string, body []byte) ([]Value, error) {
 		return nil, errors.New("the multipart response has no parts")
 	}
 	return values, nil
+}
+
+// mergeIdentical applies the rule of /v1, by which siblings with the same body and metadata are one value. That value is
+// the latest of them, with the expiry of the sibling that lives longest. The context still covers all siblings.
+func (o *Object) mergeIdentical() {
+	if len(o.Values) < 2 {
+		return
+	}
+	var kept []Value
+	for _, v := range o.Values {
+		i := slices.IndexFunc(kept, v.isIdentical)
+		if i < 0 {
+			kept = append(kept, v)
+			continue
+		}
+		expires := kept[i].Expires
+		if !expires.IsZero() && (v.Expires.IsZero() || v.Expires.After(expires)) {
+			expires = v.Expires
+		}
+		if v.LastModified.After(kept[i].LastModified) {
+			kept[i] = v
+		}
+		kept[i].Expires = expires
+	}
+	o.Values, o.Siblings = kept, len(kept) > 1
+}
+
+func (v Value) isIdentical(w Value) bool {
+	return bytes.Equal(v.Body, w.Body) && v.ContentType == w.ContentType && v.ContentEncoding == w.ContentEncoding &&
+		v.Deleted == w.Deleted && maps.Equal(v.Meta, w.Meta) && maps.EqualFunc(v.Extra, w.Extra, slices.Equal)
 }
 
 // newValue builds a Value from the headers and the body of a response or of a multipart part.

@@ -17,6 +17,7 @@
 // context. The context is an opaque encoding of the object's vector clock, and is unrelated to
 // [context.Context]. To change a value, read it, and pass the context in [PutOptions.Context] or
 // [DeleteOptions.Context]. The write then replaces exactly the values that were read.
+// To overwrite whichever values a key has, set [PutOptions.Replace] instead.
 //
 // A write does not replace values that its context does not cover, such as the value of a
 // concurrent write. The key then has several values, which are called siblings. The next read

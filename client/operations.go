@@ -26,7 +26,8 @@ const (
 // and accepts a single value of any type.
 const acceptValues = "multipart/mixed, */*;q=0.5"
 
-// Get reads the object at key. If the key has siblings, the object has all of them.
+// Get reads the object at key. If the key has siblings, the object has all of them, but
+// identical siblings count as one value.
 //
 // The error is a [*NotFoundError] if the key has no value, and a [*QuorumError] if too few replicas
 // responded.
@@ -35,8 +36,8 @@ func (c *Client) Get(ctx context.Context, key Key, opts GetOptions) (*Object, er
 }
 
 // Head is like [Client.Get], but does not transfer the bodies of values. Use it to get a key's
-// context or to check that the key exists. If the key has siblings, Head sets [Object.Siblings] and
-// returns no values.
+// context or to check that the key exists. If the key has siblings, even identical ones, Head sets
+// [Object.Siblings] and returns no values.
 //
 // Errors lack the server's message, because a response to HEAD has no body. Call Get if you need
 // the message.
@@ -71,11 +72,15 @@ func (c *Client) readObject(ctx context.Context, method string, key Key, opts Ge
 	if err != nil {
 		return nil, err
 	}
-	return resp.decodeObject(method, key)
+	obj, err := resp.decodeObject(method, key)
+	if err == nil && opts.Resolve != ResolveSiblings {
+		obj.mergeIdentical()
+	}
+	return obj, err
 }
 
 // Put stores a value at key, and replaces the values that opts.Context covers. Without a context,
-// the value normally becomes a sibling of any existing values.
+// the value normally becomes a sibling of any existing values, unless opts.Replace is set.
 //
 // The returned object has only the receipt and the version, unless opts.ReturnBody is set. The value
 // may have been stored after an [*IndeterminateError], and after a [*QuorumError] without NotApplied.
@@ -91,7 +96,11 @@ func (c *Client) Put(ctx context.Context, key Key, value Value, opts PutOptions)
 	if resp.status == http.StatusNoContent && !opts.ReturnBody {
 		return &Object{Version: resp.version(), Receipt: resp.receipt()}, nil
 	}
-	return resp.decodeObject(http.MethodPut, key)
+	obj, err := resp.decodeObject(http.MethodPut, key)
+	if err == nil {
+		obj.mergeIdentical()
+	}
+	return obj, err
 }
 
 // Create stores a value under a new key that the server generates. It returns that key, and
@@ -139,6 +148,10 @@ func (c *Client) writeValue(ctx context.Context, method, path string, key Key, v
 		header.Set(headerAttempt, "1")
 	}
 	query := opts.addGuard(opts.queryParams())
+	v1 := method == http.MethodPut && opts.Replace && opts.Context == "" // With a context, both paths have the same meaning.
+	if v1 && opts.ReturnBody {
+		return nil, fmt.Errorf("client: Replace cannot be combined with ReturnBody; read the key after the put: %w", ErrBadRequest)
+	}
 	if opts.ReturnBody {
 		query.Set("returnbody", "true")
 	}
@@ -147,7 +160,7 @@ func (c *Client) writeValue(ctx context.Context, method, path string, key Key, v
 		body = []byte{} // a nil body would mean that the request has no body
 	}
 	return c.do(ctx, call{
-		method: method, path: path, query: query, header: header,
+		method: method, path: path, v1: v1, query: query, header: header,
 		accept: acceptValues, body: body, timeout: opts.Timeout, object: true, write: true, routing: routing{key: key},
 	})
 }

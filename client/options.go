@@ -78,7 +78,7 @@ type GetOptions struct {
 }
 
 // ResolveSiblings is the [GetOptions.Resolve] rule that returns all siblings, even if the bucket
-// normally merges them.
+// normally merges them, and even if they are identical.
 const ResolveSiblings = "siblings"
 
 // PutOptions are the options of [Client.Put] and [Client.Create].
@@ -88,6 +88,10 @@ type PutOptions struct {
 	// Context is the [Object.Context] of the read whose values this write replaces. Leave it empty
 	// for a new key.
 	Context string
+	// Replace makes a Put without a context replace the key's current values, as a PUT below /v1 does.
+	// The node reads the key first, and also rejects options that would have no effect. The client
+	// skips nodes older than 0.8.0; see [ErrReplaceUnsupported]. Replace excludes ReturnBody.
+	Replace bool
 	// ReturnBody makes the write return the resulting object. Otherwise, the returned object has no
 	// Context and no Values.
 	ReturnBody bool

@@ -102,7 +102,8 @@ func (e *QueryError) Is(target error) bool {
 // endpoint can serve the next page, so the query survives the failure of a node.
 //
 // If the query cannot be completed, the last iteration yields an error. That error is a
-// [*QueryError] if the index is being built, or if too few replicas can be read. A query is not a
+// [*QueryError] if the index is being built, or if too few replicas can be read. It matches
+// [ErrUndeclaredIndex] if the index is neither declared nor in the header of any value. A query is not a
 // snapshot, so a key whose term changes concurrently may come twice or not at all.
 func (c *Client) Query(ctx context.Context, bucket Bucket, q IndexQuery) iter.Seq2[Hit, error] {
 	return iterateHits(q.Limit, q.Continuation, func(limit int, continuation string) (HitPage, error) {
@@ -122,6 +123,9 @@ func (c *Client) QueryPage(ctx context.Context, bucket Bucket, q IndexQuery) (Hi
 	resp, err := c.do(ctx, cl)
 	if err != nil {
 		return HitPage{}, err
+	}
+	if rejection := resp.unknownIndexError(); rejection != nil && (q.Continuation == "" || resp.isError()) {
+		return HitPage{}, fmt.Errorf("client: query %q: %w: %w", q.Index, ErrUndeclaredIndex, rejection)
 	}
 	if resp.status == http.StatusOK {
 		return resp.decodeHits(bucket, q.Values)

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -40,6 +41,7 @@ const (
 type call struct {
 	method  string
 	path    string // already escaped
+	v1      bool   // the request goes below /v1, which path does not include
 	query   url.Values
 	header  http.Header
 	accept  string
@@ -128,6 +130,7 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 		tried         = c.endpoints.mark(cl.avoid)
 		unavailable   *response // the last 503, preferably from a node that is ready
 		lastErr       error
+		tooOld        error // a node lacks /v1, which explains more than a later connection error does
 		maybeExecuted bool
 		round         int
 		abandoned     int    // 1 after a speculative retry, which does not count against Config.Retries
@@ -138,7 +141,7 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 	}
 	cl.linearizable = cl.query.Get("consistency") == ConsistencyLinearizable
 	for attempt := 0; attempt <= max(c.cfg.Retries, 0); attempt++ {
-		if maybeExecuted && (cl.header.Get(headerAttempt) != "" || cl.linearizable || cl.mayBeConsistent()) {
+		if maybeExecuted && (cl.header.Get(headerAttempt) != "" || cl.linearizable || cl.mayBeConsistent() || cl.v1) {
 			cl.header = cl.header.Clone()
 			cl.header.Set(headerAttempt, strconv.Itoa(attempt+abandoned+1))
 		}
@@ -181,6 +184,10 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 			continue
 		}
 		resp := result.resp
+		if cl.v1 && resp.lacksV1() {
+			tooOld = fmt.Errorf("%w, but %s is older; upgrade that node, or pass the context of a read", ErrReplaceUnsupported, resp.endpoint)
+			continue
+		}
 		if cl.inSession {
 			if err := resp.checkSessionSupport(); err != nil {
 				// An older node executes a single write, but rejects the lines of a batch.
@@ -230,7 +237,10 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 	if onlyTLSErrors {
 		lastErr = fmt.Errorf("%w: %w", ErrTLS, lastErr)
 	}
-	return nil, finalError(ctx, cl, lastErr, maybeExecuted)
+	if tooOld != nil && !maybeExecuted && ctx.Err() == nil {
+		return nil, fmt.Errorf("client: %w", tooOld)
+	}
+	return nil, finalError(ctx, cl, cmp.Or(lastErr, tooOld), maybeExecuted)
 }
 
 // finalError returns the error for a call that got no usable response. err is the error of the last

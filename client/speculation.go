@@ -35,8 +35,8 @@ func (e *endpointPool) allowsSpeculation(cl *call) bool {
 		return true
 	case cl.header.Get(headerAttempt) != "1" || cl.header.Get(headerRequestID) == "" || cl.hasLocalQuorum():
 		return false // A conditional write has an idempotency key instead of a request id.
-	case cl.method != http.MethodPut:
-		return false // A late update or delete of a data type acts on the state that it finds.
+	case cl.method != http.MethodPut || cl.v1:
+		return false // A late replacement, update or delete of a data type acts on the state that it finds.
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -133,6 +133,9 @@ func (cl call) target(timeout time.Duration) string {
 			query = appendParameter(query, name, value)
 		}
 	}
+	if cl.v1 {
+		return "/v1" + cl.path + "?" + string(query)
+	}
 	return cl.path + "?" + string(query)
 }
 

@@ -32,7 +32,7 @@ func (g *Group) getQuery(c *web.Context, r *http.Request) *web.Error {
 		c.Warn("The range is empty, because its start comes after its end. Strings are compared byte by byte.")
 	}
 	if c.V1 {
-		q.Regex, q.MustExist = q.Regex.ForText(), q.After == ""
+		q.Regex = q.Regex.ForText()
 	}
 	if q.selectsKeys() && q.Regex.MaySplitCharacters() {
 		c.Warn(index.BytesWarning)
@@ -60,8 +60,15 @@ func (g *Group) getQuery(c *web.Context, r *http.Request) *web.Error {
 	if q.selectsKeys() {
 		return out.finish(g.queryKeys(ctx, q, out, &memory))
 	}
-	q.Reserve, q.Warn = memory.reserve, c.Warn
-	return out.finish(g.cfg.Service.Query(ctx, q.Query, func(hits []index.Hit) error { return g.addHits(out, hits) }))
+	q.Reserve, q.Warn, q.MustExist = memory.reserve, c.Warn, q.After == ""
+	err := g.cfg.Service.Query(ctx, q.Query, func(hits []index.Hit) error { return g.addHits(out, hits) })
+	if unknown, ok := errors.AsType[index.UnknownError](err); ok && !c.V1 {
+		// Riak's clients expect an empty result. Cartwheel's clients turn the code into an error.
+		c.Header().Set("X-Cartwheel-Error-Code", "unknown_index")
+		c.Warn(unknown.Error())
+		err = nil
+	}
+	return out.finish(err)
 }
 
 // addHits adds a batch of hits to the response. It returns an error if the query must stop.

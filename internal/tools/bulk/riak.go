@@ -150,7 +150,7 @@ func readList(body io.Reader, visit func(string) error) error {
 // error if the key does not exist, and errRiakCounter if the key is a counter of Riak 1.4.
 func (r *Riak) getValues(ctx context.Context, key client.Key) ([]client.Value, error) {
 	o, err := readFromRiak(key, func(q client.Quorum) (*client.Object, error) {
-		return r.objects.Get(ctx, key, client.GetOptions{Quorum: q})
+		return r.objects.Get(ctx, key, client.GetOptions{Quorum: q, Resolve: client.ResolveSiblings})
 	})
 	if o == nil {
 		return nil, err
