@@ -34,7 +34,7 @@ async function* readPages(cluster, { action, path, params, sizeParam, limit = In
   const codec = {
     toRequest: () => ({ method: "GET", path, params: pageParams }),
     async readResults(exchange, _, results) {
-      results.push(await readPage(exchange, field));
+      results.push(await readPage(exchange, field, !pageParams.continuation));
     },
   };
   for (let remaining = limit; remaining > 0; ) {
@@ -56,11 +56,14 @@ async function* readPages(cluster, { action, path, params, sizeParam, limit = In
     throw new PartialResultError(message, { gaps: sorted });
   }
 }
-async function readPage(exchange, field) {
+async function readPage(exchange, field, isFirst) {
   const head = await exchange.send();
   if (!isSuccess(head)) return head;
   const page = await exchange.readJson();
   if (!Array.isArray(page[field])) throw new Error(`the response has no list of ${field}`);
+  const isUnknownIndex =
+    exchange.header("x-cartwheel-error-code") === "unknown_index" || head.warning?.includes("This bucket does not declare the index");
+  if (isUnknownIndex && isFirst) return { ...head, status: 400, error: head.warning };
   const failedRead = page.objects?.find((object) => !isSuccess(object));
   return { ...head, ...failedRead, page };
 }

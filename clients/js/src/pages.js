@@ -69,7 +69,7 @@ export async function* readPages(cluster, { action, path, params, sizeParam, lim
   const codec = {
     toRequest: () => ({ method: "GET", path, params: pageParams }),
     async readResults(exchange, _, results) {
-      results.push(await readPage(exchange, field));
+      results.push(await readPage(exchange, field, !pageParams.continuation));
     },
   };
   for (let remaining = limit; remaining > 0; ) {
@@ -95,14 +95,19 @@ export async function* readPages(cluster, { action, path, params, sizeParam, lim
 /**
  * @param {Exchange} exchange
  * @param {Field} field
+ * @param {boolean} isFirst
  * @returns {Promise<Result>}
  */
-async function readPage(exchange, field) {
+async function readPage(exchange, field, isFirst) {
   const head = await exchange.send();
   if (!isSuccess(head)) return head;
   /** @type {Page} */
   const page = await exchange.readJson();
   if (!Array.isArray(page[field])) throw new Error(`the response has no list of ${field}`);
+  // A node only warns of an index that does not exist. Nodes older than 0.9.0 send no code.
+  const isUnknownIndex =
+    exchange.header("x-cartwheel-error-code") === "unknown_index" || head.warning?.includes("This bucket does not declare the index");
+  if (isUnknownIndex && isFirst) return { ...head, status: 400, error: head.warning };
   const failedRead = page.objects?.find((object) => !isSuccess(object));
   return { ...head, ...failedRead, page };
 }

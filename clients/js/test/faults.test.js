@@ -295,6 +295,16 @@ test("a partial query yields its results, and then throws the gaps of all pages"
   assert.ok(sent("params").every(({ partial }) => partial === "true"));
 });
 
+test("a query of an unknown index throws, unless the index vanishes after the first page", async (t) => {
+  const empty = (headers) => respond(200, '{"objects":[]}', headers);
+  const olderNode = empty({ "X-Cartwheel-Warning": 'This bucket does not declare the index "n_int"' });
+  const newerNode = empty({ "X-Cartwheel-Warning": "Any text.", "X-Cartwheel-Error-Code": "unknown_index" });
+  const { bucket } = await setUp(t, [newerNode, olderNode, lines({ objects: [], continuation: "c" }), olderNode]);
+  await assert.rejects(collect(bucket.query("n_int", 1)), { name: "RequestError", status: 400, message: /Any text/ });
+  await assert.rejects(collect(bucket.query("n_int", 1)), { name: "RequestError", status: 400 });
+  assert.deepEqual(await collect(bucket.query("n_int", 1)), []);
+});
+
 test("a feed resumes from its last complete cursor, and does not turn the feed on again", async (t) => {
   const { bucket, sent } = await setUp(t, [respond(200, '{"cursor":"c1"}\n{"cursor":"c'), drop, lines({ status: 410, error: "gone" })]);
   await assert.rejects(collect(bucket.watch({ enable: true })), { name: "FeedGoneError", status: 410 });

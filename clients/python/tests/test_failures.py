@@ -253,6 +253,17 @@ class RetryTest(ScriptedTest):
         self.assertEqual(caught.exception.gaps, {1: "n1", 2: "n2"})
         self.assertEqual(self.received[1].query["partial"], "true")
 
+    def test_a_query_of_an_unknown_index_raises_on_its_first_page(self) -> None:
+        older = {"X-Cartwheel-Warning": 'This bucket does not declare the index "age_int"'}
+        newer = {"X-Cartwheel-Warning": "Any text.", "X-Cartwheel-Error-Code": "unknown_index"}
+        for headers in (older, newer):
+            self.script = [Scripted(200, [{"objects": []}], headers)]
+            with self.assertRaises(cartwheel.RequestError) as caught:
+                list(self.bucket.query("age_int", 0))
+            self.assertEqual(caught.exception.status, 400)
+        self.script = [Scripted(200, [{"objects": [], "continuation": "c"}]), Scripted(200, [{"objects": []}], older)]
+        self.assertEqual(list(self.bucket.query("age_int", 0)), [])
+
 
 class SessionTest(ScriptedTest):
     def sent_tokens(self) -> list[str]:

@@ -11,6 +11,7 @@ from typing import Any, Protocol
 from weakref import ref
 
 from ._endpoint import Endpoint, Response
+from ._errors import RequestError
 from ._prober import Prober
 from ._protocol import ATTEMPT_HEADER, SESSION_HEADER, NoReplyError, Outcome, Reply, Request, check_session_token
 from ._replies import check_sender
@@ -125,6 +126,8 @@ class Transport:
             if idle_timeout:
                 attempt.stop()  # A quiet feed is no reason for probes.
             if warning := response.headers.get("x-cartwheel-warning"):
+                if _reports_unknown_index(request, response, warning):
+                    raise RequestError(f"{response.url} could not run the query: {warning}", 400)
                 self.on_warning(warning)
         except BaseException as error:
             if response:
@@ -200,3 +203,10 @@ class Transport:
             reply = await self.send(Request("GET", key_path, {"format": "json", "r": 1}, headers))
             tokens = [reply.session_token, *tokens[_MAX_SESSION_TOKENS:]]
         return ",".join(tokens) or "new"
+
+
+def _reports_unknown_index(request: Request, response: Response, warning: str) -> bool:
+    """Report whether the first page of a query is empty because its index does not exist."""
+    is_unknown = response.headers.get("x-cartwheel-error-code") == "unknown_index"
+    is_unknown |= "This bucket does not declare the index" in warning  # Nodes older than 0.9.0 send no code.
+    return is_unknown and response.status == 200 and not request.query.get("continuation")
