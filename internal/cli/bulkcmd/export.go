@@ -50,10 +50,14 @@ See docs/develop/import-export.md.`,
 				e.List.Start = after + "\x00" // the smallest name that sorts after it
 			}
 			remote.OnLocalScan = e.NoteZone
-			return remote.WithClient(func(c *client.Client) error {
+			err := remote.WithClient(func(c *client.Client) error {
 				e.Client = c
 				return runExport(cmd, &e)
 			})
+			if err == nil && e.Progress().Keys == 0 {
+				remote.NoteIfBucketIsElsewhere(cmd.Context(), e.Bucket)
+			}
+			return err
 		},
 	}
 	f := cmd.Flags()

@@ -60,7 +60,10 @@ func TestLoadWarnsOfCreatedSiblings(t *testing.T) {
 	if got := clitest.Run(t, in, "load", "b", "-"); got.Code != 0 || strings.Contains(got.Stderr, "sibling") {
 		t.Errorf("into an empty bucket: %+v", got)
 	}
-	if got := clitest.Run(t, in+"c,3\n", "load", "b", "-"); got.Code != 0 || !strings.Contains(got.Stderr, "2 of the keys already had a value, so the load created siblings; use --replace to overwrite existing values\n") {
+	if got := clitest.Run(t, in, "load", "b", "-"); got.Code != 0 || strings.Contains(got.Stderr, "sibling") {
+		t.Errorf("with identical values: %+v", got)
+	}
+	if got := clitest.Run(t, "key,value\na,4\nb,5\nc,3\n", "load", "b", "-"); got.Code != 0 || !strings.Contains(got.Stderr, "2 of the keys already had a value, so the load created siblings; use --replace to overwrite existing values\n") {
 		t.Errorf("%+v", got)
 	}
 	if got := clitest.Run(t, in+"c,3\n", "load", "b", "-", "--replace"); got.Code != 0 || strings.Contains(got.Stderr, "sibling") {
@@ -70,7 +73,7 @@ func TestLoadWarnsOfCreatedSiblings(t *testing.T) {
 
 // With --replace, only the last of several records with the same key is kept.
 func TestLoadReplaceKeepsTheLastRecord(t *testing.T) {
-	f := clitest.StartFakeNode(t)
+	f := startNodeWithoutV1(t)
 	var in strings.Builder
 	for i := range 300 {
 		fmt.Fprintf(&in, "{\"key\":\"k%d\",\"value\":\"%d\"}\n", i%3, i)

@@ -1,6 +1,8 @@
 package datacmd
 
 import (
+	"cmp"
+	"context"
 	"iter"
 
 	"github.com/spf13/cobra"
@@ -22,14 +24,25 @@ func newBucketsCmd(remote *connect.Remote) *cobra.Command {
 		Use:   "buckets",
 		Short: "List the buckets that contain at least one key",
 		Long: `Print the buckets of one bucket type that contain at least one key, one per line. If some partitions
-cannot be listed, the command fails and the list is incomplete.`,
+cannot be listed, the command fails and the list is incomplete. A note names other types with buckets.`,
 		Example: `  cartwheel buckets
   cartwheel buckets --type baskets --sort`,
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return printList(cmd, remote, opts, asJSON, "buckets", func(c *client.Client) iter.Seq2[string, error] {
+			err := printList(cmd, remote, client.Bucket{}, opts, asJSON, "buckets", func(c *client.Client) iter.Seq2[string, error] {
 				return c.Buckets(cmd.Context(), typ, opts)
 			})
+			if err == nil {
+				first := client.ListOptions{Prefix: opts.Prefix, Start: opts.Start, Scope: opts.Scope, Limit: 1}
+				remote.NoteOtherTypes(cmd.Context(), typ, "there are buckets", func(ctx context.Context, c *client.Client, other string) bool {
+					if other == cmp.Or(typ, "default") { // The note is due even if this type has buckets.
+						return false
+					}
+					page, err := c.BucketsPage(ctx, other, first)
+					return err == nil && len(page.Names) > 0
+				})
+			}
+			return err
 		},
 	}
 	cmdutil.AddJSONFlag(cmd, &asJSON)

@@ -40,6 +40,9 @@ some partitions cannot be counted, the command fails without printing a number.`
 				if err != nil {
 					return err
 				}
+				if n == 0 {
+					defer remote.NoteIfBucketIsElsewhere(cmd.Context(), bucket)
+				}
 				return cmdutil.PrintResult(cmd, asJSON, countJSON{cmp.Or(bucket.Type, "default"), bucket.Name, n}, fmt.Sprintln(n))
 			})
 		},

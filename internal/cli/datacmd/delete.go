@@ -55,6 +55,7 @@ See docs/develop/expiry-and-deletes.md and docs/develop/linearizable.md.`,
 					receipt, err = deleteAtOneReplica(cmd.Context(), c, key, opts, err)
 				}
 				if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
+					defer noteIfKeyIsElsewhere(cmd.Context(), remote, key)
 					return reportNothingToDelete(cmd, missing)
 				}
 				if short, ok := errors.AsType[*client.QuorumError](err); ok && short.Requirement == "R" && opts.Context == "" {

@@ -2,6 +2,7 @@ package datacmd
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -36,8 +37,9 @@ func newGetCmd(remote *connect.Remote) *cobra.Command {
 added.
 
 If concurrent writes have left several values (siblings), get prints each sibling under a header
-line, prints the context (vector clock) to standard error, and exits with code 4. To resolve the
-siblings, write one value with that context:
+line, prints the context (vector clock) to standard error, and exits with code 4. Identical
+siblings count as one value. To resolve siblings, use "put --replace", or write one value with that
+context, which keeps any value that was written after the get:
 
   cartwheel put BUCKET KEY VALUE --context "$(cartwheel get BUCKET KEY --context-only)"
 
@@ -69,7 +71,13 @@ See docs/concepts/vector-clocks.md and docs/develop/data-types.md.`,
 						return show.printTyped(cmd.OutOrStdout(), cmd.ErrOrStderr(), key, typed)
 					}
 				}
-				return show.print(cmd.OutOrStdout(), cmd.ErrOrStderr(), key, obj, err)
+				err = show.print(cmd.OutOrStdout(), cmd.ErrOrStderr(), key, obj, err)
+				if errors.Is(err, client.ErrNotFound) && !show.contextOnly && opts.VTag == "" {
+					code := exit.Report(cmd.ErrOrStderr(), err)
+					noteIfKeyIsElsewhere(cmd.Context(), remote, key)
+					return exit.Code(code)
+				}
+				return err
 			})
 		},
 	}
@@ -81,6 +89,14 @@ See docs/concepts/vector-clocks.md and docs/develop/data-types.md.`,
 	cmdutil.AddRequestFlags(f, &key, &opts.Quorum)
 	cmdutil.AddReadFlags(f, &opts.Quorum)
 	return cmd
+}
+
+// noteIfKeyIsElsewhere prints the other bucket types in which a missing key has a value.
+func noteIfKeyIsElsewhere(ctx context.Context, remote *connect.Remote, key client.Key) {
+	remote.NoteOtherTypes(ctx, key.Type, "the key exists", func(ctx context.Context, c *client.Client, typ string) bool {
+		_, err := c.Head(ctx, client.Key{Type: typ, Bucket: key.Bucket, Key: key.Key}, client.GetOptions{})
+		return err == nil
+	})
 }
 
 // getOutput selects the format in which "get" prints its result.
@@ -132,8 +148,8 @@ func (g getOutput) print(stdout, stderr io.Writer, key client.Key, obj *client.O
 	case isMissing:
 		return err
 	case obj.Siblings:
-		output.Warn(stderr, "cartwheel: %s has siblings (concurrent values); to resolve them, put one value with --context set to the context above",
-			key)
+		output.Warn(stderr, "cartwheel: %s has siblings (concurrent values); to resolve them, "+
+			"put one value with --context set to the context above, or with --replace", key)
 		return exit.Code(exit.Siblings)
 	case obj.Values[0].Deleted:
 		output.Warn(stderr, "cartwheel: this sibling of %s is a tombstone (a delete) and has no value", key)

@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -35,9 +36,10 @@ See docs/develop/indexes.md.`,
 }
 
 // withIndexScope completes a command whose first argument is a bucket, unless --all-buckets is given.
-// Between low and high further arguments must follow, and run receives those arguments.
+// Between low and high further arguments must follow, and run receives those arguments. With --all-buckets,
+// the bucket has no name. If the bucket exists only in another type, a successful command says so.
 func withIndexScope(cmd *cobra.Command, remote *connect.Remote, low, high int,
-	run func(c *client.Client, scope client.IndexScope, args []string) error) *cobra.Command {
+	run func(c *client.Client, bucket client.Bucket, args []string) error) *cobra.Command {
 	typ := cmd.Flags().String("type", "", `bucket type (default: the type "default")`)
 	allBuckets := cmd.Flags().Bool("all-buckets", false, "apply to the bucket type instead of one bucket; omit BUCKET")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -47,11 +49,17 @@ func withIndexScope(cmd *cobra.Command, remote *connect.Remote, low, high int,
 		return cmdutil.RangeArgs(low+1, high+1)(cmd, args)
 	}
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		scope := client.TypeScope(*typ)
+		bucket := client.Bucket{Type: *typ}
 		if !*allBuckets {
-			scope, args = client.BucketScope(client.Bucket{Type: *typ, Name: args[0]}), args[1:]
+			if bucket.Name, args = args[0], args[1:]; bucket.Name == "" {
+				return exit.Usagef("the bucket must not be empty")
+			}
 		}
-		return remote.WithClient(func(c *client.Client) error { return explainIndexError(run(c, scope, args)) })
+		err := remote.WithClient(func(c *client.Client) error { return explainIndexError(run(c, bucket, args)) })
+		if err == nil && !*allBuckets {
+			remote.NoteIfBucketIsElsewhere(cmd.Context(), bucket)
+		}
+		return err
 	}
 	return cmd
 }
@@ -61,18 +69,28 @@ func explainIndexError(err error) error {
 	if e, ok := errors.AsType[*client.StatusError](err); ok && errmsg.IsUnknownRoute(e) {
 		return fmt.Errorf("%s runs an older version without secondary indexes; use --endpoint to connect to an upgraded node", e.Endpoint)
 	}
-	if e, ok := errors.AsType[*client.StatusError](err); ok && strings.HasPrefix(e.Message, "the bucket does not declare the index") {
-		// The node suggests a value for the property "indexes", which would replace the bucket's other declarations.
-		if reason, _, found := strings.Cut(e.Message, "; add the index"); found {
-			advised := *e
-			advised.Message = reason + `; declare the index with "cartwheel index add BUCKET NAME POINTER"`
-			return &advised
-		}
-	}
 	if e, ok := errors.AsType[*client.QueryError](err); ok && e.Building {
 		return fmt.Errorf(`%w; retry when "cartwheel index list" shows that the index is ready`, err)
 	}
 	return err
+}
+
+// reportMissingIndex prints message and the other bucket types that declare the index, and returns the exit code NotFound.
+func reportMissingIndex(cmd *cobra.Command, remote *connect.Remote, bucket client.Bucket, name, message string) error {
+	output.Warn(cmd.ErrOrStderr(), "cartwheel: %s", output.Printable(message))
+	remote.NoteOtherTypes(cmd.Context(), bucket.Type, "the index "+name+" exists", func(ctx context.Context, c *client.Client, typ string) bool {
+		list, err := c.Indexes(ctx, indexScope(client.Bucket{Type: typ, Name: bucket.Name}))
+		return err == nil && slices.ContainsFunc(list, func(s client.IndexStatus) bool { return strings.EqualFold(s.Name, name) })
+	})
+	return exit.Code(exit.NotFound)
+}
+
+// indexScope returns the scope of a bucket, or of its whole type if the bucket has no name.
+func indexScope(bucket client.Bucket) client.IndexScope {
+	if bucket.Name == "" {
+		return client.TypeScope(bucket.Type)
+	}
+	return client.BucketScope(bucket)
 }
 
 // newIndexAddCmd returns "index add", which declares an index and waits until it is built.
@@ -92,7 +110,8 @@ After Ctrl-C, the cluster continues the build.`,
   cartwheel index add --type shop --all-buckets total_num /total`,
 	}
 	noWait := cmd.Flags().Bool("no-wait", false, "return without waiting for the build")
-	return withIndexScope(cmd, remote, 2, 1+maxPointers, func(c *client.Client, scope client.IndexScope, args []string) error {
+	return withIndexScope(cmd, remote, 2, 1+maxPointers, func(c *client.Client, bucket client.Bucket, args []string) error {
+		scope := indexScope(bucket)
 		if err := c.DeclareIndex(cmd.Context(), scope, args[0], args[1:]...); err != nil || *noWait {
 			return err
 		}
@@ -160,7 +179,8 @@ func newIndexDropCmd(remote *connect.Remote) *cobra.Command {
 		Short:   "Remove an index and keep the values",
 		Example: "  cartwheel index drop users email_bin",
 	}
-	return withIndexScope(cmd, remote, 1, 1, func(c *client.Client, scope client.IndexScope, args []string) error {
+	return withIndexScope(cmd, remote, 1, 1, func(c *client.Client, bucket client.Bucket, args []string) error {
+		scope := indexScope(bucket)
 		err := c.DropIndex(cmd.Context(), scope, args[0])
 		if errors.Is(err, client.ErrUndeclaredIndex) {
 			message := errmsg.Full(err)
@@ -168,8 +188,7 @@ func newIndexDropCmd(remote *connect.Remote) *cobra.Command {
 			if list, listErr := c.Indexes(cmd.Context(), scope); listErr == nil && slices.ContainsFunc(list, isInherited) {
 				message += "; to drop the index from all buckets of the type, pass --all-buckets in place of the bucket"
 			}
-			output.Warn(cmd.ErrOrStderr(), "cartwheel: %s", message)
-			return exit.Code(exit.NotFound)
+			return reportMissingIndex(cmd, remote, bucket, args[0], message)
 		}
 		return err
 	})
@@ -184,7 +203,8 @@ func newIndexListCmd(remote *connect.Remote) *cobra.Command {
 		Example: "  cartwheel index list users",
 	}
 	cmdutil.AddJSONFlag(cmd, &asJSON)
-	return withIndexScope(cmd, remote, 0, 0, func(c *client.Client, scope client.IndexScope, _ []string) error {
+	return withIndexScope(cmd, remote, 0, 0, func(c *client.Client, bucket client.Bucket, _ []string) error {
+		scope := indexScope(bucket)
 		list, err := c.IndexesWithCounts(cmd.Context(), scope)
 		if err != nil {
 			return err

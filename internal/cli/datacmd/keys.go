@@ -45,11 +45,11 @@ See docs/develop/lists-and-batches.md.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			bucket.Name = args[0]
 			if values {
-				return hitOutput{json: asJSON}.print(cmd, remote, opts.Limit, "objects", func(c *client.Client) iter.Seq2[client.Hit, error] {
+				return hitOutput{json: asJSON}.print(cmd, remote, bucket, opts.Limit, "objects", func(c *client.Client) iter.Seq2[client.Hit, error] {
 					return c.Objects(cmd.Context(), bucket, opts)
 				})
 			}
-			return printList(cmd, remote, opts, asJSON, "keys", func(c *client.Client) iter.Seq2[string, error] {
+			return printList(cmd, remote, bucket, opts, asJSON, "keys", func(c *client.Client) iter.Seq2[string, error] {
 				return c.Keys(cmd.Context(), bucket, opts)
 			})
 		},
@@ -78,8 +78,8 @@ func addCountFlags(f *pflag.FlagSet, typ *string, opts *client.ListOptions) {
 
 // printList prints the names that list yields, as they arrive. With asJSON, it prints a JSON object
 // whose field noun holds the names, and leaves that object unterminated if the list fails. It
-// returns a usage error if opts.Limit is negative.
-func printList(cmd *cobra.Command, remote *connect.Remote, opts client.ListOptions, asJSON bool, noun string,
+// returns a usage error if opts.Limit is negative. For a list of buckets, bucket has no name.
+func printList(cmd *cobra.Command, remote *connect.Remote, bucket client.Bucket, opts client.ListOptions, asJSON bool, noun string,
 	list func(*client.Client) iter.Seq2[string, error]) error {
 	if opts.Limit < 0 {
 		return exit.Usagef("--limit %d must not be negative", opts.Limit)
@@ -96,6 +96,9 @@ func printList(cmd *cobra.Command, remote *connect.Remote, opts client.ListOptio
 				_ = p.out.Flush()
 				return err
 			}
+		}
+		if p.count == 0 && bucket.Name != "" {
+			defer remote.NoteIfBucketIsElsewhere(cmd.Context(), bucket)
 		}
 		return p.finish()
 	})

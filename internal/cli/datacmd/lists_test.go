@@ -64,7 +64,8 @@ func TestBucketsAndEmptyLists(t *testing.T) {
 	seen := serveList(f, "", "x", "y")
 	clitest.Run(t, "", "buckets").Expect(t, "buckets", 0, "x\ny\n")
 	clitest.Run(t, "", "buckets", "--type=t", "--json").Expect(t, "JSON", 0, "{\"buckets\": [\n  \"x\",\n  \"y\"\n]}\n")
-	if want := []string{"/buckets?buckets=stream&encoding=url&timeout=300000", "/types/t/buckets?buckets=stream&encoding=url&timeout=300000"}; !slices.Equal(*seen, want) {
+	const query, search = "/buckets?buckets=stream&encoding=url&timeout=300000", "/types?timeout=1000"
+	if want := []string{query, search, "/types/t" + query, search}; !slices.Equal(*seen, want) {
 		t.Errorf("requests %q", *seen)
 	}
 	serveList(f, "")
@@ -91,7 +92,7 @@ func TestIncompleteListsFail(t *testing.T) {
 	}{
 		{503, `{"error":"no member can list partitions 3-5 of 256 completely now"}`, 5, "partitions 3-5"},
 		{503, `{"error":"this node is not ready: it has no ring yet; wait until /readyz answers 200"}`, 1, "not ready"},
-		{404, "Unknown bucket type: t", 1, "Unknown bucket type: t"},
+		{404, "Unknown bucket type: t", 3, "Unknown bucket type: t"},
 		{400, `{"error":"prefix query parameter is longer than 4096 bytes"}`, 1, "rejected"},
 	} {
 		f.Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {

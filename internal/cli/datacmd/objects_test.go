@@ -136,7 +136,7 @@ func TestFailuresHaveExitCodesAndAdvice(t *testing.T) {
 		"refused":   {400, "Bad timeout value \"abc\"\n", 1, []string{`the node rejected the request: Bad timeout value "abc"`}},
 		"too large": {413, "the value is larger than 1048576 bytes\n", 1, []string{"the node rejected the request: the value is larger"}},
 		"broken":    {500, "Error:\nboom\n", 1, []string{"status 500", "boom", "log"}},
-		"type":      {404, "Unknown bucket type: T", 1, []string{"the node rejected the request: Unknown bucket type: T"}},
+		"type":      {404, "Unknown bucket type: T", 3, []string{"the node rejected the request: Unknown bucket type: T"}},
 		"other":     {404, "", 1, []string{"check that this address is a Cartwheel node"}},
 	} {
 		f.Intercept = func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {

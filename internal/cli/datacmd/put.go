@@ -39,17 +39,17 @@ func newPutCmd(remote *connect.Remote) *cobra.Command {
 		Use:   "put BUCKET KEY [VALUE|-]",
 		Short: "Write a value to a key",
 		Long: `Write a value to a key. If VALUE is missing or is "-", the value is read from standard input. Put
-"--" before a VALUE that starts with a dash.
+"--" before a VALUE that starts with "-" or "@".
 
-To replace an existing value, pass its context (vector clock) from "get --context-only" with
---context. Without a context, the new value is stored as a sibling of the existing value, and put
-prints a warning.
+With --replace, the value replaces the key's current values, as a PUT below /v1 does. With --context,
+it replaces only the values that an earlier get has returned. Without either flag, the value is
+stored as a sibling of any existing value, and put prints a warning.
 
 A key in a consistent bucket type has no siblings, so put overwrites its value. There, --if-absent
 and --if-version make the write an atomic compare-and-set, and --verbose prints the new version.
 
 See docs/concepts/vector-clocks.md and docs/develop/linearizable.md.`,
-		Example: `  cartwheel put fruit apple 'green'
+		Example: `  cartwheel put fruit apple 'green' --replace
   cartwheel put fruit pear '{"colour":"yellow"}' --content-type application/json --meta origin=garden -v
   printf 'bytes' | cartwheel put fruit plum --w all`,
 		Args: cmdutil.RangeArgs(2, 3),
@@ -58,7 +58,11 @@ See docs/concepts/vector-clocks.md and docs/develop/linearizable.md.`,
 			if opts.IfAbsent && opts.IfVersion != 0 {
 				return exit.Usagef("--if-absent cannot be combined with --if-version")
 			}
-			opts.FirstAttempt = opts.RequestID == "" && isKnownLinearizable(key, opts.Conditions)
+			if opts.Replace && cmd.Flags().Changed("context") {
+				return exit.Usagef("--replace cannot be combined with --context; use --context to keep the values that were written after your get")
+			}
+			// A key remembers the id of a replacement for long, also if the first attempt is marked.
+			opts.FirstAttempt = opts.RequestID == "" && (opts.Replace || isKnownLinearizable(key, opts.Conditions))
 			var err error
 			if opts.RequestID, err = resolveRequestID(opts.RequestID); err != nil {
 				return err
@@ -83,7 +87,7 @@ See docs/concepts/vector-clocks.md and docs/develop/linearizable.md.`,
 				obj, err := c.Put(cmd.Context(), key, value, opts)
 				if _, unknown := errors.AsType[*client.IndeterminateError](err); errors.Is(err, client.ErrWrongType) && !unknown {
 					return fmt.Errorf(`the bucket type %q has a data type, so it does not accept plain values; `+
-						`use "cartwheel incr" for a counter, or "cartwheel update" for a set, map or sketch`, key.Type)
+						`use "cartwheel incr --type %[1]s" for a counter, or "cartwheel update --type %[1]s" for a set, map or sketch`, key.Type)
 				}
 				if err != nil {
 					return errmsg.WithRequestID(err, opts.RequestID)
@@ -91,7 +95,8 @@ See docs/concepts/vector-clocks.md and docs/develop/linearizable.md.`,
 				if err := printReceipt(cmd, verbose, obj.Receipt); err != nil {
 					return err
 				}
-				if obj.Version == 0 { // A consistent type has no siblings.
+				warnOfMistakenValue(cmd, key, args, value.Body)
+				if obj.Version == 0 && !opts.Replace { // A consistent type has no siblings, and the node warns if it cannot replace.
 					warnOfSiblings(cmd, c, key, obj.Receipt)
 				}
 				return nil
@@ -104,6 +109,7 @@ See docs/concepts/vector-clocks.md and docs/develop/linearizable.md.`,
 	f.StringVar(&value.ContentEncoding, "content-encoding", "", "encoding of a value that is already compressed, such as gzip")
 	addTTLFlag(f, &value.TTL)
 	f.StringVar(&opts.Context, "context", "", "context from an earlier get; the write replaces the values that the get returned")
+	f.BoolVar(&opts.Replace, "replace", false, "replace the key's current values instead of adding a sibling; needs nodes of version 0.8.0 or later")
 	f.StringArrayVar(&meta, "meta", nil, "user metadata as `name=value`; can be repeated")
 	f.BoolVarP(&verbose, "verbose", "v", false, "print the receipt, which shows how many replicas acknowledged the write")
 	f.BoolVar(&opts.IfAbsent, "if-absent", false, "write only if the key has no value, or else exit with code 7; needs a consistent type")
@@ -114,11 +120,23 @@ See docs/concepts/vector-clocks.md and docs/develop/linearizable.md.`,
 	return cmd
 }
 
+// warnOfMistakenValue warns if put has probably stored something other than what the user meant.
+func warnOfMistakenValue(cmd *cobra.Command, key client.Key, args []string, body []byte) {
+	switch {
+	case len(args) == 2 && len(body) == 0:
+		output.Warn(cmd.ErrOrStderr(), "cartwheel: stored an empty value under the key %q in the bucket %q, because VALUE is missing "+
+			"and standard input is empty; the usage is: cartwheel put BUCKET KEY VALUE", key.Key, key.Bucket)
+	case len(args) == 3 && strings.HasPrefix(args[2], "@") && cmd.ArgsLenAtDash() < 0:
+		output.Warn(cmd.ErrOrStderr(), `cartwheel: stored the text %.80q, and not a file; to store a file, use "cartwheel put --replace BUCKET KEY < FILE", `+
+			`and to store such a text without this warning, put "--" before it`, args[2])
+	}
+}
+
 // siblingCheckTimeout limits each read with which put checks for siblings after the write.
 const siblingCheckTimeout = 2 * time.Second
 
-// hasSiblings reports whether a key has siblings. If the bucket's read quorum is not available, which is likely after a write
-// with --w 1, it reads a single replica. It returns false if that fails too.
+// hasSiblings reports whether a key has different siblings. If the bucket's read quorum is not available, which is likely after
+// a write with --w 1, it reads a single replica. It returns false if that fails too.
 func hasSiblings(ctx context.Context, c *client.Client, key client.Key, written client.Receipt) bool {
 	var usual client.Quorum
 	if written.Zones != "" {
@@ -127,6 +145,9 @@ func hasSiblings(ctx context.Context, c *client.Client, key client.Key, written 
 	for _, quorum := range []client.Quorum{usual, {R: "1", PR: "0", NodeConfirms: "0"}} {
 		attempt, cancel := context.WithTimeout(ctx, siblingCheckTimeout)
 		obj, err := c.Head(attempt, key, client.GetOptions{Quorum: quorum})
+		if err == nil && obj.Siblings { // Only the values show whether the siblings are identical.
+			obj, err = c.Get(attempt, key, client.GetOptions{Quorum: quorum})
+		}
 		cancel()
 		if err == nil {
 			return obj.Siblings
@@ -143,7 +164,7 @@ func hasSiblings(ctx context.Context, c *client.Client, key client.Key, written 
 func warnOfSiblings(cmd *cobra.Command, c *client.Client, key client.Key, written client.Receipt) {
 	if hasSiblings(cmd.Context(), c, key, written) {
 		output.Warn(cmd.ErrOrStderr(), "cartwheel: %s now has siblings, because this write's context was missing or out of date; "+
-			`see "cartwheel get --help" for how to resolve them`, output.Printable(key.String()))
+			`to overwrite all values, use "cartwheel put --replace", or see "cartwheel get --help"`, output.Printable(key.String()))
 	}
 }
 

@@ -37,8 +37,8 @@ key and the value, and each sibling gets its own line. Values are escaped to fit
 --json for their exact bytes and their contexts. As with "cartwheel keys", a key without further
 columns is escaped only on a terminal, so use --json in a script if keys can contain line breaks.
 
-A query without hits succeeds. A query fails while the index is being built, or if too few replicas
-can be read. The hits printed before a failure are incomplete.
+A query without hits succeeds, unless the index does not exist (exit code 3). A query also fails while
+the index is being built, or if too few replicas can be read. The hits printed before that are incomplete.
 
 See docs/develop/indexes.md.`,
 		Example: `  cartwheel query users email_bin anna@example.com --values
@@ -53,9 +53,15 @@ See docs/develop/indexes.md.`,
 				}
 			}
 			show.terms = show.terms || show.json
-			return show.print(cmd, remote, q.Limit, "hits", func(c *client.Client) iter.Seq2[client.Hit, error] {
+			err := show.print(cmd, remote, bucket, q.Limit, "hits", func(c *client.Client) iter.Seq2[client.Hit, error] {
 				return c.Query(cmd.Context(), bucket, q)
 			})
+			if errors.Is(err, client.ErrUndeclaredIndex) {
+				defer remote.NoteIfBucketIsElsewhere(cmd.Context(), bucket)
+				return reportMissingIndex(cmd, remote, bucket, q.Index,
+					"the bucket "+bucket.String()+" has no index "+q.Index+`; declare the index with "cartwheel index add BUCKET NAME POINTER"`)
+			}
+			return err
 		},
 	}
 	f := cmd.Flags()
@@ -77,7 +83,7 @@ type hitOutput struct{ json, terms bool }
 
 // print prints hits as they arrive. In JSON, the field noun holds the hits, and a failure leaves the
 // document unterminated.
-func (o hitOutput) print(cmd *cobra.Command, remote *connect.Remote, limit int, noun string,
+func (o hitOutput) print(cmd *cobra.Command, remote *connect.Remote, bucket client.Bucket, limit int, noun string,
 	hits func(*client.Client) iter.Seq2[client.Hit, error]) error {
 	if limit < 0 {
 		return exit.Usagef("--limit %d must not be negative", limit)
@@ -100,6 +106,9 @@ func (o hitOutput) print(cmd *cobra.Command, remote *connect.Remote, limit int, 
 				return explainIndexError(err)
 			}
 			p.count++
+		}
+		if p.count == 0 {
+			defer remote.NoteIfBucketIsElsewhere(cmd.Context(), bucket)
 		}
 		return p.finish()
 	})

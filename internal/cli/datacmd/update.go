@@ -1,7 +1,10 @@
 package datacmd
 
 import (
+	"cmp"
+	"context"
 	"errors"
+	"fmt"
 	"os"
 	"strconv"
 	"strings"
@@ -25,8 +28,8 @@ func newIncrCmd(remote *connect.Remote) *cobra.Command {
 		Long: `Add N to a counter, and print the new value. N is 1 by default, and may be negative. A counter that
 does not exist starts at 0. Concurrent increments all count.
 
-Use --type counters, which needs no setup. Without --type, the counter is a Riak 1.4 counter in an
-ordinary bucket, where a put or delete can conflict with increments.
+Use --type counters, which needs no setup. Without --type, the counter is a separate, legacy
+counter in an ordinary bucket, where a put or delete can conflict with increments.
 
 See docs/develop/data-types.md.`,
 		Example: `  cartwheel incr likes post-7 --type counters
@@ -151,6 +154,26 @@ func (u *updateFlags) apply(cmd *cobra.Command, remote *connect.Remote, args []s
 		if u.opts.ReturnValue && len(value.JSON) == 0 {
 			output.Warn(cmd.ErrOrStderr(), "cartwheel: the update succeeded, but the node returned no value")
 		}
+		if cmp.Or(u.key.Type, "default") == "default" && u.isNewCounter(cmd.Context(), c, value, op) {
+			output.Warn(cmd.ErrOrStderr(), "cartwheel: %s is a new legacy counter in the bucket type default; "+
+				"use --type counters for the counter that the manual and the clients use", output.Printable(u.key.String()))
+		}
 		return u.show.printTyped(cmd.OutOrStdout(), cmd.ErrOrStderr(), u.key, value)
 	})
+}
+
+// isNewCounter reports whether a counter was 0 before op, given the result of op. With --quiet, it has to read the counter,
+// and returns false if that fails.
+func (u *updateFlags) isNewCounter(ctx context.Context, c *client.Client, value *client.TypedValue, op client.Operation) bool {
+	if u.quiet {
+		var err error
+		if value, err = c.GetTyped(ctx, u.key, client.TypedGetOptions{Quorum: client.Quorum{Timeout: siblingCheckTimeout}}); err != nil {
+			return false
+		}
+	}
+	amount := fmt.Sprint(op)
+	if raw, ok := op.(client.RawOp); ok {
+		amount = strings.TrimSpace(string(raw))
+	}
+	return string(value.JSON) == amount
 }

@@ -34,6 +34,7 @@ func echoUpdates(f *clitest.FakeNode) {
 }
 
 func TestIncr(t *testing.T) {
+	legacy := []string{"new legacy counter", "--type counters"}
 	echoUpdates(clitest.StartFakeNode(t))
 	for _, tc := range []struct {
 		args   string
@@ -41,10 +42,10 @@ func TestIncr(t *testing.T) {
 		stdout string
 		words  []string
 	}{
-		{"incr b k", 0, "1\n", nil},
-		{"incr b k +5", 0, "5\n", nil},
-		{"incr b k -15 --w 2", 0, "-15\n", nil},
-		{"incr b k -- -5", 0, "-5\n", nil},
+		{"incr b k", 0, "1\n", legacy},
+		{"incr b k +5", 0, "5\n", legacy},
+		{"incr b k -15 --w 2", 0, "-15\n", legacy},
+		{"incr b k -- -5", 0, "-5\n", legacy},
 		{"--type counters incr --notfound-ok b -7 -9223372036854775808", 0, "-9223372036854775808\n", nil},
 		{"incr b k -5 -q", 0, "", nil},
 		{"incr b k -v --ttl 2m -5", 0, "-5\n", []string{"attempt=1 ttl=+120000ms"}},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"cartwheel/client"
 	"cartwheel/internal/cli/errmsg"
@@ -73,7 +74,7 @@ func Report(w io.Writer, err error) int {
 	if _, ok := errors.AsType[*client.ConditionError](err); ok {
 		return Condition
 	}
-	if errors.Is(err, client.ErrNotFound) {
+	if errors.Is(err, client.ErrNotFound) || isUnknownType(err) {
 		return NotFound
 	}
 	if e, ok := errors.AsType[*client.QuorumError](err); ok && !errors.Is(e, client.ErrNotReady) {
@@ -86,6 +87,13 @@ func Report(w io.Writer, err error) int {
 		return Quorum // too few replicas were up or had built the index
 	}
 	return Failed
+}
+
+// isUnknownType reports whether a node has rejected a request for an unknown bucket type. Older nodes send no code, but
+// only Riak's text.
+func isUnknownType(err error) bool {
+	e, ok := errors.AsType[*client.StatusError](err)
+	return ok && strings.HasPrefix(e.Message, "Unknown bucket type") && !errors.As(err, new(*client.IndeterminateError))
 }
 
 // isRejectedByClient reports whether the client library rejected the request without sending it,

@@ -64,12 +64,13 @@ See docs/operate/monitoring.md.`,
 	}
 	cmd.Flags().BoolVar(&show.check, "check", false, "print only the health, and exit with 0 (healthy), 6 (repairing) or 1 (degraded)")
 	cmd.Flags().BoolVar(&show.watch, "watch", false, "print the status again whenever it changes; with --check, stop when the cluster is healthy")
+	cmd.Flags().BoolVar(&show.downgrade, "downgrade", false, "also show whether the members can be downgraded, which is the default while their versions differ")
 	cmdutil.AddJSONFlag(cmd, &show.json)
 	return cmd
 }
 
 // statusOutput holds the flags of "status".
-type statusOutput struct{ json, check, watch bool }
+type statusOutput struct{ json, check, watch, downgrade bool }
 
 // fetchStatus requests the cluster's status from a node. It also returns an error if the node has
 // no ring yet (except with --json), or if --check is set and the node is too old to report the
@@ -99,7 +100,7 @@ func (o statusOutput) print(w io.Writer, p output.Palette, s clusterStatus) erro
 	}
 	text := s.renderHealth(p)
 	if !o.check {
-		text = s.render(p)
+		text = s.render(p, o.downgrade)
 	}
 	_, err := io.WriteString(w, text)
 	return err

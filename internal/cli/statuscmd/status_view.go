@@ -46,7 +46,7 @@ func (s clusterStatus) renderHealth(p output.Palette) string {
 
 // render returns the full text of "status": the health, security, members, versions and pending
 // repairs. It sorts s.Members by name.
-func (s clusterStatus) render(p output.Palette) string {
+func (s clusterStatus) render(p output.Palette, withDowngrade bool) string {
 	var b strings.Builder
 	b.WriteString(s.renderHealth(p))
 	b.WriteString(s.renderUnpatchedWarning(p))
@@ -65,7 +65,7 @@ func (s clusterStatus) render(p output.Palette) string {
 	fmt.Fprintf(&b, "ring version %d, %s; %d of %s up\n\n", s.RingVersion, paint.Sprint(settled), up, output.Plural(len(s.Members), "member"))
 	b.WriteString(RenderMembers(s.Cluster, p))
 	b.WriteString(s.renderReplication())
-	renderVersions(&b, s.Versions, p)
+	renderVersions(&b, s.Versions, p, withDowngrade)
 	b.WriteString(renderTLS(s.Members, p))
 	renderRepair(&b, s.repairsWithoutReplaced(), output.Printable(s.Node), p)
 	if s.MemoryLimit > 0 {

@@ -10,9 +10,9 @@ import (
 	"cartwheel/internal/monitor/health"
 )
 
-// renderVersions writes the versions that the members run, and whether they can be downgraded. v is
-// nil for an older node.
-func renderVersions(b *strings.Builder, v *client.Versions, p output.Palette) {
+// renderVersions writes the versions that the members run. If the versions differ or withDowngrade is
+// set, it adds whether the members can be downgraded. v is nil for an older node.
+func renderVersions(b *strings.Builder, v *client.Versions, p output.Palette, withDowngrade bool) {
 	if v == nil {
 		return
 	}
@@ -20,7 +20,11 @@ func renderVersions(b *strings.Builder, v *client.Versions, p output.Palette) {
 	if v.Mixed {
 		line = p.Warn.Sprint("versions differ: " + output.Printable(v.Text))
 	}
-	fmt.Fprintf(b, "\n%s\ndowngrade to %s: %s\n", line, output.Printable(health.VersionNumber(v.Downgrade.To)), downgradeState(v.Downgrade.State))
+	fmt.Fprintf(b, "\n%s\n", line)
+	if !v.Mixed && !withDowngrade {
+		return
+	}
+	fmt.Fprintf(b, "downgrade to %s: %s\n", output.Printable(health.VersionNumber(v.Downgrade.To)), downgradeState(v.Downgrade.State))
 	for _, reason := range v.Downgrade.Reasons {
 		fmt.Fprintf(b, "  %s\n", output.Printable(reason))
 	}

@@ -88,7 +88,7 @@ func TestSummarizeReplicas(t *testing.T) {
 // Colour codes must not change the alignment of the columns.
 func TestColours(t *testing.T) {
 	s := clusterStatus{&client.Cluster{Members: []client.Member{{Name: "n1", Status: "member"}, {Name: "a-long-name", Status: "member", Alive: true}}}}
-	plain, coloured := s.render(output.MakePalette(false)), s.render(output.MakePalette(true))
+	plain, coloured := s.render(output.MakePalette(false), false), s.render(output.MakePalette(true), false)
 	if !strings.Contains(coloured, "\x1b[31;1mdown\x1b[") || strings.Contains(plain, "\x1b") {
 		t.Errorf("coloured %q\nplain %q", coloured, plain)
 	}
@@ -110,7 +110,7 @@ func TestStatusNamesReplacedMember(t *testing.T) {
 		Members: []client.Member{{Name: uuid, UUID: uuid, Status: "removed", ReplacedBy: "n3"}, {Name: "n3", Status: "joining"}},
 		Repair:  client.Repair{Hints: []client.Hints{{Owner: uuid, Count: 1}}, Dirty: []client.Dirty{{Owner: uuid}}},
 	}}
-	got := s.render(output.NewPalette(&strings.Builder{}))
+	got := s.render(output.NewPalette(&strings.Builder{}), false)
 	if strings.Contains(got, uuid) || !strings.Contains(got, "n3 (old)") || !strings.Contains(got, "being replaced") {
 		t.Errorf("the status is:\n%s", got)
 	}
@@ -119,7 +119,7 @@ func TestStatusNamesReplacedMember(t *testing.T) {
 func TestStatusDoesNotCallADownMemberInsecure(t *testing.T) {
 	s := clusterStatus{&client.Cluster{Members: []client.Member{{Name: "a", Alive: true}, {Name: "b"}},
 		Raw: []byte(`{"verdict":{"auth":{"a":{"mode":"require"}},"peers":{"a":{}}}}`)}}
-	got := s.render(output.MakePalette(false))
+	got := s.render(output.MakePalette(false), false)
 	for _, words := range []string{"required by 1 of 2 members (1 not responding)", "TLS between nodes (1 not responding)"} {
 		if !strings.Contains(got, words) {
 			t.Errorf("%q is not in\n%s", words, got)
@@ -130,7 +130,7 @@ func TestStatusDoesNotCallADownMemberInsecure(t *testing.T) {
 func TestStatusNamesClientsWithoutAToken(t *testing.T) {
 	s := clusterStatus{&client.Cluster{Members: make([]client.Member, 3), Raw: []byte(`{"verdict":{"auth":{"a":{"mode":"require"},
 		"b":{"mode":"observe","observed":[{"address":"10.0.0.7","why":"no token","requests":4}]},"c":{"mode":"off"}}}}`)}}
-	got := s.render(output.MakePalette(false))
+	got := s.render(output.MakePalette(false), false)
 	for _, words := range []string{"required by 1 of 3", "auth=observe on b, so requests without a token are accepted", "off on c", "at 10.0.0.7: no token"} {
 		if !strings.Contains(got, words) {
 			t.Errorf("%q is not in\n%s", words, got)
