@@ -1,0 +1,167 @@
+package clients
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"cartwheel/client"
+	"cartwheel/internal/testkit/e2e"
+)
+
+// outcome is what a user sees after one action in a tool.
+type outcome struct {
+	failed  bool
+	message string
+}
+
+// action does one thing in a bucket. option is empty, or the option that the message of an earlier action has named.
+type action func(t *testing.T, bucket, option string) outcome
+
+// tool is one way to use a cluster.
+type tool struct {
+	name    string
+	require func(t *testing.T) // skips the test if a program is missing; may be nil
+	// put writes the text "second" to the key "k", which already has a value. query searches the misspelt index nmae_bin
+	// for "Ann". count adds 5 to the counter "c".
+	put, query, count action
+	// A tool whose default differs from /v1 must name these options in its messages.
+	putOption, countOption string
+}
+
+// TestToolsAgreeWithV1 sends a second write, a misspelt index and a counter through every tool. Each result must be that
+// of /v1, or its message must name an option that gives that result.
+func TestToolsAgreeWithV1(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	url := c.urls[0]
+	for _, tool := range []tool{curlTool(url), commandTool(url), goTool(c.admin), pythonTool(url), javaScriptTool(url)} {
+		t.Run(tool.name, func(t *testing.T) {
+			if tool.require != nil {
+				tool.require(t)
+			}
+			// agree runs an action in a new bucket, and then expects a value at a path below /v1.
+			agree := func(do action, option, path, want string) {
+				t.Helper()
+				for _, given := range []string{"", option} {
+					bucket := client.Bucket{Name: client.NewRequestID()}
+					_, err := c.admin.Put(t.Context(), bucket.Key("k"), textValue("first"), client.PutOptions{})
+					must(t, err)
+					o := do(t, bucket.Name, given)
+					got, err := lab.Get(url + "/v1" + fmt.Sprintf(path, bucket.Name))
+					switch {
+					case !o.failed && err == nil && strings.Contains(string(got), want):
+						return
+					case o.failed || given == option || !strings.Contains(o.message, option):
+						t.Errorf("with the option %q, the outcome is %+v, and /v1 returns %q (error: %v) instead of %q", given, o, got, err, want)
+						return
+					}
+				}
+			}
+			agree(tool.put, tool.putOption, "/buckets/%s/keys/k", "second")
+			agree(tool.count, tool.countOption, "/types/counters/buckets/%s/datatypes/c", `"value":5`)
+
+			users := client.Bucket{Name: client.NewRequestID()}
+			_, err := c.admin.Put(t.Context(), users.Key("k"), client.Value{ContentType: "application/json", Body: []byte(`{"name":"Ann"}`)}, client.PutOptions{})
+			must(t, err)
+			must(t, c.admin.DeclareIndex(t.Context(), client.BucketScope(users), "name_bin", "/name"))
+			must(t, c.admin.AwaitIndex(t.Context(), client.BucketScope(users), "name_bin", nil))
+			if o := tool.query(t, users.Name, ""); !o.failed || !strings.Contains(o.message, "name_bin") {
+				t.Errorf("the query of a misspelt index must fail and suggest the declared index, but its outcome is %+v", o)
+			}
+		})
+	}
+}
+
+// runProgram returns the outcome of a program, whose message is all of its output.
+func runProgram(t *testing.T, program string, args ...string) outcome {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), e2e.ShortTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Env = clientEnvironment()
+	output, err := cmd.CombinedOutput()
+	return outcome{err != nil, string(output)}
+}
+
+func curlTool(url string) tool {
+	curl := func(method, path string, args ...string) action {
+		return func(t *testing.T, bucket, _ string) outcome {
+			return runProgram(t, "curl", append([]string{"-sS", "--fail-with-body", "-X", method, url + "/v1" + fmt.Sprintf(path, bucket)}, args...)...)
+		}
+	}
+	return tool{
+		name:    "curl",
+		require: func(t *testing.T) { e2e.RequireTools(t, "curl") },
+		put:     curl(http.MethodPut, "/buckets/%s/keys/k", "-d", "second"),
+		query:   curl(http.MethodGet, "/buckets/%s/index/nmae_bin/Ann"),
+		count:   curl(http.MethodPost, "/types/counters/buckets/%s/datatypes/c", "--json", "5"),
+	}
+}
+
+func commandTool(url string) tool {
+	command := func(line string) action {
+		return func(t *testing.T, bucket, option string) outcome {
+			args := strings.Fields(fmt.Sprintf(line, bucket) + " --endpoint " + url + " " + option)
+			p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: args})
+			return outcome{code != 0, p.Stderr.String()}
+		}
+	}
+	return tool{
+		name: "command",
+		put:  command("put %s k second"), putOption: "--replace",
+		query: command("query %s nmae_bin Ann"),
+		count: command("incr %s c 5"), countOption: "--type counters",
+	}
+}
+
+// goTool always sets Replace and the bucket type, because a successful call of the Go client has no message.
+func goTool(c *client.Client) tool {
+	result := func(_ any, err error) outcome { return outcome{err != nil, fmt.Sprint(err)} }
+	return tool{
+		name: "go",
+		put: func(t *testing.T, bucket, _ string) outcome {
+			return result(c.Put(t.Context(), client.Key{Bucket: bucket, Key: "k"}, textValue("second"), client.PutOptions{Replace: true}))
+		},
+		query: func(t *testing.T, bucket, _ string) outcome {
+			return result(c.QueryPage(t.Context(), client.Bucket{Name: bucket}, client.IndexQuery{Index: "nmae_bin", From: "Ann"}))
+		},
+		count: func(t *testing.T, bucket, _ string) outcome {
+			return result(c.Increment(t.Context(), client.Key{Type: "counters", Bucket: bucket, Key: "c"}, 5, client.ApplyOptions{}))
+		},
+	}
+}
+
+func pythonTool(url string) tool {
+	python := func(statement string) action {
+		return func(t *testing.T, bucket, _ string) outcome {
+			return runProgram(t, "python3", "-c", fmt.Sprintf("import cartwheel\ndb = cartwheel.Client(%q, timeout=60)\n"+statement, url, bucket))
+		}
+	}
+	return tool{
+		name: "python", require: requirePython,
+		put:   python(`db.bucket(%q).put("k", "second")`),
+		query: python(`list(db.bucket(%q).query("nmae_bin", "Ann"))`),
+		count: python(`db.counter(%q, "c").increment(5)`),
+	}
+}
+
+func javaScriptTool(url string) tool {
+	node := func(statement string) action {
+		return func(t *testing.T, bucket, _ string) outcome {
+			const prelude = "import { createClient } from %q; const db = createClient({ endpoints: [%q], timeout: 60000 });"
+			module := "file://" + filepath.Join(lab.Root, "clients/js/src/node.js")
+			return runProgram(t, "node", "--input-type=module", "-e", fmt.Sprintf(prelude+statement+"; db.close();", module, url, bucket))
+		}
+	}
+	return tool{
+		name: "javascript", require: requireNodeJS,
+		put:   node(`await db.bucket(%q).put("k", "second")`),
+		query: node(`for await (const hit of db.bucket(%q).query("nmae_bin", "Ann")) console.log(hit)`),
+		count: node(`await db.counter(%q, "c").increment(5)`),
+	}
+}

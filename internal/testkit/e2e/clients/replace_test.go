@@ -1,0 +1,118 @@
+package clients
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/client"
+	"cartwheel/internal/testkit/e2e"
+)
+
+func TestReplaceInGo(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	session := c.admin.Session()
+	for _, typ := range []string{"default", "consistent"} {
+		key := client.Key{Type: typ, Bucket: "b", Key: "a/../+ \xff"}
+		put := func(value client.Value, opts client.PutOptions) {
+			t.Helper()
+			_, err := session.Put(t.Context(), key, value, opts)
+			must(t, err)
+		}
+		put(textValue("one"), client.PutOptions{})
+		put(textValue("two"), client.PutOptions{})
+		first := client.PutOptions{Replace: true, RequestID: client.NewRequestID()}
+		put(textValue("three"), first)
+		last := client.Value{ContentType: "application/json", Body: []byte(`{ "n": 4 }`), Meta: map[string]string{"by": "ann"}, TTL: time.Hour}
+		put(last, client.PutOptions{Replace: true})
+		put(textValue("three"), first) // A late retry must not replace the later value.
+		obj, err := session.Get(t.Context(), key, client.GetOptions{Resolve: client.ResolveSiblings})
+		must(t, err)
+		if v := obj.Values[0]; obj.Siblings || obj.Context == "" || string(v.Body) != string(last.Body) || v.Meta["by"] != "ann" || v.Expires.IsZero() {
+			t.Errorf("%s: got %+v", typ, obj)
+		}
+		if _, err := session.Put(t.Context(), key, last, client.PutOptions{Replace: true, ReturnBody: true}); !errors.Is(err, client.ErrBadRequest) {
+			t.Errorf("%s: with ReturnBody: %v", typ, err)
+		}
+	}
+	for typ, want := range map[string]func(error) bool{
+		"counters": func(err error) bool { return errors.Is(err, client.ErrWrongType) },
+		"nosuch":   func(err error) bool { return errors.As(err, new(*client.StatusError)) },
+	} {
+		if _, err := c.admin.Put(t.Context(), client.Key{Type: typ, Bucket: "b", Key: "k"}, textValue("v"), client.PutOptions{Replace: true}); !want(err) {
+			t.Errorf("%s: %v", typ, err)
+		}
+	}
+}
+
+// TestCommandExplainsSurprises runs command lines in order. Each must print the given text to standard error, or nothing.
+func TestCommandExplainsSurprises(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	file := filepath.Join(t.TempDir(), "records")
+	must(t, os.WriteFile(file, []byte(`{"key":"k","value":"v"}`+"\n"), 0o600))
+	for _, step := range []struct {
+		line   string
+		code   int
+		stderr string
+	}{
+		{"put same k v", 0, ""},
+		{"put same k v", 0, ""},
+		{"get same k", 0, ""},
+		{"put same k w", 0, "--replace"},
+		{"get same k", 4, "--replace"},
+		{"put same k x --replace --context c", 2, "cannot be combined"},
+		{"load same FILE --replace", 0, ""},
+		{"get same k", 0, ""},
+		{"load twice FILE", 0, ""},
+		{"load twice FILE", 0, ""},
+		{"get twice k", 0, ""},
+		{"put greeting hello", 0, `empty value under the key "hello"`},
+		{"put greeting empty -", 0, ""},
+		{"put greeting file @name", 0, "< FILE"},
+		{"put greeting handle -- @name", 0, ""},
+		{"incr likes a 5", 0, "--type counters"},
+		{"incr likes a 5", 0, ""},
+		{"incr likes b --quiet", 0, "--type counters"},
+		{"update likes c 2", 0, "--type counters"},
+		{"incr views a --type counters", 0, ""},
+		{"get likes a --type counters", 3, "use --type default"},
+		{"get views a", 3, "use --type counters"},
+		{"delete views a", 3, "use --type counters"},
+		{"keys views", 0, "use --type counters"},
+		{"count views", 0, "use --type counters"},
+		{"export views", 0, "use --type counters"},
+		{"buckets", 0, "use --type counters"},
+		{"keys nowhere", 0, ""},
+		{"keys likes --prefix x", 0, ""},
+		{`put links k {"owner":"ann"} --type consistent --replace`, 0, ""},
+		{"index add links owner_bin /owner", 0, "use --type consistent"},
+		{"query links owner_bin ann", 0, "use --type consistent"},
+		{"query links owner_bin ann --type consistent", 3, "the index owner_bin exists in another bucket type; use --type default"},
+		{"index drop links owner_bin --type consistent", 3, "use --type default"},
+		{"query links size_num 1", 3, "cartwheel index add"},
+		{"get b k --type nosuch", 3, "nosuch"},
+		{"put b k v --type nosuch --replace", 3, "nosuch"},
+		{"keys b --type nosuch", 3, "nosuch"},
+		{"query b f_bin a --type nosuch", 3, "nosuch"},
+	} {
+		args := append([]string{"--endpoint=" + c.urls[0]}, strings.Fields(strings.Replace(step.line, "FILE", file, 1))...)
+		check := func() error {
+			p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: args})
+			if stderr := p.Stderr.String(); code != step.code || !strings.Contains(stderr, step.stderr) || step.stderr == "" && stderr != "" {
+				return fmt.Errorf("%s: exit code %d with %q, want %d with %q", step.line, code, stderr, step.code, step.stderr)
+			}
+			return nil
+		}
+		if strings.Contains(step.stderr, "use --type") { // On a slow machine, the search of the other types can time out.
+			e2e.Eventually(t, e2e.ShortTimeout, "the command names the other type", check)
+		} else if err := check(); err != nil {
+			t.Error(err)
+		}
+	}
+}
