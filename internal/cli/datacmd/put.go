@@ -87,7 +87,7 @@ See docs/concepts/vector-clocks.md and docs/develop/linearizable.md.`,
 				obj, err := c.Put(cmd.Context(), key, value, opts)
 				if _, unknown := errors.AsType[*client.IndeterminateError](err); errors.Is(err, client.ErrWrongType) && !unknown {
 					return fmt.Errorf(`the bucket type %q has a data type, so it does not accept plain values; `+
-						`use "cartwheel incr --type %[1]s" for a counter, or "cartwheel update --type %[1]s" for a set, map or sketch`, key.Type)
+						`use "cartwheel incr" for a counter, or "cartwheel update" for a set, map or sketch`, key.Type)
 				}
 				if err != nil {
 					return errmsg.WithRequestID(err, opts.RequestID)
