@@ -1,7 +1,6 @@
 package datacmd
 
 import (
-	"cmp"
 	"context"
 	"iter"
 
@@ -35,7 +34,7 @@ cannot be listed, the command fails and the list is incomplete. A note names oth
 			if err == nil {
 				first := client.ListOptions{Prefix: opts.Prefix, Start: opts.Start, Scope: opts.Scope, Limit: 1}
 				remote.NoteOtherTypes(cmd.Context(), typ, "there are buckets", func(ctx context.Context, c *client.Client, other string) bool {
-					if other == cmp.Or(typ, "default") { // The note is due even if this type has buckets.
+					if typ == "" && other == "default" { // Without --type, the note is due even if the list is not empty.
 						return false
 					}
 					page, err := c.BucketsPage(ctx, other, first)
