@@ -288,7 +288,7 @@ func checkDeadOwner(t *testing.T, c *awareClient, nodes []*nodetest.Node) {
 		t.Errorf("with an unresponsive owner, the writes took %v of simulated time, want no wait for a timeout", took)
 	}
 	for _, key := range nodetest.NumberedKeys("k", 80) {
-		if obj, err := c.Get(t.Context(), bucket.Key(key), client.GetOptions{Quorum: client.Quorum{R: "all"}}); err != nil || obj.Siblings {
+		if obj, err := c.Get(t.Context(), bucket.Key(key), client.GetOptions{Quorum: client.Quorum{R: "all"}, Resolve: client.ResolveSiblings}); err != nil || obj.Siblings {
 			t.Errorf("%s: got %+v, %v; want one value", key, obj, err)
 		}
 	}

@@ -278,7 +278,7 @@ func (r *Run) sendGet(ctx context.Context, l *loadState, op *Op, e *endpoint) *r
 	if l.isTyped() {
 		return r.sendTypedGet(ctx, l, op, e)
 	}
-	obj, err := e.Get(ctx, l.bucket.Key(op.Key), client.GetOptions{Quorum: readQuorum(op.Level, r.cfg.Timeout)})
+	obj, err := e.Get(ctx, l.bucket.Key(op.Key), client.GetOptions{Quorum: readQuorum(op.Level, r.cfg.Timeout), Resolve: client.ResolveSiblings})
 	r.finishAttempt(op, e, err)
 	if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
 		op.Outcome, op.Error, op.Receipt = outcomeOK, "", missing.Receipt.String()

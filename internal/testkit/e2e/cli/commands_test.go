@@ -152,8 +152,8 @@ func (c commandRunner) checkLists(t *testing.T) {
 	}
 	c.expect(t, []string{"count", "odd", "--type", "solo", "--prefix", "a", "--json"}, 0, "{\n  \"type\": \"solo\",\n  \"bucket\": \"odd\",\n  \"count\": 2\n}\n")
 	c.expect(t, []string{"buckets", "--type", "solo"}, 0, "odd\n")
-	c.expect(t, []string{"buckets", "--sort", "--json"}, 0, "{\"buckets\": [\n  \"fruit\",\n  \"wide\"\n]}\n")
-	c.expect(t, []string{"buckets", "--type", "votes"}, 0, "")
+	c.expect(t, []string{"buckets", "--sort", "--json"}, 0, "{\"buckets\": [\n  \"fruit\",\n  \"wide\"\n]}\n", "--type solo")
+	c.expect(t, []string{"buckets", "--type", "votes"}, 0, "", "--type default")
 }
 
 // checkErrors checks the messages and exit codes of failed commands. If a node rejects a request,
@@ -164,7 +164,7 @@ func (c commandRunner) checkErrors(t *testing.T) {
 	for _, args := range []string{
 		"get b k", "get b k --context-only", "get b k --vtag x", "put b k v", "delete b k", "keys b", "buckets", "count b",
 	} {
-		c.expect(t, append(strings.Fields(args), "--type", "nope"), 1, "", unknown)
+		c.expect(t, append(strings.Fields(args), "--type", "nope"), 3, "", unknown)
 	}
 	for _, args := range []string{"get wide grün --r 4", "get wide grün --context-only --r 4", "put wide grün v --w 4"} {
 		c.expect(t, strings.Fields(args), 1, "", "the node rejected the request: The quorum ")

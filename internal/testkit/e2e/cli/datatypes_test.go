@@ -24,8 +24,8 @@ func (c commandRunner) checkDataTypes(t *testing.T) {
 	c.expect(t, words("get carts anna --type gsets"), 3, "", "was not found")
 
 	retried := words("incr pages home 9007199254740993 --request-id " + strings.Repeat("a", 32))
-	c.expect(t, retried, 0, "9007199254740993\n")
-	c.expect(t, retried, 0, "9007199254740993\n")
+	c.expect(t, retried, 0, "9007199254740993\n", "legacy counter")
+	c.expect(t, retried, 0, "9007199254740993\n", "legacy counter")
 	c.expect(t, words("get pages home"), 0, "9007199254740993\n")
 	c.expect(t, words("put pages plain text --content-type application/riak_counter"), 0, "")
 	c.expect(t, words("get pages plain"), 0, "text")

@@ -117,7 +117,7 @@ func textValue(text string) client.Value {
 
 // readValues returns all siblings of a key, and none if the key is missing.
 func readValues(ctx context.Context, c *client.Client, key client.Key, quorum client.Quorum) (values []string, err error) {
-	object, err := c.Get(ctx, key, client.GetOptions{Quorum: quorum})
+	object, err := c.Get(ctx, key, client.GetOptions{Quorum: quorum, Resolve: client.ResolveSiblings})
 	if errors.Is(err, client.ErrNotFound) {
 		return nil, nil
 	}

@@ -86,7 +86,7 @@ func scrapeLiveNode(t *testing.T) string {
 		t.Error("the metrics lack the version or the commit time")
 	}
 	// A cluster that was bootstrapped with certificates has a ring of format 2.
-	awaitCommandOutput(t, n, "not possible\n  Version 0.1.0 cannot read this ring (format 2)", "status")
+	awaitCommandOutput(t, n, "not possible\n  Version 0.1.0 cannot read this ring (format 2)", "status", "--downgrade")
 	awaitCommandOutput(t, n, `"kind": "durability"`, "status", "--json")
 	scrape, err := lab.Get("http://" + n.HTTP + "/metrics")
 	if err != nil {
@@ -137,7 +137,7 @@ func TestMonitoringAndUpgradeDocuments(t *testing.T) {
 	d.AwaitReady(t)
 	n := &e2e.Node{Name: "n1", HTTP: d.HTTPAddr(0)}
 	// This waits until all nodes have counted their records.
-	awaitCommandOutput(t, n, "downgrade to 0.1.0: possible", "status")
+	awaitCommandOutput(t, n, "downgrade to 0.1.0: possible", "status", "--downgrade")
 	runSectionRetryingLast(t, d, "docs/operate/upgrades.md", "Upgrade a cluster")
 	runSection(t, d, "docs/operate/upgrades.md", "Downgrade", "")
 	t.Run("doctor", func(t *testing.T) {

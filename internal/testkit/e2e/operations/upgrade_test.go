@@ -89,7 +89,7 @@ func TestRollingUpgrade(t *testing.T) {
 		w.awaitProgress(t)
 		restartWithBinary(t, nodes[i], lab)
 		awaitCommandOutput(t, nodes[i], "healthy: all 3 members are up", "status", "--check")
-		awaitCommandOutput(t, nodes[0], wantStatus, "status")
+		awaitCommandOutput(t, nodes[0], wantStatus, "status", "--downgrade")
 		if i == 0 {
 			awaitCommandOutput(t, nodes[0], "member n2 runs an older version", "tombstones", "--json")
 		}
@@ -204,13 +204,13 @@ func TestDowngradeWithRestrictions(t *testing.T) {
 	first := firstRelease.newLab(t)
 	n := lab.StartCluster(t, 1)[0]
 	restartWithBinary(t, n, lab, "--reap-after", "1s")
-	awaitCommandOutput(t, n, "downgrade to 0.1.0: possible\n", "status")
+	awaitCommandOutput(t, n, "downgrade to 0.1.0: possible\n", "status", "--downgrade")
 	awaitCommandOutput(t, n, "", "put", "b", "deleted", "v")
 	sendRequest(t, "DELETE", n.HTTP, "/buckets/b/keys/deleted", "", "Host", n.HTTP)
-	awaitCommandOutput(t, n, "possible with restrictions\n  Tombstones have been reaped", "status")
+	awaitCommandOutput(t, n, "possible with restrictions\n  Tombstones have been reaped", "status", "--downgrade")
 	restartWithBinary(t, n, lab)
 	awaitCommandOutput(t, n, "", "put", "b", "ended", "too late", "--ttl", "1ms")
-	awaitCommandOutput(t, n, "possible with restrictions\n  This cluster uses expiry", "status")
+	awaitCommandOutput(t, n, "possible with restrictions\n  This cluster uses expiry", "status", "--downgrade")
 	awaitCommandOutput(t, n, "", "props", "sessions", "ttl=1ms")
 	expectStatus := func(key string, want int) {
 		t.Helper()
@@ -240,14 +240,14 @@ func TestDowngradeFailsAfterReplacement(t *testing.T) {
 	awaitCommandOutput(t, n, "", "put", "b", "k", "kept")
 	joined := lab.NewNode(t, "n3", t.TempDir(), "--join", n.Peer)
 	joined.Start(t)
-	awaitCommandOutput(t, n, "on n1, n2, n3\ndowngrade to 0.1.0: possible\n", "status")
+	awaitCommandOutput(t, n, "on n1, n2, n3\ndowngrade to 0.1.0: possible\n", "status", "--downgrade")
 	restartWithBinary(t, n, first)
 	awaitCommandOutput(t, n, "kept", "get", "b", "k", "--r", "3")
 	restartWithBinary(t, n, lab)
 
 	joined.Kill()
 	lab.NewNode(t, "n4", t.TempDir(), "--join", n.Peer, "--replace", "n3").Start(t)
-	awaitCommandOutput(t, n, "not possible\n  Version 0.1.0 cannot read this ring (format 2)", "status")
+	awaitCommandOutput(t, n, "not possible\n  Version 0.1.0 cannot read this ring (format 2)", "status", "--downgrade")
 	restartWithBinary(t, n, first)
 	if code, err := n.Wait(t, e2e.ShortTimeout), n.Stderr.CheckContains("format 2, this program knows format 1"); code != 1 || err != nil {
 		t.Errorf("version 0.1.0 exited with code %d: %v", code, err)
