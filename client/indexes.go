@@ -22,17 +22,17 @@ var errNoIndex = fmt.Errorf("client: the name of an index must not be empty: %w"
 // ErrUndeclaredIndex means that a bucket or bucket type does not declare the named index.
 var ErrUndeclaredIndex = errors.New("the index is not declared")
 
-// unknownIndexError returns the error that /v1 has for a query of an index that does not exist, and nil for any other
-// response. Riak's path may only warn, and return no hits. Nodes older than 0.9.0 send no code, but only a sentence.
+// unknownIndexError returns the error that /v1 has for a query of a misspelt index, and nil for any other response.
+// Riak's path may only warn, and return no hits.
 func (r *response) unknownIndexError() error {
 	message := r.header.Get(headerWarning)
 	if r.isError() {
 		message = r.errorMessage()
 	}
-	if r.header.Get("X-Cartwheel-Error-Code") != "unknown_index" && !strings.Contains(message, " bucket does not declare the index ") {
-		return nil
+	if code := resolveCode(r.header.Get(headerErrorCode), r.status, message); code == "unknown_index" {
+		return &StatusError{Endpoint: r.endpoint, Status: http.StatusBadRequest, Message: message, Code: code}
 	}
-	return &StatusError{Endpoint: r.endpoint, Status: http.StatusBadRequest, Message: message}
+	return nil
 }
 
 // IndexScope is the bucket or bucket type that declares an index. Create it with [BucketScope] or

@@ -103,7 +103,7 @@ func (e *QueryError) Is(target error) bool {
 //
 // If the query cannot be completed, the last iteration yields an error. That error is a
 // [*QueryError] if the index is being built, or if too few replicas can be read. It matches
-// [ErrUndeclaredIndex] if the index is neither declared nor in the header of any value. A query is not a
+// [ErrUndeclaredIndex] if the index has no entries, and its name resembles that of a declared index. A query is not a
 // snapshot, so a key whose term changes concurrently may come twice or not at all.
 func (c *Client) Query(ctx context.Context, bucket Bucket, q IndexQuery) iter.Seq2[Hit, error] {
 	return iterateHits(q.Limit, q.Continuation, func(limit int, continuation string) (HitPage, error) {

@@ -101,6 +101,8 @@ func TestIdenticalSiblingsAreOneValue(t *testing.T) {
 
 func TestQueryOfAnUnknownIndexFails(t *testing.T) {
 	const header, warning, empty = "X-Cartwheel-Error-Code", "X-Cartwheel-Warning", `{"results":[]}`
+	const unused = `This bucket does not declare the index "f_bin", and no value has an index header of that name.`
+	const misspelt = unused + ` Did you mean "g_bin"?`
 	for name, tc := range map[string]struct {
 		node         http.HandlerFunc
 		continuation string
@@ -108,8 +110,9 @@ func TestQueryOfAnUnknownIndexFails(t *testing.T) {
 	}{
 		"header":         {respondWith(200, empty, header, "unknown_index", warning, "Any text."), "", "unknown"},
 		"rejection":      {respondWith(400, "any text", header, "unknown_index"), "", "unknown"},
-		"older node":     {respondWith(200, empty, warning, `This bucket does not declare the index "f_bin"`), "", "unknown"},
-		"later page":     {respondWith(200, empty, warning, `This bucket does not declare the index "f_bin"`), "next", ""},
+		"older node":     {respondWith(200, empty, warning, misspelt), "", "unknown"},
+		"later page":     {respondWith(200, empty, warning, misspelt), "next", ""},
+		"empty headers":  {respondWith(200, empty, warning, unused), "", ""},
 		"declared index": {respondWith(200, empty, warning, "No value of this bucket has a term"), "", ""},
 	} {
 		_, err := serve(t, tc.node).QueryPage(t.Context(), people, client.IndexQuery{Index: "f_bin", From: "a", Continuation: tc.continuation})

@@ -8,6 +8,7 @@ function isRetriable({ status }) {
 }
 function resolveCode({ status, code, error = "" }) {
   if (code) return code;
+  if (status === 200 && error.includes("header of that name. Did you mean")) return "unknown_index";
   if (status === 404 && /^not ?found$/m.test(error)) return "not_found";
   if (status === 409 && error.includes("has too many siblings")) return "too_many_siblings";
   return status === 503 && error.startsWith("this node is not ready") ? "not_ready" : undefined;
@@ -74,4 +75,4 @@ function describeFailure({ endpoint, status, error }) {
 function parseVersion(text) {
   return text === undefined ? undefined : BigInt(text);
 }
-module.exports = { isRetriable, isNotReady, isSuccess, Call, describeFailure, parseVersion };
+module.exports = { isRetriable, resolveCode, isNotReady, isSuccess, Call, describeFailure, parseVersion };

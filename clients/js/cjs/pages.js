@@ -1,7 +1,7 @@
 // Code generated from src/pages.js by "npm run generate". DO NOT EDIT.
 "use strict";
 const { checkName, checkNumber, checkOptions } = require("./arguments.js");
-const { Call, isSuccess } = require("./call.js");
+const { Call, isSuccess, resolveCode } = require("./call.js");
 const { escapeName } = require("./encoding.js");
 const { PartialResultError } = require("./errors.js");
 const PAGE_SIZE = 1000;
@@ -61,9 +61,8 @@ async function readPage(exchange, field, isFirst) {
   if (!isSuccess(head)) return head;
   const page = await exchange.readJson();
   if (!Array.isArray(page[field])) throw new Error(`the response has no list of ${field}`);
-  const isUnknownIndex =
-    exchange.header("x-cartwheel-error-code") === "unknown_index" || head.warning?.includes("This bucket does not declare the index");
-  if (isUnknownIndex && isFirst) return { ...head, status: 400, error: head.warning };
+  const warned = { ...head, code: exchange.header("x-cartwheel-error-code"), error: head.warning };
+  if (isFirst && resolveCode(warned) === "unknown_index") return { ...warned, status: 400, code: "unknown_index" };
   const failedRead = page.objects?.find((object) => !isSuccess(object));
   return { ...head, ...failedRead, page };
 }

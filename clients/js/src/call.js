@@ -16,8 +16,9 @@ export function isRetriable({ status }) {
  * Returns the code of an error. Nodes before 0.9.0 send none, so only this function compares their messages.
  * @param {Result} result
  */
-function resolveCode({ status, code, error = "" }) {
+export function resolveCode({ status, code, error = "" }) {
   if (code) return code;
+  if (status === 200 && error.includes("header of that name. Did you mean")) return "unknown_index";
   if (status === 404 && /^not ?found$/m.test(error)) return "not_found";
   if (status === 409 && error.includes("has too many siblings")) return "too_many_siblings";
   return status === 503 && error.startsWith("this node is not ready") ? "not_ready" : undefined;

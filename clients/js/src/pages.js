@@ -1,7 +1,7 @@
 // Lists and index queries. They use pages instead of streams, because any node can repeat a page that was cut off.
 
 import { checkName, checkNumber, checkOptions } from "./arguments.js";
-import { Call, isSuccess } from "./call.js";
+import { Call, isSuccess, resolveCode } from "./call.js";
 import { escapeName } from "./encoding.js";
 import { PartialResultError } from "./errors.js";
 
@@ -104,10 +104,9 @@ async function readPage(exchange, field, isFirst) {
   /** @type {Page} */
   const page = await exchange.readJson();
   if (!Array.isArray(page[field])) throw new Error(`the response has no list of ${field}`);
-  // A node only warns of an index that does not exist. Nodes older than 0.9.0 send no code.
-  const isUnknownIndex =
-    exchange.header("x-cartwheel-error-code") === "unknown_index" || head.warning?.includes("This bucket does not declare the index");
-  if (isUnknownIndex && isFirst) return { ...head, status: 400, error: head.warning };
+  // A node only warns of a misspelt index.
+  const warned = { ...head, code: exchange.header("x-cartwheel-error-code"), error: head.warning };
+  if (isFirst && resolveCode(warned) === "unknown_index") return { ...warned, status: 400, code: "unknown_index" };
   const failedRead = page.objects?.find((object) => !isSuccess(object));
   return { ...head, ...failedRead, page };
 }

@@ -297,7 +297,7 @@ test("a partial query yields its results, and then throws the gaps of all pages"
 
 test("a query of an unknown index throws, unless the index vanishes after the first page", async (t) => {
   const empty = (headers) => respond(200, '{"objects":[]}', headers);
-  const olderNode = empty({ "X-Cartwheel-Warning": 'This bucket does not declare the index "n_int"' });
+  const olderNode = empty({ "X-Cartwheel-Warning": 'no value has an index header of that name. Did you mean "m_int"?' });
   const newerNode = empty({ "X-Cartwheel-Warning": "Any text.", "X-Cartwheel-Error-Code": "unknown_index" });
   const { bucket } = await setUp(t, [newerNode, olderNode, lines({ objects: [], continuation: "c" }), olderNode]);
   await assert.rejects(collect(bucket.query("n_int", 1)), { name: "RequestError", status: 400, message: /Any text/ });

@@ -254,7 +254,7 @@ class RetryTest(ScriptedTest):
         self.assertEqual(self.received[1].query["partial"], "true")
 
     def test_a_query_of_an_unknown_index_raises_on_its_first_page(self) -> None:
-        older = {"X-Cartwheel-Warning": 'This bucket does not declare the index "age_int"'}
+        older = {"X-Cartwheel-Warning": 'no value has an index header of that name. Did you mean "age_bin"?'}
         newer = {"X-Cartwheel-Warning": "Any text.", "X-Cartwheel-Error-Code": "unknown_index"}
         for headers in (older, newer):
             self.script = [Scripted(200, [{"objects": []}], headers)]

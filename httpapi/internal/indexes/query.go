@@ -63,8 +63,11 @@ func (g *Group) getQuery(c *web.Context, r *http.Request) *web.Error {
 	q.Reserve, q.Warn, q.MustExist = memory.reserve, c.Warn, q.After == ""
 	err := g.cfg.Service.Query(ctx, q.Query, func(hits []index.Hit) error { return g.addHits(out, hits) })
 	if unknown, ok := errors.AsType[index.UnknownError](err); ok && !c.V1 {
-		// Riak's clients expect an empty result. Cartwheel's clients turn the code into an error.
-		c.Header().Set("X-Cartwheel-Error-Code", "unknown_index")
+		// Riak's clients expect an empty result. Cartwheel's clients turn the code into an error. Any other name may be
+		// an index of headers that is empty at present, and released programs rely on its empty result.
+		if unknown.IsMisspelt {
+			c.Header().Set("X-Cartwheel-Error-Code", "unknown_index")
+		}
 		c.Warn(unknown.Error())
 		err = nil
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"cartwheel/client"
 	"cartwheel/internal/cli/errmsg"
@@ -74,7 +73,7 @@ func Report(w io.Writer, err error) int {
 	if _, ok := errors.AsType[*client.ConditionError](err); ok {
 		return Condition
 	}
-	if errors.Is(err, client.ErrNotFound) || isUnknownType(err) {
+	if errors.Is(err, client.ErrNotFound) || errmsg.HasCode(err, "unknown_type") && !errors.As(err, new(*client.IndeterminateError)) {
 		return NotFound
 	}
 	if e, ok := errors.AsType[*client.QuorumError](err); ok && !errors.Is(e, client.ErrNotReady) {
@@ -87,13 +86,6 @@ func Report(w io.Writer, err error) int {
 		return Quorum // too few replicas were up or had built the index
 	}
 	return Failed
-}
-
-// isUnknownType reports whether a node has rejected a request for an unknown bucket type. Older nodes send no code, but
-// only Riak's text.
-func isUnknownType(err error) bool {
-	e, ok := errors.AsType[*client.StatusError](err)
-	return ok && strings.HasPrefix(e.Message, "Unknown bucket type") && !errors.As(err, new(*client.IndeterminateError))
 }
 
 // isRejectedByClient reports whether the client library rejected the request without sending it,

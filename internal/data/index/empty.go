@@ -24,15 +24,16 @@ func (r *run) isIndexEmpty(ctx context.Context) bool {
 	return !slices.ContainsFunc(results, func(r rpc.Result[tally]) bool { return r.Err != nil || r.Response.hasEntries })
 }
 
-// emptyIndexWarning returns the warning for a query of an index without entries, in printable ASCII.
-func (c *catalog) emptyIndexWarning(t target) string {
+// emptyIndexWarning returns the warning for a query of an index without entries, in printable ASCII. isMisspelt says that
+// the bucket declares an index with a similar name.
+func (c *catalog) emptyIndexWarning(t target) (text string, isMisspelt bool) {
 	if t.index != headersID {
-		return fmt.Sprintf(`No value of this bucket has a term in the index %q. Run "cartwheel index list" on the bucket for the probable reason.`, t.field)
+		return fmt.Sprintf(`No value of this bucket has a term in the index %q. Run "cartwheel index list" on the bucket for the probable reason.`, t.field), false
 	}
-	text := fmt.Sprintf("This bucket does not declare the index %+.60q, and no value has an index header of that name.", t.field)
+	text = fmt.Sprintf("This bucket does not declare the index %+.60q, and no value has an index header of that name.", t.field)
 	declared := c.indexesOf(t.typ, t.bucket)
 	if declared == nil {
-		return text
+		return text, false
 	}
 	stem := func(field string) string { return field[:len(field)-len("_bin")] }
 	var fields []string
@@ -43,7 +44,7 @@ func (c *catalog) emptyIndexWarning(t target) string {
 		}
 	}
 	if meant := cmp.Or(sameStem, typo.Closest(t.field, fields)); meant != "" {
-		return fmt.Sprintf("%s Did you mean %q?", text, meant)
+		return fmt.Sprintf("%s Did you mean %q?", text, meant), true
 	}
-	return text + ` Run "cartwheel index list" on the bucket for the declared indexes.`
+	return text + ` Run "cartwheel index list" on the bucket for the declared indexes.`, false
 }

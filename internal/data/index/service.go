@@ -131,9 +131,12 @@ type Query struct {
 }
 
 // UnknownError explains that the bucket neither declares the queried index, nor has a value with a header of that name.
-type UnknownError string
+type UnknownError struct {
+	Text       string
+	IsMisspelt bool // the bucket declares an index with a similar name
+}
 
-func (e UnknownError) Error() string { return string(e) }
+func (e UnknownError) Error() string { return e.Text }
 
 // BytesWarning is the warning for a pattern that version 0.6 may have matched differently.
 const BytesWarning = "This term_regex matches bytes, and a character beyond ASCII has several; to match characters, start it with (*UTF8), or use /v1."
@@ -206,9 +209,9 @@ func (s *Service) Query(ctx context.Context, q Query, visit func([]Hit) error) e
 	}
 	err := r.run(ctx)
 	if err == nil && !r.hasHits && !r.hasWarned && len(q.Gaps) == 0 && q.Warn != nil && r.isIndexEmpty(ctx) {
-		warning := s.catalog.Load().emptyIndexWarning(r.target)
+		warning, isMisspelt := s.catalog.Load().emptyIndexWarning(r.target)
 		if q.MustExist && r.target.index == headersID {
-			return UnknownError(warning)
+			return UnknownError{warning, isMisspelt}
 		}
 		q.Warn(warning)
 	}

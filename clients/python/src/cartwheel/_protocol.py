@@ -53,6 +53,8 @@ def resolve_code(sent: str | None, status: int, message: str) -> str:
     """Return the code of an error. Nodes before 0.9.0 send none, so only this function compares their messages."""
     if sent:
         return sent
+    if status == 200 and "header of that name. Did you mean" in message:
+        return "unknown_index"
     if status == 404 and message in ("not found", "notfound"):
         return "not_found"
     if status == 409 and "too many siblings" in message:

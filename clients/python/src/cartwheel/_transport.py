@@ -13,7 +13,16 @@ from weakref import ref
 from ._endpoint import Endpoint, Response
 from ._errors import RequestError
 from ._prober import Prober
-from ._protocol import ATTEMPT_HEADER, SESSION_HEADER, NoReplyError, Outcome, Reply, Request, check_session_token
+from ._protocol import (
+    ATTEMPT_HEADER,
+    SESSION_HEADER,
+    NoReplyError,
+    Outcome,
+    Reply,
+    Request,
+    check_session_token,
+    resolve_code,
+)
 from ._replies import check_sender
 from ._retry import Attempt, rate_limit_pause
 from ._runtime import EndTurn, Runtime
@@ -127,7 +136,7 @@ class Transport:
                 attempt.stop()  # A quiet feed is no reason for probes.
             if warning := response.headers.get("x-cartwheel-warning"):
                 if _reports_unknown_index(request, response, warning):
-                    raise RequestError(f"{response.url} could not run the query: {warning}", 400)
+                    raise RequestError(f"{response.url} could not run the query: {warning}", 400, "unknown_index")
                 self.on_warning(warning)
         except BaseException as error:
             if response:
@@ -206,7 +215,6 @@ class Transport:
 
 
 def _reports_unknown_index(request: Request, response: Response, warning: str) -> bool:
-    """Report whether the first page of a query is empty because its index does not exist."""
-    is_unknown = response.headers.get("x-cartwheel-error-code") == "unknown_index"
-    is_unknown |= "This bucket does not declare the index" in warning  # Nodes older than 0.9.0 send no code.
-    return is_unknown and response.status == 200 and not request.query.get("continuation")
+    """Report whether the first page of a query is empty because the name of its index is misspelt."""
+    code = resolve_code(response.headers.get("x-cartwheel-error-code"), response.status, warning)
+    return code == "unknown_index" and response.status == 200 and not request.query.get("continuation")

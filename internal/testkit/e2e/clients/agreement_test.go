@@ -31,6 +31,7 @@ type tool struct {
 	put, query, count action
 	// A tool whose default differs from /v1 must name these options in its messages.
 	putOption, countOption string
+	usesV1                 bool // the tool also fails for an index that has no entries and is not declared
 }
 
 // TestToolsAgreeWithV1 sends a second write, a misspelt index and a counter through every tool. Each result must be that
@@ -68,6 +69,10 @@ func TestToolsAgreeWithV1(t *testing.T) {
 			users := client.Bucket{Name: client.NewRequestID()}
 			_, err := c.admin.Put(t.Context(), users.Key("k"), client.Value{ContentType: "application/json", Body: []byte(`{"name":"Ann"}`)}, client.PutOptions{})
 			must(t, err)
+			// Without a similar declaration, the name may be an index of headers that is empty at present.
+			if o := tool.query(t, users.Name, ""); o.failed != tool.usesV1 {
+				t.Errorf("the query of an empty index of headers has the outcome %+v", o)
+			}
 			must(t, c.admin.DeclareIndex(t.Context(), client.BucketScope(users), "name_bin", "/name"))
 			must(t, c.admin.AwaitIndex(t.Context(), client.BucketScope(users), "name_bin", nil))
 			if o := tool.query(t, users.Name, ""); !o.failed || !strings.Contains(o.message, "name_bin") {
@@ -95,7 +100,7 @@ func curlTool(url string) tool {
 		}
 	}
 	return tool{
-		name:    "curl",
+		name: "curl", usesV1: true,
 		require: func(t *testing.T) { e2e.RequireTools(t, "curl") },
 		put:     curl(http.MethodPut, "/buckets/%s/keys/k", "-d", "second"),
 		query:   curl(http.MethodGet, "/buckets/%s/index/nmae_bin/Ann"),
