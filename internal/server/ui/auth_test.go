@@ -30,7 +30,7 @@ func requireToken(t *testing.T, n *fakeNode, refused chan<- struct{}) http.Handl
 			}
 		case r.Method != http.MethodGet || strings.Contains(r.RequestURI, "other"):
 			http.Error(w, "reader may only read b", http.StatusForbidden)
-		case r.URL.Path == "/buckets/b/keys/picture":
+		case r.URL.Path == "/v1/buckets/b/keys/picture":
 			w.Header().Set("Content-Type", "image/svg+xml")
 			w.Header().Set("X-Cartwheel-Receipt", "n=3")
 			_, _ = io.WriteString(w, `<svg xmlns="http://www.w3.org/2000/svg" width="7" height="7"/>`)
@@ -42,7 +42,7 @@ func requireToken(t *testing.T, n *fakeNode, refused chan<- struct{}) http.Handl
 
 func TestSignInAndOut(t *testing.T) {
 	refused := make(chan struct{}, 1)
-	n := &fakeNode{values: map[string]*storedValue{"/buckets/b/keys/k": {body: "private"}, "/buckets/b/keys/picture": {}}}
+	n := &fakeNode{values: map[string]*storedValue{"/v1/buckets/b/keys/k": {body: "private"}, "/v1/buckets/b/keys/picture": {}}}
 	s := httptest.NewServer(requireToken(t, n, refused))
 	defer s.Close()
 	b := browser.Open(t)

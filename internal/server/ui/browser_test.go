@@ -42,19 +42,27 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case n.dead:
 		panic(http.ErrAbortHandler)
 	case Serve(w, r):
-	case r.URL.Path == "/buckets/b/props" && r.Method == http.MethodPut:
-		http.Error(w, "not now", http.StatusConflict)
-	case r.URL.Path == "/buckets/b/props":
+	case r.URL.Path == "/v1/buckets/b/props" && r.Method == http.MethodPut:
+		sendError(w, http.StatusConflict, "invalid_properties", "not now")
+	case r.URL.Path == "/v1/buckets/b/props":
 		_, _ = fmt.Fprintf(w, `{"props": {"allow_mult": true, "n_val": %d}}`, n.nVal)
-	case r.URL.Path == "/buckets/b/index":
+	case r.URL.Path == "/v1/buckets/b/index":
 		_, _ = io.WriteString(w, `{"indexes": {}}`)
-	case r.URL.Path == "/buckets/b/keys":
+	case r.URL.Path == "/v1/buckets/b/keys":
 		_, _ = io.WriteString(w, `{"keys": []}`)
-	case strings.HasPrefix(r.URL.Path, "/buckets/"):
+	case strings.HasPrefix(r.URL.Path, "/v1/buckets/"):
 		n.serveObject(w, r)
+	case strings.HasPrefix(r.URL.Path, "/v1/types/"):
+		sendError(w, http.StatusNotFound, "unknown_type", "no such type")
 	default:
 		n.serveCluster(w, r)
 	}
+}
+
+// sendError responds with an error in the form that a node uses below /v1.
+func sendError(w http.ResponseWriter, status int, code, message string) {
+	w.WriteHeader(status)
+	_, _ = fmt.Fprintf(w, `{"status": %d, "code": %q, "error": %q}`, status, code, message)
 }
 
 func (n *fakeNode) serveObject(w http.ResponseWriter, r *http.Request) {
@@ -71,9 +79,9 @@ func (n *fakeNode) serveObject(w http.ResponseWriter, r *http.Request) {
 	}
 	h := w.Header()
 	h.Set("Content-Type", "text/plain")
-	h.Set("X-Riak-Vclock", fmt.Sprint("c", v.version))
+	h.Set("X-Cartwheel-Context", fmt.Sprint("c", v.version))
 	h.Set("ETag", fmt.Sprintf(`"v%d"`, v.version))
-	h.Set("X-Riak-Meta-Owner", v.header.Get("X-Riak-Meta-Owner"))
+	h.Set("X-Cartwheel-Meta-Owner", v.header.Get("X-Cartwheel-Meta-Owner"))
 	if expires := v.header.Get("X-Cartwheel-Expires"); expires != "" {
 		h.Set("X-Cartwheel-Expires", expires)
 	}
@@ -102,7 +110,7 @@ func (n *fakeNode) serveCluster(w http.ResponseWriter, r *http.Request) {
 	case "/cluster/history":
 		body = object{"now": 9, "series": object{}, "events": none}
 	case "/cluster/explain":
-		v := n.values["/buckets/"+r.FormValue("bucket")+"/keys/"+r.FormValue("key")]
+		v := n.values["/v1/buckets/"+r.FormValue("bucket")+"/keys/"+r.FormValue("key")]
 		dot := object{"run": "r", "epoch": 1, "counter": v.version}
 		outcome := object{"ok": true, "asked": []string{"n1"}, "stand_ins": none}
 		body = object{"partition": 0, "n": 1, "preference": []string{"n1"}, "read": outcome, "write": outcome, "owners": []object{{
@@ -137,8 +145,8 @@ func press(t *testing.T, b *browser.Browser, label string) {
 // Unsaved text survives concurrent writes, navigation and failed requests. A write preserves the
 // line endings and the metadata of the value.
 func TestUnsavedTextIsKept(t *testing.T) {
-	const path = "/buckets/b/keys/k"
-	n := &fakeNode{values: map[string]*storedValue{path: {body: "one\r\ntwo\r\n", header: http.Header{"X-Riak-Meta-Owner": {"anna"}}}}}
+	const path = "/v1/buckets/b/keys/k"
+	n := &fakeNode{values: map[string]*storedValue{path: {body: "one\r\ntwo\r\n", header: http.Header{"X-Cartwheel-Meta-Owner": {"anna"}}}}}
 	s := httptest.NewServer(n)
 	defer s.Close()
 	b := browser.Open(t)
@@ -151,7 +159,7 @@ func TestUnsavedTextIsKept(t *testing.T) {
 	const hasTypedText = `document.querySelector("textarea")?.value === "typed\ntwo\n"`
 
 	n.withLock(func() {
-		n.values[path] = &storedValue{body: "of another page", header: http.Header{"X-Riak-Meta-Owner": {"bert"}}, version: 7}
+		n.values[path] = &storedValue{body: "of another page", header: http.Header{"X-Cartwheel-Meta-Owner": {"bert"}}, version: 7}
 	})
 	b.WaitUntil("the notice of the concurrent write", `document.querySelector(".notice")`, waitTimeout)
 	press(t, b, "Refresh")
@@ -177,7 +185,7 @@ func TestUnsavedTextIsKept(t *testing.T) {
 	b.WaitUntil("the write", `document.querySelector(".editor .done")`, waitTimeout)
 	n.withLock(func() {
 		v := n.values[path]
-		if v.body != "typed\r\ntwo\r\n" || v.header.Get("X-Riak-Vclock") != "c7" || v.header.Get("X-Riak-Meta-Owner") != "bert" {
+		if v.body != "typed\r\ntwo\r\n" || v.header.Get("X-Cartwheel-Context") != "c7" || v.header.Get("X-Cartwheel-Meta-Owner") != "bert" {
 			t.Errorf("written: %+v", v)
 		}
 	})
@@ -200,7 +208,7 @@ func TestPropertiesShowCurrentValues(t *testing.T) {
 		  return e.dispatchEvent(new Event("change"));
 		})()`, control))
 		press(t, b, "Change")
-		b.WaitUntil("the rejection", fmt.Sprintf(`document.querySelector(".props .error")?.textContent === "The request failed with status 409: not now" &&
+		b.WaitUntil("the rejection", fmt.Sprintf(`document.querySelector(".props .error")?.textContent === "The request failed with status 409 invalid_properties: not now" &&
 		  document.activeElement.matches(".settings %s") && document.querySelector(".settings select").selectedIndex === 0 && document.querySelector(".settings input").value === "3"`, control), waitTimeout)
 	}
 	n.withLock(func() { n.nVal = 5 })
@@ -252,12 +260,12 @@ func TestValueOfAnotherTypeCanBeDeleted(t *testing.T) {
 	var deleted atomic.Bool
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
-		case r.Method == http.MethodDelete && r.URL.Path == "/types/sets/buckets/b/keys/k":
+		case r.Method == http.MethodDelete && r.URL.Path == "/v1/types/sets/buckets/b/keys/k":
 			deleted.Store(true)
 			w.Header().Set("X-Cartwheel-Receipt", "replicas=3 primaries=3 n=3")
 			w.WriteHeader(http.StatusNoContent)
 		case strings.HasSuffix(r.URL.Path, "/datatypes/k") && !deleted.Load():
-			http.Error(w, "the value is not a set; delete the key", http.StatusConflict)
+			sendError(w, http.StatusConflict, "wrong_data_type", "the value is not a set; delete the key")
 		case r.URL.Path == "/cluster/explain":
 			http.NotFound(w, r)
 		default:

@@ -17,16 +17,16 @@ func TestLiveChangesResumeAndStayBounded(t *testing.T) {
 	node := &fakeNode{nVal: 3}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
-		case r.URL.Path != "/buckets/b/changes":
+		case r.URL.Path != "/v1/buckets/b/changes":
 			node.ServeHTTP(w, r)
 		case r.Header.Get("Authorization") != "Bearer secret":
 			http.Error(w, "no token", http.StatusForbidden)
 		case r.Method == http.MethodPost:
 			_, _ = io.WriteString(w, strings.Repeat(`{"key":"old","status":200}`+"\n", 60)+`{"cursor":"c1"}`+"\n"+`{"key":"ha`)
 		case r.FormValue("since") == "c1":
-			_, _ = io.WriteString(w, `{"key":"%3Cb%3Eanna","status":404}`+"\n"+`{"error":"gone","status":410}`+"\n")
+			_, _ = io.WriteString(w, `{"key":"%3Cb%3Eanna","status":404}`+"\n"+`{"error":"too old","code":"gone","status":410}`+"\n")
 		default:
-			http.Error(w, "off", http.StatusConflict)
+			sendError(w, http.StatusConflict, "feed_off", "off")
 		}
 	}))
 	defer s.Close()
@@ -46,7 +46,7 @@ func TestLiveChangesPauseInAHiddenTab(t *testing.T) {
 	var hasTimedOut atomic.Bool
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
-		case r.URL.Path != "/buckets/b/changes":
+		case r.URL.Path != "/v1/buckets/b/changes":
 			node.ServeHTTP(w, r)
 		case r.FormValue("since") == "now":
 			w.Header().Set("X-Cartwheel-Warning", "Check the name.")

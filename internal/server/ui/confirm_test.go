@@ -12,16 +12,16 @@ import (
 )
 
 func TestNothingChangesWithoutConfirmation(t *testing.T) {
-	node := &fakeNode{nVal: 3, values: map[string]*storedValue{"/buckets/b/keys/k": {body: "text"}}}
+	node := &fakeNode{nVal: 3, values: map[string]*storedValue{"/v1/buckets/b/keys/k": {body: "text"}}}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Method != http.MethodGet:
 			t.Errorf("the console sent %s %s without a confirmation", r.Method, r.URL)
-		case r.URL.Path == "/types/default/props":
+		case r.URL.Path == "/v1/types/default/props":
 			_, _ = io.WriteString(w, `{"props": {"n_val": 5}}`)
-		case r.URL.Path == "/buckets/b/changes":
-			http.Error(w, "off", http.StatusConflict)
-		case r.URL.Path == "/types/sets/buckets/b/datatypes/k":
+		case r.URL.Path == "/v1/buckets/b/changes":
+			sendError(w, http.StatusConflict, "feed_off", "off")
+		case r.URL.Path == "/v1/types/sets/buckets/b/datatypes/k":
 			w.Header().Set("X-Cartwheel-Receipt", "n=3")
 			_, _ = io.WriteString(w, `{"value": ["<b>milk"]}`)
 		default:

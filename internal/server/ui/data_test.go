@@ -34,7 +34,7 @@ const (
 
 func (l *largeBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch key := r.FormValue("key"); {
-	case r.URL.Path == "/buckets/b/keys":
+	case r.URL.Path == "/v1/buckets/b/keys":
 		l.list(w, r)
 	case r.URL.Path == "/cluster/explain":
 		l.track(l.explained, key)
@@ -47,7 +47,7 @@ func (l *largeBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			size = 1 << 20
 		}
 		_, _ = fmt.Fprintf(w, `{"owners": [{"siblings": [{"vtag": "v", "dot": {}, "bytes": %d, "content_type": "text/plain"}]}]}`, size)
-	case strings.HasPrefix(r.URL.Path, "/buckets/b/keys/"):
+	case strings.HasPrefix(r.URL.Path, "/v1/buckets/b/keys/"):
 		key = path.Base(r.URL.Path)
 		l.track(l.read, key)
 		w.Header().Set("X-Cartwheel-Receipt", "replicas=3 primaries=3 n=3")
@@ -132,7 +132,7 @@ func TestKeyTableIsBounded(t *testing.T) {
 
 // A write keeps the expiry time of the value that it replaces, unless the user clears that option or enters a TTL.
 func TestWriteOptions(t *testing.T) {
-	const path, expires = "/buckets/b/keys/k", "2099-01-01T00:00:00Z"
+	const path, expires = "/v1/buckets/b/keys/k", "2099-01-01T00:00:00Z"
 	n := &fakeNode{values: map[string]*storedValue{path: {body: "text", header: http.Header{"X-Cartwheel-Expires": {expires}}}}}
 	s := httptest.NewServer(n)
 	defer s.Close()
@@ -163,22 +163,22 @@ func TestWriteOptions(t *testing.T) {
 	expectText(b, ".editor .command", "?w=1&dw=all", "X-Cartwheel-Expires: +1h30m")
 	expectWrite("w=1&dw=all", "+1h30m")
 
-	// Below /v1, a write without the context would overwrite the value instead of adding a sibling.
 	browser.Eval[bool](b, `[...document.querySelectorAll(".editor .check input")].at(-1).click() || true`)
-	expectText(b, ".editor .command", s.URL+path)
+	press(t, b, "Write")
+	expectText(b, "dialog", "also replaces values that you have not seen")
 }
 
 // A page of buckets continues from one type to the next, and names each type that cannot be listed.
 func TestBucketsOfAllTypesAreListed(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
-		case "/types":
+		case "/v1/types":
 			_, _ = io.WriteString(w, `{"types": ["default", "<i>broken", "sets"]}`)
-		case "/buckets":
+		case "/v1/buckets":
 			_, _ = io.WriteString(w, `{"buckets": [`+strings.Repeat(`"b",`, 23)+`"b"]}`)
-		case "/types/<i>broken/buckets":
+		case "/v1/types/<i>broken/buckets":
 			http.Error(w, "too few owners are up", http.StatusServiceUnavailable)
-		case "/types/sets/buckets":
+		case "/v1/types/sets/buckets":
 			if r.FormValue("continuation") == "more" {
 				_, _ = io.WriteString(w, `{"buckets": ["tags"]}`)
 			} else if r.FormValue("limit") == "1" {

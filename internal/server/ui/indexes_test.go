@@ -16,9 +16,9 @@ func TestIndexQueryLinksToTheEditor(t *testing.T) {
 	node := &fakeNode{nVal: 3}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.EscapedPath() {
-		case "/buckets/b/index":
+		case "/v1/buckets/b/index":
 			_, _ = io.WriteString(w, `{"indexes":{"age_int":{"from":"/age","state":"building","done":0.4},"name_bin":{"from":"/name","state":"ready"}}}`)
-		case "/buckets/b/index/name_bin/a%2Fb/z":
+		case "/v1/buckets/b/index/name_bin/a%2Fb/z":
 			_, _ = io.WriteString(w, `{"results":[{"%3Cb%3Eanna":"k%201"}]}`)
 		default:
 			node.ServeHTTP(w, r)
@@ -34,18 +34,23 @@ func TestIndexQueryLinksToTheEditor(t *testing.T) {
 	press(t, b, "Query")
 	expectText(b, ".hits", "<b>anna", "k 1")
 	b.WaitUntil("a link to the editor", `document.querySelector(".hits a").hash === "#/data/b/k%201"`, waitTimeout)
+
+	// A browser would remove the segment, and so query only the term "z".
+	enter(b, ".indexes [name=from]", ".")
+	press(t, b, "Query")
+	expectText(b, ".indexes .error", "cartwheel query")
 }
 
 func TestWarningIsShownUntilAResponseHasNone(t *testing.T) {
 	node := &fakeNode{nVal: 3}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
-		case "/buckets/b/index":
+		case "/v1/buckets/b/index":
 			_, _ = io.WriteString(w, `{"indexes":{"name_bin":{"from":"/name","state":"ready"}}}`)
-		case "/buckets/b/index/name_bin/ann/ann":
+		case "/v1/buckets/b/index/name_bin/ann/ann":
 			w.Header().Set("X-Cartwheel-Warning", "The index has no <b>terms.")
 			fallthrough
-		case "/buckets/b/index/name_bin/anna/anna":
+		case "/v1/buckets/b/index/name_bin/anna/anna":
 			_, _ = io.WriteString(w, `{"results":[]}`)
 		default:
 			node.ServeHTTP(w, r)
@@ -54,6 +59,7 @@ func TestWarningIsShownUntilAResponseHasNone(t *testing.T) {
 	defer s.Close()
 	b := browser.Open(t)
 	b.Navigate(s.URL+"/ui/#/data/b", ".declared")
+	enter(b, ".indexes [name=index]", "name_bin")
 	enter(b, ".indexes [name=from]", "ann")
 	press(t, b, "Query")
 	expectText(b, "#warnings", "The index has no <b>terms.")
@@ -74,7 +80,7 @@ func TestAddedIndexKeepsOtherIndexes(t *testing.T) {
 		case r.Method == http.MethodPut: // The console displays the body of a rejection.
 			w.WriteHeader(http.StatusBadRequest)
 			_, _ = io.Copy(w, r.Body)
-		case r.URL.Path == "/buckets/b/index":
+		case r.URL.Path == "/v1/buckets/b/index":
 			_, _ = io.WriteString(w, `{"indexes":{"own_bin":{"from":["/a","/b"]},"type_bin":{"from":"/t","inherited":true}}}`)
 		default:
 			(&fakeNode{nVal: 3}).ServeHTTP(w, r)
@@ -92,7 +98,7 @@ func TestAddedIndexKeepsOtherIndexes(t *testing.T) {
 		press(t, b, "Add")
 		expectText(b, ".indexes .error", want)
 	}
-	add("new_int", `{"props":{"indexes":{"own_bin":["/a","/b"],"new_int":"/<b>"}}}`)
+	add("new_int", `{"indexes":{"own_bin":["/a","/b"],"new_int":"/<b>"}}`)
 	add("Own_bin", "already exists")
 	isIsolated.Store(true)
 	add("new_int", "does not reach a majority")

@@ -13,10 +13,10 @@ import (
 	"cartwheel/internal/testkit/browser"
 )
 
-// unusualKeys serves keys with large numbers, and keys for which a proxy responds in place of the node.
+// unusualKeys serves keys with large numbers, and keys for which a proxy or an older node responds in place of the node.
 func unusualKeys(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
-	key, isKey := strings.CutPrefix(r.URL.Path, "/buckets/b/keys/")
+	key, isKey := strings.CutPrefix(r.URL.Path, "/v1/buckets/b/keys/")
 	switch {
 	case r.URL.Path == "/cluster/explain":
 		http.NotFound(w, r)
@@ -26,19 +26,19 @@ func unusualKeys(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, "<html>Back soon</html>")
 	case key == "login":
 		http.Redirect(w, r, "/ui/", http.StatusFound)
-	case key == "gone":
-		http.NotFound(w, r)
+	case key == "old": // This is how 0.7.0 responds to every path below /v1.
+		http.Error(w, `{"error":"there is no such resource"}`, http.StatusNotFound)
+	case key == "refused":
+		sendError(w, http.StatusBadRequest, "invalid_header", "not this way")
 	case r.Method == http.MethodPut:
 		w.WriteHeader(http.StatusNoContent)
+	case r.FormValue("inline_json") != "false":
+		sendError(w, http.StatusConflict, "conflict", "several values")
 	default:
 		h.Set("X-Cartwheel-Receipt", "n=3")
-		h.Set("X-Riak-Vclock", key)
-		h.Set("Content-Type", "multipart/mixed; boundary=B")
-		w.WriteHeader(http.StatusMultipleChoices)
-		for _, value := range []string{`[1234567890123456789, 1.0e400, {"a, [\"": { }}]`, "[1234567890123456790]"} {
-			fmt.Fprint(w, "\r\n--B\r\nContent-Type: application/json\r\n\r\n", value)
-		}
-		fmt.Fprint(w, "\r\n--B--\r\n")
+		h.Set("X-Cartwheel-Context", key)
+		const sibling = `{"content_type": "application/json", "meta": {"owner": "Ren\ufffd"}, "value": %q}`
+		fmt.Fprintf(w, `{"siblings": [`+sibling+","+sibling+"]}", `[1234567890123456789, 1.0e400, {"a, [\"": { }}]`, "[1234567890123456790]")
 	}
 }
 
@@ -54,12 +54,18 @@ func TestConsoleShowsOnlyWhatTheNodeSent(t *testing.T) {
 		t.Errorf("the first sibling is shown as %q, want %q", got, indented)
 	}
 	press(t, b, "Resolve siblings")
+	expectText(b, "dialog", "not valid UTF-8")
 	press(t, b, "Replace")
 	expectText(b, ".editor .error", "another server returned status 204")
 
-	for key, want := range map[string]string{"page": "another server returned status 200", "login": "redirected", "gone": "404 page not found"} {
+	for key, want := range map[string]string{
+		"page": "another server returned status 200", "login": "redirected", "old": "older than 0.8.0", "refused": "not this way",
+	} {
 		open("b/" + key)
 		expectText(b, ".object", "The key could not be read", want)
+		if browser.Eval[bool](b, `!!document.querySelector(".editor")`) {
+			t.Errorf("the console offers to overwrite the key %s, which it could not read", key)
+		}
 	}
 	for place, want := range map[string]string{
 		"my%20shop%3Btrue/.": "cartwheel get 'my shop;true' . --endpoint " + s.URL,
@@ -103,14 +109,14 @@ func TestSuggestedMergeDropsNothing(t *testing.T) {
 		{siblings: siblingsOf(doc, strings.Repeat("[", 99)+strings.Repeat("]", 99), `[]`), conflict: "too deeply"},
 		{siblings: siblingsOf(plain, "a", "\x00"), conflict: "binary"},
 		{siblings: []sibling{{plain, "a", ""}, {doc, "[]", ""}}, conflict: "content types"},
-		{siblings: []sibling{{plain, "a", "anna"}, {plain, "b", "bert"}}, conflict: "x-riak-meta-owner"},
+		{siblings: []sibling{{plain, "a", "anna"}, {plain, "b", "bert"}}, conflict: "x-cartwheel-meta-owner"},
 	} {
 		input, err := json.Marshal(tc.siblings)
 		if err != nil {
 			t.Fatal(err)
 		}
 		got := browser.Eval[map[string]any](b, fmt.Sprintf(`merge.suggestMerge(%s.map((s) =>
-		  ({type: s.Type, data: new TextEncoder().encode(s.Text), meta: [["x-riak-meta-owner", s.Owner]]})))`, input))
+		  ({type: s.Type, data: new TextEncoder().encode(s.Text), meta: [["x-cartwheel-meta-owner", s.Owner]]})))`, input))
 		_, needsChoice := got["needsChoice"]
 		if got["text"] != tc.want || needsChoice != (tc.conflict != "") || !strings.Contains(fmt.Sprint(got["origin"]), tc.conflict) {
 			t.Errorf("%q: got %v, want the text %q and the conflict %q", tc.siblings, got, tc.want, tc.conflict)

@@ -1,4 +1,7 @@
-// Sends requests to the HTTP API, decodes the responses, and builds the equivalent curl commands.
+// Sends requests to the HTTP API, decodes the responses, and builds the curl commands for the same requests.
+//
+// Requests for data use the paths below /v1. Requests for /cluster, which are never printed, have no prefix, so that the console
+// also shows the cluster when a load balancer picks a node older than 0.8.0.
 
 import { authHeaders, handleUnauthorized, session } from "./auth.js";
 import { formatMillis, plural } from "./format.js";
@@ -18,8 +21,8 @@ export function shellQuote(word) {
 /** @type {(name: string) => string} Encodes a name as one segment of a path. */
 const encodeSegment = (name) => encodeURIComponent(name).replace(/^\.+$/, (dots) => dots.replaceAll(".", "%2E"));
 
-/** @type {(type: string) => string} The path prefix of a bucket type, which is empty for the default type. */
-const typePrefix = (type) => type === "default" ? "" : `/types/${encodeSegment(type)}`;
+/** @type {(type: string) => string} The path prefix of a bucket type. */
+const typePrefix = (type) => type === "default" ? "/v1" : `/v1/types/${encodeSegment(type)}`;
 
 /** @type {(type: string) => string} */
 export const bucketsPath = (type) => `${typePrefix(type)}/buckets`;
@@ -28,7 +31,7 @@ export const bucketsPath = (type) => `${typePrefix(type)}/buckets`;
 export const keyPath = (bucket, key, type = "default") => `${typePrefix(type)}/buckets/${encodeSegment(bucket)}/keys/${encodeSegment(key)}`;
 
 /** @type {(type: string, bucket: string) => string} The path of the properties of a bucket, or of its type if bucket is empty. */
-export const propsPath = (type, bucket) => bucket ? `${typePrefix(type)}/buckets/${encodeSegment(bucket)}/props` : `/types/${encodeSegment(type)}/props`;
+export const propsPath = (type, bucket) => bucket ? `${typePrefix(type)}/buckets/${encodeSegment(bucket)}/props` : `/v1/types/${encodeSegment(type)}/props`;
 
 /** @type {(name: ?string) => boolean} Browsers remove these names from a path, even if they are percent-encoded. */
 export const isDotSegment = (name) => name === "." || name === "..";
@@ -40,33 +43,23 @@ export const dataLink = (type, ...names) =>
 /** @type {(text: string) => boolean} Whether text is short, and has no control characters that a terminal would act on. */
 const isSafeToPaste = (text) => text.length < 4096 && !/[\0-\x08\x0b-\x1f\x7f-\x9f]/.test(text);
 
-/** @typedef {{headers?: object, body?: any, address?: string, flags?: string}} CurlOptions */
-
-/**
- * Returns the curl command for one of the console's requests, translated to the API below /v1. The console itself uses the
- * paths without the prefix, which older nodes also serve.
- * @type {(method: string, path: string, options?: CurlOptions) => string}
- */
-export function curlCommand(method, path, { headers = {}, ...options } = {}) {
-  const rename = (name) => name.replace(/^x-riak-vclock$/i, "X-Cartwheel-Context").replace(/^x-riak-/i, "X-Cartwheel-");
-  const renamed = Object.entries(headers).filter(([name]) => name !== "Accept").map(([name, value]) => [rename(name), value]);
-  const target = path.replace(/\?(keys|buckets)=true(&|$)/, (_match, _kind, more) => more && "?");
-  return literalCurlCommand(method, `/v1${target}`, { ...options, headers: Object.fromEntries(renamed) });
-}
+/** @type {(header: string) => string} Quotes a header for a shell. Each character of a header stands for one byte. */
+const quoteHeader = (header) => header.split(/([\x80-\xff])/).filter(Boolean)
+  .map((part) => part >= "\x80" ? `$'\\x${part.charCodeAt(0).toString(16)}'` : shellQuote(part)).join("");
 
 /**
  * Returns the curl command for exactly this request. address is the host:port of a particular node, and flags replaces the
  * default -s or -si.
- * @type {(method: string, path: string, options?: CurlOptions) => string}
+ * @type {(method: string, path: string, options?: {headers?: object, body?: any, address?: string, flags?: string}) => string}
  */
-export function literalCurlCommand(method, path, { headers = {}, body, address, flags = "" } = {}) {
+export function curlCommand(method, path, { headers = {}, body, address, flags = "" } = {}) {
   const words = ["curl", flags || (method === "GET" ? "-s" : "-si")];
   if (method !== "GET") words.push("-X", method);
   const base = address ? `${session.token ? "https:" : location.protocol}//${address}` : location.origin;
   words.push(shellQuote(base + path));
   if (base.startsWith("https:")) words.push('--cacert "$CARTWHEEL_CA"');
   if (session.token) words.push('-H "Authorization: Bearer $(cat "$CARTWHEEL_TOKEN_FILE")"');
-  for (const [name, value] of Object.entries(headers)) words.push("-H", shellQuote(`${name}: ${value}`));
+  for (const [name, value] of Object.entries(headers)) words.push("-H", quoteHeader(value ? `${name}: ${value}` : `${name};`));
   if (typeof body === "string" && isSafeToPaste(body)) words.push(/^@|\n/.test(body) ? "--data-raw" : "-d", shellQuote(body));
   else if (body) words.push("--data-binary", shellQuote(`@${body.name || "FILE"}`));
   return words.join(" ");
@@ -80,6 +73,7 @@ export function literalCurlCommand(method, path, { headers = {}, body, address, 
  * @property {boolean} [truncated] Whether the body was longer than maxBytes.
  * @property {number} elapsedMs
  * @property {?Object<string, string | number>} [receipt]
+ * @property {string} [code] The code of an error below /v1, such as "not_found".
  * @property {string} [error] Why there was no response.
  */
 
@@ -104,9 +98,10 @@ export async function sendRequest(method, path, { headers = {}, body, via, timeo
       signal: signal ? AbortSignal.any([signal, deadline]) : deadline });
     if (response.status === 401) handleUnauthorized(token);
     const content = maxBytes && response.ok && response.body ? await readPrefix(response.body, maxBytes) : { data: new Uint8Array(await response.arrayBuffer()) };
-    checkSender(path, response, content.data);
+    const code = response.ok ? undefined : decodeJSON(content.data)?.code;
+    checkSender(path, response, content.data, code);
     if (location.hash === view) recordWarning(method, path, response.headers);
-    return { status: response.status, headers: response.headers, ...content, elapsedMs: performance.now() - start, receipt: parseReceipt(response.headers.get("X-Cartwheel-Receipt")) };
+    return { status: response.status, headers: response.headers, ...content, code, elapsedMs: performance.now() - start, receipt: parseReceipt(response.headers.get("X-Cartwheel-Receipt")) };
   } catch (e) {
     return { status: 0, headers: new Headers(), data: new Uint8Array(), elapsedMs: performance.now() - start, error: String(e.message || e) };
   }
@@ -127,17 +122,17 @@ export function recordWarning(method, path, headers) {
 }
 
 /**
- * Throws if a response is a redirect, or reports a success or a missing key but does not come from a node.
+ * Throws if a response is a redirect, or reports a success or a missing key but does not come from a node that serves the path.
  * @param {string} path
  * @param {Response} response
  * @param {Uint8Array} data
+ * @param {string} [code]
  */
-function checkSender(path, { type, status, ok, headers }, data) {
+function checkSender(path, { type, status, ok, headers }, data, code) {
   if (type === "opaqueredirect") throw new Error("a proxy redirected the request; reload the page to sign in again");
-  const isKey = /^(\/types\/[^/?]+)?\/buckets\/[^/?]+\/(keys|datatypes|counters)\//.test(path), isObject = /^\s*\{/.test(decodeUTF8(data.subarray(0, 256)));
-  const foreign = isKey
-    ? (ok || status === 300 || status === 404 && /html/.test(headers.get("Content-Type"))) && !headers.has("X-Cartwheel-Receipt")
-    : ok && status !== 204 && !isObject;
+  if (status === 404 && !code && path.startsWith("/v1/")) throw new Error("a proxy or a node older than 0.8.0 returned status 404 instead");
+  const isKey = /^\/v1(\/types\/[^/?]+)?\/buckets\/[^/?]+\/(keys|datatypes|counters)\//.test(path), isObject = /^\s*\{/.test(decodeUTF8(data.subarray(0, 256)));
+  const foreign = ok && (isKey ? !headers.has("X-Cartwheel-Receipt") : status !== 204 && !isObject);
   if (foreign) throw new Error(`a proxy or another server returned status ${status} instead`);
 }
 
@@ -167,11 +162,16 @@ export const decodeUTF8 = (data) => new TextDecoder("utf-8", { ignoreBOM: true }
 /** @type {(path: string, timeout?: number) => Promise<any>} Returns the decoded body, or null if the request fails. */
 export const getJSON = async (path, timeout = 5000) => parseJSON(await sendRequest("GET", path, { timeout }));
 
-/** @type {(response: ApiResponse) => any} Returns the decoded body, or null unless it is valid JSON with status 200. */
-export function parseJSON(response) {
-  if (response.status !== 200) return null;
-  try { return JSON.parse(decodeUTF8(response.data)); } catch { return null; }
+/** @type {(data: Uint8Array) => any} Returns null unless the data is valid JSON. */
+export function decodeJSON(data) {
+  try { return JSON.parse(decodeUTF8(data)); } catch { return null; }
 }
+
+/** @type {(response: ApiResponse) => any} Returns the decoded body, or null unless it is valid JSON with status 200. */
+export const parseJSON = (response) => response.status === 200 ? decodeJSON(response.data) : null;
+
+/** @type {(response: ApiResponse) => boolean} Whether the node reports that the key or its bucket type does not exist. */
+export const isMissing = ({ code }) => code === "not_found" || code === "unknown_type";
 
 /**
  * Reads settings from which the console computes a change. It does not accept those of an isolated node, which may be outdated.
@@ -190,15 +190,17 @@ export async function readSettings(...paths) {
 /** @type {(response: ?ApiResponse) => boolean} Whether the response is for a key of a consistent bucket type. */
 export const isLinearizable = (response) => response?.receipt?.consistency === "linearizable";
 
+/** @type {(response: ApiResponse) => string} Returns the status and any error code, as in "409 conflict". */
+export const formatStatus = ({ status, code }) => code ? `${status} ${code}` : String(status);
+
 /** @type {(response: ApiResponse) => string} Describes a failed write or a denied request in a sentence. */
-export const describeFailure = (response) => response.status === 403 ? `Permission denied: ${errorMessage(response)}` : response.status ? `The request failed with status ${response.status}: ${errorMessage(response)}`
+export const describeFailure = (response) => response.status === 403 ? `Permission denied: ${errorMessage(response)}` : response.status ? `The request failed with status ${formatStatus(response)}: ${errorMessage(response)}`
   : `The node did not respond (${response.error}), so the change may or may not have been applied.`;
 
 /** @type {(response: ApiResponse) => string} Returns the node's error message, or the reason why there was no response. */
 export function errorMessage(response) {
   if (!response.status) return `the node did not respond (${response.error})`;
-  const body = decodeUTF8(response.data).trim();
-  try { return JSON.parse(body).error || body; } catch { return body || `status ${response.status}`; }
+  return decodeJSON(response.data)?.error || decodeUTF8(response.data).trim() || `status ${response.status}`;
 }
 
 /** @type {(header: ?string) => ?Object<string, string | number>} Parses the X-Cartwheel-Receipt header. */
@@ -225,33 +227,30 @@ export function describeReceipt({ receipt, elapsedMs }, kind) {
   return `${kind === "read" ? "Read from" : "Acknowledged by"} ${nodes}${zones} in ${formatMillis(elapsedMs).replace(" ", "\u00a0")}.`;
 }
 
-/** @type {(response: ApiResponse) => import("./values.js").Value[]} Returns the value of a read, or the siblings in a multipart body. */
-export function parseValues(response) {
-  const type = response.headers.get("Content-Type") || "";
-  const boundary = /^multipart\/mixed;.*boundary="?([^";]+)/.exec(type)?.[1];
-  if (!boundary) return [{ tag: (response.headers.get("ETag") || "").replaceAll('"', ""), type, time: Date.parse(response.headers.get("Last-Modified")), expires: response.headers.get("X-Cartwheel-Expires"), meta: metadataHeaders(response.headers), data: response.data }];
-  // raw has one character per byte, so its offsets also apply to the binary data.
-  let raw = "";
-  for (let i = 0; i < response.data.length; i += 8192) raw += String.fromCharCode(...response.data.subarray(i, i + 8192));
-  const values = [], delimiter = `\r\n--${boundary}`;
-  let offset = raw.indexOf(delimiter);
-  while (offset >= 0 && !raw.startsWith("--", offset + delimiter.length)) {
-    const headerStart = raw.indexOf("\r\n", offset + delimiter.length) + 2, bodyStart = raw.indexOf("\r\n\r\n", headerStart) + 4, end = raw.indexOf(delimiter, bodyStart);
-    const headers = new Headers();
-    for (const line of raw.slice(headerStart, bodyStart - 4).split("\r\n")) {
-      const colon = line.indexOf(":");
-      if (colon > 0) headers.append(line.slice(0, colon), line.slice(colon + 1).trim());
-    }
-    values.push({ tag: (headers.get("Etag") || "").replaceAll('"', ""), type: headers.get("Content-Type") || "", time: Date.parse(headers.get("Last-Modified")), expires: headers.get("X-Cartwheel-Expires"), meta: metadataHeaders(headers),
-      encoding: headers.get("Content-Encoding"), data: response.data.slice(bodyStart, end) });
-    offset = end;
-  }
-  return values;
+/** @type {(response: ApiResponse) => import("./values.js").Value} Returns the value of a read that has status 200. */
+export function parseValue({ headers, data }) {
+  const meta = [...headers].filter(([name]) => /^x-cartwheel-(meta|index)-/.test(name));
+  return { tag: (headers.get("ETag") || "").replaceAll('"', ""), type: headers.get("Content-Type") || "", time: Date.parse(headers.get("Last-Modified")),
+    expires: headers.get("X-Cartwheel-Expires"), meta: withLinks(meta, headers.get("Link")), data };
 }
 
-/** @type {(headers: Headers) => [string, string][]} Returns the headers with user metadata, index terms and links. */
-function metadataHeaders(headers) {
-  const metadata = [...headers].filter(([name]) => /^x-riak-(meta|index)-/.test(name));
-  const links = headers.get("Link")?.match(/<[^>]*>; riaktag="[^"]*"/g);
+/**
+ * Returns the values in a conflict, or in the response to format=json. A JSON value keeps its bytes only with inline_json=false.
+ * @type {(response: ApiResponse) => import("./values.js").Value[]}
+ */
+export function parseSiblings(response) {
+  const body = JSON.parse(decodeUTF8(response.data)), encoder = new TextEncoder();
+  const toHeader = (text = "") => Array.from(encoder.encode(text), (byte) => String.fromCharCode(byte)).join("");
+  return (body.siblings ?? [body]).map(({ vtag = "", meta = {}, indexes = {}, ...sibling }) => ({
+    tag: vtag, type: toHeader(sibling.content_type), time: Date.parse(sibling.last_modified), expires: sibling.expires, encoding: sibling.content_encoding,
+    meta: withLinks([...Object.entries(meta).map(([name, text]) => [`x-cartwheel-meta-${name}`, toHeader(text)]),
+      ...Object.entries(indexes).map(([name, terms]) => [`x-cartwheel-index-${name}`, toHeader(terms.join(", "))])], toHeader(sibling.link)),
+    data: sibling.base64 ? Uint8Array.from(atob(sibling.base64), (c) => c.charCodeAt(0)) : encoder.encode(sibling.value ?? JSON.stringify(sibling.json)),
+  }));
+}
+
+/** @type {(metadata: [string, string][], header: ?string) => [string, string][]} Adds the stored links of a Link header to the metadata. */
+function withLinks(metadata, header) {
+  const links = header?.match(/<[^>]*>; riaktag="[^"]*"/g);
   return links ? [...metadata, ["link", links.join(", ")]] : metadata;
 }

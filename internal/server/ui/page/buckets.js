@@ -1,6 +1,6 @@
 // The table of buckets, on which the Data view opens.
 
-import { bucketsPath, curlCommand, dataLink, errorMessage, getJSON, parseJSON, sendRequest } from "./api.js";
+import { bucketsPath, dataLink, errorMessage, getJSON, parseJSON, sendRequest } from "./api.js";
 import { BUILT_IN_TYPES, TYPE_LABELS } from "./datatypes.js";
 import { h, table } from "./dom.js";
 import { escapeInvisible, formatCount } from "./format.js";
@@ -20,21 +20,17 @@ let listing;
 
 /** The buckets of all types, one type after the other. A type that cannot be listed does not hide the other types. */
 class AllBuckets extends Listing {
-  /** @type {string[]} The types of the buckets on the current page. */
-  get #shownTypes() {
-    return [...new Set(this.entries?.map((entry) => entry.type))];
-  }
-
   /**
    * @param {"" | {remaining: string[], continuation: string}} position The continuation belongs to the first remaining type.
    * @param {AbortSignal} signal
    * @returns {Promise<import("./listing.js").Page>}
    */
   async fetchPage(position, signal) {
-    const entries = [], errors = [];
+    const entries = [], errors = [], urls = [];
     let { remaining, continuation = "" } = position || {};
     if (!remaining) {
-      const response = await sendRequest("GET", "/types", { signal });
+      urls.push("/v1/types");
+      const response = await sendRequest("GET", "/v1/types", { signal });
       remaining = parseJSON(response)?.types;
       if (!remaining) errors.push(`Only the default type is shown, because the bucket types could not be listed: ${errorMessage(response)}`);
       remaining ??= ["default"];
@@ -45,16 +41,11 @@ class AllBuckets extends Listing {
         path: bucketsPath(name), limit: PAGE_SIZE - entries.length, subject: `buckets of the type “${escapeInvisible(name)}”`, isBuiltIn: BUILT_IN_TYPES.has(name) });
       entries.push(...page.entries.map((entry) => ({ ...entry, type: name })));
       errors.push(...page.errors);
+      urls.push(...page.urls);
       continuation = page.next || "";
       if (!continuation) remaining = remaining.slice(1);
     }
-    return { entries, errors, next: remaining.length > 0 && { remaining, continuation } };
-  }
-
-  /** @returns {string} */
-  command() {
-    const urls = ["/types", ...this.#shownTypes.map((name) => this.url("true", bucketsPath(name)))];
-    return urls.map((url) => curlCommand("GET", url)).join("\n");
+    return { entries, errors, urls, next: remaining.length > 0 && { remaining, continuation } };
   }
 }
 
@@ -64,7 +55,7 @@ export async function openBuckets(bucketType) {
   if (bucketType !== type) listing = new BucketListing("buckets", bucketsPath(bucketType), loadDetails, BUILT_IN_TYPES.has(bucketType));
   type = bucketType;
   listing.load();
-  types = [...new Set(["default", ...(await getJSON("/types"))?.types || [], ...BUILT_IN_TYPES.keys()])];
+  types = [...new Set(["default", ...(await getJSON("/v1/types"))?.types || [], ...BUILT_IN_TYPES.keys()])];
   scheduleRender();
 }
 

@@ -21,11 +21,10 @@ const supersededBy = new Map();
  * Remembers which versions a write of this console has superseded.
  * @param {?Explanation} before
  * @param {?Explanation} after
- * @param {boolean} blind Whether the write was sent without a context.
  */
-export function recordWrite(before, after, blind) {
+export function recordWrite(before, after) {
   const earlier = before?.live || [], added = (after?.live || []).filter((version) => !earlier.some((old) => old.vtag === version.vtag));
-  if (added.length === 1) supersededBy.set(dotId(added[0].dot), blind ? [] : earlier.map((version) => dotId(version.dot)));
+  if (added.length === 1) supersededBy.set(dotId(added[0].dot), earlier.map((version) => dotId(version.dot)));
 }
 
 /**
@@ -60,11 +59,10 @@ function summaryText(live, lastWriteWins) {
 
 /**
  * @param {Explanation} explanation
- * @param {boolean} blind Whether the user's next write has no context.
  * @param {boolean} lastWriteWins
  * @returns {HTMLElement}
  */
-export function causalityPanel(explanation, blind, lastWriteWins) {
+export function causalityPanel(explanation, lastWriteWins) {
   const { live } = explanation, { rows, positions, bottom } = layoutRows(explanation);
   const next = [NEXT_X, (TOP + bottom - ROW_HEIGHT) / 2], edges = [];
   const addEdge = (from, to, style = "") => from && to &&
@@ -73,7 +71,7 @@ export function causalityPanel(explanation, blind, lastWriteWins) {
   for (const { dot } of live) {
     const position = positions.get(dotId(dot)), ancestors = supersededBy.get(dotId(dot)) ?? (live.length === 1 && !lastWriteWins ? latestSuperseded : []);
     for (const ancestor of ancestors) addEdge(position, positions.get(ancestor));
-    if (!blind) addEdge(next, position, "next");
+    addEdge(next, position, "next");
   }
   const drawRow = ({ y, name, current, superseded, hidden }) => [
     svg("text", { x: 0, y: y + 4, class: "lane" }, name),
@@ -84,9 +82,9 @@ export function causalityPanel(explanation, blind, lastWriteWins) {
       return svg("g", { class: `dot ${colourClass(name)}` }, svg("circle", { cx, cy, r: 12 }), svg("text", { x: cx, y: cy + 4.5, "text-anchor": "middle" }, deleted ? "×" : letter));
     }),
   ];
-  const text = summaryText(live, lastWriteWins), outcome = blind ? "Your write would add a sibling." : "Your write would supersede the current versions.";
+  const text = summaryText(live, lastWriteWins);
   return h("section", { class: "causality" }, h("h2", {}, "Causal history"), h("p", { class: "soft" }, text),
-    svg("svg", { class: "graph", viewBox: `0 0 ${WIDTH} ${bottom - 14}`, role: "img", "aria-label": `${text} ${outcome}` },
+    svg("svg", { class: "graph", viewBox: `0 0 ${WIDTH} ${bottom - 14}`, role: "img", "aria-label": `${text} Your write would supersede the current versions.` },
       [["coordinator", 0, "start"], ["superseded", SUPERSEDED_X + 10, "end"], ["current", CURRENT_X, "middle"], ["your write", NEXT_X, "middle"]]
         .map(([label, x, anchor]) => svg("text", { x, y: 14, "text-anchor": anchor, class: "axis" }, label)),
       edges, rows.map(drawRow), svg("circle", { cx: next[0], cy: next[1], r: 12, class: "next-write" })),

@@ -1,6 +1,6 @@
 // The live view of a bucket's change feed. It reads the feed with fetch, because an EventSource cannot send a token.
 
-import { bucketsPath, curlCommand, dataLink, errorMessage, recordWarning } from "./api.js";
+import { bucketsPath, curlCommand, dataLink, decodeJSON, errorMessage, recordWarning } from "./api.js";
 import { authHeaders, handleUnauthorized, session } from "./auth.js";
 import { confirmAction } from "./confirm.js";
 import { commandBox, h, table } from "./dom.js";
@@ -28,11 +28,12 @@ const SILENCE_MS = 25000;
  * @property {Change[]} changes The latest changes, newest first.
  * @property {string} since The last cursor, or "now".
  * @property {AbortController} [running] Set while the feed is followed.
+ * @property {string} [command] The curl command for the latest request.
  * @property {string} [status]
  * @property {string} [error] Why the feed has ended.
  * @property {boolean} [isOff]
  *
- * @typedef {{status: number, error: string}} Failure The status is 0 if the node did not respond.
+ * @typedef {{status: number, code?: string, error: string}} Failure The status is 0 if the node did not respond.
  */
 
 /** @type {Feed} */
@@ -64,11 +65,16 @@ async function readResponse(target, method, signal) {
   let timer = setTimeout(giveUp, SILENCE_MS);
   // All tabs share six connections to a node, so feeds in hidden tabs could block every other request.
   document.addEventListener("visibilitychange", () => document.hidden && connection.abort(), { signal: connection.signal });
+  const url = `${target.path}?encoding=url&since=${encodeURIComponent(target.since)}`;
+  target.command = curlCommand(method, url, { flags: "-sN" });
   try {
-    const response = await fetch(`${target.path}?encoding=url&since=${encodeURIComponent(target.since)}`,
+    const response = await fetch(url,
       { method, headers: authHeaders(), cache: "no-store", redirect: "error", signal: AbortSignal.any([signal, connection.signal]) });
     recordWarning("GET", target.path, response.headers);
-    if (!response.ok) return { status: response.status, error: errorMessage({ status: response.status, data: new Uint8Array(await response.arrayBuffer()) }) };
+    if (!response.ok) {
+      const { status } = response, data = new Uint8Array(await response.arrayBuffer());
+      return { status, code: decodeJSON(data)?.code, error: errorMessage({ status, data }) };
+    }
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
     for (let rest = ""; rest.length <= MAX_LINE_LENGTH;) {
       const { done, value } = await reader.read();
@@ -78,7 +84,7 @@ async function readResponse(target, method, signal) {
       const lines = (rest + value).split("\n");
       rest = lines.pop();
       for (const line of lines.map((text) => JSON.parse(text))) {
-        if (!line.key && !line.cursor) return { status: line.status, error: line.error ?? "the response is not a change feed" };
+        if (!line.key && !line.cursor) return { status: line.status, code: line.code, error: line.error ?? "the response is not a change feed" };
         applyLine(target, line);
       }
       scheduleRender();
@@ -98,14 +104,14 @@ async function follow(target, method) {
   Object.assign(target, { running, since: "now", status: "Connecting…", error: "", isOff: false });
   scheduleRender();
   while (!running.signal.aborted) {
-    const { token } = session, { status, error } = await readResponse(target, target.since === "now" ? method : "GET", running.signal);
+    const { token } = session, { status, code, error } = await readResponse(target, target.since === "now" ? method : "GET", running.signal);
     if (running.signal.aborted) return;
     if (status === 401) handleUnauthorized(token);
     if (TEMPORARY_STATUSES.includes(status) || status >= 500) {
       target.status = document.hidden ? "Paused while this tab is hidden." : `Reconnecting, because the feed was interrupted: ${error}`;
     } else {
       running.abort();
-      Object.assign(target, { running: undefined, isOff: status === 409, error: status === 410 ? "Some changes may be missing. Start again to see new changes." : `The feed has ended: ${error}` });
+      Object.assign(target, { running: undefined, isOff: code === "feed_off", error: code === "gone" ? "Some changes may be missing. Start again to see new changes." : `The feed has ended: ${error}` });
     }
     scheduleRender();
     do await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
@@ -138,5 +144,5 @@ export function changesView({ type, bucket }) {
       : error ? h("p", { class: "error", role: "alert" }, error) : !!running && h("p", { class: "soft", role: "status" }, status),
     total > 0 && table("changes", [{ name: "Key" }, { name: "Change" }, { name: "Received" }], changes.map(row)),
     total > MAX_ROWS && h("p", { class: "soft" }, `The table shows the latest ${MAX_ROWS} of ${formatCount(total)} changes.`),
-    !!running && commandBox(curlCommand("GET", path, { flags: "-sN" })));
+    !!running && commandBox(feed.command));
 }

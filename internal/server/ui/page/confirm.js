@@ -11,7 +11,7 @@ import { escapeInvisible } from "./format.js";
  * @property {unknown[]} details The consequences, one for each paragraph. Empty entries are skipped.
  * @property {string} label The text of the button that confirms.
  * @property {boolean} [destructive] Whether data can be lost.
- * @property {string} [command] The equivalent curl command.
+ * @property {string} [command] The curl command for the request that a confirmation sends.
  */
 
 /** @type {(place: Question["place"]) => HTMLElement} */

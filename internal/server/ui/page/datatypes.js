@@ -1,6 +1,6 @@
 // Recognises and reads the values of data types: counters, sets, maps and HyperLogLog sketches.
 
-import { decodeUTF8, keyPath, parseJSON, propsPath, sendRequest } from "./api.js";
+import { decodeUTF8, isMissing, keyPath, parseJSON, propsPath, sendRequest } from "./api.js";
 
 /**
  * @typedef {string | boolean | string[] | {[field: string]: Item}} Item A value or a field. A number is a string of digits, which is exact.
@@ -35,8 +35,8 @@ export const legacyCounter = (path) => ({ name: "counter", path: typedPath(path,
 export async function fetchDataType({ type, bucket, key }) {
   if (type === "default") return {};
   const response = await sendRequest("GET", propsPath(type, bucket));
-  if (response.status !== 200 && response.status !== 404) return { failure: response };
-  const name = response.status === 404 ? BUILT_IN_TYPES.get(type) : parseJSON(response)?.props?.datatype;
+  if (response.status !== 200 && !isMissing(response)) return { failure: response };
+  const name = isMissing(response) ? BUILT_IN_TYPES.get(type) : parseJSON(response)?.props?.datatype;
   return name ? { dataType: { name, path: typedPath(keyPath(bucket, key, type), "datatypes") } } : {};
 }
 
@@ -50,7 +50,7 @@ const parseExactly = (json) => JSON.parse(json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"
  */
 export async function readTyped({ path, legacy }, query) {
   const response = await sendRequest("GET", path + query);
-  if (response.status !== 200) return { ...response, typed: response.status === 404 ? {} : null };
+  if (response.status !== 200) return { ...response, typed: isMissing(response) ? {} : null };
   try {
     const body = parseExactly(decodeUTF8(response.data));
     return { ...response, typed: { ...(legacy ? { value: body } : body), expires: response.headers.get("X-Cartwheel-Expires") } };

@@ -1,6 +1,6 @@
 // The form that writes or deletes a key. Unsaved changes survive navigation and failed requests.
 
-import { curlCommand, decodeUTF8, describeFailure, describeReceipt, isLinearizable, literalCurlCommand, sendRequest } from "./api.js";
+import { curlCommand, dataLink, decodeUTF8, describeFailure, describeReceipt, isLinearizable, sendRequest } from "./api.js";
 import { recordWrite } from "./causality.js";
 import { confirmAction } from "./confirm.js";
 import { commandBox, h, memo } from "./dom.js";
@@ -88,7 +88,7 @@ export function chooseSibling(object, sibling, label) {
 }
 
 /** @type {(object: OpenObject) => Value[]} The values whose metadata and expiry time the write carries over. */
-const sourcesOf = ({ draft, read }) => draft.blind ? [] : draft.sibling ? [draft.sibling] : read.values;
+const sourcesOf = ({ draft, read }) => draft.sibling ? [draft.sibling] : read.values;
 
 /**
  * @param {OpenObject} object
@@ -112,26 +112,16 @@ export function withQuorums(path) {
  * @returns {{url: string, headers: Object<string, string>, body?: string | Blob}}
  */
 function buildRequest(object, method) {
-  const { draft, read, path } = object, context = read.headers.get("X-Riak-Vclock"), url = isLinearizable(read) ? path : withQuorums(path);
-  if (method === "DELETE") return { url, headers: context ? { "X-Riak-Vclock": context } : {} };
+  const { draft, read, path } = object, context = read.headers.get("X-Cartwheel-Context"), url = isLinearizable(read) ? path : withQuorums(path);
+  if (method === "DELETE") return { url, headers: context ? { "X-Cartwheel-Context": context } : {} };
   const expires = draft.ttl ? `+${draft.ttl}` : draft.keepExpiry && currentExpiry(object);
   const encoding = draft.file && !draft.file.name && draft.sibling.encoding; // A file without a name has the bytes of the sibling.
   const headers = {
     "Content-Type": draft.type, ...(expires && { "X-Cartwheel-Expires": expires }), ...(encoding && { "Content-Encoding": encoding }),
-    ...mergeMetadata(sourcesOf(object)), ...(context && !draft.blind && { "X-Riak-Vclock": context }),
+    ...mergeMetadata(sourcesOf(object)), ...(context && !draft.blind && { "X-Cartwheel-Context": context }),
   };
   return { url, headers, body: draft.notEditable ? draft.file || new Blob() : draft.text };
 }
-
-/** @type {(object: OpenObject) => boolean} Whether the user has chosen a write that keeps the current values. */
-const addsSibling = ({ draft, read }) => draft.blind && !read.receipt?.lossy && !isLinearizable(read);
-
-/**
- * A write that adds a sibling keeps its Riak-compatible path, because the same request would overwrite the values below /v1.
- * @type {(object: OpenObject, method: string, url: string, options: import("./api.js").CurlOptions) => string}
- */
-const commandFor = (object, method, url, options) =>
-  (method === "PUT" && addsSibling(object) ? literalCurlCommand : curlCommand)(method, url, options);
 
 /** @typedef {Omit<import("./confirm.js").Question, "place">} Question */
 
@@ -148,15 +138,16 @@ export function describeExpiryChange(ttl, dropsExpiry) {
 function writeQuestion(object) {
   const { draft, read } = object, { values } = read;
   const expiry = describeExpiryChange(draft.ttl, !draft.keepExpiry);
-  if (!values.length) return { title: "Create this key?", details: [expiry], label: "Create" };
-  if (addsSibling(object)) {
-    return { title: "Add a sibling?", details: ["The write has no context, so the key also keeps its current values.", expiry], label: "Add sibling" };
-  }
+  const overwrites = draft.blind && "The write has no context, so it also replaces values that you have not seen.";
+  if (!values.length) return { title: "Create this key?", details: [overwrites, expiry], label: "Create" };
   const hasNewValue = values.some((value) => !draft.seenTags.includes(value.tag));
   return {
     title: values.length > 1 ? `Replace the ${values.length} siblings?` : "Replace the value?", label: "Replace", destructive: true,
     details: [
       "Anything that the new value does not contain is lost.",
+      overwrites,
+      // The JSON form of siblings has U+FFFD, whose bytes these are, in place of invalid UTF-8.
+      sourcesOf(object).some(({ meta }) => meta.join().includes("\xef\xbf\xbd")) && "Bytes of the metadata that are not valid UTF-8 become U+FFFD.",
       draft.sibling && values.length > 1 && "Only the chosen sibling keeps its metadata, index terms and links.",
       hasNewValue && h("b", {}, "The key has been written since you began to edit, and your text may lack that change."),
       expiry,
@@ -170,15 +161,15 @@ function writeQuestion(object) {
  * @param {"PUT" | "DELETE"} method
  */
 async function submit(object, method) {
-  const { path, explanation: before, draft: { blind, text: submitted } } = object, { url, headers, body } = buildRequest(object, method);
+  const { path, explanation: before, draft: { text: submitted } } = object, { url, headers, body } = buildRequest(object, method);
   const question = method === "DELETE" ? DELETE_QUESTION : writeQuestion(object);
-  if (!await confirmAction({ ...question, place: object.place, command: commandFor(object, method, url, { headers, body }) })) return;
+  if (!await confirmAction({ ...question, place: object.place, command: curlCommand(method, url, { headers, body }) })) return;
   const response = await sendRequest(method, url, { headers, body }), ok = response.status === 204;
   if (ok) {
     if (method === "PUT" && unsaved.get(path)?.text === submitted) unsaved.delete(path); // otherwise the user has typed more in the meantime
     if (!unsaved.has(path)) object.draft &&= { ...object.draft, edited: false };
     !isLinearizable(response) && await object.load("?r=all") || await object.load();
-    recordWrite(before, object.explanation, blind);
+    recordWrite(before, object.explanation);
   }
   object.outcome = { ok, text: ok ? describeReceipt(response, "write") : describeConflict(response) || describeFailure(response) };
   scheduleRender();
@@ -186,7 +177,7 @@ async function submit(object, method) {
 
 /** @type {(response: import("./api.js").ApiResponse) => string} Describes a failed condition in a consistent type, and returns "" for any other failure. */
 function describeConflict(response) {
-  if (response.status !== 412 || !isLinearizable(response)) return "";
+  if (response.code !== "precondition_failed" || !isLinearizable(response)) return "";
   const version = response.headers.get("X-Cartwheel-Version");
   return `Nothing was changed, because the key ${version ? `now has version ${version}` : "no longer has a value"}. Refresh to see its current state, and then try again. Your edits are kept.`;
 }
@@ -232,12 +223,12 @@ export const checkbox = (checked, onchange, label, help) => h("label", { class: 
 
 /** @type {(object: OpenObject, canWrite: boolean) => HTMLElement} */
 function actionButtons(object, canWrite) {
-  const { draft, outcome, read: { values } } = object;
+  const { draft, outcome, place, read: { values } } = object;
   const button = (label, action, style, disabled) => h("button", { type: "button", class: style, disabled, onclick() { action(); scheduleRender(); } }, label);
   return h("div", { class: "actions" },
-    button(values.length > 1 && !draft.blind ? "Resolve siblings" : "Write", () => submit(object, "PUT"), "main", !canWrite),
+    button(values.length > 1 ? "Resolve siblings" : "Write", () => submit(object, "PUT"), "main", !canWrite),
     values.length > 0 && button("Delete…", () => submit(object, "DELETE")),
-    !values.length && object.place.type === "default" && !object.read.receipt?.lossy && !draft.edited && button("Create a counter instead", () => object.chooseCounter(true), "quiet"),
+    !values.length && place.type === "default" && !draft.edited && h("a", { href: dataLink("counters", place.bucket, place.key) }, "Create a counter instead"),
     draft.previous ? button("Restore my changes", () => { object.draft = draft.previous; editDraft(object); }, "quiet")
       : draft.edited && button("Discard my changes", () => { unsaved.delete(object.path); object.draft = null; }, "quiet"),
     outcome && h("span", { role: "status", class: outcome.ok ? "done" : "error" }, outcome.text));
@@ -257,10 +248,10 @@ export function editorPanel(object) {
   }
   const validTTL = !draft.ttl || TTL_SYNTAX.test(draft.ttl), expiry = !draft.ttl && currentExpiry(object);
   const { url, ...request } = buildRequest(object, "PUT");
-  const linearizableHelp = draft.blind ? "Without a context, the write overwrites any value." : "The write succeeds only if the key has not changed since you read it.";
-  const contextHelp = isLinearizable(object.read) ? linearizableHelp : receipt?.lossy ? "In this bucket the last write wins, with or without a context."
-    : draft.blind ? "Without a context, the write replaces nothing and adds a sibling."
-      : "The write replaces only the values that you have read. A value written since then becomes a sibling.";
+  const contextHelp = draft.blind ? "Without a context, the write replaces the current values, even those that you have not read."
+    : isLinearizable(object.read) ? "The write succeeds only if the key has not changed since you read it."
+      : receipt?.lossy ? "In this bucket the last write wins, with or without a context."
+        : "The write replaces only the values that you have read. A value written since then becomes a sibling.";
   return h("section", { class: "editor" },
     h("h2", {}, values.length > 1 ? "Merge the siblings" : values.length ? "Edit the value" : "Write a value"),
     draft.origin && h("p", { class: "soft" }, draft.edited && !draft.previous ? "Your changes have not been written yet." : draft.origin),
@@ -270,7 +261,7 @@ export function editorPanel(object) {
     !validTTL && h("p", { class: "error" }, TTL_ADVICE),
     expiry && checkbox(draft.keepExpiry, (keepExpiry) => editDraft(object, { keepExpiry }), "Keep the current expiry time",
       draft.keepExpiry ? `The new value expires on ${new Date(expiry).toLocaleString("en-GB")}.` : "The new value expires only if the bucket has a TTL."),
-    headers.has("X-Riak-Vclock") && checkbox(!draft.blind, (checked) => { draft.blind = !checked; }, "Send the context", contextHelp),
+    headers.has("X-Cartwheel-Context") && checkbox(!draft.blind, (checked) => { draft.blind = !checked; }, "Send the context", contextHelp),
     actionButtons(object, validTTL && !(draft.notEditable && !draft.file)),
-    commandBox(commandFor(object, "PUT", url, request)));
+    commandBox(curlCommand("PUT", url, request)));
 }

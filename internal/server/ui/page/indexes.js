@@ -1,6 +1,6 @@
 // The declared indexes of a bucket, and the forms that query them and add an index.
 
-import { bucketsPath, curlCommand, dataLink, describeFailure, errorMessage, parseJSON, propsPath, readSettings, sendRequest } from "./api.js";
+import { bucketsPath, curlCommand, dataLink, describeFailure, errorMessage, formatStatus, isDotSegment, isMissing, parseJSON, propsPath, readSettings, sendRequest } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { commandBox, h, table } from "./dom.js";
 import { escapeInvisible } from "./format.js";
@@ -14,11 +14,10 @@ const PAGE_SIZE = 25, RELOAD_INTERVAL_MS = 4000;
  * @property {string} path The route of the bucket's indexes.
  * @property {Object<string, {from: string | string[], state: string, done?: number}>} indexes
  * @property {number} reloadAt
- * @property {string} [selected] The index that the form queries.
  * @property {boolean} [isAdding] Whether a new index is being declared.
  * @property {string} [addError] Why the last index could not be added.
  * @property {string} [error] Why the indexes could not be loaded.
- * @property {{url: string, hits?: string[][], next?: string, error?: string}} [page] A hit is a percent-encoded term and key.
+ * @property {{query?: string, url?: string, hits?: string[][], next?: string, error?: string}} [page] A hit is a percent-encoded term and key.
  */
 
 /** @type {Panel} */
@@ -28,20 +27,18 @@ let panel;
 async function loadIndexes(target) {
   target.reloadAt = Infinity;
   const response = await sendRequest("GET", target.path), indexes = parseJSON(response)?.indexes;
-  // The status 404 means that the bucket type does not exist yet, or that the node is too old to have indexes.
-  const error = indexes || response.status === 404 ? "" : `The indexes could not be loaded: ${errorMessage(response)}`;
+  const error = indexes || isMissing(response) ? "" : `The indexes could not be loaded: ${errorMessage(response)}`;
   Object.assign(target, { indexes: indexes ?? {}, error, reloadAt: Date.now() + RELOAD_INTERVAL_MS });
   scheduleRender();
 }
 
-/** @type {(url: string, continuation?: string) => Promise<void>} */
-async function loadHits(url, continuation) {
-  const page = panel.page = { url };
+/** @type {(query: string, continuation?: string) => Promise<void>} */
+async function loadHits(query, continuation) {
+  const page = panel.page = { query, url: query + (continuation ? `&continuation=${encodeURIComponent(continuation)}` : "") };
   scheduleRender();
-  const response = await sendRequest("GET", `${url}&encoding=url${continuation ? `&continuation=${encodeURIComponent(continuation)}` : ""}`);
-  const body = parseJSON(response);
+  const response = await sendRequest("GET", page.url), body = parseJSON(response);
   if (body?.results) Object.assign(page, { hits: body.results.flatMap(Object.entries), next: body.continuation });
-  else page.error = `The query failed: ${errorMessage(response)}`;
+  else page.error = `The query failed${response.status ? ` with status ${formatStatus(response)}` : ""}: ${errorMessage(response)}`;
   scheduleRender();
 }
 
@@ -49,18 +46,20 @@ async function loadHits(url, continuation) {
 function onsubmit(event) {
   event.preventDefault();
   const { index, from, to } = event.currentTarget.elements, segments = [index.value, from.value, to.value || from.value];
-  loadHits(`${panel.path}/${segments.map(encodeURIComponent).join("/")}?return_terms=true&max_results=${PAGE_SIZE}`);
+  if (segments.some(isDotSegment)) panel.page = { error: "Browsers remove “.” and “..” from a URL. Use “cartwheel query” for these terms." };
+  else loadHits(`${panel.path}/${segments.map(encodeURIComponent).join("/")}?return_terms=true&max_results=${PAGE_SIZE}&encoding=url`);
+  scheduleRender();
 }
 
 /** @type {(place: import("./data.js").Place) => unknown[]} */
 function hitsView({ type, bucket }) {
-  const { url, hits, next, error } = panel.page;
+  const { query, url, hits, next, error } = panel.page;
   const row = ([term, key]) => ({ cells: [entryName(entryOf(key), (name) => dataLink(type, bucket, name)), h("bdi", {}, escapeInvisible(entryOf(term).name ?? term))] });
   return [
     error ? h("p", { class: "error", role: "alert" }, error) : hits?.length ? table("hits", [{ name: "Key" }, { name: "Term" }], hits.map(row))
       : h("p", { class: "soft", role: "status" }, hits ? "No further keys match." : "Loading…"),
-    !!next && h("div", { class: "actions" }, h("button", { type: "button", onclick: () => loadHits(url, next) }, "Next hits")),
-    commandBox(curlCommand("GET", url)),
+    !!next && h("div", { class: "actions" }, h("button", { type: "button", onclick: () => loadHits(query, next) }, "Next hits")),
+    url && commandBox(curlCommand("GET", url)),
   ];
 }
 
@@ -83,7 +82,7 @@ async function declareIndex({ type, bucket }, name, pointer) {
   }
   // A copy of an inherited declaration would outlive the declaration of the bucket type.
   const own = Object.entries(indexes).filter(([, index]) => !index.inherited).map(([other, index]) => [other, index.from]);
-  const body = JSON.stringify({ props: { indexes: Object.fromEntries([...own, [name, pointer]]) } });
+  const body = JSON.stringify({ indexes: Object.fromEntries([...own, [name, pointer]]) });
   const response = await sendRequest("PUT", path, { headers: { "Content-Type": "application/json" }, body });
   return response.status === 204 ? "" : describeFailure(response);
 }
@@ -126,15 +125,14 @@ export function indexesView(place) {
   if (path !== panel?.path) panel = { path, indexes: {}, reloadAt: 0 };
   if (Date.now() > panel.reloadAt) loadIndexes(panel);
   const indexes = Object.entries(panel.indexes);
-  const field = (name, label) => h("input", { name, placeholder: label, "aria-label": label, required: name === "from", autocomplete: "off" });
+  const field = (name, label, list) => h("input", { name, list, placeholder: label, "aria-label": label, required: name !== "to", autocomplete: "off" });
   return h("section", { class: "listing indexes", "data-key": path },
     h("h2", {}, "Secondary indexes"),
     !!panel.error && h("p", { class: "error" }, panel.error),
     indexes.length > 0 && table("declared", [{ name: "Index" }, { name: "JSON Pointers" }, { name: "State" }], indexes.map(([name, { from, state, done = 0 }]) =>
       ({ cells: [name, escapeInvisible([from].flat().join(" ")), { ready: "Ready", unknown: "Unknown" }[state] ?? `Building, ${Math.floor(100 * done)}%`] }))),
     indexes.length > 0 && h("form", { class: "actions", onsubmit },
-      h("select", { name: "index", "aria-label": "Index", onchange: (event) => { panel.selected = event.currentTarget.value; } },
-        indexes.map(([name]) => h("option", { selected: name === panel.selected }, name))),
+      field("index", "Index", "index-names"), h("datalist", { id: "index-names" }, indexes.map(([name]) => h("option", { value: name }))),
       field("from", "Term, or lowest term"), field("to", "Highest term (optional)"), h("button", {}, "Query")),
     panel.page && hitsView(place),
     addIndexForm(place));

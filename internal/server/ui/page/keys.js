@@ -21,7 +21,8 @@ const PREVIEW_BYTES = 160;
 /** @type {import("./dom.js").Column[]} */
 const COLUMNS = [
   { name: "Key" }, { name: "Size", numeric: true, help: "The size of the value, or of all siblings together" }, { name: "Expires" },
-  { name: "Siblings", numeric: true }, { name: "Preview", help: "The start of the newest value" },
+  { name: "Siblings", numeric: true, help: "The stored siblings. A read returns identical siblings as one value." },
+  { name: "Preview", help: "The start of the newest value" },
 ];
 
 /**
@@ -76,7 +77,7 @@ async function loadPreview(path, version, signal) {
   const typed = hasDataType(version) && await loadTypedPreview(path, signal);
   if (typed) return typed;
   const response = await sendRequest("GET", `${path}?vtag=${encodeURIComponent(version.vtag)}`, { signal, maxBytes: PREVIEW_BYTES });
-  if (response.status !== 200) return previewNote(response.status === 404 ? "The value has just changed" : `Could not be loaded: ${errorMessage(response)}`);
+  if (response.status !== 200) return previewNote(response.code === "not_found" ? "The value has just changed" : `Could not be loaded: ${errorMessage(response)}`);
   if (!response.data.length) return previewNote("Empty value");
   const text = decodeText(response.data, response.truncated);
   if (text == null) return previewNote(`Binary (${version.content_type}): ${hexBytes(response.data.subarray(0, 8))}`);
@@ -128,17 +129,14 @@ function keyRow(entry, showsSiblings) {
 /** @returns {HTMLElement} */
 export function keysView() {
   const properties = propsView(place.type, place.bucket), props = currentProps();
-  if (!keyCount || countedEntries !== listing.entries) [keyCount, countedEntries] = [new KeyCount(listing.url("count")), listing.entries];
+  if (!keyCount || countedEntries !== listing.entries) [keyCount, countedEntries] = [new KeyCount(listing.url("keys=count")), listing.entries];
   const hasOnlyTypedValues = props ? !!props.datatype : BUILT_IN_TYPES.has(place.type); // Such values have no index terms.
-  return h("div", { class: "with-side" },
-    h("div", { class: "stack" },
-      !hasOnlyTypedValues && indexesView(place),
-      changesView(place),
-      h("section", { class: "listing" },
-        h("h2", {}, "Keys"),
-        listing.toolbar(),
-        listing.errorsView(),
-        listing.entries?.length > 0 && table("keys", COLUMNS, listing.entries.map((entry) => keyRow(entry, !props || keepsSiblings(props)))),
-        listing.footer("This bucket has no keys. To create one, enter its name in the form above.", keyCount.view("Count all", (keys) => ` of ${formatCount(keys)}`)))),
-    properties);
+  return h("div", { class: "stack" },
+    h("section", { class: "listing" },
+      h("h2", {}, "Keys"),
+      listing.toolbar(),
+      listing.errorsView(),
+      listing.entries?.length > 0 && table("keys", COLUMNS, listing.entries.map((entry) => keyRow(entry, !props || keepsSiblings(props)))),
+      listing.footer("This bucket has no keys. To create one, enter its name in the form above.", keyCount.view("Count all", (keys) => ` of ${formatCount(keys)}`))),
+    h("div", { class: "with-side" }, h("div", { class: "stack" }, !hasOnlyTypedValues && indexesView(place), changesView(place)), properties));
 }

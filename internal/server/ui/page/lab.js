@@ -1,6 +1,6 @@
 // The Lab view, which has a tutorial on quorums and the controls for fault injection. It needs "cartwheel dev --chaos".
 
-import { curlCommand, decodeUTF8, describeReceipt, errorMessage, keyPath, literalCurlCommand, parseValues, sendRequest } from "./api.js";
+import { curlCommand, decodeUTF8, describeReceipt, errorMessage, formatStatus, keyPath, parseSiblings, parseValue, sendRequest } from "./api.js";
 import { commandBox, h, svg } from "./dom.js";
 import { formatList } from "./format.js";
 import { formatDelay, latencyControls } from "./latency.js";
@@ -8,36 +8,36 @@ import { poll } from "./poll.js";
 import { fetchExplanation, predictOutcome, replicaDiagram } from "./replicas.js";
 import { colourClass, isUp, scheduleRender, state } from "./state.js";
 
-/** @typedef {{ok: boolean, line: string, curl?: string, context?: ?string, response?: object}} StepResult The outcome of one request of the tutorial. */
+/** @typedef {{ok: boolean, line: string, curl?: string, context?: ?string}} StepResult The outcome of one request of the tutorial. */
 
 const BUCKET = "lab", KEY = "tea", PATH = keyPath(BUCKET, KEY);
 
 /** The state of the Lab. valueTexts maps each vtag to the start of its value, and results has each step's StepResults. */
 const lab = { explanation: null, valueTexts: new Map(), refreshedAt: 0, step: 0, results: [], busy: false, lastCommand: null, error: "" };
 
+/** @type {(response: import("./api.js").ApiResponse) => import("./values.js").Value[]} The values that a read has returned. */
+const valuesOf = (response) => response.code === "conflict" ? parseSiblings(response) : response.status === 200 ? [parseValue(response)] : [];
+
 /** Inspects the replicas of the tutorial's key, and reads the key if it has a value that the Lab has not seen. */
 async function refreshKey() {
   lab.refreshedAt = Date.now();
   lab.explanation = await fetchExplanation({ type: "default", bucket: BUCKET, key: KEY }, { r: 2, w: 2, strict: false }) || lab.explanation;
   if (lab.explanation?.live.some((version) => !version.deleted && !lab.valueTexts.has(version.vtag))) {
-    const response = await sendRequest("GET", PATH, { headers: { Accept: "multipart/mixed, */*;q=0.5" } });
-    if (response.status === 200 || response.status === 300) for (const value of parseValues(response)) lab.valueTexts.set(value.tag, decodeUTF8(value.data).slice(0, 40));
+    for (const value of valuesOf(await sendRequest("GET", PATH))) lab.valueTexts.set(value.tag, decodeUTF8(value.data).slice(0, 40));
   }
   scheduleRender();
 }
 
 // Fault injection.
 
-/** @type {(operation: string, body: object) => string} */
-const chaosCurl = (operation, body) => literalCurlCommand("POST", `/chaos/${operation}`, { flags: "-s", body: JSON.stringify(body) });
-
 /** @type {(operation: string, body?: object) => Promise<import("./api.js").ApiResponse>} Sends POST /chaos/OPERATION, and then polls. */
 async function runChaosOperation(operation, body = {}) {
+  const path = `/chaos/${operation}`, request = { headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) };
   lab.busy = true;
-  lab.lastCommand = chaosCurl(operation, body);
+  lab.lastCommand = curlCommand("POST", path, { ...request, flags: "-s" });
   lab.error = "";
   scheduleRender();
-  const response = await sendRequest("POST", `/chaos/${operation}`, { headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) });
+  const response = await sendRequest("POST", path, request);
   lab.busy = false;
   if (response.status === 200) state.chaos = JSON.parse(decodeUTF8(response.data));
   else lab.error = errorMessage(response);
@@ -117,27 +117,33 @@ const TEXT_HEADERS = { "Content-Type": "text/plain" };
  * @type {(node: string, method: string, query: string, options?: {body?: string, context?: ?string}) => Promise<StepResult>}
  */
 async function requestVia(node, method, query, { body, context } = {}) {
-  const headers = { ...(method === "PUT" && TEXT_HEADERS), ...(context && { "X-Riak-Vclock": context }), ...(method === "GET" && { Accept: "multipart/mixed, */*;q=0.5" }) };
+  const headers = { ...(method === "PUT" && TEXT_HEADERS), ...(context && { "X-Cartwheel-Context": context }) };
   const response = await sendRequest(method, PATH + query, { via: node, headers, body });
-  const ok = response.status && response.status < 400;
-  const found = method === "GET" && ok ? ` with ${formatList(parseValues(response).map((v) => `“${decodeUTF8(v.data)}”`))}` : "";
-  return { ok, response, context: response.headers.get("X-Riak-Vclock"),
-    line: `${response.status ? `${node} returned ${response.status}` : `The request to ${node} failed`}${ok ? `${found}. ${describeReceipt(response, method === "GET" ? "read" : "write")}` : `: ${errorMessage(response).split("\n")[0]}`}`,
+  const values = valuesOf(response), ok = response.status === 204 || values.length > 0;
+  const found = values.length ? ` with ${formatList(values.map((v) => `“${decodeUTF8(v.data)}”`))}` : "";
+  return { ok, context: response.headers.get("X-Cartwheel-Context"),
+    line: `${response.status ? `${node} returned ${formatStatus(response)}` : `The request to ${node} failed`}${ok ? `${found}. ${describeReceipt(response, method === "GET" ? "read" : "write")}` : `: ${errorMessage(response)}`}`,
     curl: curlCommand(method, PATH + query, { address: addressOf(node), headers, body, flags: "-si" }) };
 }
 
 /** @type {(names: string[]) => string[]} */
 const onlyUp = (names) => names.filter(isUp);
 
-/** @type {(node: string) => Promise<?string>} */
-const readContext = async (node) => (await requestVia(node, "GET", "?r=2")).context;
+/**
+ * Reads the key, and sends requests that need its context. It stops after a read that has no context.
+ * @type {(node: string, send: (context: string) => Promise<StepResult[]>) => Promise<StepResult[]>}
+ */
+async function withContext(node, send) {
+  const read = await requestVia(node, "GET", "?r=2");
+  return read.context ? send(read.context) : [read];
+}
 
 /** The steps of the tutorial. Their functions receive the key's owners and one other node, which is an owner only if no other is up. */
 const STEPS = [
   { title: "Write with W = 2",
     text: ({ owners }) => `The key “${KEY}” has N = 3 replicas, on ${formatList(owners)}. The coordinator sends the write to all three replicas and responds as soon as W = 2 of them have stored it.`,
     button: "Write “green”",
-    run: async ({ owners }) => [await requestVia(owners[0], "PUT", "?w=2", { body: "green", context: await readContext(owners[0]) })] },
+    run: async ({ owners }) => [await requestVia(owners[0], "PUT", "?w=2", { body: "green" })] },
   { title: "Read from another node",
     text: ({ owners, other }) => `Any node can coordinate a request. ${other} reads from R = 2 replicas. Because R + W > N, at least one of those replicas has the latest write.`,
     button: "Read with R = 2",
@@ -145,11 +151,11 @@ const STEPS = [
   { title: "Kill a node",
     text: ({ owners }) => `${owners[2]} stores one of the three replicas. Kill its process to simulate a crash.`,
     button: ({ owners }) => `Kill ${owners[2]}`,
-    run: async ({ owners }) => [{ ...chaosResult(await runChaosOperation("kill", { node: owners[2] }), `${owners[2]} is down.`), curl: chaosCurl("kill", { node: owners[2] }) }] },
+    run: async ({ owners }) => [chaosResult(await runChaosOperation("kill", { node: owners[2] }), `${owners[2]} is down.`)] },
   { title: "Write while a node is down",
     text: ({ owners }) => `Two owners are still up, which satisfies W = 2. If the cluster has more than three nodes, a fallback node also stores the write as a hint for ${owners[2]}.`,
     button: "Write “black”",
-    run: async ({ owners }) => [await requestVia(owners[0], "PUT", "?w=2", { body: "black", context: await readContext(owners[0]) })] },
+    run: async ({ owners }) => [await requestVia(owners[0], "PUT", "?w=2", { body: "black" })] },
   { title: "Try a read with R = 3",
     text: ({ owners }) => `A read with R = 2 returns “black”. A read with a strict quorum of R = 3 fails while ${owners[2]} is down. The more replicas a request requires, the fewer failures it tolerates.`,
     button: "Read with R = 2, then R = 3",
@@ -157,26 +163,24 @@ const STEPS = [
   { title: "Watch hinted handoff",
     text: ({ owners }) => `Start ${owners[2]} and watch the diagram. Hinted handoff or anti-entropy delivers the missed write, so the replica on ${owners[2]} becomes “black” without another client request.`,
     button: ({ owners }) => `Start ${owners[2]}`,
-    run: async ({ owners }) => [{ ...chaosResult(await runChaosOperation("start", { node: owners[2] }), `${owners[2]} has been started.`), curl: chaosCurl("start", { node: owners[2] }) }] },
+    run: async ({ owners }) => [chaosResult(await runChaosOperation("start", { node: owners[2] }), `${owners[2]} has been started.`)] },
   { title: "Write concurrently",
-    text: ({ owners }) => `Two clients have read “black”. One client writes “mint” through ${owners[0]}, and the other writes “chai” through ${owners[1]}. The writes are concurrent, so Cartwheel keeps both values as siblings. A read reports them with the status 300 here, and with 409 below /v1.`,
+    text: ({ owners }) => `Two clients have read “black”. One client writes “mint” through ${owners[0]}, and the other writes “chai” through ${owners[1]}. The writes are concurrent, so Cartwheel keeps both values as siblings. A read reports them as a conflict, with the status 409.`,
     button: "Write both",
-    run: async ({ owners }) => {
-      const context = await readContext(owners[0]);
-      return [await requestVia(owners[0], "PUT", "?w=2", { body: "mint", context }),
-        await requestVia(owners[1], "PUT", "?w=2", { body: "chai", context }), await requestVia(owners[0], "GET", "?r=2")];
-    } },
+    run: ({ owners }) => withContext(owners[0], async (context) => [await requestVia(owners[0], "PUT", "?w=2", { body: "mint", context }),
+      await requestVia(owners[1], "PUT", "?w=2", { body: "chai", context }), await requestVia(owners[0], "GET", "?r=2")]) },
   { title: "Resolve the siblings",
     text: () => "A read returns both siblings and a context that covers them. A write that sends this context replaces both siblings with one value.",
     button: "Write “mint and chai”",
-    run: async ({ owners }) => [await requestVia(owners[1], "PUT", "?w=2", { body: "mint and chai", context: await readContext(owners[1]) }), await requestVia(owners[0], "GET", "?r=2")] },
+    run: ({ owners }) => withContext(owners[1], async (context) =>
+      [await requestVia(owners[1], "PUT", "?w=2", { body: "mint and chai", context }), await requestVia(owners[0], "GET", "?r=2")]) },
 ];
 
 /**
  * 409 counts as a success, because it means that the node is already in the requested state.
  * @type {(response: import("./api.js").ApiResponse, successText: string) => StepResult}
  */
-const chaosResult = (response, successText) => ({ ok: response.status === 200 || response.status === 409, line: response.status === 200 ? successText : errorMessage(response) });
+const chaosResult = (response, successText) => ({ ok: response.status === 200 || response.status === 409, line: response.status === 200 ? successText : errorMessage(response), curl: lab.lastCommand });
 
 /** @type {(index: number, roles: {owners: string[], other: string}) => Promise<void>} Advances the tutorial if the step succeeds. */
 async function runStep(index, roles) {

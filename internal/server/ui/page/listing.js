@@ -1,6 +1,6 @@
 // A list of buckets or keys that is loaded one page at a time, together with the details of each row.
 
-import { curlCommand, errorMessage, isDotSegment, parseJSON, sendRequest } from "./api.js";
+import { curlCommand, errorMessage, isDotSegment, isMissing, parseJSON, sendRequest } from "./api.js";
 import { commandBox, h } from "./dom.js";
 import { escapeInvisible, formatCount } from "./format.js";
 import { scheduleRender } from "./state.js";
@@ -21,6 +21,7 @@ const CONCURRENCY = 3;
  * @property {Entry[]} entries
  * @property {any} [next] The continuation of the next page, if there is one.
  * @property {string[]} errors Says what is missing from the page.
+ * @property {string[]} urls The requests that were sent for the page.
  */
 
 /** Aborts the requests for the page that is being loaded. Only one listing is visible at a time. */
@@ -61,6 +62,8 @@ export class Listing {
   #pages = [""];
   /** The continuation of the next page, or "" on the last page. */
   #next = "";
+  /** @type {string[]} The requests for the current page. */
+  #urls = [];
 
   /**
    * @param {"buckets" | "keys"} kind
@@ -77,7 +80,7 @@ export class Listing {
 
   /** @type {(query: string, path?: string) => string} */
   url(query, path = this.path) {
-    return `${path}?${this.kind}=${query}${this.prefix ? `&prefix=${encodeURIComponent(this.prefix)}` : ""}`;
+    return `${path}?${query}${this.prefix ? `&prefix=${encodeURIComponent(this.prefix)}` : ""}`;
   }
 
   /**
@@ -87,17 +90,11 @@ export class Listing {
    * @returns {Promise<Page>}
    */
   async fetchPage(continuation, signal, { path = this.path, limit = PAGE_SIZE, subject = this.kind, isBuiltIn = this.isBuiltIn } = {}) {
-    const query = `true&limit=${limit}&encoding=url${continuation && `&continuation=${encodeURIComponent(continuation)}`}`;
-    const response = await sendRequest("GET", this.url(query, path), { signal });
-    if (response.status === 404 && isBuiltIn) return { entries: [], errors: [] };
-    const body = parseJSON(response);
-    if (!body?.[this.kind]) return { entries: [], errors: [`The ${subject} could not be listed: ${errorMessage(response)}`] };
-    return { entries: body[this.kind].map(entryOf), next: body.continuation, errors: [] };
-  }
-
-  /** @returns {string} The curl command that lists the first page. */
-  command() {
-    return curlCommand("GET", this.url(`true&limit=${PAGE_SIZE}`));
+    const url = this.url(`limit=${limit}&encoding=url${continuation && `&continuation=${encodeURIComponent(continuation)}`}`, path);
+    const response = await sendRequest("GET", url, { signal }), body = parseJSON(response), page = { entries: [], errors: [], urls: [url] };
+    if (isMissing(response) && isBuiltIn) return page;
+    if (!body?.[this.kind]) return { ...page, errors: [`The ${subject} could not be listed: ${errorMessage(response)}`] };
+    return { ...page, entries: body[this.kind].map(entryOf), next: body.continuation };
   }
 
   /**
@@ -109,10 +106,11 @@ export class Listing {
     const { signal } = controller, continuation = pages.at(-1);
     Object.assign(this, { loading: true, errors: [] });
     scheduleRender();
-    const { entries, next, errors } = await this.fetchPage(continuation, signal);
+    const { entries, next, errors, urls } = await this.fetchPage(continuation, signal);
     if (signal.aborted) return;
     Object.assign(this, { loading: false, entries, errors });
     this.#pages = pages;
+    this.#urls = urls;
     this.#next = next || "";
     scheduleRender();
     const queue = [...entries];
@@ -158,7 +156,7 @@ export class Listing {
         h("p", { class: "soft", role: "status" }, this.loading ? "Loading…" : rows ? [range, extra] : !this.errors.length && empty),
         (first > 0 || !!this.#next) && h("div", { class: "actions" },
           pageButton("Previous", first > 0, this.#pages.slice(0, -1)), pageButton("Next", this.#next, [...this.#pages, this.#next]))),
-      commandBox(this.command()),
+      this.#urls.length > 0 && commandBox(this.#urls.map((url) => curlCommand("GET", url)).join("\n")),
     ];
   }
 }

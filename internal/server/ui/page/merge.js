@@ -112,7 +112,7 @@ function mergeLines(texts) {
 }
 
 /** @type {(header: string) => boolean} Index terms and links are lists, whereas user metadata has one value for each name. */
-const isListHeader = (header) => !header.startsWith("x-riak-meta-");
+const isListHeader = (header) => !header.startsWith("x-cartwheel-meta-");
 
 /** @type {(values: Value[]) => [string, string[]][]} */
 const metadataByName = (values) => groupByName(values.flatMap((value) => value.meta));

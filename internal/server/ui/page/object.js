@@ -1,6 +1,6 @@
 // The page of one key: it reads the object and arranges its values, the editor, the causal history and the replicas.
 
-import { describeFailure, describeReceipt, errorMessage, isLinearizable, keyPath, parseValues, sendRequest } from "./api.js";
+import { describeFailure, describeReceipt, errorMessage, isLinearizable, isMissing, keyPath, parseSiblings, parseValue, sendRequest } from "./api.js";
 import { causalityPanel } from "./causality.js";
 import { COUNTER_CONTENT_TYPE, fetchDataType, legacyCounter, readTyped } from "./datatypes.js";
 import { h, memo } from "./dom.js";
@@ -18,15 +18,15 @@ const EXPLAIN_INTERVAL = 1900;
 const quorums = { mode: "read", r: 2, w: 2, strict: false };
 
 /**
- * Reads the stored values of a key. The bucket's "resolve" rule would hide siblings that a write then replaces.
- * @type {(path: string, query: string) => Promise<import("./api.js").ApiResponse & {resolveRule?: string}>}
+ * Reads the stored values of a key. Siblings need a second read, because a conflict does not preserve the bytes of JSON values,
+ * and the bucket's "resolve" rule would hide siblings that a write then replaces.
+ * @type {(path: string, query: string) => Promise<OpenObject["read"]>}
  */
-async function readSiblings(path, query) {
-  const options = { headers: { Accept: "multipart/mixed, */*;q=0.5" } };
-  const response = await sendRequest("GET", path + query, options);
-  const resolveRule = response.receipt?.resolved;
-  if (!resolveRule) return response;
-  return { ...await sendRequest("GET", `${path}${query ? `${query}&` : "?"}resolve=siblings`, options), resolveRule };
+async function readValues(path, query) {
+  const first = await sendRequest("GET", path + query), resolveRule = first.receipt?.resolved;
+  if (!resolveRule && first.code !== "conflict") return { ...first, values: first.status === 200 ? [parseValue(first)] : [] };
+  const response = await sendRequest("GET", `${path}${query ? `${query}&` : "?"}resolve=siblings&format=json&inline_json=false`);
+  return { ...response, values: response.status === 200 ? parseSiblings(response) : [], resolveRule };
 }
 
 /** The state of the key that is open. A late response updates its own instance, never the next key's. */
@@ -39,8 +39,6 @@ export class OpenObject {
   read = null;
   /** @type {import("./datatypes.js").DataType | undefined} The data type of that read. */
   dataType;
-  /** Whether a missing key of an ordinary bucket is offered as a Riak 1.4 counter. */
-  wantsCounter = false;
   updater = new Updater(this);
   /** Why the latest read failed, or "". */
   readError = "";
@@ -88,20 +86,14 @@ export class OpenObject {
     const { dataType, failure } = this.dataType && !this.dataType.legacy ? this : await fetchDataType(this.place);
     if (failure) return failure;
     if (dataType) return { ...await readTyped(dataType, query), dataType };
-    const response = await readSiblings(this.path, query);
-    const values = response.status === 200 || response.status === 300 ? parseValues(response) : [], counter = legacyCounter(this.path);
-    if (response.status === 404 && (this.wantsCounter || this.updater.isBlocked)) return { ...response, typed: {}, dataType: counter };
+    const response = await readValues(this.path, query), { values } = response, counter = legacyCounter(this.path);
+    if (isMissing(response) && this.updater.isBlocked) return { ...response, typed: {}, dataType: counter };
     if (this.place.type === "default" && values.length && values.every((value) => value.type === COUNTER_CONTENT_TYPE)) {
       // A client can store any bytes with this content type. If the node rejects them as a counter, they are shown as a plain value.
       const read = await readTyped(counter, query);
-      if (read.typed || !isConclusive(read)) return { ...read, typed: read.typed && { ...read.typed, context: response.headers.get("X-Riak-Vclock") }, dataType: counter };
+      if (read.typed || !isConclusive(read)) return { ...read, typed: read.typed && { ...read.typed, context: response.headers.get("X-Cartwheel-Context") }, dataType: counter };
     }
-    return { ...response, values };
-  }
-
-  /** @param {boolean} wantsCounter Whether to offer a missing key as a counter or as a plain value. */
-  chooseCounter(wantsCounter) {
-    Object.assign(this, { wantsCounter, outcome: null }).load();
+    return response;
   }
 
   /** @type {(read?: ?import("./api.js").ApiResponse) => Promise<void>} Fetches the state of each replica from /cluster/explain. */
@@ -132,19 +124,22 @@ export function openObject(place) {
   if (!object.read) object.load();
 }
 
-/** @type {(response: import("./api.js").ApiResponse) => boolean} Whether the response shows the state of the key, which includes a 404. */
-const isConclusive = ({ status }) => status > 0 && status < 500 && status !== 403 && status !== 429;
+/**
+ * Whether the response shows the state of the key. After any other response, a write would have no context and replace unseen values.
+ * @type {(response: import("./api.js").ApiResponse) => boolean}
+ */
+const isConclusive = (response) => response.status === 200 || isMissing(response) || response.code === "wrong_data_type";
 
 /** @returns {string} */
 function describeRead() {
-  const { status, headers, receipt, resolveRule, typed, values: { length } } = object.read;
+  const { headers, receipt, resolveRule, typed, values: { length } } = object.read;
   if (typed?.value != null) return "";
   if (resolveRule && length > 1) return `This key has ${length} siblings, which other clients receive merged with the rule “${resolveRule}”.`;
   if (length && isLinearizable(object.read)) return `This key is linearizable, and has version ${headers.get("X-Cartwheel-Version")}.`;
   if (length) return length > 1 ? `This key has ${length} siblings.` : "This key has one value.";
-  if (status !== 404 || !receipt && !typed) return `The key could not be read: ${errorMessage(object.read)}`;
+  if (!isMissing(object.read) || !receipt && !typed) return `The key could not be read: ${errorMessage(object.read)}`;
   if (isLinearizable(object.read)) return "This key is linearizable, and has no value.";
-  if (!headers.get("X-Riak-Deleted")) return typed ? "This key has no value." : "This key does not exist yet.";
+  if (!headers.get("X-Cartwheel-Deleted")) return typed ? "This key has no value." : "This key does not exist yet.";
   return receipt?.expired ? "The value of this key has expired." : "This key has been deleted.";
 }
 
@@ -156,9 +151,11 @@ function hasChanged() {
   const { explanation, read } = object;
   if (!explanation || !isConclusive(read)) return false;
   if (object.dataType) return !object.updater.busy && read.versions != null && read.versions !== versionsOf(explanation);
-  const visible = read.receipt?.lossy ? explanation.live.slice(-1) : explanation.live;
-  const vtags = visible.filter((version) => !version.deleted).map((version) => version.vtag);
-  return vtags.length !== read.values.length || !read.values.every((value) => vtags.some((vtag) => value.tag.startsWith(vtag)));
+  const visible = (read.receipt?.lossy ? explanation.live.slice(-1) : explanation.live).filter((version) => !version.deleted);
+  const shown = visible.filter(({ vtag }) => read.values.some((value) => value.tag.startsWith(vtag)));
+  // A read returns only one of several identical siblings. The replicas report the size of each value, but not its bytes.
+  const mayBeCopy = ({ vtag, bytes }) => read.versions?.includes(vtag) && shown.some((version) => version.bytes === bytes);
+  return shown.length !== read.values.length || !visible.every((version) => shown.includes(version) || mayBeCopy(version));
 }
 
 /** @returns {HTMLElement} */
@@ -168,20 +165,20 @@ export function objectView() {
   if (read.status === 403) return h("section", {}, h("p", { class: "error", role: "alert" }, describeFailure(read)), h("p", { class: "soft" }, "Sign out to use another token."));
   if (Date.now() - object.explainedAt > EXPLAIN_INTERVAL) object.inspectReplicas();
   const refresh = (style) => h("button", { type: "button", class: style, onclick: () => object.load() }, "Refresh");
-  // After a 409, the key holds a value of another type, which can only be deleted.
-  const typedEditor = () => read.typed ? [typedPanel(object), updater.optionsPanel()] : read.status === 409 && h("section", {}, updater.deleteButton(), updater.outcomeView());
-  const editor = dataType ? typedEditor() : isConclusive(read) && editorPanel(object), blind = !!object.draft?.blind;
+  // A value of another type can only be deleted.
+  const typedEditor = () => read.typed ? [typedPanel(object), updater.optionsPanel()] : read.code === "wrong_data_type" && h("section", {}, updater.deleteButton(), updater.outcomeView());
+  const editor = dataType ? typedEditor() : isConclusive(read) && editorPanel(object);
+  const joinsSiblings = !!(dataType || read.resolveRule) || read.values.length === 1 && !hasChanged();
   const setQuorums = (change) => { Object.assign(quorums, change); object.inspectReplicas(); };
   return h("div", { class: "object", "data-key": path },
     h("section", {},
-      h("p", { class: "soft" }, `${describeRead()} ${isConclusive(read) ? describeReceipt(read, "read") : ""} `, refresh("quiet"),
-        dataType?.legacy && read.status === 404 && h("button", { type: "button", class: "quiet", onclick: () => object.chooseCounter(false) }, "Write a plain value instead")),
+      h("p", { class: "soft" }, `${describeRead()} ${isConclusive(read) ? describeReceipt(read, "read") : ""} `, refresh("quiet")),
       readError && isConclusive(read) && h("p", { class: "error", role: "alert" }, `The values below are from an earlier read, because the latest read failed: ${readError}`),
       hasChanged() && h("p", { class: "notice", role: "status" }, "The replicas have changed since this read. ", refresh())),
     read.values.length > 0 && valueCards(read.values, explanation?.live || [], path, (value, label) => chooseSibling(object, value, label)),
     h("div", { class: "halves" },
       h("div", { class: "stack" }, editor,
-        !dataType && !isLinearizable(read) && explanation?.live.length > 0 && memo([explanation, blind, state.nodes], () => causalityPanel(explanation, blind, !!read.receipt?.lossy))),
+        !dataType && !isLinearizable(read) && explanation?.live.length > 0 && memo([explanation, state.nodes], () => causalityPanel(explanation, !!read.receipt?.lossy))),
       explanation && replicasPanel(explanation, object.quorums(), {
-        path, dataType, resolveRule: read.resolveRule, linearizable: isLinearizable(read), draft: object.draft, setQuorums, read: (query) => object.load(query) })));
+        path, dataType, joinsSiblings, linearizable: isLinearizable(read), draft: object.draft, setQuorums, read: (query) => object.load(query) })));
 }

@@ -1,6 +1,6 @@
 // The panel that shows and edits the properties of a bucket or a bucket type. Each change is saved as soon as the user confirms it.
 
-import { curlCommand, decodeUTF8, describeFailure, errorMessage, parseJSON, propsPath, readSettings, sendRequest } from "./api.js";
+import { curlCommand, describeFailure, errorMessage, isMissing, parseJSON, propsPath, readSettings, sendRequest } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { BUILT_IN_TYPES, TYPE_LABELS } from "./datatypes.js";
 import { commandBox, h } from "./dom.js";
@@ -30,13 +30,13 @@ const PROPERTIES = {
 const FIXED_BY_DATA_TYPE = ["allow_mult", "last_write_wins", "resolve", "require_context"];
 
 /** In a consistent type, these properties are fixed or have no effect. */
-const FIXED_BY_CONSISTENCY = ["n_val", "r", "w", "dw", "pr", "pw", "sloppy_quorum", "allow_mult", "last_write_wins", "resolve"];
+const FIXED_BY_CONSISTENCY = ["n_val", "r", "w", "dw", "pr", "pw", "sloppy_quorum", "allow_mult", "last_write_wins", "resolve", "read_repair"];
 
-/** A reset leaves these properties alone. The last three cannot be reset. */
-const KEPT_BY_RESET = ["indexes", "changes", "name", "dw_follows_w", "hll_precision"];
+/** A reset changes these properties. It leaves indexes, the change feed and custom properties alone. */
+const RESET_PROPERTIES = [...Object.keys(PROPERTIES), "rw", "node_confirms", "notfound_ok", "basic_quorum"];
 
 /** The value "default" makes a bucket inherit these properties again. Any other property must be given its type's value. */
-const ACCEPT_DEFAULT = ["r", "w", "rw", "dw", "pr", "pw", "node_confirms", "ttl", "resolve", "read_repair", "sync_on_write"];
+const ACCEPT_DEFAULT = ["r", "w", "rw", "dw", "pr", "pw", "node_confirms", "ttl", "resolve", "read_repair"];
 
 /** @typedef {{type: string, bucket: string}} Scope A bucket, or a bucket type if bucket is empty. */
 
@@ -61,10 +61,6 @@ export const currentProps = () => panel.props;
 /** @type {(props: Object<string, any>, name: string) => any} A node reports an unset dw as "quorum", although it then follows w. */
 const valueOf = (props, name) => name === "dw" && props.dw_follows_w ? "default" : props[name];
 
-/** @type {(response: import("./api.js").ApiResponse) => string} */
-const describeChangeFailure = (response) => response.status === 400 && decodeUTF8(response.data).includes("not_seconds_or_duration")
-  ? "The TTL was not changed. Enter a number of seconds, or a duration such as 30m, 1h30m or 7d, up to 100 years." : describeFailure(response);
-
 /** The properties are reloaded after this many milliseconds, because other clients can change them. */
 const RELOAD_INTERVAL = 4000;
 
@@ -78,23 +74,23 @@ async function loadProps(path) {
   const response = await sendRequest("GET", path);
   if (path !== panel.path) return false;
   const props = parseJSON(response)?.props;
-  panel.notFound = response.status === 404;
+  panel.notFound = isMissing(response);
   if (!props) Object.assign(panel, { message: `The properties could not be loaded: ${errorMessage(response)}`, loadFailed: true, ok: false });
   else Object.assign(panel, { props }, panel.loadFailed && { message: "", loadFailed: false });
   scheduleRender();
   return !!props;
 }
 
-/** @type {(place: Scope, method: "PUT" | "DELETE", body?: string) => Promise<void>} Sets or resets properties, and then reloads them. */
-async function changeProps({ type, bucket }, method, body) {
-  const path = propsPath(type, bucket);
+/** @type {(place: Scope, method: "PUT" | "DELETE", props?: object) => Promise<void>} Sets or resets properties, and then reloads them. */
+async function changeProps({ type, bucket }, method, props) {
+  const path = propsPath(type, bucket), request = props && { headers: { "Content-Type": "application/json" }, body: JSON.stringify(props) };
   panel.busy = true;
-  panel.lastCommand = curlCommand(method, path, { headers: body ? { "Content-Type": "application/json" } : {}, body: body && JSON.stringify(JSON.parse(body).props) });
+  panel.lastCommand = curlCommand(method, path, request);
   scheduleRender();
-  const response = await sendRequest(method, path, { headers: { "Content-Type": "application/json" }, body });
+  const response = await sendRequest(method, path, request);
   panel.busy = false;
   const ok = response.status === 204, lastCommand = panel.lastCommand;
-  const message = ok ? "The change was saved and sent to all nodes that this node reaches." : describeChangeFailure(response);
+  const message = ok ? "The change was saved and sent to all nodes that this node reaches." : describeFailure(response);
   if (path === panel.path && await loadProps(path) && path === panel.path) Object.assign(panel, { message, ok, lastCommand });
   scheduleRender();
 }
@@ -123,7 +119,7 @@ async function setProperty(place, name, from, to) {
     title: `Change “${PROPERTIES[name][0]}”?`, place, label: "Change", destructive: !!describeRisk(name, to),
     details: [changeView(name, from, to), `The change applies immediately to ${reach}.`],
   });
-  if (confirmed) await changeProps(place, "PUT", JSON.stringify({ props: { [name]: to } }));
+  if (confirmed) await changeProps(place, "PUT", { [name]: to });
   scheduleRender();
 }
 
@@ -145,7 +141,7 @@ async function resetProps(place) {
   }
   const [{ props }, { props: defaults }] = bodies;
   const differs = (/** @type {string} */ name) => JSON.stringify(valueOf(props, name)) !== JSON.stringify(valueOf(defaults, name));
-  const names = Object.keys(defaults).filter((name) => !KEPT_BY_RESET.includes(name) && differs(name));
+  const names = Object.keys(defaults).filter((name) => RESET_PROPERTIES.includes(name) && differs(name));
   const copied = names.filter((name) => !ACCEPT_DEFAULT.includes(name));
   const removeAll = h("input", { type: "checkbox" });
   const details = [
@@ -159,7 +155,7 @@ async function resetProps(place) {
   if (!await confirmAction({ title: "Reset the properties?", place, details, label: "Reset", destructive: true })) return;
   if (removeAll.checked) return changeProps(place, "DELETE");
   const values = names.map((name) => [name, copied.includes(name) ? defaults[name] : "default"]);
-  await changeProps(place, "PUT", JSON.stringify({ props: Object.fromEntries(values) }));
+  await changeProps(place, "PUT", Object.fromEntries(values));
 }
 
 /** @type {(place: Scope, name: string) => HTMLElement} The input or select that edits one property. */

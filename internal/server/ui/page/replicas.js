@@ -113,7 +113,7 @@ function predictRead({ read: { ok, perhaps, got, want, may_miss: mayMiss }, owne
   const missed = live.filter((version) => mayMiss?.includes(version.vtag)), values = live.filter((version) => !version.deleted);
   if (missed.length) return { level: "warn", title: `The read might miss ${letters(missed)}.`, text: "The write has not reached enough replicas yet for this R." };
   const result = !values.length ? "find no value (404)" : values.length === 1 ? `return ${letters(values)} (200)`
-    : joinsSiblings ? `merge ${letters(values)} into one value (200)` : `return the siblings ${letters(values)}`;
+    : joinsSiblings ? `merge ${letters(values)} into one value (200)` : `return the siblings ${letters(values)} (409)`;
   const digests = new Set(owners.filter((owner) => owner.alive && !owner.error).map((owner) => owner.digest));
   return {
     level: "good", title: `The read would ${result}.`,
@@ -149,15 +149,15 @@ export function replicaDiagram({ owners, preference, live, partition }, { contac
  * @param {object} object
  * @param {string} object.path
  * @param {import("./datatypes.js").DataType} [object.dataType]
- * @param {string} [object.resolveRule] The rule by which a read merges the siblings.
+ * @param {boolean} [object.joinsSiblings] Whether a read returns the siblings as one value.
  * @param {boolean} [object.linearizable] Whether the key is in a consistent type, where quorums have no effect.
  * @param {?import("./editor.js").Draft} object.draft The value for the example of a write.
  * @param {(change: Partial<Quorums>) => void} object.setQuorums
  * @param {(query: string) => void} object.read
  * @returns {HTMLElement}
  */
-export function replicasPanel(explanation, { mode, r, w, strict }, { path, dataType, resolveRule, linearizable, draft, setQuorums, read }) {
-  const { n, partition, owners } = explanation, prediction = predictOutcome(explanation, mode, !!(dataType || resolveRule));
+export function replicasPanel(explanation, { mode, r, w, strict }, { path, dataType, joinsSiblings, linearizable, draft, setQuorums, read }) {
+  const { n, partition, owners } = explanation, prediction = predictOutcome(explanation, mode, joinsSiblings);
   const query = `?${mode === "read" ? `r=${r}` : `w=${w}`}${strictQuery(strict)}`;
   const slider = (name, value, sliderMode) => h("label", { class: "slider" }, h("span", {}, h("b", {}, `${name.toUpperCase()} = ${value}`), ` ${sliderMode} quorum`),
     h("input", { type: "range", min: 1, max: n, value, oninput: (event) => setQuorums({ [name]: Number(event.currentTarget.value), mode: sliderMode }) }));

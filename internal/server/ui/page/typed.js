@@ -1,5 +1,6 @@
 // Displays a counter, set, map or sketch, with the controls that update each part of it.
 
+import { dataLink } from "./api.js";
 import { TYPE_LABELS } from "./datatypes.js";
 import { h } from "./dom.js";
 import { escapeInvisible, formatCount, plural } from "./format.js";
@@ -69,7 +70,7 @@ function removeButton(scope, noun, name) {
 }
 
 /**
- * Builds a form that sends an operation. While the user types, the curl command shows that operation.
+ * Builds a form that sends an operation.
  * @param {Scope} scope
  * @param {(inputs: HTMLFormControlsCollection, button?: string) => string | false} operationOf Returns false if the inputs are invalid.
  * @param {string[]} cleared The inputs to empty when the operation has been applied.
@@ -78,16 +79,12 @@ function removeButton(scope, noun, name) {
  */
 function operationForm(scope, operationOf, cleared, ...children) {
   const { updater } = scope;
-  const oninput = ({ currentTarget: form }) => {
-    const operation = form.matches(":valid") && operationOf(form.elements);
-    updater.shown = operation ? () => requestFor(scope, operation) : null;
-  };
   const onsubmit = (event) => {
     event.preventDefault();
     const operation = operationOf(event.currentTarget.elements, event.submitter?.value);
     if (operation) updater.send(requestFor(scope, operation), updateQuestion(scope, operation), clearing(scope, cleared));
   };
-  return h("form", { class: "operation", oninput, onsubmit }, children);
+  return h("form", { class: "operation", onsubmit }, children);
 }
 
 /** @type {(scope: Scope, name: string, label: string, attributes?: object, initial?: string) => HTMLElement} An input that keeps its text. */
@@ -218,5 +215,6 @@ export function typedPanel({ dataType: { name, legacy }, read: { typed: { value,
       !!expires && h("small", { title: expires }, `Expires ${new Date(expires).toLocaleString("en-GB")}`)),
     h("fieldset", { class: "item", disabled: updater.isBlocked || !updater.hasValidTTL, "aria-busy": String(updater.busy) },
       VIEWS[name]({ updater, fields: [], budget: { rows: MAX_EXPANDED_ROWS } }, value)),
+    legacy && h("p", { class: "soft" }, "Create new counters in the bucket type ", h("a", { href: dataLink("counters") }, "counters"), ", where a PUT cannot replace them."),
     updater.outcomeView());
 }

@@ -1,6 +1,6 @@
 // Sends the updates and deletes of a typed value. An update whose outcome is unknown keeps its request id until the user retries it.
 
-import { curlCommand, describeFailure, describeReceipt, sendRequest } from "./api.js";
+import { curlCommand, describeFailure, describeReceipt, isMissing, sendRequest } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { commandBox, h } from "./dom.js";
 import { DELETE_QUESTION, TTL_ADVICE, TTL_SYNTAX, checkbox, describeExpiryChange, quorumFields, withQuorums } from "./editor.js";
@@ -31,8 +31,6 @@ export class Updater {
   ttl = "";
   keepExpiry = true;
   busy = false;
-  /** @type {?(() => Request)} Builds the request that the user has last prepared or sent, for the curl command. */
-  shown = null;
 
   /** @param {OpenObject} object */
   constructor(object) {
@@ -67,7 +65,7 @@ export class Updater {
   /** @returns {Request} */
   deleteRequest() {
     const context = this.object.read.typed?.context;
-    return { method: "DELETE", url: withQuorums(this.object.path), headers: context ? { "X-Riak-Vclock": context } : {} };
+    return { method: "DELETE", url: withQuorums(this.object.path), headers: context ? { "X-Cartwheel-Context": context } : {} };
   }
 
   /**
@@ -79,10 +77,9 @@ export class Updater {
   async send(request, question, onApplied) {
     if (this.busy || this.isBlocked) return;
     const expiry = request.method === "POST" && describeExpiryChange(this.ttl, !this.keepExpiry && !!this.object.read.typed.expires);
-    const command = curlCommand(request.method, request.url, request);
+    const update = { request, id: newRequestID(), attempts: 0, onApplied }, command = curlCommand(request.method, request.url, nextAttempt(update));
     if (!await confirmAction({ ...question, details: [...question.details, expiry], place: this.object.place, command })) return;
-    this.shown = () => request;
-    unfinished.set(this.object.path, { request, id: newRequestID(), attempts: 0, onApplied });
+    unfinished.set(this.object.path, update);
     this.#attempt();
   }
 
@@ -95,7 +92,7 @@ export class Updater {
     this.busy = true;
     scheduleRender();
     const response = await sendRequest(method, url, { headers, body }), { status } = response;
-    const absent = method === "DELETE" && status === 404, ok = status === 200 || status === 204 || absent;
+    const absent = method === "DELETE" && isMissing(response), ok = status === 200 || status === 204 || absent;
     // A rejected retry says nothing about the earlier attempts.
     const rejected = status >= 400 && status < 500 && update.attempts === 1;
     if ((ok || rejected) && unfinished.get(object.path) === update) unfinished.delete(object.path);
@@ -123,11 +120,10 @@ export class Updater {
     return h("div", { class: "actions" }, h("button", { type: "button", onclick: () => this.send(this.deleteRequest(), DELETE_QUESTION) }, "Delete…"));
   }
 
-  /** @returns {HTMLElement} The options of the updates, the button that deletes the key, and the curl command. */
+  /** @returns {HTMLElement} The options of the updates, the button that deletes the key, and the command for the read or the retry. */
   optionsPanel() {
     const { read: { typed, receipt }, dataType, explanation, path } = this.object;
-    // Only a retry shows its request id. A node would ignore a command that repeats the id of an applied update.
-    const { method, url, ...request } = this.isBlocked ? nextAttempt(unfinished.get(path)) : this.shown?.() || { method: "GET", url: dataType.path };
+    const { method, url, ...request } = this.isBlocked ? nextAttempt(unfinished.get(path)) : { method: "GET", url: dataType.path };
     const oninput = (event) => { this.ttl = event.currentTarget.value; scheduleRender(); };
     return h("section", { class: "update-options" }, h("h2", {}, "Update options"),
       h("fieldset", { disabled: this.isBlocked },

@@ -127,6 +127,6 @@ function valueCard(value, siblings, { letter, coordinator, path, choose }) {
     h("pre", { tabindex: 0, dir: "auto", "aria-label": `The contents of ${label}` }, text.split("\n").map((line, i) => [i ? "\n" : "", differs(line) ? h("mark", {}, line) : line])),
     truncated && h("small", {}, "Only the start of the value is shown."),
     !!value.expires && h("dl", {}, h("dt", {}, "Expires"), h("dd", { title: value.expires }, new Date(value.expires).toLocaleString("en-GB"))),
-    value.meta.length > 0 && h("dl", {}, value.meta.map(([name, content]) => [h("dt", {}, name.replace(/^x-riak-(meta|index)-/, "")), h("dd", {}, content)])),
+    value.meta.length > 0 && h("dl", {}, value.meta.map(([name, content]) => [h("dt", {}, name.replace(/^x-cartwheel-(meta|index)-/, "")), h("dd", {}, content)])),
     siblings.length > 0 && h("button", { type: "button", onclick: () => choose(value, label) }, `Use ${label}`));
 }

@@ -134,7 +134,7 @@ func (p *console) changeProperties(node *e2e.Node) {
 	p.WaitUntil("the new TTL", `document.querySelector(".settings [data-key=ttl]").getAttribute("value") === "7d"`, e2e.ShortTimeout)
 	p.setField(".settings [data-key=ttl]", "soon")
 	p.confirm()
-	p.awaitTextIn(".props .error", "The TTL was not changed.")
+	p.awaitTextIn(".props .error", "400 invalid_properties")
 
 	p.mustPut(node.HTTP, "/buckets/carts/props", `{"props": {"allow_mult": false, "dw": "quorum", "changes": "1h", "indexes": {"total_int": "/total"}}}`,
 		"Content-Type", "application/json")

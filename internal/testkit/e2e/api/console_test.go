@@ -104,13 +104,7 @@ func TestConsoleTour(t *testing.T) {
 	p.expectNoBrowserErrors()
 
 	p.click("Lab")
-	p.awaitText("Quorums, step by step")
-	for _, step := range []string{"Write “green”", "Read with R = 2", "Kill", "Write “black”", "Read with R = 2, then R = 3", "Start", "Write both", "Write “mint and chai”"} {
-		find := fmt.Sprintf(`[...document.querySelectorAll(".tutorial li.present button.main")].find((e) => e.textContent.startsWith(%q) && !e.disabled)`, step)
-		p.WaitUntil("the step "+step, find, e2e.ShortTimeout)
-		browser.Eval[bool](p.Browser, "("+find+").click() || true")
-	}
-	p.awaitText("You have completed all steps.")
+	p.completeLab(func() {})
 	p.checkAppearance("lab")
 	p.checkLatencyControls()
 	p.expectNoBrowserErrors(failedRequestMessage)
@@ -145,6 +139,19 @@ func TestConsoleTour(t *testing.T) {
 	p.awaitText("Degraded: n1 is down")
 	p.checkOutage(d)
 	p.expectNoBrowserErrors(failedRequestMessage)
+}
+
+// completeLab runs all steps of the Lab, calls afterStep after each, and checks the errors that the steps teach.
+func (p *console) completeLab(afterStep func()) {
+	p.t.Helper()
+	for i, step := range []string{"Write “green”", "Read with R = 2", "Kill", "Write “black”", "Read with R = 2, then R = 3", "Start", "Write both", "Write “mint and chai”"} {
+		find := fmt.Sprintf(`[...document.querySelectorAll(".tutorial li.present button.main")].find((e) => e.textContent.startsWith(%q) && !e.disabled)`, step)
+		p.WaitUntil("the step "+step, find, e2e.ShortTimeout)
+		browser.Eval[bool](p.Browser, "("+find+").click() || true")
+		p.WaitUntil("the result of "+step, fmt.Sprintf(`document.querySelectorAll(".tutorial li.past").length > %d`, i), e2e.ShortTimeout)
+		afterStep()
+	}
+	p.awaitTextIn(".tutorial", "returned 503 quorum_not_reached", "returned 409 conflict with “", "You have completed all steps.")
 }
 
 // checkOutage checks how the console shows that n1 is down, and the hints that other nodes store for it.

@@ -95,7 +95,7 @@ func (p *console) checkCounter() {
 
 	p.setField("[name=amount]", "9223372036854775808")
 	p.submit("Increment")
-	p.awaitTextIn(".outcome .error", "signed 64-bit integer")
+	p.awaitTextIn(".outcome .error", "400 invalid_operation")
 	p.submit("Delete…")
 	p.awaitTextIn(".typed h2", "Create a counter")
 }
