@@ -161,7 +161,8 @@ function writeQuestion(object) {
  * @param {"PUT" | "DELETE"} method
  */
 async function submit(object, method) {
-  const { path, explanation: before, draft: { text: submitted } } = object, { url, headers, body } = buildRequest(object, method);
+  // After a read, there is no draft until the next frame.
+  const { path, explanation: before } = object, submitted = object.draft?.text, { url, headers, body } = buildRequest(object, method);
   const question = method === "DELETE" ? DELETE_QUESTION : writeQuestion(object);
   if (!await confirmAction({ ...question, place: object.place, command: curlCommand(method, url, { headers, body }) })) return;
   const response = await sendRequest(method, url, { headers, body }), ok = response.status === 204;
