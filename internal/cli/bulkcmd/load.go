@@ -144,7 +144,7 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 	f.StringVar(&format.Decimal, "decimal", "", "decimal separator for --numbers: point (1,234.5) or comma (1.234,5)")
 	f.StringVar((*string)(&format.From), "from", "", "`database` that exported the file: mongodb, dynamodb or couchdb")
 	f.StringVar(&format.Encoding, "encoding", "", "character encoding of a file that is not UTF-8 or UTF-16, such as windows-1252")
-	f.BoolVar(&l.Replace, "replace", false, "replace existing values instead of adding siblings; needs one request per record")
+	f.BoolVar(&l.Replace, "replace", false, "replace existing values instead of adding siblings; needs two requests per record")
 	f.BoolVar(&l.StopOnError, "stop-on-error", false, "stop at the first record that cannot be stored, after finishing the requests in flight")
 	f.DurationVar(&l.RetryFor, "retry-for", time.Minute, "how long to keep retrying temporary failures before giving up")
 	connect.AddRingAwareFlag(f)

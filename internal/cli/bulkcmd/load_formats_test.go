@@ -73,7 +73,7 @@ func TestLoadWarnsOfCreatedSiblings(t *testing.T) {
 
 // With --replace, only the last of several records with the same key is kept.
 func TestLoadReplaceKeepsTheLastRecord(t *testing.T) {
-	f := startNodeWithoutV1(t)
+	f := clitest.StartFakeNode(t)
 	var in strings.Builder
 	for i := range 300 {
 		fmt.Fprintf(&in, "{\"key\":\"k%d\",\"value\":\"%d\"}\n", i%3, i)

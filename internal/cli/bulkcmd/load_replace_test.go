@@ -2,7 +2,6 @@ package bulkcmd_test
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 
@@ -22,18 +21,16 @@ func startNodeWithoutV1(t *testing.T) *clitest.FakeNode {
 	return f
 }
 
-func TestLoadLetsTheNodeReplace(t *testing.T) {
+// A put without a context would fail in a bucket with require_context, and would add a sibling while most owners are down.
+func TestLoadReplacesWithAContext(t *testing.T) {
 	f := clitest.StartFakeNode(t)
-	records := `{"key":"plain","value":"v","context":"exported"}` + "\n" + `{"key":"form","value":"v","content_type":"multipart/form-data"}`
-	if got := clitest.Run(t, records, "load", "b", "-", "--replace", "--clients", "1"); got.Code != 0 {
-		t.Fatalf("%+v", got)
+	for _, value := range []string{"old", "new"} {
+		if got := clitest.Run(t, `{"key":"k","value":"`+value+`"}`, "load", "b", "-", "--replace"); got.Code != 0 {
+			t.Fatalf("%+v", got)
+		}
 	}
-	var puts []string
-	for _, r := range f.Puts {
-		puts = append(puts, r.URL.Path+r.Header.Get("X-Riak-Vclock"))
-	}
-	if want := []string{"/v1/buckets/b/keys/plain", "/buckets/b/keys/form"}; !slices.Equal(puts, want) {
-		t.Errorf("the paths and contexts of the writes are %q, want %q", puts, want)
+	if last := f.Puts[len(f.Puts)-1]; last.Header.Get("X-Riak-Vclock") == "" {
+		t.Errorf("the write to %s has no context", last.URL.Path)
 	}
 }
 

@@ -170,8 +170,8 @@ func TestLoadRetriesWithTheSameRequestID(t *testing.T) {
 	}
 }
 
-func TestLoadReplaceAtAnOlderNode(t *testing.T) {
-	f := startNodeWithoutV1(t)
+func TestLoadReplace(t *testing.T) {
+	f := clitest.StartFakeNode(t)
 	line := `{"key":"k","value":"%s"}`
 	clitest.Run(t, fmt.Sprintf(line, "one"), "load", "b", "-")
 	clitest.Run(t, fmt.Sprintf(line, "two"), "load", "b", "-", "--replace")

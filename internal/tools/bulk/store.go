@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -18,7 +17,6 @@ type storer struct {
 	bucket client.Bucket
 	opts   client.PutOptions
 
-	lacksReplace     atomic.Bool          // a put has found only nodes that cannot replace without a context
 	ownerWasMissing  atomic.Bool          // a read of all owners has failed
 	consistent       atomic.Pointer[bool] // whether the bucket's type is consistent; nil until that is known
 	dataType         atomic.Value         // the client.DataType that the bucket is known to hold, if any
@@ -90,20 +88,11 @@ func (s *storer) storeItems(ctx context.Context, items []*loadItem) {
 	}
 }
 
-// replaceItems makes one attempt to overwrite the key of each item. If the node cannot do that by
-// itself, the item is written with a context that is read first. Retries reuse that context, so that
-// they do not replace values that an earlier attempt has stored.
+// replaceItems makes one attempt to overwrite the key of each item, with a context that it reads
+// first. Retries reuse that context, so that they do not replace values that an earlier attempt has
+// stored. PutOptions.Replace would fail with require_context, and would add a sibling while most owners are down.
 func (s *storer) replaceItems(ctx context.Context, items []*loadItem) {
 	for _, i := range s.filterStorable(ctx, items) {
-		// The siblings of a record would replace each other, and /v1 refuses to store a form.
-		if len(i.values) == 1 && !i.contextFetched && !s.lacksReplace.Load() && !strings.HasPrefix(i.values[0].ContentType, "multipart/form-data") {
-			o := s.opts
-			o.Replace, o.RequestID, o.FirstAttempt = true, i.values[0].requestID, i.err == nil
-			if _, i.err = s.client.Put(ctx, s.bucket.Key(i.key), i.values[0].Value, o); !errors.Is(i.err, client.ErrReplaceUnsupported) {
-				continue
-			}
-			s.lacksReplace.Store(true)
-		}
 		if !i.contextFetched {
 			if i.context, i.err = s.fetchContext(ctx, i.key); i.err != nil {
 				continue
@@ -139,11 +128,7 @@ func (s *storer) countKeysWithSiblings(ctx context.Context, keys []string) int {
 	for part := range slices.Chunk(keys, maxSiblingChecks/siblingReaders) {
 		readers.Go(func() {
 			for _, key := range part {
-				o, err := s.client.Head(ctx, s.bucket.Key(key), client.GetOptions{})
-				if err == nil && o.Siblings { // Only the values show whether the siblings are identical.
-					o, err = s.client.Get(ctx, s.bucket.Key(key), client.GetOptions{})
-				}
-				if err == nil && o.Siblings {
+				if o, err := s.client.Get(ctx, s.bucket.Key(key), client.GetOptions{}); err == nil && o.Siblings {
 					have.Add(1)
 				}
 			}
