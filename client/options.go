@@ -91,6 +91,7 @@ type PutOptions struct {
 	// Replace makes a Put without a context replace the key's current values, as a PUT below /v1 does.
 	// The node reads the key first, and also rejects options that would have no effect. The client
 	// skips nodes older than 0.8.0; see [ErrReplaceUnsupported]. Replace excludes ReturnBody.
+	// Unless a majority of the key's owners respond, the node adds a sibling and warns. A [*QuorumError] has no Requirement.
 	Replace bool
 	// ReturnBody makes the write return the resulting object. Otherwise, the returned object has no
 	// Context and no Values.
