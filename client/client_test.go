@@ -188,6 +188,8 @@ func TestStatusCodesMapToErrors(t *testing.T) {
 		"tombstone":     {reply{404, "not found\n", map[string]string{"X-Riak-Vclock": "c", "X-Riak-Deleted": "true"}}, client.ErrNotFound, "b/k was deleted"},
 		"unknown type":  {reply{404, "Unknown bucket type: T", nil}, nil, "Unknown bucket type: T"},
 		"another site":  {reply{404, "<html>no</html>", map[string]string{"Content-Type": "text/html"}}, nil, "404 Not Found: Not Found"},
+		"another API":   {reply{404, `{"error":"not found"}`, map[string]string{"Content-Type": "application/json"}}, nil, "404 Not Found: not found"},
+		"a proxy":       {reply{404, "not found: no route", nil}, nil, "no route"},
 		"bad parameter": {reply{400, "Bad timeout value \"abc\"\n", nil}, client.ErrBadRequest, `Bad timeout value "abc"`},
 		"media type":    {reply{415, "no\n", nil}, client.ErrBadRequest, "415"},
 		"too large":     {reply{413, "the value is larger than 1048576 bytes\n", nil}, client.ErrTooLarge, "1048576"},

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -118,7 +119,7 @@ const (
 )
 
 // olderTexts gives a code to the errors of nodes before 0.9.0, which send none. Only this table compares the text of an
-// error. A ^ stands for the start of the text.
+// error. A ^ stands for the start of the text, and a $ for its end.
 var olderTexts = [...]struct {
 	status     int
 	text, code string
@@ -127,7 +128,7 @@ var olderTexts = [...]struct {
 	{200, "header of that name. Did you mean", "unknown_index"}, {400, "^the bucket does not declare the index", "unknown_index"},
 	{400, "an HTTPS server", "tls_required"}, // Other servers that are written in Go send this text too.
 	{403, "^Bucket datatype 'undefined'", "wrong_data_type"}, {404, "^Unknown bucket type", "unknown_type"},
-	{404, "^not found", "not_found"}, {404, "^notfound", "not_found"}, {404, "^there is no such resource", "unknown_route"},
+	{404, "^not found$", "not_found"}, {404, "^notfound$", "not_found"}, {404, "^there is no such resource", "unknown_route"},
 	{409, "this bucket has the data type", "wrong_data_type"}, {409, "the key is not a ", "wrong_data_type"}, {412, "not_present", "not_present"},
 	{503, "^this node is not ready: it is starting", "starting"}, {503, "^this node is not ready", "not_ready"},
 	{503, "^" + timedOutText, "timeout"}, {503, "^timeout", "timeout"},
@@ -137,7 +138,7 @@ var olderTexts = [...]struct {
 // resolveCode returns the code that a node has sent, or else the code for the text of an older node, or "".
 func resolveCode(sent string, status int, message string) string {
 	for _, t := range olderTexts {
-		if sent == "" && t.status == status && strings.Contains("^"+message, t.text) {
+		if sent == "" && t.status == status && strings.Contains("^"+message+"$", t.text) {
 			return t.code
 		}
 	}
@@ -146,7 +147,11 @@ func resolveCode(sent string, status int, message string) string {
 
 // errorCode returns the code of an error response, or "".
 func (r *response) errorCode() string {
-	return resolveCode(r.header.Get(headerErrorCode), r.status, r.errorMessage())
+	message := r.errorMessage()
+	if message == "not found" && json.Valid(r.body) { // A node sends plain text, but many other servers send this JSON.
+		message = ""
+	}
+	return resolveCode(r.header.Get(headerErrorCode), r.status, message)
 }
 
 // causeOfCode has the sentinel errors that the status alone does not determine.
