@@ -118,7 +118,7 @@ func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, pre
 // runDrop drops the keys that were written before the given time, where a zero time means now, and
 // prints the result. If the drop fails after it has started, runDrop prints how to resume.
 func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, prefix string, before time.Time, asJSON bool) error {
-	done, err := dropKeys(cmd, c, bucket, prefix, before)
+	done, err := DropWithProgress(cmd, c, bucket, prefix, before)
 	switch {
 	case err != nil && !done.Before.IsZero():
 		output.Warn(cmd.ErrOrStderr(), "dropped at least %s so far; to resume, repeat the command with --before %s",
@@ -134,14 +134,9 @@ func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, prefix 
 	return cmdutil.PrintResult(cmd, asJSON, done, text+"\n")
 }
 
-// DropWithProgress deletes the bucket's keys that were written before the given time, and displays
-// the progress on standard error. A zero time means now.
-func DropWithProgress(cmd *cobra.Command, c *client.Client, bucket client.Bucket, before time.Time) (client.Dropped, error) {
-	return dropKeys(cmd, c, bucket, "", before)
-}
-
-// dropKeys is like DropWithProgress, but deletes only the keys with the prefix, unless the prefix is empty.
-func dropKeys(cmd *cobra.Command, c *client.Client, bucket client.Bucket, prefix string, before time.Time) (done client.Dropped, err error) {
+// DropWithProgress deletes the bucket's keys that have the prefix and were written before the given time, and
+// displays the progress on standard error. An empty prefix selects all keys, and a zero time means now.
+func DropWithProgress(cmd *cobra.Command, c *client.Client, bucket client.Bucket, prefix string, before time.Time) (done client.Dropped, err error) {
 	var progress atomic.Pointer[client.Dropped]
 	progress.Store(new(client.Dropped))
 	stop := output.ShowTextProgress(cmd.ErrOrStderr(), func() string {
@@ -157,7 +152,7 @@ func dropKeys(cmd *cobra.Command, c *client.Client, bucket client.Bucket, prefix
 	}
 	if e, ok := errors.AsType[*client.StatusError](err); ok && errmsg.IsUnknownRoute(e) {
 		err = fmt.Errorf("%s runs an older version that cannot drop buckets; use --endpoint to connect to an upgraded node", e.Endpoint)
-	} else if ok && prefix != "" && errors.Is(err, client.ErrBadRequest) {
+	} else if ok && prefix != "" && e.Code == "" && errors.Is(err, client.ErrBadRequest) {
 		output.Warn(cmd.ErrOrStderr(), "--prefix needs a node that is newer than 0.8.0; check the version of %s", e.Endpoint)
 	}
 	return done, err
