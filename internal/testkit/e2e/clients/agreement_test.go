@@ -30,9 +30,13 @@ type tool struct {
 	// for "Ann". count adds 5 to the counter "c".
 	put, query, count action
 	// A tool whose default differs from /v1 must name these options in its messages.
-	putOption, countOption string
-	usesV1                 bool // the tool also fails for an index that has no entries and is not declared
+	putOption, countOption    string
+	usesV1                    bool // the tool also fails for an index that has no entries and is not declared
+	offersOnlyDeclaredIndexes bool // the tool has no query in a bucket without declarations
 }
+
+// newTools has the tools that need only a URL. The build tag browser adds the web console.
+var newTools = []func(url string) tool{curlTool, commandTool, pythonTool, javaScriptTool}
 
 // TestToolsAgreeWithV1 sends a second write, a misspelt index and a counter through every tool. Each result must be that
 // of /v1, or its message must name an option that gives that result.
@@ -40,7 +44,11 @@ func TestToolsAgreeWithV1(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	url := c.urls[0]
-	for _, tool := range []tool{curlTool(url), commandTool(url), goTool(c.admin), pythonTool(url), javaScriptTool(url)} {
+	tools := []tool{goTool(c.admin)}
+	for _, newTool := range newTools {
+		tools = append(tools, newTool(url))
+	}
+	for _, tool := range tools {
 		t.Run(tool.name, func(t *testing.T) {
 			if tool.require != nil {
 				tool.require(t)
@@ -70,8 +78,10 @@ func TestToolsAgreeWithV1(t *testing.T) {
 			_, err := c.admin.Put(t.Context(), users.Key("k"), client.Value{ContentType: "application/json", Body: []byte(`{"name":"Ann"}`)}, client.PutOptions{})
 			must(t, err)
 			// Without a similar declaration, the name may be an index of headers that is empty at present.
-			if o := tool.query(t, users.Name, ""); o.failed != tool.usesV1 {
-				t.Errorf("the query of an empty index of headers has the outcome %+v", o)
+			if !tool.offersOnlyDeclaredIndexes {
+				if o := tool.query(t, users.Name, ""); o.failed != tool.usesV1 {
+					t.Errorf("the query of an empty index of headers has the outcome %+v", o)
+				}
 			}
 			must(t, c.admin.DeclareIndex(t.Context(), client.BucketScope(users), "name_bin", "/name"))
 			must(t, c.admin.AwaitIndex(t.Context(), client.BucketScope(users), "name_bin", nil))
