@@ -12,7 +12,6 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/base/syncio"
-	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/connect"
 	"cartwheel/internal/cli/errmsg"
 	"cartwheel/internal/cli/exit"
@@ -48,7 +47,12 @@ different value in Cartwheel, or were deleted there, are reported and left uncha
 See docs/operate/migrate-from-riak.md.`,
 		Example: `  cartwheel import --from-riak http://riak1:8098 --checkpoint import.state
   cartwheel import --from-riak http://riak1:8098 --type shop --bucket carts --bucket orders --replace`,
-		Args: cmdutil.RangeArgs(0, 0),
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return exit.Usagef(`unexpected argument %q; import copies from Riak, and "cartwheel load BUCKET FILE" reads a file`, args[0])
+			}
+			return nil
+		},
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			switch {
 			case o.address == "":

@@ -44,8 +44,10 @@ func RequireSubcommand(cmd *cobra.Command, _ []string) error {
 	return exit.Usagef("%q needs one of the commands listed above", cmd.CommandPath())
 }
 
-// nodetoolCommands has advice for the commands of Cassandra's nodetool that operators try out of habit.
-var nodetoolCommands = map[string]string{
+// foreignCommands has advice for the commands of Cassandra's nodetool and of Redis that people try out of habit.
+var foreignCommands = map[string]string{
+	"set":          `store a value with "cartwheel put", or change a set with "cartwheel update --type sets"`,
+	"expire":       `write the value with "cartwheel put --ttl"`,
 	"repair":       `repair is automatic, and "cartwheel status" shows its progress`,
 	"decommission": `use "cartwheel cluster leave NAME"`,
 	"removenode":   `use "cartwheel cluster remove NAME"`,
@@ -55,7 +57,7 @@ var nodetoolCommands = map[string]string{
 func UnknownCommand(parent *cobra.Command, name string) error {
 	parent.SuggestionsMinimumDistance = 2
 	problem := fmt.Sprintf("unknown command %q for %q", auth.Redact(name), parent.CommandPath()) // name may be a pasted token
-	if advice, ok := nodetoolCommands[name]; ok {
+	if advice, ok := foreignCommands[name]; ok {
 		return exit.Usagef("%s; %s", problem, advice)
 	}
 	if near := parent.SuggestionsFor(name); len(near) > 0 {

@@ -35,6 +35,7 @@ needs R replicas, so use --rw 1 when only one node is up. A retry with --request
 --context always reads from a majority.
 
 In a consistent bucket type, --if-version deletes the key only if it still has that version.
+To delete all keys with a prefix, use "cartwheel bucket drop BUCKET --prefix PREFIX".
 
 See docs/develop/expiry-and-deletes.md and docs/develop/linearizable.md.`,
 		Example: `  cartwheel delete fruit plum

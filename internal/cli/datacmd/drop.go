@@ -121,7 +121,7 @@ func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, prefix 
 	done, err := DropWithProgress(cmd, c, bucket, prefix, before)
 	switch {
 	case err != nil && !done.Before.IsZero():
-		output.Warn(cmd.ErrOrStderr(), "dropped at least %s so far; to resume, repeat the command with --before %s",
+		output.Warn(cmd.ErrOrStderr(), "dropped at least %s so far; to resume, repeat the command with all of its flags and --before %s",
 			output.Plural(done.Dropped, "key"), done.Before.Format(time.RFC3339Nano))
 		return err
 	case err != nil:

@@ -29,7 +29,7 @@ func newKeysCmd(remote *connect.Remote) *cobra.Command {
 		values bool
 	)
 	cmd := &cobra.Command{
-		Use:   "keys BUCKET",
+		Use: "keys BUCKET", SuggestFor: []string{"list", "ls"},
 		Short: "List the keys in a bucket",
 		Long: `Print the keys in a bucket, one per line. Without --prefix, this scans the whole bucket. If some
 partitions cannot be listed, the command fails and the keys printed so far are an incomplete list.

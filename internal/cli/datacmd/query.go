@@ -37,8 +37,9 @@ key and the value, and each sibling gets its own line. Values are escaped to fit
 --json for their exact bytes and their contexts. As with "cartwheel keys", a key without further
 columns is escaped only on a terminal, so use --json in a script if keys can contain line breaks.
 
-A query without hits succeeds, unless the name of the index is misspelt (exit code 3). A query also fails while
-the index is being built, or if too few replicas can be read. The hits printed before that are incomplete.
+Declare an index with "cartwheel index add". A query without hits succeeds, unless NAME only resembles
+a declared index (exit code 3). A query also fails while the index is being built, or if too few
+replicas can be read. The hits printed before that are incomplete.
 
 See docs/develop/indexes.md.`,
 		Example: `  cartwheel query users email_bin anna@example.com --values

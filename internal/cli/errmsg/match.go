@@ -32,8 +32,8 @@ func StatusMessage(e *client.StatusError) string {
 	message := strings.TrimRight(strings.TrimPrefix(e.Message, "Error:\n"), "\n")
 	switch e.Status {
 	case http.StatusBadRequest:
-		// Riak's first line names the write quorums even for a read, and the second line has the same facts.
-		if first, rest, ok := strings.Cut(message, "\n"); ok && strings.HasPrefix(first, "Specified w/dw/pw/node_confirms") {
+		// Riak's first line names the write quorums even for a read, or is an Erlang term. The second line explains more.
+		if first, rest, ok := strings.Cut(message, "\n"); ok && (strings.HasPrefix(first, "Specified w/dw/pw") || strings.HasPrefix(first, "Invalid query: {unknown")) {
 			message = rest
 		}
 		if invalid := new(props.InvalidError); json.Unmarshal([]byte(message), &invalid.Messages) == nil {

@@ -15,8 +15,9 @@ import (
 
 const (
 	partialReadWarning     = "The read before this write missed its quorum, so values that the read did not find stay as siblings."
-	nothingReplacedWarning = "This write may be a retry, and too few owners replied to rule that out, so earlier values stay as siblings."
-	mayOverwriteWarning    = "Too few owners replied to rule out that this write is a retry, and the last write wins in this bucket."
+	nothingReplacedWarning = "This write may be a retry, and too few owners replied to rule that out, so earlier values stay as siblings; " +
+		"a write with the context of a read replaces them."
+	mayOverwriteWarning = "Too few owners replied to rule out that this write is a retry, and the last write wins in this bucket."
 )
 
 var errRetryUnconfirmed = reject(Unavailable, "this write is a retry, and too few owners replied to apply it safely; "+
