@@ -42,6 +42,9 @@ func TestErrorsCutInputShort(t *testing.T) {
 				t.Errorf("%s %.80s with %.80s and %.80q returns an error of %d bytes: %.200s", method, target, body, headers, len(text), text)
 			}
 		}
+		for _, op := range []string{"get", "unknown"} {
+			check("POST", "/buckets/b/batch", `{"key":"`+strings.Repeat("k", 100_000)+`","op":"`+op+`"}`, "Content-Type", "application/x-ndjson")
+		}
 		// A number with leading zeros gets past checks that reject other text.
 		for _, long := range []string{strings.Repeat("x", 3000), strings.Repeat("0", 3000) + "1", "-" + strings.Repeat("0", 3000) + "1", "(" + strings.Repeat("X", 1000)} {
 			for path, routes := range a.Router.Routes() {
@@ -97,6 +100,9 @@ func TestV1ErrorsHaveTheirOwnWording(t *testing.T) {
 	WantResponse(t, Do(a, "PUT", "/v1/types/plain"+KeyPath, "v"), 204, "")
 	for _, test := range []struct{ request, body, header, want string }{
 		{"GET /types/nope" + KeyPath, "", "", `^Unknown bucket type: "nope"; .* PUT /v1/types/TYPE/props$`},
+		{"GET /types/" + strings.Repeat("t", 300) + KeyPath, "", "", `^Unknown bucket type: "t{255}"; `},
+		{"GET /buckets/b/index/n_int/1/2?term_regex=a", "", "", `^term_regex applies to`},
+		{"GET /buckets?buckets=x", "", "", `^buckets query parameter must be [^;]*$`},
 		{"GET /types/plain/buckets/b/datatypes/k", "", "", `^The bucket type "plain" holds`},
 		{"PUT /types/plain" + KeyPath, "v", "", `its X-Cartwheel-Context with the write$`},
 		{"GET /buckets/b/index/n_int/x", "", "", `^"x" is not a valid term of the field "n_int"\. The terms`},

@@ -228,7 +228,9 @@ func (g *Group) parseListRequest(c *web.Context, r *http.Request) (listRequest, 
 	if c.V1 && l.form == listNone { // The default is the first page. Of repeated parameters, the client's own value counts.
 		l, problems = parseList(key.Type, key.Bucket, fmt.Sprintf("%s&%s=true&limit=%d", r.URL.RawQuery, l.noun, MaxObjectsPerPage))
 		if l.form == listNone {
-			problems = []string{l.noun + invalidForm + "; " + web.BatchAdvice}
+			if problems = []string{l.noun + invalidForm}; key.Bucket != "" {
+				problems = append(problems, web.BatchAdvice)
+			}
 		}
 	}
 	if problems != nil {

@@ -32,6 +32,7 @@ type request struct {
 	index.Query
 	isRange     bool // the path has two terms
 	returnTerms bool // the results show their terms
+	v1          bool
 	stream      bool
 	partial     bool
 	escaped     bool // percent-encode terms and keys
@@ -67,7 +68,7 @@ func (g *Group) parseRequest(c *web.Context, r *http.Request) (*request, *web.Er
 	if e != nil {
 		return nil, e
 	}
-	q := &request{Query: index.Query{Type: bucket.Type, Bucket: bucket.Bucket}}
+	q := &request{Query: index.Query{Type: bucket.Type, Bucket: bucket.Bucket}, v1: c.V1}
 	if err := q.parsePath(c, r.RequestURI); err != nil {
 		return nil, web.Errorf(http.StatusBadRequest, web.BadPath, "%s%s\n", web.Wording{Riak: "Invalid query: "}, err)
 	}
@@ -196,7 +197,11 @@ func (q *request) setParam(param int, value string) string {
 // setRegex parses the parameter term_regex, and returns an error message or "".
 func (q *request) setRegex(value string) string {
 	if kind, ok := terms.KindOf(q.Field); ok && kind != terms.Binary {
-		return "Can not use term regular expressions on integer queries\nterm_regex applies to _bin fields, $key and $bucket."
+		const problem = "term_regex applies to _bin fields, $key and $bucket."
+		if q.v1 {
+			return problem
+		}
+		return "Can not use term regular expressions on integer queries\n" + problem
 	}
 	if len(value) > maxRegexBytes {
 		return "Invalid term regular expression: it is longer than the limit of " + strconv.Itoa(maxRegexBytes) + " bytes"

@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -79,7 +80,7 @@ func (rt *Router) CheckTypeCreated(k ring.Key) *Error {
 		advice = Wording{text, text}
 	}
 	e := &Error{Status: http.StatusNotFound, Reason: UnknownType, IsMissing: func() bool { return !rt.hasType(k.Type) }}
-	return e.Textf("Unknown bucket type: %.255s%s", Wording{strconv.Quote(k.Type), k.Type}, advice)
+	return e.Textf("Unknown bucket type: %s%s", Wording{fmt.Sprintf("%.255q", k.Type), fmt.Sprintf("%.255s", k.Type)}, advice)
 }
 
 func (rt *Router) hasType(name string) bool { return rt.cfg.HasType != nil && rt.cfg.HasType(name) }
