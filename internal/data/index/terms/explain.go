@@ -74,9 +74,9 @@ func (m Mismatch) Advice(d Declaration) string {
 	case Absent:
 		return finds + `nothing; compare its spelling and case with a stored value, or query the index $key if "cartwheel load" has made this field the key`
 	case NotJSON:
-		return "the content is not JSON; send the terms in X-Cartwheel-Index-NAME headers"
+		return "the content is not JSON; send the terms in X-Cartwheel-Index-NAME headers below /v1"
 	case Encoded:
-		return "the content has a Content-Encoding; store plain JSON, or send the terms in X-Cartwheel-Index-NAME headers"
+		return "the content has a Content-Encoding; store plain JSON, or send the terms in X-Cartwheel-Index-NAME headers below /v1"
 	case DataType:
 		return "the content is a data type such as a map, which cannot be indexed; store JSON in an ordinary bucket"
 	case IsString:
