@@ -62,9 +62,6 @@ type ResultValue struct {
 
 // ErrorResult returns e as the result of a line.
 func (o Options) ErrorResult(key string, e *web.Error) Result {
-	if len(key) > web.MaxNameBytes { // Such a key could fill a line of several MiB. The error of a single request omits it too.
-		key = ""
-	}
 	return Result{Key: key, Status: e.Status, Code: e.CodeIn(o.V1), Error: e.Message(o.V1)}
 }
 
