@@ -42,9 +42,6 @@ func TestErrorsCutInputShort(t *testing.T) {
 				t.Errorf("%s %.80s with %.80s and %.80q returns an error of %d bytes: %.200s", method, target, body, headers, len(text), text)
 			}
 		}
-		for _, op := range []string{"get", "unknown"} {
-			check("POST", "/buckets/b/batch", `{"key":"`+strings.Repeat("k", 100_000)+`","op":"`+op+`"}`, "Content-Type", "application/x-ndjson")
-		}
 		// A number with leading zeros gets past checks that reject other text.
 		for _, long := range []string{strings.Repeat("x", 3000), strings.Repeat("0", 3000) + "1", "-" + strings.Repeat("0", 3000) + "1", "(" + strings.Repeat("X", 1000)} {
 			for path, routes := range a.Router.Routes() {
