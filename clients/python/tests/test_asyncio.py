@@ -1,6 +1,7 @@
 """Tests of the asyncio client. The operations are those of the blocking client, so most tests are about waiting."""
 
 import asyncio
+import gc
 import hashlib
 import inspect
 import itertools
@@ -234,6 +235,16 @@ class WaitTest(ScriptedTest):
 
         run(self.urls, program)
         self.assertEqual([request.method for request in self.received], ["GET", "PUT", "PUT", "GET", "DELETE"])
+
+    def test_a_lease_is_renewed_without_a_reference_after_its_task_has_ended(self) -> None:
+        async def program(db: Client) -> None:
+            await asyncio.wait([asyncio.create_task(db.lock("b", "k", ttl=0.1))])
+            gc.collect()
+            await asyncio.gather(*[task for task in asyncio.all_tasks() if task.get_name() == "cartwheel-lease"])
+
+        self.script = [MISSING, *[WRITTEN] * 3, Scripted(412, "failed", {"X-Cartwheel-Outcome": "not-applied"})]
+        run(self.urls, program)
+        self.assertEqual([request.method for request in self.received], ["GET", *["PUT"] * 4])
 
     def test_an_unresponsive_cluster_cannot_delay_a_cancellation_for_ever(self) -> None:
         async def program(db: Client) -> None:

@@ -2,6 +2,7 @@
 
 import asyncio
 import base64
+import gc
 import itertools
 import json
 import pickle
@@ -10,6 +11,7 @@ import socket
 import threading
 import time
 import traceback
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
@@ -399,23 +401,56 @@ class LockTest(ScriptedTest):
             asyncio.run(cancel(pool))
             is_cancelled.set()
             wait_until(lambda: logs.output)
-        self.assertIn("abandoned", logs.output[0])
+        self.assertIn("cancelled", logs.output[0])
         self.script.clear()
 
-    def test_a_lease_is_renewed_while_its_caller_runs_or_a_reference_exists(self) -> None:
+    def test_a_lease_is_renewed_without_a_reference_after_its_caller_has_ended(self) -> None:
         def lock() -> cartwheel.Lease:
-            self.script = [MISSING, written(7), written(8), failure(412, "not-applied")]
             return self.db.lock("b", "k", ttl=0.1)
 
-        def hold_without_reference() -> None:
-            lock()
-            wait_until(lambda: not self.script)
+        def in_thread() -> None:
+            thread = threading.Thread(target=lock)
+            thread.start()
+            thread.join()
 
-        hold_without_reference()
-        with ThreadPoolExecutor(1) as pool:
-            pool.submit(hold_without_reference).result()
-            lease = pool.submit(lock).result()
-        wait_until(lambda: not lease.held)
+        def in_pool() -> None:
+            with ThreadPoolExecutor(1) as pool:
+                pool.submit(lock)
+
+        def in_awaited_job() -> None:
+            asyncio.run(asyncio.to_thread(lock))
+
+        def in_cancelled_job(job: Callable[[], object]) -> None:
+            async def cancel() -> None:
+                call = asyncio.get_running_loop().run_in_executor(None, job)
+                wait_until(lambda: self.received)
+                call.cancel()
+
+            asyncio.run(cancel())
+
+        def in_cancelled_job_that_uses_the_lock() -> None:
+            in_cancelled_job(lambda: lock().token)
+
+        def in_cancelled_job_that_stores_the_lease() -> None:
+            leases = []
+            self.addCleanup(leases.clear)
+            in_cancelled_job(lambda: leases.append(lock()) or leases[0])
+
+        for acquire in (
+            in_thread,
+            in_pool,
+            in_awaited_job,
+            in_cancelled_job_that_uses_the_lock,
+            in_cancelled_job_that_stores_the_lease,
+        ):
+            with self.subTest(acquire.__name__), self.assertNoLogs("cartwheel"):
+                self.received.clear()
+                self.script = [MISSING, *[written(7)] * 10_000]
+                acquire()
+                gc.collect()
+                self.script[:] = [written(8), written(9), failure(412, "not-applied")]
+                wait_until(lambda: "cartwheel-lease" not in [thread.name for thread in threading.enumerate()])
+                self.assertEqual(self.script, [])
 
     def test_an_older_reservation_goes_first(self) -> None:
         self.script = [Scripted(200, [{"status": 200, "value": "2001-01-01T00:00:00.000000Z other"}])]

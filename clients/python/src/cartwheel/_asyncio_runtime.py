@@ -20,7 +20,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._errors import UnavailableError
-from ._runtime import EndTurn, Join, T, Transfer, Work, observe_future
+from ._runtime import EndTurn, Join, T, Transfer, Work
 
 # A block that defers a cancellation may continue for this many seconds.
 _GRACE_PERIOD = 2
@@ -219,10 +219,6 @@ class AsyncioRuntime:
             _deferral.set(None)
             if deferral.cancellation:
                 raise deferral.cancellation
-
-    def observe_caller(self) -> Callable[[], bool]:
-        task = asyncio.current_task()
-        return observe_future(task) if task else lambda: True
 
     async def _cancel(self, task: asyncio.Task[Any]) -> None:
         if task.cancel():

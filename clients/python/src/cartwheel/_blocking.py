@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Itera
 from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
 
 from . import _batch, _bucket, _client, _datatypes, _feed, _lease
+from ._abandonment import observe_abandonment
 from ._endpoint import TLS
 from ._entry import Entry
 from ._feed import Cursor
@@ -162,6 +163,7 @@ class Lease(_Wrapper[_lease.Lease]):
     def __init__(self, acquisition: _lease.Acquisition) -> None:
         super().__init__(run(acquisition))
         self.token = self._inner.token
+        self._inner._renewal.is_abandoned = observe_abandonment(self)
 
     def __enter__(self) -> "Lease":
         return self

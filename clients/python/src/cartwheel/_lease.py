@@ -3,7 +3,6 @@
 import os
 import threading
 import time
-import weakref
 from collections.abc import Callable, Coroutine, Generator
 from typing import Any
 
@@ -18,11 +17,11 @@ _TAKEN = "the key has expired, or another client has changed it"
 class _Renewal:
     """The state that a lease shares with its background work, which must not keep the lease alive."""
 
-    def __init__(self, runtime: Runtime, claim: Claim, is_wanted: Callable[[], bool]) -> None:
+    def __init__(self, runtime: Runtime, claim: Claim) -> None:
         self.loss: str | None = None  # why the lease was lost
+        self.is_abandoned: Callable[[], bool] = lambda: False
         self._runtime = runtime
         self._claim = claim
-        self._is_wanted = is_wanted
         self._state_lock = threading.Lock()
         self._ended = threading.Event()
 
@@ -44,8 +43,8 @@ class _Renewal:
             await self._runtime.sleep(max(self._claim.renew_at - time.monotonic(), retry_pause), self._ended)
             if not self.held:
                 return
-            if not self._is_wanted():
-                logger.warning("The lock %r will expire, because the program has abandoned its lease", self._claim.key)
+            if self.is_abandoned():
+                logger.warning("The lock %r will expire, because the call that acquired it was cancelled", self._claim.key)
                 return
             try:
                 if not await self._claim.write():
@@ -57,7 +56,7 @@ class _Renewal:
 class Lease:
     """A lock that `Client.lock` has acquired. It is renewed in the background until `release` or the end of its block.
 
-    The lock expires if nothing refers to the lease, and the task, thread or pool job that acquired it has ended.
+    A program may discard the lease, to hold the lock for as long as the process runs.
 
     Attributes:
         token: The fencing token, which is higher for every later holder. No lease can stop a holder that has been
@@ -70,9 +69,7 @@ class Lease:
         self._claim = claim
         self._process = os.getpid()
         self._first_release = threading.Lock()
-        # A program may call `lock` and discard the lease, to hold the lock for as long as the program runs.
-        reference, is_caller_running = weakref.ref(self), runtime.observe_caller()
-        self._renewal = _Renewal(runtime, claim, lambda: reference() is not None or is_caller_running())
+        self._renewal = _Renewal(runtime, claim)
         self._join_renewal = runtime.spawn("cartwheel-lease", self._renewal.keep_renewing)
 
     async def __aenter__(self) -> "Lease":

@@ -5,11 +5,9 @@ suspend, so `run` completes such a coroutine in one step, without an event loop.
 asynchronous generators, because an event loop in the caller's thread would finalize them.
 """
 
-import inspect
 import socket
 import threading
 import time
-import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any, Literal, Protocol, TypeVar
@@ -48,9 +46,6 @@ class Runtime(Protocol):
     def defer_cancellation(self) -> AbstractContextManager[None]:
         """Give a block some time to complete although its caller is cancelled."""
 
-    def observe_caller(self) -> Callable[[], bool]:
-        """Return a function that reports whether the calling task, thread or job of a thread pool is still running."""
-
 
 def run(operation: Coroutine[Any, Any, T]) -> T:
     """Complete an operation that uses BlockingRuntime."""
@@ -64,23 +59,6 @@ def run(operation: Coroutine[Any, Any, T]) -> T:
             raise error.__cause__ from None
         raise
     raise RuntimeError("an operation of the blocking client has tried to use an event loop")
-
-
-class _Future(Protocol):
-    def done(self) -> bool: ...
-
-
-def observe_future(future: _Future) -> Callable[[], bool]:
-    """Return a function that reports whether a future is pending, and that does not keep its result alive."""
-    reference = weakref.ref(future)
-    return lambda: (alive := reference()) is not None and not alive.done()
-
-
-class _ThreadMarker:
-    """An object that is freed at the end of its thread or greenlet."""
-
-
-_thread_state = threading.local()
 
 
 class BlockingRuntime:
@@ -123,14 +101,3 @@ class BlockingRuntime:
 
     def defer_cancellation(self) -> AbstractContextManager[None]:
         return nullcontext()
-
-    def observe_caller(self) -> Callable[[], bool]:
-        # The thread of a pool outlives its job, and only the stack reveals that job. If the search fails, the thread
-        # counts as the caller, which errs on the side of keeping a lock.
-        frame = inspect.currentframe()
-        while frame := frame and frame.f_back:
-            is_pool = frame.f_globals.get("__name__") == "concurrent.futures.thread"
-            if is_pool and (future := getattr(frame.f_locals.get("self"), "future", None)):
-                return observe_future(future)
-        marker = weakref.ref(vars(_thread_state).setdefault("marker", _ThreadMarker()))
-        return lambda: marker() is not None
