@@ -10,7 +10,7 @@ export interface ClientOptions {
   token?: string | undefined;
   /** The trusted CA and the client's certificate, in PEM format. Only Node.js supports this option. */
   tls?: { ca?: Pem; cert?: Pem; key?: Pem } | undefined;
-  /** The server's time limit for each attempt. The client waits up to 2 seconds longer. The default is 10 seconds. */
+  /** Limits each attempt, with up to 2 seconds of grace. Only the default of 10 seconds lets a steady download take longer. */
   timeout?: number | undefined;
   /** How often a failed request is sent again. The default is 3. */
   retries?: number | undefined;

@@ -53,6 +53,7 @@ export class Cluster {
     this.transport = transport;
     this.token = token?.trim() || undefined;
     this.timeout = Math.ceil(timeout);
+    this.hasDefaultTimeout = options.timeout === undefined;
     this.retries = retries;
     const exposed = this.token && urls.find(({ protocol, hostname }) => protocol === "http:" && !LOOPBACK.test(hostname));
     if (exposed) this.warn(`The token is sent to ${exposed.origin} without encryption. Use https endpoints.`);

@@ -9,6 +9,8 @@ const MAX_TEXT_LENGTH = 128 * 2 ** 20; // A longer response or line fails. The l
 const MAX_MESSAGE_LENGTH = 1024;
 const SERVER_GRACE = 2000; // The server's own timeout response needs time to arrive.
 const FEED_IDLE_TIMEOUT = 25_000; // An idle feed sends a cursor every 10 seconds.
+const PROGRESS_BYTES = 16 * 1024; // The default timeout starts again whenever this much has arrived.
+const MAX_DOWNLOAD_TIME = 3600_000; // After this time, the timeout no longer starts again.
 const NODE_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox";
 
 const wholeTextDecoder = new TextDecoder();
@@ -23,6 +25,8 @@ export class Exchange {
   #scope;
   /** The timer that limits the whole exchange. A feed has none. */
   #deadline;
+  #timeout;
+  #restartsUntil;
   #wasSent = false;
   #isComplete = false;
   /** @type {WireResponse | undefined} */
@@ -35,7 +39,8 @@ export class Exchange {
    * @param {AbortSignal | undefined} signal
    * @param {Request} request
    */
-  constructor({ transport, token, timeout, closed }, { url, origin, pathPrefix }, signal, { method, path, params, headers, body, isFeed }) {
+  constructor({ transport, token, timeout, hasDefaultTimeout, closed }, { url, origin, pathPrefix }, signal, request) {
+    const { method, path, params, headers, body, isFeed } = request;
     if (transport.resolvesDots && /\/(%2E){1,2}(\/|$)/.test(path)) {
       throw new TypeError('A browser cannot send "." or ".." as a bucket, a bucket type or an index term.');
     }
@@ -50,7 +55,9 @@ export class Exchange {
     this.#origin = origin;
     this.#scope = new Scope(signal, closed);
     this.#request = { method, target, headers: formatted, body, scope: this.#scope, onSent };
-    this.#deadline = isFeed ? undefined : this.#scope.abortAfter(timeout + Math.min(timeout, SERVER_GRACE));
+    this.#timeout = timeout + Math.min(timeout, SERVER_GRACE);
+    this.#restartsUntil = hasDefaultTimeout && !isFeed ? performance.now() + MAX_DOWNLOAD_TIME : 0;
+    this.#deadline = isFeed ? undefined : this.#scope.abortAfter(this.#timeout);
   }
 
   get hasResponse() {
@@ -97,7 +104,7 @@ export class Exchange {
     const chunks = [];
     if (this.#response && !this.#isComplete) {
       const reading = this.#response.consume((chunk) => {
-        this.bytesRead += chunk.length;
+        this.#recordDownload(chunk.length);
         if (this.bytesRead > MAX_TEXT_LENGTH) this.abort(`the response has more than ${MAX_TEXT_LENGTH} bytes`);
         else chunks.push(chunk);
       });
@@ -148,6 +155,15 @@ export class Exchange {
     this.#scope.detach();
   }
 
+  /** @param {number} size */
+  #recordDownload(size) {
+    const hasProgressed = (this.bytesRead % PROGRESS_BYTES) + size >= PROGRESS_BYTES;
+    this.bytesRead += size;
+    if (!hasProgressed || this.#scope.isAborted || performance.now() >= this.#restartsUntil) return;
+    clearTimeout(this.#deadline);
+    this.#deadline = this.#scope.abortAfter(this.#timeout);
+  }
+
   async #readText() {
     return wholeTextDecoder.decode(await this.readBytes());
   }
@@ -165,7 +181,7 @@ export class Exchange {
     const decoder = new TextDecoder();
     while (this.#response && !this.#isComplete) {
       const { done, value } = await this.#limitFeed(this.#response.read());
-      this.bytesRead += value?.length ?? 0;
+      this.#recordDownload(value?.length ?? 0);
       if (done) this.#isComplete = true;
       else yield decoder.decode(value, { stream: true });
     }

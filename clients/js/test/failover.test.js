@@ -3,8 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client } from "../src/client.js";
+import { Cluster } from "../src/cluster.js";
+import { Exchange } from "../src/exchange.js";
 import { Health } from "../src/health.js";
-import { simulateClock } from "./helpers.js";
+import { collect, simulateClock } from "./helpers.js";
 
 /** Returns a client whose nodes a, b and c respond after 2 ms, plus what `world.delay` returns. */
 function setUp(t, { receipt = "n=3", ...options } = {}) {
@@ -129,6 +131,41 @@ test("the timeout limits a trickled response", async (t) => {
   world.chunks = 100;
   await assert.rejects(run(1), /no response within 100 ms/);
 });
+
+/** Makes one attempt, whose body gets a chunk in each second. Returns its outcome, and the seconds that it has taken. */
+async function download(t, { size, count, stalls = false, asLines = false, timeout }) {
+  const clock = { now: 0 };
+  const advance = simulateClock(t, clock);
+  const send = async (_, { scope }) => {
+    const read = async () => {
+      if (count <= 0 && !stalls) return { done: true };
+      advance(1000);
+      scope.throwIfAborted();
+      return count-- > 0 ? { value: new Uint8Array(size).fill(0x20) } : read();
+    };
+    const consume = async (onChunk) => {
+      for (let next = await read(); next.value; next = await read()) onChunk(next.value);
+    };
+    return { status: 200, header: () => "n=3", read, consume };
+  };
+  const cluster = new Cluster({ timeout }, { send });
+  const exchange = new Exchange(cluster, cluster.health.endpoints[0], undefined, { method: "GET", path: "/", params: {} });
+  await exchange.send();
+  const outcome = await (asLines ? collect(exchange.readLines()) : exchange.readBytes()).then(() => "done", ({ name }) => name);
+  exchange.close();
+  return [outcome, clock.now / 1000];
+}
+
+for (const [title, body, expected] of [
+  ["the default timeout lets a steady download finish", { size: 2000, count: 100 }, ["done", 100]],
+  ["the default timeout lets a steady batch finish", { size: 2000, count: 100, asLines: true }, ["done", 100]],
+  ["the caller's timeout limits a steady download", { size: 2000, count: 100, timeout: 10_000 }, ["TimeoutError", 12]],
+  ["a download that stops times out", { size: 16384, count: 20, stalls: true }, ["TimeoutError", 20 + 12]],
+  ["a download of a byte per second times out", { size: 1, count: 100 }, ["TimeoutError", 12]],
+  ["an endless download ends after an hour", { size: 2048, count: 4000 }, ["TimeoutError", 3604]],
+]) {
+  test(title, async (t) => assert.deepEqual(await download(t, body), expected));
+}
 
 test("in an outage, the waiting calls fail with the running calls, and are not sent", async (t) => {
   const { world, burst } = setUp(t, { timeout: 10, retries: 0 });

@@ -2,16 +2,20 @@
 
 import gc
 import itertools
+import pickle
 import socket
 import time
 import unittest
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from typing import Any
 from unittest import mock
 
 from support import LOST, TIMEOUT, Scripted, ScriptedTest, wait_until
 
 import cartwheel
+from cartwheel._bucket import Bucket
+from cartwheel._endpoint import Endpoint
 from cartwheel._health import EndpointState, Health
 from cartwheel._http import ResponseReader
 from cartwheel._latency import Budget
@@ -81,6 +85,57 @@ class PolicyTest(unittest.TestCase):
         connection = Connection(BlockingRuntime(), mock.Mock(recv=lambda _: b"H"), Limits(deadline=10))
         with mock.patch("cartwheel._socket.time", monotonic=itertools.count().__next__):
             self.assertRaises(TimeoutError, run, ResponseReader(connection).read_head("GET"))
+
+
+def head(size: int) -> bytes:
+    return b"HTTP/1.1 200 OK\r\nX-Cartwheel-Receipt: n=3\r\nX-Riak-Vclock: c\r\nContent-Length: %d\r\n\r\n" % size
+
+
+class DownloadTest(unittest.TestCase):
+    """Each read from the socket takes one second of a simulated clock."""
+
+    def download(self, pieces: Iterable[bytes], client: Any = None, **options: Any) -> tuple[int | None, int]:
+        """Return the size of the value, or None after a timeout, and the seconds that the attempt has taken."""
+        clock = mock.Mock(return_value=0)
+        remaining = iter(pieces)
+
+        def receive(*_: object) -> bytes:
+            clock.return_value += 1
+            if piece := next(remaining, None):
+                return piece
+            raise TimeoutError("timed out")
+
+        def receive_into(buffer: memoryview) -> int:
+            piece = receive()
+            buffer[: len(piece)] = piece
+            return len(piece)
+
+        sock = mock.Mock(send=len, recv=receive, recv_into=receive_into)
+        transport = (client or cartwheel.Client(retries=0, **options))._transport
+        with mock.patch("time.monotonic", clock), mock.patch.object(Endpoint, "_dial", return_value=sock):
+            try:
+                return len(run(Bucket(transport, "/buckets/b", None, {}).get("k"))), clock()
+            except cartwheel.UnavailableError:
+                return None, clock()
+
+    def test_only_the_default_timeout_lets_a_steady_download_finish(self) -> None:
+        pieces = [head(200_000), *[bytes(2000)] * 100]
+        self.assertEqual(self.download(pieces), (200_000, 101))
+        self.assertEqual(self.download(pieces, pickle.loads(pickle.dumps(cartwheel.Client()))), (200_000, 101))
+        self.assertEqual(self.download(pieces, timeout=10), (None, 12))
+
+    def test_the_attempts_of_a_lock_keep_their_limit(self) -> None:
+        client = cartwheel.Client(retries=0)
+        client._transport = client._transport.with_timeout_at_most(15)
+        self.assertEqual(self.download([head(200_000), *[bytes(2000)] * 100], client), (None, 12))
+
+    def test_a_download_that_stops_or_trickles_times_out(self) -> None:
+        self.assertEqual(self.download([head(10**6), *[bytes(16384)] * 20]), (None, 21 + 12))
+        self.assertEqual(self.download([head(10**6), *[b"x"] * 100]), (None, 12))
+
+    def test_an_endless_response_ends_after_an_hour(self) -> None:
+        informational = b"HTTP/1.1 103 Early Hints\r\nLink: " + b"x" * 2000 + b"\r\n\r\n"
+        self.assertEqual(self.download([informational] * 4000), (None, 3600))
 
 
 class FailoverTest(ScriptedTest):

@@ -11,7 +11,7 @@ from ._entry import Entry
 from ._feed import Cursor
 from ._protocol import Duration
 from ._runtime import BlockingRuntime, T, run
-from ._transport import logger
+from ._transport import DEFAULT_TIMEOUT, logger
 
 _Inner = TypeVar("_Inner", covariant=True)
 _Result = TypeVar("_Result")
@@ -201,7 +201,8 @@ class Client(Store):
         endpoints: The URLs of some nodes, as a list or separated by commas.
         token: The token, if the cluster requires tokens.
         tls: For https, the path of a file with CA certificates, or an SSLContext.
-        timeout: How long one attempt waits for a node. Like all durations, it is a timedelta or a number of seconds.
+        timeout: The time limit of one attempt. Like all durations, it is a timedelta or a number of seconds. Only the
+            default lets a slow but steady download take longer.
         retries: How often a failed request is sent again, to another endpoint if possible.
         on_warning: Receives warnings about probable mistakes. By default, they go to the logger "cartwheel".
     """
@@ -212,7 +213,7 @@ class Client(Store):
         *,
         token: str | None = None,
         tls: TLS | None = None,
-        timeout: Duration = 10,
+        timeout: Duration = DEFAULT_TIMEOUT,
         retries: int = 3,
         on_warning: Callable[[str], None] = logger.warning,
     ) -> None:

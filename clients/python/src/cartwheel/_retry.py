@@ -83,7 +83,7 @@ class Attempt:
 
     def start(self, request: Request, timeout: float, now: float) -> None:
         self._request = request
-        self._sent_at = self._waiting_since = now
+        self.sent_at = self._waiting_since = now
         if len(self._health.endpoints) == 1:
             return
         self.endpoint.outstanding.add(self)
@@ -101,8 +101,8 @@ class Attempt:
             self._stop_awaiting_late()
             self._become_late(now)
             return "the response is late" if self._replacement else ""
-        has_waited = now - self._sent_at >= _MIN_FAILOVER_WAIT
-        if self.can_fail_over and has_waited and endpoint.unresponsive_at > max(self._sent_at, endpoint.last_response):
+        has_waited = now - self.sent_at >= _MIN_FAILOVER_WAIT
+        if self.can_fail_over and has_waited and endpoint.unresponsive_at > max(self.sent_at, endpoint.last_response):
             return "the node has stopped responding"
         if now >= self._waiting_since + _PROBE_AFTER:
             if endpoint.last_response <= self._waiting_since:
@@ -114,7 +114,7 @@ class Attempt:
     def record_header(self, status: int, receipt: str, now: float) -> None:
         if self._awaits_late:
             self._stop_awaiting_late()
-        self.endpoint.record_response(self._sent_at, now)
+        self.endpoint.record_response(self.sent_at, now)
         if self._kind and status < 400:
             self._health.record_receipt(self._request.bucket_path, receipt)
 
@@ -125,10 +125,10 @@ class Attempt:
             self.endpoint.suspect(now, _COOLDOWN_AFTER_ERROR)
         if self._kind is None or reply.status >= 429 or size > MAX_MEASURED_BYTES:
             return
-        self._health.record_latency(self._kind, self.endpoint, self._sent_at, now)
+        self._health.record_latency(self._kind, self.endpoint, self.sent_at, now)
         # If a speculative retry is late too, the cause is the call and not the first endpoint.
-        if (first := self._abandoned) and now - self._sent_at < first._late_after:
-            self._health.record_latency(self._kind, first.endpoint, first._sent_at, now)
+        if (first := self._abandoned) and now - self.sent_at < first._late_after:
+            self._health.record_latency(self._kind, first.endpoint, first.sent_at, now)
 
     def record_failure(self, error: NoReplyError, now: float) -> None:
         if not self._replacement:
@@ -142,7 +142,7 @@ class Attempt:
 
     def _stop_awaiting_late(self) -> None:
         self._awaits_late = False
-        self.check_at = self._sent_at + _PROBE_AFTER
+        self.check_at = self.sent_at + _PROBE_AFTER
 
     def _become_late(self, now: float) -> None:
         """If the budget allows, probe a silent endpoint, and choose the endpoint for a speculative retry."""
@@ -151,7 +151,7 @@ class Attempt:
         replacement = None
         if self.number == 1 and self.can_fail_over and _allows_speculation(self._request, health):
             replacement = health.choose_healthy([other for other in health.endpoints if not other.late])
-        is_silent = self.endpoint.last_response <= self._sent_at
+        is_silent = self.endpoint.last_response <= self.sent_at
         needs_probe = is_silent and self.endpoint.probe_start is None
         if (replacement or needs_probe) and health.budget.spend(use_reserve=is_silent):
             self._replacement = replacement

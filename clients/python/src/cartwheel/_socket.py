@@ -6,7 +6,7 @@ import socket
 import ssl
 import threading
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
@@ -20,6 +20,9 @@ _MIN_WAIT = 0.001
 _MAX_IDLE_SECONDS = 60
 # A feed polls for its end, because closing a socket that another thread uses is not safe.
 STOP_POLL_INTERVAL = 0.25
+# A download makes progress whenever this much has arrived, which is the size of a TLS record.
+_PROGRESS_BYTES = 16 << 10
+_MAX_DOWNLOAD_SECONDS = 3600
 
 
 class StoppedError(Exception):
@@ -34,6 +37,14 @@ class Limits:
     attempt: Attempt | None = None
     idle_timeout: float | None = None  # Each read or write moves the deadline this far into the future.
     stop: threading.Event | None = None  # Once the event is set, `check` raises StoppedError.
+    progress_timeout: float | None = None  # A download that makes progress moves the deadline this far into the future.
+    _received: int = 0
+
+    def record_download(self, size: int) -> None:
+        self._received += size
+        if self.progress_timeout and self.attempt and self._received >= _PROGRESS_BYTES:
+            self._received %= _PROGRESS_BYTES
+            self.deadline = min(time.monotonic() + self.progress_timeout, self.attempt.sent_at + _MAX_DOWNLOAD_SECONDS)
 
     def remaining(self) -> float:
         seconds = self.deadline - time.monotonic()
@@ -91,11 +102,15 @@ class Connection:
         while rest:
             rest = rest[await self._transfer(partial(self.raw.send, rest), "write") :]
 
-    def receive(self, size: int) -> Awaitable[bytes]:
-        return self._transfer(partial(self.raw.recv, size), "read")
+    async def receive(self, size: int) -> bytes:
+        data = await self._transfer(partial(self.raw.recv, size), "read")
+        self.limits.record_download(len(data))
+        return data
 
-    def receive_into(self, buffer: memoryview) -> Awaitable[int]:
-        return self._transfer(partial(self.raw.recv_into, buffer), "read rest")
+    async def receive_into(self, buffer: memoryview) -> int:
+        size = await self._transfer(partial(self.raw.recv_into, buffer), "read rest")
+        self.limits.record_download(size)
+        return size
 
     async def _transfer(self, operation: Callable[[], T], kind: Transfer) -> T:
         limits = self.limits

@@ -38,6 +38,13 @@ _MAX_SESSION_TOKENS = 8
 _MAX_WARNINGS = 1000
 
 
+class DefaultTimeout(int):
+    """Unlike a timeout that the caller has set, the default timeout starts again while a download makes progress."""
+
+
+DEFAULT_TIMEOUT = DefaultTimeout(10)
+
+
 class _Closable(Protocol):
     def close(self) -> None: ...
 
@@ -99,7 +106,7 @@ class Transport:
                 raise StoppedError
 
     def with_timeout_at_most(self, seconds: float) -> "Transport":
-        return replace(self, timeout=min(self.timeout, seconds))
+        return replace(self, timeout=float(min(self.timeout, seconds)))  # This is no DefaultTimeout.
 
     def take_turn(self) -> Awaitable[EndTurn]:
         """Call this before `attempts`, so that the wait counts against neither an endpoint nor the timeout."""
@@ -126,6 +133,8 @@ class Transport:
             endpoint.close()
         now = time.monotonic()
         limits = Limits(now + (idle_timeout or self.timeout * _TIMEOUT_MARGIN), attempt, idle_timeout, self.stop)
+        if idle_timeout is None and isinstance(self.timeout, DefaultTimeout):
+            limits.progress_timeout = self.timeout * _TIMEOUT_MARGIN
         response = None
         try:
             attempt.start(request, self.timeout, now)

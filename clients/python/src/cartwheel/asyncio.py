@@ -11,7 +11,7 @@ from ._endpoint import TLS
 from ._feed import Feed
 from ._lease import Lease
 from ._protocol import Duration
-from ._transport import logger
+from ._transport import DEFAULT_TIMEOUT, logger
 
 __all__ = ["Batch", "Bucket", "Client", "Counter", "Feed", "Lease", "Map", "Session", "Set"]
 
@@ -28,7 +28,7 @@ class Client(Store):
         *,
         token: str | None = None,
         tls: TLS | None = None,
-        timeout: Duration = 10,
+        timeout: Duration = DEFAULT_TIMEOUT,
         retries: int = 3,
         on_warning: Callable[[str], None] = logger.warning,
     ) -> None:
