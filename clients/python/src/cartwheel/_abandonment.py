@@ -7,22 +7,14 @@ result. If those attributes change, nothing counts as abandoned, which errs on t
 import inspect
 import weakref
 from collections.abc import Callable
-from typing import Any
-
-
-def _current_job() -> Any:
-    """Return the future of the ThreadPoolExecutor job that is calling, or None."""
-    frame = inspect.currentframe()
-    while frame := frame and frame.f_back:
-        is_pool = frame.f_globals.get("__name__") == "concurrent.futures.thread"
-        if is_pool and (job := getattr(frame.f_locals.get("self"), "future", None)):
-            return job
-    return None
 
 
 def observe_abandonment(lease: object) -> Callable[[], bool]:
     """Return a function that reports whether the calling job has returned the lease only to a cancelled waiter."""
-    job, reference = _current_job(), weakref.ref(lease)
+    job, frame, reference = None, inspect.currentframe(), weakref.ref(lease)
+    while job is None and (frame := frame and frame.f_back):
+        if frame.f_globals.get("__name__") == "concurrent.futures.thread":
+            job = getattr(frame.f_locals.get("self"), "future", None)
     callbacks = [c for c in getattr(job, "_done_callbacks", ()) if getattr(c, "__module__", "") == "asyncio.futures"]
     waiters = [inspect.getclosurevars(callback).nonlocals.get("destination") for callback in callbacks]
 

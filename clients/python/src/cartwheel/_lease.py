@@ -44,7 +44,7 @@ class _Renewal:
             if not self.held:
                 return
             if self.is_abandoned():
-                logger.warning("The lock %r will expire, because the call that acquired it was cancelled", self._claim.key)
+                logger.warning("The lock %r will expire, because its acquisition was cancelled", self._claim.key)
                 return
             try:
                 if not await self._claim.write():
