@@ -35,6 +35,10 @@ class ParserTest(unittest.TestCase):
             (b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n" + SIZED, True),
             (SIZED.replace(OK, OK + b"Connection: Close\r\n"), False),
             (SIZED.replace(b"1.1 200 OK", b"1.0 200"), False),
+            (SIZED.replace(b"1.1", b"1.2"), True),
+            (SIZED.replace(OK, OK + b"Content-Length: 5\r\n"), True),
+            (SIZED.replace(b" 5", b" 5,5"), True),
+            (SIZED.replace(b" 5", b"\r\n 5"), True),
             (OK + b"\r\nab\ncd", False),
         ]:
             for step in range(1, len(response) + 1):
@@ -51,6 +55,8 @@ class ParserTest(unittest.TestCase):
             SIZED.replace(b"5", b"-5"),
             SIZED.replace(b"5", b"5" * 12),
             SIZED.replace(OK, OK + b"Content-Length: 4\r\n"),
+            SIZED.replace(b"5", b"5, 55"),
+            SIZED.replace(b"1.1", b"2.0"),
             SIZED.replace(OK, OK + b"A: b\r\n" * 200_000),
             CHUNKED.replace(b"4", b"3"),
             CHUNKED.replace(b"4", b"-4"),
@@ -61,6 +67,9 @@ class ParserTest(unittest.TestCase):
 
     def test_a_header_keeps_spaces_that_are_not_ascii(self) -> None:
         self.assertEqual(start(OK + "A: \tb\xa0 \r\n\r\n".encode()).headers, {"a": "b\xa0"})
+
+    def test_a_folded_header_is_one_line(self) -> None:
+        self.assertEqual(start(OK + b"A: b;\r\n \tc: d\n\te\r\nF: g\r\n\r\n").headers, {"a": "b; c: d e", "f": "g"})
 
     def test_surplus_bytes_prevent_reuse(self) -> None:
         reader = start(SIZED + SIZED)

@@ -14,8 +14,9 @@ _READ_BYTES = 16 << 10
 _MAX_HEAD_BYTES = 1 << 20
 # This is enough for a page that ends with the largest object, even if JSON escapes every byte.
 _MAX_BODY_BYTES = 128 << 20
-_STATUS_LINE = re.compile(r"HTTP/1\.([01]) ([1-9][0-9][0-9])(?!\S)")
-_LENGTH = re.compile(r"[0-9]{1,18}")
+_STATUS_LINE = re.compile(r"HTTP/1\.([0-9]) ([1-9][0-9][0-9])(?!\S)")
+_LENGTH = re.compile(r"([0-9]{1,18})(?:[ \t]*,[ \t]*\1)*")  # A proxy may repeat the header.
+_FOLD = re.compile(r"\n[ \t]+")
 _CHUNK_SIZE = re.compile(rb"([0-9a-fA-F]{1,15})[ \t]*(;.*)?")
 _LINE_END = re.compile(rb"\r?\n")
 _HEAD_END = re.compile(rb"\n\r?\n")
@@ -51,7 +52,7 @@ def encode_head(request: Request, host: str, path_prefix: str) -> bytes:
 def parse_headers(text: str) -> dict[str, str]:
     """Return the headers under their lower-case names. Commas join the values of a repeated header."""
     headers: dict[str, str] = {}
-    for line in text.split("\n"):
+    for line in _FOLD.sub(" ", text.replace("\r\n", "\n")).split("\n"):
         name, _, value = line.partition(":")
         name, value = name.lower(), value.strip(" \t\r")
         headers[name] = f"{headers[name]}, {value}" if name in headers else value
@@ -92,7 +93,7 @@ class ResponseReader:
             if self.status >= 200:  # Any number of informational responses may come first.
                 break
         headers = self.headers = parse_headers(rest)
-        self._keeps_alive = match[1] == "1" and "close" not in headers.get("connection", "").lower()
+        self._keeps_alive = match[1] != "0" and "close" not in headers.get("connection", "").lower()
         if method == "HEAD" or self.status in (204, 304):
             self._remaining = 0
         elif "transfer-encoding" in headers:
@@ -101,9 +102,9 @@ class ResponseReader:
             self._has_more_chunks = True
             self._remaining = 0
         elif "content-length" in headers:
-            if not _LENGTH.fullmatch(headers["content-length"]):
+            if not (length := _LENGTH.fullmatch(headers["content-length"])):
                 raise MessageError("the response has an invalid Content-Length")
-            self._remaining = int(headers["content-length"])
+            self._remaining = int(length[1])
 
     async def read_body(self) -> bytes:
         if self._remaining is not None and not self._has_more_chunks:
