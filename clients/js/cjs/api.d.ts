@@ -90,7 +90,7 @@ export interface WriteOptions {
   context?: string | undefined;
   /**
    * Identifies the write, so that a repeated call is applied once. Pass `UnknownOutcomeError.requestId`, or name the event,
-   * as in `order-17`. A batch accepts only 32 hexadecimal digits.
+   * as in `order-17`. A batch accepts only a UUID or 32 hexadecimal digits.
    */
   requestId?: string | undefined;
 }
