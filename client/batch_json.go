@@ -251,6 +251,16 @@ func (a *batchResultLine) toObject(resp *response, key Key, kind BatchKind) (*Ob
 	return obj, nil
 }
 
+// decodeDocument converts the successful response to a read with format=json. A data type has no raw value in that format.
+func (r *response) decodeDocument(key Key) (*Object, error) {
+	var doc batchResultLine
+	if json.Unmarshal(r.body, &doc) != nil || doc.Receipt == "" || doc.Type != "" {
+		return nil, fmt.Errorf("%w: the value of %v from %s may be truncated, because it has no Content-Length", ErrUnreachable, key, r.endpoint)
+	}
+	doc.VTag = unquoteETag(doc.ETag) // as for a raw value
+	return doc.toObject(r, key, BatchGet)
+}
+
 // toValue converts b to the form that Get returns.
 func (b *batchValue) toValue() Value {
 	v := Value{ContentType: b.ContentType, ContentEncoding: b.ContentEncoding, Meta: b.Meta, VTag: b.VTag, Body: b.Base64, Expires: b.Expires}

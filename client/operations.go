@@ -65,10 +65,17 @@ func (c *Client) readObject(ctx context.Context, method string, key Key, opts Ge
 			return nil, err
 		}
 	}
-	resp, err := c.do(ctx, call{
+	cl := call{
 		method: method, path: path, query: query, header: header, accept: acceptValues, timeout: opts.Timeout, object: true, hedge: true,
 		routing: routing{key: key},
-	})
+	}
+	resp, err := c.do(ctx, cl)
+	if err == nil && resp.mayBeCut && method == http.MethodGet {
+		query.Set("format", "json") // Unlike a raw value, a JSON document shows whether it is complete.
+		if resp, err = c.do(ctx, cl); err == nil && resp.status == http.StatusOK {
+			return resp.decodeDocument(key)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -88,6 +88,7 @@ type response struct {
 	stream        io.ReadCloser // set instead of body; closing it cancels the request
 	maybeExecuted bool          // an earlier attempt of this write may have been executed
 	linearizable  bool          // the bucket type is known to be consistent
+	mayBeCut      bool          // the body of a 200 or 201 has ended with its connection, so a part may be missing
 }
 
 func (r *response) receipt() Receipt {

@@ -8,6 +8,7 @@ async function readKeyResponse(exchange, form) {
   if (status === 300 || status === 406) return { status: 200, needsJson: true };
   if (status !== 200) return result;
   if (exchange.header("content-encoding") && !exchange.header("etag")?.endsWith('.gzip"')) return { status, needsJson: true };
+  if (!exchange.header("content-length") && !exchange.header("transfer-encoding")) return { status, needsJson: true };
   result.content_type = exchange.header("content-type");
   result.refresh_at = exchange.header("x-cartwheel-refresh-at");
   result.bytes = await exchange.readBytes();

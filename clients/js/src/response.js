@@ -18,6 +18,8 @@ export async function readKeyResponse(exchange, form) {
 
   // A browser would decompress a value that was stored compressed. The ETag shows whether only the response is compressed.
   if (exchange.header("content-encoding") && !exchange.header("etag")?.endsWith('.gzip"')) return { status, needsJson: true };
+  // A body that ends with its connection may have been cut off, which only JSON would reveal.
+  if (!exchange.header("content-length") && !exchange.header("transfer-encoding")) return { status, needsJson: true };
   result.content_type = exchange.header("content-type");
   result.refresh_at = exchange.header("x-cartwheel-refresh-at");
   result.bytes = await exchange.readBytes();

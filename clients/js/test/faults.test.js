@@ -197,6 +197,16 @@ test("a truncated value is read again as JSON", async (t) => {
   assert.equal(sent("params")[1].format, "json");
 });
 
+for (const [runtime, { createClient }] of Object.entries({ node, browser })) {
+  test(`a value that ends with its connection is read again as JSON (${runtime})`, async (t) => {
+    const unframed = (body) => ({ socket }) => socket.end(`HTTP/1.1 200 OK\r\nX-Cartwheel-Receipt: n=3\r\n\r\n${body}`);
+    const document = JSON.stringify({ content_type: "text/plain", value: "tea" });
+    const { bucket } = await setUp(t, ["te", document, "te", document.slice(0, -1)].map(unframed), { createClient, retries: 0 });
+    assert.equal(await bucket.get("k"), "tea");
+    await assert.rejects(bucket.get("k"), { name: "UnavailableError" });
+  });
+}
+
 test("a read fails if it cannot fetch the siblings that it has found", async (t) => {
   const { bucket } = await setUp(t, [respond(300, "Siblings:\n"), drop, drop]);
   await assert.rejects(bucket.get("k"), { name: "UnavailableError" });
