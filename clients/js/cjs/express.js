@@ -5,30 +5,43 @@ const { nextTick } = require("node:process");
 const session = require("express-session");
 const { checkNumber, checkOptions } = require("./arguments.js");
 const { ConditionError, UnavailableError, UnknownOutcomeError } = require("./errors.js");
-const { isUpToDate, mergeSession } = require("./express-rules.js");
+const { hasChanges, isUpToDate, mergeSession } = require("./express-rules.js");
 const { backoff, sleep } = require("./timing.js");
 const ONE_DAY = 86_400_000;
+const MAX_TTL = 36_500 * ONE_DAY; // A node rejects longer lifetimes.
 const MAX_ATTEMPTS = 100;
 const MAX_UNKNOWN_OUTCOMES = 3;
+class LogoutError extends Error {}
 class CartwheelStore extends session.Store {
   #bucket;
   #ttl;
+  #loginFields;
   #snapshots = new WeakMap();
   #writes = new Map();
   constructor(client, options = {}) {
     super();
     if (typeof client?.bucket !== "function") throw new TypeError("The first argument must be a client from createClient.");
-    checkOptions(options, ["bucket", "ttl"]);
-    const { bucket = "express-sessions", ttl = ONE_DAY } = options;
+    checkOptions(options, ["bucket", "ttl", "loginFields"]);
+    const { bucket = "express-sessions", ttl = ONE_DAY, loginFields } = options;
+    if (loginFields !== undefined && !Array.isArray(loginFields)) throw new TypeError("loginFields must be an array of names.");
     checkNumber("ttl", ttl, 1, Number.MAX_SAFE_INTEGER);
     this.#bucket = client.bucket(bucket, { type: "consistent", consistency: "linearizable" });
     this.#ttl = ttl;
+    this.#loginFields = loginFields;
   }
   get(id, callback) {
     report("load", this.#load(id), callback);
   }
   set(id, data, callback) {
-    report("save", this.#save(id, data), callback);
+    const response = Object(data).req?.res;
+    const wasSent = response?.headersSent;
+    const saved = this.#save(id, data).catch((error) => {
+      const isAutomatic = !wasSent && response?.headersSent && !response.writableEnded;
+      if (isAutomatic && error.status === 413) response.destroy();
+      if (!isAutomatic || !(error instanceof LogoutError)) throw error;
+      console.warn(`Could not save the web session. ${error.message}`);
+    });
+    report("save", saved, callback);
   }
   touch(id, data, callback) {
     report("extend", this.#extend(id, data), callback);
@@ -37,34 +50,49 @@ class CartwheelStore extends session.Store {
     const remove = () => retry(() => this.#bucket.delete(keyOf(id)));
     report("delete", this.#enqueue(id, remove), callback);
   }
+  all(callback) {
+    report("list", this.#forEach(({ value }) => JSON.parse(String(value))), callback);
+  }
+  length(callback) {
+    report("count", this.#forEach(() => null).then(({ length }) => length), callback);
+  }
+  clear(callback) {
+    report("delete", this.#forEach(({ key }) => retry(() => this.#bucket.delete(key))), callback);
+  }
   createSession(request, data) {
     const created = super.createSession(request, data);
     const snapshot = this.#snapshots.get(data);
     if (snapshot) this.#snapshots.set(created, snapshot);
     return created;
   }
+  async #forEach(visit) {
+    await Promise.allSettled(this.#writes.values()); // Each write reports its own error.
+    const results = [];
+    for await (const entry of this.#bucket.entries()) results.push(await visit(entry));
+    return results;
+  }
   async #load(id) {
     await this.#awaitWrites(id);
     const text = await this.#bucket.get(keyOf(id));
     if (text === undefined) return null;
-    const data = JSON.parse(text);
-    this.#snapshots.set(data, { id, fields: JSON.parse(text) });
+    const [data, fields] = [JSON.parse(text), JSON.parse(text)];
+    this.#snapshots.set(data, { id, fields, loaded: fields });
     return data;
   }
   async #save(id, data) {
     const fields = toFields(data);
     await this.#enqueue(id, async () => {
-      const before = this.#snapshotOf(id, data) ?? (await retry(() => this.#create(id, fields)));
-      this.#snapshots.set(data, { id, fields: before }); // Even if the update fails, the session must not be created again.
+      const before = this.#snapshotOf(id, data) ?? { id, fields: await retry(() => this.#create(id, fields)) };
+      this.#snapshots.set(data, before); // Even if the update fails, the session must not be created again.
       await retry(() => this.#update(id, before, fields));
-      this.#snapshots.set(data, { id, fields });
+      this.#snapshots.set(data, { ...before, fields, assigned: watchAssignments(data) });
     });
   }
   async #extend(id, data) {
     const after = toFields({ cookie: data.cookie });
     await this.#enqueue(id, () => {
-      const cookie = this.#snapshotOf(id, data)?.cookie ?? {};
-      return retry(() => this.#update(id, { cookie }, after));
+      const cookie = this.#snapshotOf(id, data)?.fields.cookie ?? {};
+      return retry(() => this.#update(id, { fields: { cookie } }, after));
     });
   }
   async #create(id, { cookie }) {
@@ -79,15 +107,19 @@ class CartwheelStore extends session.Store {
   }
   async #update(id, before, after) {
     const { key, value, version, expires } = await this.#bucket.fetch(keyOf(id));
-    if (value === undefined) return; // The session has ended.
+    if (value === undefined) {
+      if (hasChanges(before, after) && this.#lifetimeOf(after) > 0) throw new LogoutError("The session has expired or was destroyed.");
+      return;
+    }
     const stored = JSON.parse(value);
-    const merged = mergeSession(before, after, stored);
+    const { merged, isComplete } = mergeSession(before, after, stored, this.#loginFields);
     const ttl = this.#lifetimeOf(merged);
     if (ttl <= 0) {
       await this.#bucket.delete(key, { ifVersion: version });
     } else if (!isUpToDate(stored, (expires?.getTime() ?? Infinity) - Date.now(), merged, ttl)) {
       await this.#bucket.put(key, JSON.stringify(merged), { ifVersion: version, ttl });
     }
+    if (!isComplete) throw new LogoutError("Another request has removed a field, which may be a logout. See the option loginFields.");
   }
   async #enqueue(id, write) {
     const done = this.#awaitWrites(id).then(write);
@@ -107,10 +139,10 @@ class CartwheelStore extends session.Store {
   }
   #snapshotOf(id, data) {
     const snapshot = this.#snapshots.get(data);
-    return snapshot?.id === id ? snapshot.fields : undefined;
+    return snapshot?.id === id ? snapshot : undefined;
   }
   #lifetimeOf({ cookie }) {
-    return cookie.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttl;
+    return Math.min(cookie.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttl, MAX_TTL);
   }
 }
 function keyOf(id) {
@@ -118,6 +150,18 @@ function keyOf(id) {
 }
 function toFields(data) {
   return { cookie: {}, ...JSON.parse(JSON.stringify(data)) };
+}
+function watchAssignments(data) {
+  const assigned = new Set();
+  for (const [name, initial] of Object.entries(data)) {
+    let value = initial;
+    const set = (/** @type {unknown} */ next) => {
+      value = next;
+      assigned.add(name);
+    };
+    Reflect.defineProperty(data, name, { get: () => value, set });
+  }
+  return assigned;
 }
 async function retry(write) {
   for (let attempt = 1, unknown = 0; ; attempt++) {

@@ -6,23 +6,27 @@ import { nextTick } from "node:process";
 import session from "express-session";
 import { checkNumber, checkOptions } from "./arguments.js";
 import { ConditionError, UnavailableError, UnknownOutcomeError } from "./errors.js";
-import { isUpToDate, mergeSession } from "./express-rules.js";
+import { hasChanges, isUpToDate, mergeSession } from "./express-rules.js";
 import { backoff, sleep } from "./timing.js";
 
 /** @import * as api from "./api.js" */
 /** @import * as declared from "./express-api.js" */
-/** @import { Fields } from "./express-rules.js" */
+/** @import { Fields, Snapshot } from "./express-rules.js" */
 
 const ONE_DAY = 86_400_000;
+const MAX_TTL = 36_500 * ONE_DAY; // A node rejects longer lifetimes.
 const MAX_ATTEMPTS = 100;
 const MAX_UNKNOWN_OUTCOMES = 3;
+
+class LogoutError extends Error {}
 
 /** @implements {declared.CartwheelStore} */
 export class CartwheelStore extends session.Store {
   /** @type {api.Bucket<string>} Sessions are stored as text, so that JSON.parse decodes them as in other stores. */
   #bucket;
   #ttl;
-  /** @type {WeakMap<object, {id: string, fields: Fields}>} The content of each session object when it was loaded or saved. */
+  #loginFields;
+  /** @type {WeakMap<object, Snapshot & {id: string}>} */
   #snapshots = new WeakMap();
   /** @type {Map<string, Promise<unknown>>} The last write of each session that has writes in flight. */
   #writes = new Map();
@@ -34,11 +38,13 @@ export class CartwheelStore extends session.Store {
   constructor(client, options = {}) {
     super();
     if (typeof client?.bucket !== "function") throw new TypeError("The first argument must be a client from createClient.");
-    checkOptions(options, ["bucket", "ttl"]);
-    const { bucket = "express-sessions", ttl = ONE_DAY } = options;
+    checkOptions(options, ["bucket", "ttl", "loginFields"]);
+    const { bucket = "express-sessions", ttl = ONE_DAY, loginFields } = options;
+    if (loginFields !== undefined && !Array.isArray(loginFields)) throw new TypeError("loginFields must be an array of names.");
     checkNumber("ttl", ttl, 1, Number.MAX_SAFE_INTEGER);
     this.#bucket = client.bucket(bucket, { type: "consistent", consistency: "linearizable" });
     this.#ttl = ttl;
+    this.#loginFields = loginFields;
   }
 
   /** @type {declared.CartwheelStore["get"]} */
@@ -48,7 +54,17 @@ export class CartwheelStore extends session.Store {
 
   /** @type {declared.CartwheelStore["set"]} */
   set(id, data, callback) {
-    report("save", this.#save(id, data), callback);
+    const response = Object(data).req?.res;
+    const wasSent = response?.headersSent;
+    const saved = this.#save(id, data).catch((error) => {
+      // express-session's automatic save follows the headers, so only an incomplete response tells the visitor of a failure.
+      const isAutomatic = !wasSent && response?.headersSent && !response.writableEnded;
+      if (isAutomatic && error.status === 413) response.destroy();
+      // After an error, Express closes the connection, which may already carry another request. A logout is too common for that.
+      if (!isAutomatic || !(error instanceof LogoutError)) throw error;
+      console.warn(`Could not save the web session. ${error.message}`);
+    });
+    report("save", saved, callback);
   }
 
   /** @type {declared.CartwheelStore["touch"]} */
@@ -62,6 +78,21 @@ export class CartwheelStore extends session.Store {
     report("delete", this.#enqueue(id, remove), callback);
   }
 
+  /** @type {declared.CartwheelStore["all"]} */
+  all(callback) {
+    report("list", this.#forEach(({ value }) => JSON.parse(String(value))), callback);
+  }
+
+  /** @type {declared.CartwheelStore["length"]} */
+  length(callback) {
+    report("count", this.#forEach(() => null).then(({ length }) => length), callback);
+  }
+
+  /** @type {declared.CartwheelStore["clear"]} */
+  clear(callback) {
+    report("delete", this.#forEach(({ key }) => retry(() => this.#bucket.delete(key))), callback);
+  }
+
   /** @type {declared.CartwheelStore["createSession"]} */
   createSession(request, data) {
     const created = super.createSession(request, data);
@@ -70,14 +101,25 @@ export class CartwheelStore extends session.Store {
     return created;
   }
 
+  /**
+   * @template T
+   * @param {(entry: api.Entry<string>) => T} visit
+   */
+  async #forEach(visit) {
+    await Promise.allSettled(this.#writes.values()); // Each write reports its own error.
+    const results = [];
+    for await (const entry of this.#bucket.entries()) results.push(await visit(entry));
+    return results;
+  }
+
   /** @param {string} id */
   async #load(id) {
     // A browser can follow a redirect before its session is saved. Waiting also keeps new requests from growing the queue.
     await this.#awaitWrites(id);
     const text = await this.#bucket.get(keyOf(id));
     if (text === undefined) return null;
-    const data = JSON.parse(text);
-    this.#snapshots.set(data, { id, fields: JSON.parse(text) });
+    const [data, fields] = [JSON.parse(text), JSON.parse(text)];
+    this.#snapshots.set(data, { id, fields, loaded: fields });
     return data;
   }
 
@@ -88,10 +130,10 @@ export class CartwheelStore extends session.Store {
   async #save(id, data) {
     const fields = toFields(data);
     await this.#enqueue(id, async () => {
-      const before = this.#snapshotOf(id, data) ?? (await retry(() => this.#create(id, fields)));
-      this.#snapshots.set(data, { id, fields: before }); // Even if the update fails, the session must not be created again.
+      const before = this.#snapshotOf(id, data) ?? { id, fields: await retry(() => this.#create(id, fields)) };
+      this.#snapshots.set(data, before); // Even if the update fails, the session must not be created again.
       await retry(() => this.#update(id, before, fields));
-      this.#snapshots.set(data, { id, fields });
+      this.#snapshots.set(data, { ...before, fields, assigned: watchAssignments(data) });
     });
   }
 
@@ -102,8 +144,8 @@ export class CartwheelStore extends session.Store {
   async #extend(id, data) {
     const after = toFields({ cookie: data.cookie });
     await this.#enqueue(id, () => {
-      const cookie = this.#snapshotOf(id, data)?.cookie ?? {};
-      return retry(() => this.#update(id, { cookie }, after));
+      const cookie = this.#snapshotOf(id, data)?.fields.cookie ?? {};
+      return retry(() => this.#update(id, { fields: { cookie } }, after));
     });
   }
 
@@ -127,20 +169,24 @@ export class CartwheelStore extends session.Store {
 
   /**
    * @param {string} id
-   * @param {Fields} before
+   * @param {Snapshot} before
    * @param {Fields} after
    */
   async #update(id, before, after) {
     const { key, value, version, expires } = await this.#bucket.fetch(keyOf(id));
-    if (value === undefined) return; // The session has ended.
+    if (value === undefined) {
+      if (hasChanges(before, after) && this.#lifetimeOf(after) > 0) throw new LogoutError("The session has expired or was destroyed.");
+      return;
+    }
     const stored = JSON.parse(value);
-    const merged = mergeSession(before, after, stored);
+    const { merged, isComplete } = mergeSession(before, after, stored, this.#loginFields);
     const ttl = this.#lifetimeOf(merged);
     if (ttl <= 0) {
       await this.#bucket.delete(key, { ifVersion: version });
     } else if (!isUpToDate(stored, (expires?.getTime() ?? Infinity) - Date.now(), merged, ttl)) {
       await this.#bucket.put(key, JSON.stringify(merged), { ifVersion: version, ttl });
     }
+    if (!isComplete) throw new LogoutError("Another request has removed a field, which may be a logout. See the option loginFields.");
   }
 
   /**
@@ -176,12 +222,12 @@ export class CartwheelStore extends session.Store {
    */
   #snapshotOf(id, data) {
     const snapshot = this.#snapshots.get(data);
-    return snapshot?.id === id ? snapshot.fields : undefined;
+    return snapshot?.id === id ? snapshot : undefined;
   }
 
   /** @param {Fields} fields */
   #lifetimeOf({ cookie }) {
-    return cookie.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttl;
+    return Math.min(cookie.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttl, MAX_TTL);
   }
 }
 
@@ -199,6 +245,23 @@ function keyOf(id) {
  */
 function toFields(data) {
   return { cookie: {}, ...JSON.parse(JSON.stringify(data)) };
+}
+
+/**
+ * Returns a set that collects the names of assigned fields. Comparing values would miss a notice that is assigned a second time.
+ * @param {object} data
+ */
+function watchAssignments(data) {
+  const assigned = new Set();
+  for (const [name, initial] of Object.entries(data)) {
+    let value = initial;
+    const set = (/** @type {unknown} */ next) => {
+      value = next;
+      assigned.add(name);
+    };
+    Reflect.defineProperty(data, name, { get: () => value, set });
+  }
+  return assigned;
 }
 
 /**

@@ -1,16 +1,17 @@
 """A session engine for Django: `SESSION_ENGINE = "cartwheel.django"`.
 
-The setting CARTWHEEL_CLIENT is a `cartwheel.Client`, by default for the local node. CARTWHEEL_SESSION_BUCKET names a
-bucket in the bucket type `consistent`, by default "django-sessions".
+docs/develop/web-sessions.md describes the settings, and the rule by which a save stores fields and keeps a logout.
 
 A session is a linearizable key, and its fields are written only on the condition of a version. Such a write cannot
 bring back a deleted key, with or without a tombstone. A session is stored as text. `cycle_key` replaces that text with
 a short-lived JSON marker, so that a parallel `cycle_key` can tell the move from a logout.
 """
 
+import copy
 import functools
 import hashlib
 import itertools
+import logging
 import random
 import time
 from collections.abc import Callable
@@ -31,6 +32,9 @@ _MAX_ATTEMPTS = 100
 _MAX_UNKNOWN_OUTCOMES = 3
 _MAX_EXPIRY_SLACK = 60  # seconds
 _MARKER_TTL = 60  # seconds
+_MAX_TTL = 36500 * 86400  # A node rejects longer lifetimes.
+_LOGIN_SETTING = "CARTWHEEL_SESSION_LOGIN_FIELDS"
+_AUTH_FIELDS = ("_auth_user_id", "_auth_user_backend", "_auth_user_hash")
 
 _default_client = functools.cache(Client)
 
@@ -40,36 +44,40 @@ def _key_of(session_key: str) -> str:
     return hashlib.sha256(session_key.encode(errors="surrogatepass")).hexdigest()
 
 
-def _without_removed(before: Any, own: Any, stored: Any) -> Any:
-    """Return `own` without the entries, at any depth, that another request has removed or set to None."""
-    if not all(isinstance(value, dict) for value in (before, own, stored)):
+class _WatchedFields(_Fields):
+    """Records assignments, because comparing values would miss a notice that is assigned a second time."""
+
+    def __init__(self, fields: _Fields) -> None:
+        super().__init__(fields)
+        self.assigned: set[str] = set()
+
+    def __setitem__(self, name: str, value: Any) -> None:
+        super().__setitem__(name, value)
+        vars(self).setdefault("assigned", set()).add(name)  # pickle restores the items before the attribute.
+
+    def update(self, *args: Any, **fields: Any) -> None:
+        for name, value in dict(*args, **fields).items():
+            self[name] = value
+
+
+def _without_removed(guarded: Any, before: Any, own: Any, stored: Any, refused: list[str]) -> Any:
+    """Return `own` without the guarded entries, at any depth, that another request has removed or set to None.
+
+    The names of those entries that `own` has changed are appended to `refused`.
+    """
+    if not all(isinstance(value, dict) for value in (guarded, before, own, stored)):
         return own
     kept = {}
     for name, value in own.items():
-        if before.get(name) is None or stored.get(name) is not None:
-            kept[name] = _without_removed(before.get(name), value, stored.get(name))
-        elif name in stored:
+        versions = guarded.get(name), before.get(name), value
+        if stored.get(name) is not None or any(version is None for version in versions):
+            kept[name] = _without_removed(*versions, stored.get(name), refused)
+            continue
+        if value != before[name]:
+            refused.append(name)
+        if name in stored:
             kept[name] = None
     return kept
-
-
-def _merge(before: _Fields, after: _Fields, stored: _Fields, serialize: Callable[[_Fields], bytes]) -> _Fields:
-    """Apply the differences between `before` and `after` to `stored`.
-
-    If another request has removed a field, the field stays removed, because some applications log out in that way.
-    Values are compared in their serialized form, in which 1 differs from True.
-    """
-    merged = {name: value for name, value in stored.items() if name in after or name not in before}
-    for name, value in after.items():
-        is_changed = name not in before or serialize({name: value}) != serialize({name: before[name]})
-        was_removed = before.get(name) is not None and stored.get(name) is None
-        if is_changed and not was_removed:
-            merged[name] = _without_removed(before.get(name), value, stored.get(name))
-    # django.contrib.messages removes its field after showing the messages, which must not discard a newer message.
-    for fields in (after, stored):
-        if fields.get("_messages") not in (None, before.get("_messages")):
-            merged.setdefault("_messages", fields["_messages"])
-    return merged
 
 
 def _needs_new_expiry(entry: Entry, ttl: float, now: float) -> bool:
@@ -95,16 +103,21 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
     """The session of one request. The inherited asynchronous methods run these methods in a thread."""
 
     _session_key: str | None
+    _session_cache: _Fields
 
     def __init__(self, session_key: str | None = None) -> None:
         super().__init__(session_key)
         client = getattr(settings, "CARTWHEEL_CLIENT", None) or _default_client()
         if not isinstance(client, Client):
             raise ImproperlyConfigured(f"CARTWHEEL_CLIENT must be a cartwheel.Client, not {type(client)}")
+        if isinstance(getattr(settings, _LOGIN_SETTING, None), str):
+            raise ImproperlyConfigured(f"{_LOGIN_SETTING} must be a list of names")
         name = getattr(settings, "CARTWHEEL_SESSION_BUCKET", "django-sessions")
         self._bucket = client.bucket(name, type="consistent", consistency="linearizable")
         # The fields when they were loaded or saved. With None, the next save replaces all stored fields.
         self._snapshot: _Fields | None = None
+        self._loaded: _Fields = {}
+        self._remains: _Fields | None = None  # The last stored fields, if this object has ended its session.
 
     def exists(self, session_key: str | None) -> bool:
         return session_key is not None and isinstance(self._bucket.get(_key_of(session_key)), str)
@@ -114,12 +127,12 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         if fields is None:
             self._session_key = None  # A visitor must not choose the key of a new session.
             fields = {}
-        self._snapshot = self._copy(fields)
-        return fields
+        self._snapshot = self._loaded = self._copy(fields)
+        return _WatchedFields(fields)
 
     def clear(self) -> None:
         super().clear()
-        self._snapshot = None
+        self._snapshot, self._loaded = None, {}
 
     def create(self) -> None:
         def save_under_new_key() -> None:
@@ -130,7 +143,7 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         self.modified = True
 
     def save(self, must_create: bool = False) -> None:
-        """Store the changed fields, and extend the expiry. Raise UpdateError if the session has ended."""
+        """Store the changed fields, and extend the expiry. Raise UpdateError if that would undo a logout."""
         fields = self._copy(self._get_session(no_load=must_create))
         if self.session_key is None:
             self.create()
@@ -139,31 +152,37 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         if must_create:
             try:
                 # A new session is empty, because a delayed copy of this write could arrive after a logout.
-                self._bucket.put(key, self.encode({}), if_absent=True, ttl=self.get_session_cookie_age())
+                self._bucket.put(key, self.encode({}), if_absent=True, ttl=max(self._lifetime_of({}), 1))
             except ConditionError as error:
                 raise CreateError from error
-            self._snapshot = {}
+            self._snapshot, self._remains = {}, None
+        if self._remains is not None and self._lifetime_of(self._remains) <= 0:
+            self.cycle_key()  # Django can save a session after set_expiry(-1), but a deleted key must stay deleted.
+            return
         _retry(lambda: self._update(key, fields))
-        self._snapshot = fields
+        self._snapshot, self._session_cache = fields, _WatchedFields(self._session_cache)
 
     def delete(self, session_key: str | None = None) -> None:
         if session_key is None:
             session_key = self.session_key
+        if session_key == self.session_key and self._snapshot is not None and self._remains is None:
+            self._remains = self._read()
         if session_key is not None:
             _retry(functools.partial(self._bucket.delete, _key_of(session_key)))
 
     def cycle_key(self) -> None:
-        """Move the session to a new key. If the session has ended since it was loaded, the new session is empty."""
-        fields = self._get_session()
+        """Move the session to a new key. If another request has ended the session, the new session is empty."""
+        self._get_session()
         if self.session_key is None:
             self.create()
             return
-        old_key, before = _key_of(self.session_key), self._snapshot
-        successor = SessionStore()
+        old = copy.copy(self)  # Each attempt starts from this state.
+        successor = copy.copy(self)
+        successor.clear()
         successor.create()
         self._session_key = successor.session_key
         self.modified = True
-        _retry(lambda: self._move(old_key, before, fields))
+        _retry(lambda: self._move(old))
 
     async def acycle_key(self) -> None:
         await sync_to_async(self.cycle_key)()
@@ -176,15 +195,17 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         text = None if self.session_key is None else self._bucket.get(_key_of(self.session_key))
         return dict(self.decode(text)) if isinstance(text, str) else None
 
-    def _move(self, old_key: str, before: _Fields | None, fields: _Fields) -> None:
+    def _move(self, source: "SessionStore") -> None:
         """Copy the old session to the current key, and end the old session unless it has changed meanwhile."""
+        old_key, fields = _key_of(source.session_key), source._session_cache
         marker = {"moved_to": _key_of(self.session_key)}
         entry = self._bucket.fetch(old_key)
         old = entry.value if entry.exists else None
         if old == marker:
             return  # An attempt with an unknown outcome has succeeded.
-        if isinstance(old, str):
-            current = self._apply(before, self._copy(fields), self.decode(old))
+        stored = self.decode(old) if isinstance(old, str) else source._remains
+        if stored is not None or source._snapshot is None:
+            current = source._merge(self._copy(fields), stored or {})
         elif old is not None and isinstance(self._bucket.get(old["moved_to"]), str):
             current = fields  # The old cookie must not give access to the fields under the other request's new key.
         else:
@@ -193,7 +214,8 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         self._session_cache = {
             name: fields[name] if name in fields and fields[name] == value else value for name, value in current.items()
         }
-        self._snapshot = None
+        self._snapshot = self._remains = None
+        self._loaded = self._copy(current)
         self.save()
         if isinstance(old, str):
             self._bucket.put(old_key, marker, if_version=entry.version, ttl=_MARKER_TTL)
@@ -203,16 +225,46 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         if not entry.exists or not isinstance(entry.value, str):
             raise UpdateError
         stored = self.decode(entry.value)
-        merged = self._apply(self._snapshot, fields, stored)
-        ttl = self.get_expiry_age(expiry=merged.get("_session_expiry"))
+        merged = self._merge(fields, stored)
+        ttl = self._lifetime_of(merged)
         serialize = self.serializer().dumps
         if ttl <= 0:
             self._bucket.delete(key, if_version=entry.version)
+            self._remains = merged
         elif serialize(merged) != serialize(stored) or _needs_new_expiry(entry, ttl, time.time()):
             self._bucket.put(key, self.encode(merged), if_version=entry.version, ttl=ttl)
 
-    def _apply(self, before: _Fields | None, fields: _Fields, stored: _Fields) -> _Fields:
-        return fields if before is None else _merge(before, fields, stored, self.serializer().dumps)
+    def _merge(self, after: _Fields, stored: _Fields) -> _Fields:
+        """Apply this object's changes to `stored`. Values are compared in serialized form, where 1 is not True."""
+        before, serialize = self._snapshot, self.serializer().dumps
+        if before is None:
+            return after
+        assigned = getattr(self._session_cache, "assigned", ())
+        changes = {
+            name: value
+            for name, value in after.items()
+            if name in assigned or name not in before or serialize({name: value}) != serialize({name: before[name]})
+        }
+        login_fields = getattr(settings, _LOGIN_SETTING, _AUTH_FIELDS if _AUTH_FIELDS[0] in before else None)
+        guarded = self._loaded
+        if login_fields is not None:
+            login = {name: before[name] for name in login_fields if name in before}
+            guarded = {} if _without_removed(login, login, login, stored, []) == login else before
+        refused: list[str] = []
+        kept = _without_removed({**guarded, "_messages": None}, before, changes, stored, refused)
+        if refused or any(kept.get(name) is None for name, value in changes.items() if value is not None):
+            problem = "A session field was not saved, because another request has removed it, which may be a logout."
+            if login_fields is not None or before is not self._loaded:
+                raise UpdateError(problem)
+            # Programs for 0.8.0 rely on the success of a request's first save.
+            logging.getLogger(__name__).warning("%s List the login's fields in %s.", problem, _LOGIN_SETTING)
+        # django.contrib.messages removes its field after showing the messages, which must not discard a newer message.
+        has_new_message = stored.get("_messages") != before.get("_messages")
+        removed = before.keys() - after.keys() - ({"_messages"} if has_new_message else set())
+        return {**{name: value for name, value in stored.items() if name not in removed}, **kept}
+
+    def _lifetime_of(self, fields: _Fields) -> float:
+        return min(float(self.get_expiry_age(expiry=fields.get("_session_expiry"))), _MAX_TTL)
 
     def _copy(self, fields: _Fields) -> _Fields:
         """Return the fields as a later request would load them."""

@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 const (
@@ -86,6 +89,34 @@ func TestWebSessionsOnOneNode(t *testing.T) {
 			}
 			v.setTrap("GET", reject)
 			expectServerError(t, v)
+		}
+	})
+}
+
+func TestSessionStoresMatchTheFrameworksOwn(t *testing.T) {
+	for language, program := range map[string]string{"js": "node express_random.mjs", "python": "python django_random.py"} {
+		t.Run(language, func(t *testing.T) {
+			dir := installedProject(t, language)
+			run(t, dir, program+` "$@"`, "http://"+startNodes(t, 1)[0].HTTP, strconv.FormatUint(longtest.Seed(t), 10))
+		})
+	}
+}
+
+func TestOversizedSessionFailsTheRequest(t *testing.T) {
+	oneNode := func(t *testing.T) []*e2e.Node { return startNodes(t, 1) }
+	forEachFramework(t, oneNode, func(t *testing.T, s *site) {
+		v := s.logIn(t)
+		if r := get(s.apps[0]+"inflate", v.cookie); r.status == http.StatusOK {
+			t.Errorf("the visitor has received a complete response with status 200: %+v", r)
+		}
+		e2e.Eventually(t, e2e.ShortTimeout, "the application logs the reason", func() error {
+			if output := s.processes[0].Stderr.String(); !strings.Contains(output, "larger than the limit") {
+				return fmt.Errorf("the log has only %q", output)
+			}
+			return nil
+		})
+		if fields := v.visit("read"); len(fields) != 1 {
+			t.Errorf("the session has %d fields, want only the login", len(fields))
 		}
 	})
 }

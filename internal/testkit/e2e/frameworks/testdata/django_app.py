@@ -1,6 +1,7 @@
 """The Django application that site_test.go describes. The arguments are its port and the proxies' URLs."""
 
 import logging
+import secrets
 import sys
 from urllib.request import urlopen
 
@@ -25,6 +26,8 @@ def view(request: HttpRequest, steps: str) -> JsonResponse:
                 session.modified = True
             case ["set", name]:
                 session[name] = session.get(name, 0) + 1
+            case ["inflate"]:
+                session["large"] = secrets.token_hex(1 << 20)
             case ["unset", name]:
                 del session[name]
             case ["hours", hours]:

@@ -1,5 +1,6 @@
 """Tests of the session engine's methods. The argument is the URL of a node."""
 
+import pickle
 import sys
 import unittest
 from collections.abc import Callable
@@ -13,6 +14,7 @@ from django.conf import settings
 from django.contrib.sessions.backends.base import CreateError, UpdateError
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import call_command
+from django.test import override_settings
 
 
 class EngineTest(unittest.IsolatedAsyncioTestCase):
@@ -123,6 +125,74 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
         other.save()
         self.assertEqual(self.stored()["auth"], {"role": None, "seen": 2})
 
+    def test_long_lived_object_repeats_a_notice(self) -> None:
+        for notice in ("a", "b", "b"):
+            self.session["notice"] = notice
+            self.session.save()
+            page = SessionStore(self.key)
+            self.assertEqual(page.pop("notice"), notice)
+            page.save()
+
+    def test_unknown_login_stays_removed(self) -> None:
+        self.other.update({"user": 2, "theme": "dark"})
+        del self.session["user"]
+        self.session.save()
+        with self.assertLogs("cartwheel.django"):
+            self.other.save()
+        for user in (2, 3):
+            self.other["user"] = user
+            self.assertRaises(UpdateError, self.other.save)
+        self.assertEqual(self.stored(), {"cart": [], "theme": "dark"})
+
+    @override_settings(CARTWHEEL_SESSION_LOGIN_FIELDS=["user"])
+    def test_named_login_guards_fields_only_after_a_logout(self) -> None:
+        self.other["cart"] = ["tea"]
+        del self.session["cart"]
+        self.session.save()
+        self.other.save()
+        self.assertEqual(self.stored(), {"user": 1, "cart": ["tea"]})
+        self.session.clear()
+        self.session.save()
+        self.other["cart"] = ["rum"]
+        self.assertRaises(UpdateError, self.other.save)
+        self.assertEqual(self.stored(), {})
+
+    def test_cycle_key_after_logout_and_delete(self) -> None:
+        self.other.flush()
+        self.session.delete()
+        self.session.cycle_key()
+        self.assertEqual(self.stored(), {})
+
+    def test_cycle_key_after_clear_with_expired_cookie(self) -> None:
+        session = SessionStore("expiredcookie")
+        session.clear()
+        session["user"] = 2
+        session.cycle_key()
+        self.assertEqual(SessionStore(session.session_key).load(), {"user": 2})
+
+    def test_cycle_key_in_a_subclass(self) -> None:
+        class Reversed(SessionStore):
+            def encode(self, fields: dict[str, Any]) -> str:
+                return str(super().encode(fields))[::-1]
+
+            def decode(self, text: str) -> Any:
+                return super().decode(text[::-1])
+
+        session = Reversed()
+        session["user"] = 1
+        session.save()
+        with self.assertNoLogs("django.security"):
+            session.cycle_key()
+        self.assertEqual(Reversed(session.session_key).load(), {"user": 1})
+
+    def test_loaded_fields_can_be_pickled(self) -> None:
+        self.assertEqual(pickle.loads(pickle.dumps(self.other.load())), {"user": 1, "cart": []})
+
+    @override_settings(SESSION_COOKIE_AGE=200 * 365 * 86400)
+    def test_long_default_lifetime(self) -> None:
+        self.session.cycle_key()
+        self.assertEqual(self.stored(), {"user": 1, "cart": []})
+
     def test_late_copy_of_creation(self) -> None:
         with mock.patch.object(cartwheel.Bucket, "put", autospec=True, side_effect=cartwheel.Bucket.put) as put:
             self.session.cycle_key()
@@ -168,6 +238,8 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
     def test_settings(self) -> None:
         self.assertEqual(list(settings.CARTWHEEL_CLIENT.buckets(type="consistent")), ["logins"])
         with mock.patch.object(settings, "CARTWHEEL_CLIENT", "a URL"):
+            self.assertRaises(ImproperlyConfigured, SessionStore)
+        with override_settings(CARTWHEEL_SESSION_LOGIN_FIELDS="user"):
             self.assertRaises(ImproperlyConfigured, SessionStore)
 
 

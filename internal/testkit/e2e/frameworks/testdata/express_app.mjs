@@ -17,6 +17,7 @@ const steps = {
   read() {},
   resave() {},
   set: (data, name) => (data[name] = (data[name] ?? 0) + 1),
+  inflate: (data) => (data.large = "x".repeat(1 << 20)),
   unset: (data, name) => delete data[name],
   hours: (data, hours) => (data.cookie.maxAge = Number(hours) * HOUR || undefined),
   logout: (data) => promisify(data.destroy).call(data),

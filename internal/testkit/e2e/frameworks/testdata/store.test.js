@@ -42,7 +42,7 @@ test("a change of passport's user does not undo a logout", async () => {
   delete logout.passport.user;
   await set("passport", logout);
   refresh.passport.user.token = "new";
-  await set("passport", refresh);
+  await expect(set("passport", refresh)).rejects.toThrow("may be a logout");
   const login = await load("passport");
   expect(login.passport).toEqual({});
   login.passport.user = 2;
@@ -59,6 +59,37 @@ test("a removal inside a field stays, but a new flash message is kept", async ()
   await set("nested", other);
   const { auth, flash } = await get("nested");
   expect([auth, flash]).toEqual([{ role: null, seen: 2 }, { info: ["old", "new"] }]);
+});
+
+test("a long-lived object repeats a notice", async () => {
+  await set("socket", { cookie, user: 1 });
+  const socket = await load("socket");
+  for (const notice of ["a", "b", "b"]) {
+    await set("socket", Object.assign(socket, { notice }));
+    const page = await load("socket");
+    expect(page.notice).toBe(notice);
+    delete page.notice;
+    await set("socket", page);
+  }
+});
+
+test("a login in unknown fields stays removed, however often it is assigned", async () => {
+  await set("custom", { cookie, user: 1 });
+  const socket = await load("custom");
+  await set("custom", { cookie });
+  await set("custom", socket);
+  for (const user of [1, 2, 3]) await expect(set("custom", Object.assign(socket, { user }))).rejects.toThrow("may be a logout");
+  expect(await get("custom")).not.toHaveProperty("user");
+});
+
+test("with passport, other fields are guarded only after a logout", async () => {
+  await set("cart", { cookie, passport: { user: 1 }, cart: ["old"] });
+  const shopper = await load("cart");
+  await set("cart", { cookie, passport: { user: 1 } });
+  await set("cart", Object.assign(shopper, { cart: ["tea"] }));
+  expect((await get("cart")).cart).toEqual(["tea"]);
+  await set("cart", { cookie, passport: {} });
+  await expect(set("cart", Object.assign(shopper, { cart: ["rum"] }))).rejects.toThrow("may be a logout");
 });
 
 test("a late copy of the first write brings no login back", async () => {
@@ -87,4 +118,5 @@ test("a session that is up to date is not written", async () => {
 test("wrong arguments are rejected", () => {
   expect(() => new CartwheelStore({ client: db })).toThrow("must be a client");
   expect(() => new CartwheelStore(db, { prefix: "a" })).toThrow("no option");
+  expect(() => new CartwheelStore(db, { loginFields: "user" })).toThrow("must be an array");
 });
