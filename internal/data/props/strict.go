@@ -19,6 +19,7 @@ import (
 var ignoredIfConsistent = []string{"r", "w", "rw", "dw", "pr", "pw", "node_confirms", "sloppy_quorum", "notfound_ok", "basic_quorum",
 	"read_repair", "allow_mult", "last_write_wins", "resolve"}
 
+//lint:ignore ST1005 The cause follows the colon.
 var errStrictForm = errors.New(`the body must be a JSON object such as {"n":3,"w":2}:`)
 
 // StrictBody converts a document that may lack the wrapper "props", and may use the names N, R and W, into a body for
