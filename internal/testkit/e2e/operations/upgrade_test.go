@@ -29,14 +29,16 @@ var (
 	firstRelease = newRelease("eaa17db") // version 0.1.0
 	// releaseBeforeDataTypes has bucket types, but no data types.
 	releaseBeforeDataTypes = newRelease("e5a7d18")
-	latestRelease          = newRelease("cc0fcb1d") // version 0.7.0
+	// lastReleaseWithFixedN is version 0.7.0, whose nodes must prevent a change of N.
+	lastReleaseWithFixedN = newRelease("cc0fcb1d")
+	latestRelease         = newRelease("2ecd2d70") // version 0.8.0
 )
 
 // newLab returns a lab that runs the release. It skips the test unless
 // the repository has the release's commit.
 func (r release) newLab(t *testing.T) *e2e.Lab {
 	t.Helper()
-	if r.commit != latestRelease.commit && !e2e.IsLong() {
+	if r.commit != latestRelease.commit && r.commit != lastReleaseWithFixedN.commit && !e2e.IsLong() {
 		t.Skip("building " + r.commit + " takes a minute; make test-long runs this test")
 	}
 	e2e.RequireTools(t, "git", "tar")
@@ -127,12 +129,12 @@ func TestRollingUpgradeFromThirdRelease(t *testing.T) {
 	upgradeUnderLoad(t, newRelease("f195e044")) // version 0.6.2
 }
 
-func TestRollingUpgradeFromLatestRelease(t *testing.T) {
+func TestRollingUpgradeFromFourthRelease(t *testing.T) {
 	t.Parallel()
-	upgradeUnderLoad(t, latestRelease)
+	upgradeUnderLoad(t, lastReleaseWithFixedN)
 }
 
-// upgradeUnderLoad starts three nodes of a release, and upgrades one node at a time while clients write.
+// upgradeUnderLoad starts three nodes of a release before 0.8.0, and upgrades one node at a time while clients write.
 // A change of N must be refused until the last node is upgraded.
 func upgradeUnderLoad(t *testing.T, from release) {
 	t.Helper()
@@ -146,10 +148,16 @@ func upgradeUnderLoad(t *testing.T, from release) {
 		restartWithBinary(t, n, lab)
 		awaitCommandOutput(t, n, "healthy: all 3 members are up", "status", "--check")
 	}
-	awaitCommandOutput(t, nodes[0], "has started", "cluster", "commit", "--zone", "n1=a,n2=a,n3=a", "--n-per-zone", "3", "--yes")
-	awaitCommandOutput(t, nodes[0], "no membership change", "cluster", "status")
+	switchToNPerZone(t, nodes[0])
 	w.awaitProgress(t)
 	t.Attr("upgrade", w.stopAndVerify(t))
+}
+
+// switchToNPerZone puts the three members into one zone with three replicas, and waits until the change has ended.
+func switchToNPerZone(t *testing.T, n *e2e.Node) {
+	t.Helper()
+	awaitCommandOutput(t, n, "has started", "cluster", "commit", "--zone", "n1=a,n2=a,n3=a", "--n-per-zone", "3", "--yes")
+	awaitCommandOutput(t, n, "no membership change", "cluster", "status")
 }
 
 // holdNewFormatContext obtains a context with a character that only the current format uses. It

@@ -1,0 +1,217 @@
+package operations
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"cartwheel/client"
+	"cartwheel/internal/testkit/e2e"
+)
+
+// TestRollingUpgradeFromLatestRelease upgrades three nodes while clients write with and without /v1. While the versions are
+// mixed, it also sends the requests for which the two versions must cooperate, and switches to an N per zone.
+func TestRollingUpgradeFromLatestRelease(t *testing.T) {
+	t.Parallel()
+	nodes := lab.StartClusterWithBinary(t, latestRelease.newLab(t), 3)
+	// All nodes own every key of an ordinary bucket, so only the writes to this bucket are forwarded to another node.
+	awaitCommandOutput(t, nodes[0], "", "props", "forwarded", "n_val=1")
+	buckets := createBuckets(t, nodes[0])
+	addrs := []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}
+	w := startCounterLoad(t, client.Config{Endpoints: addrs, Cooldown: 100 * time.Millisecond})
+	stopOverwrites := startOverwrites(t, addrs)
+	for i, n := range nodes {
+		w.awaitProgress(t)
+		restartWithBinary(t, n, lab)
+		awaitCommandOutput(t, n, "healthy: all 3 members are up", "status", "--check")
+		if i == len(nodes)-1 {
+			break
+		}
+		upgraded, old := n, nodes[i+1]
+		for _, pair := range [][2]*e2e.Node{{old, upgraded}, {upgraded, old}} {
+			checkPutsAcrossNodes(t, "replicated", 1, pair[0], pair[1])
+			checkPutsAcrossNodes(t, "forwarded", 6, pair[0], pair[1]) // The keys have different owners.
+			checkBucketPages(t, buckets, pair)
+		}
+		checkPrefixDrop(t, old, upgraded)
+		if i == 1 {
+			switchToNPerZone(t, upgraded)
+		}
+	}
+	w.awaitProgress(t)
+	t.Attr("upgrade", fmt.Sprintf("%d overwrites below /v1; %s", stopOverwrites(), w.stopAndVerify(t)))
+}
+
+// startOverwrites starts a client that keeps overwriting one key as the manual teaches: with a PUT below /v1 that has neither
+// a context nor a request id. The next node must then return that value alone. The result stops the client, and returns the
+// number of writes.
+func startOverwrites(t *testing.T, addrs []string) (stop func() int) {
+	const path = "/v1/buckets/overwritten/keys/k"
+	ctx, cancel := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	writes := 0
+	wg.Go(func() {
+		for ; ctx.Err() == nil; e2e.Sleep(ctx, 10*time.Millisecond) {
+			value := strconv.Itoa(writes)
+			if r, err := sendWithFailover(addrs, writes, "PUT", path, value); err != nil || r.status != http.StatusNoContent {
+				t.Errorf("overwrite %s: %+v, %v", value, r, err)
+				return
+			}
+			writes++
+			if r, err := sendWithFailover(addrs, writes, "GET", path, ""); err != nil || !hasOnlyValue(r, value) {
+				t.Errorf("the read after overwrite %s: %+v, %v", value, r, err)
+				return
+			}
+		}
+	})
+	stop = func() int { cancel(); wg.Wait(); return writes }
+	t.Cleanup(func() { stop() })
+	return stop
+}
+
+// sendWithFailover tries each address once, starting at the index first, until a node responds with a status other than 503.
+func sendWithFailover(addrs []string, first int, method, path, body string) (response, error) {
+	var errs error
+	for i := range addrs {
+		request, err := http.NewRequest(method, "http://"+addrs[(first+i)%len(addrs)]+path, strings.NewReader(body))
+		if err != nil {
+			return response{}, err
+		}
+		request.Header.Set("Content-Type", "text/plain")
+		r, err := lab.HTTP.Do(request)
+		if err == nil {
+			var read []byte
+			read, err = io.ReadAll(r.Body)
+			r.Body.Close()
+			if err == nil && r.StatusCode != http.StatusServiceUnavailable {
+				return response{r.StatusCode, r.Header, string(read)}, nil
+			}
+			err = errors.Join(err, fmt.Errorf("%s: %s", r.Status, read))
+		}
+		errs = errors.Join(errs, err)
+	}
+	return response{}, errs
+}
+
+// hasOnlyValue reports whether a read has found the value, and no siblings.
+func hasOnlyValue(r response, value string) bool {
+	return r.status == http.StatusOK && r.body == value
+}
+
+// mustSend sends a request to a node, and fails the test unless the response has the status.
+func mustSend(t *testing.T, n *e2e.Node, status int, method, path, body string, headers ...string) response {
+	t.Helper()
+	r := sendRequest(t, method, n.HTTP, path, body, append(headers, "Host", n.HTTP)...)
+	if r.status != status {
+		t.Fatalf("%s %s at %s: %d %s, want %d", method, path, n.Name, r.status, r.body, status)
+	}
+	return r
+}
+
+// checkPutsAcrossNodes checks that a PUT at one node replaces a value that was written at the other node, and that the
+// second node recognizes the retry of a PUT that the first node has stored.
+func checkPutsAcrossNodes(t *testing.T, bucket string, keys int, first, second *e2e.Node) {
+	t.Helper()
+	for key := range keys {
+		path := fmt.Sprintf("/v1/buckets/%s/keys/%d", bucket, key)
+		id := []string{"X-Cartwheel-Request-Id", client.NewRequestID()}
+		for i, step := range []struct {
+			node        *e2e.Node
+			value, want string
+			headers     []string
+		}{
+			{second, "earlier", "earlier", nil},
+			{first, "retried", "retried", id},
+			{second, "retried", "retried", id},
+			{second, "later", "later", nil},
+			{second, "retried", "later", id},
+			{first, "retried", "later", id},
+		} {
+			mustSend(t, step.node, http.StatusNoContent, "PUT", path, step.value, step.headers...)
+			if r := sendRequest(t, "GET", first.HTTP, path, "", "Host", first.HTTP); !hasOnlyValue(r, step.want) {
+				t.Fatalf("%s at %s, after step %d at %s: %+v, want only %q", path, first.Name, i, step.node.Name, r, step.want)
+			}
+		}
+	}
+}
+
+// createBuckets creates buckets with the prefix "paged", and returns their sorted names. Nodes store buckets by the length of
+// their names, so the names have several lengths. They are also long, so that a node needs several requests to read a peer's names.
+func createBuckets(t *testing.T, n *e2e.Node) (names []string) {
+	t.Helper()
+	for i := range 60 {
+		name := fmt.Sprintf("paged%02d%s", i, strings.Repeat("x", 200+i%3))
+		mustSend(t, n, http.StatusNoContent, "PUT", "/v1/buckets/"+name+"/keys/k", "v")
+		names = append(names, name)
+	}
+	return names
+}
+
+// checkBucketPages pages through the buckets of createBuckets, and sends each continuation to the other node.
+func checkBucketPages(t *testing.T, want []string, nodes [2]*e2e.Node) {
+	t.Helper()
+	const limit = 7
+	var got []string
+	query := url.Values{"prefix": {"paged"}, "limit": {strconv.Itoa(limit)}}
+	for i := 0; len(got) <= len(want); i++ {
+		var page struct {
+			Buckets      []string
+			Continuation string
+		}
+		r := mustSend(t, nodes[i%2], http.StatusOK, "GET", "/v1/buckets?"+query.Encode(), "")
+		if err := json.Unmarshal([]byte(r.body), &page); err != nil {
+			t.Fatal(err)
+		}
+		if got = append(got, page.Buckets...); page.Continuation == "" {
+			break
+		}
+		if len(page.Buckets) != limit {
+			t.Fatalf("page %d at %s has %d buckets, want %d", i, nodes[i%2].Name, len(page.Buckets), limit)
+		}
+		query.Set("continuation", page.Continuation)
+	}
+	if !slices.Equal(got, want) {
+		t.Fatalf("the pages that start at %s have %d buckets, want %d: %.7q", nodes[0].Name, len(got), len(want), got)
+	}
+}
+
+// checkPrefixDrop checks that a node of version 0.8.0 refuses a drop with a prefix and deletes nothing, and that an upgraded
+// node deletes only the keys with the prefix.
+func checkPrefixDrop(t *testing.T, old, upgraded *e2e.Node) {
+	t.Helper()
+	bucket := "dropped-at-" + upgraded.Name
+	keys := []string{"a-1", "a-2", "b-1"}
+	for _, key := range keys {
+		mustSend(t, old, http.StatusNoContent, "PUT", "/v1/buckets/"+bucket+"/keys/"+key, "v")
+	}
+	expectKeys := func(remaining ...string) {
+		t.Helper()
+		for _, key := range keys {
+			status := http.StatusNotFound
+			if slices.Contains(remaining, key) {
+				status = http.StatusOK
+			}
+			for _, n := range []*e2e.Node{old, upgraded} {
+				mustSend(t, n, status, "GET", "/v1/buckets/"+bucket+"/keys/"+key+"?r=all", "")
+			}
+		}
+	}
+	drop := []string{"bucket", "drop", bucket, "--prefix", "a-", "--yes"}
+	mustSend(t, old, http.StatusBadRequest, "DELETE", "/v1/buckets/"+bucket+"?prefix=a-&confirm="+bucket, "")
+	lab.ExpectError(t, e2e.Command{Args: append(drop, "--endpoint", old.HTTP)}, 1, `unknown query parameter "prefix"`)
+	expectKeys(keys...)
+	if _, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: append(drop, "--endpoint", upgraded.HTTP)}); code != 0 {
+		t.Fatalf("the drop at %s exited with code %d", upgraded.Name, code)
+	}
+	expectKeys("b-1")
+}
