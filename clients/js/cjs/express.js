@@ -5,7 +5,7 @@ const { nextTick } = require("node:process");
 const session = require("express-session");
 const { checkNumber, checkOptions } = require("./arguments.js");
 const { ConditionError, UnavailableError, UnknownOutcomeError } = require("./errors.js");
-const { hasChanges, isUpToDate, mergeSession } = require("./express-rules.js");
+const { hasNewValues, isUpToDate, mergeSession } = require("./express-rules.js");
 const { backoff, sleep } = require("./timing.js");
 const ONE_DAY = 86_400_000;
 const MAX_TTL = 36_500 * ONE_DAY; // A node rejects longer lifetimes.
@@ -36,7 +36,7 @@ class CartwheelStore extends session.Store {
     const response = Object(data).req?.res;
     const wasSent = response?.headersSent;
     const saved = this.#save(id, data).catch((error) => {
-      const isAutomatic = !wasSent && response?.headersSent && !response.writableEnded;
+      const isAutomatic = (!wasSent || callback?.name === "onsave") && response?.headersSent && !response.writableEnded;
       if (isAutomatic && error.status === 413) response.destroy();
       if (!isAutomatic || !(error instanceof LogoutError)) throw error;
       console.warn(`Could not save the web session. ${error.message}`);
@@ -80,12 +80,16 @@ class CartwheelStore extends session.Store {
     return data;
   }
   async #save(id, data) {
-    const fields = toFields(data);
+    const [fields, marks] = [toFields(data), markFields(data)];
     await this.#enqueue(id, async () => {
       const before = this.#snapshotOf(id, data) ?? { id, fields: await retry(() => this.#create(id, fields)) };
       this.#snapshots.set(data, before); // Even if the update fails, the session must not be created again.
-      await retry(() => this.#update(id, before, fields));
-      this.#snapshots.set(data, { ...before, fields, assigned: watchAssignments(data) });
+      const assigned = Object.keys(marks).filter((name) => before.marks && before.marks[name] !== marks[name]);
+      const refused = await retry(() => this.#update(id, { ...before, assigned }, fields));
+      const pending = (/** @type {object | undefined} */ old) => Object.fromEntries(refused.map((name) => [name, Object(old)[name]]));
+      const saved = { fields: { ...fields, ...pending(before.fields) }, marks: { ...marks, ...pending(before.marks) } };
+      this.#snapshots.set(data, { ...before, ...saved });
+      if (refused.length > 0) throw new LogoutError("Another request has changed a field, which may be a logout. See the option loginFields.");
     });
   }
   async #extend(id, data) {
@@ -108,18 +112,18 @@ class CartwheelStore extends session.Store {
   async #update(id, before, after) {
     const { key, value, version, expires } = await this.#bucket.fetch(keyOf(id));
     if (value === undefined) {
-      if (hasChanges(before, after) && this.#lifetimeOf(after) > 0) throw new LogoutError("The session has expired or was destroyed.");
-      return;
+      if (hasNewValues(before, after) && this.#lifetimeOf(after) > 0) throw new LogoutError("The session has expired or was destroyed.");
+      return [];
     }
     const stored = JSON.parse(value);
-    const { merged, isComplete } = mergeSession(before, after, stored, this.#loginFields);
+    const { merged, refused } = mergeSession(before, after, stored, this.#loginFields);
     const ttl = this.#lifetimeOf(merged);
     if (ttl <= 0) {
       await this.#bucket.delete(key, { ifVersion: version });
     } else if (!isUpToDate(stored, (expires?.getTime() ?? Infinity) - Date.now(), merged, ttl)) {
       await this.#bucket.put(key, JSON.stringify(merged), { ifVersion: version, ttl });
     }
-    if (!isComplete) throw new LogoutError("Another request has removed a field, which may be a logout. See the option loginFields.");
+    return refused;
   }
   async #enqueue(id, write) {
     const done = this.#awaitWrites(id).then(write);
@@ -151,17 +155,13 @@ function keyOf(id) {
 function toFields(data) {
   return { cookie: {}, ...JSON.parse(JSON.stringify(data)) };
 }
-function watchAssignments(data) {
-  const assigned = new Set();
-  for (const [name, initial] of Object.entries(data)) {
-    let value = initial;
-    const set = (/** @type {unknown} */ next) => {
-      value = next;
-      assigned.add(name);
-    };
-    Reflect.defineProperty(data, name, { get: () => value, set });
+function markFields(data) {
+  const markOf = (/** @type {string} */ name) => Object.getOwnPropertyDescriptor(data, name)?.get;
+  for (const [name, value] of Object.entries(data)) {
+    const set = (/** @type {unknown} */ next) => Object.defineProperty(data, name, { value: next, writable: true });
+    if (!markOf(name)) Reflect.defineProperty(data, name, { get: () => value, set });
   }
-  return assigned;
+  return Object.fromEntries(Object.keys(data).map((name) => [name, markOf(name)]));
 }
 async function retry(write) {
   for (let attempt = 1, unknown = 0; ; attempt++) {

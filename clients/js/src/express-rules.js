@@ -5,7 +5,7 @@ import { builtInType } from "./encoding.js";
 
 /** @typedef {{expires?: string | null, originalMaxAge?: number | null}} Cookie */
 /** @typedef {{cookie: Cookie, [field: string]: unknown}} Fields A session after a round trip through JSON. */
-/** @typedef {{fields: Fields, loaded?: object, assigned?: Set<string>}} Snapshot A session object at its last load or save. */
+/** @typedef {{fields: Fields, loaded?: object, assigned?: string[]}} Snapshot A session object at its last load or save. */
 
 // express-session recomputes originalMaxAge from two readings of the clock, so a smaller difference is not a change.
 const MAX_AGE_DRIFT = 1000;
@@ -23,18 +23,19 @@ const propertyOf = (value, name) => (Object.hasOwn(Object(value), name) ? Object
 /**
  * Returns `own` without the guarded properties, at any depth, that another request has removed.
  * @param {unknown[]} versions
- * @param {() => void} [refuse] Is called if `own` has changed or assigned such a property.
+ * @param {() => void} refuse Is called if `own` has changed or assigned such a property.
+ * @param {boolean} isAssigned
  * @returns {unknown}
  */
-function withoutRemoved(versions, refuse, isAssigned = false) {
+function withoutRemoved(versions, refuse, isAssigned) {
   const [guarded, before, own, stored] = versions;
   if ([guarded, before, own].every(isSet) && !isSet(stored)) {
-    if (isAssigned || !isEqual(before, own)) refuse?.();
+    if (isAssigned || !isEqual(before, own)) refuse();
     return stored;
   }
   if (versions.some((value) => builtInType(value) !== "Object")) return own;
   const versionsOf = (/** @type {string} */ name) => versions.map((value) => propertyOf(value, name));
-  return Object.fromEntries(Object.keys(Object(own)).map((name) => [name, withoutRemoved(versionsOf(name), refuse)]));
+  return Object.fromEntries(Object.keys(Object(own)).map((name) => [name, withoutRemoved(versionsOf(name), refuse, isAssigned)]));
 }
 
 /**
@@ -43,28 +44,43 @@ function withoutRemoved(versions, refuse, isAssigned = false) {
  * @param {Fields} after
  * @param {Fields} stored
  * @param {readonly string[]} [loginFields]
- * @returns {{merged: Fields, isComplete: boolean}}
+ * @returns {{merged: Fields, refused: string[]}}
  */
-export function mergeSession({ fields: before, loaded, assigned }, after, stored, loginFields) {
+export function mergeSession({ fields: before, loaded, assigned = [] }, after, stored, loginFields) {
   const login = loginFields ?? (isSet(propertyOf(before.passport, "user")) ? ["passport"] : undefined);
-  const isLoggedOut = login?.some((name) => !isEqual(before[name], withoutRemoved([before[name], before[name], before[name], stored[name]])));
-  // connect-flash removes the messages that it has shown, which must not discard a newer message.
-  const guarded = { ...(login ? isLoggedOut && before : loaded), flash: undefined };
-  const [old, own, merged] = [before, after, stored].map((fields) => new Map(Object.entries(fields)));
-  let isComplete = true;
-  const refuse = () => (isComplete = false);
-  for (const name of new Set([...old.keys(), ...own.keys()])) {
-    if (!own.has(name)) merged.delete(name);
-    else if (name === "cookie" || (!assigned?.has(name) && isEqual(old.get(name), own.get(name)))) continue;
-    else merged.set(name, withoutRemoved([guarded, before, after, stored].map((fields) => propertyOf(fields, name)), refuse, true));
+  const isLoggedOut = login?.some((name) => isSet(before[name]) && !isEqual(before[name], stored[name]));
+  const merged = new Map(Object.entries(stored));
+  /** @type {string[]} */
+  const refused = [];
+  for (const name of Object.keys({ ...before, ...after })) {
+    const isAssigned = assigned.includes(name);
+    const refuse = () => refused.push(name);
+    // connect-flash removes the messages that it has shown, which must not discard a newer message.
+    const guardedFields = name === "flash" || isLoggedOut === false ? {} : isAssigned && !login ? loaded : before;
+    const versions = [guardedFields, before, after, stored].map((fields) => propertyOf(fields, name));
+    const [guarded, old, own, current] = versions;
+    if (own === undefined) merged.delete(name);
+    else if (name === "cookie") continue;
+    else if (!isEqual(old, own) || (isAssigned && !isSet(guarded))) merged.set(name, withoutRemoved(versions, refuse, isAssigned));
+    else if (isAssigned && !isEqual(own, current)) refuse(); // A logout may have set the field to false.
   }
   const isChanged = !hasSameSettings(before.cookie, after.cookie);
   const isExtension = hasSameSettings(stored.cookie, after.cookie) && (after.cookie.expires ?? "") > (stored.cookie.expires ?? "");
-  return { merged: { ...Object.fromEntries(merged), cookie: isChanged || isExtension ? after.cookie : stored.cookie }, isComplete };
+  return { merged: { ...Object.fromEntries(merged), cookie: isChanged || isExtension ? after.cookie : stored.cookie }, refused };
 }
 
+/**
+ * Reports whether `own` has a value that `before` lacks. A logout only removes values, or sets them to null or false.
+ * @type {(before: unknown, own: unknown) => boolean}
+ */
+const addsValue = (before, own) =>
+  builtInType(own) === "Object"
+    ? Object.entries(Object(own)).some(([name, value]) => addsValue(propertyOf(before, name), value))
+    : isSet(own) && own !== false && !isEqual(before, own);
+
 /** @type {(snapshot: Snapshot, after: Fields) => boolean} */
-export const hasChanges = ({ fields, assigned }, after) => Boolean(assigned?.size) || !isEqual(fields, { ...after, cookie: fields.cookie });
+export const hasNewValues = ({ fields, assigned }, after) =>
+  Object.keys(after).some((name) => name !== "cookie" && addsValue(assigned?.includes(name) ? undefined : fields[name], after[name]));
 
 /**
  * Reports whether a write would only move the expiry time slightly. Without such writes, parallel requests rarely conflict.

@@ -6,7 +6,7 @@ import { nextTick } from "node:process";
 import session from "express-session";
 import { checkNumber, checkOptions } from "./arguments.js";
 import { ConditionError, UnavailableError, UnknownOutcomeError } from "./errors.js";
-import { hasChanges, isUpToDate, mergeSession } from "./express-rules.js";
+import { hasNewValues, isUpToDate, mergeSession } from "./express-rules.js";
 import { backoff, sleep } from "./timing.js";
 
 /** @import * as api from "./api.js" */
@@ -26,7 +26,7 @@ export class CartwheelStore extends session.Store {
   #bucket;
   #ttl;
   #loginFields;
-  /** @type {WeakMap<object, Snapshot & {id: string}>} */
+  /** @type {WeakMap<object, Snapshot & {id: string, marks?: Record<string, unknown>}>} */
   #snapshots = new WeakMap();
   /** @type {Map<string, Promise<unknown>>} The last write of each session that has writes in flight. */
   #writes = new Map();
@@ -58,7 +58,8 @@ export class CartwheelStore extends session.Store {
     const wasSent = response?.headersSent;
     const saved = this.#save(id, data).catch((error) => {
       // express-session's automatic save follows the headers, so only an incomplete response tells the visitor of a failure.
-      const isAutomatic = !wasSent && response?.headersSent && !response.writableEnded;
+      // If the response was streamed, only the name of express-session's callback reveals that save.
+      const isAutomatic = (!wasSent || callback?.name === "onsave") && response?.headersSent && !response.writableEnded;
       if (isAutomatic && error.status === 413) response.destroy();
       // After an error, Express closes the connection, which may already carry another request. A logout is too common for that.
       if (!isAutomatic || !(error instanceof LogoutError)) throw error;
@@ -128,12 +129,17 @@ export class CartwheelStore extends session.Store {
    * @param {object} data
    */
   async #save(id, data) {
-    const fields = toFields(data);
+    const [fields, marks] = [toFields(data), markFields(data)];
     await this.#enqueue(id, async () => {
       const before = this.#snapshotOf(id, data) ?? { id, fields: await retry(() => this.#create(id, fields)) };
       this.#snapshots.set(data, before); // Even if the update fails, the session must not be created again.
-      await retry(() => this.#update(id, before, fields));
-      this.#snapshots.set(data, { ...before, fields, assigned: watchAssignments(data) });
+      const assigned = Object.keys(marks).filter((name) => before.marks && before.marks[name] !== marks[name]);
+      const refused = await retry(() => this.#update(id, { ...before, assigned }, fields));
+      // The next save repeats only the refused fields, because a logout may remove the stored ones.
+      const pending = (/** @type {object | undefined} */ old) => Object.fromEntries(refused.map((name) => [name, Object(old)[name]]));
+      const saved = { fields: { ...fields, ...pending(before.fields) }, marks: { ...marks, ...pending(before.marks) } };
+      this.#snapshots.set(data, { ...before, ...saved });
+      if (refused.length > 0) throw new LogoutError("Another request has changed a field, which may be a logout. See the option loginFields.");
     });
   }
 
@@ -168,6 +174,7 @@ export class CartwheelStore extends session.Store {
   }
 
   /**
+   * Returns the names of the fields that were not stored completely.
    * @param {string} id
    * @param {Snapshot} before
    * @param {Fields} after
@@ -175,18 +182,18 @@ export class CartwheelStore extends session.Store {
   async #update(id, before, after) {
     const { key, value, version, expires } = await this.#bucket.fetch(keyOf(id));
     if (value === undefined) {
-      if (hasChanges(before, after) && this.#lifetimeOf(after) > 0) throw new LogoutError("The session has expired or was destroyed.");
-      return;
+      if (hasNewValues(before, after) && this.#lifetimeOf(after) > 0) throw new LogoutError("The session has expired or was destroyed.");
+      return [];
     }
     const stored = JSON.parse(value);
-    const { merged, isComplete } = mergeSession(before, after, stored, this.#loginFields);
+    const { merged, refused } = mergeSession(before, after, stored, this.#loginFields);
     const ttl = this.#lifetimeOf(merged);
     if (ttl <= 0) {
       await this.#bucket.delete(key, { ifVersion: version });
     } else if (!isUpToDate(stored, (expires?.getTime() ?? Infinity) - Date.now(), merged, ttl)) {
       await this.#bucket.put(key, JSON.stringify(merged), { ifVersion: version, ttl });
     }
-    if (!isComplete) throw new LogoutError("Another request has removed a field, which may be a logout. See the option loginFields.");
+    return refused;
   }
 
   /**
@@ -248,20 +255,16 @@ function toFields(data) {
 }
 
 /**
- * Returns a set that collects the names of assigned fields. Comparing values would miss a notice that is assigned a second time.
+ * Returns a mark for each field, which changes with an assignment. Comparing values would miss a notice that is assigned a second time.
  * @param {object} data
  */
-function watchAssignments(data) {
-  const assigned = new Set();
-  for (const [name, initial] of Object.entries(data)) {
-    let value = initial;
-    const set = (/** @type {unknown} */ next) => {
-      value = next;
-      assigned.add(name);
-    };
-    Reflect.defineProperty(data, name, { get: () => value, set });
+function markFields(data) {
+  const markOf = (/** @type {string} */ name) => Object.getOwnPropertyDescriptor(data, name)?.get;
+  for (const [name, value] of Object.entries(data)) {
+    const set = (/** @type {unknown} */ next) => Object.defineProperty(data, name, { value: next, writable: true });
+    if (!markOf(name)) Reflect.defineProperty(data, name, { get: () => value, set });
   }
-  return assigned;
+  return Object.fromEntries(Object.keys(data).map((name) => [name, markOf(name)]));
 }
 
 /**

@@ -14,7 +14,7 @@ import itertools
 import logging
 import random
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from asgiref.sync import sync_to_async
@@ -47,9 +47,9 @@ def _key_of(session_key: str) -> str:
 class _WatchedFields(_Fields):
     """Records assignments, because comparing values would miss a notice that is assigned a second time."""
 
-    def __init__(self, fields: _Fields) -> None:
+    def __init__(self, fields: _Fields, assigned: Iterable[str] = ()) -> None:
         super().__init__(fields)
-        self.assigned: set[str] = set()
+        self.assigned = set(assigned)
 
     def __setitem__(self, name: str, value: Any) -> None:
         super().__setitem__(name, value)
@@ -144,7 +144,8 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
 
     def save(self, must_create: bool = False) -> None:
         """Store the changed fields, and extend the expiry. Raise UpdateError if that would undo a logout."""
-        fields = self._copy(self._get_session(no_load=must_create))
+        cache = self._get_session(no_load=must_create)
+        assigned, fields = set(getattr(cache, "assigned", ())), self._copy(cache)
         if self.session_key is None:
             self.create()
             return
@@ -160,7 +161,8 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
             self.cycle_key()  # Django can save a session after set_expiry(-1), but a deleted key must stay deleted.
             return
         _retry(lambda: self._update(key, fields))
-        self._snapshot, self._session_cache = fields, _WatchedFields(self._session_cache)
+        unsaved = set(getattr(cache, "assigned", ())) - assigned  # Another task can assign fields during `asave`.
+        self._snapshot, self._session_cache = fields, _WatchedFields(self._session_cache, unsaved)
 
     def delete(self, session_key: str | None = None) -> None:
         if session_key is None:
@@ -243,17 +245,21 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         changes = {
             name: value
             for name, value in after.items()
-            if name in assigned or name not in before or serialize({name: value}) != serialize({name: before[name]})
+            if name not in before or serialize({name: value}) != serialize({name: before[name]})
         }
         login_fields = getattr(settings, _LOGIN_SETTING, _AUTH_FIELDS if _AUTH_FIELDS[0] in before else None)
-        guarded = self._loaded
-        if login_fields is not None:
-            login = {name: before[name] for name in login_fields if name in before}
-            guarded = {} if _without_removed(login, login, login, stored, []) == login else before
+        guarded = {}
+        if login_fields is None:
+            guarded = before | {name: self._loaded.get(name) for name in assigned}
+        elif any(before.get(name) not in (None, stored.get(name)) for name in login_fields):
+            guarded = before
+        guarded = guarded | {"_messages": None}
+        # Repeating the old value of a guarded field would undo a logout that has set the field to False.
+        changes |= {name: after[name] for name in after if name in assigned and guarded.get(name) is None}
         refused: list[str] = []
-        kept = _without_removed({**guarded, "_messages": None}, before, changes, stored, refused)
-        if refused or any(kept.get(name) is None for name, value in changes.items() if value is not None):
-            problem = "A session field was not saved, because another request has removed it, which may be a logout."
+        kept = _without_removed(guarded, before, changes, stored, refused)
+        if refused or any(name in assigned and kept.get(name, stored.get(name)) != after[name] for name in after):
+            problem = "A session field was not saved, because another request has changed it, which may be a logout."
             if login_fields is not None or before is not self._loaded:
                 raise UpdateError(problem)
             # Programs for 0.8.0 rely on the success of a request's first save.

@@ -157,6 +157,53 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
         self.assertRaises(UpdateError, self.other.save)
         self.assertEqual(self.stored(), {})
 
+    def test_assignment_does_not_undo_a_logout(self) -> None:
+        for login, logout, late in (
+            ({"is_logged_in": True}, {"is_logged_in": False}, {"is_logged_in": True}),
+            ({"_auth_user_id": "1", "token": "a"}, {"_auth_user_id": "2"}, {"token": "b"}),
+            ({"auth": {"user": 1, "seen": 1}}, {"auth": {"seen": 2}}, {"auth": {"user": 1, "seen": 2}}),
+        ):
+            with self.subTest(login=login):
+                self.replace(login)
+                socket = SessionStore(self.key)
+                socket.save()
+                self.replace(logout)
+                socket.update(late)
+                self.assert_refused(socket)
+
+    def test_change_inside_the_own_login_does_not_undo_a_logout(self) -> None:
+        self.session["auth"] = {"token": "old"}
+        self.session.save()
+        self.replace({})
+        self.session["auth"]["token"] = "new"
+        self.assert_refused(self.session)
+
+    def test_notice_repeated_during_a_save(self) -> None:
+        def assign(fields: dict[str, Any]) -> Any:
+            self.session["notice"] = "a"
+            return self.other.encode(fields)
+
+        self.session["notice"] = "a"
+        self.session.save()
+        self.replace({})
+        self.session["count"] = 1
+        with mock.patch.object(self.session, "encode", assign):
+            self.session.save()
+        self.session.save()
+        self.assertEqual(self.stored(), {"count": 1, "notice": "a"})
+
+    def replace(self, fields: dict[str, Any]) -> None:
+        self.other.clear()
+        self.other.update(fields)
+        self.other.save()
+
+    def assert_refused(self, session: SessionStore) -> None:
+        before = self.stored()
+        with self.assertRaises(UpdateError):
+            session.save()
+            self.assertEqual(self.stored(), before)
+        self.assertEqual(self.stored(), before)
+
     def test_cycle_key_after_logout_and_delete(self) -> None:
         self.other.flush()
         self.session.delete()

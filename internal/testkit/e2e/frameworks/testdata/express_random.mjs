@@ -59,8 +59,8 @@ async function runSequence(stores, login) {
       }),
     );
     const context = JSON.stringify({ slot, operation, name, value, maxAge, held, before, error: results[0].reason?.message });
-    assert.equal(results[0].status, !before && isChange ? "rejected" : "fulfilled", context);
-    slots.set(slot, { pair, hasSaved: hasSaved || operation !== "touch" });
+    assert.equal(results[0].status, !before && isChange && operation === "assign" && value !== null ? "rejected" : "fulfilled", context);
+    slots.set(slot, { pair, hasSaved: hasSaved || !["touch", "destroy", "clear"].includes(operation) });
     if (!before || (operation === "expire" && maxAge < 0)) slots.delete(slot);
     if (!before) {
       await call(stores[1], "destroy", pair[1].id);

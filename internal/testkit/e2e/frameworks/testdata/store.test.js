@@ -92,6 +92,93 @@ test("with passport, other fields are guarded only after a logout", async () => 
   await expect(set("cart", Object.assign(shopper, { cart: ["rum"] }))).rejects.toThrow("may be a logout");
 });
 
+test("a second logout succeeds after the first has destroyed the session", async () => {
+  await set("twice", { cookie, passport: { user: 1 }, user: 1, isAdmin: true });
+  const second = await load("twice");
+  await destroy("twice");
+  delete second.passport.user;
+  await set("twice", Object.assign(second, { user: null, isAdmin: false }));
+  expect(await get("twice")).toBeNull();
+});
+
+test("a refused save does not repeat the fields that it has stored", async () => {
+  await set("partial", { cookie, cart: 1 });
+  const socket = await load("partial");
+  await set("partial", { cookie });
+  await set("partial", Object.assign(socket, { cart: 2, user: 1 })).catch(() => {});
+  expect(await get("partial")).toHaveProperty("user");
+  await set("partial", { cookie });
+  const outcome = await set("partial", socket).catch((error) => error.message);
+  expect(await get("partial")).not.toHaveProperty("user");
+  expect(outcome).toMatch("may be a logout");
+});
+
+test.each([
+  ["a flag", { isLoggedIn: true }, { isLoggedIn: false }, (data) => (data.isLoggedIn = true)],
+  ["another user", { passport: { user: 1 }, token: "a" }, { passport: { user: 2 } }, (data) => (data.token = "b")],
+  ["a nested login", { auth: { user: 1, seen: 1 } }, { auth: { seen: 2 } }, (data) => (data.auth = { user: 1, seen: 2 })],
+])("an assignment does not undo a logout with %s", async (id, login, logout, assign) => {
+  await set(id, { cookie, ...login });
+  const socket = await load(id);
+  await set(id, socket);
+  await set(id, { cookie, ...logout });
+  assign(socket);
+  const outcome = await set(id, socket).catch((error) => error.message);
+  expect(await get(id)).toEqual({ cookie, ...logout });
+  expect(outcome).toMatch("may be a logout");
+});
+
+test("a change inside the object's own login does not undo a logout", async () => {
+  const socket = { cookie, user: { token: "old" } };
+  await set("own", socket);
+  await set("own", { cookie });
+  socket.user.token = "new";
+  const outcome = await set("own", socket).catch((error) => error.message);
+  expect(await get("own")).toEqual({ cookie });
+  expect(outcome).toMatch("may be a logout");
+});
+
+test.each(["after a deletion", "during a save"])("a notice is repeated %s", async (id) => {
+  const socket = { cookie, notice: "a" };
+  await set(id, socket);
+  await set(id, { cookie });
+  if (id === "after a deletion") {
+    delete socket.notice;
+    socket.notice = "a";
+  } else {
+    put.mockImplementationOnce((...args) => {
+      socket.notice = "a";
+      return bucket.put(...args);
+    });
+    await set(id, Object.assign(socket, { count: 1 }));
+  }
+  await set(id, socket);
+  expect(await get(id)).toHaveProperty("notice", "a");
+});
+
+test("a logout does not abort a streamed response", async () => {
+  const app = require("express")().set("env", "test");
+  app.use(require("express-session")({ store, secret: "test", resave: false, saveUninitialized: false }));
+  app.get("/", async (req, res) => {
+    req.session.user = 1;
+    await promisify(req.session.save).call(req.session);
+    await destroy(req.sessionID);
+    req.session.seen = 1;
+    res.write("first");
+    res.end("last");
+  });
+  const errors = [];
+  app.use((error, req, res, next) => errors.push(error) && next(error));
+  const server = await new Promise((resolve) => app.listen(0, "127.0.0.1", function () { resolve(this); }));
+  try {
+    expect(await (await fetch(`http://127.0.0.1:${server.address().port}`)).text()).toBe("firstlast");
+    await new Promise(setImmediate);
+    expect(errors).toEqual([]);
+  } finally {
+    server.close().closeAllConnections();
+  }
+});
+
 test("a late copy of the first write brings no login back", async () => {
   await set("late", { cookie, user: 1 });
   await destroy("late");
