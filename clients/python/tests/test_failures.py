@@ -443,7 +443,7 @@ class LockTest(ScriptedTest):
             in_cancelled_job_that_uses_the_lock,
             in_cancelled_job_that_stores_the_lease,
         ):
-            with self.subTest(acquire.__name__), self.assertNoLogs("cartwheel"):
+            with self.subTest(acquire.__name__), self.assertLogs("cartwheel") as logs:
                 self.received.clear()
                 self.script = [MISSING, *[written(7)] * 10_000]
                 acquire()
@@ -451,6 +451,7 @@ class LockTest(ScriptedTest):
                 self.script[:] = [written(8), written(9), failure(412, "not-applied")]
                 wait_until(lambda: "cartwheel-lease" not in [thread.name for thread in threading.enumerate()])
                 self.assertEqual(self.script, [])
+                self.assertEqual(["was lost" in line for line in logs.output], [True])
 
     def test_an_older_reservation_goes_first(self) -> None:
         self.script = [Scripted(200, [{"status": 200, "value": "2001-01-01T00:00:00.000000Z other"}])]

@@ -42,6 +42,8 @@ class _Renewal:
         while True:
             await self._runtime.sleep(max(self._claim.renew_at - time.monotonic(), retry_pause), self._ended)
             if not self.held:
+                if self.loss:  # A program that has discarded the lease has no other way to notice.
+                    logger.warning("The lock %r was lost, because %s", self._claim.key, self.loss)
                 return
             if self.is_abandoned():
                 logger.warning("The lock %r will expire, because its acquisition was cancelled", self._claim.key)
