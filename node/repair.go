@@ -75,14 +75,14 @@ func (r *repair) mayHaveLostPromises() bool {
 
 // storeObservers returns the observers that keep the Merkle trees and the reaper's state in step with the store.
 func (r *repair) storeObservers() []storage.Observer {
-	trees := storage.Observer{Committed: func(c storage.Change, _, _ vclock.Object) {
+	trees := storage.Observer{AcceptsStubs: true, Committed: func(c storage.Change, _, _ vclock.Object) {
 		r.antiEntropy.Update(c.Key.Partition, c.Key.Name, c.Old, c.New, c.Lost)
 	}}
 	reaping := storage.Observer{
 		Committed: func(c storage.Change, before, after vclock.Object) {
 			r.reapCounts.ObserveCommit(c.Key.Partition, c.Key.Name, before, after)
 		},
-		Reverted: r.recovery.MarkReverted,
+		Reverted: r.recovery.MarkReverted, AcceptsStubs: true,
 	}
 	return []storage.Observer{trees, reaping}
 }

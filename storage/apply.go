@@ -36,7 +36,14 @@ func (s *Store) applyOp(b *batch, o *op) {
 	}
 	r := b.records[o.key]
 	if r == nil {
-		r = s.loadRecord(b, o)
+		if r = s.loadRecord(b, o); r.record.Object.IsStub() {
+			s.stats.stubWrites.Add(1)
+			defer func() {
+				if !r.dirty { // o has failed, and the next operation may need the value.
+					delete(b.records, o.key)
+				}
+			}()
+		}
 	}
 	// The store may have failed while the record was being read. In that case the watchdog may
 	// already have failed the operation, so no dot must be assigned to it.
@@ -91,7 +98,7 @@ func (s *Store) loadRecord(b *batch, o *op) *batchRecord {
 func (s *Store) readBatchRecord(b *batch, o *op) *batchRecord {
 	r := o.prefetchedFor(b)
 	if r == nil {
-		st, took := s.readCommitted(o.key, readAll)
+		st, took := s.readCommitted(o, readAll)
 		if r = (&batchRecord{key: o.key, before: st}); took > 0 {
 			s.slowReads.recordRead(took, st.size)
 		}

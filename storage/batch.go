@@ -30,6 +30,7 @@ type batchRecord struct {
 	// durable yet.
 	previous *batchRecord
 	// before is the stored record before this batch. It is not known yet while previous is set.
+	// Its object may be a stub.
 	before storedRecord
 	// after is the stored record after this batch. The batch writer sets it for dirty records.
 	after storedRecord

@@ -386,7 +386,7 @@ func TestBlobWriteErrors(t *testing.T) {
 // the next one, and its sweep leaves exactly one file.
 func TestPowerCutAroundBlobCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg, h := blobConfig(t.TempDir()), defaultHooks()
+		cfg, h := withOnlyStubs(blobConfig(t.TempDir()), 1000), defaultHooks()
 		type cut struct {
 			dir          string
 			acknowledged int
@@ -410,6 +410,9 @@ func TestPowerCutAroundBlobCommits(t *testing.T) {
 		for i := range 4 {
 			mustPut(t, s, key("k"), replacingWrite(largeValue(fmt.Sprint(i))))
 			acknowledged = i
+		}
+		if n := s.Stats().StubWrites; n != 3 {
+			t.Errorf("%d writes used a stub, want 3", n)
 		}
 		mustClose(t, s)
 		if errors.Is(failed, errors.ErrUnsupported) {

@@ -31,7 +31,7 @@ const (
 // to the younger one. When the younger generation is full, it replaces the older one.
 //
 // The cache also holds the digests of many more records, because a quorum read asks most replicas
-// only for a digest.
+// only for a digest. For overwrites it holds their stubs (see stubs.go), which take their memory from the values.
 //
 // The cache never returns an older value than a new database snapshot would. Two rules ensure this.
 // A commit becomes visible and updates the cache while all shard locks are held (applyCommit). A
@@ -39,7 +39,7 @@ const (
 type cache struct {
 	// The seed is random, so that clients cannot choose keys that all fall into one shard.
 	seed         maphash.Seed
-	limit        int64  // byte limit of one generation of one shard
+	limit        int64  // byte limit of one generation of one shard that has no stubs
 	lastCommitTS uint64 // written under all shard locks, read under any of them
 	shards       [cacheShards]cacheShard
 }
@@ -49,16 +49,19 @@ type cacheShard struct {
 	mu             sync.Mutex
 	younger, older map[uint64][]byte // values by key hash; nil after close
 	bytes          int64             // size of younger
+	olderBytes     int64             // size of older when it replaced its predecessor
 	digests        digestTable
+	stubs          stubTable
 	_              [64]byte // padding that keeps shards in separate CPU cache lines
 }
 
-// newCache returns a cache with the given memory limits, in bytes, for values and for digests.
-func newCache(values, digests int64) *cache {
+// newCache returns a cache with the given memory limits, in bytes, for values, digests and stubs.
+func newCache(values, digests, stubs int64) *cache {
 	c := &cache{seed: maphash.MakeSeed(), limit: values / cacheShards / 2}
 	for i := range c.shards {
 		c.shards[i].younger = map[uint64][]byte{}
 		c.shards[i].digests.maxSlots = int(digests / cacheShards / digestSlotBytes)
+		c.shards[i].stubs = newStubTable(stubs / cacheShards)
 	}
 	return c
 }
@@ -75,6 +78,24 @@ func (c *cache) getDigest(key []byte) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.digests.get(hash)
+}
+
+// getStub returns a copy of the cached stub for a database key, or nil on a miss. The caller must verify it with unseal.
+func (c *cache) getStub(key []byte) []byte {
+	s, hash := c.shardFor(key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.stubs.get(hash)
+}
+
+// stubEvictions returns how many stubs have been evicted to make room for others.
+func (c *cache) stubEvictions() (n int64) {
+	for i := range c.shards {
+		c.shards[i].mu.Lock()
+		n += c.shards[i].stubs.evictions
+		c.shards[i].mu.Unlock()
+	}
+	return n
 }
 
 // get returns the cached value for a database key, or nil on a miss. The caller must verify the
@@ -103,8 +124,7 @@ func (c *cache) addIfCurrent(e engine.Entry, at uint64) {
 	// For example, a reader finds v1 at snapshot 7, and commit 8 caches v2 before the reader gets
 	// here. v1 must not replace v2.
 	if at >= c.lastCommitTS {
-		s.set(hash, cacheableValue(e), c.limit)
-		s.digests.set(hash, e.Digest)
+		s.update(hash, e, c.limit)
 	}
 }
 
@@ -125,29 +145,28 @@ func (c *cache) applyCommit(changes []engine.Entry, at uint64, publish func()) {
 	c.lastCommitTS = at
 	for _, e := range changes {
 		s, hash := c.shardFor(e.Key)
-		s.set(hash, cacheableValue(e), c.limit)
-		s.digests.set(hash, e.Digest)
+		s.update(hash, e, c.limit)
 	}
 }
 
-// remove evicts the value and the digest of a database key.
+// remove evicts the value, the digest and the stub of a database key.
 func (c *cache) remove(key []byte) {
 	s, hash := c.shardFor(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.set(hash, nil, c.limit)
-	s.digests.set(hash, 0)
+	s.update(hash, engine.Entry{Key: key}, c.limit)
 }
 
-// clear evicts all values and digests.
+// clear evicts all values, digests and stubs.
 func (c *cache) clear() {
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()
 		if s.younger != nil {
-			s.younger, s.older, s.bytes = map[uint64][]byte{}, nil, 0
+			s.younger, s.older, s.bytes, s.olderBytes = map[uint64][]byte{}, nil, 0, 0
 		}
 		s.digests.clear()
+		s.stubs.clear()
 		s.mu.Unlock()
 	}
 }
@@ -161,8 +180,15 @@ func cacheableValue(e engine.Entry) []byte {
 	return e.Value
 }
 
-// set stores value under hash in the younger generation, which may hold limit bytes. If value is
-// nil or exceeds limit, set removes the hash instead. The caller must hold s.mu.
+// update replaces everything that the shard has for hash with e. The caller must hold s.mu.
+func (s *cacheShard) update(hash uint64, e engine.Entry, limit int64) {
+	s.digests.set(hash, e.Digest)
+	s.stubs.set(hash, e.Stub)
+	s.set(hash, cacheableValue(e), limit)
+}
+
+// set stores value under hash in the younger generation, which may hold limit bytes less half the size of the stubs. If value is
+// nil or exceeds that limit, set removes the hash instead. The caller must hold s.mu.
 func (s *cacheShard) set(hash uint64, value []byte, limit int64) {
 	if s.younger == nil {
 		return
@@ -170,16 +196,18 @@ func (s *cacheShard) set(hash uint64, value []byte, limit int64) {
 	if old, ok := s.younger[hash]; ok {
 		s.bytes -= cacheCharge(old)
 	}
-	size := cacheCharge(value)
+	size, limit := cacheCharge(value), limit-s.stubs.bytes/2
 	if value == nil || size > limit {
 		delete(s.younger, hash)
 		delete(s.older, hash)
 		return
 	}
-	if s.bytes+size > limit {
+	// The older generation can exceed its limit, because the stubs may have grown since it was filled.
+	if s.bytes+size > min(limit, 2*limit-s.olderBytes) {
 		// The younger generation is full and replaces the older one. This evicts every value that
 		// has not been used since the last rotation.
-		s.older, s.younger, s.bytes = s.younger, make(map[uint64][]byte, min(len(s.younger), cacheMaxPresize)), 0
+		s.older, s.younger = s.younger, make(map[uint64][]byte, min(len(s.younger), cacheMaxPresize))
+		s.olderBytes, s.bytes = s.bytes, 0
 	}
 	s.bytes += size
 	s.younger[hash] = value
@@ -193,7 +221,7 @@ func (c *cache) close() {
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()
-		s.younger, s.older, s.digests = nil, nil, digestTable{}
+		s.younger, s.older, s.digests, s.stubs.buckets = nil, nil, digestTable{}, nil
 		s.mu.Unlock()
 	}
 }

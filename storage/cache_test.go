@@ -49,7 +49,7 @@ func cacheEntry(k Key, form byte, body string) engine.Entry {
 func TestCacheAgainstAMap(t *testing.T) {
 	longtest.Heavy(t)
 	random := rand.New(rand.NewPCG(1, 2))
-	c := newCache(64<<10, 0)
+	c := newCache(64<<10, 0, 0)
 	model := map[string][]byte{}
 	forms := []byte{codec.FormRecord, codec.FormRecord, codec.FormRecord, codec.FormChunkHeader}
 	c.lastCommitTS = 1
@@ -109,7 +109,7 @@ func TestKeysWithOneHashDoNotMix(t *testing.T) {
 
 // A value that is read regularly stays cached while many others are evicted.
 func TestCacheKeepsRecentlyUsedValues(t *testing.T) {
-	c := newCache(64<<10, 0)
+	c := newCache(64<<10, 0, 0)
 	used := cacheEntry(key("used"), codec.FormRecord, "value")
 	unused := cacheEntry(key("unused"), codec.FormRecord, "value")
 	c.applyCommit([]engine.Entry{used, unused}, 1, func() {})
@@ -127,7 +127,7 @@ func TestCacheKeepsRecentlyUsedValues(t *testing.T) {
 
 // Hints, chunk headers and oversized values are not cached.
 func TestCacheSkipsUncacheableValues(t *testing.T) {
-	c := newCache(64<<10, 0)
+	c := newCache(64<<10, 0, 0)
 	hint := key("hint")
 	hint.Hint = "owner"
 	for name, e := range map[string]engine.Entry{
@@ -153,8 +153,8 @@ func TestCacheSkipsUncacheableValues(t *testing.T) {
 // saw before.
 func TestCacheReadsAreMonotonic(t *testing.T) {
 	const keys, commits = 40, 8_000
-	c := newCache(8<<10, 0) // too small for all keys
-	var mu sync.Mutex       // guards the fake database and its snapshots
+	c := newCache(8<<10, 0, 0) // too small for all keys
+	var mu sync.Mutex          // guards the fake database and its snapshots
 	type version struct{ at, number uint64 }
 	database, visible := map[string][]version{}, uint64(0)
 	snapshot := func() uint64 { mu.Lock(); defer mu.Unlock(); return visible }
@@ -317,7 +317,7 @@ func TestCacheOpensEmptyAndCloses(t *testing.T) {
 // No reader can use the cache while a commit becomes visible: it would find the new value in the
 // database and the old one in the cache, or the other way round.
 func TestCommitIsVisibleUnderAllLocks(t *testing.T) {
-	c := newCache(64<<10, 0)
+	c := newCache(64<<10, 0, 0)
 	e := cacheEntry(key("k"), codec.FormRecord, "value")
 	c.applyCommit([]engine.Entry{e}, 1, func() {
 		for i := range c.shards {

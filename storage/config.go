@@ -76,6 +76,9 @@ type Config struct {
 	LargeMemTableBytes int64
 	// CacheBytes limits the memory for recently read or written records. The default is 32 MiB.
 	CacheBytes int64
+	// StubBytes limits the memory for stubs, with which an overwrite need not read the old value. The
+	// memory that stubs use is deducted from CacheBytes. The default is three quarters of CacheBytes.
+	StubBytes int64
 	// DigestBytes limits the memory for cached digests, which take 19 to 24 bytes each. The default
 	// is 16 MiB.
 	DigestBytes int64
@@ -178,6 +181,7 @@ type Config struct {
 func (c Config) WithDefaults() Config {
 	c.MemTableBytes = cmp.Or(c.MemTableBytes, lsm.DefaultMemTableBytes)
 	c.CacheBytes = cmp.Or(c.CacheBytes, 32*mib)
+	c.StubBytes = cmp.Or(c.StubBytes, c.CacheBytes-c.CacheBytes/4)
 	c.DigestBytes = cmp.Or(c.DigestBytes, 16*mib)
 	c.LargeReads = cmp.Or(c.LargeReads, defaultLargeReads)
 	c.MaxValueBytes = cmp.Or(c.MaxValueBytes, 1*mib)
@@ -223,6 +227,7 @@ func (c Config) Validate() error {
 	check(c.LargeMemTableBytes == 0 || c.LargeMemTableBytes > 0 && c.LargeMemTableBytes <= largest,
 		"the size of large memtables is %d bytes, but must be between 0 and %d", c.LargeMemTableBytes, largest)
 	check(c.CacheBytes > 0, "the cache size must be positive, got %d", c.CacheBytes)
+	check(c.StubBytes > 0, "the stub cache size must be positive, got %d", c.StubBytes)
 	check(c.DigestBytes > 0, "the digest cache size must be positive, got %d", c.DigestBytes)
 	check(c.LargeReads > 0, "the limit of concurrent large reads must be positive, got %d", c.LargeReads)
 	check(c.MinFreeBytes >= 0, "the free-space reserve must not be negative, got %d", c.MinFreeBytes)

@@ -143,7 +143,7 @@ const (
 //
 // There are two generations. When the younger generation is full, it replaces the older one. An
 // entry is a hash of the key, the request id and the content, so a different write with the same id
-// is not mistaken for a retry. Only the committer uses recentWrites.
+// is not mistaken for a retry. Only the committer changes recentWrites, and any goroutine may call hashWrite.
 type recentWrites struct {
 	seed           maphash.Seed
 	limit          int
@@ -190,6 +190,9 @@ func (r *recentWrites) wasReplaced(k Key, w *vclock.Write, o vclock.Object) bool
 
 // hashWrite returns a hash of the key and of the sibling's request id and content.
 func (r *recentWrites) hashWrite(k Key, s *vclock.Sibling) uint64 {
+	if hash, ok := s.StubHash(); ok {
+		return hash
+	}
 	type write struct {
 		key         Key
 		id          vclock.RequestID

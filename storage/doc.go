@@ -16,6 +16,7 @@
 //	store.go, config.go       the API; metadata.go: the work of Open
 //	queue.go, committer.go    the write path; then apply.go, batch.go, batchwriter.go, writer.go
 //	read.go, cache.go         the read path; scan.go, names.go: range reads
+//	stubs.go, stubtable.go    the clocks with which an overwrite reads no value
 //	observer.go               notifications of commits and of corruption (corruption.go)
 //	hints.go, dedup.go        the space limit for hints; the detection of retried writes
 //	failure.go, space.go      disk failures; read-only mode on a full disk

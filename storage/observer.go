@@ -1,6 +1,10 @@
 package storage
 
-import "cartwheel/vclock"
+import (
+	"slices"
+
+	"cartwheel/vclock"
+)
 
 // Observer receives a store's events. To follow the store, add an Observer to Config.Observers and
 // set the callbacks for the events of interest; nil callbacks are skipped. Each event goes to all
@@ -17,6 +21,9 @@ type Observer struct {
 	// writer's goroutine. It may run concurrently with other callbacks, but never with Scan.Began.
 	// It must not block or call Close.
 	Committed func(c Change, before, after vclock.Object)
+	// AcceptsStubs says that Committed does not need the old value, so that before may be a stub (see
+	// [vclock.Object.IsStub]). Otherwise every write must read the value that it replaces.
+	AcceptsStubs bool
 
 	// RecordCorrupt is called each time a local record is found to be corrupt, which means that
 	// this node may have lost acknowledged writes of the record's partition. The call comes before
@@ -117,6 +124,11 @@ func (list observers) wantCommits() bool {
 		}
 	}
 	return false
+}
+
+// acceptStubs reports whether no observer needs the values that writes replace.
+func (list observers) acceptStubs() bool {
+	return !slices.ContainsFunc(list, func(o Observer) bool { return o.Committed != nil && !o.AcceptsStubs })
 }
 
 // Change describes what a batch did to one local record. Observer.Committed receives the changes in

@@ -60,7 +60,7 @@ func powerCuts(t *testing.T, durability Durability, cuts int) (acknowledged, los
 		}
 		return err
 	}
-	cfg := smallConfig(dir)
+	cfg := withOnlyStubs(smallConfig(dir), 1000)
 	cfg.Durability = durability
 	s := mustOpenHooked(t, cfg, h)
 	var writers sync.WaitGroup
@@ -80,6 +80,7 @@ func powerCuts(t *testing.T, durability Durability, cuts int) (acknowledged, los
 	if failed != nil {
 		t.Fatal(failed)
 	}
+	wantStubsUsedAndEvicted(t, s)
 	mustClose(t, s)
 	for _, c := range copies {
 		acknowledged += len(c.acks)

@@ -72,12 +72,13 @@ func (s *Store) prefetch(b *batch, ops []*op) {
 		if !o.hasRecord() || b.records[o.key] != nil || b.previous.changes(o.key) || readBytes.Load() >= s.db.Limits.TxnBytes {
 			return
 		}
-		st, took := s.readCommitted(o.key, skipLarge)
+		st, took := s.readCommitted(o, skipLarge)
 		if isSlowRead(took, st.size) {
 			slow.Add(1)
 		}
 		// The committer reads a corrupt record again, and reports it. It also reads very large records itself, one at a time.
-		if st.err == nil {
+		// Only the committer can decide whether a stub suffices, because an earlier operation can reveal a rollback.
+		if st.err == nil && !st.record.Object.IsStub() {
 			readBytes.Add(int64(st.size))
 			o.prefetched.record = &batchRecord{key: o.key, before: st}
 		}

@@ -72,10 +72,13 @@ func (s *Store) readCached(k Key) storedRecord {
 	return storedRecord{record: record, size: len(body), blob: ref}
 }
 
-// readCommitted returns the newest committed record of k for a write, from the cache or else from the database. took is
-// the duration of the database read, or 0 if there was none.
-func (s *Store) readCommitted(k Key, large largeRead) (st storedRecord, took time.Duration) {
-	if st = s.readCached(k); st.size > 0 {
+// readCommitted returns the newest committed record for the write o, from the cache or else from the database. The object is
+// a stub if that suffices for o. took is the duration of the database read, or 0 if there was none.
+func (s *Store) readCommitted(o *op, large largeRead) (st storedRecord, took time.Duration) {
+	if st = s.readCached(o.key); st.size > 0 {
+		return st, 0
+	}
+	if st = s.readStubFor(o); st.size > 0 {
 		return st, 0
 	}
 	at, err := s.db.Snapshots.Acquire()
@@ -84,8 +87,8 @@ func (s *Store) readCommitted(k Key, large largeRead) (st storedRecord, took tim
 	}
 	defer s.db.Snapshots.Release(at)
 	start := time.Now()
-	s.hooks.lookup(k)
-	st = s.readRecord(s.db.At(at), k, large)
+	s.hooks.lookup(o.key)
+	st = s.readRecord(s.db.At(at), o.key, large)
 	return st, max(1, s.stats.recordLookup(start))
 }
 

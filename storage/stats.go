@@ -25,6 +25,9 @@ type Stats struct {
 	Lookups    int64         // database reads by gets and writes after a cache miss
 	LookupTime time.Duration // their total duration
 
+	StubWrites    int64 // writes that used a stub instead of a lookup
+	StubEvictions int64 // stubs that were evicted to make room for others
+
 	Batches      int64         // groups of operations that became durable together
 	Transactions int64         // Badger transactions, which roughly equals the syncs
 	CommitTime   time.Duration // their total duration
@@ -51,7 +54,7 @@ type Stats struct {
 type counters struct {
 	gets, puts, merges, drops                             atomic.Int64
 	replays, unchanged, refused, busy, corrupt, conflicts atomic.Int64
-	batches, lookups, maxClockEntries                     atomic.Int64
+	batches, lookups, stubWrites, maxClockEntries         atomic.Int64
 	lookupTime                                            atomic.Int64 // nanoseconds
 	lastSiblingRefusal                                    atomic.Value // a time.Time
 }
@@ -84,6 +87,7 @@ func (s *Store) Stats() Stats {
 	st.Reclaims, st.Reclaiming = s.db.Reclaims.Load(), s.db.Reclaiming.Load()
 	st.LastSiblingRefusal, _ = s.stats.lastSiblingRefusal.Load().(time.Time)
 	st.MaxClockEntries = s.stats.maxClockEntries.Load()
+	st.StubWrites, st.StubEvictions = s.stats.stubWrites.Load(), s.cache.stubEvictions()
 	st.QueueOps, st.QueueBytes = s.queue.size()
 	d, err := s.db.MeasureDisk()
 	st.BlobBytes = s.blobs.Bytes.Load()

@@ -153,7 +153,7 @@ func newStore(cfg Config, h hooks) *Store {
 		retriedWrites:   newIdempotencyKeys(retriedWritesPerGeneration),
 		recentWrites:    newRecentWrites(recentWritesPerGeneration),
 		updateHistory:   crdt.NewHistory(updatesPerGeneration),
-		cache:           newCache(cfg.CacheBytes, cfg.DigestBytes),
+		cache:           newCache(cfg.CacheBytes, cfg.DigestBytes, cfg.StubBytes),
 		largeReadSem:    make(chan struct{}, cfg.LargeReads),
 		tasks:           make(chan func()),
 		done:            make(chan struct{}),
@@ -237,11 +237,12 @@ func (s *Store) readUncached(k Key) (vclock.Record, error) {
 	st := s.readRecord(s.db.At(at), k, waitTurn)
 	s.stats.recordLookup(began)
 	s.reportIfCorrupt(k, st)
-	// A very large record has no sealed value, so only its digest is cached.
+	// A very large record has no sealed value, so only its digest and stub are cached.
 	if st.size > 0 && k.Hint == "" {
-		s.cache.addIfCurrent(engine.Entry{Key: codec.RecordKey(k), Value: st.sealed, Digest: objectDigest(st.record.Object)}, at)
+		key := codec.RecordKey(k)
+		s.cache.addIfCurrent(engine.Entry{Key: key, Value: st.sealed, Digest: objectDigest(st.record.Object), Stub: s.encodeStub(k, key, &st)}, at)
 		if s.stats.corrupt.Load() != corruptBefore {
-			s.cache.remove(codec.RecordKey(k)) // The newly found corruption may affect this very record.
+			s.cache.remove(key) // The newly found corruption may affect this very record.
 		}
 	}
 	return st.record, st.err

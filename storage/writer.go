@@ -19,6 +19,7 @@ type encodedRecord struct {
 	// value is the record or the reference to its blob file. It is nil if the record is deleted or must be split into chunks.
 	value  []byte
 	cached []byte // what the cache keeps, or nil
+	stub   []byte // the sealed stub for the cache, or nil
 	// oldDigest is the digest of the object before the batch, or 0 if the object was missing.
 	oldDigest uint64
 
@@ -58,12 +59,20 @@ func (s *Store) encodeRecord(r *batchRecord, group *blob.Group) {
 	e, before, after := &r.encoded, r.before.record.Object, r.record.Object
 	e.key, e.oldDigest, r.digest = codec.RecordKey(r.key), objectDigest(before), objectDigest(after)
 	if indexer := s.derived.Indexer; indexer != nil && r.key.Hint == "" {
+		if before.IsStub() && readsValues(indexer, r.key.Name) {
+			before = vclock.Object{} // The indexer has changed since the committer chose the stub. Surplus entries are allowed.
+		}
 		e.addedIndexEntries, e.removedIndexEntries = derived.DiffEntries(indexer.Entries(r.key.Name, before), indexer.Entries(r.key.Name, after))
 	}
 	if after.Missing() {
 		return
 	}
 	r.after = storedRecord{record: r.record, size: codec.RecordSize(r.record)}
+	defer func() { // A chunked record has no value yet, and gets no stub.
+		if e.value != nil && r.key.Hint == "" && !r.cold {
+			e.stub = s.encodeStub(r.key, e.key, &r.after)
+		}
+	}()
 	if e.blobID != (blob.ID{}) {
 		content := blob.Encode(e.key, e.blobID, r.record, r.after.size)
 		if e.blobErr = s.hooks.writeBlob(group, e.blobID, content); e.blobErr == nil {
@@ -100,7 +109,7 @@ func (w *writer) writeRecord(r *batchRecord) error {
 	}
 	var buf [3]engine.Entry
 	entries := append(buf[:0], w.retireRecord(r.key, r.before)...)
-	e := engine.Entry{Key: r.encoded.key, Value: r.encoded.value, Digest: r.digest}
+	e := engine.Entry{Key: r.encoded.key, Value: r.encoded.value, Digest: r.digest, Stub: r.encoded.stub}
 	if !r.cold {
 		e.Cached = r.encoded.cached
 	}

@@ -132,6 +132,9 @@ func (s *Sibling) appendContent(dst []byte) []byte {
 
 // appendContentBeforeValue is like appendContent, but stops after the length of the value.
 func (s *Sibling) appendContentBeforeValue(dst []byte) []byte {
+	if s.stub != nil {
+		panic("vclock: a stub must not be stored or sent as an object")
+	}
 	var flags byte
 	if s.Deleted {
 		flags |= flagDeleted

@@ -69,6 +69,9 @@ func (id RequestID) markerActor() Actor {
 // contentChecksum returns the 20-bit checksum that a request marker stores. It covers only the
 // content that the client sent, so every replica computes the same checksum for a request.
 func (s *Sibling) contentChecksum() uint64 {
+	if s.stub != nil {
+		return s.stub.checksum
+	}
 	kind := byte(0)
 	if s.Deleted {
 		kind = 1

@@ -54,7 +54,7 @@ func Divide(total int64) Budgets {
 		Heap: max(total, SafeTotal/2) / 4 * 3,
 		// The cache stays below a third of the total, because the garbage collector lets the heap
 		// grow to twice the live data.
-		Cache:      16*mib + spare/8 + max(0, total-largeTotal)/6,
+		Cache:      32*mib + spare/8 + max(0, total-largeTotal)/6,
 		Digests:    8*mib + spare/32,
 		Queue:      scale(8, 32) * mib,
 		LargeReads: int(scale(1, 8)),

@@ -161,6 +161,15 @@ func (c *catalog) Indexes() []storage.IndexID {
 	return ids
 }
 
+// ReadsValues reports whether the entries of a record can depend on its values, and not only on their metadata.
+func (c *catalog) ReadsValues(name string) bool {
+	if len(c.byScope) == 0 {
+		return false
+	}
+	key, err := ring.ParseName(name)
+	return err == nil && c.indexesOf(key.Type, key.Bucket) != nil
+}
+
 // Entries implements storage.Indexer. Every sibling that is not a tombstone has entries, even if it has expired or loses
 // under last-write-wins, because the time, the bucket's properties and the other replicas decide what a read shows.
 func (c *catalog) Entries(name string, o vclock.Object) (entries []storage.IndexEntry) {

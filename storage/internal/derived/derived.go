@@ -368,6 +368,11 @@ func (d *Data) IndexerToCount(budget int64) Indexer {
 	if budget >= maxIndexAmplification*d.DB.Limits.TxnBytes {
 		return nil
 	}
+	return d.LatestIndexer()
+}
+
+// LatestIndexer returns the indexer that was set last, or nil. It may be called from any goroutine.
+func (d *Data) LatestIndexer() Indexer {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.mu.indexer

@@ -28,7 +28,8 @@ type IndexEntry struct {
 	Key   string // at most 16 KiB
 }
 
-// Indexer defines the indexes of a store. It must be immutable and comparable, as a pointer is.
+// Indexer defines the indexes of a store. It must be immutable and comparable, as a pointer is. If it also has
+// a method ReadsValues(name string) bool that returns false, Entries may receive a stub for that record.
 type Indexer interface {
 	Indexes() []IndexID
 	// Entries returns the distinct entries of a local record. It runs for every write, possibly on several goroutines at once.

@@ -18,9 +18,9 @@ var anchorKey = []byte(guard.Anchor)
 // Entry is one write to the database. A nil value deletes the key.
 type Entry struct {
 	Key, Value []byte
-	// For a local record, the cache gets the digest of the object, and cached in place of the value.
-	Digest uint64
-	Cached []byte
+	// For a local record, the cache gets the digest of the object, its stub, and Cached in place of the value.
+	Digest       uint64
+	Cached, Stub []byte
 }
 
 // Batch collects entries into Badger transactions and commits them in order. After Open, only the
@@ -81,7 +81,7 @@ func (w *Batch) Add(entries ...Entry) error {
 		}
 		// Only local records are cached, not hints, chunks or metadata.
 		if e.Key[0] == codec.RecordKeyspace.Prefix {
-			w.cacheUpdates = append(w.cacheUpdates, Entry{Key: e.Key, Value: e.Cached, Digest: e.Digest})
+			w.cacheUpdates = append(w.cacheUpdates, Entry{Key: e.Key, Value: e.Cached, Digest: e.Digest, Stub: e.Stub})
 		}
 	}
 	w.size += size
