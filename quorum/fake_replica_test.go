@@ -136,6 +136,9 @@ func (s *memStore) read(r Read) ReadReply {
 	if !r.Digest {
 		a.Object = o
 	}
+	if r.AllowStub && a.Object.CanBeStub() {
+		a.Object, a.Err = vclock.DecodeStub(o.AppendStub(nil, 0))
+	}
 	return a
 }
 

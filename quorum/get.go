@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/cluster"
 	"cartwheel/vclock"
 )
 
@@ -95,6 +96,8 @@ func (g *getOp) prepare(r *GetRequest) (err error) {
 		return err
 	}
 	core.route.lossy = r.Lossy
+	// A session's search and writeBack both send the result to replicas.
+	core.allowStub = r.AllowStub && len(r.Session) == 0 && core.route.other == nil && core.route.view.Supports(cluster.CapStubReads)
 	if r.votesOnly { // The levels come from a write that may have started under a higher N.
 		highest := Level(core.route.view.Ring.Count(r.N))
 		r.R, r.PR = min(r.R, highest), min(r.PR, highest)
@@ -261,7 +264,7 @@ func (g *getOp) sendCall(c getCall, object vclock.Object) {
 		}})
 		return
 	}
-	q := Read{Target: route.target, Digest: c.kind == readDigest, Did: g.requestID, Budget: budget, Done: func(r ReadReply) {
+	q := Read{Target: route.target, Digest: c.kind == readDigest, AllowStub: c.allowStub, Did: g.requestID, Budget: budget, Done: func(r ReadReply) {
 		g.onReadReply(c, r)
 	}}
 	if c.owner != noMember {

@@ -74,6 +74,7 @@ type getCore struct {
 
 	votesOnly bool // see GetRequest.votesOnly
 	partial   bool // see GetRequest.Partial
+	allowStub bool // see GetRequest.AllowStub; cleared by the first replica call
 
 	now           time.Duration // the time of the current event
 	replicas      []readReplica // the owners in query order, followed by the queried fallback nodes
@@ -84,13 +85,14 @@ type getCore struct {
 	// until the first object arrives.
 	object        vclock.Object
 	digest        uint64
-	quotaBytes    int64 // bytes reserved from quota until the response
-	followUpBytes int64 // bytes reserved from MaxFollowUpBytes after the response
-	abandoned     bool  // the caller has stopped waiting for the response
-	objectDropped bool  // object was dropped to save memory, so nothing is repaired
-	pending       int   // number of replica calls in flight
-	mismatch      bool  // replicas were merged or repaired before the response
-	failing       bool  // a quorum is out of reach, so the read fails by respondBy
+	stub          ReadReply // the first reply, while its stub stands in for object (see get_stub.go)
+	quotaBytes    int64     // bytes reserved from quota until the response
+	followUpBytes int64     // bytes reserved from MaxFollowUpBytes after the response
+	abandoned     bool      // the caller has stopped waiting for the response
+	objectDropped bool      // object was dropped to save memory, so nothing is repaired
+	pending       int       // number of replica calls in flight
+	mismatch      bool      // replicas were merged or repaired before the response
+	failing       bool      // a quorum is out of reach, so the read fails by respondBy
 	respondBy     time.Duration
 	responded     bool
 	applied       bool // a merged replica has applied the write in GetRequest.RequestID
@@ -158,6 +160,9 @@ func (g *getCore) finishStep(calls []getCall, s getStep) ([]getCall, getStep) {
 		s.result.Receipt = g.buildReceipt()
 		if (s.err == nil || g.partial) && !g.abandoned {
 			s.result.Object, s.result.Did = g.object, g.applied || slices.ContainsFunc(g.replicas, readReplica.confirmsWrite)
+			if g.stub.Object.IsStub() {
+				s.result.Object = g.stub.Object
+			}
 		}
 		s.mismatch = g.mismatch || slices.ContainsFunc(g.replicas, func(c readReplica) bool { return c.state != stateFailed && g.needsRepair(&c) })
 		s.result.Unanimous = s.err == nil && !s.mismatch
@@ -235,12 +240,16 @@ func (g *getCore) onReadReply(buf []getCall, c getCall, r ReadReply, now time.Du
 		g.markFailed(replica, r.Err)
 	case r.Missing:
 		replica.state, replica.digest, replica.down = stateNotFound, 0, false
+	case r.Object.IsStub(): // A stub counts as a digest, so it is never merged or sent as a repair.
+		g.stub, c.kind = r, readDigest
+		fallthrough
 	default:
 		replica.state, replica.digest, replica.full, replica.down = stateFound, r.Digest, c.kind == readFull, false
 		if replica.full && !g.objectDropped {
 			g.mergeObject(r.Object, r.Digest)
 		}
 	}
+	g.dropStubUnlessUnanimous()
 	if g.votesOnly && g.object.ValueBytes() > smallObjectBytes {
 		g.dropObject()
 	}
@@ -297,7 +306,7 @@ func (g *getCore) onTimer(buf []getCall, now time.Duration) ([]getCall, getStep)
 		// usual.
 		g.queried++
 		kind := readDigest
-		if g.object.Missing() {
+		if g.lacksObject() {
 			kind = readFull // the pending full read may be the slow one
 		}
 		calls = append(calls, g.startRead(g.queried-1, kind))

@@ -13,7 +13,7 @@ import (
 // For example, the objects of n1 and n2 have been merged, so the result has a new digest. If n3
 // reports the same digest as n1, its object does not need to be fetched.
 func (g *getCore) includesDigest(digest uint64) bool {
-	return digest == g.digest || slices.ContainsFunc(g.replicas, func(c readReplica) bool {
+	return digest == g.digest || digest == g.stub.Digest || slices.ContainsFunc(g.replicas, func(c readReplica) bool {
 		return c.state == stateFound && c.full && c.digest == digest
 	})
 }

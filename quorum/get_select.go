@@ -19,13 +19,14 @@ const (
 // getCall describes one replica call of a read. The core creates it under the lock, and the shell
 // sends it after unlocking.
 type getCall struct {
-	replica  int32 // index into getCore.replicas
-	member   int32
-	owner    int32 // the owner for which member is a fallback, or noMember
-	kind     callKind
-	followUp bool          // made after the response, and counted in MaxFollowUps
-	digest   uint64        // for readRepair, the digest of the object that is sent
-	at       time.Duration // when the core created the call
+	replica   int32 // index into getCore.replicas
+	member    int32
+	owner     int32 // the owner for which member is a fallback, or noMember
+	kind      callKind
+	followUp  bool          // made after the response, and counted in MaxFollowUps
+	allowStub bool          // see Read.AllowStub
+	digest    uint64        // for readRepair, the digest of the object that is sent
+	at        time.Duration // when the core created the call
 }
 
 // These penalties are added to an owner's rank, so that it is contacted only after the healthy
@@ -112,7 +113,7 @@ func (g *getCore) queryMoreReplicas(calls []getCall) []getCall {
 // nextReadKind returns the kind of read to send to an additional replica. It requests the full
 // object, unless one has already arrived or been requested.
 func (g *getCore) nextReadKind() callKind {
-	if g.object.Missing() && !g.hasPendingFullRead() {
+	if g.lacksObject() && !g.hasPendingFullRead() {
 		return readFull
 	}
 	return readDigest
@@ -155,7 +156,10 @@ func (g *getCore) queryRemainingOwners(calls []getCall) []getCall {
 func (g *getCore) startRead(i int, kind callKind) getCall {
 	c := &g.replicas[i]
 	c.state, c.full, c.sentAt = stateReading, kind == readFull, g.now
-	return g.newCall(i, kind)
+	call := g.newCall(i, kind)
+	// Only the first read may return a stub, so that each later full read makes progress. The capabilities of a node that is down are unknown.
+	call.allowStub, g.allowStub = g.allowStub && !c.down, false
+	return call
 }
 
 // newCall returns a call to replica i. The call includes the member's index, because getOp sends

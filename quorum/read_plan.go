@@ -68,6 +68,7 @@ func PlanRead(why ReadReasons, w *PlannedWrite) ReadPlan {
 	p := ReadPlan{GetRequest: GetRequest{Options: w.Options}, Reasons: why, MayHaveChangedZones: w.Attempt != 1 && w.CountsOneZone(w.PerZone)}
 	p.IsOptional = !why.Has(ForCondition | ForMissingContext | ForDeletion | ForConfirmation | ForSession | forRemoval)
 	p.Partial = p.IsOptional && why.Has(ForReplacement|forInterruption)
+	p.AllowStub = p.IsOptional && why.Has(ForReplacement)
 	switch {
 	case why.Has(ForRetry | ForConfirmation):
 		// A majority overlaps with the acknowledgements of an earlier attempt. The replicas are repaired at once, because one of

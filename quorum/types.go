@@ -69,6 +69,8 @@ type GetRequest struct {
 	// Partial is for a read before a write that proceeds in any case. If replicas fail to reply, the error comes with
 	// the Object and Did of the others. Once W replicas have replied, the read waits for no owner that is down or unresponsive.
 	Partial bool
+	// AllowStub is for a read that needs no values. The Object may then be a stub (see [vclock.Object.IsStub]).
+	AllowStub bool
 
 	uncounted bool // a failure does not count in Stats, because no request fails with it
 	votesOnly bool // only the votes matter, so a large object is neither kept nor repaired
@@ -226,9 +228,11 @@ type Read struct {
 	// peers, which derive it from their ring. See [View.Owners].
 	Owners []string
 	Digest bool
-	Did    vclock.RequestID // the write to report on in ReadReply.Did, or zero
-	Budget time.Duration
-	Done   func(ReadReply)
+	// AllowStub lets the replica reply with the stub of its object, if that saves a disk read.
+	AllowStub bool
+	Did       vclock.RequestID // the write to report on in ReadReply.Did, or zero
+	Budget    time.Duration
+	Done      func(ReadReply)
 }
 
 // ReadReply is a replica's reply to a Read. Missing, Did and Digest are always set, and Object is

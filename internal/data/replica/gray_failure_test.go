@@ -27,8 +27,9 @@ type memStore struct {
 }
 
 // memStore has no cache.
-func (s *memStore) CachedDigest(storage.Key) (uint64, bool)     { return 0, false }
-func (s *memStore) GetCached(storage.Key) (vclock.Object, bool) { return vclock.Object{}, false }
+func (s *memStore) CachedDigest(storage.Key) (uint64, bool)      { return 0, false }
+func (s *memStore) CachedStub(storage.Key) (vclock.Object, bool) { return vclock.Object{}, false }
+func (s *memStore) GetCached(storage.Key) (vclock.Object, bool)  { return vclock.Object{}, false }
 
 // Applied always returns false.
 func (s *memStore) Applied(storage.Key, vclock.RequestID, vclock.Object) bool { return false }

@@ -26,8 +26,9 @@ type fakeStore struct {
 	applied func(storage.Key, vclock.RequestID, vclock.Object) bool
 }
 
-func (s fakeStore) Get(k storage.Key) (vclock.Object, error) { return s.get(k) }
-func (s fakeStore) CachedDigest(storage.Key) (uint64, bool)  { return s.digest, s.digest != 0 }
+func (s fakeStore) Get(k storage.Key) (vclock.Object, error)     { return s.get(k) }
+func (s fakeStore) CachedDigest(storage.Key) (uint64, bool)      { return s.digest, s.digest != 0 }
+func (s fakeStore) CachedStub(storage.Key) (vclock.Object, bool) { return vclock.Object{}, false }
 func (s fakeStore) GetCached(k storage.Key) (o vclock.Object, ok bool) {
 	if s.cached != nil {
 		return s.cached(k)

@@ -18,8 +18,9 @@ import (
 // Store is the part of [storage.Store] that a replica uses.
 type Store interface {
 	Get(storage.Key) (vclock.Object, error)
-	GetCached(storage.Key) (o vclock.Object, ok bool)  // like Get, but only from memory; never blocks
-	CachedDigest(storage.Key) (digest uint64, ok bool) // only from memory; never blocks
+	GetCached(storage.Key) (o vclock.Object, ok bool)     // like Get, but only from memory; never blocks
+	CachedDigest(storage.Key) (digest uint64, ok bool)    // only from memory; never blocks
+	CachedStub(storage.Key) (stub vclock.Object, ok bool) // only from memory; never blocks
 	Put(storage.Put)
 	Merge(storage.Merge)
 	// Applied reports whether the write with this request id has been applied to o, the object that
@@ -108,6 +109,9 @@ func (l *Local) readCached(q quorum.Read) (quorum.ReadReply, bool) {
 		}
 	}
 	o, ok := l.store.GetCached(k)
+	if !ok && (q.Digest || q.AllowStub) {
+		o, ok = l.store.CachedStub(k)
+	}
 	if !ok {
 		return quorum.ReadReply{}, false
 	}

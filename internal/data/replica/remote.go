@@ -82,7 +82,7 @@ func (p *Remote) Read(q quorum.Read) {
 	req := transport.Request{
 		Kind: transport.Kind(cluster.KindRead), Ring: q.Ring, Timeout: q.Budget, Node: p.node, Payload: encodeRead(q),
 	}
-	done, digest, withApplied := q.Done, q.Digest, asksIfApplied(q)
+	done, digest, withApplied, allowStub := q.Done, q.Digest, asksIfApplied(q), q.AllowStub
 	p.caller.Call(p.addr, req, func(resp transport.Response, err error) {
 		f.finish(err)
 		if err := p.responseError(resp, err); err != nil {
@@ -90,6 +90,9 @@ func (p *Remote) Read(q quorum.Read) {
 			return
 		}
 		a, err := decodeReadReply(resp.Payload, digest, withApplied)
+		if a.Object.IsStub() && !allowStub {
+			a, err = quorum.ReadReply{}, fmt.Errorf("%w: a stub instead of an object", errMalformed)
+		}
 		if err != nil {
 			a.Err = p.malformedError(err)
 		}

@@ -32,12 +32,13 @@ func (p *nodePair) checkAllRefused(want quorum.Reason, target quorum.Target) {
 
 func TestRemoteRejectsMalformedResponses(t *testing.T) {
 	var answer []byte
+	unwantedStub := newObject("a").AppendStub(nil, 0)
 	runWithPair(t, func(*testing.T) nodePairConfig {
 		return nodePairConfig{handler: func(_ transport.Peer, _ transport.Request, reply func(transport.Response)) {
 			reply(transport.Response{Payload: answer})
 		}}
 	}, func(t *testing.T, p *nodePair) {
-		for _, answer = range [][]byte{{}, {9}, {7, 7, 7}, []byte(strings.Repeat("\xff", 40)), {1, 0}} {
+		for _, answer = range [][]byte{{}, {9}, {7, 7, 7}, []byte(strings.Repeat("\xff", 40)), {1, 0}, unwantedStub} {
 			for what, err := range map[string]error{
 				"read":    p.read(p.remote, p.target, false).Err,
 				"digest":  p.read(p.remote, p.target, true).Err,

@@ -20,7 +20,7 @@ var errMalformed = errors.New("replica: malformed message")
 // prefixed with their length. An object has a length prefix unless it is the last field. Decoders
 // reject trailing bytes, so that one version of a message cannot be mistaken for another.
 //
-//	read      flags [request-id] target                             -> [applied] digest or object
+//	read      flags [request-id] target                             -> [applied] digest, object or stub
 //	merge     target object                                         -> durable
 //	forward   name options [zone] return-body as-fallback context write -> result (wire_result.go)
 //	target    partition n for name
@@ -66,12 +66,16 @@ func (r *decoder) readTarget(version uint64) quorum.Target {
 const (
 	flagDigestOnly = 1
 	flagAskApplied = 2 // a request id follows
+	flagAllowStub  = 4 // a node without cluster.CapStubReads refuses this flag
 )
 
 func encodeRead(q quorum.Read) []byte {
 	var flags byte
 	if q.Digest {
 		flags = flagDigestOnly
+	}
+	if q.AllowStub {
+		flags |= flagAllowStub
 	}
 	asks := asksIfApplied(q)
 	if asks {
@@ -90,8 +94,8 @@ func asksIfApplied(q quorum.Read) bool { return q.Did != vclock.RequestID{} }
 
 func decodeRead(b []byte, version uint64) (q quorum.Read, err error) {
 	r := newDecoder(b)
-	flags := r.Uint(flagDigestOnly | flagAskApplied)
-	q.Digest = flags&flagDigestOnly != 0
+	flags := r.Uint(flagDigestOnly | flagAskApplied | flagAllowStub)
+	q.Digest, q.AllowStub = flags&flagDigestOnly != 0, flags&flagAllowStub != 0
 	if flags&flagAskApplied != 0 {
 		copy(q.Did[:], r.Take(len(q.Did)))
 		// The zero id means no id. Accepting it would give the request without the flag a second
@@ -153,6 +157,10 @@ func encodeReadReply(a quorum.ReadReply, digest, asksApplied bool) (payload []by
 	if digest {
 		return binary.BigEndian.AppendUint64(wire.AppendBool(b, a.Missing), a.Digest), nil
 	}
+	if a.Object.IsStub() {
+		hash, _ := a.Object.Siblings[0].StubHash()
+		return a.Object.AppendStub(b, hash), nil
+	}
 	return a.Object.AppendShared(b, minSharedValue)
 }
 
@@ -177,10 +185,12 @@ func decodeObjectOrDigest(b []byte, digest bool) (quorum.ReadReply, error) {
 		}
 		return quorum.ReadReply{Missing: b[0] == 1, Digest: binary.BigEndian.Uint64(b[1:])}, nil
 	}
-	r := newDecoder(b)
-	o := cluster.ReadObject(&r.Reader, r.Rest())
-	if r.Err() != nil {
-		return quorum.ReadReply{}, r.Err()
+	o, err := vclock.DecodeObject(b)
+	if err != nil {
+		var stubErr error
+		if o, stubErr = vclock.DecodeStub(b); stubErr != nil {
+			return quorum.ReadReply{}, fmt.Errorf("%w: %v", errMalformed, err)
+		}
 	}
 	return quorum.ReadReply{Object: o, Missing: o.Missing(), Digest: o.Digest()}, nil
 }

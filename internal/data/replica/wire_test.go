@@ -141,6 +141,8 @@ func TestResultRoundTrip(t *testing.T) {
 func FuzzDecoders(f *testing.F) {
 	p, o := newForwardedPut(), newObject("a")
 	f.Add(encodeRead(quorum.Read{Target: target}))
+	f.Add(encodeRead(quorum.Read{Target: target, AllowStub: true}))
+	f.Add(o.AppendStub(nil, 7))
 	f.Add(mergePayload(target, o))
 	f.Add(transport.Join(encodeForward(&p, false)))
 	f.Add(transport.Join(encodeForward(&p, true)))
