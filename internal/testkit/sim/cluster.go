@@ -115,6 +115,8 @@ func (c *Cluster) nodeConfig(i int, m *machine) node.Config {
 	}
 	// Each restart flushes a table. Reaping leaves delete markers in those tables, which compactions then drop.
 	cfg.Storage.CompactsEarly = c.plan.reaps
+	// Stubs are evicted on all nodes. Writes use them only if the value is not cached, so two of three nodes cache few values or none.
+	cfg.Storage.StubBytes, cfg.Storage.CacheBytes = 8<<10, [...]int64{1, 24 << 10, 1 << 20}[i%3]
 	if c.plan.blobFiles {
 		cfg.Storage.MinBlobBytes = 200 // Records grow beyond this size and shrink below it.
 	}

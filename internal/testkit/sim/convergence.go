@@ -18,6 +18,8 @@ type RepairStats struct {
 	ReadRepairs         uint64 // objects that reads sent to stale replicas
 	Reaped, Quarantined uint64 // numbers of records
 	RefusedRounds       uint64 // rounds for linearizable keys that have lost against a later round
+
+	StubWrites, StubEvictions int64 // as in storage.Stats
 }
 
 func (w *RepairStats) add(v RepairStats) {
@@ -26,6 +28,8 @@ func (w *RepairStats) add(v RepairStats) {
 	w.Reaped += v.Reaped
 	w.RefusedRounds += v.RefusedRounds
 	w.Quarantined += v.Quarantined
+	w.StubWrites += v.StubWrites
+	w.StubEvictions += v.StubEvictions
 }
 
 // allRecovered reports whether every active machine has a running node without recovering

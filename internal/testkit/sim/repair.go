@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cartwheel/antientropy"
+	"cartwheel/internal/nodeparts"
 	"cartwheel/node"
 	"cartwheel/quorum"
 )
@@ -55,6 +56,8 @@ func isRecovering(n *node.Node) bool { return len(n.Repair().Unsure) > 0 }
 func repairStatsOf(n *node.Node) RepairStats {
 	s, r := n.Coordinator().Stats(), n.Reaping()
 	stats := RepairStats{Hints: s.HintsSent, ReadRepairs: s.ReadRepairs, Reaped: r.Reaped, Quarantined: r.SetAside}
+	store := nodeparts.Of(n).Store.Stats()
+	stats.StubWrites, stats.StubEvictions = store.StubWrites, store.StubEvictions
 	for _, sample := range n.Linearizable().Metrics() {
 		if strings.HasSuffix(sample.Name, "linearizable_refusals_total") {
 			stats.RefusedRounds = uint64(sample.Value)

@@ -210,6 +210,11 @@ func requireCoverage(t *testing.T, total Outcome, histories int64, workload Work
 		}
 		return
 	}
+	r := total.RepairStats
+	t.Attr("stubs", fmt.Sprintf("%d writes used a stub, and %d stubs were evicted", r.StubWrites, r.StubEvictions))
+	if histories >= 4 && min(r.StubWrites, r.StubEvictions) == 0 {
+		t.Error("the histories tested too little: no write used a stub, or no stub was evicted")
+	}
 	if total.Acknowledged == 0 || !onlyRecovery && (total.Compared == 0 || total.Listings <= total.FailedListings/10) || total.Resent == 0 && hasAllKinds {
 		t.Error("the histories tested too little: no write was acknowledged or resent, no read followed a write, or almost all listings failed")
 	}
