@@ -86,6 +86,7 @@ type getCore struct {
 	object        vclock.Object
 	digest        uint64
 	stub          ReadReply // the first reply, while its stub stands in for object (see get_stub.go)
+	hadStub       bool      // a stub has arrived, even if it has been dropped since
 	quotaBytes    int64     // bytes reserved from quota until the response
 	followUpBytes int64     // bytes reserved from MaxFollowUpBytes after the response
 	abandoned     bool      // the caller has stopped waiting for the response
@@ -241,7 +242,7 @@ func (g *getCore) onReadReply(buf []getCall, c getCall, r ReadReply, now time.Du
 	case r.Missing:
 		replica.state, replica.digest, replica.down = stateNotFound, 0, false
 	case r.Object.IsStub(): // A stub counts as a digest, so it is never merged or sent as a repair.
-		g.stub, c.kind = r, readDigest
+		g.stub, g.hadStub, c.kind = r, true, readDigest
 		fallthrough
 	default:
 		replica.state, replica.digest, replica.full, replica.down = stateFound, r.Digest, c.kind == readFull, false

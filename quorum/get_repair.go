@@ -29,7 +29,7 @@ func (g *getCore) fetchMismatched(calls []getCall) ([]getCall, outcome) {
 	result := g.currentOutcome()
 	// Wait for the pending full read. Otherwise a large object would be transferred twice just to
 	// find that the replicas agree.
-	if result == quorumFailed && !g.partial || result != quorumMet && g.object.Missing() && g.hasPendingFullRead() {
+	if result == quorumFailed && !g.partial || result != quorumMet && g.object.Missing() && !g.hadStub && g.hasPendingFullRead() {
 		return calls, result
 	}
 	before := len(calls)

@@ -96,3 +96,22 @@ func TestOnlyPlainReplacementsAllowStubs(t *testing.T) {
 		}
 	}
 }
+
+// The stub arrives after a hedged read has gone to an unresponsive owner, and the second owner is recovering. A partial read
+// must still find the first owner's value, or the put would leave that value as a sibling.
+func TestDroppedStubDoesNotWaitForHedgedRead(t *testing.T) {
+	o := newObject(9, "value")
+	for variant := range 4 {
+		runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
+			c.seedAll(o, o, o)
+			recovering, unresponsive, allowStub := 1+variant%2, 2-variant%2, variant >= 2 // The ring decides which owner is second.
+			c.nodes[recovering].store.readErr = refusedError(Recovering)
+			links := c.nodes[0].links
+			links[0].delay, links[recovering].delay, links[unresponsive].unresponsive = 100*time.Millisecond, 100*time.Millisecond, true
+			got, err := c.nodes[0].coordinator.Get(t.Context(), GetRequest{Key: testKey, Options: strictOptions(3), Partial: true, AllowStub: allowStub})
+			if err == nil || !got.Object.Context().Equal(o.Context()) {
+				t.Errorf("variant %d: the read returns %+v, %v", variant, got.Object, err)
+			}
+		})
+	}
+}
