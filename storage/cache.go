@@ -3,6 +3,7 @@ package storage
 import (
 	"hash/maphash"
 	"sync"
+	"sync/atomic"
 
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
@@ -42,6 +43,7 @@ type cache struct {
 	limit        int64  // byte limit of one generation of one shard that has no stubs
 	lastCommitTS uint64 // written under all shard locks, read under any of them
 	shards       [cacheShards]cacheShard
+	evictedStubs atomic.Int64
 }
 
 // cacheShard holds the values whose key hashes are equal modulo cacheShards.
@@ -61,7 +63,7 @@ func newCache(values, digests, stubs int64) *cache {
 	for i := range c.shards {
 		c.shards[i].younger = map[uint64][]byte{}
 		c.shards[i].digests.maxSlots = int(digests / cacheShards / digestSlotBytes)
-		c.shards[i].stubs = newStubTable(stubs / cacheShards)
+		c.shards[i].stubs = newStubTable(stubs/cacheShards, &c.evictedStubs)
 	}
 	return c
 }
@@ -86,16 +88,6 @@ func (c *cache) getStub(key []byte) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.stubs.get(hash)
-}
-
-// stubEvictions returns how many stubs have been evicted to make room for others.
-func (c *cache) stubEvictions() (n int64) {
-	for i := range c.shards {
-		c.shards[i].mu.Lock()
-		n += c.shards[i].stubs.evictions
-		c.shards[i].mu.Unlock()
-	}
-	return n
 }
 
 // get returns the cached value for a database key, or nil on a miss. The caller must verify the
@@ -182,6 +174,9 @@ func cacheableValue(e engine.Entry) []byte {
 
 // update replaces everything that the shard has for hash with e. The caller must hold s.mu.
 func (s *cacheShard) update(hash uint64, e engine.Entry, limit int64) {
+	if s.younger == nil {
+		return
+	}
 	s.digests.set(hash, e.Digest)
 	s.stubs.set(hash, e.Stub)
 	s.set(hash, cacheableValue(e), limit)
@@ -190,9 +185,6 @@ func (s *cacheShard) update(hash uint64, e engine.Entry, limit int64) {
 // set stores value under hash in the younger generation, which may hold limit bytes less half the size of the stubs. If value is
 // nil or exceeds that limit, set removes the hash instead. The caller must hold s.mu.
 func (s *cacheShard) set(hash uint64, value []byte, limit int64) {
-	if s.younger == nil {
-		return
-	}
 	if old, ok := s.younger[hash]; ok {
 		s.bytes -= cacheCharge(old)
 	}
@@ -221,7 +213,8 @@ func (c *cache) close() {
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()
-		s.younger, s.older, s.digests, s.stubs.buckets = nil, nil, digestTable{}, nil
+		s.younger, s.older, s.digests = nil, nil, digestTable{}
+		s.stubs.clear()
 		s.mu.Unlock()
 	}
 }

@@ -87,7 +87,7 @@ func (s *Store) Stats() Stats {
 	st.Reclaims, st.Reclaiming = s.db.Reclaims.Load(), s.db.Reclaiming.Load()
 	st.LastSiblingRefusal, _ = s.stats.lastSiblingRefusal.Load().(time.Time)
 	st.MaxClockEntries = s.stats.maxClockEntries.Load()
-	st.StubWrites, st.StubEvictions = s.stats.stubWrites.Load(), s.cache.stubEvictions()
+	st.StubWrites, st.StubEvictions = s.stats.stubWrites.Load(), s.cache.evictedStubs.Load()
 	st.QueueOps, st.QueueBytes = s.queue.size()
 	d, err := s.db.MeasureDisk()
 	st.BlobBytes = s.blobs.Bytes.Load()

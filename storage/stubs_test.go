@@ -383,7 +383,7 @@ func TestStubsAgainstAMap(t *testing.T) {
 			t.Fatalf("step %d: a shard uses %d bytes", at, used)
 		}
 	}
-	if hits == 0 || c.stubEvictions() == 0 {
-		t.Errorf("%d hits and %d evictions", hits, c.stubEvictions())
+	if hits == 0 || c.evictedStubs.Load() == 0 {
+		t.Errorf("%d hits and %d evictions", hits, c.evictedStubs.Load())
 	}
 }

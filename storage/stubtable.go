@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math/bits"
 	"slices"
+	"sync/atomic"
 )
 
 const (
@@ -16,15 +17,15 @@ const (
 // first. A full bucket evicts its oldest entries. The table therefore needs no index, an overwritten stub frees its
 // space at once, and the garbage collector follows one pointer per bucket.
 type stubTable struct {
-	buckets     [][]byte // each grows on demand; nil after the cache is closed
+	buckets     [][]byte // each grows on demand
 	bucketBytes int      // the limit of each bucket
 	bytes       int64    // the total capacity of the buckets
-	evictions   int64
+	evictions   *atomic.Int64
 }
 
-// newStubTable returns a table whose entries take at most limit bytes.
-func newStubTable(limit int64) stubTable {
-	return stubTable{buckets: make([][]byte, max(1, limit/stubBucketBytes)), bucketBytes: int(min(limit, stubBucketBytes))}
+// newStubTable returns a table whose entries take at most limit bytes. It adds the entries that it evicts to evictions.
+func newStubTable(limit int64, evictions *atomic.Int64) stubTable {
+	return stubTable{buckets: make([][]byte, max(1, limit/stubBucketBytes)), bucketBytes: int(min(limit, stubBucketBytes)), evictions: evictions}
 }
 
 // stubEntryBytes returns the length of the first entry in b. A corrupt length can swallow the rest of b, but no more.
@@ -48,9 +49,6 @@ func (t *stubTable) find(hash uint64) (bucket *[]byte, start, end int) {
 
 // get returns a copy of the stub for hash, or nil if there is none.
 func (t *stubTable) get(hash uint64) []byte {
-	if t.buckets == nil {
-		return nil
-	}
 	if bucket, start, end := t.find(hash); start < end {
 		return slices.Clone((*bucket)[start+stubHeaderBytes : end])
 	}
@@ -59,16 +57,13 @@ func (t *stubTable) get(hash uint64) []byte {
 
 // set stores a copy of stub under hash. If stub is nil or too large, set removes the hash instead.
 func (t *stubTable) set(hash uint64, stub []byte) {
-	if t.buckets == nil {
-		return
-	}
 	bucket, start, end := t.find(hash)
 	*bucket = slices.Delete(*bucket, start, end)
 	b, size := *bucket, stubHeaderBytes+len(stub)
 	if stub == nil || size > min(maxStubBytes, t.bucketBytes) {
 		return
 	}
-	for ; len(b)+size > t.bucketBytes; t.evictions++ {
+	for ; len(b)+size > t.bucketBytes; t.evictions.Add(1) {
 		b = slices.Delete(b, 0, stubEntryBytes(b))
 	}
 	if needed := len(b) + size; needed > cap(b) {
