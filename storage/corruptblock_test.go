@@ -17,6 +17,7 @@ import (
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/storage/internal/salvage"
+	"cartwheel/vclock"
 )
 
 // flipInPlace flips bits of one byte of a file. A store that has mapped the file sees it.
@@ -259,5 +260,30 @@ func TestCorruptBlockWithMetadataIsReported(t *testing.T) {
 	}
 	if s.reportCorruptBlock(engine.BlockID{Table: 1, Block: 2}, metadata("owner"), metadata("run"), ErrCorrupt); reports != 1 {
 		t.Errorf("a block with the store's promises was reported %d times", reports)
+	}
+}
+
+// While a block is unreadable, a read finds and caches an older version. Once the block is readable again, a write must
+// build on the newer version.
+func TestFlakyBlockLeavesNoOlderVersionCached(t *testing.T) {
+	skipUnlessPatched(t, "corrupt-block")
+	cfg, k := withOnlyStubs(smallConfig(t.TempDir()), 1000), key("k")
+	s := mustOpen(t, cfg)
+	old := mustPut(t, s, k, blindWrite("old"))
+	mustClose(t, s)
+	s = mustOpen(t, cfg)
+	mustPut(t, s, k, blindWrite("hidden"))
+	mustClose(t, s)
+	s = mustOpen(t, cfg)
+	path := tablePath(cfg.Dir, slices.Max(tableIDs(t, cfg.Dir)))
+	flipInPlace(t, path, 3, 0x80) // the length of the first key
+	mustGet(t, s, k)              // The read that finds the corruption caches nothing.
+	if got := values(mustGet(t, s, k)); got != "old" {
+		t.Fatalf("with the corrupt block, the key has %q", got)
+	}
+	flipInPlace(t, path, 3, 0x80)
+	s.readRecord(readTxn(s), k, readAll) // This bypasses the cache, as a scan does.
+	if got := values(mustPut(t, s, k, vclock.Write{Context: old.Clock, Value: []byte("new")})); got != "hidden,new" && got != "new,hidden" {
+		t.Errorf("the key has %q", got)
 	}
 }

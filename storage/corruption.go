@@ -87,6 +87,7 @@ func (s *Store) reportCorruptBlock(id engine.BlockID, from, to []byte, cause err
 	if cause == nil { // The block is currently valid.
 		if _, wasCorrupt := s.corruptBlocks.errors[id]; wasCorrupt {
 			s.ResetDerived() // The block's records are back, and a build may have skipped them.
+			s.cache.clear()  // The cache may have the older versions that reads found instead.
 		}
 		delete(s.corruptBlocks.errors, id)
 		return
