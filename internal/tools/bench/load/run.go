@@ -36,6 +36,7 @@ type Config struct {
 	Rate     float64       // total operations per second in an open loop, or 0 for a closed loop
 	WarmUp   time.Duration // unmeasured time at the start
 	For      time.Duration // measured time
+	MaxOps   int64         // if positive, a closed loop ends early after this many measured operations
 	Interval time.Duration // resolution of the timeline
 	Seed     uint64        // seed of the operations and values
 	// Baseline is the length of an initial part of For whose operations are also reported
@@ -50,6 +51,7 @@ type Config struct {
 type Run struct {
 	Config
 	start    atomic.Pointer[time.Time] // set once all clients are connected
+	started  atomic.Int64              // measured operations; counted only with MaxOps
 	recorder *recorder
 }
 
@@ -85,6 +87,9 @@ func (r *Run) Do(ctx context.Context) (*Outcome, error) {
 	wg.Wait()
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
+	}
+	if r.started.Load() > r.MaxOps {
+		r.recorder.length = min(r.For, r.elapsed()-r.WarmUp)
 	}
 	return r.recorder.buildOutcome(), nil
 }
@@ -234,6 +239,9 @@ func (c *worker) runOperations(ctx context.Context) {
 func (c *worker) awaitNextOp() (start time.Duration, ok bool) {
 	r := c.run
 	now, end := r.elapsed(), r.WarmUp+r.For
+	if r.MaxOps > 0 && now >= r.WarmUp && r.started.Add(1) > r.MaxOps {
+		return 0, false
+	}
 	if r.Rate == 0 || now >= end {
 		return now, now < end
 	}

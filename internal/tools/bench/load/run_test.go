@@ -15,6 +15,18 @@ import (
 	"cartwheel/internal/tools/bench/workload"
 )
 
+// MaxOps excludes the warm-up, and the rate refers to the time that the operations took.
+func TestMaxOpsEndsRunEarly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeNodes(respondAfter10ms)
+		c := f.loadConfig(t, "put", 6, time.Hour)
+		c.WarmUp, c.MaxOps = time.Second, 1200
+		if all := f.run(t, c).Ops[0]; all.Count != 1200 || math.Abs(all.Rate-600) > 5 {
+			t.Errorf("%d operations at %.0f per second, want 1200 at 600", all.Count, all.Rate)
+		}
+	})
+}
+
 // In a closed loop, each client executes one operation after the other. Only the operations of the
 // measured time are counted.
 func TestClosedLoop(t *testing.T) {
