@@ -1,11 +1,8 @@
 package sizebench
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -45,33 +42,10 @@ func awaitQuietDisk(b *testing.B, nodes []*e2e.Node) {
 	})
 }
 
-// visitFiles opens each file at or below root that is not empty. It skips the files that a node deletes in the meantime.
-func visitFiles(root string, visit func(fd, size int) error) error {
-	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || !entry.Type().IsRegular() {
-			return err
-		}
-		f, err := os.Open(path)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		defer f.Close()
-		info, err := f.Stat()
-		if err != nil || info.Size() == 0 {
-			return err
-		}
-		return visit(int(f.Fd()), int(info.Size()))
-	})
-}
-
 // evict removes the files of stopped nodes from the page cache.
 func evict(b *testing.B, nodes ...*e2e.Node) {
 	for _, n := range nodes {
-		check(b, visitFiles(n.Dir, func(fd, _ int) error {
-			return errors.Join(unix.Fdatasync(fd), unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED))
-		}))
+		check(b, Evict(n.Dir))
 	}
 }
 
@@ -108,9 +82,9 @@ const quotaPeriodMicros = 20_000
 // killed and the cgroup is removed.
 func limitCPU(b *testing.B, n *e2e.Node, percent int) {
 	quota, length := strconv.Itoa(quotaPeriodMicros*percent/100), strconv.Itoa(quotaPeriodMicros)
-	parent, limits := "/sys/fs/cgroup", [][2]string{{"cpu.max", quota + " " + length}}
+	parent := "/sys/fs/cgroup"
 	if _, err := os.Stat(parent + "/cpu/cpu.cfs_quota_us"); err == nil { // cgroup v1
-		parent, limits = parent+"/cpu", [][2]string{{"cpu.cfs_period_us", length}, {"cpu.cfs_quota_us", quota}}
+		parent += "/cpu"
 	}
 	dir, err := os.MkdirTemp(parent, "cartwheel-bench-")
 	if err != nil {
@@ -120,10 +94,8 @@ func limitCPU(b *testing.B, n *e2e.Node, percent int) {
 		n.Kill()
 		e2e.Eventually(b, e2e.ShortTimeout, "the cgroup is removed", func() error { return os.Remove(dir) })
 	})
-	if _, err := os.Stat(filepath.Join(dir, limits[0][0])); err != nil {
+	if err := SetCgroup(dir, "cpu.max="+quota+" "+length, "cpu.cfs_period_us="+length, "cpu.cfs_quota_us="+quota); err != nil {
 		b.Skipf("needs the cpu controller below %s: %v", parent, err)
 	}
-	for _, file := range append(limits, [2]string{"cgroup.procs", strconv.Itoa(n.Pid())}) {
-		e2e.WriteFile(b, filepath.Join(dir, file[0]), file[1])
-	}
+	check(b, SetCgroup(dir, "cgroup.procs="+strconv.Itoa(n.Pid())))
 }
