@@ -8,8 +8,7 @@ import (
 	"cartwheel/internal/tools/bench/load"
 )
 
-// baselineSystem returns the minimal server in internal/devtools/baseline. It keeps all records in memory, so it is not measured
-// with larger numbers of keys.
+// baselineSystem returns the minimal server in internal/devtools/baseline.
 func baselineSystem() *system {
 	return &system{
 		name: "floor-versions", source: "./internal/devtools/baseline", measureTail: true,

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 
 	"cartwheel/client"
@@ -11,6 +13,9 @@ import (
 )
 
 const cartwheelSource = "./cmd/cartwheel"
+
+// baselineName names the system that runs the binary of --baseline.
+const baselineName = "baseline"
 
 // sharedMemory is the memory budget of each node, chosen so that three nodes together use as much
 // as one node would by default.
@@ -34,7 +39,7 @@ func cartwheelSystem(name string, n cartwheelConfig) *system {
 		acked = "in the page cache of 2 of 3 replicas, so a power cut can lose it"
 	}
 	s := &system{
-		name: name, source: cartwheelSource, measureTail: name == "cartwheel", measureLargeData: n.durability == "fsync",
+		name: name, source: cartwheelSource, measureTail: name == "cartwheel",
 		setting: "3 nodes, N=3, durability=" + n.durability + ", memory=" + n.memory + ", bucket with allow_mult=false; " + clients,
 		ops: []op{
 			{put, "PUT W=2", acked + "; eventually consistent, not linearizable; of concurrent writes the last one wins " +
@@ -52,6 +57,9 @@ func cartwheelSystem(name string, n cartwheelConfig) *system {
 		s.ops = append(s.ops, op{compareAndSet, "PUT If-Match", written}, op{create, "PUT If-None-Match", written},
 			op{getLinearizable, "GET linearizable", "linearizable per key: 2 of 3 replicas have the same version"},
 			op{putOneKey, "PUT, one key", written})
+	}
+	if n.goClient {
+		s.ops = append(s.ops, op{putV1, "/v1 PUT W=2", "as PUT W=2, after a read with R=2; sent by net/http without a context or a request id"})
 	}
 	if name == "cartwheel" {
 		s.setting += "; its Go client for batches"
@@ -124,14 +132,18 @@ func (n cartwheelConfig) start(ctx context.Context, c *cluster) error {
 		}
 		return nil
 	}
+	plain := &http.Transport{MaxIdleConnsPerHost: math.MaxInt, IdleConnTimeout: requestTimeout}
 	c.configureLoad = func(l *load.Config, op string) {
 		read := client.GetOptions{Quorum: client.Quorum{R: map[string]string{getQuorum: "2", getOne: "1"}[op]}}
-		l.Connect = func(context.Context, int) (load.Operate, error) {
+		l.Connect = func(_ context.Context, i int) (load.Operate, error) {
 			return c.wrapOperation(func(ctx context.Context, key string, value []byte) (err error) {
 				at := client.Key{Bucket: bucket.Name, Key: key}
-				if op == put {
+				switch op {
+				case put:
 					_, err = shared.Put(ctx, at, client.Value{Body: value}, client.PutOptions{Quorum: client.Quorum{W: "2"}})
-				} else {
+				case putV1:
+					err = putPlainly(ctx, plain, "http://"+web[i%len(web)]+"/v1/buckets/"+bucket.Name+"/keys/"+key, value)
+				default:
 					_, err = shared.Get(ctx, at, read)
 				}
 				return err
@@ -139,6 +151,23 @@ func (n cartwheelConfig) start(ctx context.Context, c *cluster) error {
 		}
 	}
 	return nil
+}
+
+// putPlainly sends a PUT with net/http, because the Go client would add a request id, and the minimal client of package
+// load would use less CPU time than etcd's client.
+func putPlainly(ctx context.Context, transport *http.Transport, url string, value []byte) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPut, url, bytes.NewReader(value))
+	if err != nil {
+		return err
+	}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	if response.StatusCode != http.StatusNoContent {
+		err = load.StatusError(response.StatusCode)
+	}
+	return errors.Join(err, response.Body.Close())
 }
 
 // setProperties sets properties of a bucket, and waits until every node has received them.

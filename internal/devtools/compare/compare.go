@@ -56,8 +56,8 @@ func (p *plan) runSession(ctx context.Context, v session, report *Report) {
 		c, err := s.startCluster(ctx, filepath.Join(dir, s.name))
 		defer func() { failed("stop "+s.name, c.close()) }()
 		report.Systems[slices.Index(p.systems, s)].Commands = c.commands
-		if !failed("start "+s.name, err) && (p.linearizableOnly || !failed("fill "+s.name, p.fillOneByOne(ctx, c, p.keys))) {
-			healthy[s], c.storedKeys = c, p.keys
+		if !failed("start "+s.name, err) && (p.linearizableOnly || p.moreDataOnly || !failed("fill "+s.name, p.fillOneByOne(ctx, c, p.keys))) {
+			healthy[s] = c
 		}
 	}
 	for _, s := range v.trials {
@@ -70,21 +70,21 @@ func (p *plan) runSession(ctx context.Context, v session, report *Report) {
 			delete(healthy, s.system)
 			continue
 		}
-		report.Samples = append(report.Samples, sample)
+		if s.index != warmUpIndex {
+			report.Samples = append(report.Samples, sample)
+		}
 		fmt.Fprintln(p.log, "  "+sample.logLine())
 	}
 }
 
-// runTrial loads any additional keys that the trial needs, and then measures the trial. It adds the
+// runTrial prepares the data that the trial needs, and then measures the trial. It adds the
 // throughput of a closed-loop trial to c.rates. A trial that measures tail latency runs at half the
 // median of those rates. It also returns an error if a server has exited.
 func (p *plan) runTrial(ctx context.Context, c *cluster, s trial) (Sample, error) {
-	if s.keys > c.storedKeys {
-		fmt.Fprintf(p.log, "  grows to %d keys\n", s.keys)
-		if err := p.addKeys(ctx, c, c.storedKeys, s.keys); err != nil {
-			return Sample{}, fmt.Errorf("fill with %d keys: %w", s.keys, err)
+	if p.moreDataOnly {
+		if err := p.prepareMoreData(ctx, c, s); err != nil {
+			return Sample{}, err
 		}
-		c.storedKeys = s.keys
 	}
 	if slices.Contains(linearizableOps(), s.name) && c.versions == nil {
 		if err := p.fillRegisters(ctx, c); err != nil {
@@ -130,9 +130,9 @@ func (p *plan) loadConfig(c *cluster, op string, keys int) (l load.Config, err e
 	return l, err
 }
 
-// measureTrial runs the load of one trial, and returns its throughput, latency and CPU time. Except
-// in the phase with more keys, it then waits until the servers are idle, and counts that CPU time
-// too. Only trials of the tail phase use openLoopRate, which is in operations per second.
+// measureTrial runs the load of one trial, and returns its throughput, latency, CPU time and disk reads. It then waits
+// until the servers are idle, and counts that work too. Only trials of the tail phase use openLoopRate, which is in
+// operations per second.
 func (p *plan) measureTrial(ctx context.Context, c *cluster, s trial, openLoopRate float64) (Sample, error) {
 	if s.phase == phaseLarge {
 		large := *p
@@ -145,26 +145,40 @@ func (p *plan) measureTrial(ctx context.Context, c *cluster, s trial, openLoopRa
 	}
 	// Each trial has its own seed, or it would request the same keys as the previous trial.
 	l.For, l.Seed = s.duration, p.seed+uint64(s.round*p.trials+s.index)
+	idlePeriod := idleAfterTrial
+	if p.moreDataOnly {
+		idlePeriod = idleAfterLoad
+		if err := p.configureMoreDataLoad(&l, s); err != nil {
+			return Sample{}, err
+		}
+	}
 	if s.phase == phaseTail {
 		if openLoopRate <= 0 {
 			return Sample{}, errors.New("cannot measure at half of the highest rate, because that rate is 0")
 		}
 		l.Rate = openLoopRate
 	}
-	type used struct{ servers, generator float64 }
-	now := func() used { return used{c.serverCPUSeconds(), cpuSeconds(os.Getpid())} }
-	atStart := make(chan used, 1)
-	l.OnMeasurementStart = func() { atStart <- now() }
+	type used struct{ servers, generator, pagesRead float64 }
+	now := func() used { return used{c.serverCPUSeconds(), cpuSeconds(os.Getpid()), c.sumOverServers(pagesRead)} }
+	atStart, compacted := make(chan used, 1), make(chan error, 1)
+	l.OnMeasurementStart = func() {
+		atStart <- now()
+		if p.moreDataOnly && s.name == put && s.index != warmUpIndex && c.compactHistory != nil {
+			go func() { compacted <- c.compactHistory(ctx) }()
+		} else {
+			compacted <- nil
+		}
+	}
 	out, err := load.New(l).Do(ctx)
 	if err != nil {
 		return Sample{}, err
 	}
-	// Background work after a trial counts as the system's CPU time, and must not slow down the
-	// next system. A system that runs alone continues immediately.
-	if s.phase != phaseGrown {
-		if err := c.waitUntilIdle(ctx, idleAfterTrial); err != nil {
-			return Sample{}, err
-		}
+	if err := <-compacted; err != nil {
+		return Sample{}, fmt.Errorf("compact the history: %w", err)
+	}
+	// Background work after a trial counts as the system's CPU time, and must not slow down the next system.
+	if err := c.waitUntilIdle(ctx, idlePeriod); err != nil {
+		return Sample{}, err
 	}
 	before, after, all := <-atStart, now(), out.Ops[0]
 	unfinished := all.Errors["unfinished"]
@@ -175,13 +189,14 @@ func (p *plan) measureTrial(ctx context.Context, c *cluster, s trial, openLoopRa
 	if singleOpOf(s.name) != "" {
 		keysPerOp = float64(p.batches.Keys)
 	}
-	perKey := func(seconds float64) float64 { return seconds * 1e6 / float64(max(succeeded, 1)) / keysPerOp }
+	perKey := func(total float64) float64 { return total / float64(max(succeeded, 1)) / keysPerOp }
 	return Sample{
 		Round: s.round + 1, Trial: s.index + 1, System: c.name,
 		Op: s.name, Label: s.label, Phase: s.phase, Keys: s.keys, Wanted: l.Rate, Rate: all.Rate * keysPerOp, Count: succeeded, Errors: failed,
 		Unfinished: late, Error: c.takeFirstError(),
 		P50: all.Latency.P50, P99: all.Latency.P99, P999: all.Latency.P999,
-		ServerCPU: perKey(after.servers - before.servers), GeneratorCPU: perKey(after.generator - before.generator),
+		ServerCPU: 1e6 * perKey(after.servers-before.servers), GeneratorCPU: 1e6 * perKey(after.generator-before.generator),
+		DiskReads: perKey(after.pagesRead - before.pagesRead),
 	}, nil
 }
 

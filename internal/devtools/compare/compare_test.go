@@ -47,7 +47,7 @@ func shortRunArgs(t *testing.T, more ...string) (dir string, args []string) {
 		t.Fatal(err)
 	}
 	dir = t.TempDir()
-	return dir, append([]string{"--cartwheel", cartwheel, "--rounds", "1", "--turns", "1", "--warm-up", "50ms", "--clients", "4", "--keys", "50", "--grow", "1000", "--bytes", "100", "--large-bytes", "5000", "--large-clients", "6", "--dir", dir}, more...)
+	return dir, append([]string{"--cartwheel", cartwheel, "--rounds", "1", "--turns", "1", "--warm-up", "50ms", "--clients", "4", "--keys", "50", "--bytes", "100", "--large-bytes", "5000", "--large-clients", "6", "--dir", dir}, more...)
 }
 
 // lacksFigures reports whether a sample has too few operations to yield a rate, or one tick of the
@@ -97,7 +97,7 @@ func TestComparison(t *testing.T) {
 		}
 	}
 	for _, s := range r.Systems {
-		want := map[string]int{"cartwheel": 17, "cartwheel-go": 11, "cartwheel-os": 3, "etcd": 5, "etcd-shared": 17, "redis": 10, "floor-versions": 4}[s.Name]
+		want := map[string]int{"cartwheel": 15, "cartwheel-go": 9, "cartwheel-os": 3, "etcd": 5, "etcd-shared": 15, "redis": 10, "floor-versions": 4}[s.Name]
 		if samples[s.Name] != want || len(s.Commands) != 3 || s.Version == "" {
 			t.Errorf("%+v has %d samples, want %d", s, samples[s.Name], want)
 		}
@@ -191,7 +191,7 @@ func TestLinearizableFlagSelectsItsOperations(t *testing.T) {
 }
 
 func TestUsageErrors(t *testing.T) {
-	for _, args := range []string{"--rounds 0", "--turns 0", "--clients -1", "--for 0s", "--tail -1s", "--grow many", "--large-bytes -1", "--large-clients 0", "--batch-clients -1", "--batches --feed", "extra",
+	for _, args := range []string{"--rounds 0", "--turns 0", "--clients -1", "--for 0s", "--tail -1s", "--more-data --batches", "--more-data --limited-keys 5", "--more-data --cycles -1", "--feed --baseline x", "--large-bytes -1", "--large-clients 0", "--batch-clients -1", "--batches --feed", "extra",
 		"--failures --feed", "--failures --faults flood", "--failures --rate 0", "--failures --keys 10", "--failures --rounds 2", "--ops put,put", "--svg x", "--nonsense"} {
 		if code := run(t.Context(), strings.Fields(args), &bytes.Buffer{}, &bytes.Buffer{}); code != 2 {
 			t.Errorf("%s: code %d", args, code)

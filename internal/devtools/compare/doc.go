@@ -9,9 +9,8 @@
 // Each round starts all systems in empty directories and loads the keys. It then runs trials of 10 s,
 // in which one system is under load while the others are idle. Every operation is measured in a
 // closed loop. Writes and quorum reads are also measured in an open loop, at half of the rate that
-// the same system has just reached. After the rounds, some systems run alone and are measured with
-// increasing numbers of keys. The load generator runs in this process, so its CPU time is reported
-// separately from the servers'.
+// the same system has just reached. The load generator runs in this process, so its CPU time is
+// reported separately from the servers'.
 //
 // Read-modify-write is measured in a Cartwheel bucket with the default properties, and with optimistic
 // transactions in the other stores.
@@ -30,6 +29,8 @@
 //
 // With --failures, the command instead measures the latency of Cartwheel and etcd while one server fails.
 // docs/measure/failures.md describes the method. Start reading at failure.go.
+//
+// With --more-data, the command instead measures large data, in memory and under a memory limit. Start reading at moredata.go.
 //
 // The report gives the median, minimum and maximum over the trials, and each ratio in its tables
 // divides two printed medians. It also states each system's guarantees, without which the

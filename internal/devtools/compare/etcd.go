@@ -23,10 +23,11 @@ func etcdSystem(name string, shared bool) *system {
 	const written = "fsynced in the raft log of 2 of 3 members and applied; linearizable, one order for all keys; needs a leader"
 	const confirmed = "linearizable: a majority has confirmed that nothing newer is committed"
 	s := &system{
-		name: name, program: "etcd", debianPackage: "etcd-server", measureTail: true, hasFeed: true, measureLargeData: shared,
+		name: name, program: "etcd", debianPackage: "etcd-server", measureTail: true, hasFeed: true,
 		measureLargeValues: shared, setting: "3 members; " + clients,
 		ops: []op{
 			{put, "put", written},
+			{putUncompacted, "put, history kept", written},
 			{getQuorum, "get (linearizable)", confirmed},
 			{getOne, "get (serializable)", "reads from one member, so the value may be stale"},
 		},
@@ -100,6 +101,13 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 	}
 	c.feed = &etcdFeed{open: open}
 	c.putMany = etcdBatcher{opened[0]}.put
+	c.compactHistory = func(ctx context.Context) error {
+		latest, err := opened[0].Get(ctx, "ready")
+		if err == nil {
+			_, err = opened[0].Compact(ctx, latest.Header.Revision, clientv3.WithCompactPhysical())
+		}
+		return err
+	}
 	if shared {
 		c.connectBatcher = func(i int) batcher { return etcdBatcher{opened[i%len(web)]} }
 		c.connectRegisters = func(_ context.Context, i int) (registers, error) { return etcdRegisters{opened[i%len(web)]}, nil }
@@ -119,7 +127,7 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 		}
 		l.Connect = func(_ context.Context, i int) (load.Operate, error) {
 			return c.wrapOperation(func(ctx context.Context, key string, value []byte) error {
-				if op == put {
+				if op == put || op == putUncompacted {
 					_, err := clients[i].Put(ctx, key, string(value))
 					return err
 				}

@@ -24,15 +24,6 @@ const (
 	idleTimeout    = time.Minute
 )
 
-// addKeys bulk-loads the keys in [first, end), and waits until the servers have finished the
-// resulting background work.
-func (p *plan) addKeys(ctx context.Context, c *cluster, first, end int) error {
-	if err := p.fillInBulk(ctx, c, first, end); err != nil {
-		return err
-	}
-	return c.waitUntilIdle(ctx, idleAfterLoad)
-}
-
 // fillOneByOne writes the given number of keys, each with its own request.
 func (p *plan) fillOneByOne(ctx context.Context, c *cluster, keys int) error {
 	config, err := p.loadConfig(c, put, keys)

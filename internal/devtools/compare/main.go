@@ -13,7 +13,6 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -24,10 +23,10 @@ import (
 // options holds the command's flags.
 type options struct {
 	plan
-	systemNames    string
-	cartwheel      string
-	json, markdown string
-	svg, redraw    string
+	systemNames         string
+	cartwheel, baseline string
+	json, markdown      string
+	svg, redraw         string
 }
 
 func main() {
@@ -56,12 +55,15 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	f.BoolVar(&o.failuresOnly, "failures", false, "measure only the latency while one server fails, by default with --systems "+
 		failureSystems+" --keys 500 --warm-up 1s")
 	o.failures.defineFlags(f)
+	f.BoolVar(&o.moreDataOnly, "more-data", false, "measure only large data, in memory and under a memory limit, by default with --systems "+
+		moreDataSystems+" --keys 1000000 --rounds 1 --turns 3 --for 5s --warm-up 2s")
+	o.moreData.defineFlags(f)
+	f.StringVar(&o.baseline, "baseline", "", "a second binary of Cartwheel, which is measured like the first of --systems")
 	f.StringVar(&o.svg, "svg", "", "with --failures or --redraw, file for the chart of latency over time")
 	f.StringVar(&o.redraw, "redraw", "", "measure nothing, and write the tables and the chart of the results in this JSON file")
 	f.StringVar(&o.cartwheel, "cartwheel", "", "Cartwheel's binary (default: build it from this source)")
 	f.IntVar(&o.clients, "clients", 64, "clients, each with one request outstanding")
 	f.IntVar(&o.keys, "keys", 10_000, "keys, drawn uniformly")
-	grow := f.String("grow", "1000000", "larger numbers of keys, at which etcd-shared and the Cartwheel systems that fsync are measured again")
 	f.IntVar(&o.valueBytes, "bytes", 1024, "size of a value")
 	f.IntVar(&o.large.Bytes, "large-bytes", 100_000, "size of a value in the trials with large values; 0 skips these trials")
 	f.IntVar(&o.large.Clients, "large-clients", 16, "clients in the trials with large values")
@@ -77,10 +79,14 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
+	isFalse := func(set bool) bool { return !set }
 	switch {
-	case o.linearizableOnly && o.feedOnly, o.batchesOnly && (o.linearizableOnly || o.feedOnly),
-		o.failuresOnly && (o.linearizableOnly || o.feedOnly || o.batchesOnly):
-		return nil, errors.New("use only one of --linearizable, --batches, --feed and --failures")
+	case len(slices.DeleteFunc([]bool{o.linearizableOnly, o.batchesOnly, o.feedOnly, o.failuresOnly, o.moreDataOnly}, isFalse)) > 1:
+		return nil, errors.New("use only one of --linearizable, --batches, --feed, --failures and --more-data")
+	case o.baseline != "" && (o.feedOnly || o.failuresOnly):
+		return nil, errors.New("--feed and --failures cannot measure a --baseline")
+	case o.moreDataOnly:
+		o.systemNames, o.keys, o.rounds, o.trials, o.trialDuration, o.warmUp = moreDataSystems, 1_000_000, 1, 3, 5*time.Second, 2*time.Second
 	case o.failuresOnly:
 		o.systemNames, o.keys, o.warmUp, o.rounds = failureSystems, 500, time.Second, 1
 	case o.batchesOnly:
@@ -113,20 +119,14 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 		return nil, errors.New("use 0 to 10000 --batch-clients")
 	}
 	o.batches.Keys = min(maxBatchKeys, o.keys, bulkBytes/o.valueBytes)
-	if o.linearizableOnly || o.feedOnly || o.failuresOnly {
+	if !o.isFullComparison() && !o.batchesOnly {
 		o.batches = BatchSettings{}
 	}
-	for text := range strings.FieldsSeq(strings.ReplaceAll(*grow, ",", " ")) {
-		keys, err := strconv.Atoi(text)
-		if err != nil || keys < 0 {
-			return nil, fmt.Errorf("--grow %q: use numbers of keys, separated by commas", text)
-		}
-		if keys > o.keys && !slices.Contains(o.largerKeyCounts, keys) {
-			o.largerKeyCounts = append(o.largerKeyCounts, keys)
-		}
+	if !o.moreDataOnly {
+		o.moreData = MoreDataSettings{}
+		return o, nil
 	}
-	slices.Sort(o.largerKeyCounts)
-	return o, nil
+	return o, o.moreData.check(o.keys)
 }
 
 // choiceFlag defines a flag that selects some of the choices, and by default all of them.
@@ -202,6 +202,9 @@ func (o *options) redrawReport(stdout io.Writer) error {
 // runComparison measures the selected systems in a temporary directory. It may return a partial
 // report together with an error.
 func (o *options) runComparison(ctx context.Context, log io.Writer) (*Report, error) {
+	if o.moreDataOnly && os.Geteuid() != 0 {
+		return nil, errors.New("run --more-data as root, because it locks files in memory and creates cgroups")
+	}
 	start := time.Now()
 	dir, err := os.MkdirTemp(o.dir, "cartwheel-peers-")
 	if err != nil {
@@ -220,7 +223,7 @@ func (o *options) runComparison(ctx context.Context, log io.Writer) (*Report, er
 	report := &Report{
 		Schema: reportSchema, StartedAt: start, Machine: bench.Machine(), FileSystem: fileSystem(ctx, dir), FsyncMicros: fsync, Missing: missing,
 		Load:    Settings{o.clients, o.keys, o.valueBytes, o.warmUp.Seconds(), o.trialDuration.Seconds(), o.tailDuration.Seconds(), o.rounds, o.trials},
-		Batches: o.batches,
+		Batches: o.batches, MoreData: o.moreData,
 	}
 	if o.large.Bytes > 0 && o.isFullComparison() {
 		report.Large = o.large
@@ -283,6 +286,9 @@ func (o *options) selectSystems(ctx context.Context) (missing []string, err erro
 		if o.failuresOnly && !slices.Contains(strings.Split(failureSystems, ","), name) {
 			return nil, fmt.Errorf("--failures cannot measure %s: choose from %s", name, failureSystems)
 		}
+		if o.moreDataOnly && !slices.Contains(strings.Split(moreDataSystems, ","), name) {
+			return nil, fmt.Errorf("--more-data cannot measure %s: choose from %s", name, moreDataSystems)
+		}
 		if err := o.locateProgram(ctx, s); err != nil {
 			missing = append(missing, name+": "+err.Error())
 			fmt.Fprintln(o.log, missing[len(missing)-1])
@@ -290,7 +296,15 @@ func (o *options) selectSystems(ctx context.Context) (missing []string, err erro
 		}
 		o.systems = append(o.systems, s)
 	}
-	return missing, context.Cause(ctx)
+	if o.baseline != "" {
+		if len(o.systems) == 0 || o.systems[0].source != cartwheelSource {
+			return nil, errors.New("with --baseline, the first of --systems must be a Cartwheel system that can run")
+		}
+		s := *o.systems[0]
+		s.name, o.systems = baselineName, append(o.systems, &s)
+		err = (&options{cartwheel: o.baseline}).locateProgram(ctx, &s)
+	}
+	return missing, errors.Join(err, context.Cause(ctx))
 }
 
 // locateProgram finds or builds the server binary of s, and sets s.program and s.version.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -15,7 +16,6 @@ type plan struct {
 	ops              []string // the operations to measure; nil selects all
 	clients          int
 	keys             int
-	largerKeyCounts  []int // the additional numbers of keys to measure, ascending
 	valueBytes       int
 	large            LargeSettings
 	batches          BatchSettings
@@ -28,6 +28,8 @@ type plan struct {
 	feed             FeedSettings
 	failuresOnly     bool // measures latency while one server fails, instead of all operations
 	failures         failureSettings
+	moreDataOnly     bool // measures large data in memory and under a memory limit, instead of all operations
+	moreData         MoreDataSettings
 	rounds           int
 	trials           int    // per operation and round
 	dir              string // the parent of the systems' data directories
@@ -37,7 +39,7 @@ type plan struct {
 
 // isFullComparison reports whether no flag has restricted the comparison to one of its parts.
 func (p *plan) isFullComparison() bool {
-	return !p.linearizableOnly && !p.batchesOnly && !p.feedOnly && !p.failuresOnly
+	return !p.linearizableOnly && !p.batchesOnly && !p.feedOnly && !p.failuresOnly && !p.moreDataOnly
 }
 
 // session is a set of clusters that run at the same time, and the trials to run on them.
@@ -59,20 +61,10 @@ type trial struct {
 	round, index int
 }
 
-// sessions returns one session for each round, followed by one session for each system that is
-// measured with more keys. Those systems run alone because their data would not fit into memory
-// together.
+// sessions returns one session for each round.
 func (p *plan) sessions() (all []session) {
 	for round := range p.rounds {
 		all = append(all, session{fmt.Sprint("round", round+1), p.systems, p.roundTrials(round)})
-	}
-	for _, s := range p.systems {
-		if s.measureLargeData && len(p.largerKeyCounts) > 0 && p.isFullComparison() {
-			all = append(all, session{"grown", []*system{s}, p.largeDataTrials(s)})
-		}
-	}
-	for i := range all {
-		all[i].trials = slices.DeleteFunc(all[i].trials, func(t trial) bool { return p.ops != nil && !slices.Contains(p.ops, t.name) })
 	}
 	return all
 }
@@ -83,9 +75,14 @@ func (p *plan) sessions() (all []session) {
 func (p *plan) roundTrials(round int) (all []trial) {
 	random := rand.New(rand.NewPCG(p.seed, uint64(round)))
 	add := func(name, phase string, duration time.Duration, index int) {
+		if p.ops != nil && !slices.Contains(p.ops, name) && index != warmUpIndex {
+			return
+		}
 		keys := p.keys
 		if phase == phaseLarge {
 			keys = min(keys, maxLargeKeys)
+		} else if strings.HasPrefix(phase, phaseLimited) {
+			keys = p.moreData.LimitedKeys
 		}
 		for _, i := range random.Perm(len(p.systems)) {
 			s := p.systems[i]
@@ -93,6 +90,17 @@ func (p *plan) roundTrials(round int) (all []trial) {
 				all = append(all, trial{s.ops[at], s, phase, duration, keys, round, index})
 			}
 		}
+	}
+	if p.moreDataOnly {
+		for _, phase := range p.moreData.Phases {
+			add(put, phase, p.moreData.WarmUp, warmUpIndex)
+			for turn := range p.trials {
+				for _, name := range []string{putV1, put, putUncompacted, getQuorum} {
+					add(name, phase, p.trialDuration, turn)
+				}
+			}
+		}
+		return all
 	}
 	addAtHighestRate := func(names ...string) {
 		for _, name := range names {
@@ -145,39 +153,17 @@ func (s *system) takesPartIn(phase string) bool {
 	return true
 }
 
-// grownWriteFactor lengthens the trials that write to large data. A store can postpone its compactions for half a minute, so
-// short trials would miss their cost.
-const grownWriteFactor = 3
-
-// largeDataTrials returns the trials of s for each larger number of keys, in ascending order, so
-// that each key is loaded only once. Writes and quorum reads alternate. A trial of reads lasts as long as
-// all such trials in a round, and a trial of writes lasts longer.
-func (p *plan) largeDataTrials(s *system) (all []trial) {
-	for _, keys := range p.largerKeyCounts {
-		for round := range p.rounds {
-			for _, o := range s.ops {
-				switch duration := p.trialDuration * time.Duration(p.trials); o.name {
-				case put:
-					all = append(all, trial{o, s, phaseGrown, duration * grownWriteFactor, keys, round, 0})
-				case getQuorum:
-					all = append(all, trial{o, s, phaseGrown, duration, keys, round, 0})
-				}
-			}
-		}
-	}
-	return all
-}
-
 // estimateDuration returns roughly how long the comparison will take.
 func (p *plan) estimateDuration() (all time.Duration) {
 	if p.feedOnly {
 		return p.estimateFeedDuration()
 	}
-	const perSystem, perKey = 4 * time.Second, 120 * time.Microsecond // to start and stop a system, and to bulk-load a key
+	// These are the times to start and stop a system, to bulk-load a key, and for a write of a compaction cycle.
+	const perSystem, perKey, perWrite = 4 * time.Second, 120 * time.Microsecond, 450 * time.Microsecond
 	for _, v := range p.sessions() {
 		keys := 0
 		for _, s := range v.trials {
-			all += p.warmUp + s.duration + idleAfterTrial
+			all += p.warmUp + cmp.Or(perWrite*time.Duration(p.cycleWrites(s)), s.duration) + idleAfterTrial
 			keys = max(keys, s.keys)
 		}
 		all += time.Duration(len(v.systems)) * (perSystem + perKey*time.Duration(keys))
@@ -187,7 +173,7 @@ func (p *plan) estimateDuration() (all time.Duration) {
 
 // allOps returns the names of all operations, in the order of the table.
 func allOps() []string {
-	return append([]string{put, putBatch, getQuorum, getBatch, getOne, readModifyWrite}, linearizableOps()...)
+	return append([]string{putV1, put, putUncompacted, putBatch, getQuorum, getBatch, getOne, readModifyWrite}, linearizableOps()...)
 }
 
 // emptyRows returns the rows of the final table in their order, without measurements.
@@ -199,11 +185,11 @@ func (p *plan) emptyRows() (all []Row) {
 			}
 		}
 	}
-	phases := []string{phaseMax, phaseTail, phaseBatch, phaseLarge, phaseGrown}
+	phases := append([]string{phaseMax, phaseTail, phaseBatch, phaseLarge}, moreDataPhases()...)
 	ops := allOps()
 	systems := systemNames(p.systems)
 	slices.SortFunc(all, func(a, b Row) int {
-		return cmp.Or(slices.Index(phases, a.Phase)-slices.Index(phases, b.Phase), slices.Index(ops, a.Op)-slices.Index(ops, b.Op), a.Keys-b.Keys,
+		return cmp.Or(slices.Index(phases, a.Phase)-slices.Index(phases, b.Phase), slices.Index(ops, a.Op)-slices.Index(ops, b.Op),
 			slices.Index(systems, a.System)-slices.Index(systems, b.System))
 	})
 	return all

@@ -21,16 +21,17 @@ type Report struct {
 	FileSystem string         `json:"file_system"` // the file system of the data directories
 	// FsyncMicros is the median duration of an fsync on that file system, measured before any
 	// server started.
-	FsyncMicros float64        `json:"fsync_us"`
-	Load        Settings       `json:"load"`
-	Large       LargeSettings  `json:"large_values,omitzero"`
-	Batches     BatchSettings  `json:"batches,omitzero"`
-	Systems     []SystemReport `json:"systems"`
-	Rows        []Row          `json:"rows"`
-	Samples     []Sample       `json:"samples"`            // the measurements from which Rows is computed
-	Feed        *FeedReport    `json:"feed,omitempty"`     // replaces Rows and Samples with --feed
-	Failures    *FailureReport `json:"failures,omitempty"` // replaces Rows and Samples with --failures
-	Missing     []string       `json:"missing,omitempty"`
+	FsyncMicros float64          `json:"fsync_us"`
+	Load        Settings         `json:"load"`
+	Large       LargeSettings    `json:"large_values,omitzero"`
+	Batches     BatchSettings    `json:"batches,omitzero"`
+	MoreData    MoreDataSettings `json:"more_data,omitzero"`
+	Systems     []SystemReport   `json:"systems"`
+	Rows        []Row            `json:"rows"`
+	Samples     []Sample         `json:"samples"`            // the measurements from which Rows is computed
+	Feed        *FeedReport      `json:"feed,omitempty"`     // replaces Rows and Samples with --feed
+	Failures    *FailureReport   `json:"failures,omitempty"` // replaces Rows and Samples with --failures
+	Missing     []string         `json:"missing,omitempty"`
 }
 
 // Settings describes the load, which is the same for all systems.
@@ -73,7 +74,6 @@ const (
 	phaseTail  = "tail"  // open loop at half of what the closed loop reached in the same round
 	phaseBatch = "batch" // closed loop in which single requests and batches alternate
 	phaseLarge = "large" // closed loop with large values and its own number of clients
-	phaseGrown = "grown" // closed loop with more keys
 )
 
 // Sample is the result of one trial. For batches, the rate and the CPU times refer to keys, while the
@@ -97,6 +97,7 @@ type Sample struct {
 	P999         float64 `json:"p999_us"`
 	ServerCPU    float64 `json:"server_cpu_us"`    // CPU time per operation of all server processes
 	GeneratorCPU float64 `json:"generator_cpu_us"` // CPU time per operation of the load generator
+	DiskReads    float64 `json:"disk_reads"`       // pages of 4 KiB per operation of all server processes
 }
 
 // Spread is the median, minimum and maximum of a value over the trials.
@@ -123,6 +124,7 @@ type Row struct {
 	P999         Spread `json:"p999_us"`
 	ServerCPU    Spread `json:"server_cpu_us"`
 	GeneratorCPU Spread `json:"generator_cpu_us"`
+	DiskReads    Spread `json:"disk_reads"`
 	// CPURatioToSingle is the servers' CPU time per key of a batch, divided by that of a single request to the same system.
 	CPURatioToSingle Spread `json:"server_cpu_against_single,omitzero"`
 	// Comparisons has an entry for each reference system that has the same operation, in the order
@@ -142,7 +144,15 @@ type Comparison struct {
 
 // referenceSystems returns the systems with which the others are compared. The manual quotes the
 // ratios to the first one.
-func referenceSystems() []string { return []string{"etcd-shared", "etcd"} }
+func referenceSystems() []string { return []string{"etcd-shared", "etcd", baselineName} }
+
+// referenceOp returns the operation of a reference system with which an operation is compared.
+func referenceOp(reference, op string) string {
+	if op == putV1 && reference != baselineName {
+		return put
+	}
+	return op
+}
 
 // systemNames returns the distinct system names of the items, in the order of their first
 // appearance.
@@ -174,7 +184,7 @@ func spreadOf(values []float64) Spread {
 func computeRows(samples []Sample, order []Row) (all []Row) {
 	pick := func(system, op string, row Row) (found []Sample) {
 		for _, s := range samples {
-			if s.System == system && s.Op == op && s.Phase == row.Phase && s.Keys == row.Keys {
+			if s.System == system && s.Op == op && s.Phase == row.Phase {
 				found = append(found, s)
 			}
 		}
@@ -205,9 +215,10 @@ func computeRows(samples []Sample, order []Row) (all []Row) {
 		row.P999 = summarize(sampleP999)
 		row.ServerCPU = summarize(sampleServerCPU)
 		row.GeneratorCPU = summarize(func(s Sample) float64 { return s.GeneratorCPU })
+		row.DiskReads = summarize(func(s Sample) float64 { return s.DiskReads })
 		row.CPURatioToSingle = trialRatios(rowSamples, pick(row.System, singleOpOf(row.Op), row), sampleServerCPU)
 		for _, base := range referenceSystems() {
-			if against := pick(base, row.Op, row); base != row.System && len(against) > 0 {
+			if against := pick(base, referenceOp(base, row.Op), row); base != row.System && len(against) > 0 {
 				row.Comparisons = append(row.Comparisons, Comparison{
 					base, trialRatios(rowSamples, against, sampleRate), trialRatios(rowSamples, against, sampleP99), trialRatios(rowSamples, against, sampleP999), trialRatios(rowSamples, against, sampleServerCPU)})
 			}

@@ -75,19 +75,6 @@ func TestRowsCompareWithinRounds(t *testing.T) {
 	}
 }
 
-func TestRowsCompareEqualSizes(t *testing.T) {
-	p := plan{systems: allSystems(), rounds: 1, trials: 1, largerKeyCounts: []int{10, 100}}
-	got := computeRows([]Sample{
-		{System: "cartwheel", Op: put, Phase: phaseGrown, Keys: 100, Rate: 6},
-		{System: "cartwheel", Op: put, Phase: phaseGrown, Keys: 10, Rate: 8},
-		{System: "etcd-shared", Op: put, Phase: phaseGrown, Keys: 10, Rate: 4},
-		{System: "etcd-shared", Op: put, Phase: phaseGrown, Keys: 100, Rate: 2},
-	}, p.emptyRows())
-	if len(got) != 4 || got[0].Comparisons[0].Rate != (Spread{2, 2, 2}) || got[2].Comparisons[0].Rate != (Spread{3, 3, 3}) {
-		t.Errorf("%+v", got)
-	}
-}
-
 func TestRowsCompareWithinTrials(t *testing.T) {
 	p := plan{systems: allSystems(), rounds: 1, trials: 2}
 	got := computeRows([]Sample{
@@ -96,21 +83,6 @@ func TestRowsCompareWithinTrials(t *testing.T) {
 	}, p.emptyRows())
 	if len(got) != 2 || got[0].Rounds != 1 || got[0].Comparisons[0].Rate != (Spread{3, 3, 3}) {
 		t.Errorf("%+v", got)
-	}
-}
-
-func TestLargeSizesAreLoadedOnceAndAlone(t *testing.T) {
-	p := plan{systems: allSystems(), rounds: 3, trials: 2, largerKeyCounts: []int{100}}
-	got := map[string][]int{}
-	for _, v := range p.sessions() {
-		for _, s := range v.trials {
-			if s.keys == 100 && s.name == put && len(v.systems) == 1 {
-				got[v.name+" "+s.system.name] = append(got[v.name+" "+s.system.name], s.round)
-			}
-		}
-	}
-	if len(got) != 4 || !slices.Equal(got["grown etcd-shared"], []int{0, 1, 2}) {
-		t.Errorf("measured for the rounds %v", got)
 	}
 }
 

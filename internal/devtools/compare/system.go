@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"cartwheel/internal/testkit/sizebench"
 	"cartwheel/internal/tools/bench/load"
 	"cartwheel/internal/tools/bench/workload"
 	"cartwheel/internal/tools/devcluster"
@@ -26,6 +27,9 @@ const (
 	put       = "put"
 	getQuorum = "get-quorum" // the most consistent read that the store offers
 	getOne    = "get-one"    // a read from a single replica
+	// Only --more-data measures the next two operations.
+	putV1          = "put-v1"          // a put that reads first, which is compared with etcd's put
+	putUncompacted = "put-uncompacted" // etcd's put while its history is not compacted
 	// readModifyWrite reads a key, and writes it back so that a concurrent write is not lost. It counts as one operation.
 	readModifyWrite = "read-modify-write"
 
@@ -55,7 +59,6 @@ type system struct {
 	source             string // the Go package from which program is built
 	version            string // as reported by program
 	measureTail        bool   // whether the system takes part in the tail phase
-	measureLargeData   bool   // whether the system is also measured with more keys
 	measureLargeValues bool   // whether the system is also measured with large values
 	hasFeed            bool   // whether --feed can measure the system
 	ops                []op
@@ -83,12 +86,14 @@ func allSystems() []*system {
 // cluster is a running system.
 type cluster struct {
 	*system
-	dir           string
-	commands      []string // the servers' command lines, with DIR in place of dir
-	servers       []*server
-	hasSlowDisks  bool                                                      // each server starts with a slowDisk
-	configureLoad func(l *load.Config, op string)                           // directs a load to these servers
-	putMany       func(ctx context.Context, values map[string][]byte) error // nil if the system has no bulk load
+	dir            string
+	commands       []string // the servers' command lines, with DIR in place of dir
+	servers        []*server
+	hasSlowDisks   bool                                                      // each server starts with a slowDisk
+	configureLoad  func(l *load.Config, op string)                           // directs a load to these servers
+	putMany        func(ctx context.Context, values map[string][]byte) error // nil if the system has no bulk load
+	compactHistory func(ctx context.Context) error                           // nil if the system compacts its data by itself
+	lockedFiles    sizebench.LockedFiles
 	// connectRegisters returns the i-th client for linearizable keys. It is nil if the system has none.
 	connectRegisters func(ctx context.Context, i int) (registers, error)
 	// connectBatcher returns the i-th client for batches. It is nil if the system has none.
@@ -100,7 +105,8 @@ type cluster struct {
 	feed           feedAccess // nil if the system has no change feed
 	createdKeys    atomic.Int64
 	closers        []func() error
-	storedKeys     int
+	storedKeys     int                   // with --more-data
+	isLimited      bool                  // each server has a memory limit
 	rates          map[string][]float64  // the closed-loop rates measured so far, by operation
 	firstErr       atomic.Pointer[error] // the first failed operation since takeFirstError
 }
@@ -109,9 +115,8 @@ const (
 	requestTimeout = 10 * time.Second
 	// stopTimeout is how long a server may take to shut down before it is killed.
 	stopTimeout = 15 * time.Second
-	// readyTimeout is how long a system may take to become ready. By default, Redis alone waits
-	// five seconds before it syncs its replicas.
-	readyTimeout = 60 * time.Second
+	// readyTimeout is how long a system may take to become ready. A restarted etcd reads all its data first.
+	readyTimeout = 5 * time.Minute
 	pollInterval = 50 * time.Millisecond
 )
 
@@ -150,28 +155,38 @@ func (c *cluster) takeFirstError() string {
 	return ""
 }
 
-// serverCPUSeconds returns the CPU time that the servers have used so far, or 0 if it is unknown.
-func (c *cluster) serverCPUSeconds() (sum float64) {
+// sumOverServers adds up a counter of the servers' processes.
+func (c *cluster) sumOverServers(counter func(pid int) float64) (sum float64) {
 	for _, p := range c.servers {
-		sum += cpuSeconds(p.Pid())
+		sum += counter(p.Pid())
 	}
 	return sum
 }
 
-// cpuSeconds returns the CPU time of a process and its exited children, or 0 on a system without
-// /proc. The children count because Redis forks to write its files.
-func cpuSeconds(pid int) (sum float64) {
-	line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	// The second field is the program's name in parentheses, and the name itself may contain spaces
-	// and parentheses.
-	fields := bytes.Fields(line[bytes.LastIndexByte(line, ')')+1:])
-	if len(fields) < 15 {
-		return 0
-	}
+// serverCPUSeconds returns the CPU time that the servers have used so far, or 0 if it is unknown.
+func (c *cluster) serverCPUSeconds() float64 { return c.sumOverServers(cpuSeconds) }
+
+// cpuSeconds returns the CPU time of a process and its exited children. The children count because Redis forks to write
+// its files.
+func cpuSeconds(pid int) float64 {
 	const perSecond = 100 // USER_HZ on every architecture that Go has for Linux
-	for _, ticks := range fields[11:15] {
-		n, _ := strconv.ParseFloat(string(ticks), 64)
-		sum += n / perSecond
+	return sumProcFields(pid, "stat", ")", 11, 15) / perSecond
+}
+
+// pagesRead returns how many pages of 4 KiB a process has read from the disk. Major page faults would overstate the reads,
+// because they include the first write to each page of Badger's log.
+func pagesRead(pid int) float64 { return sumProcFields(pid, "io", "read_bytes:", 0, 1) / 4096 }
+
+// sumProcFields adds up the fields in [first, end) that follow the last label in a process's file below /proc, or returns 0
+// on a system without that file. An earlier label may be part of the program's name.
+func sumProcFields(pid int, file, label string, first, end int) (sum float64) {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
+	parts := strings.Split(string(text), label)
+	if fields := strings.Fields(parts[len(parts)-1]); len(fields) >= end {
+		for _, field := range fields[first:end] {
+			n, _ := strconv.ParseFloat(field, 64)
+			sum += n
+		}
 	}
 	return sum
 }
@@ -195,9 +210,11 @@ func (c *cluster) close() error {
 		all = append(all, closeClient())
 	}
 	for _, p := range c.servers {
-		p.stop(stopTimeout)
+		if p.stop(stopTimeout); p.cgroup != "" {
+			all = append(all, os.Remove(p.cgroup))
+		}
 	}
-	return errors.Join(all...)
+	return errors.Join(append(all, c.lockedFiles.Unlock())...)
 }
 
 // discard kills the servers, which is quicker than a graceful stop, closes the clients, and removes the data.
@@ -211,9 +228,11 @@ func (c *cluster) discard() error {
 // server is one process of a system.
 type server struct {
 	*devcluster.Process
-	log  string // the path of the file with the server's output
-	args []string
-	disk *slowDisk // nil unless the cluster has slow disks
+	log    string // the path of the file with the server's output
+	args   []string
+	disk   *slowDisk // nil unless the cluster has slow disks
+	env    []string  // NAME=value pairs that are added to the environment
+	cgroup string    // the directory of the server's own memory cgroup, or ""
 }
 
 // startServer starts c.program with args, sends its output to name.log in c.dir, and adds the
@@ -245,6 +264,9 @@ func (c *cluster) startProcess(s *server) error {
 		return err
 	}
 	cmd := exec.Command(c.program, s.args...)
+	if s.cgroup != "" { // The shell execs the server, so that the cgroup is charged for all its memory.
+		cmd = exec.Command("sh", append([]string{"-c", `echo $$ > "$0/cgroup.procs" && exec "$@"`, s.cgroup}, cmd.Args...)...)
+	}
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = c.dir, out, out, &syscall.SysProcAttr{Setpgid: true}
 	// The servers must not inherit settings from the environment.
 	for _, v := range os.Environ() {
@@ -252,6 +274,7 @@ func (c *cluster) startProcess(s *server) error {
 			cmd.Env = append(cmd.Env, v)
 		}
 	}
+	cmd.Env = append(cmd.Env, s.env...)
 	p, err := devcluster.Start(cmd, out)
 	if err != nil {
 		return err

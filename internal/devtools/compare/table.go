@@ -28,7 +28,7 @@ func tableColumns(phase string, rows []Row) []column {
 	cpu := func(r Row) string { return r.ServerCPU.formatRange(cpuFormat) }
 	p99, p999 := milliseconds(func(r Row) Spread { return r.P99 }), milliseconds(func(r Row) Spread { return r.P999 })
 	ratio := func(r Row, system, op string, cell func(Row) string, trials Spread) string {
-		i := slices.IndexFunc(rows, func(base Row) bool { return base.System == system && base.Op == op && base.Keys == r.Keys })
+		i := slices.IndexFunc(rows, func(base Row) bool { return base.System == system && base.Op == op })
 		if i < 0 {
 			return "-"
 		}
@@ -47,8 +47,8 @@ func tableColumns(phase string, rows []Row) []column {
 	if phase == phaseBatch {
 		all = append(all, column{"x single: CPU", func(r Row) string { return ratio(r, r.System, singleOpOf(r.Op), cpu, r.CPURatioToSingle) }})
 	}
-	if phase == phaseGrown {
-		all = slices.Insert(all, 1, column{"keys", func(r Row) string { return fmt.Sprint(r.Keys) }})
+	if slices.Contains(moreDataPhases(), phase) {
+		all = append(all, column{"4 KiB reads/op", func(r Row) string { return fmt.Sprintf("%.2f", r.DiskReads.Median) }})
 	}
 	for _, base := range referenceSystems() {
 		if !slices.Contains(systemNames(rows), base) {
@@ -57,7 +57,7 @@ func tableColumns(phase string, rows []Row) []column {
 		against := func(cell func(Row) string, of func(Comparison) Spread) func(Row) string {
 			return func(r Row) string {
 				if i := slices.IndexFunc(r.Comparisons, func(a Comparison) bool { return a.System == base }); i >= 0 {
-					return ratio(r, base, r.Op, cell, of(r.Comparisons[i]))
+					return ratio(r, base, referenceOp(base, r.Op), cell, of(r.Comparisons[i]))
 				}
 				return "-"
 			}
@@ -113,13 +113,17 @@ const notes = "Figures are medians of the trials, with the minimum and maximum. 
 func (r *Report) renderMarkdown() []byte {
 	w := &bytes.Buffer{}
 	r.writeHeader(w)
+	inMemory := fmt.Sprintf("In memory: %d keys", r.Load.Keys)
+	limited := fmt.Sprintf("Limited memory: %d keys, whose values are %.1f times the limit of %d MiB per server", r.MoreData.LimitedKeys,
+		float64(r.MoreData.LimitedKeys*r.Load.Bytes)/float64(r.MoreData.LimitMiB<<20), r.MoreData.LimitMiB)
 	for _, phase := range []struct{ name, title string }{
 		{phaseMax, "Highest rate: closed loop, one request outstanding per client"},
 		{phaseTail, "Tail: open loop at half of each system's own highest rate, latency from the intended start"},
 		{phaseBatch, fmt.Sprintf("Batches: %d clients with %d keys per request, compared with %d clients with single requests; latency per request",
 			r.Batches.Clients, r.Batches.Keys, r.Load.Clients)},
 		{phaseLarge, fmt.Sprintf("Large values: closed loop with %d clients and values of %d bytes", r.Large.Clients, r.Large.Bytes)},
-		{phaseGrown, "More data: closed loop; one system after the other, loaded once and measured several times in a row"},
+		{phaseInMemory, inMemory}, {phaseInMemory + zipfian, inMemory + "; Zipfian"},
+		{phaseLimited, limited}, {phaseLimited + zipfian, limited + "; Zipfian"},
 	} {
 		phaseRows := r.rowsOfPhase(phase.name)
 		if len(phaseRows) == 0 {
@@ -205,8 +209,12 @@ func (r *Report) writeHeader(w *bytes.Buffer) {
 	if r.Failures != nil {
 		p("load: open loop, %d keys, values of %d bytes, a new cluster and %g s of warm-up for each row", r.Load.Keys, r.Load.Bytes, r.Load.WarmUp)
 	} else {
-		p("load: %d clients, %d keys uniform, values of %d bytes, %g s after %g s warm-up per trial, %d rounds of %d trials, order shuffled",
+		p("load: %d clients, %d keys, values of %d bytes, %g s after %g s warm-up per trial, %d rounds of %d trials, order shuffled",
 			r.Load.Clients, r.Load.Keys, r.Load.Bytes, r.Load.For, r.Load.WarmUp, r.Load.Rounds, r.Load.Trials)
+	}
+	if len(r.MoreData.Phases) > 0 {
+		p("more data: %+v; the trials use --memory %dMiB in memory, and --memory %dMiB or GOMEMLIMIT=%dMiB under the limit", r.MoreData,
+			inMemoryMiB, r.MoreData.nodeMemoryMiB(phaseLimited), r.MoreData.etcdHeapMiB())
 	}
 	for _, s := range r.Systems {
 		p("%s: %s; %s", s.Name, s.Version, s.Setting)
