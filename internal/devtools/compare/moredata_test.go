@@ -83,6 +83,11 @@ func TestMoreDataStates(t *testing.T) {
 	if os.Geteuid() != 0 || len(own) == 0 || readNumber(own[0]+"/memory.limit_in_bytes") == 0 {
 		t.Skip("needs root and the memory controller of cgroup v1")
 	}
+	if probe, err := os.MkdirTemp(own[0], "cartwheel-peers-"); err != nil {
+		t.Skipf("needs root and the memory controller of cgroup v1: %v", err)
+	} else if err := os.Remove(probe); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := exec.LookPath("etcd"); err != nil {
 		t.Skip("needs etcd")
 	}
