@@ -60,6 +60,9 @@ func (s *Store) watchCommits() {
 	for {
 		select {
 		case <-s.stopMonitors:
+			if len(s.db.Failures) > 0 { // Close would take an earlier failure for one of its own flush.
+				s.markFailed(<-s.db.Failures, false)
+			}
 			return
 		case err := <-s.db.Failures:
 			s.markFailed(err, false)
