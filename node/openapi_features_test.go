@@ -29,7 +29,7 @@ func (d *apiDriver) checkBackups() {
 func (d *apiDriver) checkBucketDrops() {
 	for _, root := range []string{"/buckets/gone", "/types/T/buckets/gone"} {
 		d.send(204, "PUT", root+"/keys/%FF%2F", "v", nodetest.AsText...)
-		for _, query := range []string{"", "confirm=true", "confirm=%zz", "confirm=gone&before=", "confirm=gone&prefix=a",
+		for _, query := range []string{"", "confirm=true", "confirm=%zz", "confirm=gone&before=", "confirm=gone&prefix=",
 			"confirm=gone&dry_run=true", "confirm=gone&type=T"} {
 			d.send(400, "DELETE", root+"?"+query, "")
 		}

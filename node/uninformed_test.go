@@ -200,7 +200,7 @@ func (r needleRequest) sendTo(m *nodetest.Node) (path string, resp nodetest.Resp
 }
 
 // routesAboutTheNode are the routes whose responses say nothing about the other members or about the data.
-var routesAboutTheNode = []string{"/", "/openapi.yaml", "/ping", "/livez", "/readyz", "/metrics", "/stats", "/cluster/identity",
+var routesAboutTheNode = []string{"", "/", "/openapi.yaml", "/ping", "/livez", "/readyz", "/metrics", "/stats", "/cluster/identity",
 	"/cluster/latencies", "/ui", "/ui/{file}", "/debug/pprof", "/debug/pprof/{profile}"}
 
 // failureInBody matches the ways in which a stream, a batch or a report on the members names what has failed.

@@ -78,11 +78,16 @@ func explainIndexError(err error) error {
 // reportMissingIndex prints message and the other bucket types that declare the index, and returns the exit code NotFound.
 func reportMissingIndex(cmd *cobra.Command, remote *connect.Remote, bucket client.Bucket, name, message string) error {
 	output.Warn(cmd.ErrOrStderr(), "cartwheel: %s", output.Printable(message))
+	noteIfIndexIsElsewhere(cmd, remote, bucket, name)
+	return exit.Code(exit.NotFound)
+}
+
+// noteIfIndexIsElsewhere prints a note if a bucket does not declare an index, but a bucket of that name in another type does.
+func noteIfIndexIsElsewhere(cmd *cobra.Command, remote *connect.Remote, bucket client.Bucket, name string) {
 	remote.NoteOtherTypes(cmd.Context(), bucket.Type, "the index "+name+" exists", func(ctx context.Context, c *client.Client, typ string) bool {
 		list, err := c.Indexes(ctx, indexScope(client.Bucket{Type: typ, Name: bucket.Name}))
 		return err == nil && slices.ContainsFunc(list, func(s client.IndexStatus) bool { return strings.EqualFold(s.Name, name) })
 	})
-	return exit.Code(exit.NotFound)
 }
 
 // indexScope returns the scope of a bucket, or of its whole type if the bucket has no name.

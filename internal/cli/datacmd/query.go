@@ -53,7 +53,7 @@ See docs/develop/indexes.md.`,
 					return exit.Usagef("TO must not be empty; omit TO to find only the term FROM")
 				}
 			}
-			show.terms = show.terms || show.json
+			show.terms, show.index = show.terms || show.json, q.Index
 			err := show.print(cmd, remote, bucket, q.Limit, "hits", func(c *client.Client) iter.Seq2[client.Hit, error] {
 				return c.Query(cmd.Context(), bucket, q)
 			})
@@ -80,7 +80,10 @@ See docs/develop/indexes.md.`,
 }
 
 // hitOutput selects the format of the hits of a query, or of a key list with values.
-type hitOutput struct{ json, terms bool }
+type hitOutput struct {
+	json, terms bool
+	index       string // the queried index, or "" for a key list
+}
 
 // print prints hits as they arrive. In JSON, the field noun holds the hits, and a failure leaves the
 // document unterminated.
@@ -110,6 +113,9 @@ func (o hitOutput) print(cmd *cobra.Command, remote *connect.Remote, bucket clie
 		}
 		if p.count == 0 {
 			defer remote.NoteIfBucketIsElsewhere(cmd.Context(), bucket)
+			if o.index != "" {
+				defer noteIfIndexIsElsewhere(cmd, remote, bucket, o.index)
+			}
 		}
 		return p.finish()
 	})

@@ -47,7 +47,7 @@ func testImportObjects(n singleNode, riak *fakeRiak, command string) {
 	set := func(key string, values ...riakValue) { riak.set(bucket.Type, bucket.Name, key, values...) }
 	expectValues := func(key string, want ...string) *client.Object {
 		t.Helper()
-		o, err := c.Get(t.Context(), bucket.Key(key), client.GetOptions{})
+		o, err := c.Get(t.Context(), bucket.Key(key), client.GetOptions{Resolve: client.ResolveSiblings})
 		if err != nil {
 			t.Fatal(err)
 		}
