@@ -74,11 +74,15 @@ func TestNoRouteContinuesAfterAKey(t *testing.T) {
 
 func TestKeyPathStaysInItsBucket(t *testing.T) {
 	g := NewAuthServer(t, auth.Require, 0)
-	for path, status := range map[string]int{
-		"/v1/buckets/b/keys/buckets/c/keys/k": 204, "/v1/buckets/b/keys/../../c/keys/k": 400,
-		"/v1/buckets/c/keys/buckets/b/keys/k": 403, "/v1/types/u/buckets/b/keys/types/t/buckets/b/keys/k": 403,
+	// The order matters, because the audit log names only the first of several similar refusals.
+	for _, test := range []struct {
+		path   string
+		status int
+	}{
+		{"/v1/buckets/b/keys/buckets/c/keys/k", 204}, {"/v1/buckets/b/keys/../../c/keys/k", 400},
+		{"/v1/buckets/c/keys/buckets/b/keys/k", 403}, {"/v1/types/u/buckets/b/keys/types/t/buckets/b/keys/k", 403},
 	} {
-		WantResponse(t, g.DoAs("owner", "PUT", path, "v"), status, "-")
+		WantResponse(t, g.DoAs("owner", "PUT", test.path, "v"), test.status, "-")
 	}
 	if len(g.Puts) != 1 || g.Puts[0].Key.Bucket != "b" {
 		t.Errorf("the writes are %+v", g.Puts)
