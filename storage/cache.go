@@ -188,7 +188,7 @@ func (s *cacheShard) set(hash uint64, value []byte, limit int64) {
 	if old, ok := s.younger[hash]; ok {
 		s.bytes -= cacheCharge(old)
 	}
-	size, limit := cacheCharge(value), limit-s.stubs.bytes/2
+	size, limit := cacheCharge(value), limit-(s.stubs.bytes+1)/2
 	if value == nil || size > limit {
 		delete(s.younger, hash)
 		delete(s.older, hash)
