@@ -57,7 +57,7 @@ func tradeOffChart(run *result.Run) (chart, bool) {
 	x, y := linearAxis(0, stalest, 4, tickPercent), logAxis(fastest/1.1, slowest*1.1, 8, tickMicros)
 	// Keep the markers at 0% off the edge of the panel.
 	x.lo = -x.hi / 25
-	prefix, sub := sharedNPrefix(cells), "Mean latency (log scale); lower left is better"
+	prefix, sub := sharedNPrefix(cells), "Mean latency with a context (log scale); lower left is better"
 	if prefix != "" {
 		sub = strings.TrimSpace(prefix) + ". " + sub
 	}
