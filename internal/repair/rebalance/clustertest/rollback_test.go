@@ -101,13 +101,16 @@ func TestHandoverWithoutAnOwnerSaysHowToContinue(t *testing.T) {
 		nodes := startLeaveOfOwner(env)
 		leaver := nodes[0]
 		env.Await("the switch", func() bool { return leaver.View().Ring.Stage() == ring.StageSwitching })
-		leaver.Want(204, "POST", "/cluster/change/pause", "") // This stands for a handover that takes long.
-		env.Await("the handover", func() bool { return leaver.View().Ring.Stage() == ring.StageNone })
+		// The new owner already has the records, so it must die before a message can ask it to confirm them.
+		for limit := time.Now().Add(time.Minute); leaver.View().Ring.Stage() != ring.StageNone; time.Sleep(100 * time.Microsecond) {
+			if time.Now().After(limit) {
+				t.Fatal("the handover has not started")
+			}
+		}
 		dead, rest := killOwner(env, nodes)
 		rest = rest[1:]
 		rest[0].PostChange(409, `{"remove":["`+dead.Config.Name+`"]}`)
 		rest[0].PostChange(202, `{"remove":["`+dead.Config.Name+`"],"force":true}`)
-		rest[0].Want(204, "POST", "/cluster/change/resume", "")
 		time.Sleep(time.Minute) // The member must not discard the last copies by itself.
 		rest[0].AwaitText("/cluster", "all owners of some records were force-removed")
 		rest[0].AwaitText("/cluster/change", "cartwheel cluster remove "+leaver.Config.Name+" --force")
