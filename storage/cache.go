@@ -44,6 +44,7 @@ type cache struct {
 	lastCommitTS uint64 // written under all shard locks, read under any of them
 	shards       [cacheShards]cacheShard
 	evictedStubs atomic.Int64
+	clears       atomic.Uint64 // counts the calls of clear, before they evict anything
 }
 
 // cacheShard holds the values whose key hashes are equal modulo cacheShards.
@@ -151,6 +152,7 @@ func (c *cache) remove(key []byte) {
 
 // clear evicts all values, digests and stubs.
 func (c *cache) clear() {
+	c.clears.Add(1)
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()

@@ -87,3 +87,27 @@ func TestDigestFollowsTheRecord(t *testing.T) {
 		})
 	}
 }
+
+// A read that skips a corrupt block finds an older version. If the block becomes readable meanwhile, the cache must not keep that version.
+func TestReadIsNotCachedIfABlockBecomesReadableMeanwhile(t *testing.T) {
+	cfg := smallConfig(t.TempDir())
+	cfg.LargeReads = 1
+	s, k := mustOpen(t, cfg), key("k")
+	mustPut(t, s, k, vclock.Write{Value: make([]byte, 200_000)})
+	s.reportCorruptBlock(engine.BlockID{}, nil, nil, ErrCorrupt)
+	s.largeReadSem <- struct{}{} // The read waits here.
+	before, done := s.stats.gets.Load(), make(chan error)
+	go func() {
+		_, err := s.Get(k)
+		done <- err
+	}()
+	await(t, "the read", func() bool { return s.stats.gets.Load() > before })
+	s.reportCorruptBlock(engine.BlockID{}, nil, nil, nil)
+	<-s.largeReadSem
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	if _, ok := s.CachedDigest(k); ok {
+		t.Error("the cache has kept the result of the read")
+	}
+}

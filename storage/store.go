@@ -231,9 +231,9 @@ func (s *Store) readUncached(k Key) (vclock.Record, error) {
 		return vclock.Record{}, err
 	}
 	defer s.db.Snapshots.Release(at)
+	corruptBefore, clearsBefore, began := s.stats.corrupt.Load(), s.cache.clears.Load(), time.Now()
 	s.stats.gets.Add(1)
 	// A very large record takes much memory, so the read may wait for the semaphore.
-	corruptBefore, began := s.stats.corrupt.Load(), time.Now()
 	st := s.readRecord(s.db.At(at), k, waitTurn)
 	s.stats.recordLookup(began)
 	s.reportIfCorrupt(k, st)
@@ -241,8 +241,8 @@ func (s *Store) readUncached(k Key) (vclock.Record, error) {
 	if st.size > 0 && k.Hint == "" {
 		key := codec.RecordKey(k)
 		s.cache.addIfCurrent(engine.Entry{Key: key, Value: st.sealed, Digest: objectDigest(st.record.Object), Stub: s.encodeStub(k, key, &st)}, at)
-		if s.stats.corrupt.Load() != corruptBefore {
-			s.cache.remove(key) // The newly found corruption may affect this very record.
+		if s.stats.corrupt.Load() != corruptBefore || s.cache.clears.Load() != clearsBefore {
+			s.cache.remove(key) // The record may be in a block that has just become corrupt, or readable again.
 		}
 	}
 	return st.record, st.err
