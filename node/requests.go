@@ -8,6 +8,7 @@ import (
 	"cartwheel/internal/data/replica"
 	"cartwheel/internal/repair/throttle"
 	"cartwheel/quorum"
+	"cartwheel/ring"
 	"cartwheel/storage"
 )
 
@@ -43,6 +44,11 @@ type timedCoordinator struct {
 func (t timedCoordinator) Get(ctx context.Context, r quorum.GetRequest) (quorum.GetResult, error) {
 	defer t.recordLatency(time.Now())
 	return t.Coordinator.Get(ctx, r)
+}
+
+func (t timedCoordinator) GetAgreed(ctx context.Context, keys []ring.Key, o quorum.Options) []*quorum.GetResult {
+	defer t.recordLatency(time.Now())
+	return t.Coordinator.GetAgreed(ctx, keys, o)
 }
 
 func (t timedCoordinator) Put(ctx context.Context, r quorum.PutRequest) (quorum.PutResult, error) {

@@ -139,6 +139,12 @@ func partitionProbes(v *quorum.View) map[cluster.Kind]partitionProbe {
 			})
 			return <-done == nil
 		},
+		cluster.KindDigests: func(from, to *nodetest.Node) bool {
+			done, targets := make(chan []uint64, 1), []quorum.Target{{Name: probeKey.Name(), N: 3, Ring: v.Ring.Version()}}
+			from.View().Replicas[from.RingIndexOf(to)].(quorum.DigestReader).ReadDigests(targets, time.Second, func(d []uint64) { done <- d })
+			digests := <-done
+			return len(digests) == 1 && digests[0] != 0
+		},
 		cluster.KindForward: func(from, to *nodetest.Node) bool {
 			done := make(chan error, 1)
 			from.View().Replicas[from.RingIndexOf(to)].Forward(quorum.Forward{

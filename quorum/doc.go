@@ -30,6 +30,7 @@
 //	peers.go, latency.go   latency estimates for hedged reads and for hints
 //	read_plan.go           which reads precede a write; put_prepare.go runs the coordinator's own
 //	get_writeback.go       the write that follows a monotonic read during a membership change
+//	get_agreed.go          the reads of a batch, which share one message per peer
 //	session.go             the further reads that find the writes of a client's session
 //	update.go              operations on data types, which are puts without a value
 //	delete.go              deletes, which consist of an optional read and a put

@@ -41,7 +41,9 @@ func (c *Coordinator) runGet(ctx context.Context, r *GetRequest) (GetResult, err
 	g.c = c
 	err := errRingChanged
 	for err == errRingChanged {
-		err = g.prepare(r)
+		if err = g.prepare(r); err == nil {
+			err = c.startRequest(&g.core.route)
+		}
 	}
 	if err != nil {
 		c.stats.countResult(err)
@@ -85,8 +87,7 @@ type getOp struct {
 	err    error
 }
 
-// prepare computes the read's route, quorums and deadline, and admits the read. If it returns
-// errRingChanged, the caller must call it again. prepare also fails if a level is invalid, if the
+// prepare computes the read's route, quorums and deadline. It fails if a level is invalid, if the
 // key has too few owners for a quorum, or if the timeout is not positive.
 func (g *getOp) prepare(r *GetRequest) (err error) {
 	core := &g.core
@@ -116,7 +117,7 @@ func (g *getOp) prepare(r *GetRequest) (err error) {
 	core.deadline = core.now + r.Timeout
 	// Wait for at most half of the timeout, because a fallback node needs the other half.
 	core.fallbackAfter = min(g.c.cfg.HintAfter, r.Timeout/2)
-	return g.c.startRequest(&g.core.route)
+	return nil
 }
 
 // start sends the first replica calls, and sets the timer unless the read has already responded.

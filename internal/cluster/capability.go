@@ -24,6 +24,8 @@ const (
 	CapReplication // reads rings that change N or count it per zone, and serves local requests with numeric quorums
 	CapWriteLeases // accepts forwarded writes with a lease, and keeps the markers of numbered retries apart from the others
 	CapStubReads   // accepts reads that allow a stub as the reply
+
+	CapGroupedDigests // serves KindDigests
 	capabilityCount
 )
 

@@ -15,6 +15,7 @@ func TestKindNumbers(t *testing.T) {
 		KindChangeProgress:  7,
 		KindReplace:         8,
 		KindRead:            16,
+		KindDigests:         22,
 		KindMerge:           17,
 		KindForward:         18,
 		KindPrepare:         24,

@@ -32,6 +32,7 @@ const (
 	KindMerge   Kind = 17 // merges an object into a replica
 	KindForward Kind = 18 // forwards a put for the receiver to coordinate
 	KindUpdate  Kind = 19 // forwards an operation on a data type for the receiver to coordinate
+	KindDigests Kind = 22 // reads the digests of many objects from a replica's memory
 )
 
 // Requests that create a bucket type with a data type, served by package propsync.

@@ -13,6 +13,7 @@ import (
 	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
+	"cartwheel/vclock"
 )
 
 // task is one line on its way from parsing to sending.
@@ -42,6 +43,7 @@ func (b *batch) run(c *web.Context, r *http.Request) {
 	c.Header()["Content-Type"] = []string{"application/x-ndjson"}
 	c.WriteHeader(http.StatusOK)
 	out := bufio.NewWriterSize(c, 16<<10)
+	b.readLeadingGets(ctx)
 	for range b.lines {
 		for b.mayStartNext() {
 			b.startNext(ctx)
@@ -92,27 +94,51 @@ func (b *batch) send(c *web.Context, out *bufio.Writer, result *render.Result) (
 	return size, errors.Join(write(out), out.Flush())
 }
 
-// mayStartNext parses the next line into b.next, and reports whether the window has room for the line and its probable result.
+// parseNext parses the first line that has not been parsed yet, and appends its task to b.parsed.
+func (b *batch) parseNext() *task {
+	line, e := b.parseLine(b.started + len(b.parsed))
+	returnsValue := line.Action == keyops.Get || line.Action != keyops.Delete && b.template.ReturnBody
+	t := &task{line: line, err: e, returnsValue: e == nil && returnsValue}
+	b.parsed = append(b.parsed, t)
+	return t
+}
+
+// readLeadingGets reads the keys of the gets at the start of the batch together. Later gets are read separately, so that a
+// batch waits for at most one such read.
+func (b *batch) readLeadingGets(ctx context.Context) {
+	var gets []*objects.Line
+	for range b.lines {
+		t := b.parseNext()
+		if t.line.Action != keyops.Get {
+			break
+		} else if t.err == nil && (t.line.Session == nil || *t.line.Session == vclock.NewSession) {
+			gets = append(gets, &t.line)
+		}
+	}
+	b.template.ReadTogether(ctx, gets)
+}
+
+// mayStartNext parses the next line, and reports whether the window has room for the line and its probable result.
 func (b *batch) mayStartNext() bool {
 	if b.started == len(b.lines) || len(b.unsent) == wideWindow {
 		return false
 	}
-	if b.next == nil {
-		line, e := b.parseLine(b.started)
-		returnsValue := line.Action == keyops.Get || line.Action != keyops.Delete && b.template.ReturnBody
-		b.next = &task{line: line, err: e, returnsValue: e == nil && returnsValue}
+	if len(b.parsed) == 0 {
+		b.parseNext()
 	}
+	next := b.parsed[0]
 	if len(b.unsent) >= batchWindow {
-		isSmallPut := b.next.line.Action == keyops.Put && !b.next.returnsValue && len(b.lines[b.started]) <= smallLineBytes
+		isSmallPut := next.line.Action == keyops.Put && !next.returnsValue && len(b.lines[b.started]) <= smallLineBytes
 		return isSmallPut && b.group.unsent.Load() < b.group.cfg.MaxBatches*batchWindow/4
 	}
-	return len(b.unsent) == 0 || !b.next.returnsValue || b.pendingValues < batchWindowBytes/cmp.Or(b.recentResultBytes, initialResultBytes)
+	return len(b.unsent) == 0 || !next.returnsValue || b.pendingValues < batchWindowBytes/cmp.Or(b.recentResultBytes, initialResultBytes)
 }
 
-// startNext runs b.next in the background, after any earlier line for the same key. An invalid line gets its result at once.
+// startNext runs the next line in the background, after any earlier line for the same key. A line that is invalid, or whose key
+// has already been read, gets its result at once.
 func (b *batch) startNext(ctx context.Context) {
-	t := b.next
-	b.next = nil
+	t := b.parsed[0]
+	b.parsed = b.parsed[1:]
 	b.started++
 	b.unsent = append(b.unsent, t)
 	b.group.unsent.Add(1)
@@ -126,13 +152,18 @@ func (b *batch) startNext(ctx context.Context) {
 	before := b.latest[t.line.Key]
 	b.latest[t.line.Key] = t
 	t.running.Add(1)
-	b.group.cfg.Go(func() {
+	run := func() {
 		defer t.running.Done()
 		if before != nil {
 			before.running.Wait()
-			t.session = before.session
+			t.session, t.line.Agreed = before.session, nil // The earlier line may have found a newer value.
 		}
 		t.result = b.template.RunLine(ctx, &t.line, time.Until(b.deadline), t.session)
 		t.session = cmp.Or(t.result.NextSession, t.session)
-	})
+	}
+	if t.line.Agreed != nil && before == nil {
+		run()
+	} else {
+		b.group.cfg.Go(run)
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
+	"cartwheel/quorum"
 	"cartwheel/ring"
 )
 
@@ -25,6 +26,9 @@ type Line struct {
 	ContentType string
 	Header      http.Header
 	Session     *string // the session tokens, or nil
+
+	Agreed   *quorum.GetResult // set by ReadTogether
+	readTime time.Duration     // how long ReadTogether took
 }
 
 // LineResult is the result of a [Line].
@@ -43,12 +47,30 @@ func (g *Group) NewTemplate(c *web.Context, r *http.Request) (*Request, *web.Err
 // setLine turns a copy of a template into the request of one line.
 func (q *Request) setLine(l *Line) {
 	q.c, q.r = nil, nil // The lines run concurrently, and must not touch the response.
-	q.Action = l.Action
+	q.Action, q.Agreed = l.Action, l.Agreed
 	q.Key.Key = l.Key
 	q.KeyHash = ring.Hash(q.realm, q.Key.Name())
 	q.header, q.ContentType = l.Header, l.ContentType
 	q.body, q.hasBody = l.Body, true
 	q.applyParams()
+}
+
+// ReadTogether reads the keys of several gets with the template q. It sets Agreed in each line that needs no further read.
+func (q *Request) ReadTogether(ctx context.Context, lines []*Line) {
+	coordinator, ok := q.Config.Coordinator.(interface {
+		GetAgreed(context.Context, []ring.Key, quorum.Options) []*quorum.GetResult
+	})
+	if !ok || q.Kind != keyops.OrdinaryType || len(lines) < 2 {
+		return
+	}
+	start, first, keys := time.Now(), *q, make([]ring.Key, len(lines))
+	first.setLine(lines[0])
+	for i, l := range lines {
+		keys[i] = ring.Key{Type: q.Key.Type, Bucket: q.Key.Bucket, Key: l.Key}
+	}
+	for i, result := range coordinator.GetAgreed(ctx, keys, first.Options) {
+		lines[i].Agreed, lines[i].readTime = result, time.Since(start)
+	}
 }
 
 // executeLine parses the headers of a line, and runs its operation.
@@ -79,7 +101,7 @@ func (q *Request) LineNeedsType(l *Line) (bool, *web.Error) {
 // RunLine runs a line with the template q, and records it in the metrics. earlier is the NextSession of the key's previous
 // line, or nil. A panic is logged and fails only this line. RunLine is safe for concurrent use.
 func (q *Request) RunLine(ctx context.Context, l *Line, timeout time.Duration, earlier *keyops.Session) (result LineResult) {
-	start := time.Now()
+	start := time.Now().Add(-l.readTime)
 	defer func() {
 		op := labelOfAction[l.Action]
 		if v := recover(); v != nil {

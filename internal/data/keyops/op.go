@@ -96,6 +96,8 @@ type Op struct {
 	Notes   string           // the caller's notes for the receipt, with which Result.Notes begins
 	Session *Session         // set by OpenSession, and otherwise nil
 
+	Agreed *quorum.GetResult // if not nil, a get has already read its key with quorum.Coordinator.GetAgreed
+
 	Replace  bool // a put without a context replaces the values that it finds (replace.go), and a missing key has a context too
 	Distinct bool // the result shows identical siblings as one value
 

@@ -43,13 +43,16 @@ func (op *Op) OpenSession(tokens string, earlier *Session) error {
 func (op *Op) SessionToken() string { return vclock.EncodeSession(op.Session.next, op.KeyHash) }
 
 // readInSession reads an object that is at least as recent as the session, if there is one.
-func (op *Op) readInSession(ctx context.Context, r quorum.GetRequest) (quorum.GetResult, error) {
-	if op.Session == nil {
-		return op.Config.Coordinator.Get(ctx, r)
+func (op *Op) readInSession(ctx context.Context, r quorum.GetRequest) (got quorum.GetResult, err error) {
+	if op.Session != nil {
+		r.Session = op.Session.next
 	}
-	r.Session = op.Session.next
-	got, err := op.Config.Coordinator.Get(ctx, r)
-	if err == nil {
+	if op.Agreed != nil && len(r.Session) == 0 {
+		got = *op.Agreed
+	} else {
+		got, err = op.Config.Coordinator.Get(ctx, r)
+	}
+	if err == nil && op.Session != nil {
 		op.recordSessionStatus(got.Session)
 		op.advanceSession(got.Object)
 	}

@@ -25,6 +25,7 @@ func (s *Server) Register(server *rpc.Server, tracer *tracing.Tracer, grace *clu
 		})
 	}
 	rpc.Raw(cluster.KindRead, rpc.ServesPartitions).WithAccess(rpc.MembersAnyRing).HandleAsync(server, serveTimed)
+	rpc.Raw(cluster.KindDigests, rpc.ServesPartitions).WithAccess(rpc.MembersAnyRing).HandleAsync(server, serveTimed)
 
 	merge := rpc.Raw(cluster.KindMerge, rpc.SendsObjects).WithAccess(rpc.MembersAnyRing)
 	merge.Partition = PartitionOf

@@ -84,14 +84,9 @@ var errRecovering = errors.New("replica: this node is recovering and does not se
 // Any other read runs on a reader goroutine, so that a slow disk blocks neither a connection nor a
 // coordinator that has other replicas to contact.
 func (l *Local) Read(q quorum.Read) {
-	// Hints are never cached, and a recovering partition must not be read at all.
-	if q.For == "" && !l.closed.Load() && !l.isRecovering(q.Partition) {
-		// Check isRecovering again. A concurrent read may have found corruption in the meantime,
-		// and may have left an older version in the cache.
-		if r, ok := l.readCached(q); ok && !l.isRecovering(q.Partition) {
-			q.Done(r)
-			return
-		}
+	if r, ok := l.ReadCached(q); ok {
+		q.Done(r)
+		return
 	}
 	if err := l.admitRead(); err != nil {
 		q.Done(quorum.ReadReply{Err: toRefusedError(err)})
@@ -100,8 +95,21 @@ func (l *Local) Read(q quorum.Read) {
 	l.startRead(q)
 }
 
-// readCached serves a read from the store's cache. It returns false if the read needs the disk.
-func (l *Local) readCached(q quorum.Read) (quorum.ReadReply, bool) {
+// ReadCached implements [quorum.CacheReader].
+func (l *Local) ReadCached(q quorum.Read) (quorum.ReadReply, bool) {
+	// Hints are never cached, and a recovering partition must not be read at all.
+	if q.For == "" && !l.closed.Load() && !l.isRecovering(q.Partition) {
+		// Check isRecovering again. A concurrent read may have found corruption in the meantime,
+		// and may have left an older version in the cache.
+		if r, ok := l.readFromCache(q); ok && !l.isRecovering(q.Partition) {
+			return r, true
+		}
+	}
+	return quorum.ReadReply{}, false
+}
+
+// readFromCache serves a read from the store's cache. It returns false if the read needs the disk.
+func (l *Local) readFromCache(q quorum.Read) (quorum.ReadReply, bool) {
 	k := storeKey(q.Target)
 	if q.Digest && !asksIfApplied(q) {
 		if digest, ok := l.store.CachedDigest(k); ok {

@@ -54,6 +54,8 @@ func (s *Server) Serve(ctx context.Context, req transport.Request, reply func(tr
 	switch cluster.Kind(req.Kind) {
 	case cluster.KindRead:
 		err = s.serveRead(view, req, reply)
+	case cluster.KindDigests:
+		err = s.serveDigests(view, req, reply)
 	case cluster.KindMerge:
 		err = s.serveMerge(view, req, reply)
 	case cluster.KindForward, cluster.KindUpdate:

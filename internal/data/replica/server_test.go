@@ -82,6 +82,7 @@ func TestServerRefusesMalformedRequests(t *testing.T) {
 			kind    cluster.Kind
 			payload []byte
 		}{
+			"cut digests":    {cluster.KindDigests, appendTarget(nil, p.target)[:5]},
 			"empty read":     {cluster.KindRead, nil},
 			"cut read":       {cluster.KindRead, read[:len(read)-1]},
 			"long read":      {cluster.KindRead, append(read[:len(read):len(read)], 0)},
@@ -145,6 +146,7 @@ func FuzzServe(f *testing.F) {
 	t0, o, put := findTarget(r, 0, true), newObject("a"), newForwardedPut()
 	f.Add(uint8(cluster.KindRead), uint64(1), encodeRead(quorum.Read{Target: t0}))
 	f.Add(uint8(cluster.KindRead), uint64(1), encodeRead(quorum.Read{Target: t0, Digest: true}))
+	f.Add(uint8(cluster.KindDigests), uint64(1), appendTarget(appendTarget(nil, t0), t0))
 	f.Add(uint8(cluster.KindRead), uint64(2), encodeRead(quorum.Read{Target: t0}))
 	f.Add(uint8(cluster.KindRead), uint64(1), encodeRead(quorum.Read{Target: findTarget(r, 0, false)}))
 	other := findTarget(r, 0, false)

@@ -72,17 +72,16 @@ func TestGetsShareMessages(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes, grouped, separate := startWithKeys(env)
 		wantTime, separateCalls := measure(nodes[0], separate)
-		// The window admits 4, 64 and 32 lines, so two peers get 6 messages. The scheduler can split a window, and
-		// background tasks also call peers, so the best of several batches counts.
+		// Background tasks also call peers, so the best of several batches counts.
 		fewest := separateCalls
 		for range 10 {
 			took, calls := measure(nodes[0], grouped)
-			if fewest = min(fewest, calls); took > wantTime {
+			if fewest = min(fewest, calls); took > roundTrip {
 				t.Errorf("the batch took %v, but %v without grouping", took, wantTime)
 			}
 		}
 		t.Attr("messages", fmt.Sprint(fewest, " instead of ", separateCalls))
-		if fewest > 10 || separateCalls < 100 {
+		if fewest > 2 || separateCalls < 100 {
 			t.Errorf("100 gets took %d messages, and %d without grouping", fewest, separateCalls)
 		}
 	})
@@ -103,7 +102,7 @@ func TestFrozenPeerDelaysGroupedGetsNoMoreThanOthers(t *testing.T) {
 		}
 		without, with := whileFrozen(separate), whileFrozen(grouped)
 		t.Attr("durations", fmt.Sprint(with, " with grouping, ", without, " without"))
-		if with > without || with <= 3*roundTrip {
+		if with > without || with <= roundTrip {
 			t.Errorf("the batch took %v with grouping, and %v without", with, without)
 		}
 	})
