@@ -59,7 +59,7 @@ func TestGuides(t *testing.T) {
 	t.Run("go", func(t *testing.T) {
 		blocks := codeBlocks(t, text, "go")
 		program := strings.TrimSuffix(blocks[0], "}\n") + strings.Join(blocks[1:], "") + "}\n"
-		program = strings.Replace(program, "import (", `import ("errors"; "time"`, 1)
+		program = strings.Replace(program, "import (", `import ("errors"`, 1)
 		file := filepath.Join(t.TempDir(), "main.go")
 		e2e.WriteFile(t, file, program)
 		checkOutput(t, program, ".", "go", "run", file)
