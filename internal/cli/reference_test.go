@@ -66,7 +66,28 @@ This page lists every ~cartwheel~ command and its flags. For a longer descriptio
 
 `
 
-// sharedFrom is the number of commands that must have an identical flag for it to be described only once.
+// quorumGroups are flags that commands have together. The page on request parameters describes them.
+var quorumGroups = []struct {
+	title string
+	names []string
+}{
+	{"read quorum flags", []string{"consistency", "r", "pr", "node-confirms", "notfound-ok", "basic-quorum", "read-repair"}},
+	{"write quorum flags", []string{"consistency", "w", "dw", "pw", "node-confirms"}},
+}
+
+// splitFlags returns the titles of the quorum groups that cmd has completely, and its remaining flags.
+func splitFlags(cmd *cobra.Command) (titles []string, rest []*pflag.Flag) {
+	rest = ownFlags(cmd)
+	for _, group := range quorumGroups {
+		if !slices.ContainsFunc(group.names, func(name string) bool { return cmd.LocalFlags().Lookup(name) == nil }) {
+			titles = append(titles, group.title)
+			rest = slices.DeleteFunc(rest, func(f *pflag.Flag) bool { return slices.Contains(group.names, f.Name) })
+		}
+	}
+	return titles, rest
+}
+
+// sharedFrom is the number of commands that must have an identical flag for it to be described under "Shared flags".
 const sharedFrom = 3
 
 // sharedFlags returns the sorted descriptions of the shared flags. If a name has several meanings, only the most common one is
@@ -74,7 +95,8 @@ const sharedFrom = 3
 func sharedFlags(commands []*cobra.Command) []string {
 	uses, byName := map[string]int{}, map[string]string{}
 	for _, cmd := range commands {
-		for _, f := range ownFlags(cmd) {
+		_, flags := splitFlags(cmd)
+		for _, f := range flags {
 			line := describeFlag(f)
 			if uses[line]++; uses[line] >= sharedFrom && uses[line] > uses[byName[f.Name]] {
 				byName[f.Name] = line
@@ -101,17 +123,25 @@ func renderReference(root *cobra.Command) string {
 	}
 	b.WriteString("\n## Shared flags\n\nThese flags have the same meaning in every command that lists them as shared.\n\n")
 	b.WriteString(strings.Join(shared, ""))
+	b.WriteString("\nThe quorum flags set the [request parameters](request-parameters.md) of the same names:\n\n")
+	for _, group := range quorumGroups {
+		b.WriteString(wrapMarkdown(fmt.Sprintf("- The %s are `--%s`.", group.title, strings.Join(group.names, "`, `--")), "  "))
+	}
+	describedIn := map[string]string{}
 	for _, cmd := range commands {
-		b.WriteString(describeCommand(cmd, shared))
+		b.WriteString(describeCommand(cmd))
+		if list := listFlags(cmd, shared, describedIn); list != "" {
+			b.WriteString("\n" + list)
+		}
 	}
 	return b.String()
 }
 
-func describeCommand(cmd *cobra.Command, shared []string) string {
-	heading := "##"
-	if cmd.Parent().HasParent() {
-		heading = "###"
-	}
+// shortPath returns the path of a command without the name of the program.
+func shortPath(cmd *cobra.Command) string { return strings.TrimPrefix(cmd.CommandPath(), "cartwheel ") }
+
+// describeCommand returns the heading, the usage and the summary of a command.
+func describeCommand(cmd *cobra.Command) string {
 	text := markdown(cmd.Short) + "."
 	if cmd.Name() == "completion" {
 		text = "Print a script that completes commands, flags, buckets, keys, types and members. Run `cartwheel completion --help` for details."
@@ -119,31 +149,43 @@ func describeCommand(cmd *cobra.Command, shared []string) string {
 	for _, page := range manualPage.FindAllString(cmd.Long, 1) {
 		text += fmt.Sprintf(" See [%s](../%[1]s).", strings.TrimPrefix(page, "docs/"))
 	}
-	if cmd.Use != cmd.Name() { // otherwise the heading is the usage
-		text = fmt.Sprintf("`%s %s`\n\n", cmd.Parent().CommandPath(), cmd.Use) + wrapMarkdown(text, "")
-	} else {
-		text = wrapMarkdown(text, "")
+	text = wrapMarkdown(text, "")
+	switch {
+	case cmd.Parent().HasParent(): // Nothing links to a subcommand, so its heading can change with its usage.
+		return fmt.Sprintf("\n### `%s %s`\n\n%s", shortPath(cmd.Parent()), cmd.Use, text)
+	case cmd.Use == cmd.Name():
+		return fmt.Sprintf("\n## %s\n\n%s", cmd.Name(), text)
 	}
-	text = fmt.Sprintf("\n%s %s\n\n%s", heading, strings.TrimPrefix(cmd.CommandPath(), "cartwheel "), text)
+	return fmt.Sprintf("\n## %s\n\n`cartwheel %s`\n\n%s", cmd.Name(), cmd.Use, text)
+}
+
+// listFlags describes the flags of cmd that the page has not described yet, and names the others. describedIn maps each
+// description to the command under which it stands, and listFlags adds to it.
+func listFlags(cmd *cobra.Command, shared []string, describedIn map[string]string) (list string) {
 	if cmd.Name() == "serve" {
-		return text + "\nThe flags of `serve` are described in [Configuration](configuration.md).\n"
+		return "The flags of `serve` are described in [Configuration](configuration.md).\n"
 	}
-	var list string
-	var names []string
-	for _, f := range ownFlags(cmd) {
-		if line := describeFlag(f); slices.Contains(shared, line) {
-			names = append(names, "`--"+f.Name+"`")
-		} else {
+	titles, flags := splitFlags(cmd)
+	references := map[string][]string{}
+	for _, f := range flags {
+		switch line, name := describeFlag(f), "`--"+f.Name+"`"; {
+		case slices.Contains(shared, line):
+			references["Shared"] = append(references["Shared"], name)
+		case describedIn[line] != "":
+			label := "As in `" + describedIn[line] + "`"
+			references[label] = append(references[label], name)
+		default:
+			describedIn[line] = shortPath(cmd)
 			list += line
 		}
 	}
-	if len(names) > 0 {
-		list += wrapMarkdown("- Shared: "+strings.Join(names, ", "), "  ")
+	for _, title := range titles {
+		references["Shared"] = append(references["Shared"], title)
 	}
-	if list != "" {
-		text += "\n" + list
+	for _, label := range slices.Sorted(maps.Keys(references)) {
+		list += wrapMarkdown("- "+label+": "+strings.Join(references[label], ", "), "  ")
 	}
-	return text
+	return list
 }
 
 // ownFlags returns the visible flags that cmd defines itself. The flags of serve have their own page.
