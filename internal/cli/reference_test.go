@@ -159,6 +159,9 @@ func describeCommand(cmd *cobra.Command) string {
 	return fmt.Sprintf("\n## %s\n\n`cartwheel %s`\n\n%s", cmd.Name(), cmd.Use, text)
 }
 
+// namesOnly are the diagnostic commands whose many flags the page leaves to --help.
+var namesOnly = []string{"check", "ring simulate"}
+
 // listFlags describes the flags of cmd that the page has not described yet, and names the others. describedIn maps each
 // description to the command under which it stands, and listFlags adds to it.
 func listFlags(cmd *cobra.Command, shared []string, describedIn map[string]string) (list string) {
@@ -169,6 +172,8 @@ func listFlags(cmd *cobra.Command, shared []string, describedIn map[string]strin
 	references := map[string][]string{}
 	for _, f := range flags {
 		switch line, name := describeFlag(f), "`--"+f.Name+"`"; {
+		case slices.Contains(namesOnly, shortPath(cmd)):
+			references["See `--help`"] = append(references["See `--help`"], name)
 		case slices.Contains(shared, line):
 			references["Shared"] = append(references["Shared"], name)
 		case describedIn[line] != "":
