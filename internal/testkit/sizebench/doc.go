@@ -1,4 +1,12 @@
 // Package sizebench measures how costs grow with the amount of data and with the number of nodes. Its benchmarks start
 // real processes on Linux, ignore b.N, and print each result as soon as it is known. Their default sizes only show that
-// they work. docs/measure/growth.md describes the method and the settings. The comparison with etcd uses the exported functions.
+// they work. docs/measure/scale.md has the results. The comparison with etcd uses the exported functions.
+//
+// Run a benchmark as root, with the GOFLAGS that .ci/goflags prints, and with TMPDIR on the disk to measure:
+//
+//	CARTWHEEL_BENCH_KEYS=300000 CARTWHEEL_BENCH_MILLIS=3000 go test -v -bench RepairReads -benchtime 1x -timeout 0
+//
+// Each setting is a variable that starts with CARTWHEEL_BENCH_. KEYS and CLIENTS count per node, MILLIS is the length of
+// a trial, ROUNDS is the number of trials, and CPU_PERCENT is a node's share of a core. BINARY and BASELINE are absolute
+// paths of binaries to measure, and PROFILES is a directory for CPU profiles.
 package sizebench

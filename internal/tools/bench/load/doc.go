@@ -37,7 +37,7 @@
 //
 // The generator often shares a machine with the nodes, so [Client] implements HTTP/1.1 itself. It
 // uses one goroutine per connection, one write call per request, and usually one read call per
-// response. With 64 clients, an operation costs about 10 µs of CPU time, nearly all of it in the
+// response. With 64 clients, an operation costs 16 to 20 µs of CPU time, nearly all of it in the
 // kernel (see BenchmarkRun).
 //
 // # Concurrency
