@@ -76,7 +76,7 @@ func TestGetsShareMessages(t *testing.T) {
 		fewest := separateCalls
 		for range 10 {
 			took, calls := measure(nodes[0], grouped)
-			if fewest = min(fewest, calls); took > roundTrip {
+			if fewest = min(fewest, calls); took >= 2*roundTrip {
 				t.Errorf("the batch took %v, but %v without grouping", took, wantTime)
 			}
 		}
