@@ -109,14 +109,14 @@ func (c *cache) get(key []byte) []byte {
 }
 
 // addIfCurrent caches an entry that a reader found at the snapshot timestamp at, unless there has
-// been a later commit.
-func (c *cache) addIfCurrent(e engine.Entry, at uint64) {
+// been a later commit, or the cache has been cleared since the reader loaded clears.
+func (c *cache) addIfCurrent(e engine.Entry, at, clears uint64) {
 	s, hash := c.shardFor(e.Key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// For example, a reader finds v1 at snapshot 7, and commit 8 caches v2 before the reader gets
 	// here. v1 must not replace v2.
-	if at >= c.lastCommitTS {
+	if at >= c.lastCommitTS && clears == c.clears.Load() {
 		s.update(hash, e, c.limit)
 	}
 }

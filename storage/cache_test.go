@@ -64,10 +64,10 @@ func TestCacheAgainstAMap(t *testing.T) {
 			}
 			c.applyCommit([]engine.Entry{e}, at, func() { model[string(e.Key)] = e.Value })
 		case 1: // a read at an outdated snapshot
-			c.addIfCurrent(e, c.lastCommitTS-1)
+			c.addIfCurrent(e, c.lastCommitTS-1, c.clears.Load())
 		case 2: // a read of the current value
 			if v := model[string(e.Key)]; v != nil {
-				c.addIfCurrent(engine.Entry{Key: e.Key, Value: v}, c.lastCommitTS)
+				c.addIfCurrent(engine.Entry{Key: e.Key, Value: v}, c.lastCommitTS, c.clears.Load())
 			}
 		case 3:
 			if got := c.get(e.Key); got != nil {
@@ -138,7 +138,7 @@ func TestCacheSkipsUncacheableValues(t *testing.T) {
 		"delete": {Key: codec.RecordKey(key("delete"))},
 	} {
 		c.applyCommit([]engine.Entry{e}, 1, func() {})
-		c.addIfCurrent(e, 1)
+		c.addIfCurrent(e, 1, c.clears.Load())
 		if c.get(e.Key) != nil {
 			t.Errorf("%s is in the cache", name)
 		}
@@ -195,7 +195,7 @@ func TestCacheReadsAreMonotonic(t *testing.T) {
 					at := snapshot()
 					got = read(string(codec.RecordKey(k)), at)
 					if e := body(k, got); got > 0 {
-						c.addIfCurrent(e, at)
+						c.addIfCurrent(e, at, c.clears.Load())
 					}
 				}
 				if got < least {
@@ -347,7 +347,7 @@ func TestCacheDoesNotHideCorruption(t *testing.T) {
 	object := mustPut(t, s, key("k"), blindWrite("value"))
 	good := bytes.Clone(rawValue(t, s, codec.RecordKey(key("k"))))
 	flipBit(t, s, codec.RecordKey(key("k")))
-	s.cache.addIfCurrent(engine.Entry{Key: codec.RecordKey(key("k")), Value: good}, s.db.LastCommitTS)
+	s.cache.addIfCurrent(engine.Entry{Key: codec.RecordKey(key("k")), Value: good}, s.db.LastCommitTS, s.cache.clears.Load())
 	countCorrupt := func() (n int) {
 		err := s.Scan(Scan{Partition: key("k").Partition, Visit: func(i Item) bool {
 			if i.Err != nil {

@@ -75,7 +75,7 @@ func TestDigestFollowsTheRecord(t *testing.T) {
 			want("a hint", o)
 			s.reportCorruptBlock(engine.BlockID{}, nil, nil, ErrCorrupt)
 			want("a damaged block", vclock.Object{})
-			s.cache.addIfCurrent(engine.Entry{Key: codec.RecordKey(k), Digest: 1}, s.db.LastCommitTS-1)
+			s.cache.addIfCurrent(engine.Entry{Key: codec.RecordKey(k), Digest: 1}, s.db.LastCommitTS-1, s.cache.clears.Load())
 			want("a late read", vclock.Object{})
 			want("a read", mustGet(t, s, k))
 			s.reportIfCorrupt(k, storedRecord{err: ErrCorrupt})

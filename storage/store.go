@@ -240,9 +240,9 @@ func (s *Store) readUncached(k Key) (vclock.Record, error) {
 	// A very large record has no sealed value, so only its digest and stub are cached.
 	if st.size > 0 && k.Hint == "" {
 		key := codec.RecordKey(k)
-		s.cache.addIfCurrent(engine.Entry{Key: key, Value: st.sealed, Digest: objectDigest(st.record.Object), Stub: s.encodeStub(k, key, &st)}, at)
-		if s.stats.corrupt.Load() != corruptBefore || s.cache.clears.Load() != clearsBefore {
-			s.cache.remove(key) // The record may be in a block that has just become corrupt, or readable again.
+		s.cache.addIfCurrent(engine.Entry{Key: key, Value: st.sealed, Digest: objectDigest(st.record.Object), Stub: s.encodeStub(k, key, &st)}, at, clearsBefore)
+		if s.stats.corrupt.Load() != corruptBefore {
+			s.cache.remove(key) // The newly found corruption may affect this very record.
 		}
 	}
 	return st.record, st.err
