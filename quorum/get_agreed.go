@@ -7,6 +7,7 @@ import (
 
 	"cartwheel/internal/cluster"
 	"cartwheel/ring"
+	"cartwheel/vclock"
 )
 
 // CacheReader is a [Local] that can serve a read from memory. ReadCached ignores Read.Done, and never blocks.
@@ -37,12 +38,14 @@ func (r *agreedRead) isPending() bool { return r.digest != 0 && r.needed > 0 }
 // GetAgreed reads several keys with one message per peer. It handles only the common case, in which this node has a small object
 // in memory, and the other owners in the quorum have the same digest. The result is then that of [Coordinator.Get]. For every
 // other key the result is nil, and the caller must use Get, which handles differences, failures, zones and membership changes.
+// The caller may use a result until o.Timeout has passed, because its values do not expire during that time.
 func (c *Coordinator) GetAgreed(ctx context.Context, keys []ring.Key, o Options) []*GetResult {
 	results := make([]*GetResult, len(keys))
 	shared, err := c.routeFor(ring.Key{}, o.N)
 	view := shared.view
-	// A traced request has a span for each replica call.
-	if err != nil || shared.other != nil || !view.Supports(cluster.CapGroupedDigests) || c.cfg.Trace(ctx, view) != view || c.startRequest(&shared) != nil {
+	// A short timeout leaves no time for a second read, and a traced request has a span for each replica call.
+	if err != nil || o.Timeout < 4*c.cfg.HintAfter || c.cfg.Trace(ctx, view) != view ||
+		shared.other != nil || !view.Supports(cluster.CapGroupedDigests) || c.startRequest(&shared) != nil {
 		return results
 	}
 	defer c.finishRequest(&shared)
@@ -51,12 +54,12 @@ func (c *Coordinator) GetAgreed(ctx context.Context, keys []ring.Key, o Options)
 	defer cancel()
 
 	reads, first, hedged := make([]*agreedRead, len(keys)), map[int][]*agreedRead{}, map[int][]*agreedRead{}
-	g := &getOp{shell: shell{c: c}}
+	g, usableUntil := &getOp{shell: shell{c: c}}, time.Now().Add(2*o.Timeout).UnixMilli()
 	for i, key := range keys {
 		g.core, reads[i] = getCore{}, &agreedRead{}
 		if g.prepare(&GetRequest{Key: key, Options: o}) == nil && g.core.route.view.Ring == view.Ring && g.core.route.zones == nil {
 			g.core.peers = c.peers.forRing(view.Ring)
-			g.core.assumeAgreement(reads[i], first)
+			g.core.assumeAgreement(reads[i], first, usableUntil)
 		}
 	}
 	replies := make(chan func(), 2*len(view.Replicas)) // A late reply never blocks.
@@ -79,7 +82,7 @@ func (c *Coordinator) GetAgreed(ctx context.Context, keys []ring.Key, o Options)
 
 // assumeAgreement runs a prepared read as if every replica had the object in this node's memory. If the read then succeeds,
 // assumeAgreement fills in r, and adds r to the group of each peer that the read has asked.
-func (g *getCore) assumeAgreement(r *agreedRead, groups map[int][]*agreedRead) {
+func (g *getCore) assumeAgreement(r *agreedRead, groups map[int][]*agreedRead, usableUntil int64) {
 	var buf [4]getCall
 	calls, s := g.start(buf[:0])
 	local, ok := g.route.view.Local.(CacheReader)
@@ -87,7 +90,8 @@ func (g *getCore) assumeAgreement(r *agreedRead, groups map[int][]*agreedRead) {
 		return
 	}
 	reply, ok := local.ReadCached(Read{Target: g.route.target})
-	if !ok || reply.Object.Size() > maxAgreedBytes {
+	expiresSoon := func(s vclock.Sibling) bool { return s.Expiry != 0 && s.Expiry <= usableUntil }
+	if !ok || reply.Object.Size() > maxAgreedBytes || slices.ContainsFunc(reply.Object.Siblings, expiresSoon) {
 		return
 	}
 	for _, call := range calls {
@@ -112,8 +116,10 @@ func (c *Coordinator) confirmDigests(ctx context.Context, view *View, groups map
 	var delay time.Duration
 	for member, group := range groups {
 		usual, targets := peers[member].p95Latency(), make([]Target, len(group))
-		if next := group[0].nextOwner; next != noMember {
+		if next := group[0].nextOwner; next != noMember && next != member {
 			usual = min(usual, peers[next].p95Latency())
+		} else { // No owner is left for a hedged read, so Get would only repeat the request.
+			usual = max(usual, c.cfg.HintAfter)
 		}
 		for i, r := range group {
 			targets[i] = r.target
@@ -137,6 +143,11 @@ func (c *Coordinator) confirmDigests(ctx context.Context, view *View, groups map
 		case apply := <-replies:
 			apply()
 		case <-ctx.Done():
+		}
+	}
+	for member, group := range groups { // As in getOp.onTimer, a hung peer must not keep its good average.
+		if now := c.peers.now(); slices.ContainsFunc(group, (*agreedRead).isPending) {
+			peers[member].recordRead(now-sentAt, now)
 		}
 	}
 }

@@ -107,13 +107,15 @@ func (b *batch) parseNext() *task {
 // batch waits for at most one such read.
 func (b *batch) readLeadingGets(ctx context.Context) {
 	var gets []*objects.Line
+	seen := map[string]bool{}
 	for range b.lines {
 		t := b.parseNext()
 		if t.line.Action != keyops.Get {
 			break
-		} else if t.err == nil && (t.line.Session == nil || *t.line.Session == vclock.NewSession) {
+		} else if t.err == nil && !seen[t.line.Key] && (t.line.Session == nil || *t.line.Session == vclock.NewSession) {
 			gets = append(gets, &t.line)
 		}
+		seen[t.line.Key] = true
 	}
 	b.template.ReadTogether(ctx, gets)
 }
@@ -156,12 +158,12 @@ func (b *batch) startNext(ctx context.Context) {
 		defer t.running.Done()
 		if before != nil {
 			before.running.Wait()
-			t.session, t.line.Agreed = before.session, nil // The earlier line may have found a newer value.
+			t.session = before.session
 		}
 		t.result = b.template.RunLine(ctx, &t.line, time.Until(b.deadline), t.session)
 		t.session = cmp.Or(t.result.NextSession, t.session)
 	}
-	if t.line.Agreed != nil && before == nil {
+	if t.line.Agreed != nil {
 		run()
 	} else {
 		b.group.cfg.Go(run)

@@ -47,7 +47,7 @@ func (op *Op) readInSession(ctx context.Context, r quorum.GetRequest) (got quoru
 	if op.Session != nil {
 		r.Session = op.Session.next
 	}
-	if op.Agreed != nil && len(r.Session) == 0 {
+	if op.Agreed != nil && len(r.Session) == 0 && r.Timeout > 0 {
 		got = *op.Agreed
 	} else {
 		got, err = op.Config.Coordinator.Get(ctx, r)

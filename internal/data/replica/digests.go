@@ -12,16 +12,16 @@ import (
 
 // ReadDigests implements [quorum.DigestReader]. The request is a list of targets, and the response has 8 bytes for each.
 func (p *Remote) ReadDigests(targets []quorum.Target, budget time.Duration, done func([]uint64)) {
-	payload := make([]byte, 0, 48*len(targets))
-	for _, t := range targets {
-		payload = appendTarget(payload, t)
-	}
-	f, err := p.registerCall(readLane, len(payload), false)
+	f, err := p.registerCall(readLane, 0, false)
 	if err != nil {
 		done(nil)
 		return
 	}
-	req := transport.Request{Kind: transport.Kind(cluster.KindDigests), Ring: targets[0].Ring, Timeout: budget, Node: p.node, Payload: payload}
+	req := transport.Request{Kind: transport.Kind(cluster.KindDigests), Ring: targets[0].Ring, Timeout: budget, Node: p.node}
+	req.Payload = make([]byte, 0, 48*len(targets))
+	for _, t := range targets {
+		req.Payload = appendTarget(req.Payload, t)
+	}
 	p.caller.Call(p.addr, req, func(resp transport.Response, err error) {
 		f.finish(err)
 		var digests []uint64

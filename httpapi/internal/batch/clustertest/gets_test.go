@@ -102,7 +102,7 @@ func TestFrozenPeerDelaysGroupedGetsNoMoreThanOthers(t *testing.T) {
 		}
 		without, with := whileFrozen(separate), whileFrozen(grouped)
 		t.Attr("durations", fmt.Sprint(with, " with grouping, ", without, " without"))
-		if with > without || with <= roundTrip {
+		if with > without || with < 2*roundTrip {
 			t.Errorf("the batch took %v with grouping, and %v without", with, without)
 		}
 	})
