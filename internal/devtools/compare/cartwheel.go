@@ -48,7 +48,7 @@ func cartwheelSystem(name string, n cartwheelConfig) *system {
 				"replaced an owner; not linearizable"},
 			{getOne, "GET R=1", "reads from one replica, so the value may be stale"},
 		},
-		measureLargeValues: n.durability == "fsync" && n.memory == sharedMemory, hasFeed: name == "cartwheel", start: n.start,
+		measureLargeValues: n.durability == "fsync" && n.memory == sharedMemory, start: n.start,
 	}
 	if n.durability == "fsync" && n.memory == sharedMemory {
 		const written = "linearizable per key: accepted and fsynced by 2 of 3 replicas; no leader"
@@ -102,7 +102,6 @@ func (n cartwheelConfig) start(ctx context.Context, c *cluster) error {
 	if err := c.setProperties(ctx, web, bucket, map[string]any{"allow_mult": false}); err != nil {
 		return err
 	}
-	c.feed = cartwheelFeed{web, bucket.Name}
 	shared, err := client.New(client.Config{Endpoints: web, Retries: -1})
 	if err != nil {
 		return err

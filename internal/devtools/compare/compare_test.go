@@ -68,7 +68,7 @@ func TestComparison(t *testing.T) {
 	// is then repeated with longer trials.
 	for _, length := range []string{"300ms", "1500ms", "4s"} {
 		var args []string
-		dir, args = shortRunArgs(t, "--systems", "cartwheel,cartwheel-go,etcd-shared,redis,floor-versions", "--for", length, "--tail", length, "--json", file, "--markdown", file+".md")
+		dir, args = shortRunArgs(t, "--systems", "cartwheel,cartwheel-go,etcd-shared,redis", "--for", length, "--tail", length, "--json", file, "--markdown", file+".md")
 		var stderr bytes.Buffer
 		stdout.Reset()
 		if code := run(t.Context(), args, &stdout, &stderr); code != 0 {
@@ -97,7 +97,7 @@ func TestComparison(t *testing.T) {
 		}
 	}
 	for _, s := range r.Systems {
-		want := map[string]int{"cartwheel": 15, "cartwheel-go": 9, "cartwheel-os": 3, "etcd": 5, "etcd-shared": 15, "redis": 10, "floor-versions": 4}[s.Name]
+		want := map[string]int{"cartwheel": 15, "cartwheel-go": 9, "cartwheel-os": 3, "etcd": 5, "etcd-shared": 15, "redis": 10}[s.Name]
 		if samples[s.Name] != want || len(s.Commands) != 3 || s.Version == "" {
 			t.Errorf("%+v has %d samples, want %d", s, samples[s.Name], want)
 		}
@@ -191,8 +191,8 @@ func TestLinearizableFlagSelectsItsOperations(t *testing.T) {
 }
 
 func TestUsageErrors(t *testing.T) {
-	for _, args := range []string{"--rounds 0", "--turns 0", "--clients -1", "--for 0s", "--tail -1s", "--more-data --batches", "--more-data --limited-keys 5", "--more-data --cycles -1", "--feed --baseline x", "--large-bytes -1", "--large-clients 0", "--batch-clients -1", "--batches --feed", "extra",
-		"--failures --feed", "--failures --faults flood", "--failures --rate 0", "--failures --keys 10", "--failures --rounds 2", "--ops put,put", "--svg x", "--nonsense"} {
+	for _, args := range []string{"--rounds 0", "--turns 0", "--clients -1", "--for 0s", "--tail -1s", "--more-data --batches", "--more-data --limited-keys 5", "--more-data --cycles -1", "--failures --baseline x", "--large-bytes -1", "--large-clients 0", "--batch-clients -1", "--batches --linearizable", "extra",
+		"--failures --faults flood", "--failures --rate 0", "--failures --keys 10", "--failures --rounds 2", "--ops put,put", "--svg x", "--nonsense"} {
 		if code := run(t.Context(), strings.Fields(args), &bytes.Buffer{}, &bytes.Buffer{}); code != 2 {
 			t.Errorf("%s: code %d", args, code)
 		}

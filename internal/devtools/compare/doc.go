@@ -1,5 +1,4 @@
-// Command compare benchmarks Cartwheel against etcd, Redis and a minimal baseline server
-// (internal/devtools/baseline). Each system runs as three server processes on this machine, and
+// Command compare benchmarks Cartwheel against etcd and Redis. Each system runs as three server processes on this machine, and
 // gets the same keys, values and number of clients. The command is a separate module, so that
 // building Cartwheel does not require the clients of the other stores. Run "make bench-peers",
 // which builds it as bin/peers, or run this in its directory:
@@ -22,10 +21,6 @@
 // with single requests, with which the report compares their CPU time per key. With --batches, only
 // this part runs. Redis's MSET and MGET are faster than its pipelines, but are not measured.
 // A round ends with writes of large values.
-//
-// With --feed, the command instead compares Cartwheel's change feed with etcd's watch: the cost to
-// writers, the time from a write to its event, the events that many watchers receive, and the CPU time
-// of idle watchers. Start reading at feed.go.
 //
 // With --failures, the command instead measures the latency of Cartwheel and etcd while one server fails.
 // docs/measure/failures.md describes the method. Start reading at failure.go.

@@ -23,7 +23,7 @@ func etcdSystem(name string, shared bool) *system {
 	const written = "fsynced in the raft log of 2 of 3 members and applied; linearizable, one order for all keys; needs a leader"
 	const confirmed = "linearizable: a majority has confirmed that nothing newer is committed"
 	s := &system{
-		name: name, program: "etcd", debianPackage: "etcd-server", measureTail: true, hasFeed: true,
+		name: name, program: "etcd", debianPackage: "etcd-server", measureTail: true,
 		measureLargeValues: shared, setting: "3 members; " + clients,
 		ops: []op{
 			{put, "put", written},
@@ -99,7 +99,6 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 			return err
 		}
 	}
-	c.feed = &etcdFeed{open: open}
 	c.putMany = etcdBatcher{opened[0]}.put
 	c.compactHistory = func(ctx context.Context) error {
 		latest, err := opened[0].Get(ctx, "ready")

@@ -18,14 +18,10 @@ import (
 // failureSystems lists the systems that --failures can measure.
 const failureSystems = "cartwheel,etcd"
 
-// earlierSystem is the name under which the binary of --earlier is reported.
-const earlierSystem = "cartwheel-earlier"
-
 // failureSettings holds the flags of --failures.
 type failureSettings struct {
-	faults, languages, nodes []string
-	rate, scriptRate         int
-	packages, earlier        string
+	faults, nodes []string
+	rate          int
 }
 
 func (s *failureSettings) defineFlags(f *flag.FlagSet) {
@@ -34,12 +30,8 @@ func (s *failureSettings) defineFlags(f *flag.FlagSet) {
 		names = append(names, one.name)
 	}
 	choiceFlag(f, &s.faults, "faults", "with --failures, the rows to measure; the ratios need the healthy row", names)
-	choiceFlag(f, &s.languages, "languages", "with --failures, Cartwheel's clients to measure", []string{"go", "python", "js"})
 	choiceFlag(f, &s.nodes, "nodes", "with --failures, the sizes of the clusters", []string{"3", "5"})
 	f.IntVar(&s.rate, "rate", 500, "with --failures, operations per second of each store's Go client")
-	f.IntVar(&s.scriptRate, "script-rate", 200, "with --failures, operations per second of the Python client, and of the JavaScript client")
-	f.StringVar(&s.packages, "packages", "clients", "with --failures, the directory with the Python and JavaScript packages")
-	f.StringVar(&s.earlier, "earlier", "", "with --failures, an earlier Cartwheel binary with which the requests between healthy nodes are compared")
 }
 
 func (o *options) checkFailureFlags() error {
@@ -50,33 +42,31 @@ func (o *options) checkFailureFlags() error {
 		return nil
 	case o.rounds != 1 || o.trials != 1:
 		return errors.New("--failures measures each row once; use a longer --for instead of --rounds or --turns")
-	case min(s.rate, s.scriptRate) < 1 || max(s.rate, s.scriptRate) > 10_000:
-		return errors.New("use a --rate and a --script-rate of 1 to 10000")
-	case o.keys < max(s.rate, s.scriptRate):
-		return errors.New("use at least as many --keys as --rate and --script-rate, so that compare-and-set has no conflicts")
+	case s.rate < 1 || s.rate > 10_000:
+		return errors.New("use a --rate of 1 to 10000")
+	case o.keys < s.rate:
+		return errors.New("use at least as many --keys as --rate, so that compare-and-set has no conflicts")
 	}
 	return nil
 }
 
 // failureTrial is one fault on one new cluster.
 type failureTrial struct {
-	system   *system
-	nodes    int
-	language string // that of the client
-	rate     int    // operations per second
-	fault    fault
-	role     string // the role of the failing server; empty in a store without a leader
+	system *system
+	nodes  int
+	fault  fault
+	role   string // the role of the failing server; empty in a store without a leader
 }
 
 func (t failureTrial) String() string {
-	return fmt.Sprintf("%s (%s), %d nodes, %s", t.system.name, t.language, t.nodes, faultLabel(t.fault.name, t.role))
+	return fmt.Sprintf("%s, %d nodes, %s", t.system.name, t.nodes, faultLabel(t.fault.name, t.role))
 }
 
 // failureTrials returns the selected trials. Each healthy trial comes just before the trials that are compared with it.
-func (p *plan) failureTrials(scripts []string) (all []failureTrial) {
+func (p *plan) failureTrials() (all []failureTrial) {
 	add := func(t failureTrial) {
 		for _, t.fault = range allFaults() {
-			if !slices.Contains(p.failures.faults, t.fault.name) || t.system.name == earlierSystem && t.fault.name != faultNone {
+			if !slices.Contains(p.failures.faults, t.fault.name) {
 				continue
 			}
 			roles := []string{""}
@@ -91,14 +81,7 @@ func (p *plan) failureTrials(scripts []string) (all []failureTrial) {
 	for _, size := range p.failures.nodes {
 		nodes, _ := strconv.Atoi(size) // The flag's choices are numbers.
 		for _, s := range p.systems {
-			if s.name != "cartwheel" || slices.Contains(p.failures.languages, "go") {
-				add(failureTrial{system: s, nodes: nodes, language: "go", rate: p.failures.rate})
-			}
-			if s.name == "cartwheel" {
-				for _, language := range scripts {
-					add(failureTrial{system: s, nodes: nodes, language: language, rate: p.failures.scriptRate})
-				}
-			}
+			add(failureTrial{system: s, nodes: nodes})
 		}
 	}
 	return all
@@ -112,28 +95,10 @@ func (p *plan) runFailures(ctx context.Context, report *Report) (failed error) {
 		report.Missing = append(report.Missing, fmt.Sprintf(format, args...))
 		fmt.Fprintln(p.log, report.Missing[len(report.Missing)-1])
 	}
-	if p.failures.earlier != "" {
-		s := &system{name: earlierSystem, source: cartwheelSource}
-		if err := (&options{cartwheel: p.failures.earlier}).locateProgram(ctx, s); err != nil {
-			return fmt.Errorf("--earlier: %w", err)
-		}
-		p.systems = append(p.systems, s)
-	}
 	for _, s := range p.systems {
 		report.Systems = append(report.Systems, SystemReport{Name: s.name, Version: s.version, Setting: newFailureStore(s).setting()})
 	}
-	var scripts []string
-	for _, language := range p.failures.languages {
-		if language == "go" {
-			continue
-		}
-		if err := scriptCommand(language).Err; err != nil {
-			note("skipped the %s client: %v", language, err)
-			continue
-		}
-		scripts = append(scripts, language)
-	}
-	trials := p.failureTrials(scripts)
+	trials := p.failureTrials()
 	for i, t := range trials {
 		fmt.Fprintf(p.log, "%s %d of %d: %v\n", time.Now().Format(time.TimeOnly), i+1, len(trials), t)
 		switch err := p.runFailureTrial(ctx, t, report); {
@@ -162,42 +127,29 @@ func (p *plan) runFailureTrial(ctx context.Context, t failureTrial, report *Repo
 	}
 	defer func() { err = errors.Join(err, c.discard()) }()
 	store := newFailureStore(t.system)
-	web, err := store.start(ctx, c, t.nodes)
-	if err != nil {
+	if err := store.start(ctx, c, t.nodes); err != nil {
 		return fmt.Errorf("start the cluster: %w", err)
 	}
 	report.Systems[slices.Index(p.systems, t.system)].Commands = c.commands
-	loop := p.newOpenLoop(t.rate)
+	loop := p.newOpenLoop(p.failures.rate)
 	if err := loop.fillKeys(ctx, c, store); err != nil {
 		return fmt.Errorf("write the keys: %w", err)
 	}
 	if err := c.retryUntilSuccess(ctx, store.checkHealth); err != nil {
 		return err
 	}
-	if t.language == "go" {
-		loop.call, err = store.connect(c)
-	} else {
-		loop.call, err = p.startScript(ctx, c, t.language, web)
-	}
-	if err != nil {
-		return fmt.Errorf("start the %s client: %w", t.language, err)
+	if loop.call, err = store.connect(c); err != nil {
+		return fmt.Errorf("start the client: %w", err)
 	}
 	if _, err := loop.runDuring(ctx, func() error { return timeutil.Sleep(ctx, p.warmUp) }); err != nil {
 		return err
 	}
-	return p.measureFailure(ctx, t, faultTarget{cluster: c, store: store}, loop, web, report.Failures)
+	return p.measureFailure(ctx, t, faultTarget{cluster: c, store: store}, loop, report.Failures)
 }
 
 // measureFailure injects the trial's fault into the running load, and adds one row to the report.
-func (p *plan) measureFailure(ctx context.Context, t failureTrial, target faultTarget, loop *openLoop, web []string, report *FailureReport) (err error) {
-	countsRequests := t.fault.name == faultNone && t.system.source == cartwheelSource
-	var before requestTotals
-	if countsRequests {
-		if before, err = scrapeRequestTotals(ctx, web); err != nil {
-			return err
-		}
-	}
-	row := FailureRow{System: t.system.name, Language: t.language, Nodes: t.nodes, Rate: t.rate, Fault: t.fault.name, Role: t.role}
+func (p *plan) measureFailure(ctx context.Context, t failureTrial, target faultTarget, loop *openLoop, report *FailureReport) error {
+	row := FailureRow{System: t.system.name, Nodes: t.nodes, Rate: loop.rate, Fault: t.fault.name, Role: t.role}
 	outcomes, err := loop.runDuring(ctx, func() error {
 		start := time.Now()
 		target.end = start.Add(p.trialDuration * time.Duration(t.fault.lengthFactor))
@@ -225,12 +177,5 @@ func (p *plan) measureFailure(ctx context.Context, t failureTrial, target faultT
 	}
 	row.summarize(outcomes, target.store.reportedOps())
 	report.Rows = append(report.Rows, row)
-	if countsRequests {
-		after, err := scrapeRequestTotals(ctx, web)
-		if err != nil {
-			return err
-		}
-		report.Requests = append(report.Requests, countRequests(t, outcomes, before, after))
-	}
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 	"cartwheel/internal/tools/bench/workload"
 )
 
-// These are the operations of --failures. The drivers of the Python and JavaScript clients use the same names.
+// These are the operations of --failures.
 const (
 	callGet     = "get"
 	callPut     = "put"

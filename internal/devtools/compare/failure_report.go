@@ -15,15 +15,13 @@ import (
 
 // FailureReport holds the results of --failures.
 type FailureReport struct {
-	Rows     []FailureRow   `json:"rows"`
-	Requests []RequestCount `json:"requests,omitempty"`
+	Rows []FailureRow `json:"rows"`
 }
 
 // FailureRow is what one client saw during one fault. In all latencies, a failed operation counts as callDeadline, so that a
 // store gains nothing by failing quickly.
 type FailureRow struct {
 	System     string               `json:"system"`
-	Language   string               `json:"language"`
 	Nodes      int                  `json:"nodes"`
 	Rate       int                  `json:"rate"`
 	Fault      string               `json:"fault"`
@@ -89,7 +87,7 @@ func (r *FailureRow) summarize(outcomes []*outcome, ops []string) {
 
 // series names the rows that share a healthy row.
 func (r FailureRow) series() string {
-	return fmt.Sprintf("%s (%s), %d nodes, %d ops/s", r.System, r.Language, r.Nodes, r.Rate)
+	return fmt.Sprintf("%s, %d nodes, %d ops/s", r.System, r.Nodes, r.Rate)
 }
 
 func formatLatency(micros float64) string {
@@ -111,7 +109,7 @@ func (f *FailureReport) writeTables(w *bytes.Buffer) {
 	var order []string
 	series := map[string][]FailureRow{}
 	for _, r := range f.Rows {
-		if series[r.series()] == nil && r.System != earlierSystem {
+		if series[r.series()] == nil {
 			order = append(order, r.series())
 		}
 		series[r.series()] = append(series[r.series()], r)
@@ -140,13 +138,10 @@ func (f *FailureReport) writeTables(w *bytes.Buffer) {
 		fmt.Fprintf(w, "\n### %s\n\n", name)
 		writeAlignedTable(w, grid)
 	}
-	if len(f.Requests) > 0 {
-		writeRequestTable(w, f.Requests)
-	}
 	fmt.Fprintf(w, "\n"+failureNotes+"\n\n%s", callDeadline, &firstErrors)
 }
 
-// writeChart draws the rows that have the cluster size and the language of the first row. f may be nil.
+// writeChart draws the rows that have the cluster size of the first row. f may be nil.
 func (f *FailureReport) writeChart(file string) error {
 	if f == nil || len(f.Rows) == 0 {
 		return errors.New("draw the chart: there are no results of --failures")
@@ -161,7 +156,7 @@ func (f *FailureReport) writeChart(file string) error {
 	for _, one := range allFaults() {
 		panel := charts.LatencyPanel{Title: one.title}
 		for _, r := range f.Rows {
-			if r.Fault != one.name || r.Nodes != first.Nodes || r.Language != first.Language || r.System == earlierSystem {
+			if r.Fault != one.name || r.Nodes != first.Nodes {
 				continue
 			}
 			name := strings.Replace(r.System, "cartwheel", "Cartwheel", 1)

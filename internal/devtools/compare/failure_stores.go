@@ -19,8 +19,8 @@ import (
 type failureStore interface {
 	setting() string
 	reportedOps() []string
-	// start launches the servers, and returns their addresses once they serve requests.
-	start(ctx context.Context, c *cluster, nodes int) ([]string, error)
+	// start launches the servers, and waits until they serve requests.
+	start(ctx context.Context, c *cluster, nodes int) error
 	// connect returns a new Go client that knows all servers.
 	connect(c *cluster) (caller, error)
 	// checkHealth returns nil if an operator may stop a server.
@@ -31,7 +31,7 @@ type failureStore interface {
 
 func newFailureStore(s *system) failureStore {
 	if s.source == cartwheelSource {
-		return &cartwheelStore{isEarlier: s.name == earlierSystem}
+		return &cartwheelStore{}
 	}
 	return &etcdStore{}
 }
@@ -40,39 +40,30 @@ func newFailureStore(s *system) failureStore {
 const failureBucket = "peers"
 
 type cartwheelStore struct {
-	isEarlier bool
-	web       []string
-	admin     *client.Client
+	web   []string
+	admin *client.Client
 }
 
-func (s *cartwheelStore) setting() string {
-	const servers = "N=3, R=2, W=2, durability=fsync, bucket with allow_mult=false; "
-	if s.isEarlier {
-		return servers + "the Go client without second attempts"
-	}
-	return servers + "default clients that know all nodes"
+func (*cartwheelStore) setting() string {
+	return "N=3, R=2, W=2, durability=fsync, bucket with allow_mult=false; its default Go client, which knows all nodes"
 }
 
 func (*cartwheelStore) reportedOps() []string {
 	return []string{callGet, callPut, callCounter, callCAS}
 }
 
-func (s *cartwheelStore) start(ctx context.Context, c *cluster, nodes int) (_ []string, err error) {
+func (s *cartwheelStore) start(ctx context.Context, c *cluster, nodes int) (err error) {
 	if s.web, err = (cartwheelConfig{durability: "fsync", memory: sharedMemory}).launch(c, nodes); err != nil {
-		return nil, err
+		return err
 	}
 	if s.admin, err = s.open(c); err != nil {
-		return nil, err
+		return err
 	}
-	return s.web, c.setProperties(ctx, s.web, client.Bucket{Name: failureBucket}, map[string]any{"allow_mult": false})
+	return c.setProperties(ctx, s.web, client.Bucket{Name: failureBucket}, map[string]any{"allow_mult": false})
 }
 
 func (s *cartwheelStore) open(c *cluster) (*client.Client, error) {
-	config := client.Config{Endpoints: s.web}
-	if s.isEarlier {
-		config.Retries = -1
-	}
-	db, err := client.New(config)
+	db, err := client.New(client.Config{Endpoints: s.web})
 	if err == nil {
 		c.closers = append(c.closers, func() error { db.Close(); return nil })
 	}
@@ -128,9 +119,9 @@ func (*etcdStore) setting() string {
 
 func (*etcdStore) reportedOps() []string { return []string{callGet, callPut, callCAS} }
 
-func (s *etcdStore) start(ctx context.Context, c *cluster, nodes int) (_ []string, err error) {
+func (s *etcdStore) start(ctx context.Context, c *cluster, nodes int) (err error) {
 	if s.web, err = launchEtcd(c, nodes); err != nil {
-		return nil, err
+		return err
 	}
 	// The health checks should notice a started member at once.
 	reconnect := grpc.WithConnectParams(grpc.ConnectParams{
@@ -138,11 +129,11 @@ func (s *etcdStore) start(ctx context.Context, c *cluster, nodes int) (_ []strin
 	for i := range s.web {
 		member, err := openEtcd(c, s.web[i:i+1], reconnect)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		s.members = append(s.members, member)
 	}
-	return s.web, c.retryUntilSuccess(ctx, s.checkHealth)
+	return c.retryUntilSuccess(ctx, s.checkHealth)
 }
 
 func openEtcd(c *cluster, endpoints []string, options ...grpc.DialOption) (*clientv3.Client, error) {

@@ -49,10 +49,9 @@ func TestFailureTableRanksQuickErrorsAsSlowest(t *testing.T) {
 	add(3, faultNone, 2040*time.Microsecond, 0)
 	add(3, faultKilled, 5*time.Millisecond, 2)
 	add(5, faultKilled, 7*time.Millisecond, 1)
-	report.Requests = []RequestCount{{"cartwheel", "go", 3, 1000, 1010, 2100}, {earlierSystem, "go", 3, 2000, 2000, 4000}}
 	var table bytes.Buffer
 	report.writeTables(&table)
-	for _, want := range []string{"|killed|1000|2|5.0|2.50|failed|-|", "|killed|1000|1|7.0|-|7.0|-|", "refused", "|1000|1010|+1.0%|2100|+5.0%|"} {
+	for _, want := range []string{"|killed|1000|2|5.0|2.50|failed|-|", "|killed|1000|1|7.0|-|7.0|-|", "refused"} {
 		if !strings.Contains(strings.ReplaceAll(table.String(), " ", ""), want) {
 			t.Errorf("the table lacks %s:\n%s", want, &table)
 		}
@@ -72,7 +71,7 @@ func TestSlowDiskDelaysCommits(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	if _, err := store.start(t.Context(), c, 3); errors.Is(err, errNoSlowDisk) {
+	if err := store.start(t.Context(), c, 3); errors.Is(err, errNoSlowDisk) {
 		t.Skip(err)
 	} else if err != nil {
 		t.Fatal(err)
@@ -90,16 +89,14 @@ func TestSlowDiskDelaysCommits(t *testing.T) {
 	}
 }
 
-// TestFailureComparison runs every client on real servers, and redraws the saved results.
+// TestFailureComparison runs both stores on real servers, and redraws the saved results.
 func TestFailureComparison(t *testing.T) {
-	for _, program := range []string{"etcd", "python3", "node"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip(program, " is not installed")
-		}
+	if _, err := exec.LookPath("etcd"); err != nil {
+		t.Skip("etcd is not installed")
 	}
 	file := filepath.Join(t.TempDir(), "failures")
 	dir, args := shortRunArgs(t, "--failures", "--faults", "frozen", "--nodes", "3", "--for", "200ms", "--keys", "200",
-		"--rate", "200", "--script-rate", "100", "--packages", "../../../clients", "--json", file)
+		"--rate", "200", "--json", file)
 	var table, redrawn bytes.Buffer
 	if code := run(t.Context(), args, &table, t.Output()); code != 0 {
 		t.Fatalf("exit code %d:\n%s", code, &table)
@@ -109,8 +106,8 @@ func TestFailureComparison(t *testing.T) {
 	}
 	var report Report
 	text, err := os.ReadFile(file)
-	if err = errors.Join(err, json.Unmarshal(text, &report)); err != nil || len(report.Failures.Rows) != 5 {
-		t.Fatalf("want rows for three clients, a follower and a leader: %v\n%s", err, &table)
+	if err = errors.Join(err, json.Unmarshal(text, &report)); err != nil || len(report.Failures.Rows) != 3 {
+		t.Fatalf("want rows for Cartwheel, a follower and a leader: %v\n%s", err, &table)
 	}
 	for _, row := range report.Failures.Rows {
 		for op, l := range row.Ops {

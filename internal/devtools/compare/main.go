@@ -47,11 +47,6 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 		batchSystems+" --rounds 1 --turns 3")
 	choiceFlag(f, &o.ops, "ops", "the operations to measure", allOps())
 	f.IntVar(&o.batches.Clients, "batch-clients", 8, "clients in the trials with batches; 0 skips these trials")
-	f.BoolVar(&o.feedOnly, "feed", false, "measure only the change feed, by default with --systems "+feedSystems+" --rounds 1 --turns 3")
-	f.IntVar(&o.feed.Watchers, "watchers", 1000, "with --feed, the watchers whose events per second are measured")
-	f.Float64Var(&o.feed.FanOutRate, "fan-out-rate", 2000, "with --feed, the writes per second that are offered to those watchers")
-	f.IntVar(&o.feed.IdleWatchers, "idle-watchers", 5000, "with --feed, the idle watchers whose CPU time is measured")
-	f.DurationVar(&o.feed.IdleFor, "idle", 30*time.Second, "with --feed, how long CPU time is measured with and without idle watchers; 0 skips this")
 	f.BoolVar(&o.failuresOnly, "failures", false, "measure only the latency while one server fails, by default with --systems "+
 		failureSystems+" --keys 500 --warm-up 1s")
 	o.failures.defineFlags(f)
@@ -81,10 +76,10 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	}
 	isFalse := func(set bool) bool { return !set }
 	switch {
-	case len(slices.DeleteFunc([]bool{o.linearizableOnly, o.batchesOnly, o.feedOnly, o.failuresOnly, o.moreDataOnly}, isFalse)) > 1:
-		return nil, errors.New("use only one of --linearizable, --batches, --feed, --failures and --more-data")
-	case o.baseline != "" && (o.feedOnly || o.failuresOnly):
-		return nil, errors.New("--feed and --failures cannot measure a --baseline")
+	case len(slices.DeleteFunc([]bool{o.linearizableOnly, o.batchesOnly, o.failuresOnly, o.moreDataOnly}, isFalse)) > 1:
+		return nil, errors.New("use only one of --linearizable, --batches, --failures and --more-data")
+	case o.baseline != "" && o.failuresOnly:
+		return nil, errors.New("--failures cannot measure a --baseline")
 	case o.moreDataOnly:
 		o.systemNames, o.keys, o.rounds, o.trials, o.trialDuration, o.warmUp = moreDataSystems, 1_000_000, 1, 3, 5*time.Second, 2*time.Second
 	case o.failuresOnly:
@@ -93,14 +88,9 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 		o.systemNames, o.rounds, o.trials = batchSystems, 1, 3
 	case o.linearizableOnly:
 		o.systemNames = linearizableSystems
-	case o.feedOnly:
-		o.systemNames, o.rounds, o.trials = feedSystems, 1, 3
 	}
 	if err := f.Parse(args); err != nil { // Explicit flags replace these defaults.
 		return nil, err
-	}
-	if o.feed.Watchers < 1 || o.feed.IdleWatchers < 1 || !(o.feed.FanOutRate >= 1 && o.feed.FanOutRate <= 1e6) || o.feed.IdleFor < 0 {
-		return nil, errors.New("use at least one watcher, a --fan-out-rate of 1 to 1000000, and an --idle that is not negative")
 	}
 	if err := o.checkFailureFlags(); err != nil {
 		return nil, err
@@ -172,11 +162,7 @@ func (o *options) measureAndReport(ctx context.Context, args []string, stdout, s
 	if report != nil { // an interrupted comparison returns a partial report
 		report.Command = strings.Join(append([]string{"bin/peers"}, args...), " ")
 		err = errors.Join(err, o.writeReport(report, stdout))
-		compared := systemNames(report.Rows)
-		if report.Feed != nil {
-			compared = systemNames(report.Feed.Samples)
-		}
-		if err == nil && len(compared) < 2 && !o.failuresOnly {
+		if err == nil && len(systemNames(report.Rows)) < 2 && !o.failuresOnly {
 			err = errors.New("nothing to compare: fewer than two systems were measured")
 		}
 	}
@@ -233,12 +219,7 @@ func (o *options) runComparison(ctx context.Context, log io.Writer) (*Report, er
 		return report, o.runFailures(ctx, report)
 	}
 	fmt.Fprintf(log, "%d systems, %d rounds: about %v\n", len(o.systems), o.rounds, o.estimateDuration().Round(time.Second))
-	if o.feedOnly {
-		err = o.runFeedRounds(ctx, report)
-	} else {
-		err = o.runSessions(ctx, report)
-	}
-	return report, err
+	return report, o.runSessions(ctx, report)
 }
 
 // writeReport prints the report as Markdown, and saves it in the files that --json, --markdown
@@ -280,9 +261,6 @@ func (o *options) selectSystems(ctx context.Context) (missing []string, err erro
 		if o.batchesOnly && !s.hasOp(putBatch) {
 			return nil, fmt.Errorf("--batches cannot measure %s: choose from %s", name, batchSystems)
 		}
-		if o.feedOnly && !s.hasFeed {
-			return nil, fmt.Errorf("--feed cannot measure %s: choose from %s,etcd", name, feedSystems)
-		}
 		if o.failuresOnly && !slices.Contains(strings.Split(failureSystems, ","), name) {
 			return nil, fmt.Errorf("--failures cannot measure %s: choose from %s", name, failureSystems)
 		}
@@ -312,7 +290,7 @@ func (o *options) locateProgram(ctx context.Context, s *system) (err error) {
 	versionArg := "--version"
 	if s.source != "" {
 		versionArg = "version"
-		if s.program, err = o.binaryPath(ctx, s.source); err != nil {
+		if s.program, err = o.binaryPath(ctx); err != nil {
 			return err
 		}
 	}
@@ -328,14 +306,10 @@ func (o *options) locateProgram(ctx context.Context, s *system) (err error) {
 	return nil
 }
 
-// binaryPath returns the binary of the Go package source, which it builds if necessary. Cartwheel
-// is built at most once, and not at all if --cartwheel names a binary.
-func (o *options) binaryPath(ctx context.Context, source string) (path string, err error) {
-	if source != cartwheelSource {
-		return o.buildBinary(ctx, source)
-	}
+// binaryPath returns Cartwheel's binary, which it builds unless --cartwheel names one.
+func (o *options) binaryPath(ctx context.Context) (path string, err error) {
 	if o.cartwheel == "" {
-		if o.cartwheel, err = o.buildBinary(ctx, source); err != nil {
+		if o.cartwheel, err = o.buildBinary(ctx, cartwheelSource); err != nil {
 			return "", err
 		}
 	}

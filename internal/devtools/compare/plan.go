@@ -24,9 +24,7 @@ type plan struct {
 	tailDuration     time.Duration // 0 skips the tail phase
 	linearizableOnly bool          // skips all other operations
 	batchesOnly      bool          // skips all other phases
-	feedOnly         bool          // measures the change feed instead of all operations
-	feed             FeedSettings
-	failuresOnly     bool // measures latency while one server fails, instead of all operations
+	failuresOnly     bool          // measures latency while one server fails, instead of all operations
 	failures         failureSettings
 	moreDataOnly     bool // measures large data in memory and under a memory limit, instead of all operations
 	moreData         MoreDataSettings
@@ -39,7 +37,7 @@ type plan struct {
 
 // isFullComparison reports whether no flag has restricted the comparison to one of its parts.
 func (p *plan) isFullComparison() bool {
-	return !p.linearizableOnly && !p.batchesOnly && !p.feedOnly && !p.failuresOnly && !p.moreDataOnly
+	return !p.linearizableOnly && !p.batchesOnly && !p.failuresOnly && !p.moreDataOnly
 }
 
 // session is a set of clusters that run at the same time, and the trials to run on them.
@@ -155,9 +153,6 @@ func (s *system) takesPartIn(phase string) bool {
 
 // estimateDuration returns roughly how long the comparison will take.
 func (p *plan) estimateDuration() (all time.Duration) {
-	if p.feedOnly {
-		return p.estimateFeedDuration()
-	}
 	// These are the times to start and stop a system, to bulk-load a key, and for a write of a compaction cycle.
 	const perSystem, perKey, perWrite = 4 * time.Second, 120 * time.Microsecond, 450 * time.Microsecond
 	for _, v := range p.sessions() {

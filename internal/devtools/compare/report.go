@@ -9,7 +9,7 @@ import (
 
 // reportSchema identifies the JSON format of the report. Within one schema, fields may be added,
 // but are never renamed, removed or given another meaning.
-const reportSchema = "cartwheel-peers/2"
+const reportSchema = "cartwheel-peers/3"
 
 // Report holds the settings and results of a comparison.
 type Report struct {
@@ -29,7 +29,6 @@ type Report struct {
 	Systems     []SystemReport   `json:"systems"`
 	Rows        []Row            `json:"rows"`
 	Samples     []Sample         `json:"samples"`            // the measurements from which Rows is computed
-	Feed        *FeedReport      `json:"feed,omitempty"`     // replaces Rows and Samples with --feed
 	Failures    *FailureReport   `json:"failures,omitempty"` // replaces Rows and Samples with --failures
 	Missing     []string         `json:"missing,omitempty"`
 }

@@ -60,7 +60,6 @@ type system struct {
 	version            string // as reported by program
 	measureTail        bool   // whether the system takes part in the tail phase
 	measureLargeValues bool   // whether the system is also measured with large values
-	hasFeed            bool   // whether --feed can measure the system
 	ops                []op
 	// start launches the servers, waits until they are ready, and sets c.configureLoad.
 	start func(ctx context.Context, c *cluster) error
@@ -71,15 +70,14 @@ func (s *system) hasOp(name string) bool {
 	return slices.ContainsFunc(s.ops, func(o op) bool { return o.name == name })
 }
 
-// allSystems returns every configuration of Cartwheel, etcd, Redis and the baseline server that can
-// be measured.
+// allSystems returns every configuration of Cartwheel, etcd and Redis that can be measured.
 func allSystems() []*system {
 	return []*system{
 		cartwheelSystem("cartwheel", cartwheelConfig{durability: "fsync", memory: sharedMemory}),
 		cartwheelSystem("cartwheel-512m", cartwheelConfig{durability: "fsync", memory: "512MiB"}),
 		cartwheelSystem("cartwheel-go", cartwheelConfig{durability: "fsync", memory: sharedMemory, goClient: true}),
 		cartwheelSystem("cartwheel-os", cartwheelConfig{durability: "os", memory: sharedMemory}),
-		etcdSystem("etcd", false), etcdSystem("etcd-shared", true), redisSystem(), baselineSystem(),
+		etcdSystem("etcd", false), etcdSystem("etcd-shared", true), redisSystem(),
 	}
 }
 
@@ -100,9 +98,8 @@ type cluster struct {
 	connectBatcher func(i int) batcher
 	// connectUpdater returns the i-th client for read-modify-write. It is nil if the system has none.
 	connectUpdater func(ctx context.Context, i int) (updater, error)
-	hasUpdateKeys  bool       // the keys for read-modify-write have been written
-	versions       []uint64   // of the linearizable keys; nil until they are written
-	feed           feedAccess // nil if the system has no change feed
+	hasUpdateKeys  bool     // the keys for read-modify-write have been written
+	versions       []uint64 // of the linearizable keys; nil until they are written
 	createdKeys    atomic.Int64
 	closers        []func() error
 	storedKeys     int                   // with --more-data

@@ -142,8 +142,6 @@ func (r *Report) renderMarkdown() []byte {
 	}
 	if r.Failures != nil {
 		r.Failures.writeTables(w)
-	} else if r.Feed != nil {
-		r.Feed.writeTable(w)
 	} else {
 		fmt.Fprintf(w, "\n%s\n\n", notes)
 		writeAlignedTable(w, r.guaranteeTable())
