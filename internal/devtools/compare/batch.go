@@ -9,9 +9,6 @@ import (
 	"cartwheel/internal/tools/bench/workload"
 )
 
-// batchSystems lists the systems whose batches are measured.
-const batchSystems = "cartwheel,etcd-shared,redis"
-
 // maxBatchKeys is the size of a batch, unless there are too few keys or the values are too large for an etcd transaction.
 const maxBatchKeys = 100
 

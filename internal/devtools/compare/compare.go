@@ -91,11 +91,6 @@ func (p *plan) runTrial(ctx context.Context, c *cluster, s trial) (Sample, error
 			return Sample{}, fmt.Errorf("write the linearizable keys: %w", err)
 		}
 	}
-	if s.name == readModifyWrite && !c.hasUpdateKeys {
-		if err := p.fillUpdateKeys(ctx, c); err != nil {
-			return Sample{}, fmt.Errorf("write the keys for read-modify-write: %w", err)
-		}
-	}
 	sample, err := p.measureTrial(ctx, c, s, spreadOf(c.rates[s.name]).Median/2)
 	if s.phase == phaseMax {
 		c.rates[s.name] = append(c.rates[s.name], sample.Rate)
@@ -107,7 +102,7 @@ func (p *plan) runTrial(ctx context.Context, c *cluster, s trial) (Sample, error
 // chosen keys of the cluster.
 func (p *plan) loadConfig(c *cluster, op string, keys int) (l load.Config, err error) {
 	kind := put
-	if op == getQuorum || op == getOne || op == getLinearizable || op == getBatch {
+	if op == getQuorum || op == getLinearizable || op == getBatch {
 		kind = "get"
 	}
 	l = load.Config{Clients: p.clients, Sizes: workload.Sizes{Min: p.valueBytes, Max: p.valueBytes}, Seed: p.seed,
@@ -119,8 +114,6 @@ func (p *plan) loadConfig(c *cluster, op string, keys int) (l load.Config, err e
 	switch {
 	case slices.Contains(linearizableOps(), op):
 		p.configureRegisterLoad(&l, c, op)
-	case op == readModifyWrite:
-		p.configureUpdateLoad(&l, c)
 	case singleOpOf(op) != "":
 		p.configureBatchLoad(&l, c, op)
 	default:

@@ -68,7 +68,7 @@ func TestComparison(t *testing.T) {
 	// is then repeated with longer trials.
 	for _, length := range []string{"300ms", "1500ms", "4s"} {
 		var args []string
-		dir, args = shortRunArgs(t, "--systems", "cartwheel,cartwheel-go,etcd-shared,redis", "--for", length, "--tail", length, "--json", file, "--markdown", file+".md")
+		dir, args = shortRunArgs(t, "--for", length, "--tail", length, "--json", file, "--markdown", file+".md")
 		var stderr bytes.Buffer
 		stdout.Reset()
 		if code := run(t.Context(), args, &stdout, &stderr); code != 0 {
@@ -97,7 +97,7 @@ func TestComparison(t *testing.T) {
 		}
 	}
 	for _, s := range r.Systems {
-		want := map[string]int{"cartwheel": 15, "cartwheel-go": 9, "cartwheel-os": 3, "etcd": 5, "etcd-shared": 15, "redis": 10}[s.Name]
+		want := map[string]int{cartwheelName: 13, etcdName: 13, redisName: 9}[s.Name]
 		if samples[s.Name] != want || len(s.Commands) != 3 || s.Version == "" {
 			t.Errorf("%+v has %d samples, want %d", s, samples[s.Name], want)
 		}
@@ -114,7 +114,7 @@ func TestComparison(t *testing.T) {
 }
 
 func TestInterruptStopsServersAndRemovesData(t *testing.T) {
-	dir, args := shortRunArgs(t, "--systems", "cartwheel", "--for", "1m")
+	dir, args := shortRunArgs(t, "--systems", cartwheelName, "--for", "1m")
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	exitCode := make(chan int, 1)
@@ -125,7 +125,7 @@ func TestInterruptStopsServersAndRemovesData(t *testing.T) {
 	for started := false; !started; {
 		select {
 		case <-tick.C:
-			files, err := filepath.Glob(filepath.Join(dir, "cartwheel-peers-*", "round1", "cartwheel", "n3", "*"))
+			files, err := filepath.Glob(filepath.Join(dir, "cartwheel-peers-*", "round1", cartwheelName, "n3", "*"))
 			started = err != nil || len(files) > 0
 		case code := <-exitCode:
 			t.Fatalf("exited early with %d\n%s", code, log.String())
@@ -177,12 +177,12 @@ func TestServerProcesses(t *testing.T) {
 
 func TestLinearizableFlagSelectsItsOperations(t *testing.T) {
 	o, err := parseFlags([]string{"--rounds", "2", "--linearizable"}, &bytes.Buffer{})
-	if err != nil || o.rounds != 2 || o.trials != 1 || o.systemNames != linearizableSystems {
+	if err != nil || o.rounds != 2 || o.trials != 1 || o.systemNames != withoutRedis {
 		t.Fatalf("%+v, %v", o, err)
 	}
 	o.systems = allSystems()
 	rows := o.emptyRows()
-	if len(rows) != 12 || slices.ContainsFunc(rows, func(r Row) bool { return !slices.Contains(linearizableOps(), r.Op) }) {
+	if len(rows) != 8 || slices.ContainsFunc(rows, func(r Row) bool { return !slices.Contains(linearizableOps(), r.Op) }) {
 		t.Errorf("the rows are %+v", rows)
 	}
 	if _, err := (&options{plan: plan{linearizableOnly: true}, systemNames: "redis"}).selectSystems(t.Context()); err == nil {
@@ -197,7 +197,7 @@ func TestUsageErrors(t *testing.T) {
 			t.Errorf("%s: code %d", args, code)
 		}
 	}
-	for _, only := range []string{"mysql", "etcd,etcd", ""} {
+	for _, only := range []string{"mysql", "redis,redis", ""} {
 		if _, err := (&options{systemNames: only}).selectSystems(t.Context()); err == nil {
 			t.Errorf("--systems %q: no error", only)
 		}

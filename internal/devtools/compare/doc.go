@@ -1,7 +1,8 @@
-// Command compare benchmarks Cartwheel against etcd and Redis. Each system runs as three server processes on this machine, and
-// gets the same keys, values and number of clients. The command is a separate module, so that
-// building Cartwheel does not require the clients of the other stores. Run "make bench-peers",
-// which builds it as bin/peers, or run this in its directory:
+// Command compare benchmarks Cartwheel against etcd and Redis. Each system runs as three server
+// processes on this machine, is used through its own Go client, and gets the same keys, values and
+// number of clients. The command is a separate module, so that building Cartwheel does not require
+// the clients of the other stores. Run "make bench-peers", which builds it as bin/peers, or run
+// this in its directory:
 //
 //	go run . --rounds 3 --json peers.json --markdown peers.md
 //
@@ -10,9 +11,6 @@
 // closed loop. Writes and quorum reads are also measured in an open loop, at half of the rate that
 // the same system has just reached. The load generator runs in this process, so its CPU time is
 // reported separately from the servers'.
-//
-// Read-modify-write is measured in a Cartwheel bucket with the default properties, and with optimistic
-// transactions in the other stores.
 //
 // Each round continues with the linearizable operations of Cartwheel and etcd: compare-and-set, creates,
 // reads, and writes of all clients to one key. With --linearizable, only these are measured.

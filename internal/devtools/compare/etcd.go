@@ -12,34 +12,28 @@ import (
 	"cartwheel/internal/tools/bench/load"
 )
 
-// etcdSystem returns a three-member etcd cluster. If shared is set, all clients of a member use one
-// Go client, and therefore one connection. Applications use etcd that way, and it is cheaper for
-// both sides than a connection per client.
-func etcdSystem(name string, shared bool) *system {
-	clients := "its Go client, one connection per client"
-	if shared {
-		clients = "its Go client, one connection per member, shared by the clients and used equally"
-	}
+// etcdSystem returns a three-member etcd cluster. All clients of a member use one Go client, and
+// therefore one connection. Applications use etcd that way, and it is cheaper for both sides than a
+// connection per client.
+func etcdSystem() *system {
 	const written = "fsynced in the raft log of 2 of 3 members and applied; linearizable, one order for all keys; needs a leader"
 	const confirmed = "linearizable: a majority has confirmed that nothing newer is committed"
-	s := &system{
-		name: name, program: "etcd", debianPackage: "etcd-server", measureTail: true,
-		measureLargeValues: shared, setting: "3 members; " + clients,
+	return &system{
+		name: etcdName, program: "etcd", debianPackage: "etcd-server",
+		setting: "3 members; its Go client, one connection per member, shared by the clients and used equally",
 		ops: []op{
 			{put, "put", written},
 			{putUncompacted, "put, history kept", written},
 			{getQuorum, "get (linearizable)", confirmed},
-			{getOne, "get (serializable)", "reads from one member, so the value may be stale"},
+			{compareAndSet, "txn on mod revision", written},
+			{create, "txn on create revision", written},
+			{getLinearizable, "range (linearizable)", confirmed},
+			{putOneKey, "put, one key", written},
+			{putBatch, "txn of puts", "as put, and atomic"},
+			{getBatch, "txn of gets", "a linearizable snapshot"},
 		},
-		start: func(ctx context.Context, c *cluster) error { return startEtcd(ctx, c, shared) },
+		start: startEtcd,
 	}
-	if shared {
-		s.ops = append(s.ops, op{readModifyWrite, "get, txn on mod revision", written + "; after a concurrent write, the client must start again"})
-		s.ops = append(s.ops, op{compareAndSet, "txn on mod revision", written}, op{create, "txn on create revision", written},
-			op{getLinearizable, "range (linearizable)", confirmed}, op{putOneKey, "put, one key", written})
-		s.ops = append(s.ops, op{putBatch, "txn of puts", "as put, and atomic"}, op{getBatch, "txn of gets", "a linearizable snapshot"})
-	}
-	return s
 }
 
 // launchEtcd starts the members, and returns their addresses for clients. It does not wait until they are ready.
@@ -67,34 +61,20 @@ func launchEtcd(c *cluster, nodes int) ([]string, error) {
 }
 
 // startEtcd launches three etcd members, waits until each serves reads, and sets c.configureLoad
-// and c.putMany. If shared is set, all clients of a member use one connection.
-func startEtcd(ctx context.Context, c *cluster, shared bool) error {
+// and c.putMany.
+func startEtcd(ctx context.Context, c *cluster) error {
 	web, err := launchEtcd(c, 3)
 	if err != nil {
 		return err
 	}
-	var opened []*clientv3.Client // reused between trials, so that only the first trial has to connect
-	open := func(i int) (*clientv3.Client, error) {
-		if shared {
-			i %= len(web)
-		}
-		for len(opened) <= i {
-			one, err := clientv3.New(clientv3.Config{
-				Endpoints: []string{"http://" + web[len(opened)%len(web)]}, DialTimeout: requestTimeout,
-			})
-			if err != nil {
-				return nil, err
-			}
-			opened = append(opened, one)
-			c.closers = append(c.closers, one.Close)
-		}
-		return opened[i], nil
-	}
-	for i := range web {
-		one, err := open(i)
+	var opened []*clientv3.Client // one for each member
+	for _, address := range web {
+		one, err := clientv3.New(clientv3.Config{Endpoints: []string{"http://" + address}, DialTimeout: requestTimeout})
 		if err != nil {
 			return err
 		}
+		opened = append(opened, one)
+		c.closers = append(c.closers, one.Close)
 		if err := c.retryUntilSuccess(ctx, func(ctx context.Context) error { _, err := one.Get(ctx, "ready"); return err }); err != nil {
 			return err
 		}
@@ -107,35 +87,22 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 		}
 		return err
 	}
-	if shared {
-		c.connectBatcher = func(i int) batcher { return etcdBatcher{opened[i%len(web)]} }
-		c.connectRegisters = func(_ context.Context, i int) (registers, error) { return etcdRegisters{opened[i%len(web)]}, nil }
-		c.connectUpdater = func(_ context.Context, i int) (updater, error) { return etcdRegisters{opened[i%len(web)]}.update, nil }
-	}
+	c.connectBatcher = func(i int) batcher { return etcdBatcher{opened[i%len(web)]} }
+	c.connectRegisters = func(i int) registers { return etcdRegisters{opened[i%len(web)]} }
 	c.configureLoad = func(l *load.Config, op string) {
-		clients := make([]*clientv3.Client, l.Clients)
-		var failed error
-		for i := range clients {
-			if clients[i], err = open(i); err != nil {
-				failed = err
-			}
-		}
-		var options []clientv3.OpOption
-		if op == getOne {
-			options = append(options, clientv3.WithSerializable())
-		}
 		l.Connect = func(_ context.Context, i int) (load.Operate, error) {
+			member := opened[i%len(web)]
 			return c.wrapOperation(func(ctx context.Context, key string, value []byte) error {
 				if op == put || op == putUncompacted {
-					_, err := clients[i].Put(ctx, key, string(value))
+					_, err := member.Put(ctx, key, string(value))
 					return err
 				}
-				found, err := clients[i].Get(ctx, key, options...)
+				found, err := member.Get(ctx, key)
 				if err == nil && len(found.Kvs) != 1 {
 					err = load.ErrNotFound
 				}
 				return err
-			}), failed
+			}), nil
 		}
 	}
 	return nil
@@ -187,7 +154,7 @@ func (r etcdRegisters) get(ctx context.Context, key string) (uint64, error) {
 	return uint64(found.Kvs[0].ModRevision), nil
 }
 
-// update implements updater.
+// update reads a key, which may have no value, and writes it on the version that was read.
 func (r etcdRegisters) update(ctx context.Context, key string, value []byte) error {
 	version, err := r.get(ctx, key)
 	if err == nil || errors.Is(err, load.ErrNotFound) {

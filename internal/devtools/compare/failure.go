@@ -15,9 +15,6 @@ import (
 	"cartwheel/internal/base/timeutil"
 )
 
-// failureSystems lists the systems that --failures can measure.
-const failureSystems = "cartwheel,etcd"
-
 // failureSettings holds the flags of --failures.
 type failureSettings struct {
 	faults, nodes []string
@@ -36,8 +33,8 @@ func (s *failureSettings) defineFlags(f *flag.FlagSet) {
 
 func (o *options) checkFailureFlags() error {
 	switch s := o.failures; {
-	case !o.failuresOnly && o.svg != "" && o.redraw == "":
-		return errors.New("--svg needs --failures or --redraw")
+	case !o.failuresOnly && o.svg != "":
+		return errors.New("--svg needs --failures")
 	case !o.failuresOnly:
 		return nil
 	case o.rounds != 1 || o.trials != 1:
@@ -70,7 +67,7 @@ func (p *plan) failureTrials() (all []failureTrial) {
 				continue
 			}
 			roles := []string{""}
-			if t.system.name == "etcd" && t.fault.hasVictim {
+			if t.system.name == etcdName && t.fault.hasVictim {
 				roles = []string{roleFollower, roleLeader}
 			}
 			for _, t.role = range roles {

@@ -141,9 +141,9 @@ func (f *FailureReport) writeTables(w *bytes.Buffer) {
 	fmt.Fprintf(w, "\n"+failureNotes+"\n\n%s", callDeadline, &firstErrors)
 }
 
-// writeChart draws the rows that have the cluster size of the first row. f may be nil.
+// writeChart draws the rows that have the cluster size of the first row.
 func (f *FailureReport) writeChart(file string) error {
-	if f == nil || len(f.Rows) == 0 {
+	if len(f.Rows) == 0 {
 		return errors.New("draw the chart: there are no results of --failures")
 	}
 	first := f.Rows[0]
@@ -159,7 +159,7 @@ func (f *FailureReport) writeChart(file string) error {
 			if r.Fault != one.name || r.Nodes != first.Nodes {
 				continue
 			}
-			name := strings.Replace(r.System, "cartwheel", "Cartwheel", 1)
+			name := map[string]string{cartwheelName: "Cartwheel", etcdName: "etcd"}[r.System]
 			if r.Role != "" {
 				name += ", " + r.Role + " fails"
 			}

@@ -53,7 +53,7 @@ func (*cartwheelStore) reportedOps() []string {
 }
 
 func (s *cartwheelStore) start(ctx context.Context, c *cluster, nodes int) (err error) {
-	if s.web, err = (cartwheelConfig{durability: "fsync", memory: sharedMemory}).launch(c, nodes); err != nil {
+	if s.web, err = launchCartwheel(c, nodes); err != nil {
 		return err
 	}
 	if s.admin, err = s.open(c); err != nil {

@@ -89,20 +89,17 @@ func TestSlowDiskDelaysCommits(t *testing.T) {
 	}
 }
 
-// TestFailureComparison runs both stores on real servers, and redraws the saved results.
+// TestFailureComparison runs both stores on real servers, and draws the chart.
 func TestFailureComparison(t *testing.T) {
 	if _, err := exec.LookPath("etcd"); err != nil {
 		t.Skip("etcd is not installed")
 	}
 	file := filepath.Join(t.TempDir(), "failures")
 	dir, args := shortRunArgs(t, "--failures", "--faults", "frozen", "--nodes", "3", "--for", "200ms", "--keys", "200",
-		"--rate", "200", "--json", file)
-	var table, redrawn bytes.Buffer
+		"--rate", "200", "--json", file, "--svg", file+".svg")
+	var table bytes.Buffer
 	if code := run(t.Context(), args, &table, t.Output()); code != 0 {
 		t.Fatalf("exit code %d:\n%s", code, &table)
-	}
-	if code := run(t.Context(), []string{"--redraw", file, "--svg", file + ".svg"}, &redrawn, t.Output()); code != 0 || redrawn.String() != table.String() {
-		t.Fatalf("exit code %d, and the redrawn table is:\n%s", code, &redrawn)
 	}
 	var report Report
 	text, err := os.ReadFile(file)

@@ -10,9 +10,6 @@ import (
 	"cartwheel/internal/tools/bench/workload"
 )
 
-// linearizableSystems lists the systems that have the linearizable operations.
-const linearizableSystems = "cartwheel,cartwheel-go,etcd-shared"
-
 // linearizableOps returns the names of the linearizable operations, in the order of their trials.
 // Creates come last, because they make the stores grow.
 func linearizableOps() []string { return []string{compareAndSet, getLinearizable, putOneKey, create} }
@@ -90,10 +87,10 @@ func (c *cluster) compareAndSet(ctx context.Context, r registers, key int64, val
 
 // registerLoad returns a value for load.Config.Connect with which each client calls do.
 func (c *cluster) registerLoad(do func(context.Context, registers, int, workload.Op) error) func(context.Context, int) (load.Operate, error) {
-	return func(ctx context.Context, client int) (load.Operate, error) {
-		r, err := c.connectRegisters(ctx, client)
+	return func(_ context.Context, client int) (load.Operate, error) {
+		r := c.connectRegisters(client)
 		return func(ctx context.Context, op workload.Op) error {
 			return c.recordError(ctx, do(ctx, r, client, op))
-		}, err
+		}, nil
 	}
 }

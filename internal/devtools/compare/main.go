@@ -20,13 +20,16 @@ import (
 	"cartwheel/internal/tools/bench"
 )
 
+// withoutRedis lists the systems that --linearizable, --failures and --more-data can measure.
+const withoutRedis = cartwheelName + "," + etcdName
+
 // options holds the command's flags.
 type options struct {
 	plan
 	systemNames         string
 	cartwheel, baseline string
 	json, markdown      string
-	svg, redraw         string
+	svg                 string
 }
 
 func main() {
@@ -42,20 +45,19 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	f.SetOutput(stderr)
 	f.StringVar(&o.systemNames, "systems", strings.Join(systemNames(allSystems()), ","), "the systems to measure, separated by commas")
 	f.BoolVar(&o.linearizableOnly, "linearizable", false, "measure only the linearizable operations, by default with --systems "+
-		linearizableSystems)
-	f.BoolVar(&o.batchesOnly, "batches", false, "measure only batches and the single requests that they replace, by default with --systems "+
-		batchSystems+" --rounds 1 --turns 3")
+		withoutRedis)
+	f.BoolVar(&o.batchesOnly, "batches", false, "measure only batches and the single requests that they replace, by default with "+
+		"--rounds 1 --turns 3")
 	choiceFlag(f, &o.ops, "ops", "the operations to measure", allOps())
 	f.IntVar(&o.batches.Clients, "batch-clients", 8, "clients in the trials with batches; 0 skips these trials")
 	f.BoolVar(&o.failuresOnly, "failures", false, "measure only the latency while one server fails, by default with --systems "+
-		failureSystems+" --keys 500 --warm-up 1s")
+		withoutRedis+" --keys 500 --warm-up 1s")
 	o.failures.defineFlags(f)
 	f.BoolVar(&o.moreDataOnly, "more-data", false, "measure only large data, in memory and under a memory limit, by default with --systems "+
-		moreDataSystems+" --keys 1000000 --rounds 1 --turns 3 --for 5s --warm-up 2s")
+		withoutRedis+" --keys 1000000 --rounds 1 --turns 3 --for 5s --warm-up 2s")
 	o.moreData.defineFlags(f)
 	f.StringVar(&o.baseline, "baseline", "", "a second binary of Cartwheel, which is measured like the first of --systems")
-	f.StringVar(&o.svg, "svg", "", "with --failures or --redraw, file for the chart of latency over time")
-	f.StringVar(&o.redraw, "redraw", "", "measure nothing, and write the tables and the chart of the results in this JSON file")
+	f.StringVar(&o.svg, "svg", "", "with --failures, file for the chart of latency over time")
 	f.StringVar(&o.cartwheel, "cartwheel", "", "Cartwheel's binary (default: build it from this source)")
 	f.IntVar(&o.clients, "clients", 64, "clients, each with one request outstanding")
 	f.IntVar(&o.keys, "keys", 10_000, "keys, drawn uniformly")
@@ -81,13 +83,13 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	case o.baseline != "" && o.failuresOnly:
 		return nil, errors.New("--failures cannot measure a --baseline")
 	case o.moreDataOnly:
-		o.systemNames, o.keys, o.rounds, o.trials, o.trialDuration, o.warmUp = moreDataSystems, 1_000_000, 1, 3, 5*time.Second, 2*time.Second
+		o.systemNames, o.keys, o.rounds, o.trials, o.trialDuration, o.warmUp = withoutRedis, 1_000_000, 1, 3, 5*time.Second, 2*time.Second
 	case o.failuresOnly:
-		o.systemNames, o.keys, o.warmUp, o.rounds = failureSystems, 500, time.Second, 1
+		o.systemNames, o.keys, o.warmUp, o.rounds = withoutRedis, 500, time.Second, 1
 	case o.batchesOnly:
-		o.systemNames, o.rounds, o.trials = batchSystems, 1, 3
+		o.rounds, o.trials = 1, 3
 	case o.linearizableOnly:
-		o.systemNames = linearizableSystems
+		o.systemNames = withoutRedis
 	}
 	if err := f.Parse(args); err != nil { // Explicit flags replace these defaults.
 		return nil, err
@@ -143,12 +145,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "peers:", err)
 		return 2
 	}
-	if o.redraw != "" {
-		err = o.redrawReport(stdout)
-	} else {
-		err = o.measureAndReport(ctx, args, stdout, stderr)
-	}
-	if err != nil {
+	if err := o.measureAndReport(ctx, args, stdout, stderr); err != nil {
 		fmt.Fprintln(stderr, "peers:", err)
 		return 1
 	}
@@ -167,22 +164,6 @@ func (o *options) measureAndReport(ctx context.Context, args []string, stdout, s
 		}
 	}
 	return err
-}
-
-// redrawReport writes the report that an earlier run has saved as JSON.
-func (o *options) redrawReport(stdout io.Writer) error {
-	text, err := os.ReadFile(o.redraw)
-	if err != nil {
-		return err
-	}
-	var report Report
-	if err := json.Unmarshal(text, &report); err != nil {
-		return fmt.Errorf("read %s: %w", o.redraw, err)
-	}
-	if report.Schema != reportSchema {
-		return fmt.Errorf("read %s: the schema is %q instead of %q", o.redraw, report.Schema, reportSchema)
-	}
-	return o.writeReport(&report, stdout)
 }
 
 // runComparison measures the selected systems in a temporary directory. It may return a partial
@@ -255,17 +236,8 @@ func (o *options) selectSystems(ctx context.Context) (missing []string, err erro
 	}
 	for _, name := range wanted {
 		s := known[slices.Index(systemNames(known), name)]
-		if o.linearizableOnly && !s.hasOp(compareAndSet) {
-			return nil, fmt.Errorf("--linearizable cannot measure %s: choose from %s", name, linearizableSystems)
-		}
-		if o.batchesOnly && !s.hasOp(putBatch) {
-			return nil, fmt.Errorf("--batches cannot measure %s: choose from %s", name, batchSystems)
-		}
-		if o.failuresOnly && !slices.Contains(strings.Split(failureSystems, ","), name) {
-			return nil, fmt.Errorf("--failures cannot measure %s: choose from %s", name, failureSystems)
-		}
-		if o.moreDataOnly && !slices.Contains(strings.Split(moreDataSystems, ","), name) {
-			return nil, fmt.Errorf("--more-data cannot measure %s: choose from %s", name, moreDataSystems)
+		if name == redisName && (o.linearizableOnly || o.failuresOnly || o.moreDataOnly) {
+			return nil, fmt.Errorf("--linearizable, --failures and --more-data cannot measure %s: choose from %s", name, withoutRedis)
 		}
 		if err := o.locateProgram(ctx, s); err != nil {
 			missing = append(missing, name+": "+err.Error())
@@ -276,7 +248,7 @@ func (o *options) selectSystems(ctx context.Context) (missing []string, err erro
 	}
 	if o.baseline != "" {
 		if len(o.systems) == 0 || o.systems[0].source != cartwheelSource {
-			return nil, errors.New("with --baseline, the first of --systems must be a Cartwheel system that can run")
+			return nil, errors.New("with --baseline, the first of --systems must be " + cartwheelName + ", and it must be able to run")
 		}
 		s := *o.systems[0]
 		s.name, o.systems = baselineName, append(o.systems, &s)

@@ -18,8 +18,6 @@ import (
 )
 
 const (
-	moreDataSystems = "cartwheel-go,etcd-shared"
-
 	phaseInMemory = "in-memory" // all files are locked in the page cache
 	phaseLimited  = "limited"   // each server has its own memory cgroup, which also limits its page cache
 	zipfian       = "-zipfian"  // the suffix of a phase whose keys are not chosen uniformly

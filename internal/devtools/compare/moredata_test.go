@@ -27,7 +27,7 @@ func moreDataPlan(t *testing.T, args ...string) *plan {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o.systems = []*system{cartwheelSystem("cartwheel-go", cartwheelConfig{goClient: true}), etcdSystem("etcd-shared", true)}
+	o.systems = []*system{cartwheelSystem(), etcdSystem()}
 	return &o.plan
 }
 

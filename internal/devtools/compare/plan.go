@@ -68,8 +68,7 @@ func (p *plan) sessions() (all []session) {
 }
 
 // roundTrials returns the trials of one round. The systems alternate in random
-// order, because the speed of a machine changes within seconds. The tail phase covers only writes
-// and quorum reads.
+// order, because the speed of a machine changes within seconds.
 func (p *plan) roundTrials(round int) (all []trial) {
 	random := rand.New(rand.NewPCG(p.seed, uint64(round)))
 	add := func(name, phase string, duration time.Duration, index int) {
@@ -84,7 +83,7 @@ func (p *plan) roundTrials(round int) (all []trial) {
 		}
 		for _, i := range random.Perm(len(p.systems)) {
 			s := p.systems[i]
-			if at := slices.IndexFunc(s.ops, func(o op) bool { return o.name == name }); at >= 0 && s.takesPartIn(phase) {
+			if at := slices.IndexFunc(s.ops, func(o op) bool { return o.name == name }); at >= 0 {
 				all = append(all, trial{s.ops[at], s, phase, duration, keys, round, index})
 			}
 		}
@@ -108,7 +107,7 @@ func (p *plan) roundTrials(round int) (all []trial) {
 		}
 	}
 	if p.isFullComparison() {
-		addAtHighestRate(put, getQuorum, getOne, readModifyWrite)
+		addAtHighestRate(put, getQuorum)
 	}
 	if p.tailDuration > 0 && p.isFullComparison() {
 		add(put, phaseTail, p.tailDuration, 0)
@@ -138,19 +137,6 @@ func (p *plan) roundTrials(round int) (all []trial) {
 // maxLargeKeys limits the keys that get large values, so that the data of all systems fits into memory together.
 const maxLargeKeys = 1000
 
-// takesPartIn reports whether the system is measured in a phase of a round.
-func (s *system) takesPartIn(phase string) bool {
-	switch phase {
-	case phaseTail:
-		return s.measureTail
-	case phaseBatch:
-		return s.hasOp(putBatch)
-	case phaseLarge:
-		return s.measureLargeValues
-	}
-	return true
-}
-
 // estimateDuration returns roughly how long the comparison will take.
 func (p *plan) estimateDuration() (all time.Duration) {
 	// These are the times to start and stop a system, to bulk-load a key, and for a write of a compaction cycle.
@@ -168,7 +154,7 @@ func (p *plan) estimateDuration() (all time.Duration) {
 
 // allOps returns the names of all operations, in the order of the table.
 func allOps() []string {
-	return append([]string{putV1, put, putUncompacted, putBatch, getQuorum, getBatch, getOne, readModifyWrite}, linearizableOps()...)
+	return append([]string{putV1, put, putUncompacted, putBatch, getQuorum, getBatch}, linearizableOps()...)
 }
 
 // emptyRows returns the rows of the final table in their order, without measurements.

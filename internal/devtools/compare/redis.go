@@ -23,13 +23,12 @@ const replicaAckTimeout = time.Second
 // redisSystem describes how to start and measure a Redis primary with two replicas.
 func redisSystem() *system {
 	return &system{
-		name: "redis", program: "redis-server", debianPackage: "redis-server", measureTail: true, measureLargeValues: true,
+		name: redisName, program: "redis-server", debianPackage: "redis-server",
 		setting: "1 primary, 2 replicas, appendonly yes, appendfsync always; its Go client, one connection per client",
 		ops: []op{
 			{put, "SET + WAIT 1", "fsynced by the primary and, with appendfsync always, by 1 replica; a failover can still lose " +
 				"acknowledged writes; all writes on one primary"},
 			{getQuorum, "GET from the primary", "the primary's copy: newest, except on a primary that was replaced and does not know it yet"},
-			{readModifyWrite, "WATCH, GET, MULTI + WAIT 1", "as durable as SET + WAIT 1; after a concurrent write, the client must start again"},
 			{putBatch, "pipeline of SET + one WAIT 1", "as SET + WAIT 1 for each key; not atomic"},
 			{getBatch, "pipeline of GET", "as GET from the primary for each key; not a snapshot"},
 		},
@@ -97,7 +96,6 @@ func startRedis(ctx context.Context, c *cluster) error {
 			}), nil
 		}
 	}
-	c.connectUpdater = func(_ context.Context, i int) (updater, error) { return redisUpdater(connect(i)), nil }
 	c.connectBatcher = func(i int) batcher { return redisBatcher{connect(i)} }
 	return c.retryUntilSuccess(ctx, func(ctx context.Context) error {
 		// After its initial sync, a replica rewrites its log and does not fsync other writes until
@@ -144,24 +142,6 @@ func (b redisBatcher) get(ctx context.Context, keys []string) (values [][]byte, 
 		values = append(values, value)
 	}
 	return values, nil
-}
-
-// redisUpdater performs read-modify-write with an optimistic transaction, in two round trips. The client must have a single
-// connection, because WATCH applies to a connection.
-func redisUpdater(to *redis.Client) updater {
-	return func(ctx context.Context, key string, value []byte) error {
-		read := to.Pipeline()
-		read.Do(ctx, "watch", key)
-		read.Get(ctx, key)
-		if _, err := read.Exec(ctx); err != nil && !errors.Is(err, redis.Nil) {
-			return err
-		}
-		write := to.Pipeline()
-		write.Do(ctx, "multi")
-		write.Do(ctx, "set", key, value)
-		write.Do(ctx, "exec") // Its reply is nil after a concurrent write, which makes the pipeline fail.
-		return execAndWait(ctx, write, 1)
-	}
 }
 
 // setAndWait writes a key and waits until the given number of replicas acknowledge it. It pipelines

@@ -143,7 +143,7 @@ type Comparison struct {
 
 // referenceSystems returns the systems with which the others are compared. The manual quotes the
 // ratios to the first one.
-func referenceSystems() []string { return []string{"etcd-shared", "etcd", baselineName} }
+func referenceSystems() []string { return []string{etcdName, baselineName} }
 
 // referenceOp returns the operation of a reference system with which an operation is compared.
 func referenceOp(reference, op string) string {

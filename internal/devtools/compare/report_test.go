@@ -31,7 +31,7 @@ func TestOrderVaries(t *testing.T) {
 		}
 	}
 	for _, name := range systemNames(p.systems) {
-		if !slices.Equal(indexes[name], []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}) || len(systemNames(before[name])) < 3 {
+		if !slices.Equal(indexes[name], []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}) || len(systemNames(before[name])) < 2 {
 			t.Errorf("%s has the trials %v, after %v", name, indexes[name], systemNames(before[name]))
 		}
 	}
@@ -46,14 +46,14 @@ func slowingMachineReport() *Report {
 		r.Samples = append(r.Samples, Sample{Round: round, System: name, Op: op, Phase: phase, Rate: rate, P99: 2e6 / rate, ServerCPU: 1e5 / rate, Errors: int64(round / 4)})
 	}
 	for i, speed := range []float64{1000, 500, 100} {
-		add(i+1, "cartwheel", put, phaseMax, 3*speed)
-		add(i+1, "etcd", put, phaseMax, speed)
-		add(i+1, "cartwheel", put, phaseTail, speed)
-		add(i+1, "cartwheel", getOne, phaseMax, 10*speed)
+		add(i+1, cartwheelName, put, phaseMax, 3*speed)
+		add(i+1, etcdName, put, phaseMax, speed)
+		add(i+1, cartwheelName, put, phaseTail, speed)
+		add(i+1, cartwheelName, getQuorum, phaseMax, 10*speed)
 	}
 	// A round in which only Cartwheel was measured counts for its own figures, but not for the
 	// ratios.
-	add(4, "cartwheel", put, phaseMax, 1)
+	add(4, cartwheelName, put, phaseMax, 1)
 	p := plan{systems: allSystems(), rounds: 1, trials: 1, tailDuration: time.Second}
 	r.Rows = computeRows(r.Samples, p.emptyRows())
 	return r
@@ -61,7 +61,7 @@ func slowingMachineReport() *Report {
 
 func TestRowsCompareWithinRounds(t *testing.T) {
 	got := slowingMachineReport().Rows
-	if len(got) != 4 || got[0].System != "cartwheel" || got[0].Rounds != 4 || got[0].Rate != (Spread{900, 1, 3000}) || len(got[0].Comparisons) != 1 {
+	if len(got) != 4 || got[0].System != cartwheelName || got[0].Rounds != 4 || got[0].Rate != (Spread{900, 1, 3000}) || len(got[0].Comparisons) != 1 {
 		t.Fatalf("%+v", got)
 	}
 	a := got[0].Comparisons[0]
@@ -78,8 +78,8 @@ func TestRowsCompareWithinRounds(t *testing.T) {
 func TestRowsCompareWithinTrials(t *testing.T) {
 	p := plan{systems: allSystems(), rounds: 1, trials: 2}
 	got := computeRows([]Sample{
-		{System: "cartwheel", Op: put, Phase: phaseMax, Trial: 1, Rate: 6}, {System: "etcd", Op: put, Phase: phaseMax, Trial: 1, Rate: 2},
-		{System: "cartwheel", Op: put, Phase: phaseMax, Trial: 2, Rate: 3}, {System: "etcd", Op: put, Phase: phaseMax, Trial: 2, Rate: 1},
+		{System: cartwheelName, Op: put, Phase: phaseMax, Trial: 1, Rate: 6}, {System: etcdName, Op: put, Phase: phaseMax, Trial: 1, Rate: 2},
+		{System: cartwheelName, Op: put, Phase: phaseMax, Trial: 2, Rate: 3}, {System: etcdName, Op: put, Phase: phaseMax, Trial: 2, Rate: 1},
 	}, p.emptyRows())
 	if len(got) != 2 || got[0].Rounds != 1 || got[0].Comparisons[0].Rate != (Spread{3, 3, 3}) {
 		t.Errorf("%+v", got)
@@ -116,13 +116,13 @@ func TestSelectedTrialsLastTenSeconds(t *testing.T) {
 
 func TestTable(t *testing.T) {
 	table := string(slowingMachineReport().renderMarkdown())
-	for _, want := range []string{"- made by: peers --rounds 3", "| operation ", "| PUT W=2   | cartwheel | 900 (1-3000) ", "x etcd: rate", "| 500 (100-1000) ", " 1.80 ", "open loop",
-		"fsynced by 2 of 3 replicas", "cartwheel, PUT W=2, max: 1 errors", "- redis: redis-server is not installed"} {
+	for _, want := range []string{"- made by: peers --rounds 3", "| operation ", "| PUT W=2   | cartwheel-go | 900 (1-3000) ", "x etcd-shared: rate", "| 500 (100-1000) ", " 1.80 ", "open loop",
+		"fsynced by 2 of 3 replicas", "cartwheel-go, PUT W=2, max: 1 errors", "- redis: redis-server is not installed"} {
 		if !strings.Contains(table, want) {
 			t.Errorf("no %q in\n%s", want, table)
 		}
 	}
-	if strings.Contains(table, "x etcd-shared") {
+	if strings.Contains(table, "x baseline") {
 		t.Error("compared with a system that was not measured")
 	}
 	width := 0

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -22,16 +21,13 @@ import (
 	"cartwheel/internal/tools/devcluster"
 )
 
-// These are the names of the operations. A system with only one kind of read has no getOne.
+// These are the names of the operations.
 const (
 	put       = "put"
 	getQuorum = "get-quorum" // the most consistent read that the store offers
-	getOne    = "get-one"    // a read from a single replica
 	// Only --more-data measures the next two operations.
 	putV1          = "put-v1"          // a put that reads first, which is compared with etcd's put
 	putUncompacted = "put-uncompacted" // etcd's put while its history is not compacted
-	// readModifyWrite reads a key, and writes it back so that a concurrent write is not lost. It counts as one operation.
-	readModifyWrite = "read-modify-write"
 
 	putBatch = "put-batch" // put for many keys in one round trip
 	getBatch = "get-batch" // getQuorum for many keys in one round trip
@@ -50,36 +46,29 @@ type op struct {
 	guarantee string // what a successful response guarantees
 }
 
+// These are the names of the systems.
+const (
+	cartwheelName = "cartwheel-go"
+	etcdName      = "etcd-shared"
+	redisName     = "redis"
+	baselineName  = "baseline" // runs the binary of --baseline
+)
+
 // system is one store to compare.
 type system struct {
-	name               string
-	setting            string // a short description of the non-default settings
-	program            string // the server binary
-	debianPackage      string // the package that provides program; empty if program is built from source
-	source             string // the Go package from which program is built
-	version            string // as reported by program
-	measureTail        bool   // whether the system takes part in the tail phase
-	measureLargeValues bool   // whether the system is also measured with large values
-	ops                []op
+	name          string
+	setting       string // a short description of the non-default settings
+	program       string // the server binary
+	debianPackage string // the package that provides program; empty if program is built from source
+	source        string // the Go package from which program is built
+	version       string // as reported by program
+	ops           []op
 	// start launches the servers, waits until they are ready, and sets c.configureLoad.
 	start func(ctx context.Context, c *cluster) error
 }
 
-// hasOp reports whether the system has the named operation.
-func (s *system) hasOp(name string) bool {
-	return slices.ContainsFunc(s.ops, func(o op) bool { return o.name == name })
-}
-
-// allSystems returns every configuration of Cartwheel, etcd and Redis that can be measured.
-func allSystems() []*system {
-	return []*system{
-		cartwheelSystem("cartwheel", cartwheelConfig{durability: "fsync", memory: sharedMemory}),
-		cartwheelSystem("cartwheel-512m", cartwheelConfig{durability: "fsync", memory: "512MiB"}),
-		cartwheelSystem("cartwheel-go", cartwheelConfig{durability: "fsync", memory: sharedMemory, goClient: true}),
-		cartwheelSystem("cartwheel-os", cartwheelConfig{durability: "os", memory: sharedMemory}),
-		etcdSystem("etcd", false), etcdSystem("etcd-shared", true), redisSystem(),
-	}
-}
+// allSystems returns the systems that can be measured.
+func allSystems() []*system { return []*system{cartwheelSystem(), etcdSystem(), redisSystem()} }
 
 // cluster is a running system.
 type cluster struct {
@@ -93,12 +82,9 @@ type cluster struct {
 	compactHistory func(ctx context.Context) error                           // nil if the system compacts its data by itself
 	lockedFiles    sizebench.LockedFiles
 	// connectRegisters returns the i-th client for linearizable keys. It is nil if the system has none.
-	connectRegisters func(ctx context.Context, i int) (registers, error)
-	// connectBatcher returns the i-th client for batches. It is nil if the system has none.
+	connectRegisters func(i int) registers
+	// connectBatcher returns the i-th client for batches.
 	connectBatcher func(i int) batcher
-	// connectUpdater returns the i-th client for read-modify-write. It is nil if the system has none.
-	connectUpdater func(ctx context.Context, i int) (updater, error)
-	hasUpdateKeys  bool     // the keys for read-modify-write have been written
 	versions       []uint64 // of the linearizable keys; nil until they are written
 	createdKeys    atomic.Int64
 	closers        []func() error
