@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"cartwheel/client"
+	"cartwheel/examples/jsonkey"
 )
 
 // An order changes its state only once, from pending to confirmed or canceled.
@@ -52,8 +53,8 @@ func (p purchase) steps() []step {
 		return nil
 	}
 	return []step{
-		{linearizableKey("stock", p.Item), 1},
-		{linearizableKey("wallets", p.Customer), p.Price},
+		{jsonkey.Key("stock", p.Item), 1},
+		{jsonkey.Key("wallets", p.Customer), p.Price},
 	}
 }
 
@@ -63,14 +64,14 @@ type saga struct {
 	id     string
 }
 
-func (s saga) orderKey() client.Key { return linearizableKey("orders", s.id) }
+func (s saga) orderKey() client.Key { return jsonkey.Key("orders", s.id) }
 
 // buy starts or resumes the order, and returns its outcome. After an error, call buy again or call cancel.
 func (s saga) buy(ctx context.Context, p purchase) (order, error) {
-	if err := create(ctx, s.client, s.orderKey(), order{purchase: p, State: pending}); err != nil {
+	if err := jsonkey.Create(ctx, s.client, s.orderKey(), order{purchase: p, State: pending}); err != nil {
 		return order{}, err
 	}
-	o, err := read[order](ctx, s.client, s.orderKey())
+	o, err := jsonkey.Read[order](ctx, s.client, s.orderKey())
 	if err != nil {
 		return order{}, err
 	}
@@ -82,7 +83,7 @@ func (s saga) buy(ctx context.Context, p purchase) (order, error) {
 	}
 	for _, next := range p.steps() {
 		err := s.take(ctx, next)
-		if errors.Is(err, errNotEnough) || errors.Is(err, errBusy) || errors.Is(err, errMissing) {
+		if errors.Is(err, errNotEnough) || errors.Is(err, errBusy) || errors.Is(err, jsonkey.ErrMissing) {
 			return s.finish(ctx, canceled, err.Error())
 		}
 		if err != nil {
@@ -96,7 +97,7 @@ func (s saga) buy(ctx context.Context, p purchase) (order, error) {
 func (s saga) cancel(ctx context.Context) (order, error) {
 	const reason = "on request"
 	// The write that creates the order may still be in flight, so an unknown id gets an outcome without a purchase.
-	if err := create(ctx, s.client, s.orderKey(), order{State: canceled, Reason: reason}); err != nil {
+	if err := jsonkey.Create(ctx, s.client, s.orderKey(), order{State: canceled, Reason: reason}); err != nil {
 		return order{}, err
 	}
 	return s.finish(ctx, canceled, reason)
@@ -104,15 +105,15 @@ func (s saga) cancel(ctx context.Context) (order, error) {
 
 // take performs a step, unless the step has been performed or the order is no longer pending.
 func (s saga) take(ctx context.Context, next step) error {
-	return update(ctx, s.client, next.key, func(from *supply) error {
+	return jsonkey.Update(ctx, s.client, next.key, func(from *supply) error {
 		// The order must be read after the supply. If the order is still pending now, settle has yet to write
 		// the supply, so our compare-and-set either precedes that write or fails.
-		o, err := read[order](ctx, s.client, s.orderKey())
+		o, err := jsonkey.Read[order](ctx, s.client, s.orderKey())
 		switch {
 		case err != nil:
 			return err
 		case o.State != pending, from.Taken[s.id] != 0:
-			return errUnchanged
+			return jsonkey.ErrUnchanged
 		case from.Available < next.amount:
 			return errNotEnough
 		case len(from.Taken) >= maxOpenOrders:
@@ -130,10 +131,10 @@ func (s saga) take(ctx context.Context, next step) error {
 // finish proposes an outcome, and settles all steps according to the outcome that was stored first.
 func (s saga) finish(ctx context.Context, proposal, reason string) (order, error) {
 	var outcome order
-	err := update(ctx, s.client, s.orderKey(), func(o *order) error {
+	err := jsonkey.Update(ctx, s.client, s.orderKey(), func(o *order) error {
 		if o.State != pending {
 			outcome = *o
-			return errUnchanged
+			return jsonkey.ErrUnchanged
 		}
 		o.State, o.Reason = proposal, reason
 		outcome = *o
@@ -153,14 +154,14 @@ func (s saga) finish(ctx context.Context, proposal, reason string) (order, error
 // settle removes the order's entry from a supply, and gives back what a canceled order has taken. It writes
 // even if there is no entry, because the new version makes a delayed write of take fail.
 func (s saga) settle(ctx context.Context, key client.Key, state string) error {
-	err := update(ctx, s.client, key, func(from *supply) error {
+	err := jsonkey.Update(ctx, s.client, key, func(from *supply) error {
 		if state == canceled {
 			from.Available += from.Taken[s.id]
 		}
 		delete(from.Taken, s.id)
 		return nil
 	})
-	if state == canceled && errors.Is(err, errMissing) {
+	if state == canceled && errors.Is(err, jsonkey.ErrMissing) {
 		return nil // The order named an unknown item or customer.
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"cartwheel/client"
+	"cartwheel/examples/jsonkey"
 )
 
 // A transfer changes its state only once, from pending to committed or aborted.
@@ -60,8 +61,8 @@ func (p payment) postings() []posting {
 		return nil
 	}
 	return []posting{
-		{linearizableKey("accounts", p.From), -p.Amount},
-		{linearizableKey("accounts", p.To), p.Amount},
+		{jsonkey.Key("accounts", p.From), -p.Amount},
+		{jsonkey.Key("accounts", p.To), p.Amount},
 	}
 }
 
@@ -71,17 +72,17 @@ type transaction struct {
 	id     string
 }
 
-func (tx transaction) transferKey() client.Key { return linearizableKey("transfers", tx.id) }
+func (tx transaction) transferKey() client.Key { return jsonkey.Key("transfers", tx.id) }
 
 // send starts or resumes the transfer, and returns the decision. After an error, call send again or call abort.
 func (tx transaction) send(ctx context.Context, p payment) (transfer, error) {
 	if p.From == p.To { // The debit and the credit would share one entry in Prepared.
 		return transfer{}, errors.New("a transfer needs two different accounts")
 	}
-	if err := create(ctx, tx.client, tx.transferKey(), transfer{payment: p, State: pending}); err != nil {
+	if err := jsonkey.Create(ctx, tx.client, tx.transferKey(), transfer{payment: p, State: pending}); err != nil {
 		return transfer{}, err
 	}
-	t, err := read[transfer](ctx, tx.client, tx.transferKey())
+	t, err := jsonkey.Read[transfer](ctx, tx.client, tx.transferKey())
 	if err != nil {
 		return transfer{}, err
 	}
@@ -93,7 +94,7 @@ func (tx transaction) send(ctx context.Context, p payment) (transfer, error) {
 	}
 	for _, next := range p.postings() {
 		err := tx.prepare(ctx, next)
-		if errors.Is(err, errNotEnough) || errors.Is(err, errBusy) || errors.Is(err, errMissing) {
+		if errors.Is(err, errNotEnough) || errors.Is(err, errBusy) || errors.Is(err, jsonkey.ErrMissing) {
 			return tx.finish(ctx, aborted, err.Error())
 		}
 		if err != nil {
@@ -107,7 +108,7 @@ func (tx transaction) send(ctx context.Context, p payment) (transfer, error) {
 func (tx transaction) abort(ctx context.Context) (transfer, error) {
 	const reason = "on request"
 	// The write that creates the transfer may still be in flight, so an unknown id gets a decision without a payment.
-	if err := create(ctx, tx.client, tx.transferKey(), transfer{State: aborted, Reason: reason}); err != nil {
+	if err := jsonkey.Create(ctx, tx.client, tx.transferKey(), transfer{State: aborted, Reason: reason}); err != nil {
 		return transfer{}, err
 	}
 	return tx.finish(ctx, aborted, reason)
@@ -116,15 +117,15 @@ func (tx transaction) abort(ctx context.Context) (transfer, error) {
 // prepare is the first phase. It records a posting in its account, unless the account already has the posting
 // or the transfer is no longer pending.
 func (tx transaction) prepare(ctx context.Context, next posting) error {
-	return update(ctx, tx.client, next.key, func(a *account) error {
+	return jsonkey.Update(ctx, tx.client, next.key, func(a *account) error {
 		// The transfer must be read after the account. If the transfer is still pending now, settle has yet to
 		// write the account, so our compare-and-set either precedes that write or fails.
-		t, err := read[transfer](ctx, tx.client, tx.transferKey())
+		t, err := jsonkey.Read[transfer](ctx, tx.client, tx.transferKey())
 		switch {
 		case err != nil:
 			return err
 		case t.State != pending, a.Prepared[tx.id] != 0:
-			return errUnchanged
+			return jsonkey.ErrUnchanged
 		case next.amount < 0 && a.available() < -next.amount:
 			return errNotEnough
 		case len(a.Prepared) >= maxPrepared:
@@ -142,10 +143,10 @@ func (tx transaction) prepare(ctx context.Context, next posting) error {
 // was stored first.
 func (tx transaction) finish(ctx context.Context, proposal, reason string) (transfer, error) {
 	var decision transfer
-	err := update(ctx, tx.client, tx.transferKey(), func(t *transfer) error {
+	err := jsonkey.Update(ctx, tx.client, tx.transferKey(), func(t *transfer) error {
 		if t.State != pending {
 			decision = *t
-			return errUnchanged
+			return jsonkey.ErrUnchanged
 		}
 		t.State, t.Reason = proposal, reason
 		decision = *t
@@ -165,14 +166,14 @@ func (tx transaction) finish(ctx context.Context, proposal, reason string) (tran
 // settle removes the transfer's entry from an account, and adds a committed amount to the balance. It writes
 // even if there is no entry, because the new version makes a delayed write of prepare fail.
 func (tx transaction) settle(ctx context.Context, key client.Key, state string) error {
-	err := update(ctx, tx.client, key, func(a *account) error {
+	err := jsonkey.Update(ctx, tx.client, key, func(a *account) error {
 		if state == committed {
 			a.Balance += a.Prepared[tx.id]
 		}
 		delete(a.Prepared, tx.id)
 		return nil
 	})
-	if state == aborted && errors.Is(err, errMissing) {
+	if state == aborted && errors.Is(err, jsonkey.ErrMissing) {
 		return nil // The transfer named an unknown account.
 	}
 	return err

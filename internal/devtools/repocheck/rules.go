@@ -45,7 +45,7 @@ func Rules() []Rule {
 			Reason: "tools see a cluster from the outside, as its users do"},
 		{Packages: []string{"internal/cli/...", "cmd/..."}, Imports: product, TestImports: testkit,
 			Reason: "the binary must contain no test support and no development tools"},
-		{Packages: []string{"examples/..."}, Imports: []string{"client"}, TestImports: testkit,
+		{Packages: []string{"examples/..."}, Imports: []string{"client", "examples/jsonkey"}, TestImports: testkit,
 			Reason: "examples show what a user's program can do"},
 
 		{Packages: []string{"internal/testkit/e2e/realtime"}, TestImports: everything,

@@ -1,4 +1,5 @@
-package main
+// Package jsonkey stores JSON values in linearizable keys, for the examples checkout and transfer.
+package jsonkey
 
 import (
 	"context"
@@ -12,16 +13,17 @@ import (
 )
 
 var (
-	errUnchanged = errors.New("the value needs no change") // tells update to skip its write
-	errMissing   = errors.New("the key does not exist")
+	ErrUnchanged = errors.New("the value needs no change") // tells Update to skip its write
+	ErrMissing   = errors.New("the key does not exist")
 )
 
-func linearizableKey(bucket, name string) client.Key {
+// Key returns a key of the built-in bucket type for linearizable keys.
+func Key(bucket, name string) client.Key {
 	return client.Key{Type: "consistent", Bucket: bucket, Key: name}
 }
 
-// create stores value as JSON. It does nothing if the key already has a value.
-func create(ctx context.Context, c *client.Client, key client.Key, value any) error {
+// Create stores value as JSON. It does nothing if the key already has a value.
+func Create(ctx context.Context, c *client.Client, key client.Key, value any) error {
 	body, err := json.Marshal(value)
 	if err != nil {
 		return fmt.Errorf("encode %v: %w", key, err)
@@ -34,8 +36,8 @@ func create(ctx context.Context, c *client.Client, key client.Key, value any) er
 	return nil
 }
 
-// read returns the JSON value of a key.
-func read[T any](ctx context.Context, c *client.Client, key client.Key) (T, error) {
+// Read returns the JSON value of a key.
+func Read[T any](ctx context.Context, c *client.Client, key client.Key) (T, error) {
 	var value T
 	object, err := c.Get(ctx, key, client.GetOptions{})
 	if err != nil {
@@ -47,17 +49,17 @@ func read[T any](ctx context.Context, c *client.Client, key client.Key) (T, erro
 	return value, nil
 }
 
-// update reads the JSON value of a key, calls change, and writes the result if the key still has the version
-// that was read. Otherwise it starts again. If the key has no value, the error matches errMissing.
-func update[T any](ctx context.Context, c *client.Client, key client.Key, change func(*T) error) error {
+// Update reads the JSON value of a key, calls change, and writes the result if the key still has the version
+// that was read. Otherwise it starts again. If the key has no value, the error matches ErrMissing.
+func Update[T any](ctx context.Context, c *client.Client, key client.Key, change func(*T) error) error {
 	_, err := c.Update(ctx, key, func(current client.Value, exists bool) (client.Value, error) {
 		if !exists {
-			return current, errMissing
+			return current, ErrMissing
 		}
 		body, err := changeJSON(current.Body, change)
 		return client.Value{Body: body, ContentType: "application/json"}, err
 	}, client.UpdateOptions{})
-	if err != nil && !errors.Is(err, errUnchanged) {
+	if err != nil && !errors.Is(err, ErrUnchanged) {
 		return fmt.Errorf("update %v: %w", key, err)
 	}
 	return nil
