@@ -18,11 +18,11 @@ import (
 )
 
 // BenchmarkCluster sends requests to three nodes in one process, with N=3, R=W=2, fsync and real
-// sockets. GET1 is a GET with r=1. It reports the servers' CPU time. The load generator is a
+// sockets. GET1 is a GET with r=1. It reports the servers' CPU time. The clients run in a
 // separate process, so a profile shows only the nodes.
 func BenchmarkCluster(b *testing.B) {
 	_, addrs := startBenchCluster(b, func(c *node.Config) { c.Memory = 4 << 30 })
-	compareVariants(b, variant{"cpu", addrs})
+	compareVariants(b, variant{"cpu", target{Addrs: addrs}})
 }
 
 // awaitIdle waits up to a minute until this process uses less than a fifth of a core.

@@ -15,25 +15,24 @@ import (
 func BenchmarkLargeValues(b *testing.B) {
 	const keys = 64
 	_, addrs := startBenchCluster(b, func(c *node.Config) { c.Memory = 4 << 30 })
-	g := startGenerator(b)
-	for _, size := range []string{"100KB", "1MB"} {
-		valueBytes := benchRequests["PUT"+size].size
-		run := func(b *testing.B, op string, n int) {
-			if _, err := g.send(&loadJob{Op: op + size, Addrs: addrs, Span: min(n, keys), N: n, Clients: 16}); err != nil {
-				failOrSkip(b, err)
-			}
+	clients := startClientProcess(b)
+	for _, size := range []struct {
+		name  string
+		bytes int
+	}{{"100KB", 100_000}, {"1MB", 1_000_000}} {
+		run := func(b *testing.B, op string, n int) requestCost {
+			return clients.run(b, job{Target: target{Addrs: addrs, Clients: 16}, Put: op == "PUT", Bytes: size.bytes, Requests: n, Keys: keys})
 		}
 		for _, op := range []string{"PUT", "GET"} {
-			b.Run("size="+size+"/op="+op, func(b *testing.B) {
+			b.Run("size="+size.name+"/op="+op, func(b *testing.B) {
 				if op == "GET" {
 					run(b, "PUT", min(b.N, keys))
 				}
 				awaitIdle(b)
 				b.ResetTimer()
-				cpu, allocated := cpuTime(b), allocatedBytes()
-				run(b, op, b.N)
-				b.ReportMetric(microseconds(cpuTime(b)-cpu)/float64(b.N), "cpu-us/op")
-				b.ReportMetric(float64(allocatedBytes()-allocated)/float64(b.N*valueBytes), "allocated/value")
+				allocated := allocatedBytes()
+				b.ReportMetric(microseconds(run(b, op, b.N).cpu)/float64(b.N), "cpu-us/op")
+				b.ReportMetric(float64(allocatedBytes()-allocated)/float64(b.N*size.bytes), "allocated/value")
 			})
 		}
 	}

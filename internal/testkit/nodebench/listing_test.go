@@ -4,6 +4,7 @@ package nodebench
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -48,7 +49,7 @@ func BenchmarkList(b *testing.B) {
 					return nil
 				})
 				if err != nil {
-					failOrSkip(b, err)
+					failOrSkip(b, err, isIncomplete(err))
 				}
 				if n != c.want {
 					b.Fatalf("%d names, want %d", n, c.want)
@@ -61,7 +62,7 @@ func BenchmarkList(b *testing.B) {
 		measureList(b, nodes[0], keys, func(func()) int64 {
 			n, err := nodes[0].Lister().Count(context.Background(), listing.Query{Bucket: "list"})
 			if err != nil {
-				failOrSkip(b, err)
+				failOrSkip(b, err, isIncomplete(err))
 			}
 			if n != int64(keys) {
 				b.Fatalf("%d, want %d", n, keys)
@@ -76,7 +77,7 @@ func BenchmarkList(b *testing.B) {
 		measureList(b, nodes[0], keys, func(func()) int64 {
 			n, err := nodes[0].Lister().Count(context.Background(), listing.Query{Bucket: "list"})
 			if err != nil {
-				failOrSkip(b, err)
+				failOrSkip(b, err, isIncomplete(err))
 			}
 			if n != int64(keys) {
 				b.Fatalf("%d, want %d", n, keys)
@@ -84,6 +85,11 @@ func BenchmarkList(b *testing.B) {
 			return n
 		})
 	})
+}
+
+func isIncomplete(err error) bool {
+	_, incomplete := errors.AsType[*listing.IncompleteError](err)
+	return incomplete
 }
 
 // makeReplicasDiffer gives the first two of three stores an object in each partition that the other

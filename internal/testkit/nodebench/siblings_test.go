@@ -27,22 +27,14 @@ const (
 // from the metrics but counts toward the benchmark's time, so prefer -benchtime 1000x to a
 // duration.
 func BenchmarkSiblings(b *testing.B) {
-	s := siblingBench{g: startGenerator(b)}
-	_, s.cluster = startBenchCluster(b)
-	setBenchProps(b, s.cluster[0], "many", `{"props":{"allow_mult":true,"last_write_wins":false}}`)
-	// Use every connection, because a stopping server waits a long time for a connection that has
-	// never sent a request.
-	if err := s.g.run("PUT", s.cluster, 0, benchKeys); err != nil {
-		failOrSkip(b, err)
-	}
+	s := siblingBench{clients: startClientProcess(b), bucket: startSiblingBucket(b)}
 	b.Run("op=GET", func(b *testing.B) {
 		var plain, many requestCost
-		keys := min(b.N, benchTurn)
-		s.createObjects(b, keys)
+		s.createObjects(b, min(b.N, benchTurn))
 		for done := 0; done < b.N; done += benchTurn {
 			n := min(benchTurn, b.N-done)
-			plain.add(s.measure(b, "PLAIN", plainKeys+s.first, keys, n))
-			many.add(s.measure(b, "SIBLINGS", s.first, keys, n))
+			plain.add(s.read(b, plainKeys+s.first, n, 1))
+			many.add(s.read(b, s.first, n, benchSiblings))
 		}
 		reportSiblingCosts(b, plain, many)
 	})
@@ -51,19 +43,26 @@ func BenchmarkSiblings(b *testing.B) {
 		for done := 0; done < b.N; done += benchTurn {
 			n := min(benchTurn, b.N-done)
 			s.createObjects(b, n)
-			s.measure(b, "PLAIN", plainKeys+s.first, n, n) // fetches their contexts
-			s.measure(b, "SIBLINGS", s.first, n, n)
-			plain.add(s.measure(b, "RESOLVE", plainKeys+s.first, n, n))
-			many.add(s.measure(b, "RESOLVE", s.first, n, n))
-			s.measure(b, "PLAIN", s.first, n, n) // checks that they are resolved
+			s.read(b, plainKeys+s.first, n, 1) // fetches their contexts
+			s.read(b, s.first, n, benchSiblings)
+			plain.add(s.resolve(b, plainKeys+s.first, n))
+			many.add(s.resolve(b, s.first, n))
+			s.read(b, s.first, n, 1) // checks that they are resolved
 		}
 		reportSiblingCosts(b, plain, many)
 	})
 }
 
+// startSiblingBucket starts three nodes with a bucket that keeps siblings.
+func startSiblingBucket(b *testing.B) target {
+	_, addrs := startBenchCluster(b)
+	setBenchProps(b, addrs[0], "many", `{"props":{"allow_mult":true,"last_write_wins":false}}`)
+	return target{Addrs: addrs, Bucket: "many"}
+}
+
 type siblingBench struct {
-	g       *generator
-	cluster []string
+	clients clientProcess
+	bucket  target
 	first   int // the first of the keys that were created last
 	keys    int // the number of those keys
 }
@@ -71,32 +70,22 @@ type siblingBench struct {
 // createObjects creates n new objects with siblings and n plain objects, and updates s.first.
 func (s *siblingBench) createObjects(b *testing.B, n int) {
 	s.first, s.keys = s.first+s.keys, n
-	s.measure(b, "ADD", plainKeys+s.first, n, n)
-	s.measure(b, "ADD", s.first, n, n*benchSiblings)
+	s.clients.run(b, job{Target: s.bucket, Put: true, First: plainKeys + s.first, Requests: n})
+	s.clients.run(b, job{Target: s.bucket, Put: true, First: s.first, Keys: n, Requests: n * benchSiblings})
 }
 
-// requestCost is the total CPU time and latency of n requests.
-type requestCost struct {
-	n            int
-	cpu, latency time.Duration
+// read reads n keys, each of which must have the given number of values.
+func (s *siblingBench) read(b *testing.B, first, n, values int) requestCost {
+	return s.clients.run(b, job{Target: s.bucket, Values: values, First: first, Requests: n})
 }
 
-func (c *requestCost) add(d requestCost) {
-	*c = requestCost{c.n + d.n, c.cpu + d.cpu, c.latency + d.latency}
-}
-
-func (s *siblingBench) measure(b *testing.B, op string, first, span, n int) requestCost {
-	b.Helper()
-	before := cpuTime(b)
-	mean, err := s.g.runTimed(op, s.cluster, first, span, n)
-	if err != nil {
-		failOrSkip(b, err)
-	}
-	return requestCost{n, cpuTime(b) - before, mean * time.Duration(n)}
+// resolve writes n keys with the contexts of their last reads.
+func (s *siblingBench) resolve(b *testing.B, first, n int) requestCost {
+	return s.clients.run(b, job{Target: s.bucket, Put: true, WithContext: true, First: first, Requests: n})
 }
 
 func reportSiblingCosts(b *testing.B, plain, many requestCost) {
-	each := func(d time.Duration) float64 { return microseconds(d) / float64(many.n) }
+	each := func(d time.Duration) float64 { return microseconds(d) / float64(b.N) }
 	b.ReportMetric(0, "ns/op") // Suppress ns/op, which mixes both kinds of objects and their creation.
 	b.ReportMetric(each(many.cpu), "cpu-us/op")
 	b.ReportMetric(each(many.latency), "latency-us")

@@ -1,3 +1,5 @@
+//go:build unix
+
 package nodebench
 
 import "testing"
@@ -5,17 +7,18 @@ import "testing"
 // BenchmarkV1 reports two ratios of the servers' CPU time: a PUT below /v1 without a context to one with a context, and
 // a GET below /v1 to one without the prefix. The kinds take turns on the same keys, so that noise affects them alike.
 func BenchmarkV1(b *testing.B) {
-	s := siblingBench{g: startGenerator(b)}
-	_, s.cluster = startBenchCluster(b)
-	setBenchProps(b, s.cluster[0], "many", `{"props":{"allow_mult":true,"last_write_wins":false}}`)
-	s.measure(b, "V1REPLACE", 0, benchKeys, benchKeys)
-	cpu := map[string]float64{}
+	clients, riak := startClientProcess(b), startSiblingBucket(b)
+	v1 := riak
+	v1.V1 = true
+	clients.run(b, job{Target: v1, Put: true, Requests: benchKeys})
+	var get, putWithContext, v1Get, putWithout requestCost
 	for b.Loop() {
 		// Each kind of GET follows a kind of PUT, whose background work it may include.
-		for _, op := range []string{"PLAIN", "V1RESOLVE", "V1GET", "V1REPLACE"} {
-			cpu[op] += microseconds(s.measure(b, op, 0, benchKeys, benchKeys).cpu)
-		}
+		get.add(clients.run(b, job{Target: riak, Requests: benchKeys}))
+		putWithContext.add(clients.run(b, job{Target: v1, Put: true, WithContext: true, Requests: benchKeys}))
+		v1Get.add(clients.run(b, job{Target: v1, Requests: benchKeys}))
+		putWithout.add(clients.run(b, job{Target: v1, Put: true, Requests: benchKeys}))
 	}
-	b.ReportMetric(cpu["V1REPLACE"]/cpu["V1RESOLVE"], "put-ratio")
-	b.ReportMetric(cpu["V1GET"]/cpu["PLAIN"], "get-ratio")
+	b.ReportMetric(float64(putWithout.cpu)/float64(putWithContext.cpu), "put-ratio")
+	b.ReportMetric(float64(v1Get.cpu)/float64(get.cpu), "get-ratio")
 }

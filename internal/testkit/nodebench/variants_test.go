@@ -21,43 +21,42 @@ func BenchmarkHTTPS(b *testing.B) {
 	}
 	_, plain := startBenchCluster(b)
 	_, peers := startBenchCluster(b, func(c *node.Config) { c.Certs, c.TLS = filepath.Join(dir, c.Name), certs.Prefer })
-	https := []string{"https://" + peers[0], "https://" + peers[1], "https://" + peers[2]}
-	compareVariants(b, variant{"plain", plain}, variant{"tls-peers", peers}, variant{"tls-all", https})
+	compareVariants(b, variant{"plain", target{Addrs: plain}}, variant{"tls-peers", target{Addrs: peers}},
+		variant{"tls-all", target{Addrs: peers, TLS: true}})
 }
 
 // BenchmarkLean compares the HTTP fast path with net/http.
 func BenchmarkLean(b *testing.B) {
 	_, without := startBenchCluster(b, func(c *node.Config) { c.NoLeanHTTP = true })
 	_, with := startBenchCluster(b)
-	compareVariants(b, variant{"net/http", without}, variant{"lean", with})
+	compareVariants(b, variant{"net/http", target{Addrs: without}}, variant{"lean", target{Addrs: with}})
 }
 
 // BenchmarkDigests measures how much CPU time the digest cache saves when no records are cached.
 func BenchmarkDigests(b *testing.B) {
 	_, without := startBenchCluster(b, func(c *node.Config) { c.Storage.CacheBytes, c.Storage.DigestBytes = 1, 1 })
 	_, with := startBenchCluster(b, func(c *node.Config) { c.Storage.CacheBytes = 1 })
-	compareVariants(b, variant{"without", without}, variant{"with", with})
+	compareVariants(b, variant{"without", target{Addrs: without}}, variant{"with", target{Addrs: with}})
 }
 
 type variant struct {
-	name  string
-	addrs []string
+	name string
+	to   target
 }
 
 // compareVariants alternates between the variants. It reports the CPU time of the first variant,
 // and that of the others relative to the first.
 func compareVariants(b *testing.B, variants ...variant) {
-	g := startGenerator(b)
+	clients := startClientProcess(b)
 	for _, op := range []string{"PUT", "GET", "GET1"} { // The PUTs write the keys that the GETs read.
 		b.Run("op="+op, func(b *testing.B) {
 			cpu := make([]time.Duration, len(variants))
 			for left := b.N; left > 0; left -= benchKeys {
 				for i, v := range variants {
-					before := cpuTime(b)
-					if err := g.run(op, v.addrs, 0, min(left, benchKeys)); err != nil {
-						failOrSkip(b, err)
+					if op == "GET1" {
+						v.to.Query = "r=1"
 					}
-					cpu[i] += cpuTime(b) - before
+					cpu[i] += clients.run(b, job{Target: v.to, Put: op == "PUT", Requests: min(left, benchKeys)}).cpu
 				}
 			}
 			b.ReportMetric(microseconds(cpu[0])/float64(b.N), variants[0].name+"-us/op")

@@ -3,57 +3,13 @@
 package nodebench
 
 import (
-	"fmt"
 	"runtime/metrics"
 	"testing"
 	"time"
 
 	"cartwheel/internal/nodeparts"
-	"cartwheel/internal/testkit/longtest"
 	"cartwheel/node"
 )
-
-// BenchmarkGrowth scales up one dimension at a time, and alternates between that cluster and a
-// small one with three nodes, 2,048 keys, one bucket and 64 connections. Values have 100 bytes, and
-// 64 requests are in flight. The numbers of buckets and connections grow with CARTWHEEL_MANY_KEYS,
-// up to 1,000 buckets and 10,000 connections.
-func BenchmarkGrowth(b *testing.B) {
-	keys := manyKeys(b)
-	for _, c := range []struct {
-		name  string
-		nodes int
-		load  *loadJob
-	}{
-		{"nodes", 7, &loadJob{Span: benchKeys}},
-		{"nodes-and-clients", 7, &loadJob{Span: benchKeys, Clients: 7 * benchConns}},
-		{"buckets", 3, &loadJob{Span: benchKeys, Buckets: min(keys/100, 1000)}},
-		{"connections", 3, &loadJob{Span: benchKeys, Conns: min(keys/10, 10_000)}},
-		{"keys", 3, &loadJob{Span: keys}},
-	} {
-		b.Run("more="+c.name, func(b *testing.B) {
-			if keys < benchKeys && c.name != "buckets" {
-				longtest.SkipUnlessEnabled(b, "more=buckets")
-			}
-			if c.nodes > 3 && keys < benchKeys {
-				c.nodes = 4 // This is only a smoke test.
-			}
-			g := startGenerator(b)
-			large, small := startLoaded(b, g, c.nodes, c.load), startLoaded(b, g, 3, &loadJob{Span: benchKeys})
-			for _, op := range []string{"GET100", "PUT100"} {
-				b.Run("op="+op, func(b *testing.B) {
-					var base, grown resourceUsage
-					for left := b.N; left > 0; left -= benchKeys {
-						small.measure(b, op, min(left, benchKeys), &base)
-						large.measure(b, op, min(left, benchKeys), &grown)
-					}
-					base.report(b, "small")
-					grown.report(b, "large")
-					b.ReportMetric(float64(grown.cpu)/float64(max(base.cpu, 1)), "x-large")
-				})
-			}
-		})
-	}
-}
 
 // BenchmarkNineNodes compares the CPU time per operation of nine nodes with that of three nodes, with 32 clients per node
 // and values of 1 KiB. It alternates between three loads: the small cluster, the large cluster with clients that use any
@@ -66,12 +22,11 @@ func BenchmarkNineNodes(b *testing.B) {
 	if manyKeys(b) < benchKeys {
 		nodes = 4 // This is only a smoke test.
 	}
-	g := startGenerator(b)
+	clients := startClientProcess(b)
 	start := func(count int) loadedCluster {
-		l := startLoaded(b, g, count, &loadJob{Span: benchKeys, Clients: count * clientsPerNode})
-		l.load.Random = false
-		l.measure(b, "PUT", benchKeys, new(resourceUsage))
-		l.load.Random = true
+		nodes, addrs := startBenchNodes(b, count, func(c *node.Config) { c.Memory = 4 << 30 })
+		l := loadedCluster{nodes, clients, target{Addrs: addrs, Clients: count * clientsPerNode}}
+		clients.run(b, job{Target: l.to, Put: true, Requests: benchKeys})
 		return l
 	}
 	small, large := start(3), start(nodes)
@@ -81,9 +36,9 @@ func BenchmarkNineNodes(b *testing.B) {
 			for left := b.N; left > 0; left -= perTrial {
 				n := min(left, perTrial)
 				small.measure(b, op, n, &base)
-				large.load.RingAware = false
+				large.to.RingAware = false
 				large.measure(b, op, n, &anyNode)
-				large.load.RingAware = true
+				large.to.RingAware = true
 				large.measure(b, op, n, &ringAware)
 			}
 			base.report(b, "small")
@@ -97,27 +52,9 @@ func BenchmarkNineNodes(b *testing.B) {
 
 // loadedCluster is a cluster that already stores all keys of its load.
 type loadedCluster struct {
-	nodes []*node.Node
-	g     *generator
-	load  *loadJob
-}
-
-func startLoaded(b *testing.B, g *generator, count int, load *loadJob) loadedCluster {
-	l := loadedCluster{g: g, load: load}
-	l.nodes, load.Addrs = startBenchNodes(b, count, func(c *node.Config) { c.Memory = 4 << 30 })
-	for i := range load.Buckets {
-		setBenchProps(b, load.Addrs[0], fmt.Sprint("bench", i), `{"props":{"last_write_wins":true}}`)
-	}
-	if load.Span > benchKeys {
-		fillStores(b, l.nodes, "bench", load.Span)
-		awaitIdle(b)
-	} else {
-		// Send a request on every connection, because a node closes connections that never send
-		// one.
-		l.measure(b, "PUT100", max(load.Span, 5*load.Conns), new(resourceUsage))
-	}
-	load.Random = true
-	return l
+	nodes   []*node.Node
+	clients clientProcess
+	to      target
 }
 
 // resourceUsage is the cost of a cluster's requests.
@@ -129,10 +66,7 @@ type resourceUsage struct {
 // measure sends n requests, and adds their cost to sum.
 func (l loadedCluster) measure(b *testing.B, op string, n int, sum *resourceUsage) {
 	l.addCounters(b, -1, sum)
-	l.load.Op, l.load.N = op, n
-	if _, err := l.g.send(l.load); err != nil {
-		failOrSkip(b, err)
-	}
+	l.clients.run(b, job{Target: l.to, Put: op == "PUT", Requests: n, Keys: benchKeys, Random: true})
 	l.addCounters(b, +1, sum)
 }
 
