@@ -23,7 +23,7 @@
 //     [Process], [Lab.StartCluster] starts several nodes that form a ring, and [Lab.StartDev] starts
 //     "cartwheel dev".
 //   - An [Object] sends single requests for one key. [Records] generates test data, and a [Pipeline]
-//     writes and reads that data in bulk.
+//     writes and reads that data in bulk. A [Load] keeps clients running while a test injects faults.
 //   - A [Network] runs each node in its own Linux network namespace, and creates network partitions
 //     between the nodes.
 //   - A [Session] holds the shell commands of a page of the manual, and the output that the page

@@ -1,63 +1,43 @@
 package faults
 
 import (
-	"context"
 	"fmt"
 	"net/http"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
 )
 
-// foregroundLoad is a group of clients that each write a key and read it back, in a loop until they
-// are stopped.
-type foregroundLoad struct {
-	succeeded, failed atomic.Int64
-	stop              context.CancelFunc
-	wg                sync.WaitGroup
-}
-
-const foregroundClients = 4
-
-func startForegroundLoad(t *testing.T, nodes []*e2e.Node) *foregroundLoad {
-	ctx, stop := context.WithCancel(t.Context())
-	f := &foregroundLoad{stop: stop}
-	for c := range foregroundClients {
-		f.wg.Go(func() {
-			httpClient := &http.Client{Timeout: e2e.ShortTimeout, Transport: &http.Transport{}}
-			defer httpClient.CloseIdleConnections()
-			r := e2e.Records{Bucket: "foreground"}
-			for i := c * recordsPerWriter; ctx.Err() == nil; i++ {
-				o := e2e.Object{Bucket: r.Bucket, Key: r.Key(i / 2), Client: httpClient}
-				method, want := http.MethodPut, http.StatusNoContent
-				if i%2 == 1 {
-					method, want = http.MethodGet, http.StatusOK
-				}
-				resp, err := o.Do(nodes[i/2%len(nodes)], method, "", "", string(r.Value(nil, i/2)))
-				if err != nil || resp.Status != want {
-					f.failed.Add(1)
-					e2e.Sleep(ctx, 5*time.Millisecond)
-					continue
-				}
-				f.succeeded.Add(1)
-				if !e2e.IsLong() { // Only the long form measures throughput.
-					e2e.Sleep(ctx, 10*time.Millisecond)
-				}
-			}
-		})
+// writeAndReadBack starts clients that each write a key in one step and read it back in the next. Every request must
+// succeed.
+func writeAndReadBack(t *testing.T, nodes []*e2e.Node) *e2e.Load {
+	load := &e2e.Load{Clients: 4, MustSucceed: true}
+	if !e2e.IsLong() { // Only the long form measures throughput.
+		load.Pause = 10 * time.Millisecond
 	}
-	t.Cleanup(func() { stop(); f.wg.Wait() })
-	return f
+	r := e2e.Records{Bucket: "foreground"}
+	load.Start(t, func(httpClient *http.Client, client, step int) error {
+		record := client*recordsPerWriter + step/2
+		method, want := http.MethodPut, http.StatusNoContent
+		if step%2 == 1 {
+			method, want = http.MethodGet, http.StatusOK
+		}
+		o := e2e.Object{Bucket: r.Bucket, Key: r.Key(record), Client: httpClient}
+		resp, err := o.Do(nodes[record%len(nodes)], method, "", "", string(r.Value(nil, record)))
+		if err == nil && resp.Status != want {
+			err = fmt.Errorf("%s %s: status %d, want %d", method, o.Key, resp.Status, want)
+		}
+		return err
+	})
+	return load
 }
 
-// measureRate waits for the given time and returns the number of successful requests per second.
-func (f *foregroundLoad) measureRate(t *testing.T, d time.Duration) float64 {
-	before, start := f.succeeded.Load(), time.Now()
-	e2e.Sleep(t.Context(), d)
-	return float64(f.succeeded.Load()-before) / time.Since(start).Seconds()
+// measureRate returns the number of successful steps per second of the load while wait runs.
+func measureRate(load *e2e.Load, wait func()) float64 {
+	before, start := load.Succeeded.Load(), time.Now()
+	wait()
+	return float64(load.Succeeded.Load()-before) / time.Since(start).Seconds()
 }
 
 // The test writes records of 1 KiB while one of five nodes is down, and then restarts that node
@@ -70,10 +50,11 @@ func TestHintedHandoffUnderLoad(t *testing.T) {
 	}
 	nodes := lab.StartCluster(t, 5)
 	down, others := nodes[4], nodes[:4]
-	f := startForegroundLoad(t, others)
-	healthy := f.measureRate(t, time.Second) // This also warms up connections and caches.
+	load := writeAndReadBack(t, others)
+	e2e.Sleep(t.Context(), time.Second) // Warm up connections and caches.
+	var healthy float64
 	if e2e.IsLong() {
-		healthy = f.measureRate(t, 3*time.Second)
+		healthy = measureRate(load, func() { e2e.Sleep(t.Context(), 3*time.Second) })
 	}
 
 	down.Kill()
@@ -90,25 +71,22 @@ func TestHintedHandoffUnderLoad(t *testing.T) {
 	hintCount := e2e.HintsPending(t, others)
 	down.Start(t)
 	down.AwaitReady(t)
-	before, start := f.succeeded.Load(), time.Now()
-	e2e.Eventually(t, e2e.LongTimeout, "all hints are delivered", func() error {
-		if left := e2e.HintsPending(t, others); left > 0 {
-			return fmt.Errorf("%d are left", left)
-		}
-		return nil
+	start := time.Now()
+	draining := measureRate(load, func() {
+		e2e.Eventually(t, e2e.LongTimeout, "all hints are delivered", func() error {
+			if left := e2e.HintsPending(t, others); left > 0 {
+				return fmt.Errorf("%d are left", left)
+			}
+			return nil
+		})
 	})
 	drain := time.Since(start)
-	ratio := float64(f.succeeded.Load()-before) / drain.Seconds() / healthy
-	f.stop()
-	f.wg.Wait()
+	load.Stop()
 	summary := fmt.Sprintf("%d hints of 1 KiB in %v", hintCount, drain.Round(100*time.Millisecond))
 	if e2e.IsLong() {
-		summary += fmt.Sprintf(", foreground at %.0f %% of %.0f requests/s", 100*ratio, healthy)
+		summary += fmt.Sprintf(", foreground at %.0f %% of %.0f requests/s", 100*draining/healthy, healthy)
 	}
 	t.Attr("hints_drain", summary)
-	if failed := f.failed.Load(); failed > 0 {
-		t.Errorf("%d foreground requests failed", failed)
-	}
 	e2e.Eventually(t, e2e.LongTimeout, "repair is complete", func() error { return e2e.CheckRepaired(t, nodes) })
 	e2e.ExpectReplicasInSync(t, nodes[0], "hinted", written, e2e.Records{}.Key)
 }

@@ -29,8 +29,8 @@ func TestKillAllWithHints(t *testing.T) {
 	}
 	e2e.Restart(t, nodes, nodes...)
 	w.awaitWrites(t, 500)
-	w.stop()
+	w.Stop()
 	e2e.Eventually(t, e2e.LongTimeout, "repair is complete", func() error { return e2e.CheckRepaired(t, nodes) })
 	w.stopAndVerify(t)
-	t.Attr("killed_all_with_hints", fmt.Sprintf("%d writes acknowledged, %d hints stored at the kill", w.ackedCount.Load(), hintCount))
+	t.Attr("killed_all_with_hints", fmt.Sprintf("%d writes acknowledged, %d hints stored at the kill", w.Succeeded.Load(), hintCount))
 }

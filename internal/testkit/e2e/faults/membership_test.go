@@ -65,7 +65,7 @@ func (c membershipScenario) run(t *testing.T) {
 	if e2e.IsLong() {
 		readInterval = time.Millisecond
 	}
-	r := startReadLoad(t, []*e2e.Node{first[0], joining[1]}, c.keys, readInterval, "?r=2", "?r=quorum")
+	stopReads := readSmallKeys(t, []*e2e.Node{first[0], joining[1]}, c.keys, readInterval, "?r=2", "?r=quorum")
 	lost.Kill()
 	if err := os.RemoveAll(lost.Dir); err != nil {
 		t.Fatal(err)
@@ -99,7 +99,7 @@ func (c membershipScenario) run(t *testing.T) {
 	}
 	t.Logf("check for %v of %v:\n%s", c.checkDuration, (growTime + shrinkTime).Round(time.Second), checker.Stdout.String())
 	t.Attr("members_change", fmt.Sprintf("%d nodes and one replaced after %v, %d after another %v; %s",
-		len(c.nodes), growTime.Round(time.Second), len(remaining), shrinkTime.Round(time.Second), r.stopAndVerify(t)))
+		len(c.nodes), growTime.Round(time.Second), len(remaining), shrinkTime.Round(time.Second), stopReads()))
 	for _, n := range remaining {
 		for _, o := range deleted {
 			expectResponse(t, o, n, http.MethodGet, "?r=2", "", expectedResponse{status: http.StatusNotFound})

@@ -2,14 +2,17 @@ package faults
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/tools/check"
 )
 
 // TestNetworkPartitions runs five nodes in network namespaces and partitions the network between
@@ -67,95 +70,66 @@ func partitionRepeatedly(ctx context.Context, network *e2e.Network) (cuts int, e
 	return cuts, nil
 }
 
-// testSetAdds has five clients, one per node, add elements to sets during network partitions. Each
-// add reads a set, merges its siblings, and writes the set back. No acknowledged element may be
-// lost.
+// testSetAdds has "cartwheel check" add elements to sets through all nodes during network partitions. Most adds read a set,
+// merge its siblings, and write the set back. No node may lack an acknowledged element at the end.
 //
 // The same workload also runs in a last-write-wins bucket, and the test reports how many elements
 // that bucket loses.
 func testSetAdds(t *testing.T, network *e2e.Network, nodes []*e2e.Node) {
-	siblings, lww := &setWorkload{bucket: "sets"}, &setWorkload{bucket: "sets-lww"}
-	setLastWriteWins(t, network, nodes[0], lww.bucket)
-	cuts, took := addUnderPartitions(t, network, nodes, siblings, lww)
+	const length = 30 * time.Second // long enough for each kind of partition
+	history := filepath.Join(t.TempDir(), "history.ndjson")
+	checker := network.RouterLab.Start(t, e2e.Command{Args: []string{"check", "--json", "--keep", "--workload", "sets,lww",
+		"--for", length.String(), "--clients", "32", "--rate", "20", "--keys", "9", "--hot-keys", "1",
+		"--timeout", "4s", // longer than the delay that an unresponsive owner causes
+		"--settle", e2e.ShortTimeout.String(), "--history", history, "--endpoint", strings.Join(httpAddrs(nodes), ",")}})
+	e2e.Eventually(t, e2e.ShortTimeout, "the load starts", func() error { _, err := os.Stat(history); return err })
+	ctx, stop := context.WithTimeout(t.Context(), length)
+	defer stop()
+	cuts, err := partitionRepeatedly(ctx, network)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, n := range nodes {
 		n.AwaitAlive(t, len(nodes))
 	}
-	healed := time.Now()
-	missing := siblings.checkNoneLost(network.RouterLab.HTTP, nodes)
-	for missing != nil && time.Since(healed) < e2e.ShortTimeout {
-		e2e.Sleep(t.Context(), 50*time.Millisecond)
-		missing = siblings.checkNoneLost(network.RouterLab.HTTP, nodes)
+	code := checker.Wait(t, e2e.LongTimeout)
+	var report check.Report
+	if err := json.Unmarshal([]byte(checker.Stdout.String()), &report); err != nil || code != 0 {
+		t.Fatalf("check exited with code %d and the violations %v: %v", code, report.Kinds, err)
 	}
-	convergedAfter := time.Since(healed)
-	lost, err := siblings.lostElements(network.RouterLab.HTTP, nodes[0])
-	if err != nil {
-		t.Error(err)
-	}
-	lwwLost, err := lww.lostElements(network.RouterLab.HTTP, nodes[0])
-	if err != nil {
-		t.Error(err)
-	}
-	t.Attr("set_adds_under_partitions", fmt.Sprintf("%d partitions in %v; siblings: %d of %d acknowledged, %d lost, converged after %v; last write wins: %d of %d acknowledged, %d lost (%d %%)",
-		cuts, took.Round(time.Second), siblings.ackedCount(), setElements, len(lost), convergedAfter.Round(100*time.Millisecond),
-		lww.ackedCount(), setElements, len(lwwLost), 100*len(lwwLost)/max(1, lww.ackedCount())))
-	if missing != nil {
-		t.Errorf("%v after the network has healed: %v", e2e.ShortTimeout, missing)
-	}
-	if cuts < 3 || siblings.ackedCount() < setElements/2 || len(lwwLost) == 0 {
+	siblings, lww := report.Workloads[0], report.Workloads[1]
+	t.Attr("set_adds_under_partitions", fmt.Sprintf("%d partitions in %v; siblings: %d of %d acknowledged, none lost; last write wins: %d of %d acknowledged, %d lost (%d %%)",
+		cuts, length, siblings.Acknowledged, siblings.Writes, lww.Acknowledged, lww.Writes, lww.Lost, 100*lww.Lost/lww.Acknowledged))
+	if cuts < 3 || siblings.Acknowledged < siblings.Writes/2 || lww.Lost == 0 {
 		t.Error("there were too few partitions or acknowledged adds, or last-write-wins lost nothing, so the test proves little")
 	}
+	keys := acknowledgedKeys(t, history, siblings.Name)
 	e2e.Eventually(t, e2e.ShortTimeout, "the replicas are in sync", func() error {
-		for k := range setKeys {
-			if err := nodes[0].Explain(t, siblings.bucket, setKey(k)).CheckInSync(); err != nil {
-				return fmt.Errorf("%s: %w", setKey(k), err)
+		for key := range keys {
+			if err := nodes[0].Explain(t, report.Info.Buckets[0], key).CheckInSync(); err != nil {
+				return fmt.Errorf("%s: %w", key, err)
 			}
 		}
 		return nil
 	})
 }
 
-// addUnderPartitions runs all clients of the workloads to completion while the network is
-// repeatedly partitioned. It returns the number of partitions and the elapsed time.
-func addUnderPartitions(t *testing.T, network *e2e.Network, nodes []*e2e.Node, runs ...*setWorkload) (cuts int, took time.Duration) {
+// acknowledgedKeys returns the keys of a workload that have an acknowledged write in a history of "cartwheel check".
+func acknowledgedKeys(t *testing.T, history, workload string) map[string]bool {
 	t.Helper()
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	var clients, nemesis sync.WaitGroup
-	var err error
-	nemesis.Go(func() { cuts, err = partitionRepeatedly(ctx, network) })
-	start := time.Now()
-	for _, run := range runs {
-		for c, n := range nodes {
-			clients.Go(func() { run.runClient(network.NewClient(), n, c) })
+	keys := map[string]bool{}
+	for op, err := range check.ReadHistory(history) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if op.Workload == workload && op.Type == "write" && op.Outcome == "ok" {
+			keys[op.Key] = true
 		}
 	}
-	clients.Wait()
-	took = time.Since(start)
-	stop()
-	nemesis.Wait()
-	if err != nil {
-		t.Fatal(err)
+	if len(keys) == 0 {
+		t.Fatalf("%s has no acknowledged write of the workload %s", history, workload)
 	}
-	return cuts, took
-}
-
-// setLastWriteWins makes a bucket keep only one value per key.
-func setLastWriteWins(t *testing.T, network *e2e.Network, n *e2e.Node, bucket string) {
-	t.Helper()
-	props := strings.NewReader(`{"props":{"last_write_wins":true}}`)
-	req, err := http.NewRequest(http.MethodPut, "http://"+n.HTTP+"/buckets/"+bucket+"/props", props)
-	if err != nil {
-		t.Fatal(err)
-	}
-	req.Header.Set("Content-Type", "application/json")
-	resp, err := network.RouterLab.HTTP.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp.Body.Close()
-	if resp.StatusCode != http.StatusNoContent {
-		t.Fatalf("set properties: %d", resp.StatusCode)
-	}
+	return keys
 }
 
 // testConcurrentWritesInPartition writes with the same context on both sides of a network

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -37,18 +38,12 @@ func (l *strictLoad) start(t *testing.T, nodes []*e2e.Node) (stop func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(t.Context())
+	t.Cleanup(c.Close)
 	rng := rand.New(rand.NewPCG(longtest.Seed(t), 0))
-	var wg sync.WaitGroup
-	t.Cleanup(func() { wg.Wait(); c.Close() })
-	wg.Go(func() {
-		for ; ctx.Err() == nil && !t.Failed(); e2e.Sleep(ctx, 10*time.Millisecond) {
-			l.update(t, c, rng.IntN(len(l.keys)), rng.IntN(3) == 0)
-		}
-	})
+	load := &e2e.Load{Clients: 1, Pause: 10 * time.Millisecond}
+	load.Start(t, func(*http.Client, int, int) error { return l.update(t, c, rng.IntN(len(l.keys)), rng.IntN(3) == 0) })
 	return func() {
-		cancel()
-		wg.Wait()
+		load.Stop()
 		for i := range l.keys {
 			e2e.Eventually(t, e2e.ShortTimeout, "a final read", func() error { _, _, err := l.verify(t, c, i); return err })
 		}
@@ -81,12 +76,12 @@ func (l *strictLoad) verify(t *testing.T, c *client.Client, i int) (key client.K
 }
 
 // update verifies key i, and then replaces or deletes its value. Requests may fail, because nodes are killed.
-func (l *strictLoad) update(t *testing.T, c *client.Client, i int, deletes bool) {
+func (l *strictLoad) update(t *testing.T, c *client.Client, i int, deletes bool) error {
 	key, seen, err := l.verify(t, c, i)
 	k, count := &l.keys[i], &l.puts
 	switch {
 	case err != nil:
-		return
+		return err
 	case deletes && k.value != "":
 		k.value, count = "", &l.deletes
 		_, err = c.Delete(t.Context(), key, client.DeleteOptions{Quorum: strictQuorum, Context: seen})
@@ -96,9 +91,10 @@ func (l *strictLoad) update(t *testing.T, c *client.Client, i int, deletes bool)
 	}
 	if err != nil {
 		k.generation, k.value = k.generation+1, ""
-		return
+		return err
 	}
 	*count++
+	return nil
 }
 
 func httpAddrs(nodes []*e2e.Node) (addrs []string) {

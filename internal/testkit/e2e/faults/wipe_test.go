@@ -1,14 +1,12 @@
 package faults
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -32,66 +30,29 @@ func smallValue(dst []byte, i int) []byte {
 	return dst
 }
 
-// readLoad reads random keys of smallBucket from several nodes until it is stopped, and counts the
-// outcomes. All keys were acknowledged before the load starts, and the queries need more than one
-// replica, so a read may fail but must never return 404.
-type readLoad struct {
-	keys     int
-	queries  []string
-	interval time.Duration // the pause between two reads of one reader
-
-	found, refused, missing, wrong atomic.Int64
-
-	stop context.CancelFunc
-	wg   sync.WaitGroup
-}
-
-func startReadLoad(t *testing.T, nodes []*e2e.Node, keys int, interval time.Duration, queries ...string) *readLoad {
-	ctx, stop := context.WithCancel(t.Context())
-	r := &readLoad{keys: keys, queries: queries, interval: interval, stop: stop}
-	for i, n := range nodes {
-		r.wg.Go(func() { r.run(ctx, n, rand.New(rand.NewPCG(uint64(i), 0))) })
-	}
-	t.Cleanup(func() { stop(); r.wg.Wait() })
-	return r
-}
-
-// stopAndVerify stops the readers, fails the test if a key was missing or had a wrong value, and
-// returns a summary of the outcomes.
-func (r *readLoad) stopAndVerify(t *testing.T) string {
-	t.Helper()
-	r.stop()
-	r.wg.Wait()
-	if r.missing.Load() > 0 || r.wrong.Load() > 0 {
-		t.Error("reads of acknowledged keys returned 404 or a wrong value")
-	}
-	if r.found.Load() == 0 {
-		t.Error("no read succeeded, so the test proves nothing")
-	}
-	return fmt.Sprintf("concurrent reads: %d found, %d refused, %d missing, %d wrong", r.found.Load(), r.refused.Load(), r.missing.Load(), r.wrong.Load())
-}
-
-func (r *readLoad) run(ctx context.Context, n *e2e.Node, source *rand.Rand) {
-	httpClient := &http.Client{Timeout: e2e.ShortTimeout, Transport: &http.Transport{DialContext: n.Lab.Dial}}
-	defer httpClient.CloseIdleConnections()
-	var value []byte
-	for ctx.Err() == nil {
-		i := source.IntN(r.keys)
-		o := e2e.Object{Bucket: smallBucket, Key: strconv.Itoa(i), Client: httpClient}
-		resp, err := o.Do(n, http.MethodGet, r.queries[source.IntN(len(r.queries))], "", "")
-		value = smallValue(value[:0], i)
-		switch {
-		case err != nil || resp.Status == http.StatusServiceUnavailable:
-			r.refused.Add(1) // The node is starting, or too many replicas are recovering.
-			e2e.Sleep(ctx, 5*time.Millisecond)
-		case resp.Status == http.StatusNotFound:
-			r.missing.Add(1)
-		case resp.Status != http.StatusOK || resp.Body != string(value):
-			r.wrong.Add(1)
-		default:
-			r.found.Add(1)
+// readSmallKeys starts one client per node that reads random keys of smallBucket. All keys were acknowledged before, and
+// the queries need more than one replica, so a read may fail but must never return 404 or a wrong value. The returned
+// function stops the clients, and returns a summary of the outcomes.
+func readSmallKeys(t *testing.T, nodes []*e2e.Node, keys int, pause time.Duration, queries ...string) (stop func() string) {
+	load := &e2e.Load{Clients: len(nodes), Pause: pause, Dial: nodes[0].Lab.Dial} // The pause leaves the CPU to the repair.
+	load.Start(t, func(httpClient *http.Client, client, step int) error {
+		source := rand.New(rand.NewPCG(uint64(client), uint64(step)))
+		i, query := source.IntN(keys), queries[source.IntN(len(queries))]
+		resp, err := e2e.Object{Bucket: smallBucket, Key: strconv.Itoa(i), Client: httpClient}.Do(nodes[client], http.MethodGet, query, "", "")
+		if err != nil || resp.Status == http.StatusServiceUnavailable {
+			return errors.New("the node is starting, or too many replicas are recovering")
 		}
-		e2e.Sleep(ctx, r.interval) // Leave the CPU to the repair.
+		if resp.Status != http.StatusOK || resp.Body != string(smallValue(nil, i)) {
+			t.Errorf("%s%s of %s was acknowledged, but returns status %d, %q", smallPath(i), query, nodes[client].Name, resp.Status, resp.Body)
+		}
+		return nil
+	})
+	return func() string {
+		t.Helper()
+		if load.Stop(); load.Succeeded.Load() == 0 {
+			t.Error("no read succeeded, so the test proves nothing")
+		}
+		return fmt.Sprintf("concurrent reads: %d served, %d refused", load.Succeeded.Load(), load.Failed.Load())
 	}
 }
 
@@ -116,12 +77,12 @@ func TestWipedNode(t *testing.T) {
 	start := time.Now()
 	wiped.Start(t)
 	stale.Start(t)
-	r := startReadLoad(t, nodes, keys, time.Millisecond, "?r=2")
+	stopReads := readSmallKeys(t, nodes, keys, time.Millisecond, "?r=2")
 	wiped.AwaitReady(t)
 	stale.AwaitReady(t)
 	awaitInSync(t, nodes, keys)
 	elapsed := time.Since(start)
-	t.Attr("wiped_node", fmt.Sprintf("%d keys of 100 bytes, in sync after %v; %s", keys, elapsed.Round(100*time.Millisecond), r.stopAndVerify(t)))
+	t.Attr("wiped_node", fmt.Sprintf("%d keys of 100 bytes, in sync after %v; %s", keys, elapsed.Round(100*time.Millisecond), stopReads()))
 	e2e.ExpectReplicasInSync(t, nodes[0], smallBucket, keys, strconv.Itoa)
 }
 
@@ -159,10 +120,10 @@ func TestTwoWipedNodes(t *testing.T) {
 		}
 		n.Wipe(t)
 	}
-	r := startReadLoad(t, nodes, keys, time.Millisecond, "?notfound_ok=false&r=quorum", "?r=quorum")
+	stopReads := readSmallKeys(t, nodes, keys, time.Millisecond, "?notfound_ok=false&r=quorum", "?r=quorum")
 	e2e.Restart(t, nodes, nodes[:2]...)
 	awaitInSync(t, nodes, keys)
-	t.Log(r.stopAndVerify(t))
+	t.Log(stopReads())
 	e2e.ExpectReplicasInSync(t, nodes[0], smallBucket, keys, strconv.Itoa)
 }
 

@@ -2,11 +2,10 @@ package faults
 
 import (
 	"bytes"
-	"context"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -19,20 +18,17 @@ import (
 // acknowledged. Half of its writers use w=1, so that an acknowledged write may have only one
 // replica. The other half use the default quorum.
 type writeLoad struct {
-	nodes []*e2e.Node
-	stop  context.CancelFunc
-	wg    sync.WaitGroup
-
-	ackedCount, refused atomic.Int64
-	awaitedCount        atomic.Int64       // the target of the latest awaitWrites
-	acked               [writerCount][]int // record numbers; each writer owns its entry until wg is done
+	e2e.Load
+	nodes     []*e2e.Node
+	slowAfter atomic.Int64       // the number of acknowledged writes after which the short form slows down
+	acked     [writerCount][]int // record numbers; each writer owns its entry until the load has stopped
 }
 
 const (
 	writerCount      = 8
 	recordsPerWriter = 1_000_000 // the size of each writer's range of record numbers
 
-	// fullSpeedWrites is the number of writes after awaitedCount that are still sent at full speed,
+	// fullSpeedWrites is the number of writes after awaitWrites that are still sent at full speed,
 	// so that the next fault hits a busy cluster. After that, the short form slows down, because
 	// every write is read from every node at the end.
 	fullSpeedWrites = 500
@@ -53,56 +49,38 @@ func (w *writeLoad) queryFor(writer int) string {
 }
 
 func startWriteLoad(t *testing.T, nodes []*e2e.Node) *writeLoad {
-	ctx, stop := context.WithCancel(t.Context())
-	w := &writeLoad{nodes: nodes, stop: stop}
-	for i := range writerCount {
-		w.wg.Go(func() { w.run(ctx, i) })
-	}
-	t.Cleanup(func() { stop(); w.wg.Wait() })
+	w := &writeLoad{Load: e2e.Load{Clients: writerCount}, nodes: nodes}
+	w.slowAfter.Store(fullSpeedWrites)
+	w.Start(t, func(httpClient *http.Client, writer, step int) error {
+		if w.Succeeded.Load() > w.slowAfter.Load() && !e2e.IsLong() {
+			e2e.Sleep(t.Context(), 50*time.Millisecond)
+		}
+		records, record := w.recordsFor(writer), writer*recordsPerWriter+step
+		o := e2e.Object{Bucket: records.Bucket, Key: records.Key(record), Client: httpClient}
+		resp, err := o.Do(nodes[(writer/2+step)%len(nodes)], http.MethodPut, w.queryFor(writer), "", string(records.Value(nil, record)))
+		if err != nil || resp.Status != http.StatusNoContent {
+			return fmt.Errorf("status %d: %v", resp.Status, err)
+		}
+		w.acked[writer] = append(w.acked[writer], record)
+		return nil
+	})
 	return w
 }
 
-func (w *writeLoad) run(ctx context.Context, writer int) {
-	httpClient := &http.Client{Timeout: e2e.ShortTimeout, Transport: &http.Transport{}}
-	defer httpClient.CloseIdleConnections()
-	records := w.recordsFor(writer)
-	for k := 0; ctx.Err() == nil; k++ {
-		record := writer*recordsPerWriter + k
-		o := e2e.Object{Bucket: records.Bucket, Key: records.Key(record), Client: httpClient}
-		// The request does not use ctx, so that the outcome of the last write is known.
-		resp, err := o.Do(w.nodes[(writer/2+k)%len(w.nodes)], http.MethodPut, w.queryFor(writer), "", string(records.Value(nil, record)))
-		if err != nil || resp.Status != http.StatusNoContent {
-			w.refused.Add(1)
-			e2e.Sleep(ctx, 5*time.Millisecond) // A dead node refuses connections immediately, so avoid a busy loop.
-			continue
-		}
-		w.acked[writer] = append(w.acked[writer], record)
-		if w.ackedCount.Add(1) > w.awaitedCount.Load()+fullSpeedWrites && !e2e.IsLong() {
-			e2e.Sleep(ctx, 50*time.Millisecond)
-		}
-	}
-}
-
-// awaitWrites waits until the given number of additional writes has been acknowledged.
+// awaitWrites waits until at least the given number of additional writes has been acknowledged.
 func (w *writeLoad) awaitWrites(t *testing.T, more int64) {
 	t.Helper()
-	want := w.ackedCount.Load() + more
-	w.awaitedCount.Store(want)
-	e2e.Eventually(t, e2e.LongTimeout, fmt.Sprintf("%d more writes are acknowledged", more), func() error {
-		if n := w.ackedCount.Load(); n < want {
-			return fmt.Errorf("%d to go", want-n)
-		}
-		return nil
-	})
+	w.slowAfter.Store(math.MaxInt64)
+	w.AwaitSteps(t, (more+writerCount-1)/writerCount)
+	w.slowAfter.Store(w.Succeeded.Load() + fullSpeedWrites)
 }
 
 // stopAndVerify stops the writers and reads every acknowledged record from every node. It uses R=2
 // for writes with the default quorum, and R=3 for writes with W=1.
 func (w *writeLoad) stopAndVerify(t *testing.T) {
 	t.Helper()
-	w.stop()
-	w.wg.Wait()
-	t.Logf("%d writes acknowledged, %d not", w.ackedCount.Load(), w.refused.Load())
+	w.Stop()
+	t.Logf("%d writes acknowledged, %d not", w.Succeeded.Load(), w.Failed.Load())
 	for _, n := range w.nodes {
 		n.AwaitAlive(t, len(w.nodes))
 	}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,10 +18,9 @@ import (
 // a new key, reads its counter, and writes the counter's next value. A context from one node is
 // therefore also sent to other nodes.
 type counterLoad struct {
+	e2e.Load
 	client *client.Client
-	stop   func()
-	steps  [4]atomic.Int64 // the number of steps that each client has completed
-	failed atomic.Int64
+	steps  [4]int // the number of steps that each client has completed; a client owns its entry until the load has stopped
 
 	// If allowRejectedContexts is set, a client whose context is rejected reads again instead of
 	// failing.
@@ -35,22 +34,16 @@ func startCounterLoad(t *testing.T, cfg client.Config) *counterLoad {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var wg sync.WaitGroup
-	w := &counterLoad{client: c, stop: func() { cancel(); wg.Wait() }}
-	for i := range w.steps {
-		wg.Go(func() {
-			for ; ctx.Err() == nil; e2e.Sleep(ctx, 10*time.Millisecond) {
-				if err := w.runStep(context.WithoutCancel(ctx), i); err != nil {
-					t.Errorf("client %d, step %d: %v", i, w.steps[i].Load(), err)
-					w.failed.Add(1)
-					return
-				}
-				w.steps[i].Add(1)
-			}
-		})
-	}
-	t.Cleanup(func() { w.stop(); c.Close() })
+	t.Cleanup(c.Close)
+	w := &counterLoad{client: c}
+	w.Load = e2e.Load{Clients: len(w.steps), Pause: 10 * time.Millisecond, MustSucceed: true}
+	w.Start(t, func(_ *http.Client, writer, step int) error {
+		err := w.runStep(context.WithoutCancel(t.Context()), writer, step)
+		if err == nil {
+			w.steps[writer]++
+		}
+		return err
+	})
 	return w
 }
 
@@ -58,8 +51,7 @@ func counterLoadKey(writer int, name string) client.Key {
 	return client.Key{Bucket: "counted" + strconv.Itoa(writer), Key: name}
 }
 
-func (w *counterLoad) runStep(ctx context.Context, writer int) error {
-	step := int(w.steps[writer].Load())
+func (w *counterLoad) runStep(ctx context.Context, writer, step int) error {
 	value, counter := client.Value{Body: []byte(strconv.Itoa(step))}, counterLoadKey(writer, "counter")
 	if _, err := w.client.Put(ctx, counterLoadKey(writer, strconv.Itoa(step)), value, client.PutOptions{}); err != nil {
 		return err
@@ -97,32 +89,21 @@ func (w *counterLoad) readAndVerify(ctx context.Context, key client.Key, number 
 // awaitProgress waits until each client has completed 25 more steps.
 func (w *counterLoad) awaitProgress(t *testing.T) {
 	t.Helper()
-	for i := range w.steps {
-		want := w.steps[i].Load() + 25
-		e2e.Eventually(t, e2e.ShortTimeout, "the clients make progress", func() error {
-			if w.failed.Load() > 0 {
-				t.FailNow()
-			}
-			if done := w.steps[i].Load(); done < want {
-				return fmt.Errorf("client %d is at step %d of %d", i, done, want)
-			}
-			return nil
-		})
-	}
+	w.AwaitSteps(t, 25)
 }
 
 // stopAndVerify stops the clients, checks the key of every completed step, and returns a summary.
 func (w *counterLoad) stopAndVerify(t *testing.T) string {
 	t.Helper()
-	w.stop()
+	w.Stop()
 	writes := 0
-	for i := range w.steps {
-		for step := range int(w.steps[i].Load()) {
+	for i, steps := range w.steps {
+		for step := range steps {
 			if _, err := w.readAndVerify(t.Context(), counterLoadKey(i, strconv.Itoa(step)), step); err != nil {
 				t.Fatalf("an acknowledged write: %v", err)
 			}
 			writes += 2
 		}
 	}
-	return fmt.Sprintf("%d writes, %d failed, none lost, %d contexts refused", writes, w.failed.Load(), w.rejectedContexts.Load())
+	return fmt.Sprintf("%d writes, %d failed, none lost, %d contexts refused", writes, w.Failed.Load(), w.rejectedContexts.Load())
 }
