@@ -105,7 +105,6 @@ type Client struct {
 	vclock        []byte
 	fromStore     bool              // a header shows that Cartwheel or Riak sent the response
 	closing       bool              // the node closes the connection after this response
-	version       uint64            // of a linearizable key, from the latest response
 	key           string            // of the latest request
 	sessionToken  []byte            // from the latest response
 	sessionTokens map[string]string // by key
@@ -208,11 +207,6 @@ func (c *Client) Put(ctx context.Context, key string, value, vclock []byte) erro
 	if len(vclock) > 0 && !c.access.Linearizable {
 		c.out = append(append(append(c.out, "X-Riak-Vclock: "...), vclock...), "\r\n"...)
 	}
-	return c.sendValue(value)
-}
-
-// sendValue completes the request in c.out with a value, and sends it.
-func (c *Client) sendValue(value []byte) error {
 	b := append(c.out, "Content-Type: application/octet-stream\r\n"...)
 	b = append(strconv.AppendInt(append(b, "Content-Length: "...), int64(len(value)), 10), "\r\n\r\n"...)
 	c.out = append(b, value...) // Copying the value is cheaper than a vectored write.
@@ -287,7 +281,7 @@ func (c *Client) roundTrip() error {
 // its headers, and returns its status code. The body may have a Content-Length or be chunked.
 func (c *Client) readResponse() (status int, err error) {
 	c.body, c.vclock, c.fromStore, c.closing = c.body[:0], c.vclock[:0], false, false
-	c.version, c.sessionToken = 0, c.sessionToken[:0]
+	c.sessionToken = c.sessionToken[:0]
 	line, err := c.readLine()
 	if err != nil {
 		return 0, err
@@ -322,10 +316,6 @@ func (c *Client) readResponse() (status int, err error) {
 			c.vclock, c.fromStore = append(c.vclock, value...), true
 		case equalFold(name, "x-cartwheel-session"):
 			c.sessionToken = append(c.sessionToken, value...)
-		case equalFold(name, "x-cartwheel-version"):
-			if c.version, err = strconv.ParseUint(string(value), 10, 64); err != nil {
-				return 0, fmt.Errorf("%w: version %.40q", ErrMalformed, value)
-			}
 		case equalFold(name, "x-cartwheel-receipt"):
 			c.fromStore = true
 			c.access.Routing.observeReceipt(value)

@@ -1,13 +1,6 @@
 package load
 
-import (
-	"context"
-	"fmt"
-	"net/http"
-	"strconv"
-
-	"cartwheel/client"
-)
+import "fmt"
 
 // ConsistentType is the built-in bucket type for linearizable keys.
 const ConsistentType = "consistent"
@@ -20,25 +13,6 @@ var errNoSession = fmt.Errorf("%w: the response has no session token, so the nod
 
 // maxSessionKeys is the number of keys for which a client keeps a session token, as in the Go client.
 const maxSessionKeys = 10_000
-
-// Version returns the version of a linearizable key from the latest response, or 0 if that response
-// had none.
-func (c *Client) Version() uint64 { return c.version }
-
-// PutIf writes a linearizable key if it has the given version, or if it has no value and the version
-// is 0. Otherwise it fails with the [StatusError] 412.
-func (c *Client) PutIf(ctx context.Context, key string, value []byte, version uint64) error {
-	if err := c.connectFor(ctx, key, client.WriteRequest); err != nil {
-		return err
-	}
-	c.startRequest(http.MethodPut, key, c.access.PutQuery)
-	if version == 0 {
-		c.out = append(c.out, "If-None-Match: *\r\n"...)
-	} else {
-		c.out = append(strconv.AppendUint(append(c.out, `If-Match: "`...), version, 10), "\"\r\n"...)
-	}
-	return c.sendValue(value)
-}
 
 // SessionToken returns the client's session token for a key, or "" if it has none.
 func (c *Client) SessionToken(key string) string { return c.sessionTokens[key] }
