@@ -12,8 +12,6 @@ import (
 	"cartwheel/internal/tools/bench/load"
 )
 
-const cartwheelSource = "./cmd/cartwheel"
-
 // sharedMemory is the memory budget of each node, chosen so that three nodes together use as much
 // as one node would by default.
 const sharedMemory = "17%"
@@ -22,7 +20,7 @@ const sharedMemory = "17%"
 func cartwheelSystem() *system {
 	const written = "linearizable per key: accepted and fsynced by 2 of 3 replicas; no leader"
 	return &system{
-		name: cartwheelName, source: cartwheelSource,
+		name: cartwheelName, isCartwheel: true,
 		setting: "3 nodes, N=3, durability=fsync, memory=" + sharedMemory + ", bucket with allow_mult=false; its Go client, shared by all clients",
 		ops: []op{
 			{put, "PUT W=2", "fsynced by 2 of 3 replicas; eventually consistent, not linearizable; of concurrent writes the last one wins " +

@@ -4,36 +4,17 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 )
 
-// scratch is a temporary directory that all tests share. TestMain creates and removes it.
-var scratch string
-
-// cartwheelBinary builds Cartwheel on its first call, and returns the binary's path.
-var cartwheelBinary = sync.OnceValues(func() (string, error) {
-	o := options{plan: plan{dir: scratch, log: os.Stderr}}
-	return o.buildBinary(context.Background(), cartwheelSource)
-})
-
-func TestMain(m *testing.M) {
-	var err error
-	if scratch, err = os.MkdirTemp("", "cartwheel-peers-test-"); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	code := m.Run()
-	os.RemoveAll(scratch)
-	os.Exit(code)
-}
+// cartwheelBinary is the binary of "make build", which "make check" runs before these tests.
+const cartwheelBinary = "../../../bin/cartwheel"
 
 // shortRunArgs returns the flags for a short comparison, and the temporary directory that the
 // comparison uses.
@@ -42,12 +23,11 @@ func shortRunArgs(t *testing.T, more ...string) (dir string, args []string) {
 	if testing.Short() {
 		t.Skip("-short: real servers take seconds to start")
 	}
-	cartwheel, err := cartwheelBinary()
-	if err != nil {
-		t.Fatal(err)
+	if _, err := os.Stat(cartwheelBinary); err != nil {
+		t.Fatalf("run make build first: %v", err)
 	}
 	dir = t.TempDir()
-	return dir, append([]string{"--cartwheel", cartwheel, "--rounds", "1", "--turns", "1", "--warm-up", "50ms", "--clients", "4", "--keys", "50", "--bytes", "100", "--large-bytes", "5000", "--large-clients", "6", "--dir", dir}, more...)
+	return dir, append([]string{"--cartwheel", cartwheelBinary, "--rounds", "1", "--turns", "1", "--warm-up", "50ms", "--clients", "4", "--keys", "50", "--bytes", "100", "--large-bytes", "5000", "--large-clients", "6", "--dir", dir}, more...)
 }
 
 // lacksFigures reports whether a sample has too few operations to yield a rate, or one tick of the

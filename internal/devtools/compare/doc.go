@@ -1,10 +1,9 @@
 // Command compare benchmarks Cartwheel against etcd and Redis. Each system runs as three server
 // processes on this machine, is used through its own Go client, and gets the same keys, values and
 // number of clients. The command is a separate module, so that building Cartwheel does not require
-// the clients of the other stores. Run "make bench-peers", which builds it as bin/peers, or run
-// this in its directory:
+// the clients of the other stores. "make bench-peers" builds it as bin/peers, and runs it:
 //
-//	go run . --rounds 3 --json peers.json --markdown peers.md
+//	make bench-peers ARGS='--rounds 3'
 //
 // Each round starts all systems in empty directories and loads the keys. It then runs trials of 10 s,
 // in which one system is under load while the others are idle. Every operation is measured in a

@@ -30,7 +30,7 @@ type failureStore interface {
 }
 
 func newFailureStore(s *system) failureStore {
-	if s.source == cartwheelSource {
+	if s.isCartwheel {
 		return &cartwheelStore{}
 	}
 	return &etcdStore{}

@@ -61,7 +61,7 @@ func TestFailureTableRanksQuickErrorsAsSlowest(t *testing.T) {
 // A write that waits for all replicas shows that the slow disk delays the calls with which Cartwheel commits.
 func TestSlowDiskDelaysCommits(t *testing.T) {
 	dir, _ := shortRunArgs(t)
-	binary, err := cartwheelBinary()
+	binary, err := filepath.Abs(cartwheelBinary)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -58,7 +58,7 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	o.moreData.defineFlags(f)
 	f.StringVar(&o.baseline, "baseline", "", "a second binary of Cartwheel, which is measured like the first of --systems")
 	f.StringVar(&o.svg, "svg", "", "with --failures, file for the chart of latency over time")
-	f.StringVar(&o.cartwheel, "cartwheel", "", "Cartwheel's binary (default: build it from this source)")
+	f.StringVar(&o.cartwheel, "cartwheel", "bin/cartwheel", "Cartwheel's binary")
 	f.IntVar(&o.clients, "clients", 64, "clients, each with one request outstanding")
 	f.IntVar(&o.keys, "keys", 10_000, "keys, drawn uniformly")
 	f.IntVar(&o.valueBytes, "bytes", 1024, "size of a value")
@@ -223,9 +223,8 @@ func (o *options) writeReport(report *Report, stdout io.Writer) error {
 	return err
 }
 
-// selectSystems sets o.systems to the requested systems that can run on this machine, and builds
-// their binaries if necessary. It returns a message for each system that cannot run, and an error
-// for an unknown or repeated name.
+// selectSystems sets o.systems to the requested systems that can run on this machine. It returns a
+// message for each system that cannot run, and an error for an unknown or repeated name.
 func (o *options) selectSystems(ctx context.Context) (missing []string, err error) {
 	known := allSystems()
 	wanted := strings.Split(o.systemNames, ",")
@@ -239,7 +238,7 @@ func (o *options) selectSystems(ctx context.Context) (missing []string, err erro
 		if name == redisName && (o.linearizableOnly || o.failuresOnly || o.moreDataOnly) {
 			return nil, fmt.Errorf("--linearizable, --failures and --more-data cannot measure %s: choose from %s", name, withoutRedis)
 		}
-		if err := o.locateProgram(ctx, s); err != nil {
+		if err := s.locateProgram(ctx, o.cartwheel); err != nil {
 			missing = append(missing, name+": "+err.Error())
 			fmt.Fprintln(o.log, missing[len(missing)-1])
 			continue
@@ -247,26 +246,25 @@ func (o *options) selectSystems(ctx context.Context) (missing []string, err erro
 		o.systems = append(o.systems, s)
 	}
 	if o.baseline != "" {
-		if len(o.systems) == 0 || o.systems[0].source != cartwheelSource {
+		if len(o.systems) == 0 || !o.systems[0].isCartwheel {
 			return nil, errors.New("with --baseline, the first of --systems must be " + cartwheelName + ", and it must be able to run")
 		}
 		s := *o.systems[0]
 		s.name, o.systems = baselineName, append(o.systems, &s)
-		err = (&options{cartwheel: o.baseline}).locateProgram(ctx, &s)
+		err = s.locateProgram(ctx, o.baseline)
 	}
 	return missing, errors.Join(err, context.Cause(ctx))
 }
 
-// locateProgram finds or builds the server binary of s, and sets s.program and s.version.
-func (o *options) locateProgram(ctx context.Context, s *system) (err error) {
+// locateProgram finds the server binary of s, and sets s.program and s.version. cartwheel is the path of Cartwheel's binary.
+func (s *system) locateProgram(ctx context.Context, cartwheel string) (err error) {
 	versionArg := "--version"
-	if s.source != "" {
+	if s.isCartwheel {
 		versionArg = "version"
-		if s.program, err = o.binaryPath(ctx); err != nil {
+		if s.program, err = filepath.Abs(cartwheel); err != nil { // The servers run in other working directories.
 			return err
 		}
-	}
-	if _, err := exec.LookPath(s.program); err != nil {
+	} else if _, err := exec.LookPath(s.program); err != nil {
 		return fmt.Errorf("%s is not installed; on Debian: apt-get install %s", s.program, s.debianPackage)
 	}
 	out, err := exec.CommandContext(ctx, s.program, versionArg).Output()
@@ -276,30 +274,4 @@ func (o *options) locateProgram(ctx context.Context, s *system) (err error) {
 	line, _, _ := bytes.Cut(out, []byte("\n"))
 	s.version = string(bytes.TrimSpace(line))
 	return nil
-}
-
-// binaryPath returns Cartwheel's binary, which it builds unless --cartwheel names one.
-func (o *options) binaryPath(ctx context.Context) (path string, err error) {
-	if o.cartwheel == "" {
-		if o.cartwheel, err = o.buildBinary(ctx, cartwheelSource); err != nil {
-			return "", err
-		}
-	}
-	return filepath.Abs(o.cartwheel) // the servers run in other working directories
-}
-
-// buildBinary builds the Go package source with the same patches and flags as the Makefile, and
-// returns the binary's path.
-func (o *options) buildBinary(ctx context.Context, source string) (string, error) {
-	to, err := filepath.Abs(filepath.Join(o.dir, filepath.Base(source)))
-	if err != nil {
-		return "", err
-	}
-	fmt.Fprintln(o.log, "building", source)
-	script := `export GOFLAGS= && cd "$(go list -m -f '{{.Dir}}' cartwheel)" && patch_flags=$(go run ./internal/devtools/badgerpatch) &&
-		GOFLAGS=$patch_flags CGO_ENABLED=0 go build -trimpath -tags nethttpomithttp2 -gcflags=all=-dwarf=false -ldflags '-s -w' -o "$0" "$1"`
-	if out, err := exec.CommandContext(ctx, "sh", "-c", script, to, source).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build %s: %w\n%s", source, err, out)
-	}
-	return to, nil
 }

@@ -133,7 +133,7 @@ func (p *plan) prepareMoreData(ctx context.Context, c *cluster, t trial) error {
 func (p *plan) loadAndRestart(ctx context.Context, c *cluster, t trial, limited bool) error {
 	err := errors.Join(c.lockedFiles.Unlock(), p.fillInBulk(ctx, c, c.storedKeys, t.keys))
 	// The overwrites add request markers to Cartwheel's clocks. In etcd they would only add history.
-	for i := 0; i < p.moreData.Overwrites && c.storedKeys == 0 && c.source == cartwheelSource && err == nil; i++ {
+	for i := 0; i < p.moreData.Overwrites && c.storedKeys == 0 && c.isCartwheel && err == nil; i++ {
 		err = p.fillInBulk(ctx, c, 0, cmp.Or(p.moreData.HotKeys, t.keys))
 	}
 	writeAndWait := func() error {
@@ -185,7 +185,7 @@ func (p *plan) prepareCgroups(c *cluster) (err error) {
 		if s.cgroup, err = os.MkdirTemp(own[0], "cartwheel-peers-"); err != nil {
 			return fmt.Errorf("create a cgroup: %w", err)
 		}
-		if c.source != cartwheelSource {
+		if !c.isCartwheel {
 			s.env = []string{fmt.Sprintf("GOMEMLIMIT=%dMiB", p.moreData.etcdHeapMiB())}
 		}
 	}

@@ -59,9 +59,9 @@ type system struct {
 	name          string
 	setting       string // a short description of the non-default settings
 	program       string // the server binary
-	debianPackage string // the package that provides program; empty if program is built from source
-	source        string // the Go package from which program is built
+	debianPackage string // the package that provides program; empty for Cartwheel
 	version       string // as reported by program
+	isCartwheel   bool
 	ops           []op
 	// start launches the servers, waits until they are ready, and sets c.configureLoad.
 	start func(ctx context.Context, c *cluster) error
