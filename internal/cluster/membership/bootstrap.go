@@ -35,6 +35,8 @@ const (
 	RingFile = "ring.json"
 	// promiseFile stores the bootstrap proposal that this node has promised to accept.
 	promiseFile = "forming.json"
+
+	discoveryInterval = 250 * time.Millisecond // the time between two discovery rounds
 )
 
 // BootstrapConfig configures a [Bootstrapper]. Self, Incarnation, Expect, Partitions, N, Tokens,
@@ -62,8 +64,7 @@ type BootstrapConfig struct {
 	// Loopback is the loopback address that Self.Peer stands for, if only this machine can reach the node.
 	Loopback string
 
-	Logger   *slog.Logger  // nil discards the log
-	Interval time.Duration // time between two discovery rounds; the default is 250 ms
+	Logger *slog.Logger // nil discards the log
 }
 
 // Bootstrapper obtains the ring when a node starts. It loads the saved ring, joins an existing
@@ -91,9 +92,6 @@ type Bootstrapper struct {
 func NewBootstrapper(cfg BootstrapConfig) (*Bootstrapper, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
-	if cfg.Interval == 0 {
-		cfg.Interval = 250 * time.Millisecond
 	}
 	f := &Bootstrapper{cfg: cfg, state: newBootstrapState(nodeInfo{cfg.Self, cfg.Incarnation, cfg.Expect, cfg.NPerZone}, cfg.Seeds, cfg.LastAddresses)}
 	if cfg.Expect < 1 || cfg.Expect > maxCandidates {
@@ -218,7 +216,7 @@ func (f *Bootstrapper) Run(ctx context.Context) (ring.Document, error) {
 			}
 		}
 		// The jitter keeps nodes that were started together from sending their hellos in step.
-		if err := sleepWithJitter(ctx, f.cfg.Interval); err != nil {
+		if err := sleepWithJitter(ctx, discoveryInterval); err != nil {
 			return ring.Document{}, err
 		}
 	}

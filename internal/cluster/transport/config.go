@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+const backoffMin = 50 * time.Millisecond
+
 // Config configures a [Transport]. Sizes are in bytes, and a zero field selects its default.
 type Config struct {
 	Network   Network         // the default is TCP()
@@ -76,9 +78,9 @@ type Config struct {
 	// Heartbeat is the interval at which an idle side sends heartbeats. A connection that receives
 	// nothing for four intervals is closed. The default is 500 ms. See also Members.
 	Heartbeat time.Duration
-	// BackoffMin and BackoffMax limit the delay between attempts to connect. The delay doubles
-	// after each failure, and jitter reduces it by up to half. The defaults are 50 ms and 5 s.
-	BackoffMin, BackoffMax time.Duration
+	// BackoffMax limits the delay between attempts to connect. The delay starts at backoffMin and
+	// doubles after each failure, and jitter reduces it by up to half. The default is 5 s.
+	BackoffMax time.Duration
 	// IdleTimeout is how long an address and its connection are kept without any call. The default
 	// is 5 min.
 	IdleTimeout time.Duration
@@ -131,7 +133,6 @@ func (c Config) WithDefaults() Config {
 	c.MaxConns = cmp.Or(c.MaxConns, 1024)
 	c.DialTimeout = cmp.Or(c.DialTimeout, 2*time.Second)
 	c.Heartbeat = cmp.Or(c.Heartbeat, 500*time.Millisecond)
-	c.BackoffMin = cmp.Or(c.BackoffMin, 50*time.Millisecond)
 	c.BackoffMax = cmp.Or(c.BackoffMax, 5*time.Second)
 	c.IdleTimeout = cmp.Or(c.IdleTimeout, 5*time.Minute)
 	return c
@@ -163,7 +164,7 @@ func (c Config) Validate() error {
 	check(c.MaxConns > 0, "invalid limit of %d connections", c.MaxConns)
 	check(c.DialTimeout > 0, "invalid dial timeout %v", c.DialTimeout)
 	check(c.Heartbeat > 0, "invalid heartbeat interval %v", c.Heartbeat)
-	check(c.BackoffMin > 0 && c.BackoffMin <= c.BackoffMax, "invalid backoff range %v to %v", c.BackoffMin, c.BackoffMax)
+	check(backoffMin <= c.BackoffMax, "invalid backoff range %v to %v", backoffMin, c.BackoffMax)
 	check(c.IdleTimeout > 0, "invalid idle timeout %v", c.IdleTimeout)
 	return errors.Join(errs...)
 }

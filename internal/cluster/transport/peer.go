@@ -77,7 +77,7 @@ func (p *peer) run() {
 	defer p.stop()
 	failures := 0
 	// Three quarters of a delay, plus or minus a third, is between half of the delay and the whole delay.
-	delays := timeutil.NewBackoff(p.t.cfg.BackoffMin*3/4, p.t.cfg.BackoffMax*3/4, 1.0/3)
+	delays := timeutil.NewBackoff(backoffMin*3/4, p.t.cfg.BackoffMax*3/4, 1.0/3)
 	for {
 		c := p.nextConn(failures)
 		err := p.connect(c)

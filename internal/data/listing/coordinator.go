@@ -11,6 +11,9 @@ import (
 	"cartwheel/internal/cluster"
 )
 
+// busyTimeout is how long a listing retries a busy member before it tries another owner.
+const busyTimeout = 10 * time.Second
+
 // Config configures a Coordinator. Zero limits and timeouts select the defaults.
 type Config struct {
 	View func() *cluster.View // returns nil before the ring is known
@@ -33,9 +36,6 @@ type Config struct {
 	// PageTimeout is how long a listing waits for a page before it tries another owner. The default
 	// is 5 s.
 	PageTimeout time.Duration
-	// BusyTimeout is how long a listing retries a busy member before it tries another owner. The
-	// default is 10 s.
-	BusyTimeout time.Duration
 	// PageBytes limits the size of a page. The default and maximum is 256 KiB. A stream starts with
 	// smaller pages.
 	PageBytes int
@@ -50,7 +50,6 @@ type Config struct {
 // WithDefaults returns c with each zero limit set to its default.
 func (c Config) WithDefaults() Config {
 	c.PageTimeout = cmp.Or(c.PageTimeout, 5*time.Second)
-	c.BusyTimeout = cmp.Or(c.BusyTimeout, 10*time.Second)
 	c.PageBytes = cmp.Or(c.PageBytes, maxPageBytes)
 	c.BufferBytes = cmp.Or(c.BufferBytes, 8<<20)
 	c.SortBytes = cmp.Or(c.SortBytes, 4<<20)

@@ -356,7 +356,7 @@ func (s *stream) send(e event) bool {
 }
 
 // nextPage requests the next page of the given partitions. While the member is busy, it retries
-// with exponential backoff for up to BusyTimeout.
+// with exponential backoff for up to busyTimeout.
 func (s *stream) nextPage(partitions []uint16) (response, error) {
 	r := s.run
 	req := request{
@@ -383,7 +383,7 @@ func (s *stream) nextPage(partitions []uint16) (response, error) {
 			return resp, errors.New("the node is busy with too many other lists")
 		}
 		return resp, nil
-	}, backoff.WithBackOff(delays), backoff.WithMaxElapsedTime(r.coordinator.cfg.BusyTimeout))
+	}, backoff.WithBackOff(delays), backoff.WithMaxElapsedTime(busyTimeout))
 }
 
 // sendRequest sends one page request, which payload encodes, and returns the validated response.

@@ -122,7 +122,7 @@ func TestSlowVisitorsSlowTheScan(t *testing.T) {
 }
 
 // A listing abandons an unresponsive member after PageTimeout. It retries a busy member for up to
-// BusyTimeout.
+// busyTimeout.
 func TestUnresponsiveAndBusyMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newFilledCluster(t, 500)

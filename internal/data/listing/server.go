@@ -22,6 +22,8 @@ type Store interface {
 	Names(waitForWrites bool, read func(Walker) error) error
 }
 
+const pageTime = 50 * time.Millisecond
+
 // ServerConfig configures a Server. Zero limits select the defaults.
 type ServerConfig struct {
 	View         func() *cluster.View // returns nil before the ring is known
@@ -38,19 +40,17 @@ type ServerConfig struct {
 	// the coordinator retries. The default is 64.
 	MaxWaiting int
 
-	// A page ends when it reaches any of the following limits, so that a listing over many
-	// tombstones still gets timely responses. A merged page reads at least one record of each
+	// A page ends when it reaches pageTime or one of the following limits, so that a listing over
+	// many tombstones still gets timely responses. A merged page reads at least one record of each
 	// partition, unless that record is large.
-	PageTime    time.Duration // default 50 ms
-	PageRecords int           // records read; default 50,000
-	PageRead    int64         // bytes read; default 32 MiB
+	PageRecords int   // records read; default 50,000
+	PageRead    int64 // bytes read; default 32 MiB
 }
 
 // WithDefaults returns c with each zero limit set to its default.
 func (c ServerConfig) WithDefaults() ServerConfig {
 	c.MaxConcurrent = cmp.Or(c.MaxConcurrent, max(1, runtime.GOMAXPROCS(0)/2))
 	c.MaxWaiting = cmp.Or(c.MaxWaiting, 64)
-	c.PageTime = cmp.Or(c.PageTime, 50*time.Millisecond)
 	c.PageRecords = cmp.Or(c.PageRecords, 50_000)
 	c.PageRead = cmp.Or(c.PageRead, 32<<20)
 	return c
@@ -85,7 +85,7 @@ func NewServer(cfg ServerConfig) *Server {
 }
 
 // Serve handles one encoded page request. It waits for a free slot, and then works for at most
-// PageTime plus the time to read one record. If MaxWaiting requests are already waiting, it
+// pageTime plus the time to read one record. If MaxWaiting requests are already waiting, it
 // responds that the node is busy. It returns an error if the request is malformed, ctx is done or
 // the store is closed. A refusal is not an error, but part of the response.
 func (s *Server) Serve(ctx context.Context, payload []byte) ([]byte, error) {
@@ -118,7 +118,7 @@ func (s *Server) Serve(ctx context.Context, payload []byte) ([]byte, error) {
 
 // buildResponse returns the requested page, or a refusal.
 func (s *Server) buildResponse(req *request, mem *scratch) (resp response, err error) {
-	cost := budget{time: s.cfg.PageTime, records: s.cfg.PageRecords, bytesRead: s.cfg.PageRead}
+	cost := budget{time: pageTime, records: s.cfg.PageRecords, bytesRead: s.cfg.PageRead}
 	read := func(w Walker) error {
 		resp, err = buildPage(req, w, cost, mem)
 		return err

@@ -14,8 +14,9 @@ import (
 )
 
 const (
+	checkInterval = 3 * time.Second // the time between checks, with a jitter of one third
 	// maxBackoff limits the delay before a partition is tried again. The delay starts at
-	// Config.Interval, and doubles after each pass that leaves misplaced records. It is reset when
+	// checkInterval, and doubles after each pass that leaves misplaced records. It is reset when
 	// the reachable members or the owners change.
 	maxBackoff = 30 * time.Second
 	// confirmationTTL is how long a successful result of Config.ConfirmOwners is reused.
@@ -42,9 +43,6 @@ type retryState struct {
 
 // New returns a Cleaner, which does no work until Run is called.
 func New(cfg Config) *Cleaner {
-	if cfg.Interval <= 0 {
-		cfg.Interval = 3 * time.Second
-	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -75,7 +73,7 @@ func (c *Cleaner) Run(ctx context.Context) error {
 	var usable []bool      // which members were reachable in the last pass
 	retries := map[uint16]*retryState{}
 	for {
-		if timeutil.Sleep(ctx, timeutil.Jitter(c.cfg.Interval, c.cfg.Interval/3)) != nil {
+		if timeutil.Sleep(ctx, timeutil.Jitter(checkInterval, checkInterval/3)) != nil {
 			return nil
 		}
 		misplaced, view := c.cfg.Misplaced(), c.cfg.View()
@@ -101,7 +99,7 @@ func (c *Cleaner) runPass(ctx context.Context, p *pass, misplaced []Misplaced, r
 	for _, f := range misplaced {
 		state := retries[f.Partition]
 		if state == nil {
-			state = &retryState{backoff: c.cfg.Interval}
+			state = &retryState{backoff: checkInterval}
 			retries[f.Partition] = state
 		}
 		if now.Before(state.retryAt) {

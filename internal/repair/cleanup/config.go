@@ -3,7 +3,6 @@ package cleanup
 import (
 	"context"
 	"log/slog"
-	"time"
 
 	"cartwheel/internal/cluster"
 	"cartwheel/vclock"
@@ -34,7 +33,7 @@ type Store interface {
 	Drop(partition uint16, name string, digest uint64, done func(dropped bool, err error))
 }
 
-// Config connects a [Cleaner] to the node. Grace, Interval and Logger are optional.
+// Config connects a [Cleaner] to the node. Grace and Logger are optional.
 type Config struct {
 	View      func() *cluster.View // returns nil before there is a ring, and while this node is not a member
 	Misplaced func() []Misplaced   // returns the partitions with misplaced records; must be cheap
@@ -51,8 +50,7 @@ type Config struct {
 	// WaitToRead blocks until the throttle allows more records with the given total size to be read.
 	WaitToRead func(ctx context.Context, records, bytes int) error
 
-	Interval time.Duration // time between checks, with a jitter of one third; default 3 s
-	Logger   *slog.Logger  // nil discards the log
+	Logger *slog.Logger // nil discards the log
 }
 
 // Status is a snapshot of a Cleaner's state.

@@ -23,15 +23,13 @@ var (
 	ErrRing = errors.New("transfer: the member has a different ring version")
 )
 
-// SenderConfig configures a Sender. All fields except Timeout are required.
+// SenderConfig configures a Sender. All fields are required.
 type SenderConfig struct {
 	Call cluster.Call
 	// Version returns the version of this node's ring.
 	Version func() uint64
 	// Wait blocks until n more objects may be sent. An error aborts the Send.
 	Wait func(ctx context.Context, n int) error
-	// Timeout limits one call, which gets an additional second per MiB. The default is 10 s.
-	Timeout time.Duration
 }
 
 // SenderStats holds the counters of a Sender since it was created.
@@ -54,13 +52,13 @@ type Sender struct {
 	pausedUntil map[string]time.Time // when each paused member may receive the next batch
 }
 
-// NewSender returns a Sender, with the default timeout if cfg sets none.
+// NewSender returns a Sender.
 func NewSender(cfg SenderConfig) *Sender {
-	if cfg.Timeout <= 0 {
-		cfg.Timeout = 10 * time.Second
-	}
 	return &Sender{cfg: cfg, pausedUntil: make(map[string]time.Time)}
 }
+
+// callTimeout limits one call, which gets an additional second per MiB.
+const callTimeout = 10 * time.Second
 
 // maxBusyAttempts is the number of times that a batch is sent to a busy member before Send fails.
 const maxBusyAttempts = 8
@@ -185,7 +183,7 @@ func (s *Sender) Drained(version uint64) bool { return s.inFlight.Drained(versio
 // callMember makes one attempt to send an encoded batch of the given number of items, and decodes
 // the response.
 func (s *Sender) callMember(ctx context.Context, member string, kind cluster.Kind, payload []byte, items int) (response, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout+time.Duration(len(payload)>>20)*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout+time.Duration(len(payload)>>20)*time.Second)
 	defer cancel()
 	b, err := s.cfg.Call(ctx, member, kind, payload)
 	if err != nil {

@@ -20,11 +20,7 @@ const DefaultWriteTimeout = 7 * time.Minute
 
 // Config limits the time and memory of connections. Zero fields select the defaults.
 type Config struct {
-	HeaderTimeout   time.Duration // for reading the request header; default 10 s
-	ReadTimeout     time.Duration // for reading the header and the body; default 60 s
 	WriteTimeout    time.Duration // from the header to the end of the response; default DefaultWriteTimeout
-	IdleTimeout     time.Duration // between two requests on a connection; default 2 min
-	MaxHeaderBytes  int           // including the request line; default 256 KiB; larger headers get 431
 	HeaderMemory    int64         // total for all large headers in flight; default unlimited; excess gets 503
 	DisableFastPath bool          // serve all requests with net/http
 	Logger          *slog.Logger
@@ -49,13 +45,13 @@ func New(handler http.Handler, cfg Config) *Server {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.http = &http.Server{
 		Handler:           markHeaderDone(checkTLS(handler)),
-		ReadHeaderTimeout: cmp.Or(cfg.HeaderTimeout, 10*time.Second),
-		ReadTimeout:       cmp.Or(cfg.ReadTimeout, time.Minute),
+		ReadHeaderTimeout: 10 * time.Second,
+		ReadTimeout:       time.Minute, // for the header and the body
 		WriteTimeout:      cmp.Or(cfg.WriteTimeout, DefaultWriteTimeout),
-		IdleTimeout:       cmp.Or(cfg.IdleTimeout, 2*time.Minute),
-		// The default fits 64 KiB of metadata, a percent-encoded key of 4 KiB, and a context with
-		// several thousand entries.
-		MaxHeaderBytes: cmp.Or(cfg.MaxHeaderBytes, 256<<10),
+		IdleTimeout:       2 * time.Minute,
+		// This limit fits 64 KiB of metadata, a percent-encoded key of 4 KiB, and a context with
+		// several thousand entries. It includes the request line, and larger headers get 431.
+		MaxHeaderBytes: 256 << 10,
 		ConnContext:    connContext,
 		ConnState:      s.onConnState,
 		ErrorLog:       slog.NewLogLogger(cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).Handler(), slog.LevelDebug),
