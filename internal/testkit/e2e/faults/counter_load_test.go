@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"net/url"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -58,21 +58,20 @@ func counterKey(counter int) client.Key {
 // acknowledged, and then stops that client.
 func (l *incrementLoad) start(t *testing.T) (finish func()) {
 	ctx, cancel := context.WithCancel(t.Context())
-	var finishing atomic.Bool
-	var wg sync.WaitGroup
-	for i := range incrementClients {
-		wg.Go(func() {
-			for node := i % len(l.nodes); !finishing.Load() && ctx.Err() == nil; e2e.Sleep(ctx, incrementPause) {
-				node = l.increment(ctx, node)
-			}
-		})
+	t.Cleanup(cancel)
+	var nextNode [incrementClients]int
+	for i := range nextNode {
+		nextNode[i] = i % len(l.nodes)
 	}
-	t.Cleanup(func() { cancel(); wg.Wait() })
+	load := &e2e.Load{Clients: incrementClients, Pause: incrementPause}
+	load.Start(t, func(_ *http.Client, i, _ int) error {
+		nextNode[i] = l.increment(ctx, nextNode[i])
+		return nil
+	})
 	return func() {
 		t.Helper()
-		finishing.Store(true)
 		defer time.AfterFunc(e2e.ShortTimeout, cancel).Stop()
-		if wg.Wait(); ctx.Err() != nil {
+		if load.Stop(); ctx.Err() != nil {
 			t.Fatal("the retries of an increment did not succeed")
 		}
 	}
