@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"math/rand/v2"
 	"net/http"
@@ -10,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/quorum"
 )
 
@@ -77,9 +77,9 @@ func (s *newBucketClient) checkConverged() {
 		}
 		for _, i := range s.c.activeMachines() {
 			m := s.c.machines[i]
-			if value, err := s.readFromAllOwners(i, b.bucket); value != b.bucket {
-				s.c.t.Errorf("bucket %s: acknowledged write is lost: %s: n_val is %v, and %s responds with %q (%v)", b.bucket, b.describe(),
-					want["n_val"], m.name, value, err)
+			if resp := s.readFromAllOwners(i, b.bucket); resp.Body != b.bucket {
+				s.c.t.Errorf("bucket %s: acknowledged write is lost: %s: n_val is %v, and %s responds with %v", b.bucket, b.describe(),
+					want["n_val"], m.name, resp)
 				break
 			}
 		}
@@ -105,56 +105,36 @@ func (s *newBucketClient) agreedProps(bucket string) (want map[string]any, reaso
 // readFromAllOwners reads the bucket's key with PR=all through the given machine. It retries a
 // quorum failure, because the read may itself discover a corrupt record, after which that owner
 // refuses reads until anti-entropy has repaired it.
-func (s *newBucketClient) readFromAllOwners(via int, bucket string) (value string, err error) {
+func (s *newBucketClient) readFromAllOwners(via int, bucket string) (resp nodetest.Response) {
 	for range 10 {
-		value, err = s.c.getHTTP(via, bucket, newBucketKey, "r=all&pr=all")
-		if err == nil && !strings.Contains(value, "unsatisfied") {
+		resp = s.c.send(via, http.MethodGet, objectPath(bucket, newBucketKey, "r=all&pr=all"), "", nil)
+		if resp.Status != 0 && !strings.Contains(resp.Body, "unsatisfied") {
 			break
 		}
 		time.Sleep(10 * time.Second)
 	}
-	return value, err
+	return resp
 }
 
 // putHTTP writes a text value through the HTTP API of machine i. status is 0 if there was no
-// response, and receipt is set only if status is 204.
+// response. receipt is set only if status is 204, and err reports a malformed receipt.
 func (c *Cluster) putHTTP(i int, bucket, key, query, value string, header map[string]string) (
 	receipt quorum.Receipt, status int, err error) {
-	req, err := http.NewRequest(http.MethodPut, c.objectURL(i, bucket, key, query), strings.NewReader(value))
-	if err != nil {
-		return receipt, 0, err
-	}
-	req.Header.Set("Content-Type", "text/plain")
+	all := http.Header{"Content-Type": {"text/plain"}}
 	for name, value := range header {
-		req.Header.Set(name, value)
+		all.Set(name, value)
 	}
-	resp, err := c.http.Do(req)
-	if err != nil {
-		return receipt, 0, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusNoContent {
+	resp := c.send(i, http.MethodPut, objectPath(bucket, key, query), value, all)
+	if resp.Status == http.StatusNoContent {
 		receipt, err = parseReceipt(resp.Header.Get("X-Cartwheel-Receipt"))
 	}
-	return receipt, resp.StatusCode, err
+	return receipt, resp.Status, err
 }
 
-// getHTTP reads a key through the HTTP API of machine i, and returns the response body regardless
-// of the status.
-func (c *Cluster) getHTTP(i int, bucket, key, query string) (string, error) {
-	resp, err := c.http.Get(c.objectURL(i, bucket, key, query))
-	if err != nil {
-		return "", err
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	return string(text), err
-}
-
-func (c *Cluster) objectURL(i int, bucket, key, query string) string {
-	root := "http://" + c.machines[i].host + ":80"
+func objectPath(bucket, key, query string) string {
+	path := "/buckets/" + bucket + "/keys/" + key + "?" + query
 	if bucket == replaceBucket {
-		root += "/v1"
+		return "/v1" + path
 	}
-	return root + "/buckets/" + bucket + "/keys/" + key + "?" + query
+	return path
 }

@@ -3,8 +3,6 @@ package sim
 import (
 	"encoding/json"
 	"fmt"
-	"io"
-	"maps"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -213,7 +211,7 @@ func (l *lateAttempts) run(keys []*lateKey, pause time.Duration) {
 // writeAll sends the writes of a key, holds their first attempts back, and reports whether all were acknowledged.
 func (l *lateAttempts) writeAll(k *lateKey) bool {
 	for _, w := range k.writes {
-		method, path, body, header := http.MethodPut, k.path, w.value, http.Header{"Content-Type": {"application/json"}}
+		method, path, body, header := http.MethodPut, k.path, w.value, jsonHeader.Clone()
 		header.Set("X-Cartwheel-Request-Id", fmt.Sprintf("%032x", l.ids.Add(1)))
 		switch {
 		case w.value == "":
@@ -221,20 +219,20 @@ func (l *lateAttempts) writeAll(k *lateKey) bool {
 		case k.isCounter:
 			method, body = http.MethodPost, `{"increment":`+w.value+`}`
 		case k.bucket == lateSiblingsBucket:
-			status, _, context := l.c.send(l.via, http.MethodGet, k.path+"?pr=quorum", "", nil)
-			if status != http.StatusOK && status != http.StatusNotFound {
+			resp := l.c.send(l.via, http.MethodGet, k.path+"?pr=quorum", "", nil)
+			if resp.Status != http.StatusOK && resp.Status != http.StatusNotFound {
 				return false
 			}
-			header.Set("X-Riak-Vclock", context)
+			header.Set("X-Riak-Vclock", resp.Header.Get("X-Riak-Vclock"))
 		}
 		attempt := func(via int, number string) int {
 			header := header.Clone()
 			header.Set("X-Cartwheel-Attempt", number)
-			status, text, _ := l.c.send(via, method, path+"?pw=quorum&timeout=5000", body, header)
-			if !slices.Contains([]int{0, http.StatusNoContent, http.StatusNotFound, http.StatusServiceUnavailable}, status) {
-				l.c.t.Errorf("attempt %s of %s %s: status %d: %s", number, method, path, status, text)
+			resp := l.c.send(via, method, path+"?pw=quorum&timeout=5000", body, header)
+			if !slices.Contains([]int{0, http.StatusNoContent, http.StatusNotFound, http.StatusServiceUnavailable}, resp.Status) {
+				l.c.t.Errorf("attempt %s of %s %s: %v", number, method, path, resp)
 			}
-			return status
+			return resp.Status
 		}
 		number := "2"
 		if w.isLate && l.isForwarded {
@@ -265,27 +263,9 @@ func (l *lateAttempts) check(k *lateKey) {
 // readFromAllOwners repeats a read until all owners reply, and fails the test if they never do.
 func (c *Cluster) readFromAllOwners(path string) (status int, body string) {
 	c.waitFor("all owners of "+path+" to reply", func() bool {
-		status, body, _ = c.send(c.activeMachines()[0], http.MethodGet, path+"?r=all&pr=all", "", nil)
+		resp := c.send(c.activeMachines()[0], http.MethodGet, path+"?r=all&pr=all", "", nil)
+		status, body = resp.Status, resp.Body
 		return status != 0 && status != http.StatusServiceUnavailable
 	})
 	return status, body
-}
-
-// send sends a request to a machine. If there is no response, the status is 0 and the text describes the error.
-func (c *Cluster) send(via int, method, path, body string, header http.Header) (status int, text, context string) {
-	req, err := http.NewRequest(method, "http://"+c.machines[via].host+":80"+path, strings.NewReader(body))
-	if err != nil {
-		return 0, err.Error(), ""
-	}
-	maps.Copy(req.Header, header)
-	resp, err := c.http.Do(req)
-	if err != nil {
-		return 0, err.Error(), ""
-	}
-	defer resp.Body.Close()
-	read, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return 0, err.Error(), ""
-	}
-	return resp.StatusCode, string(read), resp.Header.Get("X-Riak-Vclock")
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -281,13 +280,7 @@ func (c *Cluster) changeStatus(i int) string {
 	m := c.machines[i]
 	m.operatorSem <- struct{}{} // see requestChange
 	defer func() { <-m.operatorSem }()
-	resp, err := c.http.Get("http://" + m.host + ":80/cluster/change")
-	if err != nil {
-		return err.Error()
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	return fmt.Sprint(string(text), err)
+	return c.send(i, http.MethodGet, "/cluster/change", "", nil).Body
 }
 
 // changeResult is the outcome of a request for a membership change, as the operator sees it.
@@ -312,21 +305,15 @@ func (c *Cluster) requestChange(i int, path, body string) changeResult {
 	m := c.machines[i]
 	m.operatorSem <- struct{}{}
 	defer func() { <-m.operatorSem }()
-	operator := *c.http
-	operator.Timeout = 40 * time.Second
-	resp, err := operator.Post("http://"+m.host+":80"+path, "application/json", strings.NewReader(body))
-	if err != nil {
-		return changeUnknown
-	}
-	defer resp.Body.Close()
-	switch resp.StatusCode {
+	resp := c.sendWithin(40*time.Second, i, http.MethodPost, path, body, jsonHeader)
+	switch resp.Status {
 	case http.StatusAccepted, http.StatusNoContent:
 		return changeAccepted
 	case http.StatusBadRequest, http.StatusConflict:
 		return changeRefused
-	case http.StatusServiceUnavailable:
+	case 0, http.StatusServiceUnavailable:
 		return changeUnknown
 	}
-	c.t.Errorf("POST %s %s at %s: unexpected status %s", path, body, m.name, resp.Status)
+	c.t.Errorf("POST %s %s at %s: unexpected response %v", path, body, m.name, resp)
 	return changeUnknown
 }

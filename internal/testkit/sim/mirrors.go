@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -127,14 +125,7 @@ func (s *mirrors) begin() bool {
 // every node has it. It returns false if it has failed the test.
 func (c *Cluster) enableFeed(path, retention string) bool {
 	property := fmt.Sprintf(`"changes":%q`, retention)
-	isMissingOn := func(i int) bool {
-		_, text := c.sendRequest(i, http.MethodGet, path, "")
-		return !strings.Contains(text, property)
-	}
-	return c.waitFor("the feed of "+path+" to be turned on", func() bool {
-		status, _ := c.sendRequest(0, http.MethodPut, path, `{"props":{`+property+`}}`)
-		return status == http.StatusNoContent
-	}) && c.waitFor("all nodes to have the feed of "+path, func() bool { return !slices.ContainsFunc(c.activeMachines(), isMissingOn) })
+	return c.spreadProps(path, `{"props":{`+property+`}}`, property)
 }
 
 func (s *mirrors) start() {

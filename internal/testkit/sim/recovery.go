@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -401,29 +400,6 @@ func (r *recovery) expireAndReap(via int) {
 		}
 	}
 	time.Sleep(5 * time.Second)
-}
-
-// sendRequest sends an operator's HTTP request to machine i. It returns the status and the text of
-// the whole response, including its headers. If there is no response, it returns 0 and the text of
-// the error.
-func (c *Cluster) sendRequest(i int, method, path, body string) (int, string) {
-	req, err := http.NewRequest(method, "http://"+c.machines[i].host+":80"+path, strings.NewReader(body))
-	if err != nil {
-		return 0, err.Error()
-	}
-	req.Header.Set("Content-Type", "application/json")
-	operator := *c.http
-	operator.Timeout = time.Minute
-	resp, err := operator.Do(req)
-	if err != nil {
-		return 0, err.Error()
-	}
-	defer resp.Body.Close()
-	var text strings.Builder
-	if err := resp.Write(&text); err != nil {
-		return 0, err.Error()
-	}
-	return resp.StatusCode, text.String()
 }
 
 // isOldRing reports whether this ring version can only come from an old snapshot of a data

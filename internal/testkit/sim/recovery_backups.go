@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"os"
@@ -12,6 +11,7 @@ import (
 
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/repair/dataloss"
+	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/internal/tools/backupjob"
 )
 
@@ -124,17 +124,12 @@ func (r *recovery) recoverFromLoss(reports []dataloss.Incident) (current content
 
 // acknowledge acknowledges data-loss reports through a running member.
 func (r *recovery) acknowledge(reports []dataloss.Incident) {
-	var ids []string
-	for _, i := range reports {
-		ids = append(ids, i.ID)
+	if len(reports) == 0 {
+		return
 	}
-	if body, err := json.Marshal(map[string]any{"ids": ids}); err != nil {
-		r.c.t.Error(err)
-	} else if len(ids) > 0 {
-		if status,
-			text := r.c.sendRequest(r.runningMember(), "POST", "/cluster/data-loss/acknowledge", string(body)); status != http.StatusNoContent {
-			r.c.t.Errorf("acknowledge the loss: %s", text)
-		}
+	status, text := r.c.sendRequest(r.runningMember(), "POST", "/cluster/data-loss/acknowledge", nodetest.AcknowledgeBody(reports))
+	if status != http.StatusNoContent {
+		r.c.t.Errorf("acknowledge the loss: %s", text)
 	}
 }
 
