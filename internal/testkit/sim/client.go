@@ -98,12 +98,9 @@ func (s *kvClient) readKey(key ring.Key) {
 // readVia reads a key through the given machine. If the read succeeds, it records the result in the
 // history and keeps the context for the client's next write.
 func (s *kvClient) readVia(via int, key ring.Key, o quorum.Options) {
-	var got quorum.GetResult
 	start := time.Now()
-	if !s.c.callCoordinator(via, func(c *quorum.Coordinator) (err error) {
-		got, err = c.Get(context.Background(), quorum.GetRequest{Key: key, Options: o})
-		return err
-	}) {
+	got, ok := s.c.get(via, key, o)
+	if !ok {
 		return
 	}
 	s.recordResponse(got.Object, read{key: key, start: start, receipt: got.Receipt, repaired: o.RepairBefore, guarantee: guaranteeFor(o, o.PR, o.R),
@@ -124,6 +121,17 @@ func (s *kvClient) recordResponse(o vclock.Object, r read) {
 	s.h.recordRead(r)
 }
 
+// get reads a key through the given machine; see callCoordinator. The result is empty unless ok is set.
+func (c *Cluster) get(via int, key ring.Key, o quorum.Options) (got quorum.GetResult, ok bool) {
+	if !c.callCoordinator(via, func(c *quorum.Coordinator) (err error) {
+		got, err = c.Get(context.Background(), quorum.GetRequest{Key: key, Options: o})
+		return err
+	}) {
+		return quorum.GetResult{}, false
+	}
+	return got, true
+}
+
 // callCoordinator runs a request on the coordinator of the given machine, and reports whether a
 // real client would have received a successful response. It returns false if the node is down, or
 // has stopped during the request. It blocks while the process is frozen.
@@ -140,18 +148,22 @@ func (c *Cluster) callCoordinator(via int, do func(*quorum.Coordinator) error) b
 	return err == nil && current == incarnation
 }
 
+// randomRequestID avoids ids that look like idempotency keys, whose records would stay for a day.
+func (s *kvClient) randomRequestID() (id vclock.RequestID) {
+	for i := range id {
+		id[i] = byte(s.rng.Uint32())
+	}
+	if id.IsLasting() {
+		id[0]++
+	}
+	return id
+}
+
 // writeKey writes or deletes a key, usually with the context of the client's last read, and records
 // the request in the history.
 func (s *kvClient) writeKey(key ring.Key) {
 	o := s.randomOptions()
-	req := quorum.PutRequest{Key: key, ContentType: "text/plain", Options: o}
-	for i := range req.RequestID {
-		req.RequestID[i] = byte(s.rng.Uint32())
-	}
-	if req.RequestID.IsLasting() {
-		// Avoid ids that look like idempotency keys, whose records would stay for a day.
-		req.RequestID[0]++
-	}
+	req := quorum.PutRequest{Key: key, RequestID: s.randomRequestID(), ContentType: "text/plain", Options: o}
 	kind := "blind write"
 	replaces := map[vclock.RequestID]bool{}
 	if lastRead := s.lastReads[key]; lastRead.context != nil && s.rng.IntN(5) > 0 {

@@ -220,11 +220,11 @@ func (s *indexClient) checkHistory(h *History) []string {
 
 // checkConverged verifies that a query of each field succeeds through every node, and equals a filter
 // over quorum reads. keys must include all keys of the client's buckets. The clients must have stopped.
-func (s *indexClient) checkConverged(keys []ring.Key, nValOf func(ring.Key) int) {
+func (s *indexClient) checkConverged(keys []ring.Key) {
 	if !s.c.plan.indexes {
 		return
 	}
-	objects, ok := s.c.readWithQuorums(keys, nValOf)
+	objects, ok := s.c.readWithQuorums(keys)
 	for _, bucket := range s.buckets {
 		for _, field := range []indexField{headerField, declaredField} {
 			want := filterTerms(objects, bucket, field, s.c.plan.lastWriteWins)
@@ -305,11 +305,11 @@ func shownValues(o vclock.Object, lastWriteWins bool) []vclock.Sibling {
 
 // readWithQuorums reads each key from a majority of its owners. All faults must be healed. ok is false
 // if it has failed the test.
-func (c *Cluster) readWithQuorums(keys []ring.Key, nValOf func(ring.Key) int) (objects map[ring.Key]vclock.Object, ok bool) {
+func (c *Cluster) readWithQuorums(keys []ring.Key) (objects map[ring.Key]vclock.Object, ok bool) {
 	objects = map[ring.Key]vclock.Object{}
 	for _, key := range keys {
 		if !c.waitFor("a quorum read of "+key.Key, func() bool {
-			objects[key], ok = c.readFromMajority(c.activeMachines()[0], key, nValOf(key), "")
+			objects[key], ok = c.readFromMajority(c.activeMachines()[0], key, "")
 			return ok
 		}) {
 			return nil, false
@@ -320,15 +320,11 @@ func (c *Cluster) readWithQuorums(keys []ring.Key, nValOf func(ring.Key) int) (o
 
 // readFromMajority reads a key from a majority of its owners through the given machine, and reports
 // whether the read has succeeded. zone is that machine's zone, or "" for the owners in all zones.
-func (c *Cluster) readFromMajority(via int, key ring.Key, nVal int, zone string) (o vclock.Object, ok bool) {
-	options := quorum.Options{N: nVal, R: quorum.LevelQuorum, PR: quorum.LevelQuorum, NotFoundOK: true, Timeout: time.Second}
+func (c *Cluster) readFromMajority(via int, key ring.Key, zone string) (o vclock.Object, ok bool) {
+	options := quorum.Options{N: c.plan.nValOf(key), R: quorum.LevelQuorum, PR: quorum.LevelQuorum, NotFoundOK: true, Timeout: time.Second}
 	if zone == "" && c.countsPerZone() {
 		options.R = quorum.LevelEachQuorum
 	}
-	ok = c.callCoordinator(via, func(c *quorum.Coordinator) error {
-		got, err := c.Get(context.Background(), quorum.GetRequest{Key: key, Options: options})
-		o = got.Object
-		return err
-	})
-	return o, ok
+	got, ok := c.get(via, key, options)
+	return got.Object, ok
 }

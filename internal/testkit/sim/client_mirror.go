@@ -116,7 +116,7 @@ func (m *mirror) apply(via int, u feed.Update, origin cursorOrigin) bool {
 			c.t.Errorf("%v got an event for the key %q", m, e.Key)
 		}
 		if m.isCache {
-			if o, ok = c.readFromMajority(via, key, c.plan.nValOf(key), origin.zone); !ok {
+			if o, ok = c.readFromMajority(via, key, origin.zone); !ok {
 				return false
 			}
 		}

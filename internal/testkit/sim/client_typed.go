@@ -102,12 +102,7 @@ func (s *typedClient) step(o quorum.Options) {
 		s.readTyped(k, o)
 	}
 	q := &typedRequest{write: write{key: k.key, guarantee: guaranteeFor(o, o.PW, o.W), minOwnersRead: s.c.plan.minOwnersRead(o)}}
-	for i := range q.id {
-		q.id[i] = byte(s.rng.Uint32())
-	}
-	if q.id.IsLasting() {
-		q.id[0]++ // see kvClient.writeKey
-	}
+	q.id = s.randomRequestID()
 	var operation string
 	s.h.mu.Lock()
 	if removes && !(w.deletesOnce && slices.ContainsFunc(k.requests, (*typedRequest).isDelete)) {
@@ -206,12 +201,8 @@ func (s *typedClient) randomMachine() int {
 
 // readTyped reads a key through a random node, and records the value if the read succeeds.
 func (s *typedClient) readTyped(k *typedKey, o quorum.Options) {
-	var got quorum.GetResult
 	via, start := s.randomMachine(), time.Now()
-	if s.c.callCoordinator(via, func(c *quorum.Coordinator) (err error) {
-		got, err = c.Get(context.Background(), quorum.GetRequest{Key: k.key, Options: o})
-		return err
-	}) {
+	if got, ok := s.c.get(via, k.key, o); ok {
 		s.h.recordTypedRead(k, got.Object, read{key: k.key, start: start, end: time.Now(), receipt: got.Receipt, asked: s.c.zoneQuorumOf(o, via),
 			description: fmt.Sprintf("the read at %s at %s (%+v)", s.c.machines[via].name, start.Format(timeFormat), got.Receipt)})
 	}

@@ -123,7 +123,7 @@ func TestFeedScenarioCacheReadsBeforeMajority(t *testing.T) {
 		_, err := watchFor(c, 1, cursor, 20*time.Second, func(string) {
 			c.net.Partition([]string{c.machines[0].host}, []string{c.machines[1].host})
 			defer c.net.HealAll()
-			o, ok := c.readFromMajority(1, key, 3, "")
+			o, ok := c.readFromMajority(1, key, "")
 			reads = append(reads, ok && !o.Missing())
 		})
 		if err != nil || len(reads) == 0 || reads[0] {

@@ -118,14 +118,8 @@ func (p *pairs) compareReplicas() error {
 	c := p.operator.c
 	n, _ := c.runningNode(c.activeMachines()[0])
 	for _, key := range p.documentKeys() {
-		replicas, err := n.Coordinator().Explain(p.t.Context(), ring.Key{Type: ring.DefaultType, Bucket: key.Bucket, Key: key.Key}, c.plan.nval)
-		if err != nil {
+		if _, err := c.readEqualValues(n, ring.Key{Type: ring.DefaultType, Bucket: key.Bucket, Key: key.Key}); err != nil {
 			return err
-		}
-		for _, r := range replicas {
-			if r.Err != nil || !slices.Equal(valuesOf(r.Object), valuesOf(replicas[0].Object)) {
-				return fmt.Errorf("the replicas of %s differ or are unreadable (error: %v)", key.Key, r.Err)
-			}
 		}
 	}
 	return nil

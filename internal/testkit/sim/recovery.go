@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cartwheel/internal/repair/dataloss"
+	"cartwheel/node"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -166,7 +167,7 @@ func (r *recovery) verifyScenario() bool {
 	}
 	r.model.rebase(current, lost)
 	r.mirrors.checkConverged(recoveryKeyList())
-	r.indexClient.checkConverged(recoveryKeyList(), r.nVal)
+	r.indexClient.checkConverged(recoveryKeyList())
 	r.c.registers.endExemption()
 	r.forced, r.mayReportLoss = false, false
 	return !r.c.t.Failed()
@@ -212,16 +213,11 @@ func (r *recovery) readIfConverged() (_ contents, reason string) {
 		return current, ""
 	}
 	for _, key := range recoveryKeyList() {
-		replicas, err := n.Coordinator().Explain(context.Background(), key, r.nVal(key))
+		values, err := r.c.readEqualValues(n, key)
 		if err != nil {
 			return nil, err.Error()
 		}
-		for _, c := range replicas {
-			if c.Err != nil || !slices.Equal(valuesOf(c.Object), valuesOf(replicas[0].Object)) {
-				return nil, fmt.Sprintf("the replicas of %v differ or are unreadable (error: %v)", key, c.Err)
-			}
-		}
-		if values := valuesOf(replicas[0].Object); len(values) > 0 {
+		if len(values) > 0 {
 			current[key] = values
 		}
 	}
@@ -255,11 +251,19 @@ func recoveryKeyList() (all []ring.Key) {
 	return all
 }
 
-func (r *recovery) nVal(key ring.Key) int {
-	if key.Bucket == otherBucket {
-		return r.c.plan.nval
+// readEqualValues returns the values of a key, or an error unless all its owners have the same values.
+// It triggers no read repair.
+func (c *Cluster) readEqualValues(n *node.Node, key ring.Key) ([]string, error) {
+	replicas, err := n.Coordinator().Explain(context.Background(), key, c.plan.nValOf(key))
+	if err != nil {
+		return nil, err
 	}
-	return ring.DefaultN
+	for _, r := range replicas {
+		if r.Err != nil || !slices.Equal(valuesOf(r.Object), valuesOf(replicas[0].Object)) {
+			return nil, fmt.Errorf("the replicas of %v differ or are unreadable (error: %v)", key, r.Err)
+		}
+	}
+	return valuesOf(replicas[0].Object), nil
 }
 
 // valuesOf returns the distinct values that a read of the object returns, in sorted order.
@@ -342,14 +346,8 @@ func defaultOptions(nVal int) quorum.Options {
 func (r *recovery) readAndWrite(rng *rand.Rand, value string) bool {
 	keys, members := recoveryKeyList(), r.c.activeMachines()
 	key, via := keys[rng.IntN(len(keys))], members[rng.IntN(len(members))]
-	o := defaultOptions(r.nVal(key))
-	var got quorum.GetResult
-	if !r.c.callCoordinator(via, func(c *quorum.Coordinator) (err error) {
-		got, err = c.Get(context.Background(), quorum.GetRequest{Key: key, Options: o})
-		return err
-	}) {
-		got = quorum.GetResult{}
-	}
+	o := defaultOptions(r.c.plan.nValOf(key))
+	got, _ := r.c.get(via, key, o)
 	req := quorum.PutRequest{Key: key, Context: got.Object.Context(), ContentType: "text/plain", Attempt: 1, Options: o}
 	req.RequestID = vclock.NewRequestID()
 	if req.Deleted = len(valuesOf(got.Object)) > 0 && rng.IntN(4) == 0; req.Deleted {

@@ -273,7 +273,7 @@ func (r *runner) startOrdinaryClients(start func(client func(until time.Time)), 
 func (r *runner) checkOrdinaryKeys(final map[ring.Key]vclock.Object) {
 	c := r.c
 	r.listClient.checkConverged(final)
-	r.indexClient.checkConverged(allKeys(), c.plan.nValOf)
+	r.indexClient.checkConverged(allKeys())
 	r.newBucketClient.checkConverged()
 	r.replaceClient.checkConverged(r.out.Abandoned)
 	r.out.Replaced = r.replaceClient.checked
