@@ -42,8 +42,8 @@ func (l *ringLog) latest() *ring.Ring {
 // observeRings records the rings of the running nodes, and returns the latest ring so far.
 func (c *Cluster) observeRings() *ring.Ring {
 	for i := range c.machines {
-		if n, _ := c.runningNode(i); n != nil && n.View() != nil {
-			c.rings.record(n.View().Ring)
+		if r := c.ringOf(i); r != nil {
+			c.rings.record(r)
 		}
 	}
 	return c.rings.latest()

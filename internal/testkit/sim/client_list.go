@@ -231,10 +231,7 @@ func (l *listClient) checkConverged(final map[ring.Key]vclock.Object) {
 			q.N = l.c.plan.listNVal(q.Bucket)
 			got, err := l.listSorted(n, q)
 			// Retry, because stale gossip may briefly mark a member as down.
-			for range 6 {
-				if err == nil {
-					break
-				}
+			for try := 0; err != nil && try < 6; try++ {
 				time.Sleep(10 * time.Second)
 				got, err = l.listSorted(n, q)
 			}

@@ -62,10 +62,7 @@ func (s *newBucketClient) checkConverged() {
 	for _, b := range s.buckets {
 		want, reason := s.agreedProps(b.bucket)
 		// Retry, because a node that was partitioned fetches the properties only every few seconds.
-		for range 6 {
-			if reason == "" {
-				break
-			}
+		for try := 0; reason != "" && try < 6; try++ {
 			time.Sleep(10 * time.Second)
 			want, reason = s.agreedProps(b.bucket)
 		}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,6 +20,7 @@ import (
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/node"
 	"cartwheel/quorum"
+	"cartwheel/ring"
 	"cartwheel/storage"
 )
 
@@ -181,6 +183,14 @@ func (c *Cluster) runningNode(i int) (*node.Node, int) {
 	return m.node, m.incarnation
 }
 
+// ringOf returns the ring of machine i, or nil if its node is down or has no ring yet.
+func (c *Cluster) ringOf(i int) *ring.Ring {
+	if n, _ := c.runningNode(i); n != nil && n.View() != nil {
+		return n.View().Ring
+	}
+	return nil
+}
+
 // detachNode marks the node of machine i as down, so that clients ignore its remaining responses,
 // and adds its statistics to c.stoppedStats. The caller must call stop and wait for done. stop is
 // nil if no node was running. readOnly reports that the node had a ring but was not ready, as in
@@ -263,13 +273,8 @@ func (c *Cluster) countReady() (n int) {
 func (c *Cluster) allMembersUp() bool {
 	for _, i := range c.activeMachines() {
 		node, _ := c.runningNode(i)
-		if node == nil || node.Ready() != nil {
+		if node == nil || node.Ready() != nil || slices.Contains(node.View().Alive, false) {
 			return false
-		}
-		for _, alive := range node.View().Alive {
-			if !alive {
-				return false
-			}
 		}
 	}
 	return true
@@ -282,18 +287,24 @@ const waitTimeout = time.Minute
 // waitFor polls ok until it returns true. After waitTimeout of virtual time, it fails the test and
 // returns false. what describes the condition in the failure message.
 func (c *Cluster) waitFor(what string, ok func() bool) bool {
-	return c.waitForWithin(waitTimeout, what, ok)
+	return c.waitForWithin(waitTimeout, what, func() string {
+		if ok() {
+			return ""
+		}
+		return "the condition does not hold"
+	})
 }
 
-// waitForWithin is like waitFor, with the given timeout.
-func (c *Cluster) waitForWithin(timeout time.Duration, what string, ok func() bool) bool {
-	for limit := time.Now().Add(timeout); time.Now().Before(limit); {
-		if ok() {
+// waitForWithin is like waitFor, with the given timeout. check returns "" once the condition holds, and
+// otherwise a reason, which the failure message includes.
+func (c *Cluster) waitForWithin(timeout time.Duration, what string, check func() (reason string)) bool {
+	reason := ""
+	for limit := time.Now().Add(timeout); time.Now().Before(limit); time.Sleep(100 * time.Millisecond) {
+		if reason = check(); reason == "" {
 			return true
 		}
-		time.Sleep(100 * time.Millisecond)
 	}
-	c.t.Errorf("timed out after %v while waiting for %s", timeout, what)
+	c.t.Errorf("timed out after %v while waiting for %s: %s", timeout, what, reason)
 	return false
 }
 

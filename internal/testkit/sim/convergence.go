@@ -79,8 +79,7 @@ func (c *Cluster) waitForConvergence(h *History) map[ring.Key]vclock.Object {
 	// Try several times, because stale gossip may still mark a member as down long after its
 	// return.
 	for range 3 {
-		if !c.waitFor("convergence", func() bool { final, reason = c.readIfConverged(h); return reason == "" }) {
-			c.t.Errorf("not converged: %s", reason)
+		if !c.waitForWithin(waitTimeout, "convergence", func() string { final, reason = c.readIfConverged(h); return reason }) {
 			return nil
 		}
 		time.Sleep(stableFor)

@@ -63,7 +63,7 @@ func (x *nemesis) partitionBetweenRings() bool {
 	}
 	for limit := time.Now().Add(8 * time.Second); time.Now().Before(limit); time.Sleep(200 * time.Microsecond) {
 		for i := range x.c.machines {
-			if n, _ := x.c.runningNode(i); n == nil || n.View() == nil || n.View().Ring.Stage() != ring.StageSwitching {
+			if r := x.c.ringOf(i); r == nil || r.Stage() != ring.StageSwitching {
 				continue
 			}
 			others := x.otherMachines(i)

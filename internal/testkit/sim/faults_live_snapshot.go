@@ -50,7 +50,7 @@ func (x *nemesis) restoreLiveSnapshot() {
 	x.countFault("live snapshot")
 	start := func(j int) {
 		c.startNode(j)
-		c.waitFor(c.machines[j].name+" to start", func() bool { n, _ := c.runningNode(j); return n != nil && n.View() != nil })
+		c.waitFor(c.machines[j].name+" to start", func() bool { return c.ringOf(j) != nil })
 	}
 	if x.rng.IntN(3) == 0 {
 		x.log("restart the witnesses")

@@ -240,12 +240,9 @@ func (g *registers) finish() LinearizableStats {
 // Every key must then be served again, with versions above those from before.
 func (g *registers) awaitReaping() {
 	g.c.leapClocks(maxClockSkew + requestTableLife)
-	reason := ""
-	if !g.c.waitFor("the reaping of linearizable keys", func() bool { reason = g.findDivergence(true); return reason == "" }) {
-		g.c.t.Error(reason)
-		return
+	if g.c.waitForWithin(waitTimeout, "the reaping of linearizable keys", func() string { return g.findDivergence(true) }) {
+		g.requireService()
 	}
-	g.requireService()
 }
 
 // allowReaping lets the keys without a value become due for reaping, if the history has no other

@@ -118,13 +118,10 @@ func (c *Cluster) handleExit(m *machine, n *node.Node, err error) {
 // removal was accepted. It then marks all active machines as full members. It returns false if the
 // test has failed.
 func (c *Cluster) finishMembershipChanges() bool {
-	reason := ""
-	if !c.waitForWithin(5*waitTimeout, "the ring to settle", func() bool {
+	if !c.waitForWithin(5*waitTimeout, "the ring to settle", func() string {
 		c.retryOperatorTasks()
-		reason = c.checkRingSettled()
-		return reason == ""
+		return c.checkRingSettled()
 	}) {
-		c.t.Error(reason)
 		return false
 	}
 	for _, i := range c.activeMachines() {
@@ -168,7 +165,7 @@ func (c *Cluster) retryOperatorTasks() {
 func (c *Cluster) removeDeadMember(uuid string) {
 	// The first machine may run a new node with the dead member's name, which has no ring yet.
 	active := c.activeMachines()
-	via := active[max(0, slices.IndexFunc(active, func(i int) bool { n, _ := c.runningNode(i); return n != nil && n.View() != nil }))]
+	via := active[max(0, slices.IndexFunc(active, func(i int) bool { return c.ringOf(i) != nil }))]
 	if c.requestChange(via, "/cluster/change", `{"remove":["`+uuid+`"]}`) == changeRefused && c.plan.newBuckets {
 		c.requestChange(via, "/cluster/change", `{"remove":["`+uuid+`"],"force":true}`)
 	}
@@ -194,7 +191,7 @@ func (c *Cluster) wasRejected(i int) bool {
 // returns true.
 func (c *Cluster) anyRingHasMember(match func(ring.Member) bool) bool {
 	for _, i := range c.activeMachines() {
-		if n, _ := c.runningNode(i); n != nil && n.View() != nil && slices.ContainsFunc(n.View().Ring.Members(), match) {
+		if r := c.ringOf(i); r != nil && slices.ContainsFunc(r.Members(), match) {
 			return true
 		}
 	}
@@ -262,11 +259,10 @@ func describeMembers(r *ring.Ring) string {
 func (c *Cluster) logRingChanges(ctx context.Context, logf func(format string, args ...any)) {
 	for last := uint64(1); ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 		for i, m := range c.machines {
-			n, _ := c.runningNode(i)
-			if n == nil || n.View() == nil || n.View().Ring.Version() <= last {
+			r := c.ringOf(i)
+			if r == nil || r.Version() <= last {
 				continue
 			}
-			r := n.View().Ring
 			last = r.Version()
 			c.rings.record(r)
 			logf("%s has ring %d (stage %q; %v; members %s)", m.name, last, r.Stage(), r.Replication(), describeMembers(r))

@@ -198,14 +198,12 @@ func (s *mirrors) mayHaveLostLog() bool {
 	if s.retention == shortRetention || s.hasLossSince(time.Time{}) || s.c.hasStoppedUnsynced.Load() {
 		return true
 	}
+	isGoing := func(m ring.Member) bool {
+		return m.Dead || m.Status == ring.StatusLeaving || m.Status == ring.StatusLeft
+	}
 	for i := range s.c.machines {
-		if n, _ := s.c.runningNode(i); n != nil && n.View() != nil {
-			isGoing := func(m ring.Member) bool {
-				return m.Dead || m.Status == ring.StatusLeaving || m.Status == ring.StatusLeft
-			}
-			if r := n.View().Ring; len(r.Document().Removed) > 0 || slices.ContainsFunc(r.Members(), isGoing) {
-				return true
-			}
+		if r := s.c.ringOf(i); r != nil && (len(r.Document().Removed) > 0 || slices.ContainsFunc(r.Members(), isGoing)) {
+			return true
 		}
 	}
 	return false

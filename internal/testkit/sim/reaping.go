@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"cartwheel/ring"
@@ -104,14 +105,8 @@ func (c *Cluster) watchClocks(h *History, stop <-chan struct{}) {
 			ahead[m.name] = time.Duration(m.clock.offset.Load()) > longTTL-time.Hour
 		}
 		for i := range c.machines {
-			if n, _ := c.runningNode(i); n != nil && n.View() != nil {
-				all := true
-				for _, m := range n.View().Ring.Members() {
-					all = all && ahead[m.Name]
-				}
-				if all {
-					h.longTTLExpired.Store(true)
-				}
+			if r := c.ringOf(i); r != nil && !slices.ContainsFunc(r.Members(), func(m ring.Member) bool { return !ahead[m.Name] }) {
+				h.longTTLExpired.Store(true)
 			}
 		}
 		select {

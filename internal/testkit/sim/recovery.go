@@ -181,13 +181,11 @@ func (r *recovery) waitForConvergence() (current contents, ok bool) {
 	if !r.c.finishMembershipChanges() {
 		return nil, false
 	}
-	reason := ""
-	converged := func() bool { current, reason = r.readIfConverged(); return reason == "" }
+	converged := func() (reason string) { current, reason = r.readIfConverged(); return reason }
 	// Check twice, so that gossip has time to spread the latest restart and data-loss report.
 	for range 2 {
 		time.Sleep(3 * time.Second)
 		if !r.c.waitForWithin(3*waitTimeout, "convergence", converged) {
-			r.c.t.Error(reason)
 			return nil, false
 		}
 	}
@@ -378,7 +376,7 @@ func (r *recovery) setProps(bucket string, values map[string]any) bool {
 // runningMember returns a random machine whose node is running and has a ring. If there is none, it
 // returns the first active machine.
 func (r *recovery) runningMember() int {
-	running := slices.DeleteFunc(r.c.activeMachines(), func(i int) bool { n, _ := r.c.runningNode(i); return n == nil || n.View() == nil })
+	running := slices.DeleteFunc(r.c.activeMachines(), func(i int) bool { return r.c.ringOf(i) == nil })
 	if len(running) == 0 {
 		return r.c.activeMachines()[0]
 	}

@@ -260,8 +260,8 @@ func (x *nemesis) connectOnlyLeader() bool {
 func (x *nemesis) separateLatestRing() bool {
 	active := x.c.activeMachines()
 	informed := slices.DeleteFunc(slices.Clone(active), func(i int) bool {
-		n, _ := x.c.runningNode(i)
-		return n == nil || n.View() == nil || n.View().Ring.Version() < x.c.rings.latest().Version()
+		r := x.c.ringOf(i)
+		return r == nil || r.Version() < x.c.rings.latest().Version()
 	})
 	if len(informed) == len(active) {
 		return false
