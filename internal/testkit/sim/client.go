@@ -71,7 +71,7 @@ func (s *kvClient) randomOptions() quorum.Options {
 	if s.c.plan.isReplicationHistory() {
 		return s.c.withReplicationQuorums(o, s.rng)
 	}
-	setSloppy(&o, s.style == sloppyQuorums || s.style == ownerMajorities)
+	o.Sloppy = s.style == sloppyQuorums || s.style == ownerMajorities
 	if s.style == ownerMajorities {
 		o.PR, o.PW, o.RepairBefore = quorum.LevelQuorum, quorum.LevelQuorum, true
 		return o

@@ -217,7 +217,7 @@ func (h *History) checkListing(q listing.Query, names []string) string {
 func (l *listClient) checkConverged(final map[ring.Key]vclock.Object) {
 	var want []string
 	for key, o := range final {
-		if key.Bucket == clientKey(0).Bucket && l.c.plan.isLive(o) {
+		if key.Bucket == clientKey(0).Bucket && len(shownValues(o, l.c.plan.lastWriteWins)) > 0 {
 			want = append(want, key.Key)
 		}
 	}

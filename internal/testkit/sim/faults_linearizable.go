@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"slices"
 	"time"
 
 	"cartwheel/ring"
@@ -16,15 +15,9 @@ var registerFaults = []fault{
 
 // separate heals all links, and then cuts the given machines off from the others.
 func (x *nemesis) separate(machines ...int) {
-	var others []int
-	for i := range x.c.machines {
-		if !slices.Contains(machines, i) {
-			others = append(others, i)
-		}
-	}
 	x.healLinks()
-	x.log("partition the network into %v and %v", x.hostsOf(machines), x.hostsOf(others))
-	x.c.net.Partition(x.hostsOf(machines), x.hostsOf(others))
+	x.log("cut %v off from the other machines", x.hostsOf(machines))
+	x.c.isolateMachines(machines...)
 }
 
 // loseDataWithStaleOwner lets one member miss writes, and deletes the store of another member. It

@@ -70,15 +70,10 @@ func (x *nemesis) hangDisk() bool {
 	if !x.claimRunning(i) {
 		return false
 	}
-	m, duration, rest, rng := x.c.machines[i], commitTimeout+time.Second+x.randomDuration(3), x.randomDuration(6), x.forkRNG()
+	m, duration, rest := x.c.machines[i], commitTimeout+time.Second+x.randomDuration(3), x.randomDuration(6)
 	x.log("the disk of %s hangs for %v", m.host, duration)
 	m.disk.hangFor(duration)
-	x.wg.Go(func() {
-		defer x.releaseMachine(i)
-		time.Sleep(duration + rest)
-		m.disk.hangFor(0)
-		x.restartAfterDiskFault(i, rng)
-	})
+	x.restartAfterDiskFault(i, duration+rest, func() { m.disk.hangFor(0) })
 	return true
 }
 
@@ -90,7 +85,7 @@ func (x *nemesis) failDisk() bool {
 	if !x.claimRunning(i) {
 		return false
 	}
-	m, duration, how, rng := x.c.machines[i], time.Second+x.randomDuration(7), commitFailure(x.rng.IntN(3)), x.forkRNG()
+	m, duration, how := x.c.machines[i], time.Second+x.randomDuration(7), commitFailure(x.rng.IntN(3))
 	// Here noFailure selects a full disk. Avoid that for a node that may exit by itself: a store
 	// that closes on a full disk leaves Badger open until the process exits, and all simulated
 	// nodes share one process.
@@ -104,12 +99,9 @@ func (x *nemesis) failDisk() bool {
 	} else {
 		m.disk.failNext(how)
 	}
-	x.wg.Go(func() {
-		defer x.releaseMachine(i)
-		time.Sleep(duration)
+	x.restartAfterDiskFault(i, duration, func() {
 		m.disk.restoreSpace()
 		m.disk.failNext(noFailure)
-		x.restartAfterDiskFault(i, rng)
 	})
 	return true
 }
@@ -139,27 +131,31 @@ func (x *nemesis) unplugRandomDisk() bool {
 	if !x.claimRunning(i) {
 		return false
 	}
-	m, duration, rng := x.c.machines[i], time.Second+x.randomDuration(7), x.forkRNG()
+	m, duration := x.c.machines[i], time.Second+x.randomDuration(7)
 	x.log("the disk of %s is unavailable for %v", m.host, duration)
 	if err := unplugDisk(m.dir); err != nil {
 		x.c.t.Errorf("unplug the disk of %s: %v", m.host, err)
 	}
-	x.wg.Go(func() {
-		defer x.releaseMachine(i)
-		time.Sleep(duration)
+	x.restartAfterDiskFault(i, duration, func() {
 		if err := replugDisk(m.dir); err != nil {
 			x.c.t.Errorf("plug in the disk of %s: %v", m.host, err)
 		}
-		x.restartAfterDiskFault(i, rng)
 	})
 	return true
 }
 
-// restartAfterDiskFault restarts a node whose store may be in read-only mode. It chooses at random
-// between a power cut and a graceful stop.
-func (x *nemesis) restartAfterDiskFault(i int, rng *rand.Rand) {
-	x.takeDown(i, rng.IntN(2) == 0, rng)
-	x.c.startNode(i)
+// restartAfterDiskFault calls repair in the background after the given time, and then restarts the node,
+// whose store may be in read-only mode. It chooses at random between a power cut and a graceful stop.
+// Finally, it releases the caller's claim on the machine.
+func (x *nemesis) restartAfterDiskFault(i int, after time.Duration, repair func()) {
+	rng := x.forkRNG()
+	x.wg.Go(func() {
+		defer x.releaseMachine(i)
+		time.Sleep(after)
+		repair()
+		x.takeDown(i, rng.IntN(2) == 0, rng)
+		x.c.startNode(i)
+	})
 }
 
 // loseData destroys durable data on a random node, either the whole store or one record, and

@@ -32,6 +32,20 @@ func (c *Cluster) setLinks(host string, l memnet.Link) {
 	}
 }
 
+// isolateMachines cuts the links between the given machines and all other machines. Clients can
+// still reach both sides.
+func (c *Cluster) isolateMachines(machines ...int) {
+	var inside, outside []string
+	for i, m := range c.machines {
+		if slices.Contains(machines, i) {
+			inside = append(inside, m.host)
+		} else {
+			outside = append(outside, m.host)
+		}
+	}
+	c.net.Partition(inside, outside)
+}
+
 // healLinks restores all cut links, except those of the long network partition.
 func (x *nemesis) healLinks() {
 	x.mu.Lock()

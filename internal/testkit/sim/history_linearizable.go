@@ -46,9 +46,7 @@ func (s *LinearizableStats) add(p LinearizableStats) {
 	if s.Exemptions == nil {
 		s.Exemptions = map[string]int{}
 	}
-	for reason, n := range p.Exemptions {
-		s.Exemptions[reason] += n
-	}
+	addCounts(s.Exemptions, p.Exemptions)
 }
 
 func (s LinearizableStats) String() string {

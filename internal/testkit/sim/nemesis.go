@@ -135,18 +135,23 @@ func (x *nemesis) injectRandomFault() {
 // injectFrom picks a fault from the table by weight, and injects it. It does nothing if the plan
 // excludes that fault, or if the fault is not possible at the moment.
 func (x *nemesis) injectFrom(table []fault) {
-	total := 0
-	for _, f := range table {
-		total += f.weight
-	}
-	roll := x.rng.IntN(total)
-	i := slices.IndexFunc(table, func(f fault) bool { roll -= f.weight; return roll < 0 })
-	if table[i].scope == scopeDisk && x.plan.noRestarts || table[i].scope == scopeNetwork && len(x.c.machines) == 1 {
+	f := pickByWeight(x.rng, table, func(f fault) int { return f.weight })
+	if f.scope == scopeDisk && x.plan.noRestarts || f.scope == scopeNetwork && len(x.c.machines) == 1 {
 		return
 	}
-	if table[i].inject(x) {
-		x.countFault(table[i].name)
+	if f.inject(x) {
+		x.countFault(f.name)
 	}
+}
+
+// pickByWeight returns a random entry of the table. It draws exactly one random number.
+func pickByWeight[T any](rng *rand.Rand, table []T, weight func(T) int) T {
+	total := 0
+	for _, e := range table {
+		total += weight(e)
+	}
+	roll := rng.IntN(total)
+	return table[slices.IndexFunc(table, func(e T) bool { roll -= weight(e); return roll < 0 })]
 }
 
 // countFault adds one to the number of times that the named fault was injected.

@@ -2,18 +2,14 @@ package sim
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"cartwheel/client"
 )
 
-// pairScenarios lists the scenarios of a pair history. Each starts with a converged cluster that has between
-// minSize and maxSize members. weight is its relative probability.
-var pairScenarios = []struct {
-	name                     string
-	weight, minSize, maxSize int
-	run                      func(*pairs)
-}{
+// pairScenarios lists the scenarios of a pair history.
+var pairScenarios = []scenario[pairs]{
 	{"growth", 10, 1, 1, (*pairs).grow},
 	{"bucket drop", 2, 1, pairMachines, func(p *pairs) { p.runClientsDuring(p.disturb, p.dropBuckets) }},
 	{"restore", 2, 1, pairMachines, (*pairs).restore},
@@ -23,14 +19,9 @@ var pairScenarios = []struct {
 }
 
 func (p *pairs) runRandomScenario() {
-	var candidates []int
 	members := len(p.operator.c.activeMachines())
-	for i, s := range pairScenarios {
-		for n := 0; n < s.weight && members >= s.minSize && members <= s.maxSize; n++ {
-			candidates = append(candidates, i)
-		}
-	}
-	s := pairScenarios[candidates[p.rng.IntN(len(candidates))]]
+	suitable := slices.DeleteFunc(slices.Clone(pairScenarios), func(s scenario[pairs]) bool { return members < s.minSize || members > s.maxSize })
+	s := pickByWeight(p.rng, suitable, func(s scenario[pairs]) int { return s.weight })
 	p.operator.log("== scenario %q, with %d members", s.name, members)
 	p.operator.out.Faults[s.name]++
 	s.run(p)
@@ -54,7 +45,7 @@ func (p *pairs) disturb() {
 		r.crashMember(victim)
 		defer r.c.startNode(victim)
 	} else {
-		r.isolateMachines(victim)
+		r.c.isolateMachines(victim)
 		defer r.c.net.HealAll()
 	}
 	time.Sleep(time.Duration(2+p.rng.IntN(4)) * time.Second)
@@ -92,20 +83,11 @@ func (p *pairs) dropBuckets() {
 	})
 }
 
-// backUp writes a backup, and returns its directory.
-func (p *pairs) backUp() string {
-	dir, err := p.operator.backUp()
-	if err != nil {
-		p.t.Errorf("back up: %v", err)
-	}
-	return dir
-}
-
 // restore restores a backup that is a few seconds old while the clients run, sometimes to undo a drop.
 func (p *pairs) restore() {
 	p.runClientsDuring(func() {
 		time.Sleep(2 * time.Second)
-		dir, revive := p.backUp(), p.rng.IntN(2) == 0
+		dir, revive := p.operator.mustBackUp(), p.rng.IntN(2) == 0
 		if p.disturb(); p.rng.IntN(2) == 0 {
 			p.dropBuckets()
 		}
@@ -121,7 +103,7 @@ func (p *pairs) restore() {
 // restoreElsewhere replaces the cluster with a new one that starts from a backup. Only the lock is used
 // between the backup and the restore, so the new cluster must have every element.
 func (p *pairs) restoreElsewhere() {
-	r, dir := p.operator, p.backUp()
+	r, dir := p.operator, p.operator.mustBackUp()
 	if len(r.c.activeMachines()) > 1 {
 		p.loseStore() // The fencing tokens then leap far beyond those in the backup.
 	}

@@ -8,7 +8,6 @@ import (
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/storage"
-	"cartwheel/vclock"
 )
 
 // Workload selects the clients of a history.
@@ -172,16 +171,6 @@ func (p plan) nValOf(key ring.Key) int {
 		return ring.DefaultN
 	}
 	return p.nval
-}
-
-// isLive reports whether a read of the object would return a value now.
-func (p plan) isLive(o vclock.Object) bool {
-	if o = o.At(time.Now()); p.lastWriteWins {
-		winner, ok := o.Winner()
-		return ok && !winner.Deleted
-	}
-	shown := o.Shown()
-	return len(shown) > 0 && !shown[0].Deleted
 }
 
 func (p plan) durabilityOf(machine int) storage.Durability {

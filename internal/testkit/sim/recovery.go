@@ -108,13 +108,8 @@ func runRecovery(t testing.TB, seed uint64, workload Workload) Outcome {
 // runRandomScenario picks a scenario by weight among those that suit the current number of members,
 // and runs it.
 func (r *recovery) runRandomScenario() {
-	total := 0
-	for _, e := range scenarios {
-		total += e.weight
-	}
 	for {
-		roll := r.rng.IntN(total)
-		e := scenarios[slices.IndexFunc(scenarios, func(e scenario) bool { roll -= e.weight; return roll < 0 })]
+		e := pickByWeight(r.rng, scenarios, func(e scenario[recovery]) int { return e.weight })
 		if r.c.plan.workload == Linearizable && slices.Contains(ordinaryScenarios, e.name) {
 			continue
 		}

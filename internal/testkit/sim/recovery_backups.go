@@ -37,20 +37,23 @@ func (r *recovery) backUp() (dir string, err error) {
 	return dir, r.newBackupJob().Backup(context.Background(), dir, "")
 }
 
-// mustBackUp writes a backup and appends it to r.backups. It fails the test if the backup fails.
-func (r *recovery) mustBackUp() {
+// mustBackUp writes a backup, appends it to r.backups, and returns its directory. It fails the test if the backup fails.
+func (r *recovery) mustBackUp() string {
 	dir, err := r.backUp()
 	if err != nil {
 		r.c.t.Errorf("back up: %v", err)
-		return
+	} else {
+		r.backups = append(r.backups, dir)
 	}
-	r.backups = append(r.backups, dir)
+	return dir
 }
 
 // restoreBackup restores the backup in dir without throttling. With revive, it also brings back
-// keys that were deleted after the backup. It fails the test if the restore fails.
-func (r *recovery) restoreBackup(dir string, revive bool) {
-	j := r.newBackupJob()
+// keys that were deleted after the backup. It fails the test if the restore fails. It returns the
+// outcomes of the keys that the restore has listed, by path.
+func (r *recovery) restoreBackup(dir string, revive bool) map[string]backup.Outcome {
+	j, listed := r.newBackupJob(), map[string]backup.Outcome{}
+	j.OnKey = func(o backup.Outcome, path string) error { listed[path] = o; return nil }
 	if j.Revive, j.Fast = revive, true; revive {
 		r.c.registers.exempt(exemptRevive)
 	}
@@ -58,12 +61,13 @@ func (r *recovery) restoreBackup(dir string, revive bool) {
 		r.c.t.Errorf("restore %s: %v", dir, err)
 	}
 	r.log("restored %s (revive: %v): %v", filepath.Base(dir), revive, j.Progress().Counts)
+	return listed
 }
 
 // restoreOldBackup is the scenario that restores an old backup into a cluster that has lost
 // nothing. The restore must not change any key.
 func (r *recovery) restoreOldBackup() {
-	r.runClientsDuring(r.mustBackUp)
+	r.runClientsDuring(func() { r.mustBackUp() })
 	r.runClientsFor(2 * time.Second)
 	r.expireAndReap(r.runningMember())
 	if len(r.backups) > 0 {
@@ -207,7 +211,7 @@ func (r *recovery) rollBackOneMember() {
 	r.typed.recordStaleStore()
 	r.mayReportLoss = r.mayHaveSoleReplica()
 	if alone {
-		r.isolateMachines(s.machine)
+		r.c.isolateMachines(s.machine)
 	}
 	r.runClientsDuring(func() {
 		r.c.startNode(s.machine)

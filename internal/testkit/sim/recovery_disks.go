@@ -14,12 +14,8 @@ func (r *recovery) fillDisks() {
 	victims := r.randomMembers([]int{1, 2, recoveryMachines}[r.rng.IntN(3)])
 	for _, i := range victims {
 		r.c.machines[i].disk.limitSpace(r.c.reserveBytes(i) - 4096)
+		defer r.c.machines[i].disk.restoreSpace()
 	}
-	defer func() {
-		for _, i := range victims {
-			r.c.machines[i].disk.restoreSpace()
-		}
-	}()
 	time.Sleep(2 * time.Second) // a node checks its free space once a second
 	action := r.rng.IntN(5)
 	r.log("the disks of machines %v are full, action %d", victims, action)

@@ -16,14 +16,14 @@ import (
 
 // scenario is a failure together with the operator's response to it. It starts with a converged
 // cluster that has between minSize and maxSize members. weight is its relative probability.
-type scenario struct {
+type scenario[T any] struct {
 	name             string
 	weight           int
 	minSize, maxSize int
-	run              func(*recovery)
+	run              func(*T)
 }
 
-var scenarios = []scenario{
+var scenarios = []scenario[recovery]{
 	{"growth", 2, 1, recoveryMachines - 2, func(r *recovery) { r.keepSnapshot(); r.growCluster() }},
 	{"rollback of one member", 4, 1, recoveryMachines - 2, (*recovery).rollBackOneMember},
 	{"rollback and restore", 2, 1, 3, (*recovery).rollBackAndRestore},
@@ -85,20 +85,6 @@ func (r *recovery) freeMachines() (free []int) {
 	return free
 }
 
-// isolateMachines cuts the links between the given machines and all other machines. Clients can
-// still reach both sides.
-func (r *recovery) isolateMachines(machines ...int) {
-	var inside, outside []string
-	for i, m := range r.c.machines {
-		if slices.Contains(machines, i) {
-			inside = append(inside, m.host)
-		} else {
-			outside = append(outside, m.host)
-		}
-	}
-	r.c.net.Partition(inside, outside)
-}
-
 // growCluster adds one or two members while the clients run, and waits for the rebalancing.
 func (r *recovery) growCluster() {
 	r.runClientsDuring(func() {
@@ -130,7 +116,7 @@ func (r *recovery) removeDeadMembers() {
 	}
 	// In a cluster of two, the survivor may have no vote, and then only --force works.
 	mustPass := len(victims) == 1 && !r.mayHaveSoleReplica() && len(r.c.activeMachines()) > 2
-	r.isolateMachines(victims...)
+	r.c.isolateMachines(victims...)
 	r.runClientsFor(time.Duration(1+r.rng.IntN(8)) * time.Second)
 	r.mirrors.recordLoss()
 	var uuids, dirs []string
@@ -239,7 +225,7 @@ func (r *recovery) corruptDisks() {
 	}
 	victims := r.randomVictims(1 + r.rng.IntN(2))
 	r.mayReportLoss = r.mayHaveSoleReplica() || len(victims) > 1
-	r.isolateMachines(victims...)
+	r.c.isolateMachines(victims...)
 	r.runClientsFor(2 * time.Second)
 	r.exemptIfMajority(victims)
 	for _, i := range victims {

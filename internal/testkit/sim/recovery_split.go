@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"cartwheel/internal/data/backup"
 	"cartwheel/ring"
 )
 
@@ -93,12 +92,7 @@ func (r *recovery) writeProbes(probes []probe, value string, via int) {
 
 // restoreAndCheck restores a backup, and checks the probes. values names the requests that the cluster or the backup has seen.
 func (r *recovery) restoreAndCheck(dir string, probes []probe, values ...string) {
-	j, listed := r.newBackupJob(), map[string]backup.Outcome{}
-	j.Fast, j.OnKey = true, func(o backup.Outcome, path string) error { listed[path] = o; return nil }
-	if err := j.Restore(context.Background(), dir); err != nil {
-		r.c.t.Errorf("restore %s: %v", dir, err)
-	}
-	r.log("restored %s: %v", dir, j.Progress().Counts)
+	listed := r.restoreBackup(dir, false)
 	for _, p := range probes {
 		method, path, _ := p.request(http.MethodGet, "")
 		status, text := r.c.sendRequest(r.runningMember(), method, path, "")
@@ -151,7 +145,7 @@ func (r *recovery) splitByMistake() {
 	for _, i := range other {
 		r.c.machines[i].setIntent(intentAbsent)
 	}
-	r.isolateMachines(other...)
+	r.c.isolateMachines(other...)
 	if !r.removeSide(other, uuids[:size]) || isMutual && !r.removeSide(kept, uuids[size:]) {
 		return
 	}

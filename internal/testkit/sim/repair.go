@@ -8,7 +8,6 @@ import (
 	"cartwheel/antientropy"
 	"cartwheel/internal/nodeparts"
 	"cartwheel/node"
-	"cartwheel/quorum"
 )
 
 // This file configures and inspects the repair mechanisms of a node.
@@ -22,9 +21,6 @@ func configureRepair(cfg *node.Config, p plan) {
 	}
 	cfg.AntiEntropy = antientropy.Config{Interval: 2 * time.Second, Pause: 300 * time.Millisecond, CallTimeout: 3 * time.Second}
 }
-
-// setSloppy sets whether fallback nodes count towards the quorums.
-func setSloppy(o *quorum.Options, sloppy bool) { o.Sloppy = sloppy }
 
 // pendingRepairs describes why the node's replicas are not in sync yet. It returns "" if they are
 // in sync.
