@@ -26,8 +26,8 @@ func renderCheck(p output.Palette, r *check.Report, path string) string {
 	operations := 0
 	for _, w := range r.Workloads {
 		operations += w.Operations
-		row := output.Cells(w.Name, number(w.Operations), number(w.OK), number(w.Unknown), number(w.Failed),
-			number(w.Writes), number(w.Acknowledged), number(w.Keys), number(w.Violations))
+		row := output.Cells(w.Name, strconv.Itoa(w.Operations), strconv.Itoa(w.OK), strconv.Itoa(w.Unknown), strconv.Itoa(w.Failed),
+			strconv.Itoa(w.Writes), strconv.Itoa(w.Acknowledged), strconv.Itoa(w.Keys), strconv.Itoa(w.Violations))
 		if w.Violations > 0 {
 			row[len(row)-1].Colour = p.Bad
 		}
@@ -106,9 +106,6 @@ func checkSummary(p output.Palette, r *check.Report, operations int) string {
 	}
 	return p.Bad.Sprintf("not clean: %s", strings.Join(kinds, ", ")) + what
 }
-
-// number formats n in decimal.
-func number(n int) string { return strconv.Itoa(n) }
 
 // showCheckProgress displays the progress of a check on w until stop is called.
 func showCheckProgress(w io.Writer, progress func() check.Progress) (stop func()) {

@@ -1,6 +1,7 @@
 package output
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -18,20 +19,12 @@ func Plural[N int | int64 | uint64](n N, noun string) string {
 func Partitions(n int) string { return Plural(n, "partition") }
 
 // OrDash returns s, or "-" if s is empty.
-func OrDash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
+func OrDash(s string) string { return cmp.Or(s, "-") }
 
 // ShortID returns the first eight bytes of an identifier such as a UUID.
 func ShortID(id string) string {
 	const maxLen = 8
-	if len(id) <= maxLen {
-		return id
-	}
-	return id[:maxLen]
+	return id[:min(len(id), maxLen)]
 }
 
 // Printable escapes all unprintable characters in s, including newlines and tabs, as in a Go string

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/backup/archive"
@@ -176,16 +177,15 @@ func (j *Job) sendWithWatchdog(ctx context.Context, endpoint string, r request) 
 		return j.sendOnce(ctx, endpoint, r)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	var watching sync.WaitGroup
-	defer watching.Wait()
 	defer cancel(nil)
-	watching.Go(func() {
+	stop := concurrent.Start(ctx, func(ctx context.Context) {
 		for timeutil.Sleep(ctx, pingInterval) == nil {
 			if j.isUnresponsive(ctx, endpoint) {
 				cancel(errUnresponsive)
 			}
 		}
 	})
+	defer stop()
 	return j.sendOnce(ctx, endpoint, r)
 }
 

@@ -3,7 +3,7 @@ package staleness
 import (
 	"bytes"
 	"fmt"
-	"sort"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -87,7 +87,7 @@ func (t *tally) merge(o *tally) {
 // nearestDelay returns the index of the element of delays that is closest to elapsed. The delays
 // must be in ascending order.
 func nearestDelay(delays []time.Duration, elapsed time.Duration) int {
-	i := sort.Search(len(delays), func(i int) bool { return delays[i] >= elapsed })
+	i, _ := slices.BinarySearch(delays, elapsed)
 	if i == len(delays) || i > 0 && elapsed-delays[i-1] < delays[i]-elapsed {
 		i--
 	}
