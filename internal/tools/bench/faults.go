@@ -29,7 +29,7 @@ type fault struct {
 // affectedNodes returns the nodes that a kind of fault affects. That is the last node, except that "partition" affects
 // the last zone, or the largest possible minority of a cluster without zones. The choice is the same for every
 // configuration, so that the results are comparable.
-func affectedNodes(kind string, cluster control.State) (names []string) {
+func affectedNodes(kind string, cluster control.State) []string {
 	count := 1
 	if kind == "partition" {
 		if zones := cluster.Zones(); len(zones) > 1 {
@@ -37,10 +37,7 @@ func affectedNodes(kind string, cluster control.State) (names []string) {
 		}
 		count = max((len(cluster.Nodes)-1)/2, 1)
 	}
-	for _, n := range cluster.Nodes[len(cluster.Nodes)-count:] {
-		names = append(names, n.Name)
-	}
-	return names
+	return cluster.NodeNames()[len(cluster.Nodes)-count:]
 }
 
 // planFault returns the steps that inject and undo a kind of fault.

@@ -159,9 +159,7 @@ func newFaultInjector(ctx context.Context, r *Run) (*faultInjector, error) {
 		controller.Close()
 		return nil, fmt.Errorf("check: query the chaos controller: %w", err)
 	}
-	for _, n := range state.Nodes {
-		c.nodes = append(c.nodes, n.Name)
-	}
+	c.nodes = state.NodeNames()
 	slices.Sort(c.nodes)
 	if len(c.nodes) < 2 {
 		controller.Close()

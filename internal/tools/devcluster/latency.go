@@ -104,7 +104,7 @@ func planSlow(current control.State, r control.Request) (plan, error) {
 	next.slow = replaceSorted(next.slow, node, delay > 0, func(a, b control.SlowNode) int {
 		return numberOf(a.Node) - numberOf(b.Node)
 	})
-	return plan{cuts: current.Cuts, latency: &next, nodesToSync: nodeNames(current)}, nil
+	return plan{cuts: current.Cuts, latency: &next, nodesToSync: current.NodeNames()}, nil
 }
 
 // planPreset plans replacing the latency preset. The delays that were added to the preset remain.
@@ -122,7 +122,7 @@ func planPreset(current control.State, r control.Request) (plan, error) {
 	}
 	next := latencyOf(current)
 	next.preset = preset
-	return plan{cuts: current.Cuts, latency: &next, nodesToSync: nodeNames(current)}, nil
+	return plan{cuts: current.Cuts, latency: &next, nodesToSync: current.NodeNames()}, nil
 }
 
 // replaceSorted returns a sorted copy of list without the element that compares equal to item. If add is true, the copy

@@ -64,7 +64,7 @@ func planOperation(current control.State, operation string, r control.Request) (
 		if r != (control.Request{KeepDelays: r.KeepDelays}) {
 			return plan{}, wrongFields
 		}
-		p := plan{cuts: []control.Cut{}, nodesToSync: nodeNames(current)}
+		p := plan{cuts: []control.Cut{}, nodesToSync: current.NodeNames()}
 		if !r.KeepDelays {
 			p.latency = &latency{preset: current.Latency}
 		}
@@ -141,7 +141,7 @@ func planCut(current control.State, r control.Request) (plan, error) {
 		p.cuts = append(p.cuts, linksBetween(to, from)...)
 		p.nodesToSync = slices.Concat(from, to)
 	}
-	order := nodeNames(current)
+	order := current.NodeNames()
 	slices.SortFunc(p.cuts, func(a, b control.Cut) int {
 		return cmp.Or(slices.Index(order, a.From)-slices.Index(order, b.From), slices.Index(order, a.To)-slices.Index(order, b.To))
 	})
@@ -169,13 +169,6 @@ func findNode(current control.State, name string) (control.Node, error) {
 			current.Nodes[0].Name, current.Nodes[len(current.Nodes)-1].Name)
 	}
 	return current.Nodes[i], nil
-}
-
-func nodeNames(s control.State) (all []string) {
-	for _, n := range s.Nodes {
-		all = append(all, n.Name)
-	}
-	return all
 }
 
 // blockedPeers returns the addresses of the peers to which the named node's link is cut.

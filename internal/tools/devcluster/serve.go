@@ -59,7 +59,7 @@ func (c *cluster) controlHandler(addr string) http.Handler {
 	for _, m := range c.members {
 		addresses[m.name] = m.http
 	}
-	front := ui.NewProxy(nodeNames(c.state()), addresses, c.tlsConfig)
+	front := ui.NewProxy(c.state().NodeNames(), addresses, c.tlsConfig)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		originErr := checkSameOrigin(r, hosts)
 		isControlPath := r.URL.Path == "/" || r.URL.Path == "/chaos" || strings.HasPrefix(r.URL.Path, "/chaos/")

@@ -91,6 +91,14 @@ func (s State) NodesIn(zone string) (names []string) {
 	return names
 }
 
+// NodeNames returns the names of all nodes in a new slice, in the order of s.Nodes.
+func (s State) NodeNames() (names []string) {
+	for _, n := range s.Nodes {
+		names = append(names, n.Name)
+	}
+	return names
+}
+
 // Node is one node of the cluster.
 type Node struct {
 	Name  string `json:"name"`
