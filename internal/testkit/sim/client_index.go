@@ -241,15 +241,15 @@ func (s *indexClient) checkConverged(keys []ring.Key) {
 func (s *indexClient) compareWith(want []indexHit, via int, p *indexPage) bool {
 	var got []indexHit
 	for more := true; more; {
-		var err error
 		// Retry, because an index may have to be declared and built, and stale gossip may mark a member as down.
-		if !s.c.waitFor("a query to succeed after convergence", func() bool {
-			if err = s.send(via, p); errors.Is(err, index.ErrUndeclared) {
+		if !s.c.retry("a query to succeed after convergence", func() error {
+			err := s.send(via, p)
+			if errors.Is(err, index.ErrUndeclared) {
 				err = errors.Join(err, s.declare(via, p.bucket, true))
 			}
-			return err == nil
+			return err
 		}) {
-			s.c.t.Errorf("%v: %v", p, err)
+			s.c.t.Errorf("%v has failed", p)
 			return false
 		}
 		if got, more = append(got, p.hits...), p.isFull(); more {

@@ -308,6 +308,16 @@ func (c *Cluster) waitForWithin(timeout time.Duration, what string, check func()
 	return false
 }
 
+// retry repeats a request until it succeeds. After waitTimeout, it fails the test with the last error and returns false.
+func (c *Cluster) retry(what string, request func() error) bool {
+	return c.waitForWithin(waitTimeout, what, func() string {
+		if err := request(); err != nil {
+			return "last error: " + errorWithCauses(err)
+		}
+		return ""
+	})
+}
+
 // totalStats returns the sum of the repair statistics of the running and the stopped nodes.
 func (c *Cluster) totalStats() RepairStats {
 	c.mu.Lock()

@@ -170,18 +170,15 @@ func (g *registers) requireService() bool {
 			write.Kind = linearizable.Delete
 		}
 		for _, r := range []linearizable.Request{{Key: key}, write} {
-			var err error
-			if !g.c.waitFor(fmt.Sprintf("key %s to be served again", key), func() bool {
+			if !g.c.retry(fmt.Sprintf("key %s to serve %v again", key, r), func() error {
 				if r.Kind == linearizable.Put {
 					r.Value = fmt.Sprint("last-", g.history.Count(key))
 				}
 				op := g.history.Begin(registerClientCount, r)
-				var result linearizable.Result
-				result, err = g.c.attempt(active[i%len(active)], casRequest(r), r.Expires)
+				result, err := g.c.attempt(active[i%len(active)], casRequest(r), r.Expires)
 				op.Record(result)
-				return err == nil
+				return err
 			}) {
-				g.c.t.Errorf("key %s: %v: %v", key, r, err)
 				return false
 			}
 		}

@@ -100,16 +100,7 @@ func (p *pairs) createBuckets() bool {
 		c.createBucketType(lockBucket.Type,
 			fmt.Sprintf(`{"props":{"consistent":true,"ttl":%v,"resolve":%q}}`, min(p.ttl, lockBucketTTL).Seconds(), p.resolve)) &&
 		p.operator.setProps(documentBucket.Name, map[string]any{"ttl": p.ttl.Seconds(), "resolve": p.resolve, "changes": longRetention}) &&
-		p.retry("the declaration of the index", func() error { return p.declareIndex(true) })
-}
-
-// retry repeats a request until it succeeds. After a timeout, it fails the test and returns false.
-func (p *pairs) retry(what string, request func() error) bool {
-	var err error
-	if !p.operator.c.waitFor(what, func() bool { err = request(); return err == nil }) {
-		p.t.Errorf("last error: %v", err)
-	}
-	return err == nil
+		c.retry("the declaration of the index", func() error { return p.declareIndex(true) })
 }
 
 // record calls update with p.mu held.

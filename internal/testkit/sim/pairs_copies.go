@@ -89,7 +89,7 @@ func (p *pairs) catchUp(f *feedCopy) (map[string][]int, error) {
 // checkConverged waits for convergence. Every feature must then work, and the index and the feed must agree with
 // reads, also for a client that has been disconnected since an earlier scenario. It returns false if the test has failed.
 func (p *pairs) checkConverged() bool {
-	if _, ok := p.operator.waitForConvergence(); !ok || !p.retry("equal replicas of the documents", p.compareReplicas) {
+	if _, ok := p.operator.waitForConvergence(); !ok || !p.operator.c.retry("equal replicas of the documents", p.compareReplicas) {
 		return false
 	}
 	p.compareWithReads(featureIndexes, "the index", p.query)
@@ -102,12 +102,12 @@ func (p *pairs) checkConverged() bool {
 	p.checkpoints = append(p.checkpoints, p.follower.clone())
 	for _, s := range p.sessions {
 		for _, key := range append(p.documentKeys(), setBucket.Key("set")) {
-			p.retry("a read in "+s.name, func() error { _, err := s.read(key); return err })
+			p.operator.c.retry("a read in "+s.name, func() error { _, err := s.read(key); return err })
 		}
 	}
 	ctx, cancel := context.WithTimeout(p.t.Context(), 2*lockLease)
 	defer cancel()
-	p.retry("the lock to be free", func() error { return p.holdLock(ctx, p.admin, 0) })
+	p.operator.c.retry("the lock to be free", func() error { return p.holdLock(ctx, p.admin, 0) })
 	return !p.t.Failed()
 }
 
@@ -129,7 +129,7 @@ func (p *pairs) compareReplicas() error {
 func (p *pairs) compareWithReads(feature, name string, fetch func() (map[string][]int, error)) {
 	var got map[string][]int
 	before := p.readDocuments()
-	if !p.retry(name, func() (err error) { got, err = fetch(); return err }) {
+	if !p.operator.c.retry(name, func() (err error) { got, err = fetch(); return err }) {
 		return
 	}
 	after := p.readDocuments()
@@ -146,7 +146,7 @@ func (p *pairs) compareWithReads(feature, name string, fetch func() (map[string]
 func (p *pairs) readDocuments() map[string]shown {
 	reads := map[string]shown{}
 	for _, key := range p.documentKeys() {
-		p.retry("a read of "+key.Key, func() (err error) { reads[key.Key], err = p.read(p.admin, key, "quorum"); return err })
+		p.operator.c.retry("a read of "+key.Key, func() (err error) { reads[key.Key], err = p.read(p.admin, key, "quorum"); return err })
 	}
 	return reads
 }

@@ -71,7 +71,7 @@ func (p *pairs) grow() {
 func (p *pairs) dropBuckets() {
 	p.under(withDrop, func() {
 		for _, bucket := range []client.Bucket{lockBucket, documentBucket, setBucket} {
-			p.retry("the drop of "+bucket.Name, func() error {
+			p.operator.c.retry("the drop of "+bucket.Name, func() error {
 				start := time.Now()
 				dropped, err := p.admin.DropBucket(p.t.Context(), bucket, client.DropOptions{})
 				d := bucketDrop{span{start, time.Now()}, bucket.Name, cmp.Or(dropped.Before, time.Now())}

@@ -316,12 +316,10 @@ func (c *Cluster) checkRetriedWrites(h *History) {
 		w := h.recordWrite(write{id: req.RequestID, key: req.Key, start: time.Now(), description: fmt.Sprintf("retried write %d", i)})
 		for range 2 {
 			var res quorum.PutResult
-			var err error
-			if !c.waitFor(w.description+" at "+c.machines[i].name, func() bool {
+			if !c.retry(w.description+" at "+c.machines[i].name, func() (err error) {
 				res, err = n.Coordinator().Put(context.Background(), req)
-				return err == nil
+				return err
 			}) {
-				c.t.Errorf("last error: %s", errorWithCauses(err))
 				continue
 			}
 			h.recordAck(w, res.Receipt)
