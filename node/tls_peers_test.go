@@ -126,8 +126,8 @@ func TestPeersWithInvalidCertificatesAreRejected(t *testing.T) {
 				counted += s.Value
 			}
 		}
-		if counted != 8 || !nodetest.AllConnected(nodes) || env.Net.Stats().Packets > 0 {
-			t.Errorf("%v refusals, together %v, %d packets by UDP", counted, nodetest.AllConnected(nodes), env.Net.Stats().Packets)
+		if counted != 8 || !nodetest.AllConnected(nodes) || env.Net.PacketsSent() > 0 {
+			t.Errorf("%v refusals, together %v, %d packets by UDP", counted, nodetest.AllConnected(nodes), env.Net.PacketsSent())
 		}
 	})
 }

@@ -129,8 +129,8 @@ func TestAllTLSModeCombinations(t *testing.T) {
 					}
 				}
 				plain := from != Require && !(speaks(from) && speaks(to))
-				if works && (a.PlainPeers()["uuid-b"] != plain || b.PlainPeers()["uuid-a"] != plain || (w.net.Stats().Packets > 0) != plain) {
-					w.Errorf("plain: %v, %v, %d packets by UDP; want %v", a.PlainPeers(), b.PlainPeers(), w.net.Stats().Packets, plain)
+				if works && (a.PlainPeers()["uuid-b"] != plain || b.PlainPeers()["uuid-a"] != plain || (w.net.PacketsSent() > 0) != plain) {
+					w.Errorf("plain: %v, %v, %d packets by UDP; want %v", a.PlainPeers(), b.PlainPeers(), w.net.PacketsSent(), plain)
 				}
 			})
 		})

@@ -117,7 +117,6 @@ func (c *conn) checkBrokenLocked(now time.Time) error {
 		return net.ErrClosed
 	}
 	if c.err == nil && hasExpired(c.stallDeadlineLocked(), now) {
-		c.n.stats.Stalled++
 		c.breakLocked(syscall.ETIMEDOUT)
 	}
 	return c.err

@@ -107,9 +107,7 @@ func (n *Net) resumeLocked(h *host) {
 		held := l.held
 		l.held = nil
 		for _, k := range held {
-			if l.cut {
-				n.stats.Lost++
-			} else {
+			if !l.cut {
 				n.deliverLocked(l, k, now)
 			}
 		}
@@ -154,7 +152,6 @@ func (n *Net) Crash(name string) {
 		}
 	}
 	for c := range h.conns {
-		n.stats.Resets++
 		c.breakLocked(errCrashed)
 		c.closeLocked()
 	}

@@ -179,7 +179,6 @@ func (h *Host) openLocked(outbound, inbound *link, l *listener, ordinal uint64) 
 	b.drawResetOffset()
 	a.host.conns[a] = struct{}{}
 	b.host.conns[b] = struct{}{}
-	n.stats.Streams++
 	// This cannot block, because dial checked the backlog and all senders hold Net.mu.
 	l.backlog <- b
 	return a, nil

@@ -30,17 +30,6 @@ type Link struct {
 	ResetOnHeal float64
 }
 
-// Stats counts the traffic and the injected faults of a network.
-type Stats struct {
-	Packets    uint64 // packets sent
-	Lost       uint64 // packets dropped at random or by a cut link
-	Overflowed uint64 // packets dropped because a queue was full or the port was closed
-	Duplicated uint64
-	Streams    uint64 // streams opened
-	Resets     uint64 // streams reset at random, by Reset or by Crash
-	Stalled    uint64 // stream ends that failed after StallTimeout
-}
-
 // Net is an in-memory network of hosts. It does not need to be closed.
 type Net struct {
 	cfg Config
@@ -49,7 +38,6 @@ type Net struct {
 	hosts           map[string]*host
 	links           map[[2]string]*link
 	topologyChanged signal // broadcast when the state of a link or host changes
-	stats           Stats
 }
 
 // host is the state that all Host values with the same name share.
@@ -132,11 +120,14 @@ func (n *Net) SetLink(from, to string, l Link) {
 	n.linkLocked(from, to).Link = l
 }
 
-// Stats returns a snapshot of the counters.
-func (n *Net) Stats() Stats {
+// PacketsSent returns the number of packets that all hosts have sent, including lost packets.
+func (n *Net) PacketsSent() (total uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.stats
+	for _, l := range n.links {
+		total += l.packets
+	}
+	return total
 }
 
 // BytesSent returns the amount of stream data that one host has sent to another.

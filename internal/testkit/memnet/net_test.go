@@ -209,9 +209,6 @@ func TestCutStreamTimesOut(t *testing.T) {
 		if _, err := a.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
 			t.Errorf("other end after healing: %v", err)
 		}
-		if s := n.Stats(); s.Stalled != 1 {
-			t.Errorf("Stalled = %d", s.Stalled)
-		}
 	})
 }
 
@@ -434,12 +431,10 @@ func TestPacketFaults(t *testing.T) {
 				time.Sleep(time.Millisecond)
 			}
 			got = drain(q)
-			s := n.Stats()
-			if s.Packets != 500 || s.Lost < 50 || s.Lost > 150 || s.Duplicated < 40 || s.Duplicated > 130 {
-				t.Errorf("%+v", s)
-			}
-			if len(got) != int(500-s.Lost+s.Duplicated) {
-				t.Errorf("%d packets arrived: %+v", len(got), s)
+			distinct := len(slices.Compact(slices.Sorted(slices.Values(got))))
+			lost, duplicated := 500-distinct, len(got)-distinct
+			if n.PacketsSent() != 500 || lost < 50 || lost > 150 || duplicated < 40 || duplicated > 130 {
+				t.Errorf("of %d packets, %d were lost and %d were duplicated", n.PacketsSent(), lost, duplicated)
 			}
 		})
 		return got

@@ -83,18 +83,15 @@ func (p *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 		return 0, p.opError("write", syscall.EMSGSIZE)
 	}
 	l := p.n.linkLocked(p.host.name, name)
-	p.n.stats.Packets++
 	seq := l.packets
 	l.packets++
 	k := packet{seq: seq, from: p.addr(), port: port, data: append([]byte(nil), b...)}
 	switch roll := mix(l.seed, seq); {
 	case l.cut || withProbability(mix(roll, 1), l.Drop):
-		p.n.stats.Lost++
+		// The packet is lost.
 	case l.from.paused:
 		if len(l.held) < maxQueuedPackets {
 			l.held = append(l.held, k)
-		} else {
-			p.n.stats.Overflowed++
 		}
 	default:
 		p.n.deliverLocked(l, k, time.Now())
@@ -110,12 +107,10 @@ func (n *Net) deliverLocked(l *link, k packet, now time.Time) {
 	copies := 1
 	if withProbability(mix(roll, 2), l.Duplicate) {
 		copies = 2
-		n.stats.Duplicated++
 	}
 	for i := range copies {
 		if to == nil || len(to.queue) >= maxQueuedPackets {
-			n.stats.Overflowed++
-			continue
+			return
 		}
 		k.at = l.arrivalTime(now, mix(roll, uint64(3+i)))
 		heap.Push(&to.queue, k)

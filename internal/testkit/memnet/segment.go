@@ -66,7 +66,6 @@ func (c *conn) hasHeldDataLocked() bool {
 
 // resetLocked fails both ends immediately with ECONNRESET.
 func (c *conn) resetLocked() {
-	c.n.stats.Resets++
 	c.breakLocked(syscall.ECONNRESET)
 	c.peer.breakLocked(syscall.ECONNRESET)
 }
