@@ -12,12 +12,10 @@ import (
 
 // conn is one end of a stream. Net.mu guards all its fields.
 type conn struct {
-	n             *Net
-	host          *host
-	link          *link // the link from this host to the peer's host
-	peer          *conn
-	local, remote Addr
-	seed          uint64
+	socket
+	link *link // the link from this host to the peer's host
+	peer *conn
+	seed uint64
 
 	inbound     []segment // segments that this end has yet to read, in order
 	unread      int       // bytes that the peer has written and this end has not read
@@ -26,11 +24,8 @@ type conn struct {
 	readDataAt  time.Time // arrival time of the last segment that this end has read
 	resetAfter  int64     // the stream is reset when sent reaches this; 0 means never
 
-	closed                      bool  // this end was closed
-	writeClosed                 bool  // CloseWrite was called
-	err                         error // set once the stream has failed
-	readDeadline, writeDeadline time.Time
-	wake                        signal
+	writeClosed bool  // CloseWrite was called
+	err         error // set once the stream has failed
 }
 
 // drawResetOffset chooses the number of bytes after which this end resets the stream. The number is
@@ -42,15 +37,7 @@ func (c *conn) drawResetOffset() {
 	}
 }
 
-func (c *conn) LocalAddr() net.Addr  { return c.local }
 func (c *conn) RemoteAddr() net.Addr { return c.remote }
-
-func (c *conn) opError(op string, err error) error {
-	if err == nil || err == io.EOF {
-		return err
-	}
-	return &net.OpError{Op: op, Net: "mem", Source: c.local, Addr: c.remote, Err: err}
-}
 
 func (c *conn) Read(b []byte) (int, error) {
 	c.n.mu.Lock()
@@ -267,27 +254,5 @@ func (c *conn) CloseWrite() error {
 		c.sendSegmentLocked(segment{fin: true}, now)
 		c.wake.broadcast()
 	}
-	return nil
-}
-
-func (c *conn) SetDeadline(t time.Time) error      { return c.setDeadlines(&t, &t) }
-func (c *conn) SetReadDeadline(t time.Time) error  { return c.setDeadlines(&t, nil) }
-func (c *conn) SetWriteDeadline(t time.Time) error { return c.setDeadlines(nil, &t) }
-
-// setDeadlines sets the read deadline to *rd and the write deadline to *wd. A nil pointer leaves
-// that deadline unchanged.
-func (c *conn) setDeadlines(rd, wd *time.Time) error {
-	c.n.mu.Lock()
-	defer c.n.mu.Unlock()
-	if c.closed {
-		return c.opError("set", net.ErrClosed)
-	}
-	if rd != nil {
-		c.readDeadline = *rd
-	}
-	if wd != nil {
-		c.writeDeadline = *wd
-	}
-	c.wake.broadcast()
 	return nil
 }

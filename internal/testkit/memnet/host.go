@@ -80,7 +80,7 @@ func (h *Host) ListenPacket(addr string) (net.PacketConn, error) {
 	if err != nil {
 		return nil, h.opError("listen", Addr(addr), err)
 	}
-	p := &packetConn{n: h.n, host: h.h, port: port}
+	p := &packetConn{socket: socket{n: h.n, host: h.h, local: h.h.addrForPort(port)}, port: port}
 	h.h.packets[port] = p
 	return p, nil
 }
@@ -172,8 +172,8 @@ func (h *Host) openLocked(outbound, inbound *link, l *listener, ordinal uint64) 
 	}
 	seed := mix(outbound.seed, mix(1, ordinal))
 	local, remote := h.h.addrForPort(port), l.addr()
-	a := &conn{n: n, host: h.h, link: outbound, local: local, remote: remote, seed: mix(seed, 0)}
-	b := &conn{n: n, host: l.host, link: inbound, local: remote, remote: local, seed: mix(seed, 1)}
+	a := &conn{socket: socket{n: n, host: h.h, local: local, remote: remote}, link: outbound, seed: mix(seed, 0)}
+	b := &conn{socket: socket{n: n, host: l.host, local: remote, remote: local}, link: inbound, seed: mix(seed, 1)}
 	a.peer, b.peer = b, a
 	a.drawResetOffset()
 	b.drawResetOffset()

@@ -26,20 +26,9 @@ type packet struct {
 
 // packetConn implements net.PacketConn for one port of a host. Net.mu guards all its fields.
 type packetConn struct {
-	n                           *Net
-	host                        *host
-	port                        int
-	closed                      bool
-	queue                       packetHeap
-	readDeadline, writeDeadline time.Time
-	wake                        signal
-}
-
-func (p *packetConn) addr() Addr          { return p.host.addrForPort(p.port) }
-func (p *packetConn) LocalAddr() net.Addr { return p.addr() }
-
-func (p *packetConn) opError(op string, err error) error {
-	return &net.OpError{Op: op, Net: "mem", Source: p.addr(), Err: err}
+	socket
+	port  int
+	queue packetHeap
 }
 
 // ReadFrom waits for a packet. A packet that is longer than b is truncated.
@@ -85,7 +74,7 @@ func (p *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	l := p.n.linkLocked(p.host.name, name)
 	seq := l.packets
 	l.packets++
-	k := packet{seq: seq, from: p.addr(), port: port, data: append([]byte(nil), b...)}
+	k := packet{seq: seq, from: p.local, port: port, data: append([]byte(nil), b...)}
 	switch roll := mix(l.seed, seq); {
 	case l.cut || withProbability(mix(roll, 1), l.Drop):
 		// The packet is lost.
@@ -134,28 +123,6 @@ func (p *packetConn) closeLocked() {
 	p.closed, p.queue = true, nil
 	delete(p.host.packets, p.port)
 	p.wake.broadcast()
-}
-
-func (p *packetConn) SetDeadline(t time.Time) error      { return p.setDeadlines(&t, &t) }
-func (p *packetConn) SetReadDeadline(t time.Time) error  { return p.setDeadlines(&t, nil) }
-func (p *packetConn) SetWriteDeadline(t time.Time) error { return p.setDeadlines(nil, &t) }
-
-// setDeadlines sets the read deadline to *rd and the write deadline to *wd. A nil pointer leaves
-// that deadline unchanged.
-func (p *packetConn) setDeadlines(rd, wd *time.Time) error {
-	p.n.mu.Lock()
-	defer p.n.mu.Unlock()
-	if p.closed {
-		return p.opError("set", net.ErrClosed)
-	}
-	if rd != nil {
-		p.readDeadline = *rd
-	}
-	if wd != nil {
-		p.writeDeadline = *wd
-	}
-	p.wake.broadcast()
-	return nil
 }
 
 // packetHeap is a min-heap of packets, ordered by arrival time.
