@@ -1,9 +1,10 @@
 package memnet
 
 import (
-	"container/heap"
+	"cmp"
 	"net"
 	"os"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -24,11 +25,13 @@ type packet struct {
 	data []byte
 }
 
+func compareArrival(a, b packet) int { return cmp.Or(a.at.Compare(b.at), cmp.Compare(a.seq, b.seq)) }
+
 // packetConn implements net.PacketConn for one port of a host. Net.mu guards all its fields.
 type packetConn struct {
 	socket
 	port  int
-	queue packetHeap
+	queue []packet // sorted by compareArrival
 }
 
 // ReadFrom waits for a packet. A packet that is longer than b is truncated.
@@ -46,7 +49,8 @@ func (p *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 		until := p.readDeadline
 		if len(p.queue) > 0 && !p.host.paused {
 			if !p.queue[0].at.After(now) {
-				k := heap.Pop(&p.queue).(packet)
+				k := p.queue[0]
+				p.queue = slices.Delete(p.queue, 0, 1)
 				return copy(b, k.data), k.from, nil
 			}
 			until = earliest(until, p.queue[0].at)
@@ -102,7 +106,8 @@ func (n *Net) deliverLocked(l *link, k packet, now time.Time) {
 			return
 		}
 		k.at = l.arrivalTime(now, mix(roll, uint64(3+i)))
-		heap.Push(&to.queue, k)
+		position, _ := slices.BinarySearchFunc(to.queue, k, compareArrival)
+		to.queue = slices.Insert(to.queue, position, k)
 		to.wake.broadcast()
 	}
 }
@@ -123,24 +128,4 @@ func (p *packetConn) closeLocked() {
 	p.closed, p.queue = true, nil
 	delete(p.host.packets, p.port)
 	p.wake.broadcast()
-}
-
-// packetHeap is a min-heap of packets, ordered by arrival time.
-type packetHeap []packet
-
-func (h packetHeap) Len() int { return len(h) }
-func (h packetHeap) Less(i, j int) bool {
-	if !h[i].at.Equal(h[j].at) {
-		return h[i].at.Before(h[j].at)
-	}
-	return h[i].seq < h[j].seq
-}
-func (h packetHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *packetHeap) Push(x any)   { *h = append(*h, x.(packet)) }
-func (h *packetHeap) Pop() any {
-	old := *h
-	k := old[len(old)-1]
-	old[len(old)-1] = packet{}
-	*h = old[:len(old)-1]
-	return k
 }
