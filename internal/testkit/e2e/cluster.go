@@ -51,14 +51,8 @@ func (l *Lab) StartClusterWithBinary(tb testing.TB, binaryLab *Lab, n int, flags
 		if binaryLab == l { // An earlier release may not know this setting.
 			nodes[i].env = []string{fmt.Sprintf("CARTWHEEL_MEMORY=%.1f%%", 50/float64(n))}
 		}
-		nodes[i].Start(tb)
 	}
-	for _, node := range nodes {
-		node.AwaitReady(tb)
-	}
-	for _, node := range nodes {
-		node.AwaitAlive(tb, n)
-	}
+	Restart(tb, nodes, nodes...)
 	return nodes
 }
 

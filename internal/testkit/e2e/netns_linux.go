@@ -134,16 +134,9 @@ func (w *Network) StartCluster(tb testing.TB, n int) []*Node {
 	dir := tb.TempDir()
 	nodes := make([]*Node, n)
 	for i := range nodes {
-		node := w.NewNode(i, dir, "--expect", strconv.Itoa(n), "--join", net.JoinHostPort(NodeAddr(0), NamespacePeerPort))
-		nodes[i] = node
-		node.Start(tb)
+		nodes[i] = w.NewNode(i, dir, "--expect", strconv.Itoa(n), "--join", net.JoinHostPort(NodeAddr(0), NamespacePeerPort))
 	}
-	for _, node := range nodes {
-		node.AwaitReady(tb)
-	}
-	for _, node := range nodes {
-		node.AwaitAlive(tb, n)
-	}
+	Restart(tb, nodes, nodes...)
 	return nodes
 }
 

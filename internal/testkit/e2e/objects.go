@@ -206,10 +206,6 @@ func Restart(tb testing.TB, cluster []*Node, stopped ...*Node) {
 	}
 }
 
-// IsLong reports whether CARTWHEEL_E2E_LONG is set, as "make test-long" does. It enables the slow
-// tests and larger data sets.
-func IsLong() bool { return os.Getenv("CARTWHEEL_E2E_LONG") != "" }
-
 // Pause suspends the node's process with SIGSTOP, and waits until the signal has taken effect.
 // Without /proc, Pause does not wait. Send SIGCONT to resume the process.
 func (n *Node) Pause(tb testing.TB) {

@@ -60,14 +60,10 @@ func residentBytes(pid string) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	for line := range strings.Lines(string(status)) {
-		if value, ok := strings.CutPrefix(line, "VmRSS:"); ok {
-			kib, err := strconv.ParseInt(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(value), "kB")), 10, 64)
-			if err != nil {
-				return 0, fmt.Errorf("memory of process %s: %w", pid, err)
-			}
-			return kib << 10, nil
-		}
+	_, value, _ := strings.Cut(string(status), "\nVmRSS:")
+	var kib int64
+	if _, err := fmt.Sscan(value, &kib); err != nil {
+		return 0, fmt.Errorf("the status of process %s has no valid VmRSS line: %w: %s", pid, err, status)
 	}
-	return 0, fmt.Errorf("the status of process %s has no VmRSS line: %s", pid, status)
+	return kib << 10, nil
 }

@@ -12,12 +12,13 @@ import (
 
 	"cartwheel/internal/testkit/browser"
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // TestEventSourceInABrowser runs the manual's script on a page of another origin. The script must get the changes before
 // and after a restart of the node.
 func TestEventSourceInABrowser(t *testing.T) {
-	if !e2e.IsLong() {
+	if !longtest.Enabled() {
 		t.Skip("only make test-long tries EventSource in a browser")
 	}
 	t.Parallel()

@@ -10,6 +10,7 @@ import (
 
 	"cartwheel/internal/testkit/browser"
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // corsScript writes, reads and deletes a key, and stores a summary in window.result.
@@ -26,7 +27,7 @@ const corsScript = `(async (url) => {
 })(%q), true`
 
 func TestCORSInABrowser(t *testing.T) {
-	if !e2e.IsLong() {
+	if !longtest.Enabled() {
 		t.Skip("only make test-long tries CORS in a browser")
 	}
 	t.Parallel()

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // mutatedRequest returns a valid request with a few random mutations: bytes are replaced,
@@ -81,7 +82,7 @@ func sendMutatedRequest(addr string, rng *rand.Rand, maxWait time.Duration) (int
 func TestMutatedRequestsDoNotAffectOtherClients(t *testing.T) {
 	t.Parallel()
 	length := 3 * time.Second
-	if e2e.IsLong() {
+	if longtest.Enabled() {
 		length = 10 * time.Second
 	}
 	n := lab.StartCluster(t, 3)[0]

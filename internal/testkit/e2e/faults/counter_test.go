@@ -11,6 +11,7 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/tools/chaos/control"
 )
 
@@ -26,7 +27,7 @@ func TestCounterIsExactUnderFaults(t *testing.T) {
 // TestCounterIsExactUnderLongFaults applies the faults to every node in turn, and finally to the
 // first owner again. With five nodes, both sides of each partition acknowledge increments.
 func TestCounterIsExactUnderLongFaults(t *testing.T) {
-	if !e2e.IsLong() {
+	if !longtest.Enabled() {
 		t.Skip("the faults take several minutes; make test-long runs this test")
 	}
 	for _, nodes := range []int{3, 5} {

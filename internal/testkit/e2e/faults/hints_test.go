@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // writeAndReadBack starts clients that each write a key in one step and read it back in the next. Every request must
 // succeed.
 func writeAndReadBack(t *testing.T, nodes []*e2e.Node) *e2e.Load {
 	load := &e2e.Load{Clients: 4, MustSucceed: true}
-	if !e2e.IsLong() { // Only the long form measures throughput.
+	if !longtest.Enabled() { // Only the long form measures throughput.
 		load.Pause = 10 * time.Millisecond
 	}
 	r := e2e.Records{Bucket: "foreground"}
@@ -45,7 +46,7 @@ func measureRate(load *e2e.Load, wait func()) float64 {
 // long the delivery takes and how much it slows the clients.
 func TestHintedHandoffUnderLoad(t *testing.T) {
 	hints := int64(3_000)
-	if e2e.IsLong() {
+	if longtest.Enabled() {
 		hints = 60_000
 	}
 	nodes := lab.StartCluster(t, 5)
@@ -53,7 +54,7 @@ func TestHintedHandoffUnderLoad(t *testing.T) {
 	load := writeAndReadBack(t, others)
 	e2e.Sleep(t.Context(), time.Second) // Warm up connections and caches.
 	var healthy float64
-	if e2e.IsLong() {
+	if longtest.Enabled() {
 		healthy = measureRate(load, func() { e2e.Sleep(t.Context(), 3*time.Second) })
 	}
 
@@ -83,7 +84,7 @@ func TestHintedHandoffUnderLoad(t *testing.T) {
 	drain := time.Since(start)
 	load.Stop()
 	summary := fmt.Sprintf("%d hints of 1 KiB in %v", hintCount, drain.Round(100*time.Millisecond))
-	if e2e.IsLong() {
+	if longtest.Enabled() {
 		summary += fmt.Sprintf(", foreground at %.0f %% of %.0f requests/s", 100*draining/healthy, healthy)
 	}
 	t.Attr("hints_drain", summary)

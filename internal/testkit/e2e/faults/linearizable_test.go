@@ -13,6 +13,7 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/tools/chaos/control"
 )
 
@@ -40,7 +41,7 @@ type linearizableCluster struct {
 
 // sized returns long for "make test-long", and short otherwise.
 func sized(short, long int) int {
-	if e2e.IsLong() {
+	if longtest.Enabled() {
 		return long
 	}
 	return short
@@ -220,7 +221,7 @@ func (c *linearizableCluster) testMinority(t *testing.T) {
 		}
 	}
 	c.apply(t, control.PartitionSteps(c.names[:1], c.names[1:]))
-	if !e2e.IsLong() {
+	if !longtest.Enabled() {
 		// Gossip takes ten seconds to report a node as down, but a node that starts has seen no other node.
 		c.apply(t, append(control.NodeSteps("kill", c.names[0]), control.NodeSteps("start", c.names[0])...))
 	}

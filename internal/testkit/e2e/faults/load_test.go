@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // These are the default numbers of records for TestLoadWhileNodeIsKilled. CARTWHEEL_E2E_RECORDS
@@ -27,7 +28,7 @@ const (
 // reads from the restarted node alone, to show that read repair has delivered all missed writes.
 func TestLoadWhileNodeIsKilled(t *testing.T) {
 	total := loadRecords
-	if e2e.IsLong() {
+	if longtest.Enabled() {
 		total = loadRecordsLong
 	}
 	if v := os.Getenv("CARTWHEEL_E2E_RECORDS"); v != "" {

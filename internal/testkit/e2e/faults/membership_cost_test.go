@@ -12,6 +12,7 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 	generator "cartwheel/internal/tools/bench/load"
 	"cartwheel/internal/tools/bench/workload"
 )
@@ -24,7 +25,7 @@ import (
 // comparison, the test therefore also measures the change while copying is paused, and the five
 // nodes afterwards.
 func TestGrowUnderLoad(t *testing.T) {
-	if !e2e.IsLong() {
+	if !longtest.Enabled() {
 		t.Skip("this test measures throughput and needs an idle machine; make test-long runs it")
 	}
 	nodes, dir := lab.StartCluster(t, 3), t.TempDir()

@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // TestMembershipChangesDuringPartitions is the long form of TestMembershipChanges. It has more
 // nodes and keys, and each change starts during a series of network partitions.
 func TestMembershipChangesDuringPartitions(t *testing.T) {
-	if !e2e.IsLong() {
+	if !longtest.Enabled() {
 		t.Skip("make test-long runs it; TestMembershipChanges is the short form")
 	}
 	t.Parallel() // The test mostly waits.

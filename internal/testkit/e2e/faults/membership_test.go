@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // TestMembershipChanges runs a membershipScenario on a small cluster without network faults.
@@ -62,7 +63,7 @@ func (c membershipScenario) run(t *testing.T) {
 		"--endpoint", "http://" + first[0].HTTP + ",http://" + lost.HTTP, "--history", history}})
 	e2e.Eventually(t, e2e.ShortTimeout, "the load starts", func() error { _, err := os.Stat(history); return err })
 	readInterval := 5 * time.Millisecond
-	if e2e.IsLong() {
+	if longtest.Enabled() {
 		readInterval = time.Millisecond
 	}
 	stopReads := readSmallKeys(t, []*e2e.Node{first[0], joining[1]}, c.keys, readInterval, "?r=2", "?r=quorum")

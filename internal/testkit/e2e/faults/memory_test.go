@@ -17,6 +17,7 @@ import (
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/base/memlimit"
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 const containerBytes = 512 << 20
@@ -25,7 +26,7 @@ const containerBytes = 512 << 20
 // exhaust each of its limits. Its two peers have plenty of memory and replicate to it as fast as
 // they can. All connections use TLS.
 func TestSmallContainer(t *testing.T) {
-	if !e2e.IsLong() {
+	if !longtest.Enabled() {
 		t.Skip("takes two minutes: make test-long runs it")
 	}
 	group := newCgroup(t)

@@ -18,13 +18,14 @@ import (
 
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // TestFailureDetectionUnderTLSLoad saturates three nodes for CARTWHEEL_E2E_TLS_FOR (10 minutes by
 // default), during which no node may be marked as down. Then it pauses one node and reports how
 // long the other nodes take to detect that. The goal is 10 s.
 func TestFailureDetectionUnderTLSLoad(t *testing.T) {
-	if !e2e.IsLong() {
+	if !longtest.Enabled() {
 		t.Skip("takes 10 minutes: make test-long runs it")
 	}
 	length, err := time.ParseDuration(cmp.Or(os.Getenv("CARTWHEEL_E2E_TLS_FOR"), "10m"))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // TestPlantedReapingBugsAreFound removes one safety rule of tombstone reaping at a time, and checks
@@ -38,7 +39,7 @@ func TestPlantedReapingBugsAreFound(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if !e2e.IsLong() {
+			if !longtest.Enabled() {
 				return
 			}
 			test := e2e.GoCommand(t.Context(), "test", "-vet=off",
@@ -52,7 +53,7 @@ func TestPlantedReapingBugsAreFound(t *testing.T) {
 			t.Logf("%.300s", failure)
 		})
 	}
-	if !e2e.IsLong() {
+	if !longtest.Enabled() {
 		t.Skip("the bugs still match the source; make test-long also rebuilds the tests with each of them")
 	}
 }
@@ -61,7 +62,7 @@ func TestPlantedReapingBugsAreFound(t *testing.T) {
 // bucket. No request may fail, and all tombstones must be reaped. The test reports how long that
 // takes and how much it slows the clients.
 func TestReapUnderLoad(t *testing.T) {
-	if !e2e.IsLong() {
+	if !longtest.Enabled() {
 		t.Skip("this test measures throughput and needs an idle machine; make test-long runs it")
 	}
 	const keys = 1_000_000

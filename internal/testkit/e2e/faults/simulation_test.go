@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // simulatedBug is a planted bug, with a regular expression for the violation that it must cause.
@@ -39,7 +40,7 @@ func findWithTests(t *testing.T, pattern string, env []string, bugs []simulatedB
 			if err != nil {
 				t.Fatal(err)
 			}
-			if !e2e.IsLong() {
+			if !longtest.Enabled() {
 				return
 			}
 			dir := t.TempDir()
@@ -55,7 +56,7 @@ func findWithTests(t *testing.T, pattern string, env []string, bugs []simulatedB
 			runUntilViolation(t, test, regexp.MustCompile(bug.violation))
 		})
 	}
-	if !e2e.IsLong() {
+	if !longtest.Enabled() {
 		t.Skip("the bugs still match the source; make test-long also rebuilds the simulation with each of them")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // smallBucket holds keys with values of 100 bytes. Each value is derived from the number of its
@@ -61,7 +62,7 @@ func readSmallKeys(t *testing.T, nodes []*e2e.Node, keys int, pause time.Duratio
 // Reads must nevertheless not return 404, and all replicas must end up in sync.
 func TestWipedNode(t *testing.T) {
 	keys := 10_000
-	if e2e.IsLong() {
+	if longtest.Enabled() {
 		keys = 1_000_000
 	}
 	nodes := lab.StartCluster(t, 3)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // writeLoad writes a new key with every request until it is stopped, and records which writes were
@@ -52,7 +53,7 @@ func startWriteLoad(t *testing.T, nodes []*e2e.Node) *writeLoad {
 	w := &writeLoad{Load: e2e.Load{Clients: writerCount}, nodes: nodes}
 	w.slowAfter.Store(fullSpeedWrites)
 	w.Start(t, func(httpClient *http.Client, writer, step int) error {
-		if w.Succeeded.Load() > w.slowAfter.Load() && !e2e.IsLong() {
+		if w.Succeeded.Load() > w.slowAfter.Load() && !longtest.Enabled() {
 			e2e.Sleep(t.Context(), 50*time.Millisecond)
 		}
 		records, record := w.recordsFor(writer), writer*recordsPerWriter+step

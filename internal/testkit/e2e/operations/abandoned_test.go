@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // curlWrites lists the three writes of each kind of key, as arguments of curl. The first write precedes the fault. Each
@@ -142,7 +143,7 @@ func TestCurlRetriesKeepLaterWrites(t *testing.T) {
 	// A long freeze outlasts two attempts and a lease. The short freezes end just as curl gives up.
 	const kill, long = 0, 11 * time.Second
 	faults, copies := []time.Duration{long, kill}, 2
-	if e2e.IsLong() {
+	if longtest.Enabled() {
 		faults, copies = []time.Duration{long, kill, 2 * time.Second, long, 5 * time.Second, kill, long}, 4
 	}
 	for _, size := range []int{3, 5} {

@@ -11,6 +11,7 @@ import (
 
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -41,7 +42,7 @@ func TestBackupDocument(t *testing.T) {
 // new cluster. In its long form, it reports the throughput and the memory use.
 func TestBackupAndRestoreThroughput(t *testing.T) {
 	keys, partitions := 2000, 8
-	if e2e.IsLong() {
+	if longtest.Enabled() {
 		keys, partitions = 1_000_000, 256
 	} else {
 		t.Parallel()
@@ -126,7 +127,7 @@ func measureBackupCommand(t *testing.T, n *e2e.Node, name string, keys int, args
 	if code := p.Wait(t, e2e.ShortTimeout); code != 0 || p.Stderr.CheckContains(fmt.Sprintf("%d objects", keys)) != nil {
 		t.Fatalf("%s: exit code %d: %s", name, code, p.Stderr.String())
 	}
-	if e2e.IsLong() {
+	if longtest.Enabled() {
 		t.Attr(name+"_objects_per_second", fmt.Sprintf("%.0f", float64(keys)/time.Since(start).Seconds()))
 		t.Attr(name+"_peak_mib", fmt.Sprint(peakKiB>>10))
 	}

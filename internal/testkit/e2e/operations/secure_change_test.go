@@ -19,6 +19,7 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 func readFile(t *testing.T, path string) string {
@@ -70,7 +71,7 @@ func (a *application) runSection(heading string) {
 
 func (a *application) runStepUnderLoad(step e2e.Step) {
 	retries := 0 // 0 selects the client's default.
-	if e2e.IsLong() && !strings.Contains(step.Commands, "restart") {
+	if longtest.Enabled() && !strings.Contains(step.Commands, "restart") {
 		retries = -1 // Disable retries, because a reload must not fail even one attempt.
 	}
 	c := a.newClient(retries)
@@ -88,7 +89,7 @@ func (a *application) runStepUnderLoad(step e2e.Step) {
 			}
 		}
 	})
-	if e2e.IsLong() {
+	if longtest.Enabled() {
 		defer a.startCheck()()
 	}
 	a.awaitWrites()

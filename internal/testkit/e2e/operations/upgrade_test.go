@@ -13,6 +13,7 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // release is an earlier version, which is built from the git history once for all tests.
@@ -38,7 +39,7 @@ var (
 // the repository has the release's commit.
 func (r release) newLab(t *testing.T) *e2e.Lab {
 	t.Helper()
-	if r.commit != latestRelease.commit && r.commit != lastReleaseWithFixedN.commit && !e2e.IsLong() {
+	if r.commit != latestRelease.commit && r.commit != lastReleaseWithFixedN.commit && !longtest.Enabled() {
 		t.Skip("building " + r.commit + " takes a minute; make test-long runs this test")
 	}
 	e2e.RequireTools(t, "git", "tar")
@@ -185,7 +186,7 @@ func holdNewFormatContext(t *testing.T, c *client.Client) func() error {
 // retries are disabled in both the proxy and the client.
 func TestRollingRestartBehindProxy(t *testing.T) {
 	t.Parallel()
-	if !e2e.IsLong() {
+	if !longtest.Enabled() {
 		t.Skip("three nodes drain for 5 s each: make test-long waits for them")
 	}
 	nodes := lab.StartCluster(t, 3)

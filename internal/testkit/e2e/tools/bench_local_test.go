@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // localRun is the part of the benchmark's documented JSON output that compares configurations.
@@ -84,7 +85,7 @@ func TestReadmeBenchmark(t *testing.T) {
 	var output string
 	for _, seconds := range []int{1, 4, 16} {
 		args := strings.Fields(command[1])
-		if !e2e.IsLong() {
+		if !longtest.Enabled() {
 			args = append(args, "--matrix", "R=1,W=1 R=1,W=3", "--keys", "50", "--warm-up", "0s",
 				"--for", fmt.Sprint(3*seconds, "s"), "--staleness-for", fmt.Sprint(seconds, "s"))
 		}

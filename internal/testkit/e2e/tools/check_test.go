@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // lwwLossLine matches the line in which the checker reports lost writes in the last-write-wins
@@ -22,7 +23,7 @@ var lwwLossLine = regexp.MustCompile(`lww: last-write-wins lost [1-9]\d* of [1-9
 // must reproduce the result from that history.
 func TestCheckPassesOnHealthyCluster(t *testing.T) {
 	length := "5s"
-	if e2e.IsLong() {
+	if longtest.Enabled() {
 		length = "10s"
 	}
 	d := lab.StartDev(t)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/tools/bench/result"
 )
 
@@ -55,7 +56,7 @@ func TestCheckAndBenchUseLinearizableKeys(t *testing.T) {
 	}
 
 	load := []string{"--for", "1s", "--clients", "8", "--keys", "2", "--timeout", "1m"}
-	if e2e.IsLong() {
+	if longtest.Enabled() {
 		load = []string{"--for", "40s", "--chaos", d.controlURL()}
 	}
 	if out := run(append([]string{"check", "--workload", "linearizable"}, load...)...); strings.Count(out, "result: linearizable") != 2 {
