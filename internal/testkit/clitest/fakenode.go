@@ -13,9 +13,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"cartwheel/internal/cli/config"
-	"cartwheel/internal/testkit/rawhttp"
 )
 
 // FakeNode is an in-memory node that stores objects as the HTTP API specifies: a write without the
@@ -54,8 +51,7 @@ const FakeReceipt = "replicas=2 primaries=2 fallbacks=0 durable=2 n=3 ring=17"
 func StartFakeNode(t *testing.T) *FakeNode {
 	t.Helper()
 	f := &FakeNode{Objects: map[string]*FakeObject{}}
-	srv := StartServer(t, rawhttp.AsNode(f.ServeHTTP))
-	t.Setenv(config.EndpointVariable, srv.URL)
+	startNode(t, f.ServeHTTP)
 	return f
 }
 

@@ -26,11 +26,16 @@ func StartServer(t *testing.T, h http.Handler) *httptest.Server {
 	return srv
 }
 
+// startNode serves h as a node, and points CARTWHEEL_ENDPOINT to it until the test finishes.
+func startNode(t *testing.T, h http.HandlerFunc) {
+	t.Setenv(config.EndpointVariable, StartServer(t, rawhttp.AsNode(h)).URL)
+}
+
 // ServeJSON starts a stub node that responds to path with body and to all other paths with 404, and
 // points CARTWHEEL_ENDPOINT to it.
 func ServeJSON(t *testing.T, path, body string) {
 	t.Helper()
-	srv := StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	startNode(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		// Ignore the timeout parameter and the type parameter that follows it.
 		got, _, _ := strings.Cut(r.RequestURI, "&timeout=")
@@ -40,8 +45,7 @@ func ServeJSON(t *testing.T, path, body string) {
 			return
 		}
 		_, _ = io.WriteString(w, body)
-	}))
-	t.Setenv(config.EndpointVariable, srv.URL)
+	})
 }
 
 const (
@@ -72,7 +76,7 @@ func ServeChanges(t *testing.T, status int, response, change string) *[]string {
 func ServeChangesWithPlan(t *testing.T, plan string, status int, response, change string) *[]string {
 	t.Helper()
 	requests := &[]string{}
-	srv := StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	startNode(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Content-Type", "application/json")
 		switch {
@@ -85,8 +89,7 @@ func ServeChangesWithPlan(t *testing.T, plan string, status int, response, chang
 			w.WriteHeader(status)
 			_, _ = io.WriteString(w, response)
 		}
-	}))
-	t.Setenv(config.EndpointVariable, srv.URL)
+	})
 	return requests
 }
 
@@ -96,7 +99,7 @@ func ServeChangesWithPlan(t *testing.T, plan string, status int, response, chang
 func ServeBucket(t *testing.T, keys []string, props string, response func(key string) string) {
 	t.Helper()
 	var mu sync.Mutex
-	srv := StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	startNode(t, func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil { // the client has disconnected
 			return
@@ -147,8 +150,7 @@ func ServeBucket(t *testing.T, keys []string, props string, response func(key st
 			w.Header().Set("X-Riak-Vclock", "c")
 			_, _ = io.WriteString(w, "alone")
 		}
-	}))
-	t.Setenv(config.EndpointVariable, srv.URL)
+	})
 }
 
 // ServeProperties starts a stub node and points CARTWHEEL_ENDPOINT to it. The stub serves fixed
@@ -156,7 +158,7 @@ func ServeBucket(t *testing.T, keys []string, props string, response func(key st
 // last records the method, path and body of the most recent write.
 func ServeProperties(t *testing.T) (last *string) {
 	last = new(string)
-	srv := StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	startNode(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		switch {
 		case r.URL.Path == "/types":
@@ -174,8 +176,7 @@ func ServeProperties(t *testing.T) (last *string) {
 			*last = r.Method + " " + r.URL.Path + " " + string(body)
 			w.WriteHeader(http.StatusNoContent)
 		}
-	}))
-	t.Setenv(config.EndpointVariable, srv.URL)
+	})
 	return last
 }
 
@@ -185,7 +186,7 @@ func ServeProperties(t *testing.T) (last *string) {
 func StartBenchNode(t *testing.T, status int) *atomic.Int64 {
 	t.Helper()
 	objects := &atomic.Int64{}
-	srv := StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	startNode(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		switch {
 		case r.URL.Path == "/cluster":
@@ -209,7 +210,6 @@ func StartBenchNode(t *testing.T, status int) *atomic.Int64 {
 		default:
 			http.NotFound(w, r)
 		}
-	}))
-	t.Setenv(config.EndpointVariable, srv.URL)
+	})
 	return objects
 }

@@ -2,7 +2,8 @@ package fakecluster
 
 import (
 	"context"
-	"sort"
+	"maps"
+	"slices"
 	"strings"
 
 	"cartwheel/internal/data/listing"
@@ -53,12 +54,9 @@ func (c *Cluster) Names(q listing.Query) []string {
 			found[listed] = true
 		}
 	}
-	var names []string
-	for name := range found {
-		names = append(names, name)
-	}
+	names := slices.Collect(maps.Keys(found))
 	if q.Sorted {
-		sort.Strings(names)
+		slices.Sort(names)
 	}
 	return names
 }

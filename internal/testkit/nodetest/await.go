@@ -27,13 +27,8 @@ func (env *Env) awaitWithin(timeout time.Duration, what string, ok func() bool) 
 // AllConnected reports whether all nodes are ready, see all members as up, and can call each other.
 func AllConnected(nodes []*Node) bool {
 	for _, m := range nodes {
-		if m.Ready() != nil {
+		if m.Ready() != nil || slices.Contains(m.View().Alive, false) {
 			return false
-		}
-		for _, alive := range m.View().Alive {
-			if !alive {
-				return false
-			}
 		}
 	}
 	return canCallEachOther(nodes)

@@ -82,9 +82,7 @@ func (m *Node) IsReadOnly() bool { return m.Store.LowOnSpace() != nil }
 // CopyDir copies a data directory, like an operator who clones a disk.
 func CopyDir(t *testing.T, from, to string) {
 	t.Helper()
-	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
-		t.Fatal(err)
-	}
+	Must(t, os.CopyFS(to, os.DirFS(from)))
 }
 
 // Snapshot stops a node, copies its data directory, and restarts it. The returned function rolls

@@ -82,13 +82,11 @@ func MergedObjects(nodes ...*Node) map[string]vclock.Object {
 
 // CountMissing returns how many of the keys of bucket b are not in the node's store.
 func (env *Env) CountMissing(m *Node, keys []string) (n int) {
-	v := m.View()
-	if v == nil {
+	if m.View() == nil {
 		return len(keys)
 	}
 	for _, k := range keys {
-		name := ring.Key{Bucket: "b", Key: k}.Name()
-		if o, err := m.Store.Get(storage.Key{Partition: v.Ring.Partition(name), Name: name}); err != nil || o.Missing() {
+		if o, err := m.Store.Get(m.StorageKey(k)); err != nil || o.Missing() {
 			n++
 		}
 	}
