@@ -2,6 +2,7 @@ package repocheck
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 )
@@ -27,28 +28,27 @@ type Library struct {
 // CheckImports returns a message for each forbidden import, and for each package that no rule matches.
 func CheckImports(t *Tree, rules []Rule, libraries []Library) []string {
 	var problems []string
-	for _, p := range t.Packages {
-		i := slices.IndexFunc(rules, func(r Rule) bool { return matchesAny(r.Packages, p.Dir) })
+	for _, f := range t.Files {
+		dir := path.Dir(f.Path)
+		i := slices.IndexFunc(rules, func(r Rule) bool { return matchesAny(r.Packages, dir) })
 		if i < 0 {
 			problems = append(problems, fmt.Sprintf(
-				"package %s belongs to no group: move it into one, or add it to internal/devtools/repocheck/rules.go", p.Dir))
+				"package %s belongs to no group: move it into one, or add it to internal/devtools/repocheck/rules.go", dir))
 			continue
 		}
-		for _, f := range p.Files {
-			for _, imported := range f.importPaths() {
-				var reason string
-				if dir, ok := strings.CutPrefix(imported, t.Module+"/"); ok {
-					reason = rules[i].moduleViolation(p.Dir, dir, f.Test)
-				} else if !isStandardLibrary(imported) {
-					reason = rules[i].libraryViolation(p.Dir, imported, f.Test, libraries)
-				}
-				if reason != "" {
-					problems = append(problems, fmt.Sprintf("%s must not import %s: %s", f.Path, imported, reason))
-				}
+		for _, imported := range f.importPaths() {
+			var reason string
+			if importedDir, ok := strings.CutPrefix(imported, t.Module+"/"); ok {
+				reason = rules[i].moduleViolation(dir, importedDir, f.Test)
+			} else if !isStandardLibrary(imported) {
+				reason = rules[i].libraryViolation(dir, imported, f.Test, libraries)
+			}
+			if reason != "" {
+				problems = append(problems, fmt.Sprintf("%s must not import %s: %s", f.Path, imported, reason))
 			}
 		}
 	}
-	return problems
+	return slices.Compact(problems) // The files of a package without a rule yield the same message.
 }
 
 // moduleViolation returns the reason why a file in dir must not import this module's package

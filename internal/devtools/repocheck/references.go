@@ -16,12 +16,10 @@ var testNamePattern = regexp.MustCompile(`\b(Test|Fuzz)[A-Z]\w*`)
 // is allowed.
 func CheckTestNames(t *Tree) []string {
 	tests := map[string]bool{"TestName": true}
-	for _, p := range t.Packages {
-		for _, f := range p.Files {
-			for _, d := range f.AST.Decls {
-				if fn, ok := d.(*ast.FuncDecl); ok && f.Test && fn.Recv == nil {
-					tests[fn.Name.Name] = true
-				}
+	for _, f := range t.Files {
+		for _, d := range f.AST.Decls {
+			if fn, ok := d.(*ast.FuncDecl); ok && f.Test && fn.Recv == nil {
+				tests[fn.Name.Name] = true
 			}
 		}
 	}
@@ -50,14 +48,12 @@ var goFilePattern = regexp.MustCompile(`(?:^|[\s(])((?:[\w-]+/)*\w+\.go)\b`)
 // directory or to the module's root.
 func CheckFileNames(t *Tree) []string {
 	var problems []string
-	for _, p := range t.Packages {
-		for _, f := range p.Files {
-			for _, group := range f.AST.Comments {
-				for _, c := range group.List {
-					for _, m := range goFilePattern.FindAllStringSubmatch(c.Text, -1) {
-						if !t.Paths[path.Join(p.Dir, m[1])] && !t.Paths[m[1]] {
-							problems = append(problems, fmt.Sprintf("%s: there is no file %s", f.position(c.Pos()), m[1]))
-						}
+	for _, f := range t.Files {
+		for _, group := range f.AST.Comments {
+			for _, c := range group.List {
+				for _, m := range goFilePattern.FindAllStringSubmatch(c.Text, -1) {
+					if !t.Paths[path.Join(path.Dir(f.Path), m[1])] && !t.Paths[m[1]] {
+						problems = append(problems, fmt.Sprintf("%s: there is no file %s", f.position(c.Pos()), m[1]))
 					}
 				}
 			}

@@ -13,8 +13,8 @@ func TestRepository(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if tree.Module != "cartwheel" || len(tree.Packages) < 2 {
-		t.Fatalf("loaded module %q with %d packages: the checks would prove nothing", tree.Module, len(tree.Packages))
+	if tree.Module != "cartwheel" || len(tree.Files) < 2 {
+		t.Fatalf("loaded module %q with %d Go files: the checks would prove nothing", tree.Module, len(tree.Files))
 	}
 	for _, check := range []struct {
 		name string

@@ -7,24 +7,16 @@ import (
 	"go/token"
 	"io/fs"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 )
 
 // Tree holds the source of a module for all platforms. It must not be changed after [Load] returns.
 type Tree struct {
-	Module   string          // module path from go.mod
-	Packages []*Package      // sorted by directory
-	Texts    []Text          // sorted by path; Go files included
-	Paths    map[string]bool // the paths of all files and directories
-}
-
-// Package is one directory with Go files. Test files of the external test package
-// (name_test) belong to the package they test.
-type Package struct {
-	Dir   string // relative to the module, slash-separated; "." is the module itself
-	Files []*File
+	Module string          // module path from go.mod
+	Files  []*File         // the Go files, sorted by path
+	Texts  []Text          // sorted by path; Go files included
+	Paths  map[string]bool // the paths of all files and directories
 }
 
 // File is one parsed Go file.
@@ -52,7 +44,7 @@ func Load(fsys fs.FS) (*Tree, error) {
 	if t.Module == "" {
 		return nil, fmt.Errorf("go.mod has no module line")
 	}
-	packages := map[string]*Package{}
+	fset := token.NewFileSet()
 	err = fs.WalkDir(fsys, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -76,39 +68,17 @@ func Load(fsys fs.FS) (*Tree, error) {
 		if path.Ext(name) != ".go" {
 			return nil
 		}
-		return addFile(packages, name, data)
+		parsed, err := parser.ParseFile(fset, name, data, parser.ParseComments|parser.SkipObjectResolution)
+		if err != nil {
+			return fmt.Errorf("parse %s: %w", name, err)
+		}
+		t.Files = append(t.Files, &File{Path: name, Test: strings.HasSuffix(name, "_test.go"), AST: parsed, fset: fset})
+		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	for _, p := range packages {
-		t.Packages = append(t.Packages, p)
-	}
-	slices.SortFunc(t.Packages, func(a, b *Package) int { return strings.Compare(a.Dir, b.Dir) })
 	return t, nil
-}
-
-// addFile parses a Go file and adds it to the package of its directory, which it creates if necessary.
-func addFile(packages map[string]*Package, name string, data []byte) error {
-	fset := token.NewFileSet()
-	parsed, err := parser.ParseFile(fset, name, data, parser.ParseComments|parser.SkipObjectResolution)
-	if err != nil {
-		return fmt.Errorf("parse %s: %w", name, err)
-	}
-	f := &File{
-		Path: name,
-		Test: strings.HasSuffix(name, "_test.go"),
-		AST:  parsed,
-		fset: fset,
-	}
-	dir := path.Dir(name)
-	p := packages[dir]
-	if p == nil {
-		p = &Package{Dir: dir}
-		packages[dir] = p
-	}
-	p.Files = append(p.Files, f)
-	return nil
 }
 
 // isIgnoredDir reports whether a directory is outside the module's source.
