@@ -77,7 +77,7 @@ func TestComparison(t *testing.T) {
 		}
 	}
 	for _, s := range r.Systems {
-		want := map[string]int{cartwheelName: 13, etcdName: 13, redisName: 9}[s.Name]
+		want := map[string]int{cartwheelName: 14, etcdName: 13, redisName: 9}[s.Name]
 		if samples[s.Name] != want || len(s.Commands) != 3 || s.Version == "" {
 			t.Errorf("%+v has %d samples, want %d", s, samples[s.Name], want)
 		}

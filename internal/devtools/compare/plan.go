@@ -107,7 +107,7 @@ func (p *plan) roundTrials(round int) (all []trial) {
 		}
 	}
 	if p.isFullComparison() {
-		addAtHighestRate(put, getQuorum)
+		addAtHighestRate(putV1, put, getQuorum)
 	}
 	if p.tailDuration > 0 && p.isFullComparison() {
 		add(put, phaseTail, p.tailDuration, 0)
