@@ -99,7 +99,13 @@ func (c Clock) Unmarked() Clock {
 	if !slices.ContainsFunc(c, Dot.IsMark) {
 		return c
 	}
-	return slices.DeleteFunc(slices.Clone(c), Dot.IsMark)
+	actors := make(Clock, 0, 3) // A busy key has many more markers than actors.
+	for _, d := range c {
+		if !d.IsMark() {
+			actors = append(actors, d)
+		}
+	}
+	return actors
 }
 
 // withMarkers returns c with the given request markers added. A marker that c already has is left
