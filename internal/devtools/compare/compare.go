@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -77,9 +76,7 @@ func (p *plan) runSession(ctx context.Context, v session, report *Report) {
 	}
 }
 
-// runTrial prepares the data that the trial needs, and then measures the trial. It adds the
-// throughput of a closed-loop trial to c.rates. A trial that measures tail latency runs at half the
-// median of those rates. It also returns an error if a server has exited.
+// runTrial prepares the data that the trial needs, and then measures the trial. It also returns an error if a server has exited.
 func (p *plan) runTrial(ctx context.Context, c *cluster, s trial) (Sample, error) {
 	if p.moreDataOnly {
 		if err := p.prepareMoreData(ctx, c, s); err != nil {
@@ -91,10 +88,7 @@ func (p *plan) runTrial(ctx context.Context, c *cluster, s trial) (Sample, error
 			return Sample{}, fmt.Errorf("write the linearizable keys: %w", err)
 		}
 	}
-	sample, err := p.measureTrial(ctx, c, s, spreadOf(c.rates[s.name]).Median/2)
-	if s.phase == phaseMax {
-		c.rates[s.name] = append(c.rates[s.name], sample.Rate)
-	}
+	sample, err := p.measureTrial(ctx, c, s)
 	return sample, cmp.Or(err, c.checkServersRunning())
 }
 
@@ -124,9 +118,8 @@ func (p *plan) loadConfig(c *cluster, op string, keys int) (l load.Config, err e
 }
 
 // measureTrial runs the load of one trial, and returns its throughput, latency, CPU time and disk reads. It then waits
-// until the servers are idle, and counts that work too. Only trials of the tail phase use openLoopRate, which is in
-// operations per second.
-func (p *plan) measureTrial(ctx context.Context, c *cluster, s trial, openLoopRate float64) (Sample, error) {
+// until the servers are idle, and counts that work too.
+func (p *plan) measureTrial(ctx context.Context, c *cluster, s trial) (Sample, error) {
 	if s.phase == phaseLarge {
 		large := *p
 		large.clients, large.valueBytes = p.large.Clients, p.large.Bytes
@@ -144,12 +137,6 @@ func (p *plan) measureTrial(ctx context.Context, c *cluster, s trial, openLoopRa
 		if err := p.configureMoreDataLoad(&l, s); err != nil {
 			return Sample{}, err
 		}
-	}
-	if s.phase == phaseTail {
-		if openLoopRate <= 0 {
-			return Sample{}, errors.New("cannot measure at half of the highest rate, because that rate is 0")
-		}
-		l.Rate = openLoopRate
 	}
 	type used struct{ servers, generator, pagesRead float64 }
 	now := func() used { return used{c.serverCPUSeconds(), cpuSeconds(os.Getpid()), c.sumOverServers(pagesRead)} }
@@ -175,8 +162,7 @@ func (p *plan) measureTrial(ctx context.Context, c *cluster, s trial, openLoopRa
 	}
 	before, after, all := <-atStart, now(), out.Ops[0]
 	unfinished := all.Errors["unfinished"]
-	late := unfinished + all.Errors["unsent"]    // unsent operations are not included in Count
-	failed := all.Failed() - late + all.NotFound // every key was written, so a missing key is an error
+	failed := all.Failed() - unfinished + all.NotFound // every key was written, so a missing key is an error
 	succeeded := max(all.Count-failed-unfinished, 0)
 	keysPerOp := 1.0
 	if singleOpOf(s.name) != "" {
@@ -185,8 +171,8 @@ func (p *plan) measureTrial(ctx context.Context, c *cluster, s trial, openLoopRa
 	perKey := func(total float64) float64 { return total / float64(max(succeeded, 1)) / keysPerOp }
 	return Sample{
 		Round: s.round + 1, Trial: s.index + 1, System: c.name,
-		Op: s.name, Label: s.label, Phase: s.phase, Keys: s.keys, Wanted: l.Rate, Rate: all.Rate * keysPerOp, Count: succeeded, Errors: failed,
-		Unfinished: late, Error: c.takeFirstError(),
+		Op: s.name, Label: s.label, Phase: s.phase, Keys: s.keys, Rate: all.Rate * keysPerOp, Count: succeeded, Errors: failed,
+		Unfinished: unfinished, Error: c.takeFirstError(),
 		P50: all.Latency.P50, P99: all.Latency.P99, P999: all.Latency.P999,
 		ServerCPU: 1e6 * perKey(after.servers-before.servers), GeneratorCPU: 1e6 * perKey(after.generator-before.generator),
 		DiskReads: perKey(after.pagesRead - before.pagesRead),

@@ -48,13 +48,10 @@ func TestComparison(t *testing.T) {
 	// is then repeated with longer trials.
 	for _, length := range []string{"300ms", "1500ms", "4s"} {
 		var args []string
-		dir, args = shortRunArgs(t, "--for", length, "--tail", length, "--json", file, "--markdown", file+".md")
+		dir, args = shortRunArgs(t, "--for", length, "--json", file, "--markdown", file+".md")
 		var stderr bytes.Buffer
 		stdout.Reset()
 		if code := run(t.Context(), args, &stdout, &stderr); code != 0 {
-			if length != "4s" && strings.Contains(stderr.String(), "because that rate is 0") {
-				continue
-			}
 			t.Fatalf("exit code %d\n%s%s", code, stdout.String(), stderr.String())
 		}
 		text, err := os.ReadFile(file)
@@ -77,7 +74,7 @@ func TestComparison(t *testing.T) {
 		}
 	}
 	for _, s := range r.Systems {
-		want := map[string]int{cartwheelName: 14, etcdName: 13, redisName: 9}[s.Name]
+		want := map[string]int{cartwheelName: 12, etcdName: 11, redisName: 7}[s.Name]
 		if samples[s.Name] != want || len(s.Commands) != 3 || s.Version == "" {
 			t.Errorf("%+v has %d samples, want %d", s, samples[s.Name], want)
 		}
@@ -171,7 +168,7 @@ func TestLinearizableFlagSelectsItsOperations(t *testing.T) {
 }
 
 func TestUsageErrors(t *testing.T) {
-	for _, args := range []string{"--rounds 0", "--turns 0", "--clients -1", "--for 0s", "--tail -1s", "--more-data --batches", "--more-data --limited-keys 5", "--more-data --cycles -1", "--failures --baseline x", "--large-bytes -1", "--large-clients 0", "--batch-clients -1", "--batches --linearizable", "extra",
+	for _, args := range []string{"--rounds 0", "--turns 0", "--clients -1", "--for 0s", "--more-data --batches", "--more-data --limited-keys 5", "--more-data --cycles -1", "--failures --baseline x", "--large-bytes -1", "--large-clients 0", "--batch-clients -1", "--batches --linearizable", "extra",
 		"--failures --faults flood", "--failures --rate 0", "--failures --keys 10", "--failures --rounds 2", "--ops put,put", "--svg x", "--nonsense"} {
 		if code := run(t.Context(), strings.Fields(args), &bytes.Buffer{}, &bytes.Buffer{}); code != 2 {
 			t.Errorf("%s: code %d", args, code)

@@ -7,9 +7,7 @@
 //
 // Each round starts all systems in empty directories and loads the keys. It then runs trials of 10 s,
 // in which one system is under load while the others are idle. Every operation is measured in a
-// closed loop. Writes and quorum reads are also measured in an open loop, at half of the rate that
-// the same system has just reached. The load generator runs in this process, so its CPU time is
-// reported separately from the servers'.
+// closed loop. The load generator runs in this process, so its CPU time is reported separately from the servers'.
 //
 // Each round continues with the linearizable operations of Cartwheel and etcd: compare-and-set, creates,
 // reads, and writes of all clients to one key. With --linearizable, only these are measured.

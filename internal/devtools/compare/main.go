@@ -66,7 +66,6 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	f.IntVar(&o.large.Clients, "large-clients", 16, "clients in the trials with large values")
 	f.DurationVar(&o.warmUp, "warm-up", 300*time.Millisecond, "length of the warm-up before each trial")
 	f.DurationVar(&o.trialDuration, "for", 10*time.Second, "length of each trial")
-	f.DurationVar(&o.tailDuration, "tail", 10*time.Second, "length of each tail-latency trial; 0 skips these trials")
 	f.IntVar(&o.rounds, "rounds", 3, "number of rounds; the systems are restarted for each round")
 	f.IntVar(&o.trials, "turns", 1, "trials of each operation and system in a round")
 	f.StringVar(&o.dir, "dir", "", "where data directories are made (default: the system's temporary directory)")
@@ -101,7 +100,7 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 		return nil, fmt.Errorf("unexpected argument %q: this command accepts only flags", f.Arg(0))
 	}
 	if o.clients < 1 || o.clients > 10_000 || o.keys < 1 || o.valueBytes < 1 || o.valueBytes > 1<<20 || o.rounds < 1 || o.trials < 1 ||
-		o.trialDuration <= 0 || o.warmUp < 0 || o.tailDuration < 0 {
+		o.trialDuration <= 0 || o.warmUp < 0 {
 		return nil, errors.New("use 1 to 10000 clients, values of 1 byte to 1 MiB, at least one key, round and trial, and durations above 0")
 	}
 	if o.large.Bytes < 0 || o.large.Bytes > 1<<20 || o.large.Clients < 1 || o.large.Clients > 10_000 {
@@ -189,7 +188,7 @@ func (o *options) runComparison(ctx context.Context, log io.Writer) (*Report, er
 	}
 	report := &Report{
 		Schema: reportSchema, StartedAt: start, Machine: bench.Machine(), FileSystem: fileSystem(ctx, dir), FsyncMicros: fsync, Missing: missing,
-		Load:    Settings{o.clients, o.keys, o.valueBytes, o.warmUp.Seconds(), o.trialDuration.Seconds(), o.tailDuration.Seconds(), o.rounds, o.trials},
+		Load:    Settings{o.clients, o.keys, o.valueBytes, o.warmUp.Seconds(), o.trialDuration.Seconds(), o.rounds, o.trials},
 		Batches: o.batches, MoreData: o.moreData,
 	}
 	if o.large.Bytes > 0 && o.isFullComparison() {

@@ -21,10 +21,9 @@ type plan struct {
 	batches          BatchSettings
 	warmUp           time.Duration
 	trialDuration    time.Duration
-	tailDuration     time.Duration // 0 skips the tail phase
-	linearizableOnly bool          // skips all other operations
-	batchesOnly      bool          // skips all other phases
-	failuresOnly     bool          // measures latency while one server fails, instead of all operations
+	linearizableOnly bool // skips all other operations
+	batchesOnly      bool // skips all other phases
+	failuresOnly     bool // measures latency while one server fails, instead of all operations
 	failures         failureSettings
 	moreDataOnly     bool // measures large data in memory and under a memory limit, instead of all operations
 	moreData         MoreDataSettings
@@ -109,10 +108,6 @@ func (p *plan) roundTrials(round int) (all []trial) {
 	if p.isFullComparison() {
 		addAtHighestRate(putV1, put, getQuorum)
 	}
-	if p.tailDuration > 0 && p.isFullComparison() {
-		add(put, phaseTail, p.tailDuration, 0)
-		add(getQuorum, phaseTail, p.tailDuration, 0)
-	}
 	if !p.batchesOnly {
 		addAtHighestRate(linearizableOps()...)
 	}
@@ -166,7 +161,7 @@ func (p *plan) emptyRows() (all []Row) {
 			}
 		}
 	}
-	phases := append([]string{phaseMax, phaseTail, phaseBatch, phaseLarge}, moreDataPhases()...)
+	phases := append([]string{phaseMax, phaseBatch, phaseLarge}, moreDataPhases()...)
 	ops := allOps()
 	systems := systemNames(p.systems)
 	slices.SortFunc(all, func(a, b Row) int {

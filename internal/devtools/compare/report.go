@@ -40,7 +40,6 @@ type Settings struct {
 	Bytes   int     `json:"value_bytes"`
 	WarmUp  float64 `json:"warm_up_seconds"`
 	For     float64 `json:"for_seconds"`
-	Tail    float64 `json:"tail_seconds"`
 	Rounds  int     `json:"rounds"`
 	Trials  int     `json:"turns"`
 }
@@ -70,7 +69,6 @@ type SystemReport struct {
 // These are the phases to which a sample can belong.
 const (
 	phaseMax   = "max"   // closed loop at the highest rate that the clients reach
-	phaseTail  = "tail"  // open loop at half of what the closed loop reached in the same round
 	phaseBatch = "batch" // closed loop in which single requests and batches alternate
 	phaseLarge = "large" // closed loop with large values and its own number of clients
 )
@@ -85,8 +83,7 @@ type Sample struct {
 	Label        string  `json:"label"`
 	Phase        string  `json:"phase"`
 	Keys         int     `json:"keys"`
-	Wanted       float64 `json:"wanted_rate,omitempty"` // the target rate of an open loop
-	Rate         float64 `json:"rate"`                  // successful operations per second
+	Rate         float64 `json:"rate"` // successful operations per second
 	Count        int64   `json:"count"`
 	Errors       int64   `json:"errors"`
 	Error        string  `json:"error,omitempty"` // the first error
@@ -137,7 +134,6 @@ type Comparison struct {
 	System    string `json:"system"`
 	Rate      Spread `json:"rate"`
 	P99       Spread `json:"p99"`
-	P999      Spread `json:"p999"`
 	ServerCPU Spread `json:"server_cpu"` // zero if unknown
 }
 
@@ -211,7 +207,7 @@ func computeRows(samples []Sample, order []Row) (all []Row) {
 		row.Rate = summarize(sampleRate)
 		row.P50 = summarize(func(s Sample) float64 { return s.P50 })
 		row.P99 = summarize(sampleP99)
-		row.P999 = summarize(sampleP999)
+		row.P999 = summarize(func(s Sample) float64 { return s.P999 })
 		row.ServerCPU = summarize(sampleServerCPU)
 		row.GeneratorCPU = summarize(func(s Sample) float64 { return s.GeneratorCPU })
 		row.DiskReads = summarize(func(s Sample) float64 { return s.DiskReads })
@@ -219,7 +215,7 @@ func computeRows(samples []Sample, order []Row) (all []Row) {
 		for _, base := range referenceSystems() {
 			if against := pick(base, referenceOp(base, row.Op), row); base != row.System && len(against) > 0 {
 				row.Comparisons = append(row.Comparisons, Comparison{
-					base, trialRatios(rowSamples, against, sampleRate), trialRatios(rowSamples, against, sampleP99), trialRatios(rowSamples, against, sampleP999), trialRatios(rowSamples, against, sampleServerCPU)})
+					base, trialRatios(rowSamples, against, sampleRate), trialRatios(rowSamples, against, sampleP99), trialRatios(rowSamples, against, sampleServerCPU)})
 			}
 		}
 		all = append(all, row)
@@ -229,7 +225,6 @@ func computeRows(samples []Sample, order []Row) (all []Row) {
 
 func sampleRate(s Sample) float64 { return s.Rate }
 func sampleP99(s Sample) float64  { return s.P99 }
-func sampleP999(s Sample) float64 { return s.P999 }
 
 // sampleServerCPU returns the servers' CPU time per operation, in microseconds.
 func sampleServerCPU(s Sample) float64 { return s.ServerCPU }

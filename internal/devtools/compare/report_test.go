@@ -48,13 +48,13 @@ func slowingMachineReport() *Report {
 	for i, speed := range []float64{1000, 500, 100} {
 		add(i+1, cartwheelName, put, phaseMax, 3*speed)
 		add(i+1, etcdName, put, phaseMax, speed)
-		add(i+1, cartwheelName, put, phaseTail, speed)
+		add(i+1, cartwheelName, put, phaseLarge, speed)
 		add(i+1, cartwheelName, getQuorum, phaseMax, 10*speed)
 	}
 	// A round in which only Cartwheel was measured counts for its own figures, but not for the
 	// ratios.
 	add(4, cartwheelName, put, phaseMax, 1)
-	p := plan{systems: allSystems(), rounds: 1, trials: 1, tailDuration: time.Second}
+	p := plan{systems: allSystems(), rounds: 1, trials: 1, large: LargeSettings{Bytes: 1}}
 	r.Rows = computeRows(r.Samples, p.emptyRows())
 	return r
 }
@@ -116,7 +116,7 @@ func TestSelectedTrialsLastTenSeconds(t *testing.T) {
 
 func TestTable(t *testing.T) {
 	table := string(slowingMachineReport().renderMarkdown())
-	for _, want := range []string{"- made by: peers --rounds 3", "| operation ", "| PUT W=2   | cartwheel-go | 900 (1-3000) ", "x etcd-shared: rate", "| 500 (100-1000) ", " 1.80 ", "open loop",
+	for _, want := range []string{"- made by: peers --rounds 3", "| operation ", "| PUT W=2   | cartwheel-go | 900 (1-3000) ", "x etcd-shared: rate", "| 500 (100-1000) ", " 1.80 ", "Large values",
 		"fsynced by 2 of 3 replicas", "cartwheel-go, PUT W=2, max: 1 errors", "- redis: redis-server is not installed"} {
 		if !strings.Contains(table, want) {
 			t.Errorf("no %q in\n%s", want, table)

@@ -25,9 +25,9 @@ import (
 const (
 	put       = "put"
 	getQuorum = "get-quorum" // the most consistent read that the store offers
-	// Only --more-data measures the next two operations.
+
 	putV1          = "put-v1"          // a put that reads first, which is compared with etcd's put
-	putUncompacted = "put-uncompacted" // etcd's put while its history is not compacted
+	putUncompacted = "put-uncompacted" // with --more-data, etcd's put while its history is not compacted
 
 	putBatch = "put-batch" // put for many keys in one round trip
 	getBatch = "get-batch" // getQuorum for many keys in one round trip
@@ -90,7 +90,6 @@ type cluster struct {
 	closers        []func() error
 	storedKeys     int                   // with --more-data
 	isLimited      bool                  // each server has a memory limit
-	rates          map[string][]float64  // the closed-loop rates measured so far, by operation
 	firstErr       atomic.Pointer[error] // the first failed operation since takeFirstError
 }
 
@@ -106,7 +105,7 @@ const (
 // startCluster starts the system's servers with their data in dir, and waits until they are ready.
 // The caller must close the returned cluster, even after an error.
 func (s *system) startCluster(ctx context.Context, dir string) (*cluster, error) {
-	c := &cluster{system: s, dir: dir, rates: map[string][]float64{}}
+	c := &cluster{system: s, dir: dir}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return c, err
 	}

@@ -62,14 +62,8 @@ func tableColumns(phase string, rows []Row) []column {
 				return "-"
 			}
 		}
-		high := column{"p99", against(p99, func(a Comparison) Spread { return a.P99 })}
-		// The rates of an open loop are chosen rather than measured, so their ratio is omitted.
-		if phase == phaseTail {
-			high.heading = "x " + base + ": p99"
-			all = append(all, high, column{"p99.9", against(p999, func(a Comparison) Spread { return a.P999 })})
-			continue
-		}
-		all = append(all, column{"x " + base + ": rate", against(rate, func(a Comparison) Spread { return a.Rate })}, high,
+		all = append(all, column{"x " + base + ": rate", against(rate, func(a Comparison) Spread { return a.Rate })},
+			column{"p99", against(p99, func(a Comparison) Spread { return a.P99 })},
 			column{"CPU", against(cpu, func(a Comparison) Spread { return a.ServerCPU })})
 	}
 	return all
@@ -118,7 +112,6 @@ func (r *Report) renderMarkdown() []byte {
 		float64(r.MoreData.LimitedKeys*r.Load.Bytes)/float64(r.MoreData.LimitMiB<<20), r.MoreData.LimitMiB)
 	for _, phase := range []struct{ name, title string }{
 		{phaseMax, "Highest rate: closed loop, one request outstanding per client"},
-		{phaseTail, "Tail: open loop at half of each system's own highest rate, latency from the intended start"},
 		{phaseBatch, fmt.Sprintf("Batches: %d clients with %d keys per request, compared with %d clients with single requests; latency per request",
 			r.Batches.Clients, r.Batches.Keys, r.Load.Clients)},
 		{phaseLarge, fmt.Sprintf("Large values: closed loop with %d clients and values of %d bytes", r.Large.Clients, r.Large.Bytes)},
