@@ -102,18 +102,6 @@ func (c *Cluster) startNode(expect int) {
 	})
 }
 
-// disconnectLast cuts all links of the newest node, so that its peers get no notice, and removes the node from the
-// cluster. The returned function stops the node.
-func (c *Cluster) disconnectLast() (stop func()) {
-	last := len(c.nodes) - 1
-	for i := range last {
-		c.net.Partition([]string{hostName(last)}, []string{hostName(i)})
-	}
-	c.net.Crash(hostName(last))
-	stop, c.nodes, c.stops = c.stops[last], c.nodes[:last], c.stops[:last]
-	return stop
-}
-
 // waitUntilAll waits until ok is true for all nodes at once. what describes the condition.
 func (c *Cluster) waitUntilAll(what string, ok func(*node.Node) bool) {
 	for limit := time.Now().Add(waitTimeout); slices.ContainsFunc(c.nodes, func(n *node.Node) bool { return !ok(n) }); {

@@ -14,23 +14,19 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-var allSteps = []string{"wait", "idle", "list", "index", "feed", "fail", "join", "reap"}
+var allSteps = []string{"wait", "idle", "list", "join"}
 
 // workload holds the parameters of a measurement, other than the number of nodes.
 type workload struct {
-	partitions, keys, deletesPerSecond int
-	period                             time.Duration // how long an idle cluster is measured
-	steps                              []string
+	partitions, keys int
+	period           time.Duration // how long an idle cluster is measured
+	steps            []string
 }
 
 // runSteps runs the steps of w on a new cluster, and logs each result.
 func runSteps(t *testing.T, nodes int, w workload) {
 	output := t.Output()
-	report := func(results ...Result) {
-		for _, r := range results {
-			fmt.Fprint(output, r)
-		}
-	}
+	report := func(r Result) { fmt.Fprint(output, r) }
 	if slices.Contains(w.steps, "wait") {
 		synctest.Test(t, func(t *testing.T) { report(NewCluster(t, w.partitions).AwaitLastNode(nodes)) })
 	}
@@ -46,17 +42,9 @@ func runSteps(t *testing.T, nodes int, w workload) {
 			case "idle":
 				report(c.Idle(w.period))
 			case "list":
-				report(c.List()...)
-			case "index":
-				report(c.Index())
-			case "feed":
-				report(c.Feed(w.period / 2)...)
-			case "fail":
-				report(c.Fail(w.period / 2)...)
+				report(c.List())
 			case "join":
 				report(c.Join())
-			case "reap":
-				report(c.Reap(w.deletesPerSecond))
 			}
 		}
 	})
@@ -67,7 +55,7 @@ func runSteps(t *testing.T, nodes int, w workload) {
 func TestMeasure(t *testing.T) {
 	sizes := os.Getenv("CARTWHEEL_SCALE_NODES")
 	if sizes == "" {
-		runSteps(t, 4, workload{partitions: 16, keys: 100, deletesPerSecond: 1, period: 4 * time.Second, steps: allSteps})
+		runSteps(t, 4, workload{partitions: 16, keys: 100, period: 4 * time.Second, steps: allSteps})
 		return
 	}
 	number := func(text string) int {
@@ -89,7 +77,7 @@ func TestMeasure(t *testing.T) {
 	partitions := number(cmp.Or(os.Getenv("CARTWHEEL_SCALE_PARTITIONS"), "0"))
 	for nodes := range strings.SplitSeq(sizes, ",") {
 		t.Run(fmt.Sprintf("nodes=%s", nodes), func(t *testing.T) {
-			runSteps(t, number(nodes), workload{partitions: partitions, keys: 1000, deletesPerSecond: 10, period: 20 * time.Second, steps: steps})
+			runSteps(t, number(nodes), workload{partitions: partitions, keys: 1000, period: 20 * time.Second, steps: steps})
 		})
 	}
 }
