@@ -31,17 +31,14 @@ type ReceiverConfig struct {
 
 // ReceiverStats holds the counters of a Receiver since it was created.
 type ReceiverStats struct {
-	Stored    uint64 // items that were stored
-	Refused   uint64 // items that this node does not own
-	Failed    uint64 // items that the store refused
-	Busy      uint64 // batches rejected because the receiver was overloaded
-	WrongRing uint64 // batches rejected because of their ring version
+	Stored uint64 // items that were stored
+	Busy   uint64 // batches rejected because the receiver was overloaded
 }
 
 // Receiver stores the batches that other members send. It is safe for concurrent use.
 type Receiver struct {
 	cfg   ReceiverConfig
-	stats struct{ stored, refused, failed, busy, wrongRing atomic.Uint64 }
+	stats struct{ stored, busy atomic.Uint64 }
 
 	mu      sync.Mutex
 	batches int
@@ -93,7 +90,6 @@ func (r *Receiver) Serve(payload []byte, merge MergeFunc, reply func([]byte, err
 	view := r.cfg.View()
 	if view == nil || view.At(version) == nil {
 		r.releaseBatch(len(payload))
-		r.stats.wrongRing.Add(1)
 		reply(wrongRingResponse(view, version).encode(), nil)
 		return
 	}
@@ -177,17 +173,12 @@ func (b *batch) finishItem(i int, o outcome, err error) {
 		return
 	}
 	b.r.releaseBatch(b.size)
-	b.r.stats.stored.Add(b.countOutcome(itemStored))
-	b.r.stats.refused.Add(b.countOutcome(itemRefused))
-	b.r.stats.failed.Add(b.countOutcome(itemFailed))
+	b.r.stats.stored.Add(b.countStored())
 	b.pause -= time.Since(b.start) // The sender has already waited this long.
 	b.reply(b.encode(), nil)
 }
 
 // Stats returns a snapshot of the counters.
 func (r *Receiver) Stats() ReceiverStats {
-	return ReceiverStats{
-		Stored: r.stats.stored.Load(), Refused: r.stats.refused.Load(), Failed: r.stats.failed.Load(),
-		Busy: r.stats.busy.Load(), WrongRing: r.stats.wrongRing.Load(),
-	}
+	return ReceiverStats{Stored: r.stats.stored.Load(), Busy: r.stats.busy.Load()}
 }

@@ -34,17 +34,15 @@ type SenderConfig struct {
 
 // SenderStats holds the counters of a Sender since it was created.
 type SenderStats struct {
-	Batches uint64 // batches that receivers accepted
-	Acked   uint64 // items that the receivers stored
-	Bytes   uint64 // the total size of the accepted batches
-	Busy    uint64 // batches that a busy receiver rejected, and that were retried
-	Failed  uint64 // calls without a valid response
+	Acked  uint64 // items that the receivers stored
+	Bytes  uint64 // the total size of the accepted batches
+	Failed uint64 // calls without a valid response
 }
 
 // Sender sends items to members. It is safe for concurrent use.
 type Sender struct {
 	cfg   SenderConfig
-	stats struct{ batches, acked, bytes, busy, failed atomic.Uint64 }
+	stats struct{ acked, bytes, failed atomic.Uint64 }
 
 	inFlight cluster.InFlight // batches in flight, by ring version
 
@@ -94,11 +92,11 @@ func (s *Sender) SendAs(ctx context.Context, member string, items []cluster.Item
 	return acked, nil
 }
 
-// countOutcome returns the number of items with the outcome o.
-func (resp response) countOutcome(o outcome) uint64 {
+// countStored returns the number of items that the receiver has stored.
+func (resp response) countStored() uint64 {
 	n := uint64(0)
 	for _, item := range resp.items {
-		if item == o {
+		if item == itemStored {
 			n++
 		}
 	}
@@ -153,14 +151,12 @@ func (s *Sender) sendBatch(ctx context.Context, member string, items []cluster.I
 		case resp.status == batchWrongRing:
 			return response{}, fmt.Errorf("%w: %d, %s", ErrRing, resp.version, resp.text)
 		case resp.status == batchAccepted:
-			s.stats.batches.Add(1)
 			s.stats.bytes.Add(uint64(len(payload)))
-			s.stats.acked.Add(resp.countOutcome(itemStored))
+			s.stats.acked.Add(resp.countStored())
 			return resp, nil
 		case attempt == maxBusyAttempts:
 			return response{}, fmt.Errorf("%w: %s", ErrBusy, resp.text)
 		}
-		s.stats.busy.Add(1)
 	}
 }
 
@@ -225,8 +221,5 @@ func (s *Sender) awaitPause(ctx context.Context, member string) error {
 
 // Stats returns a snapshot of the counters.
 func (s *Sender) Stats() SenderStats {
-	return SenderStats{
-		Batches: s.stats.batches.Load(), Acked: s.stats.acked.Load(), Bytes: s.stats.bytes.Load(),
-		Busy: s.stats.busy.Load(), Failed: s.stats.failed.Load(),
-	}
+	return SenderStats{Acked: s.stats.acked.Load(), Bytes: s.stats.bytes.Load(), Failed: s.stats.failed.Load()}
 }

@@ -19,6 +19,11 @@ import (
 func TestSendStoresAndAcknowledges(t *testing.T) {
 	m := &memStore{}
 	s := senderTo(newTestReceiver(m, currentView))
+	call, batches := s.cfg.Call, 0
+	s.cfg.Call = func(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
+		batches++
+		return call(ctx, member, kind, payload)
+	}
 	items := itemsOf(600, 100)
 	acked, err := s.Send(t.Context(), "b", items)
 	if err != nil || slices.Contains(acked, false) || len(acked) != 600 {
@@ -29,8 +34,8 @@ func TestSendStoresAndAcknowledges(t *testing.T) {
 			t.Fatalf("item %d did not arrive as it was", i)
 		}
 	}
-	if st := s.Stats(); st != (SenderStats{Batches: 3, Acked: 600, Bytes: st.Bytes}) || st.Bytes == 0 {
-		t.Errorf("%+v", st)
+	if st := s.Stats(); batches != 3 || st != (SenderStats{Acked: 600, Bytes: st.Bytes}) || st.Bytes == 0 {
+		t.Errorf("%d batches, %+v", batches, st)
 	}
 	if acked, err := s.Send(t.Context(), "b", nil); err != nil || len(acked) != 0 {
 		t.Errorf("nothing to send: %v, %v", acked, err)
@@ -60,7 +65,7 @@ func TestPartiallyStoredBatch(t *testing.T) {
 			t.Errorf("item %d: acknowledged %v, stored %v", i, ok, !ok)
 		}
 	}
-	if st := r.Stats(); st != (ReceiverStats{Stored: 268, Refused: 3, Failed: 30}) {
+	if st := r.Stats(); st != (ReceiverStats{Stored: 268}) {
 		t.Errorf("%+v", st)
 	}
 }
