@@ -3,6 +3,7 @@ package dataloss
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -216,18 +217,13 @@ func (a *assessment) assessPartition(p uint16, owners []int, q writeQuorum) (Sev
 			lostHints[c.Member], fallbackIsNew = c.Name, fallbackIsNew || c.isNew
 		}
 	}
-	var names []string
-	for _, name := range lostRecords {
-		names = append(names, name)
-	}
+	names := slices.Collect(maps.Values(lostRecords))
 	if len(lostRecords) == len(owners) {
 		if survives := a.nextOwnerSurvives(p, q.nVal); ownerIsNew && !survives || survives && a.rollsBack {
 			return Certain, names
 		}
 	}
-	for _, name := range lostHints {
-		names = append(names, name)
-	}
+	names = slices.AppendSeq(names, maps.Values(lostHints))
 	if (ownerIsNew || fallbackIsNew) && len(lostRecords) >= q.owners && len(names) >= q.nodes {
 		return Possible, names
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -345,9 +346,7 @@ func (t *Tracker) Merge(data []byte) error {
 			}
 			d.Incidents[id] = i
 		}
-		for member, starts := range merged.Starts {
-			d.Starts[member] = starts
-		}
+		maps.Copy(d.Starts, merged.Starts)
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/base/worker"
 	"cartwheel/storage"
 )
@@ -24,12 +25,7 @@ const (
 // On a dead, full or unmounted disk the node keeps running, because it may still serve reads, and could not start again.
 func Worker(store *storage.Store, dir string, log *slog.Logger) worker.Worker {
 	return worker.Worker{Name: "restart", Run: func(ctx context.Context) error {
-		for wait := minUptime; ; wait = checkInterval {
-			select {
-			case <-ctx.Done():
-				return nil
-			case <-time.After(wait):
-			}
+		for wait := minUptime; timeutil.Sleep(ctx, wait) == nil; wait = checkInterval {
 			if store.Failed() == nil {
 				continue
 			}
@@ -39,6 +35,7 @@ func Worker(store *storage.Store, dir string, log *slog.Logger) worker.Worker {
 			}
 			return errors.New("exiting for a restart, because the store has failed and its disk works again (--exit-on-store-failure)")
 		}
+		return nil
 	}}
 }
 

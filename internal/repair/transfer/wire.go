@@ -58,8 +58,7 @@ func encodeBatch(version uint64, items []cluster.Item, size int) []byte {
 		it := &items[i]
 		b = binary.AppendUvarint(b, uint64(it.Partition))
 		b = binary.AppendUvarint(b, uint64(max(it.N, 0)))
-		b = binary.AppendUvarint(b, uint64(len(it.Name)))
-		b = append(b, it.Name...)
+		b = wire.AppendBytes(b, it.Name)
 		b = binary.AppendUvarint(b, uint64(it.Object.Size()))
 		b = it.Object.Append(b)
 	}
@@ -134,8 +133,7 @@ func (resp response) encode() []byte {
 	for _, o := range resp.items {
 		b = append(b, byte(o))
 	}
-	b = binary.AppendUvarint(b, uint64(len(text)))
-	return append(b, text...)
+	return wire.AppendBytes(b, text)
 }
 
 // decodeResponse decodes the response to a batch with the given number of items. It accepts only

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/concurrent"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/base/worker"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
@@ -98,10 +99,7 @@ func (w *Witness) run(ctx context.Context) {
 		for _, member := range w.startRound(w.cfg.View(), w.cfg.Position(), hasVoted) {
 			tasks.Go(func() { w.tell(ctx, member) })
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(minRoundGap):
-		}
+		_ = timeutil.Sleep(ctx, minRoundGap) // The next iteration checks ctx.
 	}
 }
 
@@ -145,12 +143,7 @@ func (w *Witness) tell(ctx context.Context, member string) {
 }
 
 func (w *Witness) savePeriodically(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(saveInterval):
-		}
+	for timeutil.Sleep(ctx, saveInterval) == nil {
 		if w.forgetFormerMembers(w.cfg.View()); !w.cfg.LowOnSpace() {
 			w.Flush()
 		}
