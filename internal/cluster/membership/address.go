@@ -63,9 +63,9 @@ func (f *Bootstrapper) findAddress(ctx context.Context) (own netip.AddrPort, sha
 	// The request is empty, so that the receiver does not record this node as a bootstrap
 	// candidate.
 	for i, a := range slices.Backward(f.callAll(ctx, texts, helloEndpoint, struct{}{})) {
-		if errors.Is(a.err, cluster.ErrSelf) {
+		if errors.Is(a.Err, cluster.ErrSelf) {
 			own = addrs[i]
-		} else if a.err == nil {
+		} else if a.Err == nil {
 			shared = texts[i]
 		}
 	}

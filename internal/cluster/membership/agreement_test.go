@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/ring"
 )
 
@@ -137,7 +138,7 @@ func TestPromiseRelease(t *testing.T) {
 			agreed.recordPromise(p)
 			h := hello{From: nodeInfo{Self: nodeIdentity(c.from), Incarnation: 1, Expect: 3}, Proposal: c.proposal, Document: c.document}
 			got := "held"
-			_, err := f.handleHelloResult("", "", callResult{data: mustMarshal(h)}, c.asked)
+			_, err := f.handleHelloResult("", "", rpc.Result[[]byte]{Response: mustMarshal(h)}, c.asked)
 			switch {
 			case err != nil:
 				got = err.Error()

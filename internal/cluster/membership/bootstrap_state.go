@@ -100,11 +100,7 @@ func (f *bootstrapState) ringMembers() (all []ring.Member) {
 func (f *bootstrapState) buildHello(now time.Time, seed uint64) hello {
 	h := hello{From: f.self, Known: f.candidates.sampleContacts(now, seed)}
 	if f.agreement.document != nil {
-		data, err := f.agreement.document.Encode()
-		if err != nil {
-			panic(err) // The ring was validated when it was adopted or decoded.
-		}
-		h.Document = data
+		h.Document = encodeRing(*f.agreement.document)
 	}
 	if f.agreement.proposal != nil {
 		h.Proposal = f.agreement.proposal.Document.Hash()

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
@@ -484,7 +485,7 @@ func FuzzBootstrapperServe(f *testing.F) {
 			t.Error("promised a ring without this node")
 		}
 		// Also process the bytes as a hello response, which may fail but must not panic.
-		_, _ = node.handleHelloResult("", "", callResult{data: payload}, node.state.agreement.promiseCount)
+		_, _ = node.handleHelloResult("", "", rpc.Result[[]byte]{Response: payload}, node.state.agreement.promiseCount)
 	})
 }
 

@@ -18,20 +18,10 @@ import (
 // callTimeout limits one membership request or name lookup.
 const callTimeout = 2 * time.Second
 
-// callResult is the response or the error of one request.
-type callResult struct {
-	data []byte
-	err  error
-}
-
 // callAll sends a request to the given addresses in parallel, and returns the results in the same
 // order.
-func (f *Bootstrapper) callAll(ctx context.Context, addrs []string, endpoint rpc.RawEndpoint, request any) []callResult {
-	results := make([]callResult, len(addrs))
-	for i, r := range endpoint.Broadcast(ctx, f.cfg.Call, addrs, callTimeout, mustMarshal(request)) {
-		results[i] = callResult{r.Response, r.Err}
-	}
-	return results
+func (f *Bootstrapper) callAll(ctx context.Context, addrs []string, endpoint rpc.RawEndpoint, request any) []rpc.Result[[]byte] {
+	return endpoint.Broadcast(ctx, f.cfg.Call, addrs, callTimeout, mustMarshal(request))
 }
 
 // discoverNodes runs one discovery round. It sends a hello to the seeds and all known nodes in
@@ -62,7 +52,7 @@ func (f *Bootstrapper) discoverNodes(ctx context.Context) (mustWait bool, contac
 			f.nameTaken = true
 			fallthrough
 		case errors.Is(err, ErrNotMember) && (f.cfg.Expect == 1 || f.joinRequest().Replace != ""):
-			h, _ := decodeHello(a.data) // handleHelloResult has already decoded it
+			h, _ := decodeHello(a.Response) // handleHelloResult has already decoded it
 			contacts = append(contacts, contact{addr, h.From.Self.UUID, clusterOf(h)})
 		case errors.Is(err, ErrNotMember):
 			return false, nil, fmt.Errorf("%w; start this node without --expect to join that cluster", err)
@@ -92,22 +82,22 @@ func (f *Bootstrapper) discoverNodes(ctx context.Context) (mustWait bool, contac
 // this node needs it. It records a split that has removed this node.
 // See [bootstrapState.handleHelloResponse] for the parameters. ownMember
 // reports that another member of this node's ring has responded.
-func (f *Bootstrapper) handleHelloResult(addr, expectedUUID string, a callResult, promiseCount int) (ownMember bool, err error) {
+func (f *Bootstrapper) handleHelloResult(addr, expectedUUID string, a rpc.Result[[]byte], promiseCount int) (ownMember bool, err error) {
 	var h hello
-	if a.err == nil {
-		h, a.err = decodeHello(a.data)
+	if a.Err == nil {
+		h, a.Err = decodeHello(a.Response)
 	}
 	f.lockState()
 	var found *ring.Document
-	f.state.helloErrs[addr] = a.err
+	f.state.helloErrs[addr] = a.Err
 	switch {
-	case a.err == nil:
+	case a.Err == nil:
 		found, err = f.state.handleHelloResponse(expectedUUID, h, promiseCount, time.Now())
 		ownMember = found != nil || f.state.isFromOwnCluster(h)
-	case errors.Is(a.err, cluster.ErrDuplicate):
-		err = a.err
-	case !errors.Is(a.err, cluster.ErrSelf):
-		f.cfg.Logger.Debug("a node did not respond to a discovery request", "addr", addr, "err", a.err)
+	case errors.Is(a.Err, cluster.ErrDuplicate):
+		err = a.Err
+	case !errors.Is(a.Err, cluster.ErrSelf):
+		f.cfg.Logger.Debug("a node did not respond to a discovery request", "addr", addr, "err", a.Err)
 	}
 	doc, ringErr := f.state.decodeRing(h)
 	f.mu.Unlock()
@@ -171,7 +161,7 @@ func (f *Bootstrapper) collectPromises(ctx context.Context, p *proposal) (reason
 	for i, a := range f.callAll(ctx, addrs, bootstrapEndpoint, p) {
 		// Every member must promise, because any other member could still join a different ring.
 		// Members that have promised keep their promise, and grant it again in the next round.
-		if err := a.checkPromise(); err != nil {
+		if err := checkPromise(a); err != nil {
 			return fmt.Sprintf("node %s: %v", names[i], err)
 		}
 	}
@@ -180,12 +170,12 @@ func (f *Bootstrapper) collectPromises(ctx context.Context, p *proposal) (reason
 
 // checkPromise returns nil if the responding node has promised to accept the proposed initial ring.
 // Otherwise it returns the call's error or the node's reason for refusing.
-func (a callResult) checkPromise() error {
-	if a.err != nil {
-		return a.err
+func checkPromise(a rpc.Result[[]byte]) error {
+	if a.Err != nil {
+		return a.Err
 	}
 	var p promiseResponse
-	if err := json.Unmarshal(a.data, &p); err != nil {
+	if err := json.Unmarshal(a.Response, &p); err != nil {
 		return fmt.Errorf("malformed response: %w", err)
 	}
 	if !p.Granted {

@@ -3,6 +3,7 @@ package membership
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"cartwheel/internal/base/humanize"
@@ -21,11 +22,7 @@ func chooseInitialMembers(self string, contacts map[string]nodeInfo) (members []
 	if expect == 1 {
 		contacts = map[string]nodeInfo{self: contacts[self]} // Any other node will join this ring later.
 	}
-	all := make([]nodeInfo, 0, len(contacts))
-	for _, g := range contacts {
-		all = append(all, g)
-	}
-	slices.SortFunc(all, func(a, b nodeInfo) int { return cmp.Compare(a.Self.UUID, b.Self.UUID) })
+	all := slices.SortedFunc(maps.Values(contacts), func(a, b nodeInfo) int { return cmp.Compare(a.Self.UUID, b.Self.UUID) })
 	// These mistakes need an operator. Leaving the node out of the ring would hide them.
 	named := map[string]string{} // peer address by name
 	for _, g := range all {

@@ -46,18 +46,18 @@ func (f *Bootstrapper) requestJoin(ctx context.Context, members []contact) error
 	reason, unsupported := "", 0
 	for i, a := range f.callAll(ctx, addrs, joinEndpoint, j) {
 		var resp joinResponse
-		if a.err == nil {
-			a.err = json.Unmarshal(a.data, &resp)
+		if a.Err == nil {
+			a.Err = json.Unmarshal(a.Response, &resp)
 		}
 		if resp.MemberUp {
 			f.cancelReplaceOrder()
 		}
 		switch {
 		// Newer versions serve this request for any node.
-		case cluster.IsUnknownKind(a.err), errors.Is(a.err, cluster.ErrRefused):
+		case cluster.IsUnknownKind(a.Err), errors.Is(a.Err, cluster.ErrRefused):
 			unsupported++
-		case a.err != nil:
-			reason = fmt.Sprintf("the join request to the member at %s failed: %v", addrs[i], a.err)
+		case a.Err != nil:
+			reason = fmt.Sprintf("the join request to the member at %s failed: %v", addrs[i], a.Err)
 		case resp.Refusal != "" && awaitsReplaceOrder: // Older members do not let such a node wait.
 			unsupported++
 		case resp.Refusal != "":

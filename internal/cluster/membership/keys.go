@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/ring"
 )
 
@@ -39,14 +40,9 @@ type Keys struct {
 // seconds.
 type keyPairs map[string]int64
 
-func decodeKeys(data []byte) (pairs keyPairs, err error) {
-	err = json.Unmarshal(data, &pairs)
-	return pairs, err
-}
-
 // OpenKeys loads the saved keys from the store.
 func OpenKeys(store Store) (*Keys, error) {
-	pairs, err := loadFile(store, keysFile, "public keys of the members", decodeKeys)
+	pairs, err := loadFile(store, keysFile, "public keys of the members", rpc.JSON[keyPairs]().Decode)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +137,7 @@ func (k *Keys) Encode() ([]byte, error) {
 
 // Merge adds the keys that another member knows, and saves the result.
 func (k *Keys) Merge(data []byte) error {
-	pairs, err := decodeKeys(data)
+	pairs, err := rpc.JSON[keyPairs]().Decode(data)
 	if err != nil {
 		return fmt.Errorf("malformed list of member keys: %w", err)
 	}

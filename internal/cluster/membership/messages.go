@@ -44,15 +44,7 @@ type hello struct {
 	Proposal string          `json:"Proposal,omitempty"` // hash of the ring that the sender is proposing
 }
 
-func decodeHello(b []byte) (h hello, err error) {
-	if len(b) > maxRequestBytes {
-		return hello{}, fmt.Errorf("the discovery message has %d bytes, but the limit is %d", len(b), maxRequestBytes)
-	}
-	if err := json.Unmarshal(b, &h); err != nil {
-		return hello{}, fmt.Errorf("malformed discovery message: %w", err)
-	}
-	return h, nil
-}
+func decodeHello(b []byte) (hello, error) { return decodeMessage[hello](b, "discovery message") }
 
 // proposal is a proposed initial ring. It is the request of cluster.KindBootstrap, and the content
 // of promiseFile.
@@ -61,14 +53,20 @@ type proposal struct {
 	Document ring.Document `json:"Document"`
 }
 
-func decodeProposal(b []byte) (p proposal, err error) {
+func decodeProposal(b []byte) (proposal, error) {
+	return decodeMessage[proposal](b, "bootstrap proposal")
+}
+
+// decodeMessage decodes a JSON message of at most maxRequestBytes. The description appears in errors.
+func decodeMessage[T any](b []byte, description string) (T, error) {
+	var message, zero T
 	if len(b) > maxRequestBytes {
-		return proposal{}, fmt.Errorf("the bootstrap proposal has %d bytes, but the limit is %d", len(b), maxRequestBytes)
+		return zero, fmt.Errorf("the %s has %d bytes, but the limit is %d", description, len(b), maxRequestBytes)
 	}
-	if err := json.Unmarshal(b, &p); err != nil {
-		return proposal{}, fmt.Errorf("malformed bootstrap proposal: %w", err)
+	if err := json.Unmarshal(b, &message); err != nil {
+		return zero, fmt.Errorf("malformed %s: %w", description, err)
 	}
-	return p, nil
+	return message, nil
 }
 
 // describeProposer returns the proposer's name and address, for messages.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/paxos"
 	"cartwheel/ring"
 )
@@ -104,8 +105,7 @@ func NewReconfigurer(cfg ReconfigConfig) (*Reconfigurer, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	v, err := loadFile(cfg.Store, ballotFile, "vote on the next ring version",
-		func(b []byte) (v acceptorState, err error) { return v, json.Unmarshal(b, &v) })
+	v, err := loadFile(cfg.Store, ballotFile, "vote on the next ring version", rpc.JSON[acceptorState]().Decode)
 	if err != nil {
 		return nil, err
 	}

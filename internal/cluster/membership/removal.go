@@ -1,12 +1,12 @@
 package membership
 
 import (
-	"encoding/json"
 	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/ring"
 )
 
@@ -60,11 +60,7 @@ type removalState struct {
 
 // loadRemoval reads the removal record, if there is one.
 func (c *Chain) loadRemoval() error {
-	r, err := loadFile(c.store, removalFile, "record of this node's removal",
-		func(b []byte) (r removal, err error) {
-			err = json.Unmarshal(b, &r)
-			return r, err
-		})
+	r, err := loadFile(c.store, removalFile, "record of this node's removal", rpc.JSON[removal]().Decode)
 	c.removal.current.Store(r)
 	return err
 }
