@@ -159,8 +159,8 @@ type transfers struct{ before, in, out float64 }
 // countTransfers returns each member's transfers for buckets with the n_val n, in ring order.
 func countTransfers(r *ring.Ring, n int) []transfers {
 	counts := make([]transfers, len(r.Members()))
-	for p := range allPartitions(r.Partitions()) {
-		before, after := r.ReadOwners(p, n), r.Also().Owners(p, n)
+	for p := range r.Partitions() {
+		before, after := r.ReadOwners(uint16(p), n), r.Also().Owners(uint16(p), n)
 		for _, m := range after {
 			if !slices.Contains(before, m) {
 				counts[m].in++
@@ -196,18 +196,6 @@ func weighTransfers(r *ring.Ring, bytesByNVal map[int]float64) (weighted []trans
 		}
 	}
 	return weighted, partitionBytes
-}
-
-// allPartitions yields every partition number. A loop over a uint16 would overflow with 65,536
-// partitions.
-func allPartitions(partitions int) func(func(uint16) bool) {
-	return func(yield func(uint16) bool) {
-		for p := range partitions {
-			if !yield(uint16(p)) {
-				return
-			}
-		}
-	}
 }
 
 // estimateBytes sets each member's transfer sizes, and its peak, required and available disk space,

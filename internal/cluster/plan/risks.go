@@ -27,9 +27,9 @@ func computeZoneSpread(r *ring.Ring, members []Member) zoneSpread {
 	slices.Sort(s.names)
 	n := r.Also().EffectiveN(0)
 	s.zones = make([]int, min(n, len(s.names)))
-	for p := range allPartitions(r.Partitions()) {
+	for p := range r.Partitions() {
 		in := map[string]int{}
-		for _, m := range r.Also().Owners(p, 0) {
+		for _, m := range r.Also().Owners(uint16(p), 0) {
 			in[members[m].Zone]++
 		}
 		s.zones[len(in)-1]++
@@ -101,8 +101,8 @@ func formatMiB(bytes int64) string {
 // their other owners are force-removed. Package dataloss decides whether a removal can lose data.
 func describeSingleReplicas(r *ring.Ring) []string {
 	count := 0
-	for p := range allPartitions(r.Partitions()) {
-		owners := r.ReadOwners(p, 0)
+	for p := range r.Partitions() {
+		owners := r.ReadOwners(uint16(p), 0)
 		living := slices.DeleteFunc(slices.Clone(owners), func(i int) bool { return r.Members()[i].Dead })
 		if len(living) == 1 && len(owners) > 1 {
 			count++

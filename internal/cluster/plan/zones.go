@@ -103,9 +103,9 @@ func countNextOwners(d ring.Document) (sizes, joiners map[string]int) {
 // the change if it leaves a local quorum unable to survive the loss of an owner.
 func (f *Plan) checkZoneShare(r *ring.Ring, zone string, size, zones, n int) {
 	partitions, fewest := 0, size
-	for p := range allPartitions(r.Partitions()) {
-		after := len(slices.DeleteFunc(slices.Clone(r.Also().Owners(p, n)), func(m int) bool { return f.Members[m].Zone != zone }))
-		if after < countLiveIn(r, r.ReadOwners(p, n), zone) {
+	for p := range r.Partitions() {
+		after := len(slices.DeleteFunc(slices.Clone(r.Also().Owners(uint16(p), n)), func(m int) bool { return f.Members[m].Zone != zone }))
+		if after < countLiveIn(r, r.ReadOwners(uint16(p), n), zone) {
 			partitions, fewest = partitions+1, min(fewest, after)
 		}
 	}
