@@ -135,11 +135,6 @@ func (s *Service) serveState(v *cluster.View, q *peerRequest) ([]byte, error) {
 	return json.Marshal(replicaState{HintOwners: hinted, RootHashes: hashes, DataLoss: s.cfg.DataLoss()})
 }
 
-func decodeState(b []byte) (st replicaState, err error) {
-	err = json.Unmarshal(b, &st)
-	return st, err
-}
-
 // scanResult is the response to a scan request.
 type scanResult struct {
 	next    string // the last name that was scanned, or "" at the end of the range

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/coverage"
 )
 
@@ -59,7 +60,7 @@ func (s *Service) surveyPartition(ctx context.Context, v *cluster.View, partitio
 func (s *Service) fetchStates(ctx context.Context, sv *survey, members []int) []replicaState {
 	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
 	defer cancel()
-	list, errs := callMembers(ctx, s, sv.view, members, stateEndpoint, peerRequest{partition: sv.partition}, decodeState)
+	list, errs := callMembers(ctx, s, sv.view, members, stateEndpoint, peerRequest{partition: sv.partition}, rpc.JSON[replicaState]().Decode)
 	for m, st := range list {
 		if errs[m] == nil && st.Refusal != "" {
 			errs[m] = errors.New(st.Refusal)

@@ -1,6 +1,7 @@
 package index
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/index/terms"
@@ -61,9 +63,7 @@ type Service struct {
 // New returns a Service, and makes the store maintain the declared indexes. It must be called before the first write,
 // or the store discards the indexes that it has.
 func New(cfg Config) *Service {
-	if cfg.BufferBytes == 0 {
-		cfg.BufferBytes = 8 << 20
-	}
+	cfg.BufferBytes = cmp.Or(cfg.BufferBytes, 8<<20)
 	s := &Service{cfg: cfg, wakeBuilder: make(chan struct{}, 1), pageSlots: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))}
 	s.checked.maxBytes = cfg.BufferBytes
 	s.stopped, s.stop = context.WithCancel(context.Background())
@@ -90,10 +90,7 @@ func (s *Service) current() (*props.Set, *catalog) {
 		s.mu.texts = texts
 		s.catalog.Store(c)
 		s.cfg.Store.SetIndexer(c)
-		select {
-		case s.wakeBuilder <- struct{}{}:
-		default:
-		}
+		concurrent.Wake(s.wakeBuilder)
 	}
 	s.mu.set = set
 	return set, s.catalog.Load()

@@ -110,9 +110,7 @@ func decodeRequest(b []byte) (req request, err error) {
 	if req.pageBytes < minPageBytes || count == 0 || req.mode == bucketNames && req.bucket != "" {
 		d.Fail("empty request")
 	}
-	if d.Err() == nil {
-		req.partitions = make([]uint16, 0, count)
-	}
+	req.partitions = make([]uint16, 0, count)
 	for range count {
 		req.partitions = append(req.partitions, uint16(d.Uint(1<<16-1)))
 	}

@@ -2,6 +2,7 @@ package props
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"cartwheel/internal/base/typo"
@@ -24,11 +25,7 @@ func TypoWarnings(names []string) (warnings []string) {
 
 // Doubts returns warnings for the property names in c that look misspelled.
 func (c Change) Doubts() []string {
-	names := make([]string, 0, len(c.values))
-	for name := range c.values {
-		names = append(names, name)
-	}
-	return TypoWarnings(names)
+	return TypoWarnings(slices.Collect(maps.Keys(c.values)))
 }
 
 // suggestForUnknown is like SuggestProperty, but returns "" if name is a known property.

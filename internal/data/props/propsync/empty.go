@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 
+	"cartwheel/internal/base/wire"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
 
@@ -22,12 +24,7 @@ var emptyEndpoint = rpc.Endpoint[string, bool]{
 	Request: rpc.String(), Response: rpc.Codec[bool]{Encode: encodeBool, Decode: decodeBool},
 }
 
-func encodeBool(b bool) ([]byte, error) {
-	if b {
-		return []byte{1}, nil
-	}
-	return []byte{0}, nil
-}
+func encodeBool(b bool) ([]byte, error) { return wire.AppendBool(nil, b), nil }
 
 func decodeBool(payload []byte) (bool, error) {
 	if len(payload) != 1 || payload[0] > 1 {
@@ -82,11 +79,7 @@ func (s *Service) IsEmptyLocally(typ, bucket string) (bool, error) {
 // bucket is "". For example, it is "\x07default\x05carts" for the bucket carts, and "\x07default" for
 // the default type.
 func namePrefix(typ, bucket string) string {
-	prefix := ring.Key{Type: typ, Bucket: bucket}.Name()
-	if bucket == "" {
-		return prefix[:len(prefix)-1] // Remove the length of the bucket's name.
-	}
-	return prefix
+	return props.Scope{Type: typ, Bucket: bucket}.NamePrefix()
 }
 
 // isNamePrefix reports whether namePrefix could have returned prefix.
