@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/gossip"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/plan"
@@ -171,12 +172,10 @@ func (n *Node) fetchBeforeServing(ctx context.Context, doc ring.Document) (reach
 			return len(fetched) > 0, nil
 		}
 		n.log.Info("waiting to fetch the bucket properties from another member")
-		select {
-		case <-ctx.Done():
-			return false, ctx.Err()
-		case <-time.After(time.Second):
-			timeout = ringFetchTimeout
+		if err := timeutil.Sleep(ctx, time.Second); err != nil {
+			return false, err
 		}
+		timeout = ringFetchTimeout
 	}
 }
 

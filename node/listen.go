@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/hostaddr"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/server/httpserver"
@@ -87,12 +88,8 @@ func (c Config) AwaitAddresses(ctx context.Context) error {
 		if !logged {
 			c.Logger.Warn("waiting for the listen address to become available on this machine", "node", c.Name, "err", err)
 		}
-		wait := time.NewTimer(time.Second)
-		select {
-		case <-ctx.Done():
-			wait.Stop()
-			return ctx.Err()
-		case <-wait.C:
+		if err := timeutil.Sleep(ctx, time.Second); err != nil {
+			return err
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/logdedup"
+	"cartwheel/internal/base/timeutil"
 )
 
 // filePollInterval is how often a node rereads its certificates and tokens. The node polls their
@@ -81,14 +82,7 @@ func (n *Node) reloadFiles() {
 
 // pollFiles rereads the certificates and tokens every filePollInterval until ctx is canceled.
 func (n *Node) pollFiles(ctx context.Context) {
-	tick := time.NewTicker(filePollInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			n.reloadFiles()
-		}
+	for timeutil.Sleep(ctx, filePollInterval) == nil {
+		n.reloadFiles()
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/concurrent"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/server/web"
 	"cartwheel/storage"
 )
@@ -81,12 +82,7 @@ func (n *Node) openStoreWithProgress(ctx context.Context, report func(status str
 func (n *Node) reportStartup(ctx context.Context, report func(status string)) {
 	var reported *storage.OpenProgress
 	var loggedAt time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(startupInterval):
-		}
+	for timeutil.Sleep(ctx, startupInterval) == nil {
 		if p := n.startup.progress.Load(); p != reported {
 			reported = p
 			report(n.startup.describe())
