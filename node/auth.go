@@ -62,8 +62,6 @@ func (n *Node) openAuth() (err error) {
 	return err
 }
 
-func (n *Node) reloadAuth(cfg Config) error { return n.authGate.Reload(cfg.authSettings()) }
-
 // authReport returns the authentication part of the health report. It returns nil if authentication
 // is off and there is no error to report.
 func (n *Node) authReport() *health.Auth {

@@ -162,12 +162,8 @@ func (c Config) WithDefaults() Config {
 	if c.Network == nil {
 		c.Network = transport.TCP()
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
-	if host, _, err := net.SplitHostPort(c.Peer); err == nil && c.Advertise == "" {
-		c.Advertise = host
-	}
+	setDefault(&c.Logger, slog.New(slog.DiscardHandler))
+	setDefault(&c.Advertise, hostOf(c.Peer))
 	return c
 }
 

@@ -80,13 +80,10 @@ func (n *Node) serveHTTP() error {
 // returns nil when ctx is canceled or the node has left the cluster gracefully.
 func (n *Node) joinAndRunWorkers(ctx context.Context) error {
 	doc, err := n.bootstrapper.Run(ctx)
-	if err != nil {
-		if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
-			return nil
-		}
-		return err
+	if err == nil {
+		err = n.joinCluster(ctx, doc)
 	}
-	if err := n.joinCluster(ctx, doc); err != nil {
+	if err != nil {
 		if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 			return nil
 		}

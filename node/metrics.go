@@ -93,14 +93,6 @@ func (s *apiNode) backgroundSamples() []metric.Sample {
 			float64(st.FloorBytes)),
 		metric.Gauge("storage_recovery_reserve_bytes", "Bytes of the free-space reserve that the node can still use for partitions that it recovers or takes over.",
 			float64(st.RecoveryBytes)),
-		metric.Gauge("storage_unpatched", "1 if the binary was built without the Badger patches, otherwise 0.", unpatchedGauge()),
+		metric.Gauge("storage_unpatched", "1 if the binary was built without the Badger patches, otherwise 0.", metric.Bool(!Patched())),
 	}
-}
-
-// unpatchedGauge returns 1 if the binary was built without the Badger patches, and 0 otherwise.
-func unpatchedGauge() float64 {
-	if Patched() {
-		return 0
-	}
-	return 1
 }

@@ -67,10 +67,7 @@ func (c Config) withReloaded(next Config) (Config, error) {
 // applySettings applies the TLS and authentication settings of cfg, and rereads their files. Each
 // component logs its own error once.
 func (n *Node) applySettings(cfg Config) error {
-	return errors.Join(
-		n.tls.Reload(cfg.TLS),
-		n.reloadAuth(cfg),
-	)
+	return errors.Join(n.tls.Reload(cfg.TLS), n.authGate.Reload(cfg.authSettings()))
 }
 
 // reloadFiles rereads the certificates and tokens with the current settings.

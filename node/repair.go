@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -179,14 +180,6 @@ func (n *Node) isLocallyInSync() bool {
 	if _, counted := n.repair.antiEntropy.MisplacedRecords(); !counted {
 		return false
 	}
-	return len(r.Hints)+len(r.Dirty)+len(r.Unsure)+r.Rebuilding+countUnverified(r) == 0 && r.Strays.Records == 0
-}
-
-// countUnverified returns the number of partitions that anti-entropy has yet to verify, summed over
-// all peers.
-func countUnverified(r httpapi.Repair) (n int) {
-	for _, v := range r.Verified {
-		n += v.Never
-	}
-	return n
+	isUnverified := slices.ContainsFunc(r.Verified, func(v httpapi.Verified) bool { return v.Never > 0 })
+	return len(r.Hints)+len(r.Dirty)+len(r.Unsure)+r.Rebuilding == 0 && r.Strays.Records == 0 && !isUnverified
 }
