@@ -47,7 +47,7 @@ type Config struct {
 	ScanZone ScanZone
 	// Background deletes the keys of dropped buckets. If it is nil, drops fail with 503.
 	Background *Background
-	// Objects reads and shows the values of listed keys.
+	// Objects checks bucket types, and reads and shows the values of listed keys.
 	Objects *objects.Group
 	// Ring returns the current ring.
 	Ring func() *ring.Ring

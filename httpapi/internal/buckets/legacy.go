@@ -13,7 +13,7 @@ func (g *Group) RegisterLegacy(rt *web.Router) {
 		Op: web.OpProps, Permission: web.ReadBucket, Query: keyListRules, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodPut, Path: "/riak/{bucket}", Handler: g.putProps,
 		Op: web.OpProps, Permission: web.AdminBucket, Query: propsRules, Source: web.FromMetadata})
-	rt.Add(web.Route{Method: http.MethodGet, Path: "/riak", Handler: g.getBuckets,
+	rt.Add(web.Route{Method: http.MethodGet, Path: "/riak", Handler: g.getList,
 		Op: web.OpList, Permission: web.ReadType, Query: bucketListRules})
 }
 

@@ -26,9 +26,9 @@ const (
 )
 
 func (g *Group) addListRoutes(rt *web.Router) {
-	rt.AddTyped(web.Route{Method: http.MethodGet, Path: "/buckets/{bucket}/keys", Handler: g.getKeys,
+	rt.AddTyped(web.Route{Method: http.MethodGet, Path: "/buckets/{bucket}/keys", Handler: g.getList,
 		Op: web.OpList, Permission: web.ReadBucket, Query: keyListRules})
-	rt.AddTyped(web.Route{Method: http.MethodGet, Path: "/buckets", Handler: g.getBuckets,
+	rt.AddTyped(web.Route{Method: http.MethodGet, Path: "/buckets", Handler: g.getList,
 		Op: web.OpList, Permission: web.ReadType, Query: bucketListRules})
 }
 
@@ -188,34 +188,23 @@ func (l *listRequest) setContinuation(v web.Optional[string]) string {
 	return ""
 }
 
-// getKeys serves the list of a bucket's keys. Unless the parameter "keys" asks for a list, it
-// responds with an empty object.
-func (g *Group) getKeys(c *web.Context, r *http.Request) *web.Error {
+// getList serves the list of a bucket's keys, or of a type's buckets that the caller may read. Unless the parameter "keys"
+// or "buckets" asks for a list, it responds with an empty object for keys, and with an empty list for buckets.
+func (g *Group) getList(c *web.Context, r *http.Request) *web.Error {
 	l, e := g.parseListRequest(c, r)
 	if e != nil {
 		return e
 	}
-	if l.form == listNone {
-		warnNoList(c, &l)
-		c.JSON(http.StatusOK, struct{}{})
-		return nil
+	if l.form != listNone {
+		return g.serveList(c, r, l)
 	}
-	return g.serveList(c, r, l)
-}
-
-// getBuckets serves the list of a type's buckets that the caller may read. Unless the parameter
-// "buckets" asks for a list, it responds with an empty list.
-func (g *Group) getBuckets(c *web.Context, r *http.Request) *web.Error {
-	l, e := g.parseListRequest(c, r)
-	if e != nil {
-		return e
+	warnNoList(c, &l)
+	empty := map[string][]string{}
+	if l.query.Bucket == "" {
+		empty[l.noun] = []string{}
 	}
-	if l.form == listNone {
-		warnNoList(c, &l)
-		c.JSON(http.StatusOK, map[string][]string{l.noun: {}})
-		return nil
-	}
-	return g.serveList(c, r, l)
+	c.JSON(http.StatusOK, empty)
+	return nil
 }
 
 // parseListRequest parses the path and query of a list, and checks that the bucket type exists.
@@ -236,7 +225,7 @@ func (g *Group) parseListRequest(c *web.Context, r *http.Request) (listRequest, 
 	if problems != nil {
 		return l, web.BadRequest(web.BadParameter, web.JoinProblems(problems))
 	}
-	return l, g.checkType(r, key)
+	return l, g.cfg.Objects.CheckType(r, key)
 }
 
 // serveList sends the list in the requested form, subject to maxLists and the list's timeout. A

@@ -59,7 +59,7 @@ func (g *Group) bucketFromPath(c *web.Context, r *http.Request) (ring.Key, *web.
 	if e != nil {
 		return key, e
 	}
-	return key, g.checkType(r, key)
+	return key, g.cfg.Objects.CheckType(r, key)
 }
 
 // putProps changes the bucket properties that the request body names.

@@ -1,7 +1,6 @@
 package buckets
 
 import (
-	"cmp"
 	"errors"
 	"net/http"
 
@@ -57,12 +56,6 @@ func (g *Group) putTypeProps(c *web.Context, r *http.Request) *web.Error {
 		return g.handlePropsError(c, key, err)
 	}
 	return g.changeProps(c, r, key, change)
-}
-
-// checkType returns an error if the key's bucket type does not exist, or if the request has consistency=linearizable and
-// the type is not consistent.
-func (g *Group) checkType(r *http.Request, key ring.Key) *web.Error {
-	return cmp.Or(objects.CheckLinearizableGuard(g.cfg.Properties.Set, key.Type, r.URL.RawQuery), g.router.CheckType(key))
 }
 
 // visibleTypes returns the bucket types in which the caller may read at least one bucket.

@@ -19,7 +19,6 @@
 package indexes
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -31,7 +30,6 @@ import (
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
-	"cartwheel/ring"
 )
 
 // Service queries the secondary indexes of the cluster. *index.Service implements it, and documents the methods.
@@ -49,7 +47,7 @@ type Config struct {
 	Lister     listing.Lister
 	ScanZone   buckets.ScanZone
 	Properties interface{ Set() *props.Set }
-	Objects    *objects.Group // reads and shows the values of hits
+	Objects    *objects.Group // checks bucket types, and reads and shows the values of hits
 	// MaxPageBytes is the part of the response budget that all queries together may use for large pages.
 	MaxPageBytes int64
 }
@@ -83,12 +81,6 @@ func (g *Group) RegisterRoutes(rt *web.Router) {
 	}
 	rt.AddTyped(web.Route{Method: http.MethodGet, Path: "/buckets/{bucket}/index", Handler: g.getStatus,
 		Op: opIndex, Permission: web.ReadBucket, Query: statusRules, Source: web.FromMetadata})
-}
-
-// checkType returns an error if the bucket's type does not exist, or if the request has consistency=linearizable and the
-// type is not consistent.
-func (g *Group) checkType(r *http.Request, bucket ring.Key) *web.Error {
-	return cmp.Or(objects.CheckLinearizableGuard(g.cfg.Properties.Set, bucket.Type, r.URL.RawQuery), g.router.CheckType(bucket))
 }
 
 // notSupportedError is the error of a server without a Service. Riak's clients match its first word.

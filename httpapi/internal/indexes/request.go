@@ -75,7 +75,7 @@ func (g *Group) parseRequest(c *web.Context, r *http.Request) (*request, *web.Er
 	if problems := q.parseParams(r.URL.RawQuery); problems != nil {
 		return nil, web.BadRequest(web.BadParameter, strings.Join(problems, "\n"))
 	}
-	return q, g.checkType(r, bucket)
+	return q, g.cfg.Objects.CheckType(r, bucket)
 }
 
 // parsePath sets the field and the range. target is the request target as the client has sent it.

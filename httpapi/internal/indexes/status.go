@@ -32,7 +32,7 @@ type indexCount struct {
 func (g *Group) getStatus(c *web.Context, r *http.Request) *web.Error {
 	bucket, e := web.PathKey(c)
 	if e == nil {
-		e = g.checkType(r, bucket)
+		e = g.cfg.Objects.CheckType(r, bucket)
 	}
 	switch {
 	case e != nil:

@@ -75,6 +75,12 @@ func (q *Request) openTypedBucket() *web.Error {
 	return q.explain(err)
 }
 
+// CheckType is for the routes that do not serve single objects. It returns an error if the key's bucket type does not exist,
+// or if the request has consistency=linearizable and the type is not consistent.
+func (g *Group) CheckType(r *http.Request, key ring.Key) *web.Error {
+	return cmp.Or(CheckLinearizableGuard(g.cfg.Keys.Properties.Set, key.Type, r.URL.RawQuery), g.router.CheckType(key))
+}
+
 // CheckLinearizableGuard enforces the guard consistency=linearizable in the raw query of a route that does not serve
 // objects. It returns a 400 error unless the bucket type is consistent, or is going to be.
 func CheckLinearizableGuard(properties func() *props.Set, bucketType, query string) *web.Error {
