@@ -4,7 +4,6 @@ package admin
 
 import (
 	"context"
-	"log/slog"
 	"net/http"
 	"time"
 
@@ -35,7 +34,6 @@ type Config struct {
 	Backups     Backups
 	Scrub       func(ctx context.Context, now bool) []MemberScrub
 	Collector   *status.Collector
-	Logger      *slog.Logger
 
 	OpenAPI    []byte // the document that /openapi.yaml serves
 	Version    string

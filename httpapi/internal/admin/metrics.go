@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"cartwheel/internal/base/metric"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/ring"
 )
@@ -76,10 +77,6 @@ func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
 			}
 		}
 	}
-	readOnly := 0
-	if status.Fenced != "" {
-		readOnly = 1
-	}
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
@@ -87,7 +84,7 @@ func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge(descInFlight, float64(status.Quorum.InFlight))
 	gauge(descRing, float64(version))
 	gauge(descOwned, float64(owned))
-	gauge(descReadOnly, float64(readOnly))
+	gauge(descReadOnly, metric.Bool(status.Fenced != ""))
 	gauge(descMembers, float64(alive), "alive")
 	gauge(descMembers, float64(dead), "unreachable")
 	for _, s := range c.node.Samples() {
