@@ -262,7 +262,7 @@ func (e *evaluator) checkClockSkew() {
 	var fastest, slowest *Member
 	for i := range e.Members {
 		m := &e.Members[i]
-		if !m.Alive || m.Unresponsive || m.Report == nil {
+		if m.currentReport() == nil {
 			continue
 		}
 		if fastest == nil || m.ClockOffset > fastest.ClockOffset {
@@ -376,14 +376,9 @@ func (e *evaluator) checkMissedWrites() {
 		}
 		maps.Copy(deliveryErrors, r.HandoffErrors)
 	}
-	owners := slices.Sorted(maps.Keys(hints))
-	for owner := range lacking {
-		if _, ok := hints[owner]; !ok {
-			owners = append(owners, owner)
-		}
-	}
+	owners := slices.AppendSeq(slices.Collect(maps.Keys(hints)), maps.Keys(lacking))
 	slices.Sort(owners)
-	for _, owner := range owners {
+	for _, owner := range slices.Compact(owners) {
 		var lacks []string
 		if n := hints[owner]; n > 0 {
 			lacks = append(lacks, humanize.Plural(n, "write")+" (stored on other nodes as hints)")
@@ -428,7 +423,7 @@ func (e *evaluator) checkUnverifiedPartitions() {
 func (e *evaluator) currentReports() func(func(*Report) bool) {
 	return func(yield func(*Report) bool) {
 		for _, m := range e.Members {
-			if m.Alive && !m.Unresponsive && m.Report != nil && !yield(m.Report) {
+			if r := m.currentReport(); r != nil && !yield(r) {
 				return
 			}
 		}

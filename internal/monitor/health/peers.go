@@ -22,16 +22,13 @@ type Refusal struct {
 	Last   time.Time `json:"last"`
 }
 
-// peersByMember returns the members' reports on peer TLS by name, or nil if no member sent one.
+// peersByMember returns the members' reports on peer TLS by name.
 func peersByMember(members []Member) map[string]Peers {
 	all := map[string]Peers{}
 	for _, m := range members {
 		if m.Report != nil && m.Report.Peers != nil {
 			all[m.Name] = *m.Report.Peers
 		}
-	}
-	if len(all) == 0 {
-		return nil
 	}
 	return all
 }

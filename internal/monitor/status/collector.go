@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"sync/atomic"
@@ -33,7 +32,7 @@ type LocalNode interface {
 // CollectorConfig holds the inputs of a [Collector]. The functions must be safe for concurrent use.
 type CollectorConfig struct {
 	Node    LocalNode
-	Version string // the version of the binary; "dev" if empty
+	Version string // the version of the binary
 	Call    cluster.Call
 	Logger  *slog.Logger
 
@@ -63,7 +62,6 @@ type Collector struct {
 
 // NewCollector returns a collector with empty caches. A node uses the one from [Monitor.Collector].
 func NewCollector(cfg CollectorConfig) *Collector {
-	cfg.Version = cmp.Or(cfg.Version, "dev")
 	c := &Collector{cfg: cfg, process: prometheus.NewRegistry()}
 	c.process.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return c
