@@ -23,7 +23,7 @@ type fault struct {
 	kind                   string
 	nodes                  []string // the nodes that are killed, paused or partitioned away
 	injectSteps, undoSteps []control.Step
-	reachable              []control.Node // the nodes that still accept client requests
+	reachable              []string // the HTTP addresses of the nodes that still accept client requests
 }
 
 // affectedNodes returns the nodes that a kind of fault affects. That is the last node, except that "partition" affects
@@ -45,9 +45,12 @@ func planFault(kind string, cluster control.State) fault {
 	f := fault{kind: kind, nodes: affectedNodes(kind, cluster)}
 	var others []string
 	for _, n := range cluster.Nodes {
-		if !slices.Contains(f.nodes, n.Name) {
+		affected := slices.Contains(f.nodes, n.Name)
+		if !affected {
 			others = append(others, n.Name)
-			f.reachable = append(f.reachable, n)
+		}
+		if !affected || SplitsNetwork(kind) {
+			f.reachable = append(f.reachable, n.HTTP)
 		}
 	}
 	switch kind {
@@ -57,7 +60,6 @@ func planFault(kind string, cluster control.State) fault {
 		f.injectSteps, f.undoSteps = control.NodeSteps("pause", f.nodes...), control.NodeSteps("resume", f.nodes...)
 	default:
 		f.injectSteps, f.undoSteps = control.PartitionSteps(f.nodes, others), control.HealSteps()
-		f.reachable = cluster.Nodes
 	}
 	return f
 }
@@ -186,14 +188,4 @@ func (f *faultInjector) describeDelays(c *result.Cluster) {
 	for _, l := range f.cluster.Links {
 		c.Links = append(c.Links, result.Link{From: l.From, To: l.To, RoundTrip: l.RoundTripMS * 1000})
 	}
-}
-
-// reachableAddresses returns the HTTP addresses of the nodes that accept client requests during the
-// fault.
-func (f fault) reachableAddresses() []string {
-	list := make([]string, len(f.reachable))
-	for i, n := range f.reachable {
-		list[i] = n.HTTP
-	}
-	return list
 }

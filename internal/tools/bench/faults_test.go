@@ -35,7 +35,7 @@ func TestPlanFault(t *testing.T) {
 				cuts++
 			}
 		}
-		if strings.Join(f.nodes, " ") != tc.hit || cuts != tc.cuts || len(f.reachableAddresses()) != tc.reachable {
+		if strings.Join(f.nodes, " ") != tc.hit || cuts != tc.cuts || len(f.reachable) != tc.reachable {
 			t.Errorf("%+v: got %+v", tc, f)
 		}
 	}

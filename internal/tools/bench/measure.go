@@ -103,7 +103,7 @@ func (r *Run) runLoad(ctx context.Context, planned loadPlan, access load.Access,
 			show := func(description string) { r.withLock(func() { r.progress.Fault = description }) }
 			observe := func(i int) *result.Availability {
 				probed := access
-				probed.Targets = r.faults.planned[i].reachableAddresses()
+				probed.Targets = r.faults.planned[i].reachable
 				return r.probes[i].Run(ctx, probed)
 			}
 			if cell.Events, faultErr = r.faults.injectAll(ctx, r.cfg.For, show, observe); faultErr != nil {
