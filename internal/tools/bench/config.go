@@ -255,13 +255,8 @@ func (c Config) checkFaults() (errs []error) {
 		errs = append(errs, fmt.Errorf("bench: --during needs a cluster with fault injection: use "+
 			"--local NODES, or --chaos with the URL that %q prints", "cartwheel dev --chaos"))
 	}
-	if c.Chaos != "" {
-		controller, err := control.New(c.Chaos)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("bench: %w", err))
-		} else {
-			controller.Close()
-		}
+	if _, err := control.New(c.Chaos); c.Chaos != "" && err != nil { // New opens no connection.
+		errs = append(errs, fmt.Errorf("bench: %w", err))
 	}
 	if c.RingAware && len(c.During) > 0 {
 		errs = append(errs, errors.New("bench: --ring-aware cannot be combined with --during, because all clients would wait for the faulty node"))

@@ -211,10 +211,11 @@ func (m Matrix) WithStrictCounterparts() (out Matrix) {
 // It returns nil if every entry is for another N. A quorum above n
 // is an error, and so is a configuration that the user has listed twice.
 func (m Matrix) Configurations(n int) (configurations []result.Levels, err error) {
-	var problems []string
+	var errs []error
 	addProblem := func(format string, args ...any) {
-		if text := fmt.Sprintf(format, args...); !slices.Contains(problems, text) {
-			problems = append(problems, text)
+		problem := fmt.Errorf("bench: "+format, args...)
+		if !slices.ContainsFunc(errs, func(e error) bool { return e.Error() == problem.Error() }) {
+			errs = append(errs, problem)
 		}
 	}
 	for _, s := range m {
@@ -235,10 +236,6 @@ func (m Matrix) Configurations(n int) (configurations []result.Levels, err error
 				configurations = append(configurations, l)
 			}
 		}
-	}
-	var errs []error
-	for _, text := range problems {
-		errs = append(errs, errors.New("bench: "+text))
 	}
 	return configurations, errors.Join(errs...)
 }

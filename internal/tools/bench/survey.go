@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -189,14 +188,9 @@ func Machine() result.Machine {
 // procField returns the value of the first line "name: value" in a file such as /proc/meminfo. It
 // returns "" if the file or the line does not exist.
 func procField(path, name string) string {
-	f, err := os.Open(path)
-	if err != nil {
-		return "" // not Linux
-	}
-	defer f.Close()
-	lines := bufio.NewScanner(f)
-	for lines.Scan() {
-		if key, value, ok := strings.Cut(lines.Text(), ":"); ok && strings.TrimSpace(key) == name {
+	text, _ := os.ReadFile(path) // The file exists only on Linux.
+	for line := range strings.Lines(string(text)) {
+		if key, value, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(key) == name {
 			return strings.TrimSpace(value)
 		}
 	}

@@ -87,12 +87,7 @@ func formatBytes(v int64) string {
 	return formatWithUnit(float64(v), []unit{{1, " B"}, {1 << 10, " KiB"}, {1 << 20, " MiB"}, {1 << 30, " GiB"}, {1 << 40, " TiB"}}, trimmedDigits)
 }
 
-func formatSeconds(v float64) string {
-	if !isFinite(v) || v < 0 {
-		return dash
-	}
-	return trimmedDigits(v) + " s"
-}
+func formatSeconds(v float64) string { return formatWithUnit(v, []unit{{1, " s"}}, trimmedDigits) }
 
 // formatCount formats an integer with commas as thousands separators.
 func formatCount[T int | int64](v T) string {

@@ -73,7 +73,7 @@ func (g LatencyGrid) drawPanel(area panel, p LatencyPanel, styles map[string]lin
 	for _, line := range p.Lines {
 		seconds = max(seconds, float64(len(line.Micros))*g.Step)
 	}
-	area.x = linearAxis(0, seconds, 5, func(v float64) string { return trimmedDigits(v) + " s" })
+	area.x = linearAxis(0, seconds, 5, formatSeconds)
 	area.x.hi = seconds
 	area.drawText(inkColor, labelSize, alignLeft, point{area.left, area.top - 12}, p.Title)
 	area.shapes[len(area.shapes)-1].bold = true
