@@ -36,6 +36,14 @@ type Model struct {
 	Client Sampler
 }
 
+// legsTo returns the latencies between a coordinator and its local replica, or another replica.
+func (m *Model) legsTo(local bool) *Legs {
+	if local && m.Local != nil {
+		return m.Local
+	}
+	return &m.Legs
+}
+
 // maxReplicas is the largest supported N.
 const maxReplicas = 32
 
@@ -85,10 +93,7 @@ func (d *round) drawWrite() {
 		return
 	}
 	for i := range d.m.N {
-		legs := &d.m.Legs
-		if i == 0 && d.m.Local != nil {
-			legs = d.m.Local
-		}
+		legs := d.m.legsTo(i == 0)
 		d.visible[i] = legs.W(d.rng)
 		d.acked[i] = d.visible[i] + legs.A(d.rng)
 	}
@@ -101,11 +106,7 @@ func (d *round) drawWrite() {
 func (d *round) useMeasuredWrite(times []float64) {
 	copy(d.acked[:], times)
 	for i := range times {
-		legs := &d.m.Legs
-		if i == 0 && d.m.Local != nil {
-			legs = d.m.Local
-		}
-		d.visible[i] = max(0, d.acked[i]-legs.A(d.rng))
+		d.visible[i] = max(0, d.acked[i]-d.m.legsTo(i == 0).A(d.rng))
 	}
 }
 
@@ -140,10 +141,7 @@ func (d *round) drawClientLatency() float64 {
 func (d *round) drawRead() {
 	n := d.m.N
 	for i := range n {
-		legs := &d.m.Legs
-		if i == d.reader {
-			legs = d.m.Local
-		}
+		legs := d.m.legsTo(i == d.reader)
 		d.readAt[i] = legs.R(d.rng)
 		d.replied[i] = d.readAt[i] + legs.S(d.rng)
 		// This is an inside-out Fisher-Yates shuffle. The code below adjusts the order where it is
@@ -168,12 +166,11 @@ func (d *round) readLatency() (took float64) {
 }
 
 // earliestFreshRead returns the earliest time at which the coordinator can send the drawn read and
-// still see a write. visible holds the time at which each replica stores the write. All times count
-// from the sending of the write.
-func (d *round) earliestFreshRead(visible []float64) float64 {
-	from := visible[d.order[0]] - d.readAt[d.order[0]]
+// still see the drawn write. The time counts from the sending of the write.
+func (d *round) earliestFreshRead() float64 {
+	from := d.visible[d.order[0]] - d.readAt[d.order[0]]
 	for _, i := range d.order[1:d.m.R] {
-		from = min(from, visible[i]-d.readAt[i])
+		from = min(from, d.visible[i]-d.readAt[i])
 	}
 	return from
 }

@@ -22,7 +22,7 @@ func Predict(m Model, rounds int, seed uint64) *Prediction {
 		d.drawWrite()
 		d.drawRead()
 		committed, ackToClient, readToNode := d.commitTime(), d.drawAckToClient(), d.drawClientLatency()
-		p.fresh[i] = d.earliestFreshRead(d.visible[:]) - committed - ackToClient - readToNode
+		p.fresh[i] = d.earliestFreshRead() - committed - ackToClient - readToNode
 		p.reads[i], p.writes[i] = d.readLatency(), committed
 	}
 	slices.Sort(p.fresh)

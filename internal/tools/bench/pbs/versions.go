@@ -44,14 +44,14 @@ func (c *writeSequence) drawMissedVersions(maxK int) (versions int, weight float
 	c.drawWrite()
 	weight = sent + c.commitTime() + c.drawAckToClient()
 	arrives := c.rng.Float64()*weight + c.drawClientLatency()
-	if sent+c.earliestFreshRead(c.visible[:]) <= arrives {
+	if sent+c.earliestFreshRead() <= arrives {
 		return 0, weight
 	}
 	acknowledged := 0.0
 	for k := range maxK + 1 {
 		c.drawWrite()
 		sent = acknowledged - c.drawAckToClient() - c.commitTime()
-		if sent+c.earliestFreshRead(c.visible[:]) <= arrives {
+		if sent+c.earliestFreshRead() <= arrives {
 			return k, weight
 		}
 		acknowledged = sent - c.drawClientLatency() - c.pause(c.rng)
