@@ -2,7 +2,6 @@ package check
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -133,10 +132,5 @@ func (s *finalReader) recordRead(op *Op) {
 // loadByName returns the state of the named workload. It panics if the run does not use that
 // workload.
 func (r *Run) loadByName(name string) *loadState {
-	for _, l := range r.loads {
-		if l.name == name {
-			return l
-		}
-	}
-	panic(fmt.Sprintf("check: the run has no workload %q", name)) // unreachable: all indexed keys belong to this run
+	return r.loads[slices.IndexFunc(r.loads, func(l *loadState) bool { return l.name == name })]
 }

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"sync"
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
 )
 
@@ -121,15 +121,10 @@ func (r *Run) sendTypedGet(ctx context.Context, l *loadState, op *Op, e *endpoin
 // retryUnknownUpdates retries each update whose outcome is still unknown, until the update is
 // acknowledged or the deadline has passed. It records one line for each update.
 func (r *Run) retryUnknownUpdates(ctx context.Context, deadline time.Time) {
-	var wg sync.WaitGroup
-	for first := range min(finalReadConcurrency, len(r.unknown)) {
-		wg.Go(func() {
-			for i := first; i < len(r.unknown) && ctx.Err() == nil; i += finalReadConcurrency {
-				r.history.add(r.retryUpdate(ctx, i, deadline))
-			}
-		})
-	}
-	wg.Wait()
+	_ = concurrent.Each(ctx, len(r.unknown), finalReadConcurrency, func(ctx context.Context, i int) error {
+		r.history.add(r.retryUpdate(ctx, i, deadline))
+		return nil
+	}) // The final reads report a cancellation.
 }
 
 // retryUpdate sends r.unknown[i] to one endpoint after the other, and returns the line for the

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -126,20 +127,15 @@ func (w *workload) bucketType() string {
 
 // findWorkload returns the named workload, or nil if there is none.
 func findWorkload(name string) *workload {
-	if i := workloadIndex(name); i < len(workloads) {
+	if i := workloadIndex(name); i >= 0 {
 		return &workloads[i]
 	}
 	return nil
 }
 
-// workloadIndex returns the index of the named workload, or len(workloads) if there is none.
+// workloadIndex returns the index of the named workload, or -1 if there is none.
 func workloadIndex(name string) int {
-	for i := range workloads {
-		if workloads[i].name == name {
-			return i
-		}
-	}
-	return len(workloads)
+	return slices.IndexFunc(workloads[:], func(w workload) bool { return w.name == name })
 }
 
 func (a keyName) compare(b keyName) int {
