@@ -35,11 +35,7 @@ type TypedReport struct {
 
 // addRetry applies a retry after the load phase to the write that it repeats.
 func (k *keyHistory) addRetry(op *Op) {
-	i, ok := k.byID[op.ID]
-	if !ok {
-		return // indexOp rejects such a history
-	}
-	w := &k.writes[i]
+	w := &k.writes[k.byID[op.ID]] // indexOp rejects a history in which that write is missing.
 	w.attempts, w.retriedAfter = max(w.attempts, 1)+int32(op.Attempts), true
 	if op.Outcome == outcomeOK && !w.isAcknowledged() {
 		w.outcome, w.end, w.status, w.receipt, w.endpoint = outcomeOK[0], op.End, op.Status, op.Receipt, op.Endpoint

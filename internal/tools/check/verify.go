@@ -178,21 +178,14 @@ func (vf *verifier) checkRead(op *Op, k *keyHistory) {
 // checkStaleness reports a violation if a strict read misses a strict write that was acknowledged
 // before the read started. included is indexed like k.writes.
 func (vf *verifier) checkStaleness(op *Op, k *keyHistory, included []bool) {
-	var first *write
-	more := 0
+	var missing []*write
 	for i := range k.writes {
-		w := &k.writes[i]
-		if included[i] || !w.strict || !w.isAcknowledged() || w.end >= op.Start {
-			continue
-		}
-		if first == nil {
-			first = w
-		} else {
-			more++
+		if w := &k.writes[i]; !included[i] && w.strict && w.isAcknowledged() && w.end < op.Start {
+			missing = append(missing, w)
 		}
 	}
-	if first != nil {
-		vf.addViolation(op, "stale", "%s is missing %s%s", describeRead(op), first.describe(k), andMore(more))
+	if len(missing) > 0 {
+		vf.addViolation(op, "stale", "%s is missing %s%s", describeRead(op), missing[0].describe(k), andMore(len(missing)-1))
 	}
 }
 
@@ -219,26 +212,21 @@ func (s *session) recordObserved(i int32, op *Op) {
 // its client has made or read before. It then adds the included writes to the session.
 func (vf *verifier) checkSession(op *Op, k *keyHistory, included []bool) {
 	s := vf.sessionFor(op, k)
-	var first int32 = -1
-	more := 0
+	var missing []int32
 	for i := range s.observed {
-		switch {
-		case included[i]:
-		case first < 0:
-			first = i
-		default:
-			more++
-			first = min(first, i)
+		if !included[i] {
+			missing = append(missing, i)
 		}
 	}
-	if first >= 0 {
+	if len(missing) > 0 {
+		first := slices.Min(missing)
 		earlier, w := s.observed[first], &k.writes[first]
 		verb := "read"
 		if earlier.client == w.client && earlier.seq == w.seq {
 			verb = "wrote"
 		}
 		vf.addViolation(op, "session", "%s is missing %s, which the same client %s in its operation %d.%d, completed at %s%s",
-			describeRead(op), w.describe(k), verb, earlier.client, earlier.seq, formatMicros(earlier.at), andMore(more))
+			describeRead(op), w.describe(k), verb, earlier.client, earlier.seq, formatMicros(earlier.at), andMore(len(missing)-1))
 	}
 	for i := range included {
 		if included[i] {
@@ -340,14 +328,13 @@ func (vf *verifier) checkFinalState(k *keyHistory) {
 		return // the key was never written, and checkOp has checked its reads
 	}
 	wl.Keys++
-	reads := vf.finalReads[k.keyName]
-	state, text := agreedState(reads)
+	state, text := agreedState(vf.finalReads[k.keyName])
 	if k.load.isTyped() {
 		vf.checkTypedFinalState(k, state)
 	}
 	if state == nil {
 		kind := "unverified"
-		if len(reads) > 0 && text == divergedReason {
+		if text == divergedReason {
 			kind = "diverged"
 		}
 		vf.addViolation(&Op{Workload: k.workload, Key: k.key, Client: -1}, kind, "%s", text)
@@ -359,11 +346,9 @@ func (vf *verifier) checkFinalState(k *keyHistory) {
 		vf.checkMirroredKey(k, state)
 		return
 	}
-	var sum int
 	for _, n := range state.Counts {
-		sum += n
+		wl.Sum += n
 	}
-	wl.Sum += sum
 	missing := k.missingWrites(state)
 	if k.load.lastWriteWins {
 		// In other workloads, a superseded value without its successor is reported below as a lost
