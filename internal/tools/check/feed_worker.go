@@ -23,7 +23,7 @@ func (w *worker) runFeedOp(ctx context.Context, l *loadState) {
 	key, _ := l.keys.pickKey(w.rng, true)
 	var v *readResult
 	if w.rng.Float64() >= l.blindShare {
-		v, _ = w.read(ctx, l, key) // After a failed read, the write is blind too.
+		v = w.read(ctx, l, key) // After a failed read, the write is blind too.
 		w.nextOpAt = w.nextOpAt.Add(w.run.opInterval())
 	}
 	if v == nil || len(v.saw) == 0 || w.rng.Float64() >= l.removeShare {

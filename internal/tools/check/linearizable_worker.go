@@ -39,8 +39,8 @@ func (w *worker) runCASOp(ctx context.Context, l *loadState) {
 		return
 	}
 	key := l.keys.reserveKey(w.rng, 2)
-	v, ok := w.read(ctx, l, key)
-	if !ok {
+	v := w.read(ctx, l, key)
+	if v == nil {
 		return
 	}
 	w.nextOpAt = w.nextOpAt.Add(w.run.opInterval())

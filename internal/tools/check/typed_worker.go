@@ -39,7 +39,7 @@ type update struct {
 func (w *worker) runTypedWrite(ctx context.Context, l *loadState, key string) {
 	var read *readResult
 	if w.rng.Float64() < l.removeShare {
-		read, _ = w.read(ctx, l, key) // If there is nothing to remove, the write is an add.
+		read = w.read(ctx, l, key) // If there is nothing to remove, the write is an add.
 		w.nextOpAt = w.nextOpAt.Add(w.run.opInterval())
 	}
 	u := update{load: l, op: w.startWrite(l, key)}
@@ -89,7 +89,6 @@ func (r *Run) sendUpdate(ctx context.Context, u update, result *Op, e *endpoint,
 	v, err := e.typed.Apply(ctx, u.load.bucket.Key(u.op.Key), operation, client.ApplyOptions{
 		Quorum: writeQuorum(u.op.Level, r.cfg.Timeout), Context: u.context, RequestID: u.op.RequestID, FirstAttempt: first,
 	})
-	result.Receipt = ""
 	r.finishAttempt(result, e, err)
 	if err == nil {
 		result.Status, result.Receipt = http.StatusNoContent, v.Receipt.String()

@@ -134,7 +134,7 @@ func (w *worker) runRandomOp(ctx context.Context) {
 	write := w.rng.Float64() >= l.readShare
 	key, slot := l.keys.pickKey(w.rng, write)
 	if !write {
-		if v, ok := w.read(ctx, l, key); ok && slot >= 0 {
+		if v := w.read(ctx, l, key); v != nil && slot >= 0 {
 			w.cacheRead(l, slot, v)
 		}
 		return
@@ -149,8 +149,7 @@ func (w *worker) runRandomOp(ctx context.Context) {
 	case choice < l.blindShare+l.oldContextShare && w.cachedRead(l, slot, key) != nil:
 		v = w.cachedRead(l, slot, key)
 	default:
-		var ok bool
-		if v, ok = w.read(ctx, l, key); ok {
+		if v = w.read(ctx, l, key); v != nil {
 			w.cacheRead(l, slot, v)
 		} else if w.rng.IntN(2) == 0 {
 			return // after a failed read, half of the operations continue as blind writes
@@ -197,13 +196,13 @@ func (w *worker) startWrite(l *loadState, key string) *Op {
 	return op
 }
 
-// read reads a key from a random endpoint and records the operation. It returns false if the read
+// read reads a key from a random endpoint and records the operation. It returns nil if the read
 // failed.
-func (w *worker) read(ctx context.Context, l *loadState, key string) (*readResult, bool) {
+func (w *worker) read(ctx context.Context, l *loadState, key string) *readResult {
 	op := w.startOp(l, typeRead, key, l.reads.pickLevel(w.rng))
 	v := w.run.sendGet(ctx, l, op, w.run.pickEndpoint(w.rng))
 	w.run.history.add(op)
-	return v, v != nil
+	return v
 }
 
 // write writes a value that is based on the earlier read v, or a blind write if v is nil, and
@@ -317,7 +316,6 @@ func (l *loadState) decodeResponse(op *Op, obj *client.Object) *readResult {
 			for writer, n := range have {
 				v.counts[writer] = max(v.counts[writer], n)
 			}
-		case kindRegister:
 		}
 	}
 	if l.kind == kindSet {
@@ -332,7 +330,6 @@ func (r *Run) sendPut(ctx context.Context, l *loadState, op *Op, e *endpoint, va
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout+responseGrace)
 	defer cancel()
 	obj, err := e.Put(ctx, l.bucket.Key(op.Key), value, opts)
-	op.Receipt = ""
 	r.finishAttempt(op, e, err)
 	if err == nil {
 		op.Status, op.Receipt = http.StatusNoContent, obj.Receipt.String()
@@ -344,7 +341,7 @@ func (r *Run) sendPut(ctx context.Context, l *loadState, op *Op, e *endpoint, va
 func (r *Run) finishAttempt(op *Op, e *endpoint, err error) {
 	op.End, op.Endpoint = r.elapsedMicros(), e.name
 	op.Outcome, op.Status = classifyError(err)
-	op.Error = ""
+	op.Error, op.Receipt = "", ""
 	if err != nil {
 		op.Error = firstLine(err)
 	}
