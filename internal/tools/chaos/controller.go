@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"sync"
 	"time"
 )
 
@@ -45,7 +44,6 @@ type Controller struct {
 	broken    error // set after a partial line, which makes the pipes unusable
 
 	childEnds []*os.File
-	started   sync.Once // closes childEnds
 }
 
 // Attach adds the control pipes to cmd, which must not have been started. The child must call
@@ -73,11 +71,9 @@ func Attach(cmd *exec.Cmd) (*Controller, error) {
 // Started closes this process's copies of the child's pipe ends, so that Set notices when the child
 // exits. Call it after cmd.Start, even if that failed.
 func (c *Controller) Started() {
-	c.started.Do(func() {
-		for _, f := range c.childEnds {
-			_ = f.Close() // this process wrote nothing to them
-		}
-	})
+	for _, f := range c.childEnds {
+		_ = f.Close() // this process wrote nothing to them, and a second Close does no harm
+	}
 }
 
 // Set replaces all cuts and delays of the child, and returns when the child has applied them. It

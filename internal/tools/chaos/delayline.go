@@ -105,7 +105,7 @@ func (c *conn) runPump(t *timeutil.Sleeper) {
 	c.mu.Unlock()
 	for more := true; more; {
 		var err error
-		if t.Sleep(time.Until(s.due)) && c.awaitHeal() {
+		if t.Sleep(time.Until(s.due)) && c.network.awaitHeal(c.network.pumps.ctx, c.peer) {
 			err = c.deliverSegment(s)
 		} else {
 			_ = c.Conn.Close() // as above; this does not depend on whether the AfterFunc has run yet
@@ -113,18 +113,6 @@ func (c *conn) runPump(t *timeutil.Sleeper) {
 		}
 		s, more = c.popSegment(err)
 	}
-}
-
-// awaitHeal blocks while the link is cut. It returns false if the network was closed in the meantime.
-func (c *conn) awaitHeal() bool {
-	for healed := c.network.healSignal(c.peer); healed != nil; healed = c.network.healSignal(c.peer) {
-		select {
-		case <-healed:
-		case <-c.network.pumps.ctx.Done():
-			return false
-		}
-	}
-	return true
 }
 
 // deliverSegment applies a segment to the underlying connection.

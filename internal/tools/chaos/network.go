@@ -93,6 +93,18 @@ func (n *Network) healSignal(peer string) <-chan struct{} {
 	return healed
 }
 
+// awaitHeal blocks while the link to the peer is cut. It returns false if ctx is done first.
+func (n *Network) awaitHeal(ctx context.Context, peer string) bool {
+	for healed := n.healSignal(peer); healed != nil; healed = n.healSignal(peer) {
+		select {
+		case <-healed:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
 // linkState returns the state of the link to a peer. healed is nil if the link is not cut, and is
 // otherwise a channel that is closed when the cut is healed.
 func (n *Network) linkState(peer string) (healed <-chan struct{}, delay Delay) {
@@ -127,12 +139,8 @@ func (n *Network) holdClose(c *conn) (held bool, evicted *conn) {
 // Dial connects to another node's Network. It blocks while either direction of the link is cut,
 // until ctx is done.
 func (n *Network) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	for healed := n.healSignal(addr); healed != nil; healed = n.healSignal(addr) {
-		select {
-		case <-healed:
-		case <-ctx.Done():
-			return nil, dialError(addr, context.Cause(ctx))
-		}
+	if !n.awaitHeal(ctx, addr) {
+		return nil, dialError(addr, context.Cause(ctx))
 	}
 	inner, err := n.inner.Dial(ctx, addr)
 	if err != nil {
