@@ -164,7 +164,7 @@ func (f *faultInjector) injectAll(
 // canceled. It returns the error to report: the failure to restore the cluster if there was one,
 // nil after a cancellation, and otherwise err.
 func (f *faultInjector) restoreCluster(ctx context.Context, err error) error {
-	if restoreErr := f.control.RestoreDetached(ctx); restoreErr != nil {
+	if restoreErr := f.control.Restore(ctx); restoreErr != nil {
 		return fmt.Errorf("bench: undo the faults: %w", restoreErr)
 	}
 	if ctx.Err() != nil {

@@ -239,7 +239,7 @@ func (c *faultInjector) isRepaired(ctx context.Context) bool {
 
 // undoAll restores all nodes and links, even if ctx is canceled.
 func (c *faultInjector) undoAll(ctx context.Context) error {
-	if err := c.control.RestoreDetached(ctx); err != nil {
+	if err := c.control.Restore(ctx); err != nil {
 		return fmt.Errorf("check: undo the faults: %w", err)
 	}
 	return nil

@@ -55,6 +55,8 @@ const (
 	// RequestTimeout limits one request. It is long because a node may be slow to stop and start,
 	// and the request may have to wait for an earlier operation.
 	RequestTimeout = time.Minute
+	// restoreTimeout limits [Client.Restore].
+	restoreTimeout = 2 * time.Minute
 	// maxResponseBytes limits how much of a response is read.
 	maxResponseBytes = 1 << 20
 )
@@ -229,8 +231,11 @@ func (c *Client) HealCuts(ctx context.Context) error {
 }
 
 // Restore removes all cuts, resumes every paused node and starts every dead one. It keeps the
-// delays. It continues after an error, and returns all errors.
+// delays. It continues after an error, and returns all errors. It ignores the cancellation of ctx
+// and has its own timeout, so that an interrupted tool does not leave the cluster broken.
 func (c *Client) Restore(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
+	defer cancel()
 	err := c.HealCuts(ctx)
 	state, stateErr := c.State(ctx)
 	err = errors.Join(err, stateErr)

@@ -1,12 +1,6 @@
 package control
 
-import (
-	"context"
-	"time"
-)
-
-// restoreTimeout limits [Client.RestoreDetached].
-const restoreTimeout = 2 * time.Minute
+import "context"
 
 // Step is one operation with its arguments. Tools describe a fault as the steps that inject it and the steps that undo it.
 type Step struct {
@@ -49,12 +43,4 @@ func (c *Client) Apply(ctx context.Context, steps []Step) (applied int, err erro
 		}
 	}
 	return len(steps), nil
-}
-
-// RestoreDetached is like [Client.Restore], but ignores the cancellation of ctx and has its own timeout, so that an interrupted
-// tool does not leave the cluster broken.
-func (c *Client) RestoreDetached(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
-	defer cancel()
-	return c.Restore(ctx)
 }
