@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"cartwheel/internal/base/logdedup"
 )
 
 const (
@@ -31,7 +33,7 @@ type Event struct {
 type auditLog struct {
 	path              string
 	log               *slog.Logger
-	openErr, writeErr lastError
+	openErr, writeErr logdedup.LastError
 	fileInfo          os.FileInfo // identifies the open file; used only by reopenFile
 
 	fileMu sync.Mutex // guards file
@@ -123,7 +125,7 @@ func (a *auditLog) writeEvent(e Event, count int) {
 	defer a.fileMu.Unlock()
 	if a.file != nil {
 		err := slog.NewJSONHandler(a.file, nil).Handle(context.Background(), line)
-		if a.writeErr.update(err) {
+		if a.writeErr.Record(err) {
 			a.log.Error("cannot write to the audit log; writing audit events to this log instead", "err", err)
 		}
 		if err == nil {
@@ -141,7 +143,7 @@ func (a *auditLog) reopenFile() error {
 		return nil
 	}
 	f, err := os.OpenFile(a.path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
-	if a.openErr.update(err) {
+	if a.openErr.Record(err) {
 		a.log.Error("cannot open the audit log", "err", err)
 	}
 	if err != nil {
@@ -149,7 +151,7 @@ func (a *auditLog) reopenFile() error {
 	}
 	if info, err := f.Stat(); err == nil && !os.SameFile(info, a.fileInfo) {
 		a.fileInfo = info
-		a.writeErr.update(nil) // The write error belonged to the previous file.
+		a.writeErr.Record(nil) // The write error belonged to the previous file.
 	}
 	return a.swapFile(f)
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"cartwheel/internal/base/logdedup"
 )
 
 // Config configures a Gate.
@@ -24,8 +26,8 @@ type Gate struct {
 
 	reloadMu  sync.Mutex // guards closed and content
 	closed    bool
-	content   []byte    // the tokens file from which the policy was built
-	reloadErr lastError // result of the last Reload
+	content   []byte             // the tokens file from which the policy was built
+	reloadErr logdedup.LastError // result of the last Reload
 
 	limits   rateLimits
 	observed observedClients
@@ -68,7 +70,7 @@ func (g *Gate) Reload(s Settings) error {
 		return nil
 	}
 	err := g.loadPolicy(s)
-	if g.reloadErr.update(err) {
+	if g.reloadErr.Record(err) {
 		g.log.Error("cannot reload the tokens; the previous tokens and access settings stay in effect", "err", err)
 	}
 	g.limits.pruneIdle(time.Now())

@@ -37,8 +37,8 @@ type ObservedClient struct {
 // Status returns a snapshot of the gate's state. It does not block on file I/O.
 func (g *Gate) Status() Status {
 	p := g.policy.Load()
-	s := Status{Mode: p.Mode, Tokens: len(p.byName), Digest: p.digest, TokensError: g.reloadErr.get(),
-		AuditError: cmp.Or(g.audit.writeErr.get(), g.audit.openErr.get()), Observed: g.observed.total.Load()}
+	s := Status{Mode: p.Mode, Tokens: len(p.byName), Digest: p.digest, TokensError: g.reloadErr.String(),
+		AuditError: cmp.Or(g.audit.writeErr.String(), g.audit.openErr.String()), Observed: g.observed.total.Load()}
 	if p.Mode == Observe {
 		s.Sightings = g.observed.sortedClients()
 	}
@@ -81,23 +81,4 @@ func (o *observedClients) pruneExpired(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	maps.DeleteFunc(o.clients, func(_ Client, s *ObservedClient) bool { return now.Sub(s.Last) >= observedRetention })
-}
-
-// lastError holds the error of the latest attempt of a repeated operation. It is safe for
-// concurrent use.
-type lastError struct{ text atomic.Value }
-
-// update records the result of an attempt, and reports whether it is an error that differs from the
-// previous result.
-func (t *lastError) update(err error) bool {
-	if err == nil {
-		t.text.Store("")
-		return false
-	}
-	return t.text.Swap(err.Error()) != err.Error()
-}
-
-func (t *lastError) get() string {
-	text, _ := t.text.Load().(string)
-	return text
 }
