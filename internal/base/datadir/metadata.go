@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -90,10 +91,7 @@ func (d *Dir) Append(name string, data []byte) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
+	if err = cmp.Or(err, f.Close()); err != nil {
 		return fmt.Errorf("append to metadata file %s: %w", name, err)
 	}
 	if info.Size() == 0 { // The file may be new, so its directory entry must be synced too.
@@ -157,10 +155,7 @@ func (d *Dir) writeAtomic(name string, data []byte) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err == nil {
+	if err = cmp.Or(err, f.Close()); err == nil {
 		err = os.Rename(f.Name(), filepath.Join(d.path, name))
 	}
 	if err != nil {
@@ -176,10 +171,7 @@ func syncDir(path string) error {
 	if err != nil {
 		return fmt.Errorf("sync directory: %w", err)
 	}
-	err = f.Sync()
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
+	err = cmp.Or(f.Sync(), f.Close())
 	if dirsync.Unsupported(err) {
 		return fmt.Errorf("the file system of %s cannot sync directories (%w), so a crash could lose acknowledged writes; "+
 			"put the data directory on a local file system, such as ext4 or XFS", path, err)

@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -49,7 +50,7 @@ func renderChange(s *client.Change) string {
 	if !s.Open {
 		b.WriteString("no membership change is in progress\n")
 	} else {
-		b.WriteString(output.Printable(describeStage(s.Stage)) + "\n")
+		b.WriteString(output.Printable(cmp.Or(stageDescriptions[s.Stage], s.Stage)) + "\n") // a newer node may have other stages
 	}
 	if next, ok := nextReplication(s); ok {
 		fmt.Fprintf(&b, "replicas: changing to %v\n", next)
@@ -100,15 +101,6 @@ func describeWaitingNode(w client.Waiter) string {
 		text += `; see "cartwheel cluster plan"`
 	}
 	return output.Printable(text)
-}
-
-// describeStage returns the description of a stage of a membership change, or the stage's name if
-// this binary does not know it.
-func describeStage(stage string) string {
-	if text, ok := stageDescriptions[stage]; ok {
-		return text
-	}
-	return stage // a stage that only a newer node knows
 }
 
 // formatRate formats a transfer rate. It uses hours for rates below one per second, because a large

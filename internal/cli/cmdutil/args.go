@@ -1,6 +1,7 @@
 package cmdutil
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -72,10 +73,7 @@ func FlagError(cmd *cobra.Command, err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		// The parser treats a single dash as a group of short flags, so it reports -endpoint as an
 		// unknown -e.
-		name := strings.TrimLeft(unknown.GetSpecifiedShortnames(), "-")
-		if name == "" {
-			name = unknown.GetSpecifiedName()
-		}
+		name := cmp.Or(strings.TrimLeft(unknown.GetSpecifiedShortnames(), "-"), unknown.GetSpecifiedName())
 		suggestion := name // an exact match, such as -r for --r
 		if cmd.Flags().Lookup(name) == nil {
 			suggestion = config.SuggestFlag(cmd.Flags(), name)

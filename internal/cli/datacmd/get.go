@@ -2,6 +2,7 @@ package datacmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -217,11 +218,8 @@ type valueJSON struct {
 // was deleted.
 func printObjectJSON(w io.Writer, key client.Key, obj *client.Object, deleted bool) error {
 	out := objectJSON{
-		Type: key.Type, Bucket: key.Bucket, Key: key.Key, Context: obj.Context, Version: obj.Version, Deleted: deleted,
+		Type: cmp.Or(key.Type, "default"), Bucket: key.Bucket, Key: key.Key, Context: obj.Context, Version: obj.Version, Deleted: deleted,
 		Siblings: obj.Siblings, Values: valuesJSON(obj.Values), Receipt: receiptFields(obj.Receipt),
-	}
-	if out.Type == "" {
-		out.Type = "default"
 	}
 	return output.PrintJSON(w, out)
 }
@@ -238,11 +236,9 @@ func valuesJSON(values []client.Value) []valueJSON {
 			j.LastModified = &v.LastModified
 		}
 		if utf8.Valid(v.Body) {
-			text := string(v.Body)
-			j.Value = &text
+			j.Value = new(string(v.Body))
 		} else {
-			text := base64.StdEncoding.EncodeToString(v.Body)
-			j.ValueBase64 = &text
+			j.ValueBase64 = new(base64.StdEncoding.EncodeToString(v.Body))
 		}
 		list = append(list, j)
 	}

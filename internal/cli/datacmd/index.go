@@ -21,16 +21,11 @@ import (
 
 // newIndexCmd returns "index", which groups the commands that manage secondary indexes.
 func newIndexCmd(remote *connect.Remote) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "index",
-		Short: "Add, drop and list secondary indexes",
-		Long: `A secondary index finds keys by a field of their JSON values; see "cartwheel query". To manage the
+	cmd := cmdutil.NewParent("index", "Add, drop and list secondary indexes",
+		`A secondary index finds keys by a field of their JSON values; see "cartwheel query". To manage the
 indexes that all buckets of a bucket type inherit, pass --all-buckets in place of BUCKET.
 
-See docs/develop/indexes.md.`,
-		Args: cmdutil.NoUnknownCommand,
-		RunE: cmdutil.RequireSubcommand,
-	}
+See docs/develop/indexes.md.`)
 	cmd.AddCommand(newIndexAddCmd(remote), newIndexDropCmd(remote), newIndexListCmd(remote))
 	return cmd
 }

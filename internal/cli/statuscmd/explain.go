@@ -1,6 +1,7 @@
 package statuscmd
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -91,10 +92,7 @@ See docs/concepts/vector-clocks.md.`,
 		Args: cmdutil.RangeArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var raw json.RawMessage
-			query := url.Values{"type": {key.Type}, "bucket": {args[0]}, "key": {args[1]}}
-			if key.Type == "" {
-				query.Set("type", "default")
-			}
+			query := url.Values{"type": {cmp.Or(key.Type, "default")}, "bucket": {args[0]}, "key": {args[1]}}
 			if err := remote.GetJSON(cmd, "/cluster/explain", query, &raw); err != nil {
 				return err
 			}

@@ -3,7 +3,6 @@ package bulk
 import (
 	"context"
 	"errors"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -35,7 +34,7 @@ func (s *storer) isConsistent(ctx context.Context) (bool, error) {
 		return *known, nil
 	}
 	props, err := s.client.Properties(ctx, s.bucket)
-	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
+	if isUnknownType(err) {
 		return s.bucket.Type == builtInConsistentType, nil // The writes report any other missing type.
 	}
 	if err != nil {

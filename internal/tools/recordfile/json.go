@@ -115,10 +115,7 @@ func (j *jsonStreamParser) readObject() (tooLong bool, err error) {
 		if _, err := j.text.Peek(1); err != nil {
 			return false, err
 		}
-		buffered, err := j.text.Peek(j.text.Buffered())
-		if err != nil {
-			return false, err
-		}
+		buffered := j.text.bufferedBytes()
 		n, done := s.scan(buffered)
 		j.line += bytes.Count(buffered[:n], []byte("\n"))
 		if size += n; size > maxSkippedBytes {
@@ -136,6 +133,5 @@ func (j *jsonStreamParser) readObject() (tooLong bool, err error) {
 // hasBufferedRecord reports whether the buffer contains a closing brace, which probably ends the
 // next object.
 func (j *jsonStreamParser) hasBufferedRecord() bool {
-	buffered, err := j.text.Peek(j.text.Buffered())
-	return err == nil && bytes.IndexByte(buffered, '}') >= 0
+	return bytes.IndexByte(j.text.bufferedBytes(), '}') >= 0
 }

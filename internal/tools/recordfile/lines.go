@@ -3,6 +3,7 @@ package recordfile
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -55,10 +56,7 @@ func (l *lineReader) readLine() ([]byte, error) {
 	}
 	line, err := lineOrError(l.long, err)
 	if tooLong && err == nil {
-		if nulErr := checkNoNUL(line); nulErr != nil {
-			return nil, nulErr
-		}
-		return nil, errTooLong
+		return nil, cmp.Or(checkNoNUL(line), errTooLong)
 	}
 	return line, err
 }
@@ -112,10 +110,7 @@ func checkNoNUL(text []byte) error {
 func checkText(text []byte, transcoded bool) error {
 	switch {
 	case !utf8.Valid(text):
-		if err := checkNoNUL(text); err != nil {
-			return err
-		}
-		return errNotUTF8
+		return cmp.Or(checkNoNUL(text), errNotUTF8)
 	case transcoded && bytes.Contains(text, []byte("\uFFFD")):
 		return errUndecodable
 	}
