@@ -167,6 +167,11 @@ func (o *Op) validate() error {
 		if o.Run == nil {
 			return errors.New(`the line of type "run" has no "run" field`)
 		}
+		for _, name := range o.Run.Workloads {
+			if findWorkload(name) == nil {
+				return fmt.Errorf("unknown workload %q", name)
+			}
+		}
 		return nil
 	case typeFeed:
 		if o.Feed == nil {

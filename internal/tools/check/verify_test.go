@@ -455,6 +455,7 @@ func FuzzVerify(f *testing.F) {
 		"\n" + `{"type":"read","workload":"sets","client":-1,"seq":1,"key":"k","start":2,"end":3,"outcome":"ok","final":true,"values":[{"tag":"t","id":"1.1","digest":""}],"elements":["1.1"]}` +
 		"\n" + `{"type":"end"}`)
 	f.Add(`{"type":"run"}`)
+	f.Add(`{"type":"run","run":{"workloads":["unknown"]}}` + "\n" + `{"type":"end"}`)
 	f.Add(`{"type":"write","workload":"counter","id":"0.0","key":"k","outcome":"unknown","count":-1}` + "\n" + `{"type":"end"}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		history := decodeHistory(strings.NewReader(text))
