@@ -49,6 +49,7 @@ func TestJSONObjects(t *testing.T) {
 		{`{`, "", "", "", "each line must be one JSON object"},
 		{`}`, "", "", "", "each line must be one JSON object"},
 		{`nonsense`, "", "", "", "each line must be one JSON object"},
+		{`{"key":"k","value":None}`, "", "", "", "JSON requires true, false and null in lower case"},
 		{`{"key":"k","value":NaN}`, "", "", "", "JSON does not allow NaN or Infinity; use null"},
 		{`{"key":"k","value":True}`, "", "", "", "JSON requires true, false and null in lower case"},
 		{`{'key':'k','value':1}`, "", "", "", "JSON strings must be in double quotes"},

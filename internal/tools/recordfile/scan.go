@@ -129,14 +129,14 @@ func explainSyntaxError(text []byte) error {
 		word = word[:i+1]
 	}
 	switch {
+	case bytes.HasPrefix(word, []byte("T")) || bytes.HasPrefix(word, []byte("F")) || bytes.HasPrefix(word, []byte("None")):
+		return errors.New("JSON requires true, false and null in lower case")
 	case bytes.HasPrefix(word, []byte("N")) || bytes.HasPrefix(word, []byte("I")) || bytes.HasPrefix(word, []byte("-I")):
 		return errors.New("JSON does not allow NaN or Infinity; use null or a string")
 	case word[0] < ' ':
 		return errors.New(`a JSON string contains a line break, a tab or another control character; escape it as \n, \t or \u0001`)
 	case word[0] == '\'':
 		return errors.New("JSON strings must be in double quotes, not single quotes")
-	case bytes.HasPrefix(word, []byte("T")) || bytes.HasPrefix(word, []byte("F")) || bytes.HasPrefix(word, []byte("None")):
-		return errors.New("JSON requires true, false and null in lower case")
 	}
 	return errors.New("invalid JSON; check the quotes, commas and brackets")
 }
