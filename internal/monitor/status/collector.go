@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync/atomic"
@@ -32,7 +33,7 @@ type LocalNode interface {
 // CollectorConfig holds the inputs of a [Collector]. The functions must be safe for concurrent use.
 type CollectorConfig struct {
 	Node    LocalNode
-	Version string // the version of the binary
+	Version string // the version of the binary; "dev" if empty
 	Call    cluster.Call
 	Logger  *slog.Logger
 
@@ -62,6 +63,7 @@ type Collector struct {
 
 // NewCollector returns a collector with empty caches. A node uses the one from [Monitor.Collector].
 func NewCollector(cfg CollectorConfig) *Collector {
+	cfg.Version = cmp.Or(cfg.Version, "dev")
 	c := &Collector{cfg: cfg, process: prometheus.NewRegistry()}
 	c.process.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return c
