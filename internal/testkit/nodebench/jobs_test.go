@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -66,7 +67,8 @@ type clientGroup struct {
 
 func newJobRunner() *jobRunner {
 	largest := workload.Sizes{Min: workload.MaxValueBytes, Max: workload.MaxValueBytes}
-	return &jobRunner{groups: map[string]*clientGroup{}, value: largest.Values(0).Next(workload.Rand(0, 0))}
+	value := largest.Values(0).Next(workload.Rand(0, 0))
+	return &jobRunner{groups: map[string]*clientGroup{}, value: slices.Concat(value, value[:benchSiblings])}
 }
 
 func newClientGroup(to target) (*clientGroup, error) {
@@ -118,7 +120,9 @@ func (r *jobRunner) run(j job) (latency time.Duration, err error) {
 			if j.Random {
 				key = rand.Int64N(keys)
 			}
-			if err := r.send(&j, g.api, g.clients[c], load.KeyName(int64(j.First)+key)); err != nil {
+			// Successive values of a key differ, because the Go client shows identical siblings as one value.
+			value := r.value[i/keys%benchSiblings:][:cmp.Or(j.Bytes, benchBytes)]
+			if err := r.send(&j, g.api, g.clients[c], load.KeyName(int64(j.First)+key), value); err != nil {
 				return err
 			}
 			total.Add(int64(time.Since(start)))
@@ -130,17 +134,17 @@ func (r *jobRunner) run(j job) (latency time.Duration, err error) {
 }
 
 // send sends one request of a job, and checks the response.
-func (r *jobRunner) send(j *job, api *client.Client, c *load.Client, key string) error {
-	ctx, size := context.Background(), cmp.Or(j.Bytes, benchBytes) // Canceling ctx would close the connection.
+func (r *jobRunner) send(j *job, api *client.Client, c *load.Client, key string, value []byte) error {
+	ctx := context.Background() // Canceling ctx would close the connection.
 	switch {
 	case j.Put && j.WithContext:
 		seen, ok := r.contexts.Load(key)
 		if !ok {
 			return fmt.Errorf("%s has no context, because it was not read before", key)
 		}
-		return c.Put(ctx, key, r.value[:size], []byte(seen.(string)))
+		return c.Put(ctx, key, value, []byte(seen.(string)))
 	case j.Put:
-		return c.Put(ctx, key, r.value[:size], nil)
+		return c.Put(ctx, key, value, nil)
 	case j.Values > 0:
 		o, err := api.Get(ctx, client.Key{Bucket: j.Target.Bucket, Key: key}, client.GetOptions{})
 		if err != nil {
@@ -151,9 +155,9 @@ func (r *jobRunner) send(j *job, api *client.Client, c *load.Client, key string)
 		}
 		return nil
 	}
-	value, seen, err := c.Get(ctx, key)
-	if r.contexts.Store(key, string(seen)); err == nil && len(value) != size {
-		return fmt.Errorf("%s has %d bytes, want %d", key, len(value), size)
+	got, seen, err := c.Get(ctx, key)
+	if r.contexts.Store(key, string(seen)); err == nil && len(got) != len(value) {
+		return fmt.Errorf("%s has %d bytes, want %d", key, len(got), len(value))
 	}
 	return err
 }
