@@ -184,8 +184,8 @@ func listFlags(cmd *cobra.Command, shared []string, describedIn map[string]strin
 			list += line
 		}
 	}
-	for _, title := range titles {
-		references["Shared"] = append(references["Shared"], title)
+	if len(titles) > 0 {
+		references["Shared"] = append(references["Shared"], titles...)
 	}
 	for _, label := range slices.Sorted(maps.Keys(references)) {
 		list += wrapMarkdown("- "+label+": "+strings.Join(references[label], ", "), "  ")
