@@ -6,9 +6,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -29,10 +27,10 @@ const (
 // target says where and how requests are sent. Jobs with equal targets use the same connections, so that a benchmark does
 // not measure handshakes.
 type target struct {
-	Addrs              []string
-	Bucket, Query      string // The default bucket is "bench".
-	Clients            int    // concurrent requests; 0 means benchClients
-	V1, TLS, RingAware bool
+	Addrs         []string
+	Bucket, Query string // The default bucket is "bench".
+	Clients       int    // concurrent requests; 0 means benchClients
+	V1, TLS       bool
 }
 
 // job describes a number of requests, which the clients of "cartwheel bench" share.
@@ -45,10 +43,8 @@ type job struct {
 	// load.Client does not ask for siblings as multipart/mixed.
 	Values   int
 	Requests int
-	// The requests cycle through Keys keys that start at First, or choose among them at random. If Keys is 0, each request
-	// has its own key.
+	// The requests cycle through Keys keys that start at First. If Keys is 0, each request has its own key.
 	First, Keys int
-	Random      bool
 }
 
 // jobRunner runs jobs in the client process.
@@ -81,15 +77,6 @@ func newClientGroup(to target) (*clientGroup, error) {
 	if to.TLS {
 		access.TLS = &tls.Config{InsecureSkipVerify: true} // These are the benchmark's own nodes.
 	}
-	if to.RingAware {
-		routes, err := api.Routes(context.Background())
-		if err != nil {
-			return nil, err
-		}
-		if access.Routing = access.NewRouting(context.Background(), routes); len(access.Routing.Reachable()) != len(to.Addrs) {
-			return nil, errors.New("not all members are reachable")
-		}
-	}
 	g := &clientGroup{api: api}
 	for i := range cmp.Or(to.Clients, benchClients) {
 		g.clients = append(g.clients, access.Client(i))
@@ -117,9 +104,6 @@ func (r *jobRunner) run(j job) (latency time.Duration, err error) {
 	err = concurrent.Each(context.Background(), len(g.clients), len(g.clients), func(_ context.Context, c int) error {
 		for i := next.Add(1) - 1; i < int64(j.Requests); i = next.Add(1) - 1 {
 			key, start := i%keys, time.Now()
-			if j.Random {
-				key = rand.Int64N(keys)
-			}
 			// Successive values of a key differ, because the Go client shows identical siblings as one value.
 			value := r.value[i/keys%benchSiblings:][:cmp.Or(j.Bytes, benchBytes)]
 			if err := r.send(&j, g.api, g.clients[c], load.KeyName(int64(j.First)+key), value); err != nil {
