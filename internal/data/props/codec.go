@@ -65,7 +65,14 @@ func encodeBucket(k bucketKey, s state) []byte {
 
 // encodeDocument builds a document from encoded buckets, which must be sorted by their keys.
 func encodeDocument(buckets [][]byte) []byte {
-	return fmt.Appendf(nil, `{"version":%d,"buckets":[%s]}`, formatVersion, bytes.Join(buckets, []byte(",")))
+	b := fmt.Appendf(nil, `{"version":%d,"buckets":[`, formatVersion)
+	for i, encoded := range buckets {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = append(b, encoded...)
+	}
+	return append(b, "]}"...)
 }
 
 // decodeDocument decodes a whole document or a delta. It accepts only the canonical encoding, and
