@@ -89,7 +89,11 @@ func (p *plan) runTrial(ctx context.Context, c *cluster, s trial) (Sample, error
 		}
 	}
 	sample, err := p.measureTrial(ctx, c, s)
-	return sample, cmp.Or(err, c.checkServersRunning())
+	if err = cmp.Or(err, c.checkServersRunning()); err == nil && p.moreDataOnly {
+		// After an idle minute, Cartwheel compacts its tables. That would slow down the other system's trial, and speed up its own next one.
+		err = c.forEachServer((*server).Pause)
+	}
+	return sample, err
 }
 
 // loadConfig returns the load generator's configuration for running one operation on uniformly

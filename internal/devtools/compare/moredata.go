@@ -33,6 +33,8 @@ const (
 
 	// After this many requests, etcd has a snapshot, and does not load the earlier requests into memory when it restarts.
 	etcdSnapshotCount = 10_000
+	// These writes let the servers and clients reconnect before a trial.
+	writesAfterPause = 2_000
 )
 
 // moreDataPhases returns the phases of --more-data in the order in which they must run.
@@ -110,8 +112,11 @@ func (p *plan) configureMoreDataLoad(l *load.Config, t trial) (err error) {
 	return err
 }
 
-// prepareMoreData brings a cluster into the state of the trial's phase.
+// prepareMoreData resumes a cluster, which is paused between its trials, and brings it into the state of the trial's phase.
 func (p *plan) prepareMoreData(ctx context.Context, c *cluster, t trial) error {
+	if err := errors.Join(c.forEachServer((*server).Resume), p.writeAndWait(ctx, c, min(t.keys, writesAfterPause))); err != nil {
+		return fmt.Errorf("resume the servers: %w", err)
+	}
 	limited := strings.HasPrefix(t.phase, phaseLimited)
 	if c.storedKeys == 0 || limited != c.isLimited {
 		fmt.Fprintf(p.log, "  %s loads %d keys and restarts\n", c.name, t.keys)
@@ -129,6 +134,13 @@ func (p *plan) prepareMoreData(ctx context.Context, c *cluster, t trial) error {
 	return nil
 }
 
+// writeAndWait writes the given number of keys until no write fails, and then waits until the servers are idle.
+func (p *plan) writeAndWait(ctx context.Context, c *cluster, keys int) error {
+	err := c.retryUntilSuccess(ctx, func(ctx context.Context) error { return p.fillOneByOne(ctx, c, keys) })
+	c.takeFirstError() // The failed writes have been retried, so they do not belong to the next trial.
+	return errors.Join(err, c.waitUntilIdle(ctx, idleAfterLoad))
+}
+
 // loadAndRestart adds the keys that the trial needs, overwrites the hot keys, and restarts all servers.
 func (p *plan) loadAndRestart(ctx context.Context, c *cluster, t trial, limited bool) error {
 	err := errors.Join(c.lockedFiles.Unlock(), p.fillInBulk(ctx, c, c.storedKeys, t.keys))
@@ -136,13 +148,8 @@ func (p *plan) loadAndRestart(ctx context.Context, c *cluster, t trial, limited 
 	for i := 0; i < p.moreData.Overwrites && c.storedKeys == 0 && c.isCartwheel && err == nil; i++ {
 		err = p.fillInBulk(ctx, c, 0, cmp.Or(p.moreData.HotKeys, t.keys))
 	}
-	writeAndWait := func() error {
-		err := c.retryUntilSuccess(ctx, func(ctx context.Context) error { return p.fillOneByOne(ctx, c, min(t.keys, etcdSnapshotCount)) })
-		c.takeFirstError() // The failed writes have been retried, so they do not belong to the next trial.
-		return errors.Join(err, c.waitUntilIdle(ctx, idleAfterLoad))
-	}
 	if err == nil {
-		err = writeAndWait()
+		err = p.writeAndWait(ctx, c, min(t.keys, etcdSnapshotCount))
 	}
 	if err != nil {
 		return err
@@ -165,7 +172,7 @@ func (p *plan) loadAndRestart(ctx context.Context, c *cluster, t trial, limited 
 		}
 	}
 	// The limit applies only once the servers are ready, because etcd reads all its data several times when it starts.
-	err = writeAndWait()
+	err = p.writeAndWait(ctx, c, min(t.keys, etcdSnapshotCount))
 	for _, s := range c.servers {
 		if limit := fmt.Sprint(p.moreData.LimitMiB << 20); limited && err == nil {
 			err = sizebench.SetCgroup(s.cgroup, "memory.swap.max=0", "memory.swappiness=0", "memory.max="+limit, "memory.limit_in_bytes="+limit)

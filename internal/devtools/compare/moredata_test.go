@@ -127,6 +127,9 @@ func TestMoreDataStates(t *testing.T) {
 				checkMemoryState(t, c, trial.phase == phaseLimited)
 			}
 			if c.compactHistory != nil {
+				if err := c.forEachServer((*server).Resume); err != nil {
+					t.Fatal(err)
+				}
 				checkHistoryIsCompacted(t, c)
 			}
 		})
@@ -145,6 +148,9 @@ func checkMemoryState(t *testing.T, c *cluster, limited bool) {
 		t.Errorf("%.0f KiB are locked", locked)
 	}
 	for _, s := range c.servers {
+		if stat, err := os.ReadFile("/proc/" + strconv.Itoa(s.Pid()) + "/stat"); !bytes.Contains(stat, []byte(") T ")) {
+			t.Errorf("%s is not paused after its trial: %s, %v", s.log, stat, err)
+		}
 		if limited && (readNumber(filepath.Join(s.cgroup, "cgroup.procs")) != s.Pid() ||
 			readNumber(filepath.Join(s.cgroup, "memory.limit_in_bytes")) != 512<<20) {
 			t.Errorf("%s is not alone in a cgroup of 512 MiB", s.log)

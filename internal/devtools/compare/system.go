@@ -137,6 +137,14 @@ func (c *cluster) takeFirstError() string {
 	return ""
 }
 
+// forEachServer calls do for each server, and joins the errors.
+func (c *cluster) forEachServer(do func(*server) error) (err error) {
+	for _, s := range c.servers {
+		err = errors.Join(err, do(s))
+	}
+	return err
+}
+
 // sumOverServers adds up a counter of the servers' processes.
 func (c *cluster) sumOverServers(counter func(pid int) float64) (sum float64) {
 	for _, p := range c.servers {
