@@ -68,7 +68,7 @@ func newJobRunner() *jobRunner {
 }
 
 func newClientGroup(to target) (*clientGroup, error) {
-	api, err := client.New(client.Config{Endpoints: to.Addrs})
+	api, err := client.New(client.Config{Endpoints: to.Addrs, Retries: -1})
 	if err != nil {
 		return nil, err
 	}
@@ -136,6 +136,11 @@ func (r *jobRunner) send(j *job, api *client.Client, c *load.Client, key string,
 		}
 		if r.contexts.Store(key, o.Context); len(o.Values) != j.Values {
 			return fmt.Errorf("%s has %d values, want %d", key, len(o.Values), j.Values)
+		}
+		for _, v := range o.Values {
+			if len(v.Body) != len(value) {
+				return fmt.Errorf("a value of %s has %d bytes, want %d", key, len(v.Body), len(value))
+			}
 		}
 		return nil
 	}

@@ -103,7 +103,10 @@ func testSetAdds(t *testing.T, network *e2e.Network, nodes []*e2e.Node) {
 	if cuts < 3 || siblings.Acknowledged < siblings.Writes/2 || lww.Lost == 0 {
 		t.Error("there were too few partitions or acknowledged adds, or last-write-wins lost nothing, so the test proves little")
 	}
-	keys := acknowledgedKeys(t, history, siblings.Name)
+	keys, afterRead := acknowledgedWrites(t, history, siblings.Name)
+	if afterRead < siblings.Acknowledged/2 || afterRead < 200 {
+		t.Errorf("only %d of %d acknowledged adds followed a successful read, so the test proves little", afterRead, siblings.Acknowledged)
+	}
 	e2e.Eventually(t, e2e.ShortTimeout, "the replicas are in sync", func() error {
 		for key := range keys {
 			if err := nodes[0].Explain(t, report.Info.Buckets[0], key).CheckInSync(); err != nil {
@@ -114,22 +117,23 @@ func testSetAdds(t *testing.T, network *e2e.Network, nodes []*e2e.Node) {
 	})
 }
 
-// acknowledgedKeys returns the keys of a workload that have an acknowledged write in a history of "cartwheel check".
-func acknowledgedKeys(t *testing.T, history, workload string) map[string]bool {
+// acknowledgedWrites returns the keys of a workload that have an acknowledged write in a history of "cartwheel check", and
+// how many of those writes had the context of a read.
+func acknowledgedWrites(t *testing.T, history, workload string) (keys map[string]bool, afterRead int) {
 	t.Helper()
-	keys := map[string]bool{}
+	keys = map[string]bool{}
 	for op, err := range check.ReadHistory(history) {
 		if err != nil {
 			t.Fatal(err)
 		}
 		if op.Workload == workload && op.Type == "write" && op.Outcome == "ok" {
 			keys[op.Key] = true
+			if op.Context != "" {
+				afterRead++
+			}
 		}
 	}
-	if len(keys) == 0 {
-		t.Fatalf("%s has no acknowledged write of the workload %s", history, workload)
-	}
-	return keys
+	return keys, afterRead
 }
 
 // testConcurrentWritesInPartition writes with the same context on both sides of a network

@@ -86,10 +86,10 @@ func (w *counterLoad) readAndVerify(ctx context.Context, key client.Key, number 
 	return "", fmt.Errorf("%s has lost the value %d", key, number)
 }
 
-// awaitProgress waits until each client has completed 25 more steps.
+// awaitProgress waits until each client has completed 100 more steps.
 func (w *counterLoad) awaitProgress(t *testing.T) {
 	t.Helper()
-	w.AwaitSteps(t, 25)
+	w.AwaitSteps(t, 100)
 }
 
 // stopAndVerify stops the clients, checks the key of every completed step, and returns a summary.
