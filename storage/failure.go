@@ -28,11 +28,8 @@ const hungCloseWait = 5 * time.Second
 // A full disk is not a failure (see space.go). docs/decisions/0007 explains why a failure lasts
 // until a restart.
 func (s *Store) markFailed(cause error, hung bool) {
-	err := &ReadOnlyError{Cause: cause.Error(),
-		err: fmt.Errorf("%w: %w; it serves reads but rejects writes until it is restarted", ErrFenced, cause)}
-	if errors.Is(cause, engine.ErrHalted) { // Reads fail too.
-		err.err = fmt.Errorf("%w: %w", ErrFenced, cause)
-	}
+	// The error says nothing about reads, because an unpatched Badger can halt after the first failure.
+	err := &ReadOnlyError{Cause: cause.Error(), err: fmt.Errorf("%w: %w; it rejects writes until it is restarted", ErrFenced, cause)}
 	orphans, reason, first := s.queue.fail(err, hung)
 	if first {
 		s.log.Error("the store has failed; the node is read-only until it is restarted", "err", cause)
