@@ -44,7 +44,7 @@
 //     and makes clocks jump.
 //   - It restarts or crashes one node or all nodes. A crash is a power cut, which loses all unsynced
 //     data.
-//   - It makes disks hang, fail or fill up, and unplugs them from running nodes.
+//   - It makes disks hang, fail or fill up. With the Badger patches, it also unplugs them from running nodes.
 //   - It destroys durable data: a whole store, one record (by a flipped bit), or everything that is
 //     newer than a snapshot. This happens to at most one node before the cluster converges again, so
 //     a write that was on two disks always survives.

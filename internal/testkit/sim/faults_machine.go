@@ -126,9 +126,12 @@ func (x *nemesis) skewClock() bool {
 
 // unplugRandomDisk unplugs the disk of a random running node. A few seconds later, it plugs the
 // disk in again and restarts the node.
+//
+// It returns false in a plain build. After a failed file operation, an unpatched Badger keeps its lock and its goroutines
+// until the process exits, and all simulated nodes share one process. The guard tests in package storage cover that case.
 func (x *nemesis) unplugRandomDisk() bool {
 	i := x.rng.IntN(len(x.c.machines))
-	if !x.claimRunning(i) {
+	if !storage.Patched() || !x.claimRunning(i) {
 		return false
 	}
 	m, duration := x.c.machines[i], time.Second+x.randomDuration(7)
