@@ -90,32 +90,6 @@ func TestGuardRollsBackAFailedTableWrite(t *testing.T) {
 	expectCleanStart(t, copyDir(t, cfg.Dir), names)
 }
 
-// The disk is unavailable when a memtable fills up, so Badger can create neither the next log nor a table.
-func TestGuardKeepsWritesWhenALogCannotBeCreated(t *testing.T) {
-	skipIfPatched(t)
-	t.Parallel()
-	cfg, h := blobConfig(filepath.Join(t.TempDir(), "objects")), defaultHooks()
-	h.free = func(string) (int64, error) { return 1 << 40, nil } // The directory will be gone, so fake the free space.
-	s, away := mustOpenHooked(t, cfg, h), cfg.Dir+"-away"
-	if err := os.Rename(cfg.Dir, away); err != nil {
-		t.Fatal(err)
-	}
-	var acknowledged []string
-	for i := range 1000 {
-		if _, err := put(s, key(fmt.Sprint(i)), blindWrite(strings.Repeat("v", 8<<10))); err != nil {
-			break
-		}
-		acknowledged = append(acknowledged, fmt.Sprint(i))
-	}
-	if err := s.Close(); !errors.Is(err, guard.ErrHalted) || len(acknowledged) == 0 {
-		t.Errorf("Close returned %v after %d writes", err, len(acknowledged))
-	}
-	if err := s.Failed(); err == nil || strings.Contains(err.Error(), "serves reads") {
-		t.Errorf("the store's failure is %v, although reads have failed too", err)
-	}
-	expectCleanStart(t, copyDir(t, away), acknowledged)
-}
-
 // A compaction builds its first table when Badger is closing, and nothing can be pinned any more.
 func TestGuardCoversCompactionsDuringClose(t *testing.T) {
 	for _, fails := range []bool{false, true} {

@@ -71,7 +71,7 @@ func (e *Engine) Close() error {
 	if err := e.checkSpaceToClose(); err != nil {
 		return errors.Join(err, e.wals.Close())
 	}
-	if err := errors.Join(salvage.UnmarkOpen(e.Dir), e.closeBadger(e.db), e.wals.Close(), e.unlinkDatabaseDir()); err != nil {
+	if err := errors.Join(e.closeAndUnmark(), e.wals.Close(), e.unlinkDatabaseDir()); err != nil {
 		return fmt.Errorf("close database in %s: %w", e.Dir, err)
 	}
 	return nil
@@ -329,7 +329,7 @@ func (e *Engine) linkDatabaseDir() string {
 	return link
 }
 
-// unlinkDatabaseDir removes the link of linkDatabaseDir. Badger must have been closed.
+// unlinkDatabaseDir removes the link of linkDatabaseDir. Badger must have been closed or halted.
 func (e *Engine) unlinkDatabaseDir() error {
 	if e.badgerDir == e.Dir {
 		return nil

@@ -149,6 +149,9 @@ func (a *Audit) Halt(cause error) {
 	})
 }
 
+// HasHalted reports whether Halt has been called.
+func (a *Audit) HasHalted() bool { return a != nil && a.err() != nil }
+
 func (a *Audit) err() error {
 	select {
 	case <-a.halted:

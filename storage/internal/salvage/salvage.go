@@ -29,8 +29,8 @@ const QuarantineDir = "damaged"
 const salvageSuffix = ".new"
 
 // OpenMarkerFile is an empty file that exists while the database is open, and therefore also after
-// a crash. An open database always has a log and a closed one has none, so only this marker
-// distinguishes a lost log from a clean shutdown.
+// a crash. An open database has a log and a closed one has none, so only this marker
+// distinguishes a lost log from a clean shutdown. Engine.UnmarkIfFlushed handles the one exception.
 const OpenMarkerFile = "OPEN"
 
 // MarkOpen durably creates OpenMarkerFile in dir. The first log must already be durable.
@@ -41,8 +41,8 @@ func MarkOpen(dir string) error {
 	return disk.Sync(dir)
 }
 
-// UnmarkOpen removes OpenMarkerFile if it exists, and syncs dir. The removal must be durable before
-// Badger deletes its last log.
+// UnmarkOpen removes OpenMarkerFile if it exists, and syncs dir. A crash after Badger has deleted its
+// last log, but before this removal, causes a false report of a loss.
 func UnmarkOpen(dir string) error {
 	if err := os.Remove(filepath.Join(dir, OpenMarkerFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("mark the database as closed: %w", err)

@@ -1,0 +1,114 @@
+package storage
+
+// In these tests, Badger cannot create files. The tests remove the link through which Badger reaches its directory, so that
+// the store does not notice the fault first. They restart on a copy, because an unpatched Badger keeps its lock after an error.
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"cartwheel/storage/internal/guard"
+	"cartwheel/storage/internal/salvage"
+)
+
+// openWithoutLink returns an open store, and the path of the link that it has lost.
+func openWithoutLink(t *testing.T) (s *Store, link string) {
+	t.Helper()
+	parent := t.TempDir()
+	s, link = mustOpenHooked(t, blobConfig(filepath.Join(parent, "objects")), defaultHooks()), filepath.Join(parent, ".objects")
+	if err := os.Remove(link); err != nil {
+		t.Fatal(err)
+	}
+	return s, link
+}
+
+// writeUntilFailure fills a memtable of a store from openWithoutLink, and returns the names of the acknowledged records.
+func writeUntilFailure(t *testing.T, s *Store) (names []string) {
+	t.Helper()
+	for i := range 1000 {
+		if _, err := put(s, key(fmt.Sprint(i)), blindWrite(strings.Repeat("v", 8<<10))); err != nil {
+			break
+		}
+		names = append(names, fmt.Sprint(i))
+	}
+	if len(names) == 0 || len(names) == 1000 {
+		t.Fatalf("%d writes were acknowledged", len(names))
+	}
+	return names
+}
+
+// A failed Close leaves the only copy of some records in a log.
+func TestLostLogIsNoticedAfterAFailedClose(t *testing.T) {
+	for name, write := range map[string]func(*testing.T, *Store) []string{
+		"the next log cannot be created": writeUntilFailure,
+		"the final flush fails": func(t *testing.T, s *Store) []string {
+			mustPut(t, s, key("k"), blindWrite("v"))
+			return []string{"k"}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, _ := openWithoutLink(t)
+			names := write(t, s)
+			if err := s.Close(); err == nil || !strings.Contains(err.Error(), "not closed cleanly") {
+				t.Errorf("Close returned %v", err)
+			}
+			expectCleanStart(t, copyDir(t, s.cfg.Dir), names)
+			if err := os.Remove(filepath.Join(s.cfg.Dir, "00001.mem")); err != nil {
+				t.Fatal(err)
+			}
+			expectLossAtStart(t, copyDir(t, s.cfg.Dir))
+		})
+	}
+}
+
+// When the disk works again, an unpatched Badger flushes and deletes its only log. That is no loss.
+func TestGuardReportsNoLossAfterALateFlush(t *testing.T) {
+	skipIfPatched(t)
+	t.Parallel()
+	s, link := openWithoutLink(t)
+	names := writeUntilFailure(t, s)
+	if err := os.Symlink("objects", link); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "the removal of the marker", func() bool {
+		_, err := os.Stat(filepath.Join(s.cfg.Dir, salvage.OpenMarkerFile))
+		return errors.Is(err, fs.ErrNotExist)
+	})
+	expectCleanStart(t, copyDir(t, s.cfg.Dir), names) // The process is killed.
+	if err := s.Close(); !errors.Is(err, guard.ErrHalted) {
+		t.Errorf("Close returned %v", err)
+	}
+	expectCleanStart(t, copyDir(t, s.cfg.Dir), names)
+}
+
+// The log disappears before Badger has flushed it.
+func TestGuardReportsALogThatIsLostAfterAHalt(t *testing.T) {
+	skipIfPatched(t)
+	s, _ := openWithoutLink(t)
+	writeUntilFailure(t, s)
+	if err := os.Remove(filepath.Join(s.cfg.Dir, "00001.mem")); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Close(); !errors.Is(err, guard.ErrHalted) {
+		t.Errorf("Close returned %v", err)
+	}
+	if err := s.Failed(); err == nil || strings.Contains(err.Error(), "serves reads") {
+		t.Errorf("the store's failure is %v, although reads fail too", err)
+	}
+	expectLossAtStart(t, copyDir(t, s.cfg.Dir))
+}
+
+func expectLossAtStart(t *testing.T, dir string) {
+	t.Helper()
+	var told corruptionReports
+	cfg := smallConfig(dir)
+	told.observe(&cfg)
+	if mustClose(t, mustOpen(t, cfg)); !told.all {
+		t.Error("the loss of the log was not reported")
+	}
+}
