@@ -86,32 +86,23 @@ func (x *nemesis) failDisk() bool {
 		return false
 	}
 	m, duration, how := x.c.machines[i], time.Second+x.randomDuration(7), commitFailure(x.rng.IntN(3))
-	// Here noFailure selects a full disk. Avoid that for a node that may exit by itself: a store
-	// that closes on a full disk leaves Badger open until the process exits, and all simulated
-	// nodes share one process.
-	if how == noFailure && m.mayExit() {
-		how = writeFailure
-	}
 	symptoms := [...]string{noFailure: "is full", writeFailure: "fails a write", syncFailure: "fails a sync"}
 	x.log("the disk of %s %s; restart in %v", m.host, symptoms[how], duration)
-	if how == noFailure {
-		m.disk.limitSpace(0)
-	} else {
+	switch {
+	case how != noFailure:
 		m.disk.failNext(how)
+	case storage.Patched():
+		m.disk.limitSpace(0)
+	default:
+		// Keep the space to flush a memtable of 1 MiB, because the node may leave the cluster. Without that space, an
+		// unpatched Badger stays open until the process exits, and all simulated nodes share one process.
+		m.disk.limitSpace(2 << 20)
 	}
 	x.restartAfterDiskFault(i, duration, func() {
 		m.disk.restoreSpace()
 		m.disk.failNext(noFailure)
 	})
 	return true
-}
-
-// mayExit reports whether the machine's node may exit by itself, because it is leaving, was
-// force-removed, or may be refused as a new member.
-func (m *machine) mayExit() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.intent != intentMember || m.joining || m.forceRemoved
 }
 
 // skewClock sets the wall clock of a random machine up to a day ahead or behind.
