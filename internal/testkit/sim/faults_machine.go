@@ -89,7 +89,7 @@ func (x *nemesis) failDisk() bool {
 	symptoms := [...]string{noFailure: "is full", writeFailure: "fails a write", syncFailure: "fails a sync"}
 	x.log("the disk of %s %s; restart in %v", m.host, symptoms[how], duration)
 	switch {
-	case how != noFailure:
+	case how != noFailure: // Here noFailure selects a full disk.
 		m.disk.failNext(how)
 	case storage.Patched():
 		m.disk.limitSpace(0)

@@ -21,7 +21,7 @@ func (e *Engine) UnmarkIfFlushed() error {
 	if !slices.ContainsFunc(e.db.Tables(), func(t badger.TableInfo) bool { return t.MaxVersion >= newest }) {
 		return nil
 	}
-	if largest, err := largestMismatchedLog(e.Dir, 0); err != nil || largest > 0 {
+	if hasLog, err := e.hasLog(); err != nil || hasLog {
 		return err
 	}
 	return salvage.UnmarkOpen(e.Dir)
@@ -36,8 +36,14 @@ func (e *Engine) closeAndUnmark() error {
 	if err == nil {
 		return nil
 	}
-	if largest, listErr := largestMismatchedLog(e.Dir, 0); listErr != nil || largest == 0 {
+	if hasLog, listErr := e.hasLog(); listErr != nil || !hasLog {
 		return errors.Join(err, listErr)
 	}
 	return errors.Join(err, salvage.MarkOpen(e.Dir))
+}
+
+// hasLog reports whether the directory has a write-ahead log that is not empty.
+func (e *Engine) hasLog() (bool, error) {
+	largest, err := largestMismatchedLog(e.Dir, 0)
+	return largest > 0, err
 }

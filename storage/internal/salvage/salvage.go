@@ -30,7 +30,7 @@ const salvageSuffix = ".new"
 
 // OpenMarkerFile is an empty file that exists while the database is open, and therefore also after
 // a crash. An open database has a log and a closed one has none, so only this marker
-// distinguishes a lost log from a clean shutdown. Engine.UnmarkIfFlushed handles the one exception.
+// distinguishes a lost log from a clean shutdown. After a disk error, see also Engine.UnmarkIfFlushed.
 const OpenMarkerFile = "OPEN"
 
 // MarkOpen durably creates OpenMarkerFile in dir. The first log must already be durable.
