@@ -206,7 +206,7 @@ func (w *worker) read(ctx context.Context, l *loadState, key string) *readResult
 }
 
 // write writes a value that is based on the earlier read v, or a blind write if v is nil, and
-// records the operation. If the outcome is unknown, it may retry once.
+// records the operation. If the outcome is unknown, it may retry once (see rememberedWrites).
 func (w *worker) write(ctx context.Context, l *loadState, key string, v *readResult) {
 	op := w.startWrite(l, key)
 	value := w.buildValue(l, op, v)
@@ -221,7 +221,7 @@ func (w *worker) write(ctx context.Context, l *loadState, key string, v *readRes
 		if wasUnknown && op.Outcome == outcomeFail {
 			op.Outcome = outcomeUnknown // the previous attempt may have had an effect
 		}
-		if op.Outcome != outcomeUnknown || op.Attempts > 1 || w.rng.IntN(retryOneIn) != 0 || ctx.Err() != nil {
+		if op.Outcome != outcomeUnknown || op.Attempts > 1 || l.writesPerKey > rememberedWrites || w.rng.IntN(retryOneIn) != 0 || ctx.Err() != nil {
 			break
 		}
 	}

@@ -52,6 +52,10 @@ type workload struct {
 	removeShare     float64 // fraction of the writes to a typed set that remove an element, or of the writes on a version that delete
 }
 
+// rememberedWrites is the number of request ids that a plain key remembers. The retry of an older write may take effect
+// again, so clients retry only in the workloads whose keys get at most this many writes.
+const rememberedWrites = 64
+
 // typedWritesPerKey keeps all requests for a counter or a set among the 256 that its key remembers,
 // even if two replicas apply each of them. Every retry must therefore be recognized, no matter how
 // many nodes have restarted since its first attempt.
@@ -63,11 +67,12 @@ const maxTypedRun = 12 * time.Hour
 
 // workloads lists all workloads, in the order in which reports show them.
 var workloads = [...]workload{
-	{name: "sets", kind: kindSet, writesPerKey: 100, reads: mixedReads, writes: mixedWrites, readShare: .25, blindShare: .15},
+	{name: "sets", kind: kindSet, writesPerKey: rememberedWrites, reads: mixedReads, writes: mixedWrites, readShare: .25, blindShare: .15},
 	{name: "register", kind: kindRegister, writesPerKey: 500, reads: mixedReads, writes: mixedWrites, readShare: .25, blindShare: .15, oldContextShare: .15},
 	{name: "counter", kind: kindCounter, writesPerKey: 1000, reads: mixedReads, writes: mixedWrites, readShare: .2},
 	{name: sessionWorkload, kind: kindRegister, writesPerKey: 500, reads: onlyStrict, writes: onlyStrict, readShare: .5, blindShare: .1},
-	{name: "lww", kind: kindSet, lastWriteWins: true, writesPerKey: 100, reads: mixedReads, writes: mixedWrites, readShare: .25, blindShare: .15},
+	{name: "lww", kind: kindSet, lastWriteWins: true, writesPerKey: rememberedWrites, reads: mixedReads, writes: mixedWrites,
+		readShare: .25, blindShare: .15},
 	{name: "typed-counter", kind: kindTypedCounter, writesPerKey: typedWritesPerKey, reads: mixedReads, writes: mixedWrites, readShare: .2},
 	{name: "typed-set", kind: kindTypedSet, writesPerKey: typedWritesPerKey, reads: mixedReads, writes: mixedWrites, readShare: .2, removeShare: .35},
 	{name: "cas", kind: kindCAS, writesPerKey: linearizable.MaxOperationsPerKey, reads: onlyLinearizable, writes: onlyLinearizable,

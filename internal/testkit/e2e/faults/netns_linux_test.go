@@ -95,7 +95,8 @@ func testSetAdds(t *testing.T, network *e2e.Network, nodes []*e2e.Node) {
 	code := checker.Wait(t, e2e.LongTimeout)
 	var report check.Report
 	if err := json.Unmarshal([]byte(checker.Stdout.String()), &report); err != nil || code != 0 {
-		t.Fatalf("check exited with code %d and the violations %v: %v", code, report.Kinds, err)
+		t.Fatalf("check exited with code %d (%v) and the violations %v, which begin with %v", code, err, report.Kinds,
+			report.Violations[:min(1, len(report.Violations))])
 	}
 	siblings, lww := report.Workloads[0], report.Workloads[1]
 	t.Attr("set_adds_under_partitions", fmt.Sprintf("%d partitions in %v; siblings: %d of %d acknowledged, none lost; last write wins: %d of %d acknowledged, %d lost (%d %%)",
