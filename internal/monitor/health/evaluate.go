@@ -141,7 +141,7 @@ func (e *evaluator) checkMember(m Member) {
 		if r.ReadOnlyReason != "" {
 			f.What += ": " + r.ReadOnlyReason
 		}
-		f.Do = "fix the cause and restart the node; until then, other nodes accept writes on its behalf"
+		f.Do = "fix the cause and restart the node"
 		if r.LowOnSpace {
 			f.Do = "free up space on its disk, delete data or add nodes; the node then accepts writes again without a restart"
 			if r.TooFull || strings.Contains(r.ReadOnlyReason, "too full even for deletes") { // Older members send only the text.
