@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dgraph-io/badger/v4"
+
 	"cartwheel/storage/internal/guard"
 	"cartwheel/storage/internal/salvage"
 )
@@ -62,6 +64,44 @@ func TestLostLogIsNoticedAfterAFailedClose(t *testing.T) {
 				t.Fatal(err)
 			}
 			expectLossAtStart(t, copyDir(t, s.cfg.Dir))
+		})
+	}
+}
+
+// A start that fails may or may not have flushed the log of a killed store. Only the loss of an unflushed log is reported.
+func TestLostLogIsNoticedAfterAFailedStart(t *testing.T) {
+	for name, c := range map[string]struct {
+		breakStart func(*Config, *hooks)
+		keepsLog   bool
+	}{
+		"Badger does not open": {func(_ *Config, h *hooks) { h.Options = func(o *badger.Options) { o.ValueLogFileSize = 1 } }, true},
+		"the owner differs":    {func(cfg *Config, _ *hooks) { cfg.Owner = "another node" }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := smallConfig(t.TempDir())
+			cfg.Owner = "this node"
+			mustPut(t, mustOpen(t, cfg), key("k"), blindWrite("v"))
+			cfg.Dir = copyDir(t, cfg.Dir) // The process is killed.
+			broken, h := cfg, defaultHooks()
+			c.breakStart(&broken, &h)
+			for range 2 { // A supervisor repeats the start.
+				if s, err := open(broken, h); err == nil {
+					mustClose(t, s)
+					t.Fatal("the start has succeeded")
+				}
+			}
+			intact := copyDir(t, cfg.Dir)
+			expectCleanStart(t, intact, []string{"k"})
+			if markers, err := filepath.Glob(filepath.Join(intact, salvage.OpenMarkerFile+"*")); err != nil || len(markers) > 0 {
+				t.Errorf("the closed store has the markers %q: %v", markers, err)
+			}
+			if err := os.Remove(filepath.Join(cfg.Dir, "00001.mem")); (err == nil) != c.keepsLog {
+				t.Fatalf("the removal of the log returned %v", err)
+			}
+			if c.keepsLog {
+				expectLossAtStart(t, cfg.Dir)
+			}
+			expectCleanStart(t, cfg.Dir, nil) // A loss is reported only once.
 		})
 	}
 }

@@ -1,6 +1,7 @@
 package salvage
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -29,9 +30,7 @@ func describeLog(name string, data []byte) logFile {
 		n, _ := parseLogEntry(data[at:])
 		key := keyOfLogEntry(data[at:])
 		l.last = y.ParseTs(key)
-		if l.first == 0 {
-			l.first = l.last
-		}
+		l.first = cmp.Or(l.first, l.last)
 		l.hasAnchor = l.hasAnchor || guard.IsAnchor(key)
 		at += n
 	}
@@ -49,21 +48,12 @@ func keyOfLogEntry(entry []byte) []byte {
 	return rest[:length]
 }
 
-// logsReplace reports whether the logs have every commit of the found tables that is newer than the timestamp after.
-func logsReplace(logs []logFile, found map[uint64]tableFile, after uint64) bool {
-	for {
-		next := slices.IndexFunc(logs, func(l logFile) bool { return l.first <= after+1 && after < l.last })
-		if next < 0 {
-			break
-		}
-		after = logs[next].last
+// lastCommitAfter returns the timestamp up to which the logs have every commit that is newer than the timestamp after.
+func lastCommitAfter(logs []logFile, after uint64) uint64 {
+	if next := slices.IndexFunc(logs, func(l logFile) bool { return l.first <= after+1 && after < l.last }); next >= 0 {
+		return lastCommitAfter(logs, logs[next].last)
 	}
-	for _, t := range found {
-		if t.newest > after {
-			return false
-		}
-	}
-	return true
+	return after
 }
 
 // removeFlushedLogs removes the logs that have no commit after the timestamp flushed, and returns the other logs that have

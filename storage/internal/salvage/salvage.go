@@ -1,6 +1,7 @@
 // Package salvage inspects and repairs the files of a Badger database before Badger opens them. Start with [Salvager].
 //
 //	logs.go         corrupt and flushed write-ahead logs
+//	marker.go       the files that reveal a lost log
 //	tables.go       the tables that the MANIFEST must list
 //	checkpoint.go   the rollback of an unchecked compaction
 //	rewrite.go      tables without their corrupt blocks; the bridge over level 0
@@ -27,28 +28,6 @@ const QuarantineDir = "damaged"
 // salvageSuffix is the suffix of the salvager's temporary files. Open deletes any that a crash has
 // left.
 const salvageSuffix = ".new"
-
-// OpenMarkerFile is an empty file that exists while the database is open, and therefore also after
-// a crash. An open database has a log and a closed one has none, so only this marker
-// distinguishes a lost log from a clean shutdown. After a disk error, see also Engine.UnmarkIfFlushed.
-const OpenMarkerFile = "OPEN"
-
-// MarkOpen durably creates OpenMarkerFile in dir. The first log must already be durable.
-func MarkOpen(dir string) error {
-	if err := os.WriteFile(filepath.Join(dir, OpenMarkerFile), nil, 0o600); err != nil {
-		return fmt.Errorf("mark the database as open: %w", err)
-	}
-	return disk.Sync(dir)
-}
-
-// UnmarkOpen removes OpenMarkerFile if it exists, and syncs dir. A crash after Badger has deleted its
-// last log, but before this removal, causes a false report of a loss.
-func UnmarkOpen(dir string) error {
-	if err := os.Remove(filepath.Join(dir, OpenMarkerFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("mark the database as closed: %w", err)
-	}
-	return disk.Sync(dir)
-}
 
 // Salvager repairs the files of a closed database far enough for Badger to open it:
 //   - A table with a corrupt index, and a log that is corrupt before its end, are moved to
@@ -161,8 +140,8 @@ type Result struct {
 	LacksAnchor bool // whether an earlier release has written one of the logs
 }
 
-// RepairAll repairs the write-ahead logs, the tables and the MANIFEST, and removes OpenMarkerFile. A log that is missing
-// after a crash counts as a loss.
+// RepairAll repairs the write-ahead logs, the tables and the MANIFEST, and replaces OpenMarkerFile. A log that is missing
+// after a crash or an unfinished start counts as a loss.
 func (v Salvager) RepairAll() (r Result, err error) {
 	hasLoss := false
 	report := v.ReportLoss
@@ -182,7 +161,7 @@ func (v Salvager) RepairAll() (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
-	if err := UnmarkOpen(v.Dir); err != nil { // This also syncs the repairs.
+	if err := v.markOpening(logs, flushed); err != nil { // This also syncs the repairs.
 		return r, err
 	}
 	logs, err = v.removeFlushedLogs(logs, flushed, hasLoss)

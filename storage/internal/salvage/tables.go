@@ -79,7 +79,7 @@ func (v Salvager) repairTables(logs []logFile) (flushed uint64, err error) {
 }
 
 // newestCommit returns the highest timestamp in the listed tables.
-func newestCommit(listed map[uint64]uint8, found map[uint64]tableFile) (newest uint64) {
+func newestCommit[V any](listed map[uint64]V, found map[uint64]tableFile) (newest uint64) {
 	for id := range listed {
 		newest = max(newest, found[id].newest)
 	}
@@ -149,7 +149,7 @@ func (v Salvager) chooseTables(
 	if !trusted {
 		v.ReportLoss(badger.ManifestFilename, why)
 	}
-	needsNewer := !logsReplace(logs, found, newest)
+	needsNewer := newestCommit(found, found) > lastCommitAfter(logs, newest)
 	older := false
 	for id, t := range found {
 		_, isListed := listed[id]
