@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -186,11 +187,9 @@ func (in *inboundSessions) inboundSessionLocked(from string) (*inboundSession, e
 	s := in.sessions[from]
 	if s == nil {
 		// Idle sessions are expired only here, when a new session needs a slot.
-		for member, other := range in.sessions {
-			if other.inFlight == 0 && now.Sub(other.lastActive) > sessionIdleTimeout {
-				delete(in.sessions, member)
-			}
-		}
+		maps.DeleteFunc(in.sessions, func(_ string, s *inboundSession) bool {
+			return s.inFlight == 0 && now.Sub(s.lastActive) > sessionIdleTimeout
+		})
 		if len(in.sessions) >= in.limit {
 			return nil, errBusy
 		}

@@ -226,12 +226,7 @@ func (b *batch) wrapIfIndeterminate(from, end int, err error) error {
 }
 
 func (b *batch) hasWrites(from, end int) bool {
-	for _, op := range b.ops[from:end] {
-		if op.Kind != BatchGet {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(b.ops[from:end], func(op BatchOp) bool { return op.Kind != BatchGet })
 }
 
 // sendOnce sends the operations in [from, end) and stores their results. It returns the index of

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -103,15 +104,9 @@ func (c Config) withDefaults() Config {
 	if len(c.Endpoints) == 0 {
 		c.Endpoints = []string{DefaultEndpoint}
 	}
-	if c.Timeout == 0 {
-		c.Timeout = defaultTimeout
-	}
-	if c.Retries == 0 {
-		c.Retries = defaultRetries
-	}
-	if c.Cooldown == 0 {
-		c.Cooldown = defaultCooldown
-	}
+	c.Timeout = cmp.Or(c.Timeout, defaultTimeout)
+	c.Retries = cmp.Or(c.Retries, defaultRetries)
+	c.Cooldown = cmp.Or(c.Cooldown, defaultCooldown)
 	return c
 }
 

@@ -156,9 +156,7 @@ func (c *Client) Count(ctx context.Context, bucket Bucket, opts ListOptions) (in
 // fetchPage requests one page of a list, with defaultPageSize names unless opts sets a limit. noun
 // is "keys" or "buckets".
 func (c *Client) fetchPage(ctx context.Context, path, noun string, opts ListOptions) (Page, error) {
-	if opts.Limit == 0 {
-		opts.Limit = defaultPageSize
-	}
+	opts.Limit = cmp.Or(opts.Limit, defaultPageSize)
 	cl, err := opts.newCall(path, noun, "true")
 	if err != nil {
 		return Page{}, err

@@ -292,11 +292,7 @@ var errResponseTooLarge = fmt.Errorf("the response is larger than %d MiB", maxRe
 // and the call can fail over or Config.GiveUpSilent is set. The caller must close the response's
 // stream, if there is one.
 func (c *Client) sendWatched(ctx context.Context, i int, cl call) (*response, error) {
-	base, timeout := c.endpoints.baseURLs[i], cl.timeout
-	if timeout == 0 {
-		timeout = c.cfg.Timeout
-	}
-	timeout = min(timeout, maxTimeout)
+	base, timeout := c.endpoints.baseURLs[i], min(cmp.Or(cl.timeout, c.cfg.Timeout), maxTimeout)
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline))
 	}

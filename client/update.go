@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,10 +63,7 @@ func (e *SiblingsError) Error() string {
 func (c *Client) Update(
 	ctx context.Context, key Key, change func(current Value, exists bool) (Value, error), opts UpdateOptions,
 ) (*Object, error) {
-	attempts := opts.Attempts
-	if attempts == 0 {
-		attempts = defaultUpdateAttempts
-	}
+	attempts := cmp.Or(opts.Attempts, defaultUpdateAttempts)
 	if attempts < 0 {
 		return nil, fmt.Errorf("client: the number of attempts (%d) is negative: %w", attempts, ErrBadRequest)
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -67,9 +68,7 @@ func (n *Node) fetchMetadata(ctx context.Context, members map[string]string) {
 			addrs = append(addrs, p.Peer)
 		}
 	}
-	for _, addr := range members {
-		addrs = append(addrs, addr)
-	}
+	addrs = slices.AppendSeq(addrs, maps.Values(members))
 	before := n.props.Digest()
 	n.fetchDocuments(ctx, nil, addrs, "ring", "props", lossDocument)
 	if n.props.Digest() != before {

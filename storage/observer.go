@@ -118,12 +118,7 @@ func (list observers) notifyReverted(partitions []uint16, all bool) {
 
 // wantCommits reports whether any observer has a Committed callback.
 func (list observers) wantCommits() bool {
-	for _, o := range list {
-		if o.Committed != nil {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(list, func(o Observer) bool { return o.Committed != nil })
 }
 
 // acceptStubs reports whether no observer needs the values that writes replace.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"os"
@@ -42,9 +43,7 @@ func pathMistake(path string) (problem string, exists bool) {
 		if _, err := os.Lstat(path[:last] + rest); err != nil {
 			return m.problem, false
 		}
-		if problem == "" {
-			problem = m.problem
-		}
+		problem = cmp.Or(problem, m.problem)
 	}
 	return problem, problem != ""
 }

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -153,14 +155,7 @@ func (t *Transport) Addr() net.Addr { return t.ln.Addr() }
 func (t *Transport) SetCluster(uuid string) {
 	t.mu.Lock()
 	t.cluster.Store(&uuid)
-	var peers []*peer
-	for _, p := range t.mu.peers {
-		peers = append(peers, p)
-	}
-	var served []*incoming
-	for c := range t.mu.incoming {
-		served = append(served, c)
-	}
+	peers, served := slices.Collect(maps.Values(t.mu.peers)), slices.Collect(maps.Keys(t.mu.incoming))
 	t.mu.Unlock()
 	for _, p := range peers {
 		p.retireIfOtherCluster(uuid)

@@ -11,6 +11,7 @@ package ui
 
 import (
 	"bytes"
+	"cmp"
 	"embed"
 	"fmt"
 	"hash/fnv"
@@ -40,9 +41,7 @@ var contentTypes = map[string]string{
 // true. If there is no such file, it writes nothing and returns false.
 func Serve(w http.ResponseWriter, r *http.Request) bool {
 	name, ok := strings.CutPrefix(r.URL.Path, "/ui/")
-	if name == "" {
-		name = "index.html"
-	}
+	name = cmp.Or(name, "index.html")
 	data, err := files.ReadFile("page/" + name)
 	if !ok || err != nil {
 		return false

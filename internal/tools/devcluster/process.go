@@ -1,6 +1,7 @@
 package devcluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -26,9 +27,7 @@ const outputWaitDelay = 5 * time.Second
 // Start starts cmd. It closes the owned resources, in order, when the process exits or if it cannot
 // be started. The caller is responsible for stopping the process.
 func Start(cmd *exec.Cmd, owned ...io.Closer) (*Process, error) {
-	if cmd.WaitDelay == 0 {
-		cmd.WaitDelay = outputWaitDelay
-	}
+	cmd.WaitDelay = cmp.Or(cmd.WaitDelay, outputWaitDelay)
 	p := &Process{cmd: cmd, done: make(chan struct{})}
 	err := cmd.Start()
 	if err != nil {

@@ -47,9 +47,7 @@ func (d *valueBuilder) build() (client.Value, error) {
 	if d.defaultType == "" {
 		return client.Value{}, errNoValue
 	}
-	if d.value.ContentType == "" {
-		d.value.ContentType = d.defaultType
-	}
+	d.value.ContentType = cmp.Or(d.value.ContentType, d.defaultType)
 	return d.value, nil
 }
 
