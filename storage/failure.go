@@ -76,7 +76,7 @@ func (s *Store) watchCommits() {
 
 // watchSpace is a monitor goroutine. Every engine.MonitorInterval it measures the database, tracks the
 // progress of compactions, and enters or leaves read-only mode according to the free space.
-// watchSpace also disables read-ahead for new tables, calls UnmarkIfFlushed, and fails the store if
+// watchSpace also disables read-ahead for new tables, calls MarkIfHalted, and fails the store if
 // the free space cannot be measured.
 func (s *Store) watchSpace() {
 	tick := time.NewTicker(engine.MonitorInterval)
@@ -90,7 +90,7 @@ func (s *Store) watchSpace() {
 				s.sinceCompactionProgress.start()
 			}
 			s.requestBlobDeletion()
-			if err := errors.Join(s.space.updateReadOnlyMode(), s.db.UnmarkIfFlushed()); err != nil {
+			if err := errors.Join(s.space.updateReadOnlyMode(), s.db.MarkIfHalted()); err != nil {
 				s.markFailed(err, false)
 			}
 		}

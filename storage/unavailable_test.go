@@ -1,6 +1,6 @@
 package storage
 
-// In these tests, Badger cannot create files. The tests remove the link through which Badger reaches its directory, so that
+// In most of these tests, Badger cannot create files. Those tests remove the link through which Badger reaches its directory, so that
 // the store does not notice the fault first. They restart on a copy, because an unpatched Badger keeps its lock after an error.
 
 import (
@@ -10,7 +10,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -92,7 +95,7 @@ func TestLostLogIsNoticedAfterAFailedStart(t *testing.T) {
 			}
 			intact := copyDir(t, cfg.Dir)
 			expectCleanStart(t, intact, []string{"k"})
-			if markers, err := filepath.Glob(filepath.Join(intact, salvage.OpenMarkerFile+"*")); err != nil || len(markers) > 0 {
+			if markers, err := filepath.Glob(filepath.Join(intact, "LAST-COMMIT-*")); err != nil || len(markers) > 0 {
 				t.Errorf("the closed store has the markers %q: %v", markers, err)
 			}
 			if err := os.Remove(filepath.Join(cfg.Dir, "00001.mem")); (err == nil) != c.keepsLog {
@@ -106,19 +109,75 @@ func TestLostLogIsNoticedAfterAFailedStart(t *testing.T) {
 	}
 }
 
+// hookedLogger calls before for each of Badger's informational messages.
+type hookedLogger struct {
+	badger.Logger
+	before func()
+}
+
+func (l hookedLogger) Infof(format string, args ...any) {
+	l.before()
+	l.Logger.Infof(format, args...)
+}
+
+// The process is killed when Badger begins to close, and has not flushed its log yet.
+func TestLostLogIsNoticedAfterAKillDuringClose(t *testing.T) {
+	dir, killed := t.TempDir(), ""
+	var isClosing atomic.Bool
+	h := defaultHooks()
+	h.Options = func(o *badger.Options) {
+		o.Logger = hookedLogger{o.Logger, func() {
+			if isClosing.Swap(false) {
+				killed = copyDir(t, dir)
+			}
+		}}
+	}
+	s := mustOpenHooked(t, smallConfig(dir), h)
+	mustPut(t, s, key("k"), blindWrite("v"))
+	isClosing.Store(true)
+	mustClose(t, s)
+	expectCleanStart(t, copyDir(t, killed), []string{"k"})
+	if err := os.Remove(filepath.Join(killed, "00001.mem")); err != nil {
+		t.Fatal(err)
+	}
+	expectLossAtStart(t, killed)
+}
+
+// The last commit in a log without the anchor only deletes. A slow start compacts that commit away, and then fails.
+func TestNoLossIsReportedForACompactedDelete(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := smallConfig(t.TempDir())
+		db := openBareDB(t, cfg, nil)
+		db.fill(3, 1)
+		txn := db.NewTransactionAt(db.version, true)
+		db.must(errors.Join(txn.Delete(numberedKey(0)), txn.CommitAt(db.version+1, nil)))
+		cfg.Dir = copyDir(t, cfg.Dir)
+		h, errLate := defaultHooks(), errors.New("the start fails late")
+		h.Options, cfg.BeforeRun = compactAll, func(uint64) error { time.Sleep(3 * time.Second); return errLate }
+		if _, err := open(cfg, h); !errors.Is(err, errLate) {
+			t.Fatalf("the start returned %v", err)
+		}
+		expectCleanStart(t, cfg.Dir, nil)
+	})
+}
+
 // When the disk works again, an unpatched Badger flushes and deletes its only log. That is no loss.
 func TestGuardReportsNoLossAfterALateFlush(t *testing.T) {
 	skipIfPatched(t)
 	t.Parallel()
 	s, link := openWithoutLink(t)
 	names := writeUntilFailure(t, s)
+	awaitRemoval := func(name string) {
+		await(t, "the removal of "+name, func() bool {
+			_, err := os.Stat(filepath.Join(s.cfg.Dir, name))
+			return errors.Is(err, fs.ErrNotExist)
+		})
+	}
+	awaitRemoval(salvage.OpenMarkerFile)
 	if err := os.Symlink("objects", link); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the removal of the marker", func() bool {
-		_, err := os.Stat(filepath.Join(s.cfg.Dir, salvage.OpenMarkerFile))
-		return errors.Is(err, fs.ErrNotExist)
-	})
+	awaitRemoval("00001.mem")
 	expectCleanStart(t, copyDir(t, s.cfg.Dir), names) // The process is killed.
 	if err := s.Close(); !errors.Is(err, guard.ErrHalted) {
 		t.Errorf("Close returned %v", err)

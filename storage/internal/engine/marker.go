@@ -2,48 +2,35 @@ package engine
 
 import (
 	"errors"
-	"slices"
-
-	"github.com/dgraph-io/badger/v4"
 
 	"cartwheel/storage/internal/salvage"
 )
 
-// A start reports a loss if it finds salvage.OpenMarkerFile but no log. This file keeps that rule correct if the disk fails.
+// MarkIfHalted marks the last commit once Badger has halted. If an unpatched Badger could not create its next log, it flushes
+// and deletes its last log when the disk works again, and the next start must not take that for a loss.
+func (e *Engine) MarkIfHalted() error {
+	if e.isHaltMarked || !e.audit.HasHalted() {
+		return nil
+	}
+	err := e.markLastCommit()
+	e.isHaltMarked = err == nil
+	return err
+}
 
-// UnmarkIfFlushed removes the marker if a halted Badger has flushed all commits and deleted its last log. An unpatched
-// Badger does that when the disk works again, if it could not create the next log. Badger must still be open.
-func (e *Engine) UnmarkIfFlushed() error {
-	if !e.audit.HasHalted() {
-		return nil
-	}
-	_, newest := e.Snapshots.TimestampRange()
-	if !slices.ContainsFunc(e.db.Tables(), func(t badger.TableInfo) bool { return t.MaxVersion >= newest }) {
-		return nil
-	}
-	if hasLog, err := e.hasLog(); err != nil || hasLog {
+// markLastCommit makes all commits durable, and records the last one for the next start.
+func (e *Engine) markLastCommit() error {
+	_, last := e.Snapshots.TimestampRange()
+	if err := e.wals.SyncAll(); err != nil {
 		return err
 	}
-	return salvage.UnmarkOpen(e.Dir)
+	return salvage.MarkLastCommit(e.Dir, last)
 }
 
-// closeAndUnmark closes Badger and removes the marker, unless a log has not been flushed.
+// closeAndUnmark closes Badger. A marker remains unless all logs have been flushed.
 func (e *Engine) closeAndUnmark() error {
-	if e.audit.HasHalted() {
-		return errors.Join(e.UnmarkIfFlushed(), e.closeBadger(e.db))
+	markErr := e.markLastCommit()
+	if err := e.closeBadger(e.db); err != nil {
+		return errors.Join(markErr, err)
 	}
-	err := errors.Join(salvage.UnmarkOpen(e.Dir), e.closeBadger(e.db))
-	if err == nil {
-		return nil
-	}
-	if hasLog, listErr := e.hasLog(); listErr != nil || !hasLog {
-		return errors.Join(err, listErr)
-	}
-	return errors.Join(err, salvage.MarkOpen(e.Dir))
-}
-
-// hasLog reports whether the directory has a write-ahead log that is not empty.
-func (e *Engine) hasLog() (bool, error) {
-	largest, err := largestMismatchedLog(e.Dir, 0)
-	return largest > 0, err
+	return errors.Join(markErr, salvage.Unmark(e.Dir))
 }

@@ -184,7 +184,7 @@ func (e *Engine) HasQuarantinedFiles() bool {
 // the observers.
 func (e *Engine) newSalvager() salvage.Salvager {
 	report := func(file string, why error) {
-		e.Log.Error("a database file is corrupt; lost records will be fetched from other replicas, or must be "+
+		e.Log.Error("a database file is corrupt or missing; lost records will be fetched from other replicas, or must be "+
 			"restored from a backup if there are none",
 			"file", filepath.Join(e.Dir, file), "err", why, "kept_in", salvage.QuarantineDir)
 		e.Corruptions.Add(1)

@@ -14,51 +14,58 @@ import (
 
 // OpenMarkerFile is an empty file that exists while the database is open, and therefore also after
 // a crash. An open database has a log and a closed one has none, so only this marker
-// distinguishes a lost log from a clean shutdown. After a disk error, see also Engine.UnmarkIfFlushed.
+// distinguishes a lost log from a clean shutdown.
 const OpenMarkerFile = "OPEN"
 
-// A start may flush and delete all logs, so it replaces OpenMarkerFile with an empty file whose name has this prefix and
-// the timestamp of the last commit. However the start ends, a log or a table must still have that commit.
-const openingMarkerPrefix = "OPENING-"
+// Badger may flush and delete all logs during a start, a shutdown or a halt. OpenMarkerFile is then replaced by an empty file
+// whose name has this prefix and the timestamp of the last commit. A log or a table must have that commit at the next start.
+const commitMarkerPrefix = "LAST-COMMIT-"
 
-// MarkOpen durably creates OpenMarkerFile in dir, and removes the marker of the start. The first log must already be durable.
-func MarkOpen(dir string) error {
+// commitMarker returns the name of the marker for a timestamp. The names sort like the timestamps.
+func commitMarker(last uint64) string { return fmt.Sprintf("%s%020d", commitMarkerPrefix, last) }
+
+// MarkOpen makes OpenMarkerFile the only marker in dir. The first log must already be durable.
+func MarkOpen(dir string) error { return setMarker(dir, OpenMarkerFile) }
+
+// MarkLastCommit makes the marker for a timestamp the only marker in dir. That commit must already be durable.
+func MarkLastCommit(dir string, last uint64) error { return setMarker(dir, commitMarker(last)) }
+
+// Unmark removes all markers from dir. All logs must have been flushed.
+func Unmark(dir string) error { return setMarker(dir, "") }
+
+// setMarker creates the named marker unless the name is empty, removes all other markers, and syncs dir.
+func setMarker(dir, name string) error {
 	entries, err := os.ReadDir(dir)
-	err = errors.Join(err, os.WriteFile(filepath.Join(dir, OpenMarkerFile), nil, 0o600))
+	if err == nil && name != "" {
+		err = os.WriteFile(filepath.Join(dir, name), nil, 0o600)
+	}
 	for _, e := range entries {
-		if err == nil && strings.HasPrefix(e.Name(), openingMarkerPrefix) {
-			err = os.Remove(filepath.Join(dir, e.Name()))
+		if other := e.Name(); err == nil && other != name && (other == OpenMarkerFile || strings.HasPrefix(other, commitMarkerPrefix)) {
+			err = os.Remove(filepath.Join(dir, other))
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("mark the database as open: %w", err)
+		return fmt.Errorf("record whether the database is open: %w", err)
 	}
 	return disk.Sync(dir)
 }
 
-// UnmarkOpen removes OpenMarkerFile if it exists, and syncs dir. A crash after Badger has deleted its
-// last log, but before this removal, causes a false report of a loss.
-func UnmarkOpen(dir string) error {
-	if err := os.Remove(filepath.Join(dir, OpenMarkerFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("mark the database as closed: %w", err)
-	}
-	return disk.Sync(dir)
-}
-
-// markOpening replaces OpenMarkerFile with the marker of this start. It reports a loss if an unfinished start has seen a later
-// commit than the logs and the tables now have.
-func (v Salvager) markOpening(logs []logFile, flushed uint64) error {
-	last := lastCommitAfter(logs, flushed)
-	name := fmt.Sprintf("%s%020d", openingMarkerPrefix, last)
+// checkLastCommit reports a loss if a marker names a later commit than the logs and the tables have. It then marks the last
+// commit of the logs, unless a log lacks the anchor, because a compaction could then drop that commit.
+func (v Salvager) checkLastCommit(logs []logFile, flushed uint64) error {
 	entries, err := os.ReadDir(v.Dir)
-	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), openingMarkerPrefix) && e.Name() > name }) {
-		v.ReportLoss("*"+disk.LogSuffix, errors.New("the last start did not finish, and the latest writes that it found are now missing"))
-	}
-	if err == nil && last > flushed {
-		err = os.WriteFile(filepath.Join(v.Dir, name), nil, 0o600)
-	}
 	if err != nil {
-		return fmt.Errorf("mark the database as opening: %w", err)
+		return fmt.Errorf("read database directory: %w", err)
 	}
-	return UnmarkOpen(v.Dir)
+	last := lastCommitAfter(logs, flushed)
+	isLater := func(e fs.DirEntry) bool {
+		return strings.HasPrefix(e.Name(), commitMarkerPrefix) && e.Name() > commitMarker(last)
+	}
+	if slices.ContainsFunc(entries, isLater) {
+		v.ReportLoss("*"+disk.LogSuffix, errors.New("the last start or shutdown did not finish, and a write-ahead log is missing or incomplete"))
+	}
+	if last == flushed || slices.ContainsFunc(logs, func(l logFile) bool { return l.last > flushed && !l.hasAnchor }) {
+		return Unmark(v.Dir)
+	}
+	return MarkLastCommit(v.Dir, last)
 }

@@ -141,7 +141,7 @@ type Result struct {
 }
 
 // RepairAll repairs the write-ahead logs, the tables and the MANIFEST, and replaces OpenMarkerFile. A log that is missing
-// after a crash or an unfinished start counts as a loss.
+// after a crash, or after an unfinished start or shutdown, counts as a loss.
 func (v Salvager) RepairAll() (r Result, err error) {
 	hasLoss := false
 	report := v.ReportLoss
@@ -161,7 +161,7 @@ func (v Salvager) RepairAll() (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
-	if err := v.markOpening(logs, flushed); err != nil { // This also syncs the repairs.
+	if err := v.checkLastCommit(logs, flushed); err != nil { // This also syncs the repairs.
 		return r, err
 	}
 	logs, err = v.removeFlushedLogs(logs, flushed, hasLoss)
