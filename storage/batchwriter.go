@@ -23,6 +23,14 @@ func (s *Store) runBatchWriter(batches <-chan *batch) {
 	}
 }
 
+// offerTask lets the batch writer run task, unless the writer is busy.
+func (s *Store) offerTask(task func()) {
+	select {
+	case s.tasks <- task:
+	default:
+	}
+}
+
 // processBatch writes b to disk and notifies the committer. It then deletes replaced chunks and blob files, waits
 // for the next batch to grow, and signals that it is ready. An error fails the store.
 func (s *Store) processBatch(b *batch) {

@@ -51,12 +51,8 @@ func (s *Store) reserveBlobs(records []*batchRecord) (group *blob.Group, files i
 // requestBlobDeletion makes an idle batch writer start the deletion of retired files. A busy batch writer does that after
 // each batch.
 func (s *Store) requestBlobDeletion() {
-	if s.blobs.CountRetired() == 0 {
-		return
-	}
-	select {
-	case s.tasks <- s.blobs.StartDeletion:
-	default:
+	if s.blobs.CountRetired() > 0 {
+		s.offerTask(s.blobs.StartDeletion)
 	}
 }
 

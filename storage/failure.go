@@ -76,7 +76,7 @@ func (s *Store) watchCommits() {
 
 // watchSpace is a monitor goroutine. Every engine.MonitorInterval it measures the database, tracks the
 // progress of compactions, and enters or leaves read-only mode according to the free space.
-// watchSpace also disables read-ahead for new tables, calls MarkIfHalted, and fails the store if
+// watchSpace also disables read-ahead for new tables, requests markHalt, and fails the store if
 // the free space cannot be measured.
 func (s *Store) watchSpace() {
 	tick := time.NewTicker(engine.MonitorInterval)
@@ -90,10 +90,21 @@ func (s *Store) watchSpace() {
 				s.sinceCompactionProgress.start()
 			}
 			s.requestBlobDeletion()
-			if err := errors.Join(s.space.updateReadOnlyMode(), s.db.MarkIfHalted()); err != nil {
+			if err := s.space.updateReadOnlyMode(); err != nil {
 				s.markFailed(err, false)
 			}
+			if s.db.HasHalted() {
+				s.offerTask(func() { s.committing.measure(s.markHalt) })
+			}
 		}
+	}
+}
+
+// markHalt marks the last commit. When the disk works again, a halted Badger may flush and delete its last log. The next start
+// takes that for a loss if the process is killed before markHalt has succeeded.
+func (s *Store) markHalt() {
+	if err := s.db.MarkLastCommit(); err != nil {
+		s.markFailed(err, false)
 	}
 }
 

@@ -185,6 +185,37 @@ func TestGuardReportsNoLossAfterALateFlush(t *testing.T) {
 	expectCleanStart(t, copyDir(t, s.cfg.Dir), names)
 }
 
+// A marker that cannot be renamed does not spoil a clean shutdown.
+func TestCloseSucceedsWithoutTheCommitMarker(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	mustPut(t, s, key("k"), blindWrite("v"))
+	obstacle := filepath.Join(s.cfg.Dir, salvage.CommitMarker(s.LastCommit()))
+	if err := os.Mkdir(obstacle, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	mustClose(t, s)
+	if err := os.Remove(obstacle); err != nil {
+		t.Fatal(err)
+	}
+	expectCleanStart(t, s.cfg.Dir, []string{"k"})
+}
+
+// A halted store leaves alone a closed database that has taken the place of its directory.
+func TestGuardDoesNotMarkAnotherDatabase(t *testing.T) {
+	skipIfPatched(t)
+	other := smallConfig(t.TempDir())
+	mustClose(t, mustOpen(t, other))
+	s, _ := openWithoutLink(t)
+	writeUntilFailure(t, s)
+	if err := errors.Join(os.Rename(s.cfg.Dir, s.cfg.Dir+"-old"), os.Rename(other.Dir, s.cfg.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Close(); !errors.Is(err, guard.ErrHalted) {
+		t.Errorf("Close returned %v", err)
+	}
+	expectCleanStart(t, copyDir(t, s.cfg.Dir), nil)
+}
+
 // The log disappears before Badger has flushed it.
 func TestGuardReportsALogThatIsLostAfterAHalt(t *testing.T) {
 	skipIfPatched(t)

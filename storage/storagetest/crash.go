@@ -140,7 +140,7 @@ func copyFiles(src, dst string, edit func(path string, log []byte) []byte) error
 // file counts as synced even if it has dirty pages, because dir may itself be a recent copy.
 func isUnsyncedBlob(dir, path string) (bool, error) {
 	opened, err := os.Stat(filepath.Join(dir, "OPEN"))
-	if errors.Is(err, fs.ErrNotExist) { // The store has not finished opening, or is closing.
+	if errors.Is(err, fs.ErrNotExist) { // The store has not finished opening, has halted, or is closing.
 		return false, nil
 	} else if err != nil {
 		return false, err

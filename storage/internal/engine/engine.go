@@ -85,7 +85,7 @@ type Engine struct {
 	compactionSem chan struct{} // serializes manual compactions, because Badger keeps only one pending request
 	lastTables    tableState    // as of the last call of Monitor
 	advice        tableAdvice
-	isHaltMarked  bool // see MarkIfHalted
+	commitMarker  string // the file that MarkLastCommit has created, if any
 }
 
 // New returns an engine that is not open yet.

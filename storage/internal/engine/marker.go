@@ -1,36 +1,43 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
+	"os"
+	"path/filepath"
 
+	"cartwheel/storage/internal/disk"
 	"cartwheel/storage/internal/salvage"
 )
 
-// MarkIfHalted marks the last commit once Badger has halted. If an unpatched Badger could not create its next log, it flushes
-// and deletes its last log when the disk works again, and the next start must not take that for a loss.
-func (e *Engine) MarkIfHalted() error {
-	if e.isHaltMarked || !e.audit.HasHalted() {
+// HasHalted reports whether an unpatched Badger has halted.
+func (e *Engine) HasHalted() bool { return e.audit.HasHalted() }
+
+// MarkLastCommit syncs the logs and renames salvage.OpenMarkerFile to the marker of the last commit, unless it has done so.
+// Only the writer may call it, and no commit may follow. Unlike a new file, a rename works on a full disk and fails in an empty mount point.
+func (e *Engine) MarkLastCommit() error {
+	if e.commitMarker != "" {
 		return nil
 	}
-	err := e.markLastCommit()
-	e.isHaltMarked = err == nil
-	return err
-}
-
-// markLastCommit makes all commits durable, and records the last one for the next start.
-func (e *Engine) markLastCommit() error {
-	_, last := e.Snapshots.TimestampRange()
+	_, last := e.Snapshots.TimestampRange() // LastCommitTS may belong to a commit whose sync has failed.
+	name := salvage.CommitMarker(last)
 	if err := e.wals.SyncAll(); err != nil {
 		return err
 	}
-	return salvage.MarkLastCommit(e.Dir, last)
+	if err := os.Rename(filepath.Join(e.Dir, salvage.OpenMarkerFile), filepath.Join(e.Dir, name)); err != nil {
+		return err
+	}
+	e.commitMarker = name
+	return disk.Sync(e.Dir)
 }
 
-// closeAndUnmark closes Badger. A marker remains unless all logs have been flushed.
+// closeAndUnmark closes Badger. The marker remains unless all logs have been flushed.
 func (e *Engine) closeAndUnmark() error {
-	markErr := e.markLastCommit()
-	if err := e.closeBadger(e.db); err != nil {
-		return errors.Join(markErr, err)
+	if err := e.MarkLastCommit(); err != nil {
+		e.Log.Warn("could not record the last commit; if the shutdown is interrupted, the next start may wrongly report a loss", "err", err)
 	}
-	return errors.Join(markErr, salvage.Unmark(e.Dir))
+	if err := e.closeBadger(e.db); err != nil {
+		return err
+	}
+	return errors.Join(os.RemoveAll(filepath.Join(e.Dir, cmp.Or(e.commitMarker, salvage.OpenMarkerFile))), disk.Sync(e.Dir))
 }

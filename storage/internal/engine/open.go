@@ -156,7 +156,7 @@ func PrepareDir(dir string) error {
 			// A crash while Badger creates or removes a log leaves an empty file, and Badger
 			// refuses to start with such a file.
 			err = os.Remove(path)
-		case e.Name() == salvage.OpenMarkerFile:
+		case salvage.IsMarker(e.Name()):
 			// If a closed database was copied over a copy of the open one, unused blob files remain despite the marker.
 			err = os.RemoveAll(filepath.Join(dir, SweptMarkerFile))
 		case isLog, e.Name() == badger.ManifestFilename, e.Name() == salvage.CheckpointFile:

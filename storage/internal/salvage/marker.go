@@ -12,26 +12,24 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// OpenMarkerFile is an empty file that exists while the database is open, and therefore also after
-// a crash. An open database has a log and a closed one has none, so only this marker
-// distinguishes a lost log from a clean shutdown.
+// OpenMarkerFile is an empty file that exists while the database must have a log, and therefore also after a crash. A closed
+// database has no log, so only a marker distinguishes a lost log from a clean shutdown.
 const OpenMarkerFile = "OPEN"
 
 // Badger may flush and delete all logs during a start, a shutdown or a halt. OpenMarkerFile is then replaced by an empty file
 // whose name has this prefix and the timestamp of the last commit. A log or a table must have that commit at the next start.
 const commitMarkerPrefix = "LAST-COMMIT-"
 
-// commitMarker returns the name of the marker for a timestamp. The names sort like the timestamps.
-func commitMarker(last uint64) string { return fmt.Sprintf("%s%020d", commitMarkerPrefix, last) }
+// CommitMarker returns the name of the marker for a timestamp. The names sort like the timestamps.
+func CommitMarker(last uint64) string { return fmt.Sprintf("%s%020d", commitMarkerPrefix, last) }
+
+// IsMarker reports whether the named file is OpenMarkerFile or the marker of a commit.
+func IsMarker(name string) bool {
+	return name == OpenMarkerFile || strings.HasPrefix(name, commitMarkerPrefix)
+}
 
 // MarkOpen makes OpenMarkerFile the only marker in dir. The first log must already be durable.
 func MarkOpen(dir string) error { return setMarker(dir, OpenMarkerFile) }
-
-// MarkLastCommit makes the marker for a timestamp the only marker in dir. That commit must already be durable.
-func MarkLastCommit(dir string, last uint64) error { return setMarker(dir, commitMarker(last)) }
-
-// Unmark removes all markers from dir. All logs must have been flushed.
-func Unmark(dir string) error { return setMarker(dir, "") }
 
 // setMarker creates the named marker unless the name is empty, removes all other markers, and syncs dir.
 func setMarker(dir, name string) error {
@@ -40,8 +38,8 @@ func setMarker(dir, name string) error {
 		err = os.WriteFile(filepath.Join(dir, name), nil, 0o600)
 	}
 	for _, e := range entries {
-		if other := e.Name(); err == nil && other != name && (other == OpenMarkerFile || strings.HasPrefix(other, commitMarkerPrefix)) {
-			err = os.Remove(filepath.Join(dir, other))
+		if err == nil && e.Name() != name && IsMarker(e.Name()) {
+			err = os.Remove(filepath.Join(dir, e.Name()))
 		}
 	}
 	if err != nil {
@@ -50,8 +48,8 @@ func setMarker(dir, name string) error {
 	return disk.Sync(dir)
 }
 
-// checkLastCommit reports a loss if a marker names a later commit than the logs and the tables have. It then marks the last
-// commit of the logs, unless a log lacks the anchor, because a compaction could then drop that commit.
+// checkLastCommit reports a loss if a marker names a later commit than the logs and the tables have. It then replaces all
+// markers with that of the last unflushed commit. If a log lacks the anchor, a compaction could drop that commit, so it gets none.
 func (v Salvager) checkLastCommit(logs []logFile, flushed uint64) error {
 	entries, err := os.ReadDir(v.Dir)
 	if err != nil {
@@ -59,13 +57,13 @@ func (v Salvager) checkLastCommit(logs []logFile, flushed uint64) error {
 	}
 	last := lastCommitAfter(logs, flushed)
 	isLater := func(e fs.DirEntry) bool {
-		return strings.HasPrefix(e.Name(), commitMarkerPrefix) && e.Name() > commitMarker(last)
+		return strings.HasPrefix(e.Name(), commitMarkerPrefix) && e.Name() > CommitMarker(last)
 	}
 	if slices.ContainsFunc(entries, isLater) {
-		v.ReportLoss("*"+disk.LogSuffix, errors.New("the last start or shutdown did not finish, and a write-ahead log is missing or incomplete"))
+		v.ReportLoss("*"+disk.LogSuffix, errors.New("the database was not closed cleanly, and a write-ahead log is missing or incomplete"))
 	}
 	if last == flushed || slices.ContainsFunc(logs, func(l logFile) bool { return l.last > flushed && !l.hasAnchor }) {
-		return Unmark(v.Dir)
+		return setMarker(v.Dir, "")
 	}
-	return MarkLastCommit(v.Dir, last)
+	return setMarker(v.Dir, CommitMarker(last))
 }
