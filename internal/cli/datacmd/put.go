@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,9 +80,7 @@ See docs/concepts/vector-clocks.md and docs/develop/linearizable.md.`,
 			} else if value.Body, err = cmdutil.ReadInput(cmd); err != nil {
 				return err
 			}
-			if value.ContentType == "" {
-				value.ContentType = guess
-			}
+			value.ContentType = cmp.Or(value.ContentType, guess)
 			opts.Context = strings.TrimSpace(opts.Context)
 			return remote.WithClient(func(c *client.Client) error {
 				obj, err := c.Put(cmd.Context(), key, value, opts)

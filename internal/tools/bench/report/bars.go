@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -36,9 +37,7 @@ func drawBars(bars []bar, format func(float64) string) func(*drawing, float64) f
 		for _, b := range bars {
 			longest, labelWidth = max(longest, b.total()), max(labelWidth, estimateWidth(format(b.total()), labelSize)+8)
 		}
-		if longest == 0 {
-			longest = 1
-		}
+		longest = cmp.Or(longest, 1)
 		for _, b := range bars {
 			d.drawText(inkColor, labelSize, alignLeft, point{0, top + labelSize}, fitText(b.name, labelSize, d.width))
 			top += labelSize + 5
