@@ -76,8 +76,8 @@ func (s *Store) watchCommits() {
 
 // watchSpace is a monitor goroutine. Every engine.MonitorInterval it measures the database, tracks the
 // progress of compactions, and enters or leaves read-only mode according to the free space.
-// watchSpace also disables read-ahead for new tables, requests markHalt, and fails the store if
-// the free space cannot be measured.
+// watchSpace also disables read-ahead for new tables, has the last commit recorded after a halt, and
+// fails the store if the free space cannot be measured.
 func (s *Store) watchSpace() {
 	tick := time.NewTicker(engine.MonitorInterval)
 	defer tick.Stop()
@@ -94,15 +94,15 @@ func (s *Store) watchSpace() {
 				s.markFailed(err, false)
 			}
 			if s.db.HasHalted() {
-				s.offerTask(func() { s.committing.measure(s.markHalt) })
+				s.offerTask(func() { s.committing.measure(s.markLastCommit) })
 			}
 		}
 	}
 }
 
-// markHalt marks the last commit. When the disk works again, a halted Badger may flush and delete its last log. The next start
-// takes that for a loss if the process is killed before markHalt has succeeded.
-func (s *Store) markHalt() {
+// markLastCommit records the last commit after a halt. When the disk works again, a halted Badger may flush and delete its
+// last log. Until that commit is recorded, a start after a kill would report the missing log as a loss.
+func (s *Store) markLastCommit() {
 	if err := s.db.MarkLastCommit(); err != nil {
 		s.markFailed(err, false)
 	}

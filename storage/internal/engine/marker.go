@@ -13,8 +13,8 @@ import (
 // HasHalted reports whether an unpatched Badger has halted.
 func (e *Engine) HasHalted() bool { return e.audit.HasHalted() }
 
-// MarkLastCommit syncs the logs and renames salvage.OpenMarkerFile to the marker of the last commit, unless it has done so.
-// Only the writer may call it, and no commit may follow. Unlike a new file, a rename works on a full disk and fails in an empty mount point.
+// MarkLastCommit syncs the logs, and renames salvage.OpenMarkerFile to salvage.CommitMarker. Only the writer may call it,
+// and no commit may follow. A rename needs no free space, and cannot put a file into an empty mount point.
 func (e *Engine) MarkLastCommit() error {
 	if e.commitMarker != "" {
 		return nil

@@ -157,7 +157,7 @@ func PrepareDir(dir string) error {
 			// refuses to start with such a file.
 			err = os.Remove(path)
 		case salvage.IsMarker(e.Name()):
-			// If a closed database was copied over a copy of the open one, unused blob files remain despite the marker.
+			// If a closed database was copied over a copy of the open one, unused blob files remain despite SweptMarkerFile.
 			err = os.RemoveAll(filepath.Join(dir, SweptMarkerFile))
 		case isLog, e.Name() == badger.ManifestFilename, e.Name() == salvage.CheckpointFile:
 			// After the process was killed, the page cache may hold log entries that were never

@@ -82,7 +82,7 @@ func (v Salvager) restoreTables(checkpoint map[uint64]uint8, logs []logFile) err
 	// During Close, a flushed table may have been compacted, and the output may look like a flushed table. In that case all
 	// logs are still there, so prefer the logs.
 	levels := maps.Clone(checkpoint)
-	needsFlushed := newestCommit(flushed, flushed) > lastCommitAfter(logs, newest)
+	needsFlushed := newestCommit(flushed, flushed) > lastCommitAfter(logs, newest) // A flushed table has commits that the logs lack.
 	for id, level := range current {
 		t, exists := found[id]
 		_, isFlushed := flushed[id]

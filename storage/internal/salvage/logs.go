@@ -48,7 +48,7 @@ func keyOfLogEntry(entry []byte) []byte {
 	return rest[:length]
 }
 
-// lastCommitAfter returns the timestamp up to which the logs have every commit that is newer than the timestamp after.
+// lastCommitAfter follows the logs from the given commit, and returns the last commit before a gap or their end.
 func lastCommitAfter(logs []logFile, after uint64) uint64 {
 	if next := slices.IndexFunc(logs, func(l logFile) bool { return l.first <= after+1 && after < l.last }); next >= 0 {
 		return lastCommitAfter(logs, logs[next].last)

@@ -48,8 +48,8 @@ func setMarker(dir, name string) error {
 	return disk.Sync(dir)
 }
 
-// checkLastCommit reports a loss if a marker names a later commit than the logs and the tables have. It then replaces all
-// markers with that of the last unflushed commit. If a log lacks the anchor, a compaction could drop that commit, so it gets none.
+// checkLastCommit reports a loss if a marker names a later commit than the logs and the tables have. It then replaces all markers
+// with one for the last unflushed commit. It writes no marker if a log lacks guard.Anchor, because a compaction could drop that commit.
 func (v Salvager) checkLastCommit(logs []logFile, flushed uint64) error {
 	entries, err := os.ReadDir(v.Dir)
 	if err != nil {

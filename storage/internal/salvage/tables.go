@@ -149,7 +149,7 @@ func (v Salvager) chooseTables(
 	if !trusted {
 		v.ReportLoss(badger.ManifestFilename, why)
 	}
-	needsNewer := newestCommit(found, found) > lastCommitAfter(logs, newest)
+	needsNewer := newestCommit(found, found) > lastCommitAfter(logs, newest) // A table has commits that the logs lack.
 	older := false
 	for id, t := range found {
 		_, isListed := listed[id]
