@@ -179,13 +179,19 @@ func (s *memStore) mint(m Mint) {
 	}
 	name := recordKey(m.For, m.Name)
 	rec := s.records[name]
+	if m.Base != nil {
+		rec, _ = rec.Merge(*m.Base)
+		s.records[name] = rec
+	}
+
+	isRetry := m.InBase || rec.Object.HasRequest(m.Write.RequestID) || rec.Object.Replaced(m.Write.RequestID)
 	if m.Update != nil {
 		if rec, err = s.updateLocked(name, m); err != nil {
 			s.mu.Unlock()
 			m.Done(vclock.Object{}, WriteReply{Err: err})
 			return
 		}
-	} else if !rec.Object.HasRequest(m.Write.RequestID) {
+	} else if !isRetry {
 		m.Write.Time = s.clock.Now(rec.Object.LatestTime())
 		rec = rec.Put(m.Write, s.actors)
 		s.records[name] = rec

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/base/attempt"
 	"cartwheel/internal/base/sender"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/crdt"
@@ -45,9 +46,6 @@ func (c *Coordinator) Put(ctx context.Context, r PutRequest) (PutResult, error) 
 // can coordinate it instead.
 func (c *Coordinator) Coordinate(ctx context.Context, r PutRequest, asFallback bool) (PutResult, error) {
 	c.stats.coordinated.Add(1)
-	if r.Update == nil {
-		r.Attempt = 1 // the sender has marked a retry in the context
-	}
 	return c.runWrite(ctx, r, false, asFallback)
 }
 
@@ -56,7 +54,7 @@ func (c *Coordinator) runWrite(ctx context.Context, r PutRequest, mayForward, as
 	if r.Update != nil {
 		return c.runUpdate(ctx, r, mayForward, asFallback)
 	}
-	return c.runPut(ctx, &putOp{request: r, mayForward: mayForward, asFallback: asFallback})
+	return c.runPut(ctx, &putOp{request: r, attempt: attempt.Of(r.Attempt), mayForward: mayForward, asFallback: asFallback})
 }
 
 // runPut routes, prepares, admits and starts p, and waits for its result. It computes a new route if the
@@ -106,6 +104,7 @@ func (c *Coordinator) runPut(ctx context.Context, p *putOp) (PutResult, error) {
 type putOp struct {
 	shell
 	request    PutRequest
+	attempt    attempt.Kind // starts as the kind of request.Attempt, which nothing else reads
 	mayForward bool
 	asFallback bool           // this node may coordinate the put without owning the key
 	mustRead   bool           // the local store has refused this update with ReadFirst
@@ -216,19 +215,26 @@ func (p *putOp) chooseLocalSlot() int {
 	return slices.IndexFunc(route.owners, mayReplace)
 }
 
-// toWrite returns the write of a plain put, which is marked as a retry unless it is known to be the first attempt. It uses
-// only the request markers that all members of the view support.
-func (r *PutRequest) toWrite(view *View) vclock.Write {
+// toWrite returns the write of a plain put for an attempt of the given kind. The write is marked as
+// a retry unless it is the first attempt. It uses only the request markers that all members support.
+func (p *putOp) toWrite(kind attempt.Kind) vclock.Write {
+	r := &p.request
+	if r.Update != nil {
+		return vclock.Write{}
+	}
+
+	view := p.core.route.view
 	w := vclock.Write{
 		Context: r.Context, TakeLocal: r.Lossy, RequestID: r.RequestID, Expiry: r.Expiry, Deleted: r.Deleted,
 		ContentType: r.ContentType, Meta: r.Meta, Value: r.Value, Unmarked: !view.Supports(cluster.CapRequestMarkers),
 	}
+
 	switch {
-	case r.Update != nil:
-		return vclock.Write{}
-	case r.Attempt == 1:
+	case !p.mayForward:
+		return w // The receiving node has put the marker of a retry into the context.
+	case kind == attempt.First:
 		return w
-	case r.Attempt > 1 && view.Supports(cluster.CapWriteLeases):
+	case kind == attempt.CertainRetry && view.Supports(cluster.CapWriteLeases):
 		return w.Retried()
 	}
 	return w.Repeated()
@@ -258,8 +264,8 @@ func (p *putOp) start() {
 	p.mu.Unlock()
 	core.route.view.Local.Mint(Mint{
 		Target: target,
-		Write:  p.request.toWrite(core.route.view),
-		Update: p.request.toUpdate(),
+		Write:  p.toWrite(p.attempt),
+		Update: p.request.toUpdate(p.attempt),
 		Base:   p.base,
 		InBase: p.inBase,
 		Sender: p.handler,

@@ -25,7 +25,8 @@ func describePlan(t *testing.T, p ReadPlan) string {
 		word  string
 	}{
 		{!r.Sloppy, "owners only"}, {r.RepairBefore, "repairs first"}, {r.Partial, "partial"}, {r.votesOnly, "votes only"},
-		{p.Tolerates(ErrTimeout) && p.Tolerates(&UnsatisfiedError{}), "may miss replicas"}, {p.Tolerates(ErrQuotaExceeded), "may fail"},
+		{p.Tolerates(ErrTimeout) && p.Tolerates(&UnsatisfiedError{}) && p.Tolerates(ErrSessionUnsatisfied), "may miss replicas"},
+		{p.Tolerates(ErrQuotaExceeded), "may fail"},
 	} {
 		if flag.isSet {
 			words = append(words, flag.word)
@@ -38,6 +39,10 @@ func TestPlanRead(t *testing.T) {
 	reads := func(r Level) func(*PlannedWrite) { return func(w *PlannedWrite) { w.R = r } }
 	local := func(w *PlannedWrite) { w.W, w.isLocal = LevelLocalQuorum, true }
 	localRetry := func(w *PlannedWrite) { local(w); w.Attempt = 2 }
+	localReadingAll := func(w *PlannedWrite) { local(w); w.R = LevelAll }
+	localByDefault := func(w *PlannedWrite) { w.PerZone = true; w.isLocal = true }
+	retry := func(w *PlannedWrite) { w.Attempt = 2 }
+	monotonic := func(w *PlannedWrite) { w.RepairBefore = true }
 	everyZone := func(w *PlannedWrite) { w.W, w.PerZone = LevelEachQuorum, true }
 	for _, test := range []struct {
 		write  string
@@ -60,14 +65,22 @@ func TestPlanRead(t *testing.T) {
 		{"an idempotency key", ForRetry, nil, "r=quorum, 1s, repairs first, may miss replicas, may fail"},
 		{"an idempotency key with a high r", ForRetry, reads(4), "r=4, 1s, repairs first, may miss replicas, may fail"},
 		{"an idempotency key with r=all", ForRetry, reads(LevelAll), "r=all, 1s, repairs first, may miss replicas, may fail"},
+		{"an idempotency key with a local r", ForRetry, reads(LevelLocalQuorum), "r=quorum, 1s, repairs first, may miss replicas, may fail"},
+		{"a local write with r=all", ForRetry, localReadingAll, "r=all, 1s, repairs first, may miss replicas, may fail"},
+		{"a local retry of a delete", ForDeletion | ForRetry, localRetry, "r=local_quorum, 1m0s, repairs first"},
+		{"a retry without zones", ForReplacement | ForRetry, retry, "r=quorum, 1s, owners only, repairs first, partial, may miss replicas"},
+		{"an update with monotonic reads", forUpdate, monotonic, "r=1, 1s, may miss replicas, may fail"},
+		{"a condition with monotonic reads", ForCondition, monotonic, "r=1, 1m0s, repairs first"},
 		{"a superseded retry in zones", ForConfirmation, everyZone, "r=each_quorum, 1m0s, repairs first"},
 		{"a removal in a session", ForSession, nil, "r=1, 1m0s"},
 
 		{"a retry", forReachability, nil, "r=2, 1s, votes only, may miss replicas"},
 		{"a local retry", forReachability, local, "r=local_quorum, 1s, votes only, may miss replicas"},
+		{"a retry that is local by default", forReachability, localByDefault, "r=2, 1s, votes only, may miss replicas"},
 		{"a retry in every zone", forReachability, everyZone, "r=each_quorum, 1s, votes only, may miss replicas"},
 		{"a write after a pause", forInterruption, nil, "r=quorum, 1s, owners only, partial, may miss replicas"},
 		{"a local write after a pause", forInterruption, local, "r=each_quorum, 1s, owners only, partial, may miss replicas"},
+		{"a write in every zone after a pause", forInterruption, everyZone, "r=each_quorum, 1s, owners only, partial, may miss replicas"},
 		{"a retried update", forUpdate, nil, "r=1, 1s, may miss replicas, may fail"},
 		{"a removal without a context", forRemoval, nil, "r=1, 1m0s"},
 	} {

@@ -80,7 +80,7 @@ func TestPausedNodeReadsIfAZoneHasNoOwner(t *testing.T) {
 		owners[1].seed(testKey, newObject(9, "later"))
 		p := &putOp{request: PutRequest{Key: testKey, Options: zoneOptions(LevelLocalQuorum)}}
 		p.c, p.request.N = owners[0].coordinator, 2
-		if err := errors.Join(p.resolveRoute(), p.readBase(t.Context(), forInterruption)); err != nil || p.base.Missing() {
+		if err := errors.Join(p.resolveRoute(), p.catchUp(t.Context())); err != nil || p.base.Missing() {
 			t.Errorf("the node has not read the other owner; the error is %v", err)
 		}
 	})

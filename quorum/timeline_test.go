@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cartwheel/internal/cluster"
@@ -34,6 +35,8 @@ import (
 //     refusal) or "cut" (the outcome is unknown).
 //   - Get: "begin", and a member's reply, which is "new", "old", "missing", "fail" or "repaired".
 //   - All requests: "tick" when the timer fires. The action "wake" sets the timer.
+//
+// A case that starts with "write" follows one write through a whole cluster; see [timelineWrite].
 func TestTimelines(t *testing.T) {
 	files, err := filepath.Glob("testdata/timelines/*.txt")
 	if err != nil || len(files) == 0 {
@@ -50,7 +53,8 @@ func TestTimelines(t *testing.T) {
 				if !strings.HasPrefix(block, "# ") {
 					t.Errorf("case %d has no comment that says what it proves", i+1)
 				}
-				got := replay(t, block)
+				var got string
+				synctest.Test(t, func(t *testing.T) { got = replay(t, block) })
 				if got != block && !*update {
 					t.Errorf("got\n%s\n\nwant\n%s", got, block)
 				}
@@ -125,6 +129,10 @@ func newOtherPlacement(readOwners, other []int, o Options) *otherPlacement {
 
 func newTimelineCore(t *testing.T, line string) timelineCore {
 	words := strings.Fields(line)
+	if words[0] == "write" {
+		return newTimelineWrite(t, words)
+	}
+
 	members, self, owners, lists := 0, 0, 0, map[string][]int{}
 	var rest []string
 	for _, w := range words[1:] {

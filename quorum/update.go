@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"cartwheel/internal/base/attempt"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/vclock"
 )
@@ -21,21 +22,23 @@ import (
 // runUpdate is like runPut for a put with an Update. It repeats the put once if the local store
 // asks for a read.
 func (c *Coordinator) runUpdate(ctx context.Context, r PutRequest, mayForward, asFallback bool) (PutResult, error) {
+	kind := attempt.Of(r.Attempt)
 	if r.RequestID == (vclock.RequestID{}) {
 		// The update may be sent to several nodes, which must recognize it as one operation.
-		r.RequestID, r.Attempt = vclock.NewRequestID(), 1
+		r.RequestID = vclock.NewRequestID()
+		kind = attempt.First
 	}
 	deadline := c.peers.now() + r.Timeout
-	result, err := c.runPut(ctx, &putOp{request: r, mayForward: mayForward, asFallback: asFallback})
+	result, err := c.runPut(ctx, &putOp{request: r, attempt: kind, mayForward: mayForward, asFallback: asFallback})
 	if !hasReason(err, ReadFirst) {
 		return result, err
 	}
 	// The error is an UnsatisfiedError if another node may have applied the update in the meantime.
 	unknown, mayBeWritten := errors.AsType[*UnsatisfiedError](err)
 	if r.Timeout = deadline - c.peers.now(); mayBeWritten {
-		r.Attempt = max(r.Attempt, 2)
+		kind = attempt.CertainRetry
 	}
-	result, err = c.runPut(ctx, &putOp{request: r, mayForward: mayForward, asFallback: asFallback, mustRead: true})
+	result, err = c.runPut(ctx, &putOp{request: r, attempt: kind, mayForward: mayForward, asFallback: asFallback, mustRead: true})
 	if err != nil && mayBeWritten {
 		failure := afterUnknownOutcome(unknown, err)
 		return PutResult{Receipt: failure.Receipt}, failure
@@ -68,12 +71,14 @@ func hasReason(err error, reason Reason) bool {
 }
 
 // toUpdate returns the update for the local replica, or nil if the request is a plain put.
-func (r *PutRequest) toUpdate() *crdt.Update {
+func (r *PutRequest) toUpdate(kind attempt.Kind) *crdt.Update {
 	if r.Update == nil {
 		return nil
 	}
 	u := *r.Update
-	u.RequestID, u.Retry, u.Expiry = r.RequestID, r.Attempt > 1, r.Expiry
+	u.RequestID = r.RequestID
+	u.Retry = kind == attempt.CertainRetry
+	u.Expiry = r.Expiry
 	return &u
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/base/attempt"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/vclock"
 )
@@ -70,7 +71,7 @@ func (n *testNode) mustUpdate(t *testing.T, r PutRequest) {
 
 // seedUpdate gives the nodes an object with only the update r, which another node has applied.
 func seedUpdate(t *testing.T, r PutRequest, nodes ...*testNode) vclock.Object {
-	record, _, err := crdt.Apply(vclock.Record{}, r.toUpdate(), crdt.Replica{Actors: vclock.NewActors(99), Time: vclock.TimeOf(time.Now()), MaxBytes: 1 << 20})
+	record, _, err := crdt.Apply(vclock.Record{}, r.toUpdate(attempt.Of(r.Attempt)), crdt.Replica{Actors: vclock.NewActors(99), Time: vclock.TimeOf(time.Now()), MaxBytes: 1 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}

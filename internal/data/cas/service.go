@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/attempt"
 	"cartwheel/internal/base/metric"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/lag"
@@ -148,10 +149,10 @@ func (s *Service) Do(ctx context.Context, r Request) (Response, error) {
 		return s.submit(ctx, r.Key, request, deadline)
 	case r.ID == vclock.RequestID{}:
 		request.ID = vclock.NewRequestID()
-	case r.Attempt > 1:
+	case attempt.Of(r.Attempt) == attempt.CertainRetry:
 		request.MayBeRepeated, request.Since = true, max(1, now.Add(-retryWindow).UnixMilli())
 	default:
-		request.MayBeRepeated = r.Attempt != 1
+		request.MayBeRepeated = attempt.Of(r.Attempt) != attempt.First
 	}
 	s.stats.writes.Add(1)
 	response, err := s.submit(ctx, r.Key, request, deadline)

@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"time"
 
-	"cartwheel/internal/data/crdt"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )
@@ -15,11 +14,14 @@ func (op *Op) delete(ctx context.Context) error {
 	if _, err := op.admitWrite(); err != nil {
 		return err
 	}
-	idempotent := op.identifyDelete()
-	// The replicas recognize the retry of a typed delete. Only its conditions need to know about the first attempt.
-	why := reasonIf(op.Conditional, quorum.ForCondition) | reasonIf(idempotent && (op.Bucket.DataType == crdt.None || op.Conditional), quorum.ForRetry)
-	// Without any other reason for a precheck, the coordinator reads the current values itself.
-	why |= reasonIf(!op.HasContext && why != 0, quorum.ForDeletion)
+	op.identifyDelete()
+
+	w := op.describeWrite()
+	why := w.ReasonsForDelete()
+	if why == quorum.ForDeletion {
+		why = 0 // Coordinator.Delete performs this read itself.
+	}
+
 	state, got, err := op.precheck(ctx, why)
 	switch {
 	case err != nil:
@@ -33,7 +35,7 @@ func (op *Op) delete(ctx context.Context) error {
 	}
 	del := quorum.DeleteRequest{Key: op.Key, RequestID: op.RequestID, Attempt: op.Attempt, Room: op.Config.WriteQuota, Options: op.Options,
 		Context: op.Context, HasContext: op.HasContext || why.Has(quorum.ForDeletion),
-		ReturnBody: idempotent} // isOutdatedDelete needs the object.
+		ReturnBody: w.IsIdempotentDelete()} // isOutdatedDelete needs the object.
 	op.Result.Submitted = true
 	done, err := op.deleteInSession(ctx, del)
 	op.Result.Receipt = done.Receipt
@@ -57,17 +59,11 @@ func (op *Op) delete(ctx context.Context) error {
 	return nil
 }
 
-// identifyDelete derives the request id of a delete, and reports whether a retry must be recognized.
-//
-// A delete with a context always removes the same values. A delete without a context, or in a
-// last-write-wins bucket, removes the current values, so its retry could remove newer ones. Such a
-// delete with a request id is therefore treated like one with an idempotency key: the owners
-// remember the id even after the tombstone is replaced, and the precheck asks them for it.
-func (op *Op) identifyDelete() (idempotent bool) {
-	if op.IdempotencyKey == "" && op.RequestID != (vclock.RequestID{}) {
+// identifyDelete derives the request id of a delete. The retry of a delete could remove newer values, so the owners
+// must remember its id for as long as they remember an idempotency key.
+func (op *Op) identifyDelete() {
+	if op.RequestID != (vclock.RequestID{}) {
 		op.RequestID = deriveRequestID(purposeDelete, op.Key, hex.EncodeToString(op.RequestID[:]))
-		return !op.HasContext || op.Options.Lossy
 	}
 	op.applyIdempotencyKey(purposeDelete)
-	return op.IdempotencyKey != ""
 }

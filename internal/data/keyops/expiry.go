@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"cartwheel/internal/base/attempt"
 	"cartwheel/internal/data/props"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
@@ -62,7 +63,7 @@ func FormatExpiry(expiry int64) string {
 // precheck or the put has returned.
 func expiryOfPut(put *quorum.PutRequest, objects ...vclock.Object) int64 {
 	end := put.Expiry
-	if put.Attempt > 1 {
+	if attempt.Of(put.Attempt) == attempt.CertainRetry {
 		end = 0 // The expiry is unknown unless one of the objects contains the value.
 	}
 	for _, o := range objects {
@@ -79,7 +80,7 @@ func expiryOfPut(put *quorum.PutRequest, objects ...vclock.Object) int64 {
 // which is known only if the update has returned the object o.
 func expiryOfUpdate(put *quorum.PutRequest, o vclock.Object) int64 {
 	switch {
-	case put.Expiry == 0 || put.Attempt == 1 || put.RequestID == vclock.RequestID{}:
+	case put.Expiry == 0 || attempt.Of(put.Attempt) == attempt.First || put.RequestID == vclock.RequestID{}:
 		return put.Expiry
 	case len(o.Siblings) == 1:
 		return o.Siblings[0].Expiry

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"cartwheel/internal/base/attempt"
 	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/register"
 	"cartwheel/quorum"
@@ -133,7 +134,9 @@ func (op *Op) sendLinearizable(ctx context.Context, q cas.Request) (response cas
 }
 
 // mayBeRetry reports whether the client may have sent the write before.
-func (op *Op) mayBeRetry() bool { return op.RequestID != vclock.RequestID{} && op.Attempt != 1 }
+func (op *Op) mayBeRetry() bool {
+	return op.RequestID != vclock.RequestID{} && attempt.Of(op.Attempt) != attempt.First
+}
 
 // showVersion makes v show a version with its value, or no value if the version is 0.
 func (op *Op) showVersion(v *View, version uint64, value *register.Value) {
@@ -180,7 +183,7 @@ func (op *Op) failLinearizableWrite(result register.Result, conditions VersionCo
 	op.Result.Outcome = OutcomeUnknown // The key reports register.Forgotten.
 	text := "the outcome of this write is unknown: it may repeat an earlier attempt, " +
 		"and the key no longer remembers whether that attempt was applied; read the key, and decide whether to write again with a new id\n"
-	if op.mayBeRetry() && op.Attempt == 0 {
+	if op.mayBeRetry() && attempt.Of(op.Attempt) == attempt.PossibleRetry {
 		text += "To get a definite response to a first attempt, send it with X-Cartwheel-Attempt: 1.\n"
 	}
 	return reject(Conflict, text)

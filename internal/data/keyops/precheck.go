@@ -10,25 +10,24 @@ import (
 	"cartwheel/vclock"
 )
 
-// reasonIf returns the reason if it applies, and no reason otherwise.
-func reasonIf(applies bool, why quorum.ReadReasons) quorum.ReadReasons {
-	if applies {
-		return why
+// describeWrite collects the facts from which quorum/read_plan.go decides whether the write reads first.
+func (op *Op) describeWrite() quorum.ReceivedWrite {
+	return quorum.ReceivedWrite{
+		HasContext:           op.HasContext,
+		HasConditions:        op.Conditional,
+		HasRequestID:         op.RequestID != vclock.RequestID{},
+		HasIdempotencyKey:    op.IdempotencyKey != "",
+		AsksToReplace:        op.Replace,
+		LacksRequiredContext: op.Bucket.RequireContext && len(op.Context) == 0,
+		IsKeyGenerated:       op.KeyGenerated,
+		IsLastWriteWins:      op.Options.Lossy,
+		HasDataType:          op.Bucket.DataType != crdt.None,
+		HasSessionWrites:     op.Session != nil && len(op.Session.next) > 0,
 	}
-	return 0
-}
-
-func (op *Op) precheckReasonsForPut() quorum.ReadReasons {
-	why := reasonIf(op.replacesCurrent(), quorum.ForReplacement)
-	why |= reasonIf(op.IdempotencyKey != "" || why != 0 && op.RequestID != vclock.RequestID{}, quorum.ForRetry)
-	if op.KeyGenerated { // Only this request and its retries can have written to a generated key.
-		return why
-	}
-	return why | reasonIf(op.Conditional, quorum.ForCondition) | reasonIf(len(op.Context) == 0 && op.Bucket.RequireContext, quorum.ForMissingContext)
 }
 
 // PutReadsFirst reports whether a put to an ordinary key has a precheck, to which the read quorums apply.
-func (op *Op) PutReadsFirst() bool { return op.precheckReasonsForPut() != 0 }
+func (op *Op) PutReadsFirst() bool { return op.describeWrite().ReasonsForPut() != 0 }
 
 // retryState says what a precheck has found of an earlier attempt.
 type retryState uint8
@@ -91,21 +90,16 @@ func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retry
 	return writeNew, got, nil
 }
 
-// confirmInZones completes the precheck of a superseded retry, given its read and the result got. Such a retry
-// is acknowledged without a write, so read repair must have reached the majorities that the write asks for. A majority
-// of the cluster may include only one owner of a zone, so confirmInZones reads again with each_quorum if necessary.
+// confirmInZones completes the precheck of a superseded retry, given its read and the result got. It reads again with
+// each_quorum if the write needs a majority in each zone.
 func (op *Op) confirmInZones(ctx context.Context, first *quorum.ReadPlan, got quorum.GetResult) (quorum.GetResult, error) {
-	o := &op.Options
-	needsZones := o.W.IsZoned() || o.DW.IsZoned()
-	if op.Bucket.PerZone {
-		needsZones = !o.CountsOneZone(true)
-	}
-	if !needsZones || first.R.IsZoned() {
+	if w := op.plannedWrite(); !w.NeedsConfirmation(first) {
 		return got, nil
 	}
+
 	read := op.planRead(quorum.ForConfirmation)
 	read.Sloppy = first.Sloppy
-	confirmed, err := read.Run(ctx, op.Config.Coordinator.Get, &o.Timeout)
+	confirmed, err := read.Run(ctx, op.Config.Coordinator.Get, &op.Options.Timeout)
 	got.Receipt, op.Result.Receipt = confirmed.Receipt, confirmed.Receipt
 	return got, err
 }
@@ -126,9 +120,14 @@ func (op *Op) checkCurrent(current View, why quorum.ReadReasons) (err error) {
 	return nil
 }
 
+func (op *Op) plannedWrite() quorum.PlannedWrite {
+	return quorum.PlannedWrite{Options: op.Options, Attempt: op.Attempt, Replicas: op.Bucket.Replicas(), PerZone: op.Bucket.PerZone}
+}
+
 // planRead returns the plan for a read before the write.
 func (op *Op) planRead(why quorum.ReadReasons) quorum.ReadPlan {
-	read := quorum.PlanRead(why, &quorum.PlannedWrite{Options: op.Options, Attempt: op.Attempt, Replicas: op.Bucket.Replicas(), PerZone: op.Bucket.PerZone})
+	w := op.plannedWrite()
+	read := quorum.PlanRead(why, &w)
 	read.Key, read.RequestID, read.Room = op.Key, op.RequestID, op.Config.WriteQuota
 	return read
 }

@@ -12,7 +12,7 @@ import (
 // value that would be rejected.
 func (op *Op) put(ctx context.Context, expiry int64) error {
 	op.identifyPut()
-	state, got, err := op.precheck(ctx, op.precheckReasonsForPut())
+	state, got, err := op.precheck(ctx, op.describeWrite().ReasonsForPut())
 	if err != nil {
 		return err
 	}

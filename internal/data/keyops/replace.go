@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 
+	"cartwheel/internal/base/attempt"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )
@@ -23,13 +24,10 @@ const (
 var errRetryUnconfirmed = reject(Unavailable, "this write is a retry, and too few owners replied to apply it safely; "+
 	"try again later or at another node\n")
 
-// replacesCurrent reports whether the put replaces the values that its precheck finds.
-func (op *Op) replacesCurrent() bool { return op.Replace && !op.HasContext && !op.KeyGenerated }
-
 // identifyPut derives the request id of a put. As in identifyDelete, the owners must remember the id of a write that
 // replaces the current values for as long as they remember an idempotency key.
 func (op *Op) identifyPut() {
-	if op.replacesCurrent() && op.RequestID != (vclock.RequestID{}) {
+	if op.describeWrite().ReplacesCurrent() && op.RequestID != (vclock.RequestID{}) {
 		op.givenID, op.RequestID = op.RequestID, deriveRequestID(purposePut, op.Key, hex.EncodeToString(op.RequestID[:]))
 	}
 	op.applyIdempotencyKey(purposePut)
@@ -38,41 +36,101 @@ func (op *Op) identifyPut() {
 // findValuesToReplace completes the precheck of a replacement, given the result of its read. It also returns the context
 // that the put may use.
 func (op *Op) findValuesToReplace(ctx context.Context, read *quorum.ReadPlan, got quorum.GetResult, err error) (quorum.GetResult, vclock.Clock, error) {
-	seen, hasID := got.Object.Context(), read.Reasons.Has(quorum.ForRetry)
-	if hasID && isOwnerMajority(got.Receipt) && !got.Unanimous && !got.Did {
-		// One owner may have replied before another attempt arrived, and the next owner after a later write. Only replies
-		// that follow all the values in the context can rule that out.
+	// A second read only looks for another attempt. The put must not replace the newer values that it finds.
+	seen := got.Object.Context()
+	if read.MustReadAgain(got) {
 		got, err = op.runRead(ctx, read)
 	}
-	if op.givenID != (vclock.RequestID{}) && objectKnows(got.Object, op.givenID) { // An earlier attempt did not use Replace.
-		op.RequestID, got.Did = op.givenID, true
+
+	// An earlier attempt that did not use Replace is known under the id that the client has sent.
+	if op.givenID != (vclock.RequestID{}) && objectKnows(got.Object, op.givenID) {
+		op.RequestID = op.givenID
+		got.Did = true
 	}
+
 	if err != nil && !read.Tolerates(err) {
 		return got, nil, err
 	}
-	mayBeRetry := hasID && (!isOwnerMajority(got.Receipt) || err != nil && read.MayHaveChangedZones)
-	switch {
-	case got.Did && err != nil && !objectKnows(got.Object, op.RequestID):
-		// Only the memory of some replica knows the earlier attempt, so another replica would apply the write again.
+
+	decision := replacement{
+		attempt:             attempt.Of(op.Attempt),
+		hasRequestID:        read.Reasons.Has(quorum.ForRetry),
+		isLastWriteWins:     op.Options.Lossy,
+		mayHaveChangedZones: read.MayHaveChangedZones,
+		missedQuorum:        err != nil,
+		hasOwnerMajority:    got.Receipt.HasOwnerMajority(),
+		foundAttempt:        got.Did,
+		keyKnowsAttempt:     objectKnows(got.Object, op.RequestID),
+	}.decide()
+
+	if decision.refuse {
 		return got, nil, errRetryUnconfirmed
-	case got.Did:
+	}
+	if decision.warning != "" {
+		op.warn(decision.warning)
+	}
+	if !decision.replace {
 		return got, nil, err
-	case mayBeRetry && op.Options.Lossy && op.Attempt > 1:
-		return got, nil, errRetryUnconfirmed // Even without a context, the retry would win against later writes.
-	case mayBeRetry && op.Options.Lossy:
-		op.warn(mayOverwriteWarning)
-		return got, nil, err
-	case mayBeRetry:
-		op.warn(nothingReplacedWarning)
-		return got, nil, err
-	case err != nil && !op.Options.Lossy:
-		op.warn(partialReadWarning)
 	}
 	return got, seen, err
+}
+
+// replacement holds the facts about a put without a context, and about the result of its precheck.
+type replacement struct {
+	attempt             attempt.Kind
+	hasRequestID        bool
+	isLastWriteWins     bool
+	mayHaveChangedZones bool // see quorum.ReadPlan
+
+	missedQuorum     bool
+	hasOwnerMajority bool
+	foundAttempt     bool // a replica has applied another attempt of this put
+	keyKnowsAttempt  bool // the object itself shows that attempt, and not only a replica's memory
+}
+
+// replaceDecision says how a put without a context proceeds. The zero value lets the put proceed
+// without replacing anything.
+type replaceDecision struct {
+	refuse  bool
+	replace bool // the put replaces the values that the precheck has found
+	warning string
+}
+
+func (r replacement) decide() replaceDecision {
+	// After a missed quorum, the put is still sent to a replica. Unless the key itself knows the
+	// other attempt, that replica would apply the write again.
+	if r.foundAttempt {
+		return replaceDecision{refuse: r.missedQuorum && !r.keyKnowsAttempt}
+	}
+
+	if r.mayHaveMissedAttempt() {
+		switch {
+		case !r.isLastWriteWins:
+			return replaceDecision{warning: nothingReplacedWarning}
+		case r.attempt == attempt.CertainRetry:
+			return replaceDecision{refuse: true} // Even without a context, the retry would win against later writes.
+		}
+		return replaceDecision{warning: mayOverwriteWarning}
+	}
+
+	// With last-write-wins, the put also wins against the values that the read has missed.
+	if r.missedQuorum && !r.isLastWriteWins {
+		return replaceDecision{replace: true, warning: partialReadWarning}
+	}
+	return replaceDecision{replace: true}
+}
+
+// mayHaveMissedAttempt reports whether the owners that have not replied may have acknowledged an
+// earlier attempt.
+func (r replacement) mayHaveMissedAttempt() bool {
+	if !r.hasRequestID {
+		return false
+	}
+
+	hasMissedZone := r.missedQuorum && r.mayHaveChangedZones
+	return !r.hasOwnerMajority || hasMissedZone
 }
 
 func objectKnows(o vclock.Object, id vclock.RequestID) bool {
 	return o.HasRequest(id) || o.Replaced(id)
 }
-
-func isOwnerMajority(r quorum.Receipt) bool { return r.Primaries > r.N/2 }

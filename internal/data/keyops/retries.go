@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/base/attempt"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -66,7 +67,7 @@ const replayWarning = "A write with this request id or Idempotency-Key was appli
 // mayBeReplay reports whether the client may have sent the put's request id before. An idempotency key often names
 // an event, so a replay may call itself a first attempt.
 func mayBeReplay(put *quorum.PutRequest) bool {
-	return put.RequestID != (vclock.RequestID{}) && (put.Attempt != 1 || put.RequestID.IsLasting())
+	return put.RequestID != (vclock.RequestID{}) && (attempt.Of(put.Attempt) != attempt.First || put.RequestID.IsLasting())
 }
 
 // isOutdatedReplay reports whether the object o, which an acknowledged put has returned, shows that the put is a

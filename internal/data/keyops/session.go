@@ -61,13 +61,15 @@ func (op *Op) readInSession(ctx context.Context, r quorum.GetRequest) (got quoru
 
 // addSessionToWrite makes a put or update follow the writes that the session has seen.
 func (op *Op) addSessionToWrite(ctx context.Context, put *quorum.PutRequest) error {
+	w := op.describeWrite()
+	w.IsRemoval = put.Update != nil && put.Update.RequiresRead()
+
 	switch {
 	case put.Update == nil && put.Lossy:
 		// Otherwise the wall clocks of two coordinators would decide between the session's own writes.
 		put.Context = put.Context.Join(op.Session.given)
-	case put.Update != nil && put.Update.RequiresRead() && len(op.Session.next) > 0:
-		// A removal without a context must find what the session has seen. This read fails early if that is
-		// impossible, and drops lapsed dots. The owner that applies the update then reads the other dots.
+	case w.NeedsSessionRead():
+		// This read also drops lapsed dots. The owner that applies the update then reads the other dots.
 		read := op.planRead(quorum.ForSession)
 		read.Room = op.Config.ResultQuota
 		got, err := read.Run(ctx, op.readInSession, &put.Timeout)

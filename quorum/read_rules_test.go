@@ -1,0 +1,202 @@
+package quorum
+
+import (
+	"strings"
+	"testing"
+
+	"cartwheel/internal/base/attempt"
+)
+
+// These tables test whether a write reads. Removing any one term of a rule fails at least one row.
+
+// setFacts sets the facts that the words name.
+func setFacts(t *testing.T, words string, facts map[string]*bool) {
+	t.Helper()
+	for word := range strings.FieldsSeq(words) {
+		fact, ok := facts[word]
+		if !ok {
+			t.Fatalf("unknown fact %q", word)
+		}
+		*fact = true
+	}
+}
+
+func parseReceivedWrite(t *testing.T, words string) (w ReceivedWrite) {
+	setFacts(t, words, map[string]*bool{
+		"context": &w.HasContext, "condition": &w.HasConditions, "id": &w.HasRequestID, "idempotency-key": &w.HasIdempotencyKey,
+		"v1": &w.AsksToReplace, "context-required": &w.LacksRequiredContext, "generated": &w.IsKeyGenerated,
+		"lww": &w.IsLastWriteWins, "typed": &w.HasDataType, "removal": &w.IsRemoval, "session": &w.HasSessionWrites,
+	})
+	return w
+}
+
+func TestReasonsForPut(t *testing.T) {
+	for facts, want := range map[string]ReadReasons{
+		"":                           0,
+		"id":                         0,
+		"v1":                         ForReplacement,
+		"v1 id":                      ForReplacement | ForRetry,
+		"v1 id context":              0,
+		"v1 id generated":            0,
+		"v1 condition":               ForReplacement | ForCondition,
+		"context idempotency-key":    ForRetry,
+		"generated idempotency-key":  ForRetry,
+		"condition":                  ForCondition,
+		"condition generated":        0,
+		"context-required":           ForMissingContext,
+		"context-required generated": 0,
+	} {
+		if got := parseReceivedWrite(t, facts).ReasonsForPut(); got != want {
+			t.Errorf("a put with %q has the reasons %b, want %b", facts, got, want)
+		}
+	}
+}
+
+func TestReasonsForDelete(t *testing.T) {
+	for facts, want := range map[string]ReadReasons{
+		"":                        ForDeletion,
+		"id":                      ForDeletion | ForRetry,
+		"context":                 0,
+		"context id":              0,
+		"context lww":             0,
+		"context id lww":          ForRetry,
+		"context idempotency-key": ForRetry,
+		"context condition":       ForCondition,
+		"typed id":                ForDeletion,
+		"typed id condition":      ForDeletion | ForCondition | ForRetry,
+	} {
+		if got := parseReceivedWrite(t, facts).ReasonsForDelete(); got != want {
+			t.Errorf("a delete with %q has the reasons %b, want %b", facts, got, want)
+		}
+	}
+}
+
+func TestNeedsSessionRead(t *testing.T) {
+	for facts, want := range map[string]bool{"removal": false, "session": false, "removal session": true} {
+		if got := parseReceivedWrite(t, facts).NeedsSessionRead(); got != want {
+			t.Errorf("an update with %q: got %t, want %t", facts, got, want)
+		}
+	}
+}
+
+func TestMustReadAgain(t *testing.T) {
+	majority := Receipt{Primaries: 2, N: 3}
+	for _, test := range []struct {
+		name  string
+		why   ReadReasons
+		first GetResult
+		want  bool
+	}{
+		{"the owners differ", ForRetry, GetResult{Receipt: majority}, true},
+		{"the owners agree", ForRetry, GetResult{Receipt: majority, Unanimous: true}, false},
+		{"the put has no id", 0, GetResult{Receipt: majority}, false},
+		{"the other attempt was found", ForRetry, GetResult{Receipt: majority, Did: true}, false},
+		{"half of the owners have replied", ForRetry, GetResult{Receipt: Receipt{Primaries: 2, N: 4}}, false},
+	} {
+		plan := ReadPlan{Reasons: ForReplacement | test.why}
+		if got := plan.MustReadAgain(test.first); got != test.want {
+			t.Errorf("%s: got %t, want %t", test.name, got, test.want)
+		}
+	}
+}
+
+func TestNeedsConfirmation(t *testing.T) {
+	for _, test := range []struct {
+		options Options
+		perZone bool
+		want    bool
+	}{
+		{Options{W: LevelQuorum}, false, false},
+		{Options{W: LevelEachQuorum}, false, true},
+		{Options{DW: LevelEachQuorum}, false, true},
+		{Options{W: LevelEachQuorum, R: LevelEachQuorum}, false, false},
+		{Options{W: LevelAll}, false, false},
+		{Options{W: LevelAll}, true, true},
+		{Options{W: LevelQuorum}, true, false},
+	} {
+		w := PlannedWrite{Options: test.options, PerZone: test.perZone, Replicas: 6}
+		precheck := PlanRead(ForRetry, &w)
+		if got := w.NeedsConfirmation(&precheck); got != test.want {
+			t.Errorf("%+v: got %t", test, got)
+		}
+	}
+}
+
+// parseRoutedWrite returns a first attempt with W=2 that a healthy owner has received, changed by the words.
+func parseRoutedWrite(t *testing.T, words string) (w routedWrite) {
+	var isRetry, isUnnumbered, needsOneReplica, isNoOwner, isAlone bool
+	setFacts(t, words, map[string]*bool{
+		"retry": &isRetry, "unnumbered": &isUnnumbered, "w=1": &needsOneReplica, "non-owner": &isNoOwner, "alone": &isAlone,
+		"id": &w.hasRequestID, "idempotency-key": &w.hasIdempotencyKey, "lww": &w.isLastWriteWins,
+		"update": &w.isUpdate, "removal": &w.isRemoval, "prechecked": &w.hasReadMajority,
+		"forwarded": &w.wasForwarded, "passed-on": &w.passesOn, "store-asks": &w.storeAsksRead,
+		"interrupted": &w.wasInterrupted, "cut-off": &w.appearsCutOff,
+	})
+
+	w.needsTwoReplicas = !needsOneReplica
+	w.mayStoreHere = !isNoOwner
+	w.hasPeers = !isAlone
+
+	switch {
+	case isRetry:
+		w.attempt = attempt.CertainRetry
+	case isUnnumbered:
+		w.attempt = attempt.PossibleRetry
+	default:
+		w.attempt = attempt.First
+	}
+	return w
+}
+
+func TestReadsOfTheCoordinator(t *testing.T) {
+	for facts, want := range map[string]ReadReasons{
+		"id":                  0,
+		"id unnumbered":       0,
+		"id retry":            forReachability,
+		"id retry forwarded":  0,
+		"id retry prechecked": 0,
+		"id cut-off":          forReachability,
+		"cut-off":             0,
+
+		"interrupted":                   0,
+		"interrupted lww":               forInterruption,
+		"interrupted id":                forReachability | forInterruption,
+		"interrupted id forwarded":      forReachability | forInterruption,
+		"interrupted id prechecked":     forReachability | forInterruption,
+		"interrupted id w=1":            forInterruption,
+		"interrupted id w=1 non-owner":  forReachability | forInterruption,
+		"interrupted id w=1 alone":      0,
+		"interrupted id update removal": forReachability | forRemoval,
+
+		"id update":                      0,
+		"id update unnumbered":           0,
+		"id update idempotency-key":      forUpdate,
+		"id update retry forwarded":      forUpdate,
+		"id update retry passed-on":      forReachability,
+		"id update retry non-owner":      forReachability,
+		"id update passed-on store-asks": forUpdate,
+
+		"id update removal":                      forRemoval,
+		"id update removal idempotency-key":      forRemoval,
+		"id update removal passed-on":            0,
+		"id update removal passed-on store-asks": forRemoval,
+	} {
+		w := parseRoutedWrite(t, facts)
+
+		var got ReadReasons
+		for reason, applies := range map[ReadReasons]bool{
+			forReachability: w.needsReachabilityCheck(),
+			forInterruption: w.needsCatchUp(),
+			forRemoval:      w.needsRemovalRead(),
+			forUpdate:       w.needsUpdateRead(),
+		} {
+			if applies {
+				got |= reason
+			}
+		}
+
+		if got != want {
+			t.Errorf("a write with %q has the reads %b, want %b", facts, got, want)
+		}
+	}
+}
