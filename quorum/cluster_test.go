@@ -27,6 +27,7 @@ type testCluster struct {
 	wg    sync.WaitGroup // tracks forwarded puts
 
 	unsupported cluster.Capabilities // applies to all views
+	isIdle      bool                 // no node has just heard another, so a ping precedes each forwarded put
 	overloaded  map[int]bool         // members that all other nodes see as overloaded
 
 	mu     sync.Mutex

@@ -91,7 +91,7 @@ const (
 )
 
 // Coordinator runs the reads, writes and deletes that a node receives. It is safe for concurrent
-// use and starts no goroutines. Call Close to shut it down.
+// use. Call Close to shut it down.
 //
 // A request is waiting until it has responded, and open until its last replica call has returned.
 // MaxInFlight limits the waiting requests, and Close waits for the open ones:

@@ -20,6 +20,7 @@ func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (result Delet
 	}
 	c.stats.deletes.Add(1)
 	w := PutRequest{Key: r.Key, RequestID: r.RequestID, Attempt: r.Attempt, ReturnBody: r.ReturnBody, Options: r.Options}
+	w.HasRead = r.HasRead || !r.HasContext
 	if r.DataType == crdt.None {
 		w.Context, w.Deleted = r.Context, true
 	} else {

@@ -28,7 +28,7 @@
 //	zone.go                the route of a request with a local quorum, or a quorum in each zone
 //	level.go, tally.go     the quorum arithmetic
 //	peers.go, latency.go   latency estimates for hedged reads and for hints
-//	read_plan.go           which reads precede a write; put_prepare.go runs the coordinator's own
+//	read_plan.go           when and why a write reads first; put_prepare.go runs the coordinator's reads
 //	get_writeback.go       the write that follows a monotonic read during a membership change
 //	get_agreed.go          the reads of a batch, which share one message per peer
 //	session.go             the further reads that find the writes of a client's session
@@ -73,9 +73,10 @@
 // if hints cannot satisfy the quorums. The request does not wait for such an owner.
 //
 // A node forwards the put to an owner if it is not an owner itself, or if its store refuses writes.
-// If that owner is unresponsive, the node tries the next one with the same request id. A forwarded
-// put is never forwarded again. If no owner that is up takes a sloppy put without PW, a fallback
-// node coordinates it, preferably the node that received it.
+// It first pings an owner that has not just been heard. If an owner gets the put and does not respond,
+// the node repeats the put at the next owner, which first looks for it on a majority of the owners. A
+// forwarded put is never forwarded again. If no owner that is up takes a sloppy put without PW, a
+// fallback node coordinates it, preferably the node that received it.
 //
 // # Reads
 //
@@ -123,8 +124,9 @@
 //
 // # Concurrency
 //
-// The package starts no goroutines. Its code runs on the goroutines of callers, of replica
-// callbacks and of timers. Each request has one lock, and no replica is called under that lock.
+// The code runs on the goroutines of callers, of replica callbacks and of timers. Only a forwarded
+// put that this node repeats locally gets a goroutine, for its read. Each request has one lock, and
+// no replica is called under that lock.
 //
 // A request stays open after its response, because late replies can still cause hints and read
 // repairs. [Config].FollowUpTimeout limits this background work, and [Coordinator.Close] waits for

@@ -88,6 +88,14 @@ func (l *link) Forward(f Forward) {
 	}, func() { f.Done(PutResult{}, refusedError(Unreachable)) })
 }
 
+// WasHeardWithin implements Pinger.
+func (l *link) WasHeardWithin(time.Duration) bool { return !l.node.cluster.isIdle }
+
+func (l *link) Ping(budget time.Duration, done func(error)) {
+	respond := func(reply func(func())) { reply(func() { done(nil) }) }
+	l.deliver(budget, respond, func() { done(refusedError(Unreachable)) })
+}
+
 // localReplica is a node's own replica, which is a link that can also assign dots.
 type localReplica struct {
 	*link

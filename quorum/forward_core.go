@@ -20,12 +20,19 @@ const (
 )
 
 // forwardCore is the state machine that decides to which node a put is forwarded, and when to try
-// the next one. Like [putCore], it has no lock, clock or goroutine.
+// the next one. Like [putCore], it has no lock, clock or goroutine. Two rules keep a put from
+// taking effect twice (docs/decisions/0054):
+//
+//   - A candidate gets the put only if it has just been heard, and is otherwise pinged first. A node
+//     that has already failed therefore leaves no doubt about the put.
+//   - While the outcome of any attempt is unknown, each further attempt is a repeat. A node stores a
+//     repeat only after it has read a majority of the owners.
 type forwardCore struct {
 	route          route
 	quorums        writeQuorums
 	includeSelf    bool          // this node is a candidate if it is an owner, because its store has not been tried
-	candidates     []int         // the members to try, in order
+	prefersHeard   bool          // a healthy owner that needs no ping comes first
+	candidates     []int         // the members to try, in order; a member that responds late is added again
 	attemptTimeout time.Duration // how long to wait before also trying the next candidate
 	hedges         *lag.Budget   // nil if the put must not get an early second attempt
 	peers          []*peer       // nil unless the put is an update
@@ -33,20 +40,40 @@ type forwardCore struct {
 	deadline       time.Duration // like all times here, relative to peers.start
 
 	next         int           // candidates[:next] have been tried
-	lastSentAt   time.Duration // when the put was sent to the latest candidate
-	pending      int           // number of candidates that have not replied
+	latest       latestState   // of candidates[next-1]
+	lastSentAt   time.Duration // when the ping or the put was sent to that candidate
+	pendingPings int
+	pendingPuts  int
+	hasLostReply bool // an attempt has ended with an unknown outcome
 	responded    bool
-	mayBeWritten bool // some candidate may have applied the write
 	causes       []error
 }
+
+// latestState says what a forwarded put awaits from its latest candidate.
+type latestState uint8
+
+const (
+	awaitsNothing latestState = iota
+	awaitsPing
+	awaitsPut
+)
 
 // forwardStep holds the actions that forwardCore requests after an event.
 type forwardStep struct {
 	progress
-	sendTo int  // the member to forward the put to, or noMember
-	first  bool // sendTo is the first candidate
+	action forwardAction
+	member int // the target of the action
 	err    error
 }
+
+type forwardAction uint8
+
+const (
+	sendNothing forwardAction = iota
+	sendPing
+	sendPut
+	sendRepeat
+)
 
 // orderCandidates chooses the nodes to try, and sets the timeout of each attempt. Owners that are
 // up come first. If allowFallbacks is set, the fallback nodes follow, starting with this node.
@@ -62,6 +89,10 @@ func (f *forwardCore) orderCandidates(allowFallbacks bool) {
 	slices.SortStableFunc(f.candidates, func(a, b int) int {
 		return cmp.Compare(f.route.coordinatorRank(a), f.route.coordinatorRank(b))
 	})
+	if f.prefersHeard {
+		f.moveHeardOwnerToFront()
+	}
+
 	shares := minForwardShares
 	if allowFallbacks && len(f.route.fallbacks) > 0 {
 		// Each owner that is up gets a share of the timeout, and one share is left for a fallback
@@ -88,28 +119,68 @@ func (f *forwardCore) addOwners(up bool) {
 	}
 }
 
-// tryNextCandidate returns the step that forwards the put to the next candidate. If all candidates
-// have failed, the step responds with an UnsatisfiedError. If no candidate is left but some may
-// still reply, the step does nothing.
+// moveHeardOwnerToFront makes the first healthy owner that needs no ping the first candidate.
+func (f *forwardCore) moveHeardOwnerToFront() {
+	for i, owner := range f.candidates {
+		if !f.route.needsPing(owner) && f.route.isGoodCoordinator(owner) {
+			copy(f.candidates[1:], f.candidates[:i])
+			f.candidates[0] = owner
+			return
+		}
+	}
+}
+
+// mayBeWritten reports whether some candidate may have applied the write, or may still do so.
+func (f *forwardCore) mayBeWritten() bool { return f.hasLostReply || f.pendingPuts > 0 }
+
+func (f *forwardCore) hasCallsInFlight() bool { return f.pendingPings > 0 || f.pendingPuts > 0 }
+
+func (f *forwardCore) latestCandidate() int { return f.candidates[f.next-1] }
+
+// tryNextCandidate returns the step that sends a ping or the put to the next candidate. If all
+// candidates have failed, the step responds with an UnsatisfiedError.
 func (f *forwardCore) tryNextCandidate(now time.Duration) forwardStep {
 	if f.next == len(f.candidates) {
-		// All candidates have been tried, but some may still reply. The timer is already set to the
-		// deadline.
-		if f.pending > 0 {
-			return forwardStep{sendTo: noMember}
+		if f.hasCallsInFlight() {
+			return forwardStep{} // The timer is already set to the deadline.
 		}
 		return f.respondWith(f.unsatisfiedError())
 	}
-	s := forwardStep{sendTo: f.candidates[f.next], first: f.next == 0}
-	s.wakeAt = f.deadline
-	// The last candidate gets all the remaining time.
-	if f.next < len(f.candidates)-1 {
-		s.wakeAt = min(now+f.attemptTimeout, f.deadline)
-	}
-	f.lastSentAt = now
+
 	f.next++
-	f.pending++
-	s.wakeAt = f.withStallCheck(s.wakeAt, now)
+	if !f.route.needsPing(f.latestCandidate()) {
+		return f.sendPutToLatest(now)
+	}
+
+	f.pendingPings++
+	f.latest = awaitsPing
+	return f.callLatest(sendPing, now)
+}
+
+// sendPutToLatest returns the step that sends the put to the latest candidate, which has just been heard.
+func (f *forwardCore) sendPutToLatest(now time.Duration) forwardStep {
+	action := sendPut
+	if f.mayBeWritten() {
+		action = sendRepeat
+	}
+
+	f.pendingPuts++
+	f.latest = awaitsPut
+	return f.callLatest(action, now)
+}
+
+// callLatest returns the step that calls the latest candidate, and sets the timer for that call.
+func (f *forwardCore) callLatest(action forwardAction, now time.Duration) forwardStep {
+	f.lastSentAt = now
+
+	// The last candidate gets all the remaining time.
+	until := f.deadline
+	if f.next < len(f.candidates) {
+		until = min(now+f.attemptTimeout, f.deadline)
+	}
+
+	s := forwardStep{action: action, member: f.latestCandidate()}
+	s.wakeAt = f.withStallCheck(until, now)
 	return s
 }
 
@@ -129,34 +200,118 @@ func (f *forwardCore) withStallCheck(wakeAt, now time.Duration) time.Duration {
 // shouldHedge reports whether to try the second candidate early, and charges the budget if so. Even a put that must wait
 // checks its first candidate, because the probe lets later puts avoid that node.
 func (f *forwardCore) shouldHedge(now time.Duration) bool {
-	return f.isWatchingFirst() && f.route.view.Lag.HasStalled(f.candidates[0], f.route.owners, now-f.lastSentAt) &&
-		f.hedges != nil && f.route.isGoodCoordinator(f.candidates[1]) && f.hedges.Spend()
+	if !f.isWatchingFirst() {
+		return false
+	}
+
+	hasStalled := f.route.view.Lag.HasStalled(f.candidates[0], f.route.owners, now-f.lastSentAt)
+	if !hasStalled || !f.route.isGoodCoordinator(f.candidates[1]) {
+		return false
+	}
+
+	// The first candidate does not have the put yet, so moving on causes no second attempt.
+	if f.latest == awaitsPing {
+		return true
+	}
+	return f.hedges != nil && f.hedges.Spend()
 }
 
-// onReply handles the reply of a candidate. err is nil if the candidate has coordinated the put
-// successfully. The step responds to the client after a success or a final error, and otherwise
-// tries the next candidate.
-func (f *forwardCore) onReply(err error, now time.Duration) forwardStep {
-	f.pending--
+// onPingReply handles a candidate's reply to a ping, or the failure of that ping.
+func (f *forwardCore) onPingReply(member int, err error, now time.Duration) forwardStep {
+	f.pendingPings--
+
 	switch {
-	// Another candidate was faster, or the request has timed out.
 	case f.responded:
-		s := forwardStep{sendTo: noMember}
-		s.late, s.finished = true, f.pending == 0
-		return s
-	case hasReason(err, ReadFirst):
-		return f.respondWith(f.readFirstError(err))
+		return f.afterResponse()
+	case err != nil:
+		return f.onFailure(member, err, now)
+	}
+	return f.onAvailable(member, now)
+}
+
+// onWithdrawal handles a candidate that has not stored the put, because a repeat has overtaken its attempt.
+func (f *forwardCore) onWithdrawal(member int, now time.Duration) forwardStep {
+	f.pendingPuts--
+
+	if f.responded {
+		return f.afterResponse()
+	}
+	return f.onAvailable(member, now)
+}
+
+// onAvailable handles a candidate that has just responded, and does not have the put.
+func (f *forwardCore) onAvailable(member int, now time.Duration) forwardStep {
+	if member == f.latestCandidate() {
+		return f.sendPutToLatest(now)
+	}
+
+	// The put has moved on, so the member becomes the next candidate. It waits for its turn only if
+	// another candidate is working on the put.
+	f.candidates = slices.Insert(f.candidates, f.next, member)
+	if f.latest == awaitsPut {
+		return f.waitUntil(f.attemptDeadline(now), now)
+	}
+
+	f.next++
+	return f.sendPutToLatest(now)
+}
+
+// onReply handles a candidate's reply to the put. err is nil if the candidate has coordinated the put
+// successfully. The step responds to the client after a success or a final error.
+func (f *forwardCore) onReply(member int, err error, now time.Duration) forwardStep {
+	f.pendingPuts--
+
+	switch {
+	case f.responded:
+		return f.afterResponse()
 	case err == nil || f.isFinal(err):
 		return f.respondWith(f.withUnknownOutcome(err))
 	}
-	f.causes = append(f.causes, err)
-	if e, ok := errors.AsType[*RefusedError](err); ok && e.Reason == Unreachable || errors.Is(err, ErrClosed) {
-		// The outcome is unknown. An unreachable node may have applied the write, and a node that
-		// is shutting down returns ErrClosed even for a write that it has started.
-		f.mayBeWritten = true
+
+	if isOutcomeUnknown(err) {
+		f.hasLostReply = true
 	}
-	// Try the next candidate immediately, without waiting for the attempt's timeout.
+	return f.onFailure(member, err, now)
+}
+
+// isOutcomeUnknown reports whether a candidate whose attempt has ended with err may have applied the write.
+func isOutcomeUnknown(err error) bool {
+	if e, ok := err.(*RefusedError); ok {
+		return e.Reason == Unreachable && !e.NotSent
+	}
+
+	// A node that is shutting down returns ErrClosed even for a write that it has started.
+	return errors.Is(err, ErrClosed)
+}
+
+// onFailure handles a candidate that has failed. The next candidate is tried immediately, unless the
+// put has already moved on to a candidate that may still reply.
+func (f *forwardCore) onFailure(member int, err error, now time.Duration) forwardStep {
+	f.causes = append(f.causes, err)
+	if member == f.latestCandidate() {
+		f.latest = awaitsNothing
+	}
+
+	if f.latest != awaitsNothing {
+		return forwardStep{}
+	}
 	return f.tryNextCandidate(now)
+}
+
+// afterResponse returns the step for a reply that is late, because another candidate was faster or
+// the request has timed out.
+func (f *forwardCore) afterResponse() forwardStep {
+	var s forwardStep
+	s.late = true
+	s.finished = !f.hasCallsInFlight()
+	return s
+}
+
+// waitUntil returns the step that only sets the timer.
+func (f *forwardCore) waitUntil(until, now time.Duration) forwardStep {
+	var s forwardStep
+	s.wakeAt = f.withStallCheck(until, now)
+	return s
 }
 
 // onTimer handles the expiry of the latest attempt's timeout or of the request's deadline. The step
@@ -165,7 +320,7 @@ func (f *forwardCore) onReply(err error, now time.Duration) forwardStep {
 func (f *forwardCore) onTimer(now time.Duration) forwardStep {
 	switch {
 	case f.responded:
-		return forwardStep{sendTo: noMember}
+		return forwardStep{}
 	case f.deadline <= now:
 		if f.isWatchingFirst() {
 			f.route.view.Lag.ProbeAfterTimeout(f.candidates[0])
@@ -174,9 +329,7 @@ func (f *forwardCore) onTimer(now time.Duration) forwardStep {
 	}
 	// Keep waiting if the latest candidate has shown signs of life since the timer was set.
 	if until := f.attemptDeadline(now); until > now && !f.shouldHedge(now) {
-		s := forwardStep{sendTo: noMember}
-		s.wakeAt = f.withStallCheck(until, now)
-		return s
+		return f.waitUntil(until, now)
 	}
 	return f.tryNextCandidate(now)
 }
@@ -192,8 +345,10 @@ func (f *forwardCore) attemptDeadline(now time.Duration) time.Duration {
 	if f.next == len(f.candidates) { // no other candidate is left
 		return f.deadline
 	}
-	last, wait := f.candidates[f.next-1], f.attemptTimeout
-	if f.peers != nil {
+
+	last := f.latestCandidate()
+	wait := f.attemptTimeout
+	if f.peers != nil && f.latest == awaitsPut {
 		wait = max(wait, f.peers[last].timeForUpdate(now))
 	}
 	if last == f.route.view.Self { // the local node reports no signs of life
@@ -207,8 +362,11 @@ func (f *forwardCore) attemptDeadline(now time.Duration) time.Duration {
 // respondWith returns the step that responds to the client with err, which is nil for a success.
 func (f *forwardCore) respondWith(err error) forwardStep {
 	f.responded = true
-	s := forwardStep{sendTo: noMember, err: err}
-	s.responded, s.finished, s.wakeAt = true, f.pending == 0, stopTimer
+
+	s := forwardStep{err: err}
+	s.responded = true
+	s.finished = !f.hasCallsInFlight()
+	s.wakeAt = stopTimer
 	return s
 }
 
@@ -222,27 +380,21 @@ func (f *forwardCore) isFinal(err error) bool {
 	// Do not use errors.AsType here, because it would also match a refusal among the causes of an
 	// UnsatisfiedError.
 	if _, refused := err.(*RefusedError); refused && isPermanentRefusal(err) {
-		return !f.mayBeWritten && f.pending == 0
+		return !f.mayBeWritten()
+	}
+
+	// After ReadFirst from the local store, runUpdate starts again as if no attempt had been made.
+	if hasReason(err, ReadFirst) {
+		return !f.mayBeWritten()
 	}
 	return !mayTryNext(err)
-}
-
-// readFirstError returns the error with which runUpdate learns that this node's store has refused an
-// update with ReadFirst. If an earlier candidate may have applied the update, the refusal is the last
-// cause of an UnsatisfiedError.
-func (f *forwardCore) readFirstError(refusal error) error {
-	if !f.mayBeWritten && f.pending == 0 {
-		return refusal
-	}
-	f.causes, f.mayBeWritten = append(f.causes, refusal), true
-	return f.unsatisfiedError()
 }
 
 // withUnknownOutcome returns a candidate's final error. If that candidate has failed a quorum without
 // writing anything, but another candidate may have applied the write, the result says so.
 func (f *forwardCore) withUnknownOutcome(err error) error {
 	e, ok := errors.AsType[*UnsatisfiedError](err)
-	if !ok || e.Written || !f.mayBeWritten && f.pending == 0 {
+	if !ok || e.Written || !f.mayBeWritten() {
 		return err
 	}
 	unknown := *e
@@ -275,6 +427,6 @@ func (f *forwardCore) unsatisfiedError() *UnsatisfiedError {
 	s := t.failedQuorum()
 	return &UnsatisfiedError{
 		Level: s.level, Got: s.got, Want: s.want,
-		Written: f.mayBeWritten, Receipt: f.route.completeReceipt(t.toReceipt()), Causes: slices.Clone(f.causes),
+		Written: f.mayBeWritten(), Receipt: f.route.completeReceipt(t.toReceipt()), Causes: slices.Clone(f.causes),
 	}
 }

@@ -2,9 +2,24 @@ package quorum
 
 import (
 	"slices"
+	"time"
 
 	"cartwheel/internal/cluster"
 )
+
+// justHeard is how recently a node must have been heard to get a forwarded put without a ping. If most
+// owners fail at once, the puts that start within this time can fail like those in flight.
+const justHeard = 10 * time.Millisecond
+
+// needsPing reports whether the member must respond to a ping before it gets a forwarded put.
+func (r *route) needsPing(member int) bool {
+	if member == r.view.Self {
+		return false
+	}
+
+	peer, ok := r.view.Replicas[member].(Pinger)
+	return ok && !peer.WasHeardWithin(justHeard)
+}
 
 // coordinatorRank orders the owners that are up as the coordinators of a put. It is 0 for a healthy owner, 1 for a slow
 // owner, and higher for an overloaded or unresponsive owner.

@@ -97,7 +97,7 @@ func TestForwardSameID(t *testing.T) {
 	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
 		n, owners := c.nonOwnerAndOwners()
 		// Both owners assign a dot, because neither receives the other's write in time.
-		n.links[owners[0].index].delay = 1100 * time.Millisecond
+		n.links[owners[0].index].delay = 1600 * time.Millisecond // This is after the read of the repeat.
 		for _, l := range owners[1].links {
 			l.delay = 500 * time.Millisecond
 		}

@@ -37,7 +37,7 @@ func (c *Coordinator) Get(ctx context.Context, r GetRequest) (GetResult, error) 
 // also waits for writeBack. Unlike Get, runGet does not count towards Stats.Gets, so the reads
 // before a write use it too.
 func (c *Coordinator) runGet(ctx context.Context, r *GetRequest) (GetResult, error) {
-	g := &getOp{requestID: r.RequestID, uncounted: r.uncounted, done: make(chan struct{})}
+	g := &getOp{requestID: r.RequestID, includeRecent: r.includeRecent, uncounted: r.uncounted, done: make(chan struct{})}
 	g.c = c
 	err := errRingChanged
 	for err == errRingChanged {
@@ -78,9 +78,10 @@ func (c *Coordinator) runGet(ctx context.Context, r *GetRequest) (GetResult, err
 //	if replicas differ:     sendCall with a repair ─> onRepairReply
 type getOp struct {
 	shell
-	requestID vclock.RequestID
-	uncounted bool
-	core      getCore
+	requestID     vclock.RequestID
+	includeRecent bool
+	uncounted     bool
+	core          getCore
 
 	done   chan struct{} // closed after result and err are set
 	result GetResult
@@ -268,6 +269,7 @@ func (g *getOp) sendCall(c getCall, object vclock.Object) {
 	q := Read{Target: route.target, Digest: c.kind == readDigest, AllowStub: c.allowStub, Did: g.requestID, Budget: budget, Done: func(r ReadReply) {
 		g.onReadReply(c, r)
 	}}
+	q.IncludeRecent = g.includeRecent && route.view.Supports(cluster.CapRepeatReads)
 	if c.owner != noMember {
 		g.c.stats.fallbackReads.Add(1)
 		q.Target = route.hintTarget(int(c.owner))

@@ -128,7 +128,7 @@ func parseRoutedWrite(t *testing.T, words string) (w routedWrite) {
 	setFacts(t, words, map[string]*bool{
 		"retry": &isRetry, "unnumbered": &isUnnumbered, "w=1": &needsOneReplica, "non-owner": &isNoOwner, "alone": &isAlone,
 		"id": &w.hasRequestID, "idempotency-key": &w.hasIdempotencyKey, "lww": &w.isLastWriteWins,
-		"update": &w.isUpdate, "removal": &w.isRemoval, "prechecked": &w.hasReadMajority,
+		"update": &w.isUpdate, "removal": &w.isRemoval, "repeat": &w.isRepeat, "prechecked": &w.hasReadMajority,
 		"forwarded": &w.wasForwarded, "passed-on": &w.passesOn, "store-asks": &w.storeAsksRead,
 		"interrupted": &w.wasInterrupted, "cut-off": &w.appearsCutOff,
 	})
@@ -180,6 +180,10 @@ func TestReadsOfTheCoordinator(t *testing.T) {
 		"id update removal idempotency-key":      forRemoval,
 		"id update removal passed-on":            0,
 		"id update removal passed-on store-asks": forRemoval,
+
+		"id retry forwarded repeat":                forRepeat,
+		"id retry forwarded repeat update":         forRepeat,
+		"id retry forwarded repeat update removal": forRepeat | forRemoval,
 	} {
 		w := parseRoutedWrite(t, facts)
 
@@ -187,6 +191,7 @@ func TestReadsOfTheCoordinator(t *testing.T) {
 		for reason, applies := range map[ReadReasons]bool{
 			forReachability: w.needsReachabilityCheck(),
 			forInterruption: w.needsCatchUp(),
+			forRepeat:       w.needsRepeatRead(),
 			forRemoval:      w.needsRemovalRead(),
 			forUpdate:       w.needsUpdateRead(),
 		} {

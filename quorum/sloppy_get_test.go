@@ -15,6 +15,7 @@ func TestPaperSloppyGet(t *testing.T) {
 	for how, f := range failureModes {
 		for k := 1; k <= 3; k++ {
 			runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+				c.isIdle = true
 				owners := c.preferenceList(testKey)
 				for _, o := range owners {
 					o.seed(testKey, newObject(9, "old"))

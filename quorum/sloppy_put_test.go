@@ -102,6 +102,7 @@ func TestFallbackCoordinatesPut(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, through %d", how, from), func(t *testing.T) {
 				runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
 					owners := c.preferenceList(testKey)
+					c.isIdle = true
 					gone := owners[:3]
 					for _, g := range gone {
 						f.apply(c, g)

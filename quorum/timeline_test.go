@@ -31,8 +31,9 @@ import (
 //
 //   - Put: "mint" when the dot is assigned, and a member's reply, which is "ack", "sync" (an ack
 //     after an fsync) or "fail".
-//   - Forwarded put: "begin", and a candidate's reply, which is "ok", "full", "large" (a permanent
-//     refusal) or "cut" (the outcome is unknown).
+//   - Forwarded put: "begin", and a candidate's reply, which is "withdrawn" or one of forwardReplies.
+//     The members in "idle" have not just been heard, and their pings end with "pong" or "unreachable".
+//     A reply without a member comes from the latest candidate. The action "ask" sends the put.
 //   - Get: "begin", and a member's reply, which is "new", "old", "missing", "fail" or "repaired".
 //   - All requests: "tick" when the timer fires. The action "wake" sets the timer.
 //
@@ -106,8 +107,11 @@ func replay(t *testing.T, block string) string {
 // healthStub is a replica that only reports its PeerHealth.
 type healthStub struct {
 	Replica
-	overloaded, unresponsive bool
+	Pinger
+	overloaded, unresponsive, idle bool
 }
+
+func (q healthStub) WasHeardWithin(time.Duration) bool { return !q.idle }
 
 func (healthStub) Usable() bool         { return true }
 func (q healthStub) Answering() bool    { return !q.unresponsive }
@@ -140,7 +144,7 @@ func newTimelineCore(t *testing.T, line string) timelineCore {
 		switch name {
 		case "members":
 			members = int(parseLevel(t, v))
-		case "down", "overloaded", "unresponsive", "removed", "copying", "switching", "fallbacks":
+		case "down", "idle", "overloaded", "unresponsive", "removed", "copying", "switching", "fallbacks":
 			for _, m := range strings.Split(v, ",") {
 				lists[name] = append(lists[name], int(parseLevel(t, m)))
 			}
@@ -148,7 +152,7 @@ func newTimelineCore(t *testing.T, line string) timelineCore {
 			owners = int(parseLevel(t, v))
 		case "self":
 			self = int(parseLevel(t, v))
-		case "strict":
+		case "strict", "has-read":
 			lists[name] = []int{0}
 		default:
 			rest = append(rest, w)
@@ -162,7 +166,11 @@ func newTimelineCore(t *testing.T, line string) timelineCore {
 	var peers []*peer
 	for m := range members {
 		view.Alive = append(view.Alive, !slices.Contains(lists["down"], m))
-		view.Replicas = append(view.Replicas, healthStub{overloaded: slices.Contains(lists["overloaded"], m), unresponsive: slices.Contains(lists["unresponsive"], m)})
+		view.Replicas = append(view.Replicas, healthStub{
+			overloaded:   slices.Contains(lists["overloaded"], m),
+			unresponsive: slices.Contains(lists["unresponsive"], m),
+			idle:         slices.Contains(lists["idle"], m),
+		})
 		peers = append(peers, new(peer))
 		if m < cmp.Or(owners, o.N) {
 			at.owners = append(at.owners, m)
@@ -199,6 +207,7 @@ func newTimelineCore(t *testing.T, line string) timelineCore {
 	case "forward":
 		view.Self = noMember // this node is not a member
 		f := &timelineForward{core: forwardCore{route: at, quorums: write, timeout: o.Timeout, deadline: o.Timeout}}
+		f.core.prefersHeard = lists["has-read"] != nil
 		f.core.orderCandidates(o.Sloppy && write.pw == 0)
 		return f
 	case "get":
@@ -274,27 +283,43 @@ func (p *timelinePut) event(what string, member int, now time.Duration) string {
 
 type timelineForward struct{ core forwardCore }
 
-func (f *timelineForward) event(what string, _ int, now time.Duration) string {
+func (f *timelineForward) event(what string, member int, now time.Duration) string {
+	if member == noMember && f.core.next > 0 {
+		member = f.core.latestCandidate()
+	}
+
 	var s forwardStep
 	switch what {
 	case "begin":
 		s = f.core.tryNextCandidate(now)
 	case "tick":
 		s = f.core.onTimer(now)
-	case "ok":
-		s = f.core.onReply(nil, now)
-	case "cut":
-		s = f.core.onReply(&RefusedError{Reason: Unreachable}, now)
-	case "large":
-		s = f.core.onReply(&RefusedError{Reason: TooLarge, Text: "too large"}, now)
+	case "pong":
+		s = f.core.onPingReply(member, nil, now)
+	case "unreachable":
+		s = f.core.onPingReply(member, &RefusedError{Reason: Unreachable}, now)
+	case "withdrawn":
+		s = f.core.onWithdrawal(member, now)
 	default:
-		s = f.core.onReply(&RefusedError{Reason: Failed}, now)
+		s = f.core.onReply(member, forwardReplies[what], now)
 	}
+
 	var actions []string
-	if s.sendTo != noMember {
-		actions = append(actions, fmt.Sprint("ask ", s.sendTo))
+	if s.action != sendNothing {
+		verb := map[forwardAction]string{sendPing: "ping ", sendPut: "ask ", sendRepeat: "repeat at "}[s.action]
+		actions = append(actions, fmt.Sprint(verb, s.member))
 	}
 	return s.describe(actions, s.err)
+}
+
+var forwardReplies = map[string]error{
+	"ok":      nil,
+	"full":    &RefusedError{Reason: Failed},
+	"large":   &RefusedError{Reason: TooLarge, Text: "too large"},
+	"stale":   &RefusedError{Reason: ReadFirst, Text: "read first"},
+	"unsent":  &RefusedError{Reason: Unreachable, NotSent: true},
+	"cut":     &RefusedError{Reason: Unreachable},
+	"closing": ErrClosed,
 }
 
 type timelineGet struct {

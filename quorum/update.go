@@ -2,8 +2,6 @@ package quorum
 
 import (
 	"context"
-	"errors"
-	"slices"
 
 	"cartwheel/internal/base/attempt"
 	"cartwheel/internal/data/crdt"
@@ -19,8 +17,8 @@ import (
 //   - In some cases the coordinator first reads the key, and its store merges the result before it
 //     applies the operation. The store asks for that read by refusing the update with ReadFirst.
 
-// runUpdate is like runPut for a put with an Update. It repeats the put once if the local store
-// asks for a read.
+// runUpdate is like runPut for a put with an Update. It runs the put once more if the local store
+// asks for a read, in which case no node has applied the update.
 func (c *Coordinator) runUpdate(ctx context.Context, r PutRequest, mayForward, asFallback bool) (PutResult, error) {
 	kind := attempt.Of(r.Attempt)
 	if r.RequestID == (vclock.RequestID{}) {
@@ -33,39 +31,14 @@ func (c *Coordinator) runUpdate(ctx context.Context, r PutRequest, mayForward, a
 	if !hasReason(err, ReadFirst) {
 		return result, err
 	}
-	// The error is an UnsatisfiedError if another node may have applied the update in the meantime.
-	unknown, mayBeWritten := errors.AsType[*UnsatisfiedError](err)
-	if r.Timeout = deadline - c.peers.now(); mayBeWritten {
-		kind = attempt.CertainRetry
-	}
-	result, err = c.runPut(ctx, &putOp{request: r, attempt: kind, mayForward: mayForward, asFallback: asFallback, mustRead: true})
-	if err != nil && mayBeWritten {
-		failure := afterUnknownOutcome(unknown, err)
-		return PutResult{Receipt: failure.Receipt}, failure
-	}
-	return result, err
+
+	r.Timeout = deadline - c.peers.now()
+	return c.runPut(ctx, &putOp{request: r, attempt: kind, mayForward: mayForward, asFallback: asFallback, mustRead: true})
 }
 
-// afterUnknownOutcome returns the error of an update whose second pass has failed with err. The first
-// pass has failed with first, and may have applied the update, so the outcome is unknown in any case.
-func afterUnknownOutcome(first *UnsatisfiedError, err error) *UnsatisfiedError {
-	if second, ok := errors.AsType[*UnsatisfiedError](err); ok {
-		failure := *second
-		failure.Written = true
-		return &failure
-	}
-	// err takes the place of the ReadFirst refusal, which means nothing to a client.
-	failure := *first
-	failure.Causes = append(slices.Clone(first.Causes[:len(first.Causes)-1]), err)
-	return &failure
-}
-
-// hasReason reports whether err is a refusal with the given reason, or has such a refusal as its
-// last cause.
+// hasReason reports whether err itself is a refusal with the given reason. The causes of an
+// UnsatisfiedError do not count.
 func hasReason(err error, reason Reason) bool {
-	if e, ok := err.(*UnsatisfiedError); ok && len(e.Causes) > 0 {
-		err = e.Causes[len(e.Causes)-1]
-	}
 	e, ok := err.(*RefusedError)
 	return ok && e.Reason == reason
 }

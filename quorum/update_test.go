@@ -270,14 +270,7 @@ func TestUpdateErrorsSayWhetherTheOutcomeIsUnknown(t *testing.T) {
 			})
 		}
 	}
-	t.Run("the second pass is refused", func(t *testing.T) {
-		unreachable := refusedError(Unreachable)
-		e := afterUnknownOutcome(&UnsatisfiedError{Written: true, Causes: []error{unreachable, refusedError(ReadFirst)}}, ErrOverloaded)
-		if !e.Written || !slices.Equal(e.Causes, []error{unreachable, ErrOverloaded}) {
-			t.Errorf("%#v", e)
-		}
-	})
-	// The second pass of runUpdate has written the removal, and its receipt must say so.
+	// The repeat has written the removal, and its receipt must say so.
 	runWithOwners(t, "a quorum fails after the read", func(t *testing.T, _ *testCluster, nodes []*testNode) {
 		seedSet(t, nodes[2])
 		nodes[1].links[nodes[0].index].breaks = true

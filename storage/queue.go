@@ -21,7 +21,7 @@ type Put struct {
 	// Base, if not nil, is the result of a quorum read, which the store merges before it applies
 	// Write or Update. It is the zero Object if that read has failed.
 	Base *vclock.Object
-	// InBase says that Write has already been applied to Base, although Base may no longer show that.
+	// InBase says that Write or Update has already been applied to Base, although Base may no longer show that.
 	InBase bool
 	// Sender may be nil. If it has left when the put is about to get its dot, the put fails with [sender.ErrLeft].
 	Sender sender.Sender

@@ -38,6 +38,7 @@ func (s *Store) applyUpdate(b *batch, r *batchRecord, o *op) {
 	before, history := r.record.Object, s.updateHistoryOf(o.key)
 	record, applied, err := crdt.Apply(r.record, o.update, crdt.Replica{
 		Actors: s.actors, History: history, Time: t, Now: now, MaxBytes: s.cfg.MaxValueBytes,
+		IsKnownElsewhere: o.inBase,
 	})
 	switch {
 	case err != nil:

@@ -26,6 +26,7 @@ const (
 	CapStubReads   // accepts reads that allow a stub as the reply
 
 	CapGroupedDigests // serves KindDigests
+	CapRepeatReads    // reads a majority of the owners before it stores a repeat, and reports recent writes to such a read
 	capabilityCount
 )
 

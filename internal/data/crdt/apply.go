@@ -16,6 +16,10 @@ type Replica struct {
 	Time     vclock.Time // the time of the write, which must be later than those of the record's siblings
 	Now      time.Time   // decides which siblings have expired
 	MaxBytes int64       // the limit for the encoded state
+
+	// IsKnownElsewhere says that another replica's History knows the request, and that the record includes that
+	// replica's object.
+	IsKnownElsewhere bool
 }
 
 // ShouldReadFirst reports whether the replica with the object o should catch up with the other replicas before it
@@ -47,6 +51,9 @@ func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, app
 	}
 	if known, err := v.state.isRetry(u, before.Clock, r.History); known || err != nil {
 		return record, false, err
+	}
+	if r.IsKnownElsewhere {
+		return record, false, nil
 	}
 	after = record.Put(vclock.Write{TakeLocal: true, Unmarked: true, Time: r.Time}, r.Actors)
 	s, sibling := v.state, &after.Object.Siblings[0]

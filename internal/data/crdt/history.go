@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+	"sync"
 	"time"
 
 	"cartwheel/vclock"
@@ -14,10 +15,12 @@ import (
 // within milliseconds, whereas a retry may arrive after seconds, and the other attempt of a request only after a network
 // partition has healed.
 //
-// There are two generations. When the younger generation is full, it replaces the older one. A History is not safe for
-// concurrent use.
+// There are two generations. When the younger generation is full, it replaces the older one. Only one goroutine may add to
+// a History, but others may call [KeyHistory.Knows] meanwhile.
 type History struct {
-	limit          int
+	limit int
+
+	mu             sync.Mutex
 	younger, older map[uint64]seenRequest
 }
 
@@ -41,12 +44,22 @@ type KeyHistory struct {
 // ForKey returns the history of the key with the given hash.
 func (h *History) ForKey(hash uint64) KeyHistory { return KeyHistory{h, hash} }
 
+// Knows reports whether the history remembers that the request has been applied to the object with the given clock.
+func (k KeyHistory) Knows(id vclock.RequestID, clock vclock.Clock) bool {
+	_, ok := k.recall(hashRequest(id), clock)
+	return ok
+}
+
 // recall returns a remembered request if it is a part of the object with the given clock. The object lacks a remembered
 // request if the record has since been lost or reaped.
 func (k KeyHistory) recall(request uint64, clock vclock.Clock) (seenRequest, bool) {
 	if k.history == nil {
 		return seenRequest{}, false
 	}
+
+	k.history.mu.Lock()
+	defer k.history.mu.Unlock()
+
 	seen, ok := k.history.younger[k.key^request]
 	if !ok {
 		seen, ok = k.history.older[k.key^request]
@@ -56,6 +69,9 @@ func (k KeyHistory) recall(request uint64, clock vclock.Clock) (seenRequest, boo
 
 func (k KeyHistory) remember(e *ledgerEntry) {
 	h := k.history
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
 	if len(h.younger) >= h.limit {
 		clear(h.older)
 		h.younger, h.older = h.older, h.younger

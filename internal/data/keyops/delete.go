@@ -34,7 +34,7 @@ func (op *Op) delete(ctx context.Context) error {
 		op.Context = got.Object.Context()
 	}
 	del := quorum.DeleteRequest{Key: op.Key, RequestID: op.RequestID, Attempt: op.Attempt, Room: op.Config.WriteQuota, Options: op.Options,
-		Context: op.Context, HasContext: op.HasContext || why.Has(quorum.ForDeletion),
+		Context: op.Context, HasContext: op.HasContext || why.Has(quorum.ForDeletion), HasRead: why != 0,
 		ReturnBody: w.IsIdempotentDelete()} // isOutdatedDelete needs the object.
 	op.Result.Submitted = true
 	done, err := op.deleteInSession(ctx, del)

@@ -12,14 +12,15 @@ import (
 // value that would be rejected.
 func (op *Op) put(ctx context.Context, expiry int64) error {
 	op.identifyPut()
-	state, got, err := op.precheck(ctx, op.describeWrite().ReasonsForPut())
+	why := op.describeWrite().ReasonsForPut()
+	state, got, err := op.precheck(ctx, why)
 	if err != nil {
 		return err
 	}
 	if err := op.Source.Retain(got.Object); err != nil {
 		return err
 	}
-	put := quorum.PutRequest{Context: op.Context, Expiry: expiry, ContentType: op.ContentType, Meta: op.Meta}
+	put := quorum.PutRequest{Context: op.Context, Expiry: expiry, ContentType: op.ContentType, Meta: op.Meta, HasRead: why != 0}
 	if put.Value, err = op.admitWrite(); err != nil {
 		return err
 	}

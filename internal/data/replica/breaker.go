@@ -158,6 +158,13 @@ func (b *Breaker) allowsCalls() bool {
 	return b.lanes[readLane].allowsCall() && b.lanes[writeLane].allowsCall()
 }
 
+// allowsWrites reports whether the breaker would currently allow a write.
+func (b *Breaker) allowsWrites() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.lanes[writeLane].allowsCall()
+}
+
 // trackedCall is a call in flight that a Breaker has registered.
 type trackedCall struct {
 	breaker   *Breaker

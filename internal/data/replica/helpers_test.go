@@ -38,6 +38,9 @@ func (s fakeStore) GetCached(k storage.Key) (o vclock.Object, ok bool) {
 func (s fakeStore) Applied(k storage.Key, id vclock.RequestID, o vclock.Object) bool {
 	return s.applied(k, id, o)
 }
+
+func (s fakeStore) AppliedRecently(storage.Key, vclock.RequestID, vclock.Object) bool { return false }
+
 func (s fakeStore) Put(p storage.Put)     { s.put(p) }
 func (s fakeStore) Merge(m storage.Merge) { s.merge(m) }
 

@@ -26,6 +26,8 @@ type Store interface {
 	// Applied reports whether the write with this request id has been applied to o, the object that
 	// was read under k.
 	Applied(k storage.Key, id vclock.RequestID, o vclock.Object) bool
+	// AppliedRecently is like Applied, but consults the store's memory of recent writes and updates.
+	AppliedRecently(k storage.Key, id vclock.RequestID, o vclock.Object) bool
 }
 
 // maxReads limits the number of disk reads in flight. Further reads fail with [quorum.Busy]. The
@@ -148,7 +150,13 @@ func (l *Local) readFromStore(q quorum.Read) {
 // isApplied reports whether the write that q asks about has been applied to o, the object that was
 // read under k. It returns false if q asks about no write.
 func (l *Local) isApplied(q quorum.Read, k storage.Key, o vclock.Object) bool {
-	return asksIfApplied(q) && l.store.Applied(k, q.Did, o)
+	if !asksIfApplied(q) {
+		return false
+	}
+	if q.IncludeRecent && l.store.AppliedRecently(k, q.Did, o) {
+		return true
+	}
+	return l.store.Applied(k, q.Did, o)
 }
 
 // newReadReply builds the reply to q from the object that was read. It omits the object if q asks

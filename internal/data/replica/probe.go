@@ -25,6 +25,23 @@ func (p *Remote) probe(done func(storeLag time.Duration, err error)) {
 	})
 }
 
+// Ping implements [quorum.Pinger] with a probe, which touches no disk. Any response counts, including the refusal of an
+// older node. Ping fails at once if the breaker would reject the write that follows.
+func (p *Remote) Ping(budget time.Duration, done func(error)) {
+	if !p.breaker.allowsWrites() {
+		done(p.openBreakerError())
+		return
+	}
+
+	req := transport.Request{Kind: transport.Kind(cluster.KindStoreLag), Timeout: budget, Node: p.node}
+	p.caller.Call(p.addr, req, func(resp transport.Response, err error) {
+		if err != nil {
+			err = p.responseError(resp, err)
+		}
+		done(err)
+	})
+}
+
 func (s *Server) serveProbe(_ transport.Peer, _ transport.Request, reply func(transport.Response)) {
 	reply(transport.Response{Payload: binary.AppendUvarint(nil, uint64(min(s.local.meter.LatestWrite().Microseconds(), maxInt)))})
 }

@@ -23,7 +23,7 @@ func TracedView(ctx context.Context, v *quorum.View, selfName string, caller Cal
 	for i, m := range v.Ring.Members() {
 		replica := quorum.Replica(traced.Local)
 		if remote, ok := v.Replicas[i].(*Remote); ok {
-			replica = tracedRemote{tracedReplica{view: v, request: request, name: m.Name, remote: remote, caller: caller}, remote}
+			replica = tracedRemote{tracedReplica{view: v, request: request, name: m.Name, remote: remote, caller: caller}, remote, remote}
 		}
 		traced.Replicas = append(traced.Replicas, replica)
 	}
@@ -44,6 +44,7 @@ type tracedReplica struct {
 type tracedRemote struct {
 	quorum.Replica
 	quorum.PeerHealth
+	quorum.Pinger
 }
 
 // startSpan starts the span of a call, and returns the replica to call. If the member acts as a

@@ -92,7 +92,9 @@ func TestForwardRoundTrip(t *testing.T) {
 	}
 	perZone, preferred := newForwardedPut(), newForwardedPut()
 	perZone.Zone, preferred.Zone, preferred.PreferLocal = "east", "west", true
-	for _, p := range []quorum.PutRequest{newForwardedPut(), tombstone, strict, local, perZone, preferred} {
+	repeat := newForwardedPut()
+	repeat.IsRepeat = true
+	for _, p := range []quorum.PutRequest{newForwardedPut(), tombstone, strict, local, perZone, preferred, repeat} {
 		for _, want := range []bool{false, true} {
 			got, asFallback, err := decodeForward(transport.Join(encodeForward(&p, want)), time.Second)
 			if err != nil || !reflect.DeepEqual(got, p) || asFallback != want {

@@ -129,6 +129,7 @@ func TestAbandonedWriteIsForwardedLate(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := startInOrder(env, 4, `{"sloppy_quorum":false}`)
 		runAbandoned(env, nodes, nodes[3], nodes[1], 300*time.Millisecond, func() func() {
+			hearOwners(nodes[3])
 			env.Net.Cut(nodes[3].Host(), nodes[0].Host())
 			return func() {
 				time.Sleep(time.Second) // A forwarded write can outlive its client by one lease.
@@ -146,6 +147,7 @@ func TestForwardedWriteExpiresDuringASuspend(t *testing.T) {
 		nodes, c := startInOrder(env, 4, `{"allow_mult":false}`, clocks.Attach), plainCase("/buckets/b/keys/k?r=1&w=1&dw=1")
 		c.first.wantSuccess(nodes[3])
 		time.Sleep(15 * time.Second) // The nodes forget the slow calls of their start.
+		hearOwners(nodes[3])
 		env.Net.Pause(nodes[0].Host())
 		conn := connect(nodes[3]) // Without /v1, no read shows the node that the first owner is unresponsive.
 		fmt.Fprint(conn, "PUT /buckets/b/keys/k HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 1\r\n\r\n2")

@@ -19,6 +19,14 @@ func forwardOnce(via *nodetest.Node, path string) {
 	via.Want(http.StatusNoContent, "DELETE", "/v1"+path, "", "X-Cartwheel-Context", context)
 }
 
+// hearOwners lets a node hear from all owners of the key k, so that it forwards its next writes without a ping.
+func hearOwners(via *nodetest.Node) {
+	resp, err := via.Request("GET", "/v1/buckets/b/keys/k?r=all&pr=all", "")
+	if err != nil || resp.Status >= 500 {
+		via.Env.T.Fatalf("%s cannot read all owners: %v, %v", via.Config.Name, resp, err)
+	}
+}
+
 // One request gets two dots, because the first owner is unresponsive and the write is forwarded to
 // a second owner. The first owner comes back after the client has replaced or deleted the value.
 // The old value must not reappear.

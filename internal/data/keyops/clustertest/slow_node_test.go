@@ -157,6 +157,7 @@ func TestEarlySecondAttemptsAreLimited(t *testing.T) {
 	for call, want := range map[string]uint64{"PUT /buckets/b/keys/": 16, "PUT /buckets/lww/keys/": 0, "POST /buckets/b/counters/": 0} {
 		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 			c := startSlowCluster(env)
+			hearOwners(c.nodes[4])
 			env.Net.Pause(c.nodes[0].Host())
 			time.AfterFunc(400*time.Millisecond, func() { env.Net.Resume(c.nodes[0].Host()) })
 			if c.load(1, c.nodes[4:], slices.Repeat([]string{call}, 40)); c.secondAttempts() != want {
