@@ -102,6 +102,8 @@ type localReplica struct {
 	store *memStore
 }
 
+func (localReplica) WasHeardWithin(time.Duration) bool { return true }
+
 func (l localReplica) Mint(m Mint) {
 	l.node.checkTarget(m.Target)
 	l.store.mint(m)

@@ -264,7 +264,7 @@ func (f *forwardCore) onReply(member int, err error, now time.Duration) forwardS
 	switch {
 	case f.responded:
 		return f.afterResponse()
-	case err == nil || f.isFinal(err):
+	case f.isFinal(err):
 		return f.respondWith(f.withUnknownOutcome(err))
 	}
 
@@ -370,9 +370,9 @@ func (f *forwardCore) respondWith(err error) forwardStep {
 	return s
 }
 
-// isFinal reports whether a candidate's error should be returned to the client instead of trying
-// the next candidate. A permanent refusal such as TooLarge implies that nothing was written, so it
-// is final only if no other candidate may have applied the write.
+// isFinal reports whether a candidate's result should be returned to the client instead of trying
+// the next candidate, as a success always is. A permanent refusal such as TooLarge implies that nothing
+// was written, so it is final only if no other candidate may have applied the write.
 func (f *forwardCore) isFinal(err error) bool {
 	// For example, n1 has not responded and may have stored the write. If n2 now reports TooLarge,
 	// returning that error would wrongly tell the client that nothing was written.

@@ -11,12 +11,9 @@ import (
 // owners fail at once, the puts that start within this time can fail like those in flight.
 const justHeard = 10 * time.Millisecond
 
-// needsPing reports whether the member must respond to a ping before it gets a forwarded put.
+// needsPing reports whether the member must respond to a ping before it gets a forwarded put. The
+// local replica is no Pinger.
 func (r *route) needsPing(member int) bool {
-	if member == r.view.Self {
-		return false
-	}
-
 	peer, ok := r.view.Replicas[member].(Pinger)
 	return ok && !peer.WasHeardWithin(justHeard)
 }

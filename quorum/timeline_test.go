@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/lag"
 	"cartwheel/vclock"
 )
 
@@ -152,7 +153,7 @@ func newTimelineCore(t *testing.T, line string) timelineCore {
 			owners = int(parseLevel(t, v))
 		case "self":
 			self = int(parseLevel(t, v))
-		case "strict", "has-read":
+		case "strict", "has-read", "watched":
 			lists[name] = []int{0}
 		default:
 			rest = append(rest, w)
@@ -207,6 +208,9 @@ func newTimelineCore(t *testing.T, line string) timelineCore {
 	case "forward":
 		view.Self = noMember // this node is not a member
 		f := &timelineForward{core: forwardCore{route: at, quorums: write, timeout: o.Timeout, deadline: o.Timeout}}
+		if lists["watched"] != nil {
+			view.Lag = slices.Repeat(lag.Members{new(lag.Meter)}, members)
+		}
 		f.core.prefersHeard = lists["has-read"] != nil
 		f.core.orderCandidates(o.Sloppy && write.pw == 0)
 		return f

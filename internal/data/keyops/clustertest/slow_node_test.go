@@ -167,6 +167,22 @@ func TestEarlySecondAttemptsAreLimited(t *testing.T) {
 	}
 }
 
+// An owner that has only been pinged does not have the write, so any kind of write can move on early.
+func TestWritesMoveOnFromAnUnansweredPing(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		c := startSlowCluster(env)
+		env.Net.Pause(c.nodes[0].Host())
+		defer env.Net.Resume(c.nodes[0].Host())
+
+		calls := slices.Repeat([]string{"PUT /buckets/lww/keys/", "POST /buckets/b/counters/"}, 20)
+		c.wantWithin(70*time.Millisecond, "at the start of the fault", c.load(1, c.nodes[4:], calls))
+		if n := c.secondAttempts(); n > 0 {
+			t.Errorf("the writes got %d second attempts", n)
+		}
+	})
+}
+
 // A node wakes up with the first attempt of a write that only another zone knows. Its own zone has a later write.
 func TestLateFirstAttemptInAnotherZone(t *testing.T) {
 	longtest.Heavy(t)

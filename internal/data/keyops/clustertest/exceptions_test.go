@@ -1,0 +1,168 @@
+package clustertest
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/longtest"
+	"cartwheel/internal/testkit/nodetest"
+)
+
+// Each of these tests stages one exception from docs/concepts/guarantees.md, and shows what avoids it. If an
+// exception no longer occurs, remove its row from that page.
+
+func TestRetryWithoutAnIDIsASecondWrite(t *testing.T) {
+	longtest.Heavy(t)
+	runOnFiveNodes(t, "a put and an increment", func(_ *testing.T, c *stagedCluster) {
+		call{"PUT", plainKey, "1"}.wantSuccess(c.forwarder)
+		call{"PUT", plainKey, "2"}.wantSuccess(c.other)
+		call{"PUT", plainKey, "1"}.wantSuccess(c.forwarder)
+		c.wantValues(c.other, plainKey, "1")
+
+		call{"POST", counterKey, "5"}.wantSuccess(c.forwarder)
+		call{"POST", counterKey, "5"}.wantSuccess(c.forwarder)
+		c.wantValues(c.other, counterKey, "10")
+	})
+}
+
+func TestForwardedWriteOutlivesItsClientByOneLease(t *testing.T) {
+	longtest.Heavy(t)
+	for name, test := range map[string]struct {
+		header string
+		delay  time.Duration
+		want   string
+	}{
+		"within the lease":  {"", 0, "1"},
+		"after the lease":   {"", time.Second, "2"},
+		"with a request id": {fmt.Sprintf("X-Cartwheel-Request-Id: %032x\r\n", 1), 0, "2"},
+	} {
+		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
+			conn := connect(c.forwarder)
+			hearOwners(c.forwarder)
+			c.Net.Cut(c.forwarder.Host(), c.owners[0].Host())
+
+			_, err := fmt.Fprintf(conn, "PUT %s HTTP/1.1\r\nHost: localhost\r\n%sContent-Type: application/json\r\nContent-Length: 1\r\n\r\n1",
+				lwwKey, test.header)
+			nodetest.Must(t, err)
+			time.Sleep(300 * time.Millisecond)
+			nodetest.Must(t, conn.Close())
+
+			c.other.Want(204, "PUT", lwwKey, "1", numberedAttempt(1, 2)...)
+			call{"PUT", lwwKey, "2"}.wantSuccess(c.other)
+
+			time.Sleep(test.delay)
+			c.Net.HealAll()
+			c.wantAfterRepair(lwwKey, test.want)
+		})
+	}
+}
+
+// A key remembers 16 first attempts. The owners remember more, until they restart.
+func TestRetryOfAForgottenIDIsASecondWrite(t *testing.T) {
+	longtest.Heavy(t)
+	for laterWrites, want := range map[int]string{15: "3", 16: "1"} {
+		runOnFiveNodes(t, fmt.Sprint(laterWrites+1, " later writes"), func(_ *testing.T, c *stagedCluster) {
+			c.other.Want(204, "PUT", "/v1"+plainKey, "1", numberedAttempt(1, 1)...)
+			c.overwrite(c.other, plainKey, "&w=all", laterWrites, 1)
+
+			for i, owner := range c.owners {
+				owner.Stop()
+				c.Restart(c.nodes, i)
+			}
+			c.AwaitUp(c.nodes...)
+			c.AwaitSettled(c.nodes...)
+
+			c.owners[0].Want(204, "PUT", "/v1"+plainKey, "1", numberedAttempt(1, 2)...)
+			c.wantValues(c.owners[0], plainKey, want)
+		})
+	}
+}
+
+// The first owner is isolated with the only copy of the first attempt. The repeat is replaced on the other side.
+func TestIsolatedCopyReturnsAfter64Retries(t *testing.T) {
+	longtest.Heavy(t)
+	for name, test := range map[string]struct {
+		path            string
+		writes, attempt int
+		want            string
+	}{
+		"100 first attempts":             {plainKey, 100, 1, "3"},
+		"63 retries":                     {plainKey, 63, 2, "3"},
+		"64 retries":                     {plainKey, 64, 2, "1,3"},
+		"64 retries and last-write-wins": {lwwKey, 64, 2, "3"},
+	} {
+		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
+			status := c.forwardDuring(func() {
+				c.separate(c.nodes[1:4], c.owners[0])
+				c.Net.Cut(c.owners[0].Host(), c.forwarder.Host())
+			}, call{"PUT", test.path, "1"})
+			c.separate(c.owners[:1], c.forwarder)
+
+			if got := status(); got != 204 {
+				t.Fatalf("the repeat got status %d", got)
+			}
+			c.overwrite(c.owners[1], test.path, "", test.writes, test.attempt)
+
+			c.wantAfterRepair(test.path, test.want)
+		})
+	}
+}
+
+// The first attempt is read and replaced on the small side of a partition, before the large side repeats it.
+func TestRepeatMissesAnAttemptOnTheSmallSide(t *testing.T) {
+	longtest.Heavy(t)
+	for name, test := range map[string]struct {
+		path   string
+		writes int
+		want   string
+	}{
+		"a quiet key":                    {lwwKey, 15, "3"},
+		"a busy key":                     {plainKey, 16, "1,3"},
+		"a busy key and last-write-wins": {lwwKey, 16, "1"},
+	} {
+		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
+			smallSide := []*nodetest.Node{c.owners[0], c.other}
+			status := c.forwardDuring(func() {
+				c.separate(smallSide, c.owners[1:]...)
+				c.holdReplies()
+			}, call{"PUT", test.path, "1"})
+			c.separate(smallSide, c.forwarder)
+
+			c.overwrite(c.owners[0], test.path, "&w=1&dw=1", test.writes, 1)
+			c.Net.Heal(c.owners[1].Host(), c.forwarder.Host())
+			if got := status(); got != 204 {
+				t.Fatalf("the repeat got status %d", got)
+			}
+
+			// With pw=2, the small side would not have acknowledged the writes that are now at risk.
+			c.owners[0].Want(503, "PUT", "/v1"+test.path+"-strict?pw=2", "1")
+
+			c.wantAfterRepair(test.path, test.want)
+		})
+	}
+}
+
+func TestRetryInAnotherZoneMissesItsFirstAttempt(t *testing.T) {
+	longtest.Heavy(t)
+	for name, test := range map[string]struct {
+		retryAt int
+		want    string
+	}{"the same zone": {1, "3"}, "another zone": {3, "1"}} {
+		t.Run(name, func(t *testing.T) {
+			nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) {
+				nodes := env.StartDataCentres([]string{"a", "b"})
+				c := &stagedCluster{Env: env, nodes: nodes, owners: nodes}
+				nodes[0].SetProps(204, "lww", `{"allow_mult":false}`)
+				env.AwaitMetadata(nodes)
+				env.CutApart(nodes[:3], nodes[3:])
+
+				nodes[0].Want(204, "PUT", lwwKey, "1", numberedAttempt(1, 1)...)
+				c.overwrite(nodes[0], lwwKey, "", 16, 1)
+				nodes[test.retryAt].Want(204, "PUT", lwwKey, "1", numberedAttempt(1, 2)...)
+
+				c.wantAfterRepair(lwwKey, test.want)
+			})
+		})
+	}
+}
