@@ -33,7 +33,7 @@ func TestV1ResponsesMustBeRevalidated(t *testing.T) {
 				return r
 			}
 			for status, paths := range map[int][]string{
-				200: {v1Key + "?format=json", counter + "k", "/v1/buckets", "/v1/buckets/b/keys", "/v1/buckets/b/keys?keys=stream",
+				200: {v1Key, counter + "k", "/v1/buckets", "/v1/buckets/b/keys", "/v1/buckets/b/keys?keys=stream",
 					"/v1/buckets/b/keys?values=true", "/v1/buckets/b/props", "/v1/types"},
 				301: {"/v1/types/default/buckets/b/datatypes/k"},
 				404: {v1Key + "/missing", counter + "missing", "/v1/buckets/b/counters/missing", "/v1/types/missing/buckets"},
@@ -48,4 +48,24 @@ func TestV1ResponsesMustBeRevalidated(t *testing.T) {
 			get(v1Key, condition, 200)
 		})
 	}
+}
+
+// A 304 replaces only the headers of a cached response, and another cluster assigns the same versions again.
+func TestCachesStoreOnlyWhatTheyCanRevalidate(t *testing.T) {
+	inBothAPIs(t, func(t *testing.T, prefix string) {
+		ordinary := NewCluster(t).NewAPI(t)
+		Put(t, ordinary, KeyPath, "v")
+		registers := NewRegisterAPI(t).API
+		Put(t, registers, ConsistentKey, "v")
+
+		for path, a := range map[string]*API{KeyPath + "?format=json": ordinary, ConsistentKey: registers, ConsistentKey + "?format=json": registers} {
+			for _, headers := range [][]string{nil, {"X-Cartwheel-Session", "new"}} {
+				read := WantResponse(t, Do(a, "GET", prefix+path, "", headers...), 200, "-")
+				if got := read.Header.Get("Cache-Control"); got != "no-store" {
+					t.Errorf("%s with the headers %q has Cache-Control %q, want no-store", path, headers, got)
+				}
+				WantResponse(t, Do(a, "GET", prefix+path, "", "If-None-Match", ETagOf(read)), 304, "")
+			}
+		}
+	})
 }

@@ -41,7 +41,8 @@ func getObject(q *Request) *web.Error {
 		q.Resolve = props.ResolveSiblings
 	}
 	if q.Kind != keyops.OrdinaryType {
-		c.Header()["Cache-Control"] = []string{"no-cache"} // A browser could otherwise reuse the response for a later read.
+		// The ETag is the version, which another cluster at the same address also assigns, so a cache could not revalidate it.
+		c.Header()["Cache-Control"] = []string{"no-store"}
 		r = withQuotedVersions(r)
 	}
 	if e := q.runSingle(); e != nil {
@@ -106,6 +107,7 @@ func (g *Group) sendReadResponse(c *web.Context, r *http.Request, v *keyops.View
 	case status == http.StatusNotModified:
 		h := web.NewHeaders(c)
 		h.SetReceipt(v.Receipt)
+		h.Set("X-Riak-Vclock", v.Context) // A cache must replace its context, which a restore can change under the same ETag.
 		h.Set("ETag", cmp.Or(validators.gzipETag, etag))
 		h.Set("Vary", "Accept-Encoding")
 		c.Send(status)

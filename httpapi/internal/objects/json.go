@@ -75,7 +75,8 @@ func (q *Request) sendObjectJSON(status int) *web.Error {
 func setObjectJSONHeaders(c *web.Context, v *keyops.View) {
 	h := web.NewHeaders(c)
 	h.SetReceipt(v.Receipt)
-	h.Set("Cache-Control", "no-cache")
+	// The context can change under the same ETag, and a 304 could not replace the context in a cached body.
+	h.Set("Cache-Control", "no-store")
 	if v.Context != "" {
 		h.Set("X-Riak-Vclock", v.Context)
 	}

@@ -99,7 +99,7 @@ func TestJSONConditions(t *testing.T) {
 	Put(t, a, KeyPath, "v")
 	r := Do(a, "GET", jsonKeyPath, "")
 	doc := wantDocument(t, r, 200, 200)
-	if ETagOf(r) != "W/"+doc.ETag || r.Header.Get("Cache-Control") != "no-cache" {
+	if ETagOf(r) != "W/"+doc.ETag || r.Header.Get("Cache-Control") != "no-store" {
 		t.Errorf("the headers are %v for the tag %s", r.Header, doc.ETag)
 	}
 	WantResponse(t, Do(a, "GET", jsonKeyPath, "", "If-None-Match", ETagOf(r)), 304, "")

@@ -294,7 +294,7 @@ func TestConditionalRequests(t *testing.T) {
 	read := Do(a, "GET", KeyPath, "")
 	etag, context := ETagOf(read), read.Header.Get("X-Riak-Vclock")
 	r := WantResponse(t, Do(a, "GET", KeyPath, "", "If-None-Match", etag), 304, "")
-	if ETagOf(r) != etag || r.Header.Get("Content-Type") != "" || r.Header.Get("X-Riak-Vclock") != "" {
+	if ETagOf(r) != etag || r.Header.Get("Content-Type") != "" || r.Header.Get("X-Riak-Vclock") != context {
 		t.Errorf("304: %v", r.Header)
 	}
 	WantResponse(t, Do(a, "GET", KeyPath, "", "If-Match", `"other"`), 412, "-")
