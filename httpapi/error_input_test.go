@@ -112,7 +112,7 @@ func TestV1ErrorsHaveTheirOwnWording(t *testing.T) {
 		{"GET /buckets/b/keys?keys=a,b", "", "", `^keys query parameter must be [^;]*; to read several keys .*/batch$`},
 		{"GET /buckets/b/keys?key=a&key=b", "", "", `/v1/buckets/BUCKET/batch`},
 		{"POST /buckets/b/incr/k", "", "", `To count, POST \S+ to /v1/types/counters/`},
-		{"DELETE /buckets/b/keys?prefix=a", "", "", `DELETE /v1/buckets/BUCKET\?confirm=BUCKET&prefix=PREFIX`},
+		{"DELETE /buckets/b/keys?prefix=a", "", "", `DELETE /v1/buckets/BUCKET/keys\?prefix=PREFIX&confirm=BUCKET`},
 		{"GET " + KeyPath + "?guess", "", "", `Its main parameters are r, timeout, consistency, resolve, format;`},
 	} {
 		method, target, _ := strings.Cut(test.request, " ")

@@ -292,6 +292,22 @@ paths:
         "414": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
     head: {operationId: headKeys, tags: [lists], summary: Get the headers of a key list without listing any keys., parameters: *keyList, responses: *listAnswers}
+    delete:
+      operationId: dropPrefix
+      tags: [objects]
+      summary: Delete the keys with a prefix.
+      description: |
+        This request works like a DELETE of the bucket, and needs the same permission, but it returns 400 if the prefix is
+        missing or empty, or if the request has a body. It is complete only if the last line of the response has `done`.
+      parameters: &dropPrefix
+        - {name: prefix, in: query, required: true, description: "The start of the keys. An unescaped `+` returns 400, so encode a space as `%20`.", schema: {type: string, minLength: 1, maxLength: 4096}}
+        - &dropBefore {name: before, in: query, description: Keys that were written after this time are kept. The default is the current time., schema: {type: string, format: date-time}}
+        - &dropConfirm {name: confirm, in: query, required: true, description: "The name of the bucket, repeated as a confirmation.", schema: {type: string}}
+      responses:
+        "200": {$ref: "#/components/responses/Drop"}
+        "400": {$ref: "#/components/responses/Error"}
+        "414": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
     post:
       operationId: storeObject
       tags: [objects]
@@ -348,6 +364,17 @@ paths:
         "414": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
     head: {operationId: headTypedKeys, tags: [lists], summary: Get the headers of a key list without listing any keys., parameters: *keyList, responses: *typedListAnswers}
+    delete:
+      operationId: dropPrefixTyped
+      tags: [objects]
+      summary: Delete the keys with a prefix in a typed bucket.
+      parameters: *dropPrefix
+      responses:
+        "200": {$ref: "#/components/responses/Drop"}
+        "400": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "414": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
     post:
       operationId: storeTypedObject
       tags: [objects]
@@ -895,10 +922,11 @@ paths:
         The drop keeps the bucket's properties and any keys that were written after `before`. It stops if the client
         disconnects, and it is complete only if the last line of the response has `done`. To resume an incomplete drop,
         repeat the request on any node with the `before` value from any line of the response.
+        A body that contains `prefix` or `before` returns 400.
       parameters: &drop
-        - {name: confirm, in: query, required: true, description: "The name of the bucket, repeated as a confirmation.", schema: {type: string}}
+        - *dropConfirm
         - {name: prefix, in: query, description: Delete only the keys that start with this prefix., schema: {type: string, minLength: 1, maxLength: 4096}}
-        - {name: before, in: query, description: Keys that were written after this time are kept. The default is the current time., schema: {type: string, format: date-time}}
+        - *dropBefore
       responses:
         "200": {$ref: "#/components/responses/Drop"}
         "400": {$ref: "#/components/responses/Error"}
@@ -1419,7 +1447,7 @@ components:
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
-        Cache-Control: {description: "Set to `no-cache` below /v1, with `format=json`, and on reads in a session or a consistent bucket type.", schema: {type: string}}
+        Cache-Control: {description: "Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache` below /v1 and on reads in a session.", schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
@@ -1452,7 +1480,7 @@ components:
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
-        Cache-Control: {description: "Set to `no-cache` below /v1, with `format=json`, and on reads in a session or a consistent bucket type.", schema: {type: string}}
+        Cache-Control: {description: "Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache` below /v1 and on reads in a session.", schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
     NotFound:
       description: The key, the vtag or the bucket type does not exist.
@@ -1508,7 +1536,7 @@ components:
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
-        Cache-Control: {description: "Set to `no-cache` below /v1, with `format=json`, and on reads in a session or a consistent bucket type.", schema: {type: string}}
+        Cache-Control: {description: "Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache` below /v1 and on reads in a session.", schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
@@ -1666,6 +1694,7 @@ components:
             additionalProperties: false
             properties:
               before: {type: string, format: date-time}
+              prefix: {type: string, description: The prefix as the node has decoded it. A drop of all keys has none.}
               total: {type: integer, description: The number of keys when the drop started. It is 0 until the keys have been counted.}
               dropped: {type: integer}
               kept: {type: integer, description: The number of keys that were kept because they were written after `before`.}

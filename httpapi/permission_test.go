@@ -43,6 +43,7 @@ var routePermissions = map[[len(callers)]int][]string{
 	},
 	{401, 403, 403, served, 403, served}: {
 		"PUT /buckets/{bucket}/props", "DELETE /buckets/{bucket}/props", "DELETE /buckets/{bucket}", "PUT /riak/{bucket}",
+		"DELETE /buckets/{bucket}/keys",
 	},
 	{401, 403, 403, served, 403, 403}: {
 		"PUT /types/{type}/props", "GET /backup", "POST /restore", "POST /cluster/scrub", "POST /cluster/change",

@@ -40,6 +40,15 @@ func (d *apiDriver) checkBucketDrops() {
 		d.send(404, "GET", root+"/keys/%FF%2F", "")
 	}
 	d.send(404, "DELETE", "/types/U/buckets/gone?confirm=gone", "")
+
+	const byPrefix = "/keys?prefix=a&confirm=gone"
+	for _, root := range []string{"/buckets/gone", "/types/T/buckets/gone"} {
+		d.send(400, "DELETE", root+"/keys?confirm=gone", "")
+		d.send(414, "DELETE", root+longName+byPrefix, "")
+		d.sendTo(d.unready, 503, "DELETE", inDefaultType(root)+byPrefix, "")
+		nodetest.WantContains(d.t, d.send(200, "DELETE", root+byPrefix, ""), `"prefix":"a"`)
+	}
+	d.send(404, "DELETE", "/types/U/buckets/gone"+byPrefix, "")
 }
 
 // checkDataLoss covers the routes for data-loss reports.

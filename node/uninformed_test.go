@@ -184,6 +184,8 @@ func (r needleRequest) sendTo(m *nodetest.Node) (path string, resp nodetest.Resp
 		path += "?keys=true"
 	case r.method == "DELETE" && last == "{bucket}":
 		path += "?confirm=needle"
+	case r.method == "DELETE" && last == "keys":
+		path += "?prefix=n&confirm=needle"
 	case last == "batch":
 		body, headers = `{"op":"get","key":"needle"}`, nodetest.AsBatch
 	case strings.Contains(path, "/datatypes"):

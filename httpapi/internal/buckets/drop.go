@@ -53,10 +53,12 @@ type Background struct {
 	Wait         func(ctx context.Context, n int) error // blocks until the repair throttle allows n more replicas
 }
 
-// addDropRoute adds the route that drops a bucket. A drop counts as a list, both in the metrics and
+// addDropRoutes adds the routes that drop a bucket or a prefix. A drop counts as a list, both in the metrics and
 // for the limit maxLists.
-func (g *Group) addDropRoute(rt *web.Router) {
+func (g *Group) addDropRoutes(rt *web.Router) {
 	rt.AddTyped(web.Route{Method: http.MethodDelete, Path: "/buckets/{bucket}", Handler: g.dropBucket,
+		Op: web.OpList, Permission: web.AdminBucket, V1Params: dropParams})
+	rt.AddTyped(web.Route{Method: http.MethodDelete, Path: "/buckets/{bucket}/keys", Handler: g.dropPrefix,
 		Op: web.OpList, Permission: web.AdminBucket, V1Params: dropParams})
 }
 
@@ -79,6 +81,7 @@ type drop struct {
 // dropProgress is one line of a drop's response. The last line has Done or Error set.
 type dropProgress struct {
 	Before  time.Time `json:"before"`
+	Prefix  string    `json:"prefix,omitempty"`
 	Total   int64     `json:"total"`
 	Dropped int64     `json:"dropped"`
 	Kept    int64     `json:"kept"`
@@ -87,10 +90,10 @@ type dropProgress struct {
 	Code    string    `json:"code,omitempty"`
 }
 
-// dropBucket serves DELETE of a bucket: it deletes the bucket's keys, and streams the progress. The
+// serveDrop deletes the keys that the query selects, and streams the progress. The
 // bucket's properties remain. The drop stops if the client disconnects, and is rejected with 503 if
 // maxLists lists and drops are already in flight.
-func (g *Group) dropBucket(c *web.Context, r *http.Request) *web.Error {
+func (g *Group) serveDrop(c *web.Context, r *http.Request) *web.Error {
 	d, e := g.newDrop(c, r)
 	if e != nil {
 		return e
@@ -155,8 +158,7 @@ func (g *Group) newDrop(c *web.Context, r *http.Request) (*drop, *web.Error) {
 		}
 	}
 	d := &drop{group: g, bucket: bucket, prefix: q.Get("prefix"), before: vclock.TimeOf(time.Now()).Wall()}
-	// An empty prefix is probably an unset variable, and would select the whole bucket.
-	if q.Has("prefix") && (d.prefix == "" || len(d.prefix) > web.MaxNameBytes || len(q["prefix"]) > 1) {
+	if q.Has("prefix") && !hasValidPrefix(q) {
 		return nil, web.BadRequest(web.BadParameter, fmt.Sprintf("prefix query parameter must be given once, with 1 to %d bytes; "+
 			"omit it only to delete all keys in the bucket", web.MaxNameBytes))
 	}
@@ -191,7 +193,7 @@ func (d *drop) checkReady() error {
 }
 
 func (d *drop) currentProgress() dropProgress {
-	return dropProgress{Before: d.before, Total: d.total.Load(), Dropped: d.dropped.Load(), Kept: d.kept.Load()}
+	return dropProgress{Before: d.before, Prefix: d.prefix, Total: d.total.Load(), Dropped: d.dropped.Load(), Kept: d.kept.Load()}
 }
 
 // send sends the progress to the client as one line of JSON, and flushes it.

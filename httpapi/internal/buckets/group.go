@@ -83,7 +83,7 @@ var (
 func (g *Group) RegisterRoutes(rt *web.Router) {
 	g.router = rt
 	g.addListRoutes(rt)
-	g.addDropRoute(rt)
+	g.addDropRoutes(rt)
 	g.addPropsRoutes(rt)
 }
 

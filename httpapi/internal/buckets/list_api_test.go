@@ -107,10 +107,13 @@ func TestInvalidListRequests(t *testing.T) {
 			t.Errorf("HEAD %s: %v", path, r.Header)
 		}
 	}
-	for path, allow := range map[string]string{"/buckets/b/keys": "HEAD, GET, POST", "/buckets": "HEAD, GET", "/riak": "HEAD, GET", "/riak/b": "HEAD, GET, POST, PUT"} {
+	for path, allow := range map[string]string{"/buckets": "HEAD, GET", "/riak": "HEAD, GET", "/riak/b": "HEAD, GET, POST, PUT"} {
 		if r := WantResponse(t, Do(a, "DELETE", path, ""), 405, "-"); r.Header.Get("Allow") != allow {
 			t.Errorf("%s: Allow %q", path, r.Header.Get("Allow"))
 		}
+	}
+	if r := WantResponse(t, Do(a, "PUT", "/buckets/b/keys", ""), 405, "-"); r.Header.Get("Allow") != "HEAD, GET, POST, DELETE" {
+		t.Errorf("the list of keys allows %q", r.Header.Get("Allow"))
 	}
 }
 

@@ -14,8 +14,10 @@ func (c *Context) serveNotFound(r *http.Request) {
 const (
 	noSuchResource = "there is no such resource"
 	// BatchAdvice completes the error of a request below V1Prefix that seems to ask for several keys.
-	BatchAdvice  = `to read several keys in one request, POST a line such as {"op":"get","key":"a"} for each key to /v1/buckets/BUCKET/batch.`
-	prefixAdvice = "to delete the keys with a prefix, send DELETE /v1/buckets/BUCKET?confirm=BUCKET&prefix=PREFIX."
+	BatchAdvice = `to read several keys in one request, POST a line such as {"op":"get","key":"a"} for each key to /v1/buckets/BUCKET/batch.`
+	// PrefixAdvice completes the error of a request that seems to delete several keys. The confirmation comes last, so that
+	// a URL which a shell or a "#" has cut short is refused.
+	PrefixAdvice = "to delete the keys with a prefix, send DELETE /v1/buckets/BUCKET/keys?prefix=PREFIX&confirm=BUCKET."
 	v1Routes     = `; values are at /v1/buckets/BUCKET/keys/KEY. To count, POST {"increment":1} to /v1/types/counters/buckets/BUCKET/datatypes/KEY; ` +
 		`for a set, POST {"add":"x"} to /v1/types/sets/buckets/BUCKET/datatypes/KEY; ` + BatchAdvice +
 		" A bucket also has .../props, .../index and .../changes. All routes are in /v1/openapi.yaml."
@@ -25,7 +27,7 @@ const (
 func methodAdvice(path string) string {
 	if strings.HasSuffix(path, "/buckets") || strings.HasSuffix(path, "/buckets/{bucket}") || strings.HasSuffix(path, "/keys") {
 		return "A bucket exists once it has a value. Its values are at /v1/buckets/BUCKET/keys/KEY, its list of keys is at .../keys, " +
-			"and its properties are at .../props; " + prefixAdvice + " Without a prefix, that request deletes all keys.\n"
+			"and its properties are at .../props; " + PrefixAdvice + " DELETE /v1/buckets/BUCKET?confirm=BUCKET deletes all keys.\n"
 	}
 	return ""
 }
@@ -49,6 +51,9 @@ func explainNotFound(path string, v1 bool) (status int, text string) {
 		return http.StatusNotImplemented, "search is not supported"
 	case strings.HasPrefix(s[0], "health"), s[0] == "status", s[0] == "ready":
 		return http.StatusNotFound, noSuchResource + "; /readyz says whether this node serves requests, and " + root + "/cluster has the health of the cluster"
+	case s[0] == "version", s[0] == "members", s[0] == "nodes", s[0] == "cluster":
+		return http.StatusNotFound, noSuchResource + "; " + root + "/cluster has this node's version and the members of the cluster, and " +
+			root + "/openapi.yaml describes all routes"
 	case isBelowBucket && s[0] == "buckets" && s[2] == "index":
 		return http.StatusBadRequest, "an index query needs one term or two, as in " + root + "/buckets/BUCKET/index/FIELD/TERM and .../FIELD/FROM/TO; " +
 			"a term must not be empty, and a slash in a term must be encoded as %2F"

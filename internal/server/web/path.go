@@ -38,6 +38,37 @@ func withCanonicalPath(r *http.Request) (*http.Request, error) {
 	return &c, nil
 }
 
+// checkSlashesAroundKey looks for the slashes next to a key that withCanonicalPath would remove, which an unset variable
+// leaves behind. It warns that "keys/dir/" and "keys//dir" name the key "dir". It refuses a DELETE of "keys/", which is meant
+// for one key, and must not reach the route that deletes many keys or ask for that route's permission.
+func (c *Context) checkSlashesAroundKey(r *http.Request) *Error {
+	raw := cmp.Or(r.URL.RawPath, r.URL.Path)
+	endsInSlash := strings.HasSuffix(raw, "/")
+	if !endsInSlash && !strings.Contains(raw, "//") {
+		return nil
+	}
+
+	for _, t := range c.router.keyTemplates {
+		given, ok := t.cutBeforeKey(raw)
+		if !ok {
+			continue
+		}
+
+		key := strings.Trim(given, "/")
+		lacksKey := key == "" && endsInSlash && t[len(t)-2] == "keys"
+		if lacksKey && r.Method == http.MethodDelete {
+			return BadRequest(BadPath, `the key after "keys/" is empty, so nothing was deleted; `+PrefixAdvice)
+		}
+
+		isOneSegment := key != "" && !strings.Contains(key, "/")
+		if isOneSegment && key != given {
+			c.Warn("The path " + quoteInput(given) + " names the key " + quoteInput(key) + "; " +
+				"if a slash belongs to the key, write it as %2F, and make sure that no proxy decodes it.")
+		}
+	}
+	return nil
+}
+
 // joinKeySegments makes the rest of a path one key, by escaping its slashes in u. It applies to the routes that end in a key,
 // and only if the key has several non-empty segments, so "keys/dir/" still names the key "dir".
 func (rt *Router) joinKeySegments(method string, u *url.URL) *Error {

@@ -108,6 +108,10 @@ func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer c.endSpan(span, r.Method)
 	}
 	c.warnPlusInPath(r.URL)
+	if e := c.checkSlashesAroundKey(r); e != nil {
+		c.SendError(e)
+		return
+	}
 	if c.V1 { // The URL is a copy, which may be modified.
 		if e := rt.joinKeySegments(r.Method, r.URL); e != nil {
 			c.SendError(e)

@@ -81,6 +81,11 @@ func renameHeader(name, from, to string) (renamed string, ok bool) {
 // a write with a misspelled context would replace values that the client has not read.
 func translateRequestHeaders(r *http.Request) *Error {
 	given := r.Header
+	hasValue := r.Method == http.MethodPut || r.Method == http.MethodPost
+	if hasValue && len(given["X-Amz-Copy-Source"]) > 0 { // The empty body of S3's copy request would replace the value.
+		return BadRequest(BadHeader, "the header x-amz-copy-source is not supported, so nothing was written; to copy a value, GET it and PUT it")
+	}
+
 next:
 	for name, values := range given {
 		if strings.HasPrefix(name, "X-Meta-") || strings.HasPrefix(name, "X-Amz-Meta-") {

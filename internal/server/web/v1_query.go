@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"slices"
@@ -42,11 +43,41 @@ func (c *Context) translateQuery(rules *QueryRules, r *http.Request) *Error {
 		if problem != "" {
 			return BadRequest(BadParameter, problem)
 		}
-		check = queryCheck{rules: rules, asJSON: query.Has("format"), translated: query.Encode()}
+		check = queryCheck{rules: rules, asJSON: query.Has("format"), translated: query.Encode(), warnings: plusWarnings(raw)}
 		last.store(raw, check)
 	}
 	c.FormatJSON, r.URL.RawQuery = check.asJSON, check.translated
+	for _, sentence := range check.warnings {
+		c.Warn(sentence)
+	}
 	return nil
+}
+
+// plusWarnings returns a warning for each parameter that names keys and has an unescaped plus sign. Below V1Prefix, that
+// sign is literal in the path of a key, so the same text in a query selects other keys.
+func plusWarnings(rawQuery string) (warnings []string) {
+	for _, name := range [...]string{"prefix", "start"} {
+		if hasRawPlus(rawQuery, name) {
+			warnings = append(warnings, "A plus sign in the parameter "+name+" means a space; write %2B for a plus sign, or %20 for a space.")
+		}
+	}
+	return warnings
+}
+
+// HasRawPlus reports whether the client has sent an unescaped plus sign in the named parameter of r. A handler cannot see
+// that in r itself, because a translated query has plus signs for all spaces.
+func (c *Context) HasRawPlus(r *http.Request, name string) bool {
+	return hasRawPlus(cmp.Or(c.v1.original, r.URL).RawQuery, name)
+}
+
+func hasRawPlus(rawQuery, name string) bool {
+	for pair := range strings.SplitSeq(rawQuery, "&") {
+		given, value, _ := strings.Cut(pair, "=")
+		if strings.Contains(value, "+") && strings.ToLower(unescapeOrKeep(given)) == name {
+			return true
+		}
+	}
+	return false
 }
 
 // parseStrictly returns the parameters of a raw query under their names in lower case, or a message about the first mistake.
@@ -105,7 +136,7 @@ func (r *QueryRules) unusedProblem(name string, known knownParams) string {
 		return sentence + "; send If-None-Match: * to create a key, or If-Match with the ETag of a read to change it. " +
 			"These conditions are atomic only in a consistent bucket type, such as /v1/types/consistent."
 	case name == "prefix" || strings.HasPrefix(name, "recurs"):
-		return sentence + "; to read the keys with a prefix, GET /v1/buckets/BUCKET/keys?prefix=PREFIX&values=true; " + prefixAdvice
+		return sentence + "; to read the keys with a prefix, GET /v1/buckets/BUCKET/keys?prefix=PREFIX&values=true; " + PrefixAdvice
 	case name == "key" || name == "keys" || name == "ids":
 		return sentence + "; " + BatchAdvice
 	case meant != "":

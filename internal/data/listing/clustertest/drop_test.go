@@ -145,3 +145,52 @@ func TestDropOfAPrefix(t *testing.T) {
 		}
 	})
 }
+
+func TestNoSlipWidensADrop(t *testing.T) {
+	slips := []struct{ target, body, want string }{
+		{"/keys", "", "needs one prefix"},
+		{"/keys?confirm=b", "", "needs one prefix"},
+		{"/keys?prefix=&confirm=b", "", "needs one prefix"},
+		{"/keys?prefix=a&prefix=u&confirm=b", "", "prefix"},
+		{"/keys?prefix=a", "", "confirm query parameter is missing"},
+		{"/keys?prefix=a&confirm=", "", "to confirm"},
+		{"/keys?prefix=a&b/&confirm=b", "", "parameter"},
+		{"/keys?prefix=a+b/&confirm=b", "", "%2B"},
+		{"/keys?%70refix=a+b/&confirm=b", "", "%2B"},
+		{"/keys/?prefix=a&confirm=b", "", "is empty"},
+		{"/keys?confirm=b", "prefix=a", "add -G"},
+		{"/keys?prefix=a&confirm=b", "dry_run=true", "add -G"},
+		{"?confirm=b", "prefix=a", "add -G"},
+		{"?confirm=b", `{"Prefix": "a"}`, "add -G"},
+		{"?confirm=b", "--x\r\nContent-Disposition: form-data; name=\"prefix\"\r\n\r\na\r\n--x--", "add -G"},
+		{"?confirm=b", "before=1999-01-01T00:00:00Z", "add -G"},
+		{"?confirm=b", strings.Repeat(" ", 1<<17) + "prefix=a", "add -G"},
+	}
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1)[0]
+		for _, root := range []string{"/v1", "", "/v1/types/consistent"} {
+			bucket := root + "/buckets/b"
+			for _, key := range []string{"a%2Bb%2F1", "a%20b%2F1", "a%20c", "user"} {
+				m.Want(204, "PUT", bucket+"/keys/"+key, "1", nodetest.AsText...)
+			}
+			time.Sleep(time.Millisecond) // The cutoff must be later than the writes.
+
+			for _, slip := range slips {
+				nodetest.WantContains(t, m.Want(400, "DELETE", bucket+slip.target, slip.body), slip.want)
+			}
+
+			for target, prefix := range map[string]string{"/keys?prefix=a%2Bb/": "a+b/", "/keys?prefix=a%20b/": "a b/", "?prefix=a+c": "a c"} {
+				done := m.Want(200, "DELETE", bucket+target+"&confirm=b", "")
+				nodetest.WantContains(t, done, `"prefix":"`+prefix+`","total":1,"dropped":1,"kept":0,"done":true`)
+
+				warning := done.Header.Get("X-Cartwheel-Warning")
+				if want := root != "" && strings.Contains(target, "+"); strings.Contains(warning, "%2B") != want {
+					t.Errorf("%s%s has the warning %q", bucket, target, warning)
+				}
+			}
+
+			// Some HTTP libraries always send a body.
+			nodetest.WantContains(t, m.Want(200, "DELETE", bucket+"?confirm=b", "{}"), `Z","total":1,"dropped":1,"kept":0,"done":true`)
+		}
+	})
+}
