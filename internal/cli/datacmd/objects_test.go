@@ -279,3 +279,21 @@ func TestPutReportsSiblingsWithoutReadQuorum(t *testing.T) {
 	clitest.Run(t, "", "put", "b", "k", "one", "--w", "1").Expect(t, "first value", exit.OK, "")
 	clitest.Run(t, "", "put", "b", "k", "two", "--w", "1").Expect(t, "second value", exit.OK, "", "b/k now has siblings")
 }
+
+func TestPutWarnsOfSiblingsThatReadsHide(t *testing.T) {
+	f := clitest.StartFakeNode(t)
+	f.Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
+		isRead := r.Method != http.MethodPut
+		resolves := isRead && strings.HasPrefix(r.URL.Path, "/buckets/resolved/") && r.FormValue("resolve") != "siblings"
+		if resolves {
+			w.Header().Set("X-Cartwheel-Receipt", clitest.FakeReceipt+" resolved=lww")
+		}
+		return resolves
+	}
+
+	for bucket, second := range map[string]string{"identical": "one", "resolved": "two"} {
+		clitest.Run(t, "", "put", bucket, "k", "one").Expect(t, bucket, exit.OK, "")
+		clitest.Run(t, "", "put", bucket, "k", second, "--ttl", "1").
+			Expect(t, bucket, exit.OK, "", "now has siblings", "--replace", "--ttl applies only to the new sibling")
+	}
+}

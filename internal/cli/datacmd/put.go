@@ -96,7 +96,7 @@ See docs/concepts/vector-clocks.md and docs/develop/linearizable.md.`,
 				}
 				warnOfMistakenValue(cmd, key, args, value.Body)
 				if obj.Version == 0 && !opts.Replace { // A consistent type has no siblings, and the node warns if it cannot replace.
-					warnOfSiblings(cmd, c, key, obj.Receipt)
+					warnOfSiblings(cmd, c, key, obj.Receipt, value.TTL)
 				}
 				return nil
 			})
@@ -134,8 +134,9 @@ func warnOfMistakenValue(cmd *cobra.Command, key client.Key, args []string, body
 // siblingCheckTimeout limits each read with which put checks for siblings after the write.
 const siblingCheckTimeout = 2 * time.Second
 
-// hasSiblings reports whether a key has different siblings. If the bucket's read quorum is not available, which is likely after
-// a write with --w 1, it reads a single replica. It returns false if that fails too.
+// hasSiblings reports whether a key has siblings. That includes those which reads hide because they are identical or resolved,
+// since they still expire separately and count towards the limit. If the bucket's read quorum is not available, which is likely
+// after a write with --w 1, it reads a single replica. It returns false if that fails too.
 func hasSiblings(ctx context.Context, c *client.Client, key client.Key, written client.Receipt) bool {
 	var usual client.Quorum
 	if written.Zones != "" {
@@ -143,10 +144,7 @@ func hasSiblings(ctx context.Context, c *client.Client, key client.Key, written 
 	}
 	for _, quorum := range []client.Quorum{usual, {R: "1", PR: "0", NodeConfirms: "0"}} {
 		attempt, cancel := context.WithTimeout(ctx, siblingCheckTimeout)
-		obj, err := c.Head(attempt, key, client.GetOptions{Quorum: quorum})
-		if err == nil && obj.Siblings { // Only the values show whether the siblings are identical.
-			obj, err = c.Get(attempt, key, client.GetOptions{Quorum: quorum})
-		}
+		obj, err := c.Head(attempt, key, client.GetOptions{Quorum: quorum, Resolve: client.ResolveSiblings})
 		cancel()
 		if err == nil {
 			return obj.Siblings
@@ -160,10 +158,15 @@ func hasSiblings(ctx context.Context, c *client.Client, key client.Key, written 
 
 // warnOfSiblings reads the key after a successful write, and warns if it has siblings. It prints
 // nothing if the read fails.
-func warnOfSiblings(cmd *cobra.Command, c *client.Client, key client.Key, written client.Receipt) {
-	if hasSiblings(cmd.Context(), c, key, written) {
-		output.Warn(cmd.ErrOrStderr(), "cartwheel: %s now has siblings, because this write's context was missing or out of date; "+
-			`to overwrite all values, use "cartwheel put --replace", or see "cartwheel get --help"`, output.Printable(key.String()))
+func warnOfSiblings(cmd *cobra.Command, c *client.Client, key client.Key, written client.Receipt, ttl time.Duration) {
+	if !hasSiblings(cmd.Context(), c, key, written) {
+		return
+	}
+
+	output.Warn(cmd.ErrOrStderr(), "cartwheel: %s now has siblings, because this write's context was missing or out of date; "+
+		`to overwrite all values, use "cartwheel put --replace", or see "cartwheel get --help"`, output.Printable(key.String()))
+	if ttl > 0 {
+		output.Warn(cmd.ErrOrStderr(), "cartwheel: --ttl applies only to the new sibling, so the key remains until all of its siblings have expired")
 	}
 }
 

@@ -62,13 +62,15 @@ func TestCommandExplainsSurprises(t *testing.T) {
 		stderr string
 	}{
 		{"put same k v", 0, ""},
-		{"put same k v", 0, ""},
+		{"put same k v", 0, "now has siblings"},
 		{"get same k", 0, ""},
 		{"put same k w", 0, "--replace"},
 		{"get same k", 4, "--replace"},
 		{"put same k x --replace --context c", 2, "cannot be combined"},
 		{"load same FILE --replace", 0, ""},
 		{"get same k", 0, ""},
+		{"delete same k", 0, ""},
+		{"put same k v --ttl 1h", 0, ""}, // A tombstone is no reason for a warning.
 		{"load twice FILE", 0, ""},
 		{"load twice FILE", 0, ""},
 		{"get twice k", 0, ""},
