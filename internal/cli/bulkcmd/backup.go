@@ -35,9 +35,10 @@ func newBackupCmd(remote *connect.Remote) *cobra.Command {
 buckets and bucket types. The backup is written to a new directory, or to standard output with "-".
 The address of one node is enough.
 
-A successful backup contains every write that a write quorum had acknowledged when the backup
-started. Later writes may or may not be included. If a backup to a directory fails, run the same
-command again to resume it.
+A successful backup contains the writes that a majority of their key's owners had stored when the
+backup started. It can miss a write that only unreachable nodes have stored; see
+docs/concepts/guarantees.md. Later writes may or may not be included. If a backup to a directory
+fails, run the same command again to resume it.
 
 If too few owners of some partitions are up for longer than --retry-for, the backup fails. With
 --partial, the command instead saves the data that it can read, records those partitions as gaps,
@@ -84,7 +85,7 @@ never overwrites newer writes, and is safe to repeat. Buckets and bucket types t
 properties get those from the backup.
 
 Keys that were deleted after the backup stay deleted, and are listed on standard output. Use
---revive to bring them back.
+--revive to bring them back. To undo one drop, add its --bucket and --prefix.
 
 Files are verified first. If a file is corrupt, nothing is restored unless you pass --skip-damaged.
 A backup from standard input is restored up to the first corruption. For a partial backup, the
@@ -93,9 +94,18 @@ command lists the gaps and exits with code 7, even with --dry-run.
 See docs/operate/backup.md.`,
 		Example: `  cartwheel restore /backups/monday --dry-run
   cartwheel restore /backups/monday --bucket carts --revive
+  cartwheel restore /backups/monday --bucket config --prefix app/db/ --revive
   cartwheel backup - | cartwheel restore - --fast --endpoint http://other:8098`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			// An unset shell variable must not select, and possibly revive, the whole bucket.
+			if cmd.Flags().Changed("prefix") && j.Prefix == "" {
+				return exit.Usagef("--prefix is empty; omit it only to restore all keys in the bucket")
+			}
+			if j.Prefix != "" && j.Bucket == "" {
+				return exit.Usagef("--prefix needs --bucket; specify the bucket whose keys you want to restore")
+			}
+
 			out := bufio.NewWriter(cmd.OutOrStdout())
 			j.OnKey = func(outcome backup.Outcome, path string) error {
 				_, err := fmt.Fprintln(out, output.Printable(string(outcome)+" "+path))
@@ -116,6 +126,7 @@ See docs/operate/backup.md.`,
 		},
 	}
 	f := cmd.Flags()
+	cmdutil.AddPrefixFlag(f, &j.Prefix, "restore only the keys of --bucket that start with this `text`")
 	f.BoolVar(&j.Revive, "revive", false, "also restore keys that were deleted after the backup")
 	f.BoolVar(&j.DryRun, "dry-run", false, "verify the backup and report what would be restored, without writing anything")
 	f.BoolVar(&j.Fast, "fast", false, "do not throttle the restore, even if it slows down clients")

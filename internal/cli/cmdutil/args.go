@@ -45,11 +45,13 @@ func RequireSubcommand(cmd *cobra.Command, _ []string) error {
 	return exit.Usagef("%q needs one of the commands listed above", cmd.CommandPath())
 }
 
-// foreignCommands has advice for the commands of Cassandra's nodetool and of Redis that people try out of habit.
+// foreignCommands has advice for the commands of Cassandra's nodetool, of Redis, of Consul and of etcd that people try out of habit.
 var foreignCommands = map[string]string{
 	"set":          `store a value with "cartwheel put", or change a set with "cartwheel update --type sets"`,
 	"expire":       `write the value with "cartwheel put --ttl"`,
 	"repair":       `repair is automatic, and "cartwheel status" shows its progress`,
+	"member":       `use "cartwheel cluster members"`,
+	"members":      `use "cartwheel cluster members"`,
 	"decommission": `use "cartwheel cluster leave NAME"`,
 	"removenode":   `use "cartwheel cluster remove NAME"`,
 }

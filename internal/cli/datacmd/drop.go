@@ -80,7 +80,7 @@ value with which you can resume it. If a node fails, the drop continues on anoth
 	}
 	f := cmd.Flags()
 	f.StringVar(&bucket.Type, "type", "", `bucket type (default: the type "default")`)
-	f.StringVar(&prefix, "prefix", "", "delete only keys that start with this `text`")
+	cmdutil.AddPrefixFlag(f, &prefix, "delete only keys that start with this `text`")
 	f.StringVar(&before, "before", "", "delete only keys that were written before this `time` (default: now)")
 	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	cmdutil.AddJSONFlag(cmd, &asJSON)

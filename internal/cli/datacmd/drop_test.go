@@ -35,6 +35,7 @@ func TestDropOfAPrefix(t *testing.T) {
 		return clitest.Run(t, "", append([]string{"bucket", "drop", "--endpoint", server.URL}, args...)...)
 	}
 	drop("b", "--yes", "--prefix", "a+b/").Expect(t, "a resumed drop", 0, "dropped 2 keys from b with the prefix \"a+b/\"\n")
+	drop("b", "--yes", "--prefix", "a+b/", "--prefix", "a+b/").Expect(t, "one prefix twice", 0, "dropped 1 key from b with the prefix \"a+b/\"\n")
 	drop("b", "--yes", "--prefix", "").Expect(t, "an empty prefix", 2, "", "--prefix is empty")
 	drop("b", "--prefix", "a+b/").Expect(t, "no confirmation", 2, "", `all keys in b with the prefix "a+b/"`)
 	drop("old", "--yes", "--prefix", "a+b/").Expect(t, "an old node", 1, "", "newer than 0.8.0")

@@ -41,7 +41,8 @@ type Job struct {
 	// that the nodes list in their restore reports. Its calls are serialized.
 	Revive, DryRun, Fast bool
 	OnKey                func(outcome backup.Outcome, path string) error
-	SkipDamaged          bool // see [Job.Restore]
+	SkipDamaged          bool   // see [Job.Restore]
+	Prefix               string // limits a restore to the keys of Bucket that start with it
 
 	lastEndpoint atomic.Int64 // index of the endpoint that last responded
 	anyResponse  atomic.Bool  // whether any node has responded yet

@@ -162,7 +162,7 @@ func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, feed func(sub
 			"was created again also keeps its old value; for the exact state of the backup, restore into a new cluster")
 	})
 	// If feed fails, the blocks that it has already submitted are still restored.
-	feedErr := feed(func(b archive.Block) error {
+	feedErr := feed(j.filterByPrefix(requestCtx, func(b archive.Block) error {
 		requests.Go(func() error {
 			report, err := j.postRestore(requestCtx, archive.Header{Cluster: h.Cluster, Removed: h.Removed}, b)
 			if err != nil {
@@ -174,10 +174,13 @@ func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, feed func(sub
 			return j.recordReport(b, report)
 		})
 		return requestCtx.Err()
-	})
+	}))
 	requestErr := requests.Wait()
 	err = cmp.Or(context.Cause(ctx), requestErr, feedErr)
 	if err == nil && j.Bucket != "" && j.Progress().Objects == 0 {
+		if j.Prefix != "" {
+			return fmt.Errorf("the backup contains no keys with the prefix %q in the bucket %q", j.Prefix, j.Bucket)
+		}
 		return fmt.Errorf("the backup contains no objects from the bucket %q", j.Bucket)
 	}
 	return err
@@ -190,7 +193,10 @@ func (j *Job) postRestore(ctx context.Context, h archive.Header, blocks ...archi
 	if err != nil {
 		return report, err
 	}
-	query := url.Values{"revive": {strconv.FormatBool(j.Revive)}, "dry_run": {strconv.FormatBool(j.DryRun)}, "fast": {strconv.FormatBool(j.Fast)}}
+	// Properties affect the keys outside the prefix too, so properties that were reset must stay reset.
+	keepsResets := j.Prefix != "" && len(h.Properties) > 0
+	revive := j.Revive && !keepsResets
+	query := url.Values{"revive": {strconv.FormatBool(revive)}, "dry_run": {strconv.FormatBool(j.DryRun)}, "fast": {strconv.FormatBool(j.Fast)}}
 	// The timeout exceeds the node's own limit of five minutes, so that the node can report the
 	// cause.
 	err = j.sendWithRetries(ctx, request{method: http.MethodPost, path: "/restore", query: query, body: body, timeout: 6 * time.Minute, read: func(r io.Reader) error {

@@ -38,6 +38,11 @@ type Entry struct {
 	Object vclock.Object
 }
 
+// NamePrefix returns the text with which an entry's name starts exactly if its key is in the bucket and starts with keyPrefix.
+func NamePrefix(typ, bucket, keyPrefix string) string {
+	return ring.Key{Type: typ, Bucket: bucket, Key: keyPrefix}.Name()
+}
+
 // validate returns an error if the entry's name is malformed or too long, or if its object has no
 // vector clock.
 func (e Entry) validate() error {
