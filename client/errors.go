@@ -285,6 +285,9 @@ func (r *response) statusError() error {
 	}
 	err := &StatusError{Endpoint: r.endpoint, Status: r.status, Message: r.errorMessage(), Code: r.errorCode(),
 		RetryAfter: parseRetryAfter(r.header.Get("Retry-After"))}
+	if r.status == http.StatusNotFound && (err.Code == "unknown_route" || !hasNodeHeaders(r.header)) {
+		err.Message += proxyAdvice(r.path)
+	}
 	if r.status == http.StatusPreconditionFailed && r.isLinearizable() {
 		return &ConditionError{Version: r.version(), Err: err}
 	}

@@ -80,6 +80,7 @@ type call struct {
 // response is an HTTP response whose body has been read completely, unless stream is set.
 type response struct {
 	endpoint      string
+	path          string        // the escaped path of the request; empty for a stream
 	pool          *endpointPool // the given endpoints, or the members of a ring-aware client
 	endpointIndex int           // the endpoint's index in pool
 	status        int

@@ -44,7 +44,7 @@ func (c *Client) roundTrip(ctx context.Context, base string, cl call, timeout ti
 	if err := c.checkSender(ctx, base, cl, httpResp, body); err != nil {
 		return nil, err
 	}
-	resp := &response{endpoint: base, status: httpResp.StatusCode, header: httpResp.Header, body: body}
+	resp := &response{endpoint: base, path: cl.path, status: httpResp.StatusCode, header: httpResp.Header, body: body}
 	resp.mayBeCut = resp.status <= http.StatusCreated && httpResp.Close && httpResp.ContentLength < 0 && httpResp.TransferEncoding == nil
 	if resp.mayBeCut && cl.accept == acceptValues && cl.query.Has("returnbody") && !bytes.Equal(body, cl.body) {
 		return nil, fmt.Errorf("the value from %s may be truncated, because it has no Content-Length", base)

@@ -34,10 +34,10 @@ func (c *Client) checkSender(ctx context.Context, base string, cl call, httpResp
 	status := httpResp.StatusCode
 	switch {
 	case httpResp.Request != nil && httpResp.Request.Method != cl.method:
-		return notNodeError(base, "a redirect that changed the "+cl.method+" into a "+httpResp.Request.Method)
+		return notNodeError(base, "a redirect that changed the "+cl.method+" into a "+httpResp.Request.Method+proxyAdvice(cl.path))
 	case status > http.StatusMultipleChoices && status < 400 && status != http.StatusNotModified:
 		target, _, _ := strings.Cut(httpResp.Header.Get("Location"), "?") // the query of a login page may contain secrets
-		return notNodeError(base, fmt.Sprintf("a redirect (%d) to %.200q", status, target))
+		return notNodeError(base, fmt.Sprintf("a redirect (%d) to %.200q", status, target)+proxyAdvice(cl.path))
 	case status >= 400 && status != http.StatusNotFound, hasNodeHeaders(httpResp.Header):
 		return nil
 	}
@@ -60,10 +60,24 @@ func (c *Client) checkSender(ctx context.Context, base string, cl call, httpResp
 	if genuine {
 		return nil
 	}
-	if media == "" {
-		return notNodeError(base, fmt.Sprintf("status %d", status))
+
+	got := fmt.Sprintf("status %d", status)
+	if media != "" {
+		got += fmt.Sprintf(" with the content type %.60q", media)
 	}
-	return notNodeError(base, fmt.Sprintf("status %d with the content type %.60q", status, media))
+	if status == http.StatusNotFound {
+		got += proxyAdvice(cl.path)
+	}
+	return notNodeError(base, got)
+}
+
+// proxyAdvice continues the message about a request that has not reached its route. It returns "" unless the path has
+// an escaped slash, which many proxies do not pass on.
+func proxyAdvice(path string) string {
+	if !strings.Contains(path, "%2F") {
+		return ""
+	}
+	return "; this client has sent a slash in a name as %2F, so check that no proxy decodes, redirects or refuses %2F"
 }
 
 // pingError is the failure of a ping that followed a request. It does not unwrap, because a refused

@@ -144,3 +144,28 @@ func TestNodesAndRiakAreRecognized(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorNamesAProxyThatTouchesEscapedSlashes(t *testing.T) {
+	for proxy, handler := range map[string]http.HandlerFunc{
+		"decodes": respond(404, "there is no such resource", "X-Cartwheel-Error-Code", "unknown_route",
+			"Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'; sandbox"),
+		"redirects":           respond(307, "", "Location", "/buckets/b/keys/app/db"),
+		"refuses with a page": respond(404, "<html>Not Found</html>", "Content-Type", "text/html"),
+		"refuses with a text": respond(404, "No route"),
+	} {
+		c := client.NewForSockets(t, client.Config{Endpoints: []string{listen(t, withPing(new(atomic.Int32), handler))}, Retries: -1})
+		for name, wantAdvice := range map[string]bool{"app/db": true, "app%2Fdb": false} {
+			key := client.Key{Bucket: "b", Key: name}
+			for call, err := range map[string]error{
+				"Get":    errorOf(c.Get(t.Context(), key, client.GetOptions{})),
+				"Head":   errorOf(c.Head(t.Context(), key, client.GetOptions{})),
+				"Put":    errorOf(c.Put(t.Context(), key, client.Value{}, client.PutOptions{})),
+				"Delete": errorOf(c.Delete(t.Context(), key, client.DeleteOptions{})),
+			} {
+				if err == nil || errors.Is(err, client.ErrNotFound) || strings.Contains(err.Error(), "no proxy decodes") != wantAdvice {
+					t.Errorf("%s of %q returns %v if the proxy %s", call, name, err, proxy)
+				}
+			}
+		}
+	}
+}

@@ -10,6 +10,7 @@ function resolveCode({ status, code, error = "" }) {
   if (code) return code;
   if (status === 200 && error.includes("header of that name. Did you mean")) return "unknown_index";
   if (status === 404 && /^not ?found$/m.test(error)) return "not_found";
+  if (status === 404 && error.startsWith("there is no such resource")) return "unknown_route";
   if (status === 409 && error.includes("has too many siblings")) return "too_many_siblings";
   return status === 503 && error.startsWith("this node is not ready") ? "not_ready" : undefined;
 }

@@ -97,4 +97,9 @@ function formatJson(root, { keepsNumbers } = {}) {
   if (text === undefined) throw new TypeError(`JSON cannot represent a value of the type ${typeof root}.`);
   return marker ? text.replace(new RegExp(`"${marker}([^"]+)"`, "g"), "$1") : text;
 }
-module.exports = { builtInType, randomId, toHex, toUtf8, fromUtf8, concatBytes, toByteString, fromBase64, escapeName, unescapeName, isDotSegment, parseJson, formatJson };
+function proxyAdvice(target) {
+  const [path] = target.split("?");
+  if (!path.includes("%2F")) return "";
+  return "; this client has sent a slash in a name as %2F, so check that no proxy decodes, redirects or refuses %2F";
+}
+module.exports = { builtInType, randomId, toHex, toUtf8, fromUtf8, concatBytes, toByteString, fromBase64, escapeName, unescapeName, isDotSegment, parseJson, formatJson, proxyAdvice };

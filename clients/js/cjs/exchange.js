@@ -1,6 +1,7 @@
 // Code generated from src/exchange.js by "npm run generate". DO NOT EDIT.
 "use strict";
-const { concatBytes, escapeName, parseJson, toByteString, toUtf8 } = require("./encoding.js");
+const { resolveCode } = require("./call.js");
+const { concatBytes, escapeName, parseJson, proxyAdvice, toByteString, toUtf8 } = require("./encoding.js");
 const { Scope } = require("./timing.js");
 const MAX_TEXT_LENGTH = 128 * 2 ** 20; // A longer response or line fails. The largest object has 16 MiB before escaping.
 const MAX_MESSAGE_LENGTH = 1024;
@@ -52,10 +53,11 @@ class Exchange {
     this.#wasSent = true;
     const { status, header } = this.#response;
     if ((status < 400 || status === 404) && !isFromNode(this.#response)) {
-      throw new Error(`the response with the status ${status} does not come from a Cartwheel node`);
+      const advice = status > 300 ? proxyAdvice(this.#request.target) : "";
+      throw new Error(`the response with the status ${status} does not come from a Cartwheel node${advice}`);
     }
     const text = status === 200 ? "" : await this.#readText();
-    return {
+    const result = {
       status,
       endpoint: this.#origin,
       error: status > 300 ? parseErrorMessage(text) : undefined,
@@ -69,6 +71,8 @@ class Exchange {
       warning: header("x-cartwheel-warning"),
       retryAfter: 1000 * (Number(header("retry-after")) || 1),
     };
+    if (resolveCode(result) === "unknown_route") result.error += proxyAdvice(this.#request.target);
+    return result;
   }
   header(lowerCaseName) {
     return this.#response?.header(lowerCaseName);

@@ -1,6 +1,7 @@
 // The entry point for browsers, and for other runtimes that have fetch.
 
 import { Client } from "./client.js";
+import { proxyAdvice } from "./encoding.js";
 
 /** @import * as api from "./api.js" */
 /** @import { Transport } from "./internal.js" */
@@ -16,7 +17,7 @@ const transport = {
     onSent(); // A browser hides why a request has failed.
     const url = endpoint.origin + target;
     const response = await fetch(url, { method, headers, body, signal, cache: "no-store", redirect: "error" }).catch((cause) => {
-      throw new Error(`${cause?.message} (check that the node is up, and that its --cors-origin names this page)`, { cause });
+      throw new Error(`${cause?.message} (check that the node is up, and that its --cors-origin names this page${proxyAdvice(target)})`, { cause });
     });
     const reader = response.body?.getReader();
     const read = async () => reader?.read() ?? { done: true, value: undefined };

@@ -151,3 +151,14 @@ export function formatJson(root, { keepsNumbers } = {}) {
   if (text === undefined) throw new TypeError(`JSON cannot represent a value of the type ${typeof root}.`);
   return marker ? text.replace(new RegExp(`"${marker}([^"]+)"`, "g"), "$1") : text;
 }
+
+/**
+ * Continues the message about a request that has not reached its route, if the path has an escaped slash.
+ * @param {string} target The path and the query.
+ * @returns {string}
+ */
+export function proxyAdvice(target) {
+  const [path] = target.split("?");
+  if (!path.includes("%2F")) return "";
+  return "; this client has sent a slash in a name as %2F, so check that no proxy decodes, redirects or refuses %2F";
+}

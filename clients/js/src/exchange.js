@@ -1,4 +1,5 @@
-import { concatBytes, escapeName, parseJson, toByteString, toUtf8 } from "./encoding.js";
+import { resolveCode } from "./call.js";
+import { concatBytes, escapeName, parseJson, proxyAdvice, toByteString, toUtf8 } from "./encoding.js";
 import { Scope } from "./timing.js";
 
 /** @import { Cluster } from "./cluster.js" */
@@ -75,10 +76,11 @@ export class Exchange {
     const { status, header } = this.#response;
     // A proxy's login page or 404 must not pass for a stored write or a missing key.
     if ((status < 400 || status === 404) && !isFromNode(this.#response)) {
-      throw new Error(`the response with the status ${status} does not come from a Cartwheel node`);
+      const advice = status > 300 ? proxyAdvice(this.#request.target) : "";
+      throw new Error(`the response with the status ${status} does not come from a Cartwheel node${advice}`);
     }
     const text = status === 200 ? "" : await this.#readText();
-    return {
+    const result = {
       status,
       endpoint: this.#origin,
       error: status > 300 ? parseErrorMessage(text) : undefined,
@@ -92,6 +94,8 @@ export class Exchange {
       warning: header("x-cartwheel-warning"),
       retryAfter: 1000 * (Number(header("retry-after")) || 1),
     };
+    if (resolveCode(result) === "unknown_route") result.error += proxyAdvice(this.#request.target);
+    return result;
   }
 
   /** @param {string} lowerCaseName */

@@ -198,6 +198,21 @@ test("a truncated value is read again as JSON", async (t) => {
 });
 
 for (const [runtime, { createClient }] of Object.entries({ node, browser })) {
+  test(`the error names a proxy that touches escaped slashes (${runtime})`, async (t) => {
+    const steps = [
+      respond(404, "no route", { "X-Cartwheel-Error-Code": "unknown_route" }),
+      respond(404, "there is no such resource"),
+      (response) => response.writeHead(307, { Location: "/buckets/b/keys/app/db" }).end(),
+      (response) => response.writeHead(404).end(),
+    ];
+    const { bucket } = await setUp(t, [...steps, ...steps], { createClient, retries: 0 });
+    for (const key of ["app/db", "app%2Fdb"]) {
+      for (let i = 0; i < steps.length; i++) {
+        await assert.rejects(bucket.get(key), ({ message }) => message.includes("no proxy decodes") === key.includes("/"));
+      }
+    }
+  });
+
   test(`a value that ends with its connection is read again as JSON (${runtime})`, async (t) => {
     const unframed = (body) => ({ socket }) => socket.end(`HTTP/1.1 200 OK\r\nX-Cartwheel-Receipt: n=3\r\n\r\n${body}`);
     const document = JSON.stringify({ content_type: "text/plain", value: "tea" });

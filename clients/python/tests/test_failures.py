@@ -68,6 +68,20 @@ class RetryTest(ScriptedTest):
                 self.assertRaises(expected, self.bucket.delete, "k", context="")
                 self.assertEqual(self.script, [])
 
+    def test_the_error_names_a_proxy_that_touches_escaped_slashes(self) -> None:
+        for response in [
+            Scripted(404, "no route", {"X-Cartwheel-Error-Code": "unknown_route"}),
+            Scripted(404, "there is no such resource"),
+            Scripted(307, from_node=False),
+            Scripted(404, from_node=False),
+        ]:
+            for key in ("app/db", "app%2Fdb"):
+                with self.subTest(response=response, key=key):
+                    self.script = [response, response]
+                    with self.assertRaises(cartwheel.CartwheelError) as caught:
+                        self.bucket.get(key)
+                    self.assertEqual("no proxy decodes" in str(caught.exception), "/" in key)
+
     def test_a_forgotten_write_is_not_repeated(self) -> None:
         self.script = [failure(409, "unknown")]
         with self.assertRaises(cartwheel.UnknownOutcomeError) as caught:

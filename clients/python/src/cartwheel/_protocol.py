@@ -57,6 +57,8 @@ def resolve_code(sent: str | None, status: int, message: str) -> str:
         return "unknown_index"
     if status == 404 and message in ("not found", "notfound"):
         return "not_found"
+    if status == 404 and message.startswith("there is no such resource"):
+        return "unknown_route"
     if status == 409 and "too many siblings" in message:
         return "too_many_siblings"
     return "not_ready" if message.startswith("this node is not ready") else ""

@@ -15,11 +15,19 @@ _MAX_MESSAGE_BYTES = 2048
 _NODE_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox"
 
 
-def check_sender(url: str, status: int, headers: dict[str, str]) -> None:
+def _proxy_advice(path: str) -> str:
+    """Continue the message about a request that has not reached its route, if the path has an escaped slash."""
+    if "%2F" not in path:
+        return ""
+    return "; this client has sent a slash in a name as %2F, so check that no proxy decodes, redirects or refuses %2F"
+
+
+def check_sender(url: str, path: str, status: int, headers: dict[str, str]) -> None:
     """Keep a proxy's redirect, login page or 404 from passing for a result."""
     is_from_node = headers.get("x-cartwheel-receipt") or _NODE_POLICY in headers.get("content-security-policy", "")
     if not is_from_node and (status < 400 or status == 404):
-        raise NoReplyError(f"{url} returned a response ({status}) that is not from a Cartwheel node")
+        advice = _proxy_advice(path) if status > 300 else ""
+        raise NoReplyError(f"{url} returned a response ({status}) that is not from a Cartwheel node{advice}")
 
 
 def parse_document(url: str, text: bytes) -> Document:
@@ -42,6 +50,8 @@ def parse_reply(url: str, request: Request, status: int, headers: dict[str, str]
                 document = parse_document(url, body)
         message = str(document.get("error") or body[:_MAX_MESSAGE_BYTES].decode(errors="replace")).strip()
         code = resolve_code(headers.get("x-cartwheel-error-code"), status, message)
+        if code == "unknown_route":
+            message += _proxy_advice(request.path)
     if request.is_shortcut:
         document = _parse_shortcut(request, status, headers, body, code)
     elif status == 200 or (status < 400 and is_json and body):

@@ -139,7 +139,7 @@ class Transport:
         try:
             attempt.start(request, self.timeout, now)
             response = await endpoint.open(request, limits)
-            check_sender(response.url, response.status, response.headers)
+            check_sender(response.url, request.path, response.status, response.headers)
             attempt.record_header(response.status, response.headers.get("x-cartwheel-receipt", ""), time.monotonic())
             if idle_timeout:
                 attempt.stop()  # A quiet feed is no reason for probes.
