@@ -37,7 +37,7 @@ func TestRestoreOfAPrefixUndoesOneDrop(t *testing.T) {
 			time.Sleep(time.Millisecond) // The cutoff of a drop must be later than the writes.
 		}
 
-		m.SetProps(204, "b", `{"ttl":86400}`)
+		m.SetProps(204, "b", `{"pr":2}`)
 		write("app/old", "app", "erased/app/x")
 		base, _ := m.BackUp("base", "")
 		write("app/new")
@@ -78,9 +78,7 @@ func TestRestoreOfAPrefixUndoesOneDrop(t *testing.T) {
 			nodetest.WantContains(t, m.Want(200, "GET", bucket+route+"app/old", ""), "7")
 		}
 
-		if ttl := m.Props.Set().Bucket("", "b").TTL; ttl != 0 {
-			t.Errorf("the restore has brought back the bucket's ttl of %v", ttl)
-		}
+		nodetest.WantContains(t, m.Want(200, "GET", "/v1/buckets/b/props", ""), `"pr":0`) // The reset still applies.
 		if err := prefixJob(m, "", "typo/").Restore(t.Context(), dir); err == nil || !strings.Contains(err.Error(), `the prefix "typo/"`) {
 			t.Errorf("the restore of a prefix without keys returns %v", err)
 		}
