@@ -33,6 +33,12 @@
 //     A write supersedes the values that its client had read, and transitively all values that those
 //     superseded.
 //
+// # Retries
+//
+// A client may retry a write whose outcome is unknown, with the same request id. A plain key
+// remembers only 64 such ids, and a correct cluster may apply an older write again. Most keys are
+// therefore retired after 64 writes, and clients never retry on the other, long-lived keys.
+//
 // # Data types
 //
 // In the workloads typed-counter and typed-set, the cluster merges the values. All attempts of a

@@ -20,14 +20,14 @@ const meanStay = time.Second
 
 // runFeedOp reads a key, and then writes or deletes it with the context of that read. Some writes are blind.
 func (w *worker) runFeedOp(ctx context.Context, l *loadState) {
-	key, _ := l.keys.pickKey(w.rng, true)
+	key, slot := l.keys.pickKey(w.rng, true)
 	var v *readResult
 	if w.rng.Float64() >= l.blindShare {
 		v = w.read(ctx, l, key) // After a failed read, the write is blind too.
 		w.nextOpAt = w.nextOpAt.Add(w.run.opInterval())
 	}
 	if v == nil || len(v.saw) == 0 || w.rng.Float64() >= l.removeShare {
-		w.write(ctx, l, key, v)
+		w.write(ctx, l, key, slot, v)
 		return
 	}
 	op, i := w.startWrite(l, key), w.run.pickLoadIndex(w.rng)

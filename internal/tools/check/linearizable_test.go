@@ -130,7 +130,7 @@ func TestOutcomesOfLinearizableWrites(t *testing.T) {
 }
 
 func TestLinearizableKeysAreRetired(t *testing.T) {
-	pool, rng := newKeyPool(Config{Keys: 1, HotKeys: 1}, findWorkload("cas").writesPerKey), rand.New(rand.NewPCG(1, 2))
+	pool, rng := newKeyPool(Config{Keys: 1, HotKeys: 1}, findWorkload("cas")), rand.New(rand.NewPCG(1, 2))
 	operations := map[string]int{}
 	for i := range 700 {
 		operations[pool.reserveKey(rng, 1+i%2)] += 1 + i%2

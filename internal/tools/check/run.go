@@ -154,7 +154,7 @@ func New(cfg Config) (*Run, error) {
 		w := findWorkload(name)
 		bucket := cfg.Prefix + "-" + r.info.Suffix + "-" + name
 		r.info.Buckets = append(r.info.Buckets, bucket)
-		r.loads = append(r.loads, &loadState{workload: w, bucket: client.Bucket{Type: w.bucketType(), Name: bucket}, keys: newKeyPool(cfg, w.writesPerKey)})
+		r.loads = append(r.loads, &loadState{workload: w, bucket: client.Bucket{Type: w.bucketType(), Name: bucket}, keys: newKeyPool(cfg, w)})
 	}
 	for _, url := range cfg.Endpoints {
 		// Each client has one endpoint and does not retry, so that the history can attribute every

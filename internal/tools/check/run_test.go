@@ -1,6 +1,7 @@
 package check
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -70,7 +71,7 @@ func TestKeysRememberTheRetriedWrites(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		s, cfg := newSimStore(1), simConfig(t, 1)
-		s.failureRate, cfg.Keys, cfg.For = .1, 1, 4*time.Second
+		s.failureRate, cfg.Keys, cfg.For = .1, 2, 8*time.Second
 		_, path := runSimulated(t, s, cfg)
 		writes, isRetried := map[keyName]int{}, map[keyName]bool{}
 		for op, err := range ReadHistory(path) {
@@ -97,6 +98,64 @@ func TestKeysRememberTheRetriedWrites(t *testing.T) {
 			t.Errorf("%d keys have a retried write and %d keys forget writes, so the test proves little", retried, forgetful)
 		}
 	})
+}
+
+// These workloads find a retry that the store applies twice, even if all of their writes go to one busy key
+// at a time.
+func TestDuplicatesAreFoundOnBusyKeys(t *testing.T) {
+	longtest.Heavy(t)
+	const seeds = 12 // upper limit; the loop stops at the first duplicate
+
+	for _, name := range []string{"sets", "register", "counter"} {
+		t.Run(name, func(t *testing.T) {
+			for seed := range uint64(seeds) {
+				cfg := simConfig(t, seed)
+				cfg.Workloads = []string{name}
+				cfg.Keys = 1
+				if findsPlantedDuplicate(t, cfg) {
+					return
+				}
+			}
+			t.Errorf("none of %d runs found the duplicate", seeds)
+		})
+	}
+}
+
+// Most short runs of the default workloads find a retry that the store applies twice. The scheduler affects the result
+// of a seed, so the test leaves a margin.
+func TestMostRunsFindDuplicates(t *testing.T) {
+	longtest.SkipUnlessEnabled(t, "TestDuplicatesAreFoundOnBusyKeys")
+	const seeds = 100
+	const wanted = 85
+
+	found := 0
+	for seed := range uint64(seeds) {
+		if findsPlantedDuplicate(t, simConfig(t, seed)) {
+			found++
+		}
+	}
+
+	t.Attr("duplicates_found", fmt.Sprintf("%d of %d runs", found, seeds))
+	if found < wanted {
+		t.Errorf("%d of %d runs found the duplicate, want at least %d", found, seeds, wanted)
+	}
+}
+
+// findsPlantedDuplicate runs the checker against a store that applies some retries twice. It reports whether the
+// checker has found that a retried write was resurrected.
+func findsPlantedDuplicate(t *testing.T, cfg Config) (found bool) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSimStore(cfg.Seed)
+		s.bug = "stores a retry twice"
+		s.failureRate = .15
+
+		report, _ := runSimulated(t, s, cfg)
+		found = slices.ContainsFunc(report.Violations, func(v Violation) bool {
+			return v.Kind == "resurrected" && strings.Contains(v.Text, "sent 2 times")
+		})
+	})
+	return found
 }
 
 // Writes whose hints are still pending after the load phase are not lost. The final reads wait for
@@ -126,7 +185,8 @@ type expectedViolation struct{ kind, text string }
 // Each planted bug is reported with the expected kinds of violations.
 func TestPlantedFaultsAreFound(t *testing.T) {
 	longtest.Heavy(t)
-	const seeds = 12 // upper limit; the loop stops once all violations are found
+	// Only about one run in four finds the skipped repair, so fewer seeds could all miss it by chance.
+	const seeds = 40 // upper limit; the loop stops once all violations are found
 	for plant, want := range map[string][]expectedViolation{
 		"loses a write": {{"lost", "acknowledged with status 204 by sim"}, {"stale", "is missing"}},
 		"forgets a key": {

@@ -42,8 +42,9 @@ const (
 	// still gets some, because a node's responses right after a restart are worth checking.
 	backoffTime        = 2 * time.Second
 	ignoreBackoffOneIn = 10 // one in this many operations ignores the backoff
-	// One in retryOneIn writes with an unknown outcome is retried with the same request id.
-	retryOneIn = 2
+	// retryShare is the fraction of the writes with an unknown outcome that are retried with the same request id, unless
+	// their key is long-lived. The other writes stay unacknowledged, which needs checking too.
+	retryShare = .75
 	// maxPadding is the maximum number of bytes that are appended to a register's value to vary its
 	// size.
 	maxPadding = 2 << 10
@@ -156,7 +157,7 @@ func (w *worker) runRandomOp(ctx context.Context) {
 		}
 		w.nextOpAt = w.nextOpAt.Add(w.run.opInterval())
 	}
-	w.write(ctx, l, key, v)
+	w.write(ctx, l, key, slot, v)
 }
 
 // readCacheSize is the number of recent reads that a client keeps per workload. If there are more
@@ -207,7 +208,7 @@ func (w *worker) read(ctx context.Context, l *loadState, key string) *readResult
 
 // write writes a value that is based on the earlier read v, or a blind write if v is nil, and
 // records the operation. If the outcome is unknown, it may retry once (see rememberedWrites).
-func (w *worker) write(ctx context.Context, l *loadState, key string, v *readResult) {
+func (w *worker) write(ctx context.Context, l *loadState, key string, slot int, v *readResult) {
 	op := w.startWrite(l, key)
 	value := w.buildValue(l, op, v)
 	opts := client.PutOptions{Quorum: writeQuorum(op.Level, w.run.cfg.Timeout), RequestID: client.NewRequestID()}
@@ -221,7 +222,9 @@ func (w *worker) write(ctx context.Context, l *loadState, key string, v *readRes
 		if wasUnknown && op.Outcome == outcomeFail {
 			op.Outcome = outcomeUnknown // the previous attempt may have had an effect
 		}
-		if op.Outcome != outcomeUnknown || op.Attempts > 1 || l.writesPerKey > rememberedWrites || w.rng.IntN(retryOneIn) != 0 || ctx.Err() != nil {
+
+		mayRetry := op.Outcome == outcomeUnknown && op.Attempts == 1 && l.keys.remembersAllWrites(slot)
+		if !mayRetry || w.rng.Float64() >= retryShare || ctx.Err() != nil {
 			break
 		}
 	}

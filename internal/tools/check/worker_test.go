@@ -66,7 +66,7 @@ func TestFailuresAreRecorded(t *testing.T) {
 // A key is retired after its last write, and reads still go to it.
 func TestKeyPoolRetiresKeys(t *testing.T) {
 	rng := newTestRand(1)
-	k := newKeyPool(Config{}.WithDefaults(), 10)
+	k := newKeyPool(Config{}.WithDefaults(), &workload{writesPerKey: 10})
 	writes := map[string]int{}
 	for range 5000 {
 		key, slot := k.pickKey(rng, true)
@@ -89,7 +89,7 @@ func TestKeyPoolRetiresKeys(t *testing.T) {
 }
 
 func TestHotKeysAmongMany(t *testing.T) {
-	rng, k := newTestRand(1), newKeyPool(Config{Keys: 10_010, HotKeys: 10}, 1000)
+	rng, k := newTestRand(1), newKeyPool(Config{Keys: 10_010, HotKeys: 10}, &workload{writesPerKey: 1000})
 	hot, others := 0, map[string]bool{}
 	for range 2000 {
 		if key, slot := k.pickKey(rng, true); slot < 10 {

@@ -43,7 +43,9 @@ type workload struct {
 	// writesPerKey is the number of writes after which a key is retired and replaced by a new key.
 	// It bounds the size of the values and the cost of verifying each read. For a linearizable key,
 	// reads count too.
-	writesPerKey    int
+	writesPerKey int
+	// longLivedWrites replaces writesPerKey for some keys (see longLivedOneIn). It is 0 if all keys are alike.
+	longLivedWrites int
 	reads           levelMix
 	writes          levelMix
 	readShare       float64 // fraction of the operations that only read
@@ -53,8 +55,12 @@ type workload struct {
 }
 
 // rememberedWrites is the number of request ids that a plain key remembers. The retry of an older write may take effect
-// again, so clients retry only in the workloads whose keys get at most this many writes.
+// again, so a key on which clients retry gets at most this many writes.
 const rememberedWrites = 64
+
+// One in longLivedOneIn active keys is long-lived, if its workload sets longLivedWrites. A long-lived key gets more writes than it
+// remembers, which tests how nodes drop old request ids. Clients never retry a write to such a key.
+const longLivedOneIn = 4
 
 // typedWritesPerKey keeps all requests for a counter or a set among the 256 that its key remembers,
 // even if two replicas apply each of them. Every retry must therefore be recognized, no matter how
@@ -68,8 +74,11 @@ const maxTypedRun = 12 * time.Hour
 // workloads lists all workloads, in the order in which reports show them.
 var workloads = [...]workload{
 	{name: "sets", kind: kindSet, writesPerKey: rememberedWrites, reads: mixedReads, writes: mixedWrites, readShare: .25, blindShare: .15},
-	{name: "register", kind: kindRegister, writesPerKey: 500, reads: mixedReads, writes: mixedWrites, readShare: .25, blindShare: .15, oldContextShare: .15},
-	{name: "counter", kind: kindCounter, writesPerKey: 1000, reads: mixedReads, writes: mixedWrites, readShare: .2},
+	{name: "register", kind: kindRegister, writesPerKey: rememberedWrites, longLivedWrites: 500, reads: mixedReads, writes: mixedWrites,
+		readShare: .25, blindShare: .15, oldContextShare: .15},
+	{name: "counter", kind: kindCounter, writesPerKey: rememberedWrites, longLivedWrites: 1000, reads: mixedReads, writes: mixedWrites,
+		readShare: .2},
+	// All of these keys are long-lived, because the check of monotonic reads needs writes that no retry completes.
 	{name: sessionWorkload, kind: kindRegister, writesPerKey: 500, reads: onlyStrict, writes: onlyStrict, readShare: .5, blindShare: .1},
 	{name: "lww", kind: kindSet, lastWriteWins: true, writesPerKey: rememberedWrites, reads: mixedReads, writes: mixedWrites,
 		readShare: .25, blindShare: .15},
@@ -241,9 +250,10 @@ const retiredReadOneIn = 5 // one in this many reads goes to a retired key
 // keyPool chooses the keys for the operations of one workload. It retires a key after limit writes,
 // and replaces it with a new key. It is safe for concurrent use.
 type keyPool struct {
-	mu    sync.Mutex
-	limit int
-	slots []keySlot
+	mu             sync.Mutex
+	limit          int
+	longLivedLimit int // replaces limit for long-lived keys; 0 if all keys are alike
+	slots          []keySlot
 	// hot is the number of slots that get half of the operations, so that clients conflict.
 	hot     int
 	retired []string
@@ -252,14 +262,26 @@ type keyPool struct {
 // keySlot holds one active key. Its generation increases when the key is retired.
 type keySlot struct{ generation, writes int }
 
-// newKeyPool returns a pool of cfg.Keys keys, each of which is replaced by a new key after limit
-// writes.
-func newKeyPool(cfg Config, limit int) *keyPool {
-	return &keyPool{limit: limit, slots: make([]keySlot, cfg.Keys), hot: min(cfg.HotKeys, cfg.Keys)}
+// newKeyPool returns a pool of cfg.Keys keys, each of which is replaced by a new key after the
+// workload's number of writes.
+func newKeyPool(cfg Config, w *workload) *keyPool {
+	return &keyPool{limit: w.writesPerKey, longLivedLimit: w.longLivedWrites, slots: make([]keySlot, cfg.Keys), hot: min(cfg.HotKeys, cfg.Keys)}
 }
 
+// writeLimit returns the number of writes after which a key of the slot is retired. The long-lived keys start at the
+// second slot, so that a pool of one key has retries, and a pool of two keys has both kinds of keys.
+func (k *keyPool) writeLimit(slot int) int {
+	if k.longLivedLimit > 0 && slot%longLivedOneIn == 1 {
+		return k.longLivedLimit
+	}
+	return k.limit
+}
+
+// remembersAllWrites reports whether each plain key of the slot is retired before it can forget a request id.
+func (k *keyPool) remembersAllWrites(slot int) bool { return k.writeLimit(slot) <= rememberedWrites }
+
 // pickKey returns a random key and the index of its slot in the pool. About half of the choices are
-// limited to the hot keys. If write is true, it counts a write, and after k.limit writes it retires
+// limited to the hot keys. If write is true, it counts a write, and at the writeLimit it retires
 // the key: the slot gets a new key, and the old key is only read. If write is false, it sometimes
 // returns a retired key, with slot -1.
 func (k *keyPool) pickKey(r *rand.Rand, write bool) (key string, slot int) {
@@ -274,7 +296,7 @@ func (k *keyPool) pickKey(r *rand.Rand, write bool) (key string, slot int) {
 	s := &k.slots[slot]
 	key = formatKey(slot, s.generation)
 	if write {
-		if s.writes++; s.writes >= k.limit {
+		if s.writes++; s.writes >= k.writeLimit(slot) {
 			k.retired = append(k.retired, key)
 			s.generation++
 			s.writes = 0
