@@ -1,8 +1,10 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 )
@@ -25,6 +27,22 @@ func VersionNumber(reported string) string {
 		return "0.2.0"
 	}
 	return reported
+}
+
+// compareVersions orders versions for display by their release numbers, so that 0.10.0 follows 0.9.0. Versions with the
+// same number are ordered by their text.
+func compareVersions(a, b string) int {
+	return cmp.Or(slices.Compare(parseRelease(a), parseRelease(b)), strings.Compare(a, b))
+}
+
+// parseRelease returns the three numbers at the start of a version such as "0.10.0+68e274e" or "v0.10.0". For a version
+// without them, such as "dev", the result follows all releases.
+func parseRelease(version string) []int {
+	var major, minor, patch int
+	if _, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d.%d", &major, &minor, &patch); err != nil {
+		return []int{math.MaxInt}
+	}
+	return []int{major, minor, patch}
 }
 
 // Build describes the binary that a member runs.
@@ -74,7 +92,7 @@ func SummarizeVersions(c Cluster) Versions {
 		namesByVersion[number] = append(namesByVersion[number], m.Name)
 	}
 	var parts []string
-	for _, version := range slices.Sorted(maps.Keys(namesByVersion)) {
+	for _, version := range slices.SortedFunc(maps.Keys(namesByVersion), compareVersions) {
 		parts = append(parts, version+" on "+abbreviateList(namesByVersion[version]))
 	}
 	v.Text, v.Mixed = strings.Join(parts, "; "), len(namesByVersion) > 1
