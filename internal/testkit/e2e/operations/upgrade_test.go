@@ -32,7 +32,9 @@ var (
 	releaseBeforeDataTypes = newRelease("e5a7d18")
 	// lastReleaseWithFixedN is version 0.7.0, whose nodes must prevent a change of N.
 	lastReleaseWithFixedN = newRelease("cc0fcb1d")
-	latestRelease         = newRelease("2ecd2d70") // version 0.8.0
+	// releaseBeforePrefixDrops is version 0.8.0, which has /v1, but must refuse a bucket drop with a prefix.
+	releaseBeforePrefixDrops = newRelease("2ecd2d70")
+	latestRelease            = newRelease("86371f30") // version 0.9.0
 )
 
 // newLab returns a lab that runs the release. It skips the test unless

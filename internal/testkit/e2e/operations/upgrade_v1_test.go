@@ -19,11 +19,21 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// TestRollingUpgradeFromLatestRelease upgrades three nodes while clients write with and without /v1. While the versions are
-// mixed, it also sends the requests for which the two versions must cooperate, and switches to an N per zone.
+func TestRollingUpgradeFromFifthRelease(t *testing.T) {
+	t.Parallel()
+	upgradeUnderV1Load(t, releaseBeforePrefixDrops)
+}
+
 func TestRollingUpgradeFromLatestRelease(t *testing.T) {
 	t.Parallel()
-	nodes := lab.StartClusterWithBinary(t, latestRelease.newLab(t), 3)
+	upgradeUnderV1Load(t, latestRelease)
+}
+
+// upgradeUnderV1Load upgrades three nodes while clients write with and without /v1. While the versions are
+// mixed, it also sends the requests for which the two versions must cooperate, and switches to an N per zone.
+func upgradeUnderV1Load(t *testing.T, from release) {
+	t.Helper()
+	nodes := lab.StartClusterWithBinary(t, from.newLab(t), 3)
 	// All nodes own every key of an ordinary bucket, so only the writes to this bucket are forwarded to another node.
 	awaitCommandOutput(t, nodes[0], "", "props", "forwarded", "n_val=1")
 	buckets := createBuckets(t, nodes[0])
@@ -43,7 +53,7 @@ func TestRollingUpgradeFromLatestRelease(t *testing.T) {
 			checkPutsAcrossNodes(t, "forwarded", 6, pair[0], pair[1]) // The keys have different owners.
 			checkBucketPages(t, buckets, pair)
 		}
-		checkPrefixDrop(t, old, upgraded)
+		checkPrefixDrop(t, from, old, upgraded)
 		if i == 1 {
 			switchToNPerZone(t, upgraded)
 		}
@@ -185,9 +195,9 @@ func checkBucketPages(t *testing.T, want []string, nodes [2]*e2e.Node) {
 	}
 }
 
-// checkPrefixDrop checks that a node of version 0.8.0 refuses a drop with a prefix and deletes nothing, and that an upgraded
-// node deletes only the keys with the prefix.
-func checkPrefixDrop(t *testing.T, old, upgraded *e2e.Node) {
+// checkPrefixDrop checks that a drop with a prefix deletes only the keys with the prefix, at an old and at an upgraded node.
+// A node of version 0.8.0 must instead refuse the drop, and delete nothing.
+func checkPrefixDrop(t *testing.T, from release, old, upgraded *e2e.Node) {
 	t.Helper()
 	bucket := "dropped-at-" + upgraded.Name
 	keys := []string{"a-1", "a-2", "b-1"}
@@ -207,9 +217,18 @@ func checkPrefixDrop(t *testing.T, old, upgraded *e2e.Node) {
 		}
 	}
 	drop := []string{"bucket", "drop", bucket, "--prefix", "a-", "--yes"}
-	mustSend(t, old, http.StatusBadRequest, "DELETE", "/v1/buckets/"+bucket+"?prefix=a-&confirm="+bucket, "")
-	lab.ExpectError(t, e2e.Command{Args: append(drop, "--endpoint", old.HTTP)}, 1, `unknown query parameter "prefix"`)
-	expectKeys(keys...)
+	if from.commit == releaseBeforePrefixDrops.commit {
+		mustSend(t, old, http.StatusBadRequest, "DELETE", "/v1/buckets/"+bucket+"?prefix=a-&confirm="+bucket, "")
+		lab.ExpectError(t, e2e.Command{Args: append(drop, "--endpoint", old.HTTP)}, 1, `unknown query parameter "prefix"`)
+		expectKeys(keys...)
+	} else {
+		dropAtOld := []string{"bucket", "drop", bucket, "--prefix", "a-1", "--yes", "--endpoint", old.HTTP}
+		if _, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: dropAtOld}); code != 0 {
+			t.Fatalf("the drop at %s exited with code %d", old.Name, code)
+		}
+		expectKeys("a-2", "b-1")
+	}
+
 	if _, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: append(drop, "--endpoint", upgraded.HTTP)}); code != 0 {
 		t.Fatalf("the drop at %s exited with code %d", upgraded.Name, code)
 	}
