@@ -159,7 +159,7 @@ func TestBenchReportsPlausibleResults(t *testing.T) {
 
 // isTooShort reports whether the run ended before every kind of operation had completed.
 func (c benchConfigResult) isTooShort() bool {
-	return c.Staleness == nil || c.Staleness.Writes == 0 ||
+	return c.Staleness == nil || c.Staleness.Writes == 0 || len(c.Staleness.Times) == 0 ||
 		slices.ContainsFunc(c.Ops, func(o benchOp) bool { return o.Count == 0 || o.Errors["unfinished"] > 0 })
 }
 

@@ -42,7 +42,7 @@ func ErrorKind(err error) string {
 		return strconv.Itoa(int(status))
 	}
 	switch {
-	case errors.Is(err, ErrTimeout), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, ErrTimeout), errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return "timeout"
 	case errors.Is(err, ErrMalformed):
 		return "malformed"

@@ -65,7 +65,8 @@ func newRun(c Config) *run {
 
 // Run measures stale reads on a cluster, with keys that it writes into the bucket and does not
 // delete. It blocks for Config.For, or up to three times as long if it has too few samples, or until ctx
-// is canceled. It fails if no probe of the first phase succeeded.
+// is canceled. It fails if the first phase had errors and no successful probe. If the probes were
+// only too slow to finish, the result has no samples.
 func Run(ctx context.Context, c Config) (*result.Staleness, error) { return newRun(c).runPhases(ctx) }
 
 // proberCount returns the number of concurrent probers in the first phase. The number grows in
@@ -93,8 +94,7 @@ func ImmediateStaleReads(s *result.Staleness, byZone bool) result.StaleReads {
 }
 
 // runPhases measures staleness first in time and then in versions, and fetches the nodes' latency
-// samples before and after each phase for the predictions. It fails if no probe of the first phase
-// succeeded.
+// samples before and after each phase for the predictions. It fails like [Run].
 func (r *run) runPhases(ctx context.Context) (*result.Staleness, error) {
 	defer r.httpClient.CloseIdleConnections()
 	first := r.fetchSamples(ctx)
@@ -110,7 +110,7 @@ func (r *run) runPhases(ctx context.Context) (*result.Staleness, error) {
 	for kind, n := range missed.errors {
 		s.Errors[kind] += n
 	}
-	if ctx.Err() == nil && len(s.Times) == 0 {
+	if ctx.Err() == nil && len(s.Times) == 0 && len(times.errors) > 0 {
 		return nil, fmt.Errorf("all probes failed: %v", s.Errors)
 	}
 	return s, ctx.Err()
@@ -118,7 +118,8 @@ func (r *run) runPhases(ctx context.Context) (*result.Staleness, error) {
 
 // timeResults returns the measured and predicted freshness for each delay of the first phase. It
 // omits delays without reads.
-func (r *run) timeResults(t *tally, s samples) (all []result.Freshness) {
+func (r *run) timeResults(t *tally, s samples) []result.Freshness {
+	all := []result.Freshness{} // The JSON has a list even without reads.
 	f := r.newPredictor(t, s)
 	for i := range t.bins {
 		if b := &t.bins[i]; b.reads > 0 {

@@ -335,3 +335,13 @@ func TestSamplingContinuesUntilThereAreEnoughReads(t *testing.T) {
 		})
 	}
 }
+
+// On a busy machine, a phase may end before any probe has finished. That must not abort the benchmark.
+func TestLateProbesAreNoFailure(t *testing.T) {
+	c := &fakeCluster{putLatency: time.Second}
+	c.measure(t, 100*ms, func(*run) {}, func(s *result.Staleness, err error) {
+		if err != nil || s.Times == nil || ImmediateStaleReads(s, false).Reads != 0 {
+			t.Errorf("got %+v, %v, want a result without samples", s, err)
+		}
+	})
+}
