@@ -27,6 +27,7 @@ type Config struct {
 	TLS          *tls.Config   // for https targets; by default, trusts the system's CAs
 	Token        string        // optional; an admin token, because the run creates buckets
 	Workload     string        // a name that workload.Parse accepts, or CompareDataTypes; default "put"
+	Writes       string        // result.WithContext, result.WithoutContext, or the default BothWrites
 	Keys         int64         // number of keys; default 10,000
 	Distribution string        // key distribution; by default, that of the workload
 	Value        string        // value size in bytes, or a range "100-4096"; default "1024"
@@ -86,6 +87,7 @@ func (c Config) WithDefaults() Config {
 		c.Targets = []string{client.DefaultEndpoint}
 	}
 	c.Workload, c.Value = cmp.Or(c.Workload, "put"), cmp.Or(c.Value, "1024")
+	c.Writes = cmp.Or(c.Writes, BothWrites)
 	if len(c.R)+len(c.W) == 0 {
 		c.Matrix = cmp.Or(c.Matrix, MatrixDefault)
 	}
@@ -157,6 +159,7 @@ func (c Config) parsePlan() (p plan, err error) {
 	for _, err := range c.parseLoads(&p) {
 		addError(err)
 	}
+	addError(c.checkWrites(p.loadPlan))
 	failIf(c.Clients < 1 || c.Clients > 20_000, "%d clients: choose from 1 to 20000", c.Clients)
 	failIf(!(c.Rate >= 0 && c.Rate <= 1e7), "a rate of %v per second: choose up to 10 million, or 0 to send requests as fast as possible", c.Rate)
 	failIf(c.WarmUp < 0 || c.WarmUp > maxDuration, "--warm-up %v: choose from 0 to %s", c.WarmUp, maxDurationText)

@@ -19,7 +19,8 @@
 // then measures the configurations of the [Matrix] one after the other. Each configuration has a
 // warm-up, the measured load, and optionally a measurement of stale reads. Requests carry only the
 // quorum parameters that the configuration names. The writes of that load do not read first. A shorter
-// load below /v1 comes before it, and measures the writes without a context, which do.
+// load below /v1 comes before it, and measures the writes without a context, which do. Config.Writes
+// can select one of these loads, which then has the full length.
 //
 // A run with the workload [CompareDataTypes] has one configuration and several loads instead. Each
 // load has its own bucket and its own cell. So has each step of a run with [MatrixConsistency].

@@ -26,7 +26,7 @@ func timelineInterval(length time.Duration) time.Duration {
 	return 30 * time.Minute
 }
 
-// measureConfiguration runs the load with one combination of N, R and W, first below /v1 and then on Riak's paths. If the
+// measureConfiguration runs the load with one combination of N, R and W, once for each selected kind of write. If the
 // run injects faults, it then waits for the cluster to recover. Finally it measures stale reads if Config.Staleness is set.
 func (r *Run) measureConfiguration(ctx context.Context, s bucketGroup, cluster result.Cluster, levels result.Levels) (cell result.Cell, err error) {
 	cell = result.Cell{Name: ConfigurationName(levels), Levels: levels, Overlap: quorumsOverlap(levels, cluster), Seconds: r.cfg.For.Seconds()}
@@ -41,13 +41,10 @@ func (r *Run) measureConfiguration(ctx context.Context, s bucketGroup, cluster r
 	access.GetQuery, access.PutQuery = QueryStrings(levels)
 	access, cell.Consistency = s.load.step.applyTo(access), string(s.load.step)
 	routed, err := r.routedAccess(ctx, access, s.n)
-	if err == nil && r.measuresV1() {
-		err = r.measureWithoutContext(ctx, s, routed, &cell)
-	}
 	if err != nil {
 		return cell, err
 	}
-	if err := r.runLoad(ctx, s.load, routed, &cell); err != nil {
+	if err := r.measureWrites(ctx, s, routed, &cell); err != nil {
 		return cell, err
 	}
 	if len(r.cfg.During) > 0 {
@@ -74,10 +71,10 @@ func (r *Run) loadConfig(l loadPlan, access load.Access) load.Config {
 	}
 }
 
-// runLoad runs the load of one configuration and injects the planned faults, except below /v1. It stores the
+// runLoad runs the load of one configuration and injects the planned faults, except in the additional load below /v1. It stores the
 // latencies, the fault events and the resource usage in cell. If a fault cannot be injected or
-// undone, it aborts the load and returns that error.
-func (r *Run) runLoad(ctx context.Context, planned loadPlan, access load.Access, cell *result.Cell) error {
+// undone, it aborts the load and returns that error. The probes during the faults use probed.
+func (r *Run) runLoad(ctx context.Context, planned loadPlan, access, probed load.Access, cell *result.Cell) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var wg sync.WaitGroup
@@ -91,18 +88,23 @@ func (r *Run) runLoad(ctx context.Context, planned loadPlan, access load.Access,
 			}
 		})
 	}
-	var before usageSample
+	var before, beforeFaults usageSample
 	afterWarmUp(func() { before = r.meter.takeSample(ctx) })
 	var faultErr error
 	c := r.loadConfig(planned, access)
-	if access.V1 {
+	if access.V1 && !r.measuresOnlyV1() {
 		c.WarmUp, c.For = c.WarmUp/v1TimeDivisor, c.For/v1TimeDivisor
 	} else if len(r.cfg.During) > 0 {
 		c.Baseline = faultLength(r.cfg.For, len(r.cfg.During))
+		sampleAfter := c.Baseline * 3 / 4 // A killed node can no longer report its CPU time.
+		afterWarmUp(func() {
+			if timeutil.Sleep(ctx, sampleAfter) == nil {
+				beforeFaults = r.meter.takeSample(ctx)
+			}
+		})
 		afterWarmUp(func() {
 			show := func(description string) { r.withLock(func() { r.progress.Fault = description }) }
 			observe := func(i int) *result.Availability {
-				probed := access
 				probed.Targets = r.faults.planned[i].reachable
 				return r.probes[i].Run(ctx, probed)
 			}
@@ -134,6 +136,13 @@ func (r *Run) runLoad(ctx context.Context, planned loadPlan, access load.Access,
 	cell.Nodes, cell.Generator = r.meter.usageBetween(before, after)
 	for _, name := range r.unmonitored { // Without these entries, a partial sum would pass for the cluster's CPU time.
 		cell.Nodes = append(cell.Nodes, result.Usage{Name: name})
+	}
+
+	if c.Baseline == 0 {
+		beforeFaults = after
+	}
+	if len(r.unmonitored) == 0 { // Otherwise the work of a node could pass for that of another program.
+		cell.MachineLoad = machineLoadBetween(before, beforeFaults)
 	}
 	return nil
 }

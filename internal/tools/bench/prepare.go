@@ -23,9 +23,27 @@ const (
 // preloading over a slow network would take minutes.
 const minPreloadClients = 64
 
-// prepareBucket creates the bucket of s, and preloads the keys of the load if that is necessary. A load on a data type
-// uses a second bucket with the same name in a typed bucket type, because the probes write plain objects.
-func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
+// prepareGroup prepares a bucket for each selected kind of write. The probes always use the bucket of s itself, which has no
+// siblings, but they do not need the keys of the load.
+func (r *Run) prepareGroup(ctx context.Context, s bucketGroup) error {
+	if r.measuresV1() || r.measuresOnlyV1() {
+		if err := r.prepareBucket(ctx, s.forV1()); err != nil {
+			return err
+		}
+	}
+
+	switch {
+	case !r.measuresOnlyV1():
+		return r.prepareBucket(ctx, s)
+	case r.cfg.Staleness || len(r.cfg.During) > 0:
+		return r.createEmptyBucket(ctx, s)
+	}
+	return nil
+}
+
+// createEmptyBucket creates the bucket of s. A load on a data type uses a second bucket with the same name in a typed
+// bucket type, because the probes write plain objects.
+func (r *Run) createEmptyBucket(ctx context.Context, s bucketGroup) error {
 	r.setPhase("creating the bucket " + s.bucket)
 	api, err := r.cfg.newClient(client.Config{Endpoints: r.cfg.Targets, TLS: r.cfg.TLS, Token: r.cfg.Token})
 	if err != nil {
@@ -41,9 +59,15 @@ func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
 		return err
 	}
 	if s.load.workload.DataType() != "" {
-		if err := r.createTypedBucket(ctx, api, s); err != nil {
-			return err
-		}
+		return r.createTypedBucket(ctx, api, s)
+	}
+	return nil
+}
+
+// prepareBucket creates the bucket of s, and preloads the keys of the load if that is necessary.
+func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
+	if err := r.createEmptyBucket(ctx, s); err != nil {
+		return err
 	}
 	if s.load.workload.Mix()["put"] == 1 && len(s.configurations) == 1 && len(r.plan.loads) == 1 {
 		// A single load of puts needs no existing keys, and no other measurement has to start from

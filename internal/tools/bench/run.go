@@ -188,9 +188,9 @@ func (r *Run) newResult(surveyed *survey, groups []bucketGroup) *result.Run {
 	var buckets []string
 	var ns []int
 	for _, s := range groups {
-		buckets, ns = append(buckets, s.bucket), append(ns, s.n)
+		buckets, ns = append(buckets, r.mainGroup(s).bucket), append(ns, s.n)
 	}
-	props := maps.Clone(groups[0].props)
+	props := maps.Clone(r.mainGroup(groups[0]).props)
 	if ns = slices.Compact(ns); len(ns) > 1 {
 		props["n_val"] = ns
 	}
@@ -221,6 +221,9 @@ func (r *Run) describeLoad(l loadPlan, bucket string, props map[string]any) resu
 		Clients: r.cfg.Clients, Rate: r.cfg.Rate, WarmUp: r.cfg.WarmUp.Seconds(), For: r.cfg.For.Seconds(), Seed: r.cfg.Seed,
 		RingAware: r.routing != nil,
 	}
+	if r.cfg.Writes != BothWrites && l.hasPlainWrites() {
+		described.Writes = r.cfg.Writes
+	}
 	if described.DataType != "" {
 		described.ValueMin, described.ValueMax = 0, 0
 		described.Properties["datatype"] = described.DataType
@@ -240,12 +243,7 @@ func (r *Run) describeLoad(l loadPlan, bucket string, props map[string]any) resu
 // at the first error.
 func (r *Run) measureAll(ctx context.Context, groups []bucketGroup, out *result.Run) error {
 	for _, s := range groups {
-		if r.measuresV1() {
-			if err := r.prepareBucket(ctx, s.forV1()); err != nil {
-				return err
-			}
-		}
-		if err := r.prepareBucket(ctx, s); err != nil {
+		if err := r.prepareGroup(ctx, s); err != nil {
 			return err
 		}
 		if err := r.prepareProbes(ctx, s.bucket); err != nil {
@@ -265,7 +263,8 @@ func (r *Run) measureAll(ctx context.Context, groups []bucketGroup, out *result.
 				return fmt.Errorf("measure %s: %w", name, err)
 			}
 			if s.load.name != "" {
-				cell.Name, cell.Load = name, new(r.describeLoad(s.load, s.bucket, s.props))
+				loaded := r.mainGroup(s)
+				cell.Name, cell.Load = name, new(r.describeLoad(s.load, loaded.bucket, loaded.props))
 			}
 			out.Cells = append(out.Cells, cell)
 		}

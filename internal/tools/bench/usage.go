@@ -47,6 +47,7 @@ func parseMetrics(r io.Reader) (map[string]float64, error) {
 type usageSample struct {
 	nodes        []map[string]float64 // metrics, indexed like usageMeter.nodes; nil if unavailable
 	generatorCPU time.Duration
+	machine      machineTimes
 }
 
 // usageMeter measures the CPU time and memory that the nodes and the load generator use.
@@ -72,7 +73,7 @@ func (m *usageMeter) close() {
 // takeSample reads the metrics of all nodes concurrently, and the CPU time of this process. A node
 // that does not respond has no metrics in the sample.
 func (m *usageMeter) takeSample(ctx context.Context) usageSample {
-	r := usageSample{nodes: make([]map[string]float64, len(m.nodes)), generatorCPU: processCPUTime()}
+	r := usageSample{nodes: make([]map[string]float64, len(m.nodes)), generatorCPU: processCPUTime(), machine: readMachineTimes()}
 	var wg sync.WaitGroup
 	for i, n := range m.nodes {
 		wg.Go(func() {
@@ -118,12 +119,17 @@ func (m *usageMeter) usageBetween(from, to usageSample) (nodes []result.Usage, g
 // cpuSecondsBetween returns the CPU time that a node used between two readings of its metrics. It
 // returns 0 if that time is unknown, for example because the node was restarted in between.
 func cpuSecondsBetween(from, to map[string]float64) float64 {
-	before, hasBefore := from[metricCPU]
-	after, hasAfter := to[metricCPU]
-	if !hasBefore || !hasAfter || from[metricStart] != to[metricStart] {
+	if !isSameProcess(from, to) {
 		return 0
 	}
-	return max(0, after-before)
+	return max(0, to[metricCPU]-from[metricCPU])
+}
+
+// isSameProcess reports whether two readings of a node's metrics both have the CPU time of one process.
+func isSameProcess(from, to map[string]float64) bool {
+	_, hasBefore := from[metricCPU]
+	_, hasAfter := to[metricCPU]
+	return hasBefore && hasAfter && from[metricStart] == to[metricStart]
 }
 
 // processCPUTime returns the user and system CPU time of this process, or 0 if it cannot be read.

@@ -2,6 +2,8 @@ package bench
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -13,10 +15,40 @@ import (
 // v1TimeDivisor shortens the warm-up and the measurement of the load below /v1, so that this load adds little to a run.
 const v1TimeDivisor = 4
 
+// BothWrites is the value of Config.Writes that measures both kinds of write.
+const BothWrites = "both"
+
+// hasPlainWrites reports whether the load writes objects that it has not read.
+func (l loadPlan) hasPlainWrites() bool {
+	mix := l.workload.Mix()
+	return mix["put"]+mix["insert"] > 0
+}
+
+// checkWrites validates c.Writes for a load.
+func (c Config) checkWrites(l loadPlan) error {
+	if !slices.Contains([]string{BothWrites, result.WithContext, result.WithoutContext}, c.Writes) {
+		return fmt.Errorf("--writes %.60q: use %s, %s or %s", c.Writes, result.WithContext, result.WithoutContext, BothWrites)
+	}
+	if c.Writes == result.WithoutContext && !l.hasPlainWrites() {
+		return fmt.Errorf("--writes %s needs a workload with plain writes, such as put or mixed:0.5", c.Writes)
+	}
+	return nil
+}
+
 // measuresV1 reports whether the run repeats its load below /v1, where a write without a context reads first.
 func (r *Run) measuresV1() bool {
-	mix := r.plan.workload.Mix()
-	return mix["put"]+mix["insert"] > 0 && !r.noV1.Load()
+	return r.cfg.Writes == BothWrites && r.plan.hasPlainWrites() && !r.noV1.Load()
+}
+
+// measuresOnlyV1 reports whether the load below /v1 is the only load, and therefore has the full length and the faults.
+func (r *Run) measuresOnlyV1() bool { return r.cfg.Writes == result.WithoutContext }
+
+// mainGroup returns s with the bucket that receives the load of full length.
+func (r *Run) mainGroup(s bucketGroup) bucketGroup {
+	if r.measuresOnlyV1() {
+		return s.forV1()
+	}
+	return s
 }
 
 // forV1 returns the group with the bucket for the load below /v1. That bucket has the default properties, except for N.
@@ -26,19 +58,42 @@ func (s bucketGroup) forV1() bucketGroup {
 	return s
 }
 
-// measureWithoutContext runs the load below /v1 with the quorums of access, and sets cell.WithoutContext. If a target does
-// not serve /v1, it sets r.noV1 instead.
-func (r *Run) measureWithoutContext(ctx context.Context, s bucketGroup, access load.Access, cell *result.Cell) error {
+// accessBelowV1 returns the access for the load below /v1, with the quorums of access.
+func (s bucketGroup) accessBelowV1(access load.Access) load.Access {
 	// The write also needs the read quorums, but a node rejects a repeated parameter.
 	params := slices.Compact(slices.Sorted(strings.SplitSeq(access.GetQuery+"&"+access.PutQuery, "&")))
-	access.V1, access.Bucket, access.PutQuery = true, s.forV1().bucket, strings.TrimPrefix(strings.Join(params, "&"), "&")
-	measured := *cell
-	measured.Seconds /= v1TimeDivisor
-	if err := r.runLoad(ctx, s.load, access, &measured); err != nil {
+	access.PutQuery = strings.TrimPrefix(strings.Join(params, "&"), "&")
+	access.Bucket = s.forV1().bucket
+	access.V1 = true
+	return access
+}
+
+// measureWrites runs the load with each selected kind of write, and stores the results in cell. If a target does not serve
+// /v1, it sets r.noV1, or fails if no other kind of write was selected.
+func (r *Run) measureWrites(ctx context.Context, s bucketGroup, access load.Access, cell *result.Cell) error {
+	if r.measuresOnlyV1() {
+		err := r.runLoad(ctx, s.load, s.accessBelowV1(access), access, cell)
+		if err == nil && lackedV1(cell) {
+			return errors.New("a target does not serve /v1, which needs version 0.8.0; upgrade it, or use --writes with-context")
+		}
 		return err
 	}
-	if r.noV1.Store(measured.Ops[0].Errors[load.ErrorKind(load.ErrNoV1)] > 0); !r.noV1.Load() {
-		cell.WithoutContext = &measured
+
+	if r.measuresV1() {
+		measured := *cell
+		measured.Seconds /= v1TimeDivisor
+		if err := r.runLoad(ctx, s.load, s.accessBelowV1(access), access, &measured); err != nil {
+			return err
+		}
+
+		if lackedV1(&measured) {
+			r.noV1.Store(true)
+		} else {
+			cell.WithoutContext = &measured
+		}
 	}
-	return nil
+	return r.runLoad(ctx, s.load, access, access, cell)
 }
+
+// lackedV1 reports whether a load has met a target that does not serve /v1.
+func lackedV1(c *result.Cell) bool { return c.Ops[0].Errors[load.ErrorKind(load.ErrNoV1)] > 0 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cartwheel/internal/tools/bench/result"
 )
 
 // Each kind of write has its own figures, and only the load below /v1 uses the bucket with the default properties.
@@ -57,6 +59,45 @@ func TestTargetWithoutV1(t *testing.T) {
 			if c.WithoutContext != nil || c.Ops[0].Failed() > 0 {
 				t.Errorf("%s: %+v, and without a context %+v", c.Name, c.Ops, c.WithoutContext)
 			}
+		}
+	})
+}
+
+func TestOneKindOfWriteLoadsTheKeysOnce(t *testing.T) {
+	for kind, want := range map[string]struct{ bucket, sent, skipped string }{
+		result.WithContext:    {"-n3", "PUT w=1", "PUT /v1 r=3&w=1"},
+		result.WithoutContext: {"-n3-v1", "PUT /v1 r=3&w=1", "PUT w=1"},
+	} {
+		inVirtualTime(t, func(t *testing.T) {
+			c, run, length := runOnNewCluster(t, 3, 30, func(cfg *Config, _ *fakeCluster) {
+				cfg.Matrix = "r=3,w=1"
+				cfg.Writes = kind
+			})
+			checkCell(t, run.Cells[0], length)
+			if run.Cells[0].WithoutContext != nil || run.Load.Writes != kind || !strings.HasSuffix(run.Load.Bucket, want.bucket) {
+				t.Errorf("%s: got %+v", kind, run)
+			}
+
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if preloaded := c.queries["PUT "]; preloaded != run.Load.Keys || len(c.props) != 1 {
+				t.Errorf("%s: %d keys were preloaded into %v", kind, preloaded, c.props)
+			}
+			if c.queries[want.sent] == 0 || c.queries[want.skipped] > 0 {
+				t.Errorf("%s: the requests were %v", kind, c.queries)
+			}
+		})
+	}
+}
+
+func TestSelectedWriteNeedsV1(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startCluster(t, 3)
+		c.nodes[1].isOlder = true
+		cfg := shortConfig(c)
+		cfg.Writes = result.WithoutContext
+		if run, err := runBenchmark(t, cfg); run != nil || err == nil || !strings.Contains(err.Error(), "use --writes with-context") {
+			t.Errorf("got %+v, %v", run, err)
 		}
 	})
 }

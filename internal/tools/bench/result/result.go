@@ -52,13 +52,33 @@ type Ratio struct {
 
 // Conclusion is the advice that follows from the results of a run.
 type Conclusion struct {
+	// Recommendation is nil in a run that compares data types or steps of consistency.
+	Recommendation *Recommendation `json:"recommendation,omitempty"`
+	// Warnings say why the figures of the run may mislead. They are also the first Findings.
+	Warnings []string `json:"warnings,omitempty"`
 	// Fastest names the configuration with the lowest mean latency. FastestFresh names the fastest
 	// configuration that had enough samples and no stale read. Each is empty if there is no such
-	// configuration. Both ignore [Cell.WithoutContext].
+	// configuration. Both ignore [Cell.WithoutContext] and the requests that failed during faults, so neither is advice.
 	Fastest      string `json:"fastest,omitempty"`
 	FastestFresh string `json:"fastest_without_stale_reads,omitempty"`
 	// Findings are meant for human readers, and their wording may change.
 	Findings []Finding `json:"findings"`
+}
+
+// Recommendation says which configuration to use, or why the run cannot name one. Name and Command are empty in that case.
+// The wording of the summary and of the reasons may change.
+type Recommendation struct {
+	Name         string        `json:"name,omitempty"`
+	Summary      string        `json:"summary"`
+	Reason       string        `json:"reason"`
+	Command      string        `json:"command,omitempty"` // sets the configuration on the bucket BUCKET
+	Alternatives []Alternative `json:"alternatives,omitempty"`
+}
+
+// Alternative is a configuration that is faster than the recommended one, but less safe.
+type Alternative struct {
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
 }
 
 // Finding is one paragraph of a conclusion.
@@ -144,7 +164,16 @@ type Load struct {
 	DataType     string             `json:"datatype,omitempty"`   // counter or set; empty for plain objects
 	Elements     int                `json:"elements,omitempty"`   // size of each set
 	RingAware    bool               `json:"ring_aware,omitempty"` // requests went straight to an owner of their key
+	// Writes is WithContext or WithoutContext if the run was limited to one kind of write. The operations of each cell are
+	// then of that kind, and [Cell.WithoutContext] is nil.
+	Writes string `json:"writes,omitempty"`
 }
+
+// These are the kinds of write.
+const (
+	WithContext    = "with-context"    // does not read first
+	WithoutContext = "without-context" // the plain PUT below /v1, which reads first
+)
 
 // Cell holds the results of one configuration, which is one combination of N, R and W.
 type Cell struct {
@@ -177,8 +206,16 @@ type Cell struct {
 	// empty in a run without faults.
 	BeforeFaults []Op `json:"ops_before_faults,omitempty"`
 	// WithoutContext has the results of the same load below /v1, where each put and insert reads first because it has no
-	// context. In all other fields, these writes do not read, like a write with a context. It has no faults or stale reads.
+	// context. It has no faults or stale reads. If it is set, the writes of all other fields do not read first.
 	WithoutContext *Cell `json:"without_context,omitempty"`
+	// MachineLoad covers the load before the first fault. It is nil if it is unknown.
+	MachineLoad *MachineLoad `json:"machine_load,omitempty"`
+}
+
+// MachineLoad has shares, from 0 to 1, of the CPU time of all cores of the load generator's machine.
+type MachineLoad struct {
+	Others float64 `json:"other_programs_share"` // a lower bound for the programs other than the generator and the nodes
+	Idle   float64 `json:"idle_share"`
 }
 
 // MinSamples is the minimum number of requests for which a share is reported. If none of 100 reads
