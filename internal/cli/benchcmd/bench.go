@@ -33,9 +33,13 @@ func newBenchCmd(remote *connect.Remote, version string) *cobra.Command {
 		Use:   "bench",
 		Short: "Measure how N, R and W affect latency, stale reads and availability",
 		Long: `Run the same workload once for each configuration of N, R and W. The command prints throughput,
-latency, errors and stale reads, and recommends a configuration. It does so for two kinds of write:
-one that does not read first, like a PUT with a context, and the PUT below /v1 without a context,
-which reads first. The second kind is measured for an additional quarter of --for.
+latency, errors and stale reads. It recommends one configuration that survived the tested faults,
+with the curl command that sets it on a bucket, or says why it cannot judge.
+
+There are two kinds of write: one that does not read first, like a PUT with a context, and the PUT
+below /v1 without a context, which reads first. The second kind needs its own copy of the keys, and
+is measured for an additional quarter of --for. --writes selects one kind, which is then measured
+for all of --for, and loads the keys only once.
 
 With --local NODES, bench starts a temporary cluster on this machine, and --latency simulates the
 network of a LAN, of availability zones or of regions. Otherwise bench measures a running cluster.

@@ -62,6 +62,7 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	workloads := strings.Join(append(workload.Names(), bench.CompareDataTypes, bench.CompareIndexes), ", ")
 	f.StringVar(&o.cfg.Workload, "workload", defaults.Workload,
 		"workload to run: "+strings.Replace(workloads, "mixed:0.8", "mixed:SHARE (SHARE is the fraction of reads, such as 0.8)", 1))
+	f.StringVar(&o.cfg.Writes, "writes", defaults.Writes, "`kind` of write to measure: with-context, without-context or both")
 	f.Int64Var(&o.cfg.Keys, "keys", defaults.Keys, "number of keys")
 	f.Int64Var(&o.largeKeys, "large-keys", 100_000, "number of keys in the large bucket of --workload indexes")
 	f.StringVar(&o.cfg.Distribution, "distribution", "", "key distribution: "+

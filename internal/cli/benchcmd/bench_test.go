@@ -36,6 +36,8 @@ func TestBenchUsage(t *testing.T) {
 		{"--keys 0", "0"},
 		{"--target https://h:1,http://h:2", "either all targets must use https, or none"},
 		{"--staleness", "use at least two nodes"},
+		{"--writes plain", "use with-context, without-context or both"},
+		{"--writes without-context --workload get", "needs a workload with plain writes"},
 		{"--staleness-for 1s", "--staleness-for requires --staleness"},
 		{"--target http://h:1,h:1", `the target "http://h:1" is listed twice`},
 		{"--during kill", "--local NODES, or --chaos"},

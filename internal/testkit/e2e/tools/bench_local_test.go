@@ -20,14 +20,18 @@ type localRun struct {
 		Local   bool
 		Latency string
 	}
-	Cells []localConfigResult
+	Cells      []localConfigResult
+	Conclusion struct {
+		Recommendation struct{ Name, Summary string }
+	}
 }
 
 type localConfigResult struct {
 	Name         string
-	Overlap      bool       `json:"r_plus_w_greater_than_n"`
-	StaleReads   staleReads `json:"stale_reads"`
-	BeforeFaults []benchOp  `json:"ops_before_faults"`
+	Overlap      bool               `json:"r_plus_w_greater_than_n"`
+	StaleReads   staleReads         `json:"stale_reads"`
+	BeforeFaults []benchOp          `json:"ops_before_faults"`
+	MachineLoad  map[string]float64 `json:"machine_load"`
 	Events       []struct {
 		Availability struct {
 			Reads, Writes struct{ Sent, Succeeded int64 }
@@ -109,6 +113,9 @@ func TestReadmeBenchmark(t *testing.T) {
 		if write := c.BeforeFaults[2].Latency.Min; strings.HasSuffix(c.Name, "W=3") && (write < 59_000 || during.Writes.Succeeded > 0) {
 			t.Errorf("%s: the fastest write took %v µs, and %d succeeded during the fault", c.Name, write, during.Writes.Succeeded)
 		}
+	}
+	if r := run.Conclusion.Recommendation; strings.HasSuffix(r.Name, "W=3") || !strings.Contains(output, "\nConclusion\n"+r.Summary+"\n") {
+		t.Errorf("the recommendation %+v cannot survive the kill, or does not start the conclusion", r)
 	}
 	heading := strings.Join(strings.Fields(regexp.MustCompile(`(?m)^configuration .*`).FindString(readme)), " ")
 	if heading == "" || !strings.Contains(strings.Join(strings.Fields(output), " "), heading) {

@@ -15,7 +15,8 @@ func cellWith(r, w int, readMS, writeMS float64, stale int64, changes ...func(*r
 		return result.Latency{Mean: ms * 1000, P50: ms * 1000, P99: ms * 2000}
 	}
 	c := result.Cell{
-		Name: fmt.Sprintf("N=3 R=%d W=%d", r, w), Levels: result.Levels{N: 3, R: fmt.Sprint(r), W: fmt.Sprint(w), Sloppy: true}, Overlap: r+w > 3, EffectiveW: w,
+		Name: fmt.Sprintf("N=3 R=%d W=%d", r, w), Levels: result.Levels{N: 3, R: fmt.Sprint(r), W: fmt.Sprint(w), Sloppy: true}, Overlap: r+w > 3,
+		EffectiveR: r, EffectiveW: w,
 		Ops: []result.Op{
 			{Kind: "all", Count: 1000, Rate: 100, Latency: latency((readMS + writeMS) / 2)},
 			{Kind: "get", Count: 500, Latency: latency(readMS)}, {Kind: "put", Count: 500, Latency: latency(writeMS)},
@@ -34,7 +35,7 @@ func withStrictQuorums(c *result.Cell) { c.Name, c.Levels.Sloppy = c.Name+" stri
 // writes (out of 600 each) and of stale reads.
 func withFault(kind string, reads, writes, stale int64) func(*result.Cell) {
 	return func(c *result.Cell) {
-		nodes := map[string][]string{"kill": {"n3"}, "partition": {"n4", "n5"}}[kind]
+		nodes := map[string][]string{"kill": {"n3"}, "pause": {"n3"}, "cut": {"n3"}, "partition": {"n4", "n5"}}[kind]
 		c.BeforeFaults = c.Ops
 		c.Events = append(c.Events, result.Event{Name: kind, Nodes: nodes, Availability: &result.Availability{
 			Deadline: 750_000, Reads: result.Attempts{Sent: 600, Succeeded: reads}, Writes: result.Attempts{Sent: 600, Succeeded: writes},
@@ -77,34 +78,34 @@ func TestConclusion(t *testing.T) {
 		says, omits    []string
 	}{
 		"classic": {classicRun(), "N=3 R=1 W=1", "N=3 R=2 W=2", []string{
-			"is 21 times as fast on average, but 980 of 1,000 reads", "For faster reads: N=3 R=1 W=3", "For faster writes: N=3 R=3 W=1",
-			"While n3 was down:", "N=3 R=1 W=3 served all reads and no writes.", "can return stale reads even with R+W>N", "on one disk only",
-		}, []string{"no faults", "About as fast", "It failed"}},
+			"is 21 times as fast on average. However, 980 of 1,000 reads", "can return stale reads even with R+W>N", "on one disk only",
+			"With N=3 R=1 W=3 and N=3 R=3 W=1, requests lack a quorum during the kill of n3.",
+		}, []string{"no faults", "Majority quorums are safer"}},
 		"a lucky run without R+W>N": {runOf(cellWith(1, 2, 1, 2, 0), cellWith(2, 2, 2, 2, 0)), "N=3 R=1 W=2", "N=3 R=1 W=2", []string{
-			"stale reads remain possible. The fastest with R+W>N is N=3 R=2 W=2", "no configuration had any", "Add --during kill to see",
+			"Use N=3 R=2 W=2.", "stale reads remain possible", "Add --during kill to see",
 		}, nil},
 		"too few samples are no evidence": {runOf(cellWith(1, 1, 1, 1, 0, fewSamples), cellWith(2, 2, 2, 2, 0)), "N=3 R=1 W=1", "N=3 R=2 W=2",
 			[]string{"Too few reads were sampled with N=3 R=1 W=1."}, nil},
 		"a tie with too few samples": {runOf(cellWith(1, 3, 2, 2, 0), cellWith(2, 2, 2.1, 2.1, 0, fewSamples), cellWith(3, 3, 9, 9, 0, fewSamples),
 			cellWith(1, 2, 2.1, 2.1, 0, fewSamples)), "N=3 R=1 W=3", "N=3 R=1 W=3",
-			[]string{"About as fast or faster, and with R+W>N, but with too few sampled reads: N=3 R=2 W=2."}, nil},
+			[]string{"Use N=3 R=2 W=2.", "Too few reads were sampled with N=3 R=2 W=2"}, []string{"no read was stale"}},
 		"later probes count too": {runOf(cellWith(1, 2, 1, 1, 0, staleLater), cellWith(2, 2, 2, 2, 0)), "N=3 R=1 W=2", "N=3 R=2 W=2",
-			[]string{"2.0 times as fast on average, but further staleness probes saw 3 stale reads."}, nil},
+			[]string{"2.0 times as fast on average. However, further staleness probes saw 3 stale reads."}, nil},
 		"no gain": {runOf(cellWith(1, 1, 2, 2, 5), cellWith(2, 2, 2.1, 2.1, 0), cellWith(2, 3, 2.2, 2.2, 0)), "N=3 R=1 W=1", "N=3 R=2 W=2",
-			[]string{"was not clearly faster", "About as fast (within 20%): N=3 R=2 W=3."}, []string{"times as fast"}},
+			[]string{"Use N=3 R=2 W=2."}, []string{"times as fast"}},
 		"only safe configurations": {runOf(cellWith(2, 2, 2, 2, 0, withStrictQuorums)), "N=3 R=2 W=2 strict", "N=3 R=2 W=2 strict",
-			[]string{"also measure R=1 W=1"}, []string{"sloppy"}},
+			[]string{"Compare several configurations"}, []string{"sloppy"}},
 		"only stale configurations": {runOf(cellWith(1, 1, 1, 1, 9), cellWith(1, 2, 1, 2, 1)), "N=3 R=1 W=1", "",
-			[]string{"However, 9 of 1,000 reads", "Every configuration had stale reads."}, []string{"without stale reads"}},
+			[]string{"However, 9 of 1,000 reads", "Every configuration had stale reads."}, []string{"no read was stale"}},
 		"staleness was not measured": {runOf(cellWith(1, 1, 1, 1, 0, unmeasured), cellWith(2, 2, 2, 2, 0, unmeasured)), "N=3 R=1 W=1", "",
-			[]string{"Fastest with R+W>N: N=3 R=2 W=2", "Stale reads were not measured."}, []string{"without stale reads"}},
+			[]string{"Use N=3 R=2 W=2.", "Stale reads were not measured."}, []string{"no read was stale"}},
 		"failures do not look fast": {runOf(cellWith(3, 3, 1, 1, 0, failing), cellWith(2, 2, 2, 2, 0)), "N=3 R=2 W=2", "N=3 R=2 W=2",
-			[]string{"Not ranked, because more than 1% of the operations failed: N=3 R=3 W=3."}, nil},
+			[]string{"With N=3 R=3 W=3, more than 1% of the reads or writes failed."}, nil},
 		"a very short run": {runOf(cellWith(3, 1, 1, 1, 0, func(c *result.Cell) { c.Ops[0].Count = 5 })), "", "",
-			[]string{"Too few operations finished to rank N=3 R=3 W=1. Increase --for."}, []string{"Fastest", "failed"}},
+			[]string{"With N=3 R=3 W=1, too few requests finished."}, []string{"Use ", "failed"}},
 		"the fastest does not tolerate a failure": {runOf(cellWith(1, 3, 1, 9, 0, withFault("kill", 600, 0, 0)),
 			cellWith(2, 3, 6, 9, 0, withFault("kill", 600, 0, 0)), cellWith(2, 2, 9, 9, 0, withFault("kill", 599, 600, 0))), "N=3 R=1 W=3", "N=3 R=1 W=3",
-			[]string{"It failed requests during the kill. The fastest configuration that kept serving requests is N=3 R=2 W=2"}, []string{"one disk"}},
+			[]string{"Use N=3 R=2 W=2."}, []string{"times as fast", "one disk"}},
 		"a degraded cluster": {degraded, "N=3 R=2 W=2", "N=3 R=2 W=2", []string{"degraded before the run, so these figures may mislead: n3 is down."}, nil},
 		"the time during faults is not ranked": {runOf(cellWith(2, 2, 2, 2, 0, withFault("kill", 600, 600, 0), slowDuringFault),
 			cellWith(2, 3, 3, 3, 0, withFault("kill", 600, 0, 0))), "N=3 R=2 W=2", "N=3 R=2 W=2", nil, nil},
@@ -112,9 +113,7 @@ func TestConclusion(t *testing.T) {
 			cellWith(2, 2, 2, 2, 0, withFault("partition", 600, 540, 300)), cellWith(2, 2, 2.5, 2.5, 0, withStrictQuorums, withFault("partition", 300, 300, 0)),
 			cellWith(3, 2, 3, 3, 0, withStrictQuorums, withFault("partition", 240, 300, 0)),
 		), "N=3 R=2 W=2", "N=3 R=2 W=2 strict", []string{
-			"300 of 540 reads were stale during the partition", "While n4 and n5 were cut off from the other nodes:",
-			"N=3 R=2 W=2 served all reads and 90% of the writes, with stale reads.",
-			"N=3 R=2 W=2 strict and N=3 R=3 W=2 strict served 40% to 50% of the reads and 50% of the writes, without stale reads.",
+			"No configuration can serve both sides of a network partition without stale reads.",
 			"R+W>N did not prevent stale reads with sloppy quorums", "could not reach enough owners failed instead.",
 		}, nil},
 		"sloppy alone in a partition": {runOf(cellWith(2, 2, 2, 2, 0, withFault("partition", 600, 600, 300))), "N=3 R=2 W=2", "",
@@ -123,10 +122,11 @@ func TestConclusion(t *testing.T) {
 			cellWith(2, 2, 2, 2, 0, withStrictQuorums, withFault("partition", 600, 600, 0))), "N=3 R=2 W=2", "N=3 R=2 W=2 strict",
 			[]string{"R+W>N did not prevent stale reads"}, []string{"failed instead"}},
 		"a stale configuration that is not ranked": {runOf(cellWith(1, 1, 1, 1, 9, failing), cellWith(2, 2, 2, 2, 0)), "N=3 R=2 W=2", "N=3 R=2 W=2",
-			[]string{"none of the configurations that had stale reads could be ranked"}, []string{"also measure R=1 W=1", "no configuration had any"}},
+			[]string{"With N=3 R=1 W=1, more than 1%"}, []string{"times as fast"}},
 		"a fresh configuration that is not ranked": {runOf(cellWith(1, 1, 1, 1, 9), cellWith(2, 2, 2, 2, 0, withStrictQuorums, failing)), "N=3 R=1 W=1", "",
 			nil, []string{"Every configuration had stale reads", "Compare several"}},
-		"stale reads were measured only during a fault": {runOf(cellWith(1, 1, 1, 1, 0, unmeasured, withFault("kill", 600, 600, 9))), "N=3 R=1 W=1", "",
+		"stale reads were measured only during a fault": {runOf(cellWith(1, 1, 1, 1, 0, unmeasured, withFault("kill", 600, 600, 9)),
+			cellWith(1, 3, 1, 9, 0, unmeasured, withFault("kill", 600, 0, 0))), "N=3 R=1 W=1", "",
 			[]string{"were stale during the kill", "measured only during the faults"}, []string{"were not measured"}},
 		"stale strict reads are not hidden": {runOf(cellWith(2, 2, 2, 2, 0, withFault("partition", 600, 600, 9)),
 			cellWith(2, 2, 2, 2, 0, withStrictQuorums, withFault("partition", 600, 600, 1))), "N=3 R=2 W=2", "",
@@ -134,6 +134,7 @@ func TestConclusion(t *testing.T) {
 	} {
 		c := Conclude(tc.run)
 		var text strings.Builder
+		fmt.Fprintln(&text, c.Recommendation)
 		for _, f := range c.Findings {
 			fmt.Fprintln(&text, f.Text, strings.Join(f.Items, " "))
 		}

@@ -24,7 +24,11 @@ func CSV(w io.Writer, run *result.Run) error {
 				row[len(row)-1] = strconv.FormatFloat(math.Round(value*10)/10, 'f', -1, 64)
 			}
 		}
-		for i, load := range []*result.Cell{&c, cmp.Or(c.WithoutContext, &result.Cell{})} {
+		loads := []*result.Cell{&c, cmp.Or(c.WithoutContext, &result.Cell{})}
+		if run.Load.Writes == result.WithoutContext {
+			loads = []*result.Cell{{}, &c}
+		}
+		for i, load := range loads {
 			prefix, all := []string{"", "without_context_"}[i], faultFreeOp(load, kindAll)
 			add(prefix+"rate", all.Rate, true)
 			add(prefix+"errors", float64(all.Failed()), all.Count > 0)

@@ -4,10 +4,10 @@
 //
 // # The conclusion
 //
-// Configurations are ranked by the mean latency of all operations while no fault was active. The
-// recommended configuration is the fastest one that had enough samples and no stale read in any
-// probe. The conclusion states only what the run has measured, with one exception: it warns that
-// sloppy quorums can return stale reads, as docs/concepts/consistency.md does.
+// The conclusion recommends one configuration, or says why the run cannot judge. The choice is a pure
+// function of the run (choice.go), which the text and the chart share. It considers only the
+// configurations that survived every fault (survival.go). recommendation.go puts the choice into
+// words, and curl.go builds the command that applies it.
 //
 // # The page
 //

@@ -49,20 +49,6 @@ func countErrorsDuring(c *result.Cell, e result.Event) (count int64) {
 
 func (f fault) nodeNames() string { return truncate(strings.Join(f.event.Nodes, ","), 24) }
 
-// whileClause returns the start of a sentence about the fault, such as "While n3 was down".
-func (f fault) whileClause() string {
-	nodes, was := joinNames(strings.Split(f.nodeNames(), ",")), "was"
-	if len(f.event.Nodes) > 1 {
-		was = "were"
-	}
-	state := map[string]string{"kill": "down", "pause": "paused", "cut": "cut off from the other nodes",
-		"partition": "cut off from the other nodes"}[f.event.Name]
-	if state == "" {
-		return "During " + truncate(f.event.Name, 24)
-	}
-	return fmt.Sprintf("While %s %s %s", nodes, was, state)
-}
-
 // faultTable returns a table with one row for each fault and configuration.
 func faultTable(run *result.Run) table {
 	t := table{Caption: "During faults", LeftColumns: 2}
@@ -72,7 +58,10 @@ func faultTable(run *result.Run) table {
 			t.Header = append([]string{"fault", "configuration", overlapColumn, "reads served", "writes served"}, names...)
 			row := []string{truncate(f.event.Name, 24) + " " + f.nodeNames(), cellName(o.cell), overlapText(o.cell),
 				formatServed(o.Reads), formatServed(o.Writes)}
-			t.Rows = append(t.Rows, append(row, entries...))
+			t.Header = append(t.Header, "late", "failed")
+			lateCount := countLate(o.Reads.Errors) + countLate(o.Writes.Errors)
+			failedCount := countFailed(o.Reads) + countFailed(o.Writes)
+			t.Rows = append(t.Rows, slices.Concat(row, entries, []string{formatCount(lateCount), formatCount(failedCount)}))
 		}
 	}
 	return t
@@ -84,7 +73,8 @@ func faultNote(run *result.Run) string {
 	if len(faults) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("A request counts as served if it succeeded within %s. Requests were spread evenly over the running nodes.",
+	return fmt.Sprintf("A request counts as served if it succeeded within %s, as late if it had no response by then, and as failed "+
+		"if it returned an error. Requests were spread evenly over the running nodes.",
 		tickMicros(faults[0].observations[0].Deadline))
 }
 
@@ -97,12 +87,12 @@ func formatServed(a result.Attempts) string {
 	return formatRatio(a.Succeeded, a.Sent)
 }
 
-// faultFindings describes how each configuration behaved during each fault, and adds advice on
-// sloppy quorums. If the run had no faults, it suggests injecting one.
+// faultFindings explains what the fault table cannot show, and adds advice on sloppy quorums. If the run had no faults, it
+// suggests injecting one.
 func faultFindings(run *result.Run) (list []result.Finding) {
 	faults := faultsOf(run)
 	for _, f := range faults {
-		list = append(list, result.Finding{Text: f.whileClause() + ":", Items: append(f.describeBehaviours(), f.explainLoadErrors()...)})
+		list = append(list, f.explainLoadErrors()...)
 	}
 	if len(faults) == 0 {
 		flags := "--during kill"
@@ -117,132 +107,26 @@ func faultFindings(run *result.Run) (list []result.Finding) {
 	return list
 }
 
-// failureExtent states whether none, some or all of the requests failed.
-type failureExtent int
-
-const (
-	noneFailed failureExtent = iota
-	someFailed
-	allFailed
-)
-
-// failureExtentOf returns whether none, some or all of the requests failed.
-func failureExtentOf(a result.Attempts) failureExtent {
-	switch a.Succeeded {
-	case a.Sent:
-		return noneFailed
-	case 0:
-		return allFailed
-	}
-	return someFailed
-}
-
 func (o observation) hadFailures() bool {
-	return failureExtentOf(o.Reads) != noneFailed || failureExtentOf(o.Writes) != noneFailed
-}
-
-// behaviour classifies an observation. Configurations with the same behaviour are described in one
-// sentence.
-type behaviour struct {
-	tooFew, stale   bool
-	onlyAcrossZones bool // there were stale reads, but none in the zone of the write
-	reads, writes   failureExtent
-}
-
-// classify summarizes how a configuration behaved during a fault: whether any read was stale, and
-// whether none, some or all of the reads and of the writes failed. With fewer than
-// result.MinSamples writes, the result has only tooFew set.
-func (o observation) classify() behaviour {
-	if o.Writes.Sent < result.MinSamples {
-		return behaviour{tooFew: true}
-	}
-	stale := o.StaleReads.Stale > 0
-	return behaviour{stale: stale, onlyAcrossZones: stale && freshInZone(&o.StaleReads),
-		reads: failureExtentOf(o.Reads), writes: failureExtentOf(o.Writes)}
-}
-
-// describeBehaviours returns one sentence for each group of configurations that behaved alike
-// during the fault.
-func (f fault) describeBehaviours() (sentences []string) {
-	var order []behaviour
-	groups := map[behaviour][]observation{}
-	for _, o := range f.observations {
-		b := o.classify()
-		if groups[b] == nil {
-			order = append(order, b)
-		}
-		groups[b] = append(groups[b], o)
-	}
-	for _, b := range order {
-		var cells []*result.Cell
-		for _, o := range groups[b] {
-			cells = append(cells, o.cell)
-		}
-		sentences = append(sentences, namesOf(cells)+" "+b.describeGroup(groups[b])+".")
-	}
-	return sentences
+	return o.Reads.Succeeded < o.Reads.Sent || o.Writes.Succeeded < o.Writes.Sent
 }
 
 // explainLoadErrors returns a note if configurations served all probes while their load had errors. Only the load sends
 // requests to a killed or paused node.
-func (f fault) explainLoadErrors() []string {
+func (f fault) explainLoadErrors() []result.Finding {
 	var cells []*result.Cell
 	var count int64
 	for _, o := range f.observations {
-		if o.loadErrors > 0 && !o.hadFailures() && !o.classify().tooFew {
+		if o.loadErrors > 0 && !o.hadFailures() && o.Writes.Sent >= result.MinSamples {
 			cells, count = append(cells, o.cell), count+o.loadErrors
 		}
 	}
 	if count == 0 || f.event.Name != "kill" && f.event.Name != "pause" {
 		return nil
 	}
-	return []string{fmt.Sprintf("These results count only requests to the running nodes. The load had %s with %s, probably from requests to %s.",
+	return []result.Finding{newFinding("The table of faults counts only requests to the running nodes. "+
+		"The load had %s with %s, probably from requests to %s.",
 		pluralize(count, "error"), namesOf(cells), f.nodeNames())}
-}
-
-// describeGroup returns the predicate of a sentence about a group of observations with this
-// behaviour, such as "served all requests, with stale reads".
-func (b behaviour) describeGroup(group []observation) string {
-	if b.tooFew {
-		return "had too few samples; increase --for"
-	}
-	reads := servedShare(b.reads, "reads", group, func(o observation) result.Attempts { return o.Reads })
-	writes := servedShare(b.writes, "writes", group, func(o observation) result.Attempts { return o.Writes })
-	text := "served " + reads + " and " + writes
-	switch {
-	case b.reads == noneFailed && b.writes == noneFailed:
-		text = "served all requests"
-	case b.reads == allFailed && b.writes == allFailed:
-		text = "served no requests"
-	}
-	switch {
-	case b.onlyAcrossZones:
-		return text + ", with stale reads only across zones"
-	case b.stale:
-		return text + ", with stale reads"
-	case !slices.ContainsFunc(group, func(o observation) bool { return !o.StaleReads.Enough }):
-		return text + ", without stale reads"
-	}
-	return text
-}
-
-// servedShare returns a phrase such as "all reads", "no writes" or "40% to 60% of the reads" for
-// the requests that succeeded in a group of observations. attempts selects the reads or the writes
-// of an observation, and noun names them.
-func servedShare(e failureExtent, noun string, group []observation, attempts func(observation) result.Attempts) string {
-	if e != someFailed {
-		return map[failureExtent]string{noneFailed: "all ", allFailed: "no "}[e] + noun
-	}
-	lowest, highest := 1.0, 0.0
-	for _, o := range group {
-		share := float64(attempts(o).Succeeded) / float64(attempts(o).Sent)
-		lowest, highest = min(lowest, share), max(highest, share)
-	}
-	text := wholePercent(lowest)
-	if wholePercent(highest) != text {
-		text += " to " + wholePercent(highest)
-	}
-	return text + " of the " + noun
 }
 
 // sloppyAdvice explains that R+W>N does not prevent stale reads with sloppy quorums. If the run's

@@ -14,7 +14,9 @@ import (
 //go:embed page.gohtml
 var pageSource string
 
-var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{"splitFlags": splitFlags}).Parse(pageSource))
+var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
+	"splitFlags": splitFlags, "furtherFindings": furtherFindings,
+}).Parse(pageSource))
 
 // flagsInText matches command-line flags with their values, such as "--r 2 --w 2" or "--during kill".
 var flagsInText = regexp.MustCompile(`--[a-z-]+(?: (?:[0-9][0-9,]*|quorum|kill|partition|sloppy,strict|strict)\b)?`)
@@ -55,7 +57,7 @@ func HTML(w io.Writer, run *result.Run) error {
 		"Title": title, "ComparesLoads": comparesLoads(run), "ComparesSteps": comparesSteps(run),
 		"Light": template.CSS(cssVariables(false)), "Dark": template.CSS(cssVariables(true)),
 		"Setting": describeSetup(run), "Conclusion": Conclude(run), "Summary": summaryTables(run), "Notes": summaryNotes(run),
-		"Faults": faultTable(run), "FaultNote": faultNote(run), "Sections": buildSections(run),
+		"Faults": faultTable(run), "FaultNote": faultNote(run), "Sections": buildSections(run), "CommandIntroduction": commandIntroduction,
 		"Command": escapeUnprintable(run.Command), "Facts": setupFacts(run), "Nodes": nodeTable(run.Cluster), "Schema": run.Schema,
 	}
 	if c, ok := tradeOffChart(run); ok {

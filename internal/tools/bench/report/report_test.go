@@ -64,6 +64,9 @@ func markupProblems(page string) (problems []string) {
 }
 
 func TestPage(t *testing.T) {
+	unsampled := classicRun()
+	unsampled.Cells[0].Staleness = &result.Staleness{Versions: make([]result.VersionLag, 11)}
+	unsampled.Cells[0].StaleReads = &result.StaleReads{}
 	open := sampleRun()
 	open.Load.Rate = 5000
 	few := sampleRun()
@@ -82,10 +85,11 @@ func TestPage(t *testing.T) {
 			"fsync: acknowledged writes are on disk", "1,024 bytes", "zipfian", "closed loop: 64 clients", "get 50%, put 50%",
 			`<th scope="col" class="num">R&#43;W&gt;N</th>`, "214 of 2,000", "can return stale reads even with"}},
 		"faults":        {faultRun(), []string{"1: kill n2, 12 to 24 s", "the CPU time of n2 is unknown"}},
-		"classic":       {classicRun(), []string{"<p>Fastest without stale reads: N=3 R=2 W=2", "writes served", "<code>--local 5</code> <code>--r 2</code>", "n1-n2 20 ms"}},
+		"classic":       {classicRun(), []string{">Use N=3 R=2 W=2.</p>", "<pre>curl -X PUT", "writes served", "<code>--local 5</code> <code>--r 2</code>", "n1-n2 20 ms"}},
 		"large":         {largeRun(), []string{"12 timelines are drawn", "The JSON result has the other 15", "The charts leave out 17 configurations"}},
 		"open":          {open, []string{"open loop: 5,000 operations/s"}},
 		"few":           {few, []string{"for a prediction with N=3 R=1 W=1 and N=3 R=1 W=2.", "With N=3 R=1 W=2: timeout (3 times)."}},
+		"unsampled":     {unsampled, []string{"Use N=3 R=2 W=2."}},
 		"empty":         {&result.Run{}, []string{"No configuration was measured."}},
 		"no operations": {&result.Run{Cells: make([]result.Cell, 4)}, nil},
 	} {

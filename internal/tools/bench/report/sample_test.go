@@ -54,7 +54,7 @@ func sampleCell(n, r, w int) result.Cell {
 	count := int64(rate * seconds)
 	both := sampleLatency((get.P50+put.P50)/2, 0.75)
 	c := result.Cell{Name: fmt.Sprintf("N=%d R=%d W=%d", n, r, w), Levels: result.Levels{N: n, R: fmt.Sprint(r), W: fmt.Sprint(w), Sloppy: true},
-		Overlap: r+w > n, Seconds: seconds,
+		EffectiveR: r, EffectiveW: w, Overlap: r+w > n, Seconds: seconds,
 		Ops: []result.Op{
 			{Kind: "all", Count: count, Rate: rate, Latency: both},
 			{Kind: "get", Count: count / 2, Rate: rate / 2, NotFound: 12, Latency: get},

@@ -132,6 +132,9 @@ func summaryNotes(run *result.Run) (list []string) {
 	if hasStalenessResults(run.Cells) {
 		list = append(list, "Stale reads are a worst case: each key is written on one node and read at once on another.")
 	}
+	if run.Load.Writes == result.WithoutContext && (hasFaults(run) || hasStalenessResults(run.Cells)) {
+		list = append(list, "The probes for stale reads and faults use writes that do not read first.")
+	}
 	if nodes := nodesWithoutCPU(run.Cells); len(nodes) > 0 && showsCPU(run) {
 		list = append(list, "CPU/op is missing because the CPU time of "+joinNames(nodes)+" is unknown or too short to measure.")
 	}

@@ -50,7 +50,7 @@ func (t *terminal) writeReport(run *result.Run) {
 	t.writeParagraph(describeSetup(run), "", "")
 	tables := summaryTables(run)
 	for _, tbl := range tables {
-		if t.writeLine("", ""); len(tables) > 1 {
+		if t.writeLine("", ""); len(tables) > 1 || run.Load.Writes != "" {
 			t.writeLine(tbl.Caption+":", "")
 		}
 		t.writeTable(tbl)
@@ -64,8 +64,44 @@ func (t *terminal) writeReport(run *result.Run) {
 		t.writeParagraph(faultNote(run), "", "")
 	}
 	t.writeLine("", "")
+	t.writeConclusion(Conclude(run))
+}
+
+// writeRecommendation writes the recommendation and its alternatives. The command is never wrapped, so that it can be copied.
+func (t *terminal) writeRecommendation(r *result.Recommendation) {
+	t.writeLine(r.Summary, bold)
+	t.writeParagraph(r.Reason, "  ", "  ")
+
+	if r.Command != "" {
+		t.writeLine("", "")
+		t.writeLine(commandIntroduction, "")
+		t.writeLine("  "+r.Command, "")
+	}
+
+	for _, a := range r.Alternatives {
+		t.writeLine("", "")
+		t.writeParagraph(a.Reason, "Alternative: ", "  ")
+	}
+}
+
+// writeConclusion writes the recommendation, the warnings, and then the other findings.
+func (t *terminal) writeConclusion(c *result.Conclusion) {
 	t.writeLine("Conclusion", bold)
-	for _, f := range Conclude(run).Findings {
+	if c.Recommendation != nil {
+		t.writeRecommendation(c.Recommendation)
+	}
+
+	for _, text := range c.Warnings {
+		t.writeLine("", "")
+		t.writeParagraph(text, "Warning: ", "  ")
+	}
+
+	findings := furtherFindings(c)
+	if c.Recommendation != nil && len(findings) > 0 {
+		t.writeLine("", "")
+		t.writeLine("Notes", bold)
+	}
+	for _, f := range findings {
 		t.writeParagraph(f.Text, "- ", "  ")
 		for _, item := range f.Items {
 			t.writeParagraph(item, "  - ", "    ")

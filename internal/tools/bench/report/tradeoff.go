@@ -44,7 +44,7 @@ func tradeOffChart(run *result.Run) (chart, bool) {
 		return chart{}, false
 	}
 	// Move the recommended configuration to the front, so that its label gets the best position.
-	recommended := slices.IndexFunc(cells, neverStale)
+	recommended := slices.Index(cells, choose(run).best)
 	fastest, slowest := meanLatency(cells[0]), meanLatency(cells[len(cells)-1])
 	if recommended > 0 {
 		best := cells[recommended]
@@ -58,6 +58,9 @@ func tradeOffChart(run *result.Run) (chart, bool) {
 	// Keep the markers at 0% off the edge of the panel.
 	x.lo = -x.hi / 25
 	prefix, sub := sharedNPrefix(cells), "Mean latency with a context (log scale); lower left is better"
+	if run.Load.Writes == result.WithoutContext {
+		sub = "Mean latency, no context (log scale); lower left is better"
+	}
 	if prefix != "" {
 		sub = strings.TrimSpace(prefix) + ". " + sub
 	}
@@ -68,7 +71,7 @@ func tradeOffChart(run *result.Run) (chart, bool) {
 			p := panel{d, y.labelWidth(), top + 8, d.width - 14, top + tradeOffHeight, x, y}
 			p.drawAxes()
 			p.drawText(mutedColor, labelSize, alignCenter, point{(p.left + p.right) / 2, p.bottom + 36}, "stale reads right after a write")
-			p.drawScatter(cells, prefix, recommended >= 0)
+			p.drawScatter(cells, run.Cluster, prefix, recommended >= 0)
 			return p.bottom + 42
 		}}, true
 }
@@ -94,7 +97,7 @@ func sharedNPrefix(cells []*result.Cell) string {
 // drawScatter draws a marker for each configuration, and a label if there is space for it. The
 // labels omit prefix. If highlight is set, the first configuration is labelled in bold as the
 // recommended one.
-func (p panel) drawScatter(cells []*result.Cell, prefix string, highlight bool) {
+func (p panel) drawScatter(cells []*result.Cell, cluster result.Cluster, prefix string, highlight bool) {
 	marks := make([]point, len(cells))
 	var taken []rectangle
 	for i, c := range cells {
@@ -105,9 +108,9 @@ func (p panel) drawScatter(cells []*result.Cell, prefix string, highlight bool) 
 		name := strings.ReplaceAll(cellName(c), "_quorum", "") // The full words are too long for a label.
 		text := truncate(strings.TrimPrefix(name, prefix), 28) + ": " + formatMicros(meanLatency(c))
 		if i == 0 && highlight {
-			text += ", fastest without stale reads"
-		} else if c.StaleReads.Stale == 0 && firstStaleFault(c) != nil {
-			text += ", stale during the " + truncate(firstStaleFault(c).Name, 12)
+			text += ", recommended"
+		} else {
+			text += faultRemark(c, cluster)
 		}
 		text = fitText(text, labelSize, p.right-p.left-40)
 		box, ok := placeLabel(marks[i], estimateWidth(text, labelSize), rectangle{p.left, p.top - labelHeight/2, p.right, p.bottom}, taken)
@@ -131,6 +134,25 @@ func (p panel) drawScatter(cells []*result.Cell, prefix string, highlight bool) 
 		}
 		p.drawSizedMarker(style.color, style.shape, markRadius, marks[i])
 	}
+}
+
+// faultRemark returns the end of a label, which says what went wrong with a configuration during a fault, or "".
+func faultRemark(c *result.Cell, cluster result.Cluster) string {
+	worst, e := worstOutcome(c)
+	if fatal := fatalFault(c, cluster); fatal != nil {
+		worst = failed
+		e = fatal
+	}
+
+	switch {
+	case e != nil && worst == failed:
+		return ", fails during the " + truncate(e.Name, 12)
+	case e != nil && worst == late:
+		return ", late during the " + truncate(e.Name, 12)
+	case c.StaleReads.Stale == 0 && firstStaleFault(c) != nil:
+		return ", stale during the " + truncate(firstStaleFault(c).Name, 12)
+	}
+	return ""
 }
 
 type rectangle struct{ left, top, right, bottom float64 }

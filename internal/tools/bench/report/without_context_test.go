@@ -1,6 +1,7 @@
 package report
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -28,8 +29,7 @@ func TestReportsNameEachWrite(t *testing.T) {
 		"both writes": {bothWritesRun(), []string{
 			"like a PUT with a context: configuration", "like a plain PUT below /v1: configuration",
 			"N=3 R=3 W=1 yes 100 60.0 ms 120 ms 61.0 ms 122 ms 0", "Errors with N=3 R=1 W=3 and no context: 503 (2 times).",
-			"If your writes have a context: - Fastest without stale reads: N=3 R=3 W=1 (reads 60.0 ms, writes 1.00 ms).",
-			"If your writes have no context: - Fastest without stale reads: N=3 R=1 W=3 (reads 1.00 ms, writes 91.0 ms).",
+			"Conclusion Use N=3 R=1 W=3.", "1.00 ms for reads and 90.0 ms for writes (91.0 ms without a context).",
 		}},
 		"no /v1": {older, []string{"Writes without a context were not measured, because a target does not serve /v1"}},
 	} {
@@ -44,7 +44,7 @@ func TestReportsNameEachWrite(t *testing.T) {
 		}
 	}
 	page := renderPage(t, bothWritesRun())
-	for _, want := range []string{"<caption>Writes without a context", "If your writes have no context:", "no context; by configuration"} {
+	for _, want := range []string{"<caption>Writes without a context", "(91.0 ms without a context)", "no context; by configuration"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q", want)
 		}
@@ -72,5 +72,23 @@ func TestCSV(t *testing.T) {
 		`"put, one key",3,1,3,true,true,100,0,,1000,2000,90000,180000,,,,,,,,,` + "\n"
 	if text.String() != want {
 		t.Errorf("got\n%swant\n%s", &text, want)
+	}
+}
+
+func TestReportsNameTheOnlyKindOfWrite(t *testing.T) {
+	run := classicRun()
+	run.Load.Writes = result.WithoutContext
+
+	var text strings.Builder
+	if err := errors.Join(Table(&text, run, false), CSV(&text, run), HTML(&text, run)); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"like a plain PUT below /v1:\n", "true,true,,,,,,,,100,0,,20000,", "Mean latency, no context"} {
+		if !strings.Contains(text.String(), want) {
+			t.Errorf("the reports lack %q", want)
+		}
+	}
+	if strings.Contains(text.String(), "with a context") {
+		t.Error("a report names the kind of write that was not measured")
 	}
 }

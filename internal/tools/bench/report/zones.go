@@ -1,7 +1,6 @@
 package report
 
 import (
-	"fmt"
 	"slices"
 
 	"cartwheel/internal/tools/bench/result"
@@ -45,10 +44,8 @@ func hadStaleReadsInZone(c *result.Cell) bool {
 	})
 }
 
-// localQuorumFindings says for each ranked configuration with local quorums whether reads saw the writes of their own
-// zone, and how much faster the configuration was than the fastest one with R+W>N.
+// localQuorumFindings names each ranked configuration with local quorums whose reads missed writes of their own zone.
 func localQuorumFindings(ranked []*result.Cell) (list []result.Finding) {
-	guaranteed := filterCells(ranked, quorumsOverlap)
 	for _, c := range ranked {
 		switch {
 		case !c.OverlapInZone:
@@ -57,13 +54,6 @@ func localQuorumFindings(ranked []*result.Cell) (list []result.Finding) {
 				"Strict quorums (--quorum strict) prevent that.", cellName(c)))
 		case hadStaleReadsInZone(c):
 			list = append(list, newFinding("%s had stale reads within a zone, which must not happen; please report this.", cellName(c)))
-		case freshInZone(c.StaleReads):
-			f := newFinding("Without stale reads in the zone of the write: %s. Reads in another zone may be stale.", nameWithLatencies(c))
-			if len(guaranteed) > 0 && meanLatency(guaranteed[0]) >= noiseRatio*meanLatency(c) {
-				f.Items = []string{fmt.Sprintf("It is %s times as fast on average as %s.",
-					twoDigits(meanLatency(guaranteed[0])/meanLatency(c)), cellName(guaranteed[0]))}
-			}
-			list = append(list, f)
 		}
 	}
 	return list

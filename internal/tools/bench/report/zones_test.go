@@ -29,8 +29,8 @@ func TestReportShowsZones(t *testing.T) {
 	text := strings.Join(strings.Fields(out.String()), " ")
 	for _, want := range []string{
 		"stale, same zone stale, other zone local in zone", "0 of 500 490 of 500", "in zone 100% 100% 0 of 300 300 of 300",
-		"Fastest without stale reads: N=3 R=2 W=2", "Without stale reads in the zone of the write: local", "40 times as fast on average as N=3 R=2 W=2",
-		"490 of 500 reads right after a write in another zone", "may be in one zone only", "served all requests, with stale reads only across zones",
+		"Use local.", "Its quorums overlap within each zone.", "With N=3 R=2 W=2, requests lack a quorum during the partition",
+		"490 of 500 reads right after a write in another zone", "may be in one zone only",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the report lacks %q:\n%s", want, &out)

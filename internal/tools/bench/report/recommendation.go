@@ -1,0 +1,202 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"cartwheel/internal/tools/bench/result"
+)
+
+// describeChoice puts a choice into words. The run must have at least one configuration.
+func describeChoice(run *result.Run, ch choice) *result.Recommendation {
+	if ch.best == nil {
+		r := explainNoChoice(run, ch.contenders)
+		r.Reason = strings.Join(append([]string{r.Reason}, limitsOf(run)...), " ")
+		return r
+	}
+
+	r := &result.Recommendation{
+		Name:    ch.best.Name,
+		Summary: "Use " + cellName(ch.best) + ".",
+		Reason:  strings.Join(slices.Concat(reasonsFor(ch), drawbacksOf(ch.best, run.Cluster), limitsOf(run)), " "),
+		Command: curlCommand(ch.best.Levels, run.Cluster),
+	}
+	for _, c := range ch.alternatives {
+		gain := fmt.Sprintf("%s is %s times as fast on average.", cellName(c), twoDigits(slowerMean(ch.best)/slowerMean(c)))
+		sentences := append([]string{gain}, drawbacksOf(c, run.Cluster)...)
+		r.Alternatives = append(r.Alternatives, result.Alternative{Name: c.Name, Reason: strings.Join(sentences, " ")})
+	}
+	return r
+}
+
+// limitsOf returns a sentence that says why a run could not find a configuration with both fresh reads and tolerance of
+// failures, if the reason lies in the choice of faults or configurations.
+func limitsOf(run *result.Run) []string {
+	allowsBoth := func(c result.Cell) bool { return c.Levels.N >= 3 && !isZoned(c) }
+	hasBoth := func(c result.Cell) bool { return c.Overlap && !waitsForAllReplicas(&c, run.Cluster) }
+	switch {
+	case slices.ContainsFunc(run.Cells[0].Events, isPartition):
+		return []string{"No configuration can serve both sides of a network partition without stale reads. " +
+			"Fresh reads need strict quorums with R+W>N, which reject requests instead."}
+	case slices.ContainsFunc(run.Cells, allowsBoth) && !slices.ContainsFunc(run.Cells, hasBoth):
+		return []string{"Majority quorums are safer, but this run did not measure them; try --r quorum --w quorum."}
+	}
+	return nil
+}
+
+// reasonsFor returns the sentences that say why ch.best was chosen, and how fast it was.
+func reasonsFor(ch choice) (sentences []string) {
+	c := ch.best
+
+	var faults []string
+	for _, e := range c.Events {
+		faults = appendUnique(faults, duringClause(e))
+	}
+	if len(faults) > 0 {
+		sentences = append(sentences, "It kept serving reads and writes "+joinNames(faults)+".")
+	}
+
+	switch {
+	case c.Overlap && neverStale(c):
+		sentences = append(sentences, "Its quorums overlap (R+W>N), and no read was stale.")
+	case c.Overlap:
+		sentences = append(sentences, "Its quorums overlap (R+W>N).")
+	case c.OverlapInZone:
+		sentences = append(sentences, "Its quorums overlap within each zone.")
+	}
+
+	if len(ch.contenders) == 1 {
+		sentences = append(sentences, "The other configurations of this run allow stale reads or tolerate fewer failures.")
+	} else {
+		sentences = append(sentences, "No equally safe configuration was clearly faster.")
+	}
+	return append(sentences, describeMedians(c))
+}
+
+// describeMedians returns a sentence with the median latency of each kind of operation.
+func describeMedians(c *result.Cell) string {
+	var parts []string
+	for _, kind := range operationKinds([]result.Cell{*c}) {
+		text := formatMicros(faultFreeOp(c, kind).Latency.P50) + " for " + operationNoun(kind)
+		if c.WithoutContext != nil && (kind == "put" || kind == "insert") {
+			if median := faultFreeOp(c.WithoutContext, kind).Latency.P50; isFinite(median) {
+				text += " (" + formatMicros(median) + " without a context)"
+			}
+		}
+		parts = append(parts, text)
+	}
+	return "The median latency was " + joinNames(parts) + "."
+}
+
+// drawbacksOf returns a sentence for each thing that a configuration gives up.
+func drawbacksOf(c *result.Cell, cluster result.Cluster) (sentences []string) {
+	switch {
+	case hadStaleReads(c):
+		sentences = append(sentences, "However, "+describeStaleReads(c)+".")
+	case c.OverlapInZone:
+		sentences = append(sentences, "However, reads in another zone may be stale.")
+	case !c.Overlap:
+		sentences = append(sentences, "However, R+W is not greater than N, so stale reads remain possible.")
+	}
+
+	if waitsForAllReplicas(c, cluster) {
+		sentences = append(sentences, "Some requests wait for every replica, so one node can delay or stop them.")
+	}
+
+	l := c.Levels
+	waitsForAllZones := l.W == result.EachQuorum || l.W == result.AllReplicas
+	if l.W == result.LocalQuorum || l.PerZone && !waitsForAllZones {
+		sentences = append(sentences, "An acknowledged write may be in one zone only, and is lost if that zone is lost.")
+	}
+	if c.EffectiveW == 1 && l.W != result.LocalQuorum {
+		sentences = append(sentences, "An acknowledged write may be on one disk only, and is lost if that disk fails.")
+	}
+	return sentences
+}
+
+// explainNoChoice says why a run recommends none of its contenders, and what to do next.
+func explainNoChoice(run *result.Run, contenders []*result.Cell) *result.Recommendation {
+	const cannotJudge = "This run cannot judge which configuration to use"
+	switch {
+	case len(run.Cells) == 1:
+		return &result.Recommendation{Summary: cannotJudge + ", because it measured only one.",
+			Reason: describeMedians(&run.Cells[0]) + " Compare several configurations with --r 1,2 --w 1,2."}
+	case len(contenders) == 0:
+		return &result.Recommendation{Summary: "None of these configurations can survive the tested failure.",
+			Reason: "Their quorums need more replicas than remain reachable. Measure lower quorums or more nodes."}
+	case competingLoad(run) > 0:
+		return &result.Recommendation{Summary: cannotJudge + ", because the machine was too busy.",
+			Reason: "Stop the other programs, and run the benchmark again."}
+	}
+
+	mildest := failed
+	for _, c := range contenders {
+		worst, _ := worstOutcome(c)
+		mildest = min(mildest, worst)
+	}
+
+	subject := "The safest quorums of this run are those of " + namesOf(contenders) + ". "
+	mayHaveBeenBusy := slices.ContainsFunc(contenders, func(c *result.Cell) bool {
+		return c.MachineLoad == nil || c.MachineLoad.Others >= spareShare
+	})
+	switch {
+	case mildest == unmeasured:
+		return &result.Recommendation{Summary: cannotJudge + ", because too few requests finished.", Reason: subject + "Increase --for."}
+	case mildest == late && mayHaveBeenBusy:
+		return &result.Recommendation{Summary: cannotJudge + ", because too many requests were late.",
+			Reason: subject + "Requests are late if a machine is too busy, or if they wait for an unreachable node. " +
+				"Stop other programs, and run the benchmark again."}
+	case mildest == late:
+		return &result.Recommendation{Summary: "This run recommends no configuration, because too many requests were late.",
+			Reason: subject + "Requests are late if they wait for an unreachable node, or if the load is too high for the cluster."}
+	}
+	return &result.Recommendation{Summary: "This run recommends no configuration, because too many requests failed.",
+		Reason: subject + "The tables show which requests failed."}
+}
+
+// duringClause returns a phrase such as "during the kill of n3".
+func duringClause(e result.Event) string {
+	return "during the " + truncate(e.Name, 24) + " of " + fault{event: e}.nodeNames()
+}
+
+// exclusionFindings names the configurations that cannot be recommended, with one finding for each reason.
+func exclusionFindings(run *result.Run) (list []result.Finding) {
+	var reasons []string
+	groups := map[string][]*result.Cell{}
+	for _, c := range cellsOf(run) {
+		if reason := exclusionReason(c, run.Cluster); reason != "" {
+			reasons = appendUnique(reasons, reason)
+			groups[reason] = append(groups[reason], c)
+		}
+	}
+
+	for _, reason := range reasons {
+		list = append(list, newFinding("With %s, %s.", namesOf(groups[reason]), reason))
+	}
+	return list
+}
+
+// exclusionReason returns a clause that says why a configuration cannot be recommended, or "" if it can.
+func exclusionReason(c *result.Cell, cluster result.Cluster) string {
+	if e := fatalFault(c, cluster); e != nil {
+		return "requests lack a quorum " + duringClause(*e)
+	}
+
+	worst, e := worstOutcome(c)
+	when := ""
+	if e != nil {
+		when = " " + duringClause(*e)
+	}
+
+	tooMany := "more than " + formatPercent(maxFailedShare) + " of the reads or writes "
+	switch worst {
+	case unmeasured:
+		return "too few requests finished" + when
+	case late:
+		return tooMany + "were late" + when
+	case failed:
+		return tooMany + "failed" + when
+	}
+	return ""
+}

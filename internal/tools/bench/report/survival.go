@@ -1,0 +1,109 @@
+package report
+
+import "cartwheel/internal/tools/bench/result"
+
+// outcome says how well a configuration served requests. A higher value is worse.
+type outcome int
+
+const (
+	served     outcome = iota // at most maxFailedShare of the requests were late or failed
+	unmeasured                // there were too few requests
+	late                      // too many requests had no response in time
+	failed                    // too many requests returned an error
+)
+
+// countLate returns the number of errors that only say that no response arrived in time.
+func countLate(errs map[string]int64) int64 {
+	return errs["timeout"] + errs["unfinished"] + errs["unsent"]
+}
+
+// countFailed returns the number of probe requests that were neither served nor late.
+func countFailed(a result.Attempts) int64 { return a.Sent - a.Succeeded - countLate(a.Errors) }
+
+// outcomeOf judges a set of requests, of which there must be at least minimum.
+func outcomeOf(a result.Attempts, minimum int64) outcome {
+	tolerated := maxFailedShare * float64(a.Sent)
+	switch {
+	case float64(countFailed(a)) > tolerated:
+		return failed
+	case float64(a.Sent-a.Succeeded) > tolerated:
+		return late
+	case a.Sent < minimum:
+		return unmeasured
+	}
+	return served
+}
+
+// loadOutcome judges the operations of a configuration while no fault was in force, with each kind of write.
+func loadOutcome(c *result.Cell) outcome {
+	attempts := func(load *result.Cell) result.Attempts {
+		o := faultFreeOp(load, kindAll)
+		return result.Attempts{Sent: o.Count, Succeeded: o.Count - o.Failed(), Errors: o.Errors}
+	}
+
+	worst := outcomeOf(attempts(c), minOperations)
+	if c.WithoutContext != nil {
+		worst = max(worst, outcomeOf(attempts(c.WithoutContext), 0)) // This load is short, so only its errors count.
+	}
+	return worst
+}
+
+// faultOutcome judges the probes that ran during a fault.
+func faultOutcome(e result.Event) outcome {
+	if e.Availability == nil {
+		return unmeasured
+	}
+	return max(outcomeOf(e.Availability.Reads, result.MinSamples), outcomeOf(e.Availability.Writes, result.MinSamples))
+}
+
+// worstOutcome returns the worst outcome of a configuration, and the fault that had this outcome, or nil for the load.
+func worstOutcome(c *result.Cell) (worst outcome, during *result.Event) {
+	worst = loadOutcome(c)
+	for i, e := range c.Events {
+		if o := faultOutcome(e); o > worst {
+			worst = o
+			during = &c.Events[i]
+		}
+	}
+	return worst, during
+}
+
+// servedThroughout reports whether a configuration has served its requests, both without a fault and during every fault.
+func servedThroughout(c *result.Cell) bool {
+	worst, _ := worstOutcome(c)
+	return worst == served
+}
+
+func isPartition(e result.Event) bool { return e.Name == "cut" || e.Name == "partition" }
+
+// fatalFault returns the first fault that leaves some running node with too few replicas for the configuration's quorums,
+// or nil. It only counts nodes, so a busy machine cannot change the result.
+func fatalFault(c *result.Cell, cluster result.Cluster) *result.Event {
+	replicas := max(c.EffectiveR, c.EffectiveW)
+	owners := replicas
+	if c.Levels.Sloppy {
+		owners = max(quorumNumber(c.Levels.PR), quorumNumber(c.Levels.PW))
+	}
+
+	for i, e := range c.Events {
+		lost := len(e.Nodes)
+		if isPartition(e) { // The smaller side loses the larger side.
+			lost = max(lost, cluster.Members-lost)
+		}
+
+		// Zones limit which nodes can own the same key, so only the probes can show whether enough owners remain there.
+		lacksOwners := len(cluster.Zones) < 2 && owners > max(c.Levels.N-lost, 0)
+		if lacksOwners || replicas > cluster.Members-lost {
+			return &c.Events[i]
+		}
+	}
+	return nil
+}
+
+// waitsForAllReplicas reports whether reads or writes wait for every replica of the cluster or of a zone.
+func waitsForAllReplicas(c *result.Cell, cluster result.Cluster) bool {
+	isAll := func(quorum int) bool {
+		return quorum == c.Levels.N || c.Levels.PerZone && quorum == c.Levels.N*len(cluster.Zones)
+	}
+	return isAll(c.EffectiveR) || isAll(c.EffectiveW)
+}
