@@ -65,7 +65,8 @@ func (c *conn) readVia(p []byte, read func([]byte) (int, error)) (n int, err err
 		c.readAt = time.Now()
 		c.mu.Unlock()
 	} else if err == io.EOF || errors.Is(err, syscall.ECONNRESET) {
-		if c.classifyClose(true); err == io.EOF {
+		c.onEndOfInput()
+		if err == io.EOF {
 			return 0, c.holdEOF()
 		}
 	}
@@ -101,7 +102,7 @@ func (c *conn) readSocket(p []byte) (n int, err error) {
 
 // Write implements net.Conn.
 func (c *conn) Write(p []byte) (n int, err error) {
-	c.classifyBeforeSlowResponse()
+	c.recordCloseBeforeResponse()
 	if err := c.startIO(&c.writeDeadline); err != nil {
 		return 0, err
 	}

@@ -8,25 +8,44 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socketArrivals implements [Arrivals] for a TCP socket. It finds no close if the socket cannot be examined, and leaves
-// the detection to the next read.
-func socketArrivals(nc net.Conn) (closedAt, dataAt time.Time) {
+// inspectTCPSocket finds no close if the socket cannot be examined, and leaves the detection to the next read.
+func inspectTCPSocket(nc net.Conn) socketState {
+	info, ok := readTCPInfo(nc)
+	if !ok {
+		return socketState{}
+	}
+	return interpretTCPInfo(info, time.Now())
+}
+
+// interpretTCPInfo converts the kernel's record of a socket, whose times are relative to now.
+func interpretTCPInfo(info *unix.TCPInfo, now time.Time) socketState {
+	dataAt := millisecondsBefore(now, info.Last_data_recv)
+	switch info.State {
+	case unix.BPF_TCP_ESTABLISHED:
+		return socketState{}
+	case unix.BPF_TCP_CLOSE_WAIT: // A FIN counts as an acknowledgement.
+		return socketState{closedAt: millisecondsBefore(now, info.Last_ack_recv), dataAt: dataAt}
+	}
+	return socketState{closedAt: now, dataAt: dataAt} // A reset leaves no time.
+}
+
+func millisecondsBefore(t time.Time, ms uint32) time.Time {
+	return t.Add(-time.Duration(ms) * time.Millisecond)
+}
+
+// readTCPInfo returns false unless nc is an open TCP socket. It does not wait for a concurrent read or write.
+func readTCPInfo(nc net.Conn) (info *unix.TCPInfo, ok bool) {
 	socket, ok := nc.(syscall.Conn)
 	if !ok {
-		return closedAt, dataAt
+		return nil, false
 	}
 	raw, err := socket.SyscallConn()
 	if err != nil {
-		return closedAt, dataAt
+		return nil, false
 	}
-	var info *unix.TCPInfo
-	if raw.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) }) != nil ||
-		err != nil || info.State == unix.BPF_TCP_ESTABLISHED {
-		return closedAt, dataAt
-	}
-	now := time.Now()
-	if closedAt = now; info.State == unix.BPF_TCP_CLOSE_WAIT { // A FIN counts as an acknowledgement, but a reset leaves no time.
-		closedAt = now.Add(-time.Duration(info.Last_ack_recv) * time.Millisecond)
-	}
-	return closedAt, now.Add(-time.Duration(info.Last_data_recv) * time.Millisecond)
+
+	controlErr := raw.Control(func(fd uintptr) {
+		info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+	})
+	return info, controlErr == nil && err == nil
 }

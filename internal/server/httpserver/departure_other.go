@@ -2,10 +2,7 @@
 
 package httpserver
 
-import (
-	"net"
-	"time"
-)
+import "net"
 
-// socketArrivals finds no close, so on these systems only a read detects that a client has left.
-func socketArrivals(net.Conn) (closedAt, dataAt time.Time) { return closedAt, dataAt }
+// inspectTCPSocket finds no close, so on these systems only a read detects that a client has left.
+func inspectTCPSocket(net.Conn) socketState { return socketState{} }

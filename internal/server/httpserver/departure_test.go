@@ -31,3 +31,18 @@ func TestSenderMayHaveLeftDuringASuspend(t *testing.T) {
 		c.Close()
 	}
 }
+
+func TestClientStaysGoneAfterAnInterruption(t *testing.T) {
+	server, client := net.Pipe()
+	defer client.Close()
+	c := newConn(server, func() {})
+	defer c.Close()
+	c.onEndOfInput()
+
+	for i, step := range []struct{ isInterrupted, want bool }{{false, false}, {false, false}, {true, true}, {false, true}} {
+		c.mayHaveDelayed = func(time.Time) bool { return step.isInterrupted }
+		if got := c.HasLeft(); got != step.want {
+			t.Errorf("in step %d, HasLeft is %v", i, got)
+		}
+	}
+}
