@@ -35,10 +35,24 @@ func (g *gapDetector) observe(now, minGap time.Duration) {
 	g.last.Store(int64(max(now, 1)))
 }
 
-// hasRecentGap also reports a gap that no event has ended yet, because any goroutine may be the first to run after a pause.
+// hasRecentGap reports whether a gap still lasts, or has ended recently.
 func (g *gapDetector) hasRecentGap(now, minGap time.Duration) bool {
+	return g.isInGap(now, minGap) || g.isInAftermath(now)
+}
+
+// isInGap reports a gap that no event has ended yet. Any goroutine may be the first to run after a pause.
+func (g *gapDetector) isInGap(now, minGap time.Duration) bool {
 	last := time.Duration(g.last.Load())
-	return last != 0 && now-last >= minGap || now < time.Duration(g.recentUntil.Load())
+	return last != 0 && now-last >= minGap
+}
+
+func (g *gapDetector) isInAftermath(now time.Duration) bool {
+	return now < time.Duration(g.recentUntil.Load())
+}
+
+// hasRecentGapWithin reports whether a recent gap has ended less than age ago.
+func (g *gapDetector) hasRecentGapWithin(now, age time.Duration) bool {
+	return g.isInAftermath(now) && now-time.Duration(g.lastGapEnd.Load()) < age
 }
 
 // noteArrival records that data has arrived from some peer.
@@ -53,11 +67,16 @@ func (t *Transport) WasInterrupted() bool {
 }
 
 // HasJustResumed is like WasInterrupted, but ignores a silence of the peers that has not ended.
-func (t *Transport) HasJustResumed() bool { return t.MayHaveDelayed(t.clock.start) }
+func (t *Transport) HasJustResumed() bool { return t.MayHaveDelayed(time.Time{}) }
 
-// MayHaveDelayed is like HasJustResumed for the data on a connection that was accepted at the given time. A network partition
-// cannot have delayed a connection that is newer than its end, whereas the kernel accepts connections during a pause.
-func (t *Transport) MayHaveDelayed(acceptedAt time.Time) bool {
-	return t.clock.ticks.hasRecentGap(t.clock.wallTime(), minPause) ||
-		time.Since(t.clock.start) < time.Duration(t.arrivals.recentUntil.Load()) && acceptedAt.Sub(t.clock.start) < time.Duration(t.arrivals.lastGapEnd.Load())
+// MayHaveDelayed is like HasJustResumed for the data on a connection that its client opened at the given time, which is zero
+// if it is unknown. An interruption cannot have delayed a connection that is newer than its end.
+func (t *Transport) MayHaveDelayed(openedAt time.Time) bool {
+	wallTime := t.clock.wallTime()
+	uptime := time.Since(t.clock.start)
+	age := time.Since(openedAt)
+
+	wasPaused := t.clock.ticks.isInGap(wallTime, minPause) || t.clock.ticks.hasRecentGapWithin(wallTime, age)
+	wasCutOff := t.arrivals.hasRecentGapWithin(uptime, age)
+	return wasPaused || wasCutOff
 }

@@ -41,3 +41,38 @@ func TestPauseIsAnInterruption(t *testing.T) {
 		}
 	})
 }
+
+func TestInterruptionDelaysOnlyOlderConnections(t *testing.T) {
+	for name, observe := range map[string]func(*Transport){
+		"pause":             func(tr *Transport) { tr.clock.ticks.observe(tr.clock.wallTime(), minPause) },
+		"network partition": (*Transport).noteArrival,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			tr := &Transport{cfg: Config{Heartbeat: time.Second / 2}, clock: pauseClock{start: time.Now(), wall: time.Now}}
+			run := func(d time.Duration) {
+				for range d / pauseCheckInterval {
+					observe(tr)
+					time.Sleep(pauseCheckInterval)
+				}
+			}
+			expect := func(connection string, openedAt time.Time, want bool) {
+				if got := tr.MayHaveDelayed(openedAt); got != want {
+					t.Errorf("%s: MayHaveDelayed is %v for a connection %s", name, got, connection)
+				}
+			}
+
+			run(time.Second)
+			time.Sleep(3 * time.Second)
+			end := time.Now()
+			expect("before the end is noticed", end, name == "pause")
+
+			run(time.Second)
+			expect("from just before the end", end.Add(-time.Millisecond), true)
+			expect("from just after the end", end.Add(time.Millisecond), false)
+			expect("of unknown age", time.Time{}, true)
+
+			run(maxAftermath)
+			expect("long after the end", end.Add(-time.Millisecond), false)
+		})
+	}
+}

@@ -16,6 +16,7 @@ type Arrivals interface {
 // socketState is what the kernel has received on a connection, whether or not the server has read it.
 type socketState struct {
 	closedAt, dataAt time.Time // as in [Arrivals]
+	bytesReceived    int64     // 0 if it is unknown, or if a close has arrived
 }
 
 // inspectSocket returns the state of a real or simulated socket.
@@ -27,18 +28,29 @@ func inspectSocket(nc net.Conn) socketState {
 	return inspectTCPSocket(nc)
 }
 
+// openingTime returns when the client opened a connection that has just been accepted, or zero if that is unknown. The kernel
+// completes connections even while this process is paused, so they can be much older than the call of Accept.
+func openingTime(nc net.Conn) time.Time {
+	if tcp, ok := nc.(*net.TCPConn); ok {
+		return tcpOpeningTime(tcp)
+	}
+	return time.Now()
+}
+
 // HasLeft implements sender.Sender. It asks the kernel, which learns of a close even while this process is stopped.
 func (c *conn) HasLeft() bool {
 	socket := inspectSocket(c.Conn)
 	c.recordClose(socket)
-	mayBeDelayed := c.mayHaveDelayed != nil && c.mayHaveDelayed(c.acceptedAt)
+	mayBeDelayed := c.mayHaveDelayed != nil && c.mayHaveDelayed(c.openedAt)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	facts := clientFacts{
-		close:        c.closeKind,
-		mayBeDelayed: mayBeDelayed,
-		suspendedFor: suspendedBetween(c.readAt, time.Now()),
+		close:           c.closeKind,
+		mayBeDelayed:    mayBeDelayed,
+		suspendedFor:    suspendedBetween(c.readAt, time.Now()),
+		isEncrypted:     c.isEncrypted,
+		unexaminedBytes: socket.bytesReceived - c.bytesExamined.Load(),
 	}
 	hasLeft := facts.hasLeft()
 

@@ -22,11 +22,22 @@ func interpretTCPInfo(info *unix.TCPInfo, now time.Time) socketState {
 	dataAt := millisecondsBefore(now, info.Last_data_recv)
 	switch info.State {
 	case unix.BPF_TCP_ESTABLISHED:
-		return socketState{}
+		return socketState{bytesReceived: int64(info.Bytes_received)}
 	case unix.BPF_TCP_CLOSE_WAIT: // A FIN counts as an acknowledgement.
 		return socketState{closedAt: millisecondsBefore(now, info.Last_ack_recv), dataAt: dataAt}
 	}
 	return socketState{closedAt: now, dataAt: dataAt} // A reset leaves no time.
+}
+
+// tcpOpeningTime must be called before the first write. Until then, the kernel's time of the last sent data is that of the
+// TCP handshake.
+func tcpOpeningTime(tcp *net.TCPConn) time.Time {
+	now := time.Now() // A pause after this line makes the connection seem older, which is safe.
+	info, ok := readTCPInfo(tcp)
+	if !ok {
+		return time.Time{}
+	}
+	return millisecondsBefore(now, info.Last_data_sent)
 }
 
 func millisecondsBefore(t time.Time, ms uint32) time.Time {

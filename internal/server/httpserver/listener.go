@@ -34,7 +34,7 @@ type Listener struct {
 
 	// MayHaveDelayed, if not nil, reports whether a recent pause or network partition of the node may have delayed what a
 	// connection has received. It must be set before the first Accept.
-	MayHaveDelayed func(acceptedAt time.Time) bool
+	MayHaveDelayed func(openedAt time.Time) bool
 
 	maxConns              int64
 	open, refused, failed atomic.Int64
@@ -90,7 +90,8 @@ func (l *Listener) Accept() (net.Conn, error) {
 				_, _ = tcp.SetReadBuffer(l.SocketBuffer), tcp.SetWriteBuffer(l.SocketBuffer)
 			}
 			c := newConn(nc, func() { l.open.Add(-1) })
-			c.acceptedAt, c.mayHaveDelayed = time.Now(), l.MayHaveDelayed
+			c.openedAt = openingTime(nc)
+			c.mayHaveDelayed = l.MayHaveDelayed
 			if open > l.maxConns && l.maxConns > 0 {
 				c.spareUntil = time.Now().Add(spareTimeout)
 			}

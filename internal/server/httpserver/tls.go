@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"os"
 	"sync/atomic"
 	"time"
 )
@@ -28,6 +29,7 @@ type sniffingConn struct {
 	*conn
 	listener    *Listener
 	raw         rawConn
+	tlsReader   tlsReader
 	tls         atomic.Pointer[tls.Conn] // set after a successful handshake
 	isPlaintext atomic.Bool              // set for a plaintext connection; all I/O fails until this or tls is set
 }
@@ -67,6 +69,7 @@ func (c *sniffingConn) ConnectionState() tls.ConnectionState {
 	c.mu.Lock()
 	c.requestStarted, c.isEncrypted = false, true // The handshake is not part of a request.
 	c.mu.Unlock()
+	c.tlsReader = tlsReader{tls: tc, raw: &c.raw}
 	c.tls.Store(tc)
 	return tc.ConnectionState()
 }
@@ -91,20 +94,29 @@ func (c *sniffingConn) httpStream() net.Conn {
 
 // Read implements net.Conn.
 func (c *sniffingConn) Read(p []byte) (int, error) {
-	via := c.httpStream()
-	if via == nil {
+	if c.httpStream() == nil {
 		return 0, net.ErrClosed
 	}
-	return c.readVia(p, func(p []byte) (int, error) {
-		n, err := via.Read(p)
-		if n > 0 {
-			c.setRequestStarted(true) // The bytes may have been read from the socket together with the handshake.
-			// TLS returns EOF together with the last bytes, which would make net/http cancel their
-			// request. The next read returns the EOF again.
-			return n, nil
-		}
-		return 0, err
-	})
+
+	n, err := c.readVia(p, c.readHTTPStream)
+	if c.tlsReader.end != nil {
+		c.onEndOfInput()
+	}
+	return n, err
+}
+
+// readHTTPStream reads the plaintext of a connection whose protocol is known.
+func (c *sniffingConn) readHTTPStream(p []byte) (n int, err error) {
+	if c.isPlaintext.Load() {
+		n, err = c.raw.Read(p)
+	} else {
+		n, err = c.tlsReader.Read(p)
+	}
+
+	if n > 0 {
+		c.setRequestStarted(true) // The bytes may have been read from the socket together with the handshake.
+	}
+	return n, err
 }
 
 // Write implements net.Conn.
@@ -134,20 +146,31 @@ func (c *sniffingConn) CloseWrite() error {
 // rawConn is the lower layer of a conn, which is the socket with its lazy deadlines.
 type rawConn struct {
 	*conn
-	peeked []byte // bytes read to detect the protocol, which Read returns first
+	peeked         []byte // bytes read to detect the protocol, which Read returns first
+	bytesRead      int64
+	isReadingAhead bool // makes Read time out instead of reading from the socket; see tlsReader
 }
 
 // Read first returns the bytes that were read to detect the protocol, and then reads from the
 // socket.
-func (w *rawConn) Read(p []byte) (int, error) {
-	if len(w.peeked) == 0 {
-		return w.readSocket(p)
+func (w *rawConn) Read(p []byte) (n int, err error) {
+	// Package tls asks for more bytes only when it has processed every complete record.
+	w.bytesExamined.Store(w.bytesRead)
+
+	switch {
+	case len(w.peeked) > 0:
+		n = copy(p, w.peeked)
+		if w.peeked = w.peeked[n:]; len(w.peeked) == 0 {
+			w.peeked = nil
+		}
+	case w.isReadingAhead:
+		err = os.ErrDeadlineExceeded // A TLS connection survives the timeout of a read, even within a record.
+	default:
+		n, err = w.readSocket(p)
 	}
-	n := copy(p, w.peeked)
-	if w.peeked = w.peeked[n:]; len(w.peeked) == 0 {
-		w.peeked = nil
-	}
-	return n, nil
+
+	w.bytesRead += int64(n)
+	return n, err
 }
 
 // Close closes only the socket. Unlike conn.Close, it sends no final response and does not call

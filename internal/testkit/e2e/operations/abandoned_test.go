@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -136,7 +137,7 @@ func startBehindProxies(t *testing.T, size int) (nodes []*e2e.Node, routes map[s
 }
 
 // TestCurlRetriesKeepLaterWrites sends sequential writers through freezes and kills, directly and through both proxies. It
-// counts the cases that docs/develop/retries.md lists under "What remains" separately.
+// counts the cases that docs/concepts/guarantees.md lists under "Exceptions" separately.
 func TestCurlRetriesKeepLaterWrites(t *testing.T) {
 	t.Parallel()
 	e2e.RequireTools(t, "curl", "nginx", "haproxy")
@@ -360,4 +361,37 @@ func TestClosedSockets(t *testing.T) {
 			}
 		})
 	}
+}
+
+// During a pause, the kernel completes connections that the node accepts only afterwards. The node must tell them from new ones.
+func TestHalfCloseAfterAPause(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux tells a node when a connection was opened")
+	}
+	n := lab.StartCluster(t, 1)[0]
+	s := socketClient{t: t, addr: n.HTTP}
+	halfClose := func(key string) net.Conn {
+		c := s.dial()
+		s.write(c, "small", key)
+		_ = c.(*net.TCPConn).CloseWrite() // If this fails, so does the read of the response.
+		return c
+	}
+
+	// A slow machine can stall the node again, which then rightly refuses the second write.
+	e2e.Eventually(t, e2e.ShortTimeout, "the node serves the first connection after a pause", func() error {
+		n.Pause(t)
+		during := halfClose("during")
+		e2e.Sleep(t.Context(), 3*time.Second)
+		n.Signal(syscall.SIGCONT)
+		if status := s.status(during); status != http.StatusServiceUnavailable {
+			t.Fatalf("a write that was half-closed during the pause returns %d, want 503", status)
+		}
+
+		e2e.Sleep(t.Context(), 100*time.Millisecond) // The kernel's times are only exact to 10 ms.
+		if status := s.status(halfClose("after")); status != http.StatusNoContent {
+			return fmt.Errorf("the half-closed write returns %d", status)
+		}
+		return nil
+	})
 }
