@@ -211,8 +211,7 @@ func (c *membershipAPI) Steer(ctx context.Context, change func(*httpapi.Pace)) e
 	if reconfigurer == nil {
 		return rpc.ErrNoRing
 	}
-	reconfigurer.UpdateThrottle(ctx, change)
-	return nil
+	return reconfigurer.UpdateThrottle(ctx, change)
 }
 
 // Progress returns the state of the current membership change, as this node sees it.

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/crdt"
@@ -201,6 +202,8 @@ func ChangeError(log *slog.Logger, key ring.Key, err error) *web.Error {
 	switch {
 	case errors.Is(err, props.ErrCannotCreate), errors.Is(err, props.ErrOlderMember), errors.Is(err, context.Canceled):
 		return web.TryLater(web.Unavailable, err.Error())
+	case errors.Is(err, sender.ErrLeft):
+		return web.SenderLeft()
 	case errors.Is(err, props.ErrFixedNVal):
 		return web.NewError(http.StatusConflict, web.BadProperties, err.Error())
 	case errors.Is(err, props.ErrTooLarge):

@@ -3,6 +3,8 @@ package membership
 import (
 	"cmp"
 	"context"
+
+	"cartwheel/internal/base/sender"
 )
 
 // Throttle is the operator's cluster-wide limit on data transfers for rebalancing and repair.
@@ -28,18 +30,23 @@ func (o versionedThrottle) isNewerThan(other versionedThrottle) bool {
 }
 
 // UpdateThrottle applies change to the cluster's throttle. When it returns, all reachable members
-// use the new throttle.
-func (c *Reconfigurer) UpdateThrottle(ctx context.Context, change func(*Throttle)) {
+// use the new throttle. It fails with [sender.ErrLeft] if the sender in ctx has left, because the
+// throttle that it would replace may then be that sender's later change.
+func (c *Reconfigurer) UpdateThrottle(ctx context.Context, change func(*Throttle)) error {
 	ctx, cancel := context.WithTimeout(ctx, decisionTimeout)
 	defer cancel()
 	c.pollMembers(ctx, false) // Another member may know a newer throttle.
 	c.mu.Lock()
 	o := c.throttle
 	c.mu.Unlock()
+	if sender.HasLeft(sender.Of(ctx)) {
+		return sender.ErrLeft
+	}
 	change(&o.Throttle)
 	o.Version, o.By = o.Version+1, c.cfg.Self
 	c.mergeThrottle(o)
 	c.pollMembers(ctx, false)
+	return nil
 }
 
 // mergeThrottle adopts o and calls OnThrottle, if o is newer than this node's throttle.

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"cartwheel/internal/base/sender"
 )
 
 // ErrForm means that a request body is not a properties object. Clients expect this exact text in
@@ -64,7 +66,16 @@ type Change struct {
 	// deferred has an entry for each property that is ignored if it repeats the current value (see hidden.go). The entry
 	// is the error code that applies otherwise, or "" if the value is valid.
 	deferred map[string]string
+	sender   sender.Sender // may be nil
 }
+
+// From returns a change that fails with [sender.ErrLeft] if s has left when the change gets its timestamp.
+func (c Change) From(s sender.Sender) Change {
+	c.sender = s
+	return c
+}
+
+func (c Change) isAbandoned() bool { return sender.HasLeft(c.sender) }
 
 // ParseChange validates a client's request body, of the form {"props":{...}}, as a change of a
 // bucket. The bucket name must not be empty, but the change may be. The error wraps ErrForm or

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"cartwheel/internal/base/sender"
 	"cartwheel/vclock"
 )
 
@@ -139,6 +140,10 @@ func (t *Table) Apply(changes ...Change) (delta []byte, err error) {
 	}
 	if len(states) == 0 {
 		return nil, nil
+	}
+	// The timestamps are fixed, so any change that a sender makes after this check is newer.
+	if slices.ContainsFunc(changes, Change.isAbandoned) {
+		return nil, sender.ErrLeft
 	}
 	next, changed := set.merge(states)
 	for _, k := range slices.SortedFunc(maps.Keys(states), bucketKey.compare) {

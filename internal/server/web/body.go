@@ -8,6 +8,8 @@ import (
 	"os"
 	"strconv"
 	"sync"
+
+	"cartwheel/internal/base/sender"
 )
 
 // maxDiscardBytes limits how much of an unused request body is read and discarded. If a client
@@ -46,6 +48,8 @@ func (c *Context) BodyError(err error) *Error {
 	switch {
 	case errors.Is(err, errBodyBudgetExhausted):
 		return OutOfBodyMemory()
+	case errors.Is(err, sender.ErrLeft):
+		return SenderLeft()
 	case errors.Is(err, context.Canceled):
 		return NewError(StatusClientClosed, BadBody, "the client closed the connection\n")
 	}
@@ -81,6 +85,11 @@ func ReadBody(c *Context, r *http.Request, limit int64) (b []byte, err error) {
 		return nil, err
 	}
 	c.unread = nil
+
+	// A close can wait behind a large body, where the check before the handler does not see it.
+	if routerChecksSender(r.Method, c.Op) && sender.HasLeft(sender.Of(r.Context())) {
+		return nil, sender.ErrLeft
+	}
 	return b, nil
 }
 

@@ -56,7 +56,8 @@ type Op struct {
 	// TextErrors makes the router send errors as plain text, which Riak's clients expect for
 	// objects. Otherwise errors are sent as {"error": "..."}.
 	TextErrors bool
-	// Writes lets a request continue after the client has half-closed its connection.
+	// Writes marks a write of keys, which continues after the client has half-closed its connection. The store checks
+	// the sender of such a write, so the router does not.
 	Writes bool
 	// Operational lets a request use a spare connection when the connection limit is reached, so
 	// that an overloaded node can still be monitored and administered.

@@ -63,7 +63,7 @@ func (c *Context) serveRoute(route *Route, r *http.Request) *Error {
 			c.MarkIsolated("This node " + err.Error() + ", so its response may be outdated, and the other members learn of its changes only later.")
 		}
 	}
-	return rt.Confirm(r, route.Handler(c, r))
+	return rt.Confirm(r, c.runHandler(route, r))
 }
 
 // learnConsistentType keeps a node that has missed the creation of the built-in consistent type from reporting its keys as missing.

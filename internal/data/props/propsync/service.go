@@ -45,6 +45,7 @@ import (
 	"time"
 
 	"cartwheel/gossip"
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/catchup"
@@ -114,8 +115,10 @@ func (s *Service) Set() *props.Set {
 // The creation of a consistent type, or of a type with a data type, needs all members unless the type is
 // automatic. If it fails for lack of members, the error wraps [props.ErrCannotCreate]. If the type turns out to
 // exist, c is treated as a change of that type.
+//
+// Apply fails with [sender.ErrLeft] if the sender in ctx has left when the change gets its timestamp.
 func (s *Service) Apply(ctx context.Context, c props.Change) error {
-	return s.ApplyAll(ctx, []props.Change{c})
+	return s.ApplyAll(ctx, []props.Change{c.From(sender.Of(ctx))})
 }
 
 // ApplyAll is like Apply for several changes that [props.Table.Apply] accepts together. A change

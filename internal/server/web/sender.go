@@ -1,0 +1,59 @@
+package web
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+
+	"cartwheel/internal/base/sender"
+)
+
+// This file refuses a change whose client has stopped waiting, because that client may already have made a later change at
+// another node. See docs/decisions/0051.
+
+// maxBodyBeforeCheck is the size up to which the router reads a body before it checks the sender.
+const maxBodyBeforeCheck = 4 << 10
+
+// SenderLeft returns the error for a change that was not made, because its client may have stopped waiting.
+func SenderLeft() *Error { return TryLater(Unavailable, sender.ErrLeft.Error()+"\n") }
+
+// routerChecksSender reports whether the router must check the sender of a request. The method decides, so a new route is
+// covered without a declaration. A write of a key is checked later, when it gets its version.
+func routerChecksSender(method string, op *Op) bool {
+	isRead := method == http.MethodGet || method == http.MethodHead
+	return !isRead && !op.Writes
+}
+
+// runHandler runs the route's handler, unless the request is a change that its client has abandoned.
+func (c *Context) runHandler(route *Route, r *http.Request) *Error {
+	client := sender.Of(r.Context())
+	if client == nil || !routerChecksSender(r.Method, route.Op) {
+		return route.Handler(c, r)
+	}
+
+	r, err := withSmallBodyRead(r)
+	if err != nil {
+		return c.BodyError(err)
+	}
+	if client.HasLeft() {
+		return SenderLeft()
+	}
+	return route.Handler(c, r)
+}
+
+// withSmallBodyRead returns a request whose body, if it is small, has been read from the connection. An unread body would
+// hide a TLS close alert, and some handlers ignore their body. After a larger body, ReadBody checks the sender again.
+func withSmallBodyRead(r *http.Request) (*http.Request, error) {
+	if r.ContentLength == 0 || r.ContentLength > maxBodyBeforeCheck {
+		return r, nil
+	}
+
+	start, err := io.ReadAll(io.LimitReader(r.Body, maxBodyBeforeCheck))
+	if err != nil {
+		return nil, err
+	}
+
+	buffered := *r // net/http examines the body of the original request when it responds.
+	buffered.Body = io.NopCloser(io.MultiReader(bytes.NewReader(start), r.Body))
+	return &buffered, nil
+}
