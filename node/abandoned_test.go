@@ -39,6 +39,7 @@ func (c impatientClient) RoundTrip(r *http.Request) (*http.Response, error) {
 	time.Sleep(10 * time.Millisecond) // The close crosses the network.
 	if c.thenDo != nil {
 		c.thenDo()
+		time.Sleep(10 * time.Millisecond) // In virtual time, the late attempt would otherwise get the same timestamp.
 	}
 	env.Net.Resume(c.node.Host())
 
