@@ -1,5 +1,6 @@
 // Package sender tells the code that stores a write whether anybody still waits for its result. A program that has timed out
-// may already have written the key again, so a node stores a write only while its sender waits. See docs/decisions/0051.
+// may already have written the key again, so a node drops a write if it sees that the sender has left. This is a protection and
+// no guarantee. See docs/decisions/0051.
 package sender
 
 import (

@@ -156,13 +156,26 @@ func (w *Network) NewClient() *http.Client {
 	return &http.Client{Timeout: ShortTimeout, Transport: &http.Transport{DisableCompression: true, DialContext: w.dial}}
 }
 
-// dial connects from the router's namespace. A socket stays in the namespace in which it was
+// NewClientAt is like NewClient, but connects from namespace i, so DropTraffic applies to the client.
+func (w *Network) NewClientAt(i int) *http.Client {
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return dialFrom(ctx, w.Namespace(i), network, addr)
+	}
+	return &http.Client{Timeout: ShortTimeout, Transport: &http.Transport{DisableCompression: true, DialContext: dial}}
+}
+
+// dial connects from the router's namespace.
+func (w *Network) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	return dialFrom(ctx, w.router, network, addr)
+}
+
+// dialFrom connects from a namespace. A socket stays in the namespace in which it was
 // created, so any thread can use the connection afterwards.
-func (w *Network) dial(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+func dialFrom(ctx context.Context, namespace, network, addr string) (conn net.Conn, err error) {
 	done := make(chan struct{})
 	go runOnDisposableThread(func() { // The goroutine exits after the dial, which ctx bounds.
 		defer close(done)
-		if err = enterNamespace(w.router); err == nil {
+		if err = enterNamespace(namespace); err == nil {
 			var d net.Dialer
 			conn, err = d.DialContext(ctx, network, addr)
 		}

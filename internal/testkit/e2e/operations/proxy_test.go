@@ -27,6 +27,7 @@ type proxy struct {
 	fullConfig func(documented, dir string) string
 	args       func(file, dir string) []string
 	checkReady func(addr string) error // If it is nil, checkReadyOverHTTP is used.
+	namespace  string                  // the network namespace to run in, or "" for that of the test
 }
 
 var proxies = map[string]proxy{
@@ -88,6 +89,9 @@ func (p proxy) startForNodes(t *testing.T, nodes [3]*e2e.Node, change func(strin
 	program := filepath.Join(filepath.Dir(lab.Binary), p.program+strconv.Itoa(len(config))+filepath.Base(filepath.Dir(dir)))
 	e2e.CopyPrograms(t, path, program)
 	run := exec.Command(program, p.args(file, dir)...)
+	if p.namespace != "" { // ip execs the program, so the process id stays the same.
+		run = exec.Command("ip", append([]string{"netns", "exec", p.namespace}, run.Args...)...)
+	}
 	out := &e2e.Output{}
 	run.Stdout, run.Stderr = out, out
 	if err := run.Start(); err != nil {
