@@ -29,7 +29,15 @@ func TCP() Network { return sockets{} }
 type sockets struct{}
 
 func (sockets) Listen(addr string) (net.Listener, error) {
-	return hostaddr.Lookup(nil).Listen(addr, net.Listen)
+	return hostaddr.Lookup(nil).Listen(addr, listenWithoutMultipath)
+}
+
+// listenWithoutMultipath is like net.Listen, but makes Multipath TCP clients fall back to TCP. The kernel reports a Multipath
+// TCP connection as established after its client has closed it, so the node would store that client's abandoned writes.
+func listenWithoutMultipath(network, addr string) (net.Listener, error) {
+	var config net.ListenConfig
+	config.SetMultipathTCP(false)
+	return config.Listen(context.Background(), network, addr)
 }
 
 func (sockets) Dial(ctx context.Context, addr string) (net.Conn, error) {
