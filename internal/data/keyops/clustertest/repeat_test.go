@@ -1,0 +1,66 @@
+package clustertest
+
+import (
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/longtest"
+)
+
+// repeatBesideIsolatedOwner leaves the first attempt of a write with the first owner alone, and waits for the repeat.
+func (c *stagedCluster) repeatBesideIsolatedOwner(write call) {
+	status := c.forwardDuring(func() {
+		c.separate(c.nodes[1:4], c.owners[0])
+		c.Net.Cut(c.owners[0].Host(), c.forwarder.Host())
+	}, write)
+	c.separate(c.owners[:1], c.forwarder)
+
+	if got := status(); got != 204 {
+		c.T.Fatalf("the repeat got status %d", got)
+	}
+}
+
+// No client retries anything.
+func TestIsolatedCopyOfAnUpdateHasNoEffect(t *testing.T) {
+	longtest.Heavy(t)
+	addTea := call{"POST", setKey, `{"add":"tea"}`}
+	for name, isBusy := range map[string]bool{"a quiet set": false, "a busy set": true} {
+		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
+			addTea.wantSuccess(c.other)
+			c.repeatBesideIsolatedOwner(call{"POST", setKey, `{"add":"milk"}`})
+
+			call{"POST", setKey, `{"remove":"milk"}`}.wantSuccess(c.owners[1])
+			if isBusy {
+				sendBurst(c.owners[1], addTea)
+			}
+			c.wantAfterRepair(setKey, `["tea"]`)
+		})
+	}
+
+	for name, want := range map[string]string{"a counter that is busy on one side": "1301", "a counter that is busy on both sides": "1601"} {
+		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
+			addOne := call{"POST", counterKey, "1"}
+			addOne.wantSuccess(c.other)
+			c.repeatBesideIsolatedOwner(call{"POST", counterKey, "1000"})
+			c.CutApart(c.nodes[:1], c.nodes[1:])
+			time.Sleep(20 * time.Second) // Broken connections discard the data that the cuts have held back.
+
+			sendBurst(c.owners[1], addOne)
+			if want == "1601" {
+				sendBurst(c.owners[0], call{"POST", counterKey + "?w=1&dw=1", "1"})
+			}
+			c.wantAfterRepair(counterKey, want)
+		})
+	}
+}
+
+func TestUnnumberedAttemptsDisplaceNoRepeat(t *testing.T) {
+	longtest.Heavy(t)
+	runOnFiveNodes(t, "100 later writes", func(_ *testing.T, c *stagedCluster) {
+		c.repeatBesideIsolatedOwner(call{"PUT", plainKey, "1"})
+		for i := range 100 {
+			c.owners[1].Want(204, "PUT", "/v1"+plainKey, "3", numberedAttempt(1000+i, 0)[:4]...)
+		}
+		c.wantAfterRepair(plainKey, "3")
+	})
+}
