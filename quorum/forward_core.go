@@ -44,7 +44,8 @@ type forwardCore struct {
 	lastSentAt   time.Duration // when the ping or the put was sent to that candidate
 	pendingPings int
 	pendingPuts  int
-	hasLostReply bool // an attempt has ended with an unknown outcome
+	repeats      int32 // how many attempts were repeats
+	hasLostReply bool  // an attempt has ended with an unknown outcome
 	responded    bool
 	causes       []error
 }
@@ -61,9 +62,10 @@ const (
 // forwardStep holds the actions that forwardCore requests after an event.
 type forwardStep struct {
 	progress
-	action forwardAction
-	member int // the target of the action
-	err    error
+	action  forwardAction
+	member  int   // the target of the action
+	repeats int32 // how many repeats the core has decided on, including this step
+	err     error
 }
 
 type forwardAction uint8
@@ -162,6 +164,7 @@ func (f *forwardCore) sendPutToLatest(now time.Duration) forwardStep {
 	action := sendPut
 	if f.mayBeWritten() {
 		action = sendRepeat
+		f.repeats++
 	}
 
 	f.pendingPuts++
@@ -179,7 +182,7 @@ func (f *forwardCore) callLatest(action forwardAction, now time.Duration) forwar
 		until = min(now+f.attemptTimeout, f.deadline)
 	}
 
-	s := forwardStep{action: action, member: f.latestCandidate()}
+	s := forwardStep{action: action, member: f.latestCandidate(), repeats: f.repeats}
 	s.wakeAt = f.withStallCheck(until, now)
 	return s
 }

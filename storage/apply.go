@@ -203,7 +203,15 @@ func (s *Store) mergeBase(b *batch, r *batchRecord, o *op) error {
 // isRetry reports whether the put o has already been applied to object. That is the case if its
 // value is a current sibling or is known to have been replaced.
 func (s *Store) isRetry(object vclock.Object, o *op) bool {
-	return o.inBase || s.knowsRequest(o.key, o.write.RequestID, object) || s.recentWrites.wasReplaced(o.key, &o.write, object)
+	if s.knowsRequest(o.key, o.write.RequestID, object) {
+		return true
+	}
+
+	// Another replica has compared only the id, so this store's own memory of the content takes precedence.
+	if _, isRemembered := s.recentWrites.recall(o.key, o.write.RequestID, object); isRemembered {
+		return s.recentWrites.wasReplaced(o.key, &o.write, object)
+	}
+	return o.inBase
 }
 
 // rememberReplacedWrites records the request ids of the siblings that are no longer in now, the

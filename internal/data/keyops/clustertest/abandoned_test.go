@@ -240,6 +240,7 @@ func TestUnnumberedIDsDisplaceNoRetry(t *testing.T) {
 		via.Put("warm-up", "1")
 		context := via.Want(404, "GET", path, "").Header.Get("X-Cartwheel-Context")
 		time.Sleep(15 * time.Second) // The nodes forget the slow calls of their start.
+		hearOwners(via)
 		for _, m := range nodes[1:] {
 			env.Net.Cut(isolated.Host(), m.Host())
 		}

@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
 )
 
-// Each of these tests stages one exception from docs/concepts/guarantees.md, and shows what avoids it. If an
-// exception no longer occurs, remove its row from that page.
+// Each of these tests stages one exception from docs/concepts/guarantees.md, and most also stage a similar case that is
+// safe. If an exception no longer occurs, remove its row from that page.
 
 func TestRetryWithoutAnIDIsASecondWrite(t *testing.T) {
 	longtest.Heavy(t)
@@ -92,16 +93,8 @@ func TestIsolatedCopyReturnsAfter64Retries(t *testing.T) {
 		"64 retries":                     {plainKey, 64, 2, "1,3"},
 		"64 retries and last-write-wins": {lwwKey, 64, 2, "3"},
 	} {
-		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
-			status := c.forwardDuring(func() {
-				c.separate(c.nodes[1:4], c.owners[0])
-				c.Net.Cut(c.owners[0].Host(), c.forwarder.Host())
-			}, call{"PUT", test.path, "1"})
-			c.separate(c.owners[:1], c.forwarder)
-
-			if got := status(); got != 204 {
-				t.Fatalf("the repeat got status %d", got)
-			}
+		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
+			c.repeatBesideIsolatedOwner(call{"PUT", test.path, "1"})
 			c.overwrite(c.owners[1], test.path, "", test.writes, test.attempt)
 
 			c.wantAfterRepair(test.path, test.want)
@@ -135,12 +128,88 @@ func TestRepeatMissesAnAttemptOnTheSmallSide(t *testing.T) {
 				t.Fatalf("the repeat got status %d", got)
 			}
 
-			// With pw=2, the small side would not have acknowledged the writes that are now at risk.
-			c.owners[0].Want(503, "PUT", "/v1"+test.path+"-strict?pw=2", "1")
-
 			c.wantAfterRepair(test.path, test.want)
 		})
 	}
+}
+
+// The first attempt is only slow, and is acknowledged. It is the repeat that stays on an isolated owner.
+func TestIsolatedCopyOfARepeatReturns(t *testing.T) {
+	longtest.Heavy(t)
+	for name, want := range map[string]string{"put": "1,3", "addition to a set": `["milk","tea"]`, "last-write-wins put": "3"} {
+		test := sentOnceCases()[name]
+		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
+			first := c.owners[0]
+			second := c.owners[1]
+			others := []*nodetest.Node{first, c.owners[2], c.other, c.forwarder}
+			test.before.wantSuccess(c.other)
+
+			coordinated := second.Node.Coordinator().Stats().Coordinated
+			status := c.forwardDuring(func() {
+				for _, m := range c.nodes[1:] {
+					c.Net.Cut(first.Host(), m.Host())
+				}
+				c.Net.SetLink(c.owners[2].Host(), second.Host(), memnet.Link{Delay: 100 * time.Millisecond})
+			}, test.write)
+			for start := time.Now(); second.Node.Coordinator().Stats().Coordinated == coordinated; time.Sleep(time.Millisecond) {
+				if time.Since(start) > 2*time.Second {
+					t.Fatal("the repeat has not reached the second owner")
+				}
+			}
+
+			puts := second.Store.Stats().Puts
+			time.Sleep(90 * time.Millisecond) // The reply to the repeat's read is now in flight.
+			for _, m := range others {
+				c.Net.Cut(second.Host(), m.Host())
+			}
+			time.Sleep(110 * time.Millisecond) // That reply arrives.
+			c.separate(others, second)
+			if second.Store.Stats().Puts == puts {
+				t.Fatal("the second owner has not stored the repeat")
+			}
+
+			for _, m := range others[1:] {
+				c.Net.Heal(first.Host(), m.Host())
+			}
+			if got := status(); got != 204 {
+				t.Fatalf("the write got status %d", got)
+			}
+			test.later(c, first)
+			c.wantAfterRepair(test.write.path, want)
+		})
+	}
+}
+
+// Broken connections lose the first attempt's copies. All owners then acknowledge the later writes, so no quorum avoids this case.
+func TestRepeatMissesAnAttemptWhoseCopiesWereLost(t *testing.T) {
+	longtest.Heavy(t)
+	runOnFiveNodes(t, "last-write-wins", func(t *testing.T, c *stagedCluster) {
+		first := c.owners[0]
+		first.SetProps(204, "lww", `{"pw":2}`)
+		c.AwaitMetadata(c.nodes)
+
+		status := c.forwardDuring(func() {
+			c.separate(c.owners[1:], first)
+			c.holdReplies()
+		}, call{"PUT", lwwKey, "1"})
+
+		for _, m := range c.owners[1:] {
+			c.Net.Reset(first.Host(), m.Host())
+			c.Net.Heal(first.Host(), m.Host())
+			c.Net.Heal(m.Host(), first.Host())
+		}
+		time.Sleep(10 * time.Millisecond) // The owners reconnect.
+		for i := range 20 {
+			first.Want(204, "PUT", lwwKey+"?pw=3", "3", numberedAttempt(1000+i, 1)...)
+		}
+
+		c.separate(c.nodes[1:], first)
+		c.Net.Heal(c.owners[1].Host(), c.forwarder.Host())
+		if got := status(); got != 204 {
+			t.Fatalf("the repeat got status %d", got)
+		}
+		c.wantAfterRepair(lwwKey, "1")
+	})
 }
 
 func TestRetryInAnotherZoneMissesItsFirstAttempt(t *testing.T) {

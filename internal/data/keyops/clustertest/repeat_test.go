@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/internal/testkit/nodetest"
 )
 
 // repeatBesideIsolatedOwner leaves the first attempt of a write with the first owner alone, and waits for the repeat.
@@ -63,4 +64,29 @@ func TestUnnumberedAttemptsDisplaceNoRepeat(t *testing.T) {
 		}
 		c.wantAfterRepair(plainKey, "3")
 	})
+}
+
+// A client uses a forgotten id for another value. The write may be refused, but must be stored if it is acknowledged.
+func TestRepeatWithAReusedIDIsNotDropped(t *testing.T) {
+	longtest.Heavy(t)
+	for name, isRepeated := range map[string]bool{"no fault": false, "the first owner is cut off": true} {
+		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
+			c.other.Want(204, "PUT", plainKey, "1", numberedAttempt(1, 1)...)
+			c.overwrite(c.other, plainKey, "", 20, 1)
+			_, context := c.read(c.forwarder, plainKey)
+
+			hearOwners(c.forwarder)
+			if isRepeated {
+				c.separate(c.nodes[1:], c.owners[0])
+			}
+			resp, err := c.forwarder.Request("PUT", "/v1"+plainKey, "4", append(numberedAttempt(1, 1), "X-Cartwheel-Context", context)...)
+			nodetest.Must(t, err)
+
+			want := "3"
+			if resp.Status == 204 {
+				want = "4"
+			}
+			c.wantAfterRepair(plainKey, want)
+		})
+	}
 }

@@ -108,6 +108,7 @@ func TestSlowOwnerIsAvoided(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 				c := startSlowCluster(env)
 				slow := c.nodes[0]
+				hearOwners(c.nodes[4]) // This node sends its put at once, whereas the other non-owner pings first.
 				var fault sync.WaitGroup
 				fault.Go(func() {
 					for range pauses {
