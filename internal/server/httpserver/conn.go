@@ -35,7 +35,6 @@ type conn struct {
 	spareUntil      time.Time    // caps all read deadlines of a spare connection, else zero; set before use
 	gotFirstByte    atomic.Bool
 	writeFailed     atomic.Bool
-	bytesExamined   atomic.Int64 // how much of the socket's input TLS has processed without finding a close alert
 	openedAt        time.Time
 	mayHaveDelayed  func(openedAt time.Time) bool // see Listener; set before use
 	onUnexpectedTLS func()                        // if not nil, called when the first byte starts a TLS handshake; set before use

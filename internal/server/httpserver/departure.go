@@ -16,7 +16,6 @@ type Arrivals interface {
 // socketState is what the kernel has received on a connection, whether or not the server has read it.
 type socketState struct {
 	closedAt, dataAt time.Time // as in [Arrivals]
-	bytesReceived    int64     // 0 if it is unknown, or if a close has arrived
 }
 
 // inspectSocket returns the state of a real or simulated socket.
@@ -39,18 +38,15 @@ func openingTime(nc net.Conn) time.Time {
 
 // HasLeft implements sender.Sender. It asks the kernel, which learns of a close even while this process is stopped.
 func (c *conn) HasLeft() bool {
-	socket := inspectSocket(c.Conn)
-	c.recordClose(socket)
-	mayBeDelayed := c.mayHaveDelayed != nil && c.mayHaveDelayed(c.openedAt)
+	c.recordClose(inspectSocket(c.Conn))
+	mayBeDelayed := c.mayBeDelayed()
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	facts := clientFacts{
-		close:           c.closeKind,
-		mayBeDelayed:    mayBeDelayed,
-		suspendedFor:    suspendedBetween(c.readAt, time.Now()),
-		isEncrypted:     c.isEncrypted,
-		unexaminedBytes: socket.bytesReceived - c.bytesExamined.Load(),
+		close:        c.closeKind,
+		mayBeDelayed: mayBeDelayed,
+		suspendedFor: suspendedBetween(c.readAt, time.Now()),
 	}
 	hasLeft := facts.hasLeft()
 
@@ -59,6 +55,11 @@ func (c *conn) HasLeft() bool {
 	}
 	return hasLeft
 }
+
+func (c *conn) mayBeDelayed() bool { return c.mayHaveDelayed != nil && c.mayHaveDelayed(c.openedAt) }
+
+// hasDelayedInput reports whether the socket has unread bytes that may have arrived during an interruption.
+func (c *conn) hasDelayedInput() bool { return c.mayBeDelayed() && hasUnreadBytes(c.Conn) }
 
 // suspendedBetween returns how far the wall clock has outrun the monotonic clock, which stops during a suspend.
 func suspendedBetween(start, end time.Time) time.Duration {

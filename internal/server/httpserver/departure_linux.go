@@ -22,7 +22,7 @@ func interpretTCPInfo(info *unix.TCPInfo, now time.Time) socketState {
 	dataAt := millisecondsBefore(now, info.Last_data_recv)
 	switch info.State {
 	case unix.BPF_TCP_ESTABLISHED:
-		return socketState{bytesReceived: int64(info.Bytes_received)}
+		return socketState{}
 	case unix.BPF_TCP_CLOSE_WAIT: // A FIN counts as an acknowledgement.
 		return socketState{closedAt: millisecondsBefore(now, info.Last_ack_recv), dataAt: dataAt}
 	}
@@ -44,19 +44,30 @@ func millisecondsBefore(t time.Time, ms uint32) time.Time {
 	return t.Add(-time.Duration(ms) * time.Millisecond)
 }
 
-// readTCPInfo returns false unless nc is an open TCP socket. It does not wait for a concurrent read or write.
-func readTCPInfo(nc net.Conn) (info *unix.TCPInfo, ok bool) {
+// readTCPInfo returns false unless nc is an open TCP socket.
+func readTCPInfo(nc net.Conn) (*unix.TCPInfo, bool) {
+	return askKernel(nc, func(fd int) (*unix.TCPInfo, error) {
+		return unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	})
+}
+
+// hasUnreadBytes reports whether a read of the socket would return data without waiting.
+func hasUnreadBytes(nc net.Conn) bool {
+	count, ok := askKernel(nc, func(fd int) (uint32, error) { return unix.IoctlGetUint32(fd, unix.SIOCINQ) })
+	return ok && count > 0
+}
+
+// askKernel calls ask with the descriptor of a socket. It does not wait for a concurrent read or write.
+func askKernel[T any](nc net.Conn, ask func(fd int) (T, error)) (result T, ok bool) {
 	socket, ok := nc.(syscall.Conn)
 	if !ok {
-		return nil, false
+		return result, false
 	}
 	raw, err := socket.SyscallConn()
 	if err != nil {
-		return nil, false
+		return result, false
 	}
 
-	controlErr := raw.Control(func(fd uintptr) {
-		info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-	})
-	return info, controlErr == nil && err == nil
+	controlErr := raw.Control(func(fd uintptr) { result, err = ask(int(fd)) })
+	return result, controlErr == nil && err == nil
 }

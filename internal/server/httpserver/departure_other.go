@@ -12,3 +12,5 @@ func inspectTCPSocket(net.Conn) socketState { return socketState{} }
 
 // tcpOpeningTime returns zero, so on these systems every connection counts as older than a recent interruption.
 func tcpOpeningTime(*net.TCPConn) time.Time { return time.Time{} }
+
+func hasUnreadBytes(net.Conn) bool { return false }

@@ -20,8 +20,6 @@ const (
 	maxPromptClose = 250 * time.Millisecond
 	// minSuspend is how far the wall clock must outrun the monotonic clock to prove a suspend of the machine.
 	minSuspend = time.Second
-	// maxAlertBytes is the size of a TLS alert, rounded up. An alert without padding has 23 to 53 bytes, depending on the cipher.
-	maxAlertBytes = 64
 )
 
 // closeKind says what the close of a connection means.
@@ -77,11 +75,9 @@ func (f closeFacts) closeFollowsRequest() bool {
 
 // clientFacts is what a connection knows when the node is about to store one of its writes.
 type clientFacts struct {
-	close           closeKind
-	mayBeDelayed    bool          // a recent pause or network partition of the node may have delayed the connection
-	suspendedFor    time.Duration // how long the machine has been suspended since the request was read
-	isEncrypted     bool
-	unexaminedBytes int64 // how many of the bytes that the kernel has received TLS has yet to process
+	close        closeKind
+	mayBeDelayed bool          // a recent pause or network partition of the node may have delayed the connection
+	suspendedFor time.Duration // how long the machine has been suspended since the request was read
 }
 
 // hasLeft reports whether the client may have stopped waiting.
@@ -93,15 +89,7 @@ func (f clientFacts) hasLeft() bool {
 		// After an interruption, a late close can arrive together with the end of its request.
 		return f.mayBeDelayed
 	}
-	return f.mayHaveMissedClose() || f.mayHaveUnreadAlert()
-}
-
-// mayHaveUnreadAlert reports whether a TLS close alert may have arrived during an interruption. A running node soon reads an
-// alert, but after a pause the write can come first. The caller cannot decrypt the bytes itself, because that may block.
-// Anything longer than an alert is a further request.
-func (f clientFacts) mayHaveUnreadAlert() bool {
-	hasSizeOfAlert := f.unexaminedBytes > 0 && f.unexaminedBytes <= maxAlertBytes
-	return f.isEncrypted && f.mayBeDelayed && hasSizeOfAlert
+	return f.mayHaveMissedClose()
 }
 
 // mayHaveMissedClose reports whether the machine was suspended during the request. Its kernel has then received nothing, and

@@ -59,12 +59,6 @@ func TestClientHasLeft(t *testing.T) {
 		"a half-close before a suspend":    {clientFacts{close: closedPromptly, suspendedFor: time.Hour}, false},
 		"a suspend":                        {clientFacts{suspendedFor: time.Second}, true},
 		"a small step of the clock":        {clientFacts{suspendedFor: time.Second - 1}, false},
-
-		"an unread alert after a pause":      {clientFacts{isEncrypted: true, mayBeDelayed: true, unexaminedBytes: 24}, true},
-		"the unread alert of a half-close":   {clientFacts{isEncrypted: true, unexaminedBytes: 24}, false},
-		"a waiting TLS client after a pause": {clientFacts{isEncrypted: true, mayBeDelayed: true}, false},
-		"a TLS pipeline after a pause":       {clientFacts{isEncrypted: true, mayBeDelayed: true, unexaminedBytes: 65}, false},
-		"unread plaintext after a pause":     {clientFacts{mayBeDelayed: true, unexaminedBytes: 24}, false},
 	} {
 		if got := test.facts.hasLeft(); got != test.want {
 			t.Errorf("%s: hasLeft is %v", name, got)

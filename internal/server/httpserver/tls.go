@@ -147,29 +147,23 @@ func (c *sniffingConn) CloseWrite() error {
 type rawConn struct {
 	*conn
 	peeked         []byte // bytes read to detect the protocol, which Read returns first
-	bytesRead      int64
-	isReadingAhead bool // makes Read time out instead of reading from the socket; see tlsReader
+	isReadingAhead bool   // makes Read time out instead of waiting for the socket; see tlsReader
 }
 
 // Read first returns the bytes that were read to detect the protocol, and then reads from the
 // socket.
 func (w *rawConn) Read(p []byte) (n int, err error) {
-	// Package tls asks for more bytes only when it has processed every complete record.
-	w.bytesExamined.Store(w.bytesRead)
-
 	switch {
 	case len(w.peeked) > 0:
 		n = copy(p, w.peeked)
 		if w.peeked = w.peeked[n:]; len(w.peeked) == 0 {
 			w.peeked = nil
 		}
-	case w.isReadingAhead:
+	case w.isReadingAhead && !w.hasDelayedInput():
 		err = os.ErrDeadlineExceeded // A TLS connection survives the timeout of a read, even within a record.
 	default:
 		n, err = w.readSocket(p)
 	}
-
-	w.bytesRead += int64(n)
 	return n, err
 }
 

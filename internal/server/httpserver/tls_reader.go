@@ -41,7 +41,8 @@ func (r *tlsReader) Read(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// readBuffered decrypts only the records that package tls has already taken from the socket, so it does not wait for the client.
+// readBuffered decrypts the records that package tls has already taken from the socket. After an interruption, it also decrypts
+// those that wait in the kernel. It never waits for the client.
 func (r *tlsReader) readBuffered(p []byte) int {
 	if r.end != nil {
 		return 0

@@ -88,7 +88,10 @@ func (p *tlsPair) sendAlert() {
 
 func (p *tlsPair) awaitArrival() {
 	deadline := time.Now().Add(2 * time.Minute)
-	for inspectSocket(p.server.Conn).bytesReceived != p.socket.sent {
+	for {
+		if info, ok := readTCPInfo(p.server.Conn); ok && int64(info.Bytes_received) >= p.socket.sent {
+			return
+		}
 		if time.Now().After(deadline) {
 			p.t.Fatalf("the kernel does not report the %d bytes that the client has sent", p.socket.sent)
 		}
@@ -121,11 +124,11 @@ func TestTLSCloseAlertIsAClose(t *testing.T) {
 			p.sendAlert()
 			p.expect(large, true)
 		},
-		"the alert arrives after the read": func(p *tlsPair) {
-			p.send(request)
+		"the alert is still in the kernel": func(p *tlsPair) {
+			p.send(request + "body")
 			p.expect(request, false)
 			p.sendAlert()
-			p.expect("", true)
+			p.expect("body", true)
 		},
 		"a body has the size of an alert": func(p *tlsPair) {
 			p.send(request, "12")
