@@ -72,9 +72,10 @@ type getCore struct {
 	quota         Quota
 	followUps     followUpLimiter
 
-	votesOnly bool // see GetRequest.votesOnly
-	partial   bool // see GetRequest.Partial
-	allowStub bool // see GetRequest.AllowStub; cleared by the first replica call
+	votesOnly     bool // see GetRequest.votesOnly
+	asksAllOwners bool // see GetRequest.asksAllOwners
+	partial       bool // see GetRequest.Partial
+	allowStub     bool // see GetRequest.AllowStub; cleared by the first replica call
 
 	now           time.Duration // the time of the current event
 	replicas      []readReplica // the owners in query order, followed by the queried fallback nodes

@@ -81,9 +81,10 @@ func (g *getCore) sortOwners() {
 func (g *getCore) queryMoreReplicas(calls []getCall) []getCall {
 	// Query the owners that are up first. LevelEachQuorum queries them all, because a hedged read would cross zones again.
 	groups, _ := g.route.zoneGroups()
+	asksAllOwners := g.asksAllOwners || groups != nil
 	best := g.optimisticTally()
 	found := best.isFound()
-	for g.queried < g.upOwners && (!found || groups != nil) {
+	for g.queried < g.upOwners && (!found || asksAllOwners) {
 		g.queried++
 		calls = append(calls, g.startRead(g.queried-1, g.nextReadKind()))
 		best.values++
