@@ -17,11 +17,14 @@ func (n *Node) openTracer() (err error) {
 	return err
 }
 
-// tracedView returns a view whose replicas record spans for the request in ctx, or v itself if
-// tracing is off. It implements quorum.Config.Trace.
+// tracedView returns a view whose replicas record spans for the request in ctx. If tracing is off,
+// it applies Config.Quorum.Trace, if any. It implements quorum.Config.Trace.
 func (n *Node) tracedView(ctx context.Context, v *quorum.View) *quorum.View {
-	if n.tracer == nil {
-		return v
+	switch {
+	case n.tracer != nil:
+		return replica.TracedView(ctx, v, n.self.Name, n.transport)
+	case n.cfg.Quorum.Trace != nil: // The simulation records the replica calls.
+		return n.cfg.Quorum.Trace(ctx, v)
 	}
-	return replica.TracedView(ctx, v, n.self.Name, n.transport)
+	return v
 }
