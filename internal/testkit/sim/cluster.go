@@ -56,6 +56,7 @@ type Cluster struct {
 	hasStoppedUnsynced atomic.Bool
 	hasSkewedClocks    atomic.Bool // stays set, because timestamps from a clock that was ahead remain in the stores
 	powerCuts          atomic.Int64
+	replicaLog         atomic.Pointer[replicaLog] // nil until startReplicaLog
 
 	t         testing.TB
 	net       *memnet.Net
@@ -101,6 +102,11 @@ func newCluster(t testing.TB, p plan, rng *rand.Rand, log *slog.Logger) *Cluster
 	return c
 }
 
+// machineNamed returns the index of the machine that runs the named node.
+func (c *Cluster) machineNamed(name string) int {
+	return slices.IndexFunc(c.machines, func(m *machine) bool { return m.name == name })
+}
+
 func peerAddr(m *machine) string { return m.host + ":7000" }
 
 // nodeConfig returns the configuration for node i when it runs on m. m is machine i, except for a
@@ -113,7 +119,7 @@ func (c *Cluster) nodeConfig(i int, m *machine) node.Config {
 		Storage: storage.Config{MemTableBytes: 1 << 20, CommitTimeout: commitTimeout, Commit: m.disk.commit,
 			FreeBytes: m.disk.freeBytes, Now: m.clock.now},
 		Gossip: gossip.Config{RejoinEvery: 2 * time.Second},
-		Quorum: quorum.Config{FollowUpTimeout: 3 * time.Second},
+		Quorum: quorum.Config{FollowUpTimeout: 3 * time.Second, Trace: c.loggedView},
 	}
 	// Each restart flushes a table. Reaping leaves delete markers in those tables, which compactions then drop.
 	cfg.Storage.CompactsEarly = c.plan.reaps

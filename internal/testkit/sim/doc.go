@@ -16,6 +16,7 @@
 //	nemesis.go    the fault injector; faults_*.go implement the faults
 //	history*.go   the record of all requests; check*.go verify it
 //	recovery*.go  recovery histories
+//	busy*.go      busy keys, and outages of their forwarding node
 //	pairs*.go     pair histories
 //	zones.go      zone histories
 //	replication*  replication histories
@@ -89,6 +90,17 @@
 // The client also sends puts, deletes and removals without request ids, and gives up by closing the connection. Such an attempt
 // must not undo a later write. The exceptions are counted: last-write-wins after a clock was skewed, and last-write-wins
 // or a removal within the longest lease. Neither applies in the last phase, in which one node is paused (late_attempts.go).
+//
+// # Busy keys
+//
+// With the [Mixed] workload, every seventh history ends with outages in a new cluster of five nodes (busy_outages.go). Each outage
+// begins while a node has forwarded writes in flight. A second client reads each of those writes, replaces it, and keeps writing
+// until the key has forgotten it (busy_keys.go). No client retries. The simulation records the calls of coordinators to replicas
+// (replica_log.go), and checks two invariants (check_repeats.go):
+//
+//   - A node stores a repeat of a forwarded write only after it has read a majority of the owners, none of which knew the write.
+//   - The replaced write does not return, and the last write stays. The exceptions in docs/concepts/guarantees.md are counted,
+//     but only if a write has two dots, the first invariant holds for that write, and the calls show the exception's cause.
 //
 // # Data types
 //

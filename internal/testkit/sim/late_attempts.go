@@ -138,7 +138,7 @@ func (c *Cluster) checkLateAttempts(rng *rand.Rand) (checked int) {
 }
 
 func (l *lateAttempts) machineOf(member int) int {
-	return slices.IndexFunc(l.c.machines, func(m *machine) bool { return m.name == l.ring.Members()[member].Name })
+	return l.c.machineNamed(l.ring.Members()[member].Name)
 }
 
 // keyPath returns the path of a key below /v1.

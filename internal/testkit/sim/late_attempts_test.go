@@ -19,7 +19,7 @@ func TestLateAttempts(t *testing.T) {
 			rng := rand.New(rand.NewPCG(longtest.Seed(t), uint64(nodes)))
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t, plan{nodes: nodes, nval: 3, workload: Ordinary}, rng, slog.New(slog.DiscardHandler))
-				defer time.Sleep(time.Minute) // See Run.
+				defer time.Sleep(time.Minute) // See runFaults.
 				defer c.stopAllNodes()
 				c.waitFor("all nodes to be up", func() bool { return c.allMembersUp() && c.allRecovered() })
 				c.createAbandonedTypes()

@@ -34,6 +34,7 @@ type Outcome struct {
 	Rings          int // ring versions after the initial one
 	Faults         map[string]int
 	Abandoned      map[string]int // writes that followed an abandoned attempt, by their fate
+	Busy           map[string]int // what has happened to the busy keys
 	RepairStats    RepairStats
 	Typed          TypedStats
 	Linearizable   LinearizableStats
@@ -66,7 +67,9 @@ func (o *Outcome) add(p Outcome) {
 	o.Replication.add(p.Replication)
 	if o.Faults == nil {
 		o.Faults, o.Abandoned = map[string]int{}, map[string]int{}
+		o.Busy = map[string]int{}
 	}
+	addCounts(o.Busy, p.Busy)
 	addCounts(o.Faults, p.Faults)
 	addCounts(o.Abandoned, p.Abandoned)
 }
@@ -96,6 +99,15 @@ func (o Outcome) String() string {
 // chronological order, and leaves all messages in a file in the temporary directory.
 func Run(t testing.TB, seed uint64, workload Workload) Outcome {
 	t = &failureLog{TB: t, seed: seed}
+	out := runFaults(t, seed, workload)
+	if workload == Mixed && seed%busySeedStep == 0 && !t.Failed() {
+		out.Busy = runBusyKeys(t, seed)
+	}
+	return out
+}
+
+// runFaults runs the main part of a history, whose kind depends on the seed.
+func runFaults(t testing.TB, seed uint64, workload Workload) Outcome {
 	if workload == Mixed && isPairSeed(seed) {
 		return runPairs(t, seed)
 	}

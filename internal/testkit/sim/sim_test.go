@@ -149,6 +149,7 @@ func TestHistories(t *testing.T) {
 	t.Attr("histories", fmt.Sprint(histories))
 	t.Logf("%d from seed %d: %v", histories, first, total)
 	reportPairs(t, total.Pairs)
+	reportBusyKeys(t, total.Busy)
 	reportZones(t, total.Zones)
 	reportReplication(t, total.Replication, workload)
 	if others := histories - int64(total.Pairs.Histories+total.Zones.Histories); others > 0 {
