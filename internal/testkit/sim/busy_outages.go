@@ -210,7 +210,7 @@ func (r *busyRun) sendFirstAttempts(o *outage, keys []*busyKey, clients *sync.Wa
 	for _, k := range keys {
 		clients.Go(func() { k.isAcked = k.write(o.forwarder, k.once, "", k.nextHeader(o.owners[0])) })
 	}
-	time.Sleep(8 * time.Millisecond) // This is enough for the reads and pings that precede a write.
+	time.Sleep(timeUntilForwarded)
 
 	if receivers := r.log.releaseForwards(); len(receivers) > 0 {
 		first := r.c.machineNamed(receivers[o.rng.IntN(len(receivers))])

@@ -70,6 +70,7 @@ type lateAttempts struct {
 	paused      int  // a machine
 	via         int  // the machine that receives the prompt attempts
 	isForwarded bool // via owns none of the keys, and itself sends the first attempts to the paused node
+	forwarded   int  // the number of those attempts
 	ids         atomic.Int64
 	abandoned   []*abandonedKey
 }
@@ -82,26 +83,29 @@ type lateKey struct {
 	isAcked bool // a majority of the owners have acknowledged every write
 }
 
-// checkLateAttempts returns the number of keys that it has checked. All faults must be healed, and createAbandonedTypes must
-// have succeeded.
-func (c *Cluster) checkLateAttempts(rng *rand.Rand) (checked int) {
+// checkLateAttempts returns the number of keys that it has checked, and the number of writes that were forwarded to the paused
+// node. All faults must be healed, and createAbandonedTypes must have succeeded.
+func (c *Cluster) checkLateAttempts(rng *rand.Rand, wantsForwarding bool) (checked, forwarded int) {
 	active := c.activeMachines()
 	if min(len(active), c.observeRings().N()) < ring.DefaultN ||
 		!c.createBucketType(counterType, `{"props":{"datatype":"counter"}}`) ||
 		!c.waitFor("a last-write-wins bucket", func() bool {
 			return !slices.ContainsFunc(active, func(i int) bool { return c.setProps(i, lateLWWBucket, map[string]any{"allow_mult": false}) != nil })
 		}) {
-		return 0
+		return 0, 0
 	}
 	c.resetClocks()
 	n, _ := c.runningNode(active[0])
 	l := &lateAttempts{c: c, ring: n.View().Ring}
 	// With so few partitions, a random node may be the first owner of none.
-	l.paused = l.machineOf(l.ring.Owners(uint16(rng.IntN(l.ring.Partitions())), ring.DefaultN)[0])
-	others := slices.DeleteFunc(active, func(i int) bool { return i == l.paused })
+	owners := l.ring.Owners(uint16(rng.IntN(l.ring.Partitions())), ring.DefaultN)
+	l.paused = l.machineOf(owners[0])
+	l.isForwarded = wantsForwarding && len(active) > len(owners)
+	others := slices.DeleteFunc(active, func(i int) bool {
+		isOwner := slices.ContainsFunc(owners, func(m int) bool { return l.machineOf(m) == i })
+		return i == l.paused || l.isForwarded && isOwner
+	})
 	l.via = others[rng.IntN(len(others))]
-	l.isForwarded = rng.IntN(3) > 0
-	l.isForwarded = l.isForwarded && l.chooseKey(ring.DefaultType, lateLWWBucket, "") != ""
 	var keys []*lateKey
 	for _, test := range lateCases(rng) {
 		bucketType := ring.DefaultType
@@ -134,7 +138,7 @@ func (c *Cluster) checkLateAttempts(rng *rand.Rand) (checked int) {
 			checked++
 		}
 	}
-	return checked
+	return checked, l.forwarded
 }
 
 func (l *lateAttempts) machineOf(member int) int {
@@ -179,18 +183,32 @@ func (l *lateAttempts) run(keys []*lateKey, pause time.Duration) {
 			k.later = k.connect(c, l.via)(k.final, "pw=quorum", 5*time.Second)
 		})
 	}
-	c.net.Pause(host)
-	for i, m := range c.machines {
-		if i != l.paused && (i != l.via || !l.isForwarded) {
-			c.net.Cut(m.host, host)
+	startClients := func() {
+		for _, f := range abandon {
+			wg.Go(f)
+		}
+		for _, k := range keys {
+			wg.Go(func() { k.isAcked = l.writeAll(k) })
 		}
 	}
-	for _, f := range abandon {
-		wg.Go(f)
+
+	if l.isForwarded {
+		// A node forwards a write only to an owner that has just responded, so the pause must begin after that response.
+		log := c.startReplicaLog()
+		log.holdForwards(c.machines[l.via].name)
+		startClients()
+		time.Sleep(timeUntilForwarded + 4*c.plan.zoneDelay)
+		l.pause()
+		for _, receiver := range log.releaseForwards() {
+			if receiver == c.machines[l.paused].name {
+				l.forwarded++
+			}
+		}
+	} else {
+		l.pause()
+		startClients()
 	}
-	for _, k := range keys {
-		wg.Go(func() { k.isAcked = l.writeAll(k) })
-	}
+
 	time.Sleep(pause)
 	wg.Wait()
 	c.net.Resume(host)
@@ -206,6 +224,18 @@ func (l *lateAttempts) run(keys []*lateKey, pause time.Duration) {
 	c.net.HealAll()
 	wg.Wait()
 	time.Sleep(5 * time.Second) // The forwarded attempts end within their timeout.
+}
+
+// pause pauses the node, and keeps it from hearing the other owners when it resumes.
+func (l *lateAttempts) pause() {
+	c := l.c
+	host := c.machines[l.paused].host
+	c.net.Pause(host)
+	for i, m := range c.machines {
+		if i != l.paused && (i != l.via || !l.isForwarded) {
+			c.net.Cut(m.host, host)
+		}
+	}
 }
 
 // writeAll sends the writes of a key, holds their first attempts back, and reports whether all were acknowledged.

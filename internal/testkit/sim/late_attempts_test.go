@@ -23,7 +23,13 @@ func TestLateAttempts(t *testing.T) {
 				defer c.stopAllNodes()
 				c.waitFor("all nodes to be up", func() bool { return c.allMembersUp() && c.allRecovered() })
 				c.createAbandonedTypes()
-				if checked := c.checkLateAttempts(rng); checked < 9+len(abandonedCases) {
+				isForwarded := nodes > 3
+				checked, forwarded := c.checkLateAttempts(rng, isForwarded)
+				t.Logf("%d keys were checked, and %d writes were forwarded to the paused node", checked, forwarded)
+				if isForwarded && forwarded == 0 {
+					t.Error("no write was forwarded to the paused node")
+				}
+				if checked < 9+len(abandonedCases) {
 					t.Errorf("only %d keys were checked", checked)
 				}
 			})

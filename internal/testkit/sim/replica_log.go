@@ -101,6 +101,9 @@ func (l *replicaLog) recordRestart(node string) {
 	}
 }
 
+// timeUntilForwarded is enough for the reads and pings that precede a forwarded write on healthy links.
+const timeUntilForwarded = 8 * time.Millisecond
+
 // holdForwards delays the writes that a node forwards until releaseForwards, so that one fault can hit all of them in flight.
 func (l *replicaLog) holdForwards(node string) {
 	l.mu.Lock()

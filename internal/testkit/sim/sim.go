@@ -31,6 +31,7 @@ type Outcome struct {
 	ResentChecked  int // writes resent after they were replaced, and checked
 	Replaced       int // keys without contexts whose later write was checked
 	Woken          int // keys that were checked after a node woke up with their first attempts
+	ForwardedLate  int // writes that were forwarded to that node while it was paused
 	Rings          int // ring versions after the initial one
 	Faults         map[string]int
 	Abandoned      map[string]int // writes that followed an abandoned attempt, by their fate
@@ -56,6 +57,7 @@ func (o *Outcome) add(p Outcome) {
 	o.ResentChecked += p.ResentChecked
 	o.Replaced += p.Replaced
 	o.Woken += p.Woken
+	o.ForwardedLate += p.ForwardedLate
 	o.Rings += p.Rings
 	o.RepairStats.add(p.RepairStats)
 	o.Typed.add(p.Typed)
@@ -85,11 +87,11 @@ func formatCounts(counts map[string]int) string {
 
 func (o Outcome) String() string {
 	return fmt.Sprintf("%d operations, %d acknowledged writes, %d pairs compared, %d listings (%d more failed), "+
-		"%d writes resent (%d after they were replaced), %d keys with late attempts, %d more at a paused node, "+
+		"%d writes resent (%d after they were replaced), %d keys with late attempts, %d more at a paused node (%d forwarded), "+
 		"%d hints, %d read repairs, %d records reaped, %d quarantined, %d ring changes, %v, "+
 		"%v, %d refused rounds, %v, %v; writes after abandoned attempts: %s; faults: %s",
 		o.Operations, o.Acknowledged, o.Compared, o.Listings, o.FailedListings, o.Resent, o.ResentChecked, o.Replaced, o.Woken,
-		o.RepairStats.Hints,
+		o.ForwardedLate, o.RepairStats.Hints,
 		o.RepairStats.ReadRepairs, o.RepairStats.Reaped, o.RepairStats.Quarantined, o.Rings, o.Typed,
 		o.Linearizable, o.RepairStats.RefusedRounds, o.Index, o.Feed, formatCounts(o.Abandoned), formatCounts(o.Faults))
 }
@@ -178,7 +180,8 @@ func runFaults(t testing.TB, seed uint64, workload Workload) Outcome {
 		r.out.Zones = c.zoneStats(h)
 	}
 	if workload == Mixed && !t.Failed() {
-		r.out.Woken = c.checkLateAttempts(rand.New(rand.NewPCG(seed, 63)))
+		rng := rand.New(rand.NewPCG(seed, 63))
+		r.out.Woken, r.out.ForwardedLate = c.checkLateAttempts(rng, rng.IntN(3) > 0)
 	}
 	if p.isReplicationHistory() {
 		r.out.Replication.countRequests(h, &c.rings)

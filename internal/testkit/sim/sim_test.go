@@ -222,6 +222,9 @@ func requireCoverage(t *testing.T, total Outcome, histories int64, workload Work
 	if workload == Mixed && histories >= 30 && !onlyRecovery && min(total.Replaced, total.Woken, total.Abandoned["kept"]) == 0 {
 		t.Error("no write without a context, none without a request id, or none at a paused node, was checked against late attempts")
 	}
+	if workload == Mixed && histories >= 100 && hasAllKinds && total.ForwardedLate == 0 {
+		t.Error("no write was forwarded to a paused node")
+	}
 	if histories >= 10 && (total.Typed.Acknowledged == 0 || total.Typed.Retries == 0) {
 		t.Error("no operation on a data type was acknowledged or retried")
 	}
