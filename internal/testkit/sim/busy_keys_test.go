@@ -50,7 +50,7 @@ func runBusySeeds(t *testing.T, first, runs uint64) {
 
 // missingBusyCounts returns the events that must have happened for the check to mean something, but have not.
 func missingBusyCounts(counts map[string]int) (missing []string) {
-	required := []string{countRight, countStored, countRecognized, countRemembered, countTwoDots}
+	required := []string{countRight, countStored, countRecognized, countToldByOwner, countTwoDots}
 	for _, test := range busyCases {
 		required = append(required, "case "+test.name)
 	}

@@ -43,6 +43,7 @@ type outageKind struct {
 	name  string
 	begin func(o *outage)
 
+	hasFastDisks   bool // the later writes must finish within the second before the repeat
 	isOnMinority   bool // the later writes have contexts and w=1, so that they wait for no second owner
 	marksRetries   bool // the later writes claim to be retries, although they too are sent once
 	restartsOwners bool // the other two owners restart after the later writes
@@ -50,7 +51,7 @@ type outageKind struct {
 
 var outageKinds = []outageKind{
 	{name: "forwarder isolated", begin: func(o *outage) { o.c.isolateMachines(o.forwarder) }},
-	{name: "second owner misses the first attempt", begin: func(o *outage) {
+	{name: "second owner misses the first attempt", hasFastDisks: true, begin: func(o *outage) {
 		o.loseFirstReply()
 		o.cut(o.owners[0], o.owners[1])
 		o.cut(o.bystander, o.owners[1])
@@ -162,6 +163,10 @@ func (r *busyRun) newOutage(kind outageKind) *outage {
 // runOutage runs each case on a new key during one outage, and checks the keys once the cluster has recovered.
 func (r *busyRun) runOutage(kind outageKind, cases []busyCase) {
 	o := r.newOutage(kind)
+	for _, m := range r.c.machines {
+		m.disk.isFast.Store(o.hasFastDisks)
+	}
+
 	var keys []*busyKey
 	for _, test := range cases {
 		k := newBusyKey(test, o, o.drawFillers(test))

@@ -26,18 +26,20 @@ const (
 
 // These are the documented causes for which a write that was sent once can take effect twice.
 const (
-	causeMinority    = "excused: first attempt replaced on a minority"
-	causeManyRetries = "excused: first attempt returned after 64 retries"
-	causeRestart     = "excused: restarted owner forgot the first attempt"
-	causeOverwrite   = "excused: duplicate won as the last write"
+	causeMinority      = "excused: first attempt replaced on a minority before the repeat"
+	causeMinorityLater = "excused: first attempt replaced on a minority after the repeat"
+	causeManyRetries   = "excused: first attempt returned after 64 retries"
+	causeRestart       = "excused: restarted owner forgot the first attempt"
+	causeOverwrite     = "excused: duplicate won as the last write"
 )
 
 // These counts show that the rules were put to the test.
 const (
-	countStored     = "repeats stored after a majority read"
-	countRecognized = "repeats recognized"
-	countRemembered = "repeats recognized only from memory"
-	countTwoDots    = "writes with two dots"
+	countStored      = "repeats stored after a majority read"
+	countRecognized  = "repeats recognized"
+	countRemembered  = "repeats recognized from the node's own memory"
+	countToldByOwner = "repeats recognized only from another owner's memory"
+	countTwoDots     = "writes with two dots"
 )
 
 // keyEvents holds the events of one key in the order of their starts.
@@ -182,6 +184,12 @@ func (events keyEvents) readsBefore(a appliedAttempt) keyEvents {
 	})
 }
 
+// wasFoundOnlyElsewhere reports whether the attempt's node has learned of the write only from another node's reply.
+func (events keyEvents) wasFoundOnlyElsewhere(a appliedAttempt) bool {
+	found := slices.DeleteFunc(events.readsBefore(a), func(e replicaEvent) bool { return !e.wasFound })
+	return len(found) > 0 && !slices.ContainsFunc(found, func(e replicaEvent) bool { return e.to == a.to })
+}
+
 func (events keyEvents) countReceivers() int {
 	receivers := map[string]bool{}
 	for _, e := range events {
@@ -214,6 +222,8 @@ func (events keyEvents) checkRepeats(counts map[string]int) (violations []string
 			case !events.isRepeat(a, attempts):
 			case !a.hasDot() && showsWrite(a.object, id):
 				counts[countRecognized]++
+			case !a.hasDot() && events.wasFoundOnlyElsewhere(a):
+				counts[countToldByOwner]++
 			case !a.hasDot():
 				counts[countRemembered]++
 			case events.objectionTo(a) == "":
@@ -249,8 +259,10 @@ func (events keyEvents) explainDuplicate(id vclock.RequestID, isLastWriteWins bo
 		switch {
 		case slices.ContainsFunc(events.readsBefore(repeat), hasRestarted):
 			return causeRestart
-		case events.wasForgottenWithout(first, repeat):
+		case events.wasForgottenWithout(first, repeat) && events.wasReplacedBefore(first, repeat):
 			return causeMinority
+		case events.wasForgottenWithout(first, repeat):
+			return causeMinorityLater
 		case events.wasForgottenWithout(repeat, first) && events.countRetriesAfter(repeat) >= rememberedRetries:
 			return causeManyRetries
 		case isLastWriteWins && (events.hasOverwritten(first, repeat) || events.hasOverwritten(repeat, first)):
@@ -263,6 +275,14 @@ func (events keyEvents) explainDuplicate(id vclock.RequestID, isLastWriteWins bo
 // wasForgottenWithout reports whether a replica has replaced and forgotten the copy a before it met the other copy.
 func (events keyEvents) wasForgottenWithout(a, other appliedAttempt) bool {
 	return slices.ContainsFunc(events.objectsThatForgot(a), func(e replicaEvent) bool { return !e.object.Clock.Covers(other.dot) })
+}
+
+// wasReplacedBefore reports whether another write had followed the copy a when the other copy was stored.
+func (events keyEvents) wasReplacedBefore(a, other appliedAttempt) bool {
+	return slices.ContainsFunc(events, func(e replicaEvent) bool {
+		isAnotherWrite := e.kind == eventApply && e.id != a.id
+		return isAnotherWrite && e.end < other.end && e.object.Clock.Covers(a.dot)
+	})
 }
 
 func (events keyEvents) countRetriesAfter(a appliedAttempt) int {

@@ -103,6 +103,7 @@ func TestCheckRepeats(t *testing.T) {
 		{name: "an attempt after a refusal", steps: "forward n1; refuse n1; forward n2; store n2"},
 		{name: "recognized", steps: spread + "forward n3; recognize n3", count: countRecognized},
 		{name: "remembered", steps: spread + forgetSteps + "replicate n1 n3; forward n3; recognize n3", count: countRemembered},
+		{name: "told", steps: spread + forgetSteps + "read n5 n2; find n5 n3; recognize n5", count: countToldByOwner},
 		{name: "two dots are no cause", steps: firstSteps + "write n1;" + repeatSteps, count: countTwoDots},
 
 		{name: "no read", steps: firstSteps + forgetSteps + "repeat n5", violation: unread},
@@ -118,7 +119,7 @@ func TestCheckRepeats(t *testing.T) {
 		{name: "replicated after the read", steps: firstSteps + "read n5 n2 n3; replicate n1 n3; repeat n5", count: countStored},
 
 		{name: "a minority", steps: firstSteps + forgetSteps + repeatSteps, cause: causeMinority},
-		{name: "a minority, after the repeat", steps: firstSteps + repeatSteps + forgetSteps, cause: causeMinority},
+		{name: "a minority, after the repeat", steps: firstSteps + repeatSteps + forgetSteps, cause: causeMinorityLater},
 		{name: "a majority has only later objects", steps: firstSteps + forgetSteps + "replicate n1 n2 n3;" + repeatSteps, cause: causeMinority},
 		{name: "63 retries", steps: firstSteps + repeatSteps + strings.Repeat("retry n2;", 63)},
 		{name: "64 retries", steps: firstSteps + repeatSteps + strings.Repeat("retry n2;", 64), cause: causeManyRetries},

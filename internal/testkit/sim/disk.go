@@ -32,6 +32,7 @@ type disk struct {
 	full         bool
 	freeWhenFull int64 // free bytes while full is set
 
+	isFast atomic.Bool   // turns the random slow commits off
 	freeze processFreeze // blocks commits while the node's process is frozen
 }
 
@@ -53,7 +54,7 @@ func (d *disk) commit(store func() error) error {
 	d.mu.Lock()
 	duration, fail := d.nextDelay, d.nextFailure
 	d.nextDelay, d.nextFailure = 0, noFailure
-	if duration == 0 && d.rng.IntN(3) == 0 {
+	if duration == 0 && d.rng.IntN(3) == 0 && !d.isFast.Load() {
 		duration = time.Duration(d.rng.IntN(60)) * time.Millisecond
 	}
 	d.mu.Unlock()
