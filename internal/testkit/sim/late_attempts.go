@@ -106,6 +106,7 @@ func (c *Cluster) checkLateAttempts(rng *rand.Rand, wantsForwarding bool) (check
 		return i == l.paused || l.isForwarded && isOwner
 	})
 	l.via = others[rng.IntN(len(others))]
+	c.machines[l.paused].disk.isFast.Store(l.isForwarded) // A forwarding node avoids an owner whose commits were slow.
 	var keys []*lateKey
 	for _, test := range lateCases(rng) {
 		bucketType := ring.DefaultType
