@@ -70,7 +70,7 @@ func (t *Transport) WasInterrupted() bool {
 func (t *Transport) HasJustResumed() bool { return t.MayHaveDelayed(time.Time{}) }
 
 // MayHaveDelayed is like HasJustResumed for the data on a connection that its client opened at the given time, which is zero
-// if it is unknown. An interruption cannot have delayed a connection that is newer than its end.
+// if it is unknown. A connection that is newer than the end of the interruption counts as not delayed.
 func (t *Transport) MayHaveDelayed(openedAt time.Time) bool {
 	wallTime := t.clock.wallTime()
 	uptime := time.Since(t.clock.start)

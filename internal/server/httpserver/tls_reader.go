@@ -42,7 +42,7 @@ func (r *tlsReader) Read(p []byte) (n int, err error) {
 }
 
 // readBuffered decrypts the records that package tls has already taken from the socket. After an interruption, it also decrypts
-// those that wait in the kernel. It never waits for the client.
+// those that wait in the kernel. It never waits for input.
 func (r *tlsReader) readBuffered(p []byte) int {
 	if r.end != nil {
 		return 0
