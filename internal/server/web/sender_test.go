@@ -55,3 +55,19 @@ func TestRouterRefusesAbandonedChanges(t *testing.T) {
 		}
 	}
 }
+
+// The router's read has told the client to continue, so the client would see a reset if the rest stayed unread.
+func TestRouterDiscardsTheBodyThatItHasAskedFor(t *testing.T) {
+	rt := NewRouter(Config{})
+	rt.Add(Route{Method: "POST", Path: "/a", Handler: respondOK, Op: OpCluster, Permission: Public})
+
+	body := strings.NewReader(strings.Repeat("v", 2*maxBodyBeforeCheck))
+	r := httptest.NewRequestWithContext(sender.NewContext(t.Context(), closeBehindBody{body}), "POST", "/a", body)
+	r.ContentLength = -1
+	r.Header.Set("Expect", "100-continue")
+
+	rt.ServeHTTP(httptest.NewRecorder(), r)
+	if body.Len() > 0 {
+		t.Errorf("%d bytes were not read", body.Len())
+	}
+}
