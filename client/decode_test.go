@@ -43,7 +43,7 @@ func FuzzResponses(f *testing.F) {
 		if r.String() != text || r.Replicas < 0 || r.N < 0 {
 			t.Errorf("receipt %q became %+v", text, r)
 		}
-		known := []string{"replicas", "primaries", "fallbacks", "durable", "n", "ring", "lossy"}
+		known := []string{"replicas", "primaries", "fallbacks", "durable", "n", "ring", "lossy", "stale"}
 		for field := range strings.FieldsSeq(text) {
 			name, _, _ := strings.Cut(field, "=")
 			if _, kept := r.Extra[name]; !kept && !slices.Contains(known, name) {
@@ -67,5 +67,11 @@ func TestTruncatedSiblingsAreAnError(t *testing.T) {
 		if got, err := parseSiblings("multipart/mixed; boundary=x", []byte(body[:n])); (err == nil) != (n == len(body)) {
 			t.Errorf("%q: %d values, %v", body[:n], len(got), err)
 		}
+	}
+}
+
+func TestReceiptReportsStaleReplicas(t *testing.T) {
+	if r := parseReceipt("replicas=3 n=3 ring=1 stale=2"); r.Stale != 2 || r.Extra != nil {
+		t.Errorf("got %#v", r)
 	}
 }

@@ -145,6 +145,9 @@ type Receipt struct {
 	Resolved string
 	// Expired is the number of expired values that a read omitted.
 	Expired int
+	// Stale is the number of owners that a read found to have missed a write, and that read repair
+	// updates. It says nothing about the owners that the read did not ask. Nodes before 0.10.0 report 0.
+	Stale int
 	// Version is the version that the request has read or created in a consistent bucket type. A delete
 	// also creates a version.
 	Version uint64
@@ -189,6 +192,8 @@ func (r *Receipt) setField(name, value string) bool {
 		return parseCount(value, &r.N)
 	case "expired":
 		return parseCount(value, &r.Expired)
+	case "stale":
+		return parseCount(value, &r.Stale)
 	case "ring":
 		ring, err := strconv.ParseUint(value, 10, 64)
 		if err != nil {

@@ -339,6 +339,7 @@ func (g *getCore) unsatisfiedError() *UnsatisfiedError {
 func (g *getCore) buildReceipt() Receipt {
 	t := g.countVotes()
 	receipt := t.toReceipt()
+	receipt.Stale = g.countStale()
 	receipt.Zones = g.route.describeZones(receipt, g.hasReplyOf)
 	return g.route.completeReceipt(receipt)
 }

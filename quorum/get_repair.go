@@ -141,6 +141,22 @@ func (g *getCore) needsRepair(c *readReplica) bool {
 	return c.state == stateFound && c.digest != g.digest || c.state == stateNotFound || c.state == stateFailed && c.repairable
 }
 
+// countStale returns the number of owners whose replies have lacked part of g.object, including the owners that
+// RepairBefore has repaired since.
+func (g *getCore) countStale() int {
+	stale := 0
+	for i := range g.replicas {
+		c := &g.replicas[i]
+		// A replica whose object has not been fetched may be newer than g.object.
+		compared := c.state == stateNotFound || c.state == stateFound && g.includesDigest(c.digest)
+		repairSent := c.repairDigest != 0
+		if repairSent || compared && g.needsRepair(c) {
+			stale++
+		}
+	}
+	return stale
+}
+
 // startRepair returns the call that sends g.object to replica i, and records that the object was
 // sent.
 func (g *getCore) startRepair(i int) getCall {

@@ -48,6 +48,7 @@ func (c *Coordinator) runSessionGet(ctx context.Context, r GetRequest) (GetResul
 		return GetResult{Receipt: w.result.Receipt}, err
 	}
 	w.result.Unanimous = false
+	w.result.Receipt.Stale = w.countStale(got.Receipt)
 	return w.result, err
 }
 
@@ -284,6 +285,27 @@ func (w *widening) updateReceipt() {
 	r := &w.result.Receipt
 	r.Primaries, r.Fallbacks = max(r.Primaries, owners), max(r.Fallbacks, fallbacks)
 	r.Replicas = r.Primaries + r.Fallbacks
+}
+
+// countStale returns the number of owners that are known to have lacked part of the result. first is the receipt of the
+// ordinary read, whose owners need not have replied again.
+func (w *widening) countStale(first Receipt) int {
+	if w.result.Object.Missing() {
+		return 0
+	}
+
+	stale := 0
+	merged := w.result.Object.Digest()
+	for _, owner := range w.route.owners {
+		if digest, replied := w.digests[owner]; replied && digest != merged {
+			stale++
+		}
+	}
+
+	if w.isSatisfied() { // Every owner of the ordinary read has lacked a write of the session.
+		return max(stale, first.Primaries)
+	}
+	return max(stale, first.Stale)
 }
 
 // repairInBackground sends the result to the owners that are up and not known to have it, so that the

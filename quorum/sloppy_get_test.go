@@ -90,7 +90,7 @@ func TestNoFalseNotFound(t *testing.T) {
 		// A value that only a fallback node has is found, even though the available owner lacks it.
 		owners[3].store.records[recordKey(owners[1].uuid(), testKey.Name())] = vclock.Record{Object: newObject(9, "v")}
 		res, err := n.get(sloppyOptions(3))
-		if err != nil || joinValues(res.Object) != "v" || res.Receipt != (Receipt{Replicas: 2, Primaries: 1, Fallbacks: 1, N: 3, Ring: 7}) {
+		if err != nil || joinValues(res.Object) != "v" || res.Receipt != (Receipt{Replicas: 2, Primaries: 1, Fallbacks: 1, N: 3, Ring: 7, Stale: 1}) {
 			t.Errorf("%q, %+v, %v", joinValues(res.Object), res.Receipt, err)
 		}
 		synctest.Wait()

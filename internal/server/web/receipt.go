@@ -82,5 +82,8 @@ func FormatReceipt(r quorum.Receipt) string {
 	if r.Zones != "" {
 		b = append(append(b, " zones="...), r.Zones...)
 	}
+	if r.Stale > 0 {
+		b = strconv.AppendInt(append(b, " stale="...), int64(r.Stale), 10)
+	}
 	return string(b)
 }
