@@ -81,7 +81,10 @@ type Options struct {
 
 // conflictAdvice tells the client how to resolve a conflict.
 const conflictAdvice = "Concurrent writes have left several values; choose or merge them, " +
-	"and PUT the result with this context in the header X-Cartwheel-Context."
+	"and PUT the result with this context in the header X-Cartwheel-Context. " +
+	"To get only the latest value, add ?resolve=lww to the read, or set the bucket property resolve to lww. " +
+	"The nodes' clocks then decide, and the next write discards the other values. " +
+	"A PUT with ?returnbody=true returns the context for your next write, which saves a read."
 
 // AcceptConflict turns a conflict into a success with several values, and leaves any other result unchanged.
 func (r *Result) AcceptConflict() {
