@@ -85,6 +85,9 @@ With --latency, dev simulates network latency between the nodes.
 				return fmt.Errorf("locate the cartwheel binary: %w", err)
 			}
 			o.Flags, o.Restart, o.Export = o.serveFlags(), o.restartAdvice, exportLine
+			if o.Port == 0 && (o.Chaos || o.Latency != "") {
+				o.Restart = nil // The default advice names the controller's port, which is not known yet.
+			}
 			if o.memory == "" {
 				o.Flags = append(memoryFlags(memlimit.Detect(), o.Nodes), o.Flags...)
 			}
@@ -96,7 +99,7 @@ With --latency, dev simulates network latency between the nodes.
 	f := cmd.Flags()
 	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes")
 	f.IntVar(&o.Zones, "zones", 0, "place the nodes in 2 or 3 `zones`, which stand for data centres; each zone then defaults to three nodes and its own three replicas")
-	f.IntVar(&o.Port, "port", 8098, "HTTP port of the first node")
+	f.IntVar(&o.Port, "port", 8098, "HTTP port of the first node; 0 chooses free ports")
 	f.StringVar(&o.Data, "data", "", "`directory` for the nodes' data (default: a temporary directory)")
 	f.IntVar(&o.partitions, "partitions", 256, "number of partitions in a new cluster, a power of two")
 	f.StringVar(&o.durability, "durability", "fsync", "when a replica acknowledges a write: fsync (on disk) or os (in the page cache)")
@@ -136,7 +139,7 @@ func (o *devOptions) applyZones(f *pflag.FlagSet) error {
 
 // validate checks the options before any process is started.
 func (o devOptions) validate() error {
-	if o.Nodes < 1 || o.Nodes > 99 || o.Port < 1 || o.Port+10*o.Nodes > 65535 {
+	if o.Nodes < 1 || o.Nodes > 99 || o.Port < 0 || o.Port+10*o.Nodes > 65535 {
 		return exit.Usagef("--nodes %d with --port %d: use 1 to 99 nodes on ports up to 65535", o.Nodes, o.Port)
 	}
 	if o.partitions == 0 || o.n == 0 {
