@@ -132,6 +132,9 @@ type Config struct {
 	// Groups are additional route groups, which are registered after the built-in ones.
 	Groups []web.Group
 
+	// ChaosURL is the URL of the controller of "cartwheel dev --chaos", or empty. The web console links to its Lab.
+	ChaosURL string
+
 	Version          string        // the version of this program; default "dev"
 	Durability       string        // "fsync" or "os"; only shown in /cluster
 	MaxValueBytes    int64         // per value; default 1 MiB, above which a write gets 413

@@ -126,6 +126,9 @@ type Config struct {
 	// Node, Version and Logger.
 	Traces tracing.Config
 
+	// ChaosURL is the URL of the controller of "cartwheel dev --chaos", or empty. The web console links to its Lab.
+	ChaosURL string
+
 	// The remaining fields are for tests and simulated clusters. In the configurations of
 	// components, set only sizes, limits and durations. The node sets the fields that connect a
 	// component to the others, and the store's Dir, Durability and Run.

@@ -44,6 +44,11 @@ func (g *Group) getConsole(c *web.Context, r *http.Request) *web.Error {
 		}
 		url.Path = "/ui/"
 	}
+	if url.Path == "/ui/front.json" && g.cfg.ChaosURL != "" {
+		c.Header()["Cache-Control"] = []string{"no-store"}
+		c.JSON(http.StatusOK, map[string]any{"chaos": false, "lab": g.cfg.ChaosURL + "/ui/#/lab"})
+		return nil
+	}
 	if !ui.Serve(c, &page) {
 		return &web.Error{Status: http.StatusNotFound, Text: "the web console has no such file"}
 	}

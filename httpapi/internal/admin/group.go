@@ -36,6 +36,7 @@ type Config struct {
 	Collector   *status.Collector
 
 	OpenAPI    []byte // the document that /openapi.yaml serves
+	ChaosURL   string
 	Version    string
 	Durability string
 	Memory     int64

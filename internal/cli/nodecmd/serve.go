@@ -64,6 +64,7 @@ See docs/operate/deploy.md and docs/reference/configuration.md.`,
 			}
 			defer switches.Close()
 			cfg.Network = switches.Network()
+			cfg.ChaosURL = os.Getenv(config.ChaosVariable)
 		}
 		cfg.Memory = effectiveMemoryLimit(cfg.Memory, memlimit.Detect(), cfg.Logger)
 		defer limitHeap(cfg.Memory)()

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"cartwheel/internal/server/ui"
 	"cartwheel/internal/tools/chaos"
 	"cartwheel/internal/tools/chaos/control"
 )
@@ -74,6 +75,7 @@ type cluster struct {
 	mu        sync.Mutex
 	members   []member
 	processes []*nodeProcess // the latest process of each member, indexed like members
+	proxy     *ui.Proxy      // see consoleProxy; reset when a member is added
 	cuts      []control.Cut
 	latency   latency
 	closing   bool // suppresses the reports of exiting processes
@@ -259,6 +261,7 @@ func (c *cluster) startMember(m member) error {
 		c.processes[i] = l
 	} else {
 		c.members, c.processes = append(c.members, m), append(c.processes, l)
+		c.proxy = nil
 	}
 	c.mu.Unlock()
 	c.watchExit(m, l)

@@ -165,6 +165,14 @@ func (cfg Config) openControlListener(members []member, reserved *reservation) (
 
 func (cfg Config) controlURL() string { return "http://" + cfg.slotAddr(0, ControlOffset) }
 
+// chaosURL returns the URL of the controller if it injects faults, and otherwise "". The nodes' web consoles link to its Lab.
+func (cfg Config) chaosURL() string {
+	if !cfg.Chaos {
+		return ""
+	}
+	return cfg.controlURL()
+}
+
 // restartHint returns the command with which a user restarts a dead node.
 func (cfg Config) restartHint(m member, l *nodeProcess) string {
 	command := slices.DeleteFunc(slices.Clone(l.cmd.Args), func(arg string) bool { return arg == untilStdinCloses })
@@ -292,6 +300,7 @@ func (cfg Config) launchNode(m member) (*nodeProcess, error) {
 			return failed(err)
 		}
 		defer controller.Started()
+		cmd.Env = append(cmd.Environ(), "CARTWHEEL_CHAOS="+cfg.chaosURL())
 		owned, l.links = append(owned, controller), controller
 	}
 	cfg.temporary.keepFor(cmd)

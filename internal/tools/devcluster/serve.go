@@ -50,16 +50,10 @@ func (c *cluster) serveControl(ctx context.Context, l net.Listener) error {
 
 // controlHandler returns the handler for the controller, whose listener is at addr. It rejects
 // requests from other origins. It also serves the web console under /ui/, so that the console
-// survives the nodes that it kills. Other requests are proxied to the nodes that exist when
-// controlHandler is called.
+// survives the nodes that it kills. Other requests are proxied to the nodes.
 func (c *cluster) controlHandler(addr string) http.Handler {
 	_, port, _ := net.SplitHostPort(addr) // a listener's address is always valid
 	hosts := []string{addr, net.JoinHostPort("localhost", port)}
-	addresses := map[string]string{}
-	for _, m := range c.members {
-		addresses[m.name] = m.http
-	}
-	front := ui.NewProxy(c.state().NodeNames(), addresses, c.tlsConfig)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		originErr := checkSameOrigin(r, hosts)
 		isControlPath := r.URL.Path == "/" || r.URL.Path == "/chaos" || strings.HasPrefix(r.URL.Path, "/chaos/")
@@ -69,12 +63,30 @@ func (c *cluster) controlHandler(addr string) http.Handler {
 		case r.URL.Path == "/" && ui.IsBrowserNavigation(r):
 			http.Redirect(w, r, "ui/", http.StatusSeeOther)
 		case !isControlPath:
-			front.ServeHTTP(w, r)
+			c.consoleProxy().ServeHTTP(w, r)
 		default:
 			state, err := c.handleControlRequest(w, r)
 			writeResponse(w, state, err)
 		}
 	})
+}
+
+// consoleProxy returns the web console's proxy for the current members.
+func (c *cluster) consoleProxy() *ui.Proxy {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.proxy != nil {
+		return c.proxy
+	}
+
+	var names []string
+	addresses := map[string]string{}
+	for _, m := range c.members {
+		names = append(names, m.name)
+		addresses[m.name] = m.http
+	}
+	c.proxy = ui.NewProxy(names, addresses, c.tlsConfig)
+	return c.proxy
 }
 
 // writeResponse writes state as JSON, or the error if err is not nil.
@@ -154,10 +166,16 @@ func checkSameOrigin(r *http.Request, hosts []string) error {
 			return rejectf(http.StatusForbidden, "request rejected: it comes from a web page at another origin, %q", origin)
 		}
 	}
-	if site := r.Header.Get("Sec-Fetch-Site"); site == "cross-site" || site == "same-site" {
+	if site := r.Header.Get("Sec-Fetch-Site"); (site == "cross-site" || site == "same-site") && !opensConsole(r) {
 		return rejectf(http.StatusForbidden, "request rejected: it comes from a web page at another origin")
 	}
 	return nil
+}
+
+// opensConsole reports whether r follows a link to the web console, such as the link to the Lab in a node's console. The response
+// is a static page, which the linking page can neither read nor frame.
+func opensConsole(r *http.Request) bool {
+	return r.Method == http.MethodGet && r.URL.Path == "/ui/" && r.Header.Get("Sec-Fetch-Dest") == "document"
 }
 
 // readRequest decodes exactly one JSON object. An empty body counts as an empty object.

@@ -83,3 +83,26 @@ func TestControllerRejectsCrossSiteRequests(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherOriginsMayOnlyLinkToTheConsole(t *testing.T) {
+	for _, tc := range []struct {
+		method, path, destination string
+		served                    bool
+	}{
+		{"GET", "/ui/", "document", true},
+		{"GET", "/ui/", "iframe", false},
+		{"GET", "/ui/", "empty", false},
+		{"POST", "/ui/", "document", false},
+		{"GET", "/chaos", "document", false},
+		{"GET", "/v1/buckets/b/keys/k", "document", false},
+	} {
+		for _, site := range []string{"same-site", "cross-site"} {
+			r := httptest.NewRequest(tc.method, tc.path, nil)
+			r.Header.Set("Sec-Fetch-Site", site)
+			r.Header.Set("Sec-Fetch-Dest", tc.destination)
+			if err := checkSameOrigin(r, []string{r.Host}); (err == nil) != tc.served {
+				t.Errorf("%+v, %s: %v", tc, site, err)
+			}
+		}
+	}
+}

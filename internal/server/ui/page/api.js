@@ -131,6 +131,7 @@ export function recordWarning(method, path, headers) {
 function checkSender(path, { type, status, ok, headers }, data, code) {
   if (type === "opaqueredirect") throw new Error("a proxy redirected the request; reload the page to sign in again");
   if (status === 404 && !code && path.startsWith("/v1/")) throw new Error("a proxy or a node older than 0.8.0 returned status 404 instead");
+  if (path === "/metrics") return; // The metrics are not JSON.
   const isKey = /^\/v1(\/types\/[^/?]+)?\/buckets\/[^/?]+\/(keys|datatypes|counters)\//.test(path), isObject = /^\s*\{/.test(decodeUTF8(data.subarray(0, 256)));
   const foreign = ok && (isKey ? !headers.has("X-Cartwheel-Receipt") : status !== 204 && !isObject);
   if (foreign) throw new Error(`a proxy or another server returned status ${status} instead`);
@@ -224,7 +225,8 @@ export function describeReceipt({ receipt, elapsedMs }, kind) {
   if (!receipt) return "";
   const nodes = receipt.fallbacks ? `${plural(receipt.primaries, "owner")} and ${plural(receipt.fallbacks, "fallback node")}` : `${receipt.primaries} of ${plural(receipt.n, "replica")}`;
   const zones = receipt.zones ? ` (${String(receipt.zones).replace(/[:,]/g, "$& ")})` : "";
-  return `${kind === "read" ? "Read from" : "Acknowledged by"} ${nodes}${zones} in ${formatMillis(elapsedMs).replace(" ", "\u00a0")}.`;
+  const stale = receipt.stale ? ` The read found ${plural(receipt.stale, "stale replica")}.` : "";
+  return `${kind === "read" ? "Read from" : "Acknowledged by"} ${nodes}${zones} in ${formatMillis(elapsedMs).replace(" ", "\u00a0")}.${stale}`;
 }
 
 /** @type {(response: ApiResponse) => import("./values.js").Value} Returns the value of a read that has status 200. */

@@ -19,17 +19,27 @@ import { isUp, scheduleRender, setRenderer, state } from "./state.js";
 /** The health that was last announced to screen readers. */
 let announcedTitle = "";
 
+/** Whether the node may belong to "cartwheel dev". Other clusters cannot have a Lab. */
+const isLocal = ["127.0.0.1", "localhost"].includes(location.hostname);
+
+/** @type {(id: string) => string} Returns the address that a tab opens. */
+function tabLink(id) {
+  if (id === "lab" && state.labURL) return state.labURL;
+  if (id === "data" && state.view !== id) return state.lastDataLink;
+  return id === "cluster" ? "#/" : `#/${id}`;
+}
+
 /** Draws the header and the current view. */
 function render() {
   const health = assessHealth(state, isUp);
-  const tabs = [["cluster", "Cluster"], ["data", "Data"], ["lab", "Lab"]].filter(([id]) => !session.signInRequired && (id !== "lab" || state.chaos));
+  const tabs = [["cluster", "Cluster"], ["data", "Data"], ["lab", "Lab"]].filter(([id]) => !session.signInRequired && (id !== "lab" || state.chaos || isLocal));
   patchChildren(document.getElementById("top"),
     h("a", { class: "brand", href: "#/" },
       svg("svg", { viewBox: "0 0 32 32", "aria-hidden": "true" },
         [[0, 66], [72, 138], [144, 210], [216, 282], [288, 354]].map(([start, end], i) => svg("path", { class: "m" + i, d: logoArc(start, end) }))),
       h("span", {}, "Cartwheel")),
     h("nav", { "aria-label": "Views" }, tabs.map(([id, name]) => h("a", {
-      href: id === "data" && state.view !== id ? state.lastDataLink : `#/${id === "cluster" ? "" : id}`,
+      href: tabLink(id),
       "aria-current": (state.view === "node" ? "cluster" : state.view) === id && "page" }, name))),
     state.view !== "cluster" && !session.signInRequired && h("a", { class: `pill ${health.level}`, href: "#/" }, h("i", { class: "mark" }), health.short),
     h("span", { class: "source" }, session.signInRequired ? "" : state.rateLimited ? "Rate limited, retrying"

@@ -3,17 +3,33 @@
 import { curlCommand, decodeUTF8, describeReceipt, errorMessage, formatStatus, keyPath, parseSiblings, parseValue, sendRequest } from "./api.js";
 import { commandBox, h, svg } from "./dom.js";
 import { formatList } from "./format.js";
+import { awaitRepair, readRepairCounters } from "./lab-repair.js";
 import { formatDelay, latencyControls } from "./latency.js";
 import { poll } from "./poll.js";
 import { fetchExplanation, predictOutcome, replicaDiagram } from "./replicas.js";
 import { colourClass, isUp, scheduleRender, state } from "./state.js";
 
-/** @typedef {{ok: boolean, line: string, curl?: string, context?: ?string}} StepResult The outcome of one request of the tutorial. */
+/**
+ * @typedef {object} StepResult The outcome of one request or observation of the tutorial.
+ * @property {boolean} ok Whether the outcome is the one that the step teaches.
+ * @property {string} line
+ * @property {string} [curl]
+ * @property {?string} [context]
+ * @property {string} [code] The code of an error response.
+ * @property {string[]} [values] The values that a read has returned.
+ * @property {string} [mechanism] The repair mechanism that was observed, which the title of the step then names.
+ */
 
 const BUCKET = "lab", KEY = "tea", PATH = keyPath(BUCKET, KEY);
 
 /** The state of the Lab. valueTexts maps each vtag to the start of its value, and results has each step's StepResults. */
 const lab = { explanation: null, valueTexts: new Map(), refreshedAt: 0, step: 0, results: [], busy: false, lastCommand: null, error: "" };
+
+/** @type {import("./lab-repair.js").Counters} The counters from the time when the killed owner was last seen to be down. */
+let countersWhileDown = new Map();
+
+/** @returns {Promise<?import("./replicas.js").Explanation>} Inspects the replicas of the tutorial's key without repairing them. */
+const explainKey = () => fetchExplanation({ type: "default", bucket: BUCKET, key: KEY }, { r: 2, w: 2, strict: false });
 
 /** @type {(response: import("./api.js").ApiResponse) => import("./values.js").Value[]} The values that a read has returned. */
 const valuesOf = (response) => response.code === "conflict" ? parseSiblings(response) : response.status === 200 ? [parseValue(response)] : [];
@@ -21,7 +37,7 @@ const valuesOf = (response) => response.code === "conflict" ? parseSiblings(resp
 /** Inspects the replicas of the tutorial's key, and reads the key if it has a value that the Lab has not seen. */
 async function refreshKey() {
   lab.refreshedAt = Date.now();
-  lab.explanation = await fetchExplanation({ type: "default", bucket: BUCKET, key: KEY }, { r: 2, w: 2, strict: false }) || lab.explanation;
+  lab.explanation = await explainKey() || lab.explanation;
   if (lab.explanation?.live.some((version) => !version.deleted && !lab.valueTexts.has(version.vtag))) {
     for (const value of valuesOf(await sendRequest("GET", PATH))) lab.valueTexts.set(value.tag, decodeUTF8(value.data).slice(0, 40));
   }
@@ -121,8 +137,9 @@ async function requestVia(node, method, query, { body, context } = {}) {
   const response = await sendRequest(method, PATH + query, { via: node, headers, body });
   const values = valuesOf(response), ok = response.status === 204 || values.length > 0;
   const found = values.length ? ` with ${formatList(values.map((v) => `“${decodeUTF8(v.data)}”`))}` : "";
-  return { ok, context: response.headers.get("X-Cartwheel-Context"),
-    line: `${response.status ? `${node} returned ${formatStatus(response)}` : `The request to ${node} failed`}${ok ? `${found}. ${describeReceipt(response, method === "GET" ? "read" : "write")}` : `: ${errorMessage(response)}`}`,
+  const reason = ok ? "" : errorMessage(response).split(" Because: ")[0]; // The diagram shows which nodes are unreachable.
+  return { ok, context: response.headers.get("X-Cartwheel-Context"), code: response.code, values: values.map((v) => decodeUTF8(v.data)),
+    line: `${response.status ? `${node} returned ${formatStatus(response)}` : `The request to ${node} failed`}${ok ? `${found}. ${describeReceipt(response, method === "GET" ? "read" : "write")}` : `: ${reason}`}`,
     curl: curlCommand(method, PATH + query, { address: addressOf(node), headers, body, flags: "-si" }) };
 }
 
@@ -138,6 +155,39 @@ async function withContext(node, send) {
   return read.context ? send(read.context) : [read];
 }
 
+/** @type {(node: string, ...expected: string[]) => Promise<StepResult>} Reads with R = 2, and succeeds only with the expected values. */
+async function readExpecting(node, ...expected) {
+  const read = await requestVia(node, "GET", "?r=2");
+  const matches = read.values.every((value) => expected.includes(value)) && expected.every((value) => read.values.includes(value));
+  if (!read.ok || matches) return read;
+  return { ...read, ok: false, line: `${read.line} This step expects ${formatList(expected.map((value) => `“${value}”`))}. Heal all faults, and start again.` };
+}
+
+/** @type {(node: string, send: () => Promise<StepResult[]>) => Promise<StepResult[]>} Sends requests only if the node is down. */
+async function whileDown(node, send) {
+  const isDown = state.chaos.nodes.some((n) => n.name === node && n.state === "dead");
+  return isDown ? send() : [{ ok: false, line: `This step needs ${node} to be down. Click “Start again”.` }];
+}
+
+/** @type {(node: string) => Promise<StepResult[]>} Shows that a read with R = 2 succeeds, and that a strict read with R = 3 fails. */
+async function compareQuorums(node) {
+  const two = await readExpecting(node, "black");
+  const three = await requestVia(node, "GET", "?r=3&sloppy_quorum=false");
+  countersWhileDown = await readRepairCounters();
+  return [two, { ...three, ok: three.code === "quorum_not_reached" }];
+}
+
+/** @type {(node: string) => Promise<StepResult[]>} Starts the killed owner, and waits until its replica has been repaired. */
+async function startAndWatch(node) {
+  const started = chaosResult(await runChaosOperation("start", { node }), `${node} has been started.`);
+  if (!started.ok) return [started];
+
+  lab.busy = true;
+  lab.results[lab.step] = [started, { ok: true, line: `Waiting for the replica on ${node}…` }];
+  scheduleRender();
+  return [started, await awaitRepair(node, countersWhileDown, explainKey)];
+}
+
 /** The steps of the tutorial. Their functions receive the key's owners and one other node, which is an owner only if no other is up. */
 const STEPS = [
   { title: "Write with W = 2",
@@ -147,33 +197,35 @@ const STEPS = [
   { title: "Read from another node",
     text: ({ owners, other }) => `Any node can coordinate a request. ${other} reads from R = 2 replicas. Because R + W > N, at least one of those replicas has the latest write.`,
     button: "Read with R = 2",
-    run: async ({ other }) => [await requestVia(other, "GET", "?r=2")] },
+    run: async ({ other }) => [await readExpecting(other, "green")] },
   { title: "Kill a node",
     text: ({ owners }) => `${owners[2]} stores one of the three replicas. Kill its process to simulate a crash.`,
     button: ({ owners }) => `Kill ${owners[2]}`,
     run: async ({ owners }) => [chaosResult(await runChaosOperation("kill", { node: owners[2] }), `${owners[2]} is down.`)] },
   { title: "Write while a node is down",
-    text: ({ owners }) => `Two owners are still up, which satisfies W = 2. If the cluster has more than three nodes, a fallback node also stores the write as a hint for ${owners[2]}.`,
+    text: ({ owners, other }) => `Two owners are still up, which satisfies W = 2. ${owners.includes(other)
+      ? "No node stores a hint, because hints need more than N nodes. To see hinted handoff, run “bin/cartwheel dev add” while all nodes are up, and start again."
+      : `The fallback node ${other} also stores the write as a hint for ${owners[2]}.`}`,
     button: "Write “black”",
-    run: async ({ owners }) => [await requestVia(owners[0], "PUT", "?w=2", { body: "black" })] },
+    run: ({ owners }) => whileDown(owners[2], async () => [await requestVia(owners[0], "PUT", "?w=2", { body: "black" })]) },
   { title: "Try a read with R = 3",
     text: ({ owners }) => `A read with R = 2 returns “black”. A read with a strict quorum of R = 3 fails while ${owners[2]} is down. The more replicas a request requires, the fewer failures it tolerates.`,
     button: "Read with R = 2, then R = 3",
-    run: async ({ owners }) => [await requestVia(owners[1], "GET", "?r=2"), { ...await requestVia(owners[1], "GET", "?r=3&sloppy_quorum=false"), ok: true }] },
-  { title: "Watch hinted handoff",
-    text: ({ owners }) => `Start ${owners[2]} and watch the diagram. Hinted handoff or anti-entropy delivers the missed write, so the replica on ${owners[2]} becomes “black” without another client request.`,
+    run: ({ owners }) => whileDown(owners[2], () => compareQuorums(owners[1])) },
+  { title: "Watch the repair",
+    text: ({ owners }) => `Start ${owners[2]} and watch the diagram. Hinted handoff or anti-entropy delivers the missed write, so the replica on ${owners[2]} becomes “black” without another client request. The Lab reads the nodes’ counters to tell which mechanism has run.`,
     button: ({ owners }) => `Start ${owners[2]}`,
-    run: async ({ owners }) => [chaosResult(await runChaosOperation("start", { node: owners[2] }), `${owners[2]} has been started.`)] },
+    run: ({ owners }) => startAndWatch(owners[2]) },
   { title: "Write concurrently",
     text: ({ owners }) => `Two clients have read “black”. One client writes “mint” through ${owners[0]}, and the other writes “chai” through ${owners[1]}. The writes are concurrent, so Cartwheel keeps both values as siblings. A read reports them as a conflict, with the status 409.`,
     button: "Write both",
     run: ({ owners }) => withContext(owners[0], async (context) => [await requestVia(owners[0], "PUT", "?w=2", { body: "mint", context }),
-      await requestVia(owners[1], "PUT", "?w=2", { body: "chai", context }), await requestVia(owners[0], "GET", "?r=2")]) },
+      await requestVia(owners[1], "PUT", "?w=2", { body: "chai", context }), await readExpecting(owners[0], "mint", "chai")]) },
   { title: "Resolve the siblings",
     text: () => "A read returns both siblings and a context that covers them. A write that sends this context replaces both siblings with one value.",
     button: "Write “mint and chai”",
     run: ({ owners }) => withContext(owners[1], async (context) =>
-      [await requestVia(owners[1], "PUT", "?w=2", { body: "mint and chai", context }), await requestVia(owners[0], "GET", "?r=2")]) },
+      [await requestVia(owners[1], "PUT", "?w=2", { body: "mint and chai", context }), await readExpecting(owners[0], "mint and chai")]) },
 ];
 
 /**
@@ -201,18 +253,30 @@ function tutorialPanel(explanation) {
     h("h1", {}, "Quorums, step by step"),
     h("p", { class: "soft" }, "Each step sends real requests to this cluster, with N = 3, R = 2 and W = 2."),
     h("ol", {}, STEPS.map((step, i) => h("li", { class: i < lab.step ? "past" : i === lab.step ? "present" : "later", "aria-current": i === lab.step && "step" },
-      h("h2", {}, step.title),
+      h("h2", {}, [step.title, lab.results[i]?.at(-1).mechanism].filter(Boolean).join(": ")),
       i <= lab.step && [i === lab.step && h("p", {}, resolve(step.text)),
         lab.results[i]?.map((result) => h("p", { class: `result${result.ok ? "" : " error"}` }, result.line)),
         i === lab.step && h("button", { type: "button", class: "main", disabled: lab.busy, onclick: () => runStep(i, roles) }, resolve(step.button)),
-        lab.results[i] && i >= lab.step - 1 && commandBox(lab.results[i].map((result) => result.curl).join("\n"))]))),
-    lab.step === STEPS.length && h("p", { class: "actions" }, "You have completed all steps.", h("a", { href: `#/data/${BUCKET}/${KEY}` }, "Open the key in the Data view"),
-      h("button", { type: "button", onclick() { Object.assign(lab, { step: 0, results: [] }); scheduleRender(); } }, "Start again")));
+        lab.results[i]?.[0].curl && i >= lab.step - 1 && commandBox(lab.results[i].flatMap((result) => result.curl ?? []).join("\n"))]))),
+    lab.step > 0 && h("p", { class: "actions" },
+      lab.step === STEPS.length && ["You have completed all steps.", h("a", { href: `#/data/${BUCKET}/${KEY}` }, "Open the key in the Data view")],
+      h("button", { type: "button", disabled: lab.busy, onclick() { Object.assign(lab, { step: 0, results: [] }); scheduleRender(); } }, "Start again")));
+}
+
+/** @returns {HTMLElement} The way to the Lab from the console of a node, which cannot inject faults. */
+function directionsPanel() {
+  return h("section", { class: "tutorial directions" },
+    h("h1", {}, "Quorums, step by step"),
+    h("p", {}, "In the Lab, you kill and partition the nodes of a local cluster, and watch quorums, hinted handoff and siblings."),
+    state.labURL ? h("p", {}, h("a", { href: state.labURL }, "Open the Lab"), ". It has its own address, so that it keeps working when you kill this node.") : [
+      h("p", {}, "This cluster does not allow fault injection. If you started it with “make run”, press Ctrl-C there, which deletes its temporary data, and run this command. A link to the Lab then appears here."),
+      commandBox("make run ARGS='--chaos --nodes 4'"),
+      h("p", { class: "soft" }, "With an installed binary, run “cartwheel dev --chaos --nodes 4”. Hinted handoff needs the fourth node.")]);
 }
 
 /** @returns {HTMLElement} */
 export function labView() {
-  if (!state.chaos) return h("p", { class: "soft" }, "The Lab needs a local cluster with fault injection. Start one with “cartwheel dev --chaos”.");
+  if (!state.chaos) return directionsPanel();
   if (Date.now() - lab.refreshedAt > 1900) refreshKey();
   const explanation = lab.explanation;
   if (!explanation) return h("p", { class: "soft" }, "Loading…");

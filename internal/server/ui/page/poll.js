@@ -15,7 +15,12 @@ export async function poll() {
   clearTimeout(pollTimer);
   if (session.signInRequired) return scheduleRender(); // every rejected request would be written to the audit log
   // Ask first whether /chaos exists, because browsers log every 404 as an error.
-  state.chaos ??= (await getJSON("front.json"))?.chaos === false ? false : null;
+  // A node is asked again while its Lab view is open, because that view tells the user to restart the cluster.
+  if (state.chaos === null || (!state.chaos && state.view === "lab")) {
+    const front = await getJSON("front.json");
+    if (front?.chaos === false) state.chaos = false;
+    state.labURL = front?.lab ?? "";
+  }
   const chaosBefore = state.chaos;
   const [response, nodes, history, change, chaos] = await Promise.all([
     sendRequest("GET", "/cluster", { timeout: 5000 }), getJSON("/cluster/nodes"), getJSON(`/cluster/history?since=${newestRowTime}`),

@@ -11,6 +11,8 @@ export const state = {
   change: null,
   /** @type {any} The response of GET /chaos. It is false if fault injection is unavailable, and null while that is unknown. */
   chaos: null,
+  /** @type {string} The address of the Lab, if a node of "cartwheel dev --chaos" serves this console. */
+  labURL: "",
   /** @type {Object<string, number[][]>} The rows of GET /cluster/history, for each member and for "all". */
   series: {},
   /** @type {import("./charts.js").ClusterEvent[]} */

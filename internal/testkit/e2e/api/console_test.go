@@ -105,6 +105,7 @@ func TestConsoleTour(t *testing.T) {
 
 	p.click("Lab")
 	p.completeLab(func() {})
+	p.awaitTextIn(".tutorial", "Watch the repair: hinted handoff", "has delivered 1 hint")
 	p.checkAppearance("lab")
 	p.checkLatencyControls()
 	p.expectNoBrowserErrors(failedRequestMessage)
