@@ -2,7 +2,7 @@
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := build
-.PHONY: help build run deps quick lint unit e2e test check test-long test-plain test-patches sim bench bench-peers
+.PHONY: help build run demo deps quick lint unit e2e test check test-long test-plain test-patches sim bench bench-peers
 
 # The version number, followed by the commit if this is a git checkout: 0.3.0+68e274e.
 COMMIT = $(shell git describe --always --dirty --exclude '*' 2>/dev/null)
@@ -30,6 +30,8 @@ build: ## build the static binary bin/cartwheel
 	@$(LIST_LICENSES) bin/$(LICENSES)
 run: build ## run a cluster of three nodes on this machine (ARGS='--data DIR')
 	bin/cartwheel dev $(ARGS)
+demo: build ## show quorums, gossip, hinted handoff, read repair and more on four temporary nodes; needs curl and jq
+	@examples/quorum/demo.sh '$(or $(DEMO_BINARY),bin/cartwheel)'
 
 deps: ## install the programs that some tests need (only as root, with apt-get)
 	@.ci/packages

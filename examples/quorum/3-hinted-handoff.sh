@@ -19,15 +19,18 @@ call 204 -X PUT "$(url "$a")$path?w=2" -H 'Content-Type: text/plain' -d milk
 
 step "3. $fallback stores the write as a hint, which names the owner that it is meant for."
 await "$fallback has a hint for $c" holds "$cluster" "any(.repair.hints[]?; .owner == \"$c\")"
-note "\$ curl '$cluster' | jq -c '.repair.hints[] | {owner, count}'"
-fetch "$cluster" | jq -c '.repair.hints[] | {owner, count}' | sed 's/^/     /'
-show_replicas "$a"
+show "$cluster" '.repair.hints[] | {owner, count}'
+show_replicas "$fallback"
+before=$(counter cartwheel_hints_delivered_total "$fallback")
 
-step "4. Start $c. $fallback delivers the hint, and deletes it only after $c has stored it."
+step "4. Cut $c off from the other owners, so that anti-entropy cannot bring it the write."
+cut_links "$c" "$a" "$b"
+
+step "5. Start $c. $fallback delivers the hint, and deletes it only after $c has stored it."
 start_node "$c"
-await "$fallback has delivered its hint" holds "$cluster" '.repair.hints_pending == 0'
-note "$fallback has no hints left."
-await_equal_replicas "$a"
-show_replicas "$a"
+await "hinted handoff has delivered the hint of $fallback" holds "$cluster" '.repair.hints_pending == 0'
+await_equal_replicas "$fallback" "hinted handoff has updated $c"
+show_replicas "$fallback"
+show_increase "$before" cartwheel_hints_delivered_total "$fallback"
 
 step "Result: hinted handoff delivered the write that $c had missed, without any read."

@@ -31,4 +31,5 @@ call 204 -X PUT "$(url "$b")$path?w=2&pw=2" -H 'Content-Type: text/plain' -H "X-
 call 200 "$(url "$c")$path?r=2&pr=2&format=json"
 expect '.value == "bread,milk,tea"'
 
-step 'Result: both sides accepted writes during the partition, and neither write was lost.'
+step 'Result: the vector clocks kept two concurrent writes as siblings.'
+echo 'Result: both sides accepted writes during the partition, and neither write was lost.'

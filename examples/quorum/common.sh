@@ -8,7 +8,8 @@
 #   others       the names of the remaining nodes, which can serve as fallback nodes
 #   path         the path of the key
 #
-# When the script exits, for whatever reason, the cluster is healed and the key is deleted.
+# When the script exits, for whatever reason, the cluster is healed and the key is deleted. demo.sh turns that off with
+# DISPOSABLE_CLUSTER=1, because its cluster may already be shutting down.
 
 source "$(dirname "${BASH_SOURCE[0]}")/../http.sh"
 command -v jq >/dev/null || fail 'jq is not in the PATH; install it with your package manager'
@@ -132,7 +133,7 @@ call() {
 		printf '     '
 		jq -c '{status, value, siblings: [.siblings[]?.value]} | del(.[] | select(. == null or . == []))' "$work/body"
 	elif [[ -s $work/body ]]; then
-		note "  $(jq -r .error "$work/body")"
+		note "  $(jq -r '.error | sub(" Because: .*"; "")' "$work/body")"
 	fi
 }
 
@@ -141,19 +142,43 @@ expect() {
 	jq --exit-status "$1" "$work/body" >/dev/null || fail "expected $1, but the response is $(cat "$work/body")"
 }
 
+# show URL FILTER: prints a curl command with a jq filter, runs it, and prints the result. The whole response is in $work/body.
+show() {
+	note "\$ curl -s '$1' | jq -c '$2'"
+	request 200 "$1"
+	jq -c "$2" "$work/body" | sed 's/^/     /'
+}
+
+# counter METRIC NODE...: prints the sum of a metric over the nodes.
+counter() {
+	local metric=$1
+	shift
+	ask_nodes /metrics "$@" | awk -v metric="$metric" '$1 == metric { sum += $2 } END { printf "%d\n", sum }'
+}
+
+# counter_exceeds NUMBER METRIC NODE...: succeeds if the sum of a metric over the nodes is greater than the number.
+counter_exceeds() { (($(counter "${@:2}") > $1)); }
+
+# show_increase BEFORE METRIC NODE...: waits until the sum of a metric exceeds its earlier value, and prints the metric.
+show_increase() {
+	local before=$1 metric=$2 node
+	await "$metric has risen" counter_exceeds "$@"
+	for node in "${@:3}"; do
+		note "\$ curl -s '$(url "$node")/metrics' | grep ^$metric"
+		note "  $(ask_nodes /metrics "$node" | grep "^$metric")"
+	done
+	note "Before the repair, the total was $before."
+}
+
 # /v1/cluster/explain shows each owner's replica without repairing it, which a read could do.
 explain_url() { echo "$(url "$1")/cluster/explain?bucket=$bucket&key=$key"; }
 
-# show_replicas NODE: prints the versions that each owner stores, as this node sees them.
-show_replicas() {
-	request 200 "$(explain_url "$1")"
-	jq -r '.owners[] | "     \(.name): " + if .error then "unreachable" elif .missing then "no value"
-		else "version " + ([.siblings[].vtag] | join(" and ")) end' "$work/body"
-}
+# show_replicas NODE: prints the versions on each owner that this node can reach.
+show_replicas() { show "$(explain_url "$1")" '.owners[] | select(.error | not) | [.name, .siblings[]?.vtag]'; }
 
-# await_equal_replicas NODE: waits until all three owners store the same version.
+# await_equal_replicas NODE [DESCRIPTION]: waits until all three owners store the same version.
 await_equal_replicas() {
-	await 'all replicas are equal' holds "$(explain_url "$1")" '[.owners[].digest] | unique | length == 1 and .[0] != null'
+	await "${2:-all replicas are equal}" holds "$(explain_url "$1")" '[.owners[].digest] | unique | length == 1 and .[0] != null'
 }
 
 # store_everywhere VALUE: writes the key's first value to all three owners, and sets context to its context.
@@ -205,7 +230,7 @@ read -r n a b c others <<<"$(jq -r '"\(.n) " + (.preference | join(" "))' "$work
 owners=$(jq -r '.preference[:.n] | (.[:-1] | join(", ")) + " and " + .[-1]' "$work/body")
 await 'the owners respond' owners_respond
 
-trap clean_up EXIT
+[[ -n ${DISPOSABLE_CLUSTER:-} ]] || trap clean_up EXIT
 trap 'exit 129' HUP
 trap 'exit 130' INT
 trap 'exit 141' PIPE
