@@ -52,7 +52,10 @@ start_cluster() {
 run() {
 	printf '\n\n=== %s (%s) ===\n\n' "$2" "$here/$1"
 	"$here/$1" | tee -a "$work/transcript" &
-	wait $! || fail_with_log "$1 has failed"
+	wait $! || {
+		(($? != 141)) || exit 141 # A pager has closed the output.
+		fail_with_log "$1 has failed"
+	}
 }
 
 trap clean_up EXIT
