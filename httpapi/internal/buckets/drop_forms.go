@@ -51,7 +51,7 @@ func (g *Group) dropPrefix(c *web.Context, r *http.Request) *web.Error {
 		return web.BadRequest(web.BadParameter, web.MalformedQuery)
 	case !hasValidPrefix(query):
 		return web.BadRequest(web.BadParameter, fmt.Sprintf("nothing was deleted, because this request needs one prefix of 1 to %d bytes; "+
-			"%s In a shell, put quotes around the URL.", web.MaxNameBytes, web.PrefixAdvice))
+			"%s In a shell, put quotes around the URL, and check that no variable is empty.", web.MaxNameBytes, web.PrefixAdvice))
 	case c.HasRawPlus(r, "prefix"):
 		return web.BadRequest(web.BadParameter, "nothing was deleted, because a plus sign in the prefix is ambiguous; "+
 			"write %2B for a plus sign, or %20 for a space, which curl's --data-urlencode and other form encoders turn into a plus sign")
