@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -160,6 +161,13 @@ func TestGroupedGetsEqualSeparateGets(t *testing.T) {
 				// Only the first line for a key is grouped.
 				gets := slices.Concat(linesFor("get", keys[:70], ""), linesFor("get", keys[70:], `,"session":"new"`))
 				results := send(nodes[0], batchPath, slices.Concat(gets, gets))
+
+				// The first read of a key repairs the stale replicas that it reports.
+				staleCount := regexp.MustCompile(` stale=\d`)
+				for i, result := range results {
+					results[i] = staleCount.ReplaceAllString(result, "")
+				}
+
 				for i, grouped := range results[:len(keys)] {
 					if separate := results[len(keys)+i]; grouped != separate || strings.Contains(grouped, `"status":5`) {
 						t.Errorf("with grouping: %s\nwithout: %s", grouped, separate)
