@@ -85,6 +85,8 @@ type BatchOptions struct {
 	// ReturnBody makes each put return the object, as in [PutOptions.ReturnBody], and each update
 	// return the new value.
 	ReturnBody bool
+	// Resolve applies to each returned object, as in [GetOptions.Resolve].
+	Resolve string
 }
 
 // BatchDo executes many operations on one bucket in as few requests as possible, and returns their
@@ -234,6 +236,7 @@ func (b *batch) hasWrites(from, end int) bool {
 // isRetry means that the operations were sent before.
 func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next int, err error) {
 	query := b.opts.queryParams()
+	setResolve(query, b.opts.Resolve)
 	if b.opts.ReturnBody {
 		query.Set("returnbody", "true")
 	}
@@ -288,6 +291,7 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 			b.c.router.observe(b.bucket.Key(a.Key), a.Receipt)
 		}
 		a.fillResult(&b.results[i], resp, b.ops[i].Kind)
+		b.results[i].Object.applyResolve(b.opts.Resolve)
 	}
 	// Read to the end of the body, so that the connection can be reused. All results have arrived,
 	// so an error does not matter.

@@ -238,7 +238,6 @@ func (a *batchResultLine) toObject(resp *response, key Key, kind BatchKind) (*Ob
 		for i := range a.Siblings {
 			obj.Values = append(obj.Values, a.Siblings[i].toValue())
 		}
-		obj.mergeIdentical()
 	case a.Status == http.StatusNoContent:
 	case a.Status == http.StatusNotFound && kind == BatchDelete && a.Deleted && resp.maybeExecuted:
 		// This is a success, because an earlier attempt whose response was lost may have deleted

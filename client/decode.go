@@ -94,14 +94,29 @@ func parseSiblings(contentType string, body []byte) ([]Value, error) {
 	return values, nil
 }
 
-// mergeIdentical applies the rule of /v1, by which siblings with the same body and metadata are one value. That value is
-// the latest of them, with the expiry of the sibling that lives longest. The context still covers all siblings.
+// applyResolve does the client's part of the option Resolve, which is to merge identical siblings unless the caller has
+// asked for all siblings. o is nil after an error.
+func (o *Object) applyResolve(rule string) {
+	if o != nil && rule != ResolveSiblings {
+		o.mergeIdentical()
+	}
+}
+
+// mergeIdentical applies the rule of /v1, by which siblings with the same body and metadata are one value. The context
+// still covers all siblings.
 func (o *Object) mergeIdentical() {
 	if len(o.Values) < 2 {
 		return
 	}
+	o.Values = distinctValues(o.Values)
+	o.Siblings = len(o.Values) > 1
+}
+
+// distinctValues returns one value for each group of identical siblings. That value is the latest of them, with the
+// expiry of the sibling that lives longest.
+func distinctValues(siblings []Value) []Value {
 	var kept []Value
-	for _, v := range o.Values {
+	for _, v := range siblings {
 		i := slices.IndexFunc(kept, v.isIdentical)
 		if i < 0 {
 			kept = append(kept, v)
@@ -116,7 +131,7 @@ func (o *Object) mergeIdentical() {
 		}
 		kept[i].Expires = expires
 	}
-	o.Values, o.Siblings = kept, len(kept) > 1
+	return kept
 }
 
 func (v Value) isIdentical(w Value) bool {

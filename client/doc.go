@@ -26,6 +26,9 @@
 // model, and the HTTP API follows Riak's conventions. A bucket can also be configured to keep only
 // the newest value.
 //
+// Reads show identical siblings as one value. To count, add or copy siblings, read with
+// [ResolveSiblings], and follow a feed with [WatchOptions.KeepIdentical].
+//
 // [Client.Update] performs the whole read-modify-write cycle. It reads the key, merges any siblings
 // with a function that you supply, applies your change, and writes the result. It starts again if
 // another client has changed the key in the meantime.

@@ -44,6 +44,8 @@ type ListOptions struct {
 	Timeout time.Duration
 	// Scope is [ScopeLocal], [ScopeCluster], or empty for the default.
 	Scope string
+	// Resolve applies to each object of [Client.Objects], as in [GetOptions.Resolve]. A list of names ignores it.
+	Resolve string
 }
 
 // Page is one page of a list of keys or buckets.

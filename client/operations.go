@@ -27,12 +27,16 @@ const (
 const acceptValues = "multipart/mixed, */*;q=0.5"
 
 // Get reads the object at key. If the key has siblings, the object has all of them, but
-// identical siblings count as one value.
+// identical siblings count as one value. If your merge counts or adds siblings, use [ResolveSiblings].
 //
 // The error is a [*NotFoundError] if the key has no value, and a [*QuorumError] if too few replicas
 // responded.
 func (c *Client) Get(ctx context.Context, key Key, opts GetOptions) (*Object, error) {
-	return c.readObject(ctx, http.MethodGet, key, opts)
+	obj, err := c.readObject(ctx, http.MethodGet, key, opts)
+	if !opts.KeepIdentical {
+		obj.applyResolve(opts.Resolve)
+	}
+	return obj, err
 }
 
 // Head is like [Client.Get], but does not transfer the bodies of values. Use it to get a key's
@@ -55,9 +59,7 @@ func (c *Client) readObject(ctx context.Context, method string, key Key, opts Ge
 	if opts.VTag != "" {
 		query.Set("vtag", opts.VTag)
 	}
-	if opts.Resolve != "" {
-		query.Set("resolve", opts.Resolve)
-	}
+	setResolve(query, opts.Resolve)
 	var header http.Header
 	if opts.Conditions != (Conditions{}) {
 		header = http.Header{}
@@ -79,11 +81,7 @@ func (c *Client) readObject(ctx context.Context, method string, key Key, opts Ge
 	if err != nil {
 		return nil, err
 	}
-	obj, err := resp.decodeObject(method, key)
-	if err == nil && opts.Resolve != ResolveSiblings {
-		obj.mergeIdentical()
-	}
-	return obj, err
+	return resp.decodeObject(method, key)
 }
 
 // Put stores a value at key, and replaces the values that opts.Context covers. Without a context,
@@ -104,9 +102,7 @@ func (c *Client) Put(ctx context.Context, key Key, value Value, opts PutOptions)
 		return &Object{Version: resp.version(), Receipt: resp.receipt()}, nil
 	}
 	obj, err := resp.decodeObject(http.MethodPut, key)
-	if err == nil {
-		obj.mergeIdentical()
-	}
+	obj.applyResolve(opts.Resolve)
 	return obj, err
 }
 
@@ -161,6 +157,7 @@ func (c *Client) writeValue(ctx context.Context, method, path string, key Key, v
 	}
 	if opts.ReturnBody {
 		query.Set("returnbody", "true")
+		setResolve(query, opts.Resolve)
 	}
 	body := value.Body
 	if body == nil {

@@ -75,11 +75,21 @@ type GetOptions struct {
 	// Resolve overrides the bucket's property "resolve", which is the rule with which the server
 	// merges siblings in its response. Use [ResolveSiblings] to get the unmerged siblings.
 	Resolve string
+	// KeepIdentical returns identical siblings as separate values. Unlike [ResolveSiblings], it leaves
+	// the bucket's property "resolve" in effect.
+	KeepIdentical bool
 }
 
 // ResolveSiblings is the [GetOptions.Resolve] rule that returns all siblings, even if the bucket
 // normally merges them, and even if they are identical.
 const ResolveSiblings = "siblings"
+
+// setResolve adds the option Resolve to the parameters of a request, unless the option is empty.
+func setResolve(query url.Values, rule string) {
+	if rule != "" {
+		query.Set("resolve", rule)
+	}
+}
 
 // PutOptions are the options of [Client.Put] and [Client.Create].
 type PutOptions struct {
@@ -96,6 +106,8 @@ type PutOptions struct {
 	// ReturnBody makes the write return the resulting object. Otherwise, the returned object has no
 	// Context and no Values.
 	ReturnBody bool
+	// Resolve applies to the object that ReturnBody returns, as in [GetOptions.Resolve].
+	Resolve string
 	// RequestID identifies the write, so that a retry is not stored twice. It is a UUID, or 32
 	// hexadecimal digits; see [NewRequestID]. By default, the client generates an id for each call, so set it
 	// only if your application retries calls itself. Never use one id for two different writes.

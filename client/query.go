@@ -28,6 +28,8 @@ type IndexQuery struct {
 	Regex string
 	// Values makes each hit include its object.
 	Values bool
+	// Resolve applies to the objects that Values includes, as in [GetOptions.Resolve].
+	Resolve string
 	// Limit is the maximum number of hits. 0 means no limit for [Client.Query], and 1,000 for
 	// [Client.QueryPage].
 	Limit int
@@ -128,7 +130,7 @@ func (c *Client) QueryPage(ctx context.Context, bucket Bucket, q IndexQuery) (Hi
 		return HitPage{}, fmt.Errorf("client: query %q: %w: %w", q.Index, ErrUndeclaredIndex, rejection)
 	}
 	if resp.status == http.StatusOK {
-		return resp.decodeHits(bucket, q.Values)
+		return resp.decodeHits(bucket, q.Values, q.Resolve)
 	}
 	err = resp.statusError()
 	if e, ok := errors.AsType[*QuorumError](err); ok {
@@ -165,6 +167,7 @@ func (q IndexQuery) newCall(bucket Bucket) (call, error) {
 	}
 	if q.Values {
 		query.Set("values", "true")
+		setResolve(query, q.Resolve)
 	}
 	return call{method: http.MethodGet, path: path, query: query, accept: "application/json", timeout: q.Timeout}, nil
 }
@@ -200,6 +203,7 @@ func (c *Client) fetchObjects(ctx context.Context, bucket Bucket, opts ListOptio
 		return HitPage{}, err
 	}
 	cl.query.Set("values", "true")
+	setResolve(cl.query, opts.Resolve)
 	resp, err := c.do(ctx, cl)
 	if err != nil {
 		return HitPage{}, err
@@ -207,7 +211,7 @@ func (c *Client) fetchObjects(ctx context.Context, bucket Bucket, opts ListOptio
 	if resp.status != http.StatusOK {
 		return HitPage{}, resp.listError()
 	}
-	return resp.decodeHits(bucket, true)
+	return resp.decodeHits(bucket, true, opts.Resolve)
 }
 
 // iterateHits yields the hits of consecutive pages, up to limit hits unless limit is 0. fetch must
@@ -266,7 +270,7 @@ type hitsBody struct {
 
 // decodeHits decodes a page whose keys and terms are percent-encoded. If an object could not be
 // read, decodeHits returns the preceding hits together with the error.
-func (r *response) decodeHits(bucket Bucket, withValues bool) (HitPage, error) {
+func (r *response) decodeHits(bucket Bucket, withValues bool, resolve string) (HitPage, error) {
 	var body hitsBody
 	switch err := json.Unmarshal(r.body, &body); {
 	case err != nil:
@@ -302,6 +306,7 @@ func (r *response) decodeHits(bucket Bucket, withValues bool) (HitPage, error) {
 		case result.Err != nil:
 			readErr = fmt.Errorf("client: read %s: %w", hit.Key, result.Err)
 		default:
+			result.Object.applyResolve(resolve)
 			hit.Object, hit.Typed = result.Object, result.Typed
 			hits = append(hits, hit)
 		}

@@ -15,8 +15,9 @@ const defaultUpdateAttempts = 10
 type UpdateOptions struct {
 	Quorum // applies to both the reads and the writes
 	// Merge combines siblings into the one value that the change function receives. Its result must
-	// not depend on the order of the siblings, and it is never passed tombstones. If Merge is nil,
-	// Update fails with a [*SiblingsError] when it finds several values.
+	// not depend on the order of the siblings. It receives every sibling, even identical ones, but no
+	// tombstones. If Merge is nil, identical siblings count as one value, and Update fails with a
+	// [*SiblingsError] when it finds different values.
 	Merge func(siblings []Value) (Value, error)
 	// Attempts is the maximum number of read-modify-write cycles if other clients keep changing the
 	// key. The default is 10. In a consistent bucket type, the default is to continue until ctx is done.
@@ -30,7 +31,7 @@ type UpdateOptions struct {
 // SiblingsError reports that [Client.Update] found siblings, and that [UpdateOptions.Merge] is nil.
 type SiblingsError struct {
 	Key    Key
-	Object *Object // the siblings and their context
+	Object *Object // all siblings, even identical ones, and their context
 }
 
 func (e *SiblingsError) Error() string {
@@ -115,7 +116,7 @@ func toleratesStaleReads(props map[string]any) bool {
 // the bucket tolerates stale reads, it reads again with r=1, and the write is then unconditional.
 func (c *Client) readForUpdate(ctx context.Context, key Key, opts UpdateOptions) (*Value, PutOptions, error) {
 	put := PutOptions{Quorum: opts.Quorum, ReturnBody: true}
-	obj, err := c.Get(ctx, key, GetOptions{Quorum: opts.Quorum})
+	obj, err := c.Get(ctx, key, GetOptions{Quorum: opts.Quorum, KeepIdentical: true})
 	if missedDefaultR(err, opts.Quorum) {
 		props, propsErr := c.Properties(ctx, Bucket{Type: key.Type, Name: key.Bucket})
 		if propsErr != nil {
@@ -152,6 +153,9 @@ func (c *Client) readForUpdate(ctx context.Context, key Key, opts UpdateOptions)
 	}
 	// Tombstones have no content to merge. The context covers them, so the write replaces them.
 	live := slices.DeleteFunc(slices.Clone(obj.Values), func(v Value) bool { return v.Deleted })
+	if opts.Merge == nil {
+		live = distinctValues(live)
+	}
 	switch {
 	case len(live) == 0:
 		return nil, put, nil

@@ -46,6 +46,9 @@ type WatchOptions struct {
 	Prefix string
 	// Values makes each event include the bodies of the key's values.
 	Values bool
+	// KeepIdentical returns identical siblings as separate values, which an exact copy needs. Without Values, siblings
+	// cannot be compared, so they always stay separate. A feed always applies the bucket's property "resolve".
+	KeepIdentical bool
 	// Enable turns the feed on if it is off, which requires the role admin. The cluster then keeps
 	// changes for 24 hours. For another duration, set the bucket's property "changes" instead.
 	Enable bool
@@ -279,6 +282,9 @@ func (s *feedStream) toEvent(line *feedLine, resp *response) (Event, error) {
 	}
 	if line.fillResult(&result, resp, BatchGet); result.Err != nil {
 		return Event{}, fmt.Errorf("client: read %s: %w", result.Key, result.Err)
+	}
+	if s.opts.Values && !s.opts.KeepIdentical {
+		result.Object.mergeIdentical()
 	}
 	if !s.opts.Values {
 		result.Typed = nil

@@ -140,6 +140,15 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
       assert.deepEqual(new Set((await plain.fetch("k")).values), new Set([4, 10]));
     });
 
+    test("a merge function receives identical siblings", async () => {
+      const bucket = db.bucket(uniqueName(), { merge: (values) => values.reduce((a, b) => a + b), w: "all" });
+      for (const amount of [5, 5, 7]) await bucket.put("k", amount, { context: "" });
+      assert.equal(await bucket.get("k"), 17);
+      assert.equal((await collect(bucket.entries()))[0].values.length, 3);
+      await bucket.update("k", (total) => total + 1);
+      assert.deepEqual((await bucket.fetch("k")).values, [18]);
+    });
+
     test("identical siblings are one value, and the server resolves different siblings on request", async () => {
       warnings.length = 0;
       const name = uniqueName();

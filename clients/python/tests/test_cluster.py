@@ -67,6 +67,15 @@ class ValueTest(ClusterTest):
         self.bucket.put("k", "1", context="")
         self.assertRaises(cartwheel.SiblingsError, self.bucket.get, "k")
 
+    def test_a_merge_function_receives_identical_siblings(self) -> None:
+        bucket = self.db.bucket(self.name, merge=sum, w="all")
+        for amount in (5, 5, 7):
+            bucket.put("k", amount, context="")
+        self.assertEqual(bucket.get("k"), 17)
+        self.assertEqual([sorted(entry.values) for entry in bucket.query("$key", "k")], [[5, 5, 7]])
+        bucket.update("k", lambda total: total + 1)
+        self.assertEqual(bucket.fetch("k").values, [18])
+
     def test_a_raw_read_has_the_same_entry_as_a_json_document(self) -> None:
         plain = self.db.bucket(self.name, w="all")
         for bucket in (plain, self.consistent):

@@ -39,8 +39,9 @@ added.
 
 If concurrent writes have left several values (siblings), get prints each sibling under a header
 line, prints the context (vector clock) to standard error, and exits with code 4. Identical
-siblings count as one value. To resolve siblings, use "put --replace", or write one value with that
-context, which keeps any value that was written after the get:
+siblings count as one value, except with --resolve siblings. To replace siblings, use
+"put --replace", or write one value with that context, which keeps any value that was written after
+the get:
 
   cartwheel put BUCKET KEY VALUE --context "$(cartwheel get BUCKET KEY --context-only)"
 
@@ -84,12 +85,18 @@ See docs/concepts/vector-clocks.md and docs/develop/data-types.md.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&opts.VTag, "vtag", "", "read only the sibling with this vtag")
+	addResolveFlag(cmd, &opts.Resolve)
 	f.BoolVar(&show.contextOnly, "context-only", false, "print only the context (vector clock), for use with --context")
 	f.BoolVarP(&show.verbose, "verbose", "v", false, "also print the context and the receipt (how many replicas responded) to standard error")
 	cmdutil.AddJSONFlag(cmd, &show.json)
 	cmdutil.AddRequestFlags(f, &key, &opts.Quorum)
 	cmdutil.AddReadFlags(f, &opts.Quorum)
 	return cmd
+}
+
+// addResolveFlag adds --resolve to a command that prints values. The node validates the rule.
+func addResolveFlag(cmd *cobra.Command, rule *string) {
+	cmd.Flags().StringVar(rule, "resolve", "", "use this `rule` instead of the bucket's property resolve; \"siblings\" prints every sibling, even identical ones")
 }
 
 // noteIfKeyIsElsewhere prints the other bucket types in which a missing key has a value.

@@ -44,6 +44,9 @@ See docs/develop/lists-and-batches.md.`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			bucket.Name = args[0]
+			if opts.Resolve != "" && !values {
+				return exit.Usagef("--resolve needs --values")
+			}
 			if values {
 				return hitOutput{json: asJSON}.print(cmd, remote, bucket, opts.Limit, "objects", func(c *client.Client) iter.Seq2[client.Hit, error] {
 					return c.Objects(cmd.Context(), bucket, opts)
@@ -56,6 +59,7 @@ See docs/develop/lists-and-batches.md.`,
 	}
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	cmd.Flags().BoolVar(&values, "values", false, "sort the keys and print each with its value, as \"cartwheel query\" does")
+	addResolveFlag(cmd, &opts.Resolve)
 	addListFlags(cmd.Flags(), &bucket.Type, &opts)
 	return cmd
 }

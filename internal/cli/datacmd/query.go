@@ -53,6 +53,9 @@ See docs/develop/indexes.md.`,
 					return exit.Usagef("TO must not be empty; omit TO to find only the term FROM")
 				}
 			}
+			if q.Resolve != "" && !q.Values {
+				return exit.Usagef("--resolve needs --values")
+			}
 			show.terms, show.index = show.terms || show.json, q.Index
 			err := show.print(cmd, remote, bucket, q.Limit, "hits", func(c *client.Client) iter.Seq2[client.Hit, error] {
 				return c.Query(cmd.Context(), bucket, q)
@@ -68,6 +71,7 @@ See docs/develop/indexes.md.`,
 	f := cmd.Flags()
 	f.StringVar(&bucket.Type, "type", "", `bucket type (default: the type "default")`)
 	f.BoolVar(&q.Values, "values", false, "print the value after each key")
+	addResolveFlag(cmd, &q.Resolve)
 	f.BoolVar(&show.terms, "terms", false, "print the matching term before each key")
 	f.StringVar(&q.Regex, "regex", "", "include only terms that contain a match of this regular `expression`")
 	f.BoolVar(&q.Partial, "partial", false, "if too few owners of a partition are up, print the hits that can be read, name the gaps, and exit with code 7")

@@ -62,6 +62,7 @@ See docs/develop/change-feed.md.`,
 	f.StringVar(&w.opts.Since, "since", client.SinceNow, "where to start: now, all (every existing key first) or a cursor")
 	cmdutil.AddScopeFlag(f, &w.opts.Scope)
 	f.BoolVar(&w.opts.Values, "values", false, "print the value after each key")
+	f.BoolVar(&w.opts.KeepIdentical, "keep-identical", false, "print identical siblings as separate values, which an exact copy needs")
 	f.StringVar(&w.cursorPath, "cursor-file", "", "continue from the cursor in this `file`, and keep the file up to date")
 	f.BoolVar(&w.follow, "follow", true, "wait for further changes; with --follow=false, stop when the feed has caught up")
 	cmdutil.AddJSONFlag(cmd, &w.json)

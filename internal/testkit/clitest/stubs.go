@@ -95,7 +95,7 @@ func ServeChangesWithPlan(t *testing.T, plan string, status int, response, chang
 
 // ServeBucket starts a stub node that serves the keys for an export, and points CARTWHEEL_ENDPOINT
 // to it. props is the bucket's resolve property. The value of each key is the key itself, unless
-// response returns a batch line for that key.
+// response returns a batch line for that key. A read that overrides the rule lww gets the value "alone".
 func ServeBucket(t *testing.T, keys []string, props string, response func(key string) string) {
 	t.Helper()
 	var mu sync.Mutex
@@ -139,7 +139,11 @@ func ServeBucket(t *testing.T, keys []string, props string, response func(key st
 					_, _ = fmt.Fprintln(w, line)
 					continue
 				}
-				_, _ = fmt.Fprintf(w, `{"key":%q,"status":200,"context":"c","content_type":"text/plain; charset=utf-8","value":%q}`+"\n", op.Key, op.Key)
+				value := op.Key
+				if props == "lww" && r.URL.Query().Get("resolve") == "siblings" {
+					value = "alone"
+				}
+				_, _ = fmt.Fprintf(w, `{"key":%q,"status":200,"context":"c","content_type":"text/plain; charset=utf-8","value":%q}`+"\n", op.Key, value)
 			}
 		default: // a read of a single object
 			if r.URL.Query().Get("resolve") != "siblings" {

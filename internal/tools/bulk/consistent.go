@@ -58,7 +58,7 @@ func (s *storer) isKnownConsistent() bool {
 func (s *storer) storeConsistent(ctx context.Context, items []*loadItem, replace bool) {
 	items = slices.DeleteFunc(slices.Clone(items), func(i *loadItem) bool {
 		i.err = errOneValue
-		return len(i.values) != 1
+		return !i.reduceToOneValue()
 	})
 	if replace {
 		for _, i := range items {

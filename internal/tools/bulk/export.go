@@ -77,9 +77,8 @@ func (e *Exporter) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// A batch request cannot override the bucket's resolve rule, which would merge the siblings.
-	if rule, _ := props["resolve"].(string); rule != "" && rule != client.ResolveSiblings {
-		e.noBatches, e.Read.Resolve = true, client.ResolveSiblings
+	if props["consistent"] != true { // A consistent type has no siblings, and warns of the parameter.
+		e.Read.Resolve = client.ResolveSiblings
 	}
 	if name, _ := props["datatype"].(string); name != "" {
 		// The result of a batch has no sketch.
@@ -218,7 +217,7 @@ func (e *Exporter) fetchOnce(ctx context.Context, p *page, indices []int) {
 		ops = append(ops, client.BatchOp{Kind: client.BatchGet, Key: p.keys[i]})
 		batched = append(batched, i)
 	}
-	results, err := e.Client.BatchDo(ctx, e.Bucket, ops, client.BatchOptions{Quorum: e.Read.Quorum})
+	results, err := e.Client.BatchDo(ctx, e.Bucket, ops, client.BatchOptions{Quorum: e.Read.Quorum, Resolve: e.Read.Resolve})
 	for n, i := range batched {
 		if results == nil {
 			p.errs[i] = err

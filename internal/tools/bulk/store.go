@@ -3,6 +3,7 @@ package bulk
 import (
 	"context"
 	"errors"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -196,15 +197,41 @@ func (s *storer) putItem(ctx context.Context, i *loadItem) {
 }
 
 // filterStorable returns the items that may be stored. It sets the err field of the others, which
-// have siblings that the bucket may not keep.
+// have different siblings that the bucket may not keep.
 func (s *storer) filterStorable(ctx context.Context, items []*loadItem) []*loadItem {
 	return slices.DeleteFunc(slices.Clone(items), func(i *loadItem) bool {
 		if len(i.values) == 1 {
 			return false
 		}
 		i.err = s.checkAllowsSiblings(ctx)
+		if errors.Is(i.err, errSiblingsNotAllowed) && i.reduceToOneValue() {
+			i.err = nil
+		}
 		return i.err != nil
 	})
+}
+
+// reduceToOneValue prepares a plain item for a bucket without siblings, and reports whether that is possible. If the item's
+// values differ only in their expiry, it keeps the one that lives longest, which is what a read of the source returns.
+func (i *loadItem) reduceToOneValue() bool {
+	if len(i.values) < 2 {
+		return len(i.values) == 1
+	}
+
+	kept := i.values[0]
+	for _, v := range i.values[1:] {
+		content := v.Value
+		content.ExpireAt = kept.ExpireAt
+		if !reflect.DeepEqual(content, kept.Value) {
+			return false
+		}
+		if !kept.ExpireAt.IsZero() && (v.ExpireAt.IsZero() || v.ExpireAt.After(kept.ExpireAt)) {
+			kept = v
+		}
+	}
+
+	i.values = []itemValue{kept}
+	return true
 }
 
 // checkAllowsSiblings returns an error if the bucket does not keep siblings, or if its properties

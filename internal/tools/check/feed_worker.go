@@ -70,7 +70,7 @@ func (r *Run) startMirror(ctx context.Context) (stop func()) {
 func (m *mirror) follow(ctx context.Context, c *client.Client, stay time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, stay)
 	defer cancel()
-	opts := client.WatchOptions{Since: m.resume(), Values: true, Interrupted: m.fail, Scope: client.ScopeCluster}
+	opts := client.WatchOptions{Since: m.resume(), Values: true, KeepIdentical: true, Interrupted: m.fail, Scope: client.ScopeCluster}
 	for event, err := range c.Watch(ctx, m.load.bucket, opts) {
 		if err == nil {
 			m.apply(event)
