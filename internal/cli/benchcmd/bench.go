@@ -102,6 +102,11 @@ See docs/measure/benchmark.md.`,
 		if err := o.complete(f, remote); err != nil {
 			return err
 		}
+
+		warnOfExtension(cmd.ErrOrStderr(), "json", o.json)
+		warnOfExtension(cmd.ErrOrStderr(), "csv", o.csv)
+		warnOfExtension(cmd.ErrOrStderr(), "report", o.html)
+
 		o.cfg.Command = commandLine(cmd, o.cfg.Seed)
 		if o.cfg.Local {
 			return runLocalBench(cmd, o)

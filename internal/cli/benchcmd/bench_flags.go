@@ -3,6 +3,7 @@ package benchcmd
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
 )
 
 // flagByExtension maps the extensions of well-known formats to the flag that writes the format, or to "" if no flag does.
@@ -19,18 +21,25 @@ var flagByExtension = map[string]string{
 	".pdf": "", ".svg": "", ".jpg": "", ".md": "", ".tsv": "", ".xls": "", ".xlsx": "", ".xml": "", ".yaml": "", ".yml": "",
 }
 
+// warnOfExtension prints a warning if path, the value of the named flag, has the extension of a format that the flag does not write.
+func warnOfExtension(stderr io.Writer, flag, path string) {
+	extension := strings.ToLower(filepath.Ext(path))
+	writer, known := flagByExtension[extension]
+	isHTMLInTextFile := extension == ".txt" && flag == "report"
+	if known && writer != flag || isHTMLInTextFile {
+		output.Warn(stderr, "warning: --%s %s: the extension names another format, but does not change what is written; "+
+			"--report writes HTML, --json writes JSON, and --csv writes CSV", flag, output.Printable(path))
+	}
+}
+
 // checkOutputFile validates path, the value of the named flag, if that flag was given. It returns an error if path is
-// empty, is "-" or a directory, has the extension of another format, or lies in a directory that does not exist.
+// empty, is "-" or a directory, or lies in a directory that does not exist.
 func checkOutputFile(f *pflag.FlagSet, flag, path string) error {
 	if !f.Changed(flag) {
 		return nil
 	}
 	if path == "" || path == stdoutPath || isDirectory(path) {
 		return fmt.Errorf("--%s %q: specify a file name", flag, path)
-	}
-	extension := strings.ToLower(filepath.Ext(path))
-	if writer, known := flagByExtension[extension]; known && writer != flag || extension == ".txt" && flag == "report" {
-		return fmt.Errorf("--%s %s: the extension names another format; use --report for HTML, --json for JSON, or --csv for CSV", flag, path)
 	}
 	if dir := filepath.Dir(path); !isDirectory(dir) {
 		return fmt.Errorf("--%s %s: the directory %s does not exist; create it first", flag, path, dir)

@@ -50,11 +50,6 @@ func TestBenchUsage(t *testing.T) {
 		{"--json=", `--json "": specify a file name`},
 		{"--json " + dir, `": specify a file name`},
 		{"--report " + dir, `": specify a file name`},
-		{"--report out.csv", "--report out.csv: the extension names another format; use --report for HTML, --json for JSON, or --csv for CSV"},
-		{"--report out.PDF", "names another format"},
-		{"--report out.txt", "names another format"},
-		{"--json out.html", "names another format"},
-		{"--csv out.json", "names another format"},
 		{"--csv out.csv --workload indexes", "--workload indexes cannot be combined with --csv"},
 		{"--png " + file, file + " is not a directory"},
 		{"--png " + file + "/a/b", file + " is not a directory"},
@@ -91,4 +86,19 @@ func TestBenchUsage(t *testing.T) {
 	// connecting.
 	clitest.Run(t, "", "bench", "--n", "3").Expect(t, "--n 3", exit.Failed, "", "cartwheel: N=3 needs at least 3 nodes, and the cluster has 1")
 	clitest.Run(t, "", "bench", "--target", "http://127.0.0.1:1").Expect(t, "no node", exit.Failed, "", "cartwheel: no response (dial tcp 127.0.0.1:1: ", "list only running nodes in --target")
+}
+
+func TestBenchWarnsOfAnotherFormatsExtension(t *testing.T) {
+	clitest.StartBenchNode(t, 0)
+	for args, wantWarning := range map[string]bool{
+		"--report out.csv": true, "--report out.PDF": true, "--report out.txt": true, "--json out.html": true, "--csv out.json": true,
+		"--report out.htm": false, "--json out.txt": false, "--json -": false, "--csv out": false,
+	} {
+		// The cluster is too small for N=3, so the command accepts its flags but measures nothing.
+		r := clitest.Run(t, "", strings.Fields("bench --n 3 "+args)...)
+		r.Expect(t, args, exit.Failed, "", "N=3 needs at least 3 nodes")
+		if strings.Contains(r.Stderr, "warning: "+args+": the extension names another format") != wantWarning {
+			t.Errorf("%s: got %q, want a warning: %t", args, r.Stderr, wantWarning)
+		}
+	}
 }

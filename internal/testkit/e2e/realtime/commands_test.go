@@ -79,6 +79,26 @@ func TestBenchJSON(t *testing.T) {
 	}
 }
 
+func TestBenchWritesFilesWithOtherExtensions(t *testing.T) {
+	clitest.StartBenchNode(t, 0)
+	dir := t.TempDir()
+	files := map[string]string{"--json": "r.yaml", "--report": "r.txt", "--csv": "r.json"}
+	args := []string{"--clients", "1", "--keys", "5"}
+	for flag, name := range files {
+		args = append(args, flag, filepath.Join(dir, name))
+	}
+
+	r, _ := runShortBench(t, args...)
+
+	for flag, name := range files {
+		path := filepath.Join(dir, name)
+		r.Expect(t, flag, exit.OK, r.Stdout, "warning: "+flag+" "+path)
+		if text, err := os.ReadFile(path); err != nil || len(text) == 0 {
+			t.Errorf("%s has %d bytes: %v", path, len(text), err)
+		}
+	}
+}
+
 func TestBenchFailsIfNoOperationSucceeds(t *testing.T) {
 	clitest.StartBenchNode(t, http.StatusServiceUnavailable)
 	r, _ := runShortBench(t, "--clients", "1")
