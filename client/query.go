@@ -39,6 +39,9 @@ type IndexQuery struct {
 	Timeout time.Duration
 	// Partial returns the hits of the remaining owners if some partitions have too few. See [PartialError].
 	Partial bool
+	// AllowEmpty says that Index is an index of headers that may have no entries. The query then returns no hits
+	// instead of [ErrUndeclaredIndex], even if the name resembles that of a declared index. A _num index must still be declared.
+	AllowEmpty bool
 	// Scope is [ScopeLocal], [ScopeCluster], or empty for the default.
 	Scope string
 }
@@ -105,8 +108,8 @@ func (e *QueryError) Is(target error) bool {
 //
 // If the query cannot be completed, the last iteration yields an error. That error is a
 // [*QueryError] if the index is being built, or if too few replicas can be read. It matches
-// [ErrUndeclaredIndex] if the index has no entries, and its name resembles that of a declared index. A query is not a
-// snapshot, so a key whose term changes concurrently may come twice or not at all.
+// [ErrUndeclaredIndex] if the index has no entries, and its name resembles that of a declared index,
+// unless q.AllowEmpty is set. A query is not a snapshot, so a key whose term changes concurrently may come twice or not at all.
 func (c *Client) Query(ctx context.Context, bucket Bucket, q IndexQuery) iter.Seq2[Hit, error] {
 	return iterateHits(q.Limit, q.Continuation, func(limit int, continuation string) (HitPage, error) {
 		next := q
@@ -126,8 +129,14 @@ func (c *Client) QueryPage(ctx context.Context, bucket Bucket, q IndexQuery) (Hi
 	if err != nil {
 		return HitPage{}, err
 	}
-	if rejection := resp.unknownIndexError(); rejection != nil && (q.Continuation == "" || resp.isError()) {
-		return HitPage{}, fmt.Errorf("client: query %q: %w: %w", q.Index, ErrUndeclaredIndex, rejection)
+	if rejection := resp.unknownIndexError(); rejection != nil {
+		unknown := fmt.Errorf("client: query %q: %w: %w", q.Index, ErrUndeclaredIndex, rejection)
+		switch {
+		case resp.isError():
+			return HitPage{}, unknown
+		case q.Continuation == "" && !q.AllowEmpty:
+			return HitPage{}, fmt.Errorf("%w (if the name is correct and the index may be empty, set IndexQuery.AllowEmpty)", unknown)
+		}
 	}
 	if resp.status == http.StatusOK {
 		return resp.decodeHits(bucket, q.Values, q.Resolve)

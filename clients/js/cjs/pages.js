@@ -11,7 +11,7 @@ function keyListing({ name, path }, options) {
   return { action: `list the keys of ${name}`, path: `${path}/keys`, params: { keys: true, prefix }, sizeParam: "limit", limit, signal };
 }
 function indexListing({ name, path }, index, match, options) {
-  checkOptions(options, ["partial", "limit", "signal"]);
+  checkOptions(options, ["partial", "allowEmpty", "limit", "signal"]);
   checkName("index", index);
   const terms = typeof match === "object" ? [match.from, match.to] : [match];
   const segments = terms.map((term) => {
@@ -24,17 +24,18 @@ function indexListing({ name, path }, index, match, options) {
     params: { partial: options.partial || undefined },
     sizeParam: "max_results",
     limit: options.limit,
+    allowEmpty: options.allowEmpty,
     signal: options.signal,
   };
 }
-async function* readPages(cluster, { action, path, params, sizeParam, limit = Infinity, signal }, field) {
+async function* readPages(cluster, { action, path, params, sizeParam, limit = Infinity, allowEmpty, signal }, field) {
   checkNumber("limit", limit, 0);
   const gaps = new Map();
   const pageParams = { ...params, encoding: "url", values: field === "objects" || undefined };
   const codec = {
     toRequest: () => ({ method: "GET", path, params: pageParams }),
     async readResults(exchange, _, results) {
-      results.push(await readPage(exchange, field, !pageParams.continuation));
+      results.push(await readPage(exchange, field, !allowEmpty && !pageParams.continuation));
     },
   };
   for (let remaining = limit; remaining > 0; ) {
@@ -56,13 +57,16 @@ async function* readPages(cluster, { action, path, params, sizeParam, limit = In
     throw new PartialResultError(message, { gaps: sorted });
   }
 }
-async function readPage(exchange, field, isFirst) {
+async function readPage(exchange, field, indexMustExist) {
   const head = await exchange.send();
   if (!isSuccess(head)) return head;
   const page = await exchange.readJson();
   if (!Array.isArray(page[field])) throw new Error(`the response has no list of ${field}`);
   const warned = { ...head, code: exchange.header("x-cartwheel-error-code"), error: head.warning };
-  if (isFirst && resolveCode(warned) === "unknown_index") return { ...warned, status: 400, code: "unknown_index" };
+  if (indexMustExist && resolveCode(warned) === "unknown_index") {
+    const error = `${head.warning} If the name is correct and the index may be empty, pass allowEmpty: true.`;
+    return { ...warned, status: 400, code: "unknown_index", error };
+  }
   const failedRead = page.objects?.find((object) => !isSuccess(object));
   return { ...head, ...failedRead, page };
 }

@@ -11,7 +11,16 @@ import { PartialResultError } from "./errors.js";
 /** @import { Page, Params, Result } from "./internal.js" */
 /** @import { RemoteBucket } from "./remote.js" */
 /** @typedef {"buckets" | "keys" | "objects"} Field */
-/** @typedef {{action: string, path: string, params: Params, sizeParam: string, limit?: number, signal?: AbortSignal}} Listing */
+/**
+ * @typedef {object} Listing
+ * @property {string} action
+ * @property {string} path
+ * @property {Params} params
+ * @property {string} sizeParam
+ * @property {number} [limit]
+ * @property {boolean} [allowEmpty]
+ * @property {AbortSignal} [signal]
+ */
 
 const PAGE_SIZE = 1000;
 
@@ -34,7 +43,7 @@ export function keyListing({ name, path }, options) {
  * @returns {Listing}
  */
 export function indexListing({ name, path }, index, match, options) {
-  checkOptions(options, ["partial", "limit", "signal"]);
+  checkOptions(options, ["partial", "allowEmpty", "limit", "signal"]);
   checkName("index", index);
   const terms = typeof match === "object" ? [match.from, match.to] : [match];
   const segments = terms.map((term) => {
@@ -47,6 +56,7 @@ export function indexListing({ name, path }, index, match, options) {
     params: { partial: options.partial || undefined },
     sizeParam: "max_results",
     limit: options.limit,
+    allowEmpty: options.allowEmpty,
     signal: options.signal,
   };
 }
@@ -59,7 +69,7 @@ export function indexListing({ name, path }, index, match, options) {
  * @param {F} field The field of a page that has the items.
  * @returns {AsyncGenerator<NonNullable<Page[F]>[number], void>}
  */
-export async function* readPages(cluster, { action, path, params, sizeParam, limit = Infinity, signal }, field) {
+export async function* readPages(cluster, { action, path, params, sizeParam, limit = Infinity, allowEmpty, signal }, field) {
   checkNumber("limit", limit, 0);
   /** @type {Map<number, api.Gap>} */
   const gaps = new Map();
@@ -69,7 +79,7 @@ export async function* readPages(cluster, { action, path, params, sizeParam, lim
   const codec = {
     toRequest: () => ({ method: "GET", path, params: pageParams }),
     async readResults(exchange, _, results) {
-      results.push(await readPage(exchange, field, !pageParams.continuation));
+      results.push(await readPage(exchange, field, !allowEmpty && !pageParams.continuation));
     },
   };
   for (let remaining = limit; remaining > 0; ) {
@@ -95,10 +105,10 @@ export async function* readPages(cluster, { action, path, params, sizeParam, lim
 /**
  * @param {Exchange} exchange
  * @param {Field} field
- * @param {boolean} isFirst
+ * @param {boolean} indexMustExist
  * @returns {Promise<Result>}
  */
-async function readPage(exchange, field, isFirst) {
+async function readPage(exchange, field, indexMustExist) {
   const head = await exchange.send();
   if (!isSuccess(head)) return head;
   /** @type {Page} */
@@ -106,7 +116,10 @@ async function readPage(exchange, field, isFirst) {
   if (!Array.isArray(page[field])) throw new Error(`the response has no list of ${field}`);
   // A node only warns of a misspelt index.
   const warned = { ...head, code: exchange.header("x-cartwheel-error-code"), error: head.warning };
-  if (isFirst && resolveCode(warned) === "unknown_index") return { ...warned, status: 400, code: "unknown_index" };
+  if (indexMustExist && resolveCode(warned) === "unknown_index") {
+    const error = `${head.warning} If the name is correct and the index may be empty, pass allowEmpty: true.`;
+    return { ...warned, status: 400, code: "unknown_index", error };
+  }
   const failedRead = page.objects?.find((object) => !isSuccess(object));
   return { ...head, ...failedRead, page };
 }

@@ -38,8 +38,9 @@ key and the value, and each sibling gets its own line. Values are escaped to fit
 columns is escaped only on a terminal, so use --json in a script if keys can contain line breaks.
 
 Declare an index with "cartwheel index add". A query without hits succeeds, unless NAME only resembles
-a declared index (exit code 3). A query also fails while the index is being built, or if too few
-replicas can be read. The hits printed before that are incomplete.
+a declared index (exit code 3). If such a NAME is an index of headers that may be empty, use
+--allow-empty. A query also fails while the index is being built, or if too few replicas can be
+read. The hits printed before that are incomplete.
 
 See docs/develop/indexes.md.`,
 		Example: `  cartwheel query users email_bin anna@example.com --values
@@ -62,8 +63,7 @@ See docs/develop/indexes.md.`,
 			})
 			if errors.Is(err, client.ErrUndeclaredIndex) {
 				defer remote.NoteIfBucketIsElsewhere(cmd.Context(), bucket)
-				return reportMissingIndex(cmd, remote, bucket, q.Index,
-					"the bucket "+bucket.String()+" has no index "+q.Index+`; declare the index with "cartwheel index add BUCKET NAME POINTER"`)
+				return reportMissingIndex(cmd, remote, bucket, q.Index, describeUnknownIndex(bucket, q.Index))
 			}
 			return err
 		},
@@ -75,12 +75,22 @@ See docs/develop/indexes.md.`,
 	f.BoolVar(&show.terms, "terms", false, "print the matching term before each key")
 	f.StringVar(&q.Regex, "regex", "", "include only terms that contain a match of this regular `expression`")
 	f.BoolVar(&q.Partial, "partial", false, "if too few owners of a partition are up, print the hits that can be read, name the gaps, and exit with code 7")
+	f.BoolVar(&q.AllowEmpty, "allow-empty", false, "succeed if an index of headers has no entries, even if its name resembles that of a declared index")
 	cmdutil.AddScopeFlag(f, &q.Scope)
 	f.IntVar(&q.Limit, "limit", 0, "print at most this many hits (default: all)")
 	f.DurationVar(&q.Timeout, "timeout", 0, "timeout for each page of up to 1,000 hits, such as 30s")
 	cmdutil.AddJSONFlag(cmd, &show.json)
 	cmdutil.AllowNegativeNumbers(cmd)
 	return cmd
+}
+
+// describeUnknownIndex returns the message for a query of an index that is not declared and has no entries.
+func describeUnknownIndex(bucket client.Bucket, name string) string {
+	message := "the bucket " + bucket.String() + " has no index " + name + `; declare the index with "cartwheel index add BUCKET NAME POINTER"`
+	if strings.HasSuffix(strings.ToLower(name), "_num") { // Headers cannot provide such an index.
+		return message
+	}
+	return message + ", or use --allow-empty if it is an index of headers that may be empty"
 }
 
 // hitOutput selects the format of the hits of a query, or of a key list with values.

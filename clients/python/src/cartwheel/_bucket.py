@@ -173,12 +173,21 @@ class Bucket:
         return self._iterate_entries(f"{self._path}/keys", {"keys": True, "prefix": prefix, "limit": PAGE_SIZE})
 
     def query(
-        self, index: str, term: str | float, end: str | float | None = None, *, partial: bool = False
+        self,
+        index: str,
+        term: str | float,
+        end: str | float | None = None,
+        *,
+        partial: bool = False,
+        allow_empty: bool = False,
     ) -> AsyncIterator[Entry]:
         """Iterate over the entries that have a term in an index, or a term from `term` up to and including `end`.
 
         With `partial`, the query continues although too many replicas are down. The iterator then raises
         PartialResultError after its last entry.
+
+        An index of headers that has no entries raises RequestError if its name resembles that of a declared index.
+        With `allow_empty`, such a query yields nothing instead.
         """
         path = f"{self._path}/index/{escape(index)}/{escape(str(term))}"
         if end is not None:
@@ -186,7 +195,7 @@ class Bucket:
         query: dict[str, Option] = {"max_results": PAGE_SIZE}
         if partial:
             query["partial"] = True
-        return self._iterate_entries(path, query)
+        return self._iterate_entries(path, query, allow_empty)
 
     def watch(self, since: str = "now", *, prefix: str = "", follow: bool = True, enable: bool = False) -> Feed:
         """Iterate over the change feed, which has an Entry for each changed key and a Cursor after each group.
@@ -217,8 +226,11 @@ class Bucket:
                     raise
         return ""
 
-    def _iterate_entries(self, path: str, query: Options) -> AsyncIterator[Entry]:
+    def _iterate_entries(self, path: str, query: Options, allow_empty: bool = False) -> AsyncIterator[Entry]:
+        def to_entry(hit: Document) -> Entry:
+            return Entry(unescape(hit["key"]), hit, self._merge)
+
         query = {**query, "values": True}
         if "resolve" in self._options:
             query["resolve"] = self._options["resolve"]
-        return Pages(self._transport, path, query, "objects", lambda hit: Entry(unescape(hit["key"]), hit, self._merge))
+        return Pages(self._transport, path, query, "objects", to_entry, allow_empty)

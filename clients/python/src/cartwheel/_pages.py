@@ -16,10 +16,16 @@ class Pages(AsyncIterator[T]):
     """The elements of the list `member` from all pages. `convert` receives keys and terms percent-encoded."""
 
     def __init__(
-        self, transport: Transport, path: str, query: Options, member: str, convert: Callable[[Any], T]
+        self,
+        transport: Transport,
+        path: str,
+        query: Options,
+        member: str,
+        convert: Callable[[Any], T],
+        allow_empty: bool = False,
     ) -> None:
         self._transport = transport
-        self._request = Request("GET", path, {**query, "encoding": "url"})
+        self._request = Request("GET", path, {**query, "encoding": "url"}, allows_empty_index=allow_empty)
         self._member = member
         self._convert = convert
         self._elements: deque[Any] = deque()

@@ -144,8 +144,10 @@ class Transport:
             if idle_timeout:
                 attempt.stop()  # A quiet feed is no reason for probes.
             if warning := response.headers.get("x-cartwheel-warning"):
-                if _reports_unknown_index(request, response, warning):
-                    raise RequestError(f"{response.url} could not run the query: {warning}", 400, "unknown_index")
+                if not request.allows_empty_index and _reports_unknown_index(request, response, warning):
+                    advice = "If the name is correct and the index may be empty, pass allow_empty=True."
+                    message = f"{response.url} could not run the query: {warning} {advice}"
+                    raise RequestError(message, 400, "unknown_index")
                 self.on_warning(warning)
         except BaseException as error:
             if response:

@@ -31,8 +31,9 @@ type tool struct {
 	put, query, count action
 	// A tool whose default differs from /v1 must name these options in its messages.
 	putOption, countOption    string
-	usesV1                    bool // the tool also fails for an index that has no entries and is not declared
-	offersOnlyDeclaredIndexes bool // the tool has no query in a bucket without declarations
+	emptyIndexOption          string // lets the query succeed; "" if the tool has no such option
+	usesV1                    bool   // the tool also fails for an index that has no entries and is not declared
+	offersOnlyDeclaredIndexes bool   // the tool has no query in a bucket without declarations
 }
 
 // newTools has the tools that need only a URL. The build tag browser adds the web console.
@@ -87,6 +88,13 @@ func TestToolsAgreeWithV1(t *testing.T) {
 			must(t, c.admin.AwaitIndex(t.Context(), client.BucketScope(users), "name_bin", nil))
 			if o := tool.query(t, users.Name, ""); !o.failed || !strings.Contains(o.message, "name_bin") {
 				t.Errorf("the query of a misspelt index must fail and suggest the declared index, but its outcome is %+v", o)
+			} else if !strings.Contains(o.message, tool.emptyIndexOption) {
+				t.Errorf("the error %q does not name the option %s", o.message, tool.emptyIndexOption)
+			}
+			if tool.emptyIndexOption != "" {
+				if o := tool.query(t, users.Name, tool.emptyIndexOption); o.failed {
+					t.Errorf("the query fails despite %s: %s", tool.emptyIndexOption, o.message)
+				}
 			}
 		})
 	}
@@ -129,7 +137,7 @@ func commandTool(url string) tool {
 	return tool{
 		name: "command",
 		put:  command("put %s k second"), putOption: "--replace",
-		query: command("query %s nmae_bin Ann"),
+		query: command("query %s nmae_bin Ann"), emptyIndexOption: "--allow-empty",
 		count: command("incr %s c 5"), countOption: "--type counters",
 	}
 }
@@ -138,12 +146,12 @@ func commandTool(url string) tool {
 func goTool(c *client.Client) tool {
 	result := func(_ any, err error) outcome { return outcome{err != nil, fmt.Sprint(err)} }
 	return tool{
-		name: "go",
+		name: "go", emptyIndexOption: "AllowEmpty",
 		put: func(t *testing.T, bucket, _ string) outcome {
 			return result(c.Put(t.Context(), client.Key{Bucket: bucket, Key: "k"}, textValue("second"), client.PutOptions{Replace: true}))
 		},
-		query: func(t *testing.T, bucket, _ string) outcome {
-			return result(c.QueryPage(t.Context(), client.Bucket{Name: bucket}, client.IndexQuery{Index: "nmae_bin", From: "Ann"}))
+		query: func(t *testing.T, bucket, option string) outcome {
+			return result(c.QueryPage(t.Context(), client.Bucket{Name: bucket}, client.IndexQuery{Index: "nmae_bin", From: "Ann", AllowEmpty: option != ""}))
 		},
 		count: func(t *testing.T, bucket, _ string) outcome {
 			return result(c.Increment(t.Context(), client.Key{Type: "counters", Bucket: bucket, Key: "c"}, 5, client.ApplyOptions{}))
@@ -153,21 +161,23 @@ func goTool(c *client.Client) tool {
 
 func pythonTool(url string) tool {
 	python := func(statement string) action {
-		return func(t *testing.T, bucket, _ string) outcome {
+		return func(t *testing.T, bucket, option string) outcome {
+			statement := strings.Replace(statement, "OPTION", option, 1)
 			return runProgram(t, "python3", "-c", fmt.Sprintf("import cartwheel\ndb = cartwheel.Client(%q, timeout=60)\n"+statement, url, bucket))
 		}
 	}
 	return tool{
 		name: "python", require: requirePython,
 		put:   python(`db.bucket(%q).put("k", "second")`),
-		query: python(`list(db.bucket(%q).query("nmae_bin", "Ann"))`),
+		query: python(`list(db.bucket(%q).query("nmae_bin", "Ann", OPTION))`), emptyIndexOption: "allow_empty=True",
 		count: python(`db.counter(%q, "c").increment(5)`),
 	}
 }
 
 func javaScriptTool(url string) tool {
 	node := func(statement string) action {
-		return func(t *testing.T, bucket, _ string) outcome {
+		return func(t *testing.T, bucket, option string) outcome {
+			statement := strings.Replace(statement, "OPTION", option, 1)
 			const prelude = "import { createClient } from %q; const db = createClient({ endpoints: [%q], timeout: 60000 });"
 			module := "file://" + filepath.Join(lab.Root, "clients/js/src/node.js")
 			return runProgram(t, "node", "--input-type=module", "-e", fmt.Sprintf(prelude+statement+"; db.close();", module, url, bucket))
@@ -176,7 +186,7 @@ func javaScriptTool(url string) tool {
 	return tool{
 		name: "javascript", require: requireNodeJS,
 		put:   node(`await db.bucket(%q).put("k", "second")`),
-		query: node(`for await (const hit of db.bucket(%q).query("nmae_bin", "Ann")) console.log(hit)`),
+		query: node(`for await (const hit of db.bucket(%q).query("nmae_bin", "Ann", { OPTION })) console.log(hit)`), emptyIndexOption: "allowEmpty: true",
 		count: node(`await db.counter(%q, "c").increment(5)`),
 	}
 }
