@@ -5,6 +5,7 @@ const MAX_AGE_DRIFT = 1000;
 const MAX_EXPIRY_SLACK = 60_000;
 const isEqual = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 const isSet = (value) => value !== undefined && value !== null;
+const isCleared = (value) => !isSet(value) || value === false;
 const propertyOf = (value, name) => (Object.hasOwn(Object(value), name) ? Object(value)[name] : undefined);
 function withoutRemoved(versions, refuse, isAssigned) {
   const [guarded, before, own, stored] = versions;
@@ -32,14 +33,45 @@ function mergeSession({ fields: before, loaded, assigned = [] }, after, stored, 
     else if (!isEqual(old, own) || (isAssigned && !isSet(guarded))) merged.set(name, withoutRemoved(versions, refuse, isAssigned));
     else if (isAssigned && !isEqual(own, current)) refuse(); // A logout may have set the field to false.
   }
-  const isChanged = !hasSameSettings(before.cookie, after.cookie);
-  const isExtension = hasSameSettings(stored.cookie, after.cookie) && (after.cookie.expires ?? "") > (stored.cookie.expires ?? "");
-  return { merged: { ...Object.fromEntries(merged), cookie: isChanged || isExtension ? after.cookie : stored.cookie }, refused };
+  const possibleLogins = login ? [] : Object.keys(after).filter((name) => name !== "flash");
+  const restored = possibleLogins.filter((name) => restoresValue(propertyOf(before, name), merged.get(name), propertyOf(stored, name)));
+  const cookie = mergeCookie(before.cookie, after.cookie, stored.cookie);
+  return { merged: { ...Object.fromEntries(merged), cookie }, refused, restored };
+}
+function restoresValue(before, merged, stored) {
+  if (isCleared(before) || isCleared(merged)) return false;
+  if (isCleared(stored)) return true;
+  if (builtInType(merged) !== "Object") return false;
+  return Object.entries(Object(merged)).some(([name, value]) => restoresValue(propertyOf(before, name), value, propertyOf(stored, name)));
+}
+function mergeKeepingRemovals(before, after, stored) {
+  const merged = new Map(Object.entries(stored));
+  for (const name of Object.keys({ ...before, ...after })) {
+    const old = propertyOf(before, name);
+    const own = propertyOf(after, name);
+    if (isEqual(old, own)) continue;
+    if (own === undefined) merged.delete(name);
+    else if (name === "flash") merged.set(name, own);
+    else merged.set(name, applyRemovals(old, own, merged.get(name)));
+  }
+  const cookie = mergeCookie(before.cookie, after.cookie, stored.cookie);
+  return { merged: { ...Object.fromEntries(merged), cookie }, refused: [], restored: [] };
+}
+function applyRemovals(before, own, stored) {
+  if (isSet(before) && !isSet(stored)) return stored;
+  if ([before, own, stored].some((value) => builtInType(value) !== "Object")) return own;
+  const entries = Object.entries(Object(own));
+  return Object.fromEntries(entries.map(([name, value]) => [name, applyRemovals(propertyOf(before, name), value, propertyOf(stored, name))]));
+}
+function mergeCookie(before, after, stored) {
+  const isChanged = !hasSameSettings(before, after);
+  const isExtension = hasSameSettings(stored, after) && (after.expires ?? "") > (stored.expires ?? "");
+  return isChanged || isExtension ? after : stored;
 }
 const addsValue = (before, own) =>
   builtInType(own) === "Object"
     ? Object.entries(Object(own)).some(([name, value]) => addsValue(propertyOf(before, name), value))
-    : isSet(own) && own !== false && !isEqual(before, own);
+    : !isCleared(own) && !isEqual(before, own);
 const hasNewValues = ({ fields, assigned }, after) =>
   Object.keys(after).some((name) => name !== "cookie" && addsValue(assigned?.includes(name) ? undefined : fields[name], after[name]));
 function isUpToDate(stored, remaining, merged, ttl) {
@@ -53,4 +85,4 @@ function hasSameSettings(a, b) {
   const [first, second] = [a, b].map((cookie) => ({ ...cookie, expires: Boolean(cookie.expires), originalMaxAge: undefined }));
   return isEqual(first, second) && Math.abs((a.originalMaxAge ?? 0) - (b.originalMaxAge ?? 0)) < MAX_AGE_DRIFT;
 }
-module.exports = { mergeSession, hasNewValues, isUpToDate };
+module.exports = { mergeSession, mergeKeepingRemovals, hasNewValues, isUpToDate };

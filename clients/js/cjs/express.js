@@ -5,7 +5,7 @@ const { nextTick } = require("node:process");
 const session = require("express-session");
 const { checkNumber, checkOptions } = require("./arguments.js");
 const { ConditionError, UnavailableError, UnknownOutcomeError } = require("./errors.js");
-const { hasNewValues, isUpToDate, mergeSession } = require("./express-rules.js");
+const { hasNewValues, isUpToDate, mergeKeepingRemovals, mergeSession } = require("./express-rules.js");
 const { backoff, sleep } = require("./timing.js");
 const ONE_DAY = 86_400_000;
 const MAX_TTL = 36_500 * ONE_DAY; // A node rejects longer lifetimes.
@@ -16,18 +16,23 @@ class CartwheelStore extends session.Store {
   #bucket;
   #ttl;
   #loginFields;
+  #removalWins;
+  #hasWarned = false;
   #snapshots = new WeakMap();
   #writes = new Map();
   constructor(client, options = {}) {
     super();
     if (typeof client?.bucket !== "function") throw new TypeError("The first argument must be a client from createClient.");
-    checkOptions(options, ["bucket", "ttl", "loginFields"]);
-    const { bucket = "express-sessions", ttl = ONE_DAY, loginFields } = options;
+    checkOptions(options, ["bucket", "ttl", "loginFields", "removalWins"]);
+    const { bucket = "express-sessions", ttl = ONE_DAY, loginFields, removalWins = false } = options;
     if (loginFields !== undefined && !Array.isArray(loginFields)) throw new TypeError("loginFields must be an array of names.");
+    if (typeof removalWins !== "boolean") throw new TypeError("removalWins must be true or false.");
+    if (removalWins && loginFields) throw new TypeError("Set either loginFields or removalWins, which protects every field.");
     checkNumber("ttl", ttl, 1, Number.MAX_SAFE_INTEGER);
     this.#bucket = client.bucket(bucket, { type: "consistent", consistency: "linearizable" });
     this.#ttl = ttl;
     this.#loginFields = loginFields;
+    this.#removalWins = removalWins;
   }
   get(id, callback) {
     report("load", this.#load(id), callback);
@@ -80,7 +85,8 @@ class CartwheelStore extends session.Store {
     return data;
   }
   async #save(id, data) {
-    const [fields, marks] = [toFields(data), markFields(data)];
+    const fields = toFields(data);
+    const marks = this.#removalWins ? {} : markFields(data);
     await this.#enqueue(id, async () => {
       const before = this.#snapshotOf(id, data) ?? { id, fields: await retry(() => this.#create(id, fields)) };
       this.#snapshots.set(data, before); // Even if the update fails, the session must not be created again.
@@ -112,11 +118,15 @@ class CartwheelStore extends session.Store {
   async #update(id, before, after) {
     const { key, value, version, expires } = await this.#bucket.fetch(keyOf(id));
     if (value === undefined) {
+      if (this.#removalWins) return [];
       if (hasNewValues(before, after) && this.#lifetimeOf(after) > 0) throw new LogoutError("The session has expired or was destroyed.");
       return [];
     }
     const stored = JSON.parse(value);
-    const { merged, refused } = mergeSession(before, after, stored, this.#loginFields);
+    const { merged, refused, restored } = this.#removalWins
+      ? mergeKeepingRemovals(before.fields, after, stored)
+      : mergeSession(before, after, stored, this.#loginFields);
+    if (restored.length > 0) this.#warnOfRestoredField(restored[0]);
     const ttl = this.#lifetimeOf(merged);
     if (ttl <= 0) {
       await this.#bucket.delete(key, { ifVersion: version });
@@ -124,6 +134,14 @@ class CartwheelStore extends session.Store {
       await this.#bucket.put(key, JSON.stringify(merged), { ifVersion: version, ttl });
     }
     return refused;
+  }
+  #warnOfRestoredField(name) {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    console.warn(
+      `A save is restoring the web session's field ${JSON.stringify(name)}, which another request has cleared. This could undo a logout. ` +
+        "List the login's fields in CartwheelStore's option loginFields, or set removalWins. This warning appears only once.",
+    );
   }
   async #enqueue(id, write) {
     const done = this.#awaitWrites(id).then(write);

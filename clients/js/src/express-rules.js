@@ -6,6 +6,12 @@ import { builtInType } from "./encoding.js";
 /** @typedef {{expires?: string | null, originalMaxAge?: number | null}} Cookie */
 /** @typedef {{cookie: Cookie, [field: string]: unknown}} Fields A session after a round trip through JSON. */
 /** @typedef {{fields: Fields, loaded?: object, assigned?: string[]}} Snapshot A session object at its last load or save. */
+/**
+ * @typedef {object} Merge
+ * @property {Fields} merged
+ * @property {string[]} refused The fields for which the save must report an error.
+ * @property {string[]} restored The fields that the save restores, although their removal may have been a logout.
+ */
 
 // express-session recomputes originalMaxAge from two readings of the clock, so a smaller difference is not a change.
 const MAX_AGE_DRIFT = 1000;
@@ -16,6 +22,9 @@ const isEqual = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 
 /** @type {(value: unknown) => boolean} */
 const isSet = (value) => value !== undefined && value !== null;
+
+/** @type {(value: unknown) => boolean} */
+const isCleared = (value) => !isSet(value) || value === false;
 
 /** @type {(value: unknown, name: string) => unknown} */
 const propertyOf = (value, name) => (Object.hasOwn(Object(value), name) ? Object(value)[name] : undefined);
@@ -44,7 +53,7 @@ function withoutRemoved(versions, refuse, isAssigned) {
  * @param {Fields} after
  * @param {Fields} stored
  * @param {readonly string[]} [loginFields]
- * @returns {{merged: Fields, refused: string[]}}
+ * @returns {Merge}
  */
 export function mergeSession({ fields: before, loaded, assigned = [] }, after, stored, loginFields) {
   const login = loginFields ?? (isSet(propertyOf(before.passport, "user")) ? ["passport"] : undefined);
@@ -64,9 +73,76 @@ export function mergeSession({ fields: before, loaded, assigned = [] }, after, s
     else if (!isEqual(old, own) || (isAssigned && !isSet(guarded))) merged.set(name, withoutRemoved(versions, refuse, isAssigned));
     else if (isAssigned && !isEqual(own, current)) refuse(); // A logout may have set the field to false.
   }
-  const isChanged = !hasSameSettings(before.cookie, after.cookie);
-  const isExtension = hasSameSettings(stored.cookie, after.cookie) && (after.cookie.expires ?? "") > (stored.cookie.expires ?? "");
-  return { merged: { ...Object.fromEntries(merged), cookie: isChanged || isExtension ? after.cookie : stored.cookie }, refused };
+
+  const possibleLogins = login ? [] : Object.keys(after).filter((name) => name !== "flash");
+  const restored = possibleLogins.filter((name) => restoresValue(propertyOf(before, name), merged.get(name), propertyOf(stored, name)));
+  const cookie = mergeCookie(before.cookie, after.cookie, stored.cookie);
+  return { merged: { ...Object.fromEntries(merged), cookie }, refused, restored };
+}
+
+/**
+ * Reports whether `merged` has a value, at any depth, that another request has removed or set to null or false.
+ * @param {unknown} before
+ * @param {unknown} merged
+ * @param {unknown} stored
+ * @returns {boolean}
+ */
+function restoresValue(before, merged, stored) {
+  if (isCleared(before) || isCleared(merged)) return false;
+  if (isCleared(stored)) return true;
+  if (builtInType(merged) !== "Object") return false;
+
+  return Object.entries(Object(merged)).some(([name, value]) => restoresValue(propertyOf(before, name), value, propertyOf(stored, name)));
+}
+
+/**
+ * Applies the changes between `before` and `after` to `stored`, by the rule of the option removalWins.
+ * @param {Fields} before
+ * @param {Fields} after
+ * @param {Fields} stored
+ * @returns {Merge}
+ */
+export function mergeKeepingRemovals(before, after, stored) {
+  const merged = new Map(Object.entries(stored));
+  for (const name of Object.keys({ ...before, ...after })) {
+    const old = propertyOf(before, name);
+    const own = propertyOf(after, name);
+    if (isEqual(old, own)) continue;
+
+    if (own === undefined) merged.delete(name);
+    else if (name === "flash") merged.set(name, own);
+    else merged.set(name, applyRemovals(old, own, merged.get(name)));
+  }
+
+  const cookie = mergeCookie(before.cookie, after.cookie, stored.cookie);
+  return { merged: { ...Object.fromEntries(merged), cookie }, refused: [], restored: [] };
+}
+
+/**
+ * Returns `own` with every removal that another request has made, at any depth. Unlike in withoutRemoved, not even null
+ * replaces a removed property.
+ * @param {unknown} before
+ * @param {unknown} own
+ * @param {unknown} stored
+ * @returns {unknown}
+ */
+function applyRemovals(before, own, stored) {
+  if (isSet(before) && !isSet(stored)) return stored;
+  if ([before, own, stored].some((value) => builtInType(value) !== "Object")) return own;
+
+  const entries = Object.entries(Object(own));
+  return Object.fromEntries(entries.map(([name, value]) => [name, applyRemovals(propertyOf(before, name), value, propertyOf(stored, name))]));
+}
+
+/**
+ * @param {Cookie} before
+ * @param {Cookie} after
+ * @param {Cookie} stored
+ */
+function mergeCookie(before, after, stored) {
+  const isChanged = !hasSameSettings(before, after);
+  const isExtension = hasSameSettings(stored, after) && (after.expires ?? "") > (stored.expires ?? "");
+  return isChanged || isExtension ? after : stored;
 }
 
 /**
@@ -76,7 +152,7 @@ export function mergeSession({ fields: before, loaded, assigned = [] }, after, s
 const addsValue = (before, own) =>
   builtInType(own) === "Object"
     ? Object.entries(Object(own)).some(([name, value]) => addsValue(propertyOf(before, name), value))
-    : isSet(own) && own !== false && !isEqual(before, own);
+    : !isCleared(own) && !isEqual(before, own);
 
 /** @type {(snapshot: Snapshot, after: Fields) => boolean} */
 export const hasNewValues = ({ fields, assigned }, after) =>

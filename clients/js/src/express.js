@@ -6,7 +6,7 @@ import { nextTick } from "node:process";
 import session from "express-session";
 import { checkNumber, checkOptions } from "./arguments.js";
 import { ConditionError, UnavailableError, UnknownOutcomeError } from "./errors.js";
-import { hasNewValues, isUpToDate, mergeSession } from "./express-rules.js";
+import { hasNewValues, isUpToDate, mergeKeepingRemovals, mergeSession } from "./express-rules.js";
 import { backoff, sleep } from "./timing.js";
 
 /** @import * as api from "./api.js" */
@@ -26,6 +26,8 @@ export class CartwheelStore extends session.Store {
   #bucket;
   #ttl;
   #loginFields;
+  #removalWins;
+  #hasWarned = false;
   /** @type {WeakMap<object, Snapshot & {id: string, marks?: Record<string, unknown>}>} */
   #snapshots = new WeakMap();
   /** @type {Map<string, Promise<unknown>>} The last write of each session that has writes in flight. */
@@ -38,13 +40,16 @@ export class CartwheelStore extends session.Store {
   constructor(client, options = {}) {
     super();
     if (typeof client?.bucket !== "function") throw new TypeError("The first argument must be a client from createClient.");
-    checkOptions(options, ["bucket", "ttl", "loginFields"]);
-    const { bucket = "express-sessions", ttl = ONE_DAY, loginFields } = options;
+    checkOptions(options, ["bucket", "ttl", "loginFields", "removalWins"]);
+    const { bucket = "express-sessions", ttl = ONE_DAY, loginFields, removalWins = false } = options;
     if (loginFields !== undefined && !Array.isArray(loginFields)) throw new TypeError("loginFields must be an array of names.");
+    if (typeof removalWins !== "boolean") throw new TypeError("removalWins must be true or false.");
+    if (removalWins && loginFields) throw new TypeError("Set either loginFields or removalWins, which protects every field.");
     checkNumber("ttl", ttl, 1, Number.MAX_SAFE_INTEGER);
     this.#bucket = client.bucket(bucket, { type: "consistent", consistency: "linearizable" });
     this.#ttl = ttl;
     this.#loginFields = loginFields;
+    this.#removalWins = removalWins;
   }
 
   /** @type {declared.CartwheelStore["get"]} */
@@ -129,7 +134,8 @@ export class CartwheelStore extends session.Store {
    * @param {object} data
    */
   async #save(id, data) {
-    const [fields, marks] = [toFields(data), markFields(data)];
+    const fields = toFields(data);
+    const marks = this.#removalWins ? {} : markFields(data);
     await this.#enqueue(id, async () => {
       const before = this.#snapshotOf(id, data) ?? { id, fields: await retry(() => this.#create(id, fields)) };
       this.#snapshots.set(data, before); // Even if the update fails, the session must not be created again.
@@ -182,11 +188,17 @@ export class CartwheelStore extends session.Store {
   async #update(id, before, after) {
     const { key, value, version, expires } = await this.#bucket.fetch(keyOf(id));
     if (value === undefined) {
+      if (this.#removalWins) return [];
       if (hasNewValues(before, after) && this.#lifetimeOf(after) > 0) throw new LogoutError("The session has expired or was destroyed.");
       return [];
     }
     const stored = JSON.parse(value);
-    const { merged, refused } = mergeSession(before, after, stored, this.#loginFields);
+    const { merged, refused, restored } = this.#removalWins
+      ? mergeKeepingRemovals(before.fields, after, stored)
+      : mergeSession(before, after, stored, this.#loginFields);
+    // The warning precedes the write, because a write with an unknown outcome can also restore the field.
+    if (restored.length > 0) this.#warnOfRestoredField(restored[0]);
+
     const ttl = this.#lifetimeOf(merged);
     if (ttl <= 0) {
       await this.#bucket.delete(key, { ifVersion: version });
@@ -194,6 +206,17 @@ export class CartwheelStore extends session.Store {
       await this.#bucket.put(key, JSON.stringify(merged), { ifVersion: version, ttl });
     }
     return refused;
+  }
+
+  /** @param {string} name */
+  #warnOfRestoredField(name) {
+    if (this.#hasWarned) return;
+
+    this.#hasWarned = true;
+    console.warn(
+      `A save is restoring the web session's field ${JSON.stringify(name)}, which another request has cleared. This could undo a logout. ` +
+        "List the login's fields in CartwheelStore's option loginFields, or set removalWins. This warning appears only once.",
+    );
   }
 
   /**

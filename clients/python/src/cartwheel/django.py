@@ -13,6 +13,7 @@ import hashlib
 import itertools
 import logging
 import random
+import threading
 import time
 from collections.abc import Callable, Iterable
 from typing import Any
@@ -27,6 +28,7 @@ from . import Client, ConditionError, Entry, UnknownOutcomeError
 __all__ = ["SessionStore"]
 
 _Fields = dict[str, Any]
+_Comparison = Callable[[str, Any, Any], bool]
 
 _MAX_ATTEMPTS = 100
 _MAX_UNKNOWN_OUTCOMES = 3
@@ -34,9 +36,11 @@ _MAX_EXPIRY_SLACK = 60  # seconds
 _MARKER_TTL = 60  # seconds
 _MAX_TTL = 36500 * 86400  # A node rejects longer lifetimes.
 _LOGIN_SETTING = "CARTWHEEL_SESSION_LOGIN_FIELDS"
+_REMOVAL_SETTING = "CARTWHEEL_SESSION_REMOVAL_WINS"
 _AUTH_FIELDS = ("_auth_user_id", "_auth_user_backend", "_auth_user_hash")
 
 _default_client = functools.cache(Client)
+_first_warning = threading.Lock()  # The thread that warns of a restored field acquires this lock and never releases it.
 
 
 def _key_of(session_key: str) -> str:
@@ -60,7 +64,7 @@ class _WatchedFields(_Fields):
             self[name] = value
 
 
-def _without_removed(guarded: Any, before: Any, own: Any, stored: Any, refused: list[str]) -> Any:
+def _without_removed(guarded: Any, before: Any, own: Any, stored: Any, refused: list[str], is_same: _Comparison) -> Any:
     """Return `own` without the guarded entries, at any depth, that another request has removed or set to None.
 
     The names of those entries that `own` has changed are appended to `refused`.
@@ -71,13 +75,60 @@ def _without_removed(guarded: Any, before: Any, own: Any, stored: Any, refused: 
     for name, value in own.items():
         versions = guarded.get(name), before.get(name), value
         if stored.get(name) is not None or any(version is None for version in versions):
-            kept[name] = _without_removed(*versions, stored.get(name), refused)
+            kept[name] = _without_removed(*versions, stored.get(name), refused, is_same)
             continue
-        if value != before[name]:
+        if not is_same(name, value, before[name]):
             refused.append(name)
         if name in stored:
             kept[name] = None
     return kept
+
+
+def _apply_removals(before: Any, own: Any, stored: Any) -> Any:
+    """Return `own` with every removal that another request has made, at any depth.
+
+    Unlike in `_without_removed`, not even None replaces a removed entry.
+    """
+    if not all(isinstance(value, dict) for value in (before, own, stored)):
+        return own
+
+    kept = {}
+    for name, value in own.items():
+        was_removed = before.get(name) is not None and stored.get(name) is None
+        if not was_removed:
+            kept[name] = _apply_removals(before.get(name), value, stored.get(name))
+        elif name in stored:
+            kept[name] = None
+    return kept
+
+
+def _is_cleared(value: Any) -> bool:
+    return value is None or value is False
+
+
+def _restores_value(before: Any, own: Any, stored: Any) -> bool:
+    """Report whether `own` has a value, at any depth, that another request has removed or set to None or False."""
+    if _is_cleared(before) or _is_cleared(own):
+        return False
+    if _is_cleared(stored):
+        return True
+    if not all(isinstance(value, dict) for value in (before, own, stored)):
+        return False
+
+    return any(_restores_value(before.get(name), value, stored.get(name)) for name, value in own.items())
+
+
+def _warn_of_restored_field(before: _Fields, changes: _Fields, stored: _Fields) -> None:
+    for name, value in changes.items():
+        is_restored = name != "_messages" and _restores_value(before.get(name), value, stored.get(name))
+        if is_restored and _first_warning.acquire(blocking=False):
+            logging.getLogger(__name__).warning(
+                "A save is restoring the session field %r, which another request has cleared. This could undo a "
+                "logout. List the login's fields in %s, or set %s. This warning appears only once.",
+                name,
+                _LOGIN_SETTING,
+                _REMOVAL_SETTING,
+            )
 
 
 def _needs_new_expiry(entry: Entry, ttl: float, now: float) -> bool:
@@ -112,12 +163,22 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
             raise ImproperlyConfigured(f"CARTWHEEL_CLIENT must be a cartwheel.Client, not {type(client)}")
         if isinstance(getattr(settings, _LOGIN_SETTING, None), str):
             raise ImproperlyConfigured(f"{_LOGIN_SETTING} must be a list of names")
+
+        self._removal_wins = getattr(settings, _REMOVAL_SETTING, False)
+        if not isinstance(self._removal_wins, bool):
+            raise ImproperlyConfigured(f"{_REMOVAL_SETTING} must be True or False")
+        if self._removal_wins and getattr(settings, _LOGIN_SETTING, None) is not None:
+            raise ImproperlyConfigured(f"Set either {_LOGIN_SETTING} or {_REMOVAL_SETTING}, which protects every field")
+
         name = getattr(settings, "CARTWHEEL_SESSION_BUCKET", "django-sessions")
         self._bucket = client.bucket(name, type="consistent", consistency="linearizable")
         # The fields when they were loaded or saved. With None, the next save replaces all stored fields.
         self._snapshot: _Fields | None = None
         self._loaded: _Fields = {}
         self._remains: _Fields | None = None  # The last stored fields, if this object has ended its session.
+
+    def encode(self, session_dict: _Fields) -> Any:
+        return super().encode(dict(session_dict))  # Some serializers reject the subclass of dict that `load` returns.
 
     def exists(self, session_key: str | None) -> bool:
         return session_key is not None and isinstance(self._bucket.get(_key_of(session_key)), str)
@@ -241,33 +302,59 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         before, serialize = self._snapshot, self.serializer().dumps
         if before is None:
             return after
-        assigned = getattr(self._session_cache, "assigned", ())
         changes = {
             name: value
             for name, value in after.items()
             if name not in before or serialize({name: value}) != serialize({name: before[name]})
         }
+
+        if self._removal_wins:
+            kept = _apply_removals(before | {"_messages": None}, changes, stored)
+        else:
+            kept = self._guard_logout(before, after, changes, stored)
+
+        # django.contrib.messages removes its field after showing the messages, which must not discard a newer message.
+        has_new_message = stored.get("_messages") != before.get("_messages")
+        removed = before.keys() - after.keys() - ({"_messages"} if has_new_message else set())
+        return {**{name: value for name, value in stored.items() if name not in removed}, **kept}
+
+    def _guard_logout(self, before: _Fields, after: _Fields, changes: _Fields, stored: _Fields) -> _Fields:
+        """Return the changed and assigned fields that may be stored, or raise UpdateError."""
+        assigned = getattr(self._session_cache, "assigned", ())
         login_fields = getattr(settings, _LOGIN_SETTING, _AUTH_FIELDS if _AUTH_FIELDS[0] in before else None)
         guarded = {}
         if login_fields is None:
             guarded = before | {name: self._loaded.get(name) for name in assigned}
-        elif any(before.get(name) not in (None, stored.get(name)) for name in login_fields):
+        elif any(
+            before.get(name) is not None and not self._is_same(name, before[name], stored.get(name))
+            for name in login_fields
+        ):
             guarded = before
         guarded = guarded | {"_messages": None}
         # Repeating the old value of a guarded field would undo a logout that has set the field to False.
-        changes |= {name: after[name] for name in after if name in assigned and guarded.get(name) is None}
+        changes = changes | {name: after[name] for name in after if name in assigned and guarded.get(name) is None}
         refused: list[str] = []
-        kept = _without_removed(guarded, before, changes, stored, refused)
-        if refused or any(name in assigned and kept.get(name, stored.get(name)) != after[name] for name in after):
+        kept: _Fields = _without_removed(guarded, before, changes, stored, refused, self._is_same)
+        merged = stored | kept
+        lost = [name for name in after if name in assigned and not self._is_same(name, merged.get(name), after[name])]
+        if refused or lost:
             problem = "A session field was not saved, because another request has changed it, which may be a logout."
             if login_fields is not None or before is not self._loaded:
                 raise UpdateError(problem)
             # Programs for 0.8.0 rely on the success of a request's first save.
             logging.getLogger(__name__).warning("%s List the login's fields in %s.", problem, _LOGIN_SETTING)
-        # django.contrib.messages removes its field after showing the messages, which must not discard a newer message.
-        has_new_message = stored.get("_messages") != before.get("_messages")
-        removed = before.keys() - after.keys() - ({"_messages"} if has_new_message else set())
-        return {**{name: value for name, value in stored.items() if name not in removed}, **kept}
+
+        if login_fields is None:
+            _warn_of_restored_field(before, kept, stored)
+        return kept
+
+    def _is_same(self, name: str, first: Any, second: Any) -> bool:
+        """Compare two values of a field. NaN and objects without `__eq__` equal their copies only when serialized."""
+        if first is None or second is None:
+            return first is second
+
+        serialize = self.serializer().dumps
+        return bool(serialize({name: first}) == serialize({name: second}) or first == second)
 
     def _lifetime_of(self, fields: _Fields) -> float:
         return min(float(self.get_expiry_age(expiry=fields.get("_session_expiry"))), _MAX_TTL)
@@ -275,4 +362,4 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
     def _copy(self, fields: _Fields) -> _Fields:
         """Return the fields as a later request would load them."""
         serializer = self.serializer()
-        return dict(serializer.loads(serializer.dumps(fields)))
+        return dict(serializer.loads(serializer.dumps(dict(fields))))

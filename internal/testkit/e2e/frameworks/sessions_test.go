@@ -102,6 +102,26 @@ func TestSessionStoresMatchTheFrameworksOwn(t *testing.T) {
 	}
 }
 
+// TestRemovedFieldsExampleOfTheManual compares the manual's table with the table that each store produces.
+func TestRemovedFieldsExampleOfTheManual(t *testing.T) {
+	const header = "| `user` is a login field | `removalWins` | No login field is known |\n|---|---|---|---|---|\n"
+	_, rest, found := strings.Cut(lab.ReadFile(t, "docs/develop/web-sessions.md"), header)
+	if !found {
+		t.Fatalf("the manual has no table with the columns %q", header)
+	}
+	want, _, _ := strings.Cut(rest, "\n\n")
+
+	for language, program := range map[string]string{"js": "node express_removals.mjs", "python": "python django_removals.py"} {
+		t.Run(language, func(t *testing.T) {
+			dir := installedProject(t, language)
+			got := run(t, dir, program+` "$1"`, "http://"+startNodes(t, 1)[0].HTTP)
+			if strings.TrimSpace(got) != want {
+				t.Errorf("the store's results are\n%s\nbut the manual has\n%s", got, want)
+			}
+		})
+	}
+}
+
 func TestOversizedSessionFailsTheRequest(t *testing.T) {
 	oneNode := func(t *testing.T) []*e2e.Node { return startNodes(t, 1) }
 	forEachFramework(t, oneNode, func(t *testing.T, s *site) {

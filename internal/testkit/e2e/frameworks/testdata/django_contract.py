@@ -1,7 +1,9 @@
 """Tests of the session engine's methods. The argument is the URL of a node."""
 
+import marshal
 import pickle
 import sys
+import threading
 import unittest
 from collections.abc import Callable
 from typing import Any
@@ -15,6 +17,23 @@ from django.contrib.sessions.backends.base import CreateError, UpdateError
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import call_command
 from django.test import override_settings
+
+
+class MarshalSerializer:
+    dumps = staticmethod(marshal.dumps)
+    loads = staticmethod(marshal.loads)
+
+
+class PickleSerializer:
+    dumps = staticmethod(pickle.dumps)
+    loads = staticmethod(pickle.loads)
+
+
+class Account:
+    """A value that does not equal its copy."""
+
+    def __repr__(self) -> str:
+        return "Account()"
 
 
 class EngineTest(unittest.IsolatedAsyncioTestCase):
@@ -192,6 +211,78 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
         self.session.save()
         self.assertEqual(self.stored(), {"count": 1, "notice": "a"})
 
+    @override_settings(CARTWHEEL_SESSION_REMOVAL_WINS=True)
+    def test_removal_wins(self) -> None:
+        login = {"_auth_user_id": "1"}
+        self.replace({**login, "admin": 1, "token": 1, "cart": {"tea": 1, "rum": 1}, "_messages": "old", "old": 1})
+        late = SessionStore(self.key)
+        del late["old"]
+        self.replace({**login, "cart": {"rum": 1}, "old": 1})
+
+        for count, save in enumerate((late.save, late.save, late.cycle_key), start=2):
+            late.update({"admin": count, "token": None, "cart": {"tea": count, "rum": count}, "_messages": "new"})
+            with self.assertNoLogs("cartwheel.django"):
+                save()
+            stored = SessionStore(late.session_key).load()
+            self.assertEqual(stored, {**login, "cart": {"rum": count}, "_messages": "new"})
+
+        SessionStore(late.session_key).flush()
+        self.assertRaises(UpdateError, late.save)
+
+    def test_restored_field_warns_once(self) -> None:
+        for own, remaining, count in (
+            ({"auth": {"user": 1}}, {"auth": {}}, 1),
+            ({"is_logged_in": True}, {"is_logged_in": False}, 1),
+            ({"count": 1}, {"count": 0}, 0),
+            ({"_messages": "a"}, {}, 0),
+            ({"_auth_user_id": "1", "notice": 1}, {"_auth_user_id": "1"}, 0),
+        ):
+            with (
+                self.subTest(own=own),
+                mock.patch("cartwheel.django._first_warning", threading.Lock()),
+                mock.patch("logging.Logger.warning") as warning,
+            ):
+                for _ in range(2):
+                    self.replace({})
+                    socket = SessionStore(self.key)
+                    socket.update(own)
+                    socket.save()
+
+                    self.replace(remaining)
+                    socket.update(own)
+                    socket.save()
+                    self.assertEqual(self.stored(), own)
+                    self.assertEqual(warning.call_count, count)
+
+    @override_settings(CARTWHEEL_SESSION_LOGIN_FIELDS=["user"])
+    def test_values_that_differ_from_their_copies(self) -> None:
+        for serializer, value in (
+            (settings.SESSION_SERIALIZER, float("nan")),
+            ("__main__.MarshalSerializer", {"scores": [float("nan")]}),
+            ("__main__.PickleSerializer", Account()),
+        ):
+            with self.subTest(serializer=serializer), override_settings(SESSION_SERIALIZER=serializer):
+                first = SessionStore()
+                first.update({"user": value, "cart": 1, "state": {"old": value, "seen": 1}})
+                first.save()
+
+                # The login is unchanged, so the cart can return.
+                late = SessionStore(first.session_key)
+                late.update({"cart": 2, "score": value})
+                del first["cart"]
+                first.save()
+                late.save()
+
+                # After a logout, an unchanged value that was removed is no reason to refuse the save.
+                del first["user"]
+                del first["state"]["old"]
+                first.save()
+                late["state"]["seen"] = 2
+                late.save()
+
+                stored = late.decode(late.encode(SessionStore(late.session_key).load()))
+                self.assertEqual(repr(stored), repr({"state": {"seen": 2}, "cart": 2, "score": value}))
+
     def replace(self, fields: dict[str, Any]) -> None:
         self.other.clear()
         self.other.update(fields)
@@ -288,6 +379,10 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
             self.assertRaises(ImproperlyConfigured, SessionStore)
         with override_settings(CARTWHEEL_SESSION_LOGIN_FIELDS="user"):
             self.assertRaises(ImproperlyConfigured, SessionStore)
+        with override_settings(CARTWHEEL_SESSION_REMOVAL_WINS="False"):
+            self.assertRaisesRegex(ImproperlyConfigured, "True or False", SessionStore)
+        with override_settings(CARTWHEEL_SESSION_REMOVAL_WINS=True, CARTWHEEL_SESSION_LOGIN_FIELDS=["user"]):
+            self.assertRaisesRegex(ImproperlyConfigured, "either", SessionStore)
 
 
 settings.configure(

@@ -202,8 +202,60 @@ test("a session that is up to date is not written", async () => {
   expect(put).not.toHaveBeenCalled();
 });
 
+/** @param {import("cartwheel-client/express").StoreOptions} options */
+function openStore(options) {
+  const other = new CartwheelStore(db, { bucket: "logins", ...options });
+  return { load: promisify(other.load).bind(other), set: promisify(other.set).bind(other) };
+}
+
+test("removalWins keeps every removal, and stores the other changes", async () => {
+  const other = openStore({ removalWins: true });
+  const passport = { user: 1 };
+  await set("wins", { cookie, passport, admin: 1, token: 1, cart: { tea: 1, rum: 1 }, flash: { info: ["old"] }, old: 1 });
+  const late = await other.load("wins");
+  await set("wins", { cookie, passport, cart: { rum: 1 }, flash: {}, old: 1 });
+
+  delete late.old;
+  for (const count of [2, 3]) {
+    await other.set("wins", Object.assign(late, { admin: count, token: null, cart: { tea: count, rum: count }, flash: { info: ["new"] } }));
+    expect(await get("wins")).toEqual({ cookie: expect.any(Object), passport, cart: { rum: count }, flash: { info: ["new"] } });
+  }
+  expect(Object.getOwnPropertyDescriptor(late, "admin")).toHaveProperty("value", 3);
+
+  await destroy("wins");
+  await other.set("wins", Object.assign(late, { admin: 4 }));
+  expect(await get("wins")).toBeNull();
+});
+
+test.each([
+  ["a nested login", { auth: { user: 1 } }, { auth: {} }, 1],
+  ["a flag", { isLoggedIn: true }, { isLoggedIn: false }, 1],
+  ["a changed field", { count: 1 }, { count: 0 }, 0],
+  ["a message", { flash: { info: ["a"] } }, {}, 0],
+  ["a notice with passport", { passport: { user: 1 }, notice: 1 }, { passport: { user: 1 } }, 0],
+])("the number of warnings for repeating %s", async (name, own, remaining, count) => {
+  const id = `warning for ${name}`;
+  const other = openStore({});
+  const socket = { cookie, ...own };
+  await other.set(id, socket);
+
+  const warn = jest.spyOn(console, "warn").mockImplementation(() => {});
+  try {
+    for (let round = 0; round < 2; round++) {
+      await set(id, { cookie, ...remaining });
+      await other.set(id, Object.assign(socket, own));
+      expect(await get(id)).toEqual({ cookie, ...own });
+      expect(warn).toHaveBeenCalledTimes(count);
+    }
+  } finally {
+    warn.mockRestore();
+  }
+});
+
 test("wrong arguments are rejected", () => {
   expect(() => new CartwheelStore({ client: db })).toThrow("must be a client");
   expect(() => new CartwheelStore(db, { prefix: "a" })).toThrow("no option");
   expect(() => new CartwheelStore(db, { loginFields: "user" })).toThrow("must be an array");
+  expect(() => new CartwheelStore(db, { removalWins: "false" })).toThrow("true or false");
+  expect(() => new CartwheelStore(db, { removalWins: true, loginFields: ["user"] })).toThrow("either");
 });
