@@ -40,7 +40,8 @@ func (e *SiblingsError) Error() string {
 
 // Update performs a read-modify-write cycle on a key. It reads the key, merges any siblings with
 // opts.Merge, and calls change with the value. If the key has no value, exists is false. Update
-// then writes the result with the context of the read, and returns the object after the write.
+// then writes the result with the context of the read, and returns the object after the write. That
+// object shows identical siblings as one value, so call Update again instead of merging it yourself.
 //
 // If change or opts.Merge returns an error, Update writes nothing and returns that error unwrapped.
 // To skip the write, return an error of your own.

@@ -215,7 +215,8 @@ export class CartwheelStore extends session.Store {
     this.#hasWarned = true;
     console.warn(
       `A save is restoring the web session's field ${JSON.stringify(name)}, which another request has cleared. This could undo a logout. ` +
-        "List the login's fields in CartwheelStore's option loginFields, or set removalWins. This warning appears only once.",
+        "List the login's fields in CartwheelStore's option loginFields, or set removalWins. " +
+        "Both need a logout that removes the field instead of setting it to false. This warning appears only once.",
     );
   }
 

@@ -124,7 +124,8 @@ def _warn_of_restored_field(before: _Fields, changes: _Fields, stored: _Fields) 
         if is_restored and _first_warning.acquire(blocking=False):
             logging.getLogger(__name__).warning(
                 "A save is restoring the session field %r, which another request has cleared. This could undo a "
-                "logout. List the login's fields in %s, or set %s. This warning appears only once.",
+                "logout. List the login's fields in %s, or set %s. Both need a logout that removes the field "
+                "instead of setting it to False. This warning appears only once.",
                 name,
                 _LOGIN_SETTING,
                 _REMOVAL_SETTING,
@@ -298,14 +299,14 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
             self._bucket.put(key, self.encode(merged), if_version=entry.version, ttl=ttl)
 
     def _merge(self, after: _Fields, stored: _Fields) -> _Fields:
-        """Apply this object's changes to `stored`. Values are compared in serialized form, where 1 is not True."""
-        before, serialize = self._snapshot, self.serializer().dumps
+        """Apply this object's changes to `stored`."""
+        before = self._snapshot
         if before is None:
             return after
         changes = {
             name: value
             for name, value in after.items()
-            if name not in before or serialize({name: value}) != serialize({name: before[name]})
+            if name not in before or self._has_changed(name, before[name], value)
         }
 
         if self._removal_wins:
@@ -347,6 +348,16 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         if login_fields is None:
             _warn_of_restored_field(before, kept, stored)
         return kept
+
+    def _has_changed(self, name: str, old: Any, new: Any) -> bool:
+        """Compare two values of a field in serialized form, where 1 is not True."""
+        serialize = self.serializer().dumps
+        if serialize({name: old}) == serialize({name: new}):
+            return False
+
+        # The output of marshal also depends on reference counts, which a mere read can change.
+        is_built_in = type(new) in (list, dict, tuple, set, str, int, float, bytes)
+        return not (is_built_in and repr(old) == repr(new) and old == new)
 
     def _is_same(self, name: str, first: Any, second: Any) -> bool:
         """Compare two values of a field. NaN and objects without `__eq__` equal their copies only when serialized."""

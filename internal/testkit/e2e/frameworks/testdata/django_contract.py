@@ -229,6 +229,20 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
         SessionStore(late.session_key).flush()
         self.assertRaises(UpdateError, late.save)
 
+    @override_settings(SESSION_SERIALIZER="__main__.MarshalSerializer", CARTWHEEL_SESSION_LOGIN_FIELDS=["user"])
+    def test_reading_a_field_does_not_restore_it(self) -> None:
+        first = SessionStore()
+        first.update({"user": 1, "cart": [["tea"]]})
+        first.save()
+
+        late = SessionStore(first.session_key)
+        late["favourite"] = late["cart"][0]
+        del first["cart"]
+        first.save()
+        late.save()
+
+        self.assertEqual(SessionStore(first.session_key).load(), {"user": 1, "favourite": ["tea"]})
+
     def test_restored_field_warns_once(self) -> None:
         for own, remaining, count in (
             ({"auth": {"user": 1}}, {"auth": {}}, 1),
