@@ -78,23 +78,6 @@ func (l *Lab) WithBinary(binary string) *Lab {
 	return &Lab{Root: l.Root, Binary: binary, HTTP: l.HTTP, dir: l.dir, ports: l.ports}
 }
 
-// BuildCommit builds an earlier commit from the git history, without the Badger patches that GOFLAGS may select. It returns
-// a lab for that binary, as [Lab.WithBinary] does.
-func (l *Lab) BuildCommit(commit string) (*Lab, error) {
-	old := l.WithBinary(l.Binary + "-" + commit)
-	old.Root = filepath.Join(l.dir, commit)
-	archive := old.Root + ".tar"
-	for _, args := range [][]string{
-		{"git", "-C", l.Root, "archive", "--prefix", commit + "/", "-o", archive, commit},
-		{"tar", "-xf", archive, "-C", l.dir},
-	} {
-		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("%v: %w\n%s", args, err, out)
-		}
-	}
-	return old, old.buildBinary("-overlay=", "-modfile=", "-mod=readonly")
-}
-
 // BuildFlags equals RELEASE_FLAGS in the Makefile. A test that builds with these flags reuses the compiled packages.
 const BuildFlags = "-trimpath -tags=nethttpomithttp2 -gcflags=all=-dwarf=false"
 

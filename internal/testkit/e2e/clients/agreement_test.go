@@ -167,7 +167,7 @@ func pythonTool(url string) tool {
 		}
 	}
 	return tool{
-		name: "python", require: requirePython,
+		name: "python", require: e2e.RequirePython,
 		put:   python(`db.bucket(%q).put("k", "second")`),
 		query: python(`list(db.bucket(%q).query("nmae_bin", "Ann", OPTION))`), emptyIndexOption: "allow_empty=True",
 		count: python(`db.counter(%q, "c").increment(5)`),
@@ -184,7 +184,7 @@ func javaScriptTool(url string) tool {
 		}
 	}
 	return tool{
-		name: "javascript", require: requireNodeJS,
+		name: "javascript", require: e2e.RequireNodeJS,
 		put:   node(`await db.bucket(%q).put("k", "second")`),
 		query: node(`for await (const hit of db.bucket(%q).query("nmae_bin", "Ann", { OPTION })) console.log(hit)`), emptyIndexOption: "allowEmpty: true",
 		count: node(`await db.counter(%q, "c").increment(5)`),

@@ -25,36 +25,8 @@ type cluster struct {
 // startCluster starts a cluster, and creates the built-in bucket types.
 func startCluster(t *testing.T) *cluster {
 	t.Helper()
-	c := &cluster{Dev: lab.StartDev(t, "--chaos", "--partitions", "16", "--durability", "os")}
-	c.AwaitReady(t)
-	for i := range 3 {
-		c.urls = append(c.urls, "http://"+c.HTTPAddr(i))
-	}
-	c.admin = newGoClient(t, c.urls)
-	for name, props := range map[string]map[string]any{
-		"counters": {"datatype": "counter"}, "sets": {"datatype": "set"}, "maps": {"datatype": "map"}, "consistent": {"consistent": true},
-	} {
-		e2e.Eventually(t, e2e.ShortTimeout, "the bucket type "+name+" is created", func() error {
-			return c.admin.SetTypeProperties(t.Context(), name, props)
-		})
-	}
-	c.awaitHealthy(t)
-	return c
-}
-
-// awaitHealthy waits until every node sees all members as up, can read from all replicas, and serves linearizable keys. A read
-// also tries the members that gossip reports as down, but a list does not.
-func (c *cluster) awaitHealthy(t *testing.T) {
-	t.Helper()
-	for i, url := range c.urls {
-		(&e2e.Node{Name: url, HTTP: c.HTTPAddr(i), Lab: lab}).AwaitAlive(t, len(c.urls))
-		for _, path := range []string{"/buckets/probe/keys/k?format=json&pr=all", "/types/consistent/buckets/probe/keys/k?format=json"} {
-			e2e.Eventually(t, e2e.ShortTimeout, "the cluster is healthy", func() error {
-				_, err := lab.Get(url + path)
-				return err
-			})
-		}
-	}
+	d := lab.StartClientCluster(t)
+	return &cluster{Dev: d, urls: d.URLs(), admin: newGoClient(t, d.URLs())}
 }
 
 func newGoClient(t *testing.T, endpoints []string) *client.Client {

@@ -46,12 +46,12 @@ func TestGuides(t *testing.T) {
 	text = strings.NewReplacer("127.0.0.1:8098", d.HTTPAddr(0), "127.0.0.1:8108", d.HTTPAddr(1), "127.0.0.1:8118", d.HTTPAddr(2)).Replace(text)
 
 	t.Run("python", func(t *testing.T) {
-		requirePython(t)
+		e2e.RequirePython(t)
 		program := strings.Join(codeBlocks(t, text, "python"), "")
 		checkOutput(t, program, ".", "python3", "-c", program)
 	})
 	t.Run("javascript", func(t *testing.T) {
-		requireNodeJS(t)
+		e2e.RequireNodeJS(t)
 		program := strings.Join(codeBlocks(t, text, "js"), "")
 		// In the package's own directory, Node.js finds the package by its name.
 		checkOutput(t, program, "clients/js", "node", "--input-type=module", "--eval", program)

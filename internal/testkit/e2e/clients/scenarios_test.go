@@ -46,7 +46,7 @@ func TestScenarios(t *testing.T) {
 		(&e2e.Node{Name: "n1", HTTP: c.HTTPAddr(0), Lab: lab}).AwaitAlive(t, 1)
 		c.forEachLanguage(t, partition)
 		must(t, c.Chaos("heal"))
-		c.awaitHealthy(t)
+		c.AwaitHealthy(t)
 	})
 }
 
@@ -241,9 +241,9 @@ func (c *cluster) forEachLanguage(t *testing.T, run func(*scenario)) {
 		t.Run(l.name, func(t *testing.T) {
 			switch l.interpreter {
 			case "python3":
-				requirePython(t)
+				e2e.RequirePython(t)
 			case "node":
-				requireNodeJS(t)
+				e2e.RequireNodeJS(t)
 			}
 			run(&scenario{T: t, cluster: c, language: l, bucket: strings.ReplaceAll(t.Name(), "/", "-")})
 		})

@@ -23,14 +23,7 @@ var projects = map[string]string{}
 // newProject returns a directory that has the frameworks of a language and the programs of testdata, but no client package.
 func newProject(t *testing.T, language string) string {
 	t.Helper()
-	e2e.RequireTools(t, map[string][]string{"python": {"bash", "micromamba"}, "js": {"bash", "node", "npm"}}[language]...)
-	// Unlike the other commands, this one keeps the user's proxy settings.
-	proxies := []string{"NO_PROXY=" + os.Getenv("NO_PROXY"), "no_proxy=" + os.Getenv("no_proxy")}
-	installer, code := lab.WithBinary(filepath.Join(lab.Root, ".ci/frameworks")).
-		Run(t, e2e.LongTimeout, e2e.Command{Args: []string{language}, Env: proxies})
-	if code != 0 {
-		t.Skipf("this test needs the frameworks of .ci/frameworks: %s", installer.Stderr.String())
-	}
+	frameworks := lab.InstallFrameworks(t, lab.Root, language)
 	parent, err := os.MkdirTemp("", language)
 	must(t, err)
 	dir := filepath.Join(parent, "project")
@@ -38,7 +31,7 @@ func newProject(t *testing.T, language string) string {
 	run(t, dir, map[string]string{
 		"python": `"$1/bin/python" -m venv --system-site-packages --without-pip venv`,
 		"js":     `ln -s "$1/node_modules" ..; echo '{}' >package.json`,
-	}[language], strings.TrimSpace(installer.Stdout.String()))
+	}[language], frameworks)
 	return dir
 }
 

@@ -34,7 +34,7 @@ var (
 	lastReleaseWithFixedN = newRelease("cc0fcb1d")
 	// releaseBeforePrefixDrops is version 0.8.0, which has /v1, but must refuse a bucket drop with a prefix.
 	releaseBeforePrefixDrops = newRelease("2ecd2d70")
-	latestRelease            = newRelease("86371f30") // version 0.9.0
+	latestRelease            = newRelease(e2e.LatestRelease)
 )
 
 // newLab returns a lab that runs the release. It skips the test unless
@@ -44,10 +44,7 @@ func (r release) newLab(t *testing.T) *e2e.Lab {
 	if r.commit != latestRelease.commit && r.commit != lastReleaseWithFixedN.commit && !longtest.Enabled() {
 		t.Skip("building " + r.commit + " takes a minute; make test-long runs this test")
 	}
-	e2e.RequireTools(t, "git", "tar")
-	if err := exec.Command("git", "-C", lab.Root, "cat-file", "-e", r.commit).Run(); err != nil {
-		t.Skipf("this copy of the repository lacks the commit %s: %v", r.commit, err)
-	}
+	lab.RequireCommit(t, r.commit)
 	built, err := r.build()
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,67 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// RequirePython skips the test unless a version of Python is installed that the client supports.
+func RequirePython(t *testing.T) {
+	t.Helper()
+	RequireTools(t, "python3")
+	if err := exec.Command("python3", "-c", "import sys; sys.exit(sys.version_info < (3, 10))").Run(); err != nil {
+		t.Skipf("python3 is not a working Python 3.10 or later: %v", err)
+	}
+}
+
+// RequireNodeJS skips the test unless a version of Node.js is installed that the client supports.
+func RequireNodeJS(t *testing.T) {
+	t.Helper()
+	RequireTools(t, "node")
+	version, err := exec.CommandContext(t.Context(), "node", "--version").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var major int
+	if _, err := fmt.Sscanf(string(version), "v%d", &major); err != nil {
+		t.Fatal(err)
+	}
+	if major < 20 {
+		t.Skipf("the JavaScript client needs Node.js 20 or later, but version %d is installed", major)
+	}
+}
+
+// UserProxies returns the variables that give a command the user's proxy settings back, so that it can download packages.
+func UserProxies() []string {
+	return []string{"NO_PROXY=" + os.Getenv("NO_PROXY"), "no_proxy=" + os.Getenv("no_proxy")}
+}
+
+// InstallFrameworks runs .ci/frameworks of the source tree at root for "python" or "js", and returns the directory of the
+// frameworks. It skips the test if they cannot be installed.
+func (l *Lab) InstallFrameworks(t *testing.T, root, language string) string {
+	t.Helper()
+	RequireTools(t, map[string][]string{"python": {"bash", "micromamba"}, "js": {"bash", "node", "npm"}}[language]...)
+
+	// Test packages run at the same time, and one would delete the unfinished installation of another.
+	const script = ".ci/frameworks"
+	lock, err := os.Open(filepath.Join(l.Root, script))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		t.Fatalf("lock %s: %v", script, err)
+	}
+
+	installer, code := l.WithBinary(filepath.Join(root, script)).Run(t, LongTimeout, Command{Args: []string{language}, Env: UserProxies()})
+	if code != 0 {
+		t.Skipf("this test needs the frameworks of %s: %s", script, installer.Stderr.String())
+	}
+	return strings.TrimSpace(installer.Stdout.String())
+}
