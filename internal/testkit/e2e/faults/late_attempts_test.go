@@ -16,7 +16,7 @@ func TestSimulationFindsRetriesThatReplaceLaterWrites(t *testing.T) {
 		}},
 		// A minority of the owners is trusted to know all earlier attempts.
 		{"minority", violation, []e2e.Edit{
-			{File: "internal/data/keyops/replace.go", Old: "r.Primaries > r.N/2", New: "true"},
+			{File: "quorum/read_plan.go", Old: "r.Primaries > r.N/2", New: "true"},
 		}},
 	})
 }
