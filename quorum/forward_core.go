@@ -24,7 +24,7 @@ const (
 // taking effect twice (docs/decisions/0054):
 //
 //   - A candidate gets the put only if it has just been heard, and is otherwise pinged first. A node
-//     that has already failed therefore leaves no doubt about the put.
+//     that has already failed therefore cannot have stored the put.
 //   - While the outcome of any attempt is unknown, each further attempt is a repeat. A node stores a
 //     repeat only after it has read a majority of the owners.
 type forwardCore struct {

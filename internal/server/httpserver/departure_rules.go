@@ -5,7 +5,7 @@ import "time"
 // This file decides whether a client still waits for its response. The rules have no lock, clock or socket, and
 // departure.go collects the facts for them.
 //
-// TCP shows the same close whether a client has given up or has only finished sending, so the rules go by its time:
+// TCP shows the same close whether a client has stopped waiting or has only finished sending, so the rules go by its time:
 //
 //	nc -N, or a client that wants no response     curl --max-time 2
 //	   0 ms   the request arrives                    0 ms   the request arrives
@@ -28,7 +28,7 @@ type closeKind uint8
 const (
 	notClosed      closeKind = iota
 	closedPromptly           // the client has finished sending, and wants its request to be served
-	closedLater              // the client may have given up
+	closedLater              // the client may have stopped waiting
 )
 
 // closeFacts is what a connection knows about its close.
