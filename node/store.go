@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"cartwheel/internal/base/datadir"
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/data/props"
@@ -67,6 +68,7 @@ func (n *Node) openRecovery() (err error) {
 // the reaper, and loads the tombstone counts.
 func (n *Node) openStore(progress func(storage.OpenProgress) error) error {
 	c := n.cfg.Storage
+	setDefault(&c.MaxValueBytes, valuesize.MaxLimit) // The API applies the limit of each bucket.
 	c.Progress = progress
 	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.incarnation, n.log
 	c.Observers = append(n.repair.storeObservers(), n.corruptionObserver())

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"hash/maphash"
 
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/vclock"
@@ -37,7 +38,7 @@ func (s *Store) applyUpdate(b *batch, r *batchRecord, o *op) {
 	}
 	before, history := r.record.Object, s.updateHistoryOf(o.key)
 	record, applied, err := crdt.Apply(r.record, o.update, crdt.Replica{
-		Actors: s.actors, History: history, Time: t, Now: now, MaxBytes: s.cfg.MaxValueBytes,
+		Actors: s.actors, History: history, Time: t, Now: now, MaxBytes: min(s.cfg.MaxValueBytes, valuesize.DefaultLimit),
 		IsKnownElsewhere: o.inBase,
 	})
 	switch {

@@ -145,7 +145,7 @@ func (q *Request) Body() ([]byte, error) {
 	if !q.r.ProtoAtLeast(1, 1) && len(q.header["Content-Length"]) == 0 {
 		return nil, web.BadRequest(web.BadBody, "an HTTP/1.0 write must have a Content-Length header")
 	}
-	body, err := web.ReadBody(q.c, q.r, q.group.cfg.MaxValueBytes)
+	body, err := web.ReadBody(q.c, q.r, q.valueLimit())
 	switch {
 	case err != nil && q.Kind != keyops.OrdinaryType:
 		return nil, q.markNotApplied(q.c.BodyError(err))

@@ -23,6 +23,7 @@ type Budgets struct {
 	Cache, Digests, MemTable int64
 	LargeMemTable            int64 // replaces MemTable while the disk has plenty of free space
 	Queue                    int64 // operations that wait for the storage committer
+	LargeQueue               int64 // the same for large operations, which count apart
 	LargeReads               int   // concurrent reads of chunked objects
 
 	Connections, Batches       int
@@ -31,6 +32,7 @@ type Budgets struct {
 	List                       int // pages of one sorted list
 
 	PeerCalls, PeerResponses int64 // requests and responses that are queued for one peer
+	LargeWrites              int64 // large values whose writes this node coordinates at one time
 	Repairs                  int64 // objects that reads retain for read repair after they have responded
 	Transfers                int64 // objects that peers have sent for repair
 	History                  int64 // names of recently written keys, from which other owners catch up
@@ -57,6 +59,7 @@ func Divide(total int64) Budgets {
 		Cache:      32*mib + spare/8 + max(0, total-largeTotal)/6,
 		Digests:    8*mib + spare/32,
 		Queue:      scale(8, 32) * mib,
+		LargeQueue: scale(40, 192) * mib,
 		LargeReads: int(scale(1, 8)),
 
 		Connections: int(scale(512, 10_000)),
@@ -68,6 +71,7 @@ func Divide(total int64) Budgets {
 
 		PeerCalls:     scale(16, 64) * mib,
 		PeerResponses: scale(8, 256) * mib,
+		LargeWrites:   scale(8, 32) * mib,
 		Repairs:       scale(4, 256) * mib,
 		Transfers:     scale(8, 64) * mib,
 		History:       min(total/64, 256*mib),

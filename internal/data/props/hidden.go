@@ -22,13 +22,16 @@ const (
 	indexesInForce = "cartwheel:indexes"
 	changesName    = "changes"
 	changesInForce = "cartwheel:changes"
+
+	maxValueName    = "max_value_bytes"
+	maxValueInForce = "cartwheel:max_value_bytes"
 )
 
 // hiddenTwins maps each visible property to the hidden property that takes effect.
-var hiddenTwins = map[string]string{ttlName: ttlInForce, indexesName: indexesInForce, changesName: changesInForce}
+var hiddenTwins = map[string]string{ttlName: ttlInForce, indexesName: indexesInForce, changesName: changesInForce, maxValueName: maxValueInForce}
 
 // visibleNames maps each hidden property to the visible property whose stamp it must have.
-var visibleNames = map[string]string{ttlInForce: ttlName, ttlEver: ttlName, indexesInForce: indexesName, changesInForce: changesName}
+var visibleNames = map[string]string{ttlInForce: ttlName, ttlEver: ttlName, indexesInForce: indexesName, changesInForce: changesName, maxValueInForce: maxValueName}
 
 func isHidden(name string) bool { return visibleNames[name] != "" }
 
@@ -53,7 +56,7 @@ var indexDeclarations = parser[string]{func(v any) (json.RawMessage, string) {
 // addHiddenTwins validates the indexes and changes that c sets, and copies them to their twins. It leaves a problem to
 // checkTwins.
 func (c *Change) addHiddenTwins() {
-	for _, name := range []string{indexesName, changesName} {
+	for _, name := range []string{indexesName, changesName, maxValueName} {
 		given := c.values[name]
 		if given == nil {
 			continue

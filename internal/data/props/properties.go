@@ -92,6 +92,9 @@ type Properties struct {
 	PR, PW           Quorum        // required owners (primaries); 0 for no requirement
 	NodeConfirms     Quorum        // distinct nodes; 0 for no requirement
 
+	// MaxValueBytes limits the values that clients write. It is 0 if neither the bucket nor its type sets a limit.
+	MaxValueBytes int
+
 	// Consistent says that the bucket's type is consistent, so its keys must never be served as ordinary
 	// ones. They are linearizable, and can be served once the ring lists the type as open.
 	Consistent bool

@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/data/crdt"
 )
 
@@ -53,6 +54,9 @@ var (
 	// Older versions stored these as free properties too, so each has a hidden twin (see hidden.go).
 	_ = define(indexesName, anyJSON, "", noEffect, nil)
 	_ = define(changesName, anyJSON, "", noEffect, nil)
+	_ = define(maxValueName, anyJSON, "", noEffect, nil)
+
+	_ = define(maxValueInForce, positiveInt(valuesize.MaxLimit), "", 0, func(p *Properties) *int { return &p.MaxValueBytes })
 
 	// Indexes holds the declarations of secondary indexes as canonical JSON, which terms.ParseDeclarations accepts, or "".
 	Indexes = define(indexesInForce, indexDeclarations, "", 0, nil)
