@@ -98,3 +98,73 @@ func TestBudget(t *testing.T) {
 		t.Errorf("10,001 requests got %d second attempts", spent)
 	}
 }
+
+// timeWrites times one write of the given duration on each of the members.
+func timeWrites(took time.Duration, members ...*Meter) {
+	var calls []Call
+	for _, m := range members {
+		calls = append(calls, m.Begin(Writes))
+	}
+
+	time.Sleep(took)
+	for _, call := range calls {
+		call.End(nil)
+	}
+}
+
+func TestSharedBurstNeverMakesTheOwnStoreSlow(t *testing.T) {
+	for burstAt := time.Duration(0); burstAt < 2*minPeriod; burstAt += 70 * ms {
+		synctest.Test(t, func(t *testing.T) {
+			members := Members{NewStoreMeter(), new(Meter), new(Meter)}
+			readFor := func(d time.Duration) {
+				for start := time.Now(); time.Since(start) < d; time.Sleep(10 * ms) {
+					members.Begin(1, Reads).End(nil)
+					members.Begin(2, Reads).End(nil)
+					if members.IsSlow(0, owners) {
+						t.Fatalf("the store is slow %v after a burst at %v", time.Since(start), burstAt)
+					}
+				}
+			}
+
+			timeWrites(ms, members...)
+			readFor(burstAt)
+			timeWrites(300*ms, members...)
+			readFor(3 * minPeriod)
+		})
+	}
+}
+
+func TestOwnStoreStaysSlowWhileItsWritesAre(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		members := Members{NewStoreMeter(), new(Meter), new(Meter)}
+		timeWrites(ms, members...)
+
+		for i := range 20 {
+			timeWrites(300*ms, members[0])
+			time.Sleep(storePeriod - ms)
+			if !members.IsSlow(0, owners) {
+				t.Fatalf("the store is not slow after slow write %d", i)
+			}
+		}
+
+		members.Begin(0, Writes)
+		time.Sleep(time.Hour)
+		if !members.IsSlow(0, owners) {
+			t.Error("time has cleared a store whose write still hangs")
+		}
+	})
+}
+
+func TestLargeWriteDoesNotMakeAMemberSlow(t *testing.T) {
+	for size, want := range map[int64]bool{1 << 20: true, 8_000_000: false} {
+		synctest.Test(t, func(t *testing.T) {
+			members := measured([]time.Duration{ms}, nil, nil)
+			members[0].BeginWithSize(Writes, size)
+			time.Sleep(time.Second)
+
+			if got := members.IsSlow(0, owners); got != want {
+				t.Errorf("with %d bytes in flight, IsSlow = %v", size, got)
+			}
+		})
+	}
+}

@@ -4,17 +4,25 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"cartwheel/internal/base/valuesize"
 )
 
 const (
 	// A period ends when it has lasted minPeriod and has had minPeriodSamples successful calls. A delay counts in its own
-	// period and in the next one, so time alone never clears a member's record.
+	// period and in the next one, so time alone never clears a peer's record.
 	minPeriod        = 2 * time.Second
 	minPeriodSamples = 8
+	// storePeriod is the length of a period for this node's own store, whose periods end by time alone. A delay therefore
+	// leaves that record within minPeriod, and so no later than it leaves the record of a peer. Otherwise a burst that has
+	// delayed all owners would make this node appear slow as soon as reads had cleared its peers.
+	storePeriod = minPeriod / 2
 	// maxDistance is the longest round trip that distance can explain. It is assumed until a faster call has been seen.
 	maxDistance = 200 * time.Millisecond
 	// probeInterval is how long a member must have had no timed write or probe before it is probed.
 	probeInterval = 100 * time.Millisecond
+	// maxTimedBytes is the size of the largest call that is timed.
+	maxTimedBytes = 2 * valuesize.DefaultLimit
 	// waitMemory is how long a wait that has caused a probe counts as usual.
 	waitMemory = 10 * time.Second
 )
@@ -26,6 +34,26 @@ type history struct {
 	peak, lastPeak time.Duration // the longest calls of this period and of the previous period
 	samples        int
 	periodStart    time.Time
+	isOwnStore     bool
+}
+
+// expire ends the periods of this node's own store that have passed. The store needs no successful calls to clear its
+// record: it receives the writes of its keys even while it is avoided, so a slow disk renews the record by itself.
+func (h *history) expire(now time.Time) {
+	if !h.isOwnStore {
+		return
+	}
+
+	switch age := now.Sub(h.periodStart); {
+	case age >= 2*storePeriod:
+		h.lastPeak = 0
+		h.peak = 0
+		h.periodStart = now
+	case age >= storePeriod:
+		h.lastPeak = h.peak
+		h.peak = 0
+		h.periodStart = h.periodStart.Add(storePeriod)
+	}
 }
 
 // add records a call that has ended at now. A failure can prove that the member is slow, but not that it is fast.
@@ -57,7 +85,7 @@ const (
 )
 
 // Meter measures the calls to one member. It times one call per lane at a time, which is enough to notice a stall. The zero
-// value is ready to use. A Meter is safe for concurrent use, and has no goroutine.
+// value measures a peer. A Meter is safe for concurrent use, and has no goroutine.
 type Meter struct {
 	timing [numLanes]atomic.Bool
 
@@ -72,6 +100,9 @@ type Meter struct {
 	probedWait time.Duration // the wait that has caused the latest probe of probeAfterWait
 	probedAt   time.Time
 }
+
+// NewStoreMeter returns the Meter for this node's own store.
+func NewStoreMeter() *Meter { return &Meter{history: history{isOwnStore: true}} }
 
 // Call is a call in flight. The zero value is a call that is not timed.
 type Call struct {
@@ -90,6 +121,15 @@ func (m *Meter) Begin(lane Lane) Call {
 	return Call{m, lane}
 }
 
+// BeginWithSize is like Begin for a call that carries n bytes. A call of several megabytes is not timed, because it would
+// make a healthy member appear slow.
+func (m *Meter) BeginWithSize(lane Lane, n int64) Call {
+	if n > maxTimedBytes {
+		return Call{}
+	}
+	return m.Begin(lane)
+}
+
 // End records the call's result.
 func (c Call) End(err error) { c.endWithLag(0, err) }
 
@@ -102,6 +142,7 @@ func (c Call) endWithLag(storeLag time.Duration, err error) {
 	defer m.mu.Unlock()
 	now := time.Now()
 	took := now.Sub(m.started[c.lane])
+	m.history.expire(now)
 	m.history.peak = max(m.history.peak, took+storeLag)
 	m.history.add(took, err == nil, now)
 	if c.lane == Writes {
@@ -173,6 +214,7 @@ func (m *Meter) sendProbe() bool {
 func (m *Meter) read(now time.Time) (peak, distance time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.history.expire(now)
 	peak = max(m.history.peak, m.history.lastPeak)
 	for _, started := range m.started {
 		if !started.IsZero() {

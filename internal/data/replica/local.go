@@ -44,7 +44,7 @@ type Local struct {
 	isRecovering func(partition uint16) bool
 
 	readers concurrent.Pool
-	meter   lag.Meter
+	meter   *lag.Meter
 	updates updateGate
 
 	mu struct {
@@ -65,13 +65,13 @@ var _ quorum.Local = (*Local)(nil)
 // replica refuses to read its own objects there. The function must be cheap, must not block, and
 // must be safe for concurrent use.
 func NewLocal(store Store, durable bool, isRecovering func(partition uint16) bool) *Local {
-	l := &Local{store: store, durable: durable, isRecovering: isRecovering}
+	l := &Local{store: store, durable: durable, isRecovering: isRecovering, meter: lag.NewStoreMeter()}
 	l.updates.submit, l.updates.keys = l.submit, map[storage.Key]*gatedKey{}
 	return l
 }
 
 // Meter returns the measurements of the writes to the local store.
-func (l *Local) Meter() *lag.Meter { return &l.meter }
+func (l *Local) Meter() *lag.Meter { return l.meter }
 
 // storeKey returns the storage key of a target, which is the key of a hint if t.For is set.
 func storeKey(t quorum.Target) storage.Key {
@@ -225,7 +225,7 @@ func (l *Local) finishRead() {
 
 // Merge implements [quorum.Replica].
 func (l *Local) Merge(m quorum.Merge) {
-	call := l.meter.Begin(lag.Writes)
+	call := l.meter.BeginWithSize(lag.Writes, m.Object.ValueBytes())
 	l.store.Merge(storage.Merge{Key: storeKey(m.Target), Object: m.Object, Done: func(err error) {
 		call.End(err)
 		m.Done(l.newWriteReply(err))
@@ -247,7 +247,7 @@ func (l *Local) Mint(m quorum.Mint) {
 }
 
 func (l *Local) submit(m quorum.Mint) {
-	call := l.meter.Begin(lag.Writes)
+	call := l.meter.BeginWithSize(lag.Writes, int64(len(m.Write.Value)))
 	l.store.Put(storage.Put{Key: storeKey(m.Target), Write: m.Write, Update: m.Update, Base: m.Base, InBase: m.InBase, Sender: m.Sender,
 		Minted: func(o vclock.Object) {
 			if !o.Contradicts(&m.Write) {
