@@ -144,6 +144,7 @@ func (c *outgoing) attachConn(hs handshake) (failed []func(), ok bool) {
 	}
 	c.setConn(hs)
 	c.mu.state = stateUp
+	c.lastActivity.Store(int64(c.t.clock.now())) // The peer has responded to the handshake.
 	if !hs.peer.Member {
 		c.mu.wrongClusterErr = fmt.Errorf("%w: %s is in cluster %q, and this node is in cluster %q",
 			ErrWrongCluster, c.addr, hs.peer.Cluster, hs.own.cluster)

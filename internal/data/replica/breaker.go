@@ -88,7 +88,8 @@ const (
 //	2 s   one write probes n2
 //	3 s   the probe has had no response, so the next probe follows a second later
 //
-// The lane closes when n2 resumes and responds to any of these calls.
+// The lane closes when n2 resumes and responds to any of these calls. If they have all failed by then, the lane closes as
+// soon as n2 is heard in another way, for example when it accepts a new connection.
 type Breaker struct {
 	cfg        BreakerConfig
 	closed     atomic.Bool
@@ -128,7 +129,9 @@ type lane struct {
 	// a while.
 	responsive    bool
 	stalledChecks int // consecutive checks that found responsive unset
+	inFlight      int
 	open          bool
+	openedAt      time.Time // when the lane last found the peer unresponsive
 	probing       bool      // a call is probing the peer while the lane is open
 	nextProbeAt   time.Time // the earliest time for the next probe
 }
@@ -148,9 +151,49 @@ func (b *Breaker) setIdleTimeFunc(idleTime func() time.Duration) {
 	b.mu.Unlock()
 }
 
+// isClosed reports whether both lanes are closed.
+func (b *Breaker) isClosed() bool {
+	b.closeRecoveredLanes()
+	return b.closed.Load()
+}
+
+// closeRecoveredLanes closes each open lane whose peer is back. The caller must not hold b.mu.
+func (b *Breaker) closeRecoveredLanes() {
+	if b.closed.Load() {
+		return
+	}
+
+	now := time.Now()
+	heardAt := now.Add(-b.timeSinceHeard())
+
+	b.mu.Lock()
+	for i := range b.lanes {
+		if l := &b.lanes[i]; l.hasRecovered(heardAt) {
+			b.closeLocked(l)
+		}
+	}
+	b.mu.Unlock()
+	b.logChange()
+}
+
+// hasRecovered reports whether an open lane has lost its reason to be open, given the time at which the peer was last heard.
+// A peer with a hung disk is heard too, but its unanswered calls keep the lane open.
+func (l *lane) hasRecovered(heardAt time.Time) bool {
+	return l.open && l.inFlight == 0 && heardAt.After(l.openedAt)
+}
+
+// timeSinceHeard returns the time since anything arrived from the peer. It takes the transport's locks, so the caller must
+// not hold b.mu.
+func (b *Breaker) timeSinceHeard() time.Duration {
+	b.mu.Lock()
+	idleTime := b.idleTime
+	b.mu.Unlock()
+	return idleTime()
+}
+
 // allowsCalls reports whether the breaker would currently allow both a read and a write.
 func (b *Breaker) allowsCalls() bool {
-	if b.closed.Load() {
+	if b.isClosed() {
 		return true
 	}
 	b.mu.Lock()
@@ -160,6 +203,8 @@ func (b *Breaker) allowsCalls() bool {
 
 // allowsWrites reports whether the breaker would currently allow a write.
 func (b *Breaker) allowsWrites() bool {
+	b.closeRecoveredLanes()
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.lanes[writeLane].allowsCall()
@@ -185,6 +230,8 @@ var (
 // that is admitted to an open lane becomes that lane's probe. Set forwarded if the peer waits for
 // other nodes before it responds, because a delay then says nothing about the peer's health.
 func (b *Breaker) registerCall(laneIndex, size int, forwarded bool) (trackedCall, error) {
+	b.closeRecoveredLanes()
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	// A request that is alone may exceed MaxBytes.
@@ -210,6 +257,7 @@ func (b *Breaker) registerCall(laneIndex, size int, forwarded bool) (trackedCall
 		l.callsSinceResponse++
 		f.timed = b.meter.Begin(meterLanes[laneIndex])
 	}
+	l.inFlight++
 	b.addInFlightLocked(1, f.size)
 	// The timer runs only while calls are in flight, so an idle breaker costs nothing.
 	if !b.timerArmed {
@@ -238,11 +286,7 @@ func (l *lane) allowsCall() bool { return !l.open || !l.probing && !time.Now().B
 // flight.
 func (b *Breaker) checkPeer() {
 	interval := b.cfg.Patience / checksPerTimeout
-	b.mu.Lock()
-	// idleTime takes the transport's locks, so call it without holding b.mu.
-	idleTime := b.idleTime
-	b.mu.Unlock()
-	alive := idleTime() < interval
+	alive := b.timeSinceHeard() < interval
 	b.mu.Lock()
 	// Extend the timeout by the time that the pending requests need on a slow but healthy link.
 	timeoutChecks := checksPerTimeout + int(time.Duration(b.bytes)*(time.Second/minLinkSpeed)/interval)
@@ -280,7 +324,17 @@ func (b *Breaker) openLocked(l *lane) {
 		b.opened.Add(1)
 	}
 	l.open, l.probing, l.nextProbeAt = true, false, time.Now().Add(b.cfg.Pause)
+	l.openedAt = time.Now()
 	b.closed.Store(false)
+}
+
+// closeLocked closes l, and forgets the calls that have had no response. The caller must hold b.mu.
+func (b *Breaker) closeLocked(l *lane) {
+	l.open = false
+	l.probing = false
+	l.callsSinceResponse = 0
+	l.responsive = true
+	b.closed.Store(!b.lanes[readLane].open && !b.lanes[writeLane].open)
 }
 
 // finish records the outcome of the call in its breaker. err is the transport's error, so it is nil
@@ -291,13 +345,13 @@ func (f trackedCall) finish(err error) {
 	b.mu.Lock()
 	b.addInFlightLocked(-1, -f.size)
 	l := &b.lanes[f.lane]
+	l.inFlight--
 	switch {
 	case err == nil:
 		l.callsSinceResponse, l.responsive = 0, true
 		// Any response closes the lane, even a late response to a call from before the lane opened.
 		if l.open {
-			l.open, l.probing = false, false
-			b.closed.Store(!b.lanes[readLane].open && !b.lanes[writeLane].open)
+			b.closeLocked(l)
 		}
 	case errors.Is(err, transport.ErrTimeout):
 		// A timeout alone proves nothing, because the call's timeout may have been very short. The

@@ -319,6 +319,40 @@ func TestBreakerProbesAgainAfterInconclusiveProbe(t *testing.T) {
 	})
 }
 
+// No call is left whose response could close the lanes. A burst must not depend on a single probe.
+func TestBreakerClosesWhenThePeerIsHeardAgain(t *testing.T) {
+	sendReads := func(p *Remote, c *fakeCaller) int {
+		before := c.callCount
+		for range 32 {
+			p.Read(quorum.Read{Done: func(quorum.ReadReply) {}})
+		}
+		return c.callCount - before
+	}
+
+	for name, isAllowed := range map[string]func(p *Remote, c *fakeCaller) bool{
+		"reads":     func(p *Remote, c *fakeCaller) bool { return sendReads(p, c) == 32 },
+		"writes":    func(p *Remote, c *fakeCaller) bool { return sendMerges(p, c, 32, 10) == 32 },
+		"pings":     func(p *Remote, _ *fakeCaller) bool { return p.breaker.allowsWrites() },
+		"Usable":    func(p *Remote, _ *fakeCaller) bool { return p.Usable() },
+		"Answering": func(p *Remote, _ *fakeCaller) bool { return p.Answering() },
+	} {
+		runBreakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, _ *Breaker, c *fakeCaller) {
+			sendReads(p, c)
+			sendMerges(p, c, 10, 10)
+			time.Sleep(1300 * time.Millisecond)
+			c.completeAll(transport.ErrUnreachable)
+			if isAllowed(p, c) {
+				t.Errorf("%s: the breaker has closed although the peer is silent", name)
+			}
+
+			c.alive = true
+			if !isAllowed(p, c) {
+				t.Errorf("%s: the breaker is open although the peer is back", name)
+			}
+		})
+	}
+}
+
 // Calls to an unresponsive peer use at most MaxBytes of memory.
 func TestBreakerBoundsBytes(t *testing.T) {
 	runBreakerTest(t, BreakerConfig{MaxBytes: 1000}, func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller) {
