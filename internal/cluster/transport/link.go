@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 const (
@@ -42,6 +43,10 @@ type link struct {
 	lastActivity *atomic.Int64
 	paused       atomic.Bool // the reader is waiting for space in the queue
 	heartbeat    heartbeatState
+
+	// Only the reader uses these two fields.
+	bytesSinceFrame int           // received since the last complete frame
+	reportedAt      time.Duration // when noteLargeFrame last sent a heartbeat
 
 	dead chan struct{} // closed by kill
 	once sync.Once
@@ -137,8 +142,25 @@ func (l *link) Read(b []byte) (int, error) {
 	if n > 0 {
 		l.reads.Add(1)
 		l.t.noteArrival()
+
+		l.bytesSinceFrame += n
+		if l.bytesSinceFrame > readBufferBytes {
+			l.noteLargeFrame()
+		}
 	}
 	return n, err
+}
+
+// noteLargeFrame makes a part of a large frame count as activity at both ends. On a slow link, the caller would otherwise
+// take the peer for unresponsive during the transfer, and send the same value to another node.
+func (l *link) noteLargeFrame() {
+	now := l.t.clock.now()
+	l.lastActivity.Store(int64(now))
+
+	if now-l.reportedAt >= activityInterval {
+		l.reportedAt = now
+		l.sendHeartbeat()
+	}
 }
 
 // readLoop passes each frame except heartbeats to handle, and updates lastActivity. When a read or
@@ -149,6 +171,7 @@ func (l *link) readLoop(handle func(h header, payload []byte) error) {
 	for {
 		h, payload, err := readFrame(r, int(l.t.cfg.MaxFrameBytes))
 		if err == nil {
+			l.bytesSinceFrame = 0
 			l.t.count.framesIn.Add(1)
 			now := l.t.clock.now()
 			// A node that is working on requests sends heartbeats in quick succession. A single
