@@ -31,6 +31,7 @@ func TestKindNumbers(t *testing.T) {
 		KindOwnership:       34,
 		KindHealthReport:    35,
 		KindConsoleStatus:   36,
+		KindRenewLease:      23,
 		KindStoreLag:        31,
 		KindProbe:           37,
 		KindHistory:         39,

@@ -33,6 +33,8 @@ const (
 	KindForward Kind = 18 // forwards a put for the receiver to coordinate
 	KindUpdate  Kind = 19 // forwards an operation on a data type for the receiver to coordinate
 	KindDigests Kind = 22 // reads the digests of many objects from a replica's memory
+
+	KindRenewLease Kind = 23 // asks whether the client of a forwarded write still waits
 )
 
 // Requests that create a bucket type with a data type, served by package propsync.

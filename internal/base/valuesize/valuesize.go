@@ -1,5 +1,5 @@
-// Package valuesize holds the sizes at which the handling of a value changes, and the time that a value may need between
-// two nodes.
+// Package valuesize holds the sizes at which the handling of a value changes, the time that a value may need between two
+// nodes, and the queue in which large values take turns.
 package valuesize
 
 import "time"

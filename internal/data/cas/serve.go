@@ -9,6 +9,8 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/data/register"
+	"cartwheel/internal/data/replica"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -83,19 +85,43 @@ func checkOwner(v *quorum.View, version uint64, k storage.Key) error {
 }
 
 // serveSubmit adds a request that another node has received to the queue of its key.
-func (s *Service) serveSubmit(_ transport.Peer, req transport.Request, reply func(transport.Response)) {
+func (s *Service) serveSubmit(from transport.Peer, req transport.Request, reply func(transport.Response)) {
 	lease, leaseErr := s.cfg.Leases.Open(&req)
-	done := func(r Response, err *UnavailableError) {
-		if err != nil && !err.MayBeApplied && errors.Is(err, sender.ErrLeft) {
-			reply(lease.Refusal())
-			return
-		}
-		reply(transport.Response{Payload: encodeSubmitReply(r, err)})
-	}
 	key, request, timeout, err := decodeSubmit(req.Payload)
 	if err = cmp.Or(leaseErr, err); err != nil {
-		done(Response{}, &UnavailableError{Causes: []error{err}})
+		reply(transport.Response{Payload: encodeSubmitReply(Response{}, &UnavailableError{Causes: []error{err}})})
 		return
 	}
-	s.enqueue(key, &pending{Request: request, deadline: time.Now().Add(timeout), sender: lease, done: done})
+
+	s.enqueueLeased(&submitted{key: key, request: request, deadline: time.Now().Add(timeout), from: from.Node, reply: reply}, lease)
+}
+
+// submitted is a request that another node has received.
+type submitted struct {
+	key      ring.Key
+	request  register.Request
+	deadline time.Time
+	from     string
+	reply    func(transport.Response)
+}
+
+// enqueueLeased queues a request, and does so again with a new lease if the lease expires before anything is proposed.
+func (s *Service) enqueueLeased(r *submitted, lease *replica.Lease) {
+	onRenewal := func(next *replica.Lease) {
+		if next == nil {
+			r.reply(lease.Refusal())
+			return
+		}
+		s.enqueueLeased(r, next)
+	}
+
+	done := func(response Response, err *UnavailableError) {
+		if err != nil && !err.MayBeApplied && errors.Is(err, sender.ErrLeft) {
+			lease.Renew(s.cfg.View(), r.from, onRenewal)
+			return
+		}
+		r.reply(transport.Response{Payload: encodeSubmitReply(response, err)})
+	}
+
+	s.enqueue(r.key, &pending{Request: r.request, deadline: r.deadline, sender: lease, done: done})
 }

@@ -99,6 +99,7 @@ type Breaker struct {
 
 	meter      lag.Meter                  // times the calls, but has no influence on the breaker
 	leaseTerms atomic.Pointer[leaseTerms] // kept here because they outlive a Remote; nil at first
+	tickets    tickets
 
 	mu         sync.Mutex
 	idleTime   func() time.Duration // returns the time since anything arrived from the peer

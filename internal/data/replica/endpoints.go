@@ -44,6 +44,7 @@ func (s *Server) Register(server *rpc.Server, tracer *tracing.Tracer, grace *clu
 	rpc.Raw(cluster.KindUpdate, rpc.ServesPartitions).WithAccess(rpc.MembersAnyRing).HandleAsync(server, serveForward)
 
 	rpc.Raw(cluster.KindStoreLag, rpc.NoObjects).HandleAsync(server, s.serveProbe)
+	rpc.Raw(cluster.KindRenewLease, rpc.NoObjects).HandleAsync(server, s.serveRenewal)
 
 	// This handler must have run before the connection delivers the request that it announces.
 	trace := rpc.Raw(cluster.KindTrace, rpc.NoObjects)

@@ -103,7 +103,7 @@ func newTestCluster(t *testing.T, size int) *testCluster {
 			// failure.
 			Heartbeat: time.Hour,
 			Handler: func(_ transport.Peer, req transport.Request, reply func(transport.Response)) {
-				n.server.Serve(context.Background(), req, reply)
+				n.server.Serve(context.Background(), "", req, reply)
 			},
 		})
 		if err != nil {

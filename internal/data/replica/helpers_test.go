@@ -128,7 +128,7 @@ func newNodePair(t *testing.T, cfg nodePairConfig) *nodePair {
 	p.server = NewServer(p.local, cfg.coordinator, func() *quorum.View { return p.view })
 	if cfg.handler == nil {
 		cfg.handler = func(_ transport.Peer, req transport.Request, reply func(transport.Response)) {
-			p.server.Serve(context.Background(), req, reply)
+			p.server.Serve(context.Background(), "", req, reply)
 		}
 	}
 	start := func(host, addr, node string, handler transport.Handler,

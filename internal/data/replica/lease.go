@@ -16,7 +16,8 @@ import (
 //	request   0 start length request   (times in microseconds; no request without a lease starts with 0)
 //	refusal   time length
 //
-// The forwarding node then sends the write again, if its client still waits. See docs/decisions/0051.
+// The forwarding node then sends the write again, if its client still waits. A larger write stays at the owner instead
+// (lease_renewal.go). See docs/decisions/0051.
 
 const (
 	// minLease is the usual length of a lease. After that time, a forwarding node also tries the next owner.
@@ -61,36 +62,64 @@ func (r *decoder) readTimeAndLength() (micros uint64, length time.Duration) {
 	return r.Uint(maxMicros), time.Duration(r.Uint(uint64(maxLease.Microseconds()))) * time.Microsecond
 }
 
-// callFor sends a write on behalf of s, with a lease if withLease is set. It fails with [sender.ErrLeft] instead if s has left.
-func (p *Remote) callFor(s sender.Sender, withLease bool, req transport.Request, done func(transport.Response, error)) {
+// readTerms reads terms that have just arrived.
+func (r *decoder) readTerms() *leaseTerms {
+	terms := &leaseTerms{receivedAt: time.Now()}
+	terms.ownerTime, terms.length = r.readTimeAndLength()
+	return terms
+}
+
+// leaseSupport says what the receiver of a write understands.
+type leaseSupport struct {
+	leases, tickets bool
+}
+
+// callFor sends a write on behalf of s. It fails with [sender.ErrLeft] instead if s has left.
+func (p *Remote) callFor(s sender.Sender, support leaseSupport, req transport.Request, done func(transport.Response, error)) {
 	// The lease must start before the check. Otherwise a pause between the two would give an abandoned write a new lease.
 	sentAt, terms := time.Now(), p.breaker.leaseTerms.Load()
 	switch {
 	case sender.HasLeft(s):
 		done(transport.Response{}, sender.ErrLeft)
 		return
-	case !withLease:
+	case !support.leases:
 		p.caller.Call(p.addr, req, done)
 		return
 	}
+
+	prefix := make([]byte, 0, 16)
+	var ticket uint64
+	if support.tickets && req.Size() >= minTicketBytes {
+		ticket = p.breaker.tickets.issue(s)
+		prefix = appendTicket(prefix, ticket)
+	}
+
 	leased := req
-	leased.Payload, leased.Tail = terms.appendLease(make([]byte, 0, 16), sentAt), append([][]byte{req.Payload}, req.Tail...)
+	leased.Payload = terms.appendLease(prefix, sentAt)
+	leased.Tail = append([][]byte{req.Payload}, req.Tail...)
+
 	p.caller.Call(p.addr, leased, func(resp transport.Response, err error) {
+		if ticket != 0 {
+			p.breaker.tickets.revoke(ticket)
+		}
 		if err != nil || resp.Status != statusExpired {
 			done(resp, err)
 			return
 		}
-		r, terms := newDecoder(resp.Payload), &leaseTerms{receivedAt: time.Now()}
-		if terms.ownerTime, terms.length = r.readTimeAndLength(); r.End() != nil {
+
+		r := newDecoder(resp.Payload)
+		terms := r.readTerms()
+		if r.End() != nil {
 			done(transport.Response{}, r.End())
 			return
 		}
 		p.breaker.leaseTerms.Store(terms)
+
 		if req.Timeout -= terms.receivedAt.Sub(sentAt); req.Timeout <= 0 {
 			done(transport.Response{}, sender.ErrLeft)
 			return
 		}
-		p.callFor(s, true, req, done)
+		p.callFor(s, support, req, done)
 	})
 }
 
@@ -106,6 +135,7 @@ type Lease struct {
 	leases *Leases
 	start  time.Time
 	length time.Duration
+	ticket uint64 // 0 if the lease cannot be renewed
 }
 
 // Open removes the lease from a request, and returns it.
@@ -113,10 +143,17 @@ func (l *Leases) Open(req *transport.Request) (*Lease, error) {
 	if len(req.Payload) == 0 || req.Payload[0] != leaseMark {
 		return nil, nil
 	}
-	r := newDecoder(req.Payload[1:])
+
+	ticket, rest, err := cutTicket(req.Payload)
+	if err != nil {
+		return nil, err
+	}
+
+	r := newDecoder(rest)
+	r.Uint(leaseMark)
 	start, length := r.readTimeAndLength()
 	req.Payload = r.Rest()
-	return &Lease{leases: l, start: time.UnixMicro(int64(start)), length: length}, r.Err()
+	return &Lease{leases: l, start: time.UnixMicro(int64(start)), length: length, ticket: ticket}, r.Err()
 }
 
 func (l *Leases) now() time.Time {
@@ -129,12 +166,24 @@ func (l *Leases) now() time.Time {
 // HasLeft reports whether the lease has expired. A lease from the future shows that the clock was set back, and proves nothing.
 func (l *Lease) HasLeft() bool { return l != nil && l.leases.now().Sub(l.start).Abs() > l.length }
 
-// Refusal returns the response for a write that was not stored because its lease has expired. It grants twice the time that
-// the write has taken, unless the delay had a cause that has passed: an interruption, or a wrong idea of this node's time.
+// Refusal returns the response for a write that was not stored because its lease has expired.
 func (l *Lease) Refusal() transport.Response {
-	now, length := l.leases.now(), minLease
-	if delay := now.Sub(l.start); delay < longLeaseTime && (l.leases.HasJustResumed == nil || !l.leases.HasJustResumed()) {
-		length = min(max(2*max(delay, 0), minLease), maxLease)
+	return transport.Response{Status: statusExpired, Payload: l.next().appendTerms(nil)}
+}
+
+// next returns the lease that this node offers in place of an expired one. It starts now, and grants twice the time that the
+// write has taken, unless the delay had a cause that has passed: an interruption, or a wrong idea of this node's time.
+func (l *Lease) next() *Lease {
+	next := &Lease{leases: l.leases, start: l.leases.now().Round(0), length: minLease, ticket: l.ticket} // Round keeps only the wall clock.
+
+	delay := next.start.Sub(l.start)
+	hasJustResumed := l.leases.HasJustResumed != nil && l.leases.HasJustResumed()
+	if delay < longLeaseTime && !hasJustResumed {
+		next.length = min(max(2*max(delay, 0), minLease), maxLease)
 	}
-	return transport.Response{Status: statusExpired, Payload: appendTimeAndLength(nil, uint64(max(0, now.UnixMicro())), length)}
+	return next
+}
+
+func (l *Lease) appendTerms(b []byte) []byte {
+	return appendTimeAndLength(b, uint64(max(0, l.start.UnixMicro())), l.length)
 }

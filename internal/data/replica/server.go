@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"cartwheel/internal/base/sender"
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/quorum"
@@ -22,7 +23,11 @@ type Coordinator interface {
 // Server serves the requests of peers from the local replica. It is safe for concurrent use, and
 // Close waits for the forwarded puts.
 type Server struct {
-	Leases Leases // must be set before the first request
+	// These fields must be set before the first request.
+	Leases Leases
+	// LargeWrites admits the forwarded puts with large values, and may be nil. It must not be the queue of the puts that this
+	// node receives from clients, or two nodes could wait for each other.
+	LargeWrites *valuesize.Queue
 
 	local       *Local
 	coordinator Coordinator
@@ -37,13 +42,13 @@ func NewServer(local *Local, coordinator Coordinator, view func() *quorum.View) 
 }
 
 // Serve handles one read, merge or forwarded put without blocking, and calls reply exactly once. A
-// forwarded put runs with ctx.
+// forwarded put runs with ctx. from is the UUID of the sender.
 //
 // Serve refuses a request that is malformed, that names a ring version other than the current or
 // the previous one, or that is for a key for which this node is neither an owner nor a valid
 // fallback. It loads the view once, and validates the request against the ring version that the
 // request names.
-func (s *Server) Serve(ctx context.Context, req transport.Request, reply func(transport.Response)) {
+func (s *Server) Serve(ctx context.Context, from string, req transport.Request, reply func(transport.Response)) {
 	view := s.view()
 	if view == nil {
 		sendRefusal(reply, 0, &quorum.RefusedError{Reason: quorum.WrongRing, Text: "replica: this node has no ring yet"})
@@ -59,7 +64,7 @@ func (s *Server) Serve(ctx context.Context, req transport.Request, reply func(tr
 	case cluster.KindMerge:
 		err = s.serveMerge(view, req, reply)
 	case cluster.KindForward, cluster.KindUpdate:
-		err = s.serveForward(ctx, view, req, reply)
+		err = s.serveForward(ctx, view, from, req, reply)
 	default:
 		err = fmt.Errorf("replica: %w %d", cluster.ErrUnknownKind, req.Kind)
 	}
@@ -135,7 +140,7 @@ func PartitionOf(merge transport.Request) (uint16, error) {
 // serveForward starts a put that another node could not coordinate, and calls reply with its
 // result. If it returns an error, it has started nothing and does not call reply. The coordinator
 // checks whether this node may coordinate the key.
-func (s *Server) serveForward(ctx context.Context, view *quorum.View, req transport.Request, reply func(transport.Response)) error {
+func (s *Server) serveForward(ctx context.Context, view *quorum.View, from string, req transport.Request, reply func(transport.Response)) error {
 	decode := decodeForward
 	if cluster.Kind(req.Kind) == cluster.KindUpdate {
 		decode = decodeUpdate
@@ -150,20 +155,13 @@ func (s *Server) serveForward(ctx context.Context, view *quorum.View, req transp
 	}
 	if err != nil {
 		return err
-	} else if lease.HasLeft() {
+	} else if !lease.IsRenewable() && lease.HasLeft() {
 		reply(lease.Refusal())
 		return nil
 	}
 	// A put waits for other nodes, so it must not run on the goroutine that reads the connection.
 	s.forwards.Go(func() {
-		// p.Timeout holds the sender's remaining time, which limits the put.
-		res, err := s.coordinator.Coordinate(sender.NewContext(ctx, lease), p, asFallback)
-		if e, ok := err.(*quorum.RefusedError); ok && e.Reason == quorum.Abandoned && lease != nil {
-			reply(lease.Refusal())
-			return
-		}
-		payload, tail := encodeResult(res, err, p.ReturnBody)
-		reply(transport.Response{Ring: req.Ring, Payload: payload, Tail: tail})
+		reply(s.coordinate(ctx, forwardedPut{request: p, asFallback: asFallback, from: from, ring: req.Ring, lease: lease}))
 	})
 	return nil
 }

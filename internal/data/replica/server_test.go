@@ -177,7 +177,7 @@ func FuzzServe(f *testing.F) {
 			return quorum.PutResult{Object: newObject("a")}, nil
 		}), func() *quorum.View { return view })
 		replies := make(chan transport.Response, 4)
-		server.Serve(context.Background(), transport.Request{Kind: transport.Kind(kind), Ring: version, Timeout: time.Second,
+		server.Serve(context.Background(), "", transport.Request{Kind: transport.Kind(kind), Ring: version, Timeout: time.Second,
 			Payload: payload},
 			func(resp transport.Response) { replies <- resp })
 		server.Close()
@@ -219,7 +219,7 @@ func BenchmarkServe(b *testing.B) {
 			b.ReportAllocs()
 			replies := make(chan transport.Status, 1)
 			for b.Loop() {
-				server.Serve(context.Background(), req, func(resp transport.Response) { replies <- resp.Status })
+				server.Serve(context.Background(), "", req, func(resp transport.Response) { replies <- resp.Status })
 				if status := <-replies; status != transport.StatusOK {
 					b.Fatal("status", status)
 				}

@@ -140,11 +140,11 @@ var serverSpanNames = map[cluster.Kind]string{
 func (s *Server) ServeTraced(tracer *tracing.Tracer, from transport.Peer, req transport.Request, reply func(transport.Response)) {
 	span := tracer.Serve(from.Node, req.Payload)
 	if span == nil {
-		s.Serve(context.Background(), req, reply)
+		s.Serve(context.Background(), from.Node, req, reply)
 		return
 	}
 	kind := cluster.Kind(req.Kind)
-	s.Serve(span.Into(context.Background()), req, func(resp transport.Response) {
+	s.Serve(span.Into(context.Background()), from.Node, req, func(resp transport.Response) {
 		endSpan(span, serverSpanNames[kind], ErrorOf(kind, resp))
 		reply(resp)
 	})
