@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"syscall"
 
 	"cartwheel/internal/base/memlimit"
@@ -23,6 +24,7 @@ func (c Config) withMemoryBudgets() Config {
 	setDefault(&c.Storage.LargeReads, b.LargeReads)
 	setDefault(&c.Breaker.MaxBytes, b.PeerCalls)
 	setDefault(&c.Quorum.MaxFollowUpBytes, b.Repairs)
+	setDefault(&c.Quorum.MaxLargeWriteBytes, cmp.Or(b.LargeWrites, memlimit.MaxLargeWrites))
 	setDefault(&c.AntiEntropy.HistoryBytes, b.History)
 	return c
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/replica"
 	"cartwheel/internal/repair/throttle"
@@ -23,6 +24,7 @@ func (n *Node) openRequestPath() error {
 	n.coordinator = quorum.New(c, n.view.Load)
 	n.replicaServer = replica.NewServer(n.localReplica, n.coordinator, n.view.Load)
 	n.replicaServer.Leases = replica.Leases{Now: n.cfg.Storage.Now, HasJustResumed: n.transport.HasJustResumed}
+	n.replicaServer.LargeWrites = valuesize.NewQueue(c.MaxLargeWriteBytes)
 	n.linearizable = cas.New(cas.Config{
 		View: n.view.Load, Store: n.store, Call: n.peers.Call, Grace: &n.repair.grace, Now: n.cfg.Storage.Now,
 		// A node without a view has not yet asked the other members whether it is running on a snapshot.

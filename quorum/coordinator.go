@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/lag"
 	"cartwheel/vclock"
@@ -25,8 +26,13 @@ type Config struct {
 	// after they have responded. A read that would exceed the limit repairs nothing. An object that
 	// is alone may have any size. The default is no limit.
 	MaxFollowUpBytes int64
+	// MaxLargeWriteBytes limits the total size of the values above 64 KiB that Put sends at one time.
+	// Further puts wait for their turn, and fail with ErrOverloaded after half of their timeout or
+	// 30 s. A value that is alone may have any size. The default is no limit.
+	MaxLargeWriteBytes int64
 	// FollowUpTimeout is how long writes to replicas may continue in the background, so that a
-	// replica that is slower than the request still receives the write. The default is 10 s.
+	// replica that is slower than the request still receives the write. The default is 10 s, and
+	// a large object gets more time.
 	FollowUpTimeout time.Duration
 	// DrainTimeout is how long Close waits for open requests. The default is 5 s.
 	DrainTimeout time.Duration
@@ -107,6 +113,8 @@ type Coordinator struct {
 	samples samples
 	hedges  lag.Budget // for the early second attempts of forwarded puts
 
+	largeWrites *valuesize.Queue
+
 	waiting       atomic.Int64     // number of requests that have not responded yet
 	open          cluster.InFlight // requests that have not responded or have calls in flight
 	followUpBytes atomic.Int64     // bytes that count towards MaxFollowUpBytes
@@ -124,7 +132,7 @@ type Coordinator struct {
 // and again to check that the ring has not changed.
 func New(cfg Config, view func() *View) *Coordinator {
 	return &Coordinator{
-		cfg: cfg.WithDefaults(), view: view, peers: newPeers(),
+		cfg: cfg.WithDefaults(), view: view, peers: newPeers(), largeWrites: valuesize.NewQueue(cfg.MaxLargeWriteBytes),
 		idle: make(chan struct{}), stop: make(chan struct{}),
 	}
 }
@@ -210,6 +218,11 @@ func (c *Coordinator) startFollowUp() bool {
 		return false
 	}
 	return true
+}
+
+// followUpTime returns the time limit of a background call that transfers o.
+func (c *Coordinator) followUpTime(o vclock.Object) time.Duration {
+	return c.cfg.FollowUpTimeout + valuesize.TransferTime(o.ValueBytes())
 }
 
 // reserveFollowUpBytes changes a read's share of MaxFollowUpBytes from before to bytes. It returns

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster/lag"
 )
 
@@ -18,6 +19,10 @@ const (
 	maxForwardAttemptTimeout = time.Second
 	minForwardShares         = 3
 )
+
+// minSilenceForLargeHedge is how long a candidate must have been silent before a large value gets an early second attempt.
+// The value itself delays the probes on a slow link, and a second copy would make that link slower still.
+const minSilenceForLargeHedge = 250 * time.Millisecond
 
 // forwardCore is the state machine that decides to which node a put is forwarded, and when to try
 // the next one. Like [putCore], it has no lock, clock or goroutine. Two rules keep a put from
@@ -36,6 +41,7 @@ type forwardCore struct {
 	attemptTimeout time.Duration // how long to wait before also trying the next candidate
 	hedges         *lag.Budget   // nil if the put must not get an early second attempt
 	peers          []*peer       // nil unless the put is an update
+	valueBytes     int64
 	timeout        time.Duration
 	deadline       time.Duration // like all times here, relative to peers.start
 
@@ -216,6 +222,11 @@ func (f *forwardCore) shouldHedge(now time.Duration) bool {
 	if f.latest == awaitsPing {
 		return true
 	}
+
+	heardAt := max(f.lastSentAt, f.route.lastHeardFrom(f.candidates[0], now))
+	if valuesize.IsLarge(f.valueBytes) && now-heardAt < minSilenceForLargeHedge {
+		return false
+	}
 	return f.hedges != nil && f.hedges.Spend()
 }
 
@@ -355,11 +366,18 @@ func (f *forwardCore) attemptDeadline(now time.Duration) time.Duration {
 		wait = max(wait, f.peers[last].timeForUpdate(now))
 	}
 	if last == f.route.view.Self { // the local node reports no signs of life
-		return min(f.lastSentAt+min(wait, hangTimeout), f.deadline)
+		return min(f.lastSentAt+min(wait, hangTimeout)+f.transferTime(), f.deadline)
 	}
 	unresponsiveAt := max(f.lastSentAt, f.route.lastHeardFrom(last, now)) + min(wait, maxForwardAttemptTimeout)
-	hungAt := f.lastSentAt + min(max(wait, f.timeout/minForwardShares), hangTimeout)
+	hungAt := f.lastSentAt + min(max(wait, f.timeout/minForwardShares), hangTimeout) + f.transferTime()
 	return min(unresponsiveAt, hungAt, f.deadline)
+}
+
+// transferTime returns the additional time that a candidate gets for a large value, which travels once to each owner. A third
+// of the timeout at most leaves time for another candidate.
+func (f *forwardCore) transferTime() time.Duration {
+	transfers := time.Duration(len(f.route.owners))
+	return min(transfers*valuesize.TransferTime(f.valueBytes), f.timeout/minForwardShares)
 }
 
 // respondWith returns the step that responds to the client with err, which is nil for a success.

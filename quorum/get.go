@@ -258,7 +258,7 @@ func (g *getOp) sendCall(c getCall, object vclock.Object) {
 	budget := g.core.deadline - c.at + budgetSlack
 	// The client already has its response, so a follow-up may outlast the read's timeout.
 	if c.followUp {
-		budget = g.c.cfg.FollowUpTimeout
+		budget = g.c.followUpTime(object)
 	}
 	if c.kind == readRepair {
 		g.c.stats.readRepairs.Add(1)

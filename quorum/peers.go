@@ -137,7 +137,7 @@ const hangTimeout = 5 * time.Second
 // flight or was recently slow, in which case it gets twice its slowest latency. Without this
 // extension, slow disks would cause hints for writes that the owners acknowledge anyway, which
 // would double the write load and keep the disks slow. A peer that shows signs of life but
-// acknowledges nothing gets hangTimeout.
+// acknowledges nothing gets hangTimeout plus transferTime.
 //
 // With the defaults and a long request timeout, the results are:
 //
@@ -146,7 +146,7 @@ const hangTimeout = 5 * time.Second
 //	none, and 500 writes are in flight            749 ms
 //	none, and a recent write took 400 ms          800 ms
 //	signs of life, but no acknowledgements        5 s
-func (p *peer) unresponsiveAt(sentAt, minWait, lastHeard, now time.Duration) time.Duration {
+func (p *peer) unresponsiveAt(sentAt, minWait, transferTime, lastHeard, now time.Duration) time.Duration {
 	timeout := minWait + time.Duration(p.pendingWrites.Load()-1)*timePerWrite // excluding this write
 	p.mu.Lock()
 	timeout = max(timeout, 2*p.slowestAck.get(now))
@@ -156,7 +156,7 @@ func (p *peer) unresponsiveAt(sentAt, minWait, lastHeard, now time.Duration) tim
 	lastProgress := max(sentAt, time.Duration(p.lastAckAt.Load()))
 	// Every sign of life restarts the normal timeout, but only an acknowledgement restarts
 	// hangTimeout.
-	return min(max(lastProgress, lastHeard)+max(minWait, min(timeout, maxHedgeDelay)), lastProgress+hangTimeout)
+	return min(max(lastProgress, lastHeard)+max(minWait, min(timeout, maxHedgeDelay)), lastProgress+hangTimeout+transferTime)
 }
 
 // latencyRank returns a coarse measure of the peer's average read latency, in which lower is faster

@@ -8,6 +8,7 @@ import (
 
 	"cartwheel/internal/base/attempt"
 	"cartwheel/internal/base/sender"
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/ring"
@@ -65,6 +66,13 @@ func (c *Coordinator) runPut(ctx context.Context, p *putOp) (PutResult, error) {
 	p.c = c
 	p.client = putClient{c: c, sender: sender.Of(ctx), done: make(chan struct{})}
 	p.handler = &p.client
+
+	if err := p.awaitTurn(ctx); err != nil {
+		c.stats.countResult(err)
+		return PutResult{}, err
+	}
+	defer c.largeWrites.Leave(p.turnBytes())
+
 	err := p.resolveRoute()
 	if err == nil {
 		err = p.prepare(ctx)
@@ -94,7 +102,7 @@ func (c *Coordinator) runPut(ctx context.Context, p *putOp) (PutResult, error) {
 // putOp is one put in flight that this node coordinates or is about to forward. It is the shell
 // around a [putCore]. Its methods run in this order:
 //
-//	resolveRoute ─> prepare ─> admit ─> start
+//	awaitTurn ─> resolveRoute ─> prepare ─> admit ─> start
 //
 // The put then takes one of three paths:
 //
@@ -111,6 +119,7 @@ type putOp struct {
 	base       *vclock.Object // the result of readBase, or nil
 	inBase     bool           // see Mint.InBase
 	passOn     bool           // the result of prefersAnotherOwner, on which prepare and start must agree
+	wasHeldUp  bool           // this node was interrupted when the put began to wait for its turn
 	client     putClient
 	handler    putResultHandler // receives the result: client, or the forwardAttempt that started this put
 	core       putCore
@@ -289,6 +298,7 @@ func (p *putOp) onDotAssigned(o vclock.Object) {
 		return
 	}
 	p.object = o
+	p.core.transferTime = valuesize.TransferTime(o.ValueBytes())
 	// The buffer avoids an allocation with the usual three owners.
 	var buf [3]putCall
 	calls, wakeAt := p.core.onDotAssigned(buf[:0], now)

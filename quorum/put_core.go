@@ -27,6 +27,7 @@ type putCore struct {
 	deadline        time.Duration // like all times here, relative to peers.start
 	hintAfter       time.Duration // how long to wait for an owner before also using a fallback
 	followUpTimeout time.Duration // how long replication may continue after the dot is assigned
+	transferTime    time.Duration // what the size of the object adds to the time limits
 	localSlot       int           // index of the slot that the local replica fills
 	ownersToSkip    int           // number of overloaded owners that sendToOwners may skip
 
@@ -99,7 +100,7 @@ func (p *putCore) coordinatesAsFallback() bool {
 func (p *putCore) onDotAssigned(buf []putCall, now time.Duration) (calls []putCall, wakeAt time.Duration) {
 	p.dotAssigned = true
 	// Replication continues for followUpTimeout even if the request has a shorter timeout.
-	p.followUpDeadline = max(p.deadline+budgetSlack, now+p.followUpTimeout)
+	p.followUpDeadline = max(p.deadline+budgetSlack, now+p.followUpTimeout+p.transferTime)
 	// The hints for owners that are down are sent together with the writes to the other owners.
 	calls = p.sendToFallbacks(p.sendToOwners(buf, now), now)
 	p.pending += countReplicaCalls(calls)
@@ -286,5 +287,6 @@ func (p *putCore) unresponsiveAt(s *writeSlot, now time.Duration) time.Duration 
 	// An owner that shows signs of life but acknowledges nothing gets at most half of the timeout,
 	// because a fallback node needs the rest.
 	lastHeard := p.route.lastHeardFrom(s.lastMember, now)
-	return min(p.peers[s.lastMember].unresponsiveAt(s.lastSentAt, p.hintAfter, lastHeard, now), s.lastSentAt+max(p.hintAfter, p.timeout/2))
+	at := p.peers[s.lastMember].unresponsiveAt(s.lastSentAt, p.hintAfter, p.transferTime, lastHeard, now)
+	return min(at, s.lastSentAt+max(p.hintAfter, p.timeout/2))
 }

@@ -319,7 +319,7 @@ func (w *widening) repairInBackground() {
 		w.followUpBytes = size
 	}
 	m := Merge{
-		Target: rt.target, Object: object, Encoded: c.encodeForMerge(object), Budget: c.cfg.FollowUpTimeout,
+		Target: rt.target, Object: object, Encoded: c.encodeForMerge(object), Budget: c.followUpTime(object),
 		Done: func(reply WriteReply) {
 			if reply.Err != nil {
 				c.stats.repairsFailed.Add(1)

@@ -10,6 +10,9 @@ const (
 	// shrink further, because they must admit one object of 16 MiB.
 	SafeTotal = 448 * mib
 
+	// MaxLargeWrites is the highest value of Budgets.LargeWrites. It also applies to a node without a memory limit.
+	MaxLargeWrites = 32 * mib
+
 	// The request budgets grow linearly as the total goes from smallTotal to largeTotal.
 	smallTotal = 512 * mib
 	largeTotal = 4 * gib
@@ -71,7 +74,7 @@ func Divide(total int64) Budgets {
 
 		PeerCalls:     scale(16, 64) * mib,
 		PeerResponses: scale(8, 256) * mib,
-		LargeWrites:   scale(8, 32) * mib,
+		LargeWrites:   scale(8, MaxLargeWrites/mib) * mib,
 		Repairs:       scale(4, 256) * mib,
 		Transfers:     scale(8, 64) * mib,
 		History:       min(total/64, 256*mib),

@@ -135,6 +135,8 @@ func (op *Op) planRead(why quorum.ReadReasons) quorum.ReadPlan {
 // runRead runs the read of a precheck. A read that only detects a retry does not have to satisfy the session, but its result
 // still enters the token, because it may be the write's result.
 func (op *Op) runRead(ctx context.Context, read *quorum.ReadPlan) (got quorum.GetResult, err error) {
+	read.ValueBytes = int64(op.Bucket.MaxValueBytes)
+
 	if read.Reasons != quorum.ForRetry {
 		got, err = read.Run(ctx, op.readInSession, &op.Options.Timeout)
 	} else if got, err = read.Run(ctx, op.Config.Coordinator.Get, &op.Options.Timeout); err == nil {

@@ -1,0 +1,40 @@
+package quorum
+
+import (
+	"context"
+	"time"
+)
+
+// turnBytes returns the size with which the put takes its turn. A forwarded put has already waited in a queue of the
+// caller, which also renews its lease.
+func (p *putOp) turnBytes() int64 {
+	if !p.mayForward {
+		return 0
+	}
+	return int64(len(p.request.Value))
+}
+
+// awaitTurn waits until the put fits into Config.MaxLargeWriteBytes, and deducts that time from the put's timeout.
+func (p *putOp) awaitTurn(ctx context.Context) error {
+	queue := p.c.largeWrites
+	if queue.TryEnter(p.turnBytes()) {
+		return nil
+	}
+
+	// The wait must not make the put skip a read. It can outlast both of these facts.
+	p.wasHeldUp = p.c.cfg.WasInterrupted()
+	p.request.HasReadMajority = false
+
+	start := time.Now()
+	hasTurn := queue.Enter(ctx, p.turnBytes(), p.request.Timeout)
+	p.request.Timeout -= time.Since(start)
+
+	switch {
+	case hasTurn:
+		return nil
+	case ctx.Err() != nil:
+		return contextError(ctx)
+	}
+	p.c.stats.overloaded.Add(1)
+	return ErrOverloaded
+}
