@@ -268,6 +268,10 @@ func (g *getOp) sendCall(c getCall, object vclock.Object) {
 		return
 	}
 	q := Read{Target: route.target, Digest: c.kind == readDigest, AllowStub: c.allowStub, Did: g.requestID, Budget: budget, Done: func(r ReadReply) {
+		if r.TryAgain {
+			g.readAgainLater(c, r)
+			return
+		}
 		g.onReadReply(c, r)
 	}}
 	q.IncludeRecent = g.includeRecent && route.view.Supports(cluster.CapRepeatReads)

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"fmt"
+	"math"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -266,9 +267,9 @@ func (c *incoming) sendResponse(id uint64, res Response) {
 		return
 	default:
 	}
-	if limit := c.t.cfg.MaxResponseBytes; res.Optional && limit > 0 && c.queue.exceedsLimits(limit, limit) {
+	if res.Optional && !c.hasRoomForOptional(res.Size()) {
 		c.t.count.busyResponses.Add(1)
-		res = Response{Status: StatusBusy, Ring: res.Ring}
+		res = Response{Status: StatusBusy, Ring: res.Ring, Payload: []byte(noRoomText)}
 	}
 	// The request was executed, so report the problem instead of letting the caller time out.
 	if res.Size() > c.maxMessage {
@@ -278,6 +279,18 @@ func (c *incoming) sendResponse(id uint64, res Response) {
 		res = Response{Status: StatusTooLarge, Ring: res.Ring}
 	}
 	c.enqueueMessage(header{id: id, kind: uint8(res.Status), flags: flagResponse, ring: res.Ring}, res.Payload, res.Tail, 0, 0, nil)
+}
+
+// hasRoomForOptional reports whether an optional response may be queued. Large responses never crowd out a small one.
+func (c *incoming) hasRoomForOptional(size int64) bool {
+	limit := c.t.cfg.MaxResponseBytes
+	switch {
+	case limit == 0:
+		return true
+	case c.isSmall(size):
+		return !c.queue.exceedsLimits(limit, math.MaxInt64)
+	}
+	return !c.queue.exceedsLimits(limit, limit)
 }
 
 // retireIfOtherCluster asks the caller to reconnect and closes c after its last request, if c's

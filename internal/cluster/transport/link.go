@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"cartwheel/internal/base/valuesize"
 )
 
 const (
@@ -198,12 +200,15 @@ func (l *link) readLoop(handle func(h header, payload []byte) error) {
 }
 
 // enqueueMessage queues a message for the peer, and returns false if the queue is full. smallLimit
-// applies to messages that fit into one frame, and largeLimit to the others; 0 means no limit. If
+// applies to small messages, and largeLimit to the others; 0 means no limit. If
 // finished is not nil, the rest of a large message is dropped once finished is set.
 func (l *link) enqueueMessage(h header, payload []byte, tail [][]byte, smallLimit, largeLimit int64, finished *atomic.Bool) bool {
 	size := int64(len(payload)) + totalLen(tail)
-	if size <= l.maxFrame {
+	if l.isSmall(size) {
 		return l.queue.pushSmall(h, payload, tail, smallLimit)
 	}
 	return l.queue.pushLarge(&largeMessage{head: h, size: size, unsent: allPieces(payload, tail), finished: finished}, largeLimit)
 }
+
+// isSmall reports whether a message is queued with the small messages, which are sent first.
+func (l *link) isSmall(size int64) bool { return size <= l.maxFrame && !valuesize.IsLarge(size) }

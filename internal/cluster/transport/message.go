@@ -155,3 +155,9 @@ func (v VersionRange) highestCommon(w VersionRange) (uint16, bool) {
 	hi := min(v.Max, w.Max)
 	return hi, hi >= max(v.Min, w.Min)
 }
+
+// noRoomText is the payload of a StatusBusy that replaces an optional response. It is part of the protocol.
+const noRoomText = "no room for the response"
+
+// HadNoRoom reports whether the peer has dropped an optional response, because earlier responses were still being sent.
+func (r Response) HadNoRoom() bool { return r.Status == StatusBusy && string(r.Payload) == noRoomText }

@@ -20,7 +20,7 @@ const (
 
 // queue holds the messages that wait to be written on one connection.
 //
-// A small message, which fits into one frame, is added to a batch immediately. The writer swaps
+// A small message (see link.isSmall) is added to a batch immediately. The writer swaps
 // that batch for an empty one, so all frames that have accumulated are sent in one write. A large
 // message is added one part at a time, so that it does not delay small messages. For
 // example, with two large messages A and B, the writes are:
@@ -85,7 +85,7 @@ func (q *queue) pushSmall(h header, payload []byte, tail [][]byte, limit int64) 
 	return true
 }
 
-// pushLarge queues a message that needs several frames. The limit works as in pushSmall, except
+// pushLarge queues a message that is not small. The limit works as in pushSmall, except
 // that a message is always accepted if no other large message is queued.
 func (q *queue) pushLarge(m *largeMessage, limit int64) bool {
 	q.mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/cluster/transport"
 )
@@ -29,7 +30,8 @@ type BreakerConfig struct {
 	Pause time.Duration
 	// MaxBytes limits the total size of the requests in flight to the peer, so that an unresponsive
 	// peer cannot exhaust this node's memory. Further calls fail with [quorum.Busy]. A request that
-	// is alone may have any size. The default is 64 MiB.
+	// is alone may have any size. Large requests count apart, up to largeBytesFactor times this
+	// limit. The default is 64 MiB.
 	MaxBytes int64
 	// Logger records when the breaker opens and closes. The default discards the messages.
 	Logger *slog.Logger
@@ -57,6 +59,9 @@ const (
 	// hangTimeoutFactor multiplies the timeout for a peer that shows signs of life but responds to
 	// no call. Such a peer's disk may be hung, but it may also just be busy for a few seconds.
 	hangTimeoutFactor = 10
+	// largeBytesFactor leaves room for both queues of large writes, and for as much again at a
+	// replica that has fallen behind the quorum.
+	largeBytesFactor = 2
 	// overloadCalls is the number of calls in flight at which a peer counts as overloaded. The
 	// coordinator then skips the peer in puts, or rejects a put whose quorum needs the peer. The
 	// value is half of what the transport accepts.
@@ -108,6 +113,7 @@ type Breaker struct {
 	timerArmed bool  // a timer will call checkPeer
 	calls      int   // number of calls in flight
 	bytes      int64 // total request size of the calls in flight
+	largeBytes int64 // the part of bytes that belongs to large requests
 
 	loggedClosed atomic.Bool // whether the last log message reported the breaker as closed
 }
@@ -235,8 +241,7 @@ func (b *Breaker) registerCall(laneIndex, size int, forwarded bool) (trackedCall
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	// A request that is alone may exceed MaxBytes.
-	if b.bytes > 0 && b.bytes+int64(size) > b.cfg.MaxBytes {
+	if !b.hasRoomLocked(int64(size)) {
 		b.full.Add(1)
 		return trackedCall{}, fmt.Errorf("%w: %d", errFull, b.bytes)
 	}
@@ -256,7 +261,7 @@ func (b *Breaker) registerCall(laneIndex, size int, forwarded bool) (trackedCall
 		// The idle period before this call must not count against the peer.
 		l.responsive = l.responsive || l.callsSinceResponse == 0 && b.timerArmed
 		l.callsSinceResponse++
-		f.timed = b.meter.Begin(meterLanes[laneIndex])
+		f.timed = b.meter.BeginWithSize(meterLanes[laneIndex], f.size)
 	}
 	l.inFlight++
 	b.addInFlightLocked(1, f.size)
@@ -268,12 +273,28 @@ func (b *Breaker) registerCall(laneIndex, size int, forwarded bool) (trackedCall
 	return f, nil
 }
 
-// addInFlightLocked adjusts the number and size of the calls in flight, and updates the overloaded
-// flag.
-func (b *Breaker) addInFlightLocked(calls int, bytes int64) {
+// hasRoomLocked reports whether a request of the given size fits into its allowance, or would be alone there.
+func (b *Breaker) hasRoomLocked(size int64) bool {
+	used := b.bytes - b.largeBytes
+	limit := b.cfg.MaxBytes
+	if valuesize.IsLarge(size) {
+		used = b.largeBytes
+		limit *= largeBytesFactor
+	}
+	return used == 0 || used+size <= limit
+}
+
+// addInFlightLocked adds a number of calls of the given size to those in flight, and updates the
+// overloaded flag. Large calls do not count towards its bytes, because the flag rejects small writes.
+func (b *Breaker) addInFlightLocked(calls int, size int64) {
 	b.calls += calls
-	b.bytes += bytes
-	if overloaded := b.calls >= overloadCalls || b.bytes > b.cfg.MaxBytes/2; overloaded != b.overloaded.Load() {
+	b.bytes += int64(calls) * size
+	if valuesize.IsLarge(size) {
+		b.largeBytes += int64(calls) * size
+	}
+
+	overloaded := b.calls >= overloadCalls || b.bytes-b.largeBytes > b.cfg.MaxBytes/2
+	if overloaded != b.overloaded.Load() {
 		b.overloaded.Store(overloaded)
 	}
 }
@@ -344,7 +365,7 @@ func (f trackedCall) finish(err error) {
 	f.timed.End(err)
 	b := f.breaker
 	b.mu.Lock()
-	b.addInFlightLocked(-1, -f.size)
+	b.addInFlightLocked(-1, f.size)
 	l := &b.lanes[f.lane]
 	l.inFlight--
 	switch {
