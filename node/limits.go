@@ -20,7 +20,10 @@ func (c Config) withMemoryBudgets() Config {
 		c.Storage.MemTableBytes = b.MemTable
 		setDefault(&c.Storage.LargeMemTableBytes, b.LargeMemTable)
 	}
-	setDefault(&c.Storage.MaxQueueBytes, b.Queue)
+	if c.Storage.MaxQueueBytes == 0 {
+		c.Storage.MaxQueueBytes = b.Queue
+		setDefault(&c.Storage.MaxLargeQueueBytes, b.LargeQueue)
+	}
 	setDefault(&c.Storage.LargeReads, b.LargeReads)
 	setDefault(&c.Breaker.MaxBytes, b.PeerCalls)
 	setDefault(&c.Quorum.MaxFollowUpBytes, b.Repairs)

@@ -85,6 +85,7 @@ func (s *apiNode) backgroundSamples() []metric.Sample {
 			float64(st.Reclaims)),
 		metric.Gauge("storage_reclaiming", "1 while the store is reclaiming disk space, otherwise 0.", metric.Bool(st.Reclaiming)),
 		metric.Gauge("storage_queue_operations", "Writes that are queued or being committed.", float64(st.QueueOps)),
+		metric.Gauge("storage_queue_large_bytes", "Size of the writes above 64 KiB that are queued or being committed.", float64(st.LargeQueueBytes)),
 		metric.Gauge("storage_blob_bytes", "Size of the blob files, which hold large values.", float64(st.BlobBytes)),
 		metric.Gauge("storage_max_clock_entries", "Entries in the largest vector clock that the node has written since it started.", float64(st.MaxClockEntries)),
 		metric.Gauge("storage_table_bytes", "Size of the database tables on disk.", float64(st.TableBytes)),

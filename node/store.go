@@ -68,7 +68,10 @@ func (n *Node) openRecovery() (err error) {
 // the reaper, and loads the tombstone counts.
 func (n *Node) openStore(progress func(storage.OpenProgress) error) error {
 	c := n.cfg.Storage
-	setDefault(&c.MaxValueBytes, valuesize.MaxLimit) // The API applies the limit of each bucket.
+	if c.MaxValueBytes == 0 {
+		c.MaxValueBytes = valuesize.MaxLimit // The API applies the limit of each bucket.
+		setDefault(&c.MaxDataTypeBytes, valuesize.DefaultLimit)
+	}
 	c.Progress = progress
 	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.incarnation, n.log
 	c.Observers = append(n.repair.storeObservers(), n.corruptionObserver())

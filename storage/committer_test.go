@@ -21,7 +21,7 @@ type fakePipeline struct {
 }
 
 func newFakePipeline(t *testing.T) *fakePipeline {
-	f := &fakePipeline{t: t, queue: newQueue(100, mib)}
+	f := &fakePipeline{t: t, queue: newQueue(100, mib, mib)}
 	c := committer{commitEnv: commitEnv{
 		queue: f.queue, snapshots: engine.NewSnapshots(1), hints: &hintSpace{}, txnBytes: 2, applying: &stopwatch{zero: time.Now()},
 		newBatch: func(previous *batch, _ int) *batch { return &batch{previous: previous} },

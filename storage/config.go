@@ -114,17 +114,21 @@ type Config struct {
 	MaxValueBytes  int64
 	MaxObjectBytes int64
 	MaxSiblings    int
+	// MaxDataTypeBytes limits the size to which an update may grow a data type. The default is MaxValueBytes.
+	MaxDataTypeBytes int64
 
 	// MaxHintBytes limits the total size of the hints for all owners, as reported by Store.Hints. A
 	// Put or Merge that would exceed the limit fails with ErrHintsFull. The default is 1 GiB.
 	MaxHintBytes int64
 
 	// MaxQueueOps and MaxQueueBytes limit the number and the memory of the operations that are
-	// queued or being committed. The defaults are 16384 and 32 MiB. Operations beyond a limit fail
-	// with ErrBusy, but merges may use twice MaxQueueBytes. One operation larger than half of
-	// MaxQueueBytes is exempt from the byte limit, whatever its size.
+	// queued or being committed. The defaults are 16384 and 32 MiB. Once a limit is reached, operations
+	// fail with ErrBusy, but merges may use twice MaxQueueBytes. Until then, an operation of any size is accepted.
 	MaxQueueOps   int
 	MaxQueueBytes int64
+	// MaxLargeQueueBytes is like MaxQueueBytes for the operations above 64 KiB, which count only toward this limit. The
+	// default is MaxQueueBytes.
+	MaxLargeQueueBytes int64
 
 	// CommitTimeout is how long one batch may take before the disk is considered hung and the store
 	// fails. The default is 30 s.
@@ -177,7 +181,7 @@ type Config struct {
 }
 
 // WithDefaults returns a copy of c in which zero fields have their defaults. It does not choose a
-// Run.
+// Run. MaxDataTypeBytes and MaxLargeQueueBytes stay zero, so that they follow later changes of the other limits.
 func (c Config) WithDefaults() Config {
 	c.MemTableBytes = cmp.Or(c.MemTableBytes, lsm.DefaultMemTableBytes)
 	c.CacheBytes = cmp.Or(c.CacheBytes, 32*mib)
@@ -233,11 +237,13 @@ func (c Config) Validate() error {
 	check(c.MinFreeBytes >= 0, "the free-space reserve must not be negative, got %d", c.MinFreeBytes)
 	check(c.MinBlobBytes >= 0, "the minimum size of a blob file must not be negative, got %d", c.MinBlobBytes)
 	check(c.MaxValueBytes > 0, "the value limit must be positive, got %d", c.MaxValueBytes)
+	check(c.MaxDataTypeBytes >= 0, "the data type limit must not be negative, got %d", c.MaxDataTypeBytes)
 	check(c.MaxObjectBytes > 0, "the object limit must be positive, got %d", c.MaxObjectBytes)
 	check(c.MaxSiblings > 0, "the sibling limit must be positive, got %d", c.MaxSiblings)
 	check(c.MaxHintBytes > 0, "the hint space must be positive, got %d", c.MaxHintBytes)
 	check(c.MaxQueueOps > 0, "the queue limit in operations must be positive, got %d", c.MaxQueueOps)
 	check(c.MaxQueueBytes > 0, "the queue limit in bytes must be positive, got %d", c.MaxQueueBytes)
+	check(c.MaxLargeQueueBytes >= 0, "the queue limit for large operations must not be negative, got %d", c.MaxLargeQueueBytes)
 	check(c.CommitTimeout > 0, "the commit timeout must be positive, got %v", c.CommitTimeout)
 	return errors.Join(errs...)
 }

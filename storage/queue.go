@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"cartwheel/internal/base/sender"
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/vclock"
 )
@@ -194,23 +195,38 @@ func writeSize(w *vclock.Write) int64 {
 // An operation is removed from both lists, under the lock, before its callback runs. It therefore
 // completes exactly once, even if a commit that has hung for a minute finally returns.
 type queue struct {
-	mu        sync.Mutex
-	hasWork   sync.Cond    // signaled on new operations, writer events and close
-	pending   []*op        // accepted operations, oldest first
-	inflight  []*op        // taken by the committer and not yet completed
-	bytes     int64        // size of pending and inflight
-	oversized *op          // one queued operation that is exempt from maxBytes, or nil
-	events    writerEvents // events that the committer has not received yet
-	failure   error        // set once; no operation is accepted afterwards
-	closed    bool
-	stalled   bool // set while compactions are far behind; writes are then rejected
+	mu       sync.Mutex
+	hasWork  sync.Cond    // signaled on new operations, writer events and close
+	pending  []*op        // accepted operations, oldest first
+	inflight []*op        // taken by the committer and not yet completed
+	events   writerEvents // events that the committer has not received yet
+	failure  error        // set once; no operation is accepted afterwards
+	closed   bool
+	stalled  bool // set while compactions are far behind; writes are then rejected
 
-	maxOps   int
-	maxBytes int64
+	maxOps int
+	// Large operations count apart, so that they cannot crowd out the small ones.
+	small, large allowance
 }
 
-func newQueue(maxOps int, maxBytes int64) *queue {
-	q := &queue{maxOps: maxOps, maxBytes: maxBytes}
+// allowance limits the size of the pending and in-flight operations of one class.
+type allowance struct{ used, limit int64 }
+
+// limitFor returns the limit that applies to o. A rejected put is stored nowhere, but a rejected merge
+// leaves a write on only some replicas. Merges therefore get a higher limit.
+func (a allowance) limitFor(o *op) int64 {
+	if o.kind == opMerge {
+		return 2 * a.limit
+	}
+	return a.limit
+}
+
+// admits reports whether o may be queued. The last operation may exceed the limit, because a busy
+// queue would otherwise never have space for a very large object.
+func (a allowance) admits(o *op) bool { return a.used < a.limitFor(o) }
+
+func newQueue(maxOps int, maxSmallBytes, maxLargeBytes int64) *queue {
+	q := &queue{maxOps: maxOps, small: allowance{limit: maxSmallBytes}, large: allowance{limit: maxLargeBytes}}
 	q.hasWork.L = &q.mu
 	return q
 }
@@ -230,19 +246,11 @@ func (q *queue) push(o *op) error {
 		// Always accept a snapshot. It writes nothing, and its caller blocks, which limits the
 		// number of such operations. If it were rejected, the caller could not wait for the writes
 		// in a full queue.
-	case q.stalled, n >= q.maxOps:
-		return ErrBusy
-	case q.oversized == nil && o.size > q.maxBytes/2:
-		// A busy queue would never have space for this operation. If the operation counted, it
-		// would also leave no space for others.
-		q.oversized = o
-	case o.kind != opMerge && q.countedBytesLocked()+o.size > q.maxBytes, q.countedBytesLocked()+o.size > 2*q.maxBytes:
-		// A rejected put is stored nowhere, but a rejected merge leaves a write on only some
-		// replicas. Merges therefore get a higher limit.
+	case q.stalled, n >= q.maxOps, !q.allowanceOf(o).admits(o):
 		return ErrBusy
 	}
 	q.pending = append(q.pending, o)
-	q.bytes += o.size
+	q.allowanceOf(o).used += o.size
 	// If more operations are pending, the committer has already been woken, or takes none until the
 	// batch writer calls notify.
 	if len(q.pending) == 1 {
@@ -251,20 +259,18 @@ func (q *queue) push(o *op) error {
 	return nil
 }
 
-// countedBytesLocked returns the size of the queued operations that count toward maxBytes.
-func (q *queue) countedBytesLocked() int64 {
-	if q.oversized == nil {
-		return q.bytes
+// allowanceOf returns the allowance toward which o counts.
+func (q *queue) allowanceOf(o *op) *allowance {
+	if valuesize.IsLarge(o.size) {
+		return &q.large
 	}
-	return q.bytes - q.oversized.size
+	return &q.small
 }
 
 // releaseBytesLocked subtracts ops, which are leaving the queue, from its byte count.
 func (q *queue) releaseBytesLocked(ops []*op) {
 	for _, o := range ops {
-		if q.bytes -= o.size; o == q.oversized {
-			q.oversized = nil
-		}
+		q.allowanceOf(o).used -= o.size
 	}
 }
 
@@ -381,9 +387,9 @@ func (q *queue) close() {
 	q.hasWork.Broadcast()
 }
 
-// size returns the number and total size of the pending and in-flight operations.
-func (q *queue) size() (ops int, bytes int64) {
+// size returns the number and total size of the pending and in-flight operations, and the size of the large ones.
+func (q *queue) size() (ops int, bytes, largeBytes int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.pending) + len(q.inflight), q.bytes
+	return len(q.pending) + len(q.inflight), q.small.used + q.large.used, q.large.used
 }

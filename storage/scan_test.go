@@ -293,7 +293,7 @@ func TestBeganIsOrderedWithWrites(t *testing.T) {
 	scans := make([][]string, 3)
 	scan := func(n int) {
 		wg.Add(1)
-		before, _ := s.queue.size()
+		before, _, _ := s.queue.size()
 		go func() {
 			defer wg.Done()
 			r := Scan{Partition: 7, Began: func() { events = append(events, fmt.Sprint("scan", n)) }}
@@ -301,7 +301,7 @@ func TestBeganIsOrderedWithWrites(t *testing.T) {
 				scans[n] = append(scans[n], i.Key.Name)
 			}
 		}()
-		for now := before; now == before; now, _ = s.queue.size() {
+		for now := before; now == before; now, _, _ = s.queue.size() {
 			time.Sleep(time.Millisecond) // let the scan enter the queue; there is no event to wait for
 		}
 	}
@@ -387,7 +387,7 @@ func TestScanBehindAHungCommit(t *testing.T) {
 // The watchdog fails the store just as a scan takes its snapshot. The caller has already received
 // an error, so the committer must release the snapshot.
 func TestSnapshotOfAnAbandonedScanIsReleased(t *testing.T) {
-	s := &Store{queue: newQueue(1, 1), db: &engine.Engine{}}
+	s := &Store{queue: newQueue(1, 1, 1), db: &engine.Engine{}}
 	s.db.Snapshots = engine.NewSnapshots(5)
 	c := committer{commitEnv: commitEnv{queue: s.queue, snapshots: s.db.Snapshots}}
 	o := &op{kind: opSnapshot, onSnapshot: func() {}, doneSnapshot: func(uint64, error) { t.Error("completed twice") }}
@@ -403,7 +403,7 @@ func TestSnapshotOfAnAbandonedScanIsReleased(t *testing.T) {
 // A scan reads the snapshot that the committer took when it called Began, however late the scan's
 // goroutine runs.
 func TestScanReadsTheSnapshotOfBegan(t *testing.T) {
-	s := &Store{queue: newQueue(1, 1), db: &engine.Engine{}}
+	s := &Store{queue: newQueue(1, 1, 1), db: &engine.Engine{}}
 	s.db.Snapshots = engine.NewSnapshots(5)
 	c := committer{commitEnv: commitEnv{queue: s.queue, snapshots: s.db.Snapshots}}
 	got := make(chan uint64, 1)

@@ -35,8 +35,9 @@ type Stats struct {
 	HintCount int64 // hints stored for all owners
 	HintBytes int64 // their size, as limited by Config.MaxHintBytes
 
-	QueueOps   int   // operations waiting or being committed
-	QueueBytes int64 // their size
+	QueueOps        int   // operations waiting or being committed
+	QueueBytes      int64 // their size
+	LargeQueueBytes int64 // the part of QueueBytes that Config.MaxLargeQueueBytes limits
 
 	TableBytes int64 // size of the table files; up to a second old
 	BlobBytes  int64 // size of the blob files that are in use
@@ -88,7 +89,7 @@ func (s *Store) Stats() Stats {
 	st.LastSiblingRefusal, _ = s.stats.lastSiblingRefusal.Load().(time.Time)
 	st.MaxClockEntries = s.stats.maxClockEntries.Load()
 	st.StubWrites, st.StubEvictions = s.stats.stubWrites.Load(), s.cache.evictedStubs.Load()
-	st.QueueOps, st.QueueBytes = s.queue.size()
+	st.QueueOps, st.QueueBytes, st.LargeQueueBytes = s.queue.size()
 	d, err := s.db.MeasureDisk()
 	st.BlobBytes = s.blobs.Bytes.Load()
 	st.DataBytes = d.Data + st.BlobBytes

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -146,7 +147,7 @@ func newStore(cfg Config, h hooks) *Store {
 	s := &Store{
 		cfg: cfg, log: cfg.Logger, hooks: h,
 		observers:       append(slices.Clone(cfg.Observers), cfg.deprecatedObserver()),
-		queue:           newQueue(cfg.MaxQueueOps, cfg.MaxQueueBytes),
+		queue:           newQueue(cfg.MaxQueueOps, cfg.MaxQueueBytes, cmp.Or(cfg.MaxLargeQueueBytes, cfg.MaxQueueBytes)),
 		actors:          vclock.NewActors(cfg.Run),
 		clock:           vclock.HybridClock{Wall: cfg.Now},
 		idempotencyKeys: newIdempotencyKeys(idempotencyKeysPerGeneration),

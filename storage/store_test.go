@@ -593,22 +593,26 @@ func TestFullQueueIsBusyAtOnce(t *testing.T) {
 
 // The queue of a busy node is never empty. A large operation must still be accepted, and must not
 // block small ones.
-func TestQueueExemptsOneOversizedOp(t *testing.T) {
-	q := newQueue(10, 100)
+func TestQueueCountsLargeOpsApart(t *testing.T) {
+	q := newQueue(10, 100, 2*mib)
 	push := func(size int64, want error) {
 		t.Helper()
 		if err := q.push(&op{size: size}); !errors.Is(err, want) {
-			t.Errorf("%d bytes beside %d: %v, want %v", size, q.bytes, err, want)
+			t.Errorf("%d bytes beside %d and %d: %v, want %v", size, q.small.used, q.large.used, err, want)
 		}
 	}
 	for range 2 { // The second round checks that completed operations free their space.
 		push(1, nil)
-		push(1000, nil)
+		push(mib, nil)
+		push(64*mib, nil)
 		push(39, nil)
-		push(1000, ErrBusy)
+		push(mib, ErrBusy)
 		push(60, nil)
 		ops := q.takePending(10)
 		push(1, ErrBusy)
+		if _, bytes, large := q.size(); bytes != 65*mib+100 || large != 65*mib {
+			t.Errorf("the queue has %d bytes, of which %d are large", bytes, large)
+		}
 		q.removeInflight(len(ops))
 	}
 }
@@ -616,7 +620,7 @@ func TestQueueExemptsOneOversizedOp(t *testing.T) {
 // When puts fill the queues of all owners, there must still be space for the merges that replicate
 // them.
 func TestQueueReservesSpaceForMerges(t *testing.T) {
-	q := newQueue(10, 100)
+	q := newQueue(10, 100, 100)
 	for i, step := range []struct {
 		kind opKind
 		want error

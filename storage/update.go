@@ -1,10 +1,10 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"hash/maphash"
 
-	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/vclock"
@@ -38,7 +38,7 @@ func (s *Store) applyUpdate(b *batch, r *batchRecord, o *op) {
 	}
 	before, history := r.record.Object, s.updateHistoryOf(o.key)
 	record, applied, err := crdt.Apply(r.record, o.update, crdt.Replica{
-		Actors: s.actors, History: history, Time: t, Now: now, MaxBytes: min(s.cfg.MaxValueBytes, valuesize.DefaultLimit),
+		Actors: s.actors, History: history, Time: t, Now: now, MaxBytes: cmp.Or(s.cfg.MaxDataTypeBytes, s.cfg.MaxValueBytes),
 		IsKnownElsewhere: o.inBase,
 	})
 	switch {
