@@ -20,3 +20,20 @@ func TestOptionalResponsesAreBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestLargeResponsesLeaveRoomForSmallOnes(t *testing.T) {
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		c := &incoming{link: w.startNode("a", func(c *Config) { c.MaxResponseBytes = 1 << 20 }).newLink()}
+		c.maxFrame = defaultFrameBytes
+		c.maxMessage = 1 << 20
+
+		for id := range uint64(10) {
+			c.sendResponse(id, Response{Payload: make([]byte, 200<<10), Optional: true})
+		}
+		c.sendResponse(10, Response{Payload: make([]byte, 20<<10), Optional: true})
+
+		if busy := c.t.count.busyResponses.Load(); busy != 4 {
+			t.Errorf("%d responses were dropped, want only the last four large ones", busy)
+		}
+	})
+}

@@ -91,3 +91,41 @@ func TestLeaseFormat(t *testing.T) {
 		t.Errorf("a truncated lease gives %v", err)
 	}
 }
+
+func TestTicketFormat(t *testing.T) {
+	const write = "\x00\x00\x00" + "\x00\x00\x00\x00\x00\x00\x00\x07" + "\x00\x01\xac\x02"
+	if got := appendTicket(nil, 7); string(got) != write[:11] {
+		t.Errorf("the ticket is %q", got)
+	}
+
+	req := transport.Request{Payload: []byte(write + "put")}
+	lease, err := new(Leases).Open(&req)
+	if err != nil || lease.ticket != 7 || string(req.Payload) != "put" {
+		t.Errorf("the write has become %q, with %+v and %v", req.Payload, lease, err)
+	}
+
+	for n := 1; n < len(write); n++ {
+		if _, err := new(Leases).Open(&transport.Request{Payload: []byte(write[:n])}); !errors.Is(err, errMalformed) {
+			t.Errorf("the first %d bytes give %v", n, err)
+		}
+	}
+}
+
+func TestTicketIsAwaitedOnlyWhileItsSenderWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var issued tickets
+		leaving := issued.issue(leavesAt(time.Now().Add(time.Second)))
+		finishing := issued.issue(nil)
+		if !issued.isAwaited(leaving) || !issued.isAwaited(finishing) {
+			t.Fatal("a write in flight is not awaited")
+		}
+
+		time.Sleep(time.Second)
+		issued.revoke(finishing)
+		for name, ticket := range map[string]uint64{"abandoned": leaving, "finished": finishing, "unknown": 2} {
+			if issued.isAwaited(ticket) {
+				t.Errorf("the %s write is awaited", name)
+			}
+		}
+	})
+}

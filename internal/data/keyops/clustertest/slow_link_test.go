@@ -1,0 +1,122 @@
+package clustertest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/longtest"
+	"cartwheel/internal/testkit/memnet"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
+)
+
+const consistentKey = "/types/consistent/buckets/b/keys/k"
+
+// slowLinks is a cluster of three owners and one other node, whose connections carry about 10 Mbit/s in simulated time.
+type slowLinks struct {
+	*nodetest.Env
+	owners    []*nodetest.Node
+	forwarder *nodetest.Node
+}
+
+func runOnSlowLinks(t *testing.T, test func(t *testing.T, c *slowLinks)) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := startInOrder(env, 4, `{"max_value_bytes":8000000}`, func(cfg *node.Config) { cfg.Memory = 256 << 20 })
+		call{"PUT", consistentKey, "1"}.wantSuccess(nodes[0])
+		call{"PUT", "/types/consistent/buckets/b/props", `{"max_value_bytes":8000000}`}.wantSuccess(nodes[0])
+		env.AwaitMetadata(nodes)
+		nodetest.PauseRepair(nodes, true)
+
+		// A stream has 64 KiB in flight.
+		for _, from := range nodes {
+			for _, to := range nodes {
+				env.Net.SetLink(from.Host(), to.Host(), memnet.Link{Delay: 50 * time.Millisecond})
+			}
+		}
+		test(t, &slowLinks{Env: env, owners: nodes[:3], forwarder: nodes[3]})
+	})
+}
+
+// bytesOfForwarder returns how many bytes the forwarder has sent to the owners and received from them.
+func (c *slowLinks) bytesOfForwarder() (total int64) {
+	for _, owner := range c.owners {
+		total += c.Net.BytesSent(c.forwarder.Host(), owner.Host())
+		total += c.Net.BytesSent(owner.Host(), c.forwarder.Host())
+	}
+	return total
+}
+
+func (c *slowLinks) wantValue(m *nodetest.Node, path, value string) {
+	resp, err := m.Request("GET", "/v1"+path, "")
+	if err != nil || resp.Body != value {
+		c.T.Errorf("GET %s: %d with %d bytes, %.200q, %v", path, resp.Status, len(resp.Body), resp.Body, err)
+	}
+}
+
+// Neither an expired lease, nor a second attempt, nor a hint may send the value again.
+func TestForwardedValueTravelsOnce(t *testing.T) {
+	runOnSlowLinks(t, func(t *testing.T, c *slowLinks) {
+		for _, load := range []struct {
+			path          string
+			clients, size int
+		}{
+			{plainKey + "-medium", 6, 512 << 10},
+			{plainKey + "-large", 2, 8_000_000},
+			{consistentKey, 1, 2 << 20},
+		} {
+			value := strings.Repeat("v", load.size)
+			before := c.bytesOfForwarder()
+
+			together(load.clients, func(i int) { c.forwarder.Want(204, "PUT", fmt.Sprint("/v1", load.path, i), value) })
+			time.Sleep(10 * time.Second)
+
+			if times := float64(c.bytesOfForwarder()-before) / float64(load.clients*load.size); times > 1.1 {
+				t.Errorf("%s: the values have travelled %.1f times", load.path, times)
+			}
+			c.wantValue(c.owners[0], load.path+"0", value)
+		}
+	})
+}
+
+func TestLeaseOfAnAbandonedUploadIsNotRenewed(t *testing.T) {
+	runOnSlowLinks(t, func(t *testing.T, c *slowLinks) {
+		for _, path := range []string{plainKey, consistentKey} {
+			call{"PUT", path, "1"}.wantSuccess(c.owners[0])
+			before := c.bytesOfForwarder()
+
+			conn := call{"PUT", path, strings.Repeat("2", 2<<20)}.send(t, connect(c.forwarder))
+			time.Sleep(600 * time.Millisecond)
+			nodetest.Must(t, conn.Close())
+			time.Sleep(10 * time.Second)
+
+			if c.bytesOfForwarder()-before < 2<<20 {
+				t.Fatalf("%s: the value has not reached an owner", path)
+			}
+			c.wantValue(c.owners[0], path, "1")
+		}
+	})
+}
+
+// The read before the put must transfer both siblings, which takes longer than that read usually gets.
+func TestPutReplacesLargeSiblingsOverASlowLink(t *testing.T) {
+	runOnSlowLinks(t, func(t *testing.T, c *slowLinks) {
+		c.owners[0].Put("k", strings.Repeat("a", 2<<20))
+		c.owners[0].Put("k", strings.Repeat("b", 2<<20))
+
+		call{"PUT", plainKey, "3"}.wantSuccess(c.forwarder)
+		c.wantValue(c.owners[0], plainKey, "3")
+	})
+}
+
+// The owners have room for only some of the responses.
+func TestLargeReadsWaitForTheOwners(t *testing.T) {
+	runOnSlowLinks(t, func(t *testing.T, c *slowLinks) {
+		value := strings.Repeat("v", 1<<20)
+		c.owners[0].Want(204, "PUT", v1Key+"?w=all", value)
+
+		together(20, func(int) { c.wantValue(c.forwarder, plainKey+"?r=all", value) })
+	})
+}
