@@ -53,10 +53,14 @@ type nameStore struct {
 	props func() *props.Set
 }
 
-// Names calls read with an iterator over a snapshot of the store's keys. If waitForWrites is true,
-// the snapshot includes all writes that were submitted before the call.
-func (s nameStore) Names(waitForWrites bool, read func(listing.Walker) error) error {
-	return s.store.Names(waitForWrites, withProps(s.props(), read))
+// Names calls read with an iterator over a snapshot of the store's keys.
+func (s nameStore) Names(read func(listing.Walker) error) error {
+	return s.store.Names(false, withProps(s.props(), read))
+}
+
+// AwaitWrites implements listing.Store.
+func (s nameStore) AwaitWrites() error {
+	return s.store.Names(true, func(*storage.Names) error { return nil })
 }
 
 // hintNames calls read with an iterator over the names of the hints that this node stores for an

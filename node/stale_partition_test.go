@@ -232,10 +232,12 @@ func (s interruptedStore) Scan(partition uint16, after string, onStart func(), v
 	return s.Store.Scan(partition, after, onStart, visit)
 }
 
-func (s interruptedStore) Names(settled bool, read func(listing.Walker) error) error {
+func (s interruptedStore) Names(read func(listing.Walker) error) error {
 	s.interrupt()
-	return s.names.Names(settled, read)
+	return s.names.Names(read)
 }
+
+func (s interruptedStore) AwaitWrites() error { return s.names.AwaitWrites() }
 
 // A handler checks its partition again after the read. If revalidation could finish before that
 // check, the handler would return records that it read while they were stale.

@@ -50,7 +50,7 @@ func newChangingCluster(t *testing.T) *changingCluster {
 		c.servers[m.UUID] = NewServer(ServerConfig{
 			View: func() *cluster.View { return c.view(m.UUID) }, IsRecovering: func(uint16) bool { return false },
 			Store: changingStore{c, m.UUID}, PageRecords: 5,
-			Hints: func(_ string, read func(Walker) error) error { return c.hints.Names(false, read) },
+			Hints: func(_ string, read func(Walker) error) error { return c.hints.Names(read) },
 		})
 	}
 	return c
@@ -159,8 +159,10 @@ type changingStore struct {
 	uuid string
 }
 
-func (s changingStore) Names(waitForWrites bool, read func(Walker) error) error {
-	return s.c.store(s.uuid).Names(waitForWrites, read)
+func (changingStore) AwaitWrites() error { return nil }
+
+func (s changingStore) Names(read func(Walker) error) error {
+	return s.c.store(s.uuid).Names(read)
 }
 
 func (c *changingCluster) replicaStates(_ context.Context, v *cluster.View, _ []int) []ReplicaState {

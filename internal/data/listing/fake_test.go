@@ -34,17 +34,30 @@ type fakeStore struct {
 	expiry  time.Time       // if not zero, when Live starts to hide all values
 	skew    time.Duration   // how far the member's clock is ahead
 
+	commitTime, walkTime time.Duration // how long AwaitWrites and Names take
+
 	mu       sync.Mutex
 	visited  int // records that walkers have visited
 	read     int // records that walkers have read
 	seeks    int
-	waitArgs []bool // the waitForWrites argument of each call of Names
+	waitArgs []bool // for each call of Names, whether AwaitWrites has preceded it
+	awaited  bool
 }
 
-func (s *fakeStore) Names(waitForWrites bool, read func(Walker) error) error {
+func (s *fakeStore) AwaitWrites() error {
+	time.Sleep(s.commitTime)
 	s.mu.Lock()
-	s.waitArgs = append(s.waitArgs, waitForWrites)
+	defer s.mu.Unlock()
+	s.awaited = true
+	return nil
+}
+
+func (s *fakeStore) Names(read func(Walker) error) error {
+	s.mu.Lock()
+	s.waitArgs = append(s.waitArgs, s.awaited)
+	s.awaited = false
 	s.mu.Unlock()
+	time.Sleep(s.walkTime)
 	if s.blocked != nil {
 		<-s.blocked
 	}
@@ -214,7 +227,7 @@ func (c *fakeCluster) newCoordinator() *Coordinator {
 			if m.old {
 				return ErrMalformed
 			}
-			return m.hints[owner].Names(false, read)
+			return m.hints[owner].Names(read)
 		}
 		m.server = NewServer(sc)
 	}

@@ -18,6 +18,8 @@ type Query struct {
 	// Limit is the maximum number of names, or 0 for no limit. A limit implies Sorted.
 	Limit  int
 	Sorted bool // list in ascending bytewise order
+	// SmallPages reduces the memory for pages to smallBufferBytes, so that hundreds of listings can run at once.
+	SmallPages bool
 	// N is the bucket's n_val, which determines its owners. 0 selects the cluster's default. A
 	// listing of buckets reads the owners for each n_val in View.Levels that has at least as many replicas.
 	N int

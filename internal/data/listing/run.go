@@ -228,8 +228,15 @@ func (r *run) startStreams(list []*stream, total int, out func() chan event) {
 
 // pageLimit returns the maximum page size when the given number of streams share BufferBytes.
 func (r *run) pageLimit(streams int) int {
-	return min(r.coordinator.cfg.PageBytes, max(minPageBytes, r.coordinator.cfg.BufferBytes/(2*streams)))
+	buffer := r.coordinator.cfg.BufferBytes
+	if r.query.SmallPages {
+		buffer = min(buffer, smallBufferBytes)
+	}
+	return min(r.coordinator.cfg.PageBytes, max(minPageBytes, buffer/(2*streams)))
 }
+
+// smallBufferBytes replaces Config.BufferBytes in a query with SmallPages.
+const smallBufferBytes = 128 << 10
 
 // firstPageBytes is the size of a stream's first page. Each further page is four times as large, up
 // to the limit.
@@ -380,7 +387,7 @@ func (s *stream) nextPage(partitions []uint16) (response, error) {
 		case resp.status == statusRefused:
 			return resp, backoff.Permanent(errors.New(resp.reason))
 		case resp.status == statusBusy:
-			return resp, errors.New("the node is busy with too many other lists")
+			return resp, errBusy
 		}
 		return resp, nil
 	}, backoff.WithBackOff(delays), backoff.WithMaxElapsedTime(busyTimeout))

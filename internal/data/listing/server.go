@@ -3,6 +3,7 @@ package listing
 import (
 	"cmp"
 	"context"
+	"errors"
 	"runtime"
 	"slices"
 	"sync"
@@ -17,12 +18,19 @@ import (
 // Store gives access to the names of the local records.
 type Store interface {
 	// Names calls read on the caller's goroutine with a Walker over a snapshot, and returns read's
-	// error. If waitForWrites is true, the snapshot includes all writes that were submitted before
-	// the call.
-	Names(waitForWrites bool, read func(Walker) error) error
+	// error.
+	Names(read func(Walker) error) error
+	// AwaitWrites blocks until new snapshots include all writes that were submitted before the call.
+	AwaitWrites() error
 }
 
 const pageTime = 50 * time.Millisecond
+
+// maxQueueTime is below the default of Config.PageTimeout, so that a coordinator does not take a busy member for an
+// unresponsive one.
+const maxQueueTime = 4 * time.Second
+
+var errBusy = errors.New("the node is busy with too many other lists")
 
 // ServerConfig configures a Server. Zero limits select the defaults.
 type ServerConfig struct {
@@ -37,7 +45,7 @@ type ServerConfig struct {
 	// CPUs, and at least 1, which leaves the other half for client requests.
 	MaxConcurrent int
 	// MaxWaiting limits the number of queued requests. Further requests get a busy response, which
-	// the coordinator retries. The default is 64.
+	// the coordinator retries. The default is 1024.
 	MaxWaiting int
 
 	// A page ends when it reaches pageTime or one of the following limits, so that a listing over
@@ -50,7 +58,7 @@ type ServerConfig struct {
 // WithDefaults returns c with each zero limit set to its default.
 func (c ServerConfig) WithDefaults() ServerConfig {
 	c.MaxConcurrent = cmp.Or(c.MaxConcurrent, max(1, runtime.GOMAXPROCS(0)/2))
-	c.MaxWaiting = cmp.Or(c.MaxWaiting, 64)
+	c.MaxWaiting = cmp.Or(c.MaxWaiting, 1024)
 	c.PageRecords = cmp.Or(c.PageRecords, 50_000)
 	c.PageRead = cmp.Or(c.PageRead, 32<<20)
 	return c
@@ -64,13 +72,17 @@ type Server struct {
 	waiting atomic.Int64
 	scratch sync.Pool // of *scratch
 
+	awaitTurn     chan struct{} // held during Store.AwaitWrites
+	awaitsStarted atomic.Uint64 // numbers the calls of Store.AwaitWrites
+	lastAwaitDone uint64        // the number of the latest successful call; guarded by awaitTurn
+
 	pages, busy atomic.Uint64
 }
 
 // ServerStats counts the requests of a Server since its creation.
 type ServerStats struct {
 	Pages uint64 // requests served, including refusals
-	Busy  uint64 // requests rejected because the queue was full
+	Busy  uint64 // requests rejected because the queue was full or slow
 }
 
 // Stats returns the current counters. It does not block.
@@ -79,31 +91,27 @@ func (s *Server) Stats() ServerStats { return ServerStats{s.pages.Load(), s.busy
 // NewServer returns a server for the local records.
 func NewServer(cfg ServerConfig) *Server {
 	cfg = cfg.WithDefaults()
-	s := &Server{cfg: cfg, slots: make(chan struct{}, cfg.MaxConcurrent)}
+	s := &Server{cfg: cfg, slots: make(chan struct{}, cfg.MaxConcurrent), awaitTurn: make(chan struct{}, 1)}
 	s.scratch.New = func() any { return new(scratch) }
 	return s
 }
 
 // Serve handles one encoded page request. It waits for a free slot, and then works for at most
-// pageTime plus the time to read one record. If MaxWaiting requests are already waiting, it
-// responds that the node is busy. It returns an error if the request is malformed, ctx is done or
-// the store is closed. A refusal is not an error, but part of the response.
+// pageTime plus the time to read one record. If MaxWaiting requests are already waiting,
+// or if no slot becomes free within maxQueueTime, it responds that the node is busy. It returns an
+// error if the request is malformed, ctx is done or the store is closed. A refusal is not an error,
+// but part of the response.
 func (s *Server) Serve(ctx context.Context, payload []byte) ([]byte, error) {
 	req, err := decodeRequest(payload)
 	if err != nil {
 		return nil, err
 	}
-	if s.waiting.Add(1) > int64(s.cfg.MaxWaiting) {
-		s.waiting.Add(-1)
+	switch err := s.acquireSlot(ctx, &req); {
+	case errors.Is(err, errBusy):
 		s.busy.Add(1)
 		return (&response{status: statusBusy}).encode(), nil
-	}
-	select {
-	case s.slots <- struct{}{}:
-		s.waiting.Add(-1)
-	case <-ctx.Done():
-		s.waiting.Add(-1)
-		return nil, ctx.Err()
+	case err != nil:
+		return nil, err
 	}
 	defer func() { <-s.slots }()
 	s.pages.Add(1)
@@ -114,6 +122,54 @@ func (s *Server) Serve(ctx context.Context, payload []byte) ([]byte, error) {
 		return nil, err
 	}
 	return resp.encode(), nil // encode copies the names out of mem.
+}
+
+// acquireSlot waits until the page may be built. Unless it fails, the caller must then receive from s.slots.
+func (s *Server) acquireSlot(ctx context.Context, req *request) error {
+	defer s.waiting.Add(-1)
+	if s.waiting.Add(1) > int64(s.cfg.MaxWaiting) {
+		return errBusy
+	}
+
+	// A write that other replicas have acknowledged may still be queued in the local store. A client that writes and then
+	// lists must see that write, so the first page of a stream waits for the queue. It holds no slot meanwhile, because
+	// the node could otherwise serve only one list per slot and commit.
+	if req.firstPage && req.hintsFor == "" {
+		if err := s.awaitWrites(ctx); err != nil {
+			return err
+		}
+	}
+
+	select {
+	case s.slots <- struct{}{}:
+		return nil
+	case <-time.After(maxQueueTime):
+		return errBusy
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// awaitWrites returns after a call of Store.AwaitWrites that started later than awaitWrites itself. Concurrent requests share
+// such a call, because each call ends a batch of the store's writes.
+func (s *Server) awaitWrites(ctx context.Context) error {
+	startedEarlier := s.awaitsStarted.Load()
+	select {
+	case s.awaitTurn <- struct{}{}:
+		defer func() { <-s.awaitTurn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if s.lastAwaitDone > startedEarlier {
+		return nil
+	}
+
+	number := s.awaitsStarted.Add(1)
+	if err := s.cfg.Store.AwaitWrites(); err != nil {
+		return err
+	}
+	s.lastAwaitDone = number
+	return nil
 }
 
 // buildResponse returns the requested page, or a refusal.
@@ -131,10 +187,7 @@ func (s *Server) buildResponse(req *request, mem *scratch) (resp response, err e
 	if resp := s.checkRequest(req); resp != nil {
 		return *resp, nil
 	}
-	// A write that other replicas have acknowledged may still be queued in the local store. A
-	// client that writes and then lists must see that write, so the first page of a stream waits
-	// for the queue.
-	if err := s.cfg.Store.Names(req.firstPage, read); err != nil {
+	if err := s.cfg.Store.Names(read); err != nil {
 		return response{}, err
 	}
 	// Check again. A partition that is recovering now may have been incomplete during the walk, and

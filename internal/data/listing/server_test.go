@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -86,9 +87,9 @@ type hookedStore struct {
 	afterWalk func()
 }
 
-func (d hookedStore) Names(waitForWrites bool, read func(Walker) error) error {
+func (d hookedStore) Names(read func(Walker) error) error {
 	defer d.afterWalk()
-	return d.Store.Names(waitForWrites, read)
+	return d.Store.Names(read)
 }
 
 // A partition that starts recovering while a page is being built is refused.
@@ -191,5 +192,94 @@ func TestPagesOverLargeRecords(t *testing.T) {
 		if pages := c.requestCount(); store.read != keys || pages != (keys+31)/32 {
 			t.Errorf("%d records of 1 MiB were read for %d names, in %d pages of 32 MiB", store.read, keys, pages)
 		}
+	})
+}
+
+// The only replica builds one page at a time, and 128 clients each send three lists.
+func TestBurstOfShortListsSucceeds(t *testing.T) {
+	for name, test := range map[string]struct{ commit, walk, longest time.Duration }{
+		"lists are served in order": {walk: 10 * time.Millisecond, longest: 1280 * time.Millisecond},
+		"lists share a slow commit": {commit: 200 * time.Millisecond, longest: 600 * time.Millisecond},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 1, 4, 1)
+			c.put(ring.Key{Bucket: "b", Key: "k"}, 0, true)
+			c.server.MaxConcurrent = 1
+			c.members[0].store.commitTime = test.commit
+			c.members[0].store.walkTime = test.walk
+			co := c.newCoordinator()
+
+			var clients sync.WaitGroup
+			for range 128 {
+				clients.Go(func() {
+					for range 3 {
+						start := time.Now()
+						got, err := list(co, Query{Bucket: "b", Limit: 10})
+						if took := time.Since(start); err != nil || len(got) != 1 || took > test.longest {
+							t.Errorf("%s: got %q after %v: %v", name, got, took, err)
+						}
+					}
+				})
+			}
+			clients.Wait()
+		})
+	}
+}
+
+func TestSlowQueueIsReportedAsBusyBeforeThePageTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, m, q := newServerFixture(t)
+		for range cap(m.server.slots) {
+			m.server.slots <- struct{}{}
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), Config{}.WithDefaults().PageTimeout)
+		defer cancel()
+
+		b, err := m.server.Serve(ctx, q.encode())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if resp, err := decodeResponse(b, &q); err != nil || resp.status != statusBusy {
+			t.Errorf("got %+v, %v", resp, err)
+		}
+	})
+}
+
+func TestSmallPagesStaySmall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 4, 1)
+		for i := range 500 {
+			c.put(ring.Key{Bucket: "b", Key: fmt.Sprintf("%-2000d", i)}, 0, true)
+		}
+
+		got, err := list(c.newCoordinator(), Query{Bucket: "b", Limit: 1000, SmallPages: true})
+		if err != nil || len(got) != 500 {
+			t.Fatalf("%d names, %v", len(got), err)
+		}
+		for _, call := range c.calls {
+			if call.pageBytes > smallBufferBytes/2 {
+				t.Fatalf("a page of %d bytes was requested", call.pageBytes)
+			}
+		}
+	})
+}
+
+// A wait that is already in flight may not include the writes that preceded a later request.
+func TestRequestsShareOnlyALaterWaitForWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, m, _ := newServerFixture(t)
+		m.store.commitTime = time.Second
+		start := time.Now()
+
+		var requests sync.WaitGroup
+		for i, want := range []time.Duration{time.Second, 2 * time.Second, 2 * time.Second} {
+			requests.Go(func() {
+				if err := m.server.awaitWrites(t.Context()); err != nil || time.Since(start) != want {
+					t.Errorf("request %d ended after %v, want %v: %v", i, time.Since(start), want, err)
+				}
+			})
+			time.Sleep(time.Millisecond)
+		}
+		requests.Wait()
 	})
 }
