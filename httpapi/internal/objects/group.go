@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
 
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
@@ -42,14 +43,14 @@ type Config struct {
 // Group serves objects and data types. It implements web.Group.
 type Group struct {
 	cfg       Config
-	router    *web.Router   // set by RegisterRoutes
-	listReads chan struct{} // a semaphore for the reads of lists with values
+	router    *web.Router         // set by RegisterRoutes
+	readAhead *semaphore.Weighted // the bytes of maxReadAheadBytes
 	gzipPool  *gzipPool
 }
 
 // New returns the group of object routes.
 func New(cfg Config) *Group {
-	return &Group{cfg: cfg, listReads: make(chan struct{}, maxListReads), gzipPool: newGzipPool()}
+	return &Group{cfg: cfg, readAhead: semaphore.NewWeighted(maxReadAheadBytes), gzipPool: newGzipPool()}
 }
 
 var (

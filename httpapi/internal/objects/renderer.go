@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	// maxListReads limits the reads in flight for all lists with values on one node.
-	maxListReads = 256
+	// maxReadAheadBytes limits the values that all lists on one node read beyond their next key. Each such read counts with
+	// the size of the list's recent values, and at least with minReadBytes. At the limit, a list reads one key at a time.
+	maxReadAheadBytes = 8 << 20
+	minReadBytes      = 16 << 10
 	// readWindow limits the reads of one list that are running, or are finished and waiting for an earlier one. Fewer
 	// reads are started if their values would exceed readWindowBytes, judging by the recent values.
 	readWindow      = 32
@@ -105,22 +107,40 @@ func (r *Renderer) ReadEach(ctx context.Context, keys []string, visit func(key s
 	budget := &r.template.group.router.ResponseBudget
 	ctx, cancel := context.WithCancel(ctx)
 	var replies [readWindow]chan LineResult // by the index of the key modulo readWindow
+	var aheadBytes [readWindow]int64        // what each of these reads holds of readAhead
+	readAhead := r.template.group.readAhead
 	started, visited := 0, 0
+	receive := func() LineResult {
+		at := visited % readWindow
+		result := <-replies[at]
+		readAhead.Release(aheadBytes[at])
+		visited++
+		return result
+	}
 	defer func() {
 		cancel()
-		for ; visited < started; visited++ {
-			budget.Give((<-replies[visited%readWindow]).Reserved)
+		for visited < started {
+			budget.Give(receive().Reserved)
 		}
 	}()
 	for visited < len(keys) {
 		window := min(readWindow, max(1, int(readWindowBytes/r.recentValueBytes)))
 		for ; started < min(len(keys), visited+window); started++ {
+			var bytes int64
+			if started > visited {
+				bytes = max(minReadBytes, r.recentValueBytes)
+				if !readAhead.TryAcquire(bytes) {
+					break
+				}
+			}
+			aheadBytes[started%readWindow] = bytes
+
 			key, reply := keys[started], make(chan LineResult, 1)
 			replies[started%readWindow] = reply
 			r.template.group.cfg.Go(func() { reply <- r.read(ctx, key) })
 		}
-		key, result := keys[visited], <-replies[visited%readWindow]
-		visited++
+		key := keys[visited]
+		result := receive()
 		r.recentValueBytes = max(1, result.ValueBytes, r.recentValueBytes/2)
 		err := ctx.Err()
 		switch {
@@ -141,12 +161,6 @@ func (r *Renderer) ReadEach(ctx context.Context, keys []string, visit func(key s
 
 // read runs the get of one key. The caller must release the result's reserved memory.
 func (r *Renderer) read(ctx context.Context, key string) LineResult {
-	select {
-	case r.template.group.listReads <- struct{}{}:
-		defer func() { <-r.template.group.listReads }()
-	case <-ctx.Done():
-		return LineResult{Result: r.template.renderOptions().ErrorResult(key, web.ExplainError(ctx.Err()))}
-	}
 	result := r.template.RunLine(ctx, &Line{Action: keyops.Get, Key: key}, r.template.Options.Timeout, nil)
 	if result.Status != http.StatusNotFound || r.eachZone == nil {
 		return result
