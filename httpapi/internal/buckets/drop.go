@@ -92,19 +92,17 @@ type dropProgress struct {
 
 // serveDrop deletes the keys that the query selects, and streams the progress. The
 // bucket's properties remain. The drop stops if the client disconnects, and is rejected with 503 if
-// maxLists lists and drops are already in flight.
+// maxLists lists and drops stay in flight for slotWait.
 func (g *Group) serveDrop(c *web.Context, r *http.Request) *web.Error {
 	d, e := g.newDrop(c, r)
 	if e != nil {
 		return e
 	}
-	select {
-	case g.lists <- struct{}{}:
-		defer func() { <-g.lists }()
-	default:
+	if !g.awaitSlot(r.Context()) {
 		return web.TryLater(web.Overloaded, "this node is already running its maximum of "+strconv.Itoa(maxLists)+" lists and bucket drops; "+
 			"try again later")
 	}
+	defer func() { <-g.lists }()
 	if d.consistent {
 		c.Warn(dropLocksWarning)
 	}

@@ -5,7 +5,8 @@
 // # Lists
 //
 // Names are sent as the [listing.Lister] produces them, so a long list needs no more memory than a
-// short one.
+// short one. Only a few long lists run at once, but many short ones may run beside them, with
+// smaller buffers (list_admission.go).
 //
 //   - keys=true responds with one JSON object. The first 256 KiB are buffered, so a list that fails
 //     early gets a 503. After a later failure the connection is closed in mid-response, so that the
@@ -63,10 +64,14 @@ type Group struct {
 	cfg    Config
 	router *web.Router   // set by RegisterRoutes
 	lists  chan struct{} // a semaphore for the lists and drops in flight
+
+	shortLists chan struct{} // a semaphore for the short lists that found no free slot in lists
 }
 
 // New returns the group of bucket routes.
-func New(cfg Config) *Group { return &Group{cfg: cfg, lists: make(chan struct{}, maxLists)} }
+func New(cfg Config) *Group {
+	return &Group{cfg: cfg, lists: make(chan struct{}, maxLists), shortLists: make(chan struct{}, maxShortLists)}
+}
 
 var (
 	pagingParams = []string{"timeout", "prefix", "start", "limit", "continuation", "sort", "encoding", "scope"}
@@ -88,4 +93,4 @@ func (g *Group) RegisterRoutes(rt *web.Router) {
 }
 
 // ListsInFlight returns the number of lists and drops that are being served.
-func (g *Group) ListsInFlight() int { return len(g.lists) }
+func (g *Group) ListsInFlight() int { return len(g.lists) + len(g.shortLists) }

@@ -16,10 +16,6 @@ import (
 )
 
 const (
-	// maxLists limits the lists and drops in flight on one node, because each list makes the
-	// members scan their data. Further requests fail with 503.
-	maxLists = 8
-
 	keysTimeout    = 8 * time.Minute // the default timeouts of the two kinds of list
 	bucketsTimeout = 5 * time.Minute
 	maxListTimeout = time.Hour // the limit of the timeout parameter; a slow client may need this long
@@ -56,6 +52,8 @@ type listRequest struct {
 	values   bool          // send the objects instead of the keys
 	timeout  time.Duration
 	renderer *objects.Renderer // set by serveList if values is true
+
+	fetched web.Optional[[]string] // the whole result, if admitList has fetched it
 }
 
 // These constants index listParamNames. The name of paramForm is "keys" or "buckets", depending on
@@ -228,7 +226,7 @@ func (g *Group) parseListRequest(c *web.Context, r *http.Request) (listRequest, 
 	return l, g.cfg.Objects.CheckType(r, key)
 }
 
-// serveList sends the list in the requested form, subject to maxLists and the list's timeout. A
+// serveList sends the list in the requested form, subject to admitList and the list's timeout. A
 // HEAD request gets only the headers and causes no scan.
 func (g *Group) serveList(c *web.Context, r *http.Request, l listRequest) *web.Error {
 	var e *web.Error
@@ -249,14 +247,15 @@ func (g *Group) serveList(c *web.Context, r *http.Request, l listRequest) *web.E
 	if g.cfg.Lister == nil {
 		return earlyListError(c, listing.ErrNoRing)
 	}
-	select {
-	case g.lists <- struct{}{}:
-		defer func() { <-g.lists }()
-	default:
-		return web.TryLater(web.Overloaded, "this node is already running its maximum of "+strconv.Itoa(maxLists)+" lists; try again later")
-	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), l.timeout)
 	defer cancel()
+	semaphore, err := g.admitList(ctx, c, &l)
+	if err != nil {
+		return earlyListError(c, err)
+	}
+	defer func() { <-semaphore }()
+
 	switch l.form {
 	case listCount:
 		return g.sendCount(ctx, c, l)
@@ -269,7 +268,7 @@ func (g *Group) serveList(c *web.Context, r *http.Request, l listRequest) *web.E
 // sendCount responds with {"count": n}, the number of keys or buckets that l selects and the caller
 // may see.
 func (g *Group) sendCount(ctx context.Context, c *web.Context, l listRequest) *web.Error {
-	n, err := g.visibleCount(c, ctx, l.query)
+	n, err := g.countNames(ctx, c, &l)
 	if err != nil {
 		return earlyListError(c, err)
 	}

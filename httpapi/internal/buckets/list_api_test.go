@@ -276,12 +276,15 @@ func TestListPages(t *testing.T) {
 	})
 }
 
-// A list beyond the node's limit gets 503, until another list finishes.
+// A long list beyond the node's limit gets 503, until another list finishes.
 func TestConcurrentListLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCluster(t)
 		started, release := make(chan struct{}), make(chan struct{})
-		c.OnList = func(context.Context, listing.Query, func([]string) error) error {
+		c.OnList = func(_ context.Context, q listing.Query, visit func([]string) error) error {
+			if q.Limit > 0 { // The node checks whether the list is short.
+				return visit(make([]string, q.Limit))
+			}
 			started <- struct{}{}
 			<-release
 			return nil

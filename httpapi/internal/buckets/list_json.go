@@ -84,7 +84,7 @@ func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest
 	separator, sentBytes := "", 0
 	var sendErr error
 	sendIfFull := func(b []byte) []byte {
-		if len(b) < listBufferBytes {
+		if len(b) < l.bufferBytes() {
 			return b
 		}
 		if sentBytes += len(b); sendErr == nil {
@@ -100,7 +100,7 @@ func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest
 		}
 		return sendErr
 	}
-	err := g.visibleNames(c, ctx, l.query, func(names []string) error {
+	err := g.visitNames(ctx, c, &l, func(names []string) error {
 		if names = p.takeNames(names); l.values {
 			return cmp.Or(l.readObjects(ctx, c, names, addObject), p.errIfFull())
 		}

@@ -42,7 +42,7 @@ func (g *Group) sendListStream(ctx context.Context, c *web.Context, l listReques
 			return cmp.Or(l.readObjects(ctx, c, w.page.takeNames(names), w.addObject), w.page.errIfFull())
 		}
 	}
-	return w.finishList(g.visibleNames(c, ctx, l.query, visit))
+	return w.finishList(g.visitNames(ctx, c, &l, visit))
 }
 
 // stream writes a streamed list. The lister writes through addNames, and a timer flushes names and

@@ -23,7 +23,7 @@ func (g *Group) queryKeys(ctx context.Context, q *request, out *response, memory
 	if g.cfg.Lister == nil {
 		return listing.ErrNoRing
 	}
-	list := listing.Query{Type: q.Type, Bucket: q.Bucket, Sorted: true, Limit: smallListKeys, Zone: q.Zone}
+	list := listing.Query{Type: q.Type, Bucket: q.Bucket, Sorted: true, Limit: smallListKeys, SmallPages: true, Zone: q.Zone}
 	if q.Gaps != nil {
 		list.Gaps = &q.Gaps
 	}
@@ -64,6 +64,7 @@ func (g *Group) queryKeys(ctx context.Context, q *request, out *response, memory
 		}
 		if list.Start = last + "\x00"; memory.reserve(largeListBytes) {
 			list.Limit = 0
+			list.SmallPages = false
 		}
 	}
 	return nil
