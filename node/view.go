@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"time"
 
 	"cartwheel/gossip"
 	"cartwheel/internal/cluster"
@@ -104,6 +105,12 @@ func (n *Node) buildView(installed *ringState, gossipPeers []gossip.Peer, set *p
 	v.Answers = func(member int) bool {
 		peer, remote := v.Replicas[member].(*replica.Remote)
 		return !remote || peer.Usable()
+	}
+	v.Quiet = func(member int) time.Duration {
+		if peer, remote := v.Replicas[member].(*replica.Remote); remote {
+			return peer.Quiet()
+		}
+		return 0
 	}
 	for i, m := range v.Ring.Members() {
 		p := peers[m.UUID]

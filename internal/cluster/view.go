@@ -21,6 +21,9 @@ type View struct {
 	Lives   []uint64              // the member's incarnation, which changes on restart; nil or 0 if unknown
 	HTTP    []string              // the current address of the member's HTTP API
 
+	// Quiet returns the time since the member last responded to a call, or signalled that it is working on one. It may be nil.
+	Quiet func(member int) time.Duration
+
 	// Unsupported holds the capabilities that at least one live member lacks. Use Supports to read it.
 	Unsupported Capabilities
 	// Unmarked is true if a live member runs release 0.1.0, which has no capabilities.

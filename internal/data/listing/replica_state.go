@@ -14,7 +14,7 @@ import (
 )
 
 // stateTimeout is how long a listing waits for the members to report the state of their replicas.
-// The listing does not read a member that has not responded by then.
+// The listing does not read a member that has not responded by then, unless that member is busy: see [rpc.Survey].
 const stateTimeout = time.Second
 
 // stateRequest asks a member for the state of its replicas. Version 0.1.0 sends an empty payload
@@ -174,7 +174,7 @@ func (s *StateService) Collect(ctx context.Context, v *cluster.View, nVals []int
 			states[i].Down = true
 		}
 	}
-	results := rpc.FanOut(ctx, peers, stateTimeout, func(ctx context.Context, member string) (stateResponse, error) {
+	results := rpc.Survey(ctx, v, peers, stateTimeout, func(ctx context.Context, member string) (stateResponse, error) {
 		resp, err := stateEndpoint.Call(ctx, s.Call, member, req)
 		if err == nil && resp.NValsHash != nil && *resp.NValsHash != s.NValsHash() {
 			// This node may have missed a change of an n_val, for example while it was starting.
