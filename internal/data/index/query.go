@@ -46,7 +46,10 @@ func (s *Service) survey(ctx context.Context, v *cluster.View, t target, zone st
 			members[i] = memberState{isUnreachable: true, problem: "is down"}
 		}
 	}
-	for _, r := range stateEndpoint.Broadcast(ctx, s.cfg.Call, peers, stateTimeout, t) {
+	results := rpc.Survey(ctx, v, peers, stateTimeout, func(ctx context.Context, member string) (stateResponse, error) {
+		return stateEndpoint.Call(ctx, s.cfg.Call, member, t)
+	})
+	for _, r := range results {
 		switch i, _ := v.Ring.Index(r.Node); {
 		case r.Err == nil:
 			members[i].stateResponse = r.Response
