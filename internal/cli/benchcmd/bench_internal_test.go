@@ -116,3 +116,19 @@ func TestLocalZonesCountPerZoneByDefault(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeValuesLowerTheDefaults(t *testing.T) {
+	for args, want := range map[string]string{
+		"--value 1048576":                         "2000 keys, 64 clients",
+		"--value 8000000":                         "64 keys, 8 clients",
+		"--value 8000000 --keys 100 --clients 16": "100 keys, 16 clients",
+	} {
+		var o benchOptions
+		f := pflag.NewFlagSet("bench", pflag.ContinueOnError)
+		addBenchFlags(f, &o)
+		err := errors.Join(f.Parse(strings.Fields("--local 3 --rate 5 "+args)), o.complete(f, nil))
+		if got := fmt.Sprintf("%d keys, %d clients", o.cfg.Keys, o.cfg.Clients); err != nil || got != want {
+			t.Errorf("%s: got %s, %v, want %s", args, got, err, want)
+		}
+	}
+}

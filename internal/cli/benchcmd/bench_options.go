@@ -67,7 +67,8 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	f.Int64Var(&o.largeKeys, "large-keys", 100_000, "number of keys in the large bucket of --workload indexes")
 	f.StringVar(&o.cfg.Distribution, "distribution", "", "key distribution: "+
 		strings.Join(workload.Distributions(), ", ")+" (default: set by the workload; uniform except for ycsb)")
-	f.StringVar(&o.cfg.Value, "value", defaults.Value, "value size in bytes, or a range such as 100-4096")
+	f.StringVar(&o.cfg.Value, "value", defaults.Value, "value size in bytes, or a range such as 100-4096, up to 8000000; "+
+		"above 1 MiB, the defaults are at most 64 keys and 8 clients")
 	f.IntVar(&o.cfg.Elements, "elements", defaults.Elements, "number of 16-byte elements in each set, for the workloads set-add and get-set")
 	f.IntVar(&o.cfg.Clients, "clients", defaults.Clients, "number of connections, each with one request in flight")
 	f.Float64Var(&o.cfg.Rate, "rate", 0, "total operations per second, regardless of response times (default: as fast as possible)")
@@ -119,6 +120,7 @@ func (o *benchOptions) complete(f *pflag.FlagSet, remote *connect.Remote) (err e
 	if comparesQuorums && o.cfg.Workload != bench.CompareDataTypes && o.cfg.Workload != bench.CompareIndexes {
 		o.useComparisonDefaults(f)
 	}
+	o.useLargeValueDefaults(f)
 	if f.Changed("ring-aware") {
 		o.cfg.TargetsOnly = !o.cfg.RingAware
 	} else {
@@ -186,6 +188,22 @@ func (o *benchOptions) useComparisonDefaults(f *pflag.FlagSet) {
 		}
 		c.AddStrict = !f.Changed("quorum") && slices.ContainsFunc(c.During, bench.SplitsNetwork)
 	})
+}
+
+// useLargeValueDefaults lowers the default numbers of keys and clients for values above 1 MiB, which would otherwise
+// fill up to 80 GB on each replica.
+func (o *benchOptions) useLargeValueDefaults(f *pflag.FlagSet) {
+	sizes, err := workload.ParseSizes(o.cfg.Value)
+	if err != nil || !sizes.ExceedsDefaultLimit() {
+		return // validate reports the error.
+	}
+
+	if !f.Changed("keys") {
+		o.cfg.Keys = workload.LargeValueKeys
+	}
+	if !f.Changed("clients") {
+		o.cfg.Clients = min(o.cfg.Clients, workload.LargeValueClients)
+	}
 }
 
 // validate reports all errors in the options that can be detected without a cluster.

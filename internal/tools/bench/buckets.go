@@ -9,6 +9,8 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
+const maxValueProperty = "max_value_bytes"
+
 // bucketGroup is a group of configurations that have the same N and therefore share one bucket.
 type bucketGroup struct {
 	bucket         string
@@ -23,6 +25,11 @@ func (c Config) planGroups(p plan, prefix string, cluster result.Cluster) ([]buc
 	groups, err := c.groupByBucket(p.matrix, prefix, cluster)
 	if err != nil {
 		return nil, err
+	}
+	if p.sizes.ExceedsDefaultLimit() {
+		for _, group := range groups {
+			group.props[maxValueProperty] = float64(p.sizes.Max) // awaitProperties compares it with a decoded JSON number.
+		}
 	}
 	return withLoads(groups, p.loads)
 }

@@ -26,7 +26,7 @@ func TestConfigErrors(t *testing.T) {
 		{"distribution", func(c *Config) { c.Distribution = "even" }, `"even"`},
 		{"both", func(c *Config) { c.Workload, c.Distribution = "scan", "even" }, `"even"`},
 		{"value", func(c *Config) { c.Value = "1k" }, `value size "1k"`},
-		{"large value", func(c *Config) { c.Value = "1048577" }, "up to 1048576"},
+		{"large value", func(c *Config) { c.Value = "8000001" }, "up to 8000000"},
 		{"clients", func(c *Config) { c.Clients = -1 }, "-1 clients"},
 		{"rate", func(c *Config) { c.Rate = -1 }, "a rate of -1"},
 		{"warm-up", func(c *Config) { c.WarmUp = -1 }, "--warm-up -1ns: choose from 0 to 24h"},

@@ -82,7 +82,9 @@ func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
 		return err
 	}
 	fill := r.loadConfig(s.load, access)
-	fill.Clients = max(fill.Clients, minPreloadClients)
+	if !s.load.sizes.ExceedsDefaultLimit() {
+		fill.Clients = max(fill.Clients, minPreloadClients)
+	}
 	if err := load.Fill(ctx, fill, &r.preloaded); err != nil {
 		return fmt.Errorf("bench: write the keys with the default quorum: %w", err)
 	}

@@ -90,6 +90,9 @@ func (r *Run) createConsistentBucket(ctx context.Context, api *client.Client, s 
 	if n, err := strconv.Atoi(fmt.Sprint(have["n_val"])); err != nil || min(n, r.members) != s.n {
 		return fmt.Errorf("bench: the bucket type %s has n_val=%v, so it cannot be compared with N=%d", bucket.Type, have["n_val"], s.n)
 	}
+	if limit, ok := s.props[maxValueProperty]; ok {
+		return r.createBucket(ctx, api, bucket, map[string]any{maxValueProperty: limit})
+	}
 	r.createdBuckets = append(r.createdBuckets, bucket)
 	return nil
 }

@@ -51,7 +51,8 @@ func (r *Run) mainGroup(s bucketGroup) bucketGroup {
 	return s
 }
 
-// forV1 returns the group with the bucket for the load below /v1. That bucket has the default properties, except for N.
+// forV1 returns the group with the bucket for the load below /v1. That bucket has the default properties, except for N
+// and the limit of its values.
 func (s bucketGroup) forV1() bucketGroup {
 	s.bucket, s.props = s.bucket+"-v1", maps.Clone(s.props)
 	delete(s.props, "allow_mult")

@@ -6,11 +6,13 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"strings"
+
+	"cartwheel/internal/base/valuesize"
 )
 
 const (
 	// MaxValueBytes is the size of the largest value that nodes accept.
-	MaxValueBytes = 1 << 20
+	MaxValueBytes = valuesize.MaxLimit
 	// blockBytes is the range of offsets at which values start in the random block. The block fits
 	// into the L2 cache of common CPUs, so copying a value causes no cache misses.
 	blockBytes = 1 << 20
@@ -34,6 +36,15 @@ func ParseSizes(text string) (Sizes, error) {
 	}
 	return s, nil
 }
+
+// ExceedsDefaultLimit reports whether the values need a bucket with the property max_value_bytes.
+func (s Sizes) ExceedsDefaultLimit() bool { return s.Max > valuesize.DefaultLimit }
+
+// These limits replace higher defaults if the values exceed the default limit. The keys then hold at most 512 MB.
+const (
+	LargeValueKeys    = 64
+	LargeValueClients = 8
+)
 
 // Values returns a generator of values with these sizes. Creating it takes a few milliseconds, and
 // one megabyte plus s.Max bytes of memory.

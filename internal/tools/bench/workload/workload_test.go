@@ -181,12 +181,12 @@ func TestParse(t *testing.T) {
 }
 
 func TestParseSizes(t *testing.T) {
-	for text, want := range map[string]Sizes{"1024": {1024, 1024}, "0": {0, 0}, "100-4096": {100, 4096}, "1048576": {MaxValueBytes, MaxValueBytes}} {
+	for text, want := range map[string]Sizes{"1024": {1024, 1024}, "0": {0, 0}, "100-4096": {100, 4096}, "8000000": {MaxValueBytes, MaxValueBytes}} {
 		if got, err := ParseSizes(text); err != nil || got != want {
 			t.Errorf("ParseSizes(%q) = %v, %v; want %v", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "-", "1-", "-1", "5-4", "1k", "+1", "1-2-3", "1048577", "99999999999999999999"} {
+	for _, text := range []string{"", "-", "1-", "-1", "5-4", "1k", "+1", "1-2-3", "8000001", "99999999999999999999"} {
 		if got, err := ParseSizes(text); err == nil {
 			t.Errorf("ParseSizes(%q) = %v", text, got)
 		}
