@@ -68,8 +68,7 @@ func startCartwheel(ctx context.Context, c *cluster) error {
 		return err
 	}
 	bucket := client.Bucket{Name: "peers"}
-	// The bucket keeps one value per key, so that objects do not grow by siblings.
-	if err := c.setProperties(ctx, web, bucket, map[string]any{"allow_mult": false}); err != nil {
+	if err := c.configureBuckets(ctx, web, bucket.Name); err != nil {
 		return err
 	}
 	shared, err := client.New(client.Config{Endpoints: web, Retries: -1})
@@ -118,6 +117,21 @@ func putPlainly(ctx context.Context, transport *http.Transport, url string, valu
 		err = load.StatusError(response.StatusCode)
 	}
 	return errors.Join(err, response.Body.Close())
+}
+
+// configureBuckets sets the properties of the ordinary and the linearizable bucket with this name.
+func (c *cluster) configureBuckets(ctx context.Context, web []string, name string) error {
+	// The bucket keeps one value per key, so that objects do not grow by siblings.
+	err := c.setProperties(ctx, web, client.Bucket{Name: name}, map[string]any{"allow_mult": false})
+	if err != nil || c.raisedValueLimit == 0 {
+		return err
+	}
+
+	limit := map[string]any{"max_value_bytes": float64(c.raisedValueLimit)} // setProperties compares it with a decoded JSON number.
+	if err := c.setProperties(ctx, web, client.Bucket{Name: name}, limit); err != nil {
+		return err
+	}
+	return c.setProperties(ctx, web, client.Bucket{Type: load.ConsistentType, Name: name}, limit)
 }
 
 // setProperties sets properties of a bucket, and waits until every node has received them.

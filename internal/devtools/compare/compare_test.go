@@ -168,7 +168,7 @@ func TestLinearizableFlagSelectsItsOperations(t *testing.T) {
 }
 
 func TestUsageErrors(t *testing.T) {
-	for _, args := range []string{"--rounds 0", "--turns 0", "--clients -1", "--for 0s", "--more-data --batches", "--more-data --limited-keys 5", "--more-data --cycles -1", "--failures --baseline x", "--large-bytes -1", "--large-clients 0", "--batch-clients -1", "--batches --linearizable", "extra",
+	for _, args := range []string{"--rounds 0", "--turns 0", "--clients -1", "--for 0s", "--more-data --batches", "--more-data --limited-keys 5", "--more-data --cycles -1", "--failures --baseline x", "--large-bytes -1", "--large-bytes 8000001", "--bytes 8000001", "--batches --bytes 2000000", "--large-clients 0", "--batch-clients -1", "--batches --linearizable", "extra",
 		"--failures --faults flood", "--failures --rate 0", "--failures --keys 10", "--failures --rounds 2", "--ops put,put", "--svg x", "--nonsense"} {
 		if code := run(t.Context(), strings.Fields(args), &bytes.Buffer{}, &bytes.Buffer{}); code != 2 {
 			t.Errorf("%s: code %d", args, code)
@@ -178,5 +178,15 @@ func TestUsageErrors(t *testing.T) {
 		if _, err := (&options{systemNames: only}).selectSystems(t.Context()); err == nil {
 			t.Errorf("--systems %q: no error", only)
 		}
+	}
+}
+
+func TestLargeValuesLowerTheDefaults(t *testing.T) {
+	o, err := parseFlags(strings.Fields("--bytes 8000000 --clients 20"), t.Output())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if o.keys != 64 || o.clients != 20 || o.batches.Clients != 0 {
+		t.Errorf("got %+v", o.plan)
 	}
 }

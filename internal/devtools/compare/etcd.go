@@ -36,6 +36,9 @@ func etcdSystem() *system {
 	}
 }
 
+// etcdRequestBytes has room for the largest value.
+const etcdRequestBytes = 8 << 20
+
 // launchEtcd starts the members, and returns their addresses for clients. It does not wait until they are ready.
 func launchEtcd(c *cluster, nodes int) ([]string, error) {
 	ports, err := freePorts(2 * nodes)
@@ -49,11 +52,15 @@ func launchEtcd(c *cluster, nodes int) ([]string, error) {
 	}
 	for i := range web {
 		name := fmt.Sprintf("e%d", i+1)
-		if err := c.startServer(name, "--name", name, "--data-dir", c.dir+"/"+name,
-			"--listen-client-urls", "http://"+web[i], "--advertise-client-urls", "http://"+web[i],
-			"--listen-peer-urls", "http://"+peers[i], "--initial-advertise-peer-urls", "http://"+peers[i],
+		args := []string{"--name", name, "--data-dir", c.dir + "/" + name,
+			"--listen-client-urls", "http://" + web[i], "--advertise-client-urls", "http://" + web[i],
+			"--listen-peer-urls", "http://" + peers[i], "--initial-advertise-peer-urls", "http://" + peers[i],
 			"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", "new",
-			"--quota-backend-bytes", fmt.Sprint(8<<30)); err != nil {
+			"--quota-backend-bytes", fmt.Sprint(8 << 30)}
+		if c.raisedValueLimit > 0 {
+			args = append(args, "--max-request-bytes", fmt.Sprint(etcdRequestBytes))
+		}
+		if err := c.startServer(name, args...); err != nil {
 			return nil, err
 		}
 	}
@@ -69,7 +76,7 @@ func startEtcd(ctx context.Context, c *cluster) error {
 	}
 	var opened []*clientv3.Client // one for each member
 	for _, address := range web {
-		one, err := clientv3.New(clientv3.Config{Endpoints: []string{"http://" + address}, DialTimeout: requestTimeout})
+		one, err := clientv3.New(clientv3.Config{Endpoints: []string{"http://" + address}, DialTimeout: requestTimeout, MaxCallSendMsgSize: etcdRequestBytes})
 		if err != nil {
 			return err
 		}

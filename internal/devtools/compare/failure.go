@@ -19,6 +19,7 @@ import (
 type failureSettings struct {
 	faults, nodes []string
 	rate          int
+	changingLoad  bool
 }
 
 func (s *failureSettings) defineFlags(f *flag.FlagSet) {
@@ -29,12 +30,15 @@ func (s *failureSettings) defineFlags(f *flag.FlagSet) {
 	choiceFlag(f, &s.faults, "faults", "with --failures, the rows to measure; the ratios need the healthy row", names)
 	choiceFlag(f, &s.nodes, "nodes", "with --failures, the sizes of the clusters", []string{"3", "5"})
 	f.IntVar(&s.rate, "rate", 500, "with --failures, operations per second of each store's Go client")
+	f.BoolVar(&s.changingLoad, "changing-load", false, "with --failures, precede each row by a burst of writes and a period of reads")
 }
 
 func (o *options) checkFailureFlags() error {
 	switch s := o.failures; {
 	case !o.failuresOnly && o.svg != "":
 		return errors.New("--svg needs --failures")
+	case !o.failuresOnly && s.changingLoad:
+		return errors.New("--changing-load needs --failures")
 	case !o.failuresOnly:
 		return nil
 	case o.rounds != 1 || o.trials != 1:
@@ -141,12 +145,17 @@ func (p *plan) runFailureTrial(ctx context.Context, t failureTrial, report *Repo
 	if _, err := loop.runDuring(ctx, func() error { return timeutil.Sleep(ctx, p.warmUp) }); err != nil {
 		return err
 	}
+	if p.failures.changingLoad {
+		if err := loop.writeThenRead(ctx, min(burstWriters, burstBytes/p.valueBytes)); err != nil {
+			return err
+		}
+	}
 	return p.measureFailure(ctx, t, faultTarget{cluster: c, store: store}, loop, report.Failures)
 }
 
 // measureFailure injects the trial's fault into the running load, and adds one row to the report.
 func (p *plan) measureFailure(ctx context.Context, t failureTrial, target faultTarget, loop *openLoop, report *FailureReport) error {
-	row := FailureRow{System: t.system.name, Nodes: t.nodes, Rate: loop.rate, Fault: t.fault.name, Role: t.role}
+	row := FailureRow{System: t.system.name, Nodes: t.nodes, Rate: loop.rate, Fault: t.fault.name, Role: t.role, ChangingLoad: p.failures.changingLoad}
 	outcomes, err := loop.runDuring(ctx, func() error {
 		start := time.Now()
 		target.end = start.Add(p.trialDuration * time.Duration(t.fault.lengthFactor))

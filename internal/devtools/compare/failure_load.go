@@ -3,7 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -44,6 +46,7 @@ type openLoop struct {
 	random     *rand.Rand
 	values     *workload.Values
 	casCount   int
+	readsOnly  bool
 	isPrecise  bool // see timeutil.NewSleeper
 }
 
@@ -71,11 +74,48 @@ func (l *openLoop) fillKeys(ctx context.Context, c *cluster, store failureStore)
 	return group.Wait()
 }
 
+// These constants describe the phases that --changing-load adds.
+const (
+	burstWriters = 1024
+	burstBytes   = 64 << 20 // limits the writers of large values
+	burstWrites  = 8        // for each writer
+	readPeriod   = 6 * time.Second
+)
+
+// writeThenRead sends a burst of writes that builds up queues, and then only reads. What a store has learned about its
+// servers from the writes is out of date when the next write arrives. A store may refuse a part of the burst.
+func (l *openLoop) writeThenRead(ctx context.Context, writers int) error {
+	var group sync.WaitGroup
+	errs := make([]error, writers*burstWrites)
+	for writer := range writers {
+		value := l.values.Next(l.random)
+		group.Go(func() {
+			for i := writer; i < len(errs); i += writers {
+				ctx, cancel := context.WithTimeout(ctx, callDeadline)
+				errs[i] = l.call(ctx, callPut, load.KeyName(int64(i%l.keys)), value)
+				cancel()
+			}
+		})
+	}
+	group.Wait()
+	if !slices.Contains(errs, nil) {
+		return fmt.Errorf("send the burst of writes: %w", errs[0])
+	}
+
+	l.readsOnly = true
+	defer func() { l.readsOnly = false }()
+	_, err := l.runDuring(ctx, func() error { return timeutil.Sleep(ctx, readPeriod) })
+	return err
+}
+
 // nextOp chooses at random, because a fixed cycle could stay in step with a client's rotation through the servers.
 // Compare-and-set takes the keys in turn, so that no two operations in flight conflict.
 func (l *openLoop) nextOp() (op, key string) {
 	mix := [...]string{callGet, callGet, callGet, callGet, callPut, callPut, callPut, callPut, callCounter, callCAS}
 	op, index := mix[l.random.IntN(len(mix))], l.random.IntN(l.keys)
+	if l.readsOnly {
+		op = callGet
+	}
 	if op == callCAS {
 		l.casCount++
 		index = l.casCount % l.keys

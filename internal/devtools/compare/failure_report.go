@@ -32,6 +32,8 @@ type FailureRow struct {
 	Ops        map[string]Latencies `json:"ops"`
 	// Timeline has the p99 of the GETs and PUTs that were due in each timelineStep, or 0 if none were due.
 	Timeline []float64 `json:"timeline_p99_us"`
+	// ChangingLoad says that a burst of writes and a period of reads preceded the row.
+	ChangingLoad bool `json:"changing_load,omitempty"`
 }
 
 const (
@@ -47,6 +49,7 @@ type Latencies struct {
 	P50     float64 `json:"p50_us"`
 	P99     float64 `json:"p99_us"`
 	P999    float64 `json:"p999_us"`
+	Slowest float64 `json:"slowest_us"`
 }
 
 func summarizeOutcomes(outcomes []*outcome) (l Latencies) {
@@ -64,6 +67,7 @@ func summarizeOutcomes(outcomes []*outcome) (l Latencies) {
 	slices.Sort(micros)
 	nearestRank := func(perMille int) float64 { return micros[(len(micros)*perMille-1)/1000] }
 	l.P50, l.P99, l.P999 = nearestRank(500), nearestRank(990), nearestRank(999)
+	l.Slowest = micros[len(micros)-1]
 	return l
 }
 
@@ -87,7 +91,11 @@ func (r *FailureRow) summarize(outcomes []*outcome, ops []string) {
 
 // series names the rows that share a healthy row.
 func (r FailureRow) series() string {
-	return fmt.Sprintf("%s, %d nodes, %d ops/s", r.System, r.Nodes, r.Rate)
+	name := fmt.Sprintf("%s, %d nodes, %d ops/s", r.System, r.Nodes, r.Rate)
+	if r.ChangingLoad {
+		name += ", changing load"
+	}
+	return name
 }
 
 func formatLatency(micros float64) string {
@@ -116,7 +124,7 @@ func (f *FailureReport) writeTables(w *bytes.Buffer) {
 	}
 	var firstErrors strings.Builder
 	for _, name := range order {
-		grid := [][]string{{"operation", "fault", "samples", "errors", "p99 ms", "x healthy", "p99.9 ms", "x healthy"}}
+		grid := [][]string{{"operation", "fault", "samples", "errors", "p99 ms", "x healthy", "p99.9 ms", "x healthy", "slowest ms"}}
 		for _, op := range []string{callGet, callPut, callCounter, callCAS} {
 			var healthy Latencies // The healthy row comes first.
 			for _, r := range series[name] {
@@ -129,7 +137,8 @@ func (f *FailureReport) writeTables(w *bytes.Buffer) {
 				}
 				label, p99, p999 := faultLabel(r.Fault, r.Role), formatLatency(l.P99), formatLatency(l.P999)
 				grid = append(grid, []string{op, label, fmt.Sprint(l.Samples), fmt.Sprint(l.Errors),
-					p99, formatRatio(p99, formatLatency(healthy.P99), Spread{}), p999, formatRatio(p999, formatLatency(healthy.P999), Spread{})})
+					p99, formatRatio(p99, formatLatency(healthy.P99), Spread{}), p999, formatRatio(p999, formatLatency(healthy.P999), Spread{}),
+					formatLatency(l.Slowest)})
 				if l.Errors > 0 {
 					fmt.Fprintf(&firstErrors, "- %s, %s, %s: %q\n", name, label, op, l.Error)
 				}

@@ -59,7 +59,7 @@ func (s *cartwheelStore) start(ctx context.Context, c *cluster, nodes int) (err 
 	if s.admin, err = s.open(c); err != nil {
 		return err
 	}
-	return c.setProperties(ctx, s.web, client.Bucket{Name: failureBucket}, map[string]any{"allow_mult": false})
+	return c.configureBuckets(ctx, s.web, failureBucket)
 }
 
 func (s *cartwheelStore) open(c *cluster) (*client.Client, error) {
@@ -137,7 +137,7 @@ func (s *etcdStore) start(ctx context.Context, c *cluster, nodes int) (err error
 }
 
 func openEtcd(c *cluster, endpoints []string, options ...grpc.DialOption) (*clientv3.Client, error) {
-	db, err := clientv3.New(clientv3.Config{Endpoints: endpoints, DialOptions: options, Logger: zap.NewNop(),
+	db, err := clientv3.New(clientv3.Config{Endpoints: endpoints, DialOptions: options, Logger: zap.NewNop(), MaxCallSendMsgSize: etcdRequestBytes,
 		DialKeepAliveTime: etcdKeepAlive, DialKeepAliveTimeout: etcdKeepAliveTimeout})
 	if err == nil {
 		c.closers = append(c.closers, db.Close)

@@ -9,7 +9,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,6 +35,32 @@ func TestOpenLoopKeepsItsScheduleDuringAStall(t *testing.T) {
 	})
 }
 
+func TestChangingLoadWritesAndThenOnlyReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		loop := (&plan{keys: 100, valueBytes: 1}).newOpenLoop(100)
+		loop.isPrecise = false
+		var mu sync.Mutex
+		var ops []string
+		loop.call = func(_ context.Context, op, _ string, _ []byte) error {
+			mu.Lock()
+			defer mu.Unlock()
+			ops = append(ops, op)
+			return nil
+		}
+
+		if err := loop.writeThenRead(t.Context(), 10); err != nil {
+			t.Fatal(err)
+		}
+		writes := slices.Index(ops, callGet)
+		if phases := slices.Compact(ops); writes != 10*burstWrites || !slices.Equal(phases, []string{callPut, callGet}) {
+			t.Errorf("%d writes, and the phases %v", writes, phases)
+		}
+		if loop.readsOnly {
+			t.Error("the measured load would have no writes")
+		}
+	})
+}
+
 func TestFailureTableRanksQuickErrorsAsSlowest(t *testing.T) {
 	var report FailureReport
 	add := func(nodes int, fault string, latency time.Duration, failures int) {
@@ -51,7 +79,7 @@ func TestFailureTableRanksQuickErrorsAsSlowest(t *testing.T) {
 	add(5, faultKilled, 7*time.Millisecond, 1)
 	var table bytes.Buffer
 	report.writeTables(&table)
-	for _, want := range []string{"|killed|1000|2|5.0|2.50|failed|-|", "|killed|1000|1|7.0|-|7.0|-|", "refused"} {
+	for _, want := range []string{"|killed|1000|2|5.0|2.50|failed|-|", "|killed|1000|1|7.0|-|7.0|-|failed|", "|2.0|1.00|2.0|1.00|2.0|", "refused"} {
 		if !strings.Contains(strings.ReplaceAll(table.String(), " ", ""), want) {
 			t.Errorf("the table lacks %s:\n%s", want, &table)
 		}

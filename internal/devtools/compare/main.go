@@ -17,11 +17,16 @@ import (
 	"syscall"
 	"time"
 
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/tools/bench"
+	"cartwheel/internal/tools/bench/workload"
 )
 
 // withoutRedis lists the systems that --linearizable, --failures and --more-data can measure.
 const withoutRedis = cartwheelName + "," + etcdName
+
+// largeValueRate is the default --rate for values above 1 MiB.
+const largeValueRate = 5
 
 // options holds the command's flags.
 type options struct {
@@ -61,7 +66,7 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	f.StringVar(&o.cartwheel, "cartwheel", "bin/cartwheel", "Cartwheel's binary")
 	f.IntVar(&o.clients, "clients", 64, "clients, each with one request outstanding")
 	f.IntVar(&o.keys, "keys", 10_000, "keys, drawn uniformly")
-	f.IntVar(&o.valueBytes, "bytes", 1024, "size of a value")
+	f.IntVar(&o.valueBytes, "bytes", 1024, "size of a value; above 1 MiB, the defaults are 64 keys and 8 clients, and batches are skipped")
 	f.IntVar(&o.large.Bytes, "large-bytes", 100_000, "size of a value in the trials with large values; 0 skips these trials")
 	f.IntVar(&o.large.Clients, "large-clients", 16, "clients in the trials with large values")
 	f.DurationVar(&o.warmUp, "warm-up", 300*time.Millisecond, "length of the warm-up before each trial")
@@ -90,6 +95,11 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	case o.linearizableOnly:
 		o.systemNames = withoutRedis
 	}
+	if o.valueBytes > valuesize.DefaultLimit {
+		o.keys = workload.LargeValueKeys
+		o.clients = workload.LargeValueClients
+		o.failures.rate = largeValueRate
+	}
 	if err := f.Parse(args); err != nil { // Explicit flags replace these defaults.
 		return nil, err
 	}
@@ -99,18 +109,21 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	if f.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected argument %q: this command accepts only flags", f.Arg(0))
 	}
-	if o.clients < 1 || o.clients > 10_000 || o.keys < 1 || o.valueBytes < 1 || o.valueBytes > 1<<20 || o.rounds < 1 || o.trials < 1 ||
+	if o.clients < 1 || o.clients > 10_000 || o.keys < 1 || o.valueBytes < 1 || o.valueBytes > valuesize.MaxLimit || o.rounds < 1 || o.trials < 1 ||
 		o.trialDuration <= 0 || o.warmUp < 0 {
-		return nil, errors.New("use 1 to 10000 clients, values of 1 byte to 1 MiB, at least one key, round and trial, and durations above 0")
+		return nil, errors.New("use 1 to 10000 clients, values of 1 to 8000000 bytes, at least one key, round and trial, and durations above 0")
 	}
-	if o.large.Bytes < 0 || o.large.Bytes > 1<<20 || o.large.Clients < 1 || o.large.Clients > 10_000 {
-		return nil, errors.New("use a --large-bytes of 0 to 1 MiB, and 1 to 10000 --large-clients")
+	if o.large.Bytes < 0 || o.large.Bytes > valuesize.MaxLimit || o.large.Clients < 1 || o.large.Clients > 10_000 {
+		return nil, errors.New("use a --large-bytes of 0 to 8000000, and 1 to 10000 --large-clients")
 	}
 	if o.batches.Clients < 0 || o.batches.Clients > 10_000 {
 		return nil, errors.New("use 0 to 10000 --batch-clients")
 	}
 	o.batches.Keys = min(maxBatchKeys, o.keys, bulkBytes/o.valueBytes)
-	if !o.isFullComparison() && !o.batchesOnly {
+	if o.batches.Keys == 0 && (o.batchesOnly || o.moreDataOnly) {
+		return nil, errors.New("--batches and --more-data write in batches, so use --bytes of at most 1 MiB")
+	}
+	if o.batches.Keys == 0 || !o.isFullComparison() && !o.batchesOnly {
 		o.batches = BatchSettings{}
 	}
 	if !o.moreDataOnly {
@@ -241,6 +254,9 @@ func (o *options) selectSystems(ctx context.Context) (missing []string, err erro
 			missing = append(missing, name+": "+err.Error())
 			fmt.Fprintln(o.log, missing[len(missing)-1])
 			continue
+		}
+		if largest := max(o.valueBytes, o.large.Bytes); largest > valuesize.DefaultLimit {
+			s.raisedValueLimit = largest
 		}
 		o.systems = append(o.systems, s)
 	}

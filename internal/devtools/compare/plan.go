@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cartwheel/internal/base/valuesize"
+	"cartwheel/internal/tools/bench/workload"
 )
 
 // plan describes the systems, the load and the schedule of a comparison.
@@ -77,6 +80,9 @@ func (p *plan) roundTrials(round int) (all []trial) {
 		keys := p.keys
 		if phase == phaseLarge {
 			keys = min(keys, maxLargeKeys)
+			if p.large.Bytes > valuesize.DefaultLimit {
+				keys = min(keys, workload.LargeValueKeys)
+			}
 		} else if strings.HasPrefix(phase, phaseLimited) {
 			keys = p.moreData.LimitedKeys
 		}

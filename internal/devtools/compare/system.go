@@ -63,6 +63,8 @@ type system struct {
 	version       string // as reported by program
 	isCartwheel   bool
 	ops           []op
+	// raisedValueLimit is the size of the values that the servers must accept, or 0 if their default limit is enough.
+	raisedValueLimit int
 	// start launches the servers, waits until they are ready, and sets c.configureLoad.
 	start func(ctx context.Context, c *cluster) error
 }
