@@ -9,4 +9,8 @@
 // Each setting is a variable that starts with CARTWHEEL_BENCH_. KEYS and CLIENTS count per node, MILLIS is the length of
 // a trial, ROUNDS is the number of trials, and CPU_PERCENT is a node's share of a core. BINARY and BASELINE are absolute
 // paths of binaries to measure, and PROFILES is a directory for CPU profiles.
+//
+// UPLOADS is the number of values of 8 MB in the burst of BenchmarkUploads:
+//
+//	CARTWHEEL_BENCH_UPLOADS=48 CARTWHEEL_BENCH_MILLIS=2000 CARTWHEEL_BENCH_ROUNDS=2 go test -v -bench Uploads -benchtime 1x
 package sizebench
