@@ -31,6 +31,7 @@ type conn struct {
 	unread          []byte       // bytes that the fast path has left for net/http; owned by the reader
 	graceUntil      time.Time    // see halfCloseGrace; set only while no read is in progress
 	finishAfterEOF  atomic.Bool  // see FinishAfterHalfClose
+	isBodyDelayed   atomic.Bool  // see SetBodyDelay
 	onClose         func()       // called once, after the socket is closed
 	spareUntil      time.Time    // caps all read deadlines of a spare connection, else zero; set before use
 	gotFirstByte    atomic.Bool

@@ -1,8 +1,11 @@
 package httpserver
 
 import (
+	"context"
 	"net"
 	"time"
+
+	"cartwheel/internal/base/sender"
 )
 
 // This file collects the facts for the rules in departure_rules.go.
@@ -56,7 +59,18 @@ func (c *conn) HasLeft() bool {
 	return hasLeft
 }
 
-func (c *conn) mayBeDelayed() bool { return c.mayHaveDelayed != nil && c.mayHaveDelayed(c.openedAt) }
+// SetBodyDelay records for how long the handler of the request with the context ctx has stopped reading the body. The close
+// of a client that gave up in that time arrives right behind the rest of the body, so it only appears to be prompt. The
+// handler must set the delay to 0 when the request ends.
+func SetBodyDelay(ctx context.Context, delay time.Duration) {
+	if c, ok := sender.Of(ctx).(*conn); ok {
+		c.isBodyDelayed.Store(delay >= maxPromptClose)
+	}
+}
+
+func (c *conn) mayBeDelayed() bool {
+	return c.isBodyDelayed.Load() || c.mayHaveDelayed != nil && c.mayHaveDelayed(c.openedAt)
+}
 
 // hasDelayedInput reports whether the socket has unread bytes that may have arrived during an interruption.
 func (c *conn) hasDelayedInput() bool { return c.mayBeDelayed() && hasUnreadBytes(c.Conn) }

@@ -76,7 +76,7 @@ func (f closeFacts) closeFollowsRequest() bool {
 // clientFacts is what a connection knows when the node is about to store one of its writes.
 type clientFacts struct {
 	close        closeKind
-	mayBeDelayed bool          // a recent pause or network partition of the node may have delayed the connection
+	mayBeDelayed bool          // a recent pause, a network partition or a wait for memory may have delayed the connection
 	suspendedFor time.Duration // how long the machine has been suspended since the request was read
 }
 

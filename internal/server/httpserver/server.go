@@ -18,6 +18,9 @@ import (
 // timeout, plus a slow upload of the body and a slow download of the response.
 const DefaultWriteTimeout = 7 * time.Minute
 
+// ReadTimeout is how long a client may take to send the header and the body of a request.
+const ReadTimeout = time.Minute
+
 // Config limits the time and memory of connections. Zero fields select the defaults.
 type Config struct {
 	WriteTimeout    time.Duration // from the header to the end of the response; default DefaultWriteTimeout
@@ -46,7 +49,7 @@ func New(handler http.Handler, cfg Config) *Server {
 	s.http = &http.Server{
 		Handler:           markHeaderDone(checkTLS(handler)),
 		ReadHeaderTimeout: 10 * time.Second,
-		ReadTimeout:       time.Minute, // for the header and the body
+		ReadTimeout:       ReadTimeout,
 		WriteTimeout:      cmp.Or(cfg.WriteTimeout, DefaultWriteTimeout),
 		IdleTimeout:       2 * time.Minute,
 		// This limit fits 64 KiB of metadata, a percent-encoded key of 4 KiB, and a context with

@@ -47,6 +47,9 @@ func (w *responseWriter) reset(headOnly bool) {
 
 func (w *responseWriter) Header() http.Header { return w.header }
 
+// SetReadDeadline supports http.ResponseController.
+func (w *responseWriter) SetReadDeadline(t time.Time) error { return w.c.socket.SetReadDeadline(t) }
+
 // SetWriteDeadline supports http.ResponseController.
 func (w *responseWriter) SetWriteDeadline(t time.Time) error { return w.c.socket.SetWriteDeadline(t) }
 
