@@ -15,7 +15,7 @@ import (
 	"cartwheel/internal/testkit/rawhttp"
 )
 
-// Unfinished large bodies use a bounded amount of memory. Further large bodies get 503, small
+// Unfinished large bodies use a bounded amount of memory. Further large bodies wait, small
 // values are still stored, and a disconnect releases the memory.
 func TestBodiesAreBounded(t *testing.T) {
 	for name, test := range map[string]struct{ length, part, rest string }{
@@ -29,12 +29,10 @@ func TestBodiesAreBounded(t *testing.T) {
 				a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.MaxBodies = 1 << 20 })
 				l := serve(t, a)
 				var slow []io.Closer
-				for range 5 { // Each body reserves 192 KiB, or 200 KiB if it is chunked.
+				for range 5 {
 					c := l.Dial()
 					slow = append(slow, c)
-					if _, err := io.WriteString(c, putRequest(test.length+"\r\n", test.part)); err != nil {
-						t.Fatal(err)
-					}
+					sendSlowly(c, 0, putRequest(test.length+"\r\n", test.part))
 				}
 				synctest.Wait()
 				large, small := putRequest(test.length+"\r\n", test.part+test.rest), putRequest("Content-Length: 5\r\n", "small")
@@ -44,8 +42,8 @@ func TestBodiesAreBounded(t *testing.T) {
 					r, _ := rawhttp.Exchange(t, c, bufio.NewReader(c), raw)
 					return r.StatusCode
 				}
-				if got := status(large); got != http.StatusServiceUnavailable {
-					t.Errorf("another large body: %d", got)
+				if b := &a.Router.BodyBudget; b.Used() != 1<<20 || b.Waiting() != 4 {
+					t.Errorf("%d bytes are reserved, and %d bodies wait", b.Used(), b.Waiting())
 				}
 				if got := status(small); got != http.StatusNoContent {
 					t.Errorf("a small body: %d", got)

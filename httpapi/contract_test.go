@@ -14,7 +14,7 @@ const (
 	maxWarningBytes       = 1024
 	maxChangeRequestBytes = 128 << 10
 	listBufferBytes       = 256 << 10 // buffered before a list starts to be sent
-	maxLargeBatchLines    = 4         // lines in flight if their values are as large as 1 MiB
+	maxLargeBatchLines    = 16        // lines in flight before the size of their values is known
 
 )
 

@@ -20,7 +20,7 @@ import (
 )
 
 // Clients that request large objects without reading them hold a bounded amount of memory for a
-// bounded time. Meanwhile, further large reads get 503 and small reads succeed.
+// bounded time. Meanwhile, further large reads wait until their timeout, and small reads succeed.
 func TestResponseMemoryIsBounded(t *testing.T) {
 	for _, leave := range []string{"clients disconnect", "clients time out"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -46,7 +46,7 @@ func TestResponseMemoryIsBounded(t *testing.T) {
 				slow = append(slow, c)
 			}
 			synctest.Wait()
-			if r, body := get("large"); r.StatusCode != 503 || r.Header.Get("Retry-After") != "1" || r.Header.Get("ETag") != "" || body != web.OutOfMemory().Text {
+			if r, body := get("large?timeout=1000"); r.StatusCode != 503 || r.Header.Get("Retry-After") != "1" || r.Header.Get("ETag") != "" || body != web.OutOfMemory().Text {
 				t.Errorf("another large object: %d %v %q", r.StatusCode, r.Header, body)
 			}
 			if r, _ := get("small"); r.StatusCode != 200 {
@@ -80,7 +80,7 @@ func TestBatchOfLargeObjects(t *testing.T) {
 	longtest.Heavy(t)
 	for _, tc := range []struct{ size, lines, least, most int }{
 		// Some results fit into the write buffer.
-		{1 << 20, 12, 1, maxLargeBatchLines + 1}, {1000, 100, BatchWindow, BatchWindow + 20},
+		{1 << 20, 20, 1, maxLargeBatchLines + 1}, {1000, 100, BatchWindow, BatchWindow + 20},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			cl := NewCluster(t)

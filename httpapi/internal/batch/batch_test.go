@@ -264,7 +264,7 @@ func TestInvalidBatchIsRejected(t *testing.T) {
 		blocked.Go(func() { Do(a, "POST", BatchPath, `{"op":"delete","key":"k"}`, "Content-Type", "application/x-ndjson") })
 		<-started
 	}
-	r = WantResponse(t, Do(a, "POST", BatchPath, line, "Content-Type", "application/x-ndjson"), 503, `{"error":"too many batches are in flight on this node; try again later"}`+"\n")
+	r = WantResponse(t, Do(a, "POST", BatchPath+"?timeout=1", line, "Content-Type", "application/x-ndjson"), 503, `{"error":"too many batches are in flight on this node; try again later"}`+"\n")
 	if r.Header.Get("Retry-After") != "1" {
 		t.Error("no Retry-After")
 	}

@@ -21,6 +21,8 @@ type task struct {
 	line         objects.Line
 	err          *web.Error // rejects an invalid line
 	returnsValue bool       // the result may contain a value
+	isLaunched   bool
+	turn         objects.Turn
 
 	running sync.WaitGroup // the following fields are valid once the line has finished
 	result  objects.LineResult
@@ -36,7 +38,7 @@ func (b *batch) run(c *web.Context, r *http.Request) {
 	defer func() {
 		cancel()
 		for len(b.unsent) > 0 {
-			b.unsent[0].running.Wait()
+			b.awaitOldest()
 			b.releaseOldest()
 		}
 	}()
@@ -48,8 +50,7 @@ func (b *batch) run(c *web.Context, r *http.Request) {
 		for b.mayStartNext() {
 			b.startNext(ctx)
 		}
-		oldest := b.unsent[0]
-		oldest.running.Wait()
+		oldest := b.awaitOldest()
 		size, err := b.send(c, out, &oldest.result.Result)
 		if err != nil {
 			return
@@ -63,12 +64,20 @@ func (b *batch) run(c *web.Context, r *http.Request) {
 	_ = out.Flush() // An error means that the client has disconnected.
 }
 
+// awaitOldest returns the first unsent line when it has finished.
+func (b *batch) awaitOldest() *task {
+	oldest := b.unsent[0]
+	oldest.turn.Begin()
+	oldest.running.Wait()
+	return oldest
+}
+
 // releaseOldest removes the first unsent line, which must have finished, and frees its memory.
 func (b *batch) releaseOldest() {
 	oldest := b.unsent[0]
 	b.unsent = b.unsent[1:]
 	b.group.unsent.Add(-1)
-	b.group.router.ResponseBudget.Give(oldest.result.Reserved)
+	oldest.result.Reserved.Release()
 	oldest.line, oldest.result = objects.Line{}, objects.LineResult{}
 }
 
@@ -99,21 +108,30 @@ func (b *batch) parseNext() *task {
 	line, e := b.parseLine(b.started + len(b.parsed))
 	returnsValue := line.Action == keyops.Get || line.Action != keyops.Delete && b.template.ReturnBody
 	t := &task{line: line, err: e, returnsValue: e == nil && returnsValue}
+	t.turn.Init()
+	if b.started+len(b.parsed) == 0 {
+		t.turn.Begin()
+	}
 	b.parsed = append(b.parsed, t)
 	return t
 }
 
 // readLeadingGets reads the keys of the gets at the start of the batch together. Later gets are read separately, so that a
-// batch waits for at most one such read.
+// batch waits for at most one such read. That read needs a local replica, so the other gets of the first window run at the
+// same time.
 func (b *batch) readLeadingGets(ctx context.Context) {
 	var gets []*objects.Line
 	seen := map[string]bool{}
-	for range b.lines {
+	for i := range b.lines {
 		t := b.parseNext()
 		if t.line.Action != keyops.Get {
 			break
 		} else if t.err == nil && !seen[t.line.Key] && (t.line.Session == nil || *t.line.Session == vclock.NewSession) {
-			gets = append(gets, &t.line)
+			if i < initialValueWindow && b.template.IsOwnedElsewhere(t.line.Key) {
+				b.launch(ctx, t)
+			} else {
+				gets = append(gets, &t.line)
+			}
 		}
 		seen[t.line.Key] = true
 	}
@@ -136,8 +154,7 @@ func (b *batch) mayStartNext() bool {
 	return len(b.unsent) == 0 || !next.returnsValue || b.pendingValues < batchWindowBytes/cmp.Or(b.recentResultBytes, initialResultBytes)
 }
 
-// startNext runs the next line in the background, after any earlier line for the same key. A line that is invalid, or whose key
-// has already been read, gets its result at once.
+// startNext adds the next line to the window, and launches it. An invalid line gets its result at once.
 func (b *batch) startNext(ctx context.Context) {
 	t := b.parsed[0]
 	b.parsed = b.parsed[1:]
@@ -151,6 +168,15 @@ func (b *batch) startNext(ctx context.Context) {
 		t.result = b.template.RejectLine(t.line.Key, t.err)
 		return
 	}
+	if !t.isLaunched {
+		b.launch(ctx, t)
+	}
+}
+
+// launch runs a line in the background, after any earlier line for the same key. A line whose key has already been read gets
+// its result at once.
+func (b *batch) launch(ctx context.Context, t *task) {
+	t.isLaunched = true
 	before := b.latest[t.line.Key]
 	b.latest[t.line.Key] = t
 	t.running.Add(1)
@@ -166,6 +192,7 @@ func (b *batch) startNext(ctx context.Context) {
 	if t.line.Agreed != nil {
 		run()
 	} else {
+		t.line.Turn = &t.turn
 		b.group.cfg.Go(run)
 	}
 }

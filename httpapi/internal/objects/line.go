@@ -26,6 +26,7 @@ type Line struct {
 	ContentType string
 	Header      http.Header
 	Session     *string // the session tokens, or nil
+	Turn        *Turn   // nil if no other result is sent before this one
 
 	Agreed   *quorum.GetResult // set by ReadTogether
 	readTime time.Duration     // how long ReadTogether took
@@ -34,7 +35,7 @@ type Line struct {
 // LineResult is the result of a [Line].
 type LineResult struct {
 	render.Result
-	Reserved    int64           // bytes of the response budget, which the receiver must release
+	Reserved    web.Reservation // in the response budget; the receiver must release it
 	NextSession *keyops.Session // the session that a later line with the same key continues, or nil
 }
 
@@ -52,7 +53,17 @@ func (q *Request) setLine(l *Line) {
 	q.KeyHash = ring.Hash(q.realm, q.Key.Name())
 	q.header, q.ContentType = l.Header, l.ContentType
 	q.body, q.hasBody = l.Body, true
+	q.turn = l.Turn
+	q.lineMemory = q.group.router.NewMemory()
 	q.applyParams()
+}
+
+// PutLimit returns the size of the largest value that a line with the template q may put.
+func (q *Request) PutLimit() int64 { return q.valueLimit() }
+
+// IsOwnedElsewhere reports whether this node is known not to be an owner of a key in the bucket of the template q.
+func (q *Request) IsOwnedElsewhere(key string) bool {
+	return q.group.cfg.OwnerAddress(ring.Key{Type: q.Key.Type, Bucket: q.Key.Bucket, Key: key}.Name()) != ""
 }
 
 // ReadTogether reads the keys of several gets with the template q. It sets Agreed in each line that needs no further read.
@@ -91,6 +102,8 @@ func (q *Request) LineNeedsType(l *Line) (bool, *web.Error) {
 	}
 	line := *q
 	line.setLine(l)
+	defer line.lineMemory.Release()
+	line.start = time.Now()
 	err := line.executeLine(q.r.Context())
 	if errors.Is(err, keyops.ErrTypeMissing) {
 		return true, nil
@@ -112,13 +125,15 @@ func (q *Request) RunLine(ctx context.Context, l *Line, timeout time.Duration, e
 	}()
 	line := *q
 	line.setLine(l)
+	defer line.lineMemory.Release()
+	line.start = start.Add(l.readTime)
 	line.Options.Timeout = timeout
 	if l.Session != nil {
 		if err := line.OpenSession(*l.Session, earlier); err != nil {
 			return q.RejectLine(l.Key, line.explain(err))
 		}
 	}
-	result = line.lineResult(line.executeLine(ctx))
+	result = line.lineResult(ctx, line.executeLine(ctx))
 	result.Warning = strings.TrimSpace(result.Warning + " " + strings.Join(line.Result.Warnings, " "))
 	if line.Session != nil {
 		result.Session, result.NextSession = line.SessionToken(), line.Session
@@ -127,7 +142,7 @@ func (q *Request) RunLine(ctx context.Context, l *Line, timeout time.Duration, e
 }
 
 // lineResult returns the result of a line whose operation has returned err.
-func (q *Request) lineResult(err error) (result LineResult) {
+func (q *Request) lineResult(ctx context.Context, err error) (result LineResult) {
 	done := &q.Result
 	if err == nil && (q.Action == keyops.Get || done.NotFound || q.ReturnBody && done.Exists()) {
 		result.Result = render.NewResult(&done.View, done.Notes, q.renderOptions())
@@ -138,8 +153,9 @@ func (q *Request) lineResult(err error) (result LineResult) {
 		if result.ValueBytes <= web.UncountedBytes {
 			return result
 		}
-		if q.group.router.ResponseBudget.Take(result.ValueBytes) {
-			result.Reserved = result.ValueBytes
+		if q.reserveLineResult(ctx, result.ValueBytes) {
+			result.Reserved = q.lineMemory.Response
+			q.lineMemory.Response = web.Reservation{}
 			return result
 		}
 		result = q.RejectLine(q.Key.Key, responseMemoryError(labelOfAction[q.Action]))

@@ -104,14 +104,15 @@ func (r *Renderer) Render(key string, object vclock.Object, withValues bool) (re
 // A read that fails stops ReadEach with a *web.Error, or with the error of ctx. An error from visit also stops it, and is
 // returned. ReadEach returns when all its reads have finished.
 func (r *Renderer) ReadEach(ctx context.Context, keys []string, visit func(key string, result *render.Result) error) error {
-	budget := &r.template.group.router.ResponseBudget
 	ctx, cancel := context.WithCancel(ctx)
 	var replies [readWindow]chan LineResult // by the index of the key modulo readWindow
 	var aheadBytes [readWindow]int64        // what each of these reads holds of readAhead
+	var turns [readWindow]*Turn
 	readAhead := r.template.group.readAhead
 	started, visited := 0, 0
 	receive := func() LineResult {
 		at := visited % readWindow
+		turns[at].Begin()
 		result := <-replies[at]
 		readAhead.Release(aheadBytes[at])
 		visited++
@@ -120,7 +121,8 @@ func (r *Renderer) ReadEach(ctx context.Context, keys []string, visit func(key s
 	defer func() {
 		cancel()
 		for visited < started {
-			budget.Give(receive().Reserved)
+			result := receive()
+			result.Reserved.Release()
 		}
 	}()
 	for visited < len(keys) {
@@ -135,9 +137,16 @@ func (r *Renderer) ReadEach(ctx context.Context, keys []string, visit func(key s
 			}
 			aheadBytes[started%readWindow] = bytes
 
+			turn := &Turn{pausesTimeout: true}
+			turn.Init()
+			if started == visited {
+				turn.Begin()
+			}
+			turns[started%readWindow] = turn
+
 			key, reply := keys[started], make(chan LineResult, 1)
 			replies[started%readWindow] = reply
-			r.template.group.cfg.Go(func() { reply <- r.read(ctx, key) })
+			r.template.group.cfg.Go(func() { reply <- r.read(ctx, key, turn) })
 		}
 		key := keys[visited]
 		result := receive()
@@ -151,7 +160,7 @@ func (r *Renderer) ReadEach(ctx context.Context, keys []string, visit func(key s
 		default:
 			err = readError(&result.Result)
 		}
-		budget.Give(result.Reserved)
+		result.Reserved.Release()
 		if err != nil {
 			return err
 		}
@@ -160,13 +169,13 @@ func (r *Renderer) ReadEach(ctx context.Context, keys []string, visit func(key s
 }
 
 // read runs the get of one key. The caller must release the result's reserved memory.
-func (r *Renderer) read(ctx context.Context, key string) LineResult {
-	result := r.template.RunLine(ctx, &Line{Action: keyops.Get, Key: key}, r.template.Options.Timeout, nil)
+func (r *Renderer) read(ctx context.Context, key string, turn *Turn) LineResult {
+	result := r.template.RunLine(ctx, &Line{Action: keyops.Get, Key: key, Turn: turn}, r.template.Options.Timeout, nil)
 	if result.Status != http.StatusNotFound || r.eachZone == nil {
 		return result
 	}
-	r.template.group.router.ResponseBudget.Give(result.Reserved)
-	return r.eachZone.RunLine(ctx, &Line{Action: keyops.Get, Key: key}, r.eachZone.Options.Timeout, nil)
+	result.Reserved.Release()
+	return r.eachZone.RunLine(ctx, &Line{Action: keyops.Get, Key: key, Turn: turn}, r.eachZone.Options.Timeout, nil)
 }
 
 // readError returns the error of a list for the failed read of one of its keys. The read has already been counted as a

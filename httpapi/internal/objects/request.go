@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"time"
 
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
@@ -30,6 +31,12 @@ type Request struct {
 	hasBody     bool  // body has been read
 	isIncrement bool  // the body is the bare number of a request to .../counters
 	reserved    int64 // bytes of the body budget, which are released when the operation ends
+
+	start        time.Time  // from when the timeout counts if the operation waits for memory
+	turn         *Turn      // nil for a single request
+	lineMemory   web.Memory // a single request uses that of c
+	neededBytes  int64      // the size of the reservation that the last run did not get, or 0
+	prepaidBytes int64      // the memory that the operation has waited for
 }
 
 // scratch is what a pooled web.Context keeps between requests to save allocations.
@@ -52,7 +59,7 @@ func (g *Group) handler(action keyops.Action, serve func(*Request) *web.Error) f
 	return func(c *web.Context, r *http.Request) *web.Error {
 		q := &scratchOf(c).request
 		defer func() { *q = Request{} }()
-		*q = Request{Op: g.newOp(c, action), v1: c.V1, group: g, c: c, r: r, header: r.Header}
+		*q = Request{Op: g.newOp(c, action), v1: c.V1, group: g, c: c, r: r, header: r.Header, start: c.Start()}
 		return serve(q)
 	}
 }
@@ -135,10 +142,9 @@ func (q *Request) applyParams() {
 
 // execute runs the operation with q as its source.
 func (q *Request) execute(ctx context.Context) error {
-	defer q.releaseBody()
 	q.Source = q
 	q.Expires = cmp.Or(q.Expires, web.HeaderValue(q.header, web.ExpiresHeader))
-	return q.Run(ctx)
+	return q.runWithMemory(ctx)
 }
 
 // runSingle runs a single request, and sets the headers that do not depend on the form of the response. It creates a
@@ -151,6 +157,7 @@ func (q *Request) runSingle() *web.Error {
 		}
 		err = q.execute(q.r.Context())
 	}
+	q.body = nil // A large response takes over the memory of the body.
 	e := q.explain(err)
 	c, result := q.c, &q.Result
 	c.ReceiptNotes = result.Notes

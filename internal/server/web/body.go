@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"strconv"
-	"sync"
 
 	"cartwheel/internal/base/sender"
 )
@@ -33,6 +32,7 @@ func discardableBody(r *http.Request) io.Reader {
 // limits how long this takes.
 func (c *Context) discardBody() {
 	if c.unread != nil {
+		c.Memory.Body.Release()
 		_, _ = io.CopyN(io.Discard, c.unread, maxDiscardBytes) // After an error, the server fails too and closes the connection.
 		c.unread = nil
 	}
@@ -46,7 +46,7 @@ func (c *Context) BodyError(err error) *Error {
 			"the value is larger than the limit of "+strconv.FormatInt(tooLarge.Limit, 10)+" bytes\n")
 	}
 	switch {
-	case errors.Is(err, errBodyBudgetExhausted):
+	case errors.Is(err, ErrBudgetExhausted):
 		return OutOfBodyMemory()
 	case errors.Is(err, sender.ErrLeft):
 		return SenderLeft()
@@ -54,6 +54,9 @@ func (c *Context) BodyError(err error) *Error {
 		return NewError(StatusClientClosed, BadBody, "the client closed the connection\n")
 	}
 	c.Header()["Connection"] = []string{"close"}
+	if errors.Is(err, errSlowUpload) {
+		return TryLater(Overloaded, err.Error()+"\n")
+	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return NewError(http.StatusRequestTimeout, BadBody, "timed out waiting for the request body\n")
 	}
@@ -63,6 +66,9 @@ func (c *Context) BodyError(err error) *Error {
 // ReadBody reads the whole request body, and counts a large body against the body budget until the
 // request finishes. It returns an *http.MaxBytesError if the body is longer than limit. Pass any
 // error to Context.BodyError.
+//
+// ReadBody waits for the memory. A handler that already holds a part of the body budget must
+// therefore have included MaxBodyBytes in c.Memory.Body.
 func ReadBody(c *Context, r *http.Request, limit int64) (b []byte, err error) {
 	n := r.ContentLength
 	switch {
@@ -74,14 +80,16 @@ func ReadBody(c *Context, r *http.Request, limit int64) (b []byte, err error) {
 	// Reading sends "100 Continue" to a client that waits for it, so the rest may have to be
 	// discarded.
 	c.unread = r.Body
-	if n > 0 {
-		b, err = c.readKnownLength(r.Body, int(n))
+	c.resumeBody()
+	if n > 0 && n <= UncountedBytes && c.Memory.Body.Size() == 0 {
+		b = make([]byte, n)
+		_, err = io.ReadFull(r.Body, b)
 	} else {
-		b, err = io.ReadAll(chunkedBody{http.MaxBytesReader(nil, r.Body, limit), c})
+		b, err = c.readUpload(r, limit)
 	}
 	if err != nil {
 		// Release the memory now, because discarding the rest of the body can take a minute.
-		c.releaseBodyBudget()
+		c.Memory.Body.Release()
 		return nil, err
 	}
 	c.unread = nil
@@ -90,83 +98,5 @@ func ReadBody(c *Context, r *http.Request, limit int64) (b []byte, err error) {
 	if routerChecksSender(r.Method, c.Op) && sender.HasLeft(sender.Of(r.Context())) {
 		return nil, sender.ErrLeft
 	}
-	return b, nil
-}
-
-var errBodyBudgetExhausted = errors.New("the memory budget for request bodies is used up")
-
-// ReserveBody reserves n bytes of the body budget until the request finishes. It returns an error
-// if the budget is exhausted.
-func (c *Context) ReserveBody(n int) error {
-	if !c.router.BodyBudget.Take(int64(n)) {
-		return errBodyBudgetExhausted
-	}
-	c.bodyBytes += int64(n)
-	return nil
-}
-
-// releaseBodyBudget returns everything that ReserveBody has reserved.
-func (c *Context) releaseBodyBudget() {
-	if c.bodyBytes > 0 {
-		c.router.BodyBudget.Give(c.bodyBytes)
-		c.bodyBytes = 0
-	}
-}
-
-// chunkedBody reads a body of unknown length, and reserves the bytes from the body budget as they
-// arrive.
-type chunkedBody struct {
-	io.Reader
-	ctx *Context
-}
-
-// Read reads from the body, and reserves the bytes that it has read from the body budget. It fails
-// if that budget is exhausted.
-func (b chunkedBody) Read(p []byte) (int, error) {
-	n, err := b.Reader.Read(p)
-	if full := b.ctx.ReserveBody(n); full != nil {
-		return n, full
-	}
-	return n, err
-}
-
-// firstBodyBuffers holds buffers for the start of large bodies, which is needed only until it has
-// been copied into a larger buffer.
-var firstBodyBuffers = sync.Pool{New: func() any { return new([UncountedBytes]byte) }}
-
-// readKnownLength reads a body of exactly n bytes. It reserves everything beyond the first
-// UncountedBytes from the body budget.
-func (c *Context) readKnownLength(r io.Reader, n int) ([]byte, error) {
-	if n <= UncountedBytes {
-		b := make([]byte, n)
-		_, err := io.ReadFull(r, b)
-		return b, err
-	}
-	first := firstBodyBuffers.Get().(*[UncountedBytes]byte)
-	_, err := io.ReadFull(r, first[:])
-	var b []byte
-	if err == nil {
-		b, err = c.growBody(first[:], n)
-	}
-	firstBodyBuffers.Put(first)
-	for at := UncountedBytes; err == nil; {
-		if _, err = io.ReadFull(r, b[at:]); err != nil || len(b) == n {
-			break
-		}
-		at = len(b)
-		b, err = c.growBody(b, n)
-	}
-	return b, err
-}
-
-// growBody copies the start of a body of n bytes into a larger buffer, and reserves the additional
-// bytes. The buffer grows only as data arrives, so a false Content-Length cannot waste much memory.
-func (c *Context) growBody(start []byte, n int) ([]byte, error) {
-	size := min(n, 4*len(start))
-	if err := c.ReserveBody(size - len(start)); err != nil {
-		return nil, err
-	}
-	b := make([]byte, size)
-	copy(b, start)
 	return b, nil
 }

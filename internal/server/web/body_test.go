@@ -21,11 +21,11 @@ func TestRejectedBodyHoldsNoMemory(t *testing.T) {
 		a := NewRouter(Config{MaxBodyBytes: test.room})
 		r := httptest.NewRequest("PUT", "/", io.LimitReader(zeros{}, test.sent))
 		r.ContentLength = test.announced
-		x := &Context{router: a}
+		x := &Context{router: a, ctx: t.Context(), Memory: a.NewMemory()}
 		if b, err := ReadBody(x, r, limit); err == nil || b != nil || x.unread == nil {
 			t.Errorf("%s: %d bytes, %v", name, len(b), err)
 		}
-		if n := a.BodyBudget.used.Load(); n != 0 || x.bodyBytes != 0 {
+		if n := a.BodyBudget.used.Load(); n != 0 || x.Memory.Body.Size() != 0 {
 			t.Errorf("%s: %d bytes are taken", name, n)
 		}
 	}
@@ -35,7 +35,7 @@ type zeros struct{}
 
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
-func TestOversizedObjectFitsOnlyAnEmptyBudget(t *testing.T) {
+func TestOversizedObjectFillsASmallBudget(t *testing.T) {
 	b := Budget{limit: OversizedBytes}
 	if !b.Take(2*OversizedBytes) || b.Take(2*OversizedBytes) || b.Take(1) {
 		t.Errorf("%d bytes are taken", b.used.Load())

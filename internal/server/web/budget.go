@@ -2,6 +2,7 @@ package web
 
 import (
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -10,7 +11,7 @@ import (
 
 const (
 	// DefaultMaxBodyBytes is the default size of the body budget, which limits the memory of all
-	// request bodies in flight. A request whose body does not fit fails with 503.
+	// request bodies in flight. A request whose body does not fit waits for up to MaxMemoryWait.
 	DefaultMaxBodyBytes = 512 << 20
 	// DefaultMaxResponseBytes is the default size of the response budget, which limits the memory
 	// of unsent responses. The two budgets are separate so that slow readers cannot block writers.
@@ -20,8 +21,7 @@ const (
 	// budgets.
 	UncountedBytes = 64 << 10
 	// OversizedBytes is the size that an object can only exceed through the merging of siblings. A
-	// larger object may exceed a budget if nothing else is reserved, because it could otherwise
-	// never be read.
+	// larger object may exceed a budget, because it could otherwise never be read or restored.
 	OversizedBytes = 16 << 20
 
 	// A client has baseReadTime to read a large response, plus one second for each
@@ -36,23 +36,81 @@ const (
 
 // Budget is a limit on memory that concurrent requests share. It is also the memory quota that the
 // coordinator charges for the objects it reads. It is safe for concurrent use.
+//
+// A [Reservation] that does not fit can wait, first come, first served. Three rules prevent deadlocks:
+//
+//  1. One reservation counts for at most maxCharge, which is two thirds of a node's budget.
+//  2. All requests that may wait for a budget while they hold a part of it share the remaining third. The first
+//     waiter therefore fits once the running requests have finished.
+//  3. A request waits for the body budget first, then for a batch slot, and then for the response budget.
 type Budget struct {
-	used  atomic.Int64
-	limit int64
+	limit    int64
+	used     atomic.Int64 // changes only under mu
+	waits    atomic.Int64 // the number of waits that have ended
+	waitTime atomic.Int64 // their total duration
+
+	mu          sync.Mutex
+	queue       []*waiter // sorted by ticket; bounded, because a connection has at most one waiter
+	lastTicket  uint64
+	keptBytes   int64 // the bytes to which rule 2 applies
+	slowUploads []*speedWatch
 }
 
-// Take reserves n bytes. It reserves nothing and returns false if they would exceed the limit,
-// unless n is larger than OversizedBytes and nothing else is reserved.
-func (b *Budget) Take(n int64) bool {
-	if used := b.used.Add(n); used > b.limit && (used > n || n <= OversizedBytes) {
-		b.used.Add(-n)
+// NewBudget returns a budget of limit bytes, or other units.
+func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
+
+// Take reserves n bytes if they are free. It overtakes the queue, because its callers cannot wait.
+func (b *Budget) Take(n int64) bool { return b.add(b.charge(n), true) }
+
+// Give releases n bytes that Take has reserved. More than OversizedBytes must be released as they were reserved.
+func (b *Budget) Give(n int64) { b.add(-b.charge(n), true) }
+
+// Used returns the number of bytes that currently count against the limit.
+func (b *Budget) Used() int64 { return b.used.Load() }
+
+// Waiting returns the length of the queue.
+func (b *Budget) Waiting() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.queue)
+}
+
+// Clamp returns n, or the limit if the budget could never grant n bytes.
+func (b *Budget) Clamp(n int64) int64 {
+	if b.canHold(n) {
+		return n
+	}
+	return b.limit
+}
+
+// add changes the used bytes without waiting. A decrease always succeeds.
+func (b *Budget) add(n int64, mayOvertake bool) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	mustWait := n > b.free() || len(b.queue) > 0 && !mayOvertake
+	if n > 0 && mustWait {
 		return false
 	}
+	b.used.Add(n)
+	b.grantLocked()
 	return true
 }
 
-// Give releases n bytes that Take has reserved.
-func (b *Budget) Give(n int64) { b.used.Add(-n) }
+// charge returns how much a reservation of n bytes counts. An oversized object thus needs no empty budget, and only one
+// object at a time can be larger than its charge.
+func (b *Budget) charge(n int64) int64 {
+	if n <= OversizedBytes {
+		return n
+	}
+	return min(n, b.maxCharge())
+}
+
+func (b *Budget) maxCharge() int64 { return min(b.limit, max(OversizedBytes, b.limit/3*2)) }
+
+func (b *Budget) canHold(n int64) bool { return b.charge(n) <= b.limit }
+
+func (b *Budget) free() int64 { return b.limit - b.used.Load() }
 
 // TimeToRead returns how long a client may take to read a response of n bytes.
 func TimeToRead(n int64) time.Duration {
@@ -76,18 +134,4 @@ func (c *Context) SendChunk(b []byte) error {
 		return err
 	}
 	return http.NewResponseController(c.ResponseWriter).Flush()
-}
-
-// Used returns the number of bytes that are currently reserved.
-func (b *Budget) Used() int64 { return b.used.Load() }
-
-// ReserveResponse reserves n bytes of the response budget until the request finishes, and limits the
-// time that the client has to read them. It returns false if the budget is exhausted.
-func (c *Context) ReserveResponse(n int64) bool {
-	if !c.router.ResponseBudget.Take(n) {
-		return false
-	}
-	c.responseBytes += n
-	c.SetWriteTimeout(TimeToRead(n))
-	return true
 }

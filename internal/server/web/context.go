@@ -3,6 +3,7 @@ package web
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -37,22 +38,23 @@ type Context struct {
 	// Cache survives when the Context returns to the pool. A handler may keep parsed data there that
 	// the next request is likely to need, but must expect to find a value of another type.
 	Cache any
+	// Memory is released when the request finishes.
+	Memory Memory
 
-	router        *Router
-	v1            v1Request
-	match         mux.RouteMatch // its Vars are never nil
-	start         time.Time
-	caller        caller
-	header        http.Header // of the request
-	cors          bool        // CORS is enabled
-	origin        string      // the origin of the requesting page, if CORS allows it
-	audited       bool        // the handler has called AuditAsAdmin
-	counted       bool        // the request has been recorded in the metrics
-	status        int         // 0 until the header is written
-	errorCode     string      // for codeHeader, if the status does not imply it
-	unread        io.Reader   // the rest of the body, if it must be discarded before the response
-	bodyBytes     int64       // bytes reserved from Router.BodyBudget
-	responseBytes int64       // bytes reserved from Router.ResponseBudget
+	ctx       context.Context // of the request
+	router    *Router
+	v1        v1Request
+	match     mux.RouteMatch // its Vars are never nil
+	start     time.Time
+	caller    caller
+	header    http.Header // of the request
+	cors      bool        // CORS is enabled
+	origin    string      // the origin of the requesting page, if CORS allows it
+	audited   bool        // the handler has called AuditAsAdmin
+	counted   bool        // the request has been recorded in the metrics
+	status    int         // 0 until the header is written
+	errorCode string      // for codeHeader, if the status does not imply it
+	unread    io.Reader   // the rest of the body, if it must be discarded before the response
 
 	// These caches survive when the Context returns to the pool.
 	lastReceipt cachedReceipt
@@ -66,6 +68,9 @@ func (c *Context) Pattern() string {
 	}
 	return ""
 }
+
+// Start returns when the router received the request.
+func (c *Context) Start() time.Time { return c.start }
 
 // PathVar returns a variable of the path template without decoding it, or "" if the template has no
 // such variable.
@@ -104,10 +109,7 @@ func (c *Context) sendErrorDocument(e *Error) {
 // pool. It must be deferred, because it also recovers from a handler's panic, which it logs and
 // turns into a 500 if possible. The process keeps running, since other requests need its data.
 func (c *Context) finish(r *http.Request) {
-	c.releaseBodyBudget()
-	if c.responseBytes > 0 {
-		c.router.ResponseBudget.Give(c.responseBytes)
-	}
+	c.releaseMemory()
 	// On this panic net/http closes the connection, so that the client cannot mistake the response
 	// for a complete one.
 	if v := recover(); v == http.ErrAbortHandler {

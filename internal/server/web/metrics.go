@@ -50,6 +50,22 @@ func newMetrics() *Metrics {
 	return m
 }
 
+// AddBudget exports how requests wait for a budget.
+func (m *Metrics) AddBudget(name string, b *Budget) {
+	labels := prometheus.Labels{"budget": name}
+	m.Registry.MustRegister(
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "cartwheel_budget_waiting", Help: "Requests that are waiting for memory or for a batch slot.", ConstLabels: labels,
+		}, func() float64 { return float64(b.Waiting()) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "cartwheel_budget_waits_total", Help: "Finished waits for memory or for a batch slot.", ConstLabels: labels,
+		}, func() float64 { return float64(b.waits.Load()) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "cartwheel_budget_wait_seconds_total", Help: "Time that requests have waited for memory or for a batch slot.", ConstLabels: labels,
+		}, func() float64 { return time.Duration(b.waitTime.Load()).Seconds() }),
+	)
+}
+
 // addOp creates the metrics for a kind of operation, unless its label already has them.
 func (m *Metrics) addOp(op *Op) {
 	if m.ops[op.Label] == nil {

@@ -80,6 +80,8 @@ func NewRouter(cfg Config) *Router {
 	rt := &Router{cfg: cfg, Metrics: newMetrics(), resources: map[string]*resource{}, params: knownParams{}}
 	rt.BodyBudget.limit = cmp.Or(cfg.MaxBodyBytes, DefaultMaxBodyBytes)
 	rt.ResponseBudget.limit = cmp.Or(cfg.MaxResponseBytes, DefaultMaxResponseBytes)
+	rt.Metrics.AddBudget("bodies", &rt.BodyBudget)
+	rt.Metrics.AddBudget("responses", &rt.ResponseBudget)
 	rt.contexts.New = func() any { return &Context{router: rt, match: mux.RouteMatch{Vars: map[string]string{}}} }
 	// The mux must match the encoded path without cleaning it, because a segment may contain any byte.
 	rt.mux = mux.NewRouter().UseEncodedPath().SkipClean(true)
@@ -94,6 +96,8 @@ func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := rt.contexts.Get().(*Context)
 	c.ResponseWriter, c.start, c.Head, c.Op = w, time.Now(), r.Method == http.MethodHead, opOther
 	c.header = r.Header
+	c.ctx = r.Context()
+	c.Memory = rt.NewMemory()
 	c.unread = discardableBody(r)
 	defer c.finish(r)
 	r = c.withoutV1Prefix(r)

@@ -1,0 +1,77 @@
+package web
+
+import (
+	"context"
+	"time"
+
+	"cartwheel/internal/server/httpserver"
+)
+
+// MaxMemoryWait limits the total time for which one request, or one line of a batch, waits for memory.
+const MaxMemoryWait = 30 * time.Second
+
+// Memory holds the reservations of one request, or of one line of a batch. It is not safe for concurrent use.
+type Memory struct {
+	Body, Response Reservation
+	waited         time.Duration
+}
+
+// NewMemory returns empty reservations in the router's budgets.
+func (rt *Router) NewMemory() Memory {
+	return Memory{Body: rt.BodyBudget.NewReservation(), Response: rt.ResponseBudget.NewReservation()}
+}
+
+// Release releases both reservations.
+func (m *Memory) Release() {
+	m.Body.Release()
+	m.Response.Release()
+}
+
+// Wait is like [Reservation.Wait] for one of the two reservations, but also ends when MaxMemoryWait is used up.
+func (m *Memory) Wait(ctx context.Context, r *Reservation, n int64, timeout time.Duration) error {
+	waited, err := r.Wait(ctx, n, min(timeout, MaxMemoryWait-m.waited))
+	m.waited += waited
+	return err
+}
+
+// ReserveResponse reserves n bytes of the response budget until the request finishes, for a response that is already in
+// memory, and limits the time that the client has to read it. The request's body must no longer be in use. ReserveResponse
+// returns false if the budget stays exhausted.
+func (c *Context) ReserveResponse(n int64) bool {
+	if !c.awaitResponseMemory(n) {
+		return false
+	}
+	c.Memory.Body.Release()
+	c.SetWriteTimeout(TimeToRead(n))
+	return true
+}
+
+// awaitResponseMemory waits only if the body budget can account for the response in the meantime. That is always so for a
+// put that returns its own value.
+func (c *Context) awaitResponseMemory(n int64) bool {
+	m := &c.Memory
+	switch {
+	case n <= m.Response.Size(), m.Response.Resize(n):
+		return true
+	case m.Body.resize(n, true):
+		return m.Wait(c.ctx, &m.Response, n, MaxMemoryWait) == nil
+	}
+	return m.Response.resize(n, true)
+}
+
+// resumeBody must be called before the body is read further, if the request may have waited for memory. The wait does not
+// count against the client's time for the body, and may have hidden that the client has given up.
+func (c *Context) resumeBody() {
+	if waited := c.Memory.waited; waited > 0 {
+		c.setReadDeadline(c.start.Add(httpserver.ReadTimeout + waited))
+		httpserver.SetBodyDelay(c.ctx, waited)
+	}
+}
+
+// releaseMemory ends the request's reservations, and the effect of resumeBody on its connection.
+func (c *Context) releaseMemory() {
+	c.Memory.Release()
+	if c.Memory.waited > 0 {
+		httpserver.SetBodyDelay(c.ctx, 0)
+	}
+}
