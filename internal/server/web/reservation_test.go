@@ -119,3 +119,17 @@ func TestBodySizesAroundTheSteps(t *testing.T) {
 		}
 	})
 }
+
+func TestReadAheadLeavesRoomForAnyWaiter(t *testing.T) {
+	b := NewBudget(smallestBodyBudget)
+	for range smallestBodyBudget >> 20 {
+		ahead := b.NewReservation()
+		ahead.ResizeAhead(1 << 20)
+	}
+	if used := b.Used(); used != smallestBodyBudget/3 {
+		t.Errorf("%d bytes were read ahead", used)
+	}
+	if largest := b.NewReservation(); !largest.Resize(128 << 20) {
+		t.Error("the largest object does not fit")
+	}
+}
