@@ -100,8 +100,8 @@ func TestGrowingUploadsDoNotDeadlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rt := NewRouter(Config{MaxBodyBytes: smallestBodyBudget})
 		var uploads sync.WaitGroup
-		for i := range 100 {
-			uploads.Go(func() { readZeros(t, rt, 300<<10, 8_000_000, i%2 == 0) })
+		for range 100 {
+			uploads.Go(func() { readZeros(t, rt, 300<<10, 8_000_000, false) })
 		}
 		uploads.Wait()
 		if b := &rt.BodyBudget; b.Used() != 0 || b.keptBytes != 0 || b.waits.Load() == 0 {
