@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/httpapi"
 	"cartwheel/internal/data/listing"
-	"cartwheel/internal/server/web"
 	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -138,7 +138,7 @@ func TestConcurrentListsWithValuesReadLessAhead(t *testing.T) {
 			c.StoreDirectly(key, vclock.Write{Value: []byte(strings.Repeat("x", 100_000))})
 		}
 		a := c.NewAPI(t)
-		a.Router.ResponseBudget.Take(web.DefaultMaxResponseBytes - 32<<20) // A node with 512 MiB has 32 MiB.
+		a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.MaxAnswers = 32 << 20 }) // A node with 512 MiB has 32 MiB.
 
 		for _, path := range []string{"/v1/buckets/b/keys?values=true", "/v1/buckets/b/index/$key/0/9?values=true"} {
 			if got := countEndings(a, 128, path, "]}\n"); got != 128 {
