@@ -18,13 +18,14 @@ import (
 // The batch writer needs before to clean up after the old record: to delete its chunks, to
 // quarantine its bytes if it is corrupt, and to remove its digest from the Merkle trees.
 type batchRecord struct {
-	key       Key
-	record    vclock.Record // current state; zero if the object is missing
-	dirty     bool          // whether the batch changes the record
-	cold      bool          // whether the last operation had Merge.Cold set
-	mustLog   bool          // whether any operation on the record belongs in the change log
-	size      int64         // size of record, if dirty
-	hintBytes int64         // hint space that record uses; 0 for a local record
+	key        Key
+	record     vclock.Record // current state; zero if the object is missing
+	dirty      bool          // whether the batch changes the record
+	cold       bool          // whether the last operation had Merge.Cold set
+	mustLog    bool          // whether any operation on the record belongs in the change log
+	size       int64         // size of record, if dirty
+	indexBytes int64         // size of its index entries, if the batch counts them
+	hintBytes  int64         // hint space that record uses; 0 for a local record
 
 	// previous is the same record in the previous batch, if that batch changes it and is not
 	// durable yet.
@@ -32,7 +33,7 @@ type batchRecord struct {
 	// before is the stored record before this batch. It is not known yet while previous is set.
 	// Its object may be a stub.
 	before storedRecord
-	// after is the stored record after this batch. The batch writer sets it for dirty records.
+	// after is the stored record after this batch. encodeRecord sets it for dirty records.
 	after storedRecord
 	// digest is the digest of after, or 0 if the object is missing.
 	digest uint64
@@ -43,7 +44,7 @@ type batchRecord struct {
 // batch is a group of operations that become durable together, with the records that they use.
 type batch struct {
 	number         uint64 // starts at 1 in each process
-	ops            []*op  // in queue order
+	ops            []*op  // in queue order for each key
 	records        map[Key]*batchRecord
 	dirty          []*batchRecord // changed records, in the order of their first change
 	bytes          int64          // size of the dirty records, the delete markers and the entries of indexer
@@ -65,7 +66,7 @@ type batch struct {
 	previous          *batch // the previous batch, if it was not durable when this batch was opened
 	hintBytes         int64  // hint space that this batch adds
 	previousHintBytes int64  // hint space that the previous batch adds, until hintSpace includes it
-	previousBytes     int64  // size of the previous batch, which disk may not include yet
+	previousBytes     int64  // size of the previous batch and the staged records, which disk may not include yet
 }
 
 // newBatch returns an empty batch with capacity for expectedOps operations. previous is the batch
@@ -80,6 +81,7 @@ func (s *Store) newBatch(previous *batch, expectedOps int) *batch {
 	if previous != nil {
 		b.previousHintBytes, b.previousBytes = previous.hintBytes, previous.bytes
 	}
+	b.previousBytes += s.staging.diskBytes
 	// After an error here, the batch only collects operations in order to fail them with that
 	// error.
 	if b.err = s.queue.failureErr(); b.err == nil {

@@ -91,7 +91,7 @@ func (s *Store) writeBatch(b *batch) error {
 	if err := s.derived.ApplyRules(&w.Batch); err != nil {
 		return err
 	}
-	if err := s.encodeRecords(b.dirty); err != nil {
+	if err := s.encodeRecords(b.dirty, s.derived.Indexer); err != nil {
 		return err
 	}
 	logs, err := s.derived.LogChanges(&w.Batch, len(b.dirty), b.nameToLog, b.versionToLog)
@@ -139,7 +139,9 @@ func (s *Store) writeBatch(b *batch) error {
 	if err := s.writeReapEpoch(&w, b.reapEpoch); err != nil {
 		return err
 	}
-	s.stats.batches.Add(1)
+	if len(b.ops) > 0 { // All operations may have left with staged records.
+		s.stats.batches.Add(1)
+	}
 	// Notify the observers before acknowledging, so that the Merkle trees include every
 	// acknowledged write.
 	s.observers.reportChanges(b)

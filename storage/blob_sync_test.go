@@ -19,9 +19,9 @@ func TestBlobDirectoriesAreSyncedBeforeCommit(t *testing.T) {
 	var s *Store
 	var uncommitted []string
 	durable, checked, commit := map[string]bool{}, 0, h.Commit
-	h.writeBlob = func(g *blob.Group, id blob.ID, data []byte) error {
+	h.writeBlob = func(g *blob.Group, id blob.ID, data ...[]byte) error {
 		uncommitted = append(uncommitted, s.blobs.Dir.Path(id))
-		return g.Write(id, data)
+		return g.Write(id, data...)
 	}
 	h.Commit = func(txn *badger.Txn, at uint64) error {
 		for _, path := range uncommitted {

@@ -21,17 +21,22 @@ const _ uint = blob.MaxGroup - maxBatchOps
 // Config.RemoveBlobFiles makes the result false again.
 func (s *Store) HasBlobFiles() bool { return s.blobs.InUse.Load() }
 
+// wantsBlobFile reports whether the dirty record r belongs in a blob file.
+func (s *Store) wantsBlobFile(r *batchRecord) bool {
+	// Without syncs, a power failure could keep a reference and lose its file, after the previous file has been deleted.
+	if s.cfg.MinBlobBytes == 0 || s.cfg.RemoveBlobFiles || s.cfg.Durability != Fsync {
+		return false
+	}
+	// Hints stay in the database, because they are usually deleted before a compaction would rewrite them.
+	return r.key.Hint == "" && r.size >= s.cfg.MinBlobBytes
+}
+
 // reserveBlobs chooses the records that get a blob file, and sets their encoded.blobID. It returns the group of those
 // files and their number. The group is nil if there are none.
 func (s *Store) reserveBlobs(records []*batchRecord) (group *blob.Group, files int, err error) {
-	// Without syncs, a power failure could keep a reference and lose its file, after the previous file has been deleted.
-	if s.cfg.MinBlobBytes == 0 || s.cfg.RemoveBlobFiles || s.cfg.Durability != Fsync {
-		return nil, 0, nil
-	}
 	var large []*batchRecord
 	for _, r := range records {
-		// Hints stay in the database, because they are usually deleted before a compaction would rewrite them.
-		if r.key.Hint == "" && r.size >= s.cfg.MinBlobBytes {
+		if s.wantsBlobFile(r) && !r.isEncoded() {
 			large = append(large, r)
 		}
 	}
@@ -141,7 +146,7 @@ func (s *Store) moveIntoDatabase(k Key, st storedRecord) error {
 	}
 	// The object does not change, so its index entries and the Merkle trees stay as they are.
 	r := &batchRecord{key: k, record: st.record, before: st, cold: true}
-	s.encodeRecord(r, nil)
+	s.encodeRecord(r, nil, nil)
 	if !s.commitStandalone(func(w *writer) error { return w.writeRecord(r) }) {
 		return s.Failed()
 	}

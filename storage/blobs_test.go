@@ -368,7 +368,7 @@ func TestBlobWriteErrors(t *testing.T) {
 	for cause, isStored := range map[error]bool{blob.ErrNotWritten: true, syscall.EIO: false} {
 		for _, value := range []string{largeValue(""), repeated(500_000, "v")} {
 			cfg, h := blobConfig(t.TempDir()), defaultHooks()
-			h.writeBlob = func(*blob.Group, blob.ID, []byte) error { return cause }
+			h.writeBlob = func(*blob.Group, blob.ID, ...[]byte) error { return cause }
 			s := mustOpenHooked(t, cfg, h)
 			if _, err := put(s, key("k"), blindWrite(value)); (err == nil) != isStored || (s.Failed() == nil) != isStored {
 				t.Errorf("after %v, the put returned %v, and the store has the failure %v", cause, err, s.Failed())

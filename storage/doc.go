@@ -7,14 +7,15 @@
 //	                             applies the   writes and       completes the
 //	                             operation     syncs a batch    operation
 //
-// A single goroutine, the committer, applies all operations in queue order, so writes to a key
+// A single goroutine, the committer, applies the operations on each key in queue order, so they
 // never race and need no lock. The batch writer makes many operations durable with one sync (group
-// commit). committer.go describes the pipeline.
+// commit). committer.go describes the pipeline. Operations on different keys may complete in any order.
 //
 // # Files
 //
 //	store.go, config.go       the API; metadata.go: the work of Open
 //	queue.go, committer.go    the write path; then apply.go, batch.go, batchwriter.go, writer.go
+//	staging.go, blobwriter.go the files of very large records, for which other writes do not wait
 //	read.go, cache.go         the read path; scan.go, names.go: range reads
 //	stubs.go, stubtable.go    the clocks with which an overwrite reads no value
 //	observer.go               notifications of commits and of corruption (corruption.go)

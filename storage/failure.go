@@ -18,7 +18,7 @@ const hungCloseWait = 5 * time.Second
 // stuck, so markFailed fails those too.
 //
 //	cause                                     detected by
-//	a commit or a sync fails                  the batch writer
+//	a commit or a sync fails                  the batch writer or the blob writer
 //	Badger logs an error                      ReportFailure, which passes it to watchCommits
 //	an unpatched compaction fails             the audit, through ReportFailure
 //	a blob file cannot be opened              its reader (see blob.ErrInaccessible)
@@ -167,11 +167,11 @@ func (s *Store) stallAfterTick(previous time.Duration) time.Duration {
 	return min(s.timeWithoutProgress(), previous+engine.MonitorInterval)
 }
 
-// timeWithoutProgress returns how long the committer or the batch writer has been busy with its
+// timeWithoutProgress returns how long the committer or one of the writers has been busy with its
 // current work, counting only the time since compactions last made progress during a stall. It
-// returns 0 if both are idle.
+// returns 0 if all are idle.
 func (s *Store) timeWithoutProgress() time.Duration {
-	took := max(s.applying.elapsed(), s.committing.elapsed())
+	took := max(s.applying.elapsed(), s.committing.elapsed(), s.writingBlobs.elapsed())
 	if s.sinceCompactionProgress.since.Load() == 0 {
 		return took
 	}

@@ -199,7 +199,7 @@ func TestBurstsAgainstAMap(t *testing.T) {
 	t.Parallel()
 	seed := longtest.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
-	// The callbacks run one at a time, in the order of the operations, so the oracle needs no lock.
+	// The callbacks run one at a time, in the order of each key's operations, so the oracle needs no lock.
 	m := &oracle{t: t, objects: map[Key]vclock.Object{}, dots: map[string]map[vclock.Dot]bool{},
 		digests: map[Key]uint64{}}
 	cfg := smallConfig(t.TempDir())

@@ -116,6 +116,7 @@ type op struct {
 
 	result     vclock.Object // for opPut
 	dropped    bool
+	isFinished bool // marks the operation for queue.removeInflight
 	prefetched prefetched
 	snapshotTS uint64 // for opSnapshot: the snapshot that it holds, or 0
 	err        error
@@ -274,10 +275,11 @@ func (q *queue) releaseBytesLocked(ops []*op) {
 	}
 }
 
-// writerEvents are the batch writer's notifications to the committer.
+// writerEvents are the two writers' notifications to the committer.
 type writerEvents struct {
-	done  bool // the batch is durable or has failed
-	ready bool // the batch writer can take another batch
+	done   bool // the batch is durable or has failed
+	ready  bool // the batch writer can take another batch
+	staged bool // the blob writer has finished its records
 }
 
 // waitForWork blocks until there are operations or writer events, and returns them. It moves up to
@@ -321,27 +323,30 @@ func (q *queue) takeLocked(n int) []*op {
 	return ops
 }
 
-// notify tells the committer that the batch writer has finished a batch or is ready for the next
-// one, as n specifies, and wakes the committer.
+// notify passes the events n to the committer, and wakes the committer.
 func (q *queue) notify(n writerEvents) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.events.done = q.events.done || n.done
 	q.events.ready = q.events.ready || n.ready
+	q.events.staged = q.events.staged || n.staged
 	q.hasWork.Signal()
 }
 
-// removeInflight removes the first n operations from inflight, so that the committer may complete
+// removeInflight removes ops from inflight, so that the committer may complete
 // them. It returns false if the watchdog has already failed them because the disk hung.
-func (q *queue) removeInflight(n int) bool {
+func (q *queue) removeInflight(ops []*op) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	// Only fail sets inflight to nil. Otherwise inflight has at least n operations.
+	// Only fail sets inflight to nil. Otherwise inflight has all of ops.
 	if q.inflight == nil {
 		return false
 	}
-	q.releaseBytesLocked(q.inflight[:n])
-	q.inflight = slices.Delete(q.inflight, 0, n)
+	q.releaseBytesLocked(ops)
+	for _, o := range ops {
+		o.isFinished = true
+	}
+	q.inflight = slices.DeleteFunc(q.inflight, func(o *op) bool { return o.isFinished })
 	return true
 }
 

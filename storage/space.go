@@ -84,6 +84,7 @@ func (g *spaceGate) admitChange(b *batch, r *batchRecord, after vclock.Object, c
 		}
 	}
 	b.bytes += entries
+	r.indexBytes += entries
 	return nil
 }
 

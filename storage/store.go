@@ -51,6 +51,7 @@ type Store struct {
 	clock         vclock.HybridClock
 	slowReads     slowReads
 	openedBatches uint64
+	staging       *staging
 	hints         hintSpace // written by the committer, read by any goroutine
 
 	idempotencyKeys *idempotencyKeys
@@ -68,6 +69,7 @@ type Store struct {
 
 	applying                stopwatch // runs while the committer works
 	committing              stopwatch // runs while the batch writer works
+	writingBlobs            stopwatch // runs while the blob writer works
 	sinceCompactionProgress stopwatch // restarted whenever a compaction makes progress during a stall
 	stats                   counters
 
@@ -85,7 +87,7 @@ type hooks struct {
 	lookup func(Key) // called before a write reads the database
 	free   func(dir string) (int64, error)
 	// writeBlob writes one blob file. It is called concurrently.
-	writeBlob func(*blob.Group, blob.ID, []byte) error
+	writeBlob func(*blob.Group, blob.ID, ...[]byte) error
 	cores     int // number of goroutines that can run at once
 }
 
@@ -172,12 +174,14 @@ func newStore(cfg Config, h hooks) *Store {
 	if cfg.MustExist {
 		s.db.ErrIfMissing = s.emptyStoreError()
 	}
+	s.staging = newStaging(s.queue.large.limit, s.wantsStaging)
 	s.space = spaceGate{db: s.db}
 	s.hints = hintSpace{limit: cfg.MaxHintBytes, maxInline: s.db.Limits.Inline}
 	s.derived = derived.Data{DB: s.db, Now: cfg.Now}
 	s.blobs = blob.Files{DB: s.db, FoundCorruptBlock: &s.corruptBlocks.found, Fail: func(err error) { s.markFailed(err, false) }, Watch: s.committing.measure}
 	now := time.Now()
 	s.applying.zero, s.committing.zero, s.sinceCompactionProgress.zero = now, now, now
+	s.writingBlobs.zero = now
 	return s
 }
 
@@ -186,6 +190,7 @@ func newStore(cfg Config, h hooks) *Store {
 //	goroutine       function         job
 //	committer       committer.run    applies and completes operations
 //	batch writer    runBatchWriter   writes and syncs one batch at a time
+//	blob writer     runBlobWriter    writes and syncs the files of very large records
 //	watchdog        watchCommits     fails the store when the disk hangs
 //	space monitor   watchSpace       enters and leaves read-only mode
 //	reclaimer       RunReclaimer     reclaims the space of deleted and overwritten records
@@ -195,6 +200,7 @@ func (s *Store) start() {
 	c := committer{commitEnv: commitEnv{
 		queue: s.queue, snapshots: s.db.Snapshots, hints: &s.hints, txnBytes: s.db.Limits.TxnBytes, applying: &s.applying,
 		newBatch: s.newBatch, prefetch: s.prefetch, applyOp: s.applyOp, runBatchWriter: s.runBatchWriter,
+		staging: s.staging, runBlobWriter: s.runBlobWriter,
 	}}
 	// This goroutine is not in s.monitors, because Close must be able to abandon it when the disk
 	// hangs.

@@ -613,7 +613,7 @@ func TestQueueCountsLargeOpsApart(t *testing.T) {
 		if _, bytes, large := q.size(); bytes != 65*mib+100 || large != 65*mib {
 			t.Errorf("the queue has %d bytes, of which %d are large", bytes, large)
 		}
-		q.removeInflight(len(ops))
+		q.removeInflight(ops)
 	}
 }
 

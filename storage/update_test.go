@@ -229,6 +229,12 @@ func TestUpdateLimits(t *testing.T) {
 	}
 }
 
+func TestDataTypeLimitIsSeparate(t *testing.T) {
+	s := openForUpdates(t, func(c *Config) { c.MaxDataTypeBytes = 1000 })
+	wantUpdateError(t, s, key("set"), setOperation(t, `{"add":"`+strings.Repeat("x", 1000)+`"}`), nil, crdt.ErrTooLarge)
+	mustPut(t, s, key("plain"), blindWrite(strings.Repeat("x", 2000)))
+}
+
 func TestFullDiskAcceptsOnlyTypedDeletesAndRetries(t *testing.T) {
 	disk, k := newFakeDisk(t, 1<<30), key("k")
 	s := disk.open(disk.config())

@@ -24,23 +24,26 @@ type encodedRecord struct {
 	oldDigest uint64
 
 	addedIndexEntries, removedIndexEntries []IndexEntry
+	indexer                                Indexer // the indexer that computed those entries
 
 	blobID  blob.ID // the blob file that the record should get, if any
 	blobErr error   // why that file was not written
 }
 
-// maxBlobWriters is how many blob files are written at once. A disk completes concurrent syncs much sooner than consecutive ones.
+func (r *batchRecord) isEncoded() bool { return r.encoded.key != nil }
+
+// maxBlobWriters is how many blob files a writer writes at once. A disk completes concurrent syncs much sooner than consecutive ones.
 const maxBlobWriters = 8
 
 // encodeRecords sets the fields encoded, after and digest of each record, and makes the blob files of the large records
 // durable. A record whose file cannot be written for lack of space or file descriptors goes into the database instead.
-func (s *Store) encodeRecords(records []*batchRecord) error {
+func (s *Store) encodeRecords(records []*batchRecord, indexer Indexer) error {
 	group, files, err := s.reserveBlobs(records)
 	if err != nil {
 		return err
 	}
 	workers := max(cpuWorkers(len(records), s.hooks.cores), min(files, maxBlobWriters))
-	forEach(len(records), workers, func(i int) { s.encodeRecord(records[i], group) })
+	forEach(len(records), workers, func(i int) { s.encodeRecord(records[i], group, indexer) })
 	if group == nil {
 		return nil
 	}
@@ -55,15 +58,16 @@ func (s *Store) encodeRecords(records []*batchRecord) error {
 
 // encodeRecord implements encodeRecords for one record. It writes no field that the committer reads while the batch
 // is being written.
-func (s *Store) encodeRecord(r *batchRecord, group *blob.Group) {
+func (s *Store) encodeRecord(r *batchRecord, group *blob.Group, indexer Indexer) {
+	if r.encoded.indexer != indexer { // The indexer can change while a record is staged.
+		r.encodeIndexEntries(indexer)
+	}
+	if r.isEncoded() {
+		return
+	}
+
 	e, before, after := &r.encoded, r.before.record.Object, r.record.Object
 	e.key, e.oldDigest, r.digest = codec.RecordKey(r.key), objectDigest(before), objectDigest(after)
-	if indexer := s.derived.Indexer; indexer != nil && r.key.Hint == "" {
-		if before.IsStub() && readsValues(indexer, r.key.Name) {
-			before = vclock.Object{} // The indexer has changed since the committer chose the stub. Surplus entries are allowed.
-		}
-		e.addedIndexEntries, e.removedIndexEntries = derived.DiffEntries(indexer.Entries(r.key.Name, before), indexer.Entries(r.key.Name, after))
-	}
 	if after.Missing() {
 		return
 	}
@@ -74,12 +78,7 @@ func (s *Store) encodeRecord(r *batchRecord, group *blob.Group) {
 		}
 	}()
 	if e.blobID != (blob.ID{}) {
-		content := blob.Encode(e.key, e.blobID, r.record, r.after.size)
-		if e.blobErr = s.hooks.writeBlob(group, e.blobID, content); e.blobErr == nil {
-			r.after.blob = blob.Ref{ID: e.blobID, Size: int64(len(content))}
-			if e.value = blob.EncodeRef(e.key, r.after.blob, r.record); len(content) <= s.db.Limits.Inline {
-				e.cached = content
-			}
+		if e.blobErr = s.writeBlobFile(r, group); e.blobErr == nil {
 			return
 		}
 	}
@@ -87,6 +86,46 @@ func (s *Store) encodeRecord(r *batchRecord, group *blob.Group) {
 		e.value = codec.Seal(e.key, r.record.Append(codec.NewValue(codec.FormRecord, r.after.size)))
 		e.cached = e.value
 	}
+}
+
+// encodeIndexEntries computes how the index entries of r change. indexer may be nil.
+func (r *batchRecord) encodeIndexEntries(indexer Indexer) {
+	var old, current []IndexEntry
+	if indexer != nil && r.key.Hint == "" {
+		before := r.before.record.Object
+		if before.IsStub() && readsValues(indexer, r.key.Name) {
+			before = vclock.Object{} // The indexer has changed since the committer chose the stub. Surplus entries are allowed.
+		}
+		old = indexer.Entries(r.key.Name, before)
+		current = indexer.Entries(r.key.Name, r.record.Object)
+	}
+
+	r.encoded.indexer = indexer
+	r.encoded.addedIndexEntries, r.encoded.removedIndexEntries = derived.DiffEntries(old, current)
+}
+
+// writeBlobFile writes the blob file of r, and makes the encoded record refer to that file.
+func (s *Store) writeBlobFile(r *batchRecord, group *blob.Group) error {
+	e := &r.encoded
+	var pieces [][]byte
+	if r.after.size > s.db.Limits.Inline { // The cache does not keep such a record, so its values need no copy.
+		pieces = blob.EncodeShared(e.key, e.blobID, r.record)
+	} else {
+		pieces = [][]byte{blob.Encode(e.key, e.blobID, r.record, r.after.size)}
+	}
+	if err := s.hooks.writeBlob(group, e.blobID, pieces...); err != nil {
+		return err
+	}
+
+	r.after.blob = blob.Ref{ID: e.blobID}
+	for _, piece := range pieces {
+		r.after.blob.Size += int64(len(piece))
+	}
+	e.value = blob.EncodeRef(e.key, r.after.blob, r.record)
+	if r.after.blob.Size <= int64(s.db.Limits.Inline) {
+		e.cached = pieces[0]
+	}
+	return nil
 }
 
 // writer adds records to a batch of the engine. After Open, only the batch writer uses it.

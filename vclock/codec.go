@@ -189,9 +189,15 @@ func DecodeObjectWithin(b []byte, budget *int) (Object, error) {
 
 // Append appends the record's encoding to dst: the actor, followed by the object.
 func (r Record) Append(dst []byte) []byte {
+	dst, _ = r.AppendShared(dst, math.MaxInt)
+	return dst
+}
+
+// AppendShared is like [Record.Append], but shares large values as [Object.AppendShared] does.
+func (r Record) AppendShared(dst []byte, minShared int) (head []byte, tail [][]byte) {
 	dst = binary.BigEndian.AppendUint64(dst, r.Actor.Run)
 	dst = binary.AppendUvarint(dst, r.Actor.Epoch)
-	return r.Object.Append(dst)
+	return r.Object.AppendShared(dst, minShared)
 }
 
 // DecodeRecord decodes a record that occupies all of b. Like [DecodeObject], it is strict and its

@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -49,8 +50,7 @@ func (id ID) subdirectory() subdirectory { return subdirectory(id.Series + id.Se
 
 func (id ID) fileName() string { return fmt.Sprintf("%016x-%x", id.Series, id.Sequence) }
 
-// Dir is a directory of blob files, which is created with the first Group. Its methods are safe for concurrent use,
-// except for NewGroup.
+// Dir is a directory of blob files, which is created with the first Group. Its methods are safe for concurrent use.
 type Dir struct {
 	// SyncDir makes the names in an open directory durable. Tests may replace it before the first Group.
 	SyncDir func(*os.File) error
@@ -58,9 +58,11 @@ type Dir struct {
 	path    string
 	exists  atomic.Bool // whether the directory has been seen, in which case it must never be created again
 	series  uint64
+	readers chan struct{}
+
+	mu      sync.Mutex
 	next    uint64               // sequence number of the next file
 	durable [subdirectories]bool // whether the name of each subdirectory is known to be durable
-	readers chan struct{}
 }
 
 // NewDir returns the Dir at path, without accessing the disk. series must be a nonzero random number.

@@ -19,8 +19,8 @@ import (
 // A blob file goes through these steps. A crash between any two of them leaves at most an unused file, which the sweep
 // of the next process deletes (see StartSweep).
 //
-//  1. The batch writer writes the file, and syncs the file and its directory.
-//  2. It commits the reference.
+//  1. The batch writer or the blob writer writes the file, and syncs the file and its directory.
+//  2. The batch writer commits the reference.
 //  3. A later batch replaces or deletes the reference, and retires the file.
 //  4. When no snapshot from before that commit is open, the file is deleted.
 
@@ -43,7 +43,7 @@ type Files struct {
 	InUse atomic.Bool  // whether the directory may exist, so that older versions must not open the database
 	Bytes atomic.Int64 // total size of the files that records refer to
 
-	hasWarned bool // whether a file could not be written; only the batch writer uses this field
+	hasWarned atomic.Bool // whether a file could not be written
 
 	mu      sync.Mutex
 	retired []retiredBlob // oldest first; as long as the files, which the free-space reserve limits
@@ -184,8 +184,7 @@ func (b *Files) TolerateUnwritten(err error) error {
 	if !errors.Is(err, ErrNotWritten) {
 		return err
 	}
-	if !b.hasWarned {
-		b.hasWarned = true
+	if !b.hasWarned.Swap(true) {
 		b.DB.Log.Warn("storing large values in the database instead of blob files, which is slower", "err", err)
 	}
 	return nil

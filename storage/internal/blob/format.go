@@ -109,6 +109,15 @@ func Encode(key []byte, id ID, record vclock.Record, size int) []byte {
 	return codec.Seal(key, record.Append(wire.AppendBytes(value, key)))
 }
 
+// EncodeShared is like Encode, but returns the content in pieces, which share the memory of the record's values.
+func EncodeShared(key []byte, id ID, record vclock.Record) [][]byte {
+	const minSharedBytes = 16 << 10 // A smaller value is not worth a system call.
+
+	head := wire.AppendBytes(appendBlobID(codec.NewValue(codec.FormBlob, 0), id), key)
+	head, tail := record.AppendShared(head, minSharedBytes)
+	return append([][]byte{codec.Seal(key, head, tail...)}, tail...)
+}
+
 // Split splits the body of a blob file, or a prefix of the body that includes the key. It verifies no checksum.
 func Split(body []byte) (id ID, key, record []byte, err error) {
 	r := wire.Read(body, codec.ErrCorrupt)

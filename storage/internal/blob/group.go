@@ -30,6 +30,9 @@ type Group struct {
 
 // NewGroup reserves the ids for n files, where n is at most MaxGroup, and creates their subdirectory if necessary.
 func (d *Dir) NewGroup(n int) (*Group, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
 	if left := MaxGroup - d.next%MaxGroup; left < uint64(n) {
 		d.next += left
 	}
@@ -93,13 +96,16 @@ func (d *Dir) syncPath(path string) error {
 // ID returns the id of the group's file number i.
 func (g *Group) ID(i int) ID { return ID{g.first.Series, g.first.Sequence + uint64(i)} }
 
-// Write creates a file of the group, and syncs its content.
-func (g *Group) Write(id ID, data []byte) error {
+// Write creates a file of the group from pieces, and syncs its content.
+func (g *Group) Write(id ID, pieces ...[]byte) error {
 	f, err := openFile(g.dir.Path(id), syscall.O_WRONLY|syscall.O_CREAT|syscall.O_EXCL)
 	if err != nil {
 		return classifyWriteError(err)
 	}
-	if _, err = f.Write(data); err == nil {
+	for i := 0; err == nil && i < len(pieces); i++ {
+		_, err = f.Write(pieces[i])
+	}
+	if err == nil {
 		err = disk.SyncData(f)
 	}
 	if err = errors.Join(err, f.Close()); err == nil {

@@ -50,9 +50,13 @@ func NewValue(form byte, n int) []byte {
 }
 
 // Seal writes the checksum of key and value into the first four bytes of value, which must come
-// from NewValue. It returns value.
-func Seal(key, value []byte) []byte {
-	binary.BigEndian.PutUint32(value, checksum(key, value[4:]))
+// from NewValue. It returns value. If the value continues in tail, the checksum covers that too.
+func Seal(key, value []byte, tail ...[]byte) []byte {
+	sum := checksum(key, value[4:])
+	for _, piece := range tail {
+		sum = crc32.Update(sum, Castagnoli, piece)
+	}
+	binary.BigEndian.PutUint32(value, sum)
 	return value
 }
 
