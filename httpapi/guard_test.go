@@ -105,6 +105,7 @@ func TestInertValuesHaveNoPolicy(t *testing.T) {
 		"application/octet-stream": true, "application/json": true, "text/plain": true, "text/plain; charset=utf-8": true,
 		"text/html": false, "image/svg+xml": false, "application/xml": false, "application/pdf": false,
 		"text/plain; charset=utf-7": false, "TEXT/HTML": false,
+		"video/mp4": true, "audio/ogg; codecs=opus": true, "video/x+xml": false, "audio/mpegurl": false,
 	} {
 		a := NewCluster(t).NewAPI(t)
 		WantResponse(t, Do(a, "PUT", "/buckets/b/keys/k", "<script>", "Content-Type", contentType), 204, "")

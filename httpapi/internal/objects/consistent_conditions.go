@@ -111,7 +111,7 @@ func parseVersionContext(name, text string, keyHash uint64) (uint64, *web.Error)
 // compared as ETags. It does not modify r.
 func withQuotedVersions(r *http.Request) *http.Request {
 	result := r
-	for _, name := range [...]string{"If-Match", "If-None-Match"} {
+	for _, name := range [...]string{"If-Match", "If-None-Match", "If-Range"} {
 		if len(r.Header[name]) == 0 {
 			continue
 		}

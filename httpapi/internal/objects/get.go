@@ -99,12 +99,16 @@ func (g *Group) sendReadResponse(c *web.Context, r *http.Request, v *keyops.View
 		sendTextWithReceipt(c, v, http.StatusNotFound, noSuchVTag)
 		return nil
 	}
+	if mode == gzipIfIdle && asksForRange(c, r.Header, v) { // A range counts the stored bytes.
+		mode = gzipNever
+	}
 	validators := validators{exists: true, etag: etag, modified: v.LastModified()}
 	if mode != gzipNever {
 		validators.gzipETag = gzipTag(etag)
 	}
 	switch status := checkReadConditions(r.Header, validators, time.Now); {
 	case status == http.StatusNotModified:
+		c.Inert = !several && web.IsMedia(render.ContentTypeOf(picked)) // A browser would apply the policy to its cached copy.
 		h := web.NewHeaders(c)
 		h.SetReceipt(v.Receipt)
 		h.Set("X-Riak-Vclock", v.Context) // A cache must replace its context, which a restore can change under the same ETag.
@@ -116,7 +120,7 @@ func (g *Group) sendReadResponse(c *web.Context, r *http.Request, v *keyops.View
 	case several:
 		return sendSiblings(c, v, form)
 	default:
-		return g.sendValue(c, http.StatusOK, v, picked, etag, mode)
+		return g.sendValueOrRange(c, r.Header, v, picked, etag, mode)
 	}
 	return nil
 }

@@ -303,5 +303,16 @@ func IsInert(contentType string) bool {
 	case "application/octet-stream", "application/json", "text/plain", "text/plain; charset=utf-8":
 		return true
 	}
+	return IsMedia(contentType)
+}
+
+// IsMedia reports whether a content type is a format of audio or video, which the sandbox policy would keep a browser from
+// playing. A prefix would not be safe, because a browser may render video/x+xml as a document, and a playlist loads other URLs.
+func IsMedia(contentType string) bool {
+	switch contentType {
+	case "audio/aac", "audio/flac", "audio/mp3", "audio/mp4", "audio/mpeg", "audio/ogg", "audio/wav", "audio/webm", "audio/x-m4a",
+		"audio/x-wav", "video/mp4", "video/ogg", "video/quicktime", "video/webm":
+		return true
+	}
 	return false
 }

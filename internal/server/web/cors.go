@@ -17,8 +17,8 @@ var (
 	// X-Forwarded-Host and authentication trusts X-Forwarded-Proto.
 	corsHeaders = []string{
 		"accept", "accept-language", "authorization", "baggage", "cache-control", "content-encoding", "content-type",
-		"idempotency-key", "if-match", "if-modified-since", "if-none-match", "if-unmodified-since", "last-event-id", "link",
-		"pragma", "traceparent", "tracestate", "x-request-id", "x-requested-with",
+		"idempotency-key", "if-match", "if-modified-since", "if-none-match", "if-range", "if-unmodified-since", "last-event-id", "link",
+		"pragma", "range", "traceparent", "tracestate", "x-request-id", "x-requested-with",
 	}
 )
 

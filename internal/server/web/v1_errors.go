@@ -24,6 +24,7 @@ var (
 		http.StatusMovedPermanently: "moved", http.StatusNotFound: "not_found", http.StatusMethodNotAllowed: "method_not_allowed",
 		http.StatusGone: "gone", http.StatusPreconditionFailed: "precondition_failed", http.StatusInternalServerError: "internal_error",
 		http.StatusNotImplemented: "not_implemented", http.StatusServiceUnavailable: "unavailable",
+		http.StatusRequestedRangeNotSatisfiable: "range_not_satisfiable",
 	}
 )
 
