@@ -86,7 +86,7 @@ func newObjects(cfg Config) *objects.Group {
 		keys.CountTerms = cfg.Indexes.CountTerms
 	}
 	return objects.New(objects.Config{
-		Keys: keys, Node: cfg.Node, OwnerAddress: cfg.OwnerAddress, Logger: cfg.Logger, Go: cfg.Go,
+		Keys: keys, Node: cfg.Node, OwnerAddress: cfg.OwnerAddress, Logger: cfg.Logger, Go: cfg.Go, MemberWithoutLargeValues: cfg.MemberWithoutLargeValues,
 		MaxValueBytes: cfg.MaxValueBytes, MaxMetadataBytes: cfg.MaxMetadataBytes, Timeout: cfg.Timeout, MaxTimeout: cfg.MaxTimeout,
 		CreateBuiltInType: func(ctx context.Context, name string) *web.Error {
 			if err := cfg.CreateBuiltInType(ctx, name); err != nil {

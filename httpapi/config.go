@@ -123,6 +123,9 @@ type Config struct {
 	// PlainContexts reports whether a member runs version 0.1.0, which accepts only the original
 	// encoding of contexts. It is called for each request and must not block. Nil means false.
 	PlainContexts func() bool
+	// MemberWithoutLargeValues returns the name of a live member that refuses values above 1 MiB, or "". It must not block.
+	// Nil means that there is no such member.
+	MemberWithoutLargeValues func() string
 	// OwnerAddress returns the HTTP address of an owner of the key with the given ring.Key.Name, or "" if this node is an
 	// owner or no owner is up. It is called for each request and must not block. If it is nil, responses name no owner.
 	OwnerAddress func(name string) string
@@ -137,7 +140,7 @@ type Config struct {
 
 	Version          string        // the version of this program; default "dev"
 	Durability       string        // "fsync" or "os"; only shown in /cluster
-	MaxValueBytes    int64         // per value; default 1 MiB, above which a write gets 413
+	MaxValueBytes    int64         // per value, unless the bucket has max_value_bytes; default 1 MiB, above which a write gets 413
 	MaxMetadataBytes int64         // per value, including names; default 64 KiB, above which a write gets 431
 	Timeout          time.Duration // for a request without the parameter timeout; default 60 s
 	MaxTimeout       time.Duration // the limit of the parameter timeout; default 5 min
@@ -158,6 +161,9 @@ type Config struct {
 func (c Config) WithDefaults() Config {
 	if c.PlainContexts == nil {
 		c.PlainContexts = func() bool { return false }
+	}
+	if c.MemberWithoutLargeValues == nil {
+		c.MemberWithoutLargeValues = func() string { return "" }
 	}
 	if c.OwnerAddress == nil {
 		c.OwnerAddress = func(string) string { return "" }

@@ -17,7 +17,7 @@ func (n *Node) openAPI() (err error) {
 	n.api, err = httpapi.New(httpapi.Config{
 		Background:  &httpapi.Background{Coordinator: n.coordinator, Linearizable: n.linearizable, Wait: n.repair.throttle.Wait},
 		Coordinator: timedCoordinator{n.coordinator, n.repair.throttle}, Changes: (*membershipAPI)(n), Properties: n.propSync, Node: (*apiNode)(n), Lister: n.lists, Guard: n.browserGuard(), Logger: n.log,
-		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.needsPlainContexts,
+		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.needsPlainContexts, MemberWithoutLargeValues: n.memberWithoutLargeValues,
 		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.repair.scrubber.CollectReports, DataLoss: n.losses, Tracer: n.tracer,
 		Access: n.authGate, ClientName: n.certs.ClientName, Collector: n.monitor.Collector(),
 		CreateBuiltInType: n.propSync.CreateBuiltInType, Linearizable: timedLinearizable{n.linearizable, n.repair.throttle}, Indexes: n.indexes,

@@ -90,6 +90,7 @@ func (n *Node) buildView(installed *ringState, gossipPeers []gossip.Peer, set *p
 	v := &quorum.View{Local: n.localReplica}
 	v.Ring, v.Before, v.Self = installed.current, installed.previous, -1
 	v.Unsupported = unsupportedCapabilities(gossipPeers, n.self.UUID)
+	v.Lacking = lackingCapabilities(gossipPeers, n.self.UUID)
 	// Programs outside this module may still read the deprecated field.
 	v.Unmarked = v.Unsupported.Has(cluster.CapRequestMarkers)
 	set = set.WithReplication(v.Ring.Replication()) // The properties may already have a newer ring.
@@ -132,12 +133,30 @@ func (n *Node) buildView(installed *ringState, gossipPeers []gossip.Peer, set *p
 
 // unsupportedCapabilities returns the capabilities of this node that at least one other live member lacks.
 func unsupportedCapabilities(peers []gossip.Peer, self string) (unsupported cluster.Capabilities) {
-	for _, p := range peers {
-		if p.Alive && p.UUID != self {
-			unsupported |= cluster.AllCapabilities &^ cluster.PeerCapabilities(p.Life != 0, p.Announced)
-		}
+	for _, lacking := range lackingCapabilities(peers, self) {
+		unsupported |= lacking
 	}
 	return unsupported
+}
+
+// lackingCapabilities returns the value of [cluster.View.Lacking].
+func lackingCapabilities(peers []gossip.Peer, self string) map[string]cluster.Capabilities {
+	byName := map[string]cluster.Capabilities{}
+	for _, p := range peers {
+		lacking := cluster.AllCapabilities &^ cluster.PeerCapabilities(p.Life != 0, p.Announced)
+		if p.Alive && p.UUID != self && lacking != 0 {
+			byName[p.Name] |= lacking
+		}
+	}
+	return byName
+}
+
+// memberWithoutLargeValues implements httpapi.Config.MemberWithoutLargeValues.
+func (n *Node) memberWithoutLargeValues() string {
+	if v := n.view.Load(); v != nil {
+		return v.MemberWithout(cluster.CapLargeValues)
+	}
+	return ""
 }
 
 // needsPlainContexts reports whether clients must get contexts in the format of release 0.1.0,

@@ -26,6 +26,8 @@ type View struct {
 
 	// Unsupported holds the capabilities that at least one live member lacks. Use Supports to read it.
 	Unsupported Capabilities
+	// Lacking holds the capabilities that each live member of an older version lacks, by the member's name.
+	Lacking map[string]Capabilities
 	// Unmarked is true if a live member runs release 0.1.0, which has no capabilities.
 	//
 	// Deprecated: Use Supports and Unsupported.
@@ -49,6 +51,16 @@ func (v *View) HasLocalWrites(name string, nVal int) bool {
 // not considered, so a feature must also cope with an old node that returns later. Setting the
 // deprecated field Unmarked turns off all capabilities.
 func (v *View) Supports(c Capability) bool { return !v.Unsupported.Has(c) && !v.Unmarked }
+
+// MemberWithout returns the first name, in alphabetical order, of a live member that lacks the capability, or "".
+func (v *View) MemberWithout(c Capability) (first string) {
+	for name, lacking := range v.Lacking {
+		if lacking.Has(c) && (first == "" || name < first) {
+			first = name
+		}
+	}
+	return first
+}
 
 // ScanTime returns the time that a page request of a list or an index query carries, in Unix milliseconds, so that every
 // member hides the same expired values as a read through the coordinator. It is 0 while a member does not accept that time.

@@ -152,6 +152,9 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 	for _, sentence := range change.Doubts() {
 		c.Warn(sentence)
 	}
+	if change.RepeatsIgnoredValueLimit(set) {
+		c.Warn(props.IgnoredValueLimit + ".")
+	}
 	if ignored != "" {
 		c.Warn(ignored)
 	}

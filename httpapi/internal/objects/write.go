@@ -148,9 +148,9 @@ func (q *Request) Body() ([]byte, error) {
 	body, err := web.ReadBody(q.c, q.r, q.valueLimit())
 	switch {
 	case err != nil && q.Kind != keyops.OrdinaryType:
-		return nil, q.markNotApplied(q.c.BodyError(err))
+		return nil, q.markNotApplied(q.bodyError(err))
 	case err != nil:
-		return nil, q.c.BodyError(err)
+		return nil, q.bodyError(err)
 	}
 	if want := web.HeaderValue(q.header, "Content-Md5"); want != "" {
 		sum := md5.Sum(body)

@@ -5,18 +5,19 @@ import (
 	"encoding/json"
 	"iter"
 	"maps"
+	"slices"
 	"time"
 
 	"cartwheel/internal/data/index/terms"
 	"cartwheel/ring"
 )
 
-// Older versions stored ttl, indexes and changes like any unknown property, without effect. An upgrade must not activate
-// such a value. Each change of these properties therefore also writes a hidden twin, and only the twin takes effect.
+// Older versions stored ttl, indexes, changes and max_value_bytes like any unknown property, without effect. An upgrade must not
+// activate such a value. Each change of these properties therefore also writes a hidden twin, and only the twin takes effect.
 // Clients can neither see nor set a hidden property, and it is valid only while it has the stamp of its visible property.
 //
-// Programs send back the properties that they have read, so a value that repeats the visible one is ignored. For indexes
-// and changes, that decision comes before the validation, because an old value can be any JSON.
+// Programs send back the properties that they have read, so a value that repeats the visible one is ignored. Except
+// for ttl, that decision comes before the validation, because an old value can be any JSON.
 const (
 	indexesName    = "indexes"
 	indexesInForce = "cartwheel:indexes"
@@ -32,6 +33,9 @@ var hiddenTwins = map[string]string{ttlName: ttlInForce, indexesName: indexesInF
 
 // visibleNames maps each hidden property to the visible property whose stamp it must have.
 var visibleNames = map[string]string{ttlInForce: ttlName, ttlEver: ttlName, indexesInForce: indexesName, changesInForce: changesName, maxValueInForce: maxValueName}
+
+// deferredNames lists the properties that are validated only if they differ from the visible value.
+var deferredNames = []string{indexesName, changesName, maxValueName}
 
 func isHidden(name string) bool { return visibleNames[name] != "" }
 
@@ -53,10 +57,10 @@ var indexDeclarations = parser[string]{func(v any) (json.RawMessage, string) {
 	return terms.EncodeDeclarations(declarations), ""
 }, decodeText}
 
-// addHiddenTwins validates the indexes and changes that c sets, and copies them to their twins. It leaves a problem to
+// addHiddenTwins validates the deferred properties that c sets, and copies them to their twins. It leaves a problem to
 // checkTwins.
 func (c *Change) addHiddenTwins() {
-	for _, name := range []string{indexesName, changesName, maxValueName} {
+	for _, name := range deferredNames {
 		given := c.values[name]
 		if given == nil {
 			continue
@@ -72,7 +76,7 @@ func (c *Change) addHiddenTwins() {
 	}
 }
 
-// withoutRepeatedTwins returns c without the indexes and changes that equal what clients see in s.
+// withoutRepeatedTwins returns c without the deferred properties that equal what clients see in s.
 func (c Change) withoutRepeatedTwins(s *Set) Change {
 	for name := range c.deferred {
 		if bytes.Equal(c.values[name], s.JSON(c.key.typ, c.key.bucket)[name]) {
@@ -85,13 +89,13 @@ func (c Change) withoutRepeatedTwins(s *Set) Change {
 	return c
 }
 
-// setsWithoutEffect reports whether c restores a value of indexes or changes without its hidden twin.
+// setsWithoutEffect reports whether c restores a deferred property without its hidden twin.
 func (c Change) setsWithoutEffect(name string) bool {
 	_, isFromClient := c.deferred[name]
-	return (name == indexesName || name == changesName) && !isFromClient && c.values[hiddenTwins[name]] == nil
+	return slices.Contains(deferredNames, name) && !isFromClient && c.values[hiddenTwins[name]] == nil
 }
 
-// checkTwins adds the problems of c's indexes and changes to invalid, unless c only repeats their values in s.
+// checkTwins adds the problems of c's deferred properties to invalid, unless c only repeats their values in s.
 func (c Change) checkTwins(s *Set, invalid map[string]string) {
 	for name, problem := range c.withoutRepeatedTwins(s).deferred {
 		if problem != "" {

@@ -7,10 +7,14 @@ import (
 
 func TestLegacyIndexesAndChangesStayWithoutEffect(t *testing.T) {
 	k := newKey("", "b")
-	isActive := func(s *Set) bool { return Indexes.Get(s.Bucket("", "b")) != "" || Changes.Get(s.Bucket("", "b")) != 0 }
+	isActive := func(s *Set) bool {
+		p := s.Bucket("", "b")
+		return Indexes.Get(p) != "" || Changes.Get(p) != 0 || p.MaxValueBytes != 0
+	}
 	for _, c := range []struct{ name, legacy, valid string }{
 		{indexesName, `{"a_bin":"/a"}`, `{"b_bin":"/b"}`}, {indexesName, `["a"]`, `{"b_bin":"/b"}`},
 		{changesName, `60`, `"1h"`}, {changesName, `"many"`, `"1h"`},
+		{maxValueName, `8000000`, `4000000`}, {maxValueName, `10`, `8000000`}, {maxValueName, `"8MB"`, `8000000`},
 	} {
 		legacy := Change{key: k, values: map[string]json.RawMessage{c.name: []byte(c.legacy)}}
 		old, _ := newSet(Defaults{N: 3}).merge(map[bucketKey]state{k: legacy.toState(stamp{1, "old"})})

@@ -114,6 +114,7 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 			return nil, nil, fmt.Errorf("%v: %w", k, err)
 		}
 		maps.Copy(c.values, withoutEffect)
+		delete(c.deferred, maxValueName) // A bucket keeps its own limit, even if its type shows the same number.
 		c.mayOutliveTTL = values[ttlEver] == nil
 		changes = append(changes, c)
 	}

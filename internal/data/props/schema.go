@@ -4,7 +4,6 @@ import (
 	"math"
 	"time"
 
-	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/data/crdt"
 )
 
@@ -56,7 +55,7 @@ var (
 	_ = define(changesName, anyJSON, "", noEffect, nil)
 	_ = define(maxValueName, anyJSON, "", noEffect, nil)
 
-	_ = define(maxValueInForce, positiveInt(valuesize.MaxLimit), "", 0, func(p *Properties) *int { return &p.MaxValueBytes })
+	_ = define(maxValueInForce, valueLimit, "", 0, func(p *Properties) *int { return &p.MaxValueBytes })
 
 	// Indexes holds the declarations of secondary indexes as canonical JSON, which terms.ParseDeclarations accepts, or "".
 	Indexes = define(indexesInForce, indexDeclarations, "", 0, nil)

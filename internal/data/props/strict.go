@@ -42,6 +42,7 @@ func StrictBody(body []byte, current map[string]json.RawMessage) ([]byte, error)
 	}
 	isConsistent := unquote(current[consistentName]) == "true" || unquote(given[consistentName]) == "true"
 	isHLL := unquote(current[dataTypeName]) == "hll" || unquote(given[dataTypeName]) == "hll"
+	hasDataType := current[dataTypeName] != nil || given[dataTypeName] != nil
 	converted := map[string]json.RawMessage{}
 	for _, spelling := range slices.Sorted(maps.Keys(given)) {
 		name, value := strings.ToLower(spelling), given[spelling]
@@ -51,6 +52,8 @@ func StrictBody(body []byte, current map[string]json.RawMessage) ([]byte, error)
 		switch {
 		case converted[name] != nil:
 			return nil, fmt.Errorf("the property %s is given more than once", name)
+		case name == maxValueName && hasDataType && isNewValueLimit(value, current[name]):
+			return nil, errors.New("the property max_value_bytes has no effect on a data type, whose limit is always 1 MiB")
 		case hasEffect(name) && !(isConsistent && slices.Contains(ignoredIfConsistent, name)), name == precisionName && isHLL:
 			converted[name] = value
 		case isSameJSON(value, current[spelling]):

@@ -172,6 +172,9 @@ func (s *Service) checkCapabilities(c props.Change) error {
 		return fmt.Errorf("indexes cannot be declared while a member runs an older version: %w", props.ErrOlderMember)
 	case c.SetsZonedQuorum(s.Props.Set()) != "" && !v.Supports(cluster.CapZoneQuorums):
 		return fmt.Errorf("local_quorum and each_quorum cannot be set while a member runs an older version: %w", props.ErrOlderMember)
+	case c.SetsValueLimit(s.Props.Set()) && !v.Supports(cluster.CapLargeValues):
+		return fmt.Errorf("max_value_bytes cannot be set while the member %s runs an older version: %w",
+			v.MemberWithout(cluster.CapLargeValues), props.ErrOlderMember)
 	case changes && !v.Supports(cluster.CapChangeFeed):
 		return fmt.Errorf("the change feed cannot be turned on while a member runs an older version: %w", props.ErrOlderMember)
 	}

@@ -1,0 +1,54 @@
+package props
+
+import (
+	"encoding/json"
+	"fmt"
+	"strconv"
+
+	"cartwheel/internal/base/valuesize"
+)
+
+// IgnoredValueLimit explains a max_value_bytes for which [Set.IgnoresValueLimit] is true.
+const IgnoredValueLimit = "max_value_bytes has no effect, because an older version has stored it; " +
+	"set it to null on the bucket or bucket type that has it, and then set it again"
+
+// valueLimit accepts a number of bytes. Both "default" and null reset the property.
+var valueLimit = parser[int]{normalizeValueLimit, positiveInt(valuesize.MaxLimit).decode}
+
+func normalizeValueLimit(v any) (stored json.RawMessage, problem string) {
+	if v == nil || v == "default" {
+		return nil, ""
+	}
+
+	n, isInteger := asInteger(v)
+	switch {
+	case !isInteger || n < 1:
+		return nil, fmt.Sprintf("give a whole number of bytes from 1 to %d, without a unit or quotes, or null for the default", valuesize.MaxLimit)
+	case n > valuesize.MaxLimit:
+		return nil, fmt.Sprintf("the highest limit is %d bytes (8 MB, which is less than 8 MiB)", valuesize.MaxLimit)
+	}
+	return mustMarshal(n), ""
+}
+
+// SetsValueLimit reports whether applying c to s would put a max_value_bytes into effect.
+func (c Change) SetsValueLimit(s *Set) bool {
+	return c.withoutRepeatedTwins(s).values[maxValueInForce] != nil
+}
+
+// RepeatsIgnoredValueLimit reports whether c only repeats a max_value_bytes that has no effect in s.
+func (c Change) RepeatsIgnoredValueLimit(s *Set) bool {
+	return c.values[maxValueInForce] != nil && !c.SetsValueLimit(s) && s.IgnoresValueLimit(c.key.typ, c.key.bucket)
+}
+
+// IgnoresValueLimit reports whether clients see a max_value_bytes that is not the bucket's limit.
+func (s *Set) IgnoresValueLimit(typ, bucket string) bool {
+	shown := s.JSON(typ, bucket)[maxValueName]
+	limit := s.Bucket(typ, bucket).MaxValueBytes
+	return shown != nil && (limit == 0 || string(shown) != strconv.Itoa(limit))
+}
+
+// isNewValueLimit reports whether given is a valid limit that differs from the current one.
+func isNewValueLimit(given, current json.RawMessage) bool {
+	stored, _ := normalizeRaw(normalizeValueLimit, given)
+	return stored != nil && !isSameJSON(given, current)
+}
