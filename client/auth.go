@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -59,7 +60,7 @@ func isHandshakeRejected(err error) bool {
 func (c *Client) waitRetryAfter(ctx context.Context, resp *response) bool {
 	d := max(parseRetryAfter(resp.header.Get("Retry-After")), time.Second)
 	d += rand.N(d / 2) // jitter, so that rejected callers do not retry together
-	if deadline, ok := ctx.Deadline(); d > c.cfg.Timeout || ok && d >= time.Until(deadline) {
+	if deadline, ok := ctx.Deadline(); d > cmp.Or(c.cfg.Timeout, defaultTimeout) || ok && d >= time.Until(deadline) {
 		return false
 	}
 	select {

@@ -87,7 +87,13 @@ type BatchOptions struct {
 	ReturnBody bool
 	// Resolve applies to each returned object, as in [GetOptions.Resolve].
 	Resolve string
+	// ReadLimit bounds the memory for a batch that has only gets. Once the values of its results exceed this many
+	// bytes, the batch ends with [ErrReadLimit]. The first get always has a result. Zero means no limit.
+	ReadLimit int
 }
+
+// ErrReadLimit means that a get has no result because of [BatchOptions.ReadLimit]. Send the get again in another batch.
+var ErrReadLimit = errors.New("client: the earlier results of the batch exceed its read limit")
 
 // BatchDo executes many operations on one bucket in as few requests as possible, and returns their
 // results in the same order. A batch is not a transaction, so each operation succeeds or fails
@@ -108,6 +114,9 @@ func (c *Client) BatchDo(ctx context.Context, bucket Bucket, ops []BatchOp, opts
 		return nil, err
 	}
 	b := &batch{c: c, bucket: bucket, path: path + "/batch", opts: opts, results: make([]BatchResult, len(ops)), lines: make([][]byte, len(ops)), ops: ops}
+	if opts.ReadLimit > 0 && b.hasWrites(0, len(ops)) {
+		return nil, fmt.Errorf("client: a batch with a ReadLimit must have only gets: %w", ErrBadRequest)
+	}
 	for i, op := range ops {
 		r := &b.results[i]
 		r.Key = bucket.Key(op.Key)
@@ -151,6 +160,8 @@ type batch struct {
 	lines   [][]byte
 	results []BatchResult
 	avoid   []string // see call.avoid
+
+	readBytes int // the size of the values in the results
 }
 
 // requestEnd returns the exclusive end index of the request that starts with operation i. A request
@@ -271,6 +282,9 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 	lines := &boundedReader{r: resp.stream}
 	dec := json.NewDecoder(lines)
 	for i := from; i < end; i++ {
+		if b.opts.ReadLimit > 0 && b.readBytes > b.opts.ReadLimit {
+			return i, ErrReadLimit
+		}
 		var a batchResultLine
 		lines.remaining = maxResponseBytes
 		if err := dec.Decode(&a); err != nil {
@@ -292,6 +306,11 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 		}
 		a.fillResult(&b.results[i], resp, b.ops[i].Kind)
 		b.results[i].Object.applyResolve(b.opts.Resolve)
+		if o := b.results[i].Object; o != nil {
+			for _, v := range o.Values {
+				b.readBytes += len(v.Body)
+			}
+		}
 	}
 	// Read to the end of the body, so that the connection can be reused. All results have arrived,
 	// so an error does not matter.

@@ -62,8 +62,8 @@ type Config struct {
 	// https for every endpoint that is not on the local host.
 	Token string
 	// Timeout is the time limit of one attempt. The client sends the limit to the server, and waits
-	// two more seconds for the server's response. The default is 15 seconds. To limit a whole call
-	// including its retries, use a context with a deadline.
+	// two more seconds for the server's response. The default is 15 seconds, or a minute for writing a
+	// value above 1 MiB. To limit a whole call including its retries, use a context with a deadline.
 	Timeout time.Duration
 	// Retries is the maximum number of attempts after the first. The default is 3, and a negative
 	// number disables retries, including the speculative retry of a late request.
@@ -99,12 +99,11 @@ type Config struct {
 	Warned func(text string)
 }
 
-// withDefaults returns a copy of c in which unset fields have their default values.
+// withDefaults returns a copy of c in which unset fields have their default values. The default of Timeout depends on the call.
 func (c Config) withDefaults() Config {
 	if len(c.Endpoints) == 0 {
 		c.Endpoints = []string{DefaultEndpoint}
 	}
-	c.Timeout = cmp.Or(c.Timeout, defaultTimeout)
 	c.Retries = cmp.Or(c.Retries, defaultRetries)
 	c.Cooldown = cmp.Or(c.Cooldown, defaultCooldown)
 	return c

@@ -23,7 +23,7 @@ const (
 	// maxMessageBytes limits the length of an error message from the server.
 	maxMessageBytes = 1 << 10
 	// expectContinueBytes is the body size above which a request sends "Expect: 100-continue". It
-	// is the server's default limit for values. The server will probably reject a larger value, and
+	// is the server's default limit for values. The server may reject a larger value, and
 	// a rejection that arrives in the middle of the body can be lost when the connection closes.
 	expectContinueBytes = 1 << 20
 	// serverGrace is how long an attempt waits beyond the timeout that it sent to the server, so
@@ -293,7 +293,7 @@ var errResponseTooLarge = fmt.Errorf("the response is larger than %d MiB", maxRe
 // and the call can fail over or Config.GiveUpSilent is set. The caller must close the response's
 // stream, if there is one.
 func (c *Client) sendWatched(ctx context.Context, i int, cl call) (*response, error) {
-	base, timeout := c.endpoints.baseURLs[i], min(cmp.Or(cl.timeout, c.cfg.Timeout), maxTimeout)
+	base, timeout := c.endpoints.baseURLs[i], cl.attemptTimeout(c.cfg.Timeout)
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline))
 	}

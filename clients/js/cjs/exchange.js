@@ -9,6 +9,8 @@ const SERVER_GRACE = 2000; // The server's own timeout response needs time to ar
 const FEED_IDLE_TIMEOUT = 25_000; // An idle feed sends a cursor every 10 seconds.
 const PROGRESS_BYTES = 16 * 1024; // The default timeout starts again whenever this much has arrived.
 const MAX_DOWNLOAD_TIME = 3600_000; // After this time, the timeout no longer starts again.
+const LARGE_WRITE_BYTES = 2 ** 20;
+const LARGE_WRITE_TIMEOUT = 60_000; // A node lets a large write wait up to 30 seconds for memory.
 const NODE_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox";
 const wholeTextDecoder = new TextDecoder();
 class Exchange {
@@ -26,6 +28,8 @@ class Exchange {
   #response;
   constructor({ transport, token, timeout, hasDefaultTimeout, closed }, { url, origin, pathPrefix }, signal, request) {
     const { method, path, params, headers, body, isFeed } = request;
+    const isLargeWrite = method === "PUT" && (body?.length ?? 0) > LARGE_WRITE_BYTES;
+    if (isLargeWrite && hasDefaultTimeout) timeout = LARGE_WRITE_TIMEOUT;
     if (transport.resolvesDots && /\/(%2E){1,2}(\/|$)/.test(path)) {
       throw new TypeError('A browser cannot send "." or ".." as a bucket, a bucket type or an index term.');
     }

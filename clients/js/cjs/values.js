@@ -18,7 +18,7 @@ function encodeValue(value, contentType = defaultContentType(value)) {
 }
 function decodeValue(key, { type, value = "", base64, bytes, content_type = "", content_encoding }) {
   if (type) return value;
-  if (base64 !== undefined) return fromBase64(base64);
+  if (base64 !== undefined) bytes = fromBase64(base64); // Large text can arrive in base64 too.
   const isJson = JSON_TYPE.test(content_type);
   if (content_encoding || !(isJson || TEXT_TYPE.test(content_type))) return bytes ?? toUtf8(String(value));
   const text = bytes ? fromUtf8(bytes) : String(value);

@@ -10,7 +10,10 @@ export interface ClientOptions {
   token?: string | undefined;
   /** The trusted CA and the client's certificate, in PEM format. Only Node.js supports this option. */
   tls?: { ca?: Pem; cert?: Pem; key?: Pem } | undefined;
-  /** Limits each attempt, with up to 2 seconds of grace. Only the default of 10 seconds lets a steady download take longer. */
+  /**
+   * Limits each attempt, with up to 2 seconds of grace. Only the default of 10 seconds lets a steady download take longer, and
+   * gives the put of a value above 1 MiB a minute.
+   */
   timeout?: number | undefined;
   /** How often a failed request is sent again. The default is 3. */
   retries?: number | undefined;

@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"slices"
 	"unicode/utf8"
+
+	"cartwheel/internal/base/valuesize"
 )
 
 // streamPieceBytes limits how many bytes of values are encoded as JSON at once. Escaping can make a
@@ -61,11 +63,30 @@ func (v *ResultValue) writeValue(out *bufio.Writer, value []byte) {
 	}
 }
 
-// writeValueField writes a comma and the JSON field "value", or "base64" if the value is not valid
-// UTF-8.
+// needsBase64 reports whether a value is binary. Zeros are valid UTF-8, but their escapes would turn 8 MB into 48 MB, and
+// two such siblings would exceed what clients read. Values within the default limit keep their released form.
+func needsBase64(value []byte) bool {
+	if !utf8.Valid(value) {
+		return true
+	}
+	if len(value) <= valuesize.DefaultLimit {
+		return false
+	}
+
+	controls := 0
+	for _, b := range value {
+		isSpace := b == '\n' || b == '\r' || b == '\t'
+		if b < ' ' && !isSpace {
+			controls++
+		}
+	}
+	return controls > len(value)/8
+}
+
+// writeValueField writes a comma and the JSON field "value" or "base64".
 func writeValueField(out *bufio.Writer, value []byte) {
 	defer out.WriteByte('"')
-	if !utf8.Valid(value) {
+	if needsBase64(value) {
 		out.WriteString(`,"base64":"`)
 		enc := base64.NewEncoder(base64.StdEncoding, out)
 		enc.Write(value)

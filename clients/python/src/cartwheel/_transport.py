@@ -44,6 +44,10 @@ class DefaultTimeout(int):
 
 DEFAULT_TIMEOUT = DefaultTimeout(10)
 
+# A node lets a large write wait up to 30 seconds for memory, and a retry would go to the end of that queue.
+_LARGE_WRITE_BYTES = 1 << 20
+_LARGE_WRITE_TIMEOUT = 60
+
 
 class _Closable(Protocol):
     def close(self) -> None: ...
@@ -119,6 +123,10 @@ class Transport:
             yield attempt
             attempt = attempt.next(time.monotonic())
 
+    def _timeout_of(self, request: Request) -> float:
+        is_large_write = request.method == "PUT" and len(request.body or b"") > _LARGE_WRITE_BYTES
+        return _LARGE_WRITE_TIMEOUT if is_large_write and isinstance(self.timeout, DefaultTimeout) else self.timeout
+
     async def open(self, attempt: Attempt, request: Request, idle_timeout: float | None = None) -> Response:
         """Make one attempt. With `idle_timeout`, the response may last for any time while data keeps arriving."""
         if attempt.pause:
@@ -126,15 +134,16 @@ class Transport:
         if self.token:
             # The caller's dictionary must not get the token, because error pages show local variables.
             request.headers = {**request.headers, "Authorization": f"Bearer {self.token}"}
+        timeout = self._timeout_of(request)
         if idle_timeout is None:
-            request.query["timeout"] = math.ceil(self.timeout * 1000)
+            request.query["timeout"] = math.ceil(timeout * 1000)
         endpoint = self.endpoints[attempt.endpoint.index]
         if attempt.needs_new_connection:
             endpoint.close()
         now = time.monotonic()
-        limits = Limits(now + (idle_timeout or self.timeout * _TIMEOUT_MARGIN), attempt, idle_timeout, self.stop)
+        limits = Limits(now + (idle_timeout or timeout * _TIMEOUT_MARGIN), attempt, idle_timeout, self.stop)
         if idle_timeout is None and isinstance(self.timeout, DefaultTimeout):
-            limits.progress_timeout = self.timeout * _TIMEOUT_MARGIN
+            limits.progress_timeout = timeout * _TIMEOUT_MARGIN
         response = None
         try:
             attempt.start(request, self.timeout, now)
