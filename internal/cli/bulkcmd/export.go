@@ -95,6 +95,10 @@ func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
 		}
 	}
 	output.Warn(stderr, "%s", text)
+	if p.Oversized > 0 {
+		output.Warn(stderr, `warning: the export has %s with more than 16 MiB of siblings, starting with %q; "cartwheel load" cannot `+
+			"store different siblings of that size, so merge them and export again, or take a backup", output.Plural(p.Oversized, "key"), p.FirstOversized)
+	}
 	return err
 }
 

@@ -95,7 +95,7 @@ func TestLoadReportsFailedLines(t *testing.T) {
 	}
 	want := `line 2: the JSON object is incomplete; each line must be one JSON object
 line 3: key "refused": the node rejected the request: the value is larger than 10 bytes
-line 4: the record is longer than 24 MiB, which is the limit for one record
+line 4: the record is longer than 32 MiB, which is the limit for one record
 line 5: key "c": unknown field "valeu"; use --columns to store all fields as one JSON object, or --value FIELD to store one field and ignore the others
 cartwheel: standard input: 4 of 6 records could not be stored; the load stored 2 records, so use --replace when you load the file again, to avoid siblings (--replace keeps only the last record of each key, so check that the file's keys are unique)
 `

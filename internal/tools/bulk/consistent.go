@@ -87,13 +87,16 @@ func (s *storer) putConditionally(ctx context.Context, items []*loadItem) {
 	for n, i := range items {
 		ops[n] = client.BatchOp{Kind: client.BatchPut, Key: i.key, Value: i.values[0].Value, Context: i.context, IfAbsent: i.context == ""}
 	}
-	results, _ := s.client.BatchDo(ctx, s.bucket, ops, client.BatchOptions{Quorum: quorum}) // Each result has its error.
+	var results []client.BatchResult
+	if !slices.ContainsFunc(items, (*loadItem).hasLargeValue) {
+		results, _ = s.client.BatchDo(ctx, s.bucket, ops, client.BatchOptions{Quorum: quorum}) // Each result has its error.
+	}
 	for n, i := range items {
 		if results != nil {
 			i.err = results[n].Err
 			continue
 		}
-		// The batch was not sent, because one of its items does not fit into JSON or is invalid.
+		// The batch was not sent, because one of its items is large, does not fit into JSON, or is invalid.
 		_, i.err = s.client.Put(ctx, s.bucket.Key(i.key), ops[n].Value,
 			client.PutOptions{Quorum: quorum, Context: i.context, Conditions: client.Conditions{IfAbsent: ops[n].IfAbsent}})
 	}
@@ -107,10 +110,10 @@ func (s *storer) acceptEqualValues(ctx context.Context, items []*loadItem) {
 	for n, i := range items {
 		ops[n] = client.BatchOp{Kind: client.BatchGet, Key: i.key}
 	}
-	results, _ := s.client.BatchDo(ctx, s.bucket, ops, client.BatchOptions{Quorum: quorum}) // Each result has its error.
+	results, _ := s.client.BatchDo(ctx, s.bucket, ops, client.BatchOptions{Quorum: quorum, ReadLimit: batchReadLimit}) // Each result has its error.
 	for n, i := range items {
 		var have *client.Object
-		if results != nil && !hasGarbledMetadata(results[n].Object) {
+		if results != nil && !errors.Is(results[n].Err, client.ErrReadLimit) && !hasGarbledMetadata(results[n].Object) {
 			have, i.err = results[n].Object, results[n].Err
 		} else {
 			have, i.err = s.client.Get(ctx, s.bucket.Key(i.key), client.GetOptions{Quorum: quorum})

@@ -27,7 +27,7 @@
 //
 // # Limits
 //
-// A Loader and an Exporter hold a few megabytes, however large the bucket is. An Importer holds
+// A Loader and an Exporter hold a few megabytes, or a few large objects, however large the bucket is. An Importer holds
 // about 16 MiB of keys, and each of its workers holds one object from each cluster. A load stops if
 // it cannot store any record for the duration of [Loader.RetryFor].
 //

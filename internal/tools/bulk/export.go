@@ -59,11 +59,16 @@ type ExportProgress struct {
 	Keys, Siblings int64  // keys written, and how many of them have siblings
 	Last           string // the last key written
 	Complete       bool   // all keys were processed, although some may have been skipped
+
+	// Oversized counts the written keys whose siblings exceed the limit for writes, and FirstOversized is the first of them.
+	Oversized      int64
+	FirstOversized string
 }
 
 // page is a group of consecutive keys whose objects are fetched together.
 type page struct {
 	keys    []string
+	unread  []string             // the keys after keys, for which batchReadLimit has left no room
 	objects []*client.Object     // nil for a key that was deleted after it was listed
 	typed   []*client.TypedValue // not nil for a key with a data type, whose object is then unused
 	errs    []error
@@ -108,7 +113,7 @@ func (e *Exporter) Run(ctx context.Context) error {
 	for p := range pages {
 		<-p.ready
 		if err == nil {
-			if err = e.writePage(p); err != nil {
+			if err = e.writeWholePage(ctx, p); err != nil {
 				cancel()
 			}
 		}
@@ -196,7 +201,28 @@ func (e *Exporter) fetchPage(ctx context.Context, p *page) {
 			return struct{}{}, err
 		}
 	}, backoff.WithBackOff(delays), backoff.WithMaxElapsedTime(e.RetryFor))
+	p.cutAtReadLimit()
 	e.adjustPageSize(p)
+}
+
+// cutAtReadLimit ends the page before the first key that was not read for lack of memory. That is never its first key.
+func (p *page) cutAtReadLimit() {
+	n := slices.IndexFunc(p.errs, func(err error) bool { return errors.Is(err, client.ErrReadLimit) })
+	if n >= 0 {
+		p.unread = p.keys[n:]
+		p.keys = p.keys[:n]
+	}
+}
+
+// writeWholePage writes p, and then fetches and writes its unread keys in smaller pages.
+func (e *Exporter) writeWholePage(ctx context.Context, p *page) error {
+	err := e.writePage(p)
+	for unread := p.unread; err == nil && len(unread) > 0; unread = unread[len(p.keys):] {
+		p = &page{keys: unread[:min(len(unread), int(e.pageSize.Load()))]}
+		e.fetchPage(ctx, p)
+		err = e.writePage(p)
+	}
+	return err
 }
 
 // fetchOnce makes one attempt to read the keys of a page that have the given indices, into
@@ -207,7 +233,9 @@ func (e *Exporter) fetchOnce(ctx context.Context, p *page, indices []int) {
 	var batched []int
 	for _, i := range indices {
 		if e.noBatches || !utf8.ValidString(p.keys[i]) {
-			if e.dataType != "" {
+			if i > 0 && p.size() > batchReadLimit {
+				p.errs[i] = client.ErrReadLimit
+			} else if e.dataType != "" {
 				p.typed[i], p.errs[i] = e.getTyped(ctx, p.keys[i], e.Read.Quorum)
 			} else {
 				p.objects[i], p.errs[i] = e.Client.Get(ctx, e.Bucket.Key(p.keys[i]), e.Read)
@@ -217,7 +245,7 @@ func (e *Exporter) fetchOnce(ctx context.Context, p *page, indices []int) {
 		ops = append(ops, client.BatchOp{Kind: client.BatchGet, Key: p.keys[i]})
 		batched = append(batched, i)
 	}
-	results, err := e.Client.BatchDo(ctx, e.Bucket, ops, client.BatchOptions{Quorum: e.Read.Quorum, Resolve: e.Read.Resolve})
+	results, err := e.Client.BatchDo(ctx, e.Bucket, ops, client.BatchOptions{Quorum: e.Read.Quorum, Resolve: e.Read.Resolve, ReadLimit: batchReadLimit})
 	for n, i := range batched {
 		if results == nil {
 			p.errs[i] = err
@@ -291,19 +319,21 @@ func hasGarbledMetadata(o *client.Object) bool {
 	return false
 }
 
-// adjustPageSize sets the number of keys for the next pages from the size of the objects in p.
-func (e *Exporter) adjustPageSize(p *page) {
-	size := 1
+// size returns the bytes of the values that have been read.
+func (p *page) size() (size int) {
 	for i, o := range p.objects {
 		if v := p.typed[i]; v != nil {
 			size += len(v.JSON) + len(v.Sketch)
 		} else if o != nil {
-			for _, v := range o.Values {
-				size += len(v.Body)
-			}
+			size += bodyBytes(o.Values)
 		}
 	}
-	fits := targetPageBytes * len(p.keys) / size
+	return size
+}
+
+// adjustPageSize sets the number of keys for the next pages from the size of the objects in p.
+func (e *Exporter) adjustPageSize(p *page) {
+	fits := targetPageBytes * len(p.keys) / (p.size() + 1)
 	e.pageSize.Store(int64(max(1, min(fits, maxPageKeys, len(p.keys)+len(p.keys)/2+1))))
 }
 
@@ -345,6 +375,10 @@ func (e *Exporter) countWritten(r recordfile.Record) {
 	e.progress.Last = r.Key
 	if len(r.Values) > 1 {
 		e.progress.Siblings++
+	}
+	if bodyBytes(r.Values) > maxObjectBytes {
+		e.progress.Oversized++
+		e.progress.FirstOversized = cmp.Or(e.progress.FirstOversized, r.Key)
 	}
 }
 

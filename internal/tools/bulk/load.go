@@ -46,6 +46,9 @@ func newLoadItem(r recordfile.Record) *loadItem {
 	for n, v := range r.Values {
 		i.values[n] = itemValue{Value: v, requestID: client.NewRequestID()}
 	}
+	if i.hasLargeValue() {
+		i.putLargestFirst()
+	}
 	return i
 }
 
@@ -217,7 +220,7 @@ const chunkBytes = 1 << 20
 // maxChunksPerRead limits the memory for the records that are grouped by coordinator.
 const maxChunksPerRead = 16
 
-// isLarge reports whether a chunk ends with a record that is much larger than a value can be. Only one such chunk is in
+// isLarge reports whether a chunk ends with a record that is much larger than an ordinary chunk. Only one such chunk is in
 // flight at a time, so that a file of such records does not need their memory once for every worker.
 func isLarge(chunk []*loadItem) bool {
 	return len(chunk) > 0 && chunk[len(chunk)-1].size() > 2*chunkBytes

@@ -141,8 +141,15 @@ func (s *storer) countKeysWithSiblings(ctx context.Context, keys []string) int {
 
 // sendBatch sends the values that are not stored yet in one batch, marks those that succeed as
 // stored, and sets the err and mayHaveSiblings fields of each item. If the batch is invalid, it
-// sends the values one by one.
+// sends the values one by one, as it does for large values.
 func (s *storer) sendBatch(ctx context.Context, items []*loadItem) {
+	for _, i := range items {
+		if i.hasLargeValue() {
+			s.putLargeItem(ctx, i)
+		}
+	}
+	items = slices.DeleteFunc(slices.Clone(items), (*loadItem).hasLargeValue)
+
 	var ops []client.BatchOp
 	for _, i := range items {
 		i.err = nil
@@ -197,9 +204,13 @@ func (s *storer) putItem(ctx context.Context, i *loadItem) {
 }
 
 // filterStorable returns the items that may be stored. It sets the err field of the others, which
-// have different siblings that the bucket may not keep.
+// have different siblings that the bucket may not keep, or that exceed the object limit.
 func (s *storer) filterStorable(ctx context.Context, items []*loadItem) []*loadItem {
 	return slices.DeleteFunc(slices.Clone(items), func(i *loadItem) bool {
+		if i.exceedsObjectLimit() && !i.reduceToOneValue() {
+			i.err = s.checkAlreadyStored(ctx, i)
+			return true
+		}
 		if len(i.values) == 1 {
 			return false
 		}

@@ -32,7 +32,7 @@
 //
 // # Memory
 //
-// A reader holds one record of up to 24 MiB ([MaxRecordBytes]), and skips longer records without
+// A reader holds one record of up to 32 MiB ([MaxRecordBytes]), and skips longer records without
 // buffering them. The other limits are in limits.go. Within the limits, time and memory are linear
 // in the size of a record.
 //

@@ -26,16 +26,16 @@ const (
 	// maxEnvelopeBytes limits the part of a database's response that surrounds the records.
 	maxEnvelopeBytes = 1 << 20
 	// maxSkippedBytes limits the search for the end of a record that is too long, because that record may be endless.
-	maxSkippedBytes = 4 * MaxRecordBytes
+	maxSkippedBytes = 3 * MaxRecordBytes
 	// maxNameBytes is how much of a name a message shows.
 	maxNameBytes = 100
 )
 
 var (
 	// errTooLong means that a record was skipped, and that reading can continue.
-	errTooLong = errors.New("the record is longer than 24 MiB, which is the limit for one record")
+	errTooLong = errors.New("the record is longer than 32 MiB, which is the limit for one record")
 	// errEndless is fatal, because the start of the next record cannot be found.
-	errEndless = errors.New("the record is longer than 24 MiB, which is the limit for one record, " +
+	errEndless = errors.New("the record is longer than 32 MiB, which is the limit for one record, " +
 		"and cannot be skipped because it does not end within 96 MiB; check the file's format and line breaks")
 	errTooManyFields   = errors.New("the record has more than 100,000 fields, which is the limit for one record")
 	errTooManySiblings = errors.New("the record has more than 1,000 siblings, which is the limit for one record")

@@ -152,7 +152,7 @@ func TestErrorsNameTheExceededLimit(t *testing.T) {
 		{in: `{"key":"k","value":` + strings.Repeat("[", 10_001) + strings.Repeat("]", 10_001) + "}", want: "more than 10,000 levels"},
 		{in: "key,value\nk,", forever: strings.Repeat("x", 1<<16), want: "does not end within 96 MiB"},
 		{in: `[{"key":"`, forever: strings.Repeat("x", 1<<16), want: "does not end within 96 MiB"},
-		{in: "key,value\nk,\"", forever: strings.Repeat("x", 1<<16) + "\n\",\"", want: "not closed within 24 MiB"},
+		{in: "key,value\nk,\"", forever: strings.Repeat("x", 1<<16) + "\n\",\"", want: "not closed within 32 MiB"},
 	} {
 		var in io.Reader = strings.NewReader(tc.in)
 		if tc.forever != "" {

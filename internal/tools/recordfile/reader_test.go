@@ -245,8 +245,8 @@ func TestInvalidRecordsAreSkipped(t *testing.T) {
 		{`[{"key":"a","value":1},{"key":"b","val`, "a", nil, "object 2 (line 1) is not closed: the file is truncated"},
 		{`["a","b"]`, "", nil, `expected a JSON object but found '"'`},
 		{"[{\"key\":\"a\",\"value\":1},\x00\x00", "a", nil, "NUL bytes"},
-		{"{\"key\":\"" + strings.Repeat("x", recordfile.MaxRecordBytes) + "\"}\n{\"key\":\"b\",\"value\":1}", "b", []string{"line 1: the record is longer than 24 MiB"}, ""},
-		{"[{\"key\":\"" + strings.Repeat("x", recordfile.MaxRecordBytes) + "\"},{\"key\":\"b\",\"value\":1}]", "b", []string{"object 1 (line 1): the record is longer than 24 MiB"}, ""},
+		{"{\"key\":\"" + strings.Repeat("x", recordfile.MaxRecordBytes) + "\"}\n{\"key\":\"b\",\"value\":1}", "b", []string{"line 1: the record is longer than 32 MiB"}, ""},
+		{"[{\"key\":\"" + strings.Repeat("x", recordfile.MaxRecordBytes) + "\"},{\"key\":\"b\",\"value\":1}]", "b", []string{"object 1 (line 1): the record is longer than 32 MiB"}, ""},
 		{"\xff\xfe{\x00\"\x00\x00\xd8}\x00", "", []string{"characters that are not valid"}, ""},
 	} {
 		found, recordErrs, _, err := readAll(strings.NewReader(tc.in), recordfile.Options{})

@@ -15,10 +15,8 @@ const (
 	BinaryType = "application/octet-stream"
 )
 
-// MaxRecordBytes limits the text of one record. It fits the largest objects that nodes accept by
-// default: a value of 1 MiB in which every byte is escaped (\u0001), or 16 MiB of siblings in
-// base64.
-const MaxRecordBytes = 24 << 20
+// MaxRecordBytes limits the text of one record. It fits three siblings of 8 MB in base64.
+const MaxRecordBytes = 32 << 20
 
 // Record is the entry of a file for one key. The caller owns its memory.
 type Record struct {

@@ -154,7 +154,7 @@ func (t *tableParser) readQuotedCell(line []byte, at Position) (rest []byte, rec
 			t.row = appendDoubling(t.row, line)
 			line, err = t.lines.readLine()
 			if t.size += len(line); errors.Is(err, errTooLong) || t.size > MaxRecordBytes {
-				return nil, nil, fmt.Errorf(`the quoted field on line %d, %s, is not closed within 24 MiB, which is the limit `+
+				return nil, nil, fmt.Errorf(`the quoted field on line %d, %s, is not closed within 32 MiB, which is the limit `+
 					`for one record; check for a missing "`, at.Line, t.columnLabel(len(t.ends)))
 			}
 			if errors.Is(err, io.EOF) {

@@ -43,16 +43,21 @@ func (w *Writer) Write(r Record) error {
 		}
 	}
 	line := objectBuilder{w.buf[:0]}
-	if err := line.addRecord(r); err != nil {
+	err := line.addRecord(r, false)
+	if err == nil && len(line.text)+len("}\n") > MaxRecordBytes { // Escaped text can be much longer than base64.
+		line.text = line.text[:0]
+		err = line.addRecord(r, true)
+	}
+	if err != nil {
 		return fmt.Errorf("encode the record: %w", err)
 	}
 	w.buf = append(line.text, "}\n"...)
-	_, err := w.out.Write(w.buf)
+	_, err = w.out.Write(w.buf)
 	return err
 }
 
 // addRecord appends the fields of a record. A record has a value of a data type, one plain value, or siblings.
-func (o *objectBuilder) addRecord(r Record) error {
+func (o *objectBuilder) addRecord(r Record, asBase64 bool) error {
 	if utf8.ValidString(r.Key) {
 		o.addText("key", []byte(r.Key))
 	} else {
@@ -65,12 +70,12 @@ func (o *objectBuilder) addRecord(r Record) error {
 		o.addText("context", []byte(r.Context))
 	}
 	if len(r.Values) == 1 {
-		return o.addValue(r.Values[0])
+		return o.addValue(r.Values[0], asBase64)
 	}
 	var siblings [][]byte
 	for _, v := range r.Values {
 		var sibling objectBuilder
-		if err := sibling.addValue(v); err != nil {
+		if err := sibling.addValue(v, asBase64); err != nil {
 			return err
 		}
 		siblings = append(siblings, sibling.build().Body)
@@ -114,13 +119,13 @@ func checkMetadata(v client.Value) error {
 
 // addValue appends the fields of a value. It chooses the most readable form that preserves the bytes of the body: inline
 // JSON, a string, or base64. The body does not pass through encoding/json, which would parse inline JSON again.
-func (o *objectBuilder) addValue(v client.Value) error {
+func (o *objectBuilder) addValue(v client.Value, asBase64 bool) error {
 	defaultType := BinaryType
 	switch {
 	case v.ContentType == JSONType && isCompactJSON(v.Body):
 		defaultType = JSONType
 		o.addRaw("value", v.Body)
-	case utf8.Valid(v.Body) && !hasManyControlBytes(v.Body):
+	case !asBase64 && utf8.Valid(v.Body) && !hasManyControlBytes(v.Body):
 		defaultType = TextType
 		o.addText("value", v.Body)
 	default:

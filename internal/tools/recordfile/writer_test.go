@@ -75,3 +75,12 @@ func FuzzWriter(f *testing.F) {
 		}
 	})
 }
+
+func TestWriterKeepsEscapedSiblingsWithinTheRecordLimit(t *testing.T) {
+	quotes := client.Value{ContentType: recordfile.TextType, Body: bytes.Repeat([]byte(`"`), 8_000_000)}
+	var out bytes.Buffer
+	err := recordfile.NewWriter(&out).Write(recordfile.Record{Key: "k", Values: []client.Value{quotes, quotes, quotes}})
+	if err != nil || out.Len() > recordfile.MaxRecordBytes || bytes.Count(out.Bytes(), []byte(recordfile.TextType)) != 3 {
+		t.Errorf("the record has %d bytes, or lacks a content type: %v", out.Len(), err)
+	}
+}
