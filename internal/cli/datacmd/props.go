@@ -86,8 +86,8 @@ See docs/reference/bucket-properties.md.`,
 	return cmd
 }
 
-// withUnsetProperties returns the properties that a node shows, together with indexes and changes, which a node shows only
-// where they are set. If change sets one of those two and the node is too old to support them, the result is shown itself.
+// withUnsetProperties returns the properties that a node shows, together with those that a node shows only where they
+// are set. It omits such a property if change sets it and the node is too old to support it.
 func withUnsetProperties(ctx context.Context, c *client.Client, shown, change map[string]any) map[string]any {
 	if change["indexes"] != nil || change["changes"] != nil {
 		// Both properties came with the routes for indexes. Any other failure says nothing about the node's version.
@@ -97,8 +97,24 @@ func withUnsetProperties(ctx context.Context, c *client.Client, shown, change ma
 		}
 	}
 	known := map[string]any{"indexes": nil, "changes": nil}
+	if change["max_value_bytes"] == nil || !predatesValueLimits(ctx, c) {
+		known["max_value_bytes"] = nil
+	}
 	maps.Copy(known, shown)
 	return known
+}
+
+// predatesValueLimits reports whether the node is known to store max_value_bytes without effect. No route came with that
+// property, so only the version tells.
+func predatesValueLimits(ctx context.Context, c *client.Client) bool {
+	cluster, err := c.Cluster(ctx)
+	if err != nil {
+		return false
+	}
+
+	var minor int
+	_, err = fmt.Sscanf(cluster.Version, "0.%d.", &minor)
+	return err == nil && minor < 10
 }
 
 // warnOfImpossibleQuorums reports each quorum of a bucket that is larger than its n_val. Nodes accept such properties, so
@@ -124,6 +140,9 @@ func suggestProperty(name string, known map[string]any) string {
 		if _, ok := known[candidate]; ok {
 			return fmt.Sprintf("did you mean %s?", candidate)
 		}
+	}
+	if name == "max_value_bytes" {
+		return "the node runs an older version, so upgrade every member first"
 	}
 	return config.SuggestProperty(name, known)
 }

@@ -19,6 +19,7 @@ const PROPERTIES = {
   pw: ["Owners required for a write", "number"],
   sloppy_quorum: ["Count fallback nodes in quorums", BOOLEANS],
   ttl: ["Time to live (0 for no expiry)", "text"],
+  max_value_bytes: ["Largest value in bytes (up to 8000000)", "text"],
   allow_mult: ["Keep concurrent writes as siblings", BOOLEANS],
   last_write_wins: ["Last write wins", BOOLEANS],
   resolve: ["Resolve siblings on read", ["siblings", "lww", "union", "max", "json_merge"]],
@@ -27,7 +28,7 @@ const PROPERTIES = {
 };
 
 /** A data type fixes these properties, so the panel omits them. */
-const FIXED_BY_DATA_TYPE = ["allow_mult", "last_write_wins", "resolve", "require_context"];
+const FIXED_BY_DATA_TYPE = ["allow_mult", "last_write_wins", "resolve", "require_context", "max_value_bytes"];
 
 /** In a consistent type, these properties are fixed or have no effect. */
 const FIXED_BY_CONSISTENCY = ["n_val", "r", "w", "dw", "pr", "pw", "sloppy_quorum", "allow_mult", "last_write_wins", "resolve", "read_repair"];
@@ -36,7 +37,7 @@ const FIXED_BY_CONSISTENCY = ["n_val", "r", "w", "dw", "pr", "pw", "sloppy_quoru
 const RESET_PROPERTIES = [...Object.keys(PROPERTIES), "rw", "node_confirms", "notfound_ok", "basic_quorum"];
 
 /** The value "default" makes a bucket inherit these properties again. Any other property must be given its type's value. */
-const ACCEPT_DEFAULT = ["r", "w", "rw", "dw", "pr", "pw", "node_confirms", "ttl", "resolve", "read_repair"];
+const ACCEPT_DEFAULT = ["r", "w", "rw", "dw", "pr", "pw", "node_confirms", "ttl", "resolve", "read_repair", "max_value_bytes"];
 
 /** @typedef {{type: string, bucket: string}} Scope A bucket, or a bucket type if bucket is empty. */
 
@@ -46,7 +47,7 @@ function isEditable(name) {
   if (props.datatype && FIXED_BY_DATA_TYPE.includes(name)) return false;
   if (props.consistent && FIXED_BY_CONSISTENCY.includes(name)) return false;
   // allow_mult=false has the same effect as last_write_wins, so the panel only offers to turn the latter off.
-  return name === "last_write_wins" ? !!props[name] : name in props;
+  return name === "last_write_wins" ? !!props[name] : valueOf(props, name) !== undefined;
 }
 
 /** @type {(duration?: string | number) => string} Formats the value of ttl or changes. It returns "" for zero. */
@@ -58,8 +59,13 @@ export const keepsSiblings = (props) => props.allow_mult && !props.last_write_wi
 /** @returns {?Object<string, any>} The properties that propsView has last shown, or null while they are loading. */
 export const currentProps = () => panel.props;
 
-/** @type {(props: Object<string, any>, name: string) => any} A node reports an unset dw as "quorum", although it then follows w. */
-const valueOf = (props, name) => name === "dw" && props.dw_follows_w ? "default" : props[name];
+const DEFAULT_MAX_VALUE_BYTES = 1 << 20;
+
+/** @type {(props: Object<string, any>, name: string) => any} */
+function valueOf(props, name) {
+  if (name === "max_value_bytes") return props[name] ?? DEFAULT_MAX_VALUE_BYTES; // A node omits an unset limit.
+  return name === "dw" && props.dw_follows_w ? "default" : props[name]; // A node reports an unset dw as "quorum", although it then follows w.
+}
 
 /** The properties are reloaded after this many milliseconds, because other clients can change them. */
 const RELOAD_INTERVAL = 4000;
@@ -96,7 +102,7 @@ async function changeProps({ type, bucket }, method, props) {
 }
 
 /** @type {(value: unknown) => string} */
-const choiceLabel = (value) => value === true ? "yes" : value === false ? "no" : value === "default" ? "follows w" : String(value);
+const choiceLabel = (value) => value === true ? "yes" : value === false ? "no" : value === "default" ? "follows w" : String(value ?? "default");
 
 /** @type {(name: string, value: any) => string} Says how a new value of a property can lose data, or returns "". */
 function describeRisk(name, value) {
@@ -141,7 +147,7 @@ async function resetProps(place) {
   }
   const [{ props }, { props: defaults }] = bodies;
   const differs = (/** @type {string} */ name) => JSON.stringify(valueOf(props, name)) !== JSON.stringify(valueOf(defaults, name));
-  const names = Object.keys(defaults).filter((name) => RESET_PROPERTIES.includes(name) && differs(name));
+  const names = Object.keys({ ...defaults, max_value_bytes: null }).filter((name) => RESET_PROPERTIES.includes(name) && differs(name));
   const copied = names.filter((name) => !ACCEPT_DEFAULT.includes(name));
   const removeAll = h("input", { type: "checkbox" });
   const details = [
@@ -167,8 +173,9 @@ function propertyControl(place, name) {
   if (typeof choices === "string") {
     const onchange = async ({ currentTarget: input }) => {
       const entered = input.value.trim();
-      await save(/^\d*$/.test(entered) ? Number(entered) : entered);
-      input.value = panel.props?.[name] ?? input.value;
+      if (name === "max_value_bytes" && ["", "default"].includes(entered)) await save(null);
+      else await save(/^\d*$/.test(entered) ? Number(entered) : entered);
+      input.value = valueOf(panel.props ?? {}, name) ?? input.value;
     };
     // A word such as "quorum" would be invisible in a number field.
     const field = choices === "number" && typeof value === "number" ? { type: "number", min: 0, max: 64 } : { spellcheck: "false", autocomplete: "off" };
