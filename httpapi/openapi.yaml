@@ -1384,8 +1384,8 @@ components:
     Value:
       required: true
       description: |
-        The value, which is stored byte for byte and may be up to 1 MiB. Content-Type is required, and its media type
-        and charset are stored.
+        The value, which is stored byte for byte and may be up to 1 MiB, or the bucket's `max_value_bytes`. Content-Type is
+        required, and its media type and charset are stored.
       content:
         application/json: {schema: {type: [object, array, string, number, boolean, "null"], items: {}, additionalProperties: true}}
         application/octet-stream: {schema: {type: string, format: binary}}
@@ -1800,6 +1800,7 @@ components:
         datatype: {type: string, enum: [counter, set, gset, map, hll], description: "The data type of all keys. It can be given only when a bucket type is created, which then returns 503 unless all members are up and support data types. It fixes `allow_mult`, `last_write_wins`, `resolve` and `require_context`."}
         indexes: {description: "An object that maps up to 16 fields to their `IndexPointers`, or null to remove the declarations. A value that an older version has stored can be any JSON, and has no effect."}
         changes: {description: "How long the change feed keeps changes, in seconds or as a duration such as 24h. With 0, the feed is off. A value that an older version has stored can be any JSON, and has no effect."}
+        max_value_bytes: {description: "The limit for a plain or linearizable value, as an integer from 1 to 8000000. Without it, the limit is 1 MiB, and null resets it. A value that an older version has stored can be any JSON, and has no effect."}
         hll_precision: {description: "With the data type `hll`, an integer from 4 to 16 (default 14) that can be lowered but never raised. Otherwise any value is stored, without effect."}
     ZonedPropertyLevel: {anyOf: [{type: integer, minimum: 0}, {type: string, enum: [one, quorum, all, local_quorum, each_quorum]}]}
     PropertyLevel: {anyOf: [{type: integer, minimum: 0}, {type: string, enum: [one, quorum, all]}]}

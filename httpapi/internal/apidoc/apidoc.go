@@ -97,6 +97,9 @@ func convertParameters(components, operation object, accepted []string) {
 			kept = append(kept, reference("parameters", name))
 		}
 	}
+	if child(operation, "responses")["206"] != nil {
+		kept = append(kept, reference("parameters", "range"), reference("parameters", "ifRange"))
+	}
 	operation["parameters"] = kept
 }
 

@@ -26,12 +26,17 @@ paths:
   /buckets/{bucket}/keys: {get: {description: "By default, the response is a page of up to 1,000 keys."}}
   # Many generators support only one media type for each operation, so bytes get an operation of their own.
   /buckets/{bucket}/keys/{key}:
+    get: &ranges
+      responses:
+        "206": {$ref: "#/components/responses/Part"}
+        "416": {$ref: "#/components/responses/RangeNotSatisfiable"}
     post:
       operationId: putBytes
       summary: Store bytes.
       description: The only difference from PUT is that POST rejects `X-Cartwheel-If-Not-Modified`.
       requestBody: {$ref: "#/components/requestBodies/Bytes"}
   /types/{type}/buckets/{bucket}/keys/{key}:
+    get: *ranges
     post: {operationId: putTypedBytes, summary: Store bytes in a typed bucket., requestBody: {$ref: "#/components/requestBodies/Bytes"}}
 components:
   parameters:
@@ -48,6 +53,8 @@ components:
       in: query
       description: The lifetime of the value, in seconds or as a duration such as `1h` or `7d`.
       schema: {anyOf: [{type: integer, minimum: 1}, {type: string}]}
+    range: {name: Range, in: header, description: "One range of bytes, such as `bytes=1000-`. Anything else returns the whole value.", schema: {type: string}}
+    ifRange: {name: If-Range, in: header, description: "Unless the value has this strong ETag, `Range` is ignored.", schema: {type: string}}
     rw: {description: Sets both `r` and `w` for a delete.}
     context: {description: "The context of the read on which this write is based. Without it, the write replaces the values that it finds."}
     format: {description: "With `json`, a read or a write with `returnbody=true` returns a `BatchAnswer`. A conflict then has the status 200."}
@@ -55,7 +62,7 @@ components:
     term_regex: {description: Return only the terms that contain a match of this RE2 expression.}
   requestBodies:
     Value:
-      description: The value, of up to 1 MiB. It may have any Content-Type, which is stored and defaults to `application/octet-stream`.
+      description: The value, of up to 1 MiB or the bucket's `max_value_bytes`. It may have any Content-Type, which is stored and defaults to `application/octet-stream`.
       content: {"*/*": null}
     Bytes: {required: true, content: {application/octet-stream: {schema: {type: string, format: binary}}}}
     Properties:
@@ -65,6 +72,13 @@ components:
     Link: {description: The links that were stored with the value.}
   responses:
     NotAcceptable: null
+    Part:
+      description: The part of the value that `Range` selects. The other headers are those of the whole value.
+      headers: {Content-Range: {schema: {type: string}}, ETag: {$ref: "#/components/headers/ETag"}}
+      content: {"*/*": {}}
+    RangeNotSatisfiable:
+      description: The range starts beyond the end of the value.
+      headers: {Content-Range: {schema: {type: string}}}
     Page: null
     OldBucket: null
     Siblings: {description: Concurrent writes have left several values. The body has them in `siblings`.}
