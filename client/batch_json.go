@@ -188,7 +188,8 @@ func (l *batchLine) setValue(v Value) error {
 			return fmt.Errorf("the header %s cannot be sent in a batch: %w", name, ErrBadRequest)
 		}
 	}
-	if utf8.Valid(v.Body) {
+	// The server leaves room for a large value in base64, but escapes can make text six times as long.
+	if len(v.Body) <= defaultValueLimit && utf8.Valid(v.Body) {
 		text := string(v.Body)
 		l.Value = &text
 	} else {

@@ -25,7 +25,9 @@ const (
 	// expectContinueBytes is the body size above which a request sends "Expect: 100-continue". It
 	// is the server's default limit for values. The server may reject a larger value, and
 	// a rejection that arrives in the middle of the body can be lost when the connection closes.
-	expectContinueBytes = 1 << 20
+	expectContinueBytes = defaultValueLimit
+	// defaultValueLimit is the size of the largest value in a bucket without the property max_value_bytes.
+	defaultValueLimit = 1 << 20
 	// serverGrace is how long an attempt waits beyond the timeout that it sent to the server, so
 	// that the server's own timeout response can still arrive.
 	serverGrace = 2 * time.Second
