@@ -34,13 +34,13 @@ func (q *Request) limitingMember() string {
 // bodyError is like [web.Context.BodyError], but says how to store a value that is too large.
 func (q *Request) bodyError(err error) *web.Error {
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return q.valueTooLarge(tooLarge.Limit)
+		return q.ValueTooLarge(tooLarge.Limit)
 	}
 	return q.c.BodyError(err)
 }
 
-// valueTooLarge returns the error for a body that exceeds limit, which valueLimit has returned.
-func (q *Request) valueTooLarge(limit int64) *web.Error {
+// ValueTooLarge returns the error for a body that exceeds limit, which valueLimit has returned.
+func (q *Request) ValueTooLarge(limit int64) *web.Error {
 	text := fmt.Sprintf("the value is larger than the limit of %d bytes", limit)
 	if q.Action == keyops.Put {
 		text += "; " + q.limitAdvice(limit)
