@@ -1400,7 +1400,7 @@ components:
       content: {application/json: {schema: {$ref: "#/components/schemas/Operation"}}}
     Batch:
       required: true
-      description: One operation per line, up to 1,000 lines and 8 MiB. Blank lines are ignored.
+      description: One operation per line, up to 1,000 lines and 8 MiB, or more if one value of `max_value_bytes` needs that in base64. Blank lines are ignored.
       content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BatchLine"}}}
     Change:
       required: true
