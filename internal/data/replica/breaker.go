@@ -139,6 +139,7 @@ type lane struct {
 	inFlight      int
 	open          bool
 	openedAt      time.Time // when the lane last found the peer unresponsive
+	heldUntil     time.Time // a call that has timed out counts as unanswered until then
 	probing       bool      // a call is probing the peer while the lane is open
 	nextProbeAt   time.Time // the earliest time for the next probe
 }
@@ -175,7 +176,7 @@ func (b *Breaker) closeRecoveredLanes() {
 
 	b.mu.Lock()
 	for i := range b.lanes {
-		if l := &b.lanes[i]; l.hasRecovered(heardAt) {
+		if l := &b.lanes[i]; l.hasRecovered(heardAt, now) {
 			b.closeLocked(l)
 		}
 	}
@@ -185,8 +186,9 @@ func (b *Breaker) closeRecoveredLanes() {
 
 // hasRecovered reports whether an open lane has lost its reason to be open, given the time at which the peer was last heard.
 // A peer with a hung disk is heard too, but its unanswered calls keep the lane open.
-func (l *lane) hasRecovered(heardAt time.Time) bool {
-	return l.open && l.inFlight == 0 && heardAt.After(l.openedAt)
+func (l *lane) hasRecovered(heardAt, now time.Time) bool {
+	hasUnansweredCalls := l.inFlight > 0 || now.Before(l.heldUntil)
+	return l.open && !hasUnansweredCalls && heardAt.After(l.openedAt)
 }
 
 // timeSinceHeard returns the time since anything arrived from the peer. It takes the transport's locks, so the caller must
@@ -377,7 +379,10 @@ func (f trackedCall) finish(err error) {
 		}
 	case errors.Is(err, transport.ErrTimeout):
 		// A timeout alone proves nothing, because the call's timeout may have been very short. The
-		// call stays in callsSinceResponse, and checkPeer decides.
+		// call stays in callsSinceResponse, and checkPeer decides. An open lane stays open until
+		// the next probe has had time to take the call's place.
+		untilProbe := max(0, time.Until(l.nextProbeAt))
+		l.heldUntil = time.Now().Add(untilProbe + b.cfg.Pause)
 	default:
 		// The transport failed the call immediately, for example because the peer is still
 		// starting. Such a failure does not delay the caller, so it is not counted. Otherwise nodes

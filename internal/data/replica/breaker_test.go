@@ -353,6 +353,25 @@ func TestBreakerClosesWhenThePeerIsHeardAgain(t *testing.T) {
 	}
 }
 
+// A peer with a hung disk sends heartbeats, and no call is in flight between one timeout and the next probe.
+func TestBreakerStaysOpenWhileCallsTimeOut(t *testing.T) {
+	runBreakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, _ *Breaker, c *fakeCaller) {
+		c.alive = true
+		for round := range 40 {
+			if n := sendMerges(p, c, 10, 10); round >= 15 && n > 1 {
+				t.Fatalf("round %d: %d calls were sent to the hung peer", round, n)
+			}
+			time.Sleep(1010 * time.Millisecond)
+			c.completeAll(transport.ErrTimeout)
+		}
+
+		time.Sleep(2 * time.Second)
+		if n := sendMerges(p, c, 10, 10); n != 10 {
+			t.Errorf("only %d of 10 calls were sent 2 s after the last timeout", n)
+		}
+	})
+}
+
 // Calls to an unresponsive peer use at most MaxBytes of memory.
 func TestBreakerBoundsBytes(t *testing.T) {
 	runBreakerTest(t, BreakerConfig{MaxBytes: 1000}, func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller) {
