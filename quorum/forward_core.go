@@ -20,9 +20,9 @@ const (
 	minForwardShares         = 3
 )
 
-// minSilenceForLargeHedge is how long a candidate must have been silent before a large value gets an early second attempt.
-// The value itself delays the probes on a slow link, and a second copy would make that link slower still.
-const minSilenceForLargeHedge = 250 * time.Millisecond
+// minStallForLargeHedge is how long a candidate must have been silent, or have waited for its disk, before a large value gets
+// an early second attempt. The value itself delays the probes on a slow link, and a second copy would make that link slower.
+const minStallForLargeHedge = 250 * time.Millisecond
 
 // forwardCore is the state machine that decides to which node a put is forwarded, and when to try
 // the next one. Like [putCore], it has no lock, clock or goroutine. Two rules keep a put from
@@ -224,7 +224,8 @@ func (f *forwardCore) shouldHedge(now time.Duration) bool {
 	}
 
 	heardAt := max(f.lastSentAt, f.route.lastHeardFrom(f.candidates[0], now))
-	if valuesize.IsLarge(f.valueBytes) && now-heardAt < minSilenceForLargeHedge {
+	stall := max(now-heardAt, f.route.view.Lag[f.candidates[0]].StoreLag())
+	if valuesize.IsLarge(f.valueBytes) && stall < minStallForLargeHedge {
 		return false
 	}
 	return f.hedges != nil && f.hedges.Spend()

@@ -96,6 +96,7 @@ type Meter struct {
 
 	lastWrite    time.Duration // the duration of the latest timed write or probe
 	lastWriteEnd time.Time
+	storeLag     time.Duration // what that call has reported about the store, if it was a probe
 
 	probedWait time.Duration // the wait that has caused the latest probe of probeAfterWait
 	probedAt   time.Time
@@ -147,9 +148,17 @@ func (c Call) endWithLag(storeLag time.Duration, err error) {
 	m.history.add(took, err == nil, now)
 	if c.lane == Writes {
 		m.lastWrite, m.lastWriteEnd = took, now
+		m.storeLag = storeLag
 	}
 	m.started[c.lane] = time.Time{}
 	m.timing[c.lane].Store(false)
+}
+
+// StoreLag returns the duration of the member's latest local write, if the latest timed write was a probe, and otherwise 0.
+func (m *Meter) StoreLag() time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.storeLag
 }
 
 // LatestWrite returns the duration of the latest timed write, or of the write in flight if that is longer.

@@ -228,3 +228,29 @@ func TestLateFirstAttemptAfterManyRetries(t *testing.T) {
 		wantV1Values(t, nodes[0], "70")
 	})
 }
+
+// The owner sends heartbeats, like one that is still receiving the value.
+func TestLargePutIsHedgedBesideAHungDisk(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		c := startSlowCluster(env)
+		hung := c.nodes[0]
+
+		// A list stalls the committer behind the hung commit, as a full batch does.
+		c.setCommitTime(3*time.Second, hung)
+		c.nodes[1].Put("other", "v")
+		var list sync.WaitGroup
+		defer list.Wait()
+		list.Go(func() { hung.Want(200, "GET", "/buckets/b/keys?keys=true", "") })
+		time.Sleep(10 * time.Millisecond)
+		c.setCommitTime(0, hung)
+
+		before := c.secondAttempts()
+		start := time.Now()
+		c.nodes[4].Put("k", strings.Repeat("v", 100_000))
+
+		if took, n := time.Since(start), c.secondAttempts()-before; took > 500*time.Millisecond || n != 1 {
+			t.Errorf("the put took %v, with %d second attempts", took, n)
+		}
+	})
+}
