@@ -167,7 +167,7 @@ func (p *putOp) admit() error {
 	}
 	// The quorums need an overloaded owner. The write would add to that owner's load, and the
 	// client would only wait for a refusal. Tell the client to retry later instead.
-	if core.ownersToSkip > 0 && core.ownersToSkip > p.spareOwners() {
+	if busy := core.ownersToSkip + p.ownersWithoutRoom(); busy > 0 && busy > p.spareOwners() {
 		p.c.stats.overloaded.Add(1)
 		return ErrOverloaded
 	}
@@ -454,7 +454,7 @@ func (p *putOp) sendCalls(calls []putCall) {
 		return
 	}
 	route := &p.core.route
-	m := Merge{Object: p.object, Encoded: p.c.encodeForMerge(p.object)}
+	m := Merge{Object: p.object, Encoded: p.c.encodeForMerge(p.object), IsLargePut: p.isLarge()}
 	for _, call := range calls {
 		owner := route.writeOwners()[call.slot]
 		// This entry is not a call. It reports that the owner has missed the write.

@@ -3,6 +3,8 @@ package quorum
 import (
 	"context"
 	"time"
+
+	"cartwheel/internal/base/valuesize"
 )
 
 // turnBytes returns the size with which the put takes its turn. A forwarded put has already waited in a queue of the
@@ -37,4 +39,25 @@ func (p *putOp) awaitTurn(ctx context.Context) error {
 	}
 	p.c.stats.overloaded.Add(1)
 	return ErrOverloaded
+}
+
+func (p *putOp) isLarge() bool { return valuesize.IsLarge(int64(len(p.request.Value))) }
+
+// ownersWithoutRoom counts the owners that are not overloaded, but would refuse this large put. Turns do not rule that out,
+// because a turn ends with the response, and replication continues afterwards.
+func (p *putOp) ownersWithoutRoom() int {
+	if !p.isLarge() {
+		return 0
+	}
+
+	route := &p.core.route
+	objectBytes := int64(len(p.request.Value)) + smallObjectBytes // An object also has a clock and metadata.
+	count := 0
+	for _, owner := range route.owners {
+		peer, ok := route.view.Replicas[owner].(LargeAllowance)
+		if ok && peer.LacksRoomFor(objectBytes) && !route.isOverloaded(owner) {
+			count++
+		}
+	}
+	return count
 }

@@ -219,11 +219,19 @@ func (b *Breaker) allowsWrites() bool {
 	return b.lanes[writeLane].allowsCall()
 }
 
+// callSize is the size of a request, and says against which allowance the request counts.
+type callSize struct {
+	bytes   int64
+	isLarge bool
+}
+
+func sizeOf(bytes int) callSize { return callSize{int64(bytes), valuesize.IsLarge(int64(bytes))} }
+
 // trackedCall is a call in flight that a Breaker has registered.
 type trackedCall struct {
 	breaker   *Breaker
 	lane      int
-	size      int64
+	size      callSize
 	isProbe   bool // the call probes a peer whose lane is open
 	forwarded bool // the peer waits for other nodes before it responds
 	timed     lag.Call
@@ -234,21 +242,21 @@ var (
 	errFull = errors.New("too many request bytes are waiting for a response")
 )
 
-// registerCall admits a call whose request has size bytes. It returns errFull or errOpen if the
+// registerCall admits a call whose request has the given size. It returns errFull or errOpen if the
 // call must not be sent. Otherwise the caller must call trackedCall.finish exactly once. A call
 // that is admitted to an open lane becomes that lane's probe. Set forwarded if the peer waits for
 // other nodes before it responds, because a delay then says nothing about the peer's health.
-func (b *Breaker) registerCall(laneIndex, size int, forwarded bool) (trackedCall, error) {
+func (b *Breaker) registerCall(laneIndex int, size callSize, forwarded bool) (trackedCall, error) {
 	b.closeRecoveredLanes()
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.hasRoomLocked(int64(size)) {
+	if !b.hasRoomLocked(size) {
 		b.full.Add(1)
 		return trackedCall{}, fmt.Errorf("%w: %d", errFull, b.bytes)
 	}
 	l := &b.lanes[laneIndex]
-	f := trackedCall{breaker: b, lane: laneIndex, size: int64(size), isProbe: l.open, forwarded: forwarded}
+	f := trackedCall{breaker: b, lane: laneIndex, size: size, isProbe: l.open, forwarded: forwarded}
 	if l.open {
 		if !l.allowsCall() {
 			b.failedFast.Add(1)
@@ -263,7 +271,7 @@ func (b *Breaker) registerCall(laneIndex, size int, forwarded bool) (trackedCall
 		// The idle period before this call must not count against the peer.
 		l.responsive = l.responsive || l.callsSinceResponse == 0 && b.timerArmed
 		l.callsSinceResponse++
-		f.timed = b.meter.BeginWithSize(meterLanes[laneIndex], f.size)
+		f.timed = b.meter.BeginWithSize(meterLanes[laneIndex], size.bytes)
 	}
 	l.inFlight++
 	b.addInFlightLocked(1, f.size)
@@ -275,24 +283,30 @@ func (b *Breaker) registerCall(laneIndex, size int, forwarded bool) (trackedCall
 	return f, nil
 }
 
+func (b *Breaker) hasRoom(size callSize) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.hasRoomLocked(size)
+}
+
 // hasRoomLocked reports whether a request of the given size fits into its allowance, or would be alone there.
-func (b *Breaker) hasRoomLocked(size int64) bool {
+func (b *Breaker) hasRoomLocked(size callSize) bool {
 	used := b.bytes - b.largeBytes
 	limit := b.cfg.MaxBytes
-	if valuesize.IsLarge(size) {
+	if size.isLarge {
 		used = b.largeBytes
 		limit *= largeBytesFactor
 	}
-	return used == 0 || used+size <= limit
+	return used == 0 || used+size.bytes <= limit
 }
 
 // addInFlightLocked adds a number of calls of the given size to those in flight, and updates the
 // overloaded flag. Large calls do not count towards its bytes, because the flag rejects small writes.
-func (b *Breaker) addInFlightLocked(calls int, size int64) {
+func (b *Breaker) addInFlightLocked(calls int, size callSize) {
 	b.calls += calls
-	b.bytes += int64(calls) * size
-	if valuesize.IsLarge(size) {
-		b.largeBytes += int64(calls) * size
+	b.bytes += int64(calls) * size.bytes
+	if size.isLarge {
+		b.largeBytes += int64(calls) * size.bytes
 	}
 
 	overloaded := b.calls >= overloadCalls || b.bytes-b.largeBytes > b.cfg.MaxBytes/2

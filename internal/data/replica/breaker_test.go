@@ -397,16 +397,19 @@ func TestBreakerBoundsBytes(t *testing.T) {
 func TestLargeCallsLeaveRoomForSmallOnes(t *testing.T) {
 	runBreakerTest(t, BreakerConfig{MaxBytes: 500_000}, func(t *testing.T, p *Remote, _ *Breaker, c *fakeCaller) {
 		c.alive = true
-		if n := sendMerges(p, c, 20, 100_000); n != 10 || p.Behind() {
-			t.Errorf("%d large calls were sent, and Behind is %v", n, p.Behind())
+		for range 20 {
+			p.Merge(quorum.Merge{Object: objectOfSize(100_000), IsLargePut: true, Done: func(quorum.WriteReply) {}})
+		}
+		if c.callCount != 10 || p.Behind() || !p.LacksRoomFor(100_000) {
+			t.Errorf("%d large calls were sent, Behind is %v, and LacksRoomFor is %v", c.callCount, p.Behind(), p.LacksRoomFor(100_000))
 		}
 		if n := sendMerges(p, c, 20, 50_000); n != 10 {
 			t.Errorf("%d small calls were sent beside them", n)
 		}
 
 		c.completeAll(nil)
-		if n := sendMerges(p, c, 2, 2_000_000); n != 1 {
-			t.Errorf("%d calls above the allowance were sent", n)
+		if n := sendMerges(p, c, 2, 3_000_000); n != 1 || p.Behind() {
+			t.Errorf("%d calls above the allowance were sent, and Behind is %v", n, p.Behind())
 		}
 	})
 }
@@ -415,7 +418,7 @@ func TestLargeCallsLeaveRoomForSmallOnes(t *testing.T) {
 // flight. An unresponsive peer is not overloaded.
 func TestBreakerReportsOverloadedPeer(t *testing.T) {
 	runBreakerTest(t, BreakerConfig{MaxBytes: 1_000_000}, func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller) {
-		for size, enough := range map[int]int{50_000: 11, 0: overloadCalls} {
+		for size, enough := range map[int]int{100_000: 6, 0: overloadCalls} {
 			c.alive = true
 			if sendMerges(p, c, enough-1, size); p.Behind() {
 				t.Errorf("overloaded with %+v", b.Stats())

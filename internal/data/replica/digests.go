@@ -12,7 +12,7 @@ import (
 
 // ReadDigests implements [quorum.DigestReader]. The request is a list of targets, and the response has 8 bytes for each.
 func (p *Remote) ReadDigests(targets []quorum.Target, budget time.Duration, done func([]uint64)) {
-	f, err := p.registerCall(readLane, 0, false)
+	f, err := p.registerCall(readLane, callSize{}, false)
 	if err != nil {
 		done(nil)
 		return

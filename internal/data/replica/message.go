@@ -32,7 +32,7 @@ func (p *Remote) Send(m Message) {
 		lane = readLane
 	}
 	// Like a forwarded put, a submitted request waits for other nodes.
-	f, err := p.registerCall(lane, len(m.Payload), m.Kind == cluster.KindSubmit)
+	f, err := p.registerCall(lane, sizeOf(len(m.Payload)), m.Kind == cluster.KindSubmit)
 	if err != nil {
 		m.Done(nil, fmt.Errorf("%w: %w", ErrNotSent, err))
 		return

@@ -120,3 +120,32 @@ func TestLargeReadsWaitForTheOwners(t *testing.T) {
 		together(20, func(int) { c.wantValue(c.forwarder, plainKey+"?r=all", value) })
 	})
 }
+
+// Writes with w=1 fill the allowances of both peers. A write that needs a peer must then be refused before it gets a dot.
+func TestOverloadByLargeObjectsStoresNothing(t *testing.T) {
+	longtest.Heavy(t)
+	large := strings.Repeat("x", 100_000)
+
+	for name, c := range map[string]struct{ filler, refused call }{
+		"put":    {call{"PUT", plainKey, large}, call{"PUT", plainKey, "tea" + large}},
+		"update": {call{"POST", setKey, `{"add_all":["` + large[:50_000] + `","` + large[:50_001] + `"]}`}, call{"POST", setKey, `{"add":"tea"}`}},
+	} {
+		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+			nodes := startInOrder(env, 3, `{}`, func(cfg *node.Config) { cfg.Breaker.MaxBytes = 500_000 })
+			c.filler.wantSuccess(nodes[0])
+			for _, peer := range nodes[1:] {
+				env.Net.SetLink(nodes[0].Host(), peer.Host(), memnet.Link{Delay: 100 * time.Millisecond})
+			}
+
+			for i := range 12 {
+				nodes[0].Want(204, c.filler.method, fmt.Sprint(c.filler.path, i, "?w=1"), c.filler.body, "Content-Type", "application/json")
+			}
+			nodes[0].Want(503, c.refused.method, c.refused.path, c.refused.body, "Content-Type", "application/json")
+
+			time.Sleep(10 * time.Second)
+			if resp, err := nodes[0].Request("GET", "/v1"+c.refused.path, ""); err != nil || resp.Status != 200 || strings.Contains(resp.Body, "tea") {
+				t.Errorf("after the refused %s, the key has %d %.100q, %v", name, resp.Status, resp.Body, err)
+			}
+		})
+	}
+}
