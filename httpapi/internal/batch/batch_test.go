@@ -206,7 +206,8 @@ func TestBatchRejectsInvalidLines(t *testing.T) {
 		{"{\"op\":\"get\",\"key\":\"\xff\"}", `400  ! the line is not valid UTF-8; send binary values in the field "base64"`},
 		{`{"op":"put","key":"k","value":"\ud800"}`, `400  ! the line contains an unpaired surrogate in a \u escape; send binary values in the field "base64"`},
 		{`{"op":"put","key":"k","value":"\udc00\ud800"}`, `400  ! the line contains an unpaired surrogate in a \u escape; send binary values in the field "base64"`},
-		{`{"op":"put","key":"k","value":"` + big + `"}`, `413 k ! the value is larger than the limit of 1048576 bytes`},
+		{`{"op":"put","key":"k","value":"` + big + `"}`, `413 k ! the value is larger than the limit of 1048576 bytes` +
+			`; the bucket property max_value_bytes can raise the limit to 8000000 bytes`},
 		{`{"op":"put","key":"k","value":"` + strings.Repeat(big, 7) + `"}`, `413  ! the line is longer than the limit of 6709248 bytes`},
 		{`{"op":"put","key":"k","value":"","meta":{"a":"` + big[:70000] + `"}}`, `431 k ! the metadata is 70013 bytes, but the limit is 65536`},
 		{`{"op":"get","key":"` + big[:4096] + `"}`, `414 ` + big[:4096] + ` ! the bucket type, bucket and key together are longer than the limit of 4096 bytes`},
