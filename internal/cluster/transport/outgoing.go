@@ -246,6 +246,9 @@ func (c *outgoing) handleFrame(h header, payload []byte) error {
 		c.owner.renewConn(c)
 		return nil
 	}
+	if h.hasFlag(flagMore | flagPart) {
+		c.owner.largeResponseBytes.Add(int64(len(payload)))
+	}
 	head, message, whole, err := c.parts.addFrame(h, payload)
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cartwheel/internal/base/timeutil"
@@ -20,6 +21,8 @@ type peer struct {
 	t        *Transport
 	addr     string
 	retryNow chan struct{} // interrupts the backoff
+
+	largeResponseBytes atomic.Int64 // see Transport.LargeResponseBytes
 
 	mu struct {
 		sync.Mutex
