@@ -58,6 +58,7 @@ func (c *Client) CallNodeAt(ctx context.Context, uuid, addr string, kind cluster
 	}
 	done := make(chan result, 1) // buffered, because the response may arrive after ctx is done
 	req := transport.Request{Kind: transport.Kind(kind), Ring: c.RingVersion(), Timeout: budget, Node: uuid, Payload: payload}
+	countResponses(ctx, c.Transport, addr)
 	c.Transport.Call(addr, req, func(resp transport.Response, err error) { done <- result{resp, err} })
 	select {
 	case <-ctx.Done():
