@@ -8,6 +8,7 @@ import (
 
 	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
+	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/register"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -71,5 +72,5 @@ func (n *Node) compareKey(ctx context.Context, name string, nVal int, report fun
 	if winner != nil {
 		report(name) // This comes first, because the round destroys the evidence.
 	}
-	return cmp.Or(err, n.linearizable.Resolve(ctx, key, settleTimeout, winner))
+	return cmp.Or(err, n.linearizable.Resolve(ctx, key, settleTimeout+cas.TransferTime(merged.Size()), winner))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/data/replica"
@@ -49,7 +50,8 @@ func (p *poll) send(member int, kind cluster.Kind, payload []byte, deadline time
 			if err == nil {
 				reply.VoteResult, reply.err = decodeVoteReply(response)
 			}
-			if err == nil && latency != nil {
+			// The time for a large state says nothing about the distance of its sender.
+			if err == nil && latency != nil && !valuesize.IsLarge(int64(len(response))) {
 				latency.add(time.Since(sentAt))
 			}
 			replies <- reply

@@ -119,14 +119,19 @@ func (s *Service) runBatch(key ring.Key, batch []*pending) {
 		if len(r.batch) == 0 {
 			return
 		}
+		start := time.Now()
 		err := r.run(key)
 		if !errors.Is(err, errRefused) {
 			r.failAll(err)
 			return
 		}
 		r.lastErr = err
+
+		// A prepare overtakes a large proposal, so two proposers would interrupt each other for ever. The rival's proposal
+		// needs about as long as the refused one has taken.
+		rivalTime := min(time.Since(start), r.transferTime)
 		select {
-		case <-time.After(rand.N(pauses.NextBackOff())):
+		case <-time.After(rivalTime + rand.N(pauses.NextBackOff())):
 		case <-s.stop:
 			r.failAll(quorum.ErrClosed)
 			return

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/register"
 	"cartwheel/quorum"
@@ -13,7 +14,8 @@ import (
 	"cartwheel/storage"
 )
 
-// maxRoundTime limits one attempt of a batch, because a membership change waits for it.
+// maxRoundTime limits one attempt of a batch, because a membership change waits for it. Each step that transfers a large
+// state adds its transfer time.
 const maxRoundTime = 10 * time.Second
 
 // round proposes a batch of requests for one key.
@@ -26,6 +28,8 @@ type round struct {
 	*route
 	deadline time.Time
 	timer    *time.Timer
+	// transferTime is the time that allowTransfer has added.
+	transferTime time.Duration
 }
 
 // run makes one attempt to get a proposal chosen, and responds to the requests if it succeeds. After errRefused, another
@@ -41,8 +45,8 @@ func (r *round) run(key ring.Key) (err error) {
 	if !slices.Contains(r.owners, r.view.Self) {
 		return errors.New("this node no longer owns the key")
 	}
-	latest := slices.MaxFunc(r.batch, func(a, b *pending) int { return a.deadline.Compare(b.deadline) })
-	timeout := min(time.Until(latest.deadline), maxRoundTime)
+	r.transferTime = 0
+	timeout := min(time.Until(r.latestDeadline()), maxRoundTime)
 	r.deadline, r.timer = time.Now().Add(timeout), time.NewTimer(timeout)
 	defer r.timer.Stop()
 
@@ -54,6 +58,9 @@ func (r *round) run(key ring.Key) (err error) {
 	if err != nil {
 		return err
 	}
+	// If only other owners have a large state, the prepare may time out, and the request then goes to one of them.
+	r.allowTransfer(local.Object.Size())
+
 	mayShortcut := r.lastErr == nil && !slices.ContainsFunc(r.batch, func(p *pending) bool { return p.needsPrepare })
 	if mayShortcut {
 		if r.answerByRead(&state); len(r.batch) == 0 {
@@ -73,6 +80,23 @@ func (r *round) run(key ring.Key) (err error) {
 		state, after = state.Resolve(p.winner, after)
 	}
 	return r.propose(state, after, 0)
+}
+
+// latestDeadline returns the time until which some request of the batch waits.
+func (r *round) latestDeadline() time.Time {
+	return slices.MaxFunc(r.batch, func(a, b *pending) int { return a.deadline.Compare(b.deadline) }).deadline
+}
+
+// allowTransfer extends the attempt by the transfer time of a state, for as long as a request waits.
+func (r *round) allowTransfer(bytes int) {
+	extra := valuesize.TransferTime(int64(bytes))
+	if extra == 0 {
+		return
+	}
+
+	r.transferTime += extra
+	r.deadline = r.deadline.Add(min(extra, r.latestDeadline().Sub(r.deadline)))
+	r.timer.Reset(time.Until(r.deadline))
 }
 
 // countRound counts a round trip between the owners for the receipts of the batch.
@@ -120,6 +144,7 @@ func (r *round) propose(base register.State, after, held register.Ballot) error 
 	}
 	next, results := base.Next(after, requests, r.s.cfg.Now())
 	p, object := newPoll(r.route), next.Object()
+	r.allowTransfer(object.Size())
 	sent, stored, err := r.sendProposal(p, storage.Vote{Key: r.key, Kind: storage.Propose, Object: object, Held: held})
 	if sent {
 		r.countRound()

@@ -12,6 +12,7 @@ import (
 
 	"cartwheel/internal/base/attempt"
 	"cartwheel/internal/base/metric"
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/data/register"
@@ -101,6 +102,10 @@ type Request struct {
 	Attempt    int                  // 1 for the client's first attempt, and so on; 0 if unknown
 	Timeout    time.Duration
 }
+
+// TransferTime returns the time that a request's timeout must add for a value of the given size. The value travels twice:
+// between the node that received the request and the proposer, and between the proposer and the other owners.
+func TransferTime(bytes int) time.Duration { return 2 * valuesize.TransferTime(int64(bytes)) }
 
 // Response is the result of a request that has reached a majority.
 type Response struct {

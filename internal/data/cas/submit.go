@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/sender"
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/data/register"
@@ -34,6 +35,9 @@ type submission struct {
 	deadline time.Time
 	// maxAttemptTime is how long to wait for an owner that shows signs of life, before the next owner is also tried.
 	maxAttemptTime time.Duration
+	// transferTime is added to each wait for an owner, because a second attempt would compete for the same link.
+	// The transport still fails the call to an owner that is down.
+	transferTime time.Duration
 
 	candidates []int
 	replies    chan proposerReply
@@ -56,6 +60,8 @@ type proposerReply struct {
 // submit has an owner propose the request.
 func (s *Service) submit(ctx context.Context, key ring.Key, r register.Request, deadline time.Time) (Response, error) {
 	u := submission{s: s, key: key, request: r, deadline: deadline, maxAttemptTime: time.Until(deadline) / attemptShares}
+	u.transferTime = min(valuesize.TransferTime(int64(len(r.Value.Body))), u.maxAttemptTime)
+
 	if r.Kind != register.Get {
 		u.sender = sender.Of(ctx)
 	}
@@ -170,6 +176,9 @@ func (u *submission) timerDelay() time.Duration {
 // shouldHedge reports whether to try the second candidate early, and charges the budget if so. Both attempts have the same
 // stamp, so the key rejects a late attempt even after it has forgotten the request id.
 func (u *submission) shouldHedge() bool {
+	if time.Since(u.sentAt) < u.transferTime {
+		return false
+	}
 	return u.isWatchingFirst() && u.view.Lag.HasStalled(u.candidates[0], u.owners, time.Since(u.sentAt)) &&
 		u.health(u.candidates[1]) == healthy && !u.isSlow(u.candidates[1]) && u.s.hedges.Spend()
 }
@@ -183,7 +192,7 @@ func (u *submission) nextAttemptAt() time.Time {
 	if m := u.candidates[u.tried-1]; m != u.view.Self {
 		wait = min(wait, max(0, time.Since(u.sentAt)-u.peer(m).Quiet())+silenceTimeout)
 	}
-	return u.sentAt.Add(min(wait, u.deadline.Sub(u.sentAt)))
+	return u.sentAt.Add(min(wait+u.transferTime, u.deadline.Sub(u.sentAt)))
 }
 
 // sendNext tries the next candidate, if there is one. A write goes to an owner that seems to have failed only after that owner

@@ -159,7 +159,8 @@ func (op *Op) storedValue(ctx context.Context, value register.Value, version uin
 	if !op.mayBeRetry() || value.Expiry == 0 && !op.ReturnBody {
 		return value
 	}
-	got, err := op.Config.Linearizable.Do(ctx, cas.Request{Key: op.Key, Kind: register.Get, Timeout: min(op.Options.Timeout, readBackTimeout)})
+	timeout := readBackTimeout + cas.TransferTime(len(value.Body))
+	got, err := op.Config.Linearizable.Do(ctx, cas.Request{Key: op.Key, Kind: register.Get, Timeout: min(op.Options.Timeout, timeout)})
 	if err == nil && got.Version == version && got.Value != nil {
 		return *got.Value
 	}
