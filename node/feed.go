@@ -17,7 +17,7 @@ func (n *Node) newFeedService() *feed.Service {
 		now = time.Now
 	}
 	s := feed.New(feed.Config{
-		View: n.clusterView, Call: n.peers.Call, Props: n.props.Set, Store: n.store, Grace: &n.repair.grace,
+		View: n.clusterView, Call: n.peers.Call, ExpectResponse: n.peers.ExpectResponse, Props: n.props.Set, Store: n.store, Grace: &n.repair.grace,
 		Replicas: feedReplicas{n.repair.recovery, n}, StoreWasLost: n.storeWasLost,
 		Get: n.coordinator.Get, GetLinearizable: n.linearizable.Do, Decide: n.linearizable.Decide, Lister: n.lists,
 		Now: now, Throttle: n.repair.throttle.Wait, LogBytes: n.cfg.ChangesSpace, BufferBytes: 8 * n.cfg.memoryBudgets().List, Logger: n.log,

@@ -122,6 +122,8 @@ func (c *testCluster) addNode(index int, table *props.Table) {
 	n := &testNode{store: store}
 	n.comparedAt.Store(new(time.Time))
 	n.Service = New(Config{
+		ExpectResponse: func(context.Context, string) {},
+
 		View: func() *cluster.View {
 			r := c.ring.Load()
 			self, isMember := r.Index(uuidOf(index))

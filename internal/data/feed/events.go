@@ -50,8 +50,9 @@ func (e *Event) Encoded(variant int, encode func() []byte) []byte {
 func (e *Event) bytes() int { return 512 + 2*(len(e.Key)+e.Object.Size()) }
 
 const (
-	// readTimeout limits the read of a key, and the request for a member's replicas.
+	// readTimeout limits the read of a key, and the request for a member's replicas. Large responses extend it.
 	readTimeout = 2 * time.Second
+	maxReadTime = readTimeout + rpc.MaxTimeoutGrowth
 	// A group reads this many keys at once, depending on whether the previous group had a large object.
 	smallReads, largeReads = 64, 4
 	largeEventBytes        = 128 << 10
@@ -127,12 +128,19 @@ func (k *keyReader) readKeys(ctx context.Context, changes []*change) {
 // readKey reads one key from a majority of its owners, whatever the bucket's quorums are.
 func (k *keyReader) readKey(ctx context.Context, c *change) outcome {
 	key := ring.Key{Type: k.scope.Type, Bucket: k.scope.Bucket, Key: c.key}
+
+	ctx, cancel := rpc.WithGrowingTimeout(ctx, readTimeout)
+	defer cancel()
+	for _, owner := range k.view.Ring.Owners(k.view.Ring.Partition(key.Name()), k.bucket.NVal) {
+		k.s.cfg.ExpectResponse(ctx, k.view.UUID(owner))
+	}
+
 	if k.bucket.Consistent {
 		return k.readLinearizable(ctx, key, c)
 	}
 	req := quorum.GetRequest{Key: key, Options: quorum.Options{
 		N: k.bucket.NVal, R: quorum.LevelQuorum, PR: quorum.LevelQuorum, NotFoundOK: true,
-		Lossy: k.bucket.Lossy(), DataType: k.bucket.DataType, Timeout: readTimeout,
+		Lossy: k.bucket.Lossy(), DataType: k.bucket.DataType, Timeout: maxReadTime,
 	}}
 	switch {
 	case k.zone != "":
@@ -172,7 +180,7 @@ func (k *keyReader) isLoggedByOwners(key ring.Key, c *change, version uint64, co
 const unknownDeletion = storage.DeletedRegister
 
 func (k *keyReader) readLinearizable(ctx context.Context, key ring.Key, c *change) outcome {
-	got, err := k.s.cfg.GetLinearizable(ctx, cas.Request{Key: key, Kind: register.Get, Timeout: readTimeout})
+	got, err := k.s.cfg.GetLinearizable(ctx, cas.Request{Key: key, Kind: register.Get, Timeout: maxReadTime})
 	if err != nil {
 		return outcome{err: err}
 	}
@@ -227,7 +235,7 @@ func (k *keyReader) readChanges(ctx context.Context, changes []*change, uuids ma
 	if len(members) == 0 {
 		return nil
 	}
-	results := rpc.FanOut(ctx, members, 2*readTimeout, func(ctx context.Context, member string) ([]replicaState, error) {
+	results := rpc.FanOut(ctx, members, 0, func(ctx context.Context, member string) ([]replicaState, error) {
 		return k.askMember(ctx, member, questions[member])
 	})
 	replicas, again := map[*change]vclock.Object{}, []*change(nil)
@@ -272,7 +280,7 @@ func (k *keyReader) askMember(ctx context.Context, member string, questions []qu
 	for _, q := range questions {
 		req.keys = append(req.keys, replicaQuestion{key: q.change.key, logged: q.logged.version, read: q.change.version})
 	}
-	states, err := replicaEndpoint.Call(ctx, k.s.cfg.Call, member, req)
+	states, err := replicaEndpoint.Call(ctx, rpc.LimitEachCall(k.s.cfg.Call, 2*readTimeout), member, req)
 	if err == nil && (len(states) == 0 || len(states) > len(questions)) {
 		err = fmt.Errorf("%w: %d replicas for %d keys", errMalformed, len(states), len(questions))
 	}

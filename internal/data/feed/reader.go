@@ -11,6 +11,7 @@ import (
 
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/ring"
@@ -316,7 +317,7 @@ func (r *reader) startPolls(ctx context.Context, now time.Time) (next time.Time)
 			r.failMember(id, errDown)
 		default:
 			req := &pollRequest{scope: r.scope, log: p.log, after: q.through, fromEnd: p.unknown, maxBytes: maxPollBytes, wait: m.nextPollWait(now)}
-			pollCtx, cancel := context.WithTimeout(ctx, req.wait+readTimeout)
+			pollCtx, cancel := rpc.WithGrowingTimeout(ctx, req.wait+readTimeout)
 			m.request, m.cancel = req, cancel
 			result := pollResult{member: id, request: req, epoch: r.backlog.reads.currentEpoch()}
 			r.polls.Go(func() {

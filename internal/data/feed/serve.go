@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/register"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -162,6 +163,7 @@ func (s *Service) serveReplicas(ctx context.Context, _ string, req replicaReques
 	states := make([]replicaState, 0, len(req.keys))
 	nVal := s.cfg.Props().Bucket(req.scope.Type, req.scope.Bucket).NVal
 	undecided := map[int]ring.Key{}
+	undecidedBytes := 0
 	err := s.cfg.Replicas.IfCurrent(func() error {
 		for i, bytes := 0, 0; i < len(req.keys) && (i == 0 || bytes < req.maxBytes) && len(undecided) < maxDecisions; i++ {
 			q := req.keys[i]
@@ -183,6 +185,8 @@ func (s *Service) serveReplicas(ctx context.Context, _ string, req replicaReques
 			case version != q.logged: // A later entry of the log has the present version.
 			case v.Ring.Owns(v.Self, partition, nVal):
 				undecided[i] = key
+				undecidedBytes += o.Size()
+				bytes += o.Size()
 			default:
 				state.status = replicaReadAgain
 			}
@@ -193,10 +197,13 @@ func (s *Service) serveReplicas(ctx context.Context, _ string, req replicaReques
 	if err != nil {
 		return nil, err
 	}
+
+	// The rounds continue if the request expires first, so that the reader's next request finds them finished.
+	timeout := readTimeout + cas.TransferTime(undecidedBytes)
 	var rounds sync.WaitGroup
 	for i, key := range undecided {
 		rounds.Go(func() {
-			if states[i].status = replicaReadAgain; s.cfg.Decide(ctx, key, readTimeout) != nil {
+			if states[i].status = replicaReadAgain; s.cfg.Decide(ctx, key, timeout) != nil {
 				states[i].status = replicaUndecided // The reader asks again later.
 			}
 		})

@@ -67,6 +67,8 @@ type Config struct {
 
 	Get             func(context.Context, quorum.GetRequest) (quorum.GetResult, error)
 	GetLinearizable func(context.Context, cas.Request) (cas.Response, error)
+	// ExpectResponse is called for each member that Get or GetLinearizable may read. See rpc.Client.ExpectResponse.
+	ExpectResponse func(ctx context.Context, member string)
 	// Decide runs a Paxos round for a linearizable key that this node owns.
 	Decide func(ctx context.Context, key ring.Key, timeout time.Duration) error
 	Lister listing.Lister
