@@ -79,7 +79,7 @@ type Config struct {
 	Interval     time.Duration // mean time between routine sessions; default 10 s
 	Pause        time.Duration // delay before a difference is checked again; default 1 s
 	ScrubEvery   time.Duration // time in which a scrub reads every record once; default 7 days
-	CallTimeout  time.Duration // timeout of one request; default 10 s
+	CallTimeout  time.Duration // timeout of one request, which large responses extend; default 10 s
 	MaxExchanges int           // limit on concurrent sessions, in each direction; default 2
 	Parallel     int           // partitions that one session repairs concurrently; default 4
 	HistoryBytes int64         // memory for the names of recently changed keys; default 16 MiB

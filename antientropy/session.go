@@ -10,6 +10,7 @@ import (
 
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 )
 
 // A treeResult is what a session has established about one tree. Higher values prove more, and the
@@ -218,7 +219,7 @@ func (s *session) callPeer(ctx context.Context, kind cluster.Kind, payload []byt
 // callMember sends a request with Config.CallTimeout, and returns the response without its outcome
 // byte. Any outcome other than outcomeOK is returned as a *refusal.
 func (m *Manager) callMember(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, m.cfg.CallTimeout)
+	ctx, cancel := rpc.WithGrowingTimeout(ctx, m.cfg.CallTimeout)
 	defer cancel()
 	m.stats.bytesOut.Add(uint64(len(payload)))
 	response, err := m.cfg.Call(ctx, member, kind, payload)

@@ -451,3 +451,22 @@ func TestRingChangesBeforeTheDrop(t *testing.T) {
 		}
 	})
 }
+
+func TestLargeHintsAreSentOneAtATime(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
+		w.hintsFor("a", 3, maxPipelinedBytes+1)
+		var inFlight atomic.Int32
+		w.network = func(context.Context, string, []cluster.Item) (int, error) {
+			if n := inFlight.Add(1); n > 1 {
+				t.Errorf("%d large hints are in flight", n)
+			}
+			defer inFlight.Add(-1)
+			time.Sleep(time.Second)
+			return -1, nil
+		}
+
+		_, stop := startHandoff(t, w.config())
+		defer stop()
+		w.awaitDelivery(time.Minute)
+	})
+}

@@ -14,6 +14,9 @@ const (
 	pageHints    = 256
 	pageBytes    = 256 << 10
 	pageOverhead = 64
+	// No further page is read while a hint above maxPipelinedBytes is in flight. Such a hint keeps the connection busy by
+	// itself, and needs twice its size in memory.
+	maxPipelinedBytes = 2 << 20
 
 	// maxPassTime limits the duration of a pass, because other owners may be waiting for its slot.
 	// The next pass resumes where this one stopped.
@@ -142,6 +145,9 @@ func (p *pass) deliverPages(ctx context.Context) (next position, atEnd bool) {
 				defer func() { <-slots }()
 				p.deliverPage(ctx, view, page)
 			})
+			if last.Object.Size() > maxPipelinedBytes {
+				pages.Wait()
+			}
 		}
 		if !more {
 			// The next pass starts at the first hint again.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/timeutil"
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/repair/throttle"
 )
@@ -55,7 +56,7 @@ func NewSender(cfg SenderConfig) *Sender {
 	return &Sender{cfg: cfg, pausedUntil: make(map[string]time.Time)}
 }
 
-// callTimeout limits one call, which gets an additional second per MiB.
+// callTimeout limits one call, in addition to the transfer time of its batch.
 const callTimeout = 10 * time.Second
 
 // maxBusyAttempts is the number of times that a batch is sent to a busy member before Send fails.
@@ -179,7 +180,7 @@ func (s *Sender) Drained(version uint64) bool { return s.inFlight.Drained(versio
 // callMember makes one attempt to send an encoded batch of the given number of items, and decodes
 // the response.
 func (s *Sender) callMember(ctx context.Context, member string, kind cluster.Kind, payload []byte, items int) (response, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout+time.Duration(len(payload)>>20)*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout+valuesize.TransferTime(int64(len(payload))))
 	defer cancel()
 	b, err := s.cfg.Call(ctx, member, kind, payload)
 	if err != nil {
