@@ -238,7 +238,8 @@ func (r *pageRestore) restoreRegister(ctx context.Context, policy *restorePolicy
 	if !write || r.DryRun {
 		return outcome, nil
 	}
-	request := cas.Request{Key: key, Kind: register.Put, Conditions: []register.Condition{{Negated: true}}, Timeout: registerWriteTimeout}
+	timeout := registerWriteTimeout + cas.TransferTime(max(k.Object.Size(), k.current.Size()))
+	request := cas.Request{Key: key, Kind: register.Put, Conditions: []register.Condition{{Negated: true}}, Timeout: timeout}
 	switch {
 	case policy.hasLiveValue(&saved):
 		request.Value = *saved.Value

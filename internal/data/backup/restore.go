@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/register"
@@ -61,8 +62,9 @@ func PathOf(name string) string {
 	return path
 }
 
-// stepTimeout bounds one call of restoreStep, and thus the time for which it delays reaping.
-const stepTimeout = 30 * time.Second
+// stepTimeout bounds one call of restoreStep, and thus the time for which it delays reaping. It leaves
+// time to fetch and send large objects. The shorter timeouts of those calls detect a member that hangs.
+const stepTimeout = 30*time.Second + 2*rpc.MaxTimeoutGrowth
 
 // pageRestore holds the state of one call of Restore.
 type pageRestore struct {

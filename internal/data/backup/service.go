@@ -93,7 +93,7 @@ const (
 	// Further requests wait.
 	maxConcurrentPages = 8
 	// readTimeout is how long a member may take to respond to a scan or fetch. After that, the
-	// other owners are used.
+	// other owners are used. Large responses extend this time.
 	readTimeout = 15 * time.Second
 )
 
@@ -153,8 +153,13 @@ func callMembers[T any](ctx context.Context, s *Service, v *cluster.View, member
 	// The codec decodes the responses in parallel, which matters because each can hold a whole page
 	// of objects.
 	typed := rpc.Endpoint[[]byte, T]{Kind: endpoint.Kind, Request: endpoint.Request, Response: rpc.Codec[T]{Decode: decode}}
+	timeout := readTimeout
+	if endpoint.Kind == cluster.KindBackupState {
+		timeout = stateTimeout
+	}
+
 	responses, errs := make([]T, len(v.Alive)), make([]error, len(v.Alive))
-	for i, r := range typed.Broadcast(ctx, s.cfg.Call, uuids, readTimeout, q.encode()) {
+	for i, r := range typed.Broadcast(ctx, rpc.LimitEachCall(s.cfg.Call, timeout), uuids, 0, q.encode()) {
 		responses[members[i]], errs[members[i]] = r.Response, r.Err
 	}
 	return responses, errs

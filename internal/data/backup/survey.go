@@ -58,8 +58,6 @@ func (s *Service) surveyPartition(ctx context.Context, v *cluster.View, partitio
 // fetchStates requests the replica states of the given members, and excludes from the survey each
 // member that fails or refuses.
 func (s *Service) fetchStates(ctx context.Context, sv *survey, members []int) []replicaState {
-	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
-	defer cancel()
 	list, errs := callMembers(ctx, s, sv.view, members, stateEndpoint, peerRequest{partition: sv.partition}, rpc.JSON[replicaState]().Decode)
 	for m, st := range list {
 		if errs[m] == nil && st.Refusal != "" {

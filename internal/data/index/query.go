@@ -269,11 +269,12 @@ func (r *run) pageBytes() int {
 
 // callSources calls call for the given sources in parallel, and returns a *memberError if any call has failed.
 func callSources(ctx context.Context, sources []*source, call func(ctx context.Context, i int) error) error {
-	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
-	defer cancel()
 	var calls errgroup.Group
 	for i, src := range sources {
 		calls.Go(func() error {
+			ctx, cancel := rpc.WithGrowingTimeout(ctx, pageTimeout)
+			defer cancel()
+
 			if err := call(ctx, i); err != nil {
 				return &memberError{src.uuid, err}
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/coverage"
 	"cartwheel/ring"
 )
@@ -395,7 +396,7 @@ func (s *stream) nextPage(partitions []uint16) (response, error) {
 
 // sendRequest sends one page request, which payload encodes, and returns the validated response.
 func (s *stream) sendRequest(payload []byte, req *request) (response, error) {
-	ctx, cancel := context.WithTimeout(s.run.ctx, s.run.coordinator.cfg.PageTimeout)
+	ctx, cancel := rpc.WithGrowingTimeout(s.run.ctx, s.run.coordinator.cfg.PageTimeout)
 	defer cancel()
 	b, err := s.run.coordinator.cfg.FetchPage(ctx, s.uuid, payload)
 	switch {
