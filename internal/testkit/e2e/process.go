@@ -21,7 +21,8 @@ type Command struct {
 	Env  []string // NAME=value pairs that are added to [Lab.Environment]
 	Dir  string   // the working directory, or "" for the test's directory
 
-	Stdin io.Reader // nil for an empty standard input
+	Stdin  io.Reader // nil for an empty standard input
+	Stdout io.Writer // if not nil, it replaces Process.Stdout, which keeps only the start of a long output
 
 	Namespace string // the network namespace to run in, or "" for the lab's namespace
 	Cgroup    string // the directory of the cgroup to run in, or "" for the test's cgroup
@@ -56,6 +57,9 @@ func (l *Lab) Start(tb testing.TB, c Command) *Process {
 	cmd.Env = append(l.Environment(), c.Env...)
 	cmd.Dir, cmd.Stdin = c.Dir, c.Stdin
 	cmd.Stdout, cmd.Stderr = &p.Stdout, &p.Stderr
+	if c.Stdout != nil {
+		cmd.Stdout = c.Stdout
+	}
 	cmd.WaitDelay = OutputWaitDelay
 	var err error
 	if p.Process, err = devcluster.Start(cmd); err != nil {

@@ -1,0 +1,2 @@
+// Package largevalues tests values of up to 8 MB with real processes.
+package largevalues
