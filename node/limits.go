@@ -7,6 +7,9 @@ import (
 	"cartwheel/internal/base/memlimit"
 )
 
+// A node with less than minParallelRepairMemory repairs only one partition at a time with each peer.
+const minParallelRepairMemory = 512 << 20
+
 // memoryBudgets divides the memory limit among the components.
 func (c Config) memoryBudgets() memlimit.Budgets { return memlimit.Divide(c.Memory) }
 
@@ -29,6 +32,10 @@ func (c Config) withMemoryBudgets() Config {
 	setDefault(&c.Quorum.MaxFollowUpBytes, b.Repairs)
 	setDefault(&c.Quorum.MaxLargeWriteBytes, cmp.Or(b.LargeWrites, memlimit.MaxLargeWrites))
 	setDefault(&c.AntiEntropy.HistoryBytes, b.History)
+	// The repair of a partition holds several copies of its current object, whose size is unknown beforehand.
+	if c.Memory > 0 && c.Memory < minParallelRepairMemory {
+		setDefault(&c.AntiEntropy.Parallel, 1)
+	}
 	return c
 }
 
