@@ -61,7 +61,9 @@ func (s *Store) applyOp(b *batch, o *op) {
 		default:
 			s.applyPut(b, r, o)
 		}
-		b.putResultBytes += o.result.ValueBytes()
+		resultBytes := o.result.ValueBytes()
+		b.putResultBytes += resultBytes
+		r.putResultBytes += resultBytes
 	case opMerge:
 		s.applyMerge(b, r, o)
 	case opDrop:

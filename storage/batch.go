@@ -27,6 +27,9 @@ type batchRecord struct {
 	indexBytes int64         // size of its index entries, if the batch counts them
 	hintBytes  int64         // hint space that record uses; 0 for a local record
 
+	// putResultBytes is the record's share of batch.putResultBytes.
+	putResultBytes int64
+
 	// previous is the same record in the previous batch, if that batch changes it and is not
 	// durable yet.
 	previous *batchRecord

@@ -26,8 +26,11 @@ type stagedRecord struct {
 // diskBytes returns the record's share of batch.bytes.
 func (r *batchRecord) diskBytes() int64 { return r.size + r.indexBytes }
 
-// memoryBytes returns an upper bound on the size of the values that the record keeps in memory.
-func (r *batchRecord) memoryBytes() int64 { return r.size + r.before.record.Object.ValueBytes() }
+// memoryBytes estimates the size of the values that the record and the results of its puts keep in
+// memory. The last result normally shares the record's values.
+func (r *batchRecord) memoryBytes() int64 {
+	return max(r.size, r.putResultBytes) + r.before.record.Object.ValueBytes()
+}
 
 // staging holds the staged records. Only the committer's goroutine uses it.
 type staging struct {
@@ -95,10 +98,26 @@ func (g *staging) startWriting() []*batchRecord {
 		return nil
 	}
 
-	n := min(len(g.waiting), maxBlobWriters)
+	n := nextGroupLength(g.waiting)
 	g.writing = slices.Clone(g.waiting[:n])
 	g.waiting = slices.Delete(g.waiting, 0, n)
 	return g.writing
+}
+
+// maxGroupBytes limits the files that the blob writer writes at once. They share the disk and one Config.CommitTimeout, so
+// a larger group would make a slow disk appear hung.
+const maxGroupBytes = 16 * mib
+
+// nextGroupLength returns how many of the waiting records form the next group. The first record may have any size.
+func nextGroupLength(waiting []*batchRecord) int {
+	var bytes int64
+	for i, r := range waiting {
+		bytes += r.size
+		if i == maxBlobWriters || i > 0 && bytes > maxGroupBytes {
+			return i
+		}
+	}
+	return len(waiting)
 }
 
 // finishWriting records that the blob writer has finished its records.

@@ -153,6 +153,8 @@ func (w *writer) writeRecord(r *batchRecord) error {
 		e.Cached = r.encoded.cached
 	}
 	if e.Value == nil && !isDeleted {
+		// Many staged records without a file can join one batch, which the watchdog must not mistake for a hung disk.
+		w.s.committing.start()
 		h, err := w.saveChunks(r.key, r.record.Append(make([]byte, 0, r.after.size)))
 		if err != nil {
 			return err
