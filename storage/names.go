@@ -52,15 +52,13 @@ func (s *Store) HintNames(owner string, read func(*Names) error) error {
 // iterateNames implements Names and HintNames. hint is the owner whose hints are read, or "" for
 // the local records.
 func (s *Store) iterateNames(hint string, settled bool, read func(*Names) error) error {
-	var onSnapshot func()
 	if settled {
-		onSnapshot = func() {}
+		if err := s.awaitQueuedWrites(); err != nil {
+			return err
+		}
 	}
-	at, err := s.acquireSnapshot(onSnapshot)
-	if errors.Is(err, ErrFenced) {
-		// The store accepts no writes, so there are none to wait for.
-		at, err = s.acquireSnapshot(nil)
-	}
+
+	at, err := s.db.Snapshots.Acquire()
 	if err != nil {
 		return err
 	}
@@ -68,6 +66,19 @@ func (s *Store) iterateNames(hint string, settled bool, read func(*Names) error)
 	n := &Names{s: s, txn: s.db.At(at), now: s.cfg.Now(), hint: hint, prefixLen: codec.KeyBytes(Key{Hint: hint})}
 	defer func() { n.it.Close() }()
 	return read(n)
+}
+
+// awaitQueuedWrites returns when all operations that were submitted before the call have completed. Later operations
+// do not wait for it.
+func (s *Store) awaitQueuedWrites() error {
+	done := make(chan error, 1)
+	s.submit(&op{kind: opAwait, size: opOverheadBytes, doneMerge: func(err error) { done <- err }})
+
+	err := <-done
+	if errors.Is(err, ErrFenced) {
+		return nil // The store accepts no writes, so there are none to wait for.
+	}
+	return err
 }
 
 // SetNow sets the time at which Live decides whether a value has expired. The default is the time of the snapshot.

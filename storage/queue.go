@@ -84,6 +84,7 @@ const (
 	opReapEpoch
 	opVote
 	opFloor
+	opAwait // completes after all earlier operations, and delays no later one
 )
 
 // op is an operation in the write queue. The fields after the callbacks belong to the committer's
@@ -124,7 +125,11 @@ type op struct {
 
 // hasRecord reports whether o reads or changes the record of its key.
 func (o *op) hasRecord() bool {
-	return o.kind != opSnapshot && o.kind != opReapEpoch && o.kind != opFloor
+	switch o.kind {
+	case opSnapshot, opReapEpoch, opFloor, opAwait:
+		return false
+	}
+	return true
 }
 
 // notifyMinted passes the put's new object to its Put.Minted callback, if there is one, to announce
@@ -145,7 +150,7 @@ func (o *op) complete() {
 	switch o.kind {
 	case opPut:
 		o.donePut(o.result, nil)
-	case opMerge, opReapEpoch, opFloor:
+	case opMerge, opReapEpoch, opFloor, opAwait:
 		o.doneMerge(nil)
 	case opVote:
 		o.vote.Done(o.vote.result, nil)
@@ -161,7 +166,7 @@ func (o *op) fail(err error) {
 	switch o.kind {
 	case opPut:
 		o.donePut(vclock.Object{}, err)
-	case opMerge, opReapEpoch, opFloor:
+	case opMerge, opReapEpoch, opFloor, opAwait:
 		o.doneMerge(err)
 	case opVote:
 		o.vote.Done(VoteResult{}, err)
@@ -199,7 +204,7 @@ type queue struct {
 	mu       sync.Mutex
 	hasWork  sync.Cond    // signaled on new operations, writer events and close
 	pending  []*op        // accepted operations, oldest first
-	inflight []*op        // taken by the committer and not yet completed
+	inflight []*op        // taken by the committer and not yet completed, oldest first
 	events   writerEvents // events that the committer has not received yet
 	failure  error        // set once; no operation is accepted afterwards
 	closed   bool
@@ -243,8 +248,8 @@ func (q *queue) push(o *op) error {
 		return ErrClosed
 	case q.failure != nil:
 		return q.failure
-	case o.kind == opSnapshot:
-		// Always accept a snapshot. It writes nothing, and its caller blocks, which limits the
+	case o.kind == opSnapshot, o.kind == opAwait:
+		// Always accept a snapshot or a wait. It writes nothing, and its caller blocks, which limits the
 		// number of such operations. If it were rejected, the caller could not wait for the writes
 		// in a full queue.
 	case q.stalled, n >= q.maxOps, !q.allowanceOf(o).admits(o):
@@ -348,6 +353,13 @@ func (q *queue) removeInflight(ops []*op) bool {
 	}
 	q.inflight = slices.DeleteFunc(q.inflight, func(o *op) bool { return o.isFinished })
 	return true
+}
+
+// hasOlderThan reports whether an operation that was queued before o has yet to complete. The committer must have taken o.
+func (q *queue) hasOlderThan(o *op) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.inflight) > 0 && q.inflight[0] != o
 }
 
 // fail makes the queue reject all later operations with err. It removes and returns the operations

@@ -33,3 +33,33 @@ func TestSettledNamesWaitForAFullQueue(t *testing.T) {
 		}
 	})
 }
+
+// Every list waits for the earlier writes, so that wait must not put later writes behind an upload.
+func TestSettledNamesDelayNoLaterWrite(t *testing.T) {
+	list := func(f *blockedFiles) {
+		f.recordEvent("list", f.s.Names(true, func(*Names) error { return nil }))
+	}
+	withBlockedFiles(t, func(t *testing.T, f *blockedFiles) {
+		f.stage("a")
+		f.putAsync("held", key("a"))
+		go list(f)
+		go list(f)
+		f.expect()
+
+		f.putAsync("small", key("small"))
+		f.expect("minted", "small")
+
+		f.release(nil)
+		f.expect("minted", "a", "held", "list", "list")
+	})
+	withBlockedFiles(t, func(t *testing.T, f *blockedFiles) { // A hung disk ends the wait.
+		f.stage("a")
+		go list(f)
+		time.Sleep(2 * f.s.cfg.CommitTimeout)
+		f.expect("a: fenced", "list")
+
+		f.release(nil)
+		f.expect()
+		mustClose(t, f.s)
+	})
+}

@@ -13,7 +13,7 @@ import "slices"
 // Operations on other keys overtake a staged record, but these do not:
 //   - An operation on the same key is held until the record has joined a batch.
 //   - An operation without a key, such as a snapshot, waits until no record is staged (see committer.mustWait). No record
-//     leaves a batch that has such an operation.
+//     leaves a batch that has such an operation. An opAwait waits only for the earlier operations, and is in no batch.
 //
 // The store-wide promises stay in the first batch, because they may become durable before their records.
 
