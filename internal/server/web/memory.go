@@ -38,23 +38,22 @@ func (m *Memory) Wait(ctx context.Context, r *Reservation, n int64, timeout time
 // memory, and limits the time that the client has to read it. The request's body must no longer be in use. ReserveResponse
 // returns false if the budget stays exhausted.
 func (c *Context) ReserveResponse(n int64) bool {
-	if !c.awaitResponseMemory(n) {
+	if n > UncountedBytes && !c.Memory.AwaitResponse(c.ctx, n) {
 		return false
 	}
-	c.Memory.Body.Release()
 	c.SetWriteTimeout(TimeToRead(n))
 	return true
 }
 
-// awaitResponseMemory waits only if the body budget can account for the response in the meantime. That is always so for a
-// put that returns its own value.
-func (c *Context) awaitResponseMemory(n int64) bool {
-	m := &c.Memory
+// AwaitResponse reserves n bytes for a response that is already in memory, and releases m.Body. It waits only if the body
+// budget can account for the response in the meantime. That is always so for a put that returns its own value.
+func (m *Memory) AwaitResponse(ctx context.Context, n int64) bool {
+	defer m.Body.Release()
 	switch {
 	case n <= m.Response.Size(), m.Response.Resize(n):
 		return true
 	case m.Body.resize(n, true):
-		return m.Wait(c.ctx, &m.Response, n, MaxMemoryWait) == nil
+		return m.Wait(ctx, &m.Response, n, MaxMemoryWait) == nil
 	}
 	return m.Response.resize(n, true)
 }
