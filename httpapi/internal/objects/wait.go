@@ -17,6 +17,11 @@ import (
 // runWithMemory runs the operation. After a successful read, the response reservation covers the object.
 func (q *Request) runWithMemory(ctx context.Context) error {
 	initial := q.Op
+	var initialSession keyops.Session
+	if q.Session != nil {
+		initialSession = *q.Session
+	}
+
 	err := q.runOnce(ctx)
 	if !q.lacksMemory(err) {
 		return err
@@ -35,6 +40,10 @@ func (q *Request) runWithMemory(ctx context.Context) error {
 	deadline := q.start.Add(initial.Options.Timeout)
 	for {
 		q.Op = initial
+		if q.Session != nil {
+			*q.Session = initialSession
+		}
+
 		deadline = deadline.Add(q.turn.await())
 		if failure := q.memory().Wait(ctx, reservation, needed, time.Until(deadline)); errors.Is(failure, web.ErrBudgetExhausted) {
 			return err
