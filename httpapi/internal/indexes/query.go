@@ -55,13 +55,13 @@ func (g *Group) getQuery(c *web.Context, r *http.Request) *web.Error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), q.timeout)
 	defer cancel()
-	memory := pageMemory{group: g}
+	memory := pageMemory{group: g, reserved: g.router.ResponseBudget.NewReservation()}
 	defer memory.release()
 	if q.selectsKeys() {
 		return out.finish(g.queryKeys(ctx, q, out, &memory))
 	}
 	q.Reserve, q.Warn, q.MustExist = memory.reserve, c.Warn, q.After == ""
-	err := g.cfg.Service.Query(ctx, q.Query, func(hits []index.Hit) error { return g.addHits(out, hits) })
+	err := g.cfg.Service.Query(ctx, q.Query, func(hits []index.Hit) error { return g.addHits(ctx, out, hits) })
 	if unknown, ok := errors.AsType[index.UnknownError](err); ok && !c.V1 {
 		// Riak's clients expect an empty result. Cartwheel's clients turn the code into an error. Any other name may be
 		// an index of headers that is empty at present, and released programs rely on its empty result.
@@ -75,7 +75,7 @@ func (g *Group) getQuery(c *web.Context, r *http.Request) *web.Error {
 }
 
 // addHits adds a batch of hits to the response. It returns an error if the query must stop.
-func (g *Group) addHits(out *response, hits []index.Hit) error {
+func (g *Group) addHits(ctx context.Context, out *response, hits []index.Hit) error {
 	// A page holds at least one object, so large objects need a reservation of their own while the client reads them.
 	var large int64
 	for i := range hits {
@@ -84,10 +84,11 @@ func (g *Group) addHits(out *response, hits []index.Hit) error {
 		}
 	}
 	if large > 0 {
-		if !g.router.ResponseBudget.Take(large) {
+		memory := g.router.NewMemory()
+		defer memory.Release()
+		if !memory.AwaitResponse(ctx, large) {
 			return web.OutOfMemory()
 		}
-		defer g.router.ResponseBudget.Give(large)
 	}
 	for i := range hits {
 		hit := &hits[i]
@@ -108,27 +109,26 @@ func (g *Group) addHits(out *response, hits []index.Hit) error {
 	return out.endBatch()
 }
 
-// pageMemory is the memory that one query has reserved for large pages.
+// pageMemory is the memory that one query has reserved for large pages. The query keeps it while it waits for that of a value.
 type pageMemory struct {
-	group *Group
-	bytes int64
+	group    *Group
+	reserved web.Reservation
 }
 
 // reserve reports whether the query may use n more bytes until it ends.
 func (m *pageMemory) reserve(n int) bool {
 	g, bytes := m.group, int64(n)
-	if g.pageBytes.Add(bytes) > g.cfg.MaxPageBytes || !g.router.ResponseBudget.Take(bytes) {
+	if g.pageBytes.Add(bytes) > g.cfg.MaxPageBytes || !m.reserved.ResizeAhead(m.reserved.Size()+bytes) {
 		g.pageBytes.Add(-bytes)
 		return false
 	}
-	m.bytes += bytes
 	return true
 }
 
 func (m *pageMemory) release() {
-	if m.bytes > 0 {
-		m.group.pageBytes.Add(-m.bytes)
-		m.group.router.ResponseBudget.Give(m.bytes)
+	if bytes := m.reserved.Size(); bytes > 0 {
+		m.group.pageBytes.Add(-bytes)
+		m.reserved.Release()
 	}
 }
 
