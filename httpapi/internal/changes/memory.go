@@ -1,14 +1,21 @@
 package changes
 
 import (
+	"slices"
 	"sync"
 
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/data/feed"
 	"cartwheel/internal/server/web"
+	"cartwheel/vclock"
 )
 
 // isLarge reports whether an event is too large for a slow client to keep in memory without a reservation.
 func isLarge(e *feed.Event) bool { return e.Object.Size() > web.UncountedBytes }
+
+func exceedsDefaultLimit(e *feed.Event) bool {
+	return slices.ContainsFunc(e.Object.Siblings, func(s vclock.Sibling) bool { return len(s.Value) > valuesize.DefaultLimit })
+}
 
 // reservedBytes is the memory of a large event with one encoding.
 func reservedBytes(e *feed.Event) int64 { return 2 * int64(e.Object.Size()) }

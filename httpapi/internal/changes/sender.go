@@ -1,7 +1,9 @@
 package changes
 
 import (
+	"context"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -33,6 +35,7 @@ type sender struct {
 	// These fields belong to the current update.
 	renderer *objects.Renderer // nil until an event must be encoded
 	reserved []*feed.Event     // the events that have been reserved in g.memory
+	own      web.Memory        // replaces reserved if g.memory has no room
 	finishBy time.Time         // if events are reserved, when the client must have read the update
 
 	mu      sync.Mutex // orders the changes of the write deadline
@@ -62,7 +65,7 @@ func (s *sender) extendDeadline() {
 	defer s.mu.Unlock()
 	switch {
 	case s.stopped:
-	case s.reserved != nil:
+	case s.reserved != nil, s.own.Response.Size() > 0:
 		s.c.SetWriteTimeout(min(web.ChunkTimeout, time.Until(s.finishBy)))
 	default:
 		s.c.ExtendWriteDeadline()
@@ -99,11 +102,11 @@ func (s *sender) sendError(e *web.Error) { s.write(s.q.format.appendError(s.c, n
 
 // sendUpdate sends the events and the cursor of an update, and clears u.Events. If an event cannot be sent, it returns an
 // error after it has sent the earlier events. The caller must also check s.err.
-func (s *sender) sendUpdate(u *feed.Update) *web.Error {
+func (s *sender) sendUpdate(ctx context.Context, u *feed.Update) *web.Error {
 	defer s.finishUpdate()
 	buffer := buffers.Get().(*[]byte)
 	defer buffers.Put(buffer)
-	b, e := s.appendEvents((*buffer)[:0], u.Events)
+	b, e := s.appendEvents(ctx, (*buffer)[:0], u.Events)
 	clear(u.Events) // A client that blocks the last write does not keep the events in memory.
 	if e == nil && u.Cursor != "" {
 		b = s.q.format.appendCursor(b, u)
@@ -119,21 +122,27 @@ func (s *sender) sendUpdate(u *feed.Update) *web.Error {
 
 // finishUpdate releases everything that the update has needed, so that an idle watcher stays small.
 func (s *sender) finishUpdate() {
+	s.releaseEvents()
+	s.renderer = nil
+}
+
+func (s *sender) releaseEvents() {
 	for _, e := range s.reserved {
 		s.g.memory.release(e)
 	}
-	s.renderer, s.reserved = nil, nil
+	s.reserved = nil
+	s.own.Release()
 }
 
 // appendEvents appends framed events to b, and sends b whenever it is full. The result ends with a whole event.
-func (s *sender) appendEvents(b []byte, events []*feed.Event) ([]byte, *web.Error) {
+func (s *sender) appendEvents(ctx context.Context, b []byte, events []*feed.Event) ([]byte, *web.Error) {
 	f, hasReserved := s.q.format, false
 	for i := 0; i < len(events) && s.err == nil; i++ {
 		e := events[i]
 		object := s.sharedEncoding(e)
 		// A client can block a write in the middle of the update, and then keeps the events in memory.
 		if !hasReserved && (object == nil || len(b)+len(f.beforeChange)+len(object) >= pieceBytes) {
-			if hasReserved = s.reserveLarge(events); !hasReserved {
+			if hasReserved = s.reserveLarge(events) || s.awaitOwnMemory(ctx, events); !hasReserved {
 				return b, web.OutOfMemory()
 			}
 		}
@@ -181,6 +190,31 @@ func (s *sender) reserveLarge(events []*feed.Event) bool {
 		s.reserved, bytes = append(s.reserved, e), bytes+reservedBytes(e)
 		s.finishBy = time.Now().Add(web.ChunkTimeout + web.TimeToRead(bytes))
 	}
+	return true
+}
+
+// awaitOwnMemory waits for the memory of an update as a download would. That is only for values above the default limit,
+// because one such value can fill the watchers' part of the budget.
+func (s *sender) awaitOwnMemory(ctx context.Context, events []*feed.Event) bool {
+	if !slices.ContainsFunc(events, exceedsDefaultLimit) {
+		return false
+	}
+
+	var bytes int64
+	for _, e := range events {
+		bytes += int64(e.Object.Size())
+	}
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer s.g.cfg.Feed.AfterStop(cancel)()
+
+	s.releaseEvents()
+	s.own = s.g.router.NewMemory()
+	if !s.own.AwaitResponse(ctx, bytes) {
+		return false
+	}
+	s.finishBy = time.Now().Add(web.ChunkTimeout + web.TimeToRead(bytes))
 	return true
 }
 

@@ -120,7 +120,7 @@ func (g *Group) sendUpdates(s *sender, r *http.Request, w *feed.Watcher) *web.Er
 			}
 			authorizedAt = now
 		}
-		if e := s.sendUpdate(&u); e != nil {
+		if e := s.sendUpdate(r.Context(), &u); e != nil {
 			return e
 		}
 		switch {
