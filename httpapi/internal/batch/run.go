@@ -11,6 +11,7 @@ import (
 
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/httpapi/internal/render"
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
 	"cartwheel/vclock"
@@ -33,7 +34,7 @@ type task struct {
 
 // run executes the lines and sends their results in order. If the client disconnects, it starts no
 // further lines. It returns when all started lines have finished.
-func (b *batch) run(c *web.Context, r *http.Request) {
+func (b *batch) run(c *web.Context, r *http.Request, slot *web.Reservation) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer func() {
 		cancel()
@@ -59,9 +60,35 @@ func (b *batch) run(c *web.Context, r *http.Request) {
 			b.pendingValues--
 			b.recentResultBytes = max(size, b.recentResultBytes-b.recentResultBytes/8)
 		}
+		wasLong := oldest.result.ValueBytes > valuesize.DefaultLimit
 		b.releaseOldest()
+
+		if wasLong {
+			b.shareSlot(ctx, slot)
+			c.ExtendWriteDeadline()
+		}
 	}
 	_ = out.Flush() // An error means that the client has disconnected.
+}
+
+// shareSlot lets the waiting batches go first, so that they wait for one large value and not for a whole batch of such values.
+// No line has its turn during the pause, so the batch holds only the memory that it may keep while it waits.
+func (b *batch) shareSlot(ctx context.Context, slot *web.Reservation) {
+	g := b.group
+	isFinished := b.started == len(b.lines) && len(b.unsent) == 0
+	if isFinished || len(b.unsent) > initialValueWindow || g.slots.Waiting() == 0 {
+		return
+	}
+
+	defer g.paused.Add(-1)
+	if g.paused.Add(1) > maxPausedPerSlot*g.cfg.MaxBatches {
+		return
+	}
+
+	slot.Release()
+	*slot = g.slots.NewReservation() // The old reservation would keep its place in the queue.
+	// After a timeout or a disconnect, the remaining lines fail for the same reason, and need no slot.
+	_, _ = slot.Wait(ctx, 1, time.Until(b.deadline))
 }
 
 // awaitOldest returns the first unsent line when it has finished.
