@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/cas"
@@ -101,6 +102,17 @@ func (k *keyReader) readLocalReplicas(changes []*change) (remaining []*change) {
 
 func (k *keyReader) isGroupFull() bool { return k.bytes.Load() >= int64(k.maxBytes) }
 
+// parallelReads returns how many keys may be read at once. If the bucket allows values of several megabytes, the sizes in
+// the previous group are too weak a forecast, because one wrong guess could exhaust the node's memory.
+func (k *keyReader) parallelReads() int {
+	if k.bucket.MaxValueBytes <= valuesize.DefaultLimit {
+		return k.concurrency
+	}
+
+	fitting := k.s.cfg.BufferBytes / (2 * k.bucket.MaxValueBytes) // A hedged read holds the value twice.
+	return max(1, min(k.concurrency, fitting))
+}
+
 // readKeys reads the keys of the changes in order, and sets their outcomes. It leaves the last ones unread if the group has
 // become too large, or if a read has timed out, because the next ones would probably take as long.
 func (k *keyReader) readKeys(ctx context.Context, changes []*change) {
@@ -118,7 +130,7 @@ func (k *keyReader) readKeys(ctx context.Context, changes []*change) {
 		}
 	}
 	var readers sync.WaitGroup
-	for range min(k.concurrency, len(changes)) - 1 {
+	for range min(k.parallelReads(), len(changes)) - 1 {
 		readers.Go(work)
 	}
 	work()

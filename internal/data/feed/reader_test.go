@@ -195,3 +195,30 @@ func TestTrimmingOtherBucketsIsNoLoss(t *testing.T) {
 		mustBeGone(t, err)
 	})
 }
+
+func TestFewKeysAreReadAtOnceIfValuesCanBeLarge(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		s := c.nodes[0].Service
+		var started atomic.Int64
+		s.cfg.GetLinearizable = func(context.Context, cas.Request) (cas.Response, error) {
+			started.Add(1)
+			time.Sleep(readTimeout) // No read follows such a slow one.
+			return cas.Response{}, errUnreachable
+		}
+
+		changes := make([]*change, 100)
+		for i := range changes {
+			changes[i] = &change{key: "k"}
+		}
+
+		for limit, want := range map[int]int64{0: smallReads, 8_000_000: 1} {
+			bucket := props.Properties{NVal: 3, Consistent: true, MaxValueBytes: limit}
+			k := &keyReader{s: s, view: s.cfg.View(), scope: testScope, bucket: bucket, concurrency: smallReads, maxBytes: 1 << 20}
+			k.readKeys(t.Context(), changes)
+
+			if got := started.Swap(0); got != want {
+				t.Errorf("with max_value_bytes=%d, %d reads ran at once, want %d", limit, got, want)
+			}
+		}
+	})
+}

@@ -50,8 +50,8 @@ func NewHasVersions(call cluster.Call) func(ctx context.Context, owner string, i
 type Replicas interface {
 	// Get returns an object, or the zero object if the key is missing.
 	Get(partition uint16, name string) (vclock.Object, error)
-	// Merge merges an object into the store. It calls done when the object and all earlier writes
-	// are on disk.
+	// Merge merges an object into the store. It calls done when the object, and everything that Get
+	// has returned, is on disk.
 	Merge(partition uint16, name string, o vclock.Object, done func(error))
 }
 
