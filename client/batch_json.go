@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -188,8 +189,7 @@ func (l *batchLine) setValue(v Value) error {
 			return fmt.Errorf("the header %s cannot be sent in a batch: %w", name, ErrBadRequest)
 		}
 	}
-	// The server leaves room for a large value in base64, but escapes can make text six times as long.
-	if len(v.Body) <= defaultValueLimit && utf8.Valid(v.Body) {
+	if fitsAsText(v.Body) {
 		text := string(v.Body)
 		l.Value = &text
 	} else {
@@ -279,4 +279,18 @@ func (b *batchValue) toValue() Value {
 		v.addExtra("Link", storedLinks([]string{b.Link}))
 	}
 	return v
+}
+
+// fitsAsText reports whether a value can be sent as a JSON string. The server leaves room for a large value in base64, but
+// escapes can make text six times as long.
+func fitsAsText(body []byte) bool {
+	if !utf8.Valid(body) {
+		return false
+	}
+	if len(body) <= defaultValueLimit {
+		return true
+	}
+
+	text, err := json.Marshal(string(body))
+	return err == nil && len(text) <= base64.StdEncoding.EncodedLen(len(body))
 }
