@@ -8,6 +8,7 @@ import (
 
 	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/sender"
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster/lag"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/quorum"
@@ -295,6 +296,9 @@ func (l *Local) newWriteReply(err error) quorum.WriteReply {
 	return quorum.WriteReply{Durable: l.durable}
 }
 
+const siblingsAdvice = "; the key's siblings count too, even identical ones, so replace them (send the context of a read, " +
+	"or use --replace), or set allow_mult=false on a bucket with concurrent writers"
+
 // toRefusedError converts an error of the store into a [quorum.RefusedError] with the matching
 // reason.
 func toRefusedError(err error) error {
@@ -302,6 +306,8 @@ func toRefusedError(err error) error {
 	var large *storage.TooLargeError
 	var many *storage.TooManySiblingsError
 	switch {
+	case errors.As(err, &large) && large.Limit > valuesize.MaxLimit: // Only several values can reach such a limit.
+		return &quorum.RefusedError{Reason: quorum.TooLarge, Text: err.Error() + siblingsAdvice}
 	case errors.As(err, &large), errors.Is(err, crdt.ErrTooLarge):
 		reason = quorum.TooLarge
 	case errors.Is(err, crdt.ErrInvalid):

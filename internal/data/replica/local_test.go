@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"strings"
 	"testing"
 
 	"cartwheel/quorum"
@@ -53,6 +54,15 @@ func TestCachedReadIsRefusedAfterCorruption(t *testing.T) {
 		l.Close()
 		if reasonOf(got.Err) != quorum.Recovering {
 			t.Errorf("digest %v: %+v", digest, got)
+		}
+	}
+}
+
+func TestOnlyTheObjectLimitMentionsSiblings(t *testing.T) {
+	for limit, want := range map[int64]bool{8_000_000: false, 16 << 20: true} {
+		err := toRefusedError(&storage.TooLargeError{Size: limit + 1, Limit: limit})
+		if reasonOf(err) != quorum.TooLarge || strings.Contains(err.Error(), "siblings") != want {
+			t.Errorf("the limit %d gives %v", limit, err)
 		}
 	}
 }
