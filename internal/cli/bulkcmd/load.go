@@ -48,7 +48,8 @@ can be compressed with gzip or zstd. Each JSON object or row is one record:
 
 The cells of a table are stored as text, unless --numbers names their columns. With --from, the
 output of mongoexport, a DynamoDB export or scan, or CouchDB's _all_docs is stored as plain JSON
-documents, which "cartwheel index add" can index.
+documents, which "cartwheel index add" can index. With --from consul or --from etcd, the output of
+"consul kv export" or "etcdctl get -w json" is decoded, and stored under the same keys.
 
 Records are written concurrently, in no particular order. If a key already has a value, the new
 value becomes a sibling unless you pass --replace. Records from "cartwheel export" carry a context,
@@ -80,6 +81,7 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
   cartwheel load people people.csv.gz --key id --columns
   cartwheel load towns towns.csv --key id --numbers height,population
   cartwheel load orders scan.json --from dynamodb --key customer,date
+  consul kv export | cartwheel load config - --from consul
   cartwheel export fruit | cartwheel load fruit - --endpoint http://other:8098`,
 		Args: cmdutil.RangeArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -142,7 +144,7 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 	f.BoolVar(&format.Columns, "columns", false, "store all columns except the key as one JSON object")
 	f.StringSliceVar(&format.Numbers, "numbers", nil, "comma-separated `columns` of a table to store as numbers; implies --columns")
 	f.StringVar(&format.Decimal, "decimal", "", "decimal separator for --numbers: point (1,234.5) or comma (1.234,5)")
-	f.StringVar((*string)(&format.From), "from", "", "`database` that exported the file: mongodb, dynamodb or couchdb")
+	f.StringVar((*string)(&format.From), "from", "", "`database` that exported the file: mongodb, dynamodb, couchdb, consul or etcd")
 	f.StringVar(&format.Encoding, "encoding", "", "character encoding of a file that is not UTF-8 or UTF-16, such as windows-1252")
 	f.BoolVar(&l.Replace, "replace", false, "replace existing values instead of adding siblings; needs two requests per record")
 	f.BoolVar(&l.StopOnError, "stop-on-error", false, "stop at the first record that cannot be stored, after finishing the requests in flight")

@@ -19,10 +19,14 @@ const replaceCaveat = " (--replace keeps only the last record of each key, so ch
 // checkFormat returns a usage error if the flags that describe the input are invalid or contradict each other.
 func checkFormat(cmd *cobra.Command, o recordfile.Options) error {
 	hasNumbers := len(o.Numbers) > 0
+	selectsValue := o.Columns || o.Value != "" || hasNumbers
 	switch {
 	case o.From != "" && o.From.Describe() == "":
-		return exit.Usagef("--from %q is not mongodb, dynamodb or couchdb; other JSON and CSV files need no --from", o.From)
-	case o.From != "" && (o.Columns || o.Value != "" || hasNumbers):
+		return exit.Usagef("--from %q is not mongodb, dynamodb or couchdb, nor consul or etcd; other JSON and CSV files need no --from", o.From)
+	case o.From.IsKeyValueStore() && (selectsValue || o.Key != ""):
+		return exit.Usagef("--from %s keeps each key and value, and cannot be combined with --key, --columns, --value or --numbers; %s",
+			o.From, recommendCommand(cmd, o.From, ""))
+	case o.From != "" && selectsValue:
 		return exit.Usagef("--from stores whole documents, and cannot be combined with --columns, --value or --numbers; %s",
 			recommendCommand(cmd, o.From, o.Key))
 	case o.From == recordfile.DynamoDB && o.Key == "":
@@ -41,6 +45,10 @@ func checkFormat(cmd *cobra.Command, o recordfile.Options) error {
 
 // formatSuggestion returns the message for an input that looks like the export of another database.
 func formatSuggestion(cmd *cobra.Command, name string, s *recordfile.Suggestion) string {
+	if s.From.IsKeyValueStore() {
+		return fmt.Sprintf("%s looks like %s, whose data is in base64; to store the decoded data in an empty bucket, %s",
+			name, s.From.Describe(), recommendCommand(cmd, s.From, ""))
+	}
 	return fmt.Sprintf("%s looks like %s; to store its documents as plain JSON in an empty bucket, %s",
 		name, s.From.Describe(), recommendCommand(cmd, s.From, s.Key))
 }

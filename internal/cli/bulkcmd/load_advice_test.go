@@ -99,3 +99,26 @@ func TestLoadRejectsContradictoryFormats(t *testing.T) {
 		runLoad(t, "", flags).Expect(t, flags, exit.Usage, "", want)
 	}
 }
+
+func TestLoadNamesTheFlagForConsulAndEtcd(t *testing.T) {
+	for from, in := range map[string]string{
+		"consul": `[{"key":"a","flags":0,"value":"Z3JlZW4="}]`,
+		"etcd":   `{"header":{"raft_term":2},"kvs":[{"key":"YQ==","create_revision":2,"value":"Z3JlZW4="}],"count":1}`,
+	} {
+		f := clitest.StartFakeNode(t)
+		flag := "--from " + from
+		advice := "run: cartwheel load b - " + flag + "\n"
+		runLoad(t, in, "").Expect(t, from, exit.Failed, "", advice)
+		runLoad(t, in, flag+" --key key").Expect(t, from, exit.Usage, "", advice)
+
+		got := runLoad(t, in, flag)
+		if values := f.Values("/buckets/b/keys/a"); got.Code != 0 || !slices.Equal(values, []string{"green"}) {
+			t.Errorf("%s: %+v, stored %q", from, got, values)
+		}
+
+		got = runLoad(t, in, "--value value")
+		if !strings.Contains(got.Stderr, "base64") || !strings.Contains(got.Stderr, advice) {
+			t.Errorf("%s with --value: %+v", from, got)
+		}
+	}
+}

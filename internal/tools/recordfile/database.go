@@ -10,7 +10,7 @@ import (
 	"cartwheel/client"
 )
 
-// Database names another database whose exports a [Reader] can convert to plain JSON documents.
+// Database names another database whose exports a [Reader] can convert.
 type Database string
 
 // These are the values of [Options.From].
@@ -18,16 +18,27 @@ const (
 	MongoDB  Database = "mongodb"
 	DynamoDB Database = "dynamodb"
 	CouchDB  Database = "couchdb"
+	Consul   Database = "consul"
+	Etcd     Database = "etcd"
 )
 
 // Describe returns a phrase such as "a MongoDB export", or "" if the database is unknown.
 func (d Database) Describe() string {
-	return map[Database]string{MongoDB: "a MongoDB export", DynamoDB: "a DynamoDB export", CouchDB: "a CouchDB dump"}[d]
+	return map[Database]string{
+		MongoDB:  "a MongoDB export",
+		DynamoDB: "a DynamoDB export",
+		CouchDB:  "a CouchDB dump",
+		Consul:   "a Consul export",
+		Etcd:     "an etcd export",
+	}[d]
 }
+
+// IsKeyValueStore reports whether the database exports keys with values in base64, and not documents.
+func (d Database) IsKeyValueStore() bool { return d == Consul || d == Etcd }
 
 // arrayName returns the name of the array that holds the records in a response of the database, or "".
 func (d Database) arrayName() string {
-	return map[Database]string{DynamoDB: "Items", CouchDB: "rows"}[d]
+	return map[Database]string{DynamoDB: "Items", CouchDB: "rows", Etcd: "kvs"}[d]
 }
 
 // parseDocument converts a valid JSON object from an export of o.From to a record. The value is the whole document,

@@ -162,14 +162,18 @@ func FuzzDatabaseExports(f *testing.F) {
 	f.Add(`{"Items":[` + dynamoItem + `],"NextToken":"x"}`)
 	f.Add(`{"total_rows":2,"rows":[` + couchRow + "]}")
 	f.Add(`[{"_id":{"$oid":"0a"},"d":[{"$date":{"$numberLong":"1"}},{"$binary":{"subType":"04"}}]}]`)
+	f.Add("[" + consulEntry + `,{"Key":"d/","Flags":1,"Value":null,"Session":"s","Namespace":"n"}]`)
+	f.Add(etcdResponse(etcdEmptyEntry, `"more":true,"count":2`) + etcdResponse(etcdEntry, `"count":"1"`))
+	f.Add(`{"key":"\n","value":"AP8=","lease":7}`)
 	f.Fuzz(func(t *testing.T, in string) {
-		for _, opts := range []recordfile.Options{fromMongo, fromDynamo, fromCouch} {
+		for _, opts := range []recordfile.Options{fromMongo, fromDynamo, fromCouch, fromConsul, fromEtcd} {
 			found, _, _, err := readAll(strings.NewReader(in), opts)
 			if errors.Is(err, io.EOF) {
 				t.Errorf("an error looks like the end of the input: %v", err)
 			}
 			for _, r := range found {
-				if r.Key == "" || !json.Valid(r.Values[0].Body) {
+				mustBeJSON := !opts.From.IsKeyValueStore() || r.Values[0].ContentType == recordfile.JSONType
+				if r.Key == "" || mustBeJSON && !json.Valid(r.Values[0].Body) {
 					t.Errorf("%s: key %q has the value %s", opts.From, r.Key, r.Values[0].Body)
 				}
 			}

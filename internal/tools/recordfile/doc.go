@@ -18,7 +18,8 @@
 //
 // With [Options.From], the reader converts the export of another database to plain JSON documents
 // (database.go). Numbers are converted as text, and never pass through floating point. recognize.go
-// guesses the database only to give advice.
+// guesses the database only to give advice. The entries of Consul and etcd are not documents, and keep
+// their keys and bytes (entry.go).
 //
 // # Errors
 //
@@ -34,7 +35,8 @@
 //
 // A reader holds one record of up to 32 MiB ([MaxRecordBytes]), and skips longer records without
 // buffering them. The other limits are in limits.go. Within the limits, time and memory are linear
-// in the size of a record.
+// in the size of a record. At the start of an etcd export, the reader also holds a bounded number
+// of entries without values.
 //
 // # Writing
 //

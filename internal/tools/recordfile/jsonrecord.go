@@ -62,6 +62,9 @@ func (o *Options) parseObject(text []byte) (rec Record, err error) {
 	if !isValidJSON(text) {
 		return rec, explainSyntaxError(text)
 	}
+	if o.entries != nil {
+		return o.entries.decode(text)
+	}
 	if o.From != "" {
 		return o.parseDocument(text)
 	}

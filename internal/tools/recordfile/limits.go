@@ -25,6 +25,8 @@ const (
 	maxDocumentDepth = 128
 	// maxEnvelopeBytes limits the part of a database's response that surrounds the records.
 	maxEnvelopeBytes = 1 << 20
+	// maxLookahead limits the entries of etcd that are held back until an entry has a value.
+	maxLookahead = 100_000
 	// maxSkippedBytes limits the search for the end of a record that is too long, because that record may be endless.
 	maxSkippedBytes = 3 * MaxRecordBytes
 	// maxNameBytes is how much of a name a message shows.

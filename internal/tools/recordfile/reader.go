@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"slices"
 	"strings"
 )
 
@@ -23,8 +22,11 @@ type Options struct {
 	Numbers []string
 	// Decimal is DecimalPoint or DecimalComma. If it is empty, a number that could have either is invalid.
 	Decimal string
-	// From is the database that exported the file, if any. Value and Columns then have no effect.
+	// From is the database that exported the file, if any. Value and Columns then have no effect, and neither has Key for a
+	// key-value store.
 	From Database
+
+	entries *entryDecoder // set by NewReader if From is a key-value store
 }
 
 // Reader reads the records of one file. It is not safe for concurrent use. It starts no goroutines
@@ -35,6 +37,7 @@ type Reader struct {
 	parser     parser
 	formatName string
 	suggestion *Suggestion
+	entries    *entryDecoder // nil unless the input comes from a key-value store
 
 	lookahead []result // results that NewReader has read and Next has not returned yet
 }
@@ -56,7 +59,25 @@ func (t *tableParser) hasBufferedRecord() bool { return t.lines.hasBufferedRecor
 // NewReader detects the compression, encoding and format of in, so it blocks until the start of the
 // input has arrived. It returns an error if the input as a whole is unusable.
 func NewReader(in io.Reader, opts Options) (*Reader, error) {
-	r := &Reader{source: &sourceReader{r: in}}
+	if opts.From.IsKeyValueStore() {
+		opts.entries = &entryDecoder{from: opts.From}
+	}
+	r, err := detectFormat(in, opts)
+	if err != nil {
+		return nil, err
+	}
+
+	if opts.From == Etcd {
+		if err := r.refuseKeysOnly(); err != nil {
+			return nil, err
+		}
+	}
+	return r, nil
+}
+
+// detectFormat returns a reader with the parser that suits the start of the input.
+func detectFormat(in io.Reader, opts Options) (*Reader, error) {
+	r := &Reader{source: &sourceReader{r: in}, entries: opts.entries}
 	opts.Columns = opts.Columns || len(opts.Numbers) > 0
 	var err error
 	if r.text, err = newTextReader(r.source, opts.Encoding); err != nil {
@@ -66,6 +87,8 @@ func NewReader(in io.Reader, opts Options) (*Reader, error) {
 	blank, first, err := r.skipBlankLines()
 	isJSON := first == '{' || first == '['
 	switch {
+	case errors.Is(err, io.EOF) && opts.From.IsKeyValueStore(): // Even an export of no keys has brackets.
+		return nil, errors.New("the input is empty, so the export has failed or its prefix does not exist; export the data again")
 	case errors.Is(err, io.EOF):
 		first = '{' // treat an empty input as JSON lines
 	case err != nil:
@@ -81,7 +104,7 @@ func NewReader(in io.Reader, opts Options) (*Reader, error) {
 	}
 	l := &lineReader{r: r.text.Reader, number: blank}
 	switch {
-	case len(opts.Numbers) > 0 && r.suggestion != nil:
+	case r.suggestion != nil && r.suggestion.isRequired(&opts):
 		return nil, r.suggestion
 	case len(opts.Numbers) > 0 && isJSON:
 		return nil, errors.New("the input is JSON, but --numbers applies only to CSV and TSV; use --columns, which keeps JSON numbers as numbers")
@@ -185,19 +208,24 @@ func (r *Reader) Next() (Record, error) {
 		return r.parser.nextRecord()
 	}
 	next := r.lookahead[0]
-	r.lookahead = slices.Delete(r.lookahead, 0, 1)
+	r.lookahead[0] = result{}
+	r.lookahead = r.lookahead[1:]
 	return next.record, next.err
 }
 
 // Suggestion returns the options that suit the input better than the reader's options, or nil.
 func (r *Reader) Suggestion() *Suggestion { return r.suggestion }
 
-// Warnings describes the data that a database has left out of the input. Call it after the last record.
-func (r *Reader) Warnings() []string {
+// Warnings describes the data that a database has left out of the input, or that behaves differently here.
+// Call it after the last record.
+func (r *Reader) Warnings() (texts []string) {
 	if p, ok := r.parser.(*responseParser); ok {
-		return p.warnings()
+		texts = p.warnings()
 	}
-	return nil
+	if r.entries != nil {
+		texts = append(texts, r.entries.warnings()...)
+	}
+	return texts
 }
 
 // Ready reports whether Next would probably return without waiting for input.

@@ -1,7 +1,10 @@
 package recordfile
 
 import (
+	"encoding/json"
+	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -16,7 +19,40 @@ func (s *Suggestion) Error() string {
 	return "the input looks like " + s.From.Describe() + "; use --from " + string(s.From)
 }
 
+// isRequired reports whether the input is unusable with the given options.
+func (s *Suggestion) isRequired(opts *Options) bool {
+	if len(opts.Numbers) > 0 {
+		return true
+	}
+
+	// Each entry would fail with the advice to use --value, which stores the base64 text.
+	acceptsAnyField := opts.Value != "" || opts.Columns || opts.From != ""
+	return s.From.IsKeyValueStore() && !acceptsAnyField
+}
+
+// looksLikeEntry reports whether the object has a key, the numeric field marker and only known fields, and whether its value
+// can be base64. The outline lacks a value that is longer than the read buffer.
+func (o outline) looksLikeEntry(marker string, known []string) bool {
+	fields := map[string]json.Token{}
+	for name, token := range o.fields {
+		name = foldCase(name)
+		if !slices.Contains(known, name) {
+			return false
+		}
+		fields[name] = token
+	}
+
+	if fields["value"] != nil {
+		text, isString := fields["value"].(string)
+		if _, err := decodeBase64("value", []byte(text)); err != nil || !isString {
+			return false
+		}
+	}
+	return fields["key"] != nil && shortNumber.MatchString(fmt.Sprint(fields[marker]))
+}
+
 var (
+	etcdHeader = regexp.MustCompile(`"header"\s*:\s*\{[^{}]*"raft_term"`)
 	dynamoItem = regexp.MustCompile(`(?:^[\s\[]*(?:\{\s*"Item"\s*:)?|"Items"\s*:\s*\[)` +
 		`\s*\{\s*"[^"]+"\s*:\s*\{\s*"(?:[SNB]"\s*:\s*"|(?:[SNB]S|L)"\s*:\s*\[|M"\s*:\s*\{|BOOL"|NULL")`)
 	mongoValue    = regexp.MustCompile(`\{\s*"\$(?:oid|date|binary|number[A-Za-z]+)"`)
@@ -29,6 +65,10 @@ func (o outline) suggestOptions(head []byte, opts *Options) *Suggestion {
 	var s Suggestion
 	var keyPattern string // matches what follows the name of a field that can be the key
 	switch {
+	case o.looksLikeEntry("flags", consulFields):
+		s.From = Consul
+	case o.looksLikeEntry("create_revision", etcdFields), o.has("header") && !o.hasKey && etcdHeader.Match(head):
+		s.From = Etcd
 	case o.has("key") && !o.has("id") && !o.has("_id"): // The value of Cartwheel's own record can contain anything.
 	case o.has("total_rows") && o.has("rows") && couchRevision.Match(head), o.has("id") && o.has("key") && couchRevision.Match(head):
 		s.From = CouchDB

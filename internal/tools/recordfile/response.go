@@ -9,8 +9,8 @@ import (
 	"strconv"
 )
 
-// responseParser streams the records of a DynamoDB scan or of CouchDB's _all_docs. Such a response is one JSON object of any
-// size with an array of records. The responses for several pages may follow each other.
+// responseParser streams the records of a DynamoDB scan, of CouchDB's _all_docs or of a range in etcd. Such a response is one
+// JSON object of any size with an array of records. The responses for several pages may follow each other.
 type responseParser struct {
 	jsonStreamParser
 
@@ -19,6 +19,7 @@ type responseParser struct {
 	hasArray bool    // the current response has the array of records
 	last     []byte  // the envelope of the last complete response
 	stubs    int     // number of CouchDB documents whose attachments are not in the input
+	etcd     etcdPages
 }
 
 func (p *responseParser) nextRecord() (Record, error) {
@@ -28,6 +29,8 @@ func (p *responseParser) nextRecord() (Record, error) {
 		case errors.Is(err, io.EOF) && len(p.envelope) > 0:
 			return Record{}, fmt.Errorf("the response is not closed after object %d (line %d), so the file is truncated; "+
 				"copy or download it again", p.count, p.line)
+		case errors.Is(err, io.EOF) && p.etcd.more:
+			return Record{}, errEtcdHasMore
 		case err != nil:
 			return Record{}, err
 		case c == '\n':
@@ -73,6 +76,10 @@ func (p *responseParser) extendEnvelope(c byte) error {
 		return errors.New("the response is not valid JSON")
 	case findChild(p.envelope, "error") != nil:
 		return fmt.Errorf("the response reports the error %s", truncateName(string(findChild(p.envelope, "error"))))
+	case p.opts.From == Etcd:
+		if err := p.etcd.add(p.envelope, p.count); err != nil {
+			return err
+		}
 	case !p.hasArray:
 		return fmt.Errorf("the response has no array %q", name)
 	}
@@ -89,6 +96,9 @@ func (p *responseParser) warnings() (texts []string) {
 	}
 	if total, err := strconv.Atoi(string(findChild(p.last, "total_rows"))); err == nil && total > p.count {
 		texts = append(texts, fmt.Sprintf("the input has only %d of the database's %d rows; load the remaining rows too", p.count, total))
+	}
+	if p.etcd.hasGap {
+		texts = append(texts, "the counts of the pages do not add up, so keys may be missing; export all pages with the same --rev")
 	}
 	if p.stubs > 0 {
 		texts = append(texts, fmt.Sprintf("the input lacks the attachments of %d of its documents; "+

@@ -27,6 +27,9 @@ func (o outline) has(field string) bool { return o.fields[field] != nil }
 
 // isResponseOf reports whether the object is a response of the database that contains the records.
 func (o outline) isResponseOf(d Database) bool {
+	if d == Etcd && (o.has("header") || o.has("message")) { // An empty result and an error have no array.
+		return true
+	}
 	return d.arrayName() != "" && o.fields[d.arrayName()] == json.Delim('[')
 }
 
