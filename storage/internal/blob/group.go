@@ -96,14 +96,23 @@ func (d *Dir) syncPath(path string) error {
 // ID returns the id of the group's file number i.
 func (g *Group) ID(i int) ID { return ID{g.first.Series, g.first.Sequence + uint64(i)} }
 
+// maxSingleFlushBytes is the size of the largest file that goes to the disk all at once.
+const maxSingleFlushBytes = 2 << 20
+
 // Write creates a file of the group from pieces, and syncs its content.
 func (g *Group) Write(id ID, pieces ...[]byte) error {
 	f, err := openFile(g.dir.Path(id), syscall.O_WRONLY|syscall.O_CREAT|syscall.O_EXCL)
 	if err != nil {
 		return classifyWriteError(err)
 	}
+
+	var size int64
 	for i := 0; err == nil && i < len(pieces); i++ {
 		_, err = f.Write(pieces[i])
+		size += int64(len(pieces[i]))
+	}
+	if err == nil && size > maxSingleFlushBytes {
+		err = disk.FlushInSteps(f, size)
 	}
 	if err == nil {
 		err = disk.SyncData(f)

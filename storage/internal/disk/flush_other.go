@@ -1,0 +1,8 @@
+//go:build !linux
+
+package disk
+
+import "os"
+
+// FlushInSteps does nothing on systems other than Linux, where the sync writes the whole file.
+func FlushInSteps(*os.File, int64) error { return nil }
