@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -25,7 +26,9 @@ const maxImportWorkers = 256
 type importOptions struct {
 	bulk.Importer
 	address, checkpoint string
+	keyFile             string
 	buckets             []string
+	bucketDoubt         error // why buckets may be incomplete, or nil
 }
 
 // newImportCmd returns "import", which copies buckets from a running Riak cluster, and fails unless
@@ -42,7 +45,11 @@ sets and maps are copied too, but HyperLogLog sketches cannot be converted.
 
 An import is safe to repeat, because each key is compared before it is written. Keys that have a
 different value in Cartwheel, or were deleted there, are reported and left unchanged unless you pass
---replace. The exit code is 0 only if all keys match Riak.
+--replace. The exit code is 0 only if all keys that Riak lists match.
+
+Use --replace for the last pass, after you have stopped all writers. That pass lists each bucket five
+times, and fails if the lists disagree. Unless you pass --keep-props, the import raises
+max_value_bytes for a bucket with larger values.
 
 See docs/operate/migrate-from-riak.md.`,
 		Example: `  cartwheel import --from-riak http://riak1:8098 --checkpoint import.state
@@ -63,6 +70,14 @@ See docs/operate/migrate-from-riak.md.`,
 				return exit.Usagef("--retry-for %v must not be negative", o.RetryFor)
 			case slices.Contains(o.buckets, ""):
 				return exit.Usagef("--bucket must not be empty")
+			case o.DeleteSurplus && !o.Replace:
+				return exit.Usagef("--delete-surplus is only for the last pass; stop all writers, and add --replace")
+			case cmd.Flags().Changed("keys-from") && (o.keyFile == "" || len(o.buckets) != 1):
+				return exit.Usagef("--keys-from needs a file and exactly one --bucket")
+			case o.DeleteSurplus && o.keyFile != "":
+				return exit.Usagef("--delete-surplus cannot be combined with --keys-from, because the file may lack keys that Riak has")
+			case o.DeleteSurplus && o.DryRun:
+				return exit.Usagef("--dry-run compares only properties, so it cannot show what --delete-surplus would delete")
 			case slices.Contains(remote.Endpoints, o.address) || slices.Contains(remote.Endpoints, strings.TrimPrefix(o.address, "http://")):
 				return exit.Usagef("%s is both the source and the target; specify a Cartwheel node with --endpoint", o.address)
 			}
@@ -81,6 +96,9 @@ See docs/operate/migrate-from-riak.md.`,
 	f.StringArrayVar(&o.buckets, "bucket", nil, "`name` of a bucket to import; can be repeated (default: all buckets of the type)")
 	f.StringVar(&o.Type, "type", "", `bucket type (default: the type "default")`)
 	f.BoolVar(&o.Replace, "replace", false, "overwrite keys that have a different value in Cartwheel or were deleted there")
+	f.BoolVar(&o.DeleteSurplus, "delete-surplus", false, "with --replace, delete the keys of the imported buckets that have no value in Riak")
+	f.BoolVar(&o.DryRun, "dry-run", false, "only report the properties that cannot be kept, and write nothing")
+	f.StringVar(&o.keyFile, "keys-from", "", "`file` with one percent-encoded key per line, for a bucket that Riak cannot list")
 	f.BoolVar(&o.KeepProps, "keep-props", false, "do not copy bucket properties from Riak")
 	f.StringVar(&o.checkpoint, "checkpoint", "", "`file` in which to record progress, so that an interrupted import can resume")
 	f.IntVar(&o.Workers, "clients", 32, "number of keys to import concurrently")
@@ -99,8 +117,19 @@ func (o *importOptions) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if o.checkpoint != "" {
+	if o.keyFile != "" {
+		file, err := os.Open(o.keyFile)
+		if err != nil {
+			return fmt.Errorf("open the file of keys: %w", err)
+		}
+		defer file.Close()
+		o.KeyFile = file
+	}
+	if o.checkpoint != "" && !o.DryRun {
 		name := fmt.Sprintf("cartwheel import from %q, type %q, to cluster %s, replace %t", o.address, o.Type, target.ID, o.Replace)
+		if o.keyFile != "" {
+			name += ", with a file of keys"
+		}
 		if o.Checkpoint, err = bulk.OpenCheckpoint(o.checkpoint, name); err != nil {
 			return err
 		}
@@ -109,14 +138,21 @@ func (o *importOptions) run(cmd *cobra.Command) error {
 	if o.Checkpoint != nil {
 		err = errors.Join(err, o.Checkpoint.Close(err == nil))
 	}
-	if err == nil && mismatched > 0 {
+	switch {
+	case err != nil:
+		return err
+	case mismatched > 0 && o.DryRun:
+		return fmt.Errorf("%d of %s cannot be imported", mismatched, output.Plural(len(o.buckets), "bucket"))
+	case mismatched > 0:
 		return fmt.Errorf("the data does not match Riak in %d of %s", mismatched, output.Plural(len(o.buckets), "bucket"))
+	case o.bucketDoubt != nil:
+		return errors.New("buckets may be missing, because Riak has not listed them reliably")
 	}
-	return err
+	return nil
 }
 
 // importBuckets imports the buckets one at a time, and prints a summary of each. If none were
-// named, it first sets o.buckets to all of Riak's buckets of the type. It stops at the first error,
+// named, it first sets o.buckets to all of Riak's buckets of the type. It stops if a cluster is down,
 // and returns the number of buckets that could not be verified to match Riak.
 func (o *importOptions) importBuckets(cmd *cobra.Command) (mismatched int, err error) {
 	stderr, clearLine := cmd.ErrOrStderr(), "\r\x1b[K" // erases the progress bar from the line
@@ -126,14 +162,25 @@ func (o *importOptions) importBuckets(cmd *cobra.Command) (mismatched int, err e
 	o.OnKeyError = func(key client.Key, cause error) {
 		_, _ = fmt.Fprintf(stderr, "%s%s: %s\n", clearLine, output.Printable(key.String()), output.Printable(errmsg.Plain(cause)))
 	}
+	o.OnDelete = func(key client.Key) {
+		_, _ = fmt.Fprintf(stderr, "%s%s: deleted, because the key has no value in Riak\n", clearLine, output.Printable(key.String()))
+	}
 	if len(o.buckets) == 0 {
 		stop := output.ShowTextProgress(stderr, func() string {
 			return "listing Riak's buckets" + loadProgress{Retrying: o.Progress().Retrying}.retrySuffix()
 		})
-		o.buckets, err = o.Buckets(cmd.Context())
+		list, err := o.Buckets(cmd.Context())
 		stop()
 		if err != nil {
 			return 0, err
+		}
+		o.buckets = list.Names
+		o.bucketDoubt = list.Doubt
+		if list.Doubt != nil {
+			list.Notes = append(list.Notes, list.Doubt.Error())
+		}
+		for _, note := range list.Notes {
+			output.Warn(stderr, "%s", output.Printable(note))
 		}
 		output.Warn(stderr, "Riak has %s in the bucket type %s; use --type to import other bucket types",
 			output.Plural(len(o.buckets), "bucket"), cmp.Or(o.Type, "default"))
@@ -147,7 +194,7 @@ func (o *importOptions) importBuckets(cmd *cobra.Command) (mismatched int, err e
 		})
 		p, err := o.Run(cmd.Context(), bucket)
 		stop()
-		for _, note := range p.Notes {
+		for _, note := range append(p.Notes, importAdvice(p, o.DeleteSurplus)...) {
 			output.Warn(stderr, "%s: %s", name, output.Printable(note))
 		}
 		if err != nil {
@@ -157,11 +204,29 @@ func (o *importOptions) importBuckets(cmd *cobra.Command) (mismatched int, err e
 		if !p.Verified() {
 			mismatched++
 		}
-		if _, err := fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", name, formatImportResult(p)); err != nil {
+		result := formatImportResult(p)
+		if o.DryRun && p.Refused == nil {
+			result = "dry run; compared the properties, and copied nothing"
+		}
+		if _, err := fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", name, result); err != nil {
 			return mismatched, err
 		}
 	}
 	return mismatched, nil
+}
+
+// importAdvice says what to do about the problems that affect a bucket as a whole.
+func importAdvice(p bulk.ImportProgress, deletesSurplus bool) (advice []string) {
+	if p.ListError != nil {
+		advice = append(advice, p.ListError.Error()+"; if this happens again, name the bucket's keys with --keys-from")
+	}
+	if p.Unlisted > 0 {
+		advice = append(advice, "Riak's lists disagree, so further keys may be missing; "+bulk.WaitForTransfers)
+	}
+	if p.Stale > 0 && !deletesSurplus {
+		advice = append(advice, "delete the keys that were deleted in Riak, or use --replace --delete-surplus to delete all keys that Riak lacks")
+	}
+	return advice
 }
 
 // formatImportResult summarizes the import of one bucket.
@@ -179,10 +244,14 @@ func formatImportResult(p bulk.ImportProgress) string {
 	}{
 		{p.Same, "already present"}, {p.Siblings, "with siblings"}, {p.Deleted, "deleted in Riak"}, {p.Failed, "failed"},
 		{p.Differ + p.Gone, "different and left unchanged (--replace overwrites them)"}, {p.InCartwheel - p.InRiak() + p.Gone, "only in Cartwheel"},
+		{p.Removed, "deleted from Cartwheel"}, {p.Stale, "still to be deleted"}, {p.Unlisted, "missing from a list of Riak"},
 	} {
 		if part.n > 0 {
 			text += fmt.Sprintf(", %d %s", part.n, part.what)
 		}
+	}
+	if p.ListError != nil {
+		text += "; Riak's list is incomplete"
 	}
 	return text
 }

@@ -150,7 +150,7 @@ func (c *keyCopy) copyConsistentOnce(ctx context.Context) error {
 		}
 		c.wrote = true
 		opts := client.PutOptions{Quorum: client.Quorum{Consistency: client.ConsistencyLinearizable}, Context: readContext}
-		if _, err := c.to.client.Put(ctx, c.key, c.values[0], opts); !errors.Is(err, client.ErrPrecondition) {
+		if err := c.put(ctx, c.values[0], opts); !errors.Is(err, client.ErrPrecondition) {
 			return err
 		}
 	}

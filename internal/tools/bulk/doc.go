@@ -5,7 +5,7 @@
 //     one by one.
 //   - An [Exporter] (export.go) implements "cartwheel export". It writes the objects of a bucket as
 //     records that a Loader can read.
-//   - An [Importer] (import.go) implements "cartwheel import". It saves the key list of a [Riak]
+//   - An [Importer] (import.go) implements "cartwheel import". It saves the key lists of a [Riak]
 //     bucket in a temporary file, and then compares and copies each key.
 //
 // Package recordfile defines the records and the file formats.
@@ -23,12 +23,16 @@
 // In a consistent bucket type, a load or import overwrites a different value only if it is told to
 // replace values, or if that value is still the exported version (consistent.go).
 //
+// An import stores no value from a response whose framing is in doubt (riakexact.go). The rules by which it verifies a
+// bucket and deletes surplus keys are in importrules.go.
+//
 // An export is not a snapshot, because each object is read at a different time.
 //
 // # Limits
 //
 // A Loader and an Exporter hold a few megabytes, or a few large objects, however large the bucket is. An Importer holds
-// about 16 MiB of keys, and each of its workers holds one object from each cluster. A load stops if
+// about 16 MiB of keys, and each of its workers holds one object from each cluster. Only two of Riak's objects
+// at a time may exceed 1 MiB. A load stops if
 // it cannot store any record for the duration of [Loader.RetryFor].
 //
 // # Concurrency

@@ -105,6 +105,10 @@ func TestImportKeepsMetadataWithoutAPrefix(t *testing.T) {
 			return
 		}
 		h.Set("X-Riak-Vclock", "AA==")
+		if r.FormValue("vtag") == "1" {
+			fmt.Fprint(w, "\r\n")
+			return
+		}
 		if strings.HasSuffix(r.URL.Path, "/one") {
 			for _, name := range []string{"Colour", "X-Riak-Meta-Size", "X-Riak-Index-A_bin", "Etag", "Vary", "Server", "Last-Modified"} {
 				h.Set(name, "v")
@@ -129,9 +133,9 @@ func TestImportKeepsMetadataWithoutAPrefix(t *testing.T) {
 		t.Fatal(err)
 	}
 	for key, want := range map[string]string{"one": `"" map[colour:v size:v]`, "two": `"\r\n" map[colour:red]`, "cut": ""} {
-		values, err := from.getValues(t.Context(), bucket.Key(key))
+		o, err := from.getObject(t.Context(), bucket.Key(key))
 		got := ""
-		for _, v := range values {
+		for _, v := range o.values {
 			got += fmt.Sprintf("%q %v", v.Body, v.Meta)
 		}
 		if got != want || (err == nil) != (want != "") {
@@ -173,8 +177,8 @@ func TestImportFindsAKeyThatOneReplicaHas(t *testing.T) {
 		t.Fatal(err)
 	}
 	for key, want := range map[string]int{"lone": 1, "deleted": 0, "reaped": 0} {
-		if values, err := from.getValues(t.Context(), bucket.Key(key)); err != nil || len(values) != want {
-			t.Errorf("%s: got %d values, %v; want %d", key, len(values), err, want)
+		if o, err := from.getObject(t.Context(), bucket.Key(key)); err != nil || len(o.values) != want {
+			t.Errorf("%s: got %d values, %v; want %d", key, len(o.values), err, want)
 		}
 	}
 }

@@ -27,6 +27,11 @@ type keyCopy struct {
 	to      *storer
 	key     client.Key
 	replace bool
+	lists   listSet
+	limit   valueLimit
+
+	tombstone bool // Riak has a tombstone
+	isSurplus bool // the key has a value in Cartwheel, but none in Riak
 
 	values []client.Value // Riak's values, read once so that all attempts write the same
 	salt   string         // makes the request ids of replacing writes without a context unique
@@ -45,12 +50,15 @@ func strictQuorum() client.Quorum { return client.Quorum{Consistency: client.Con
 // the values are already equal, or if the key has no value in Riak. Unless c.replace is set, it
 // returns errDiffers or errGone instead of overwriting a change made in Cartwheel.
 func (c *keyCopy) copyOnce(ctx context.Context) (err error) {
-	if c.values == nil && c.dataType == "" {
-		if c.values, err = c.from.getValues(ctx, c.key); errors.Is(err, errRiakCounter) {
-			c.dataType = client.TypeCounter
-		} else if err != nil || len(c.values) == 0 {
+	if c.values == nil {
+		if err := c.readSource(ctx); err != nil {
 			return err
 		}
+	}
+	if c.values == nil {
+		target, err := c.headTarget(ctx)
+		c.isSurplus = target != nil
+		return err
 	}
 	if c.dataType != "" {
 		return c.copyTypedOnce(ctx)
@@ -84,6 +92,36 @@ func (c *keyCopy) copyOnce(ctx context.Context) (err error) {
 		return errDiffers
 	}
 	return err
+}
+
+// readSource sets c.values to the key's values in Riak, if it has any and they can be copied exactly.
+func (c *keyCopy) readSource(ctx context.Context) error {
+	o, err := c.from.getObject(ctx, c.key)
+	mustProveAbsence := len(o.values) == 0 && (c.replace || !o.tombstone)
+	c.tombstone = o.tombstone // The first read may make Riak reap the tombstone.
+	if err == nil && mustProveAbsence {
+		o, err = c.from.getFromAllPrimaries(ctx, c.key)
+		c.tombstone = c.tombstone || o.tombstone
+	}
+	if err != nil {
+		return err
+	}
+
+	if c.dataType != "" {
+		err = checkOnlyTyped(o.values)
+	} else {
+		err = cmp.Or(checkForCounter(c.key, o.values), checkStorable(o.values))
+	}
+	if errors.Is(err, errRiakCounter) {
+		c.dataType = client.TypeCounter
+	} else if err != nil {
+		return err
+	}
+
+	// If max_value_bytes refuses any write, it must refuse the first, which replaces the old values.
+	slices.SortStableFunc(o.values, func(a, b client.Value) int { return cmp.Compare(len(b.Body), len(a.Body)) })
+	c.values = o.values
+	return nil
 }
 
 // readTarget returns the fingerprints of the key's values in Cartwheel, and the context of the
@@ -124,7 +162,7 @@ func (c *keyCopy) writeMissing(ctx context.Context, want, have []string, readCon
 		// even after the key is gone.
 		id[0] = 0
 		opts := client.PutOptions{Quorum: strictQuorum(), Context: readContext, RequestID: hex.EncodeToString(id[:16])}
-		if _, err := c.to.client.Put(ctx, c.key, v, opts); err != nil {
+		if err := c.put(ctx, v, opts); err != nil {
 			return err
 		}
 	}

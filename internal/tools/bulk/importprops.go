@@ -14,51 +14,101 @@ import (
 // prepareBucket creates the bucket type if necessary, and copies Riak's sibling properties if the
 // bucket is empty. It reports the remaining differences in ImportProgress.Notes, and sets
 // ImportProgress.Refused if the bucket's values cannot be copied because of their data type.
-func (m *Importer) prepareBucket(ctx context.Context, bucket client.Bucket) error {
-	riakProps, err := m.riakProperties(ctx, bucket)
+// In a dry run, it reports the same, but changes nothing.
+func (b *bucketImport) prepareBucket(ctx context.Context) error {
+	bucket := b.to.bucket
+	riakProps, err := b.riakProperties(ctx, bucket)
 	if err != nil {
 		return err
 	}
-	name, _ := riakProps["datatype"].(string)
-	switch m.dataType = client.DataType(name); m.dataType {
-	case "", client.TypeCounter, client.TypeSet, client.TypeGSet, client.TypeMap, client.TypeHLL:
-	default:
-		m.refuseBucket("the bucket holds the Riak data type %.40q, which Cartwheel does not support", name)
+	if err := b.adoptDataType(riakProps); err != nil {
+		b.refuseBucket("%w", err)
 		return nil
 	}
-	if err := m.ensureBucketType(ctx); err != nil {
-		return err
+
+	localProps, err := b.ensureBucketType(ctx)
+	typeExists := localProps == nil
+	if err == nil && typeExists {
+		localProps, err = b.Client.Properties(ctx, bucket)
 	}
-	localProps, err := m.Client.Properties(ctx, bucket)
 	if err != nil {
 		return err
 	}
-	if local, _ := localProps["datatype"].(string); local != name {
-		m.refuseBucket("the bucket type has %s in Riak but %s in Cartwheel, and a data type cannot be changed",
-			describeDataType(name), describeDataType(local))
+	if local, _ := localProps["datatype"].(string); local != string(b.dataType) {
+		b.refuseBucket("the bucket type has %s in Riak but %s in Cartwheel, and a data type cannot be changed",
+			describeDataType(string(b.dataType)), describeDataType(local))
 		return nil
 	}
-	if m.dataType == client.TypeHLL {
-		return m.refuseSketches(ctx, bucket)
+	if b.dataType == client.TypeHLL {
+		return b.refuseSketches(ctx)
 	}
-	var notes []string
-	if rule := m.siblingPropsToCopy(riakProps, localProps); len(rule) > 0 && localProps["consistent"] != true {
-		// Change the properties only for an empty bucket, because they could hide existing
-		// siblings.
-		page, err := m.Client.KeysPage(ctx, bucket, client.ListOptions{Limit: 1, Scope: client.ScopeCluster})
-		if err == nil && len(page.Names) == 0 {
-			err = m.Client.SetProperties(ctx, bucket, rule)
-			maps.Copy(localProps, rule)
-			for _, name := range slices.Sorted(maps.Keys(rule)) {
-				notes = append(notes, fmt.Sprintf("set %s to %v to match Riak", name, rule[name]))
-			}
-		}
-		if err != nil {
+
+	if err := b.copySiblingProps(ctx, riakProps, localProps, typeExists); err != nil {
+		return err
+	}
+	for _, difference := range describeDifferences(riakProps, localProps) {
+		b.note("%s", difference)
+	}
+	b.limit = b.newValueLimit(ctx, localProps)
+	return nil
+}
+
+// copySiblingProps gives an empty bucket Riak's sibling properties, and updates localProps. In any other bucket, the
+// properties could hide existing siblings.
+func (b *bucketImport) copySiblingProps(ctx context.Context, riakProps, localProps map[string]any, typeExists bool) error {
+	rule := b.siblingPropsToCopy(riakProps, localProps)
+	if len(rule) == 0 || localProps["consistent"] == true {
+		return nil
+	}
+	if typeExists {
+		page, err := b.Client.KeysPage(ctx, b.to.bucket, client.ListOptions{Limit: 1, Scope: client.ScopeCluster})
+		if err != nil || len(page.Names) > 0 {
 			return err
 		}
 	}
-	m.updateProgress(func(p *ImportProgress) { p.Notes = append(notes, describeDifferences(riakProps, localProps)...) })
+
+	verb := "would set"
+	if !b.DryRun {
+		verb = "set"
+		if err := b.Client.SetProperties(ctx, b.to.bucket, rule); err != nil {
+			return err
+		}
+	}
+	maps.Copy(localProps, rule)
+	for _, name := range slices.Sorted(maps.Keys(rule)) {
+		b.note("%s %s to %v to match Riak", verb, name, rule[name])
+	}
 	return nil
+}
+
+// prepareEmptyType creates a bucket type that has no keys in Riak, and describes how its properties differ.
+func (m *Importer) prepareEmptyType(ctx context.Context) (notes []string, err error) {
+	riakProps, err := m.riakProperties(ctx, m.anyBucket())
+	if err != nil {
+		return nil, err
+	}
+	if err := m.adoptDataType(riakProps); err != nil {
+		return []string{err.Error()}, nil
+	}
+
+	localProps, err := m.ensureBucketType(ctx)
+	if err == nil && localProps == nil {
+		localProps, err = m.Client.TypeProperties(ctx, m.Type)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return describeDifferences(riakProps, localProps), nil
+}
+
+// adoptDataType sets m.dataType, and fails if Cartwheel lacks that data type.
+func (m *Importer) adoptDataType(riakProps map[string]any) error {
+	name, _ := riakProps["datatype"].(string)
+	switch m.dataType = client.DataType(name); m.dataType {
+	case "", client.TypeCounter, client.TypeSet, client.TypeGSet, client.TypeMap, client.TypeHLL:
+		return nil
+	}
+	return fmt.Errorf("the bucket holds the Riak data type %.40q, which Cartwheel does not support", name)
 }
 
 func (m *Importer) refuseBucket(format string, args ...any) {
@@ -82,18 +132,18 @@ func (m *Importer) riakProperties(ctx context.Context, bucket client.Bucket) (ma
 }
 
 // ensureBucketType creates the bucket type with Riak's data type, consistency or sibling properties,
-// unless the type exists.
-func (m *Importer) ensureBucketType(ctx context.Context) error {
+// unless the type exists. A dry run instead returns the properties that the missing type would get.
+func (m *Importer) ensureBucketType(ctx context.Context) (planned map[string]any, err error) {
 	if !isCustomType(m.Type) {
-		return nil
+		return nil, nil
 	}
 	types, err := m.Client.Types(ctx)
 	if err != nil || slices.Contains(types, m.Type) {
-		return err
+		return nil, err
 	}
 	riakProps, err := m.From.objects.TypeProperties(ctx, m.Type)
 	if err != nil {
-		return riakError{err}
+		return nil, riakError{err}
 	}
 	props := m.siblingPropsToCopy(riakProps, nil)
 	if riakProps["consistent"] == true && m.dataType == "" { // Neither of these properties can be set later.
@@ -103,12 +153,23 @@ func (m *Importer) ensureBucketType(ctx context.Context) error {
 		}
 	}
 	if m.dataType != "" { // The values need the data type, so KeepProps does not apply to it.
-		props["datatype"] = m.dataType
+		props["datatype"] = string(m.dataType)
 	}
 	if precision := riakProps["hll_precision"]; precision != nil && m.dataType == client.TypeHLL && !m.KeepProps {
 		props["hll_precision"] = precision
 	}
-	return m.Client.SetTypeProperties(ctx, m.Type, props)
+	if !m.DryRun {
+		return nil, m.Client.SetTypeProperties(ctx, m.Type, props)
+	}
+
+	if planned, err = m.Client.TypeProperties(ctx, "default"); err != nil {
+		return nil, err
+	}
+	if m.dataType != "" {
+		planned["allow_mult"] = true
+	}
+	maps.Copy(planned, props)
+	return planned, nil
 }
 
 // siblingPropsToCopy returns Riak's values of allow_mult and last_write_wins where they differ from
@@ -127,7 +188,9 @@ func (m *Importer) siblingPropsToCopy(riakProps, localProps map[string]any) map[
 // describeDifferences returns a message for each property whose difference an application could
 // notice after the migration.
 func describeDifferences(riakProps, localProps map[string]any) (notes []string) {
-	names := []string{"allow_mult", "last_write_wins", "n_val", "r", "pr", "w", "pw", "dw", "rw", "node_confirms", "notfound_ok", "basic_quorum"}
+	shared := []string{"allow_mult", "last_write_wins", "n_val", "r", "pr", "w", "pw", "dw", "rw", "node_confirms", "notfound_ok",
+		"basic_quorum", "sloppy_quorum"}
+	names := shared
 	switch inRiak, local := riakProps["consistent"] == true, localProps["consistent"] == true; {
 	case inRiak && local:
 		names = []string{"n_val"} // The other properties have no effect on either side.
@@ -142,10 +205,30 @@ func describeDifferences(riakProps, localProps map[string]any) (notes []string) 
 			notes = append(notes, fmt.Sprintf("%s is %v in Riak but %v in Cartwheel", name, riakProps[name], localProps[name]))
 		}
 	}
-	for _, name := range []string{"precommit", "postcommit", "write_once", "search_index"} {
-		if value := fmt.Sprint(riakProps[name]); riakProps[name] != nil && value != "[]" && value != "false" {
+	for _, name := range slices.Sorted(maps.Keys(riakProps)) {
+		value := fmt.Sprint(riakProps[name])
+		switch {
+		case slices.Contains(shared, name), riakProps[name] == nil, isUnremarkable(name, value):
+		case slices.Contains([]string{"precommit", "postcommit", "write_once", "search_index", "backend"}, name):
 			notes = append(notes, name+" is set in Riak, but Cartwheel does not support it")
+		case value != fmt.Sprint(localProps[name]):
+			notes = append(notes, fmt.Sprintf("%.80s is %.200s in Riak, and is not copied", name, value))
 		}
 	}
 	return notes
+}
+
+// isUnremarkable reports whether a property of Riak has its default value, is only bookkeeping, or is reported in another way.
+func isUnremarkable(name, value string) bool {
+	switch name {
+	case "name", "active", "claimant", "dvv_enabled", "consistent", "hll_precision":
+		return true
+	}
+	standard, known := map[string]string{
+		"precommit": "[]", "postcommit": "[]", "write_once": "false", "search": "false", "sync_on_write": "backend",
+		"big_vclock": "50", "small_vclock": "50", "old_vclock": "86400", "young_vclock": "20",
+		"chash_keyfun": "map[fun:chash_std_keyfun mod:riak_core_util]",
+		"linkfun":      "map[fun:mapreduce_linkfun mod:riak_kv_wm_link_walker]",
+	}[name]
+	return known && value == standard
 }

@@ -2,6 +2,7 @@ package bulk
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,10 +13,10 @@ import (
 	"cartwheel/internal/tools/recordfile"
 )
 
-// errRiakCounter is returned by Riak.getValues for a counter of Riak 1.4, which getTyped can read.
+// errRiakCounter is returned by checkForCounter for a counter of Riak 1.4, which getTyped can read.
 var errRiakCounter = errors.New("the value is a Riak counter")
 
-// riakCounterTag is the first byte of a counter that Riak has encoded.
+// riakCounterTag is the first byte of a counter, or of any other data type, that Riak has encoded.
 const riakCounterTag = 69
 
 // checkForCounter returns errRiakCounter if the values of a key in an ordinary bucket are the siblings
@@ -39,12 +40,14 @@ func checkForCounter(key client.Key, values []client.Value) error {
 // getTyped returns the value of a key with the data type t in Riak, or nil if the key has no value. In
 // the default bucket type, it reads a counter of Riak 1.4.
 func (r *Riak) getTyped(ctx context.Context, key client.Key, t client.DataType) (*client.TypedValue, error) {
-	v, err := readFromRiak(key, func(q client.Quorum) (*client.TypedValue, error) {
+	v, err := readAnyReplica(func(q client.Quorum) (*client.TypedValue, error) {
 		return r.objects.GetTyped(ctx, key, client.TypedGetOptions{Quorum: q})
 	})
 	switch {
-	case v == nil:
-		return nil, err
+	case errors.Is(err, client.ErrNotFound):
+		return nil, nil
+	case err != nil:
+		return nil, newRiakError(err)
 	case v.Type != t:
 		return nil, riakError{fmt.Errorf("the value has the data type %.40q, but its bucket has the data type %s", v.Type, t)}
 	}
@@ -58,7 +61,8 @@ func (r *Riak) getTyped(ctx context.Context, key client.Key, t client.DataType) 
 func (c *keyCopy) copyTypedOnce(ctx context.Context) (err error) {
 	if c.typed == nil {
 		if c.typed, err = c.from.getTyped(ctx, c.key, c.dataType); c.typed == nil {
-			return err
+			c.values = nil // The next attempt reads the object again.
+			return cmp.Or[error](err, riakError{errChanged})
 		}
 	}
 	if c.typedWrite == nil {
@@ -103,21 +107,19 @@ func (c *keyCopy) continuesImport(operations []client.Operation) bool {
 
 // refuseSketches counts the keys of a bucket with the data type hll as failed, and sets
 // ImportProgress.Refused.
-func (m *Importer) refuseSketches(ctx context.Context, bucket client.Bucket) error {
-	var list *keySpool
-	if err := m.retryTransient(ctx, func() (err error) { list, err = m.spoolKeys(ctx, bucket); return err }); err != nil {
+func (b *bucketImport) refuseSketches(ctx context.Context) error {
+	if err := b.spoolKeys(ctx); err != nil {
 		return err
 	}
-	defer list.file.Close()
 	var count int64
-	for from := uint64(0); from < endRank; {
-		keys, end, err := list.readRange(from, maxKeyMemory)
-		if err != nil {
-			return fmt.Errorf("sort the list of keys: %w", err)
-		}
-		count, from = count+int64(len(keys)), end
+	err := b.list.eachStep(0, func(keys []rankedKey) error {
+		count += int64(len(keys))
+		return nil
+	})
+	if err != nil {
+		return err
 	}
-	m.updateProgress(func(p *ImportProgress) {
+	b.updateProgress(func(p *ImportProgress) {
 		p.Failed = count
 		p.Refused = errors.New("the HyperLogLog sketches of Riak use a different hash function, and cannot be converted; " +
 			"add the original elements again in Cartwheel")

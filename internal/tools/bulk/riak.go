@@ -27,20 +27,21 @@ const (
 
 // Riak is a read-only HTTP client for a Riak KV node. It sends only GET requests.
 type Riak struct {
-	base    string
-	objects *client.Client // for objects and properties, where Riak's API matches Cartwheel's
-	lists   *http.Client   // for lists, in which Riak does not percent-encode the names
+	base      string
+	conns     *exactTransport
+	listConns *http.Transport
+	objects   *client.Client // for objects and properties, where Riak's API matches Cartwheel's
+	lists     *http.Client   // for lists, in which Riak does not percent-encode the names
 }
 
 // NewRiak returns a client for the Riak node at address, without connecting yet. The caller must
 // call Close.
 func NewRiak(address string) (*Riak, error) {
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = 0, riakIdleConns
+	conns := &exactTransport{idle: make(chan *riakConn, riakIdleConns)}
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	c, err := client.New(client.Config{
 		Endpoints: []string{address}, Retries: -1, Timeout: time.Minute,
-		HTTPClient: &http.Client{Transport: &metaPrefixTransport{next: urlEncodingTransport{transport}}, CheckRedirect: noRedirects},
+		HTTPClient: &http.Client{Transport: &metaPrefixTransport{next: urlEncodingTransport{conns}}, CheckRedirect: noRedirects},
 	})
 	if err != nil {
 		return nil, err
@@ -48,7 +49,18 @@ func NewRiak(address string) (*Riak, error) {
 	if address = strings.TrimSpace(address); !strings.Contains(address, "://") {
 		address = "http://" + address
 	}
-	return &Riak{base: strings.TrimRight(address, "/"), objects: c, lists: &http.Client{
+	base := strings.TrimRight(address, "/")
+
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	conns.ping, err = url.Parse(base + "/ping")
+	if err == nil {
+		conns.proxy, err = http.ProxyFromEnvironment(&http.Request{URL: conns.ping})
+	}
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
+	return &Riak{base: base, conns: conns, listConns: transport, objects: c, lists: &http.Client{
 		Transport: urlEncodingTransport{transport}, Timeout: riakListTimeout + time.Minute, CheckRedirect: noRedirects,
 	}}, nil
 }
@@ -56,20 +68,21 @@ func NewRiak(address string) (*Riak, error) {
 // urlEncodingTransport adds a header that makes Riak percent-decode the names in a path. A Riak
 // that is configured with http_url_encoding=compat would otherwise look up the encoded name, and
 // find nothing.
-type urlEncodingTransport struct{ *http.Transport }
+type urlEncodingTransport struct{ next http.RoundTripper }
 
 // RoundTrip sends a copy of req with the header "X-Riak-URL-Encoding: on", which makes Riak decode
 // the bucket and key in the URL.
 func (t urlEncodingTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	req = req.Clone(req.Context())
 	req.Header.Set("X-Riak-URL-Encoding", "on")
-	return t.Transport.RoundTrip(req)
+	return t.next.RoundTrip(req)
 }
 
 // Close closes the idle connections.
 func (r *Riak) Close() {
 	r.objects.Close()
-	r.lists.CloseIdleConnections()
+	r.conns.closeIdle()
+	r.listConns.CloseIdleConnections()
 }
 
 // riakError is an error from Riak. It has no Unwrap method, so that callers cannot mistake it for
@@ -77,6 +90,29 @@ func (r *Riak) Close() {
 type riakError struct{ cause error }
 
 func (e riakError) Error() string { return "read from Riak: " + e.cause.Error() }
+
+// newRiakError wraps an error of package client, which would describe an uncopyableError as an unreachable node.
+func newRiakError(err error) error {
+	if uncopyable, ok := errors.AsType[uncopyableError](err); ok {
+		return uncopyable
+	}
+	if isInternalError(err) { // The body is a page with a stack trace.
+		return riakError{errUnreadable}
+	}
+	return riakError{err}
+}
+
+func isInternalError(err error) bool {
+	e, ok := errors.AsType[*client.StatusError](err)
+	return ok && e.Status == http.StatusInternalServerError
+}
+
+// Riak fails in these two ways whenever it cannot encode certain data, but also during an outage.
+var (
+	errUnreadable = errors.New("status 500; the likely cause is a content type without a slash, a link in a bucket type, " +
+		"or an element that is not UTF-8")
+	errListCut = errors.New("the connection was closed, probably at a name that is not valid UTF-8")
+)
 
 // errIncompleteList means that a list was cut short. A retry may succeed.
 var errIncompleteList = errors.New("the list is incomplete")
@@ -131,6 +167,8 @@ func readList(body io.Reader, visit func(string) error) error {
 			return riakError{fmt.Errorf("a chunk of the list of keys or buckets is larger than %d bytes", maxListChunkBytes)}
 		case errors.Is(err, io.EOF) && ended:
 			return nil
+		case errors.Is(err, io.ErrUnexpectedEOF):
+			return riakError{fmt.Errorf("%w: %w", errIncompleteList, errListCut)}
 		case err != nil:
 			return riakError{fmt.Errorf("%w: %w", errIncompleteList, err)}
 		case o.Error != nil:
@@ -145,53 +183,6 @@ func readList(body io.Reader, visit func(string) error) error {
 		ended = len(names) == 0 && (o.Keys != nil || o.Buckets != nil)
 	}
 }
-
-// getValues returns the values of a key in Riak, without tombstones. It returns no values and no
-// error if the key does not exist, and errRiakCounter if the key is a counter of Riak 1.4.
-func (r *Riak) getValues(ctx context.Context, key client.Key) ([]client.Value, error) {
-	o, err := readFromRiak(key, func(q client.Quorum) (*client.Object, error) {
-		return r.objects.Get(ctx, key, client.GetOptions{Quorum: q, Resolve: client.ResolveSiblings})
-	})
-	if o == nil {
-		return nil, err
-	}
-	values := slices.DeleteFunc(o.Values, func(v client.Value) bool { return v.Deleted })
-	if err := checkForCounter(key, values); err != nil {
-		return nil, err
-	}
-	return values, nil
-}
-
-// readFromRiak calls read with the quorums that find a key even if only one replica has it. It returns
-// nil and no error if the key does not exist. It fails for a missing key whose name Riak's list has
-// garbled.
-func readFromRiak[T any](key client.Key, read func(client.Quorum) (*T, error)) (*T, error) {
-	quorum := client.Quorum{R: "quorum", NotFoundOK: "false", BasicQuorum: "false"}
-	result, err := read(quorum)
-	if missing, ok := errors.AsType[*client.NotFoundError](err); ok && missing.Context == "" && !missing.Deleted {
-		// Riak returns 404 as soon as too many replicas lack the key, without waiting for the
-		// replica that listed it. With R=1 it waits for all of them. A 404 for a deleted key is not
-		// retried, because a stale replica must not undo the delete.
-		quorum.R, quorum.PR = "1", "0"
-		result, err = read(quorum)
-	}
-	if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
-		if !missing.Deleted && isGarbled(key.Key) {
-			return nil, errGarbled
-		}
-		return nil, nil
-	}
-	if err != nil {
-		return nil, riakError{err}
-	}
-	return result, nil
-}
-
-var errGarbled = errors.New("the key is not valid UTF-8, so Riak's key list does not return it intact")
-
-// isGarbled reports whether a name contains U+FFFD, which suggests that the JSON of Riak's list has
-// replaced invalid UTF-8 in it.
-func isGarbled(name string) bool { return strings.Contains(name, "\uFFFD") }
 
 // isCustomType reports whether name is a bucket type other than the default type.
 func isCustomType(name string) bool { return name != "" && name != "default" }

@@ -2,22 +2,13 @@ package bulk
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"mime"
-	"mime/multipart"
 	"net/http"
-	"net/textproto"
-	"slices"
 	"strings"
 	"sync"
 )
-
-// maxSiblingBytes limits the size of a response with siblings. It is twice the size that package
-// client accepts.
-const maxSiblingBytes = 128 << 20
 
 // metaPrefixTransport rewrites Riak's responses so that all user metadata has the prefix
 // X-Riak-Meta-. Riak returns each entry under the name with which it was stored, and Protocol
@@ -49,78 +40,118 @@ func (t *metaPrefixTransport) RoundTrip(req *http.Request) (*http.Response, erro
 			t.proxyHeaders.Store(name, true)
 		}
 	default:
-		res.Header = addMetaPrefix(res.Header, func(name string) bool { _, seen := t.proxyHeaders.Load(name); return seen })
+		res.Header, err = addMetaPrefix(res.Header, func(name string) bool {
+			_, fromProxy := t.proxyHeaders.Load(name)
+			return fromProxy || isResponseHeader(name)
+		})
+		if err != nil {
+			return nil, err
+		}
 	}
 	return res, nil
 }
 
-// addMetaPrefix returns a copy of h in which each name has the metadata prefix, unless the header
-// comes from Riak itself or from a proxy.
-func addMetaPrefix(h http.Header, isProxyHeader func(name string) bool) http.Header {
+const metaPrefix = "X-Riak-Meta-"
+
+// addMetaPrefix returns a copy of h in which each name has the metadata prefix, unless the header describes the value, or
+// isForeign reports that it does not belong to the value. It fails if two entries would get the same name.
+func addMetaPrefix(h http.Header, isForeign func(name string) bool) (http.Header, error) {
 	out := http.Header{}
-	// Sort the names, because a name may occur both with and without the prefix, and a second
-	// import must get the same value.
-	for _, name := range slices.Sorted(maps.Keys(h)) {
-		to := name
-		if !isRiakHeader(name) && !isProxyHeader(name) {
-			to = "X-Riak-Meta-" + name
+	for name, lines := range h {
+		switch {
+		case name == "Link", isIndexHeader(name), isForeign(name):
+			out[name] = lines
+			continue
+		case !isValueHeader(name):
+			name = metaPrefix + name
 		}
-		out[to] = append(out[to], h[name]...)
+		if len(out[name])+len(lines) > 1 {
+			return nil, uncopyablef("several metadata entries would be merged under the name %.80q", name)
+		}
+		out[name] = lines
 	}
-	return out
+	return out, nil
 }
 
-// isRiakHeader reports whether name starts with "X-Riak-", or is a standard HTTP header that Riak
-// sets itself. name must be in canonical form.
-func isRiakHeader(name string) bool {
+// isValueHeader reports whether Riak describes a value or a sibling with the header of this canonical name.
+func isValueHeader(name string) bool {
 	switch name {
-	case "Connection", "Content-Encoding", "Content-Length", "Content-Type", "Date", "Etag", "Keep-Alive", "Last-Modified",
-		"Link", "Server", "Vary":
+	case "Content-Encoding", "Content-Type", "Etag", "Last-Modified", "X-Riak-Deleted":
 		return true
 	}
-	return strings.HasPrefix(name, "X-Riak-")
+	return strings.HasPrefix(name, metaPrefix) && name != metaPrefix
 }
 
-// prefixSiblings adds the metadata prefix in each part of a multipart response. It replaces
-// res.Body and closes the original. A malformed or truncated body is passed on unchanged, so that
-// package client rejects it.
+// isResponseHeader reports whether Riak sets the header of this canonical name for a response as a whole.
+func isResponseHeader(name string) bool {
+	switch name {
+	case "Connection", "Content-Length", "Date", "Keep-Alive", "Server", "Vary", "X-Riak-Vclock":
+		return true
+	}
+	return false
+}
+
+// prefixSiblings adds the metadata prefix in each part of a multipart response of an exactTransport.
 func prefixSiblings(res *http.Response) error {
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxSiblingBytes))
-	if err := errors.Join(err, res.Body.Close()); err != nil {
+	_, params, err := mime.ParseMediaType(res.Header.Get("Content-Type"))
+	if err != nil {
 		return err
 	}
-	_, params, _ := mime.ParseMediaType(res.Header.Get("Content-Type"))
-	if changed, boundary, ok := rewriteParts(body, params["boundary"]); ok {
-		body = changed
-		res.Header.Set("Content-Type", "multipart/mixed; boundary="+boundary)
+	body := make([]byte, res.ContentLength)
+	if _, err := io.ReadFull(res.Body, body); err != nil {
+		return err
 	}
-	res.Body, res.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
-	return nil
+
+	body, err = rewriteParts(body, params["boundary"])
+	setBody(res, body)
+	return err
 }
 
-// rewriteParts returns a copy of a multipart body with prefixed metadata, and the copy's boundary.
-// It returns false if the body is malformed or truncated.
-func rewriteParts(body []byte, boundary string) (_ []byte, _ string, ok bool) {
-	if !bytes.Contains(body, []byte("--"+boundary+"--")) { // multipart.Reader treats some truncations as a normal end
-		return nil, "", false
+// rewriteParts returns a copy of a multipart body with prefixed metadata. Unlike package multipart, it accepts only the
+// exact form that Riak writes for well-formed metadata.
+func rewriteParts(body []byte, boundary string) ([]byte, error) {
+	delimiter := []byte("\r\n--" + boundary + "\r\n")
+	end := []byte("\r\n--" + boundary + "--\r\n")
+	body, hasStart := bytes.CutPrefix(bytes.TrimPrefix(body, crlf), delimiter[len(crlf):])
+	body, hasEnd := bytes.CutSuffix(body, end)
+	if !hasStart || !hasEnd {
+		return nil, errFraming
 	}
-	var changed bytes.Buffer
-	in, out := multipart.NewReader(bytes.NewReader(body), boundary), multipart.NewWriter(&changed)
-	for {
-		part, err := in.NextRawPart()
-		if errors.Is(err, io.EOF) {
-			err = out.Close()
-			return changed.Bytes(), out.Boundary(), err == nil
+
+	out := bytes.NewBuffer(make([]byte, 0, len(body)+1024))
+	for part := range bytes.SplitSeq(body, delimiter) {
+		lines, value, found := bytes.Cut(part, blankLine)
+		if !found {
+			return nil, errFraming
 		}
+		header, err := parsePartHeader(lines)
 		if err != nil {
-			return nil, "", false
+			return nil, err
 		}
-		w, err := out.CreatePart(textproto.MIMEHeader(addMetaPrefix(http.Header(part.Header), func(string) bool { return false })))
-		if err == nil {
-			_, err = io.Copy(w, part)
+
+		out.Write(delimiter)
+		if err := header.Write(out); err != nil {
+			return nil, err
 		}
-		if err != nil {
-			return nil, "", false
-		}
+		out.Write(crlf)
+		out.Write(value)
 	}
+	out.Write(end)
+	return out.Bytes(), nil
+}
+
+// parsePartHeader returns the headers of a sibling, with prefixed metadata.
+func parsePartHeader(lines []byte) (http.Header, error) {
+	if err := checkHeaderLines(lines); err != nil {
+		return nil, err
+	}
+	header := http.Header{}
+	for line := range strings.SplitSeq(string(lines), "\r\n") {
+		name, value, _ := strings.Cut(line, ": ")
+		header.Add(name, value)
+	}
+	if header.Get("Etag") == "" { // The headers have ended early, in the content type or the encoding.
+		return nil, errFraming
+	}
+	return addMetaPrefix(header, func(string) bool { return false })
 }

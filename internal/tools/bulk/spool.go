@@ -1,14 +1,11 @@
 package bulk
 
 import (
-	"bufio"
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
-	"math"
 	"os"
 	"slices"
 	"strings"
@@ -21,22 +18,38 @@ const (
 	keyOverhead  = 48
 	// endRank is greater than the rank of any key.
 	endRank = 1 << 62
+	// A spool groups its keys into shards by rank, so that reading a range does not scan the whole file.
+	spoolShards   = 1024
+	ranksPerShard = endRank / spoolShards
+	// spoolBlockBytes is the size at which the buffer of a shard is written to the file.
+	spoolBlockBytes = 4 << 10
+	// spoolHeadBytes is the size of the rank, the list number and the length that precede each key.
+	spoolHeadBytes = 16
 )
 
-// keySpool stores a key list in a temporary file, and returns the keys without duplicates in the
+// keySpool stores key lists in a temporary file, and returns the keys without duplicates in the
 // order of their ranks. A key's rank is derived from its hash. Spooling lets Riak finish its list
 // without waiting for the copying, and the stable order lets an import resume from a checkpoint.
 type keySpool struct {
 	file        *os.File
-	out         *bufio.Writer
-	keys        int64
-	memoryBytes uint64 // memory that all keys together would take
+	fileBytes   int64
+	shards      [spoolShards]spoolShard
+	labels      []listSet // by list number; keys are added to the last list
+	memoryBytes uint64    // memory that all keys together would take
 }
+
+type spoolShard struct {
+	blocks []spoolBlock
+	buffer []byte
+}
+
+type spoolBlock struct{ offset, size int64 }
 
 // rankedKey is a key with its rank in a keySpool.
 type rankedKey struct {
-	rank uint64
-	key  string
+	rank  uint64
+	key   string
+	lists listSet
 }
 
 // newKeySpool returns an empty spool. The caller must close its file.
@@ -48,42 +61,106 @@ func newKeySpool() (*keySpool, error) {
 	if err := os.Remove(f.Name()); err != nil { // unlink now, so that the file disappears when the process exits
 		return nil, errors.Join(err, f.Close())
 	}
-	return &keySpool{file: f, out: bufio.NewWriter(f)}, nil
+	return &keySpool{file: f, labels: []listSet{inPartialList}}, nil
 }
 
-// add appends a key and its rank (the first 8 bytes of its SHA-256 hash) to the spool's file, and
-// updates the spool's totals.
+// startList begins a new list, whose keys get the label in rankedKey.lists.
+func (s *keySpool) startList(label listSet) { s.labels = append(s.labels, label) }
+
+// relabelList changes the label of the current list.
+func (s *keySpool) relabelList(label listSet) { s.labels[len(s.labels)-1] = label }
+
+// add adds a key to the current list. The key's rank comes from the first 8 bytes of its SHA-256 hash.
 func (s *keySpool) add(key string) error {
 	sum := sha256.Sum256([]byte(key))
-	s.keys++
+	rank := binary.BigEndian.Uint64(sum[:]) % endRank
 	s.memoryBytes += uint64(len(key)) + keyOverhead
-	_, err := s.out.Write(append(binary.BigEndian.AppendUint32(sum[:8], uint32(len(key))), key...))
+
+	shard := &s.shards[rank/ranksPerShard]
+	shard.buffer = binary.BigEndian.AppendUint64(shard.buffer, rank)
+	shard.buffer = binary.BigEndian.AppendUint32(shard.buffer, uint32(len(s.labels)-1))
+	shard.buffer = binary.BigEndian.AppendUint32(shard.buffer, uint32(len(key)))
+	shard.buffer = append(shard.buffer, key...)
+	if len(shard.buffer) < spoolBlockBytes {
+		return nil
+	}
+
+	n, err := s.file.Write(shard.buffer)
+	shard.blocks = append(shard.blocks, spoolBlock{s.fileBytes, int64(n)})
+	shard.buffer = nil
+	s.fileBytes += int64(n)
 	return err
 }
 
 // readRange returns about maxBytes of keys with ranks starting at from, sorted and without
-// duplicates, and the rank at which the next range starts. Each call scans the whole file.
+// duplicates, and the rank at which the next range starts.
 func (s *keySpool) readRange(from, maxBytes uint64) (keys []rankedKey, end uint64, err error) {
-	if err := s.out.Flush(); err != nil {
-		return nil, 0, err
-	}
 	end = min(from+endRank/(s.memoryBytes/maxBytes+1)+1, endRank)
-	in := bufio.NewReaderSize(io.NewSectionReader(s.file, 0, math.MaxInt64), 64<<10)
-	var head [12]byte
-	var key []byte
-	for range s.keys {
-		if _, err := io.ReadFull(in, head[:]); err != nil {
-			return nil, 0, err
-		}
-		rank, n := binary.BigEndian.Uint64(head[:])%endRank, int(binary.BigEndian.Uint32(head[8:]))
-		key = slices.Grow(key[:0], n)[:n]
-		if _, err := io.ReadFull(in, key); err != nil {
-			return nil, 0, err
-		}
-		if from <= rank && rank < end {
-			keys = append(keys, rankedKey{rank, string(key)})
+	collect := func(records []byte) {
+		for len(records) > 0 {
+			rank := binary.BigEndian.Uint64(records)
+			label := s.labels[binary.BigEndian.Uint32(records[8:])]
+			size := spoolHeadBytes + binary.BigEndian.Uint32(records[12:])
+			if from <= rank && rank < end {
+				keys = append(keys, rankedKey{rank, string(records[spoolHeadBytes:size]), label})
+			}
+			records = records[size:]
 		}
 	}
+
+	var records []byte
+	for _, shard := range s.shards[from/ranksPerShard : (end-1)/ranksPerShard+1] {
+		for _, block := range shard.blocks {
+			records = slices.Grow(records[:0], int(block.size))[:block.size]
+			if _, err := s.file.ReadAt(records, block.offset); err != nil {
+				return nil, 0, err
+			}
+			collect(records)
+		}
+		collect(shard.buffer)
+	}
+	return mergeDuplicates(keys), end, nil
+}
+
+// mergeDuplicates sorts keys in place, and leaves one entry per key, with all the lists that contain the key.
+func mergeDuplicates(keys []rankedKey) []rankedKey {
 	slices.SortFunc(keys, func(a, b rankedKey) int { return cmp.Or(cmp.Compare(a.rank, b.rank), strings.Compare(a.key, b.key)) })
-	return slices.Compact(keys), end, nil
+	merged := keys[:0]
+	for _, k := range keys {
+		if last := len(merged) - 1; last >= 0 && merged[last].key == k.key {
+			merged[last].lists |= k.lists
+		} else {
+			merged = append(merged, k)
+		}
+	}
+	return merged
+}
+
+// eachStep calls visit with up to keysPerCheckpoint keys at a time, in the order of their ranks, starting at the rank from.
+func (s *keySpool) eachStep(from uint64, visit func([]rankedKey) error) error {
+	for from < endRank {
+		keys, end, err := s.readRange(from, maxKeyMemory)
+		if err != nil {
+			return fmt.Errorf("sort the list of keys: %w", err)
+		}
+		for step := range slices.Chunk(keys, keysPerCheckpoint) {
+			if err := visit(step); err != nil {
+				return err
+			}
+		}
+		from = end
+	}
+	return nil
+}
+
+// digest returns a hash of the keys, and of the complete lists that contain each of them.
+func (s *keySpool) digest() (uint64, error) {
+	hash := sha256.New()
+	err := s.eachStep(0, func(keys []rankedKey) error {
+		for _, k := range keys {
+			hash.Write(binary.BigEndian.AppendUint64([]byte{byte(k.lists &^ inPartialList)}, k.rank))
+		}
+		return nil
+	})
+	return binary.BigEndian.Uint64(hash.Sum(nil)), err
 }

@@ -1,24 +1,31 @@
 package operations
 
 import (
+	"bufio"
+	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
+	"unicode/utf8"
 
 	"cartwheel/client"
 )
 
 // fakeRiak is an HTTP server that responds to reads like Riak KV 3.2. It has the bucket types
-// default and shop, and the types in riakDataTypes.
+// default, shop, strong, plain and tuned, and the types in riakDataTypes.
 type fakeRiak struct {
-	t   *testing.T
+	t   testing.TB
 	url string
 
 	mu           sync.Mutex
@@ -26,9 +33,16 @@ type fakeRiak struct {
 	failingLists int // the number of upcoming lists that end with an error
 	reads        int // the number of object reads so far
 	failsAfter   int // the number of reads after which all reads fail, or 0 for no limit
+
+	lists         int                                              // the number of lists so far
+	omits         func(list int, noun string, key client.Key) bool // whether a list of "keys" or "buckets" misses a key; may be nil
+	listed        map[client.Key]bool                              // the keys that any list of keys has named
+	primariesDown map[client.Key]bool                              // the keys for which empty fallback vnodes respond
+	beforeRead    func(key client.Key, r *http.Request)            // is called with the lock held; may be nil
 }
 
-// riakValue is one sibling of a Riak object. Each line of its header ends with a line feed.
+// riakValue is one sibling of a Riak object. Each line of its header ends with a line feed, and <LF> stands for
+// a line feed within an entry.
 type riakValue struct{ header, body string }
 
 // riakDataTypes has the data type of each bucket type that has one.
@@ -40,16 +54,73 @@ func riakTyped(dataType, value string) riakValue {
 	return riakValue{"Content-Type: application/riak_" + dataType + "\n", "E" + value}
 }
 
+// riakWith returns a text with further lines of metadata.
+func riakWith(lines, body string) riakValue {
+	return riakValue{"Content-Type: text/plain\n" + lines + "\n", body}
+}
+
+// riakUnreadable is a value for which Riak always returns 500.
+var riakUnreadable = riakValue{"Content-Type: json\n", "{}"}
+
 func riakText(body string) riakValue { return riakValue{"Content-Type: text/plain\n", body} }
 
 var riakTombstone = riakValue{header: "Content-Type: application/octet-stream\nX-Riak-Deleted: true\n"}
 
-func startFakeRiak(t *testing.T) *fakeRiak {
-	s := &fakeRiak{t: t, objects: map[client.Key][]riakValue{}}
-	srv := httptest.NewServer(s)
-	t.Cleanup(srv.Close)
-	s.url = srv.URL
+func startFakeRiak(t testing.TB) *fakeRiak {
+	s := &fakeRiak{t: t, objects: map[client.Key][]riakValue{}, listed: map[client.Key]bool{}, primariesDown: map[client.Key]bool{}}
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.url = "http://" + listener.Addr().String()
+
+	var running sync.WaitGroup
+	running.Go(func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			running.Go(func() { s.serveConn(conn) })
+		}
+	})
+	t.Cleanup(func() {
+		listener.Close()
+		running.Wait()
+	})
 	return s
+}
+
+// cutHeader makes serveConn close the connection in the middle of a chunked body.
+const cutHeader = "Cut"
+
+// serveConn writes responses as Riak does, and as net/http would not: with unescaped headers in descending order.
+func (s *fakeRiak) serveConn(conn net.Conn) {
+	defer conn.Close()
+	defer context.AfterFunc(s.t.Context(), func() { conn.Close() })()
+	in := bufio.NewReader(conn)
+	for {
+		r, err := http.ReadRequest(in)
+		if err != nil {
+			return
+		}
+		w := httptest.NewRecorder()
+		s.ServeHTTP(w, r)
+		h := w.Header()
+		if h.Get(cutHeader) != "" {
+			fmt.Fprintf(conn, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n", w.Body.Len(), w.Body)
+			return
+		}
+
+		var out bytes.Buffer
+		fmt.Fprintf(&out, "HTTP/1.1 %d %s\r\n", w.Code, http.StatusText(w.Code))
+		h.Set("Content-Length", strconv.Itoa(w.Body.Len()))
+		descending := func(a, b string) int { return strings.Compare(strings.ToLower(b), strings.ToLower(a)) }
+		for _, name := range slices.SortedFunc(maps.Keys(h), descending) {
+			fmt.Fprintf(&out, "%s: %s\r\n", name, strings.ReplaceAll(h[name][0], "<LF>", "\n"))
+		}
+		fmt.Fprintf(conn, "%s\r\n%s", &out, w.Body)
+	}
 }
 
 func (s *fakeRiak) withLock(do func()) {
@@ -83,7 +154,8 @@ func (s *fakeRiak) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	props, known := map[string]string{
 		"": `"allow_mult":false`, "shop": `"allow_mult":true,"pw":2,"precommit":[{"mod":"m","fun":"f"}]`,
-		"strong": `"allow_mult":false,"consistent":true`,
+		"strong": `"allow_mult":false,"consistent":true`, "plain": `"allow_mult":true`,
+		"tuned": `"allow_mult":false,"backend":"memory","sloppy_quorum":false,"owner":"bill\u001b[2Jing","big_vclock":50,"n_val":2`,
 	}[typ]
 	if dataType := riakDataTypes[typ]; dataType != "" {
 		props, known = fmt.Sprintf(`"allow_mult":true,"hll_precision":12,"datatype":%q`, dataType), true
@@ -94,7 +166,7 @@ func (s *fakeRiak) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case known && len(path) == 4 && path[2] == "keys":
 		s.serveObject(w, r, client.Key{Type: typ, Bucket: path[1], Key: path[3]})
 	case known && path[len(path)-1] == "props":
-		fmt.Fprintf(w, `{"props":{%s,"last_write_wins":false,"n_val":3,"r":"quorum","postcommit":[]}}`, props)
+		fmt.Fprintf(w, `{"props":{"last_write_wins":false,"n_val":3,"r":"quorum","postcommit":[],%s}}`, props) // The later entry wins.
 	case known && r.FormValue("buckets") == "stream":
 		s.serveList(w, "buckets", func(k client.Key) (string, bool) { return k.Bucket, k.Type == typ })
 	case known && r.FormValue("keys") == "stream":
@@ -106,7 +178,7 @@ func (s *fakeRiak) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveList streams the names that pick selects. It sends each name twice and in random order, with
-// empty chunks in between.
+// empty chunks in between. It closes the connection if a name is not UTF-8.
 func (s *fakeRiak) serveList(w http.ResponseWriter, noun string, pick func(client.Key) (string, bool)) {
 	fmt.Fprintf(w, `{%q:[]}`, noun)
 	if s.failingLists > 0 {
@@ -114,9 +186,15 @@ func (s *fakeRiak) serveList(w http.ResponseWriter, noun string, pick func(clien
 		fmt.Fprint(w, `{"error":"timeout"}`)
 		return
 	}
+	s.lists++
 	for range 2 {
 		for key := range s.objects {
-			if name, ok := pick(key); ok {
+			switch name, ok := pick(key); {
+			case !ok, s.omits != nil && s.omits(s.lists, noun, key):
+			case !utf8.ValidString(name):
+				w.Header().Set(cutHeader, "true")
+			default:
+				s.listed[key] = s.listed[key] || noun == "keys"
 				text, _ := json.Marshal(name) // Encoding a string cannot fail.
 				fmt.Fprintf(w, `{%q:[%s]}{%[1]q:[]}`, noun, text)
 			}
@@ -139,18 +217,28 @@ func (s *fakeRiak) serveTyped(w http.ResponseWriter, key client.Key) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	if len(values) == 0 || values[0] == riakTombstone {
-		if len(values) > 0 {
-			w.Header().Set("X-Riak-Deleted", "true")
-		}
 		w.WriteHeader(http.StatusNotFound)
 		fmt.Fprintf(w, `{"type":%q,"error":"notfound"}`, dataType)
+		return
+	}
+	if !strings.Contains(values[0].header, "application/riak_") { // Riak ignores a plain value.
+		fmt.Fprintf(w, `{"type":%q,"value":[]}`, dataType)
 		return
 	}
 	fmt.Fprintf(w, `{"type":%q,"value":%s,"context":"g2wAAAABaAJtAAAAAWFhAWo="}`, dataType, values[0].body[1:])
 }
 
 func (s *fakeRiak) serveObject(w http.ResponseWriter, r *http.Request, key client.Key) {
+	if s.beforeRead != nil {
+		s.beforeRead(key, r)
+	}
 	values, h := s.objects[key], w.Header()
+	if s.primariesDown[key] {
+		values = nil
+	}
+	if i, err := strconv.Atoi(strings.TrimPrefix(r.FormValue("vtag"), "v")); err == nil && i < len(values) {
+		values = values[i : i+1]
+	}
 	up := "</buckets/" + url.QueryEscape(key.Bucket) + `>; rel="up"`
 	if len(values) > 0 {
 		h.Set("X-Riak-Vclock", "a85hYGBgzGDKBVIcypz/fgaUHjmTwZTImMfKsMKK7RRfFgA=")
@@ -158,6 +246,10 @@ func (s *fakeRiak) serveObject(w http.ResponseWriter, r *http.Request, key clien
 	switch s.reads++; {
 	case s.failsAfter > 0 && s.reads > s.failsAfter:
 		http.Error(w, "request timed out", http.StatusServiceUnavailable)
+	case s.primariesDown[key] && r.FormValue("pr") == "all":
+		http.Error(w, "PR-value unsatisfied: 0/3", http.StatusServiceUnavailable)
+	case slices.Contains(values, riakUnreadable):
+		w.WriteHeader(http.StatusInternalServerError)
 	case len(values) == 0:
 		http.Error(w, "not found", http.StatusNotFound)
 	case len(values) == 1 && values[0] == riakTombstone:
@@ -165,7 +257,7 @@ func (s *fakeRiak) serveObject(w http.ResponseWriter, r *http.Request, key clien
 		http.Error(w, "not found", http.StatusNotFound)
 	case len(values) == 1:
 		for line := range strings.Lines(values[0].header + "Link: " + up) {
-			name, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
+			name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), ": ")
 			h[name] = []string{strings.Join(append(h[name], value), ", ")}
 		}
 		accepted := cmp.Or(r.Header.Get("Accept-Encoding"), "*")
@@ -180,7 +272,9 @@ func (s *fakeRiak) serveObject(w http.ResponseWriter, r *http.Request, key clien
 		h.Set("Content-Type", "multipart/mixed; boundary=YinLMzyUR9feB17okMytgKsylvh")
 		w.WriteHeader(http.StatusMultipleChoices)
 		for i, v := range values {
-			fmt.Fprintf(w, "\r\n--YinLMzyUR9feB17okMytgKsylvh\r\n%sLink: %s\r\nEtag: v%d\r\n\r\n%s", strings.ReplaceAll(v.header, "\n", "\r\n"), up, i, v.body)
+			header := strings.NewReplacer("\n", "\r\n", "<LF>", "\n").Replace(v.header)
+			contentType, metadata, _ := strings.Cut(header, "\r\n")
+			fmt.Fprintf(w, "\r\n--YinLMzyUR9feB17okMytgKsylvh\r\n%s\r\nLink: %s\r\nEtag: v%d\r\n%s\r\n%s", contentType, up, i, metadata, v.body)
 		}
 		fmt.Fprint(w, "\r\n--YinLMzyUR9feB17okMytgKsylvh--\r\n")
 	}

@@ -32,6 +32,11 @@ func testImportAsDocumented(n singleNode, riak *fakeRiak, _ string) {
 	riak.set("", "users", "carl", riakTombstone)
 	riak.set("shop", "carts", "ann", riakText("milk"), riakText("eggs"))
 	runSection(n.t, n.Dev, "docs/operate/migrate-from-riak.md", "Import the data", "RIAK="+riak.url+"\n")
+	riak.set("", "users", "bert", riakTombstone)
+	runSection(n.t, n.Dev, "docs/operate/migrate-from-riak.md", "Keys that were deleted between the passes", "RIAK="+riak.url+"\n")
+	riak.set("shop", "devices", "phone", riakText("1"))
+	riak.set("shop", "devices", "\x9f\xffid", riakText("2"))
+	runSection(n.t, n.Dev, "docs/operate/migrate-from-riak.md", "Buckets that Riak cannot list", "RIAK="+riak.url+"\n")
 	riak.set("hits", "pages", "home", riakTyped("counter", "42"))
 	runSection(n.t, n.Dev, "docs/operate/migrate-from-riak.md", "Import data types", "RIAK="+riak.url+"\n")
 }
@@ -99,7 +104,7 @@ func testImportObjects(n singleNode, riak *fakeRiak, command string) {
 	expectValues("resolved", "a")
 	expectValues("a b", "a b")
 	expectValues("survivor", "alive", "beside")
-	n.expectCommand(command+" --replace", 0, "3 copied")
+	n.expectCommand(command+" --replace", 1, "3 copied", "..: the key was deleted in Riak")
 	expectValues("resolved", "a", "b")
 	expectValues("a b", "changed")
 	n.expectCommand("bucket drop --yes --type shop "+bucket.Name, 0)
@@ -119,6 +124,9 @@ func testImportConsistentType(n singleNode, riak *fakeRiak, command string) {
 	n.expectCommand("delete names ann --type strong", 0)
 	n.expectCommand(command, 0, "1 copied")
 	n.expectCommand("get names ann --type strong", 0, "changed")
+	riak.set("strong", "names", "ann", riakTombstone)
+	riak.set("strong", "names", "large", riakText(strings.Repeat("x", 2_000_000)))
+	n.expectCommand(command+" --replace --delete-surplus", 0, "1 key in Riak, 1 in Cartwheel; 1 copied", "1 deleted from Cartwheel")
 }
 
 func testImportDataTypes(n singleNode, riak *fakeRiak, command string) {
@@ -170,13 +178,13 @@ func testImportDataTypes(n singleNode, riak *fakeRiak, command string) {
 
 func testImportFailures(n singleNode, riak *fakeRiak, command string) {
 	riak.set("", "odd", "good", riakText("v"))
-	riak.set("", "odd", "large", riakText(strings.Repeat("x", 1<<20+1)))
+	riak.set("", "odd", "large", riakText(strings.Repeat("x", 8_000_001)))
 	riak.set("", "odd", "\xff", riakText("v"))
 	riak.set("", "odd", "counter", riakTyped("counter", "1"), riakText("beside"))
 	riak.set("", "odd", "two", riakText("a"), riakText("b"))
 	riak.set("", "used", "k", riakText("v"))
 	n.expectCommand("put used mine v", 0)
-	n.expectCommand(command, 1, "5 keys in Riak, 1 in Cartwheel; 1 copied, 4 failed", "odd/large: ", "not valid UTF-8",
+	n.expectCommand(command, 1, "4 keys in Riak, 1 in Cartwheel; 1 copied, 3 failed", "odd/large: ", "not valid UTF-8",
 		"cannot read all of its values as one counter", "keeps only one value per key",
 		"used: allow_mult is false in Riak but true in Cartwheel", "the data does not match Riak in 1 of 2 buckets")
 	n.expectCommand(command+" --bucket mistyped", 0, "Riak lists no keys in this bucket")

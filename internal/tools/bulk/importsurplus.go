@@ -1,0 +1,104 @@
+package bulk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"cartwheel/client"
+)
+
+var errStale = errors.New("the key was deleted in Riak, but has a value in Cartwheel")
+
+// checkUnlistedKeys asks Riak for each key that only Cartwheel lists. If Riak has a value, all of its lists were incomplete.
+func (b *bucketImport) checkUnlistedKeys(ctx context.Context) error {
+	b.list.startList(inCartwheel)
+	err := b.retryTransient(ctx, func() error {
+		for key, err := range b.Client.Keys(ctx, b.to.bucket, client.ListOptions{Timeout: listTimeout, Scope: client.ScopeCluster}) {
+			if err == nil {
+				err = b.list.add(key)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+
+	err = b.list.eachStep(0, func(keys []rankedKey) error {
+		return b.copyKeys(ctx, slices.DeleteFunc(keys, func(k rankedKey) bool { return !k.lists.isOnlyInCartwheel() }))
+	})
+	if b.hasOtherKeys {
+		b.note("some keys are only in Cartwheel; if they were deleted in Riak after an earlier pass, --delete-surplus deletes them")
+	}
+	return err
+}
+
+// deleteSurplus deletes the keys in b.surplus, unless Riak's lists are in doubt. It reports each key by name.
+func (b *bucketImport) deleteSurplus(ctx context.Context) error {
+	reason := whyNotDelete(b.Progress(), b.completeLists, !b.bucketsInDoubt)
+	remove := func(ctx context.Context, c *keyCopy) error {
+		if reason != "" {
+			return errors.New(reason)
+		}
+		return c.deleteOnce(ctx)
+	}
+	count := func(c *keyCopy, err error) error {
+		if err != nil {
+			b.OnKeyError(c.key, fmt.Errorf("the surplus key was not deleted: %w", err))
+			return nil
+		}
+		b.progress.Stale--
+		b.progress.Removed++
+		b.OnDelete(c.key)
+		return nil
+	}
+	return b.surplus.eachStep(0, func(keys []rankedKey) error { return b.processKeys(ctx, keys, remove, count) })
+}
+
+// deleteOnce makes one attempt to delete a key in Cartwheel, if all of Riak's primaries confirm that the key has no value.
+// It reads Cartwheel first, so that it cannot delete a value that is written after that confirmation.
+func (c *keyCopy) deleteOnce(ctx context.Context) error {
+	target, err := c.headTarget(ctx)
+	if target == nil {
+		return err
+	}
+
+	source, err := c.from.getFromAllPrimaries(ctx, c.key)
+	if err != nil {
+		return err
+	}
+	if len(source.values) > 0 {
+		return errors.New("the key has a value in Riak again; " + WaitForTransfers)
+	}
+
+	opts := client.DeleteOptions{Quorum: strictQuorum(), Context: target.Context}
+	consistent, err := c.to.isConsistent(ctx)
+	if err != nil {
+		return err
+	}
+	if consistent {
+		opts.Consistency = client.ConsistencyLinearizable
+	}
+	if _, err := c.to.client.Delete(ctx, c.key, opts); err != nil && !errors.Is(err, client.ErrNotFound) {
+		return err
+	}
+
+	if target, err = c.headTarget(ctx); target != nil {
+		return errors.New("a client has written the key in Cartwheel meanwhile")
+	}
+	return err
+}
+
+// headTarget returns the key's object in Cartwheel without its values, or nil if the key has no value.
+func (c *keyCopy) headTarget(ctx context.Context) (*client.Object, error) {
+	o, err := c.to.client.Head(ctx, c.key, client.GetOptions{Quorum: strictQuorum(), Resolve: client.ResolveSiblings})
+	if errors.Is(err, client.ErrNotFound) {
+		return nil, nil
+	}
+	return o, err
+}

@@ -1,0 +1,60 @@
+package bulk
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+	"testing/iotest"
+)
+
+// scriptedConn discards requests.
+type scriptedConn struct{ net.Conn }
+
+func (scriptedConn) Write(b []byte) (int, error) { return len(b), nil }
+func (scriptedConn) Close() error                { return nil }
+
+// The bytes arrive one at a time, so no buffer reveals that a response is longer than it claims.
+func TestRiakConnectionIsDroppedAfterDamage(t *testing.T) {
+	const start = "HTTP/1.1 200 OK\r\nX-Riak-Vclock: AA==\r\n"
+	const pong = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nOK"
+	for lines, want := range map[string]error{
+		"Content-Length: 5":         nil,
+		"Content-Length: 5\r\na: x": nil, "Content-Length: 5\r\na: x\n": errFraming, "Content-Length: 5\r\na: x\r\n": errFraming,
+		"m: x\r\n\r\nContent-Length: 5": errFraming, "Content-Length: 5\r\nConnection: close\r\na: x\r\n": errFraming,
+	} {
+		req := httptest.NewRequest(http.MethodGet, "http://127.0.0.1/k", nil)
+		transport := exactTransport{ping: req.URL, idle: make(chan *riakConn, 1)}
+		in := iotest.OneByteReader(strings.NewReader(start + lines + "\r\n\r\nvalue" + pong))
+		_, err := transport.useConn(&riakConn{scriptedConn{}, bufio.NewReader(in)}, req)
+		if isKept := len(transport.idle) == 1; !errors.Is(err, want) || isKept != (want == nil) {
+			t.Errorf("%q: got %v, and the connection is kept: %t", lines, err, isKept)
+		}
+	}
+}
+
+func TestRiakIsReadThroughAProxyThatClosesIdleConnections(t *testing.T) {
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, r.RequestURI+" "+r.Header.Get("Proxy-Authorization"))
+	}))
+	defer srv.Close()
+	via := &url.URL{Scheme: "http", Host: srv.Listener.Addr().String(), User: url.UserPassword("a", "b")}
+	transport := exactTransport{proxy: via, idle: make(chan *riakConn, 1)}
+	defer transport.closeIdle()
+
+	for range 2 {
+		res, err := transport.RoundTrip(httptest.NewRequest(http.MethodGet, srv.URL+"/k", nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if body, err := io.ReadAll(res.Body); err != nil || string(body) != srv.URL+"/k Basic YTpi" {
+			t.Errorf("the proxy got %q, %v", body, err)
+		}
+		srv.CloseClientConnections()
+	}
+}

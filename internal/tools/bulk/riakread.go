@@ -1,0 +1,99 @@
+package bulk
+
+import (
+	"bytes"
+	"context"
+	"errors"
+
+	"cartwheel/client"
+)
+
+// errChanged means that two reads of one key contradict each other. A retry may succeed.
+var errChanged = errors.New("the key changed in Riak while it was read")
+
+// riakObject is the state of a key in Riak.
+type riakObject struct {
+	values    []client.Value // without tombstones
+	tombstone bool           // whether Riak has returned a tombstone
+}
+
+// getObject reads a key, even if only one replica has it.
+func (r *Riak) getObject(ctx context.Context, key client.Key) (riakObject, error) {
+	return checkedRead(func(vtag string) (*client.Object, error) {
+		return readAnyReplica(func(q client.Quorum) (*client.Object, error) {
+			return r.objects.Get(ctx, key, client.GetOptions{Quorum: q, Resolve: client.ResolveSiblings, VTag: vtag})
+		})
+	})
+}
+
+// getFromAllPrimaries reads a key, and fails unless all of its primary replicas respond. Only this read proves that a key has
+// no value, because empty fallback vnodes can make up any other quorum.
+func (r *Riak) getFromAllPrimaries(ctx context.Context, key client.Key) (riakObject, error) {
+	all := client.Quorum{R: "all", PR: "all", NotFoundOK: "true", BasicQuorum: "false"}
+	return checkedRead(func(vtag string) (*client.Object, error) {
+		return r.objects.Get(ctx, key, client.GetOptions{Quorum: all, Resolve: client.ResolveSiblings, VTag: vtag})
+	})
+}
+
+// checkedRead reads an object with get, and reads each sibling whose framing is in doubt again by its vtag.
+func checkedRead(get func(vtag string) (*client.Object, error)) (found riakObject, err error) {
+	o, err := get("")
+	if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
+		return riakObject{tombstone: isTombstone(missing)}, nil
+	}
+	if err != nil {
+		return found, newRiakError(err)
+	}
+
+	for _, v := range o.Values {
+		switch {
+		case v.Deleted && (!o.Siblings || len(v.Body) > 0):
+			return riakObject{}, uncopyablef("the value has a metadata entry named X-Riak-Deleted")
+		case v.Deleted:
+			found.tombstone = true
+			continue
+		case o.Siblings && mayStartWithHeaders(v):
+			if err := confirmSibling(v, get); err != nil {
+				return riakObject{}, newRiakError(err)
+			}
+		}
+		found.values = append(found.values, v)
+	}
+	return found, nil
+}
+
+func confirmSibling(v client.Value, get func(vtag string) (*client.Object, error)) error {
+	alone, err := get(v.VTag)
+	switch {
+	case errors.Is(err, client.ErrNotFound), isUnknownType(err):
+		return errChanged
+	case err != nil:
+		return err
+	case alone.Siblings || !bytes.Equal(alone.Values[0].Body, v.Body):
+		return errChanged
+	}
+	return nil
+}
+
+// readAnyReplica calls read with the quorums that find a key even if only one replica has it.
+func readAnyReplica[T any](read func(client.Quorum) (*T, error)) (*T, error) {
+	quorum := client.Quorum{R: "quorum", NotFoundOK: "false", BasicQuorum: "false"}
+	result, err := read(quorum)
+	if missing, ok := errors.AsType[*client.NotFoundError](err); ok && !isTombstone(missing) {
+		// Riak returns 404 as soon as too many replicas lack the key, without waiting for the
+		// replica that listed it. With R=1 it waits for all of them. A 404 for a deleted key is not
+		// retried, because a stale replica must not undo the delete.
+		quorum.R = "1"
+		quorum.PR = "0"
+		return read(quorum)
+	}
+	return result, err
+}
+
+func isTombstone(missing *client.NotFoundError) bool { return missing.Deleted || missing.Context != "" }
+
+// servesReads reports whether Riak can read a random key of a bucket. This tells an outage from an unreadable key or bucket.
+func (r *Riak) servesReads(ctx context.Context, bucket client.Bucket) bool {
+	_, err := r.getObject(ctx, bucket.Key("cartwheel-import-"+client.NewRequestID()))
+	return err == nil
+}
