@@ -27,7 +27,8 @@ func (r *Riak) getObject(ctx context.Context, key client.Key) (riakObject, error
 }
 
 // getFromAllPrimaries reads a key, and fails unless all of its primary replicas respond. Only this read proves that a key has
-// no value, because empty fallback vnodes can make up any other quorum.
+// no value, because empty fallback vnodes can make up any other quorum. With notfound_ok=false, Riak would return 404
+// without checking PR.
 func (r *Riak) getFromAllPrimaries(ctx context.Context, key client.Key) (riakObject, error) {
 	all := client.Quorum{R: "all", PR: "all", NotFoundOK: "true", BasicQuorum: "false"}
 	return checkedRead(func(vtag string) (*client.Object, error) {

@@ -246,7 +246,7 @@ func (s *fakeRiak) serveObject(w http.ResponseWriter, r *http.Request, key clien
 	switch s.reads++; {
 	case s.failsAfter > 0 && s.reads > s.failsAfter:
 		http.Error(w, "request timed out", http.StatusServiceUnavailable)
-	case s.primariesDown[key] && r.FormValue("pr") == "all":
+	case s.primariesDown[key] && r.FormValue("pr") == "all" && r.FormValue("notfound_ok") == "true":
 		http.Error(w, "PR-value unsatisfied: 0/3", http.StatusServiceUnavailable)
 	case slices.Contains(values, riakUnreadable):
 		w.WriteHeader(http.StatusInternalServerError)
