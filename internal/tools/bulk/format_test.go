@@ -21,4 +21,12 @@ var jsonFormats = []formattest.Case{
 				"Gone": 5, "Failed": 6, "Deleted": 7, "Siblings": 8
 			}`,
 	},
+	{
+		Name:  "checkpoint line of a last pass",
+		Value: ImportProgress{Bucket: "bucket", Unlisted: 1, Stale: 2, Digest: 3},
+		JSON: `{
+				"Bucket": "bucket", "Next": 0, "Copied": 0, "Same": 0, "Differ": 0,
+				"Gone": 0, "Failed": 0, "Deleted": 0, "Siblings": 0, "Unlisted": 1, "Stale": 2, "Digest": 3
+			}`,
+	},
 }
