@@ -16,6 +16,8 @@ import (
 
 const (
 	maxHeadBytes = 1 << 20
+	// maxInterimResponses limits the responses with a status of 1xx that a proxy may send before the final response.
+	maxInterimResponses = 100
 	// maxOrdinaryResponse is the size of the largest body that every worker may read at the same time.
 	maxOrdinaryResponse = valuesize.DefaultLimit
 	// maxLargeResponse has room for the largest object that Cartwheel accepts, and for the headers of its siblings.
@@ -93,7 +95,7 @@ func (t *exactTransport) exchange(conn *riakConn, req *http.Request) (*http.Resp
 	if err := writeRequest(conn, req, t.proxy); err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", errNoResponse, err)
 	}
-	head, err := readHead(conn.in)
+	head, err := readFinalHead(conn.in)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -103,6 +105,13 @@ func (t *exactTransport) exchange(conn *riakConn, req *http.Request) (*http.Resp
 	if err != nil {
 		return nil, nil, uncopyablef("the metadata does not form valid HTTP headers (%.200q)", err.Error())
 	}
+	if res.StatusCode == http.StatusRequestTimeout { // A proxy sends this unasked when it closes an idle connection.
+		return nil, nil, fmt.Errorf("%w: it was closed with status 408", errNoResponse)
+	}
+	if !bytes.Contains(bytes.ToLower(head), []byte("\r\ncache-control:")) {
+		res.Header.Del("Cache-Control") // ReadResponse derives this header from a metadata entry named Pragma.
+	}
+
 	_, lines, _ := bytes.Cut(bytes.TrimSuffix(head, blankLine), crlf)
 	if holdsValue(res) {
 		if err := checkHeaderLines(lines); err != nil {
@@ -155,6 +164,18 @@ func (t *exactTransport) closeIdle() {
 			return
 		}
 	}
+}
+
+// readFinalHead skips interim responses. If one counted as final, each later request would get the value of the previous key.
+func readFinalHead(in *bufio.Reader) ([]byte, error) {
+	for range maxInterimResponses + 1 {
+		head, err := readHead(in)
+		_, status, _ := bytes.Cut(head, []byte(" "))
+		if err != nil || !bytes.HasPrefix(bytes.TrimLeft(status, " "), []byte("1")) {
+			return head, err
+		}
+	}
+	return nil, errNoResponse
 }
 
 // readHead reads the status line and the headers, including the blank line. It rejects a bare line feed.

@@ -58,3 +58,43 @@ func TestRiakIsReadThroughAProxyThatClosesIdleConnections(t *testing.T) {
 		srv.CloseClientConnections()
 	}
 }
+
+// withIdleConn returns a transport with one idle connection, which delivers the responses one byte at a time.
+func withIdleConn(responses string) *exactTransport {
+	transport := &exactTransport{idle: make(chan *riakConn, 1)}
+	transport.idle <- &riakConn{scriptedConn{}, bufio.NewReader(iotest.OneByteReader(strings.NewReader(responses)))}
+	return transport
+}
+
+func TestRiakRequestGetsItsOwnResponse(t *testing.T) {
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "new") }))
+	defer srv.Close()
+	const final = "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nold"
+	const interim = "HTTP/1.1 102 Processing\r\n\r\n"
+
+	for _, row := range []struct{ name, responses, want string }{
+		{"interim responses", interim + interim + final, "old"},
+		{"endless interim responses", strings.Repeat(interim, 1000) + final, "new"},
+		{"an idle timeout", "HTTP/1.1 408 Request Timeout\r\nContent-Length: 0\r\n\r\n", "new"},
+	} {
+		transport := withIdleConn(row.responses)
+		res, err := transport.RoundTrip(httptest.NewRequest(http.MethodGet, srv.URL, nil))
+		transport.closeIdle()
+		if err != nil {
+			t.Fatalf("%s: %v", row.name, err)
+		}
+		if body, err := io.ReadAll(res.Body); err != nil || string(body) != row.want {
+			t.Errorf("%s: got status %d with %q, %v; want %q", row.name, res.StatusCode, body, err, row.want)
+		}
+	}
+}
+
+func TestRiakResponseGainsNoHeader(t *testing.T) {
+	for lines, want := range map[string]string{"Pragma: no-cache": "", "cache-control: no-cache\r\nPragma: no-cache": "no-cache"} {
+		transport := withIdleConn("HTTP/1.1 200 OK\r\n" + lines + "\r\nContent-Length: 0\r\n\r\n")
+		res, err := transport.useConn(<-transport.idle, httptest.NewRequest(http.MethodGet, "/k", nil))
+		if err != nil || res.Header.Get("Cache-Control") != want {
+			t.Errorf("%q: got %v, %v", lines, res, err)
+		}
+	}
+}
