@@ -169,7 +169,7 @@ func (b *bucketImport) run(ctx context.Context) error {
 // affectsOneBucket reports whether the import can continue with other buckets after an error.
 func (m *Importer) affectsOneBucket(ctx context.Context, err error) bool {
 	if _, fromRiak := errors.AsType[riakError](err); fromRiak {
-		return m.From.servesReads(ctx, m.anyBucket())
+		return !lacksPrimaries(err) && m.From.servesReads(ctx, m.anyBucket())
 	}
 	return errors.Is(err, client.ErrBadRequest) || errors.Is(err, client.ErrTooLarge)
 }
@@ -180,6 +180,7 @@ func (b *bucketImport) copyListedKeys(ctx context.Context) error {
 	// A first pass could never resume if it depended on lists that writers keep changing.
 	verifiesLists := b.Replace || b.KeyFile != nil
 	if b.Progress().Next >= endRank && !verifiesLists {
+		b.noteResumption()
 		return nil
 	}
 	if err := b.spoolKeys(ctx); err != nil {
@@ -198,6 +199,7 @@ func (b *bucketImport) copyListedKeys(ctx context.Context) error {
 		})
 	}
 
+	b.noteResumption()
 	err := b.list.eachStep(b.Progress().Next, func(keys []rankedKey) error {
 		if err := b.copyKeys(ctx, keys); err != nil {
 			return err
@@ -208,6 +210,14 @@ func (b *bucketImport) copyListedKeys(ctx context.Context) error {
 		return err
 	}
 	return b.advanceCheckpoint(endRank)
+}
+
+// noteResumption warns if part of the bucket's result comes from an earlier run.
+func (b *bucketImport) noteResumption() {
+	if b.Progress().Next > 0 {
+		b.note("resumed from the checkpoint, without comparing the finished part again; " +
+			"if keys have failed or changed, import again with --replace and without --checkpoint")
+	}
 }
 
 // advanceCheckpoint records in the progress and in the checkpoint file that all keys with a lower
@@ -252,7 +262,7 @@ func (b *bucketImport) processKeys(ctx context.Context, keys []rankedKey,
 // suggestsOutage reports whether the last error of a key is likely to affect other keys too.
 func (b *bucketImport) suggestsOutage(ctx context.Context, err error) bool {
 	if _, fromRiak := errors.AsType[riakError](err); fromRiak {
-		return isTransientImportError(err) && !b.From.servesReads(ctx, b.to.bucket)
+		return lacksPrimaries(err) || isTransientImportError(err) && !b.From.servesReads(ctx, b.to.bucket)
 	}
 	return isTransient(err)
 }

@@ -107,6 +107,13 @@ func (c *keyCopy) readSource(ctx context.Context) error {
 		return err
 	}
 
+	hasVanished := len(o.values) == 0 && !c.tombstone && !c.lists.isOnlyInCartwheel()
+	if hasVanished {
+		if err := c.from.checkNameArrives(ctx, c.key); err != nil {
+			return err
+		}
+	}
+
 	if c.dataType != "" {
 		err = checkOnlyTyped(o.values)
 	} else {
@@ -194,7 +201,8 @@ func hashValue(v client.Value) [sha256.Size]byte {
 			if name == "Link" {
 				line = strings.ReplaceAll(line, ",", "%2C")
 			}
-			for entry := range strings.SplitSeq(line, ",") {
+			// A comma separates index terms only if white space follows it.
+			for entry := range strings.SplitSeq(strings.ReplaceAll(line, ",\t", ", "), ", ") {
 				extra = append(extra, name+":"+strings.TrimSpace(entry))
 			}
 		}

@@ -68,6 +68,9 @@ func (c *keyCopy) deleteOnce(ctx context.Context) error {
 		return err
 	}
 
+	if err := c.from.checkNameArrives(ctx, c.key); err != nil {
+		return err
+	}
 	source, err := c.from.getFromAllPrimaries(ctx, c.key)
 	if err != nil {
 		return err

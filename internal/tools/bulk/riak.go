@@ -99,7 +99,17 @@ func newRiakError(err error) error {
 	if isInternalError(err) { // The body is a page with a stack trace.
 		return riakError{errUnreadable}
 	}
+	if lacksPrimaries(riakError{err}) {
+		return riakError{fmt.Errorf("%w; check that all Riak nodes are up", err)}
+	}
 	return riakError{err}
+}
+
+// lacksPrimaries reports whether Riak has reached too few primary replicas. A node is then down, even if other reads succeed.
+func lacksPrimaries(err error) bool {
+	fromRiak, _ := errors.AsType[riakError](err)
+	missed, ok := errors.AsType[*client.QuorumError](fromRiak.cause)
+	return ok && missed.Requirement == "PR"
 }
 
 func isInternalError(err error) bool {

@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"net/url"
+	"unicode/utf8"
 
 	"cartwheel/client"
 )
@@ -97,4 +100,21 @@ func isTombstone(missing *client.NotFoundError) bool { return missing.Deleted ||
 func (r *Riak) servesReads(ctx context.Context, bucket client.Bucket) bool {
 	_, err := r.getObject(ctx, bucket.Key("cartwheel-import-"+client.NewRequestID()))
 	return err == nil
+}
+
+// checkNameArrives returns an error if a proxy changes the key's name in a URL, so that Riak looks up another key. It asks for
+// the properties of a bucket with that name, because they repeat the name as Riak has received it.
+func (r *Riak) checkNameArrives(ctx context.Context, key client.Key) error {
+	if url.QueryEscape(key.Key) == key.Key || !utf8.ValidString(key.Key) {
+		return nil
+	}
+
+	props, err := r.objects.Properties(ctx, client.Bucket{Type: key.Type, Name: key.Key})
+	if isTransient(err) { // Other errors say nothing about the name. For example, access may be limited to certain buckets.
+		return riakError{err}
+	}
+	if name, ok := props["name"].(string); ok && name != key.Key {
+		return fmt.Errorf("the key's name reaches Riak as %.80q; make the proxy forward paths unchanged, or connect directly to Riak", name)
+	}
+	return nil
 }

@@ -34,6 +34,8 @@ type fakeRiak struct {
 	reads        int // the number of object reads so far
 	failsAfter   int // the number of reads after which all reads fail, or 0 for no limit
 
+	decodesPlus bool // acts like a proxy that forwards %2B as a plus
+
 	lists         int                                              // the number of lists so far
 	omits         func(list int, noun string, key client.Key) bool // whether a list of "keys" or "buckets" misses a key; may be nil
 	listed        map[client.Key]bool                              // the keys that any list of keys has named
@@ -142,6 +144,9 @@ func (s *fakeRiak) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Server", "MochiWeb/1.1 WebMachine/1.10.9 (cafe not found)")
 	var path []string
 	for segment := range strings.SplitSeq(r.URL.EscapedPath()[1:], "/") {
+		if s.decodesPlus {
+			segment = strings.ReplaceAll(segment, "%2B", "+")
+		}
 		name, err := url.QueryUnescape(segment) // Riak decodes a plus as a space.
 		if err != nil || r.Method != http.MethodGet {
 			s.t.Errorf("Riak got %s %s", r.Method, r.URL)
@@ -166,6 +171,10 @@ func (s *fakeRiak) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case known && len(path) == 4 && path[2] == "keys":
 		s.serveObject(w, r, client.Key{Type: typ, Bucket: path[1], Key: path[3]})
 	case known && path[len(path)-1] == "props":
+		if len(path) == 3 {
+			name, _ := json.Marshal(path[1]) // Encoding a string cannot fail.
+			props += `,"name":` + string(name)
+		}
 		fmt.Fprintf(w, `{"props":{"last_write_wins":false,"n_val":3,"r":"quorum","postcommit":[],%s}}`, props) // The later entry wins.
 	case known && r.FormValue("buckets") == "stream":
 		s.serveList(w, "buckets", func(k client.Key) (string, bool) { return k.Bucket, k.Type == typ })

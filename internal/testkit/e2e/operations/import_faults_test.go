@@ -86,6 +86,8 @@ func TestImportFaults(t *testing.T) {
 		"lists": testIncompleteLists, "resume": testResumeWithOtherLists, "line-breaks": testLineBreaks, "metadata": testOddMetadata,
 		"plain-in-set": testPlainValueInSetBucket, "deletes": testDeletesBetweenPasses, "delete-guards": testDeleteGuards,
 		"binary": testBinaryNames, "unreadable": testUnreadableKeys, "large": testLargeValues, "properties": testDryRunAndProperties,
+		"node-down": testRiakNodeDown, "proxy": testProxyThatChangesPaths, "commas": testIndexTermsWithCommas,
+		"skipped": testResumeNamesWhatItSkips, "retried": testResumedLastPassRetriesFailedKeys,
 	} {
 		t.Run(name, func(t *testing.T) { test(newMigration(t, node, name)) })
 	}
@@ -303,4 +305,71 @@ func testDryRunAndProperties(m migration) {
 			m.t.Errorf("with --dry-run=%t, the types are %v, %v", dry, types, err)
 		}
 	}
+}
+
+// Riak still serves other reads, but each of these keys would use up all of --retry-for.
+func testRiakNodeDown(m migration) {
+	for i := range 20 {
+		m.set(fmt.Sprint(i), riakTombstone)
+		m.riak.withLock(func() { m.riak.primariesDown[m.bucket.Key(fmt.Sprint(i))] = true })
+	}
+	m.expectImport("--replace --retry-for 0s", 1, "the import stopped", "all Riak nodes are up")
+}
+
+func testProxyThatChangesPaths(m migration) {
+	m.set("a+b", riakText("v"))
+	m.set("reaped+key")
+	m.expectImport("", 0, "1 copied, 1 deleted in Riak")
+
+	m.set("c+d", riakText("v"))
+	m.set("a b", riakTombstone) // Riak returns this tombstone for a+b.
+	m.riak.withLock(func() { m.riak.decodesPlus = true })
+	m.expectImport("--replace --delete-surplus", 1, `/c+d: the key's name reaches Riak as "c d"`)
+	m.expectBodies("a+b", "v")
+}
+
+func testIndexTermsWithCommas(m migration) {
+	for _, terms := range []string{"1,2", "2,1", "2, 1", "2,1, 3"} {
+		m.set("k", riakWith("x-riak-index-at_bin: "+terms, "v"))
+		m.expectImport("--replace", 0, "1 copied")
+		m.expectImport("--replace", 0, "1 already present")
+	}
+}
+
+// interruptInLaterBucket runs an import that finishes m.bucket and then meets an outage. It returns the flags that resume it.
+func (m migration) interruptInLaterBucket(flags string) string {
+	flags += " --retry-for 0s --checkpoint " + filepath.Join(m.t.TempDir(), "state")
+	later := m.bucket.Name + "-later"
+	for i := range 20 {
+		m.riak.set(m.bucket.Type, later, fmt.Sprint(i), riakText("v"))
+	}
+	m.riak.withLock(func() {
+		m.riak.beforeRead = func(key client.Key, _ *http.Request) {
+			if key.Bucket == later {
+				m.riak.failsAfter = 1
+			}
+		}
+	})
+	m.expectImport(flags, 1, later+": the import stopped")
+
+	m.riak.withLock(func() {
+		m.riak.beforeRead = nil
+		m.riak.failsAfter = 0
+	})
+	return flags
+}
+
+func testResumeNamesWhatItSkips(m migration) {
+	m.set("k", riakText("v"))
+	for _, flags := range []string{"", "--replace"} {
+		m.expectImport(m.interruptInLaterBucket(flags), 0, "/skipped: resumed from the checkpoint")
+	}
+}
+
+func testResumedLastPassRetriesFailedKeys(m migration) {
+	m.set("k", riakUnreadable)
+	flags := m.interruptInLaterBucket("--replace")
+	m.set("k", riakText("v"))
+	m.expectImport(flags, 0)
+	m.expectBodies("k", "v")
 }
