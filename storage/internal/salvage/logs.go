@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/dgraph-io/badger/v4/y"
@@ -88,13 +90,24 @@ func (v Salvager) repairLogs() (logs []logFile, err error) {
 	wasOpen := false
 	for _, e := range entries {
 		wasOpen = wasOpen || e.Name() == OpenMarkerFile
-		if filepath.Ext(e.Name()) == disk.LogSuffix {
-			valid, err := v.repairLog(e.Name())
-			if err != nil {
+		number, isLog := strings.CutSuffix(e.Name(), disk.LogSuffix)
+		if !isLog {
+			continue
+		}
+
+		// Another program has made a file such as ._00001.mem. Nothing is lost, but Badger does not start next to that file.
+		if _, err := strconv.ParseUint(number, 10, 63); err != nil {
+			if err := v.MoveToQuarantine(e.Name()); err != nil {
 				return nil, err
 			}
-			logs = append(logs, describeLog(e.Name(), valid))
+			continue
 		}
+
+		valid, err := v.repairLog(e.Name())
+		if err != nil {
+			return nil, err
+		}
+		logs = append(logs, describeLog(e.Name(), valid))
 	}
 	if wasOpen && len(logs) == 0 {
 		v.ReportLoss("*"+disk.LogSuffix, errors.New("the database was not closed cleanly, and its write-ahead log is missing or empty"))
