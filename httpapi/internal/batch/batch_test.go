@@ -197,7 +197,7 @@ func TestBatchRejectsInvalidLines(t *testing.T) {
 		{`{"op":"put","key":"k","value":"","indexes":{"a_int":1.5}}`, `400 k ! Could not parse field 'a_int', value '1.5'.`},
 		{`{"op":"put","key":"k","value":"","indexes":{"a_int":true}}`, `400 k ! indexes must be an object whose values are strings, integers or lists of them`},
 		{`{"op":"put","key":"k","value":"","link":"x"}`, "400 k ! Invalid Link header. Links must be of the form\n" + `</buckets/BUCKET/keys/KEY>; riaktag="TAG"`},
-		{`{"op":"put","key":"k","value":"","request_id":"12"}`, `400 k ! X-Cartwheel-Request-Id must be 32 hexadecimal digits, not all of them zero`},
+		{`{"op":"put","key":"k","value":"","request_id":"12"}`, `400 k ! X-Cartwheel-Request-Id must be 32 hexadecimal digits, not all of them zero, or a UUID`},
 		{`{"op":"put","key":"k","value":"","context":"AAAA"}`, `400 k ! X-Riak-Vclock is corrupt; send the header exactly as a read returned it`},
 		{`{"op":"put","key":"k","value":"","context":"` + foreign + `"}`, `400 k ! X-Riak-Vclock belongs to another key or another cluster; read this key and use the X-Riak-Vclock from that response`},
 		{`{"op":"delete","key":"k","context":"` + foreign + `"}`, `400 k ! X-Riak-Vclock belongs to another key or another cluster; read this key and use the X-Riak-Vclock from that response`},

@@ -96,7 +96,7 @@ func TestRequestID(t *testing.T) {
 		t.Errorf("a write without a request id has the id %v", c.Puts[2].RequestID)
 	}
 	for _, bad := range []string{"1", id[1:], id + "0", "x" + id[1:], strings.Repeat("0", 32)} {
-		const message = "X-Cartwheel-Request-Id must be 32 hexadecimal digits, not all of them zero\n"
+		const message = "X-Cartwheel-Request-Id must be 32 hexadecimal digits, not all of them zero, or a UUID\n"
 		WantResponse(t, Do(a, "PUT", KeyPath, "x", "Content-Type", "text/plain", "X-Cartwheel-Request-Id", bad), 400, message)
 		WantResponse(t, Do(a, "DELETE", KeyPath, "", "X-Cartwheel-Request-Id", bad), 400, message)
 	}

@@ -46,7 +46,7 @@ func (q *Request) parseRequestID() *web.Error {
 			return nil
 		}
 	}
-	return web.BadRequest(web.BadHeader, "X-Cartwheel-Request-Id must be 32 hexadecimal digits, not all of them zero")
+	return web.BadRequest(web.BadHeader, "X-Cartwheel-Request-Id must be 32 hexadecimal digits, not all of them zero, or a UUID")
 }
 
 // parseAttempt returns the client's attempt number from the header X-Cartwheel-Attempt. It returns
