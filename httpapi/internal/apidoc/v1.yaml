@@ -55,6 +55,7 @@ components:
       schema: {anyOf: [{type: integer, minimum: 1}, {type: string}]}
     range: {name: Range, in: header, description: "One range of bytes, such as `bytes=1000-`. Anything else returns the whole value.", schema: {type: string}}
     ifRange: {name: If-Range, in: header, description: "Unless the value has this strong ETag, `Range` is ignored.", schema: {type: string}}
+    include_context: {description: "With `false`, the response has no context, neither in a header nor in JSON."}
     rw: {description: Sets both `r` and `w` for a delete.}
     context: {description: "The context of the read on which this write is based. Without it, the write replaces the values that it finds."}
     format: {description: "With `json`, a read or a write with `returnbody=true` returns a `BatchAnswer`. A conflict then has the status 200."}

@@ -29,6 +29,9 @@ func getObject(q *Request) *web.Error {
 	if e := q.parseTarget(); e != nil {
 		return e
 	}
+	if e := q.parseIncludeContext(); e != nil {
+		return e
+	}
 	if e := q.OpenBucket(); e != nil {
 		return e
 	}
@@ -47,6 +50,9 @@ func getObject(q *Request) *web.Error {
 	}
 	if e := q.runSingle(); e != nil {
 		return e
+	}
+	if q.params.omitContext {
+		v.Context = ""
 	}
 	if q.Kind != keyops.OrdinaryType && vtag.Set && v.Exists() { // The vtag of a linearizable key is its version.
 		if parseVersionTag(vtag.Value) != parseVersionTag(v.Version) {
@@ -111,7 +117,7 @@ func (g *Group) sendReadResponse(c *web.Context, r *http.Request, v *keyops.View
 		c.Inert = !several && web.IsMedia(render.ContentTypeOf(picked)) // A browser would apply the policy to its cached copy.
 		h := web.NewHeaders(c)
 		h.SetReceipt(v.Receipt)
-		h.Set("X-Riak-Vclock", v.Context) // A cache must replace its context, which a restore can change under the same ETag.
+		setContextHeader(&h, v) // A cache must replace its context, which a restore can change under the same ETag.
 		h.Set("ETag", cmp.Or(validators.gzipETag, etag))
 		h.Set("Vary", "Accept-Encoding")
 		c.Send(status)

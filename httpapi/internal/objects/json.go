@@ -54,6 +54,9 @@ func (q *Request) readAsJSON(h http.Header, vtag web.Optional[string]) *web.Erro
 func (q *Request) sendObjectJSON(status int) *web.Error {
 	c, v := q.c, &q.Result.View
 	doc := render.NewResult(v, c.ReceiptNotes, q.renderOptions())
+	if q.params.omitContext && doc.Status == http.StatusConflict {
+		doc.Error += " To get the context, read the key in a batch, or without include_context=false."
+	}
 	if status != http.StatusConflict {
 		doc.AcceptConflict()
 	}
@@ -77,9 +80,7 @@ func setObjectJSONHeaders(c *web.Context, v *keyops.View) {
 	h.SetReceipt(v.Receipt)
 	// The context can change under the same ETag, and a 304 could not replace the context in a cached body.
 	h.Set("Cache-Control", "no-store")
-	if v.Context != "" {
-		h.Set("X-Riak-Vclock", v.Context)
-	}
+	setContextHeader(&h, v)
 	if v.Exists() {
 		// The tag is weak because the receipt in the document can differ between two reads of the same value.
 		h.Set("ETag", "W/"+v.ETag())

@@ -16,7 +16,7 @@ type params struct {
 	basicQuorum, notFoundOK            web.Optional[bool]
 	repairBefore, sloppy, inlineJSON   web.Optional[bool]
 	timeout                            web.Optional[time.Duration]
-	vtag, ttl                          web.Optional[string]
+	vtag, ttl, includeContext          web.Optional[string]
 	returnBody, includeSketch          bool
 	omitContext                        bool // include_context=false
 	consistency                        consistency
@@ -56,6 +56,10 @@ var parameters = [...]parameter{
 	}},
 	{"vtag", func(p *params, _, v string) string { p.vtag = web.Optional[string]{Value: v, Set: true}; return "" }},
 	{"ttl", func(p *params, _, v string) string { p.ttl = web.Optional[string]{Value: v, Set: true}; return "" }},
+	{"include_context", func(p *params, _, v string) string {
+		p.includeContext = web.Optional[string]{Value: v, Set: true}
+		return ""
+	}},
 	{"consistency", func(p *params, n, v string) string { return setConsistency(&p.consistency, n, v) }},
 	{"resolve", func(p *params, n, v string) string { return setResolve(&p.resolve, n, v) }},
 }

@@ -16,9 +16,7 @@ import (
 func sendNotFound(c *web.Context, v *keyops.View) {
 	h := web.NewHeaders(c)
 	h.SetReceipt(v.Receipt)
-	if v.Context != "" {
-		h.Set("X-Riak-Vclock", v.Context)
-	}
+	setContextHeader(&h, v)
 	if v.IsDeleted() {
 		h.Set("X-Riak-Deleted", "true")
 	}
@@ -37,7 +35,7 @@ func (g *Group) sendValue(c *web.Context, status int, v *keyops.View, s *vclock.
 	h := web.NewHeaders(c)
 	c.Inert = web.IsInert(render.ContentTypeOf(s))
 	h.SetReceipt(v.Receipt)
-	h.Set("X-Riak-Vclock", v.Context)
+	setContextHeader(&h, v)
 	h.Set("ETag", etag)
 	h.Set("Last-Modified", render.HTTPDate(max(s.Time, v.ExpiredAt).Wall()))
 	if s.Expiry != 0 {
@@ -77,7 +75,7 @@ func sendSiblings(c *web.Context, v *keyops.View, format siblingFormat) *web.Err
 	}
 	h := web.NewHeaders(c)
 	h.SetReceipt(v.Receipt)
-	h.Set("X-Riak-Vclock", v.Context)
+	setContextHeader(&h, v)
 	h.Set("ETag", v.ETag())
 	h.Set("Last-Modified", render.HTTPDate(v.LastModified()))
 	setRefreshHeader(c, v)
@@ -97,6 +95,13 @@ func sendSiblings(c *web.Context, v *keyops.View, format siblingFormat) *web.Err
 	h.Set("Content-Type", "multipart/mixed; boundary="+boundary)
 	c.Send(http.StatusMultipleChoices, render.MultipartBody(v, boundary, isLegacy(c))...)
 	return nil
+}
+
+// setContextHeader sets the context, unless the key has none or the client has declined it.
+func setContextHeader(h *web.Headers, v *keyops.View) {
+	if v.Context != "" {
+		h.Set("X-Riak-Vclock", v.Context)
+	}
 }
 
 // setRefreshHeader tells the client when the resolved value can change without a write, if it can.

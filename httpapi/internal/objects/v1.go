@@ -32,6 +32,20 @@ func (q *Request) parseTTL() *web.Error {
 	return nil
 }
 
+// parseIncludeContext validates the parameter include_context of a plain read, which exists only below web.V1Prefix.
+func (q *Request) parseIncludeContext() *web.Error {
+	if !q.v1 || !q.params.includeContext.Set {
+		return nil
+	}
+
+	var include web.Optional[bool]
+	if problem := web.SetBool(&include, "include_context", q.params.includeContext.Value); problem != "" {
+		return web.BadRequest(web.BadParameter, problem)
+	}
+	q.params.omitContext = !include.Or(true)
+	return nil
+}
+
 // rejectIgnoredHeaders returns an error for a header that a put or delete would ignore. Below web.V1Prefix, a write whose
 // condition is ignored would replace values that the client wants to keep.
 func (q *Request) rejectIgnoredHeaders() *web.Error {

@@ -16,7 +16,7 @@ var (
 	lenientFlags = []string{"returnbody", "returnvalue", "include_sketch", "inline_json", "stream"}
 	// rareParams are left out when an error lists parameters, because they would hide the ones that most requests need.
 	rareParams = []string{"pr", "pw", "dw", "node_confirms", "notfound_ok", "basic_quorum", "read_repair", "sloppy_quorum",
-		"vtag", "include_sketch", "inline_json", "encoding", "scope"}
+		"vtag", "include_context", "include_sketch", "inline_json", "encoding", "scope"}
 )
 
 // V1Query returns the rules for the route's query below V1Prefix.
