@@ -141,6 +141,7 @@ type Config struct {
 	Version          string        // the version of this program; default "dev"
 	Durability       string        // "fsync" or "os"; only shown in /cluster
 	MaxValueBytes    int64         // per value, unless the bucket has max_value_bytes; default 1 MiB, above which a write gets 413
+	MaxDataTypeBytes int64         // the store's limit for a data type; default 1 MiB, from half of which an update gets a warning
 	MaxMetadataBytes int64         // per value, including names; default 64 KiB, above which a write gets 431
 	Timeout          time.Duration // for a request without the parameter timeout; default 60 s
 	MaxTimeout       time.Duration // the limit of the parameter timeout; default 5 min
@@ -203,7 +204,7 @@ func (c Config) Validate() error {
 		name  string
 		value int64
 	}{
-		{"MaxValueBytes", c.MaxValueBytes}, {"MaxMetadataBytes", c.MaxMetadataBytes},
+		{"MaxValueBytes", c.MaxValueBytes}, {"MaxMetadataBytes", c.MaxMetadataBytes}, {"MaxDataTypeBytes", c.MaxDataTypeBytes},
 		{"MaxBodies", c.MaxBodies}, {"MaxAnswers", c.MaxAnswers}, {"MaxBatches", c.MaxBatches}, {"MaxWatchers", c.MaxWatchers},
 		{"Timeout", int64(c.Timeout)}, {"MaxTimeout", int64(c.MaxTimeout)},
 	} {

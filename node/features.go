@@ -47,6 +47,7 @@ func (n *Node) addWorkers() error {
 	w.Add(worker.Worker{Name: "membership", Run: n.runMembershipChanges})
 	w.Add(n.monitor.Workers()...)
 	w.Add(worker.Worker{Name: "housekeeping", Run: worker.Every(time.Second, n.runHousekeeping)})
+	w.Add(worker.Worker{Name: "aged keys", Run: n.runAgedKeys})
 	w.Add(n.indexes.Worker())
 	w.Add(n.feed.Workers()...)
 	if n.cfg.ExitOnStoreFailure {

@@ -65,7 +65,7 @@ func (n *Node) describeSetup(r *health.Report, view *quorum.View) {
 		Connections: int(n.listener.OpenConns()), MaxConnections: n.cfg.maxConns(), LimitedByMemory: n.cfg.maxConns() < connLimitFromRlimit(),
 		Corrupt: n.repair.scrubber.Status().Found > 0 || stats.Corrupt > 0, LastSiblingRefusal: stats.LastSiblingRefusal,
 		Expiring: reaping.Expiring > 0, ExpiringUnknown: !reaping.Counted, BlobFiles: n.store.HasBlobFiles(),
-		MaxClockEntries: stats.MaxClockEntries,
+		MaxClockEntries: stats.MaxClockEntries, AgedKeys: n.describeAgedKeys(),
 	}
 	r.Peers, r.Auth, r.TLS = n.peerTLSReport(view), n.authReport(), n.tls.Report()
 	r.SettingsError = n.reload.settingsErr.String()

@@ -115,8 +115,9 @@ type Node struct {
 	feed          *feed.Service
 	indexes       *index.Service
 
-	// Monitoring (monitor.go, metrics.go, tracing.go).
+	// Monitoring (monitor.go, aged_keys.go, metrics.go, tracing.go).
 	monitor *status.Monitor
+	aged    agedKeys
 	tracer  *tracing.Tracer // nil without a collector
 
 	// Lifecycle (startup.go, lifecycle.go).

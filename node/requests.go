@@ -25,6 +25,7 @@ func (n *Node) openRequestPath() error {
 	n.replicaServer = replica.NewServer(n.localReplica, n.coordinator, n.view.Load)
 	n.replicaServer.Leases = replica.Leases{Now: n.cfg.Storage.Now, HasJustResumed: n.transport.HasJustResumed}
 	n.replicaServer.LargeWrites = valuesize.NewQueue(c.MaxLargeWriteBytes)
+	n.replicaServer.MaxDataTypeBytes = n.maxDataTypeBytes()
 	n.linearizable = cas.New(cas.Config{
 		View: n.view.Load, Store: n.store, Call: n.peers.Call, Grace: &n.repair.grace, Now: n.cfg.Storage.Now,
 		// A node without a view has not yet asked the other members whether it is running on a snapshot.

@@ -70,11 +70,11 @@ func (n *Node) openStore(progress func(storage.OpenProgress) error) error {
 	c := n.cfg.Storage
 	if c.MaxValueBytes == 0 {
 		c.MaxValueBytes = valuesize.MaxLimit // The API applies the limit of each bucket.
-		setDefault(&c.MaxDataTypeBytes, valuesize.DefaultLimit)
 	}
+	c.MaxDataTypeBytes = n.maxDataTypeBytes()
 	c.Progress = progress
 	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.incarnation, n.log
-	c.Observers = append(n.repair.storeObservers(), n.corruptionObserver())
+	c.Observers = append(n.repair.storeObservers(), n.corruptionObserver(), n.openAgedKeys())
 	c.CompactionRate = n.repair.throttle.ChargeCompacted
 	c.MayHaveLostData = n.mustNotVote
 	c.MinBlobBytes, c.AllowBlobFiles, c.RemoveBlobFiles = cmp.Or(c.MinBlobBytes, minBlobBytes), n.allowBlobFiles, n.cfg.NoBlobFiles
@@ -87,6 +87,11 @@ func (n *Node) openStore(progress func(storage.OpenProgress) error) error {
 	}
 	n.replicaStore.store, n.repair.reaper = n.store, n.newReaper()
 	return n.loadReapCounts(isAsSaved)
+}
+
+// maxDataTypeBytes returns the size to which an update may grow a data type.
+func (n *Node) maxDataTypeBytes() int64 {
+	return cmp.Or(n.cfg.Storage.MaxDataTypeBytes, n.cfg.Storage.MaxValueBytes, valuesize.DefaultLimit)
 }
 
 // minBlobBytes is the size from which a record is stored in a blob file. Creating, syncing and deleting a file has a
@@ -212,6 +217,7 @@ func (n *Node) closeStore() error {
 		return fmt.Errorf("save the Merkle trees: %w", err)
 	}
 	n.saveHistory()
+	n.saveAgedKeys()
 	if n.repair.reaper == nil {
 		return nil // New failed before the counts were loaded.
 	}

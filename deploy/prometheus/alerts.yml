@@ -97,6 +97,13 @@ groups:
         annotations:
           summary: Anti-entropy has not recently verified all replicas on {{ $labels.instance }}.
           description: Run "cartwheel status" to see whether a member is down or background repair is paused.
+      - alert: CartwheelKeysAge
+        expr: max by (job) (cartwheel_storage_aged_keys) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Cluster {{ $labels.job }} has keys whose context or data type is approaching its size limit.
+          description: Run "cartwheel doctor" to see the keys. Move each value to a new key, and delete the old key.
       - alert: CartwheelTombstonesStay
         # The tombstone of a key that was written with an Idempotency-Key is normally kept for a day.
         # Older releases lack cartwheel_reap_after_seconds, which is -1 for "never".

@@ -274,3 +274,12 @@ tests:
       - expr: count by (job) (ALERTS{alertname="CartwheelTombstonesStay",alertstate="firing"})
         eval_time: 65m
         exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'cartwheel_storage_aged_keys{job="cartwheel",instance="a"}', values: 1x20}
+      - {series: 'cartwheel_storage_aged_keys{job="cartwheel",instance="b"}', values: 2x20}
+      - {series: 'cartwheel_storage_aged_keys{job="cartwheel-calm",instance="a"}', values: 1x16 0x3}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="CartwheelKeysAge",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="cartwheel"}', value: 1}]

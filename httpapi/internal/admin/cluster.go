@@ -9,6 +9,7 @@ import (
 	"cartwheel/internal/monitor/health"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/repair/reap"
+	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/web"
 	"cartwheel/ring"
 )
@@ -85,7 +86,11 @@ func (g *Group) getCluster(c *web.Context, r *http.Request) *web.Error {
 	if g.cfg.Reaper != nil {
 		v.Reaping = g.cfg.Reaper.Status()
 	}
-	v.Versions, v.Risks = v.Verdict.Versions, v.Verdict.Risks
+	v.Versions = v.Verdict.Versions
+	v.Risks = health.RisksWithKeys(v.Verdict, func(typ, bucket string) bool {
+		token := c.RestrictedToken()
+		return token == nil || token.Allows(auth.Read, typ, bucket)
+	})
 	if current == nil {
 		c.MarkIsolated(noMembersWarning)
 		c.JSON(http.StatusOK, v)

@@ -135,6 +135,9 @@ func (q *Request) RunLine(ctx context.Context, l *Line, timeout time.Duration, e
 	}
 	result = line.lineResult(ctx, line.executeLine(ctx))
 	result.Warning = strings.TrimSpace(result.Warning + " " + strings.Join(line.Result.Warnings, " "))
+	if sentence := line.Result.Symptom.Warning(); sentence != "" {
+		result.Warning = strings.TrimSpace(result.Warning + " " + sentence)
+	}
 	if line.Session != nil {
 		result.Session, result.NextSession = line.SessionToken(), line.Session
 	}

@@ -164,6 +164,7 @@ func (q *Request) runSingle() *web.Error {
 	for _, sentence := range result.Warnings {
 		c.Warn(sentence)
 	}
+	c.WarnIfRoom(result.Symptom.Warning())
 	if q.Session != nil {
 		c.Header()[web.SessionHeader] = []string{q.SessionToken()}
 	}

@@ -17,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 
+	"cartwheel/internal/data/ageing"
 	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/index"
@@ -46,11 +47,12 @@ type Config struct {
 	Properties   interface{ Set() *props.Set }
 	// PlainContexts reports whether a member runs version 0.1.0, which accepts only the original form of contexts. It is called
 	// after the replicas have replied, because a node that has just started learns the versions while the request waits.
-	PlainContexts   func() bool
-	CountTerms      func(typ, bucket string, value []byte) int // index.Service.CountTerms, or nil
-	ObserveSiblings func(n float64)                            // receives the number of values that a get has found
-	WriteQuota      quorum.Quota                               // limits the memory of the objects that writes read first
-	ResultQuota     quorum.Quota                               // limits the memory of the objects that are read for clients
+	PlainContexts    func() bool
+	CountTerms       func(typ, bucket string, value []byte) int // index.Service.CountTerms, or nil
+	ObserveSiblings  func(n float64)                            // receives the number of values that a get has found
+	WriteQuota       quorum.Quota                               // limits the memory of the objects that writes read first
+	ResultQuota      quorum.Quota                               // limits the memory of the objects that are read for clients
+	MaxDataTypeBytes int64                                      // see ageing.Of
 }
 
 // Action says what an operation does.
@@ -126,12 +128,13 @@ type Op struct {
 type Result struct {
 	// View has the receipt if the result depends on the replicas. It has values after a get, and after a write with ReturnBody.
 	View
-	Notes     string   // for the receipt; each note starts with a space
-	Warnings  []string // sentences for the client
-	Outcome   string   // OutcomeNotApplied or OutcomeUnknown if a linearizable write has failed
-	NotFound  bool     // a delete has found no live value
-	Submitted bool     // the write has been passed to the Coordinator
-	Stored    bool     // the Coordinator has acknowledged a put or update, so an error concerns only ReturnBody
+	Notes     string         // for the receipt; each note starts with a space
+	Warnings  []string       // sentences for the client
+	Symptom   ageing.Symptom // of the key after a put or update
+	Outcome   string         // OutcomeNotApplied or OutcomeUnknown if a linearizable write has failed
+	NotFound  bool           // a delete has found no live value
+	Submitted bool           // the write has been passed to the Coordinator
+	Stored    bool           // the Coordinator has acknowledged a put or update, so an error concerns only ReturnBody
 }
 
 // Run executes the operation, and blocks until it has finished or timed out. An error is an *Error, or comes from ctx,

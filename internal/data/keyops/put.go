@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"cartwheel/internal/data/ageing"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )
@@ -82,6 +83,7 @@ func (op *Op) write(ctx context.Context, put *quorum.PutRequest) error {
 		return err
 	}
 	op.Result.Stored = true
+	op.Result.Symptom = ageing.Of(done.Object, op.Config.MaxDataTypeBytes)
 	op.advanceSession(done.Object)
 	if mayBeReplay(put) && isOutdatedReplay(put, done.Object, time.Now()) {
 		op.warn(replayWarning)

@@ -28,6 +28,8 @@ type Server struct {
 	// LargeWrites admits the forwarded puts with large values, and may be nil. It must not be the queue of the puts that this
 	// node receives from clients, or two nodes could wait for each other.
 	LargeWrites *valuesize.Queue
+	// MaxDataTypeBytes is the limit for ageing.Of.
+	MaxDataTypeBytes int64
 
 	local       *Local
 	coordinator Coordinator

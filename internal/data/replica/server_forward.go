@@ -6,6 +6,7 @@ import (
 
 	"cartwheel/internal/base/sender"
 	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/data/ageing"
 	"cartwheel/quorum"
 )
 
@@ -34,6 +35,8 @@ func (s *Server) coordinate(ctx context.Context, p forwardedPut) transport.Respo
 			p.request.Timeout = time.Until(deadline)
 			result, err := s.coordinator.Coordinate(sender.NewContext(ctx, p.lease), p.request, p.asFallback)
 			if p.lease == nil || !isAbandoned(err) {
+				// The sender needs the object to warn its client. Every version accepts an object that it has not asked for.
+				p.request.ReturnBody = p.request.ReturnBody || ageing.Of(result.Object, s.MaxDataTypeBytes) != ageing.None
 				return p.response(result, err)
 			}
 		}

@@ -35,6 +35,8 @@ type Setup struct {
 	LastSiblingRefusal time.Time `json:"last_sibling_refusal,omitzero"`
 	// the entries in the largest vector clock that the member has written since the process started
 	MaxClockEntries int64 `json:"max_clock_entries,omitempty"`
+	// the keys that are approaching a limit; nil only if the member's version does not track them
+	AgedKeys []AgedKey `json:"aged_keys,omitzero"`
 }
 
 const (
@@ -58,6 +60,7 @@ const (
 // EvaluateWithRisks returns the result of [Evaluate], with the risks and the versions of c added.
 func EvaluateWithRisks(c Cluster) Summary {
 	v := Evaluate(c)
+	v.AgedKeys = c.agedKeys()
 	if v.Risks = Risks(c); len(c.Members) > 0 {
 		v.Versions = new(SummarizeVersions(c))
 	}
@@ -71,6 +74,7 @@ func Risks(c Cluster) []Finding {
 	rc := riskChecker{Cluster: c, risks: []Finding{}}
 	rc.checkAccessControl()
 	rc.checkDataSafety()
+	rc.checkAgedKeys()
 	rc.checkLargeKeys()
 	rc.checkReplicaPlacement()
 	rc.checkLocalWrites()
@@ -123,10 +127,10 @@ func (rc *riskChecker) checkDataSafety() {
 		"restart with --durability fsync")
 }
 
-// checkLargeKeys adds a risk if a key has a large clock, or has recently reached the sibling limit. The risk does not name the
-// key, because its reader may have no access to the bucket.
+// checkLargeKeys adds a risk if an older version reports a large clock, or if a key has recently reached the sibling limit.
+// The risk does not name the key, because its reader may have no access to the bucket.
 func (rc *riskChecker) checkLargeKeys() {
-	rc.addIfAny(func(r *Report) bool { return r.Setup.MaxClockEntries >= largeClock }, Warning, "clocks",
+	rc.addIfAny(func(r *Report) bool { return r.Setup.AgedKeys == nil && r.Setup.MaxClockEntries >= largeClock }, Warning, KindLongContext,
 		"%s wrote a key whose vector clock has "+strconv.Itoa(largeClock)+" or more entries, so its context may soon exceed the header limits of clients",
 		"move long-lived, often written values to new keys, and find out whether a node restarts repeatedly")
 	rc.addIfAny(func(r *Report) bool {

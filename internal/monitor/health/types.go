@@ -28,6 +28,7 @@ type Summary struct {
 	// Only [EvaluateWithRisks] sets these fields. /cluster shows them next to the summary.
 	Risks    []Finding `json:"-"`
 	Versions *Versions `json:"-"` // nil without a ring
+	AgedKeys []AgedKey `json:"-"` // for [RisksWithKeys]
 }
 
 // Finding is one problem, with advice for the operator.

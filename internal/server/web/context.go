@@ -35,6 +35,8 @@ type Context struct {
 	Inert bool
 	// ReceiptNotes is appended to the receipt header. Each note starts with a space.
 	ReceiptNotes string
+	// optionalWarning is the sentence of WarnIfRoom.
+	optionalWarning string
 	// Cache survives when the Context returns to the pool. A handler may keep parsed data there that
 	// the next request is likely to need, but must expect to find a value of another type.
 	Cache any
@@ -292,6 +294,9 @@ func (c *Context) startResponse(status int) {
 	}
 	if c.cors {
 		c.addCORS(h)
+	}
+	if c.optionalWarning != "" && hasRoomFor(h, c.optionalWarning) {
+		c.Warn(c.optionalWarning)
 	}
 }
 

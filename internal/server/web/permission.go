@@ -16,7 +16,7 @@ type Permission uint8
 const (
 	// Public needs no token.
 	Public Permission = iota + 1
-	// AnyToken needs a token of any role. The response must not reveal bucket names or keys.
+	// AnyToken needs a token of any role. The response must not reveal bucket names or keys that the token may not read.
 	AnyToken
 	// ReadType needs read access to at least one bucket of the path's type. The handler must omit
 	// the other buckets; see Context.RestrictedToken.

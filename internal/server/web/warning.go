@@ -14,6 +14,10 @@ const (
 	maxWarningBytes = 1024
 	// maxQuotedBytes bounds how much of a client's text a warning repeats.
 	maxQuotedBytes = 40
+	// proxyHeaderBytes is the size of the response headers that nginx accepts by default.
+	proxyHeaderBytes = 4096
+	// serverHeaderBytes covers the status line, and the headers that the HTTP server adds, such as Date.
+	serverHeaderBytes = 160
 )
 
 // Warn adds a sentence to the warning header of the response. It must be called before the response begins. The
@@ -27,6 +31,22 @@ func (c *Context) Warn(sentence string) {
 	if len(sentence) <= maxWarningBytes {
 		h[warningHeader] = []string{sentence}
 	}
+}
+
+// WarnIfRoom is like Warn, but drops the sentence if the final headers would be too large for a proxy with it. A response
+// has at most one such sentence, and "" means none.
+func (c *Context) WarnIfRoom(sentence string) { c.optionalWarning = sentence }
+
+// hasRoomFor reports whether the headers h and a further warning stay within proxyHeaderBytes.
+func hasRoomFor(h http.Header, sentence string) bool {
+	const separators = len(": \r\n")
+	size := serverHeaderBytes + len(warningHeader) + separators + len(sentence)
+	for name, values := range h {
+		for _, value := range values {
+			size += len(name) + separators + len(value)
+		}
+	}
+	return size <= proxyHeaderBytes
 }
 
 // quoteInput returns the beginning of a client's text as a quoted string of printable ASCII.

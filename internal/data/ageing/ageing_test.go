@@ -1,0 +1,126 @@
+package ageing
+
+import (
+	"fmt"
+	"maps"
+	"testing"
+	"time"
+
+	"cartwheel/internal/data/crdt"
+	"cartwheel/storage"
+	"cartwheel/vclock"
+)
+
+// afterRestarts returns an object that n processes have written.
+func afterRestarts(n int, s vclock.Sibling) vclock.Object {
+	o := vclock.Object{Siblings: []vclock.Sibling{s}}
+	for i := range uint64(n) {
+		o.Clock = append(o.Clock, vclock.Dot{Actor: vclock.Actor{Run: i + 1, Epoch: i * i}, Counter: i + 1})
+	}
+	return o
+}
+
+func TestLongContextFollowsTheEncoding(t *testing.T) {
+	for n := range 300 {
+		o := afterRestarts(n, vclock.Sibling{})
+		if size := len(vclock.EncodeContext(o.Clock, 1)); (Of(o, 0) == LongContext) != (size >= 3000) {
+			t.Fatalf("a context of %d bytes has the symptom %d", size, Of(o, 0))
+		}
+	}
+}
+
+func TestRequestMarkersCountOnlyInAnOldKey(t *testing.T) {
+	for restarts, want := range map[int]Symptom{9: None, 80: LongContext} {
+		var record vclock.Record
+		var actors *vclock.Actors
+		for i := range 300 {
+			if i < restarts {
+				actors = vclock.NewActors(uint64(i + 1))
+			}
+			w := vclock.Write{Context: record.Object.Context(), RequestID: vclock.RequestID{1, byte(i), byte(i >> 8)}, Time: vclock.Time(i + 1)}
+			record = record.Put([]vclock.Write{w, w.Repeated(), w.Retried()}[i%3], actors)
+		}
+
+		size := len(vclock.EncodeContext(record.Object.Clock, 1))
+		if got := Of(record.Object, 0); got != want || size < 3000 {
+			t.Errorf("after %d restarts, a context of %d bytes has the symptom %d, want %d", restarts, size, got, want)
+		}
+	}
+}
+
+func TestSymptoms(t *testing.T) {
+	half := make([]byte, 512<<10)
+	typed := crdt.Map.ContentType()
+	for name, test := range map[string]struct {
+		restarts int
+		sibling  vclock.Sibling
+		want     Symptom
+	}{
+		"large plain value": {1, vclock.Sibling{Value: half}, None},
+		"half of the limit": {1, vclock.Sibling{Value: half, ContentType: typed}, LargeDataType},
+		"below both limits": {499, vclock.Sibling{Value: half[1:], ContentType: typed}, None},
+		"old data type":     {500, vclock.Sibling{ContentType: typed}, LongContext},
+		"tombstone":         {500, vclock.Sibling{Deleted: true}, None},
+	} {
+		if got := Of(afterRestarts(test.restarts, test.sibling), 0); got != test.want {
+			t.Errorf("%s: got %d, want %d", name, got, test.want)
+		}
+	}
+}
+
+func commit(t *Tracker, name string, o vclock.Object) {
+	t.Committed(storage.Change{Key: storage.Key{Partition: 7, Name: name}}, vclock.Object{}, o)
+}
+
+func TestTrackerIsBoundedAndForgetsExpiredKeys(t *testing.T) {
+	tracker := NewTracker(0)
+	for i := range 2 * MaxKeys {
+		commit(tracker, fmt.Sprint(i), afterRestarts(300, vclock.Sibling{Expiry: 1000}))
+	}
+	commit(tracker, "0", afterRestarts(300, vclock.Sibling{}))
+
+	if got := tracker.Symptoms(time.UnixMilli(999)); len(got) != MaxKeys {
+		t.Errorf("the tracker has %d keys", len(got))
+	}
+	if got := tracker.Symptoms(time.UnixMilli(1000)); len(got) != 1 {
+		t.Errorf("after the expiry, the tracker has %v", got)
+	}
+}
+
+func TestLoadedKeysAreChecked(t *testing.T) {
+	aged := afterRestarts(300, vclock.Sibling{})
+	tracker := NewTracker(0)
+	for _, name := range []string{"\xff", "gone", "deleted during the read"} {
+		commit(tracker, name, aged)
+	}
+	data, err := tracker.Save()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	tracker = NewTracker(0)
+	if err := tracker.Load(data); err != nil {
+		t.Fatal(err)
+	}
+	err = tracker.CheckLoaded(func(k storage.Key) (vclock.Object, error) {
+		switch k.Name {
+		case "gone":
+			return vclock.Object{}, nil
+		case "deleted during the read":
+			commit(tracker, k.Name, vclock.Object{})
+		}
+		return aged, nil
+	})
+
+	if got := tracker.Symptoms(time.Now()); err != nil || !maps.Equal(got, map[string]Symptom{"\xff": LongContext}) {
+		t.Errorf("the tracker has %v, and the error is %v", got, err)
+	}
+}
+
+func BenchmarkSmallWrite(b *testing.B) {
+	tracker := NewTracker(0)
+	o := afterRestarts(20, vclock.Sibling{Value: make([]byte, 100)})
+	for b.Loop() {
+		commit(tracker, "key", o)
+	}
+}
