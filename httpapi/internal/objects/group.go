@@ -95,7 +95,7 @@ func (g *Group) RegisterLegacy(rt *web.Router) { g.addObjectRoutes(rt.Add, "/ria
 func (g *Group) addObjectRoutes(add func(web.Route), keys string) {
 	path := keys + "/{key}"
 	add(web.Route{Method: http.MethodGet, Path: path, Handler: g.handler(keyops.Get, getObject),
-		Op: web.OpGet, Permission: web.ReadBucket, Query: readRules, V1Params: []string{"include_context"}})
+		Op: web.OpGet, Permission: web.ReadBucket, Query: readRules, V1Params: includeContextParam})
 	add(web.Route{Method: http.MethodPut, Path: path, Handler: g.handler(keyops.Put, putObject),
 		Op: web.OpPut, Permission: web.WriteBucket, Query: writeRules, V1Params: ttlParam})
 	add(web.Route{Method: http.MethodPost, Path: path, Handler: g.handler(keyops.Put, putObject),

@@ -202,7 +202,7 @@ func TestConsistencyLevels(t *testing.T) {
 // The query rules and the parser must know the same parameters, except for format, which the router
 // reads. The tests of package httpapi compare the rules with openapi.yaml.
 func TestQueryRulesMatchParser(t *testing.T) {
-	declared := slices.Concat(ttlParam, readRules.Names, writeRules.Names, deleteRules.Names)
+	declared := slices.Concat(ttlParam, includeContextParam, readRules.Names, writeRules.Names, deleteRules.Names)
 	parsed := append(objectParamNames[:], "format")
 	slices.Sort(declared)
 	if slices.Sort(parsed); !slices.Equal(parsed, slices.Compact(declared)) {

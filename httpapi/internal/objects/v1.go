@@ -11,6 +11,9 @@ import (
 // ttlParam is the parameter that writes and updates have only below web.V1Prefix.
 var ttlParam = []string{"ttl"}
 
+// includeContextParam is the parameter that plain reads have only below web.V1Prefix.
+var includeContextParam = []string{"include_context"}
+
 // newOp returns an operation with the rules of the API to which the request belongs.
 func (g *Group) newOp(c *web.Context, action keyops.Action) keyops.Op {
 	return keyops.Op{Config: &g.cfg.Keys, Action: action, Replace: c.V1, Distinct: c.V1}

@@ -24,6 +24,7 @@ var jsonFormats = []formattest.Case{
 				LimitedByMemory: true, MeanCommitTime: 7, Unresolved: []string{"unresolved"},
 				Corrupt: true, Expiring: true, ExpiringUnknown: true, BlobFiles: true,
 				LastSiblingRefusal: time.Date(2026, 1, 8, 0, 0, 0, 0, time.UTC), MaxClockEntries: 7,
+				AgedKeys: []AgedKey{NewAgedKey("clocks", "t", "b", "k")},
 			},
 			TLS: &TLS{
 				Mode: "mode", Serial: "serial",
@@ -72,7 +73,8 @@ var jsonFormats = []formattest.Case{
 					"by_memory": true, "commit": 7, "unresolved": ["unresolved"],
 					"damaged": true, "expiring": true, "uncounted": true, "blob_files": true,
 					"last_sibling_refusal": "2026-01-08T00:00:00Z",
-					"max_clock_entries": 7
+					"max_clock_entries": 7,
+					"aged_keys": [{"kind": "clocks", "type": "dA==", "bucket": "Yg==", "key": "aw=="}]
 				},
 				"tls": {
 					"mode": "mode", "serial": "serial", "expires": "2026-01-09T00:00:00Z",
