@@ -6,9 +6,7 @@ import (
 	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -100,16 +98,19 @@ func isUsableForTLS(key crypto.Signer) bool {
 }
 
 // Write saves the bundle in the certificate directory of a node or a client. It creates the
-// directory if necessary, and replaces any existing files one at a time.
+// directory if necessary, and replaces the files that change one at a time. They keep their modes and owners.
 func (b Bundle) Write(dir string, role Role) error {
 	certificate, key := keyPairPaths(dir, role)
-	if err := writeFileAtomic(filepath.Join(dir, AuthorityFile), PEM(b.Authorities...), publicFileMode); err != nil {
+	keyFile, err := keyUpdate(key, b.Key)
+	if err != nil {
 		return err
 	}
-	if err := writeKey(key, b.Key); err != nil {
-		return err
-	}
-	return writeFileAtomic(certificate, PEM(b.Chain...), publicFileMode)
+
+	return applyUpdates(
+		fileUpdate{filepath.Join(dir, AuthorityFile), PEM(b.Authorities...), publicFileMode},
+		keyFile,
+		fileUpdate{certificate, PEM(b.Chain...), publicFileMode},
+	)
 }
 
 // Certificate returns the chain and the key in the form that crypto/tls uses.
@@ -142,24 +143,4 @@ func (b Bundle) verifyChain(now time.Time, use x509.ExtKeyUsage) (v Validity, er
 		}
 	}
 	return v, err
-}
-
-// writeFileAtomic replaces a file by renaming a temporary file, because a running node may read the
-// file at any time. It creates missing directories.
-func writeFileAtomic(path string, data []byte, mode os.FileMode) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".new-*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(fmt.Errorf("write %s: %w", path, err), os.Remove(f.Name()))
-	}
-	return nil
 }

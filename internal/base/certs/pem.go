@@ -176,9 +176,17 @@ func PEM(list ...*x509.Certificate) []byte {
 
 // writeKey atomically saves a private key as a PKCS #8 PEM file with the mode secretFileMode.
 func writeKey(path string, key crypto.Signer) error {
+	update, err := keyUpdate(path, key)
+	if err != nil {
+		return err
+	}
+	return applyUpdates(update)
+}
+
+func keyUpdate(path string, key crypto.Signer) (fileUpdate, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return fmt.Errorf("encode %s: %w", path, err)
+		return fileUpdate{}, err
 	}
-	return writeFileAtomic(path, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), secretFileMode)
+	return fileUpdate{path, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), secretFileMode}, nil
 }

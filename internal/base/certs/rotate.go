@@ -23,13 +23,17 @@ func (t *Tree) AddAuthority() error {
 	if err := writeKey(t.caPath(fmt.Sprintf("old-%.8s.key", Serial(t.signer.Certificate))), t.signer.key); err != nil {
 		return err
 	}
+	keyFile, err := keyUpdate(t.caPath(authorityKeyFile), next.key)
+	if err != nil {
+		return err
+	}
 	// The new key is written last. If an earlier step fails, the old CA still signs and the tree
 	// stays usable.
-	if err := t.writeTrustedCAs(append([]*x509.Certificate{next.Certificate}, t.trusted...)); err != nil {
+	if err := t.writeTrustedCAs(append([]*x509.Certificate{next.Certificate}, t.trusted...), keyFile); err != nil {
 		return err
 	}
 	t.signer = next
-	return writeKey(t.caPath(authorityKeyFile), next.key)
+	return nil
 }
 
 // RetireAuthority finishes a CA rotation by removing the old CA from every ca.crt in the tree. It
@@ -63,17 +67,22 @@ func (t *Tree) isOldAuthority(c *x509.Certificate) bool {
 }
 
 // writeTrustedCAs replaces every ca.crt in the tree with the given list. The file in the CA's
-// directory is written last, so that the command can be repeated after a failure.
-func (t *Tree) writeTrustedCAs(list []*x509.Certificate) error {
+// directory follows the others, so that the command can be repeated after a failure. The updates in last come after that file.
+func (t *Tree) writeTrustedCAs(list []*x509.Certificate, last ...fileUpdate) error {
 	holders, err := t.listHolders()
 	if err != nil {
 		return err
 	}
+
+	var updates []fileUpdate
 	for _, h := range holders {
-		if err := writeFileAtomic(filepath.Join(h.dir, AuthorityFile), PEM(list...), publicFileMode); err != nil {
-			return err
-		}
+		updates = append(updates, fileUpdate{filepath.Join(h.dir, AuthorityFile), PEM(list...), publicFileMode})
 	}
+	updates = append(updates, fileUpdate{t.caPath(AuthorityFile), PEM(list...), publicFileMode})
+	if err := applyUpdates(append(updates, last...)...); err != nil {
+		return err
+	}
+
 	t.trusted = list
-	return writeFileAtomic(t.caPath(AuthorityFile), PEM(list...), publicFileMode)
+	return nil
 }

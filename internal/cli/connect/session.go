@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/userfile"
 	"cartwheel/internal/cli/errmsg"
 	"cartwheel/internal/cli/exit"
 )
@@ -36,17 +37,19 @@ func inSession(c *client.Client, path string, do func(*client.Client) error) err
 		return exit.Usagef("cannot use the session file %s: %v", path, errmsg.Plain(err))
 	}
 	// The file is replaced by a rename, so that an interrupted command cannot leave half a session.
-	next, err := os.CreateTemp(filepath.Dir(path), ".cartwheel-session-*")
+	next, err := userfile.PrepareOwn(path)
 	if err != nil {
 		return exit.Usagef("cannot write the session file %s: %v", path, err)
 	}
 	result := do(session.Client)
 	_, err = next.WriteString(session.Export() + "\n")
-	if err = errors.Join(err, next.Close()); err == nil {
-		err = os.Rename(next.Name(), path)
+	if err == nil {
+		err = next.Commit()
+	} else {
+		err = errors.Join(err, next.Discard())
 	}
 	if err != nil {
-		err = fmt.Errorf("the command has run, but its session could not be saved in %s: %w", path, errors.Join(err, os.Remove(next.Name())))
+		err = fmt.Errorf("the command has run, but its session could not be saved in %s: %w", path, err)
 		return errors.Join(result, err)
 	}
 	return result

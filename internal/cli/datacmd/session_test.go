@@ -27,7 +27,13 @@ func TestSessionFile(t *testing.T) {
 		return clitest.Run(t, "", "delete", "b", "k", "-v", "--session", file)
 	}
 	run(file).Expect(t, "a new session", 0, "sent=new\n")
+	if err := os.Chmod(file, 0o640); err != nil {
+		t.Fatal(err)
+	}
 	run(file).Expect(t, "the second command", 0, "sent=newx\n")
+	if info, err := os.Stat(file); err != nil || info.Mode() != 0o640 {
+		t.Errorf("the session file has lost its mode: %v, %v", info, err)
+	}
 	saved, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/base/smallfile"
+	"cartwheel/internal/base/userfile"
 )
 
 const (
@@ -55,15 +56,11 @@ func openCursorFile(path string) (*cursorFile, error) {
 		return nil, errors.New("it does not contain a cursor; name another file, or delete the file and start again with --since all")
 	}
 	f := &cursorFile{path: path, latest: cursor, saved: cursor}
-	probe, err := f.createTemp()
+	probe, err := userfile.PrepareOwn(path)
 	if err != nil {
 		return nil, err
 	}
-	return f, errors.Join(probe.Close(), os.Remove(probe.Name()))
-}
-
-func (f *cursorFile) createTemp() (*os.File, error) {
-	return os.CreateTemp(filepath.Dir(f.path), ".cartwheel-cursor-*")
+	return f, probe.Discard()
 }
 
 // advance records a cursor, and saves it unless the file was written recently.
@@ -80,15 +77,12 @@ func (f *cursorFile) save() error {
 	if f.path == "" || f.latest == f.saved {
 		return nil
 	}
-	next, err := f.createTemp()
+	next, err := userfile.PrepareOwn(f.path)
 	if err == nil {
-		_, err = next.WriteString(f.latest + "\n")
-		if err = errors.Join(err, next.Sync(), next.Close()); err == nil {
-			err = os.Rename(next.Name(), f.path)
-		}
-		if err != nil {
-			err = errors.Join(err, os.Remove(next.Name()))
-		}
+		err = next.Fill([]byte(f.latest + "\n"))
+	}
+	if err == nil {
+		err = next.Commit()
 	}
 	if err != nil {
 		return fmt.Errorf("cannot save the cursor in %s, so the next run will repeat changes: %w", f.path, err)

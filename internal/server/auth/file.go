@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"cartwheel/internal/base/smallfile"
+	"cartwheel/internal/base/userfile"
 )
 
 // FileName is the name of the tokens file in a certificate directory.
@@ -142,18 +143,12 @@ func editTokensFile(path string, change func(*tokensFile) error) error {
 // replaceFile atomically replaces a file's contents. It preserves the owner and mode, because the
 // node's user must still be able to read a file that root has edited.
 func replaceFile(path string, data []byte) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".tokens-*")
+	next, err := userfile.Prepare(path, 0o600)
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name())
-	_, err = f.Write(data)
-	if old, statErr := os.Stat(path); statErr == nil {
-		owner := old.Sys().(*syscall.Stat_t)
-		err = errors.Join(err, f.Chown(int(owner.Uid), int(owner.Gid)), f.Chmod(old.Mode().Perm()))
-	}
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+	if err := next.Fill(data); err != nil {
 		return err
 	}
-	return os.Rename(f.Name(), path)
+	return next.Commit()
 }
