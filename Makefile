@@ -4,8 +4,9 @@ SHELL := bash
 .DEFAULT_GOAL := build
 .PHONY: help build run demo deps quick lint unit e2e test check test-long test-plain test-patches sim bench bench-peers
 
-# The version number, followed by the commit if this is a git checkout: 0.3.0+68e274e.
-COMMIT = $(shell git describe --always --dirty --exclude '*' 2>/dev/null)
+# The version number, followed by the commit if this is a git checkout: 0.9.0+86371f3. Git's own abbreviation
+# depends on the other objects in the clone, even with --abbrev=7, so the full hash is cut instead.
+COMMIT = $(shell git describe --always --dirty --abbrev=40 --exclude '*' 2>/dev/null | sed -E 's/^(.{7})[0-9a-f]*/\1/')
 VERSION ?= $(shell cat cmd/cartwheel/version.txt)$(addprefix +,$(COMMIT))
 # HTTP/2 is left out because it would let requests bypass the connection limit. Debug symbols would be a quarter of the binary.
 export RELEASE_FLAGS := -trimpath -tags=nethttpomithttp2 -gcflags=all=-dwarf=false
