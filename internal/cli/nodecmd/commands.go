@@ -1,4 +1,4 @@
-// Package nodecmd has the commands that run a node, validate its configuration file, and print the version of the
+// Package nodecmd has the commands that run a node, probe it, validate its configuration file, and print the version of the
 // binary.
 package nodecmd
 
@@ -12,6 +12,7 @@ import (
 func Commands(env cmdutil.Env) []*cobra.Command {
 	return []*cobra.Command{
 		newServeCmd(env.Version),
+		newProbeCmd(),
 		newConfigCmd(),
 		newVersionCmd(env.Version),
 	}
