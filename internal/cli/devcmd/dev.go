@@ -92,6 +92,9 @@ With --latency, dev simulates network latency between the nodes.
 				o.Flags = append(memoryFlags(memlimit.Detect(), o.Nodes), o.Flags...)
 			}
 			o.Out, o.Logs = cmd.OutOrStdout(), cmd.ErrOrStderr()
+			if isContainerCommand() {
+				output.Warn(o.Logs, "%s", containerWarning)
+			}
 			return devcluster.Run(cmd.Context(), o.Config)
 		},
 	}
