@@ -1,4 +1,4 @@
-# Runs three nodes with TLS and tokens on one machine. See docs/operate/kubernetes.md to build the image and create ./secrets.
+# Runs three nodes with TLS and tokens on one machine. See docs/operate/containers.md to build the image and create ./secrets.
 name: cartwheel
 
 x-node: &node
@@ -17,6 +17,8 @@ x-node: &node
     CARTWHEEL_HTTP: 0.0.0.0:8098
     CARTWHEEL_EXPECT: "3"
     CARTWHEEL_JOIN: a:8099,b:8099,c:8099
+    # Compose does not restart an unhealthy container, so a node whose store has failed exits once its disk works again.
+    CARTWHEEL_EXIT_ON_STORE_FAILURE: "true"
 
 services:
   a:

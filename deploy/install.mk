@@ -2,6 +2,8 @@
 
 PREFIX ?= /usr/local
 IMAGE ?= cartwheel:local
+# Podman builds the image if it is installed and no Docker engine responds.
+ENGINE ?= $(shell if command -v podman >/dev/null && ! docker info >/dev/null 2>&1; then echo podman; else echo docker; fi)
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || echo 1)
 
 INSTALLED := bin/cartwheel
@@ -63,13 +65,14 @@ package: ## build a Linux archive, a .deb, an .rpm, the client packages and chec
 	@cat dist/SHA256SUMS
 	@$(CHECK_GO)
 
-image: ## build a container image with Docker (IMAGE=cartwheel:local)
+image: ## build a container image with Docker or Podman (IMAGE=cartwheel:local, ENGINE=podman)
 	mkdir -p dist/image/{empty,licenses}
 	GOOS=linux $(GOBUILD) -o dist/image/cartwheel ./cmd/cartwheel
 	GOOS=linux $(LIST_LICENSES) dist/image/licenses/$(LICENSES)
 	cp LICENSE dist/image/licenses
 	chmod -R u=rwX,go=rX dist/image
-	docker build --platform "linux/$$(go env GOARCH)" -f deploy/Dockerfile -t '$(IMAGE)' dist/image
+	@# Podman's default image format has no health checks.
+	BUILDAH_FORMAT=docker $(ENGINE) build --platform "linux/$$(go env GOARCH)" -f deploy/Dockerfile -t '$(IMAGE)' dist/image
 	rm -rf dist/image
 	@$(CHECK_GO)
 

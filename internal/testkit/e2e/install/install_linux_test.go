@@ -13,6 +13,7 @@ import (
 const (
 	installPage    = "docs/start/install.md"
 	deployPage     = "docs/operate/deploy.md"
+	composePage    = "docs/operate/containers.md"
 	containersPage = "docs/operate/kubernetes.md"
 )
 

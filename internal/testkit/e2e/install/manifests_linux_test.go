@@ -44,8 +44,8 @@ func TestInstallComposeWithoutEngine(t *testing.T) {
 		containers = append(containers, c)
 	}
 	dir := t.TempDir()
-	_, s := parseSection(t, containersPage, "Docker Compose")
-	runBash(t, dir, s.Script("mkdir deploy; make() { :; }; docker() { :; }\n"))
+	_, s := parseSection(t, composePage, "Docker Compose")
+	runBash(t, dir, s.Script("mkdir deploy; docker() { :; }\n"))
 	checkContainerCluster(t, filepath.Join(dir, "deploy"), "127.0.0.1", containers)
 }
 
@@ -60,8 +60,9 @@ func TestInstallComposeWithDocker(t *testing.T) {
 	dir, port := newGitRepo(t, "."), lab.AllocatePorts(t, 0, 10, 20)
 	prelude := fmt.Sprintf("port=%d; export {COMPOSE_PROJECT_NAME,IMAGE}=cartwheel-e2e-$port\n", port)
 	t.Cleanup(func() { runBash(t, dir, prelude+"cd deploy; docker compose down --volumes --rmi all") })
-	_, s := parseSection(t, containersPage, "Docker Compose")
-	runBash(t, dir, s.Script(prelude+`sed -i "s/cartwheel:local/$IMAGE/" deploy/compose.yaml
+	_, s := parseSection(t, composePage, "Docker Compose")
+	runBash(t, dir, s.Script(prelude+`make image ENGINE=docker
+		sed -i "s/cartwheel:local/$IMAGE/" deploy/compose.yaml
 		for i in 0 10 20; do sed -i "s/:$((8098 + i)):/:$((port + i)):/" deploy/compose.yaml; done
 	`)+`export CARTWHEEL_ENDPOINT=https://127.0.0.1:$port CARTWHEEL_CA=secrets/ca/ca.crt CARTWHEEL_TOKEN_FILE=secrets/admin.token
 		retry() { for _ in {1..120}; do "$@" && return; sleep 1; done; docker compose logs; false; }

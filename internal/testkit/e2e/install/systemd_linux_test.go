@@ -38,6 +38,12 @@ func newSystemdCgroup(t *testing.T) string {
 	if err != nil {
 		t.Skipf("systemd needs a control group: %v", err)
 	}
+	removeCgroupAtEnd(t, group)
+	return group
+}
+
+// removeCgroupAtEnd removes a cgroup and its descendants at the end of the test.
+func removeCgroupAtEnd(t *testing.T, group string) {
 	t.Cleanup(func() {
 		e2e.Eventually(t, e2e.ShortTimeout, "remove the control group", func() error {
 			var dirs []string
@@ -53,7 +59,6 @@ func newSystemdCgroup(t *testing.T) string {
 			return err
 		})
 	})
-	return group
 }
 
 // runUnderSystemd boots systemd in private namespaces and runs a session there as root, in the
