@@ -219,7 +219,12 @@ func findTree(trees []*tree, n int) *tree {
 // equalTrees reports whether a and b have equal trees for every n_val. An absent tree equals an
 // empty one.
 func equalTrees(a, b []*tree) bool {
-	return !slices.ContainsFunc(slices.Concat(a, b), func(t *tree) bool { return !findTree(a, t.n).equal(findTree(b, t.n)) })
+	for _, t := range slices.Concat(a, b) {
+		if !findTree(a, t.n).equal(findTree(b, t.n)) {
+			return false
+		}
+	}
+	return true
 }
 
 // A leafSet is a bit set of leaves, indexed by branch. For example, s[5] = 1<<12 is leaf 12 of

@@ -86,13 +86,23 @@ func (c Clock) Covers(d Dot) bool { return d.Counter <= c.Get(d.Actor) }
 // Descends reports whether c has seen every dot that o has seen. Every clock descends itself and
 // the empty clock. Request markers are ignored, because clocks drop old markers.
 func (c Clock) Descends(o Clock) bool {
-	return !slices.ContainsFunc(o, func(d Dot) bool { return !d.IsMark() && !c.Covers(d) })
+	for _, d := range o {
+		if !d.IsMark() && !c.Covers(d) {
+			return false
+		}
+	}
+	return true
 }
 
 // coversAll reports whether c covers every entry of o. Unlike Descends it includes request markers,
 // because Join must not lose them.
 func (c Clock) coversAll(o Clock) bool {
-	return !slices.ContainsFunc(o, func(d Dot) bool { return !c.Covers(d) })
+	for _, d := range o {
+		if !c.Covers(d) {
+			return false
+		}
+	}
+	return true
 }
 
 // Equal reports whether both clocks have the same entries.

@@ -311,3 +311,11 @@ func (f *Bootstrapper) serveProposal(p proposal) promiseResponse {
 	f.proposed.Store(&p.Document)
 	return promiseResponse{Granted: true}
 }
+
+// decodeJSON decodes a stored document. It is separate from the codec of package rpc, so that a change of the network's
+// format cannot change a stored format.
+func decodeJSON[T any](data []byte) (T, error) {
+	var value T
+	err := json.Unmarshal(data, &value)
+	return value, err
+}

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cartwheel/internal/cluster/rpc"
 	"cartwheel/ring"
 )
 
@@ -42,7 +41,7 @@ type keyPairs map[string]int64
 
 // OpenKeys loads the saved keys from the store.
 func OpenKeys(store Store) (*Keys, error) {
-	pairs, err := loadFile(store, keysFile, "public keys of the members", rpc.JSON[keyPairs]().Decode)
+	pairs, err := loadFile(store, keysFile, "public keys of the members", decodeJSON[keyPairs])
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +136,7 @@ func (k *Keys) Encode() ([]byte, error) {
 
 // Merge adds the keys that another member knows, and saves the result.
 func (k *Keys) Merge(data []byte) error {
-	pairs, err := rpc.JSON[keyPairs]().Decode(data)
+	pairs, err := decodeJSON[keyPairs](data)
 	if err != nil {
 		return fmt.Errorf("malformed list of member keys: %w", err)
 	}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/cluster/rpc"
 	"cartwheel/paxos"
 	"cartwheel/ring"
 )
@@ -105,7 +104,7 @@ func NewReconfigurer(cfg ReconfigConfig) (*Reconfigurer, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	v, err := loadFile(cfg.Store, ballotFile, "vote on the next ring version", rpc.JSON[acceptorState]().Decode)
+	v, err := loadFile(cfg.Store, ballotFile, "vote on the next ring version", decodeJSON[acceptorState])
 	if err != nil {
 		return nil, err
 	}

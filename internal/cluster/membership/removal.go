@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"cartwheel/internal/cluster/rpc"
 	"cartwheel/ring"
 )
 
@@ -60,7 +59,7 @@ type removalState struct {
 
 // loadRemoval reads the removal record, if there is one.
 func (c *Chain) loadRemoval() error {
-	r, err := loadFile(c.store, removalFile, "record of this node's removal", rpc.JSON[removal]().Decode)
+	r, err := loadFile(c.store, removalFile, "record of this node's removal", decodeJSON[removal])
 	c.removal.current.Store(r)
 	return err
 }
