@@ -32,6 +32,20 @@ func TestCommandReference(t *testing.T) {
 	}
 }
 
+func TestEveryCommandAndFlagHasADescription(t *testing.T) {
+	root := newRootCmd("test")
+	for _, cmd := range append(subcommands(root), root) {
+		if strings.TrimSpace(cmd.Short) == "" {
+			t.Errorf("%q has no description", cmd.CommandPath())
+		}
+		for _, f := range ownFlags(cmd) {
+			if strings.TrimSpace(f.Usage) == "" {
+				t.Errorf("the flag --%s of %q has no description", f.Name, cmd.CommandPath())
+			}
+		}
+	}
+}
+
 var manualPage = regexp.MustCompile(`docs/[\w/-]+\.md`)
 
 func TestHelpNamesExistingPages(t *testing.T) {
@@ -66,27 +80,6 @@ This page lists every ~cartwheel~ command and its flags. For a longer descriptio
 
 `
 
-// quorumGroups are flags that commands have together. The page on request parameters describes them.
-var quorumGroups = []struct {
-	title string
-	names []string
-}{
-	{"read quorum flags", []string{"consistency", "r", "pr", "node-confirms", "notfound-ok", "basic-quorum", "read-repair"}},
-	{"write quorum flags", []string{"consistency", "w", "dw", "pw", "node-confirms"}},
-}
-
-// splitFlags returns the titles of the quorum groups that cmd has completely, and its remaining flags.
-func splitFlags(cmd *cobra.Command) (titles []string, rest []*pflag.Flag) {
-	rest = ownFlags(cmd)
-	for _, group := range quorumGroups {
-		if !slices.ContainsFunc(group.names, func(name string) bool { return cmd.LocalFlags().Lookup(name) == nil }) {
-			titles = append(titles, group.title)
-			rest = slices.DeleteFunc(rest, func(f *pflag.Flag) bool { return slices.Contains(group.names, f.Name) })
-		}
-	}
-	return titles, rest
-}
-
 // sharedFrom is the number of commands that must have an identical flag for it to be described under "Shared flags".
 const sharedFrom = 3
 
@@ -95,8 +88,7 @@ const sharedFrom = 3
 func sharedFlags(commands []*cobra.Command) []string {
 	uses, byName := map[string]int{}, map[string]string{}
 	for _, cmd := range commands {
-		_, flags := splitFlags(cmd)
-		for _, f := range flags {
+		for _, f := range ownFlags(cmd) {
 			line := describeFlag(f)
 			if uses[line]++; uses[line] >= sharedFrom && uses[line] > uses[byName[f.Name]] {
 				byName[f.Name] = line
@@ -123,14 +115,10 @@ func renderReference(root *cobra.Command) string {
 	}
 	b.WriteString("\n## Shared flags\n\nThese flags have the same meaning in every command that lists them as shared.\n\n")
 	b.WriteString(strings.Join(shared, ""))
-	b.WriteString("\nThe quorum flags set the [request parameters](request-parameters.md) of the same names:\n\n")
-	for _, group := range quorumGroups {
-		b.WriteString(wrapMarkdown(fmt.Sprintf("- The %s are `--%s`.", group.title, strings.Join(group.names, "`, `--")), "  "))
-	}
-	describedIn := map[string]string{}
+	b.WriteString("\nQuorum flags such as `--r` and `--w` set the [request parameters](request-parameters.md) of the same names.\n")
 	for _, cmd := range commands {
 		b.WriteString(describeCommand(cmd))
-		if list := listFlags(cmd, shared, describedIn); list != "" {
+		if list := listFlags(cmd, shared); list != "" {
 			b.WriteString("\n" + list)
 		}
 	}
@@ -159,44 +147,31 @@ func describeCommand(cmd *cobra.Command) string {
 	return fmt.Sprintf("\n## %s\n\n`cartwheel %s`\n\n%s", cmd.Name(), cmd.Use, text)
 }
 
-// namesOnly are the diagnostic commands whose many flags the page leaves to --help.
-var namesOnly = []string{"check", "ring simulate"}
-
-// listFlags describes the flags of cmd that the page has not described yet, and names the others. describedIn maps each
-// description to the command under which it stands, and listFlags adds to it.
-func listFlags(cmd *cobra.Command, shared []string, describedIn map[string]string) (list string) {
+// listFlags describes the flags of cmd, except for the shared flags, which it only names.
+func listFlags(cmd *cobra.Command, shared []string) (list string) {
 	if cmd.Name() == "serve" {
-		return "The flags of `serve` are described in [Configuration](configuration.md).\n"
+		list = "[Configuration](configuration.md) says more about these flags, and how to set them in a file or the environment.\n\n"
 	}
-	titles, flags := splitFlags(cmd)
-	references := map[string][]string{}
-	for _, f := range flags {
-		switch line, name := describeFlag(f), "`--"+f.Name+"`"; {
-		case slices.Contains(namesOnly, shortPath(cmd)):
-			references["See `--help`"] = append(references["See `--help`"], name)
-		case slices.Contains(shared, line):
-			references["Shared"] = append(references["Shared"], name)
-		case describedIn[line] != "":
-			label := "As in `" + describedIn[line] + "`"
-			references[label] = append(references[label], name)
-		default:
-			describedIn[line] = shortPath(cmd)
+
+	var sharedNames []string
+	for _, f := range ownFlags(cmd) {
+		if line := describeFlag(f); slices.Contains(shared, line) {
+			sharedNames = append(sharedNames, "`--"+f.Name+"`")
+		} else {
 			list += line
 		}
 	}
-	if len(titles) > 0 {
-		references["Shared"] = append(references["Shared"], titles...)
-	}
-	for _, label := range slices.Sorted(maps.Keys(references)) {
-		list += wrapMarkdown("- "+label+": "+strings.Join(references[label], ", "), "  ")
+
+	if len(sharedNames) > 0 {
+		list += wrapMarkdown("- [Shared](#shared-flags): "+strings.Join(sharedNames, ", "), "  ")
 	}
 	return list
 }
 
-// ownFlags returns the visible flags that cmd defines itself. The flags of serve have their own page.
+// ownFlags returns the visible flags that cmd defines itself.
 func ownFlags(cmd *cobra.Command) (flags []*pflag.Flag) {
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if !f.Hidden && cmd.Name() != "serve" {
+		if !f.Hidden {
 			flags = append(flags, f)
 		}
 	})
@@ -220,9 +195,9 @@ func describeFlag(f *pflag.Flag) string {
 	return wrapMarkdown(fmt.Sprintf("- `%s`: %s", name, usage), "  ")
 }
 
-var codeInHelp = regexp.MustCompile(`"cartwheel [^"]+"|--[a-z][a-z-]*|CARTWHEEL_\w+|\*`)
+var codeInHelp = regexp.MustCompile(`"cartwheel [^"]+"|--[a-z][a-z-]*|CARTWHEEL_\w+|[\w-]*\*(?:\.\w+)*`)
 
-// markdown formats the commands, flags and environment variables in a help text as code.
+// markdown formats the commands, flags, environment variables and wildcards in a help text as code.
 func markdown(text string) string {
 	return codeInHelp.ReplaceAllStringFunc(text, func(code string) string { return "`" + strings.Trim(code, `"`) + "`" })
 }
