@@ -24,6 +24,7 @@ func TestRepository(t *testing.T) {
 		{"test names", func() []string { return repocheck.CheckTestNames(tree) }},
 		{"file names", func() []string { return repocheck.CheckFileNames(tree) }},
 		{"links", func() []string { return repocheck.CheckLinks(tree) }},
+		{"decision index", func() []string { return repocheck.CheckDecisionIndex(tree) }},
 	} {
 		t.Run(check.name, func(t *testing.T) {
 			for _, problem := range check.run() {
