@@ -1,0 +1,11 @@
+package conformance
+
+import (
+	"testing"
+
+	"cartwheel/internal/testkit/e2e"
+)
+
+var lab *e2e.Lab
+
+func TestMain(m *testing.M) { e2e.Main(m, &lab) }
