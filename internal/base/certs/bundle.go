@@ -98,12 +98,18 @@ func isUsableForTLS(key crypto.Signer) bool {
 }
 
 // Write saves the bundle in the certificate directory of a node or a client. It creates the
-// directory if necessary, and replaces the files that change one at a time. They keep their modes and owners.
+// directory if necessary, and replaces the files that change one at a time. They keep their modes and, if possible, their owners.
 func (b Bundle) Write(dir string, role Role) error {
+	_, err := b.write(dir, role)
+	return err
+}
+
+// write is like Write, with the results of [applyUpdates].
+func (b Bundle) write(dir string, role Role) (lostOwners []error, err error) {
 	certificate, key := keyPairPaths(dir, role)
 	keyFile, err := keyUpdate(key, b.Key)
 	if err != nil {
-		return err
+		return nil, err
 	}
 
 	return applyUpdates(

@@ -180,7 +180,7 @@ func writeKey(path string, key crypto.Signer) error {
 	if err != nil {
 		return err
 	}
-	return applyUpdates(update)
+	return writeFileAtomic(path, update.data, update.mode)
 }
 
 func keyUpdate(path string, key crypto.Signer) (fileUpdate, error) {

@@ -79,7 +79,8 @@ func (t *Tree) writeTrustedCAs(list []*x509.Certificate, last ...fileUpdate) err
 		updates = append(updates, fileUpdate{filepath.Join(h.dir, AuthorityFile), PEM(list...), publicFileMode})
 	}
 	updates = append(updates, fileUpdate{t.caPath(AuthorityFile), PEM(list...), publicFileMode})
-	if err := applyUpdates(append(updates, last...)...); err != nil {
+	t.LostOwners, err = applyUpdates(append(updates, last...)...)
+	if err != nil {
 		return err
 	}
 

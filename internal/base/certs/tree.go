@@ -14,6 +14,9 @@ import (
 // Tree is the operator's certificate directory, as created by [Init]. It has one subdirectory for
 // the CA, and one for each node and client.
 type Tree struct {
+	// LostOwners describes the files that the last change has replaced without keeping their owner or group.
+	LostOwners []error
+
 	dir     string
 	signer  *Authority          // the CA whose private key is in the tree
 	trusted []*x509.Certificate // the content of ca.crt; includes the old CA during a rotation
@@ -83,7 +86,8 @@ func (t *Tree) Issue(o IssueRequest) (*x509.Certificate, error) {
 		return nil, err
 	}
 	b.Authorities = t.trusted
-	return b.Chain[0], b.Write(dir, o.Role)
+	t.LostOwners, err = b.write(dir, o.Role)
+	return b.Chain[0], err
 }
 
 // loadExisting returns the bundle that a renewal replaces, after checking that it belongs to the

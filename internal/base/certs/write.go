@@ -15,20 +15,20 @@ import (
 type fileUpdate struct {
 	path string
 	data []byte
-	mode os.FileMode // applies only to a new file
+	mode os.FileMode // applies to a new file, and if the owner cannot be kept
 }
 
-// writeFileAtomic is [applyUpdates] for one file.
+// writeFileAtomic is [applyUpdates] for one new file.
 func writeFileAtomic(path string, data []byte, mode os.FileMode) error {
-	return applyUpdates(fileUpdate{path, data, mode})
+	_, err := applyUpdates(fileUpdate{path, data, mode})
+	return err
 }
 
 // applyUpdates replaces the files whose content changes, in order, and creates missing directories. Each file is replaced by a
 // rename, because a running node may read it at any time. All replacements are written before the first rename, so that a
-// file whose owner cannot be kept does not leave a key without its certificate.
-func applyUpdates(updates ...fileUpdate) error {
+// full disk does not leave a key without its certificate. lostOwners describes the replaced files whose owner could not be kept.
+func applyUpdates(updates ...fileUpdate) (lostOwners []error, failure error) {
 	var prepared []*userfile.Replacement
-	var failure error
 	for _, u := range updates {
 		if u.isApplied() {
 			continue
@@ -47,8 +47,11 @@ func applyUpdates(updates ...fileUpdate) error {
 		} else {
 			failure = errors.Join(failure, r.Discard())
 		}
+		if failure == nil && r.OwnerErr != nil {
+			lostOwners = append(lostOwners, r.OwnerErr)
+		}
 	}
-	return failure
+	return lostOwners, failure
 }
 
 func (u fileUpdate) isApplied() bool {

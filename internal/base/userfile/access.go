@@ -7,8 +7,6 @@ import (
 	"syscall"
 )
 
-var errOwner = errors.New("cannot keep the owner and group")
-
 type owner struct{ user, group int }
 
 func ownerOf(info fs.FileInfo) owner {
@@ -16,7 +14,7 @@ func ownerOf(info fs.FileInfo) owner {
 	return owner{user: int(stat.Uid), group: int(stat.Gid)}
 }
 
-// copyAccess gives the replacement the owner, ACL and mode of the old file. After errOwner, the replacement is still private.
+// copyAccess gives the replacement the owner, ACL and mode of the old file, or sets OwnerErr and leaves it private.
 // It changes only what differs, because some file systems refuse every change.
 func (r *Replacement) copyAccess(old fs.FileInfo) error {
 	created, err := r.Stat()
@@ -40,8 +38,8 @@ func (r *Replacement) copyAccess(old fs.FileInfo) error {
 	mode, hasSameReaders := adaptMode(old.Mode().Perm(), userErr == nil, groupErr == nil)
 	for _, refusal := range []error{userErr, groupErr} {
 		if refusal != nil && (!hasSameReaders || acl != nil) {
-			return fmt.Errorf("%w (%d:%d) of %s: %w; run the command as root, or as that user and group",
-				errOwner, want.user, want.group, r.target, errors.Unwrap(refusal))
+			r.OwnerErr = fmt.Errorf("cannot keep the owner and group (%d:%d) of %s: %w", want.user, want.group, r.target, errors.Unwrap(refusal))
+			return nil
 		}
 	}
 

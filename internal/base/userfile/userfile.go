@@ -1,5 +1,6 @@
 // Package userfile replaces a user's file atomically, and keeps what the user has set up around the content: the mode, the
-// owner, the group, symbolic links to the file and, on Linux, its access control list (ACL). Other hard links keep the old content.
+// owner, the group and, on Linux, its access control list (ACL). Other hard links keep the old content. A symbolic link is
+// replaced by a new file, so a caller that wants to change the target must resolve the link.
 package userfile
 
 import (
@@ -13,57 +14,42 @@ import (
 // Replacement is a temporary file that can take the place of another file. Call either Commit or Discard.
 type Replacement struct {
 	*os.File
-	target string
+	// OwnerErr is set if the caller may not keep the old owner or group, and that changes who can read the file. The replacement
+	// then has the permissions of a new file.
+	OwnerErr error
+	target   string
 }
 
-// Prepare creates an empty replacement for a file that another user, such as a node's, may need to read. The mode applies only
-// if the file does not exist. Prepare fails if the caller may not keep the owner or group, and that would change who can read the file.
+// privateMode is the mode with which os.CreateTemp creates a file.
+const privateMode = 0o600
+
+// Prepare creates an empty replacement for the file at path. The mode is that of a new file.
 func Prepare(path string, mode fs.FileMode) (*Replacement, error) {
-	r, old, err := create(path)
+	old, err := os.Lstat(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	isNew := err != nil || old.Mode()&fs.ModeSymlink != 0
+	if !isNew && !old.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a regular file", path)
+	}
+
+	f, err := os.CreateTemp(filepath.Dir(path), ".cartwheel-new-*")
 	if err != nil {
 		return nil, err
 	}
+	r := &Replacement{File: f, target: path}
 
-	if old == nil {
-		err = r.Chmod(mode)
-	} else {
+	if !isNew {
 		err = r.copyAccess(old)
 	}
+	if (isNew || r.OwnerErr != nil) && mode != privateMode {
+		err = r.Chmod(mode)
+	}
 	if err != nil {
 		return nil, errors.Join(err, r.Discard())
 	}
 	return r, nil
-}
-
-// PrepareOwn is like [Prepare], for a file with the caller's own state. If the file is new, or its owner cannot be kept, only
-// the caller can read the replacement.
-func PrepareOwn(path string) (*Replacement, error) {
-	r, old, err := create(path)
-	if err != nil || old == nil {
-		return r, err
-	}
-
-	if err := r.copyAccess(old); err != nil && !errors.Is(err, errOwner) {
-		return nil, errors.Join(err, r.Discard())
-	}
-	return r, nil
-}
-
-// create returns a private replacement and a description of the old file, which is nil if there is no such file.
-func create(path string) (*Replacement, fs.FileInfo, error) {
-	target, old, err := followLinks(path)
-	if err != nil {
-		return nil, nil, err
-	}
-	if old != nil && !old.Mode().IsRegular() {
-		return nil, nil, fmt.Errorf("%s is not a regular file", target)
-	}
-
-	f, err := os.CreateTemp(filepath.Dir(target), ".cartwheel-new-*")
-	if err != nil {
-		return nil, nil, err
-	}
-	return &Replacement{File: f, target: target}, old, nil
 }
 
 // Fill writes the content and syncs it. After an error, the replacement has been discarded.

@@ -2,7 +2,6 @@ package userfile
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -20,7 +19,7 @@ func shell(t *testing.T, script string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// replace takes the results of Prepare or PrepareOwn.
+// replace takes the results of Prepare.
 func replace(r *Replacement, err error) error {
 	if err != nil {
 		return err
@@ -32,12 +31,11 @@ func replace(r *Replacement, err error) error {
 }
 
 func TestLinksAndModes(t *testing.T) {
-	for name, c := range map[string]struct{ setup, target, want string }{
-		"new file":      {"", "f", "644 new"},
-		"private file":  {"touch f; chmod 400 f", "f", "400 new"},
-		"chain":         {"mkdir d; touch d/t; chmod 640 d/t; ln -s t d/l; ln -s $PWD/d/l f", "d/t", "640 new"},
-		"dangling link": {"ln -s t f", "t", "644 new"},
-		"linked parent": {"mkdir -p a/b; ln -s a/b d; ln -s d/../t f", "a/t", "644 new"},
+	for name, c := range map[string]struct{ setup, want string }{
+		"new file":      {"", "644 new"},
+		"private file":  {"touch f; chmod 400 f", "400 new"},
+		"link":          {"echo old >t; chmod 666 t; ln -s t f", "644 new old"},
+		"dangling link": {"ln -s t f", "644 new"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
@@ -45,7 +43,7 @@ func TestLinksAndModes(t *testing.T) {
 			if err := replace(Prepare("f", 0o644)); err != nil {
 				t.Fatal(err)
 			}
-			if got := shell(t, fmt.Sprintf("test f -ef %s; echo $(stat -c %%a %[1]s; cat f)", c.target)); got != c.want {
+			if got := shell(t, "echo $(stat -c %a f; cat f; echo; test ! -e t || cat t)"); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
@@ -53,7 +51,7 @@ func TestLinksAndModes(t *testing.T) {
 }
 
 func TestOnlyRegularFilesAreReplaced(t *testing.T) {
-	for _, setup := range []string{"ln -s f f", "mkdir f", "mkfifo p; ln -s p f"} {
+	for _, setup := range []string{"mkdir f", "mkfifo f"} {
 		t.Chdir(t.TempDir())
 		shell(t, setup)
 		if replace(Prepare("f", 0o600)) == nil {
@@ -97,32 +95,34 @@ func TestOwners(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("this test needs root to act as other users")
 	}
-	shared := func() error { return replace(Prepare("f", 0o600)) }
-	own := func() error { return replace(PrepareOwn("f")) }
 
 	for _, c := range []struct {
-		setup string
-		user  int
-		do    func() error
-		want  string
+		setup  string
+		user   int
+		want   string
+		isLost bool
 	}{
-		{"chown 700:701 f; chmod 640 f", 0, shared, "700:701 640 new"},
-		{"chown 700:701 f; chmod 640 f", 0, own, "700:701 640 new"},
-		{"chown 700:701 f; chmod 664 f", 800, shared, "800:800 644 new"},
-		{"chown 800:701 f; chmod 600 f", 800, shared, "800:800 600 new"},
-		{"chown 800:701 f; chmod 640 f", 800, shared, "800:701 640 old"},
-		{"chown 700:800 f; chmod 640 f", 800, shared, "700:800 640 old"},
-		{"chown 800:701 f; chmod 640 f", 800, own, "800:800 600 new"},
-		{"mv f t; chmod 600 t; ln -s t f; chown -h 700:700 f t", 0, shared, "700:700 600 new"},
-		{"mv f t; chmod 600 t; ln -s t f; chown -h 700 f; chown 0:0 t", 0, shared, "0:0 600 old"},
+		{"chown 700:701 f; chmod 640 f", 0, "700:701 640 new", false},
+		{"chown 700:701 f; chmod 664 f", 800, "800:800 644 new", false},
+		{"chown 800:701 f; chmod 600 f", 800, "800:800 600 new", false},
+		{"chown 800:701 f; chmod 640 f", 800, "800:800 600 new", true},
+		{"chown 700:800 f; chmod 640 f", 800, "800:800 600 new", true},
 	} {
 		t.Chdir(t.TempDir())
 		shell(t, "chmod 777 .; echo old >f; "+c.setup)
 
-		err := asUser(t, c.user, c.do)
-		got := shell(t, "echo $(stat -L -c '%u:%g %a' f; cat f; find . -name '.?*')")
-		if got != c.want || (err != nil) != strings.HasSuffix(c.want, "old") {
-			t.Errorf("%s, as user %d: got %q and the error %v, want %q", c.setup, c.user, got, err, c.want)
+		var r *Replacement
+		err := asUser(t, c.user, func() (err error) {
+			r, err = Prepare("f", 0o600)
+			return replace(r, err)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got := shell(t, "echo $(stat -c '%u:%g %a' f; cat f; find . -name '.?*')")
+		if got != c.want || (r.OwnerErr != nil) != c.isLost {
+			t.Errorf("%s, as user %d: got %q and %v, want %q", c.setup, c.user, got, r.OwnerErr, c.want)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func inSession(c *client.Client, path string, do func(*client.Client) error) err
 		return exit.Usagef("cannot use the session file %s: %v", path, errmsg.Plain(err))
 	}
 	// The file is replaced by a rename, so that an interrupted command cannot leave half a session.
-	next, err := userfile.PrepareOwn(path)
+	next, err := userfile.Prepare(path, 0o600)
 	if err != nil {
 		return exit.Usagef("cannot write the session file %s: %v", path, err)
 	}

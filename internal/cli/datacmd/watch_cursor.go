@@ -56,7 +56,7 @@ func openCursorFile(path string) (*cursorFile, error) {
 		return nil, errors.New("it does not contain a cursor; name another file, or delete the file and start again with --since all")
 	}
 	f := &cursorFile{path: path, latest: cursor, saved: cursor}
-	probe, err := userfile.PrepareOwn(path)
+	probe, err := userfile.Prepare(path, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func (f *cursorFile) save() error {
 	if f.path == "" || f.latest == f.saved {
 		return nil
 	}
-	next, err := userfile.PrepareOwn(f.path)
+	next, err := userfile.Prepare(f.path, 0o600)
 	if err == nil {
 		err = next.Fill([]byte(f.latest + "\n"))
 	}

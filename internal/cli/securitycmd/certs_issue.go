@@ -11,6 +11,7 @@ import (
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
 )
 
 // newCertsNodeCmd returns "certs node", which creates or renews the certificate of a node.
@@ -52,19 +53,28 @@ func configureIssueCmd(role certs.Role, cmd *cobra.Command) *cobra.Command {
 				return exit.Usagef("specify an address that clients use to reach the new node, or pass --renew to renew an existing certificate")
 			}
 		}
-		return issueCertificate(cmd.OutOrStdout(), *dir, o)
+		return issueCertificate(cmd.OutOrStdout(), cmd.ErrOrStderr(), *dir, o)
 	}
 	return cmd
 }
 
+// warnOfLostOwners names the replaced files that a node or client may be unable to read. That is no error, because a script may
+// set the owners afterwards.
+func warnOfLostOwners(w io.Writer, tree *certs.Tree) {
+	for _, lost := range tree.LostOwners {
+		output.Warn(w, "warning: %v; the new file belongs to you, so restore its owner and mode with chown and chmod", lost)
+	}
+}
+
 // issueCertificate creates or renews a certificate with the CA in dir, and prints which files to
 // copy. For a new node, it also copies the tokens file into the node's directory.
-func issueCertificate(out io.Writer, dir string, o certs.IssueRequest) error {
+func issueCertificate(out, warnings io.Writer, dir string, o certs.IssueRequest) error {
 	tree, err := certs.OpenTree(dir)
 	if err != nil {
 		return err
 	}
 	c, err := tree.Issue(o)
+	warnOfLostOwners(warnings, tree)
 	if err != nil {
 		return err
 	}
@@ -115,6 +125,7 @@ See docs/operate/secure-cluster.md.`)
 			tree, err := certs.OpenTree(*dir)
 			if err == nil {
 				err = do(tree)
+				warnOfLostOwners(cmd.ErrOrStderr(), tree)
 			}
 			if err == nil {
 				_, err = fmt.Fprintln(cmd.OutOrStdout(), filepath.Join(*dir, certs.AuthorityDir, certs.AuthorityFile), done)

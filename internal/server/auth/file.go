@@ -147,6 +147,10 @@ func replaceFile(path string, data []byte) error {
 	if err != nil {
 		return err
 	}
+	if next.OwnerErr != nil {
+		return errors.Join(fmt.Errorf("%w; run the command as root, or as that user and group", next.OwnerErr), next.Discard())
+	}
+
 	if err := next.Fill(data); err != nil {
 		return err
 	}
