@@ -7,6 +7,8 @@ COPY --chown=65532:65532 empty /data
 COPY --chown=65532:65532 empty /tmp
 USER 65532:65532
 EXPOSE 8098 8099
+# Swarm resolves only the names of healthy containers, so a check of readiness would keep a new cluster from forming there.
+ENV CARTWHEEL_PROBE=live
 # The start period covers a slow start, and ends with the first successful check.
 HEALTHCHECK --interval=10s --timeout=10s --start-period=2m CMD ["/usr/bin/cartwheel", "probe"]
 ENTRYPOINT ["/usr/bin/cartwheel"]

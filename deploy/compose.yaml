@@ -17,6 +17,8 @@ x-node: &node
     CARTWHEEL_HTTP: 0.0.0.0:8098
     CARTWHEEL_EXPECT: "3"
     CARTWHEEL_JOIN: a:8099,b:8099,c:8099
+    # A container is healthy only while its node is ready for clients. Remove this setting under Swarm.
+    CARTWHEEL_PROBE: ready
     # Compose does not restart an unhealthy container, so a node whose store has failed exits once its disk works again.
     CARTWHEEL_EXIT_ON_STORE_FAILURE: "true"
 

@@ -24,11 +24,13 @@ const (
 	TokenFileVariable = Prefix + "TOKEN_FILE"
 	CertVariable      = Prefix + "CERT"
 	CertKeyVariable   = Prefix + "CERT_KEY"
+	ProbeVariable     = Prefix + "PROBE"
 )
 
 // clientVariables lists the variables that a node ignores without a warning.
 var clientVariables = []string{
 	EndpointVariable, ChaosVariable, chaos.PipesEnvVar, CAVariable, TokenVariable, TokenFileVariable, CertVariable, CertKeyVariable,
+	ProbeVariable,
 }
 
 // setting is the value that the environment or the file gives to a flag.

@@ -1,19 +1,24 @@
 package nodecmd
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/config"
 	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/server/httpserver"
 )
 
 const (
@@ -34,6 +39,9 @@ Without a URL, the command checks every "cartwheel serve" process of this user i
 on this Linux machine. It takes the address and the TLS mode from the flags, the environment and the
 configuration file of that process.
 
+With CARTWHEEL_PROBE=live, which the image sets, the command requests /livez instead, and only warns
+if it finds no node or cannot read a node's settings. The default is CARTWHEEL_PROBE=ready.
+
 The command sends no token or client certificate, and does not verify the node's certificate. To
 check a whole cluster, use "cartwheel status --check".
 
@@ -42,7 +50,12 @@ See docs/operate/containers.md.`,
   cartwheel probe https://127.0.0.1:8098`,
 		Args: cmdutil.RangeArgs(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			targets, err := probeTargets(cmd, args)
+			state := cmp.Or(os.Getenv(config.ProbeVariable), "ready")
+			if state != "ready" && state != "live" {
+				return exit.Usagef("%s is %q; use ready or live", config.ProbeVariable, state)
+			}
+
+			targets, err := probeTargets(cmd, args, state)
 			if err != nil {
 				return err
 			}
@@ -50,10 +63,10 @@ See docs/operate/containers.md.`,
 			ctx, cancel := context.WithTimeout(cmd.Context(), probeTimeout)
 			defer cancel()
 			for _, target := range targets {
-				if err := checkReady(ctx, target); err != nil {
-					return fmt.Errorf("%s is not ready: %v", target, err)
+				if err := checkStatus(ctx, target, "/"+state+"z"); err != nil {
+					return fmt.Errorf("%s is not %s: %v", target, state, err)
 				}
-				if _, err := fmt.Fprintln(cmd.OutOrStdout(), target, "is ready"); err != nil {
+				if _, err := fmt.Fprintln(cmd.OutOrStdout(), target, "is", state); err != nil {
 					return err
 				}
 			}
@@ -62,12 +75,18 @@ See docs/operate/containers.md.`,
 	}
 }
 
-func probeTargets(cmd *cobra.Command, args []string) ([]*url.URL, error) {
+func probeTargets(cmd *cobra.Command, args []string, state string) ([]*url.URL, error) {
 	if cmd.Flags().Changed("endpoint") {
 		return nil, exit.Usagef("probe does not use --endpoint; pass the node's URL as an argument")
 	}
 	if len(args) == 0 {
-		return findLocalNodes("/proc", cmd.Root())
+		nodes, err := findLocalNodes("/proc", cmd.Root())
+		if err != nil && state == "live" {
+			// An engine may kill an unhealthy container, and this one may be running a backup, or a node whose file is being edited.
+			output.Warn(cmd.ErrOrStderr(), "warning: nothing was checked: %v", err)
+			return nil, nil
+		}
+		return nodes, err
 	}
 
 	target, err := url.Parse(args[0])
@@ -78,12 +97,13 @@ func probeTargets(cmd *cobra.Command, args []string) ([]*url.URL, error) {
 	return []*url.URL{target}, nil
 }
 
-// checkReady requests /readyz, without a proxy and without following redirects.
-func checkReady(ctx context.Context, node *url.URL) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, node.JoinPath("readyz").String(), nil)
+// checkStatus requests a path, without a proxy and without following redirects.
+func checkStatus(ctx context.Context, node *url.URL, path string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, node.JoinPath(path).String(), nil)
 	if err != nil {
 		return err
 	}
+	request.Header.Set("User-Agent", httpserver.ProbeUserAgent)
 
 	// The certificate need not name the local address, and the request contains no secret.
 	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}
@@ -100,5 +120,5 @@ func checkReady(ctx context.Context, node *url.URL) error {
 	if err != nil {
 		return fmt.Errorf("read the response with status %d: %w", response.StatusCode, err)
 	}
-	return fmt.Errorf("/readyz returned %d %q", response.StatusCode, strings.TrimSpace(string(reason)))
+	return fmt.Errorf("%s returned %d %q", request.URL.Path, response.StatusCode, strings.TrimSpace(string(reason)))
 }

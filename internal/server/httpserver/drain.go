@@ -14,6 +14,8 @@ import (
 const (
 	// DefaultDrain is long enough for a load balancer that probes every second or two.
 	DefaultDrain = 5 * time.Second
+	// ProbeUserAgent marks the requests of "cartwheel probe", which do not indicate a load balancer.
+	ProbeUserAgent = "cartwheel-probe"
 	// balancerMinProbes is the number of successful readiness probes that indicates a load balancer.
 	// A script that waits for the node stops at the first success, whereas a balancer keeps probing.
 	balancerMinProbes = 2
@@ -68,7 +70,7 @@ func (d *Drainer) Wrap(next http.Handler) http.Handler {
 		if d.IsDraining() {
 			// The client learns of the close from this response, so it loses no request.
 			w.Header()["Connection"] = []string{"close"}
-		} else if strings.TrimPrefix(r.URL.Path, "/v1") == "/readyz" && d.ready() == nil {
+		} else if strings.TrimPrefix(r.URL.Path, "/v1") == "/readyz" && r.UserAgent() != ProbeUserAgent && d.ready() == nil {
 			d.recordProbe(time.Now())
 		}
 		next.ServeHTTP(w, r)

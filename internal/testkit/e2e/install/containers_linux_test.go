@@ -46,7 +46,7 @@ func unpackImage(t *testing.T) unpackedImage {
 			if err := json.Unmarshal([]byte(rest), &image.entrypoint); err != nil {
 				t.Fatal(err)
 			}
-		case "#", "FROM", "EXPOSE", "HEALTHCHECK", "CMD":
+		case "#", "FROM", "EXPOSE", "HEALTHCHECK", "ENV", "CMD":
 		default:
 			t.Fatalf("this test does not know the instruction %s", line)
 		}

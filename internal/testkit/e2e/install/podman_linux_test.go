@@ -22,7 +22,8 @@ func TestContainers(t *testing.T) {
 	session := slices.Concat(
 		manual("Build the image"),
 
-		step(`podman run --rm cartwheel:local probe || echo "exit code $?"`, `found no "cartwheel serve" process`, "exit code 1"),
+		step(`podman run --rm cartwheel:local probe`, "nothing was checked"),
+		step(`podman run --rm -e CARTWHEEL_PROBE=ready cartwheel:local probe || echo "exit code $?"`, `found no "cartwheel serve" process`, "exit code 1"),
 		step(`cartwheel probe http://127.0.0.1:8098 || echo "exit code $?"`, "connection refused", "exit code 1"),
 		step(`cartwheel probe 127.0.0.1:8098 || echo "exit code $?"`, "use a URL", "exit code 2"),
 
@@ -38,14 +39,14 @@ func TestContainers(t *testing.T) {
 		step(`podman run -d --name dev cartwheel:local dev --nodes 1 --partitions 8 --port 7000
 			await podman exec dev cartwheel probe
 			podman logs dev
-			podman rm -f -t 0 dev`, "http://127.0.0.1:7000 is ready", "a published port cannot reach it"),
+			podman rm -f -t 0 dev`, "http://127.0.0.1:7000 is live", "a published port cannot reach it"),
 
 		// This node takes its address from a file, has a certificate that does not name that address, and cannot join.
 		manual("Keep the data in a directory"),
 		step(`cartwheel certs init --dir other x=db.example
 			printf 'http: 127.0.0.9:7001\ncerts: /certs\nexpect: 2\njoin: [127.0.0.1:1]\n' >other/x/node.yaml
 			chmod -R a+rX other/x
-			podman run -d --name x -v "$PWD/data-a:/data:z" -v "$PWD/other/x:/certs:z" cartwheel:local \
+			podman run -d --name x -e CARTWHEEL_PROBE=ready -v "$PWD/data-a:/data:z" -v "$PWD/other/x:/certs:z" cartwheel:local \
 				serve --name x --data /data --config certs/node.yaml
 			await prints 'https://127.0.0.9:7001 is not ready: /readyz returned 503' podman exec x cartwheel probe
 			podman healthcheck run x || true
