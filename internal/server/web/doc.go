@@ -18,6 +18,8 @@
 //	}
 //
 // A [Handler] either responds through its [Context], or returns an [Error] that the router sends.
+// After it returns, a handler may retain only strings from its request, because the HTTP fast path
+// reuses the rest of the request's memory.
 // Describe each new route in httpapi/openapi.yaml.
 //
 // # Paths
