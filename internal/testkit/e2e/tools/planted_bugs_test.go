@@ -80,7 +80,7 @@ var plantedBugs = []plantedBug{
 		// The coordinator replicates the full vector clock but only the last sibling. The other
 		// owners then drop the remaining siblings, because the clock covers them.
 		name: "dropped-siblings",
-		edits: []e2e.Edit{{File: "quorum/put.go", Old: `	m := Merge{Object: p.object, Encoded: p.c.encodeForMerge(p.object)}
+		edits: []e2e.Edit{{File: "quorum/put.go", Old: `	m := Merge{Object: p.object, Encoded: p.c.encodeForMerge(p.object), IsLargePut: p.isLarge()}
 `, New: `	m := Merge{Object: p.object}
 	m.Object.Siblings = m.Object.Siblings[max(0, len(m.Object.Siblings)-1):]
 `}},
