@@ -48,5 +48,7 @@ func (l *Lab) BuildCommit(commit string) (*Lab, error) {
 
 	old := l.WithBinary(l.Binary + "-" + commit)
 	old.Root = root
-	return old, old.buildBinary("-overlay=", "-modfile=", "-mod=readonly")
+
+	// These linker flags replace the usual ones, so that the release reports its own version.
+	return old, old.buildBinary("-overlay=", "-modfile=", "-mod=readonly", "-ldflags=-s -w")
 }
