@@ -236,12 +236,16 @@ func TestLargePutIsHedgedBesideAHungDisk(t *testing.T) {
 		c := startSlowCluster(env)
 		hung := c.nodes[0]
 
-		// A list stalls the committer behind the hung commit, as a full batch does.
+		// The snapshot of a scan stalls the committer behind the hung commit, as a full batch does.
 		c.setCommitTime(3*time.Second, hung)
 		c.nodes[1].Put("other", "v")
-		var list sync.WaitGroup
-		defer list.Wait()
-		list.Go(func() { hung.Want(200, "GET", "/buckets/b/keys?keys=true", "") })
+		var scan sync.WaitGroup
+		defer scan.Wait()
+		scan.Go(func() {
+			if err := hung.Store.Scan(storage.Scan{Began: func() {}, Visit: func(storage.Item) bool { return false }}); err != nil {
+				t.Error(err)
+			}
+		})
 		time.Sleep(10 * time.Millisecond)
 		c.setCommitTime(0, hung)
 
