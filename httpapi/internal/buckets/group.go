@@ -5,7 +5,7 @@
 // # Lists
 //
 // Names are sent as the [listing.Lister] produces them, so a long list needs no more memory than a
-// short one. Only a few long lists run at once, but many short ones may run beside them, with
+// short one. Only a few long lists run at once, but many short ones may run in addition, with
 // smaller buffers (list_admission.go).
 //
 //   - keys=true responds with one JSON object. The first 256 KiB are buffered, so a list that fails

@@ -59,7 +59,7 @@ func (m *Memory) AwaitResponse(ctx context.Context, n int64) bool {
 }
 
 // resumeBody must be called before the body is read further, if the request may have waited for memory. The wait does not
-// count against the client's time for the body, and may have hidden that the client has given up.
+// count against the client's time for the body, and may have hidden that the client has disconnected.
 func (c *Context) resumeBody() {
 	if waited := c.Memory.waited; waited > 0 {
 		c.setReadDeadline(c.start.Add(httpserver.ReadTimeout + waited))

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// This file interrupts slow uploads whose memory other requests are waiting for. While nobody waits, an upload may be as slow
+// This file interrupts slow uploads whose memory other requests are waiting for. While no request waits, an upload may be as slow
 // as the server's timeout allows.
 
 const (

@@ -23,7 +23,7 @@
 // In a consistent bucket type, a load or import overwrites a different value only if it is told to
 // replace values, or if that value is still the exported version (consistent.go).
 //
-// An import stores no value from a response whose framing is in doubt (riakexact.go). The rules by which it verifies a
+// An import stores no value from a response whose framing may be wrong (riakexact.go). The rules by which it verifies a
 // bucket and deletes surplus keys are in importrules.go.
 //
 // An export is not a snapshot, because each object is read at a different time.

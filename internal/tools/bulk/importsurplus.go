@@ -38,7 +38,7 @@ func (b *bucketImport) checkUnlistedKeys(ctx context.Context) error {
 	return err
 }
 
-// deleteSurplus deletes the keys in b.surplus, unless Riak's lists are in doubt. It reports each key by name.
+// deleteSurplus deletes the keys in b.surplus, unless Riak's lists may be incomplete. It reports each key by name.
 func (b *bucketImport) deleteSurplus(ctx context.Context) error {
 	reason := whyNotDelete(b.Progress(), b.completeLists, !b.bucketsInDoubt)
 	remove := func(ctx context.Context, c *keyCopy) error {

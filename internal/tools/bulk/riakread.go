@@ -39,7 +39,7 @@ func (r *Riak) getFromAllPrimaries(ctx context.Context, key client.Key) (riakObj
 	})
 }
 
-// checkedRead reads an object with get, and reads each sibling whose framing is in doubt again by its vtag.
+// checkedRead reads an object with get, and reads each sibling whose framing may be wrong again by its vtag.
 func checkedRead(get func(vtag string) (*client.Object, error)) (found riakObject, err error) {
 	o, err := get("")
 	if missing, ok := errors.AsType[*client.NotFoundError](err); ok {

@@ -145,9 +145,15 @@ func (k *fakeKubernetes) projectSecrets() {
 			script += fmt.Sprintf("put %s/%s $new/%s\n", secret, item.Key, item.Path)
 		}
 	}
-	runBash(k.t, k.dir, `volume=$1 mode=$2 group=$3; umask 022; mkdir -p $volume; new=$(mktemp -d $volume/..XXXXXX); chmod 755 $new
+	runBash(k.t, k.dir, `volume=$1 mode=$2 group=$3
+		umask 022
+		mkdir -p $volume
+		new=$(mktemp -d $volume/..XXXXXX)
+		chmod 755 $new
 		put() { install -D -m $mode -g $group "$@"; }
-		`+script+`cd $volume; ln -s ${new##*/} ..next; mv -T ..next ..data
+		`+script+`cd $volume
+		ln -s ${new##*/} ..next
+		mv -T ..next ..data
 		for file in ..data/*; do [[ -L ${file##*/} ]] || ln -s $file .; done`, volume.Name, volume.Projected.Mode, spec.Security.Group)
 }
 
