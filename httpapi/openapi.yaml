@@ -1996,7 +1996,7 @@ components:
         link: {type: string}
         meta: {type: object, additionalProperties: {type: string}}
         indexes: {type: object, additionalProperties: {type: array, items: {type: string}}}
-        value: {type: string, description: Present if the value is valid UTF-8.}
+        value: {type: string, description: "Present if the value is valid UTF-8. A value above 1 MiB is in `base64` instead if more than an eighth of its bytes are control characters."}
         json: {description: "With `inline_json=true`, a value that is valid JSON and has a JSON content type."}
         base64: {type: string, contentEncoding: base64}
     Stats:

@@ -77,8 +77,9 @@ and prints the ratios of their throughputs. It keeps the ordinary defaults even 
 With --rate, the load is an open loop. Latency is measured from the scheduled start of each
 operation, so a stall shows in every operation that it delays.
 
-bench creates the buckets PREFIX-RANDOM-nN with allow_mult=false, and PREFIX-RANDOM-nN-v1 with the
-default properties. It drops them at the end unless you pass --keep. The exit code is 1 if a
+bench creates the buckets that the run needs: PREFIX-RANDOM-nN with allow_mult=false, and
+PREFIX-RANDOM-nN-v1, which keeps siblings. For values above 1 MiB, it sets their max_value_bytes.
+It drops the buckets at the end unless you pass --keep. The exit code is 1 if a
 configuration had no successful operation.
 
 See docs/measure/benchmark.md.`,

@@ -44,7 +44,8 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 		}
 		return pflag.NormalizedName(name)
 	})
-	f.IntVar(&o.local, "local", 0, "start and measure a temporary cluster with this many `nodes` on this machine")
+	f.IntVar(&o.local, "local", 0, "start and measure a temporary cluster with this many `nodes` on this machine; "+
+		"like --r and --w, it changes the defaults of --workload, --clients and other flags, which --help lists")
 	f.IntVar(&o.zones, "zones", 0, "place the nodes of the --local cluster in 2 or 3 `zones`, with three replicas in each")
 	f.StringVar(&o.latency, "latency", "", "latency `preset` for the --local cluster: "+strings.Join(control.Presets(), ", ")+
 		"; with --zones also the round-trip time between zones")

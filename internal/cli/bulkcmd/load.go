@@ -139,7 +139,7 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 	f := cmd.Flags()
 	f.IntVar(&l.Clients, "clients", defaultClients, "number of concurrent requests; --replace raises the default to 32")
 	f.IntVar(&l.Batch, "batch", defaultBatch, "number of records per request, at most 1000; the default grows up to 500 if the load is fast")
-	f.StringVar(&format.Key, "key", "", "column, field or JSON Pointer of the key, or several with commas (default: key, or _id with --from)")
+	f.StringVar(&format.Key, "key", "", "column, field or JSON Pointer of the key, or several with commas (default: key, or _id with --from mongodb or couchdb)")
 	f.StringVar(&format.Value, "value", "", "column or field that contains the value; other columns are ignored (default: value)")
 	f.BoolVar(&format.Columns, "columns", false, "store all columns except the key as one JSON object")
 	f.StringSliceVar(&format.Numbers, "numbers", nil, "comma-separated `columns` of a table to store as numbers; implies --columns")

@@ -63,7 +63,7 @@ func AddFlags(f *pflag.FlagSet) {
 	f.Bool("blob-files", true, "store large values in files of their own; false moves them into the database at startup, which allows a downgrade to 0.5.0")
 	f.Bool("lean-http", true, "serve simple requests with Cartwheel's faster HTTP implementation instead of Go's; the responses are the same")
 	f.String("drain", "", "time between a shutdown signal and the shutdown, such as 10s, in which the node serves requests but /readyz fails (default: "+
-		"5s if /readyz is being polled, otherwise 0)")
+		"5s if a program other than cartwheel probe polls /readyz, otherwise 0)")
 	f.String("reap-after", "5m", "minimum time to keep the tombstone of a deleted or expired key, such as 24h, or never")
 	f.String("changes-space", "1GiB", "disk space for the logs of all change feeds on this node, such as 256MiB or 10G; "+
 		"the oldest changes are discarded beyond it")

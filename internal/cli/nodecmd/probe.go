@@ -31,7 +31,7 @@ const (
 func newProbeCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "probe [URL]",
-		Short: "Check that the node in this container is ready",
+		Short: "Check that the node in this container is live or ready",
 		Long: `Request /readyz, and exit with code 0 if the node is ready. The exit code is 1 if the node is not
 ready, or does not respond within 8 seconds. This is the health check of the container image.
 
