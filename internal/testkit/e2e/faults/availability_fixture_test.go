@@ -73,7 +73,7 @@ func (f *probeFixture) awaitRepaired(t *testing.T) {
 	e2e.Eventually(t, e2e.ShortTimeout, "repair is complete", func() error { return e2e.CheckRepaired(t, nodes) })
 }
 
-// prepareTargets returns a key for each possible number of reachable owners, so that every placement tests the same cases.
+// prepareTargets returns a key for each prefix and each possible number of reachable owners, so that every placement tests the same cases.
 func (f *probeFixture) prepareTargets(t *testing.T, p probe, reachable []string) (targets []probeTarget) {
 	t.Helper()
 	fewest, most := len(reachable)-2, min(len(reachable), 3)
@@ -81,11 +81,17 @@ func (f *probeFixture) prepareTargets(t *testing.T, p probe, reachable []string)
 		fewest = most
 	}
 	for owners := fewest; owners <= most; owners++ {
-		k := f.findKey(t, cmp.Or(p.bucketType, "default"), reachable, owners)
-		if p.stored != "" {
-			k.session = storeOnAllOwners(t, k, p)
+		for _, prefix := range p.prefixes() {
+			k := f.findKey(t, cmp.Or(p.bucketType, "default"), reachable, owners)
+			if p.stored != "" {
+				header := storeOnAllOwners(t, k, p)
+				k.session = header.Get("X-Cartwheel-Session")
+				k.context = header.Get("X-Riak-Vclock")
+			}
+
+			k.bucketPath = prefix + k.bucketPath
+			targets = append(targets, k)
 		}
-		targets = append(targets, k)
 	}
 	return targets
 }
@@ -108,8 +114,8 @@ func (f *probeFixture) findKey(t *testing.T, bucketType string, reachable []stri
 	return probeTarget{}
 }
 
-// storeOnAllOwners returns the session token of the write.
-func storeOnAllOwners(t *testing.T, k probeTarget, p probe) (session string) {
+// storeOnAllOwners returns the headers of the response to the write.
+func storeOnAllOwners(t *testing.T, k probeTarget, p probe) (header http.Header) {
 	t.Helper()
 	method, path := http.MethodPost, "/datatypes/KEY"
 	if p.stored == probeValue {
@@ -118,9 +124,9 @@ func storeOnAllOwners(t *testing.T, k probeTarget, p probe) (session string) {
 	id, attempt := newRequestID(), 0
 	e2e.Eventually(t, e2e.ShortTimeout, k.key+" is stored", func() error {
 		attempt++
-		resp, err := k.request(method, path+"?consistency=session&w=all&sloppy_quorum=false", p.stored, attemptHeader(id, attempt), http.StatusNoContent)
-		session = resp.Header.Get("X-Cartwheel-Session")
+		resp, err := k.request(method, path+"?consistency=session&w=all&sloppy_quorum=false&returnbody=true", p.stored, attemptHeader(id, attempt), http.StatusOK)
+		header = resp.Header
 		return err
 	})
-	return session
+	return header
 }

@@ -19,7 +19,19 @@ type probe struct {
 	bucketType string // "" means the default type
 	stored     string // the value or operation that all owners get before the outage, or "" for a missing key
 	isKeyless  bool   // the request covers a bucket or the cluster, so one target is enough
+	isOnlyV1   bool   // the request has another meaning without /v1
 	send       func(probeTarget) error
+}
+
+// prefixes returns the path prefixes with which the probe is sent.
+func (p probe) prefixes() []string {
+	switch {
+	case p.isKeyless:
+		return []string{""}
+	case p.isOnlyV1:
+		return []string{"/v1"}
+	}
+	return []string{"", "/v1"}
 }
 
 const (
@@ -37,6 +49,13 @@ var availabilityProbes = map[string][]probe{
 		{bucketType: "maps", send: updateProbe(probeMapUpdate)},
 	},
 	"Retry the write of a value": {{stored: probeValue, send: probeTarget.retryPut}, {send: probeTarget.retryPut}},
+	"PUT below `/v1` with an `Idempotency-Key` and no context": {
+		{isOnlyV1: true, stored: probeValue, send: probeTarget.putWithIdempotencyKey},
+		{isOnlyV1: true, send: probeTarget.putWithIdempotencyKey},
+	},
+	"PUT with an `Idempotency-Key` and a context": {
+		{stored: probeValue, send: probeTarget.putWithIdempotencyKeyAndContext},
+	},
 	"Read a value, counter, set or map": {
 		{stored: probeValue, send: getProbe("/keys/KEY", probeValue)},
 		{bucketType: "counters", stored: probeIncrement, send: getProbe("/datatypes/KEY", `"value":`)},
@@ -90,6 +109,7 @@ type probeTarget struct {
 	nodeURL, bucketPath, key string
 	owners                   int    // how many of the key's owners are reachable in the outage
 	session                  string // the token of the write before the outage
+	context                  string // the context of that write
 }
 
 var errUnavailable = errors.New("unavailable")
@@ -146,6 +166,22 @@ func (k probeTarget) getMissing() error {
 // retryPut sends the second attempt of a write whose first attempt never arrived.
 func (k probeTarget) retryPut() error {
 	_, err := k.request(http.MethodPut, "/keys/KEY", probeValue, attemptHeader(newRequestID(), 2), http.StatusNoContent)
+	return err
+}
+
+func (k probeTarget) putWithIdempotencyKey() error {
+	header := http.Header{"Idempotency-Key": {newRequestID()}}
+	_, err := k.request(http.MethodPut, "/keys/KEY", probeValue, header, http.StatusNoContent)
+	return err
+}
+
+func (k probeTarget) putWithIdempotencyKeyAndContext() error {
+	if k.context == "" {
+		return errors.New("the write returned no context")
+	}
+
+	header := http.Header{"Idempotency-Key": {newRequestID()}, "X-Riak-Vclock": {k.context}}
+	_, err := k.request(http.MethodPut, "/keys/KEY", probeValue, header, http.StatusNoContent)
 	return err
 }
 

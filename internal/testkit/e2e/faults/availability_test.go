@@ -93,7 +93,7 @@ type cellCheck struct {
 func (c cellCheck) run(t *testing.T) {
 	refused := 0
 	for _, target := range c.targets {
-		claim := fmt.Sprintf("the table says %q, and %s has %d reachable owners", c.word, target.key, target.owners)
+		claim := fmt.Sprintf("the table says %q, and %s has %d reachable owners", c.word, target.bucketPath+"/"+target.key, target.owners)
 		if target.owners >= requiredOwners[c.word] {
 			e2e.Eventually(t, e2e.ShortTimeout, claim, func() error {
 				err := c.probe.send(target)
