@@ -109,7 +109,7 @@ func renderReference(root *cobra.Command) string {
 	}
 	var b strings.Builder
 	b.WriteString(strings.ReplaceAll(referenceIntroduction, "~", "`") + wrapMarkdown(strings.Join(index, ", "), ""))
-	b.WriteString("\n## Global flags\n\nThese flags apply to every command that connects to a node.\n\n")
+	b.WriteString("\n## Global flags\n\nThese flags apply to every command that connects to a node, except [probe](#probe).\n\n")
 	for _, f := range ownFlags(root) {
 		b.WriteString(describeFlag(f))
 	}

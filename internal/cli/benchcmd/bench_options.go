@@ -58,7 +58,8 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	f.StringSliceVarP(&o.cfg.W, "w", "w", nil, "write `quorums` to measure, each in combination with every read quorum")
 	f.StringArrayVar(&o.matrix, "matrix", []string{bench.MatrixDefault},
 		"`configurations` to measure instead of --r and --w, such as \"r=1,w=1 r=2,w=2\", classic, all, zones or consistency")
-	f.StringSliceVar(&o.cfg.Quorums, "quorum", nil, "`kinds` of quorum to measure: sloppy, strict, or sloppy,strict (default: sloppy)")
+	f.StringSliceVar(&o.cfg.Quorums, "quorum", nil, "`kinds` of quorum to measure: sloppy, strict, or sloppy,strict "+
+		"(default: sloppy; a comparison of quorums during a network partition also measures strict)")
 
 	workloads := strings.Join(append(workload.Names(), bench.CompareDataTypes, bench.CompareIndexes), ", ")
 	f.StringVar(&o.cfg.Workload, "workload", defaults.Workload,

@@ -99,7 +99,7 @@ See docs/operate/migrate-from-riak.md.`,
 	f.BoolVar(&o.DeleteSurplus, "delete-surplus", false, "with --replace, delete the keys of the imported buckets that have no value in Riak")
 	f.BoolVar(&o.DryRun, "dry-run", false, "only report the properties that cannot be kept, and write nothing")
 	f.StringVar(&o.keyFile, "keys-from", "", "`file` with one percent-encoded key per line, for a bucket that Riak cannot list")
-	f.BoolVar(&o.KeepProps, "keep-props", false, "do not copy bucket properties from Riak")
+	f.BoolVar(&o.KeepProps, "keep-props", false, "do not copy bucket properties from Riak, and do not raise max_value_bytes")
 	f.StringVar(&o.checkpoint, "checkpoint", "", "`file` in which to record progress, so that an interrupted import can resume")
 	f.IntVar(&o.Workers, "clients", 32, "number of keys to import concurrently")
 	f.DurationVar(&o.RetryFor, "retry-for", time.Minute, "how long to keep retrying temporary failures before giving up")

@@ -54,7 +54,8 @@ documents, which "cartwheel index add" can index. With --from consul or --from e
 Records are written concurrently, in no particular order. If a key already has a value, the new
 value becomes a sibling unless you pass --replace. Records from "cartwheel export" carry a context,
 so they replace the exported value but not a newer one. In a consistent type, a record fails if its
-key has a different value, unless that value is the exported one or you pass --replace.
+key has a different value, unless that value is the exported one or you pass --replace. In a bucket
+with allow_mult=false, a loaded value replaces the existing value, even a newer one.
 
 A record with a data type is compared with the key, so loading it twice changes nothing. Sets are
 merged, and a counter that has another value is reported as a failure unless you pass --replace.

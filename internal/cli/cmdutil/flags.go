@@ -27,7 +27,7 @@ func AddReadFlags(f *pflag.FlagSet, q *client.Quorum) {
 	f.StringVar(&q.R, "r", "", "read quorum: replicas that must respond"+ZoneQuorumHelp)
 	f.StringVar(&q.PR, "pr", "", "primary read quorum: owners, not fallback nodes, that must respond"+QuorumHelp)
 	f.StringVar(&q.NotFoundOK, "notfound-ok", "", `count a replica's "not found" towards the read quorum`)
-	f.StringVar(&q.BasicQuorum, "basic-quorum", "", `return "not found" as soon as a majority of the replicas has not found the key`)
+	f.StringVar(&q.BasicQuorum, "basic-quorum", "", `return "not found" once a majority of the owners, and at least R, lack the key; this matters only if notfound_ok is false`)
 	f.StringVar(&q.ReadRepair, "read-repair", "", `when to repair stale replicas: "before" or "after" the response`)
 	f.Lookup("notfound-ok").NoOptDefVal = "true"
 	f.Lookup("basic-quorum").NoOptDefVal = "true"

@@ -70,7 +70,7 @@ See docs/develop/expiry-and-deletes.md and docs/develop/linearizable.md.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&opts.Context, "context", "", "context from an earlier get; only the values that the get returned are deleted")
+	f.StringVar(&opts.Context, "context", "", "context from an earlier get; a newer value is not deleted, unless the bucket has allow_mult=false")
 	f.StringVar(&opts.RW, "rw", "", "quorum for both the read and the write of the delete, unless --r or --w is set"+cmdutil.ZoneQuorumHelp)
 	f.BoolVarP(&verbose, "verbose", "v", false, "print the receipt, which shows how many replicas acknowledged the write")
 	addIfVersionFlag(f, &opts.IfVersion)
@@ -91,8 +91,15 @@ func deleteAtOneReplica(ctx context.Context, c *client.Client, key client.Key, o
 	if opts.Context != "" || !readsOneReplica(ctx, c, key, opts.Quorum) {
 		return client.Receipt{}, original
 	}
+
+	// The node would warn that the write quorums have no effect on a read.
 	read := opts.Quorum
 	read.R = "1"
+	read.RW = ""
+	read.W = ""
+	read.PW = ""
+	read.DW = ""
+
 	object, err := c.Get(ctx, key, client.GetOptions{Quorum: read})
 	if err != nil {
 		return client.Receipt{}, err

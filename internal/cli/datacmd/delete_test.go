@@ -40,3 +40,27 @@ func TestDeleteWithOneNodeLeft(t *testing.T) {
 	// A repeated delete must not delete a value that was written after the first attempt.
 	run("--rw 1 --request-id "+strings.Repeat("a", 32)).Expect(t, "a repeated delete", 5, "", "R-value unsatisfied")
 }
+
+// A node warns of write quorums in a read, so the user would be told that the flag which made the delete work had no effect.
+func TestDeleteReadsTheContextWithoutWriteQuorums(t *testing.T) {
+	server := clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodGet:
+			for _, name := range []string{"rw", "w", "pw", "dw"} {
+				if r.URL.Query().Has(name) {
+					t.Errorf("the read %s has the parameter %s", r.URL, name)
+				}
+			}
+			w.Header().Set("X-Riak-Vclock", "c")
+		case r.Header.Get("X-Riak-Vclock") == "c":
+			w.WriteHeader(http.StatusNoContent)
+		default:
+			http.Error(w, "R-value unsatisfied: 1/2", http.StatusServiceUnavailable)
+		}
+	}))
+
+	for _, flags := range []string{"--rw 1", "--r 1 --w 1 --pw 1 --dw 1"} {
+		args := strings.Fields("delete b k --endpoint " + server.URL + " " + flags)
+		clitest.Run(t, "", args...).Expect(t, flags, 0, "")
+	}
+}

@@ -81,7 +81,7 @@ See docs/reference/bucket-properties.md.`,
 		},
 	}
 	cmd.Flags().StringVar(&bucket.Type, "type", "", `bucket type (default: the type "default")`)
-	cmd.Flags().BoolVar(&reset, "reset", false, "reset all properties to those of the bucket type")
+	cmd.Flags().BoolVar(&reset, "reset", false, "reset all properties except hll_precision to those of the bucket type")
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	return cmd
 }
