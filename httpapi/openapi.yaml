@@ -780,7 +780,7 @@ paths:
         Each line of the request body is one operation. The response has one result line for each operation, in the same
         order. A batch is not atomic: each operation succeeds or fails on its own, and concurrent readers may see only
         some of its writes. Operations on the same key run in order. The query parameters apply to every operation,
-        except that `timeout` limits the whole batch. A malformed line stores nothing, and its result has the status
+        except that all lines share one `timeout`. A malformed line stores nothing, and its result has the status
         400.
 
         A batch with an `Idempotency-Key` may write each key only once, and its lines must not have a `request_id`.
@@ -1295,7 +1295,7 @@ components:
     rw: {name: rw, in: query, description: Sets both `r` and `w` for a delete. It is ignored if `r` or `w` is given., schema: {$ref: "#/components/schemas/ZonedLevel"}}
     node_confirms: {name: node_confirms, in: query, description: The number of distinct nodes that must respond., schema: {$ref: "#/components/schemas/Level"}}
     notfound_ok: {name: notfound_ok, in: query, description: Whether a "not found" response from an owner counts toward `r`., schema: {$ref: "#/components/schemas/Switch"}}
-    basic_quorum: {name: basic_quorum, in: query, description: "With `notfound_ok=false`, whether the read returns 404 as soon as a majority of the owners do not have the key.", schema: {$ref: "#/components/schemas/Switch"}}
+    basic_quorum: {name: basic_quorum, in: query, description: "With `notfound_ok=false`, whether the read returns 404 as soon as a majority of the owners, and at least `r` of them, do not have the key.", schema: {$ref: "#/components/schemas/Switch"}}
     read_repair: {name: read_repair, in: query, description: Whether read repair updates stale replicas before or after the response is sent., schema: {type: string, enum: [before, after, default]}}
     sloppy_quorum: {name: sloppy_quorum, in: query, description: Whether fallback nodes count toward the quorum., schema: {$ref: "#/components/schemas/Switch"}}
     consistency:
