@@ -232,9 +232,11 @@ func (c *Client) readContext(ctx context.Context, key Key, q Quorum) (string, er
 	if q.R == "" && q.W == "" {
 		q.R = q.RW // the server applies RW to the read of a DELETE in the same way
 	}
-	obj, err := c.Head(ctx, key, GetOptions{Quorum: q})
+
+	read := GetOptions{Quorum: q.forRead()}
+	obj, err := c.Head(ctx, key, read)
 	if needsErrorMessage(err) { // a GET either succeeds or returns the error with its message
-		obj, err = c.Get(ctx, key, GetOptions{Quorum: q})
+		obj, err = c.Get(ctx, key, read)
 	}
 	if err != nil || obj.Version != 0 { // In a consistent type, the context would make the delete conditional.
 		return "", err

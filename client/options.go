@@ -151,6 +151,16 @@ func (q Quorum) queryParams() url.Values {
 	return v
 }
 
+// forRead returns the quorums for the read that precedes a write. It omits the write quorums,
+// because a node would warn that they have no effect on a read.
+func (q Quorum) forRead() Quorum {
+	q.W = ""
+	q.PW = ""
+	q.DW = ""
+	q.RW = ""
+	return q
+}
+
 // formatMillis formats d as a number of milliseconds. It rounds up, because a timeout of 0 would
 // expire immediately.
 func formatMillis(d time.Duration) string {

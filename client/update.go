@@ -117,7 +117,7 @@ func toleratesStaleReads(props map[string]any) bool {
 // the bucket tolerates stale reads, it reads again with r=1, and the write is then unconditional.
 func (c *Client) readForUpdate(ctx context.Context, key Key, opts UpdateOptions) (*Value, PutOptions, error) {
 	put := PutOptions{Quorum: opts.Quorum, ReturnBody: true}
-	obj, err := c.Get(ctx, key, GetOptions{Quorum: opts.Quorum, KeepIdentical: true})
+	obj, err := c.Get(ctx, key, GetOptions{Quorum: opts.forRead(), KeepIdentical: true})
 	if missedDefaultR(err, opts.Quorum) {
 		props, propsErr := c.Properties(ctx, Bucket{Type: key.Type, Name: key.Bucket})
 		if propsErr != nil {
