@@ -154,12 +154,32 @@ func (q Quorum) queryParams() url.Values {
 // forRead returns the quorums for the read that precedes a write. It omits the write quorums,
 // because a node would warn that they have no effect on a read.
 func (q Quorum) forRead() Quorum {
+	// In a bucket with local quorums, the level "eventual" stays in the node's zone unless the request
+	// names a quorum. If the write names a quorum, the read must name one too, so that both may use any zone.
+	isEventual := q.Consistency == ConsistencyEventual || q.Consistency == ConsistencyFast
+	if isEventual && q.hasWriteQuorum() && isDefault(q.R) {
+		q.R = "1"
+	}
+
 	q.W = ""
 	q.PW = ""
 	q.DW = ""
 	q.RW = ""
 	return q
 }
+
+// hasWriteQuorum reports whether W, PW, DW or RW is set.
+func (q Quorum) hasWriteQuorum() bool {
+	for _, value := range []string{q.W, q.PW, q.DW, q.RW} {
+		if !isDefault(value) {
+			return true
+		}
+	}
+	return false
+}
+
+// isDefault reports whether a field of a Quorum leaves the choice to the bucket.
+func isDefault(value string) bool { return value == "" || value == "default" }
 
 // formatMillis formats d as a number of milliseconds. It rounds up, because a timeout of 0 would
 // expire immediately.

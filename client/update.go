@@ -100,7 +100,6 @@ func (c *Client) Update(
 // the choice of R to the bucket.
 func missedDefaultR(err error, q Quorum) bool {
 	quorumErr, ok := errors.AsType[*QuorumError](err)
-	isDefault := func(value string) bool { return value == "" || value == "default" }
 	return ok && quorumErr.Requirement == "R" && quorumErr.Got > 0 && isDefault(q.R) && isDefault(q.Consistency)
 }
 

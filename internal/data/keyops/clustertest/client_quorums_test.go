@@ -1,11 +1,14 @@
 package clustertest
 
 import (
+	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
 	"cartwheel/client"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 )
 
 // Update and Delete read the key first. The node must not report their write quorums as a mistake in that read.
@@ -36,6 +39,51 @@ func TestWriteQuorumsOfTheGoClientCauseNoWarning(t *testing.T) {
 
 			_, err = c.Delete(t.Context(), key, client.DeleteOptions{Quorum: deleteQuorum})
 			nodetest.Must(t, err)
+		}
+	})
+}
+
+// In a bucket with local quorums, the level "eventual" stays in the zone only if the request names no quorum. The read of
+// Update and Delete omits their write quorums, and must still be allowed to use the same zones as the write.
+func TestEventualReadBeforeAWriteWithAQuorumUsesOtherZones(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		zones := []string{"east", "east", "west", "west"}
+		started := 0
+		nodes := env.StartCluster(len(zones), func(c *node.Config) {
+			c.Zone = zones[started]
+			started++
+		})
+		nodes[0].SetProps(http.StatusNoContent, "b", `{"n_val":2,"r":"local_quorum","w":"local_quorum"}`)
+		env.AwaitInSync(nodes)
+
+		// Each key has one owner per zone, so about half of these keys lose their only owner in the east.
+		var keys []client.Key
+		for i := range 32 {
+			name := fmt.Sprint("k", i)
+			nodes[0].Want(http.StatusNoContent, "PUT", "/v1/buckets/b/keys/"+name+"?w=all", "old")
+			keys = append(keys, client.Bucket{Name: "b"}.Key(name))
+		}
+		nodes[1].StopAbruptly()
+		env.AwaitDown(nodes[:1], nodes[1])
+
+		c, err := client.New(client.Config{Endpoints: []string{nodes[0].Self().HTTP}, HTTPClient: env.HTTP})
+		nodetest.Must(t, err)
+		defer c.Close()
+
+		anyZone := client.Quorum{Consistency: client.ConsistencyEventual, W: "1"}
+		change := func(client.Value, bool) (client.Value, error) {
+			return client.Value{Body: []byte("new"), ContentType: "text/plain"}, nil
+		}
+
+		for i, key := range keys {
+			if i%2 == 0 {
+				_, err = c.Update(t.Context(), key, change, client.UpdateOptions{Quorum: anyZone})
+			} else {
+				_, err = c.Delete(t.Context(), key, client.DeleteOptions{Quorum: anyZone})
+			}
+			if err != nil {
+				t.Errorf("%v: %v", key, err)
+			}
 		}
 	})
 }
