@@ -138,6 +138,9 @@ type Config struct {
 	// ChaosURL is the URL of the controller of "cartwheel dev --chaos", or empty. The web console links to its Lab.
 	ChaosURL string
 
+	// RoundTrip returns the usual round trip to the farthest member. It may be nil.
+	RoundTrip func() time.Duration
+
 	Version          string        // the version of this program; default "dev"
 	Durability       string        // "fsync" or "os"; only shown in /cluster
 	MaxValueBytes    int64         // per value, unless the bucket has max_value_bytes; default 1 MiB, above which a write gets 413

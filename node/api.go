@@ -24,6 +24,7 @@ func (n *Node) openAPI() (err error) {
 		OwnerAddress: n.ownerAddress, CheckMajority: n.monitor.CheckMajority, Feed: n.feed, MaxWatchers: int64(n.cfg.maxWatchers()),
 		ScanZone:            n.scanZone,
 		MaxDataTypeBytes:    n.maxDataTypeBytes(),
+		RoundTrip:           n.longestRoundTrip,
 		ChaosURL:            n.cfg.ChaosURL,
 		LearnConsistentType: n.learnBuiltInType, Go: n.keyTasks.Go, CheckRemoved: n.checkRemoved,
 		Memory: n.cfg.Memory, MaxBodies: b.Bodies, MaxAnswers: b.Responses, MaxBatches: int64(b.Batches),

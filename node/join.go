@@ -89,7 +89,7 @@ func (n *Node) joinCluster(ctx context.Context, doc ring.Document) error {
 		return err
 	}
 	if reachedMember {
-		awaitGossip(ctx, g)
+		n.awaitGossip(ctx, g)
 	}
 	n.log.Info("joined the ring", "cluster", doc.Cluster, "ring", doc.Version, "members", len(doc.Members))
 	if members := len(doc.Members); members < doc.CurrentReplication().N {
@@ -161,7 +161,7 @@ func (n *Node) fetchBeforeServing(ctx context.Context, doc ring.Document) (reach
 	// A joining member already has the properties if an earlier start got past this point.
 	mustFetch := joining && (doc.Invites() || n.inventory.Previous() == nil || len(n.inventory.Previous().Ring) == 0)
 	for {
-		attemptCtx, cancel := context.WithTimeout(ctx, timeout)
+		attemptCtx, cancel := n.catchUpGate.WithTimeout(ctx, timeout)
 		fetched := n.fetchDocuments(attemptCtx, n.cfg.Join, n.lastKnownAddresses(doc), "props", lossDocument)
 		cancel()
 		if ctx.Err() != nil {
@@ -196,10 +196,12 @@ func (n *Node) lastKnownAddresses(doc ring.Document) []string {
 // awaitGossip waits briefly until gossip has reported which members are up and which version they
 // run. Without that information, the node would treat all members as down, and would return
 // contexts that a member on version 0.1.0 rejects.
-func awaitGossip(ctx context.Context, g *gossip.Gossip) {
+func (n *Node) awaitGossip(ctx context.Context, g *gossip.Gossip) {
+	ctx, cancel := n.catchUpGate.WithTimeout(ctx, catchup.FetchTimeout)
+	defer cancel()
+
 	select {
 	case <-g.Introduced():
-	case <-time.After(catchup.FetchTimeout):
 	case <-ctx.Done():
 	}
 }

@@ -151,6 +151,7 @@ func newNode(cfg Config, openStore func(*Node) error) (*Node, error) {
 	n.log = slog.New(n.logDedup).With("node", cfg.Name)
 	n.drainer = httpserver.NewDrainer(cfg.Drain, n.Ready, n.log)
 	n.reload.cfg, n.catchUpGate = cfg, catchup.New()
+	n.catchUpGate.RoundTrip = n.longestRoundTrip
 	// The order matters, because each step uses the components of earlier steps.
 	for _, open := range []func() error{
 		// Security comes first, so that a wrong file is reported at once and leaves no data directory.

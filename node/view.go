@@ -113,8 +113,11 @@ func (n *Node) buildView(installed *ringState, gossipPeers []gossip.Peer, set *p
 		}
 		return 0
 	}
+	addresses := make([]string, len(v.Ring.Members()))
+	v.RoundTrip = func(member int) (time.Duration, time.Time) { return n.transport.RoundTrip(addresses[member]) }
 	for i, m := range v.Ring.Members() {
 		p := peers[m.UUID]
+		addresses[i] = p.Peer
 		client, meter := quorum.Replica(n.localReplica), n.localReplica.Meter()
 		if m.UUID == n.self.UUID {
 			v.Self = i
@@ -130,6 +133,9 @@ func (n *Node) buildView(installed *ringState, gossipPeers []gossip.Peer, set *p
 	}
 	return v
 }
+
+// longestRoundTrip returns the usual round trip to the farthest peer. The ports must be open.
+func (n *Node) longestRoundTrip() time.Duration { return n.transport.LongestRoundTrip() }
 
 // unsupportedCapabilities returns the capabilities of this node that at least one other live member lacks.
 func unsupportedCapabilities(peers []gossip.Peer, self string) (unsupported cluster.Capabilities) {

@@ -40,6 +40,7 @@ type Config struct {
 	// it also contacts a fallback node. The default of 250 ms is several times what a healthy
 	// replica needs including its fsync, and a small part of a client's timeout.
 	//
+	// Each owner also gets the usual round trip of its link.
 	// An owner gets up to a second if it has many writes in flight or was slow in the last 10 s. It
 	// gets five seconds if it shows signs of life but acknowledges no write.
 	HintAfter time.Duration

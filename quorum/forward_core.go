@@ -223,7 +223,8 @@ func (f *forwardCore) shouldHedge(now time.Duration) bool {
 		return true
 	}
 
-	heardAt := max(f.lastSentAt, f.route.lastHeardFrom(f.candidates[0], now))
+	replyDue := f.lastSentAt + f.route.view.RoundTripTo(f.candidates[0])
+	heardAt := max(replyDue, f.route.lastHeardFrom(f.candidates[0], now))
 	stall := max(now-heardAt, f.route.view.Lag[f.candidates[0]].StoreLag())
 	if valuesize.IsLarge(f.valueBytes) && stall < minStallForLargeHedge {
 		return false
@@ -366,11 +367,13 @@ func (f *forwardCore) attemptDeadline(now time.Duration) time.Duration {
 	if f.peers != nil && f.latest == awaitsPut {
 		wait = max(wait, f.peers[last].timeForUpdate(now))
 	}
+	travelTime := f.transferTime() + forwardRoundTrips*f.route.farthestOwner()
 	if last == f.route.view.Self { // the local node reports no signs of life
-		return min(f.lastSentAt+min(wait, hangTimeout)+f.transferTime(), f.deadline)
+		return min(f.lastSentAt+min(wait, hangTimeout)+travelTime, f.deadline)
 	}
-	unresponsiveAt := max(f.lastSentAt, f.route.lastHeardFrom(last, now)) + min(wait, maxForwardAttemptTimeout)
-	hungAt := f.lastSentAt + min(max(wait, f.timeout/minForwardShares), hangTimeout) + f.transferTime()
+	replyDue := f.lastSentAt + f.route.view.RoundTripTo(last)
+	unresponsiveAt := max(replyDue, f.route.lastHeardFrom(last, now)) + min(wait, maxForwardAttemptTimeout)
+	hungAt := f.lastSentAt + min(max(wait, f.timeout/minForwardShares), hangTimeout) + travelTime
 	return min(unresponsiveAt, hungAt, f.deadline)
 }
 

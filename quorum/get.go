@@ -115,6 +115,7 @@ func (g *getOp) prepare(r *GetRequest) (err error) {
 	if r.Timeout <= 0 {
 		return ErrTimeout
 	}
+	r.allowForDistance(&core.route)
 	core.now = g.c.peers.now()
 	core.deadline = core.now + r.Timeout
 	// Wait for at most half of the timeout, because a fallback node needs the other half.

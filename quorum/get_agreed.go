@@ -119,7 +119,7 @@ func (c *Coordinator) confirmDigests(ctx context.Context, view *View, groups map
 		if next := group[0].nextOwner; next != noMember && next != member {
 			usual = min(usual, peers[next].p95Latency())
 		} else { // No owner is left for a hedged read, so Get would only repeat the request.
-			usual = max(usual, c.cfg.HintAfter)
+			usual = max(usual, c.cfg.HintAfter+view.RoundTripTo(member))
 		}
 		for i, r := range group {
 			targets[i] = r.target

@@ -40,7 +40,7 @@ type readReplica struct {
 	applied      bool          // the replica has applied the write in GetRequest.RequestID
 	digest       uint64        // the object's digest, or 0 if the replica has none
 	repairDigest uint64        // digest of the latest repair that was sent to the replica
-	sentAt       time.Duration // when the latest read was sent
+	sentAt       time.Duration // when the latest read or blocking repair was sent
 }
 
 // confirmsWrite reports whether the replica has applied the write that the read asks about, and
@@ -224,7 +224,7 @@ func (g *getCore) tryRemainingOwners(calls []getCall) (_ []getCall, decided bool
 		return calls, true, g.unsatisfiedError()
 	}
 	if !g.failing {
-		g.failing, g.respondBy = true, min(g.deadline, g.now+failureGracePeriod)
+		g.failing, g.respondBy = true, min(g.deadline, g.now+g.gracePeriod())
 	}
 	return calls, false, nil
 }

@@ -1,5 +1,21 @@
 package quorum
 
+import "time"
+
+// untilNextSilence returns the time until another replica can count as unresponsive.
+func (g *getCore) untilNextSilence() time.Duration {
+	wait := g.fallbackAfter
+	for i, c := range g.replicas {
+		if c.state != stateReading && c.state != stateRepairing {
+			continue
+		}
+		if left := g.unresponsiveAt(i) - g.now; left > 0 {
+			wait = min(wait, left)
+		}
+	}
+	return max(wait, minHedgeDelay)
+}
+
 // mayStopEarly reports whether a partial read has heard from as many replicas as its write needs, and waits only for replicas
 // that are down or unresponsive. With fewer replies the write would have to wait too, so stopping would gain nothing.
 func (g *getCore) mayStopEarly() bool {

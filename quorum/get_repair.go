@@ -178,6 +178,7 @@ func (g *getCore) startBlockingRepairs(calls []getCall) ([]getCall, outcome) {
 		if c := &g.replicas[i]; c.state != stateFailed && g.needsRepair(c) {
 			calls = append(calls, g.startRepair(i))
 			c.state, g.mismatch = stateRepairing, true
+			c.sentAt = g.now
 		}
 	}
 	return calls, g.currentOutcome()

@@ -179,7 +179,7 @@ func (g *getCore) newCall(i int, kind callKind) getCall {
 func (g *getCore) timerDelay() time.Duration {
 	remaining := g.deadline - g.now
 	if g.partial {
-		remaining = min(remaining, max(g.fallbackAfter, minHedgeDelay)) // mayStopEarly depends on the time.
+		remaining = min(remaining, g.untilNextSilence()) // mayStopEarly depends on the time.
 	}
 	switch {
 	case g.failing:
@@ -230,12 +230,16 @@ func (g *getCore) replaceUnresponsiveOwner(calls []getCall) []getCall {
 }
 
 // unresponsiveAt returns the time at which the owner in slot i counts as unresponsive. With the
-// defaults, a paused process is replaced after 250 ms. An owner that shows signs of life, such as
-// one with a slow disk, gets up to half of the request's timeout.
+// defaults, a paused process is replaced 250 ms after its reply was due. An owner that shows signs
+// of life, such as one with a slow disk, gets up to half of the request's timeout.
 func (g *getCore) unresponsiveAt(i int) time.Duration {
 	c := &g.replicas[i]
 	lastHeard := g.route.lastHeardFrom(int(c.member), g.now)
-	return min(max(c.sentAt, lastHeard)+g.fallbackAfter, c.sentAt+max(g.fallbackAfter, g.options.Timeout/2))
+	replyDue := c.sentAt + g.route.view.RoundTripTo(int(c.member))
+
+	silentAt := max(replyDue, lastHeard) + g.fallbackAfter
+	hungAt := replyDue + max(g.fallbackAfter, g.options.Timeout/2)
+	return min(silentAt, hungAt)
 }
 
 // pendingReads returns the member and the start time of each read that has had no reply yet.

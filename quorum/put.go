@@ -407,7 +407,11 @@ func (p *putOp) recordLatency(call putCall, w WriteReply, now time.Duration) {
 	// A failed write is no longer in flight either.
 	peer.pendingWrites.Add(-1)
 	if w.Err == nil {
-		peer.recordAck(now-call.at, p.core.hintAfter, now)
+		delay := now - call.at
+		if delay > p.core.hintAfter { // A shorter delay has no effect, so it needs no correction.
+			delay -= p.core.route.view.RoundTripTo(call.member)
+		}
+		peer.recordAck(delay, p.core.hintAfter, now)
 	}
 }
 

@@ -220,7 +220,7 @@ func (p *putCore) evaluateQuorum(now time.Duration, timedOut bool) (decided bool
 		}
 		// Wait briefly for the calls in flight. If two of three owners have refused and the third
 		// has not replied yet, the client then sees "1/2" instead of "0/2".
-		p.respondBy = min(p.respondBy, now+failureGracePeriod)
+		p.respondBy = min(p.respondBy, now+failureGracePeriod+p.route.farthestOwner())
 		return false, nil
 	}
 	p.respondBy = p.deadline // an owner that was considered down may have brought the quorum back into reach
@@ -276,7 +276,7 @@ func (p *putCore) nextWakeTime(now time.Duration) (at time.Duration) {
 
 // unresponsiveAt returns the time at which the member that was last contacted for the slot counts
 // as unresponsive. For another node, that is the result of peer.unresponsiveAt, but no later than
-// half of the put's timeout (or hintAfter, if that is longer) after the call was sent.
+// half of the put's timeout (or hintAfter, if that is longer) after the reply was due.
 //
 // For this node it returns followUpDeadline, when replication ends, because the local store reports
 // its own failures and a hint would only add load.
@@ -287,6 +287,7 @@ func (p *putCore) unresponsiveAt(s *writeSlot, now time.Duration) time.Duration 
 	// An owner that shows signs of life but acknowledges nothing gets at most half of the timeout,
 	// because a fallback node needs the rest.
 	lastHeard := p.route.lastHeardFrom(s.lastMember, now)
-	at := p.peers[s.lastMember].unresponsiveAt(s.lastSentAt, p.hintAfter, p.transferTime, lastHeard, now)
-	return min(at, s.lastSentAt+max(p.hintAfter, p.timeout/2))
+	replyDue := s.lastSentAt + p.route.view.RoundTripTo(s.lastMember)
+	at := p.peers[s.lastMember].unresponsiveAt(replyDue, p.hintAfter, p.transferTime, lastHeard, now)
+	return min(at, replyDue+max(p.hintAfter, p.timeout/2))
 }

@@ -38,12 +38,12 @@ func (c *Coordinator) runSessionGet(ctx context.Context, r GetRequest) (GetResul
 	// The hold spans the read and the repair after widening. Otherwise a value that was read could be
 	// deleted and reaped before it is merged.
 	defer c.cfg.Grace.Hold().Release()
-	deadline := c.peers.now() + r.Timeout
+	start := c.peers.now()
 	got, err := c.runGet(ctx, &r)
 	if err != nil || got.Object.Clock.Descends(r.Session) {
 		return got, err
 	}
-	w := &widening{c: c, request: r, result: got, deadline: deadline, digests: map[int]uint64{}}
+	w := &widening{c: c, request: r, result: got, deadline: start + r.Timeout, digests: map[int]uint64{}}
 	if err = w.run(ctx); err != nil && !r.Partial {
 		return GetResult{Receipt: w.result.Receipt}, err
 	}
@@ -215,7 +215,7 @@ func (w *widening) startRound(members []int, asFallback bool, until time.Duratio
 // await merges the replies of any round until the session is satisfied, the given rounds have no call
 // in flight, or the time is until. It waits for members that are down only for failureGracePeriod.
 func (w *widening) await(ctx context.Context, until time.Duration, rounds ...*wideningRound) error {
-	graceEnd := min(until, w.c.peers.now()+failureGracePeriod)
+	graceEnd := min(until, w.c.peers.now()+failureGracePeriod+w.route.farthestOwner())
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for !w.isSatisfied() && slices.ContainsFunc(rounds, func(r *wideningRound) bool { return r.pending > 0 }) {

@@ -23,6 +23,8 @@ type View struct {
 
 	// Quiet returns the time since the member last responded to a call, or signalled that it is working on one. It may be nil.
 	Quiet func(member int) time.Duration
+	// RoundTrip returns the usual round trip to the member, and when it was measured. It may be nil.
+	RoundTrip func(member int) (usual time.Duration, measuredAt time.Time)
 
 	// Unsupported holds the capabilities that at least one live member lacks. Use Supports to read it.
 	Unsupported Capabilities
@@ -89,6 +91,24 @@ func (v *View) At(version uint64) *ring.Ring {
 // has been responding. This node is always usable.
 func (v *View) Usable(member int) bool {
 	return member == v.Self || v.Alive[member] && (v.Answers == nil || v.Answers(member))
+}
+
+// LongestRoundTrip returns the usual round trip to the farthest of the members.
+func (v *View) LongestRoundTrip(members []int) (longest time.Duration) {
+	for _, member := range members {
+		longest = max(longest, v.RoundTripTo(member))
+	}
+	return longest
+}
+
+// RoundTripTo returns the usual round trip to a member. It is 0 for this node, or if it is unknown.
+func (v *View) RoundTripTo(member int) time.Duration {
+	if v.RoundTrip == nil || member == v.Self {
+		return 0
+	}
+
+	usual, _ := v.RoundTrip(member)
+	return usual
 }
 
 // BetterCoordinator returns the first usable owner of the named key. It returns false if this node is an owner, or if no

@@ -18,6 +18,9 @@ import (
 const (
 	creationWait = time.Second
 	creationPoll = 5 * time.Millisecond
+
+	// creationRoundTrips covers the agreement on the next ring and its distribution, with one retry.
+	creationRoundTrips = 12
 )
 
 // classifyType sets q.Kind to any kind except ReservedType, and enforces the guard consistency=linearizable.
@@ -49,7 +52,8 @@ func (q *Request) classifyType() *web.Error {
 
 // awaitCreation updates q.Kind until the type is no longer reserved, the wait has timed out, or the client has disconnected.
 func (q *Request) awaitCreation() {
-	deadline := time.Now().Add(min(creationWait, q.params.timeout.Or(creationWait)))
+	wait := creationWait + q.Config.TimeFor(creationRoundTrips)
+	deadline := time.Now().Add(min(wait, q.params.timeout.Or(wait)))
 	for q.Kind == keyops.ReservedType && time.Now().Before(deadline) && timeutil.Sleep(q.r.Context(), creationPoll) == nil {
 		q.Kind = q.Config.KindOfType(q.Key)
 	}

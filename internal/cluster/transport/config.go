@@ -73,7 +73,8 @@ type Config struct {
 	// addresses fail with ErrBusy. The default is 1024.
 	MaxConns int
 
-	// DialTimeout limits one attempt to connect, including the handshake. The default is 2 s.
+	// DialTimeout limits each step of an attempt to connect: the query of the TLS mode, the
+	// connection with its TLS handshake, and the hellos. The default is 2 s.
 	DialTimeout time.Duration
 	// Heartbeat is the interval at which an idle side sends heartbeats. A connection that receives
 	// nothing for four intervals is closed. The default is 500 ms. See also Members.

@@ -11,15 +11,18 @@ import (
 	"time"
 )
 
-// dial connects to the peer, and uses TLS if the modes of the two nodes call for it. The connection
-// has the deadline of ctx.
-func (s *session) dial(ctx context.Context) (net.Conn, error) {
-	switch secure, err := s.needsTLS(ctx); {
+// dial connects to the peer, and uses TLS if the modes of the two nodes call for it. The query of the
+// mode and the connection each get the timeout, and the connection keeps its deadline.
+func (s *session) dial(timeout time.Duration) (net.Conn, error) {
+	switch secure, err := s.needsTLS(timeout); {
 	case err != nil:
 		return nil, err
 	case secure:
-		return s.dialTLS(ctx)
+		return s.dialTLS(timeout)
 	}
+
+	ctx, cancel := context.WithTimeout(s.t.ctx, timeout)
+	defer cancel()
 	return s.dialAndSetUp(ctx, func(net.Conn) error { return nil })
 }
 
@@ -34,10 +37,13 @@ func (s *session) wrapNotPeer(err error) error {
 
 // needsTLS reports whether a new connection must use TLS. In the mode Prefer it queries the peer
 // every time, because the peer may have restarted with another mode or version.
-func (s *session) needsTLS(ctx context.Context) (bool, error) {
+func (s *session) needsTLS(timeout time.Duration) (bool, error) {
 	if s.mode != Prefer {
 		return s.mode == Require, nil
 	}
+
+	ctx, cancel := context.WithTimeout(s.t.ctx, timeout)
+	defer cancel()
 	mode, err := s.queryMode(ctx)
 	return mode != Plain, err
 }
@@ -45,6 +51,7 @@ func (s *session) needsTLS(ctx context.Context) (bool, error) {
 // dialAndSetUp opens a TCP connection and calls setUp with it. The connection has the deadline of
 // ctx, and is closed if setUp fails.
 func (s *session) dialAndSetUp(ctx context.Context, setUp func(net.Conn) error) (net.Conn, error) {
+	start := time.Now()
 	nc, err := s.t.cfg.Network.Dial(ctx, s.remoteAddr)
 	if err != nil {
 		return nil, err
@@ -54,6 +61,9 @@ func (s *session) dialAndSetUp(ctx context.Context, setUp func(net.Conn) error) 
 	}
 	defer s.t.untrackConn(nc)
 	s.connected = true
+	if s.onConnect != nil {
+		s.onConnect(time.Since(start))
+	}
 	deadline, _ := ctx.Deadline()
 	if err = nc.SetDeadline(deadline); err == nil {
 		err = setUp(nc)
@@ -66,7 +76,10 @@ func (s *session) dialAndSetUp(ctx context.Context, setUp func(net.Conn) error) 
 }
 
 // dialTLS opens a TLS connection, on which both nodes have checked each other's certificates.
-func (s *session) dialTLS(ctx context.Context) (net.Conn, error) {
+func (s *session) dialTLS(timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(s.t.ctx, timeout)
+	defer cancel()
+
 	var c *tlsConn
 	_, err := s.dialAndSetUp(ctx, func(nc net.Conn) error {
 		c = s.t.newTLSConn(tls.Client, nc, nil)

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"context"
 	"net"
 	"time"
 )
@@ -32,13 +31,11 @@ func (g *Gossip) Streams() <-chan net.Conn { return g.streams }
 // the Transport has closed.
 func (g *Gossip) Packets() net.PacketConn { return g.packets }
 
-// Dial opens a gossip stream to addr within timeout. The stream has no deadline, and the caller
-// must close it.
+// Dial opens a gossip stream to addr. The timeout applies to each connection that this needs. The
+// stream has no deadline, and the caller must close it.
 func (g *Gossip) Dial(addr string, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(g.t.ctx, timeout)
-	defer cancel()
 	s := g.t.newSession(addr)
-	nc, err := s.dial(ctx)
+	nc, err := s.dial(timeout)
 	if err != nil {
 		return nil, err
 	}

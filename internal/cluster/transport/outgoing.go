@@ -55,6 +55,7 @@ type pendingCall struct {
 	id       uint64
 	req      Request
 	deadline time.Time
+	sentAt   time.Time // zero for a long poll, whose duration says nothing about the link
 	done     func(Response, error)
 	finished atomic.Bool // the call has succeeded or failed
 }
@@ -118,6 +119,9 @@ func (c *outgoing) sendLocked(k *pendingCall, timeout time.Duration) error {
 	}
 	if err := c.t.cfg.BeforeSend(req); err != nil {
 		return fmt.Errorf("%w: %w", ErrBusy, err)
+	}
+	if !c.t.cfg.LongPoll(req.Kind) {
+		k.sentAt = k.deadline.Add(-timeout)
 	}
 	h := header{id: k.id, kind: uint8(req.Kind), ring: req.Ring, timeoutMillis: timeoutToMillis(timeout)}
 	if !c.enqueueMessage(h, req.Payload, req.Tail, c.t.cfg.MaxQueuedBytes, c.t.cfg.MaxMessageBytes, &k.finished) {
@@ -265,6 +269,10 @@ func (c *outgoing) handleFrame(h header, payload []byte) error {
 	case k == nil:
 		c.parts.discardMessage(h.id) // The call has timed out.
 	case whole:
+		if !k.sentAt.IsZero() {
+			took := time.Since(k.sentAt)
+			c.owner.roundTrip.add(took, k.sentAt.Add(took))
+		}
 		c.completeCall(k, Response{Status: Status(head.kind), Ring: head.ring, Payload: message}, nil)()
 	}
 	if idle {

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -122,16 +121,14 @@ func (c *packetSender) reconnect() error {
 	if s.mode == Prefer && time.Now().Before(c.plainUntil) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, t.cfg.DialTimeout)
-	defer cancel()
-	switch secure, err := s.needsTLS(ctx); {
+	switch secure, err := s.needsTLS(t.cfg.DialTimeout); {
 	case err != nil:
 		return err
 	case !secure:
 		c.plainUntil = time.Now().Add(modeRecheckInterval)
 		return nil
 	}
-	nc, err := s.dialTLS(ctx)
+	nc, err := s.dialTLS(t.cfg.DialTimeout)
 	if err != nil {
 		return err
 	}

@@ -23,14 +23,16 @@ type peer struct {
 	retryNow chan struct{} // interrupts the backoff
 
 	largeResponseBytes atomic.Int64 // see Transport.LargeResponseBytes
+	roundTrip          roundTripEstimate
 
 	mu struct {
 		sync.Mutex
-		cur      *outgoing   // the connection for new calls; nil while the peer is unreachable
-		err      error       // why cur is nil
-		draining []*outgoing // replaced connections that may still have calls in flight
-		lastUse  time.Time
-		stopped  error // if not nil, run is exiting, and calls fail with this error
+		cur        *outgoing     // the connection for new calls; nil while the peer is unreachable
+		err        error         // why cur is nil
+		draining   []*outgoing   // replaced connections that may still have calls in flight
+		renewalDue time.Duration // by the Transport's clock; 0 unless a healthy connection is being replaced
+		lastUse    time.Time
+		stopped    error // if not nil, run is exiting, and calls fail with this error
 	}
 }
 
@@ -157,6 +159,7 @@ func (p *peer) connect(c *outgoing) error {
 		failed, ok := c.attachConn(hs)
 		if ok {
 			p.mu.cur, p.mu.err = c, nil
+			p.mu.renewalDue = 0
 		}
 		p.mu.Unlock()
 		if !ok {
@@ -177,21 +180,24 @@ func (p *peer) connect(c *outgoing) error {
 	}
 }
 
-// dialAndHandshake connects to the peer and exchanges hellos with it, within the dial timeout. It
+// dialAndHandshake connects to the peer and exchanges hellos with it, each within the dial timeout. It
 // reports a member's position to Config.OnPosition, and logs another process with this node's UUID.
 func (p *peer) dialAndHandshake() (handshake, error) {
 	t := p.t
-	ctx, cancel := context.WithTimeout(t.ctx, t.cfg.DialTimeout)
-	defer cancel()
 	s := t.newSession(p.addr)
-	nc, err := s.dial(ctx)
+	s.onConnect = p.roundTrip.guess
+	nc, err := s.dial(t.cfg.DialTimeout)
 	if err != nil {
 		return handshake{}, wrapUnreachable(p.addr, s.wrapNotPeer(err))
 	}
 	if !t.trackConn(nc) {
 		return handshake{}, ErrClosed
 	}
+
+	ctx, cancel := context.WithTimeout(t.ctx, t.cfg.DialTimeout)
+	defer cancel()
 	own := t.newHello()
+	sentAt := time.Now()
 	other, err := exchangeHellos(ctx, nc, own)
 	if mode, _ := other.tlsMode(); mode == Require {
 		err = s.reportRefusal(tlsRequiredByPeer())
@@ -202,6 +208,8 @@ func (p *peer) dialAndHandshake() (handshake, error) {
 		t.closeConn(nc)
 		return handshake{}, wrapUnreachable(p.addr, s.wrapNotPeer(fmt.Errorf("handshake: %w", err)))
 	}
+	p.roundTrip.add(time.Since(sentAt), time.Now())
+
 	remote, err := negotiatePeer(own, other, p.addr)
 	if err != nil {
 		t.reportDuplicate(err, other.addr)

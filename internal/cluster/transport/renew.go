@@ -35,6 +35,9 @@ func (p *peer) renewConn(c *outgoing) {
 	p.mu.cur = p.newOutgoing()
 	p.mu.cur.lastActivity = c.lastActivity // Activity on either connection counts for the peer.
 	p.mu.draining = append(p.drainingLocked(), c)
+
+	roundTrip, _ := p.roundTrip.get()
+	p.mu.renewalDue = p.t.clock.now() + handshakeRoundTrips*roundTrip
 }
 
 // drainingLocked returns the replaced connections that still have calls in flight, and forgets the

@@ -198,6 +198,10 @@ func (t *Transport) SinceLastActivity(addr string) time.Duration {
 	if p.mu.cur == nil {
 		return now
 	}
+	// The peer cannot respond to calls before the handshake of a renewal has had its round trips.
+	if now < p.mu.renewalDue {
+		return 0
+	}
 	return now - time.Duration(p.mu.cur.lastActivity.Load())
 }
 

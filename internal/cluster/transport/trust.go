@@ -54,7 +54,8 @@ type session struct {
 	chain      []*x509.Certificate
 	other      authMessage
 
-	connected bool // the address that this node dialed has accepted a connection
+	connected bool                     // the address that this node dialed has accepted a connection
+	onConnect func(took time.Duration) // receives the time that each TCP connection took to open; may be nil
 
 	own, rules uint64 // see Trust.Generations
 	checked    time.Time

@@ -18,12 +18,16 @@ import (
 
 const (
 	// A request also goes to the next owner if nothing has arrived from the current one for silenceTimeout, or if that owner
-	// shows signs of life but has not responded within a third of the timeout.
+	// shows signs of life but has not responded within a third of the timeout. The silence starts when the reply is due.
 	silenceTimeout = 250 * time.Millisecond
 	attemptShares  = 3
 	// A proposer gives up a little before the receiving node does, so that it can still report that it has proposed nothing.
 	maxReplySlack = 100 * time.Millisecond
 )
+
+// ReadRoundTrips is how many round trips a read takes if the owners differ: one to find that out,
+// one to the proposer, and two for Paxos.
+const ReadRoundTrips = 4
 
 // submission is a request on its way from the node that received it to a proposer.
 type submission struct {
@@ -190,7 +194,8 @@ func (u *submission) nextAttemptAt() time.Time {
 	}
 	wait := u.maxAttemptTime
 	if m := u.candidates[u.tried-1]; m != u.view.Self {
-		wait = min(wait, max(0, time.Since(u.sentAt)-u.peer(m).Quiet())+silenceTimeout)
+		heardAfter := time.Since(u.sentAt) - u.peer(m).Quiet()
+		wait = min(wait, max(u.view.RoundTripTo(m), heardAfter)+silenceTimeout)
 	}
 	return u.sentAt.Add(min(wait+u.transferTime, u.deadline.Sub(u.sentAt)))
 }

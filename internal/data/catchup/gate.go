@@ -24,7 +24,7 @@ const (
 	// pauseThreshold is the shortest process pause after which the node must catch up. It is
 	// shorter than the time for which a property change waits for an unresponsive member.
 	pauseThreshold = 2 * time.Second
-	// FetchTimeout bounds one fetch.
+	// FetchTimeout bounds one fetch from nearby members.
 	FetchTimeout = time.Second
 )
 
@@ -35,6 +35,9 @@ type Fetch func(ctx context.Context, members map[string]string)
 // Gate blocks requests while the node is catching up, and is open at all other times. It is safe
 // for concurrent use.
 type Gate struct {
+	// RoundTrip returns the usual round trip to the farthest member. It may be set before the first use.
+	RoundTrip func() time.Duration
+
 	created   time.Time
 	openUntil atomic.Int64 // nanoseconds since created; Run keeps extending it
 	wake      chan struct{}
@@ -56,7 +59,7 @@ func New() *Gate {
 func (g *Gate) elapsedNanos() int64 { return int64(time.Since(g.created)) }
 
 // Wait returns immediately if the gate is open. Otherwise it blocks until the node has caught up or
-// the fetch has timed out, and for at most twice FetchTimeout.
+// the fetch has timed out, and for at most twice the time of a fetch.
 //
 // Wait reads the clock itself, because a request may run before any timer has fired after a pause.
 func (g *Gate) Wait() {
@@ -69,7 +72,7 @@ func (g *Gate) Wait() {
 	concurrent.Wake(g.wake)
 	select {
 	case <-done:
-	case <-time.After(2 * FetchTimeout): // The merge may be blocked on the disk.
+	case <-time.After(2 * (FetchTimeout + g.timeForDistance())): // The merge may be blocked on the disk.
 	}
 }
 
@@ -106,12 +109,16 @@ func (g *Gate) Run(ctx context.Context, fetch Fetch) {
 			if paused {
 				members = nil
 			}
-			fetchCtx, cancel := context.WithTimeout(ctx, FetchTimeout)
+			fetchCtx, cancel := g.WithTimeout(ctx, FetchTimeout)
 			fetch(fetchCtx, members)
 			cancel()
 		}
 		// Counting from the start of the cycle also detects a pause in the middle of a fetch.
+		// However, the time that distant members have added to the fetch is no pause.
 		last = started
+		if overtime := g.elapsedNanos() - started - int64(FetchTimeout); overtime > 0 {
+			last += min(overtime, int64(g.timeForDistance()))
+		}
 		g.mu.Lock()
 		if len(g.members) == 0 {
 			g.openUntil.Store(last + int64(pauseThreshold))

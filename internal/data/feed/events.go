@@ -141,9 +141,10 @@ func (k *keyReader) readKeys(ctx context.Context, changes []*change) {
 func (k *keyReader) readKey(ctx context.Context, c *change) outcome {
 	key := ring.Key{Type: k.scope.Type, Bucket: k.scope.Bucket, Key: c.key}
 
-	ctx, cancel := rpc.WithGrowingTimeout(ctx, readTimeout)
+	owners := k.view.Ring.Owners(k.view.Ring.Partition(key.Name()), k.bucket.NVal)
+	ctx, cancel := rpc.WithGrowingTimeout(ctx, readTimeout+cas.ReadRoundTrips*k.view.LongestRoundTrip(owners))
 	defer cancel()
-	for _, owner := range k.view.Ring.Owners(k.view.Ring.Partition(key.Name()), k.bucket.NVal) {
+	for _, owner := range owners {
 		k.s.cfg.ExpectResponse(ctx, k.view.UUID(owner))
 	}
 

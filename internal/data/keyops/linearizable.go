@@ -159,7 +159,7 @@ func (op *Op) storedValue(ctx context.Context, value register.Value, version uin
 	if !op.mayBeRetry() || value.Expiry == 0 && !op.ReturnBody {
 		return value
 	}
-	timeout := readBackTimeout + cas.TransferTime(len(value.Body))
+	timeout := readBackTimeout + cas.TransferTime(len(value.Body)) + op.Config.TimeFor(cas.ReadRoundTrips)
 	got, err := op.Config.Linearizable.Do(ctx, cas.Request{Key: op.Key, Kind: register.Get, Timeout: min(op.Options.Timeout, timeout)})
 	if err == nil && got.Version == version && got.Value != nil {
 		return *got.Value

@@ -16,6 +16,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"cartwheel/internal/data/ageing"
 	"cartwheel/internal/data/cas"
@@ -53,6 +54,15 @@ type Config struct {
 	WriteQuota       quorum.Quota                               // limits the memory of the objects that writes read first
 	ResultQuota      quorum.Quota                               // limits the memory of the objects that are read for clients
 	MaxDataTypeBytes int64                                      // see ageing.Of
+	RoundTrip        func() time.Duration                       // to the farthest member; may be nil
+}
+
+// TimeFor returns how long a number of round trips to the farthest member usually take.
+func (c *Config) TimeFor(roundTrips int) time.Duration {
+	if c.RoundTrip == nil {
+		return 0
+	}
+	return time.Duration(roundTrips) * c.RoundTrip()
 }
 
 // Action says what an operation does.

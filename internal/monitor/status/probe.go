@@ -60,7 +60,7 @@ func (p *prober) probeIdleMembers(ctx context.Context, view *quorum.View) {
 	isDue := func(i int) bool {
 		peer, isRemote := view.Replicas[i].(*replica.Remote)
 		// A member that is down needs no probe, because the member tracker logs it.
-		return isRemote && view.Alive[i] && peer.Quiet() >= probeAfter
+		return isRemote && view.Alive[i] && (peer.Quiet() >= probeAfter || hasOldRoundTrip(view, i))
 	}
 	for _, i := range p.chooseMembers(members, max(view.Self, 0), isDue) {
 		m := members[i]
@@ -77,6 +77,17 @@ func (p *prober) probeIdleMembers(ctx context.Context, view *quorum.View) {
 		})
 	}
 	p.clearObsoleteFailures(view)
+}
+
+// hasOldRoundTrip reports whether the round trip to a member needs the sample that a probe provides.
+// A link that carries only the long polls of change feeds is not quiet, but provides no samples.
+func hasOldRoundTrip(view *quorum.View, member int) bool {
+	if view.RoundTrip == nil {
+		return false
+	}
+
+	_, measuredAt := view.RoundTrip(member)
+	return time.Since(measuredAt) >= probeAfter
 }
 
 // chooseMembers returns the indexes of the members to probe in this round. The members that are due take turns, and a

@@ -1,0 +1,35 @@
+package quorum
+
+import "time"
+
+// Each fixed time in this package is what a node on the same network may need. A distant node also
+// gets the round trips that the step takes. Otherwise a fallback node that has nothing would vote in
+// place of a healthy owner. See docs/decisions/0056.
+
+const (
+	// readRoundTrips covers a digest, the object and a repair, and the delay before a hedged read.
+	readRoundTrips = 4
+
+	// forwardRoundTrips covers three transmissions of a write whose lease expires twice, a read
+	// after each of the last two, and the replication.
+	forwardRoundTrips = 8
+)
+
+// farthestOwner returns the longest usual round trip to an owner that the request counts.
+func (r *route) farthestOwner() time.Duration { return r.view.LongestRoundTrip(r.owners) }
+
+// gracePeriod returns how long a read waits for replies after its quorum has gone out of reach.
+func (g *getCore) gracePeriod() time.Duration {
+	if g.partial { // The write uses the objects of the remaining owners, and not just their number.
+		return failureGracePeriod + readRoundTrips*g.route.farthestOwner()
+	}
+	return failureGracePeriod + g.route.farthestOwner()
+}
+
+// allowForDistance extends the timeout of a read that has only a part of its write's time.
+func (r *GetRequest) allowForDistance(rt *route) {
+	if r.spareTime > 0 {
+		r.Timeout += min(r.spareTime, readRoundTrips*rt.farthestOwner())
+		r.spareTime = 0
+	}
+}
