@@ -70,7 +70,7 @@ func (c *Client) drop(ctx context.Context, bucket Bucket, query url.Values, opts
 			return progress, resp.statusError()
 		}
 		droppedBefore := progress.Dropped
-		if err = progress.readProgress(resp, opts.Progress); err == nil {
+		if err = progress.readProgress(resp, opts.Progress, c.cfg.OnWarning); err == nil {
 			return progress, nil
 		}
 		if progress.Dropped > droppedBefore {
@@ -88,7 +88,7 @@ func (c *Client) drop(ctx context.Context, bucket Bucket, query url.Values, opts
 
 // readProgress reads the progress lines of one response into d, calls progress for each line, and
 // closes the response. It returns nil if the drop has finished.
-func (d *Dropped) readProgress(resp *response, progress func(Dropped)) error {
+func (d *Dropped) readProgress(resp *response, progress func(Dropped), warn func(string)) error {
 	defer func() { _ = resp.stream.Close() }() // the outcome is already known
 	body := &boundedReader{r: resp.stream}
 	dec := json.NewDecoder(body)
@@ -100,6 +100,7 @@ func (d *Dropped) readProgress(resp *response, progress func(Dropped)) error {
 			Dropped int64     `json:"dropped"`
 			Kept    int64     `json:"kept"`
 			Done    bool      `json:"done"`
+			Warning string    `json:"warning"`
 			Error   string    `json:"error"`
 		}
 		body.remaining = maxResponseBytes
@@ -114,6 +115,9 @@ func (d *Dropped) readProgress(resp *response, progress func(Dropped)) error {
 		d.Total, d.Dropped, d.Kept = max(d.Total, line.Total), droppedBefore+line.Dropped, line.Kept
 		if progress != nil {
 			progress(*d)
+		}
+		if line.Warning != "" && warn != nil {
+			warn(line.Warning)
 		}
 		switch {
 		case line.Error != "":

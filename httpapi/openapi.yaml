@@ -1699,6 +1699,7 @@ components:
               dropped: {type: integer}
               kept: {type: integer, description: The number of keys that were kept because they were written after `before`.}
               done: {type: boolean}
+              warning: {type: string, description: "The last line has a warning if fewer owners than the bucket's `r` or `w` took part in a delete."}
               error: {type: string}
               code: {type: string, description: The stable code of an error. Only the paths below /v1 have it.}
     Properties:

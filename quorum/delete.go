@@ -33,6 +33,7 @@ func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (result Delet
 		}
 	}
 	written, err := c.runWrite(ctx, w, true, false)
+	written.Receipt.FellShort = written.Receipt.FellShort || result.Receipt.FellShort
 	result.Written, result.Receipt = written.Object, written.Receipt
 	return result, err
 }

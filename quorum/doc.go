@@ -28,6 +28,8 @@
 //	zone.go                the route of a request with a local quorum, or a quorum in each zone
 //	level.go, tally.go     the quorum arithmetic
 //	peers.go, latency.go   latency estimates for hedged reads and for hints
+//	distance.go            the time that distant owners get in addition
+//	wanted.go              owners for which a request waits, although it does not need them
 //	read_plan.go           when and why a write reads first; put_prepare.go runs the coordinator's reads
 //	get_writeback.go       the write that follows a monotonic read during a membership change
 //	get_agreed.go          the reads of a batch, which share one message per peer
@@ -57,7 +59,7 @@
 //
 //	down            gossip reports it as failed, which may be wrong (route.isUp)
 //	force-removed   an operator has removed it, so it is never contacted (route.isForceRemoved)
-//	unresponsive    it has not replied to a call in time (peer.unresponsiveAt)
+//	unresponsive    its reply to a call is overdue (peer.unresponsiveAt)
 //	overloaded      it is running, but has too many calls in flight (route.isOverloaded)
 //
 // # Writes

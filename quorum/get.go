@@ -46,10 +46,16 @@ func (c *Coordinator) runGet(ctx context.Context, r *GetRequest) (GetResult, err
 		}
 	}
 	if err != nil {
-		c.stats.countResult(err)
+		if !r.uncounted {
+			c.stats.countResult(err)
+		}
 		return GetResult{Receipt: g.core.buildReceipt()}, err
 	}
 	g.core.route.view = c.cfg.Trace(ctx, g.core.route.view)
+	if r.earlier != nil && !r.earlier.Object.Missing() {
+		g.core.mergeObject(r.earlier.Object, r.earlier.Object.Digest())
+		g.core.applied = r.earlier.Did
+	}
 	g.start()
 	if err := c.waitForResponse(ctx, g.done); err != nil {
 		g.mu.Lock()

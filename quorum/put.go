@@ -120,6 +120,7 @@ type putOp struct {
 	inBase     bool           // see Mint.InBase
 	passOn     bool           // the result of prefersAnotherOwner, on which prepare and start must agree
 	wasHeldUp  bool           // this node was interrupted when the put began to wait for its turn
+	fellShort  bool           // see Receipt.FellShort; only for the reads before the write
 	client     putClient
 	handler    putResultHandler // receives the result: client, or the forwardAttempt that started this put
 	core       putCore
@@ -262,6 +263,7 @@ func (p *putOp) start() {
 	core.hintAfter, core.followUpTimeout = min(p.c.cfg.HintAfter, p.request.Timeout/2), p.c.cfg.FollowUpTimeout
 	now := core.deadline - p.request.Timeout // the time that admit read, which saves reading the clock again
 	p.mu.Lock()
+	core.want(&p.request.Options, now)
 	wakeAt := core.start(now)
 	target := core.route.target
 	if core.coordinatesAsFallback() {
@@ -436,6 +438,7 @@ func (p *putOp) applyStep(calls []putCall, s putStep, err error) {
 	}
 	if s.responded {
 		result := PutResult{Receipt: s.receipt}
+		result.Receipt.FellShort = s.receipt.FellShort || p.fellShort
 		if s.err == nil {
 			result.Object = p.object
 		}

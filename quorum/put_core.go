@@ -22,6 +22,7 @@ type putCore struct {
 	route           route
 	peers           []*peer // indexed by member
 	quorums         writeQuorums
+	wanted          wantedAcks
 	sloppy          bool
 	timeout         time.Duration
 	deadline        time.Duration // like all times here, relative to peers.start
@@ -38,7 +39,7 @@ type putCore struct {
 	missedDeferred   bool          // a report to Config.Missed is waiting for localDone
 	pending          int           // number of replica calls in flight
 	followUpDeadline time.Duration // when background replication stops
-	respondBy        time.Duration // the deadline, or an earlier time once a quorum is out of reach
+	respondBy        time.Duration // the deadline, or an earlier time once the votes are decisive
 	responded        bool
 	causes           []error
 
@@ -204,11 +205,16 @@ func (p *putCore) finishStep(s putStep, hasCalls bool, now time.Duration, fromTi
 
 // evaluateQuorum reports whether the put can respond, and with which error. err is meaningful only
 // if decided is true. When a quorum goes out of reach, evaluateQuorum starts failureGracePeriod by
-// moving respondBy. timedOut says that respondBy has passed, in which case the put always responds.
+// moving respondBy. timedOut says that respondBy has passed, in which case the put responds unless a wanted
+// owner has shown signs of life meanwhile.
 func (p *putCore) evaluateQuorum(now time.Duration, timedOut bool) (decided bool, err error) {
 	short, result := p.countVotes(p.slots)
 	switch result {
 	case quorumMet:
+		if due := p.wantedAcksDue(now); due > now {
+			p.respondBy = due
+			return false, nil
+		}
 		return true, nil
 	case quorumFailed:
 		if p.respondBy == p.deadline && now >= p.deadline {
@@ -240,6 +246,7 @@ func (p *putCore) unsatisfiedError(s shortfall) *UnsatisfiedError {
 func (p *putCore) buildReceipt() Receipt {
 	t := p.tallyPlacement(p.slots[:len(p.route.owners)], p.quorums)
 	receipt := t.toReceipt()
+	receipt.FellShort = p.lacksWantedAcks()
 	receipt.Zones = p.route.describeZones(receipt, func(owner int) bool { return p.voteOf(p.slots, owner, writeQuorums{w: 1}) == quorumMet })
 	return p.route.completeReceipt(receipt)
 }

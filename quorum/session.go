@@ -33,13 +33,13 @@ const maxWideningTime = 5 * time.Second
 // runSessionGet is like runGet, but widens the read if its result does not descend r.Session.
 func (c *Coordinator) runSessionGet(ctx context.Context, r GetRequest) (GetResult, error) {
 	if len(r.Session) == 0 {
-		return c.runGet(ctx, &r)
+		return c.runWantedGet(ctx, &r)
 	}
 	// The hold spans the read and the repair after widening. Otherwise a value that was read could be
 	// deleted and reaped before it is merged.
 	defer c.cfg.Grace.Hold().Release()
 	start := c.peers.now()
-	got, err := c.runGet(ctx, &r)
+	got, err := c.runWantedGet(ctx, &r)
 	if err != nil || got.Object.Clock.Descends(r.Session) {
 		return got, err
 	}

@@ -29,6 +29,7 @@ const (
 	CapRepeatReads    // reads a majority of the owners before it stores a repeat, and reports recent writes to such a read
 	CapLeaseRenewal   // asks for a new lease when that of a forwarded write has expired, and keeps the value meanwhile
 	CapLargeValues    // applies the property max_value_bytes, and coordinates writes of values above 1 MiB
+	CapWantedOwners   // accepts forwarded writes that want more owners than they need
 	capabilityCount
 )
 

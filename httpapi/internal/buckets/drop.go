@@ -75,6 +75,7 @@ type drop struct {
 	options              quorum.Options
 	consistent           bool // the bucket's type is consistent
 	total, dropped, kept atomic.Int64
+	fellShort            atomic.Bool  // a read or a delete had fewer owners than it wanted
 	unchargedBytes       atomic.Int64 // the size of the values read since the last wait for the throttle
 }
 
@@ -86,6 +87,7 @@ type dropProgress struct {
 	Dropped int64     `json:"dropped"`
 	Kept    int64     `json:"kept"`
 	Done    bool      `json:"done,omitempty"`
+	Warning string    `json:"warning,omitempty"`
 	Error   string    `json:"error,omitempty"`
 	Code    string    `json:"code,omitempty"`
 }
@@ -117,6 +119,9 @@ func (g *Group) serveDrop(c *web.Context, r *http.Request) *web.Error {
 	log.Info("bucket drop started", "client", r.RemoteAddr)
 	err := d.runWithProgress(r.Context(), c)
 	last := d.currentProgress()
+	if d.fellShort.Load() {
+		last.Warning = keyops.ShortDeleteWarning
+	}
 	if last.Done = err == nil; !last.Done {
 		e := ListError(err)
 		if last.Error = e.Message(c.V1); c.V1 {
@@ -381,6 +386,9 @@ func (d *drop) deleteIfOld(ctx context.Context, key ring.Key, isRetry bool) (kep
 	}
 	c := d.group.cfg.Background.Coordinator
 	got, err := c.Get(ctx, quorum.GetRequest{Key: key, Room: &d.group.router.ResponseBudget, Options: d.options})
+	if err == nil && got.Receipt.FellShort {
+		d.fellShort.Store(true)
+	}
 	if err != nil || got.Object.Missing() || !isRetry && !got.Object.Lives(time.Now(), false) {
 		return false, err
 	}
@@ -388,9 +396,12 @@ func (d *drop) deleteIfOld(ctx context.Context, key ring.Key, isRetry bool) (kep
 	if slices.ContainsFunc(got.Object.Siblings, func(s vclock.Sibling) bool { return !s.Deleted && s.Time.Wall().After(d.before) }) {
 		return true, nil
 	}
-	_, err = c.Delete(ctx, quorum.DeleteRequest{Key: key, Context: got.Object.Context(), HasContext: true, Options: d.options})
+	done, err := c.Delete(ctx, quorum.DeleteRequest{Key: key, Context: got.Object.Context(), HasContext: true, Options: d.options})
 	if err == nil {
 		d.dropped.Add(1)
+	}
+	if err == nil && done.Receipt.FellShort {
+		d.fellShort.Store(true)
 	}
 	return false, err
 }

@@ -44,7 +44,7 @@ func resolveOptions(p *params, b props.Properties, timeout, maxTimeout time.Dura
 }
 
 // resolveDeleteOptions is like resolveOptions, but sets both R and W from rw unless the request has
-// r or w.
+// r or w. Unless somebody has chosen an rw, the delete also wants the owners of the bucket's r and w.
 func resolveDeleteOptions(p *params, b props.Properties, timeout, maxTimeout time.Duration) quorum.Options {
 	o := resolveOptions(p, b, timeout, maxTimeout)
 	if !p.r.Set && !p.w.Set {
@@ -52,8 +52,35 @@ func resolveDeleteOptions(p *params, b props.Properties, timeout, maxTimeout tim
 		rw := p.rw.Or(toLevel(b.EffectiveRW()))
 		o.R, o.W, o.DW = rw, rw, durableWrites(p, b, rw)
 		alignWriteScope(&o, p.rw.Or(p.dw.Value))
+
+		if !p.rw.Set && b.RW == props.Majority {
+			o.WantedR = wantedLevel(b.R)
+			o.WantedW = wantedLevel(b.W)
+		}
 	}
 	return o
+}
+
+// wantedLevel returns the level that a delete wants for a quorum of its bucket, or 0 if a majority
+// of the owners always satisfies that quorum.
+func wantedLevel(q props.Quorum) quorum.Level {
+	if q > 2 || q == props.All || q == props.EachMajority {
+		return toLevel(q)
+	}
+	return 0
+}
+
+// wantedByDrop is like wantedLevel for a drop, which counts all zones even if q counts only one.
+func wantedByDrop(b props.Properties, q props.Quorum) quorum.Level {
+	if b.RW != props.Majority {
+		q = b.RW
+	}
+
+	exceedsZoneMajority := b.PerZone && int(q) > b.Replicas()/2+1
+	if exceedsZoneMajority {
+		return quorum.LevelAll
+	}
+	return wantedLevel(q)
 }
 
 // durableWrites returns the DW of a write whose W is w. The node that receives the request resolves DW, so a
@@ -83,10 +110,15 @@ func ParseOptions(query string, bucket props.Properties, timeout, maxTimeout tim
 
 // StrictDeleteOptions returns the quorum options of a delete with consistency=quorum, in a bucket with
 // these properties. If the bucket has local writes, the delete needs every zone, because it must find the values of all zones.
+// The delete also wants as many owners as the bucket's other deletes wait for.
 func StrictDeleteOptions(bucket props.Properties, timeout time.Duration) quorum.Options {
 	p := params{consistency: consistencyQuorum}
 	if bucket.HasLocalWrites() || bucket.W.IsZoned() || bucket.DW.IsZoned() {
 		p.rw = web.Optional[quorum.Level]{Value: quorum.LevelEachQuorum, Set: true}
 	}
-	return resolveDeleteOptions(&p, bucket, timeout, timeout)
+
+	o := resolveDeleteOptions(&p, bucket, timeout, timeout)
+	o.WantedR = wantedByDrop(bucket, bucket.R)
+	o.WantedW = wantedByDrop(bucket, bucket.W)
+	return o
 }

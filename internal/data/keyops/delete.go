@@ -3,11 +3,28 @@ package keyops
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"time"
 
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )
+
+// ShortDeleteWarning is the warning for a delete that has met rw, but not its bucket's r or w.
+const ShortDeleteWarning = "Fewer owners than the bucket's r or w took part in this delete, so a read may still find a value; " +
+	"the property rw sets how many replicas a delete must reach."
+
+// deleteAndWarn is like delete, and warns if the result depends on fewer owners than it should.
+func (op *Op) deleteAndWarn(ctx context.Context) error {
+	op.readFellShort = false
+	err := op.delete(ctx)
+
+	hasSucceeded := err == nil || errors.Is(err, ErrNotFound)
+	if hasSucceeded && (op.readFellShort || op.Result.Receipt.FellShort) {
+		op.warn(ShortDeleteWarning)
+	}
+	return err
+}
 
 // delete deletes an ordinary key, or a key with a data type.
 func (op *Op) delete(ctx context.Context) error {
@@ -48,6 +65,7 @@ func (op *Op) delete(ctx context.Context) error {
 	case state == writeNew && why.Has(quorum.ForDeletion):
 		// An idempotent delete has written a tombstone even if there was no value. The replicas would otherwise not remember
 		// the request id, and a retry could delete a newer value.
+		got.Receipt.FellShort = done.Receipt.FellShort
 		if before := op.view(got.Object, got.Receipt); !before.Exists() {
 			op.Result.View = before
 			return ErrNotFound

@@ -131,6 +131,7 @@ type Op struct {
 
 	givenID         vclock.RequestID // the client's request id, if identifyPut has replaced it
 	hasReadMajority bool             // see quorum.PutRequest
+	readFellShort   bool             // a precheck had fewer owners than it wanted
 	dataTypeMissing bool             // the bucket type is a built-in data type that has not been created
 }
 
@@ -181,7 +182,7 @@ func (op *Op) dispatch(ctx context.Context) (err error) {
 	case op.Action == Put:
 		return op.put(ctx, expiry)
 	case op.Action == Delete:
-		return op.delete(ctx)
+		return op.deleteAndWarn(ctx)
 	}
 	return op.get(ctx)
 }

@@ -74,6 +74,9 @@ func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retry
 		return writeRepeated, got, nil
 	case got.Did, op.KeyGenerated && !got.Object.Missing():
 		got, err = op.confirmInZones(ctx, &read, got)
+		if err == nil {
+			got.Receipt = op.confirmOnOwners(ctx, read, got.Receipt)
+		}
 		return writeSuperseded, got, err
 	case !read.IsOptional:
 		current := op.view(got.Object, got.Receipt)
@@ -102,6 +105,25 @@ func (op *Op) confirmInZones(ctx context.Context, first *quorum.ReadPlan, got qu
 	confirmed, err := read.Run(ctx, op.Config.Coordinator.Get, &op.Options.Timeout)
 	got.Receipt, op.Result.Receipt = confirmed.Receipt, confirmed.Receipt
 	return got, err
+}
+
+const shortRetryWarning = "This write has already been applied, but fewer owners than w have confirmed it, so a read may miss it."
+
+// confirmOnOwners repeats the precheck of a superseded retry with more owners, if the write waits for
+// more replicas than the precheck has repaired. It returns the receipt for the write.
+func (op *Op) confirmOnOwners(ctx context.Context, read quorum.ReadPlan, receipt quorum.Receipt) quorum.Receipt {
+	w := op.plannedWrite()
+	read.WantedR = w.OwnersToConfirm(receipt)
+	if read.WantedR == 0 {
+		return receipt
+	}
+
+	confirmed, err := read.Run(ctx, op.Config.Coordinator.Get, &op.Options.Timeout)
+	if err != nil || confirmed.Receipt.FellShort {
+		op.warn(shortRetryWarning)
+		return receipt
+	}
+	return confirmed.Receipt
 }
 
 // checkCurrent returns an error if the key's current values rule out a new write. Conditions that hold update op.Context.
@@ -145,6 +167,7 @@ func (op *Op) runRead(ctx context.Context, read *quorum.ReadPlan) (got quorum.Ge
 	if missed, ok := errors.AsType[*quorum.UnsatisfiedError](err); ok && read.Reasons.Has(quorum.ForRetry) {
 		missed.R1Suffices = false // The plan would raise r=1 to a majority again.
 	}
+	op.readFellShort = op.readFellShort || got.Receipt.FellShort
 	op.hasReadMajority = err == nil && read.Reasons.Has(quorum.ForRetry) && (read.R.IsZoned() || !op.Options.WritesLocally())
 	return got, err
 }

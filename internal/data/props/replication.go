@@ -164,7 +164,10 @@ func (p Properties) quorumsOverlap() bool {
 		}
 		return most
 	}
-	writes := min(count(p.W, p.EffectiveDW(p.W), p.PW), count(p.RW, p.EffectiveDW(p.RW), p.PW))
+	writes := count(p.W, p.EffectiveDW(p.W), p.PW)
+	if p.RW != Majority { // Otherwise a delete waits for w too.
+		writes = min(writes, count(p.RW, p.EffectiveDW(p.RW), p.PW))
+	}
 	return count(p.R, p.PR)+writes > n && (min(count(p.PR), count(p.PW)) <= 1 || count(p.PR)+count(p.PW) > n)
 }
 

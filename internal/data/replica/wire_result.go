@@ -138,6 +138,7 @@ func decodeResult(b []byte) (res quorum.PutResult, err, malformed error) {
 const (
 	flagLossy = 1
 	flagZones = 2 // the zones follow, which only a request with a zoned level causes
+	flagShort = 4 // Receipt.FellShort, which only a request with a wanted level causes
 )
 
 func appendReceipt(b []byte, c quorum.Receipt) []byte {
@@ -149,6 +150,9 @@ func appendReceipt(b []byte, c quorum.Receipt) []byte {
 	if c.Lossy {
 		flags = flagLossy
 	}
+	if c.FellShort {
+		flags |= flagShort
+	}
 	if c.Zones == "" {
 		return append(b, flags)
 	}
@@ -158,7 +162,8 @@ func appendReceipt(b []byte, c quorum.Receipt) []byte {
 func (r *decoder) readReceipt() quorum.Receipt {
 	n := func() int { return int(r.Uint(maxInt)) }
 	c := quorum.Receipt{Replicas: n(), Primaries: n(), Fallbacks: n(), Durable: n(), N: n(), Ring: r.Uint(1<<64 - 1)}
-	flags := r.Uint(flagLossy | flagZones)
+	flags := r.Uint(flagLossy | flagZones | flagShort)
+	c.FellShort = flags&flagShort != 0
 	c.Lossy = flags&flagLossy != 0
 	if flags&flagZones != 0 {
 		if c.Zones = r.Text(); c.Zones == "" {
