@@ -130,8 +130,8 @@ const timePerWrite = time.Millisecond
 // It separates a busy disk, which stalls for seconds, from a hung one.
 const hangTimeout = 5 * time.Second
 
-// unresponsiveAt returns the time at which the peer counts as unresponsive for a write whose reply
-// cannot arrive before replyDue. lastHeard is the time at which anything last arrived from the peer.
+// unresponsiveAt returns the time at which the peer counts as unresponsive for a write that was
+// sent at sentAt. lastHeard is the time at which anything last arrived from the peer.
 //
 // The peer gets minWait from its last sign of life. It gets up to a second if it has many writes in
 // flight or was recently slow, in which case it gets twice its slowest latency. Without this
@@ -146,14 +146,14 @@ const hangTimeout = 5 * time.Second
 //	none, and 500 writes are in flight            749 ms
 //	none, and a recent write took 400 ms          800 ms
 //	signs of life, but no acknowledgements        5 s
-func (p *peer) unresponsiveAt(replyDue, minWait, transferTime, lastHeard, now time.Duration) time.Duration {
+func (p *peer) unresponsiveAt(sentAt, minWait, transferTime, lastHeard, now time.Duration) time.Duration {
 	timeout := minWait + time.Duration(p.pendingWrites.Load()-1)*timePerWrite // excluding this write
 	p.mu.Lock()
 	timeout = max(timeout, 2*p.slowestAck.get(now))
 	p.mu.Unlock()
 	// The acknowledgement of any write is progress. It shows that the disk works, so this write
 	// will be committed soon.
-	lastProgress := max(replyDue, time.Duration(p.lastAckAt.Load()))
+	lastProgress := max(sentAt, time.Duration(p.lastAckAt.Load()))
 	// Every sign of life restarts the normal timeout, but only an acknowledgement restarts
 	// hangTimeout.
 	return min(max(lastProgress, lastHeard)+max(minWait, min(timeout, maxHedgeDelay)), lastProgress+hangTimeout+transferTime)

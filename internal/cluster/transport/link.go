@@ -48,7 +48,7 @@ type link struct {
 
 	// Only the reader uses these two fields.
 	bytesSinceFrame int           // received since the last complete frame
-	reportedAt      time.Duration // when noteLargeFrame last sent a heartbeat
+	reportedAt      time.Duration // when notePartialFrame last sent heartbeats
 
 	dead chan struct{} // closed by kill
 	once sync.Once
@@ -140,28 +140,31 @@ func (l *link) Write(b []byte) (written int, err error) {
 
 // Read implements io.Reader for readLoop. It counts reads, which show that the peer is alive.
 func (l *link) Read(b []byte) (int, error) {
+	if l.bytesSinceFrame > headerBytes {
+		l.notePartialFrame()
+	}
+
 	n, err := l.nc.Read(b)
 	if n > 0 {
 		l.reads.Add(1)
 		l.t.noteArrival()
-
 		l.bytesSinceFrame += n
-		if l.bytesSinceFrame > readBufferBytes {
-			l.noteLargeFrame()
-		}
 	}
 	return n, err
 }
 
-// noteLargeFrame makes a part of a large frame count as activity at both ends. On a slow link, the caller would otherwise
-// take the peer for unresponsive during the transfer, and send the same value to another node.
-func (l *link) noteLargeFrame() {
+// notePartialFrame makes a part of a frame count as activity at both ends. The caller would otherwise
+// take the peer for unresponsive while the rest travels. That takes long on a slow link, and also on a
+// distant one, because TCP sends only about 14 kB in the first round trip after a quiet period.
+func (l *link) notePartialFrame() {
 	now := l.t.clock.now()
 	l.lastActivity.Store(int64(now))
 
-	if now-l.reportedAt >= activityInterval {
+	if now-l.reportedAt >= activityInterval && !l.queue.exceedsLimits(0, 0) {
 		l.reportedAt = now
-		l.sendHeartbeat()
+		for range 2 { // A single heartbeat does not count as activity.
+			l.queue.pushSmall(header{flags: flagHeartbeat}, nil, nil, 0)
+		}
 	}
 }
 
@@ -173,7 +176,7 @@ func (l *link) readLoop(handle func(h header, payload []byte) error) {
 	for {
 		h, payload, err := readFrame(r, int(l.t.cfg.MaxFrameBytes))
 		if err == nil {
-			l.bytesSinceFrame = 0
+			l.bytesSinceFrame = r.Buffered()
 			l.t.count.framesIn.Add(1)
 			now := l.t.clock.now()
 			// A node that is working on requests sends heartbeats in quick succession. A single

@@ -6,14 +6,16 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
+	"slices"
 	"sync"
 )
 
 const (
 	// tlsMagic is the start of the first record of every TLS handshake.
 	tlsMagic = "\x16\x03"
-	// recordBytes is the maximum payload of a TLS record.
-	recordBytes = 16 << 10
+	// recordBytes limits the payload of a TLS record. A record must fit into TCP's first round trip,
+	// because only a complete record shows the peer that this node is sending.
+	recordBytes = 11 << 10
 )
 
 // tlsConn is a TLS connection that batches records, so that it needs about as few system calls as
@@ -38,11 +40,22 @@ func (c *tlsConn) Write(b []byte) (int, error) {
 		return c.Conn.Write(b)
 	}
 	c.raw.startBuffering()
-	n, err := c.Conn.Write(b)
+	n, err := c.writeRecords(b)
 	if err := c.raw.flush(); err != nil {
 		return 0, err
 	}
 	return n, err
+}
+
+func (c *tlsConn) writeRecords(b []byte) (written int, err error) {
+	for record := range slices.Chunk(b, recordBytes) {
+		n, err := c.Conn.Write(record)
+		written += n
+		if err != nil {
+			return written, err
+		}
+	}
+	return written, nil
 }
 
 // Close closes the socket without a TLS close alert. The alert could block for seconds on a hung
