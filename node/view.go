@@ -124,6 +124,10 @@ func (n *Node) buildView(installed *ringState, gossipPeers []gossip.Peer, set *p
 		} else {
 			remote := replica.NewRemote(n.transport, m.UUID, p.Peer, n.breakerFor(m))
 			client, meter = remote, remote.Meter()
+			meter.SetRoundTrip(func() time.Duration {
+				usual, _ := n.transport.RoundTrip(p.Peer)
+				return usual
+			})
 		}
 		v.Replicas = append(v.Replicas, client)
 		v.Lag = append(v.Lag, meter)

@@ -5,6 +5,8 @@ import "time"
 // Each fixed time in this package is what a node on the same network may need. A distant node also
 // gets the round trips that the step takes. Otherwise a fallback node that has nothing would vote in
 // place of a healthy owner. See docs/decisions/0056.
+//
+// The round trip also follows each sign of life, because a large message travels in several flights.
 
 const (
 	// readRoundTrips covers a digest, the object and a repair, and the delay before a hedged read.

@@ -223,9 +223,9 @@ func (f *forwardCore) shouldHedge(now time.Duration) bool {
 		return true
 	}
 
-	replyDue := f.lastSentAt + f.route.view.RoundTripTo(f.candidates[0])
-	heardAt := max(replyDue, f.route.lastHeardFrom(f.candidates[0], now))
-	stall := max(now-heardAt, f.route.view.Lag[f.candidates[0]].StoreLag())
+	heardAt := max(f.lastSentAt, f.route.lastHeardFrom(f.candidates[0], now))
+	silence := now - heardAt - f.route.view.RoundTripTo(f.candidates[0])
+	stall := max(silence, f.route.view.Lag[f.candidates[0]].StoreLag())
 	if valuesize.IsLarge(f.valueBytes) && stall < minStallForLargeHedge {
 		return false
 	}
@@ -371,8 +371,8 @@ func (f *forwardCore) attemptDeadline(now time.Duration) time.Duration {
 	if last == f.route.view.Self { // the local node reports no signs of life
 		return min(f.lastSentAt+min(wait, hangTimeout)+travelTime, f.deadline)
 	}
-	replyDue := f.lastSentAt + f.route.view.RoundTripTo(last)
-	unresponsiveAt := max(replyDue, f.route.lastHeardFrom(last, now)) + min(wait, maxForwardAttemptTimeout)
+	unresponsiveAt := max(f.lastSentAt, f.route.lastHeardFrom(last, now)) + min(wait, maxForwardAttemptTimeout)
+	unresponsiveAt += f.route.view.RoundTripTo(last)
 	hungAt := f.lastSentAt + min(max(wait, f.timeout/minForwardShares), hangTimeout) + travelTime
 	return min(unresponsiveAt, hungAt, f.deadline)
 }

@@ -235,11 +235,10 @@ func (g *getCore) replaceUnresponsiveOwner(calls []getCall) []getCall {
 func (g *getCore) unresponsiveAt(i int) time.Duration {
 	c := &g.replicas[i]
 	lastHeard := g.route.lastHeardFrom(int(c.member), g.now)
-	replyDue := c.sentAt + g.route.view.RoundTripTo(int(c.member))
 
-	silentAt := max(replyDue, lastHeard) + g.fallbackAfter
-	hungAt := replyDue + max(g.fallbackAfter, g.options.Timeout/2)
-	return min(silentAt, hungAt)
+	silentAt := max(c.sentAt, lastHeard) + g.fallbackAfter
+	hungAt := c.sentAt + max(g.fallbackAfter, g.options.Timeout/2)
+	return min(silentAt, hungAt) + g.route.view.RoundTripTo(int(c.member))
 }
 
 // pendingReads returns the member and the start time of each read that has had no reply yet.

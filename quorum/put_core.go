@@ -283,7 +283,8 @@ func (p *putCore) nextWakeTime(now time.Duration) (at time.Duration) {
 
 // unresponsiveAt returns the time at which the member that was last contacted for the slot counts
 // as unresponsive. For another node, that is the result of peer.unresponsiveAt, but no later than
-// half of the put's timeout (or hintAfter, if that is longer) after the reply was due.
+// half of the put's timeout (or hintAfter, if that is longer) after the call was sent. The usual round
+// trip to the node is added to both.
 //
 // For this node it returns followUpDeadline, when replication ends, because the local store reports
 // its own failures and a hint would only add load.
@@ -294,7 +295,6 @@ func (p *putCore) unresponsiveAt(s *writeSlot, now time.Duration) time.Duration 
 	// An owner that shows signs of life but acknowledges nothing gets at most half of the timeout,
 	// because a fallback node needs the rest.
 	lastHeard := p.route.lastHeardFrom(s.lastMember, now)
-	replyDue := s.lastSentAt + p.route.view.RoundTripTo(s.lastMember)
-	at := p.peers[s.lastMember].unresponsiveAt(replyDue, p.hintAfter, p.transferTime, lastHeard, now)
-	return min(at, replyDue+max(p.hintAfter, p.timeout/2))
+	at := p.peers[s.lastMember].unresponsiveAt(s.lastSentAt, p.hintAfter, p.transferTime, lastHeard, now)
+	return min(at, s.lastSentAt+max(p.hintAfter, p.timeout/2)) + p.route.view.RoundTripTo(s.lastMember)
 }

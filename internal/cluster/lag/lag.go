@@ -33,11 +33,20 @@ func (ms Members) Begin(member int, lane Lane) Call {
 // most half of the owners are therefore slow, even under overload. IsSlow does not block, but may probe a slow member,
 // which would otherwise get no chance to recover.
 func (ms Members) IsSlow(member int, owners []int) bool {
-	if ms == nil {
-		return false
-	}
+	return ms != nil && ms.isSlowBeyond(0, member, owners)
+}
+
+// IsSlowForItsDistance is like IsSlow, but never counts the link's usual round trip, however long
+// that is. Nodes at different sites therefore get the same result.
+func (ms Members) IsSlowForItsDistance(member int, owners []int) bool {
+	return ms != nil && ms.isSlowBeyond(ms[member].usualRoundTrip(), member, owners)
+}
+
+// isSlowBeyond is like IsSlow, and assumes that distance explains at least the given round trip.
+func (ms Members) isSlowBeyond(roundTrip time.Duration, member int, owners []int) bool {
 	now := time.Now()
 	peak, distance := ms[member].read(now)
+	distance = max(distance, roundTrip)
 	if peak-distance <= minLag || peak-distance <= slowFactor*ms.medianPeak(owners, now) {
 		return false
 	}
@@ -55,7 +64,9 @@ func (ms Members) HasStalled(member int, owners []int, waited time.Duration) boo
 	if waited > slowFactor*ms.medianPeak(owners, now) {
 		ms[member].probeAfterWait(waited, now)
 	}
-	return ms.IsSlow(member, owners)
+
+	// A very distant owner may be the last choice, but distance is no reason for a second attempt.
+	return ms.IsSlowForItsDistance(member, owners)
 }
 
 // ProbeAfterTimeout probes a member for which a forwarded request has waited until its deadline. HasStalled may have

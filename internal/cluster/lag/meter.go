@@ -94,6 +94,8 @@ type Meter struct {
 	history history
 	probe   Probe
 
+	roundTrip atomic.Pointer[func() time.Duration]
+
 	lastWrite    time.Duration // the duration of the latest timed write or probe
 	lastWriteEnd time.Time
 	storeLag     time.Duration // what that call has reported about the store, if it was a probe
@@ -179,6 +181,16 @@ func (m *Meter) SetProbe(probe Probe) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.probe = probe
+}
+
+// SetRoundTrip sets the function that returns the usual round trip to the member.
+func (m *Meter) SetRoundTrip(usual func() time.Duration) { m.roundTrip.Store(&usual) }
+
+func (m *Meter) usualRoundTrip() time.Duration {
+	if usual := m.roundTrip.Load(); usual != nil {
+		return (*usual)()
+	}
+	return 0
 }
 
 // probeAfterWait sends a probe, unless a similar wait has recently caused one. If all disks are slow,

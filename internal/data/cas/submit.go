@@ -18,7 +18,7 @@ import (
 
 const (
 	// A request also goes to the next owner if nothing has arrived from the current one for silenceTimeout, or if that owner
-	// shows signs of life but has not responded within a third of the timeout. The silence starts when the reply is due.
+	// shows signs of life but has not responded within a third of the timeout. The usual round trip is added to both.
 	silenceTimeout = 250 * time.Millisecond
 	attemptShares  = 3
 	// A proposer gives up a little before the receiving node does, so that it can still report that it has proposed nothing.
@@ -195,7 +195,7 @@ func (u *submission) nextAttemptAt() time.Time {
 	wait := u.maxAttemptTime
 	if m := u.candidates[u.tried-1]; m != u.view.Self {
 		heardAfter := time.Since(u.sentAt) - u.peer(m).Quiet()
-		wait = min(wait, max(u.view.RoundTripTo(m), heardAfter)+silenceTimeout)
+		wait = min(wait, max(0, heardAfter)+silenceTimeout) + u.view.RoundTripTo(m)
 	}
 	return u.sentAt.Add(min(wait+u.transferTime, u.deadline.Sub(u.sentAt)))
 }
