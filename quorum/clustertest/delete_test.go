@@ -1,0 +1,195 @@
+package clustertest
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/client"
+	"cartwheel/internal/data/keyops"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
+)
+
+const keys = "/v1/buckets/b/keys/"
+
+// startInOrder starts nodes with one partition, and returns them in the order of its preference list.
+func startInOrder(env *nodetest.Env, count int, change ...func(*node.Config)) []*nodetest.Node {
+	nodes := env.StartCluster(count, append(change, func(c *node.Config) { c.Partitions = 1 })...)
+	env.AwaitInSync(nodes)
+	return env.InPreferenceOrder(nodes, "b", "k")
+}
+
+// timed returns the virtual time that f takes.
+func timed(f func()) time.Duration {
+	start := time.Now()
+	f()
+	return time.Since(start)
+}
+
+func TestDeleteSucceedsPromptlyWithoutWantedOwner(t *testing.T) {
+	for name, properties := range map[string]string{"w": `"r":1,"w":"all"`, "r": `"r":3,"w":1`} {
+		t.Run(name, func(t *testing.T) {
+			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+				nodes := startInOrder(env, 4)
+				owner, failing, other := nodes[0], nodes[2], nodes[3]
+				owner.SetProps(http.StatusNoContent, "b", "{"+properties+"}")
+				owner.SetType(http.StatusNoContent, "t", `{"datatype":"counter",`+properties+"}")
+
+				deleteAll := func(prefix string, limit time.Duration) {
+					for i, send := range []func() nodetest.Response{
+						func() nodetest.Response { return owner.Want(204, "DELETE", keys+prefix+"0", "") },
+						func() nodetest.Response {
+							return other.Want(204, "DELETE", keys+prefix+"1", "", "Idempotency-Key", "id")
+						},
+						func() nodetest.Response { return other.Want(204, "DELETE", "/types/t/buckets/b/keys/"+prefix, "") },
+						func() nodetest.Response {
+							return other.Want(200, "POST", "/v1/buckets/b/batch", `{"op":"delete","key":"`+prefix+`2"}`, nodetest.AsBatch...)
+						},
+					} {
+						if took := timed(func() { nodetest.WantContains(t, send(), keyops.ShortDeleteWarning) }); took > limit {
+							t.Errorf("delete %d took %v while an owner was %s", i, took, prefix)
+						}
+					}
+				}
+				for _, prefix := range []string{"frozen", "down"} {
+					owner.Want(204, "POST", "/types/t/buckets/b/datatypes/"+prefix+"?w=3", "1", nodetest.AsJSON...)
+					for _, key := range nodetest.NumberedKeys(prefix, 4) {
+						owner.Put(key+"?w=3", "v")
+					}
+				}
+
+				env.Net.Pause(failing.Host())
+				deleteAll("frozen", 520*time.Millisecond) // The delete of a data type reads twice.
+				env.AwaitDown([]*nodetest.Node{owner, nodes[1], other}, failing)
+				deleteAll("down", 20*time.Millisecond)
+
+				wantDropWithWarning(t, other)
+				env.Net.Resume(failing.Host())
+			})
+		})
+	}
+}
+
+func wantDropWithWarning(t *testing.T, m *nodetest.Node) {
+	var warning string
+	c, err := client.New(client.Config{HTTPClient: m.Env.HTTP, Endpoints: []string{m.Self().HTTP}, OnWarning: func(text string) { warning = text }})
+	nodetest.Must(t, err)
+	defer c.Close()
+
+	result, err := c.DropBucket(context.Background(), client.Bucket{Name: "b"}, client.DropOptions{})
+	if err != nil || result.Dropped != 2 || warning != keyops.ShortDeleteWarning {
+		t.Errorf("the drop returned %+v, %v, with the warning %q", result, err, warning)
+	}
+}
+
+func TestChosenRWDecidesAlone(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := startInOrder(env, 3)
+		setDistance(env, nodes[:1], nodes[1:2], 10*time.Millisecond)
+		setDistance(env, nodes[:2], nodes[2:], 100*time.Millisecond)
+
+		for _, c := range []struct{ properties, query, replicas string }{
+			{`{"r":1,"w":1}`, "", "2"},
+			{`{"w":"all"}`, "", "3"},
+			{`{"w":"all"}`, "?rw=default", "3"},
+			{`{"w":"all"}`, "?rw=quorum", "2"},
+			{`{"w":"all"}`, "?rw=1", "1"},
+			{`{"w":"all"}`, "?w=1", "1"},
+			{`{"w":"all"}`, "?consistency=quorum", "2"},
+			{`{"w":"all","rw":2}`, "", "2"},
+			{`{"w":1,"rw":"all"}`, "", "3"},
+		} {
+			nodes[0].SetProps(http.StatusNoContent, "b", c.properties)
+			nodes[0].Put("k?w=3", "v")
+
+			header := nodes[0].Want(204, "DELETE", keys+"k"+c.query, "").Header
+			if !strings.HasPrefix(header.Get("X-Cartwheel-Receipt"), "replicas="+c.replicas) || header.Get(warningHeader) != "" {
+				t.Errorf("%+v: %v", c, header)
+			}
+		}
+
+		nodes[0].Put("k?w=3", "v")
+		nodes[2].Stop()
+		nodes[0].Want(http.StatusServiceUnavailable, "DELETE", keys+"k", "")
+	})
+}
+
+func TestWantedOwnerCannotUseUpTheTimeout(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := startInOrder(env, 4)
+		nodes[0].SetProps(http.StatusNoContent, "b", `{"r":"all","w":"all"}`)
+		setDistance(env, []*nodetest.Node{nodes[0], nodes[1], nodes[3]}, nodes[2:3], supportedRoundTrip)
+		time.Sleep(learningTime)
+
+		for _, m := range []*nodetest.Node{nodes[0], nodes[3]} {
+			m.Put("k", "v")
+			nodetest.WantContains(t, m.Want(204, "DELETE", keys+"k?timeout=100", ""), keyops.ShortDeleteWarning)
+		}
+	})
+}
+
+// One owner is down, so the delete falls short. It must still remove what the distant owner has.
+func TestShortDeleteUsesEveryOwnerThatResponds(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := startInOrder(env, 5)
+		nodes[0].SetProps(http.StatusNoContent, "b", `{"n_val":5,"r":5,"w":1}`)
+		env.AwaitInSync(nodes)
+		nodetest.PauseRepair(nodes, true)
+		nodes[4].Stop()
+		setDistance(env, nodes[:3], nodes[3:4], supportedRoundTrip)
+		time.Sleep(learningTime)
+
+		nodes[3].MergeLocally("k", "", nodetest.NewObject(1, 1, false))
+		nodetest.WantContains(t, nodes[0].Want(204, "DELETE", keys+"k", ""), keyops.ShortDeleteWarning)
+		nodes[0].Want(404, "GET", keys+"k?r=4", "")
+	})
+}
+
+func TestDeleteWantsAllZones(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(4, nodetest.TwoPartitions, func(c *node.Config) {
+			c.NPerZone = 2
+			c.Zone = map[bool]string{true: "east", false: "west"}[c.Name <= "n2"]
+		})
+		env.AwaitInSync(nodes)
+		setDistance(env, nodes[:2], nodes[2:], supportedRoundTrip)
+		time.Sleep(learningTime)
+
+		for _, properties := range []string{`{"r":1,"w":"all"}`, `{"r":"all","w":1}`, `{"r":"each_quorum","w":"quorum"}`} {
+			nodes[0].SetProps(http.StatusNoContent, "b", properties)
+			nodes[3].Put("k", "v")
+			if warning := nodes[0].Want(204, "DELETE", keys+"k", "").Header.Get(warningHeader); warning != "" {
+				t.Errorf("%s: %s", properties, warning)
+			}
+			nodes[3].Want(404, "GET", keys+"k", "")
+		}
+	})
+}
+
+// The retry stores nothing, because its value has been replaced. Its acknowledgement must still mean
+// that a read of one replica no longer finds the value from before.
+func TestReplacedRetryWaitsForW(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := startInOrder(env, 3)
+		nodes[0].SetProps(http.StatusNoContent, "b", `{"r":1,"w":3}`)
+		nodes[0].Put("k", "before")
+		nodetest.PauseRepair(nodes, true)
+		env.CutApart(nodes[:2], nodes[2:])
+
+		nodes[0].WriteIdempotent(503, "PUT", keys+"k", "first", "1")
+		nodes[0].WriteIdempotent(503, "PUT", keys+"k", "second", "2")
+		nodetest.WantContains(t, nodes[0].WriteIdempotent(204, "PUT", keys+"k", "first", "1"), "fewer owners than w")
+
+		time.Sleep(20 * time.Second) // The network must drop the requests that it holds.
+		setDistance(env, nodes[:2], nodes[2:], 100*time.Millisecond)
+		env.Net.HealAll()
+		env.AwaitUp(nodes...)
+		nodes[2].Get("k", "before")
+
+		nodes[0].WriteIdempotent(204, "PUT", keys+"k", "first", "1")
+		nodes[2].Get("k", "second")
+	})
+}
