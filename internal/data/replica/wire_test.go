@@ -94,7 +94,10 @@ func TestForwardRoundTrip(t *testing.T) {
 	perZone.Zone, preferred.Zone, preferred.PreferLocal = "east", "west", true
 	repeat := newForwardedPut()
 	repeat.IsRepeat = true
-	for _, p := range []quorum.PutRequest{newForwardedPut(), tombstone, strict, local, perZone, preferred, repeat} {
+	wanting := newForwardedPut()
+	wanting.WantedR = quorum.LevelEachQuorum
+	wanting.WantedW = 3
+	for _, p := range []quorum.PutRequest{newForwardedPut(), tombstone, strict, local, perZone, preferred, repeat, wanting} {
 		for _, want := range []bool{false, true} {
 			got, asFallback, err := decodeForward(transport.Join(encodeForward(&p, want)), time.Second)
 			if err != nil || !reflect.DeepEqual(got, p) || asFallback != want {
