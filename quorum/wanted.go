@@ -5,6 +5,8 @@ import (
 	"errors"
 	"math"
 	"time"
+
+	"cartwheel/internal/base/valuesize"
 )
 
 // A request fails without its quorums. It may also want more owners than it needs, through
@@ -14,7 +16,7 @@ import (
 
 const (
 	// maxWantedTime limits the wait for an owner that shows signs of life but does not reply, as with
-	// a hung disk. Distant owners get more.
+	// a hung disk. Distant owners and large values get more.
 	maxWantedTime = 2 * time.Second
 
 	// Wanted owners get only a share of the timeout, so that they cannot make the request fail. A
@@ -94,7 +96,7 @@ func (c *Coordinator) runWantedGet(ctx context.Context, r *GetRequest) (GetResul
 // widened returns the read of the wanted owners, which uses whichever replies arrive.
 func (r GetRequest) widened() GetRequest {
 	share := (r.Timeout + r.spareTime) / wantedReadShares
-	r.Timeout = min(share, maxWantedTime)
+	r.Timeout = min(share, maxWantedTime+valuesize.TransferTime(r.WantedBytes))
 	r.spareTime = share - r.Timeout
 
 	r.R = r.WantedR

@@ -36,6 +36,7 @@ func resolveOptions(p *params, b props.Properties, timeout, maxTimeout time.Dura
 		Sloppy:       p.sloppy.Or(b.SloppyQuorum),
 		Lossy:        b.Lossy(),
 		DataType:     b.DataType,
+		WantedBytes:  int64(b.MaxValueBytes),
 		Timeout:      min(p.timeout.Or(timeout), maxTimeout),
 		PreferLocal:  preferLocal,
 	}
