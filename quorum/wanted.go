@@ -72,7 +72,8 @@ func (c *Coordinator) runWantedGet(ctx context.Context, r *GetRequest) (GetResul
 
 	wide := r.widened()
 	found, err := c.runGet(ctx, &wide)
-	if err == nil && found.Receipt.HasOwnerMajority() {
+	hasWantedOwners := err == nil && found.Receipt.HasOwnerMajority()
+	if hasWantedOwners && !r.needsMoreValues(found) {
 		return found, nil
 	}
 	if ctx.Err() != nil {
@@ -89,8 +90,15 @@ func (c *Coordinator) runWantedGet(ctx context.Context, r *GetRequest) (GetResul
 	needed.earlier = &found
 
 	got, err := c.runGet(ctx, &needed)
-	got.Receipt.FellShort = true
+	got.Receipt.FellShort = !hasWantedOwners
 	return got, err
+}
+
+// needsMoreValues reports whether notfound_ok=false may require owners that the wider read has not heard.
+func (r *GetRequest) needsMoreValues(found GetResult) bool {
+	hasEveryOwner := found.Receipt.Primaries == found.Receipt.N
+	allHaveKey := found.Unanimous && !found.Object.Missing()
+	return !r.NotFoundOK && !hasEveryOwner && !allHaveKey
 }
 
 // widened returns the read of the wanted owners, which uses whichever replies arrive.
@@ -101,6 +109,7 @@ func (r GetRequest) widened() GetRequest {
 
 	r.R = r.WantedR
 	r.Sloppy = false
+	r.NotFoundOK = true // An owner that lacks the key has taken part too.
 	r.Partial = true
 	r.W = 1 // After one reply, a partial read waits for no owner that is down or unresponsive.
 	r.AllowStub = false
