@@ -113,7 +113,15 @@ const shortRetryWarning = "This write has already been applied, but fewer owners
 // more replicas than the precheck has repaired. It returns the receipt for the write.
 func (op *Op) confirmOnOwners(ctx context.Context, read quorum.ReadPlan, receipt quorum.Receipt) quorum.Receipt {
 	w := op.plannedWrite()
-	read.WantedR = w.OwnersToConfirm(receipt)
+	repaired := receipt
+
+	// A read of every zone proves only a majority in the one zone that the write counts.
+	if w.PerZone && w.CountsOneZone(true) && read.R == quorum.LevelEachQuorum {
+		read.R = quorum.LevelQuorum
+		repaired.Replicas = w.Replicas/2 + 1
+	}
+
+	read.WantedR = w.OwnersToConfirm(repaired)
 	if read.WantedR == 0 {
 		return receipt
 	}
