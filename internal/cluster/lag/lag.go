@@ -36,10 +36,22 @@ func (ms Members) IsSlow(member int, owners []int) bool {
 	return ms != nil && ms.isSlowBeyond(0, member, owners)
 }
 
-// IsSlowForItsDistance is like IsSlow, but never counts the link's usual round trip, however long
-// that is. Nodes at different sites therefore get the same result.
-func (ms Members) IsSlowForItsDistance(member int, owners []int) bool {
-	return ms != nil && ms.isSlowBeyond(ms[member].usualRoundTrip(), member, owners)
+// IsSlowProposer is like IsSlow, but distance counts only if a majority of the owners is much nearer.
+// If all owners are far apart, each of them would otherwise prefer itself.
+func (ms Members) IsSlowProposer(member int, owners []int) bool {
+	if !ms.IsSlow(member, owners) {
+		return false
+	}
+
+	roundTrips := make([]time.Duration, len(owners))
+	for i, owner := range owners {
+		roundTrips[i] = ms[owner].usualRoundTrip()
+	}
+	slices.Sort(roundTrips)
+	toMajority := roundTrips[len(owners)/2]
+
+	explained := min(ms[member].usualRoundTrip(), slowFactor*toMajority)
+	return ms.isSlowBeyond(explained, member, owners)
 }
 
 // isSlowBeyond is like IsSlow, and assumes that distance explains at least the given round trip.
@@ -66,7 +78,7 @@ func (ms Members) HasStalled(member int, owners []int, waited time.Duration) boo
 	}
 
 	// A very distant owner may be the last choice, but distance is no reason for a second attempt.
-	return ms.IsSlowForItsDistance(member, owners)
+	return ms.isSlowBeyond(ms[member].usualRoundTrip(), member, owners)
 }
 
 // ProbeAfterTimeout probes a member for which a forwarded request has waited until its deadline. HasStalled may have

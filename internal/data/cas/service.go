@@ -251,9 +251,8 @@ func (rt *route) health(member int) int {
 }
 
 // isSlow reports whether an otherwise healthy owner has recently been much slower than the other owners.
-// Distance must not count, or each site would choose its own proposer, and they would interrupt each other.
 func (rt *route) isSlow(member int) bool {
-	return rt.health(member) == healthy && rt.view.Lag.IsSlowForItsDistance(member, rt.owners)
+	return rt.health(member) == healthy && rt.view.Lag.IsSlowProposer(member, rt.owners)
 }
 
 // ownersByHealth returns the owners that are not force-removed, with the healthy owners first and the slow ones among them
