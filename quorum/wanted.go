@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"cartwheel/internal/base/valuesize"
@@ -19,10 +20,13 @@ const (
 	// a hung disk. Distant owners and large values get more.
 	maxWantedTime = 2 * time.Second
 
-	// Wanted owners get only a share of the timeout, so that they cannot make the request fail. A
+	// Wanted owners get only a share of the timeout, because the request must not fail for them. A
 	// forwarded write must also respond before its sender tries the next owner.
 	wantedReadShares  = 3
 	wantedWriteShares = minForwardShares + 1
+
+	// writeTimeFactor estimates the time of a write, which may be forwarded, from that of its read.
+	writeTimeFactor = 2
 )
 
 // among returns the number that a wanted level stands for. That number may exceed the owners.
@@ -59,60 +63,68 @@ func (c *Coordinator) wantsWiderRead(r *GetRequest) bool {
 	return r.WantedR.among(len(route.owners)) > needed.r
 }
 
-// runWantedGet is like runGet, but first tries to read the wanted owners. If too few of them reply,
-// an ordinary read decides whether the request succeeds, and adds to what the first read has found.
+// runWantedGet is like runGet, and then also reads the wanted owners. The needed read comes first, so
+// that the wanted owners get only the time that the request can spare.
 func (c *Coordinator) runWantedGet(ctx context.Context, r *GetRequest) (GetResult, error) {
 	if !c.wantsWiderRead(r) {
 		return c.runGet(ctx, r)
 	}
 
-	// The hold spans both reads. Otherwise a value could be deleted and reaped before it is repaired.
+	// The hold spans all reads. Otherwise a value could be deleted and reaped before it is repaired.
 	defer c.cfg.Grace.Hold().Release()
-	deadline := c.peers.now() + r.Timeout + r.spareTime
+	start := c.peers.now()
+	deadline := start + r.Timeout + r.spareTime
 
-	wide := r.widened()
+	r.AllowStub = false
+	got, err := c.runGet(ctx, r)
+	if err != nil {
+		return got, err
+	}
+
+	now := c.peers.now()
+	timeForWrite := writeTimeFactor * (now - start)
+	wide := r.widened(&got, deadline-now-timeForWrite)
 	found, err := c.runGet(ctx, &wide)
-	hasWantedOwners := err == nil && found.Receipt.HasOwnerMajority()
-	if hasWantedOwners && !r.needsMoreValues(found) {
-		return found, nil
-	}
-	if ctx.Err() != nil {
-		return GetResult{}, contextError(ctx)
-	}
-	if errors.Is(err, ErrQuotaExceeded) { // The caller waits for memory, and tries again.
-		return GetResult{}, err
+	if err == nil || ctx.Err() != nil || errors.Is(err, ErrQuotaExceeded) {
+		return found, err
 	}
 
-	remaining := deadline - c.peers.now()
-	needed := *r
-	needed.Timeout = min(r.Timeout, remaining)
-	needed.spareTime = remaining - needed.Timeout
-	needed.earlier = &found
-
-	got, err := c.runGet(ctx, &needed)
-	got.Receipt.FellShort = !hasWantedOwners
+	got, err = c.addPartialResult(ctx, *r, got, found, deadline)
+	got.Receipt.FellShort = true
 	return got, err
 }
 
-// needsMoreValues reports whether notfound_ok=false may require owners that the wider read has not heard.
-func (r *GetRequest) needsMoreValues(found GetResult) bool {
-	hasEveryOwner := found.Receipt.Primaries == found.Receipt.N
-	allHaveKey := found.Unanimous && !found.Object.Missing()
-	return !r.NotFoundOK && !hasEveryOwner && !allHaveKey
+// addPartialResult adds what a failed read of the wanted owners has found to the needed read's result.
+func (c *Coordinator) addPartialResult(ctx context.Context, r GetRequest, got, found GetResult, deadline time.Duration) (GetResult, error) {
+	hasNews := !found.Object.Missing() && (found.Did != got.Did || !found.Object.Equal(got.Object))
+	if !hasNews {
+		return got, nil
+	}
+
+	// The caller relies on the needed replicas having stored the result.
+	if r.RepairBefore {
+		r.earlier = &found
+		r.Timeout = deadline - c.peers.now()
+		return c.runGet(ctx, &r)
+	}
+
+	found.Receipt = got.Receipt
+	return found, nil
 }
 
-// widened returns the read of the wanted owners, which uses whichever replies arrive.
-func (r GetRequest) widened() GetRequest {
-	share := (r.Timeout + r.spareTime) / wantedReadShares
+// widened returns the read of the wanted owners, which adds whichever replies arrive to the result
+// of the needed read. Owners that agree with that result send only their digests.
+func (r GetRequest) widened(needed *GetResult, available time.Duration) GetRequest {
+	share := available / wantedReadShares
 	r.Timeout = min(share, maxWantedTime+valuesize.TransferTime(r.WantedBytes))
 	r.spareTime = share - r.Timeout
 
+	r.earlier = needed
 	r.R = r.WantedR
 	r.Sloppy = false
 	r.NotFoundOK = true // An owner that lacks the key has taken part too.
 	r.Partial = true
 	r.W = 1 // After one reply, a partial read waits for no owner that is down or unresponsive.
-	r.AllowStub = false
 	r.uncounted = true
 	return r
 }
@@ -121,6 +133,7 @@ func (r GetRequest) widened() GetRequest {
 type wantedAcks struct {
 	count int           // how many acknowledgements by owners the put wants
 	slots int           // putCore.slots[:slots] are the owners that count
+	other int           // like count, for the other placement of a membership change
 	until time.Duration // when the put stops waiting for them
 }
 
@@ -136,12 +149,18 @@ func (r *route) wantedAcks(o *Options, needed writeQuorums) wantedAcks {
 		slots = r.zones.readOwners
 	}
 
-	count := o.WantedW.among(slots)
-	wantsMoreOfOther := r.other != nil && o.WantedW.among(len(r.other.owners)) > r.other.quorums.w
-	if count <= needed.w && !wantsMoreOfOther {
+	wanted := wantedAcks{count: o.WantedW.among(slots), slots: slots}
+	wantsMore := wanted.count > needed.w
+	if r.other != nil {
+		owners := len(r.other.owners)
+		wanted.other = min(o.WantedW.among(owners), owners)
+		wantsMore = wantsMore || wanted.other > r.other.quorums.w
+	}
+
+	if !wantsMore {
 		return wantedAcks{}
 	}
-	return wantedAcks{count: count, slots: slots}
+	return wanted
 }
 
 // want makes a put that starts now wait for the owners that its options want.
@@ -155,22 +174,30 @@ func (p *putCore) want(o *Options, now time.Duration) {
 	p.wanted.until = now + min(wait, p.timeout/wantedWriteShares)
 }
 
-// lacksWantedAcks reports whether fewer owners than wanted have acknowledged the write.
+// lacksWantedAcks reports whether fewer owners than wanted have acknowledged the write. During a
+// membership change, readers may use either placement, so both count.
 func (p *putCore) lacksWantedAcks() bool {
 	missing := p.wanted.count
-	for _, s := range p.slots[:p.wanted.slots] {
-		if s.primary == ackReceived {
+	missingInOther := p.wanted.other
+
+	for i := range p.slots {
+		s := &p.slots[i]
+		if s.primary != ackReceived {
+			continue
+		}
+		if i < p.wanted.slots {
 			missing--
 		}
+		if missingInOther > 0 && slices.Contains(p.route.other.owners, s.owner) {
+			missingInOther--
+		}
 	}
-	return missing > 0
+	return missing > 0 || missingInOther > 0
 }
 
-// wantedAcksDue returns the time until which a put that has met its quorums keeps waiting. During a
-// membership change, readers may use either placement, so the put waits for the owners of both.
+// wantedAcksDue returns the time until which a put that has met its quorums keeps waiting.
 func (p *putCore) wantedAcksDue(now time.Duration) (due time.Duration) {
-	isSatisfied := !p.lacksWantedAcks() && p.route.other == nil
-	if p.wanted.count == 0 || isSatisfied {
+	if !p.lacksWantedAcks() {
 		return 0
 	}
 

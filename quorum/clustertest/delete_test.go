@@ -62,7 +62,7 @@ func TestDeleteSucceedsPromptlyWithoutWantedOwner(t *testing.T) {
 				}
 
 				env.Net.Pause(failing.Host())
-				deleteAll("frozen", 520*time.Millisecond) // The delete of a data type reads twice.
+				deleteAll("frozen", 620*time.Millisecond) // The delete of a data type reads twice.
 				env.AwaitDown([]*nodetest.Node{owner, nodes[1], other}, failing)
 				deleteAll("down", 20*time.Millisecond)
 

@@ -40,6 +40,7 @@ func TestFrozenOwnerIsReplacedWhenItsReplyIsOverdue(t *testing.T) {
 				time.Sleep(2 * roundTrip)
 
 				env.Net.Pause(frozen)
+				time.Sleep(roundTrip / 2) // A message that is still on its way would be a sign of life.
 				extra := timed(request) - roundTrip
 				env.Net.Resume(frozen)
 				if extra < 250*time.Millisecond || extra > 255*time.Millisecond {

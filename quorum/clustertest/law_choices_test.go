@@ -73,8 +73,9 @@ func disjointPlaces(q quorums) places {
 func (c choice) isPossible() bool {
 	needsTwoOwners := c.places.writerOwns && c.places.readerOwns
 	lacksParameters := !c.write.acceptsQuorums() && c.source == onRequest
-	fitsValue := slices.Contains(c.read.families, c.write.family)
-	return fitsValue && !lacksParameters && (c.n > 1 || !needsTwoOwners)
+	fitsValue := slices.Contains(c.read.families, c.write.family) && c.read.canTell(c.write)
+	lacksType := c.write.family == legacy && c.source == onType
+	return fitsValue && !lacksType && !lacksParameters && (c.n > 1 || !needsTwoOwners)
 }
 
 // allChoices returns the full product in a random order.

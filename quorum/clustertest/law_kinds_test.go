@@ -1,10 +1,12 @@
 package clustertest
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"cartwheel/client"
 	"cartwheel/internal/tools/bulk"
@@ -45,6 +47,7 @@ var (
 	sketch   = &family{"hll", `"datatype":"hll"`, `{"add":"a"}`, `"value":1`, `"value":2`}
 	set      = &family{"set", `"datatype":"set"`, `{"add":"old value"}`, "old value", "new value"}
 	fields   = &family{"map", `"datatype":"map"`, `{"update":{"a_register":"old value"}}`, "old value", "new value"}
+	legacy   = &family{"default", `"allow_mult":true`, "7000000", "7000000", "7000001"} // counters in ordinary buckets
 
 	plainFamilies = []*family{siblings, lastWins}
 	typedFamilies = []*family{counter, sketch, set, fields}
@@ -96,6 +99,8 @@ var writes = []writeKind{
 	{"drop", siblings, oldValue, noValue, drop},
 
 	{"increment in a batch", counter, oldValue, newValue, line(`"op":"update","update":1`)},
+	{"increment of a legacy counter", legacy, oldValue, newValue, func(x *trial) { x.acknowledge("POST", x.typedPath(), "w", "1") }},
+	{"DELETE of a legacy counter", legacy, oldValue, noValue, v1("DELETE", "")},
 	{"add to a sketch", sketch, oldValue, newValue, update(`{"add":"b"}`)},
 	{"add to a set", set, oldValue, bothValues, update(`{"add":"new value"}`)},
 	{"remove from a map", fields, oldValue, newValue, update(`{"remove":["a_register"],"update":{"b_register":"new value"}}`)},
@@ -148,6 +153,17 @@ type readKind struct {
 	run      func(*trial) state
 }
 
+// isDestructive reports whether the read belongs to a write that removes the values which it finds.
+func (k *readKind) isDestructive() bool { return k.shows(oldValue) == noValue }
+
+// canTell reports whether the read has another result if it misses the write.
+func (k *readKind) canTell(w *writeKind) bool {
+	if k.isDestructive() {
+		return w.after != noValue
+	}
+	return k.shows(w.before) != k.shows(w.after)
+}
+
 func (k *readKind) needsCursor() bool { return k.name == "feed" }
 
 var reads = []readKind{
@@ -159,7 +175,7 @@ var reads = []readKind{
 		resp := x.send("GET", "/v1"+x.keyPath(), "r", "", "If-None-Match", x.etag)
 		return pick(resp.Status == http.StatusNotModified, oldValue, otherState)
 	}},
-	{"GET of a data type", typedFamilies, overlappingQuorum, theValues, func(x *trial) state {
+	{"GET of a data type", append(typedFamilies, legacy), overlappingQuorum, theValues, func(x *trial) state {
 		return x.stateIn(x.send("GET", x.typedPath(), "r", "").Body)
 	}},
 	{"get in a batch", allFamilies, overlappingQuorum, theValues, func(x *trial) state { return x.stateIn(x.batch(`"op":"get"`)) }},
@@ -168,6 +184,10 @@ var reads = []readKind{
 	{"PUT with If-None-Match", plainFamilies, overlappingQuorum, existence, func(x *trial) state {
 		resp := x.send("PUT", "/v1"+x.keyPath(), "rw", "{}", "If-None-Match", "*")
 		return pick(resp.Status == http.StatusPreconditionFailed, someValue, noValue)
+	}},
+	{"PUT with If-Match", plainFamilies, overlappingQuorum, whetherOld, func(x *trial) state {
+		resp := x.send("PUT", "/v1"+x.keyPath(), "rw", "{}", "If-Match", cmp.Or(x.etag, `"none"`))
+		return pick(resp.Status == http.StatusNoContent, oldValue, otherState)
 	}},
 	{"PUT below /v1", plainFamilies, overlappingQuorum, nothing, survivorsOf("PUT", "{}")},
 	{"PUT with an id", plainFamilies, overlappingQuorum, nothing, survivorsOf("PUT", "{}", "Idempotency-Key", "next")},
@@ -208,6 +228,7 @@ func get(x *trial) state {
 func survivorsOf(method, body string, headers ...string) func(*trial) state {
 	return func(x *trial) state {
 		x.send(method, "/v1"+x.keyPath(), "rw", body, headers...)
+		time.Sleep(supportedRoundTrip) // A surviving value reaches the other replicas.
 		return get(x)
 	}
 }

@@ -58,10 +58,25 @@ func findStaleReads(t *testing.T, env *nodetest.Env) {
 		}
 	}
 
+	// Some reads take longer than the replication, so each kind must also notice a write that is missing.
+	for i := range reads {
+		if read := &reads[i]; !read.isDestructive() {
+			missing := &writeKind{"no write", read.families[0], oldValue, noValue, func(*trial) {}}
+			trials = append(trials, &trial{choice: choice{quorums{3, 2, 2}, onBucket, missing, read, places{}}})
+		}
+	}
+
+	// The read before a PUT or a DELETE misses the write, so the value survives.
+	for i := range reads {
+		if read, q := &reads[i], (quorums{2, 1, 1}); read.name == "PUT below /v1" || read.name == "DELETE" {
+			trials = append(trials, &trial{choice: choice{q, onRequest, &writes[0], read, disjointPlaces(q)}})
+		}
+	}
+
 	startSites(env, trials).runAtDistance(trials)
 
 	for _, x := range trials {
-		if x.err != nil || x.seen != oldValue {
+		if x.err != nil || x.seen == x.read.shows(x.write.after) {
 			t.Errorf("%v: the read found %q (%v), but should have missed the write", x, x.seen, x.err)
 		}
 	}

@@ -36,7 +36,13 @@ type trial struct {
 
 func (x *trial) bucketPath() string { return "/types/" + x.key.Type + "/buckets/" + x.key.Bucket }
 func (x *trial) keyPath() string    { return x.bucketPath() + "/keys/" + x.key.Key }
-func (x *trial) typedPath() string  { return x.bucketPath() + "/datatypes/" + x.key.Key }
+
+func (x *trial) typedPath() string {
+	if x.write.family == legacy {
+		return "/buckets/" + x.key.Bucket + "/counters/" + x.key.Key
+	}
+	return x.bucketPath() + "/datatypes/" + x.key.Key
+}
 
 func (x *trial) clientBucket() client.Bucket {
 	return client.Bucket{Type: x.key.Type, Name: x.key.Bucket}

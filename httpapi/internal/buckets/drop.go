@@ -260,7 +260,14 @@ func (d *drop) run(ctx context.Context, stop func(error)) {
 
 // listQuery returns the query that lists the keys that are being dropped.
 func (d *drop) listQuery() listing.Query {
-	return listing.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket, Prefix: d.prefix}
+	return listing.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket, Prefix: d.prefix, Observer: d}
+}
+
+// OnMissingOwners records that the list may lack a key which a read of the wanted owners would find.
+func (d *drop) OnMissingOwners(readable int) {
+	if wanted := d.options.WantedR; wanted == quorum.LevelAll || int(wanted) > readable {
+		d.fellShort.Store(true)
+	}
 }
 
 // forEachKey calls do for every key of listQuery, on dropWorkers goroutines and at the rate of the

@@ -19,11 +19,28 @@ func (op *Op) deleteAndWarn(ctx context.Context) error {
 	op.readFellShort = false
 	err := op.delete(ctx)
 
+	if errors.Is(err, ErrNotFound) && !op.Result.Receipt.FellShort {
+		op.confirmTombstone(ctx)
+	}
+
 	hasSucceeded := err == nil || errors.Is(err, ErrNotFound)
 	if hasSucceeded && (op.readFellShort || op.Result.Receipt.FellShort) {
 		op.warn(ShortDeleteWarning)
 	}
 	return err
+}
+
+// confirmTombstone repairs the wanted owners after a delete has found only a tombstone. The delete
+// that wrote the tombstone may have fallen short, and its client may now be repeating it.
+func (op *Op) confirmTombstone(ctx context.Context) {
+	if op.Options.WantedW == 0 || op.Result.Object.Missing() {
+		return
+	}
+
+	read := op.planRead(quorum.ForRetry)
+	read.WantedR = op.Options.WantedW
+	got, err := read.Run(ctx, op.Config.Coordinator.Get, &op.Options.Timeout)
+	op.readFellShort = op.readFellShort || err != nil || got.Receipt.FellShort
 }
 
 // delete deletes an ordinary key, or a key with a data type.

@@ -29,6 +29,14 @@ type Query struct {
 	// Gaps, if set, makes the listing partial, and requires Sorted. A partition with too few owners
 	// is added to this map and listed from the remaining owners, instead of causing an IncompleteError.
 	Gaps *coverage.Gaps
+	// Observer may be set if the query has a Bucket and no Zone.
+	Observer Observer
+}
+
+// Observer learns which owners a listing has read. It is called on the caller's goroutine.
+type Observer interface {
+	// OnMissingOwners is called for each partition of which only the given number of owners can be read.
+	OnMissingOwners(readable int)
 }
 
 // Lister lists keys or buckets. Its methods are safe for concurrent use, and block until the

@@ -131,7 +131,24 @@ func (c *Coordinator) runWithView(
 			return c.runWithView(ctx, current, q, m, prog, fetch)
 		}
 	}
+	defer r.reportMissingOwners()
 	return fetch(r)
+}
+
+// reportMissingOwners informs Query.Observer at the end of a run.
+func (r *run) reportMissingOwners() {
+	if r.query.Observer == nil {
+		return
+	}
+
+	owners := r.view.Ring.EffectiveN(r.query.N)
+	for p, sets := range r.readSets {
+		for _, set := range sets {
+			if readable := len(r.usableOwners(r.view, uint16(p), set).Readable); readable < owners {
+				r.query.Observer.OnMissingOwners(readable)
+			}
+		}
+	}
 }
 
 // changedNVal reports whether the n_vals have changed between the views before and current, so that
