@@ -37,7 +37,7 @@ func (l Level) among(owners int) int {
 
 // wantsWiderRead reports whether a read with WantedR would include a read with R, and more owners.
 func (c *Coordinator) wantsWiderRead(r *GetRequest) bool {
-	if r.WantedR == 0 || r.R == LevelAll || r.R == LevelLocalQuorum {
+	if r.WantedR == 0 || r.R == LevelAll {
 		return false
 	}
 
@@ -59,6 +59,8 @@ func (c *Coordinator) wantsWiderRead(r *GetRequest) bool {
 		return true
 	case r.WantedR == LevelAll && route.localZone() != "":
 		return true
+	case r.R == LevelLocalQuorum:
+		return false // A number would count other zones too.
 	}
 	return r.WantedR.among(len(route.owners)) > needed.r
 }
@@ -222,8 +224,9 @@ func (p *putOp) dropUnusedWants() (hasWants bool) {
 		r.WantedW = 0
 	}
 
-	// Only an update reads the values on the node that stores it.
-	if r.Update == nil || !p.c.wantsWiderRead(&GetRequest{Key: r.Key, Options: r.Options}) {
+	// Only a removal reads the values on the node that stores it.
+	isRemoval := r.Update != nil && r.Update.RequiresRead()
+	if !isRemoval || !p.c.wantsWiderRead(&GetRequest{Key: r.Key, Options: r.Options}) {
 		r.WantedR = 0
 	}
 	return r.WantedR != 0 || r.WantedW != 0

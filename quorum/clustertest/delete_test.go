@@ -158,7 +158,9 @@ func TestDeleteWantsAllZones(t *testing.T) {
 		setDistance(env, nodes[:2], nodes[2:], supportedRoundTrip)
 		time.Sleep(learningTime)
 
-		for _, properties := range []string{`{"r":1,"w":"all"}`, `{"r":"all","w":1}`, `{"r":"each_quorum","w":"quorum"}`} {
+		for _, properties := range []string{
+			`{"r":1,"w":"all"}`, `{"r":"all","w":1}`, `{"r":"each_quorum","w":"quorum"}`, `{"r":"each_quorum","w":"local_quorum"}`,
+		} {
 			nodes[0].SetProps(http.StatusNoContent, "b", properties)
 			nodes[3].Put("k", "v")
 			if warning := nodes[0].Want(204, "DELETE", keys+"k", "").Header.Get(warningHeader); warning != "" {
@@ -166,6 +168,15 @@ func TestDeleteWantsAllZones(t *testing.T) {
 			}
 			nodes[3].Want(404, "GET", keys+"k", "")
 		}
+
+		// A local PUT replaces the values of the other zone too, and does not fail without that zone.
+		nodes[3].Put("k", "west")
+		nodes[0].Want(204, "PUT", keys+"k", "east", nodetest.AsText...)
+		nodes[3].Get("k", "east")
+
+		env.CutApart(nodes[:2], nodes[2:])
+		nodetest.WantContains(t, nodes[0].Want(204, "PUT", keys+"k", "alone", nodetest.AsText...), "Fewer owners")
+		nodetest.WantContains(t, nodes[0].Want(204, "DELETE", keys+"k", ""), keyops.ShortDeleteWarning)
 	})
 }
 

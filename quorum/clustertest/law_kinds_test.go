@@ -47,7 +47,7 @@ var (
 	sketch   = &family{"hll", `"datatype":"hll"`, `{"add":"a"}`, `"value":1`, `"value":2`}
 	set      = &family{"set", `"datatype":"set"`, `{"add":"old value"}`, "old value", "new value"}
 	fields   = &family{"map", `"datatype":"map"`, `{"update":{"a_register":"old value"}}`, "old value", "new value"}
-	legacy   = &family{"default", `"allow_mult":true`, "7000000", "7000000", "7000001"} // counters in ordinary buckets
+	legacy   = &family{"default", "", "7000000", "7000000", "7000001"} // counters in ordinary buckets
 
 	plainFamilies = []*family{siblings, lastWins}
 	typedFamilies = []*family{counter, sketch, set, fields}

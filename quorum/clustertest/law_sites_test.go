@@ -46,7 +46,7 @@ func startSites(env *nodetest.Env, trials []*trial) *sites {
 	s := &sites{env: env, nodes: env.StartCluster(siteNodes, func(c *node.Config) { c.Partitions = 32 })}
 	env.AwaitInSync(s.nodes)
 
-	created := map[string]bool{}
+	created := map[string]bool{"/v1/types/default/props": true}
 	for _, x := range trials {
 		for _, setting := range x.configure() {
 			if !created[setting.path] {

@@ -133,7 +133,8 @@ func (q *Request) applyParams() {
 		q.Options = resolveOptions(&q.params, q.Bucket, cfg.Timeout, cfg.MaxTimeout)
 	}
 	if q.Action.IsWrite() && q.Options.WritesLocally() {
-		q.Options.R = q.params.r.Or(quorum.LevelLocalQuorum) // The reads within a local write must not wait for another zone either.
+		q.Options.R = q.params.r.Or(quorum.LevelLocalQuorum) // The reads within a local write must not need another zone either.
+		q.Options.WantedR = q.wantedByLocalWrite()
 	}
 	if q.Action.IsWrite() && q.Bucket.PerZone && !q.Bucket.Consistent && !q.Options.CountsOneZone(true) && q.Options.R != quorum.LevelAll {
 		q.Options.R = q.params.r.Or(quorum.LevelEachQuorum) // A write to every zone must see the values and earlier attempts there.

@@ -50,6 +50,20 @@ func (p *params) keepsZoneOf(b props.Properties) bool {
 		b.NodeConfirms == 0 && !cmp.Or(p.r.Set, p.w.Set, p.rw.Set, p.dw.Set, p.pr.Set, p.pw.Set, p.nodeConfirms.Set)
 }
 
+// wantedByLocalWrite returns the level that the read before a local write wants. A bucket with local
+// writes can make its reads fresh by reading every zone, and that must include the reads of its writes.
+func (q *Request) wantedByLocalWrite() quorum.Level {
+	p := &q.params
+	b := p.consistency.applyTo(q.Bucket)
+
+	hasChosenRW := q.Action == keyops.Delete && (p.rw.Set || q.Bucket.RW != props.Majority)
+	readsEveryZone := b.R == props.EachMajority || b.R == props.All
+	if !readsEveryZone || p.r.Set || hasChosenRW || !q.Bucket.HasLocalWrites() {
+		return 0
+	}
+	return toLevel(b.R)
+}
+
 // checkRouting refuses a request whose quorums may count this node's zone, if a routing table has sent it here. The client
 // may be in another zone, where its later reads would miss the write.
 func (q *Request) checkRouting() *web.Error {

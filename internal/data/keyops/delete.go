@@ -16,7 +16,6 @@ const ShortDeleteWarning = "Fewer owners than the bucket's r or w took part in t
 
 // deleteAndWarn is like delete, and warns if the result depends on fewer owners than it should.
 func (op *Op) deleteAndWarn(ctx context.Context) error {
-	op.readFellShort = false
 	err := op.delete(ctx)
 
 	if errors.Is(err, ErrNotFound) && !op.Result.Receipt.FellShort {

@@ -152,6 +152,7 @@ type Result struct {
 // the Source or the Coordinator. A key without a value is no error.
 func (op *Op) Run(ctx context.Context) error {
 	op.Result = Result{View: View{Key: op.Key}, Notes: op.Notes}
+	op.readFellShort = false
 	err := op.dispatch(ctx)
 	if errors.Is(err, ErrNotFound) {
 		op.Result.NotFound = true

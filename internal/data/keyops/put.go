@@ -62,6 +62,8 @@ func (op *Op) skipSupersededPut(ctx context.Context, value []byte, got quorum.Ge
 	return nil
 }
 
+const shortReadWarning = "Fewer owners than the bucket's r replied to the read before this write, so that read may have missed a value."
+
 // write completes a put or update from the fields of op, and sends it to the coordinator. An error with Result.Stored means
 // that Result.Object lacks writes which the session has seen, and must not be shown.
 func (op *Op) write(ctx context.Context, put *quorum.PutRequest) error {
@@ -83,6 +85,9 @@ func (op *Op) write(ctx context.Context, put *quorum.PutRequest) error {
 		return err
 	}
 	op.Result.Stored = true
+	if op.readFellShort || done.Receipt.FellShort {
+		op.warn(shortReadWarning)
+	}
 	op.Result.Symptom = ageing.Of(done.Object, op.Config.MaxDataTypeBytes)
 	op.advanceSession(done.Object)
 	if mayBeReplay(put) && isOutdatedReplay(put, done.Object, time.Now()) {
