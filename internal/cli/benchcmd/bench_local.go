@@ -45,7 +45,7 @@ func (o *benchOptions) prepareLocal(f *pflag.FlagSet) (err error) {
 		return exit.UsageError(err)
 	}
 	if o.latency, err = control.ParseLatency(o.latency, o.zones); err != nil {
-		return exit.Usagef("--latency: %v; for other delays, start \"cartwheel dev --chaos\" and use \"cartwheel chaos delay\"", err)
+		return exit.Usagef("--latency: %v; for the delays of single links, start \"cartwheel dev --chaos\" and use \"cartwheel chaos delay\"", err)
 	}
 	o.cfg.Local = true
 	for i := range o.local {

@@ -48,7 +48,7 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 		"like --r and --w, it changes the defaults of --workload, --clients and other flags, which --help lists")
 	f.IntVar(&o.zones, "zones", 0, "place the nodes of the --local cluster in 2 or 3 `zones`, with three replicas in each")
 	f.StringVar(&o.latency, "latency", "", "latency `preset` for the --local cluster: "+strings.Join(control.Presets(), ", ")+
-		"; with --zones also the round-trip time between zones")
+		"; or one round-trip time, such as 10ms; or those between three sites, such as 20ms,60ms,70ms")
 	f.StringSliceVar(&o.cfg.Targets, "target", nil, "comma-separated `URLs` of the nodes to send requests to (default: --endpoint)")
 	f.BoolVar(&o.cfg.RingAware, "ring-aware", false, "send each request straight to an owner of its key, if that member is reachable "+
 		"(default: true, except with --target, --during, --latency, --chaos, local_quorum or --workload indexes)")

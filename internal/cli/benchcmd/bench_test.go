@@ -42,7 +42,7 @@ func TestBenchUsage(t *testing.T) {
 		{"--target http://h:1,h:1", `the target "http://h:1" is listed twice`},
 		{"--during kill", "--local NODES, or --chaos"},
 		{"--duration 5s", "unknown flag: --duration; did you mean --for?"},
-		{"--local 3 --latency 20ms", "cartwheel chaos delay"},
+		{"--local 3 --latency 20ms,60ms", "cartwheel chaos delay"},
 		{"-w 9 -n 3", "--w: W=9 is above N=3"},
 		{"--during kill --chaos http://127.0.0.1:1 --for 1s", "set --for to 1.5s or more"},
 		{"--json " + missing, "the directory " + filepath.Dir(missing) + " does not exist; create it first"},

@@ -24,7 +24,12 @@ adds these round-trip times:
   lan      0.3 ms between any two nodes
   zones    1.5 ms between sites, 0.3 ms within a site
   regions  20 ms between sites 1 and 2, 60 ms between 1 and 3, 70 ms between 2 and 3,
-           1 ms within a site`
+           1 ms within a site
+
+You can give your own round-trip times in place of a preset:
+
+  10ms            between any two nodes; in a cluster with zones, only between the zones
+  20ms,60ms,70ms  between sites 1 and 2, 1 and 3, and 2 and 3, with no delay within a site`
 
 // newDelayCmd returns "chaos delay", which adds latency to the link between two nodes.
 func newDelayCmd(to *chaosController) *cobra.Command {
@@ -90,15 +95,17 @@ func negativeDelayError(cmd *cobra.Command, err error) error {
 func newLatencyCmd(to *chaosController) *cobra.Command {
 	choices := append([]string{control.NoPreset}, control.Presets()...)
 	return &cobra.Command{
-		Use: "latency " + strings.Join(choices, "|"), Short: "Change the latency preset of the cluster",
+		Use: "latency " + strings.Join(choices, "|") + "|TIMES", Short: "Change the latency preset of the cluster",
 		Long: `Change the latency preset, which "cartwheel dev --latency" sets at the start. The preset is the
 cluster's base network: "chaos delay" and "chaos slow" add to it, and "chaos heal" returns to it.
 
 ` + presetHelp,
-		Example: `  cartwheel chaos latency regions`,
-		Args:    validateLatencyArgs, ValidArgs: choices,
+		Example: `  cartwheel chaos latency regions
+  cartwheel chaos latency 10ms
+  cartwheel chaos latency 20ms,60ms,70ms`,
+		Args: validateLatencyArgs, ValidArgs: choices,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := control.ParsePreset(args[0]); err != nil {
+			if _, err := control.ParseLatency(args[0], 0); err != nil { // Only the controller knows the zones.
 				return exit.UsageError(err)
 			}
 			return to.post(cmd.Context(), "latency", control.Request{Latency: args[0]})
@@ -106,13 +113,14 @@ cluster's base network: "chaos delay" and "chaos slow" add to it, and "chaos hea
 	}
 }
 
-// validateLatencyArgs returns a usage error unless "chaos latency" has exactly one argument. It
-// also rejects a duration in place of a preset, and then suggests "chaos delay" and "chaos slow".
+// validateLatencyArgs returns a usage error unless "chaos latency" has exactly one argument. If
+// one of several arguments is a duration, it suggests "chaos delay" and "chaos slow".
 func validateLatencyArgs(cmd *cobra.Command, args []string) error {
 	for _, arg := range args {
-		if d, err := time.ParseDuration(arg); err == nil && d > 0 {
-			return exit.Usagef(`"chaos latency" accepts a preset (%s), not a duration; use "cartwheel chaos delay NODE NODE %s" for one link, `+
-				`or "cartwheel chaos slow NODE %[2]s" for all links of a node`, strings.Join(cmd.ValidArgs, ", "), arg)
+		if d, err := time.ParseDuration(arg); err == nil && d > 0 && len(args) > 1 {
+			return exit.Usagef(`"chaos latency" changes all links, and takes one argument such as 10ms or 20ms,60ms,70ms; `+
+				`use "cartwheel chaos delay NODE NODE %s" for one link, `+
+				`or "cartwheel chaos slow NODE %[1]s" for all links of a node`, arg)
 		}
 	}
 	return cmdutil.RangeArgs(1, 1)(cmd, args)

@@ -16,6 +16,7 @@ func TestChaosLatencyCommands(t *testing.T) {
 		"delay n1 n2 0":              `delay {"from":"n1","to":"n2","delay":"0"}`,
 		"slow n3 100ms --jitter 5ms": `slow {"node":"n3","delay":"100ms","jitter":"5ms"}`,
 		"latency none":               `latency {"latency":"none"}`,
+		"latency 20ms,60ms,70ms":     `latency {"latency":"20ms,60ms,70ms"}`,
 		"heal --keep-delays":         `heal {"keep_delays":true}`,
 	} {
 		clitest.Run(t, "", strings.Fields("chaos "+command)...).Expect(t, command, exit.OK, "")
@@ -28,21 +29,24 @@ func TestChaosLatencyCommands(t *testing.T) {
 func TestLatencyUsageErrors(t *testing.T) {
 	last := startFakeController(t, http.StatusOK, `{}`)
 	for command, want := range map[string]string{
-		"chaos delay n1 n2 -5ms":          `the delay "-5ms" is negative`,
-		"chaos slow n1 -.5s":              `the delay "-.5s" is negative`,
-		"chaos slow n1 -- -5ms":           `the delay "-5ms" is negative`,
-		"chaos slow n1 20":                `the delay "20" has no unit`,
-		"chaos slow n1 5ms --jitter -1ms": `the jitter "-1ms" is negative`,
-		"chaos slow n1 5ms --jiter 1ms":   "did you mean --jitter?",
-		"chaos delay n1 20ms":             "missing arguments",
-		"chaos latency moon":              "use lan, zones, regions or none",
-		"dev --latency 60ms":              "needs --zones",
-		"dev --zones 2 --latency 60":      `the round-trip time "60" has no unit`,
-		"dev --zones 2 --latency -1s":     "is negative",
-		"dev --zones 0":                   "use 2 or 3 zones",
-		"dev --zones 4":                   "use 2 or 3 zones",
-		"dev --zones 3 --nodes 2":         "at least one node in each zone",
-		"dev --latency moon":              `--latency: unknown latency preset "moon"`,
+		"chaos delay n1 n2 -5ms":           `the delay "-5ms" is negative`,
+		"chaos slow n1 -.5s":               `the delay "-.5s" is negative`,
+		"chaos slow n1 -- -5ms":            `the delay "-5ms" is negative`,
+		"chaos slow n1 20":                 `the delay "20" has no unit`,
+		"chaos slow n1 5ms --jitter -1ms":  `the jitter "-1ms" is negative`,
+		"chaos slow n1 5ms --jiter 1ms":    "did you mean --jitter?",
+		"chaos delay n1 20ms":              "missing arguments",
+		"chaos latency moon":               "use lan, zones, regions or none",
+		"dev --latency 20ms,60ms":          "has 2 round-trip times",
+		"dev --zones 2 --latency 1s,2s,3s": "the cluster has 2 zones",
+		"chaos latency 20ms,,70ms":         "the round-trip time is missing",
+		"chaos latency 20ms,60,70ms":       `"60" has no unit`,
+		"dev --zones 2 --latency 60":       `the round-trip time "60" has no unit`,
+		"dev --zones 2 --latency -1s":      "is negative",
+		"dev --zones 0":                    "use 2 or 3 zones",
+		"dev --zones 4":                    "use 2 or 3 zones",
+		"dev --zones 3 --nodes 2":          "at least one node in each zone",
+		"dev --latency moon":               `--latency: unknown latency preset "moon"`,
 	} {
 		clitest.Run(t, "", strings.Fields(command)...).Expect(t, command, exit.Usage, "", want)
 	}

@@ -131,7 +131,7 @@ func TestChaosSuggestsTheRightCommand(t *testing.T) {
 	for args, want := range map[string]string{
 		"partition n1 n2":    `did you mean "cut"?`,
 		"unpause n1":         `"resume"`,
-		"latency 20ms":       `"cartwheel chaos delay NODE NODE 20ms" for one link, or "cartwheel chaos slow NODE 20ms"`,
+		"latency n1 20ms":    `"cartwheel chaos delay NODE NODE 20ms" for one link, or "cartwheel chaos slow NODE 20ms"`,
 		"latency n1 n2 20ms": `"cartwheel chaos delay NODE NODE 20ms"`,
 	} {
 		clitest.Run(t, "", strings.Fields("chaos "+args)...).Expect(t, args, exit.Usage, "", want)

@@ -66,7 +66,7 @@ With --chaos, "cartwheel chaos" can inject faults through a controller on 127.0.
 
 With --zones, dev assigns the nodes to the zones z1, z2 and z3 in turn. By default, each zone has
 three nodes and three replicas, as with "serve --n-per-zone 3". With --n, or with too few nodes for
-equal shares, N is a total. --latency also accepts the round-trip time between zones, such as 60ms.
+equal shares, N is a total.
 
 With --latency, dev simulates network latency between the nodes.
 ` + presetHelp,
@@ -111,7 +111,7 @@ With --latency, dev simulates network latency between the nodes.
 	f.BoolVar(&o.allowMult, "default-allow-mult", true, "keep concurrent writes as siblings in buckets that do not set allow_mult")
 	f.BoolVar(&o.Chaos, "chaos", false, `allow fault injection with "cartwheel chaos"`)
 	f.StringVar(&o.Latency, "latency", "", "add network latency between the nodes with a `preset`: "+strings.Join(control.Presets(), ", ")+
-		"; with --zones also a round-trip time")
+		"; or with round-trip times, such as 10ms or 20ms,60ms,70ms")
 	f.BoolVar(&o.Secure, "secure", false, "require tokens, and TLS both for clients and between nodes")
 	return cmd
 }

@@ -43,8 +43,9 @@ func (l latency) annotateState(s control.State) control.State {
 		byNode[n.Node] = added{control.Duration(n.RoundTripMS), control.Duration(n.JitterMS)}
 	}
 	for i, n := range s.Nodes {
-		s.Nodes[i].Site = 0
-		if l.preset != "" {
+		s.Nodes[i].Site = control.NoSite
+		allLinksAreEqual := n.Zone == "" && control.IsSingleRoundTrip(l.preset)
+		if l.preset != "" && !allLinksAreEqual {
 			s.Nodes[i].Site = control.Site(numberOf(cmp.Or(n.Zone, n.Name)))
 		}
 	}
@@ -116,7 +117,7 @@ func planPreset(current control.State, r control.Request) (plan, error) {
 		return plan{}, rejectf(http.StatusBadRequest, "the latency preset is missing; use %s or %s",
 			strings.Join(control.Presets(), ", "), control.NoPreset)
 	}
-	preset, err := control.ParsePreset(r.Latency)
+	preset, err := control.ParseLatency(r.Latency, len(current.Zones()))
 	if err != nil {
 		return plan{}, rejectf(http.StatusBadRequest, "%v", err)
 	}

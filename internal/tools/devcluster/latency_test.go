@@ -152,3 +152,32 @@ func TestPresetWithoutChaosAllowsNoFaults(t *testing.T) {
 	l.mustRunChaos(t, "start n2")
 	l.checkAppliedDelays(t, "start n2")
 }
+
+func TestOwnRoundTripTimes(t *testing.T) {
+	for _, tc := range []struct {
+		latency string
+		zones   [4]string
+		want    string
+	}{
+		{"10ms", [4]string{}, "n1-n2:10 n1-n3:10 n1-n4:10 n2-n3:10 n2-n4:10 n3-n4:10"},
+		{"10ms", [4]string{"z1", "z2", "z1", "z2"}, "n1-n2:10 n1-n4:10 n2-n3:10 n3-n4:10"},
+		{"20ms, 0.06s,70ms", [4]string{}, "n1-n2:20 n1-n3:60 n2-n3:70 n2-n4:20 n3-n4:60"},
+	} {
+		var state control.State
+		for i, zone := range tc.zones {
+			state.Nodes = append(state.Nodes, control.Node{Name: fmt.Sprint("n", i+1), Zone: zone})
+		}
+		p, err := planPreset(state, control.Request{Latency: tc.latency})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var links []string
+		for _, l := range p.latency.annotateState(state).Links {
+			links = append(links, fmt.Sprintf("%s-%s:%v", l.From, l.To, l.RoundTripMS))
+		}
+		if got := strings.Join(links, " "); got != tc.want {
+			t.Errorf("%s with the zones %q gives %s, want %s", tc.latency, tc.zones, got, tc.want)
+		}
+	}
+}

@@ -15,6 +15,10 @@ const (
 	NoPreset = "none"
 	// Sites is the number of sites to which the nodes are assigned in turn.
 	Sites = 3
+	// NoSite is the site of a node that shares its site with no other node.
+	NoSite = 0
+
+	sitePairs = Sites * (Sites - 1) / 2
 )
 
 // Link is the latency that is added between two nodes. Half of it applies in each direction.
@@ -57,17 +61,38 @@ func ParsePreset(name string) (string, error) {
 	return "", fmt.Errorf("unknown latency preset %q; use %s or %s", name, strings.Join(Presets(), ", "), NoPreset)
 }
 
-// ParseLatency is like [ParsePreset] for a cluster with the given number of zones. If there are zones, text may also be
-// the round-trip time between them, such as "60ms", which then serves as the preset.
+// ParseLatency is like [ParsePreset] for a cluster with the given number of zones. The text may
+// also be one round-trip time, such as "10ms", or the three times between the sites 1 and 2, 1 and
+// 3, and 2 and 3, such as "20ms,60ms,70ms". Those times then serve as the preset.
 func ParseLatency(text string, zones int) (string, error) {
 	if strings.IndexAny(text, "-.0123456789") != 0 {
 		return ParsePreset(text)
 	}
-	if zones == 0 {
-		return "", fmt.Errorf("a round-trip time such as %q needs --zones; without zones, use a preset (%s)", text, strings.Join(Presets(), ", "))
+
+	times := strings.Split(text, ",")
+	if len(times) != 1 && len(times) != sitePairs {
+		return "", fmt.Errorf("%.60q has %d round-trip times; use one, such as 10ms, or three for three sites, such as 20ms,60ms,70ms",
+			text, len(times))
 	}
-	roundTrip, err := parseDuration("round-trip time", text)
-	return roundTrip.String(), err
+	if len(times) == sitePairs && zones != 0 && zones != Sites {
+		return "", fmt.Errorf("three round-trip times describe three sites, but the cluster has %d zones; use one time, such as 60ms", zones)
+	}
+
+	for i, field := range times {
+		roundTrip, err := parseDuration("round-trip time", strings.TrimSpace(field))
+		if err != nil {
+			return "", err
+		}
+		times[i] = roundTrip.String()
+	}
+	return strings.Join(times, ","), nil
+}
+
+// IsSingleRoundTrip reports whether a result of [ParseLatency] is one round-trip time. Nodes without
+// a zone then have [NoSite], so that the time applies to all of their links.
+func IsSingleRoundTrip(preset string) bool {
+	_, err := time.ParseDuration(preset)
+	return err == nil
 }
 
 // Site returns the site, from 1 to 3, of the node with the given number: n1 and n4 are in site 1, n2 and n5 in site 2.
@@ -96,8 +121,15 @@ func PresetRoundTrip(preset string, siteA, siteB int) time.Duration {
 		}
 		return time.Millisecond
 	}
-	if betweenZones, err := time.ParseDuration(preset); err == nil && siteA != siteB {
-		return betweenZones
+
+	if siteA == siteB && siteA != NoSite {
+		return 0
+	}
+	if times := strings.Split(preset, ","); len(times) == sitePairs {
+		preset = times[siteA+siteB-3] // The pairs 1-2, 1-3 and 2-3 have the sums 3, 4 and 5.
+	}
+	if roundTrip, err := time.ParseDuration(preset); err == nil {
+		return roundTrip
 	}
 	return 0
 }
