@@ -62,7 +62,11 @@ func (c Config) groupByBucket(m Matrix, prefix string, cluster result.Cluster) (
 			errs = append(errs, fmt.Errorf("bench: N=%d needs at least %d nodes, and the cluster has %d", n, n, cluster.Members))
 			continue
 		}
-		cells, err := m.Configurations(n)
+		possible, _ := m.possibleWith(n, ns)
+		if len(possible) == 0 {
+			continue
+		}
+		cells, err := possible.Configurations(n)
 		errs = append(errs, err, checkZones(cells, cluster))
 		s := bucketGroup{bucket: fmt.Sprintf("%s-n%d", prefix, n), n: n, configurations: cells, props: map[string]any{"allow_mult": false}}
 		if len(c.N) > 0 || n != defaultN {

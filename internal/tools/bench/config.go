@@ -32,10 +32,11 @@ type Config struct {
 	Distribution string        // key distribution; by default, that of the workload
 	Value        string        // value size in bytes, or a range "100-4096"; default "1024"
 	Elements     int           // size of each set in the workloads on sets; default 100
-	Clients      int           // number of connections; default 64
+	Clients      int           // the most requests in flight; default 64
 	Rate         float64       // operations per second in an open loop, or 0 for a closed loop
 	WarmUp       time.Duration // unmeasured time before each configuration; default 0
 	For          time.Duration // measured time of each configuration; default 10 s
+	Count        int           // number of rounds, each of which measures every configuration; default 1
 	Timeout      time.Duration // timeout of one request; default 10 s
 	Matrix       string        // input of ParseMatrix, or MatrixConsistency; MatrixDefault unless R or W is set
 	R, W         []string      // input of Combine, as an alternative to Matrix
@@ -58,7 +59,7 @@ type Config struct {
 	// Chaos is the URL of the chaos controller, which reports the simulated network delays and
 	// injects the faults listed in During.
 	Chaos  string
-	During []string // kinds of fault to inject; see Faults
+	During []string // faults to inject, such as "cut" or "kill:2"; see Faults
 	Prefix string   // prefix of the bucket names; default "bench"
 	Seed   uint64   // seed of all random choices; 0 is an ordinary seed
 	// Command and Version are copied into the result.
@@ -73,6 +74,7 @@ const DefaultWarmUp = 2 * time.Second
 
 const (
 	maxTargets  = 1024
+	maxRounds   = 100
 	maxDuration = 24 * time.Hour
 	// maxDurationText is maxDuration as error messages print it.
 	maxDurationText = "24h"
@@ -87,6 +89,7 @@ func (c Config) WithDefaults() Config {
 		c.Targets = []string{client.DefaultEndpoint}
 	}
 	c.Workload, c.Value = cmp.Or(c.Workload, "put"), cmp.Or(c.Value, "1024")
+	c.Count = cmp.Or(c.Count, 1)
 	c.Writes = cmp.Or(c.Writes, BothWrites)
 	if len(c.R)+len(c.W) == 0 {
 		c.Matrix = cmp.Or(c.Matrix, MatrixDefault)
@@ -112,7 +115,7 @@ func (c Config) ValidateFor(cluster result.Cluster) error {
 		return err
 	}
 	_, err = c.planGroups(p, "", cluster)
-	return err
+	return errors.Join(err, checkFaultsFit(c.During, cluster.Members))
 }
 
 // plan holds the parsed and validated form of a Config.
@@ -162,6 +165,7 @@ func (c Config) parsePlan() (p plan, err error) {
 	addError(c.checkWrites(p.loadPlan))
 	failIf(c.Clients < 1 || c.Clients > 20_000, "%d clients: choose from 1 to 20000", c.Clients)
 	failIf(!(c.Rate >= 0 && c.Rate <= 1e7), "a rate of %v per second: choose up to 10 million, or 0 to send requests as fast as possible", c.Rate)
+	failIf(c.Count < 1 || c.Count > maxRounds, "--count %d: choose from 1 to %d rounds", c.Count, maxRounds)
 	failIf(c.WarmUp < 0 || c.WarmUp > maxDuration, "--warm-up %v: choose from 0 to %s", c.WarmUp, maxDurationText)
 	failIf(c.For < 10*time.Millisecond || c.For > maxDuration, "--for %v: use a duration from 10ms to %s", c.For, maxDurationText)
 	failIf(c.Timeout < time.Millisecond || c.Timeout > time.Hour, "--timeout %v: choose from 1ms to 1h", c.Timeout)
@@ -238,8 +242,9 @@ func (c Config) checkN(m Matrix) (errs []error) {
 			errs = append(errs, fmt.Errorf("bench: n=%d: use distinct numbers from 1 to %d", n, MaxN))
 			continue
 		}
-		cells, err := m.Configurations(n)
-		if errs = append(errs, err); err == nil && len(cells) == 0 {
+		possible, skipped := m.possibleWith(n, c.N)
+		cells, err := possible.Configurations(n)
+		if errs = append(errs, err); err == nil && len(cells)+len(skipped) == 0 {
 			errs = append(errs, fmt.Errorf("bench: --matrix has no configuration for N=%d", n))
 		}
 	}
@@ -264,9 +269,9 @@ func (c Config) checkFaults() (errs []error) {
 	if c.RingAware && len(c.During) > 0 {
 		errs = append(errs, errors.New("bench: --ring-aware cannot be combined with --during, because all clients would wait for the faulty node"))
 	}
-	for _, kind := range c.During {
-		if !slices.Contains(Faults(), kind) {
-			errs = append(errs, fmt.Errorf("bench: unknown fault %q; the faults are %s", kind, strings.Join(Faults(), ", ")))
+	for _, text := range c.During {
+		if _, _, err := parseFault(text); err != nil {
+			errs = append(errs, fmt.Errorf("bench: %w", err))
 		}
 	}
 	if part := faultLength(c.For, len(c.During)); len(c.During) > 0 && part < minFaultLength {

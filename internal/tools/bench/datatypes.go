@@ -95,7 +95,8 @@ func (r *Run) createTypedBucket(ctx context.Context, api *client.Client, s bucke
 	dataType := s.load.workload.DataType()
 	bucket, wanted := client.Bucket{Type: load.BucketType(dataType), Name: s.bucket}, map[string]any{"datatype": dataType}
 	// If the type cannot be read, the attempt to create it reports the cause.
-	if have, err := api.TypeProperties(ctx, bucket.Type); err != nil || have["datatype"] != dataType {
+	have, err := api.TypeProperties(ctx, bucket.Type)
+	if err != nil || have["datatype"] != dataType {
 		if err := api.SetTypeProperties(ctx, bucket.Type, wanted); err != nil {
 			return fmt.Errorf("bench: create the bucket type %s with the data type %s: %w", bucket.Type, dataType, err)
 		}
@@ -103,8 +104,8 @@ func (r *Run) createTypedBucket(ctx context.Context, api *client.Client, s bucke
 	if err := r.awaitProperties(ctx, bucket, wanted); err != nil {
 		return err
 	}
-	if n, ok := s.props["n_val"]; ok {
-		return r.createBucket(ctx, api, bucket, map[string]any{"n_val": n})
+	if overrides := r.typeOverrides(s, have); len(overrides) > 0 {
+		return r.createBucket(ctx, api, bucket, overrides)
 	}
 	r.createdBuckets = append(r.createdBuckets, bucket)
 	return nil

@@ -25,8 +25,11 @@
 // A run with the workload [CompareDataTypes] has one configuration and several loads instead. Each
 // load has its own bucket and its own cell. So has each step of a run with [MatrixConsistency].
 //
+// Config.Count repeats all configurations in rounds (rounds.go), whose results merge.go combines.
+//
 // With faults, the measured time is divided into equal parts, and every second part has a fault.
-// One fault takes the middle third, and two faults take the second and the fourth fifth.
+// One fault takes the middle third, and two faults take the second and the fourth fifth. The first
+// fault waits until the operations that were due before it have finished.
 //
 // # Guarantees
 //

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,6 +15,39 @@ import (
 
 // Faults returns the kinds of fault that a run can inject.
 func Faults() []string { return []string{"kill", "pause", "cut", "partition"} }
+
+// parseFault splits a fault such as "kill:2" into its kind and its number of nodes, which is 1 by default.
+func parseFault(text string) (kind string, count int, err error) {
+	kind, number, hasCount := strings.Cut(text, ":")
+	switch {
+	case !slices.Contains(Faults(), kind):
+		return "", 0, fmt.Errorf("unknown fault %q; the faults are %s", text, strings.Join(Faults(), ", "))
+	case !hasCount:
+		return kind, 1, nil
+	case SplitsNetwork(kind):
+		return "", 0, fmt.Errorf("--during %.60q: only kill and pause accept a number of nodes", text)
+	}
+
+	count, err = strconv.Atoi(number)
+	if err != nil || count < 1 {
+		return "", 0, fmt.Errorf("--during %.60q: use a positive number of nodes, as in %s:2", text, kind)
+	}
+	return kind, count, nil
+}
+
+// checkFaultsFit returns an error if a fault is invalid, or would leave no node running.
+func checkFaultsFit(faults []string, nodes int) error {
+	for _, text := range faults {
+		_, count, err := parseFault(text)
+		if err != nil {
+			return err
+		}
+		if count >= nodes {
+			return fmt.Errorf("--during %s would leave no node running, because the cluster has only %d", text, nodes)
+		}
+	}
+	return nil
+}
 
 // SplitsNetwork reports whether a kind of fault is a network partition.
 func SplitsNetwork(kind string) bool { return kind == "cut" || kind == "partition" }
@@ -26,11 +60,20 @@ type fault struct {
 	reachable              []string // the HTTP addresses of the nodes that still accept client requests
 }
 
-// affectedNodes returns the nodes that a kind of fault affects. That is the last node, except that "partition" affects
+// stoppedAmong returns the indices of the named nodes that the fault kills or pauses.
+func (f fault) stoppedAmong(names []string) (indices []int) {
+	for i, name := range names {
+		if !SplitsNetwork(f.kind) && slices.Contains(f.nodes, name) {
+			indices = append(indices, i)
+		}
+	}
+	return indices
+}
+
+// affectedNodes returns the nodes that a kind of fault affects. Those are the last count nodes, except that "partition" affects
 // the last zone, or the largest possible minority of a cluster without zones. The choice is the same for every
 // configuration, so that the results are comparable.
-func affectedNodes(kind string, cluster control.State) []string {
-	count := 1
+func affectedNodes(kind string, count int, cluster control.State) []string {
 	if kind == "partition" {
 		if zones := cluster.Zones(); len(zones) > 1 {
 			return cluster.NodesIn(zones[len(zones)-1])
@@ -40,9 +83,10 @@ func affectedNodes(kind string, cluster control.State) []string {
 	return cluster.NodeNames()[len(cluster.Nodes)-count:]
 }
 
-// planFault returns the steps that inject and undo a kind of fault.
-func planFault(kind string, cluster control.State) fault {
-	f := fault{kind: kind, nodes: affectedNodes(kind, cluster)}
+// planFault returns the steps that inject and undo a fault such as "kill:2".
+func planFault(text string, cluster control.State) fault {
+	kind, count, _ := parseFault(text) // checkFaultsFit has validated the text.
+	f := fault{kind: kind, nodes: affectedNodes(kind, count, cluster)}
 	var others []string
 	for _, n := range cluster.Nodes {
 		affected := slices.Contains(f.nodes, n.Name)
@@ -69,6 +113,8 @@ type faultInjector struct {
 	control *control.Client
 	cluster control.State // the state before the run
 	planned []fault
+	// beforeFault is called when a fault is due, and may delay the fault. It may be nil.
+	beforeFault func(fault)
 	// awaitRecovery blocks until the cluster has recovered from a fault, or until its context is
 	// canceled. It may be nil.
 	awaitRecovery func(context.Context)
@@ -94,6 +140,8 @@ func newFaultInjector(ctx context.Context, url string, dial dialFunc, kinds []st
 		err = fmt.Errorf("the network is partitioned (blocked links: %d); run \"cartwheel chaos heal\" before the benchmark", len(state.Cuts))
 	case len(state.Nodes) < 2 && len(kinds) > 0:
 		err = fmt.Errorf("faults need at least two nodes, and the cluster has %d", len(state.Nodes))
+	default:
+		err = checkFaultsFit(kinds, len(state.Nodes))
 	}
 	if err != nil {
 		controller.Close()
@@ -117,7 +165,7 @@ func faultLength(measured time.Duration, faults int) time.Duration {
 // injectAll injects the planned faults one after the other, spread over a measurement of the given
 // length that starts now, and returns an event for each. It calls show with a description of the
 // active fault, or with "" when no fault is active. During the i-th fault it calls observe(i), and
-// the fault lasts at least until observe returns. Between faults it calls f.awaitRecovery.
+// the fault lasts at least until observe returns. After each fault it calls f.awaitRecovery.
 //
 // injectAll undoes all faults before it returns, even if ctx is canceled. Cancellation is not an
 // error.
@@ -130,13 +178,11 @@ func (f *faultInjector) injectAll(
 	part := faultLength(length, len(f.planned))
 	for i, fault := range f.planned {
 		from := start.Add(part * time.Duration(2*i+1))
-		if i > 0 && f.awaitRecovery != nil {
-			// Otherwise the probes would blame this fault for effects of the previous fault, such
-			// as a node that is still starting.
-			f.awaitRecovery(ctx)
-		}
 		if timeutil.Sleep(ctx, time.Until(from)) != nil {
 			return events, nil
+		}
+		if f.beforeFault != nil {
+			f.beforeFault(fault)
 		}
 		events = append(events, result.Event{Name: fault.kind, Nodes: fault.nodes, Begin: now()})
 		show(fault.kind + " " + strings.Join(fault.nodes, ", "))
@@ -156,6 +202,11 @@ func (f *faultInjector) injectAll(
 			return events, err
 		}
 		show("")
+		if f.awaitRecovery != nil {
+			// Otherwise the probes would blame the next fault for effects of this fault, such as a node
+			// that is still starting.
+			f.awaitRecovery(ctx)
+		}
 	}
 	return events, nil
 }

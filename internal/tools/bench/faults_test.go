@@ -88,11 +88,14 @@ func TestFaultWaitsForRecoveryFromThePreviousOne(t *testing.T) {
 		}
 		defer f.close()
 		var waitedAfter []string
-		f.awaitRecovery = func(context.Context) { waitedAfter = slices.Clone(c.receivedRequests()) }
+		f.awaitRecovery = func(context.Context) {
+			requests := c.receivedRequests()
+			waitedAfter = append(waitedAfter, requests[len(requests)-1])
+		}
 		if _, err := f.injectAll(t.Context(), time.Millisecond, func(string) {}, observeNothing); err != nil {
 			t.Fatal(err)
 		}
-		if want := []string{"kill n3", "start n3"}; !slices.Equal(waitedAfter, want) {
+		if want := []string{"start n3", "resume n3"}; !slices.Equal(waitedAfter, want) {
 			t.Errorf("waited for the recovery after %q, want after %q", waitedAfter, want)
 		}
 	})

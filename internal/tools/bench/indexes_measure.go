@@ -56,9 +56,11 @@ func (x *indexRun) measureCost(ctx context.Context, b documentBucket, clients in
 // repeat makes each client send requests, at least one, until isDone returns true.
 func (x *indexRun) repeat(ctx context.Context, b documentBucket, clients int, isDone func() bool, send request) (requestCost, error) {
 	var count atomic.Int64
+	access := x.cfg.bucketAccess(x.plan.addresses, b.Name)
+	access.Rotation = access.NewRotation()
 	before, start := x.meter.takeSample(ctx), time.Now()
 	err := concurrent.Each(ctx, clients, clients, func(ctx context.Context, i int) error {
-		c := x.cfg.bucketAccess(x.plan.addresses, b.Name).Client(i)
+		c := access.Client(i)
 		defer c.Close()
 		for done := false; !done; done = isDone() {
 			if err := send(ctx, c); err != nil {

@@ -240,6 +240,22 @@ func (m Matrix) Configurations(n int) (configurations []result.Levels, err error
 	return configurations, errors.Join(errs...)
 }
 
+// possibleWith returns the matrix without the combinations of --r and --w that need more than n
+// replicas, and the names of those combinations. A combination that fits none of allN stays in the
+// matrix, so that Configurations reports it.
+func (m Matrix) possibleWith(n int, allN []int) (possible Matrix, skipped []string) {
+	for _, s := range m {
+		needed := max(quorumSize(s.R, n), quorumSize(s.W, n))
+		fitsAnotherN := needed > n && needed <= slices.Max(allN)
+		if s.text != "" || !fitsAnotherN {
+			possible = append(possible, s)
+		} else if !s.onlyIfOverlap {
+			skipped = append(skipped, ConfigurationName(s.expand(n)[0]))
+		}
+	}
+	return possible, skipped
+}
+
 // sourceFlag returns the command-line flag that set the entry's quorum parameter param, for use in
 // error messages.
 func (s matrixEntry) sourceFlag(param string) string {

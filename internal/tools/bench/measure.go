@@ -7,6 +7,7 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/base/timeutil"
+	"cartwheel/internal/tools/bench/availability"
 	"cartwheel/internal/tools/bench/load"
 	"cartwheel/internal/tools/bench/result"
 )
@@ -32,7 +33,7 @@ func (r *Run) measureConfiguration(ctx context.Context, s bucketGroup, cluster r
 	cell = result.Cell{Name: ConfigurationName(levels), Levels: levels, Overlap: quorumsOverlap(levels, cluster), Seconds: r.cfg.For.Seconds()}
 	cell.EffectiveR, cell.EffectiveW = effectiveQuorums(levels, cluster)
 	if s.load.step == stepLinearizable { // Its majority is never local.
-		size := majority(totalReplicas(levels, cluster))
+		size := majority(cell.Replicas(cluster))
 		cell.EffectiveR, cell.EffectiveW, cell.Overlap = size, size, true
 	}
 	cell.OverlapInZone = !cell.Overlap && quorumsOverlapInZone(levels)
@@ -40,6 +41,7 @@ func (r *Run) measureConfiguration(ctx context.Context, s bucketGroup, cluster r
 	access.Zones = r.zones
 	access.GetQuery, access.PutQuery = QueryStrings(levels)
 	access, cell.Consistency = s.load.step.applyTo(access), string(s.load.step)
+	cell.Tolerates = cell.ToleratedFailures(cluster)
 	routed, err := r.routedAccess(ctx, access, s.n)
 	if err != nil {
 		return cell, err
@@ -67,18 +69,34 @@ func (r *Run) measureConfiguration(ctx context.Context, s bucketGroup, cluster r
 func (r *Run) loadConfig(l loadPlan, access load.Access) load.Config {
 	return load.Config{
 		Access: access, Workload: l.workload, Keys: l.keys, Sizes: l.sizes, Elements: l.elements,
-		Clients: r.cfg.Clients, Rate: r.cfg.Rate, WarmUp: r.cfg.WarmUp, For: r.cfg.For, Interval: timelineInterval(r.cfg.For), Seed: r.cfg.Seed,
+		Clients: r.cfg.Clients, Rate: r.cfg.Rate, WarmUp: r.cfg.WarmUp, For: r.cfg.For, Interval: timelineInterval(r.cfg.For),
+		Drain: r.cfg.Timeout, Seed: r.roundSeed(),
 	}
 }
 
 // runLoad runs the load of one configuration and injects the planned faults, except in the additional load below /v1. It stores the
 // latencies, the fault events and the resource usage in cell. If a fault cannot be injected or
-// undone, it aborts the load and returns that error. The probes during the faults use probed.
-func (r *Run) runLoad(ctx context.Context, planned loadPlan, access, probed load.Access, cell *result.Cell) error {
+// undone, it aborts the load and returns that error.
+func (r *Run) runLoad(ctx context.Context, planned loadPlan, access load.Access, cell *result.Cell) error {
+	c := r.loadConfig(planned, access)
+	var probes []*availability.Probe
+	if access.V1 && !r.measuresOnlyV1() {
+		c.For /= v1TimeDivisor
+	} else if len(r.cfg.During) > 0 {
+		c.Baseline = faultLength(r.cfg.For, len(r.cfg.During))
+		var err error
+		if probes, err = r.prepareProbes(ctx, planned, access); err != nil {
+			return err
+		}
+	}
+
+	measuring := make(chan struct{})
+	c.OnMeasurementStart = func() { close(measuring) }
+	l := load.New(c)
+
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var wg sync.WaitGroup
-	measuring := make(chan struct{})
 	afterWarmUp := func(do func()) {
 		wg.Go(func() {
 			select {
@@ -91,11 +109,7 @@ func (r *Run) runLoad(ctx context.Context, planned loadPlan, access, probed load
 	var before, beforeFaults usageSample
 	afterWarmUp(func() { before = r.meter.takeSample(ctx) })
 	var faultErr error
-	c := r.loadConfig(planned, access)
-	if access.V1 && !r.measuresOnlyV1() {
-		c.WarmUp, c.For = c.WarmUp/v1TimeDivisor, c.For/v1TimeDivisor
-	} else if len(r.cfg.During) > 0 {
-		c.Baseline = faultLength(r.cfg.For, len(r.cfg.During))
+	if c.Baseline > 0 {
 		sampleAfter := c.Baseline * 3 / 4 // A killed node can no longer report its CPU time.
 		afterWarmUp(func() {
 			if timeutil.Sleep(ctx, sampleAfter) == nil {
@@ -103,19 +117,12 @@ func (r *Run) runLoad(ctx context.Context, planned loadPlan, access, probed load
 			}
 		})
 		afterWarmUp(func() {
-			show := func(description string) { r.withLock(func() { r.progress.Fault = description }) }
-			observe := func(i int) *result.Availability {
-				probed.Targets = r.faults.planned[i].reachable
-				return r.probes[i].Run(ctx, probed)
-			}
-			if cell.Events, faultErr = r.faults.injectAll(ctx, r.cfg.For, show, observe); faultErr != nil {
+			if cell.Events, faultErr = r.injectFaults(ctx, l, access, probes); faultErr != nil {
 				// Abort the load, because results without the requested faults would be misleading.
 				stop()
 			}
 		})
 	}
-	c.OnMeasurementStart = func() { close(measuring) }
-	l := load.New(c)
 	r.withLock(func() { r.currentLoad = l })
 	out, err := l.Do(ctx)
 	r.withLock(func() { r.currentLoad = nil })
@@ -145,6 +152,27 @@ func (r *Run) runLoad(ctx context.Context, planned loadPlan, access, probed load
 		cell.MachineLoad = machineLoadBetween(before, beforeFaults)
 	}
 	return nil
+}
+
+// injectFaults injects the planned faults during the load l, and runs one of the probes during each
+// fault. The load avoids a killed or paused node, or else all of its clients would soon wait for it.
+func (r *Run) injectFaults(ctx context.Context, l *load.Run, access load.Access, probes []*availability.Probe) ([]result.Event, error) {
+	injector := *r.faults
+	injector.beforeFault = func(f fault) {
+		<-l.BaselineDone() // The load has started, and it closes the channel even if it is canceled.
+		l.Rotation.Avoid(f.stoppedAmong(r.targetNames))
+	}
+	injector.awaitRecovery = func(ctx context.Context) {
+		r.awaitNodes(ctx, isServing)
+		l.Rotation.Avoid(nil)
+	}
+
+	show := func(description string) { r.withLock(func() { r.progress.Fault = description }) }
+	observe := func(i int) *result.Availability {
+		access.Targets = injector.planned[i].reachable
+		return probes[i].Run(ctx, access)
+	}
+	return injector.injectAll(ctx, r.cfg.For, show, observe)
 }
 
 // recoveryTimeout limits each wait for the cluster to recover from faults.

@@ -23,7 +23,7 @@ const (
 // preloading over a slow network would take minutes.
 const minPreloadClients = 64
 
-// prepareGroup prepares a bucket for each selected kind of write. The probes always use the bucket of s itself, which has no
+// prepareGroup prepares a bucket for each selected kind of write. The probes for stale reads use the bucket of s itself, which has no
 // siblings, but they do not need the keys of the load.
 func (r *Run) prepareGroup(ctx context.Context, s bucketGroup) error {
 	if r.measuresV1() || r.measuresOnlyV1() {
@@ -35,14 +35,14 @@ func (r *Run) prepareGroup(ctx context.Context, s bucketGroup) error {
 	switch {
 	case !r.measuresOnlyV1():
 		return r.prepareBucket(ctx, s)
-	case r.cfg.Staleness || len(r.cfg.During) > 0:
+	case r.cfg.Staleness:
 		return r.createEmptyBucket(ctx, s)
 	}
 	return nil
 }
 
 // createEmptyBucket creates the bucket of s. A load on a data type uses a second bucket with the same name in a typed
-// bucket type, because the probes write plain objects.
+// bucket type, because the probes for stale reads write plain objects.
 func (r *Run) createEmptyBucket(ctx context.Context, s bucketGroup) error {
 	r.setPhase("creating the bucket " + s.bucket)
 	api, err := r.cfg.newClient(client.Config{Endpoints: r.cfg.Targets, TLS: r.cfg.TLS, Token: r.cfg.Token})
@@ -69,7 +69,7 @@ func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
 	if err := r.createEmptyBucket(ctx, s); err != nil {
 		return err
 	}
-	if s.load.workload.Mix()["put"] == 1 && len(s.configurations) == 1 && len(r.plan.loads) == 1 {
+	if s.load.workload.Mix()["put"] == 1 && len(s.configurations) == 1 && len(r.plan.loads) == 1 && r.cfg.Count == 1 {
 		// A single load of puts needs no existing keys, and no other measurement has to start from
 		// the same state.
 		return nil
@@ -101,18 +101,23 @@ func (r *Run) createBucket(ctx context.Context, api *client.Client, bucket clien
 	return r.awaitProperties(ctx, bucket, props)
 }
 
-// prepareProbes replaces r.probes with a new availability probe for each fault, and writes the keys
-// of the probes into bucket.
-func (r *Run) prepareProbes(ctx context.Context, bucket string) error {
-	r.probes = nil
+// prepareProbes returns an availability probe for each fault of the current measurement, and writes
+// the keys of the probes into the bucket of the load.
+func (r *Run) prepareProbes(ctx context.Context, l loadPlan, access load.Access) (probes []*availability.Probe, err error) {
+	r.setPhase("writing the keys for the probes")
 	for i := range r.cfg.During {
-		p := availability.New(fmt.Sprintf("fault%d", i+1), faultLength(r.cfg.For, len(r.cfg.During)))
-		if err := p.Prepare(ctx, r.cfg.bucketAccess(r.plan.addresses, bucket)); err != nil {
-			return fmt.Errorf("bench: write the keys for the availability probes: %w", err)
+		p := availability.New(availability.Config{
+			Prefix:   fmt.Sprintf("fault%d-%d", i+1, r.Progress().Cell),
+			Length:   faultLength(r.cfg.For, len(r.cfg.During)),
+			Rate:     r.cfg.Rate,
+			Workload: l.workload,
+		})
+		if err := p.Prepare(ctx, access); err != nil {
+			return nil, fmt.Errorf("bench: write the keys for the availability probes: %w", err)
 		}
-		r.probes = append(r.probes, p)
+		probes = append(probes, p)
 	}
-	return nil
+	return probes, nil
 }
 
 // awaitProperties waits until the bucket has the given properties on every node that receives the load.

@@ -61,7 +61,7 @@ func effectiveQuorums(l result.Levels, cluster result.Cluster) (reads, writes in
 		case "":
 			return fallback
 		case result.LocalQuorum:
-			return majority(fewestOwnersInZone(l.N, cluster))
+			return majority(cluster.FewestOwnersInZone(l.N))
 		case result.EachQuorum: // The majority of each zone is at least half a replica more than half of its owners.
 			return max(majority(l.N), (l.N+len(cluster.Zones)+1)/2)
 		}

@@ -76,11 +76,6 @@ func (c Config) hasOtherN(ctx context.Context, n node, surveyed result.Cluster) 
 	return change.Replication != nil, err
 }
 
-// totalReplicas returns the number of replicas of a key in all zones together.
-func totalReplicas(l result.Levels, cluster result.Cluster) int {
-	return zoneQuorum{l.N, l.PerZone}.total(cluster)
-}
-
 // zoneQuorum is a number of replicas in the receiving zone, or in every zone.
 type zoneQuorum struct {
 	replicas    int

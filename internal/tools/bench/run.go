@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -16,7 +15,6 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/tools/bench/availability"
 	"cartwheel/internal/tools/bench/load"
 	"cartwheel/internal/tools/bench/result"
 	"cartwheel/internal/tools/bench/workload"
@@ -29,13 +27,14 @@ type Run struct {
 	bucketPrefix string // Config.Prefix with a random suffix
 	members      int    // number of nodes in the cluster
 	meter        *usageMeter
-	unmonitored  []string              // the members that are up, but whose metrics the meter cannot read
-	faults       *faultInjector        // nil without a chaos controller
-	probes       []*availability.Probe // one for each fault, in the current bucket
-	routing      *load.Routing         // nil if the load goes to the targets
-	zones        map[string]string     // see load.Access.Zones
-	staysInZone  bool                  // quorums are local, so routing to an owner would measure another zone
-	checkedRing  uint64                // the version of the ring whose members were checked for routing
+	unmonitored  []string          // the members that are up, but whose metrics the meter cannot read
+	faults       *faultInjector    // nil without a chaos controller
+	targetNames  []string          // the member behind each target
+	round        int               // the current round, starting at 0
+	routing      *load.Routing     // nil if the load goes to the targets
+	zones        map[string]string // see load.Access.Zones
+	staysInZone  bool              // quorums are local, so routing to an owner would measure another zone
+	checkedRing  uint64            // the version of the ring whose members were checked for routing
 
 	createdBuckets []client.Bucket
 	preloaded      atomic.Int64 // number of keys written to the bucket that is being prepared
@@ -52,7 +51,7 @@ type Run struct {
 type Progress struct {
 	Phase string // the current activity, for display
 	// Cell is the number of the current configuration, starting at 1, or 0 before the first
-	// configuration. Cells is the total number.
+	// configuration. Cells is the total number. A configuration counts once for each round.
 	Cell, Cells int
 	Name        string // name of the current configuration
 	// Ops and Errors count the successful and the failed operations of the current load. Rate, P50
@@ -130,12 +129,16 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.members, r.unmonitored = surveyed.cluster.Members, surveyed.unmonitored
+	r.targetNames = surveyed.targetNames
+	if err := r.inheritTypeQuorums(ctx, surveyed.cluster); err != nil {
+		return nil, err
+	}
 	groups, err := r.cfg.planGroups(r.plan, r.bucketPrefix, surveyed.cluster)
 	if err != nil {
 		return nil, err
 	}
-	r.withLock(func() { r.progress.Cells = countConfigurations(groups) })
-	r.members, r.unmonitored = surveyed.cluster.Members, surveyed.unmonitored
+	r.withLock(func() { r.progress.Cells = r.cfg.Count * countConfigurations(groups) })
 	r.meter = r.cfg.newUsageMeter(surveyed.monitored)
 	defer r.meter.close()
 	if r.cfg.Chaos != "" {
@@ -143,7 +146,6 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 			return nil, err
 		}
 		defer r.faults.close()
-		r.faults.awaitRecovery = func(ctx context.Context) { r.awaitNodes(ctx, isServing) }
 		r.faults.describeDelays(&surveyed.cluster)
 	}
 	r.zones = r.zonesByAddress(surveyed)
@@ -157,6 +159,10 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 	surveyed.cluster.Local = r.cfg.Local
 	out := r.newResult(surveyed, groups)
 	out.Began = start
+	for _, n := range r.cfg.N {
+		_, skipped := r.plan.matrix.possibleWith(n, r.cfg.N)
+		out.Skipped = append(out.Skipped, skipped...)
+	}
 	err = r.measureAll(ctx, groups, out)
 	out.Ratios = throughputRatios(r.plan.loads, out.Cells)
 	out.Seconds, out.Cluster.NoV1 = time.Since(start).Seconds(), r.noV1.Load()
@@ -174,7 +180,7 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 func (r *Run) timePerConfiguration() time.Duration {
 	d := r.cfg.WarmUp + r.cfg.For
 	if r.measuresV1() {
-		d += d / v1TimeDivisor
+		d += r.cfg.WarmUp + r.cfg.For/v1TimeDivisor
 	}
 	if r.cfg.Staleness {
 		d += r.cfg.StalenessFor
@@ -236,40 +242,6 @@ func (r *Run) describeLoad(l loadPlan, bucket string, props map[string]any) resu
 		described.Elements = l.elements
 	}
 	return described
-}
-
-// measureAll prepares each bucket, measures its configurations, and appends their results to out.
-// If the run injects faults, it waits for repairs between the configurations of a bucket. It stops
-// at the first error.
-func (r *Run) measureAll(ctx context.Context, groups []bucketGroup, out *result.Run) error {
-	for _, s := range groups {
-		if err := r.prepareGroup(ctx, s); err != nil {
-			return err
-		}
-		if err := r.prepareProbes(ctx, s.bucket); err != nil {
-			return err
-		}
-		for i, l := range s.configurations {
-			if i > 0 && len(r.cfg.During) > 0 {
-				r.awaitRepair(ctx)
-			}
-			name := cmp.Or(s.load.name, ConfigurationName(l))
-			r.withLock(func() {
-				r.progress.Cell, r.progress.Name, r.cellStart = r.progress.Cell+1, name, time.Now()
-			})
-			cell, err := r.measureConfiguration(ctx, s, out.Cluster, l)
-			r.withLock(func() { r.cellStart = time.Time{} })
-			if err != nil {
-				return fmt.Errorf("measure %s: %w", name, err)
-			}
-			if s.load.name != "" {
-				loaded := r.mainGroup(s)
-				cell.Name, cell.Load = name, new(r.describeLoad(s.load, loaded.bucket, loaded.props))
-			}
-			out.Cells = append(out.Cells, cell)
-		}
-	}
-	return nil
 }
 
 // CheckSuccesses returns an error that names each configuration in which no operation succeeded,

@@ -18,9 +18,9 @@ func (r *Run) measureStaleness(ctx context.Context, access load.Access, cluster 
 		ops = cell.BeforeFaults
 	}
 	measured, err := staleness.Run(ctx, staleness.Config{
-		Access: access, N: totalReplicas(cell.Levels, cluster), R: cell.EffectiveR, W: cell.EffectiveW, Members: cluster.Members,
+		Access: access, N: cell.Replicas(cluster), R: cell.EffectiveR, W: cell.EffectiveW, Members: cluster.Members,
 		Zoned: cell.Levels.IsZoned() || cell.Levels.PerZone, Overlap: cell.Overlap,
-		Cycle: fromMicros(2 * ops[0].Latency.Mean), For: r.cfg.StalenessFor, Seed: r.cfg.Seed,
+		Cycle: fromMicros(2 * ops[0].Latency.Mean), For: r.cfg.StalenessFor, Rate: r.cfg.Rate, Seed: r.roundSeed(),
 	})
 	if err != nil {
 		return fmt.Errorf("measure stale reads: %w", err)

@@ -12,7 +12,7 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-// v1TimeDivisor shortens the warm-up and the measurement of the load below /v1, so that this load adds little to a run.
+// v1TimeDivisor shortens the measurement of the load below /v1, so that this load adds little to a run.
 const v1TimeDivisor = 4
 
 // BothWrites is the value of Config.Writes that measures both kinds of write.
@@ -73,8 +73,8 @@ func (s bucketGroup) accessBelowV1(access load.Access) load.Access {
 // /v1, it sets r.noV1, or fails if no other kind of write was selected.
 func (r *Run) measureWrites(ctx context.Context, s bucketGroup, access load.Access, cell *result.Cell) error {
 	if r.measuresOnlyV1() {
-		err := r.runLoad(ctx, s.load, s.accessBelowV1(access), access, cell)
-		if err == nil && lackedV1(cell) {
+		err := r.runLoad(ctx, s.load, s.accessBelowV1(access), cell)
+		if errors.Is(err, load.ErrNoV1) || err == nil && lackedV1(cell) {
 			return errors.New("a target does not serve /v1, which needs version 0.8.0; upgrade it, or use --writes with-context")
 		}
 		return err
@@ -83,7 +83,7 @@ func (r *Run) measureWrites(ctx context.Context, s bucketGroup, access load.Acce
 	if r.measuresV1() {
 		measured := *cell
 		measured.Seconds /= v1TimeDivisor
-		if err := r.runLoad(ctx, s.load, s.accessBelowV1(access), access, &measured); err != nil {
+		if err := r.runLoad(ctx, s.load, s.accessBelowV1(access), &measured); err != nil {
 			return err
 		}
 
@@ -93,7 +93,7 @@ func (r *Run) measureWrites(ctx context.Context, s bucketGroup, access load.Acce
 			cell.WithoutContext = &measured
 		}
 	}
-	return r.runLoad(ctx, s.load, access, access, cell)
+	return r.runLoad(ctx, s.load, access, cell)
 }
 
 // lackedV1 reports whether a load has met a target that does not serve /v1.

@@ -60,13 +60,3 @@ func (c Config) UsesLocalQuorum() bool {
 		return s.text == MatrixZones || s.R == result.LocalQuorum || s.W == result.LocalQuorum
 	})
 }
-
-// fewestOwnersInZone returns the fewest of a key's n owners that any zone may have. The ring gives each zone one owner,
-// and a zone also gets the owners for which the other zones have no members.
-func fewestOwnersInZone(n int, cluster result.Cluster) int {
-	smallestZone := cluster.Members
-	for _, size := range cluster.Zones {
-		smallestZone = min(smallestZone, size)
-	}
-	return max(1, n-(cluster.Members-smallestZone))
-}

@@ -9,10 +9,13 @@
 // # Method
 //
 // [Probe.Run] starts probes at a fixed rate, whether or not the earlier probes have finished. Each
-// probe writes its own key through one node and then reads the key through another node. All
-// ordered pairs of nodes are used equally often. A request counts as served if it succeeds within
-// the deadline, and it is never retried. A successful read is stale if the write was acknowledged
-// and the read does not return it.
+// probe reads a key that was stored before the fault, and that read fails if it finds nothing. The
+// probe also changes a second key with the workload's kind of write, but with a small value. If the
+// write is acknowledged, the probe reads it back through another node, and that read is stale unless
+// it returns the write. It says nothing about stored data, because a fallback node can serve it.
+//
+// All ordered pairs of nodes are used equally often. An operation counts as served if it succeeds
+// within the deadline, and it is never retried.
 //
 // The last probe starts two deadlines before the end of the fault, so no request can succeed only
 // because the fault has ended. [Probe.Prepare] writes the keys to all replicas beforehand, because
@@ -20,6 +23,7 @@
 //
 // # Limits
 //
-// One run has at most 1,000 probes and starts at most 400 per second. It uses one goroutine and one
+// One run has at most 1,000 probes and starts at most 400 per second, or fewer with Config.Rate.
+// It uses one goroutine and one
 // connection for each request in flight, and returns after the last request has finished.
 package availability

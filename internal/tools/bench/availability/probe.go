@@ -1,178 +1,193 @@
 package availability
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
 	"cartwheel/internal/base/concurrent"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/tools/bench/load"
 	"cartwheel/internal/tools/bench/result"
+	"cartwheel/internal/tools/bench/workload"
 )
 
-const (
-	maxProbes   = 1000
-	minInterval = 2500 * time.Microsecond
-	maxDeadline = time.Second
-	// prepareClients is the number of concurrent writes in Prepare.
-	prepareClients = 64
-)
+// prepareClients is the number of concurrent writes in Prepare.
+const prepareClients = 64
 
-// schedule determines how many probes run during one fault, and when they start.
-type schedule struct {
-	probes   int
-	interval time.Duration
-	deadline time.Duration // timeout of each request
+// Config describes the probes of one fault.
+type Config struct {
+	Prefix   string        // starts the names of the keys; must be new to the bucket, and need no URL escaping
+	Length   time.Duration // of the fault
+	Rate     float64       // the most operations per second, or 0 for no limit
+	Workload workload.Workload
 }
 
-// scheduleFor spreads probes evenly over a fault of the given length, so that the write and the
-// read of the last probe finish before the fault ends.
-func scheduleFor(length time.Duration) schedule {
-	deadline := min(length/4, maxDeadline)
-	window := length - 2*deadline
-	probes := int(min(max(window/minInterval, 1), maxProbes))
-	return schedule{probes: probes, interval: window / time.Duration(probes), deadline: deadline}
-}
-
-// Probe measures availability during one fault in one bucket. Its Run method is called once for
-// each configuration, and the calls must not overlap.
+// Probe measures availability during one fault. Call Prepare before the fault, and then Run once.
 type Probe struct {
-	prefix   string
+	Config
 	schedule schedule
-	version  int // incremented by each run, and written as the value
 }
 
-// New returns a probe for a fault of the given length. The probe's keys start with prefix, which
-// must not need URL escaping.
-func New(prefix string, length time.Duration) *Probe {
-	return &Probe{prefix: prefix, schedule: scheduleFor(length)}
-}
+// New returns a probe that has not written its keys yet.
+func New(c Config) *Probe { return &Probe{Config: c, schedule: scheduleFor(c.Length, c.Rate)} }
 
-func (p *Probe) keyName(i int) string { return p.prefix + "-" + strconv.Itoa(i) }
+func (p *Probe) storedKey(i int) string { return p.Prefix + "-stored-" + strconv.Itoa(i) }
 
-// currentValue returns the value that the current run writes. The value differs for each run, so a
-// value left by an earlier run counts as stale.
-func (p *Probe) currentValue() []byte { return []byte(strconv.Itoa(p.version)) }
+func (p *Probe) writtenKey(i int) string { return p.Prefix + "-written-" + strconv.Itoa(i) }
 
-// Prepare writes the probe's keys to all replicas. It returns the first error.
+// Prepare writes the probe's keys to all replicas. It retries like [load.Retry], and returns the
+// first lasting error.
 func (p *Probe) Prepare(ctx context.Context, access load.Access) error {
+	var keys []string
+	for i := range p.schedule.probes {
+		keys = append(keys, p.storedKey(i))
+		if !p.Workload.Has(workload.Insert) {
+			keys = append(keys, p.writtenKey(i))
+		}
+	}
+
 	access.PutQuery = "w=all"
-	var next atomic.Int64
-	return concurrent.Each(ctx, prepareClients, prepareClients, func(ctx context.Context, i int) error {
-		c := access.Client(i)
-		defer c.Close()
-		for k := int(next.Add(1) - 1); k < p.schedule.probes && ctx.Err() == nil; k = int(next.Add(1) - 1) {
-			if err := c.Put(ctx, p.keyName(k), p.currentValue(), nil); err != nil {
-				return fmt.Errorf("write %s: %w", p.keyName(k), err)
-			}
+	access.DataType = p.Workload.DataType()
+	pool := access.NewPool()
+	defer pool.Close()
+
+	pacer := load.NewPacer(p.Rate)
+	return concurrent.Each(ctx, len(keys), prepareClients, func(ctx context.Context, i int) error {
+		if !pacer.Admit(ctx, 1) {
+			return ctx.Err()
+		}
+
+		c, release := pool.Borrow(i % len(access.Targets))
+		defer release()
+		if err := load.Retry(ctx, func() error { return p.store(ctx, c, keys[i], beforeFault, nil) }); err != nil {
+			return fmt.Errorf("write %s: %w", keys[i], err)
 		}
 		return nil
 	})
 }
 
-// Run probes the targets of access with its query parameters, and blocks for at most the length of
-// the fault. It returns how many reads and writes succeeded, and how many reads were stale. If ctx
-// is canceled earlier, the counts are incomplete.
+// Run probes the targets of access with its query parameters, and blocks for about the length of the
+// fault. The fault must last until Run returns. If ctx is canceled, the counts are incomplete.
 func (p *Probe) Run(ctx context.Context, access load.Access) *result.Availability {
-	p.version++
 	access.Timeout = p.schedule.deadline
-	nodes := newClientPool(access)
-	defer nodes.close()
-	var counts counts
+	access.DataType = p.Workload.DataType()
+	pool := access.NewPool()
+	defer pool.Close()
+
+	outcomes := make([]outcome, p.schedule.probes)
 	var wg sync.WaitGroup
-	wait, release := access.Waiter(ctx, false)
-	defer release()
 	start := time.Now()
-	lastStart := start.Add(time.Duration(p.schedule.probes) * p.schedule.interval)
-	for i := range p.schedule.probes {
-		// On an overloaded machine, skip the probes that would start too late to finish during the
-		// fault.
-		if !wait(time.Until(start.Add(time.Duration(i)*p.schedule.interval))) || time.Now().After(lastStart) {
+	for i := range outcomes {
+		due := start.Add(time.Duration(i) * p.schedule.interval)
+		if timeutil.Sleep(ctx, time.Until(due)) != nil {
+			outcomes = outcomes[:i]
 			break
 		}
-		wg.Go(func() { counts.add(p.writeAndRead(ctx, nodes, i)) })
+
+		o := &outcomes[i]
+		o.writer, o.reader, o.sameZone = access.ProbePair(i)
+		wg.Go(func() { o.readErr = p.readStored(ctx, pool, i%len(access.Targets), p.storedKey(i)) })
+		wg.Go(func() { p.writeAndReadBack(ctx, pool, p.writtenKey(i), o) })
 	}
 	wg.Wait()
-	stale := result.NewStaleReads(counts.stale, counts.checked)
-	if access.Zones != nil {
-		stale.DivideByZone(counts.sameZoneStale, counts.sameZoneChecked)
-	}
-	return &result.Availability{
-		Deadline: float64(p.schedule.deadline / time.Microsecond),
-		Reads:    counts.reads, Writes: counts.writes, StaleReads: stale,
-	}
+
+	counted := countOutcomes(outcomes, access.Zones != nil)
+	counted.Deadline = float64(p.schedule.deadline / time.Microsecond)
+	return counted
 }
 
 // outcome is the result of one probe.
 type outcome struct {
-	writeErr, readErr error
-	sawWrite          bool
-	sameZone          bool // the read went to the zone of the write
+	writer, reader int // the targets of the write and of its read
+	sameZone       bool
+
+	readErr, writeErr, readBackErr error
+	sawWrite                       bool
 }
 
-// writeAndRead runs the i-th probe: it writes the i-th key through one node and reads the key
-// through another node.
-func (p *Probe) writeAndRead(ctx context.Context, nodes *clientPool, i int) (o outcome) {
-	writer, reader, sameZone := nodes.access.ProbePair(i)
-	o.sameZone = sameZone
-	want := p.currentValue()
-	o.writeErr = nodes.withClient(writer, func(c *load.Client) error { return c.Put(ctx, p.keyName(i), want, nil) })
-	o.readErr = nodes.withClient(reader, func(c *load.Client) error {
-		got, _, err := c.Get(ctx, p.keyName(i))
-		o.sawWrite = err == nil && bytes.Equal(got, want)
+func (p *Probe) readStored(ctx context.Context, pool *load.Pool, target int, key string) error {
+	return p.attempt(pool, target, func(c *load.Client) error {
+		_, _, err := c.Get(ctx, key)
 		return err
 	})
-	if errors.Is(o.readErr, load.ErrNotFound) { // The read succeeded, but it is stale.
-		o.readErr = nil
-	}
-	return o
 }
 
-// counts accumulates the outcomes of probes. It is safe for concurrent use.
-type counts struct {
-	mu             sync.Mutex
-	reads, writes  result.Attempts
-	checked, stale int64
-
-	sameZoneChecked, sameZoneStale int64
-}
-
-// add counts the write and the read of one probe. The read is checked for staleness only if both
-// requests succeeded. A probe that failed because this process ran out of file descriptors is
-// ignored.
-func (c *counts) add(o outcome) {
-	if errors.Is(o.writeErr, syscall.EMFILE) || errors.Is(o.readErr, syscall.EMFILE) {
-		// This process has run out of file descriptors, which is no failure of the cluster.
+// writeAndReadBack writes a key through one node. If that succeeds, it reads the key through another.
+func (p *Probe) writeAndReadBack(ctx context.Context, pool *load.Pool, key string, o *outcome) {
+	o.writeErr = p.attempt(pool, o.writer, func(c *load.Client) error { return p.write(ctx, c, key) })
+	if o.writeErr != nil {
 		return
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	countAttempt(&c.writes, o.writeErr)
-	countAttempt(&c.reads, o.readErr)
-	if o.writeErr != nil || o.readErr != nil {
-		return
-	}
-	var stale int64
-	if !o.sawWrite {
-		stale = 1
-	}
-	c.checked++
-	c.stale += stale
-	if o.sameZone {
-		c.sameZoneChecked++
-		c.sameZoneStale += stale
-	}
+
+	o.readBackErr = p.attempt(pool, o.reader, func(c *load.Client) (err error) {
+		o.sawWrite, err = p.readBack(ctx, c, key)
+		return err
+	})
 }
 
-// countAttempt adds one request to a: as a success if err is nil, and otherwise under the kind of
-// its error.
+// attempt executes one operation, whose requests together must meet the deadline.
+func (p *Probe) attempt(pool *load.Pool, target int, operation func(*load.Client) error) error {
+	c, release := pool.Borrow(target)
+	defer release()
+
+	start := time.Now()
+	err := operation(c)
+	switch {
+	case time.Since(start) > p.schedule.deadline:
+		return load.ErrTimeout
+	case errors.Is(err, load.ErrNotFound):
+		return load.StatusError(http.StatusNotFound)
+	}
+	return err
+}
+
+// countOutcomes sums up the probes. If byZone is set, it also divides the stale reads by zone.
+func countOutcomes(outcomes []outcome, byZone bool) *result.Availability {
+	var a result.Availability
+	var stale, staleInZone, readsInZone int64
+	for _, o := range outcomes {
+		countAttempt(&a.Reads, o.readErr)
+		countAttempt(&a.Writes, o.writeErr)
+		if o.writeErr != nil {
+			continue
+		}
+
+		countAttempt(&a.ReadBacks, o.readBackErr)
+		if o.readBackErr != nil {
+			continue
+		}
+
+		if !o.sawWrite {
+			stale++
+		}
+		if o.sameZone {
+			readsInZone++
+		}
+		if o.sameZone && !o.sawWrite {
+			staleInZone++
+		}
+	}
+
+	a.StaleReads = result.NewStaleReads(stale, a.ReadBacks.Succeeded)
+	if byZone {
+		a.StaleReads.DivideByZone(staleInZone, readsInZone)
+	}
+	return &a
+}
+
+// countAttempt adds one operation that returned err to a.
 func countAttempt(a *result.Attempts, err error) {
+	if errors.Is(err, syscall.EMFILE) { // This process lacks file descriptors, which is no failure of the cluster.
+		a.Unsent++
+		return
+	}
+
 	a.Sent++
 	if err == nil {
 		a.Succeeded++

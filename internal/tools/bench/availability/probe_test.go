@@ -131,18 +131,17 @@ func TestProbeCountsServedAndStaleRequests(t *testing.T) {
 		// node.
 		"the minority hangs": {isolated: "c", status: on("c", "", hang),
 			reads: attemptsOf600(400, map[string]int64{"timeout": 200}), writes: attemptsOf600(400, map[string]int64{"timeout": 200}), checked: 200},
-		"a missing key is stale": {status: on("c", http.MethodGet, http.StatusNotFound), reads: allServed, writes: allServed, stale: 200, checked: 600},
+		"a missing key is not served, and is stale after a write": {status: on("c", http.MethodGet, http.StatusNotFound),
+			reads: attemptsOf600(400, map[string]int64{"404": 200}), writes: allServed, stale: 200, checked: 600},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const length = 3 * time.Second
-				c, p := newFakeCluster(), New("k", length)
+				c, p := newFakeCluster(), New(Config{Prefix: "k", Length: length})
 				defer c.wg.Wait()
-				if err := p.Prepare(t.Context(), c.access()); err != nil || len(c.values) != 3*600 {
+				if err := p.Prepare(t.Context(), c.access()); err != nil || len(c.values) != 3*2*600 {
 					t.Fatalf("%d replicas were written: %v", len(c.values), err)
 				}
-				// The values that an earlier configuration has left on all nodes must not count as fresh.
-				p.Run(t.Context(), c.access())
 				c.isolated, c.status = tc.isolated, tc.status
 				start := time.Now()
 				got := p.Run(t.Context(), c.access())
@@ -165,7 +164,7 @@ func TestPrepareReportsAFailedWrite(t *testing.T) {
 		c := newFakeCluster()
 		defer c.wg.Wait()
 		c.status = func(string, *http.Request) int { return http.StatusInsufficientStorage }
-		if err := New("k", time.Second).Prepare(t.Context(), c.access()); err == nil || !strings.Contains(err.Error(), "507") {
+		if err := New(Config{Prefix: "k", Length: time.Second}).Prepare(t.Context(), c.access()); err == nil || !strings.Contains(err.Error(), "507") {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -179,24 +178,23 @@ func TestRunStopsOnCancellation(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		start := time.Now()
-		New("k", time.Hour).Run(ctx, c.access())
+		New(Config{Prefix: "k", Length: time.Hour}).Run(ctx, c.access())
 		if took := time.Since(start); took != 10*time.Second {
 			t.Errorf("the run took %v", took)
 		}
 	})
 }
 
-func TestLocalDescriptorExhaustionIsNotCounted(t *testing.T) {
-	var c counts
-	c.add(outcome{readErr: &net.OpError{Op: "dial", Err: os.NewSyscallError("socket", syscall.EMFILE)}})
-	if c.reads.Sent+c.writes.Sent > 0 {
-		t.Errorf("the counts are %+v and %+v", c.reads, c.writes)
+func TestLocalDescriptorExhaustionCountsAsUnsent(t *testing.T) {
+	got := countOutcomes([]outcome{{readErr: &net.OpError{Op: "dial", Err: os.NewSyscallError("socket", syscall.EMFILE)}}}, false)
+	if got.Reads.Sent != 0 || got.Reads.Unsent != 1 || got.Writes.Succeeded != 1 {
+		t.Errorf("the counts are %+v", got)
 	}
 }
 
 func TestScheduleFitsIntoTheFault(t *testing.T) {
 	for length := 10 * time.Millisecond; length <= 24*time.Hour; length = length * 3 / 2 {
-		s := scheduleFor(length)
+		s := scheduleFor(length, 0)
 		if end := time.Duration(s.probes)*s.interval + 2*s.deadline; end > length || end < length*9/10 ||
 			s.probes < 1 || s.probes > maxProbes || s.interval < minInterval || s.deadline > maxDeadline {
 			t.Fatalf("a fault of %v has the schedule %+v", length, s)
@@ -212,7 +210,7 @@ func TestProbeCountsStaleReadsByZone(t *testing.T) {
 			c.isolated = isolated
 			access := c.access()
 			access.Zones = map[string]string{"a": "east", "b": "east", "c": "west"}
-			got := New("k", 3*time.Second).Run(t.Context(), access).StaleReads
+			got := New(Config{Prefix: "k", Length: 3 * time.Second}).Run(t.Context(), access).StaleReads
 			if *got.SameZone != result.NewStaleReads(want, 200) || *got.OtherZone != result.NewStaleReads(got.Stale-want, 400) {
 				t.Errorf("%s is isolated: same zone %+v, other zone %+v", isolated, got.SameZone, got.OtherZone)
 			}

@@ -80,9 +80,13 @@ type Access struct {
 	// Linearizable selects the bucket in [ConsistentType]. Writes then send no context, which would
 	// make them conditional.
 	Linearizable bool
+	// DataType, if not empty, selects the bucket in the built-in bucket type for that data type.
+	DataType string
 	// Routing, if not nil, sends each request to an owner of its key instead of a target. N is then the bucket's n_val.
 	Routing *Routing
 	N       int
+	// Rotation, if not nil, spreads the requests that are not routed evenly over the targets. [New] sets it.
+	Rotation *Rotation
 	// Dial replaces TCP connections in tests that run in a synctest bubble. If Dial is set,
 	// [Access.Waiter] uses only the runtime's timers, so that waits follow the bubble's clock.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -91,7 +95,7 @@ type Access struct {
 // Client is a minimal HTTP/1.1 client with one connection. It connects on demand, and reconnects
 // after an error. After a timeout or a failed connection attempt, it moves on to the next target. A
 // Client is not safe for concurrent use. With [Access.Routing], it borrows a connection to an owner
-// for each request, and uses its own connection only as a fallback.
+// for each request, and with [Access.Rotation] a connection to the next target.
 type Client struct {
 	access        Access
 	path          string
@@ -104,6 +108,7 @@ type Client struct {
 	body          []byte
 	vclock        []byte
 	fromStore     bool              // a header shows that Cartwheel or Riak sent the response
+	hasSiblings   bool              // the latest response was a read of siblings
 	closing       bool              // the node closes the connection after this response
 	key           string            // of the latest request
 	sessionToken  []byte            // from the latest response
@@ -128,6 +133,10 @@ func (a Access) Client(i int) *Client {
 	bucketType := ""
 	if a.Linearizable {
 		bucketType, path = ConsistentType, "/types/"+ConsistentType+path
+	}
+	if a.DataType != "" {
+		bucketType = BucketType(a.DataType)
+		path = "/types/" + bucketType + "/buckets/" + url.PathEscape(a.Bucket) + "/datatypes/"
 	}
 	if a.V1 {
 		path = "/v1" + path
@@ -197,6 +206,9 @@ func (c *Client) Get(ctx context.Context, key string) (value, vclock []byte, err
 	return c.body, c.vclock, err
 }
 
+// HasSiblings reports whether the latest request was a read that returned siblings.
+func (c *Client) HasSiblings() bool { return c.hasSiblings }
+
 // Put writes a key. If vclock is not empty, Put sends it as the context. After an error other than
 // a [StatusError], the write may still have been applied.
 func (c *Client) Put(ctx context.Context, key string, value, vclock []byte) error {
@@ -253,7 +265,7 @@ func (c *Client) roundTrip() error {
 	if broken = err != nil; broken || c.closing {
 		c.Close()
 	}
-	returnsSiblings := c.access.V1 && status == http.StatusConflict && bytes.HasPrefix(c.out, []byte(http.MethodGet))
+	c.hasSiblings = c.access.V1 && status == http.StatusConflict && bytes.HasPrefix(c.out, []byte(http.MethodGet))
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		// Move on to the next target. A hung node still accepts connections, so Connect would not
@@ -266,7 +278,7 @@ func (c *Client) roundTrip() error {
 		return ErrNoV1
 	case !c.fromStore && (status < 300 || status == http.StatusNotFound):
 		return fmt.Errorf("%w: status %d has no receipt, so it does not come from a Cartwheel node", ErrMalformed, status)
-	case status >= 300 && status != http.StatusNotFound && !returnsSiblings:
+	case status >= 300 && status != http.StatusNotFound && !c.hasSiblings:
 		return StatusError(status)
 	case c.access.Session:
 		err = c.continueSession()

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net/http"
-	"net/url"
 	"strconv"
 
 	"cartwheel/client"
@@ -24,13 +23,9 @@ type typedClient struct {
 	update   []byte     // buffer for the body of a request
 }
 
-// newTypedClient makes plain, the i-th client of the run, use the bucket in the built-in bucket
-// type for the workload's data type.
+// newTypedClient wraps the i-th client of the run.
 func (c Config) newTypedClient(plain *Client, i int) *typedClient {
-	dataType := c.Workload.DataType()
-	plain.bucketType = BucketType(dataType)
-	plain.path = " /types/" + plain.bucketType + "/buckets/" + url.PathEscape(c.Bucket) + "/datatypes/"
-	return &typedClient{Client: plain, dataType: dataType, elements: c.Elements, random: workload.Rand(^c.Seed, i)}
+	return &typedClient{Client: plain, dataType: c.DataType, elements: c.Elements, random: workload.Rand(^c.Seed, i)}
 }
 
 // operate implements [Operate]. A Put, which only [Fill] sends, increments a counter or adds all
@@ -54,11 +49,11 @@ func (c *typedClient) operate(ctx context.Context, op workload.Op) error {
 		b = append(b[:len(b)-1], "]}"...)
 	}
 	c.update = b
-	return c.post(ctx, KeyName(op.Key), b)
+	return c.Post(ctx, KeyName(op.Key), b)
 }
 
-// post sends an operation in JSON to a key.
-func (c *typedClient) post(ctx context.Context, key string, operation []byte) error {
+// Post sends an operation in JSON to a key with a data type.
+func (c *Client) Post(ctx context.Context, key string, operation []byte) error {
 	if err := c.connectFor(ctx, key, client.SerializedRequest); err != nil {
 		return err
 	}

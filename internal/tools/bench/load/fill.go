@@ -31,7 +31,8 @@ func Fill(ctx context.Context, c Config, done *atomic.Int64) error {
 		}
 		random := workload.Rand(c.Seed, i)
 		for key := next.Add(1) - 1; key < c.Keys.Len() && ctx.Err() == nil; key = next.Add(1) - 1 {
-			if err := retryOperation(ctx, operate, workload.Op{Kind: workload.Put, Key: key, Value: values.Next(random)}); err != nil {
+			op := workload.Op{Kind: workload.Put, Key: key, Value: values.Next(random)}
+			if err := Retry(ctx, func() error { return operate(ctx, op) }); err != nil {
 				return fmt.Errorf("write %s: %w", KeyName(key), err)
 			}
 			done.Add(1)
@@ -40,12 +41,12 @@ func Fill(ctx context.Context, c Config, done *atomic.Int64) error {
 	})
 }
 
-// retryOperation repeats op with exponential backoff until it succeeds. It fails on a status other
+// Retry repeats a write with exponential backoff until it succeeds. It fails on a status other
 // than 503 or 429, after fillRetryTimeout, or when ctx is canceled.
-func retryOperation(ctx context.Context, operate Operate, op workload.Op) error {
+func Retry(ctx context.Context, write func() error) error {
 	pauses := timeutil.NewBackoff(minBackoff, maxBackoff, 0)
 	for start := time.Now(); ; {
-		err := operate(ctx, op)
+		err := write()
 		status, responded := errors.AsType[StatusError](err)
 		switch {
 		case err == nil || errors.Is(err, errNoSession) || errors.Is(err, ErrNoV1) || responded && status != http.StatusServiceUnavailable && status != http.StatusTooManyRequests:

@@ -13,13 +13,20 @@ import (
 
 // record is one finished operation. Its times are relative to the start of the run.
 type record struct {
-	kind       workload.Kind
-	start, end time.Duration
-	status     string // "" or notFound for a success, otherwise the kind of error
+	kind           workload.Kind
+	due, sent, end time.Duration
+	status         string // "", notFound or siblings for a success, otherwise the kind of error
 }
 
-// notFound is the status of a record whose read found no value. It counts as a success.
-const notFound = "not found"
+// These statuses of a read count as successes.
+const (
+	notFound = "not found"
+	siblings = "siblings"
+)
+
+func (r record) succeeded() bool {
+	return r.status == "" || r.status == notFound || r.status == siblings
+}
 
 // A client passes its records to the recorder in batches, which avoids contention on the recorder's
 // lock. The client flushes a batch when it has batchSize records or is older than batchTime.
@@ -41,21 +48,19 @@ func clampedMicros(d time.Duration) int64 {
 // recorder aggregates the operations of all clients. It is safe for concurrent use.
 type recorder struct {
 	warmUp, length, interval time.Duration
-	baselineLength           time.Duration
 
 	mu        sync.Mutex
-	measured  talliesByKind  // operations that started in the measured time
-	baseline  talliesByKind  // those that also finished within the first baselineLength
+	measured  *window
+	baseline  *window        // nil without Config.Baseline
 	intervals map[int]*tally // by intervalIndex of the time at which an operation finished
-	unsent    int64
 }
 
 // tally holds the counts and the latency histogram of a set of operations.
 type tally struct {
-	succeeded, notFound int64
-	inTime              int64 // successful operations that finished in the measured time
-	errors              map[string]int64
-	latency             *hdrhistogram.Histogram // microseconds, of successful operations only
+	succeeded, notFound, siblings int64
+	completed                     float64 // the sum of window.completedShare
+	errors                        map[string]int64
+	latency                       *hdrhistogram.Histogram // microseconds, of successful operations only
 }
 
 // newTally returns an empty tally whose histogram keeps the given number of significant digits.
@@ -64,57 +69,39 @@ func newTally(digits int) *tally {
 }
 
 func newRecorder(c Config) *recorder {
-	l := &recorder{warmUp: c.WarmUp, length: c.For, interval: c.Interval, baselineLength: c.Baseline, intervals: map[int]*tally{}}
-	l.measured = newTalliesByKind()
+	l := &recorder{warmUp: c.WarmUp, length: c.For, interval: c.Interval, intervals: map[int]*tally{}}
+	l.measured = newWindow(c, c.For)
 	if c.Baseline > 0 {
-		l.baseline = newTalliesByKind()
+		l.baseline = newWindow(c, c.Baseline)
 	}
 	return l
 }
 
-// talliesByKind has a tally for each kind of operation.
-type talliesByKind [workload.NumKinds]*tally
-
-func newTalliesByKind() (b talliesByKind) {
-	for k := range b {
-		b[k] = newTally(3)
-	}
-	return b
-}
-
-// summarize returns the results for a measurement of the given length: first the total of all
-// kinds, and then each kind that occurred.
-func (b talliesByKind) summarize(length time.Duration) []result.Op {
-	all := newTally(3)
-	var kinds []result.Op
-	for k, t := range b {
-		if t.succeeded+t.errorCount() == 0 {
-			continue
-		}
-		kinds = append(kinds, t.summarize(workload.Kind(k).String(), length))
-		all.succeeded, all.notFound, all.inTime = all.succeeded+t.succeeded, all.notFound+t.notFound, all.inTime+t.inTime
-		for name, n := range t.errors {
-			all.errors[name] += n
-		}
-		all.latency.Merge(t.latency)
-	}
-	return append([]result.Op{all.summarize("all", length)}, kinds...)
-}
-
-// add counts one operation, and records its latency if it succeeded. inTime says whether a
-// successful operation counts toward the rate.
-func (t *tally) add(r record, inTime bool) {
-	if r.status != "" && r.status != notFound {
+// add counts one operation, and records its latency if it succeeded.
+func (t *tally) add(r record) {
+	if !r.succeeded() {
 		t.errors[r.status]++
 		return
 	}
-	_ = t.latency.RecordValue(clampedMicros(r.end - r.start)) // The value is within the histogram's range.
+
+	_ = t.latency.RecordValue(clampedMicros(r.end - r.due)) // The value is within the histogram's range.
 	t.succeeded++
-	if r.status == notFound {
+	switch r.status {
+	case notFound:
 		t.notFound++
+	case siblings:
+		t.siblings++
 	}
-	if inTime {
-		t.inTime++
+}
+
+func (t *tally) merge(other *tally) {
+	t.succeeded += other.succeeded
+	t.notFound += other.notFound
+	t.siblings += other.siblings
+	t.completed += other.completed
+	t.latency.Merge(other.latency)
+	for kind, n := range other.errors {
+		t.errors[kind] += n
 	}
 }
 
@@ -140,29 +127,20 @@ func (l *recorder) addBatch(batch []record) {
 			if l.intervals[slot] == nil {
 				l.intervals[slot] = newTally(2)
 			}
-			l.intervals[slot].add(r, true)
+			l.intervals[slot].add(r)
 		}
-		if r.start >= l.warmUp {
-			l.measured[r.kind].add(r, r.end <= end)
-			if r.end < l.warmUp+l.baselineLength {
-				l.baseline[r.kind].add(r, true)
-			}
+		l.measured.add(r)
+		if l.baseline != nil {
+			l.baseline.add(r)
 		}
 	}
-}
-
-// addUnsent records the number of scheduled operations that a client had no time to send.
-func (l *recorder) addUnsent(unsent int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.unsent += max(unsent, 0)
 }
 
 // Outcome holds the results of a run.
 type Outcome struct {
 	// Ops starts with the total, named "all", followed by each kind that occurred, in the order
-	// of [workload.Kind]. Count includes failed operations. Rate counts the successful
-	// operations that finished in the measured time. Unsent operations appear only among the errors
+	// of [workload.Kind]. Count includes failed operations. Rate counts only the successful
+	// operations. Unsent operations appear only among the errors
 	// of "all", and not in Count, because their kind was never chosen.
 	Ops      []result.Op
 	Baseline []result.Op // like Ops, for the first Config.Baseline of the measurement
@@ -175,12 +153,10 @@ type Outcome struct {
 func (l *recorder) buildOutcome() *Outcome {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	out := &Outcome{Ops: l.measured.summarize(l.length), Timeline: l.buildTimeline()}
-	if l.unsent > 0 {
-		out.Ops[0].Errors["unsent"] = l.unsent
-	}
-	if l.baselineLength > 0 {
-		out.Baseline = l.baseline.summarize(l.baselineLength)
+	l.measured.length = l.length // Config.MaxOps may have ended the run early.
+	out := &Outcome{Ops: l.measured.summarize(), Timeline: l.buildTimeline()}
+	if l.baseline != nil {
+		out.Baseline = l.baseline.summarize()
 	}
 	return out
 }
@@ -188,8 +164,8 @@ func (l *recorder) buildOutcome() *Outcome {
 // summarize converts the tally to a result with the given name, for a measurement of the given
 // length.
 func (t *tally) summarize(kind string, length time.Duration) result.Op {
-	op := result.Op{Kind: kind, Count: t.succeeded + t.errorCount(), NotFound: t.notFound, Errors: t.errors}
-	op.Rate = float64(t.inTime) / length.Seconds()
+	op := result.Op{Kind: kind, Count: t.succeeded + t.errorCount(), NotFound: t.notFound, Siblings: t.siblings, Errors: t.errors}
+	op.Rate = t.completed / length.Seconds()
 	h := t.latency
 	if h.TotalCount() == 0 {
 		return op

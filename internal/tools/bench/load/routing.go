@@ -22,7 +22,7 @@ const (
 
 // Routing lets the clients of a load send each request to an owner of its key, as a ring-aware Go client does. The clients
 // share their connections to the members, so that the number of connections stays near the number of clients. A request
-// goes to the client's own target if no owner is reachable, or if the ring has changed. Routing is safe for concurrent use.
+// goes to a target if no owner is reachable, or if the ring has changed. Routing is safe for concurrent use.
 type Routing struct {
 	routes  *client.Routes
 	members []memberLinks // parallel to routes.Members
@@ -89,11 +89,11 @@ func (a Access) connectMember(ctx context.Context, m client.RouteMember) (link, 
 }
 
 // connectFor prepares the connection for a request. With a Routing, it borrows a connection to an owner of the key, which
-// roundTrip returns. Otherwise it connects to the client's own target.
+// roundTrip returns. Otherwise it connects to a target.
 func (c *Client) connectFor(ctx context.Context, key string, kind client.RequestKind) error {
 	r := c.access.Routing
 	if r == nil || r.stale.Load() {
-		return c.Connect(ctx)
+		return c.connectTarget(ctx, kind)
 	}
 	if kind == client.WriteRequest && c.access.Linearizable {
 		kind = client.SerializedRequest
@@ -101,24 +101,36 @@ func (c *Client) connectFor(ctx context.Context, key string, kind client.Request
 	var buf [3]int
 	for _, i := range r.routes.AppendCoordinators(buf[:0], client.Key{Type: c.bucketType, Bucket: c.access.Bucket, Key: key}, c.access.N, kind) {
 		member := &r.members[i]
-		l, usable := member.take()
-		if usable && l.conn == nil {
+		if !member.isUsable() {
+			continue
+		}
+		l := member.take()
+		if l.conn == nil {
 			var err error
 			if l, err = c.access.connectMember(ctx, r.routes.Members[i]); err != nil && ctx.Err() == nil {
 				member.suspend()
 			}
 		}
 		if l.conn != nil {
-			c.own, c.link, c.borrowedFrom = c.link, l, member
+			c.borrowLink(l, member)
 			return nil
 		}
 	}
-	return c.Connect(ctx)
+	return c.connectTarget(ctx, kind)
+}
+
+// borrowLink makes the next request use l, which returnLink then gives back to from.
+func (c *Client) borrowLink(l link, from *memberLinks) {
+	c.own = c.link
+	c.link = l
+	c.borrowedFrom = from
 }
 
 // returnLink gives back the connection that connectFor has borrowed. failed means that the connection broke or timed out.
 func (c *Client) returnLink(failed bool) {
 	switch {
+	case failed && c.access.Routing == nil: // A target of a Rotation keeps its share.
+		c.borrowedFrom.closeIdle()
 	case failed && c.ctx.Err() == nil:
 		c.borrowedFrom.suspend()
 	case c.conn != nil:
@@ -139,22 +151,19 @@ func (r *Routing) observeReceipt(receipt []byte) {
 	}
 }
 
-// take returns an idle connection, or the zero link if there is none. It returns false if the member must not be used.
-func (m *memberLinks) take() (l link, usable bool) {
+// take returns an idle connection, or the zero link if there is none.
+func (m *memberLinks) take() (l link) {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.reachable.Load() || now.Before(m.suspendedUntil) {
-		return link{}, false
-	}
 	for len(m.idle) > 0 {
 		l, m.idle = m.idle[len(m.idle)-1], m.idle[:len(m.idle)-1]
 		if l.ctx.Err() == nil && now.Sub(l.idleSince) < maxIdleTime {
-			return l, true
+			return l
 		}
 		l.close()
 	}
-	return link{}, true
+	return link{}
 }
 
 func (m *memberLinks) put(l link) {
@@ -166,10 +175,31 @@ func (m *memberLinks) put(l link) {
 
 // suspend makes requests avoid the member for a while, and closes its idle connections, which are probably broken too.
 func (m *memberLinks) suspend() {
+	m.closeIdle()
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.suspendedUntil = time.Now().Add(suspension)
+}
+
+// resume ends a suspension.
+func (m *memberLinks) resume() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.suspendedUntil = time.Time{}
+}
+
+func (m *memberLinks) isUsable() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.reachable.Load() && !time.Now().Before(m.suspendedUntil)
+}
+
+func (m *memberLinks) closeIdle() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for i := range m.idle {
 		m.idle[i].close()
 	}
-	m.idle, m.suspendedUntil = nil, time.Now().Add(suspension)
+	m.idle = nil
 }

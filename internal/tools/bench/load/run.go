@@ -12,8 +12,11 @@ import (
 	"cartwheel/internal/tools/bench/workload"
 )
 
-// drainTime is how long the requests that are in flight at the end of a run may take to finish.
+// drainTime is the default of Config.Drain.
 const drainTime = time.Second
+
+// errSiblings is the result of an operation whose read returned siblings, which counts as a success.
+var errSiblings = errors.New("load: the key has siblings")
 
 // Operate executes one operation against a store. It returns [ErrNotFound] if a read found no
 // value, which counts as a success.
@@ -37,6 +40,7 @@ type Config struct {
 	WarmUp   time.Duration // unmeasured time at the start
 	For      time.Duration // measured time
 	MaxOps   int64         // if positive, a closed loop ends early after this many measured operations
+	Drain    time.Duration // how long the operations in flight at the end may take; by default 1 s, or Timeout if less
 	Interval time.Duration // resolution of the timeline
 	Seed     uint64        // seed of the operations and values
 	// Baseline is the length of an initial part of For whose operations are also reported
@@ -53,10 +57,23 @@ type Run struct {
 	start    atomic.Pointer[time.Time] // set once all clients are connected
 	started  atomic.Int64              // measured operations; counted only with MaxOps
 	recorder *recorder
+	schedule schedule
+
+	inBaseline   atomic.Int64  // the clients that may still execute an operation of the baseline
+	baselineDone chan struct{} // closed when inBaseline reaches 0
 }
 
 // New returns a run that has not started yet.
-func New(c Config) *Run { return &Run{Config: c, recorder: newRecorder(c)} }
+func New(c Config) *Run {
+	c.Rotation = c.NewRotation()
+	r := &Run{Config: c, recorder: newRecorder(c), schedule: schedule{rate: c.Rate}, baselineDone: make(chan struct{})}
+	r.inBaseline.Store(int64(c.Clients))
+	return r
+}
+
+// BaselineDone returns a channel that is closed once all operations of the baseline have finished. A
+// fault that starts later cannot affect the baseline.
+func (r *Run) BaselineDone() <-chan struct{} { return r.baselineDone }
 
 // Do generates the load and blocks until the run has finished. It fails if ctx is canceled, or if a
 // client cannot connect to any target.
@@ -79,7 +96,7 @@ func (r *Run) Do(ctx context.Context) (*Outcome, error) {
 			}
 		}()
 	}
-	defer time.AfterFunc(r.WarmUp+r.For+min(drainTime, r.Timeout), cancel).Stop()
+	defer time.AfterFunc(r.WarmUp+r.For+cmp.Or(r.Drain, min(drainTime, r.Timeout)), cancel).Stop()
 	var wg sync.WaitGroup
 	for _, c := range clients {
 		wg.Go(func() { c.runOperations(runCtx) })
@@ -95,14 +112,14 @@ func (r *Run) Do(ctx context.Context) (*Outcome, error) {
 }
 
 // connectWorkers creates one worker for each client and connects them concurrently. Each worker
-// uses its own target, or the next target that accepts the connection.
+// connects to its own target, or to the next target that accepts the connection.
 func (r *Run) connectWorkers(ctx context.Context) ([]*worker, error) {
 	space, values := r.Keys.NewSpace(), r.Sizes.Values(r.Seed)
 	clients, errs := make([]*worker, r.Clients), make([]error, r.Clients)
 	var wg sync.WaitGroup
 	for i := range clients {
 		wg.Go(func() {
-			c := &worker{run: r, stream: workload.NewStream(r.Workload, space, values, r.Seed, i), schedule: schedule{i, r.Clients, r.Rate}}
+			c := &worker{run: r, stream: workload.NewStream(r.Workload, space, values, r.Seed, i)}
 			c.operate, errs[i] = r.connectClient(ctx, i)
 			clients[i] = c
 		})
@@ -121,6 +138,7 @@ func (c Config) connectClient(ctx context.Context, i int) (do Operate, err error
 	if c.Connect != nil {
 		return c.Connect(ctx, i)
 	}
+	c.DataType = c.Workload.DataType()
 	client := c.Client(i)
 	for range c.Targets {
 		if err = client.Connect(ctx); err == nil {
@@ -130,7 +148,8 @@ func (c Config) connectClient(ctx context.Context, i int) (do Operate, err error
 	if c.Routing != nil {
 		client.Close() // The node would close a connection that carries no requests.
 	}
-	if c.Workload.DataType() != "" {
+	client.shareLink()
+	if c.DataType != "" {
 		return c.newTypedClient(client, i).operate, err
 	}
 	return func(ctx context.Context, op workload.Op) error {
@@ -138,7 +157,10 @@ func (c Config) connectClient(ctx context.Context, i int) (do Operate, err error
 		var readErr error
 		if op.Kind == workload.Get || op.Kind == workload.Update {
 			_, vclock, readErr = client.Get(ctx, KeyName(op.Key))
-			if op.Kind == workload.Get || readErr != nil && !errors.Is(readErr, ErrNotFound) {
+			if readErr == nil && client.HasSiblings() {
+				readErr = errSiblings
+			}
+			if op.Kind == workload.Get || !isSuccess(readErr) {
 				return readErr
 			}
 		}
@@ -150,6 +172,11 @@ func (c Config) connectClient(ctx context.Context, i int) (do Operate, err error
 		}
 		return readErr
 	}, err
+}
+
+// isSuccess reports whether an operation that returned err counts as served.
+func isSuccess(err error) bool {
+	return err == nil || errors.Is(err, ErrNotFound) || errors.Is(err, errSiblings)
 }
 
 // KeyName returns the name of key i, which must not be negative. The name is "user" followed by ten
@@ -176,7 +203,7 @@ const (
 // pauseAfter returns how long to pause after an operation that returned err. Any response from the
 // store, even an error status, resets the backoff.
 func (p *backoff) pauseAfter(err error) (pause time.Duration) {
-	if _, responded := errors.AsType[StatusError](err); err == nil || responded || errors.Is(err, ErrNotFound) {
+	if _, responded := errors.AsType[StatusError](err); responded || isSuccess(err) {
 		p.next = 0
 		return 0
 	}
@@ -187,38 +214,41 @@ func (p *backoff) pauseAfter(err error) (pause time.Duration) {
 
 // worker is one client of a run. Only one goroutine uses it.
 type worker struct {
-	run       *Run
-	operate   Operate
-	stream    *workload.Stream
-	schedule  schedule
-	nextOp    int64 // index of the next operation in the schedule
-	wait      func(time.Duration) bool
-	backoff   backoff
-	batch     []record
-	lastFlush time.Duration // when the last batch was passed to the recorder
+	run          *Run
+	operate      Operate
+	stream       *workload.Stream
+	leftBaseline bool
+	wait         func(time.Duration) bool
+	backoff      backoff
+	batch        []record
+	lastFlush    time.Duration // when the last batch was passed to the recorder
 }
 
 // elapsed returns the time since all clients were connected.
 func (r *Run) elapsed() time.Duration { return time.Since(*r.start.Load()) }
 
 // runOperations executes and records operations until the run ends, and backs off while the store
-// does not respond. In an open loop, it finally records how many scheduled operations were not
-// sent.
+// does not respond.
 func (c *worker) runOperations(ctx context.Context) {
 	r := c.run
 	var release func()
 	c.wait, release = r.Waiter(ctx, r.Rate > 0)
 	defer release()
+	defer c.leaveBaseline()
 	for {
-		start, ok := c.awaitNextOp()
+		due, ok := c.awaitNextOp()
 		if !ok {
 			break
 		}
 		op := c.stream.Next()
+		sent := due
+		if r.Rate > 0 {
+			sent = r.elapsed()
+		}
 		err := c.operate(ctx, op)
 		c.stream.Done(op)
 		end := r.elapsed()
-		c.batch = append(c.batch, record{op.Kind, start, end, operationStatus(ctx, err)})
+		c.batch = append(c.batch, record{op.Kind, due, sent, end, operationStatus(ctx, err)})
 		if len(c.batch) >= batchSize || end-c.lastFlush > batchTime {
 			r.recorder.addBatch(c.batch)
 			c.batch, c.lastFlush = c.batch[:0], end
@@ -228,44 +258,66 @@ func (c *worker) runOperations(ctx context.Context) {
 		}
 	}
 	r.recorder.addBatch(c.batch)
-	if r.Rate > 0 {
-		r.recorder.addUnsent(c.schedule.countDueBefore(r.WarmUp+r.For) - max(c.nextOp, c.schedule.countDueBefore(r.WarmUp)))
-	}
 }
 
-// awaitNextOp blocks until the worker's next operation is due, advances the schedule, and returns
-// the time from which the operation's latency counts. Once the warm-up has ended, it skips the
-// operations that were due during the warm-up. It returns false at the end of the run.
-func (c *worker) awaitNextOp() (start time.Duration, ok bool) {
+// awaitNextOp blocks until the worker's next operation is due, and returns that time, from which the
+// operation's latency counts. It returns false at the end of the run.
+func (c *worker) awaitNextOp() (due time.Duration, ok bool) {
 	r := c.run
 	now, end := r.elapsed(), r.WarmUp+r.For
 	if r.MaxOps > 0 && now >= r.WarmUp && r.started.Add(1) > r.MaxOps {
 		return 0, false
 	}
-	if r.Rate == 0 || now >= end {
-		return now, now < end
+
+	due = now
+	if r.Rate > 0 {
+		due = r.schedule.claim(r.startOfPart(now))
 	}
-	// Discard the backlog of the warm-up. Those operations are not recorded, so executing them in
-	// the measured time would only displace operations that are recorded.
-	if now >= r.WarmUp && c.schedule.dueTime(c.nextOp) < r.WarmUp {
-		c.nextOp = c.schedule.countDueBefore(r.WarmUp)
+	if due >= r.WarmUp+r.Baseline {
+		c.leaveBaseline()
 	}
-	start = c.schedule.dueTime(c.nextOp)
-	if start >= end || start > now && !c.wait(start-now) {
+
+	if max(now, due) >= end {
 		return 0, false
 	}
-	c.nextOp++
-	return start, true
+	return due, due <= now || c.wait(due-now)
+}
+
+// startOfPart returns the start of the warm-up, of the baseline or of the rest of the run, whichever
+// contains the time now. The backlog of an earlier part stays unsent, because it would displace the
+// operations of the current part.
+func (r *Run) startOfPart(now time.Duration) time.Duration {
+	switch {
+	case now >= r.WarmUp+r.Baseline:
+		return r.WarmUp + r.Baseline
+	case now >= r.WarmUp:
+		return r.WarmUp
+	}
+	return 0
+}
+
+// leaveBaseline records that the worker has finished its last operation of the baseline.
+func (c *worker) leaveBaseline() {
+	if c.leftBaseline {
+		return
+	}
+
+	c.leftBaseline = true
+	if c.run.inBaseline.Add(-1) == 0 {
+		close(c.run.baselineDone)
+	}
 }
 
 // operationStatus returns the record status of an operation that returned err: "" for a success,
-// notFound, "unfinished" if the end of the run interrupted the operation, or the kind of error.
+// notFound, siblings, "unfinished" if the end of the run interrupted the operation, or the kind of error.
 func operationStatus(ctx context.Context, err error) string {
 	switch {
 	case err == nil:
 		return ""
 	case errors.Is(err, ErrNotFound):
 		return notFound
+	case errors.Is(err, errSiblings):
+		return siblings
 	case ctx.Err() != nil:
 		return "unfinished"
 	}

@@ -64,14 +64,13 @@ func TestClosedLoop(t *testing.T) {
 		if math.Abs(float64(sum-all.Count)) > 6 {
 			t.Errorf("%d on the timeline, %d in all", sum, all.Count)
 		}
-		if f.dials["a:1"] != 3 || f.dials["b:1"] != 3 {
+		if a, b := f.dials["a:1"], f.dials["b:1"]; min(a, b) < 3 || max(a, b) > c.Clients {
 			t.Errorf("connections %v", f.dials)
 		}
 	})
 }
 
-// The baseline contains only the operations that finished in the first part, so a later fault does
-// not affect it.
+// The baseline contains the operations that were due in the first part, even if they finish later.
 func TestBaseline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		faultBegins := time.Now().Add(1495 * time.Millisecond)
@@ -84,7 +83,7 @@ func TestBaseline(t *testing.T) {
 		c := f.loadConfig(t, "put", 1, 3*time.Second)
 		c.WarmUp, c.Baseline = 500*time.Millisecond, time.Second
 		o := f.run(t, c)
-		if b := o.Baseline[0]; b.Count != 99 || b.Rate != 99 || b.Failed() > 0 || o.Baseline[1].Kind != "put" || o.Ops[0].Failed() == 0 {
+		if b := o.Baseline[0]; b.Count != 100 || b.Rate != 99 || b.Failed() != 1 || o.Baseline[1].Kind != "put" || o.Ops[0].Failed() <= 1 {
 			t.Errorf("baseline %+v, total %+v", o.Baseline, o.Ops[0])
 		}
 	})
@@ -171,7 +170,7 @@ func TestOpenLoopCountsUnsentOperations(t *testing.T) {
 }
 
 // An unresponsive node delays the end of a run by at most drainTime. An operation that finishes
-// after the end is counted, but does not raise the rate.
+// after the end is counted, and the rate is that of four clients with 300 ms each.
 func TestRequestsInFlightGetLimitedTimeAtTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
@@ -179,7 +178,7 @@ func TestRequestsInFlightGetLimitedTimeAtTheEnd(t *testing.T) {
 			return reply{hang: time.Since(start) > 500*time.Millisecond, delay: 300 * time.Millisecond}
 		})
 		o := f.run(t, f.loadConfig(t, "put", 4, 500*time.Millisecond))
-		if all := o.Ops[0]; all.Count != 8 || all.Rate != 8 || time.Since(start) != 600*time.Millisecond {
+		if all := o.Ops[0]; all.Count != 8 || math.Abs(all.Rate-4/0.3) > 0.01 || time.Since(start) != 600*time.Millisecond {
 			t.Errorf("late operations: %+v after %v", all, time.Since(start))
 		}
 		o = f.run(t, f.loadConfig(t, "put", 4, time.Second))
@@ -380,8 +379,7 @@ func TestConnectReplacesTheHTTPClient(t *testing.T) {
 func TestSchedule(t *testing.T) {
 	r := workload.Rand(3, 4)
 	for range 3000 {
-		clients := 1 + r.IntN(100)
-		s := schedule{r.IntN(clients), clients, math.Exp(r.Float64() * 12)}
+		s := &schedule{rate: math.Exp(r.Float64() * 12)}
 		at := time.Duration(r.Int64N(int64(2 * time.Second)))
 		if r.IntN(2) == 0 {
 			at = min(s.dueTime(r.Int64N(1000)), 10*time.Second) // exactly at a due time

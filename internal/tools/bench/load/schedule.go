@@ -1,24 +1,41 @@
 package load
 
-import "time"
+import (
+	"sync"
+	"time"
+)
 
-// schedule computes when the operations of one client are due in an open loop. It has no mutable
-// state.
+// schedule hands out the operations of an open loop to whichever client is free, so that a slow
+// response delays other operations only if all clients are busy. It is safe for concurrent use.
 type schedule struct {
-	client, clients int
-	rate            float64 // operations per second of all clients together
+	rate float64 // operations per second
+
+	mu   sync.Mutex
+	next int64 // the first operation that was neither claimed nor skipped
 }
 
-// dueTime returns when operation k of the client is due, relative to the start of the run.
-func (s schedule) dueTime(k int64) time.Duration {
-	return time.Duration(float64(int64(s.client)+k*int64(s.clients)) / s.rate * 1e9)
+// claim takes the next operation that is not due before from, and returns when it is due.
+func (s *schedule) claim(from time.Duration) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	k := max(s.next, s.countDueBefore(from))
+	s.next = k + 1
+	return s.dueTime(k)
 }
 
-// countDueBefore returns the number of the client's operations that are due before t.
-func (s schedule) countDueBefore(t time.Duration) int64 {
+// dueTime returns when operation k is due, relative to the start of the run.
+func (s *schedule) dueTime(k int64) time.Duration {
+	const never = 1 << 62 // A tiny rate must not overflow the duration.
+	return time.Duration(min(float64(k)*1e9/s.rate, never))
+}
+
+// countDueBefore returns the number of operations that are due before t.
+func (s *schedule) countDueBefore(t time.Duration) int64 {
 	// Start with an underestimate. The rounding error is less than 1.
-	k := int64((t.Seconds()*s.rate-float64(s.client))/float64(s.clients)) - 1
-	for k = max(k, 0); s.dueTime(k) < t; k++ {
+	k := max(int64(t.Seconds()*s.rate)-1, 0)
+	for s.dueTime(k) < t {
+		k++
 	}
 	return k
 }

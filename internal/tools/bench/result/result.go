@@ -36,6 +36,8 @@ type Run struct {
 	Cluster  Cluster   `json:"cluster"`
 	Load     Load      `json:"load"`
 	Cells    []Cell    `json:"cells"` // one for each configuration
+	// Skipped names the combinations of --n, --r and --w that were left out, because a quorum exceeds N.
+	Skipped []string `json:"skipped,omitempty"`
 	// Ratios is set in a run that compares data types with plain objects. Such a run has one cell for
 	// each load.
 	Ratios []Ratio `json:"ratios,omitempty"`
@@ -156,7 +158,7 @@ type Load struct {
 	Distribution string             `json:"distribution"` // uniform, zipfian or latest
 	ValueMin     int                `json:"value_bytes_min"`
 	ValueMax     int                `json:"value_bytes_max"`
-	Clients      int                `json:"clients"` // number of connections
+	Clients      int                `json:"clients"` // the most requests in flight
 	Rate         float64            `json:"rate"`    // operations per second in an open loop, or 0 for a closed loop
 	WarmUp       float64            `json:"warm_up_seconds"`
 	For          float64            `json:"for_seconds"` // measured time of each configuration
@@ -189,6 +191,8 @@ type Cell struct {
 	EffectiveW int     `json:"effective_w"`
 	Overlap    bool    `json:"r_plus_w_greater_than_n"`
 	Seconds    float64 `json:"seconds"` // measured time, without the warm-up
+	// Tolerates is the result of [Cell.ToleratedFailures].
+	Tolerates int `json:"tolerated_failures"`
 	// OverlapInZone says that the quorums are certain to intersect only if the read and the write go to the same zone.
 	OverlapInZone bool `json:"r_plus_w_greater_than_n_only_in_zone,omitempty"`
 	// Ops starts with the total, named "all", followed by one entry for each kind of operation that
@@ -202,7 +206,7 @@ type Cell struct {
 	// StaleReads counts the reads that were sent right after a write was acknowledged, while no
 	// fault was active.
 	StaleReads *StaleReads `json:"stale_reads,omitempty"`
-	// BeforeFaults is like Ops, for the operations that finished before the first fault. It is
+	// BeforeFaults is like Ops, for the operations that were due before the first fault. It is
 	// empty in a run without faults.
 	BeforeFaults []Op `json:"ops_before_faults,omitempty"`
 	// WithoutContext has the results of the same load below /v1, where each put and insert reads first because it has no
@@ -210,6 +214,9 @@ type Cell struct {
 	WithoutContext *Cell `json:"without_context,omitempty"`
 	// MachineLoad covers the load before the first fault. It is nil if it is unknown.
 	MachineLoad *MachineLoad `json:"machine_load,omitempty"`
+	// Rounds has the results of each round, if there were several. In the other fields, rates and latencies are then the
+	// medians of the rounds, and counts and durations are their sums. Curves and timelines are those of the first round.
+	Rounds []Cell `json:"rounds,omitempty"`
 }
 
 // MachineLoad has shares, from 0 to 1, of the CPU time of all cores of the load generator's machine.
@@ -221,6 +228,9 @@ type MachineLoad struct {
 // MinSamples is the minimum number of requests for which a share is reported. If none of 100 reads
 // was stale, the true share is below 3% with 95% confidence.
 const MinSamples = 100
+
+// MinOperations is the number of operations that a load or a fault needs in order to be judged.
+const MinOperations = 20
 
 // StaleReads counts the reads that did not return a write which had been acknowledged before they were sent.
 type StaleReads struct {
@@ -287,6 +297,7 @@ type Op struct {
 	Count    int64            `json:"count"`
 	Rate     float64          `json:"rate"` // successful operations per second
 	NotFound int64            `json:"not_found"`
+	Siblings int64            `json:"siblings"`         // successful reads that returned siblings, with the status 409
 	Errors   map[string]int64 `json:"errors,omitempty"` // by status ("503") or kind ("timeout", "connection")
 	Latency  Latency          `json:"latency"`          // of successful operations only
 }
@@ -358,8 +369,9 @@ type Event struct {
 // Availability counts probe requests that were sent at a fixed rate to all running nodes.
 type Availability struct {
 	Deadline   float64    `json:"deadline_us"` // a request that takes longer counts as a timeout
-	Reads      Attempts   `json:"reads"`
+	Reads      Attempts   `json:"reads"`       // of keys that were stored before the fault; a missing key is the error "404"
 	Writes     Attempts   `json:"writes"`
+	ReadBacks  Attempts   `json:"read_backs"`  // of the keys of the acknowledged writes
 	StaleReads StaleReads `json:"stale_reads"` // among successful reads after an acknowledged write
 }
 
@@ -367,6 +379,7 @@ type Availability struct {
 type Attempts struct {
 	Sent      int64            `json:"sent"`
 	Succeeded int64            `json:"succeeded"`
+	Unsent    int64            `json:"unsent,omitempty"` // not part of Sent, because the generator had no file descriptor left
 	Errors    map[string]int64 `json:"errors,omitempty"` // keyed like Op.Errors
 }
 

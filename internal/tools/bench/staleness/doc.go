@@ -18,6 +18,9 @@
 // counts how many versions each response misses, among those that were acknowledged before the read
 // started.
 //
+// The probes use all pairs of nodes in turn, however slow a pair is. Config.Rate limits the requests
+// of both phases, and the second phase then has no prediction from the model.
+//
 // With sessions, each read has the token of the latest acknowledged write of its key.
 //
 // Each value contains its version number. A missing key is stale. A failed request counts as
@@ -61,9 +64,10 @@
 //
 // # Limits
 //
-// A run takes [Config].For plus tens of milliseconds, and aborts the requests that are in flight at
+// A run takes [Config].For plus the time of one probe, and aborts the requests that are in flight at
 // the end. Fetching the samples may add one request timeout for each unresponsive node. A run holds
-// at most two connections per prober and two more per target. Each prober keeps the first 4,096
+// for each target at most one connection per prober, and two more.
+// Each prober keeps the first 4,096
 // measured times of each delay and kind. A prober waits 20 ms after an error, so it sends a dead
 // node about 50 requests per second.
 //

@@ -24,51 +24,45 @@ const (
 	maxExtension = 4
 )
 
-// prober is one of the concurrent clients of a phase. It writes through one node and reads through
-// another node.
+// prober is one of the concurrent clients of a phase. Each of its probes may use another pair of
+// nodes. If it stayed with one pair, the fastest pairs would supply nearly all samples.
 type prober struct {
 	*run
-	writer, reader *load.Client
-	sameZone       bool // the writer and the reader are in the same zone
-	rng            *rand.Rand
-	wait           func(time.Duration) bool // returns false once the phase is over
+	pool  *load.Pool
+	pacer load.Pacer
+	rng   *rand.Rand
+	wait  func(time.Duration) bool // returns false once the phase is over
 	*tally
 }
 
-// runProbers runs the function client in count concurrent probers for the duration d, and returns
-// their merged tallies. Each group of groupSize consecutive probers uses the same pair of nodes.
-// generateRemoteReads runs in the background meanwhile.
-func (r *run) runProbers(ctx context.Context, d time.Duration, count, groupSize int, client func(ctx context.Context, i int, p *prober)) *tally {
-	ctx, cancel := context.WithTimeout(ctx, d)
-	defer cancel()
+// runProbers runs the function client in count concurrent probers, and returns their merged tallies.
+// The phase is over when ctx is done. generateRemoteReads runs in the background meanwhile.
+func (r *run) runProbers(ctx context.Context, count int, client func(i int, p *prober)) *tally {
+	pool := r.NewPool()
+	defer pool.Close()
+	pacer := load.NewPacer(r.Rate)
+
 	var wg sync.WaitGroup
-	wg.Go(func() { r.generateRemoteReads(ctx) })
-	newClient := r.Client
-	if r.Zones != nil {
-		newClient = r.PinnedClient // A client that failed over to another zone would be counted for the wrong zone.
-	}
+	wg.Go(func() { r.generateRemoteReads(ctx, pacer) })
 	probers := make([]*prober, count)
 	for i := range probers {
-		writer, reader, sameZone := r.ProbePair(i / groupSize)
 		wait, release := r.Waiter(ctx, true)
-		p := &prober{run: r, writer: newClient(writer), reader: newClient(reader), sameZone: sameZone, wait: wait, tally: newTally(len(r.delays))}
+		p := &prober{run: r, pool: pool, pacer: pacer, wait: wait, tally: newTally(len(r.delays))}
+		p.withinZone = newTally(len(r.delays))
 		p.rng = rand.New(rand.NewPCG(r.Seed, uint64(i)))
 		probers[i] = p
 		wg.Go(func() {
-			client(ctx, i, p)
-			p.writer.Close()
-			p.reader.Close()
-			release()
+			defer release()
+			client(i, p)
 		})
 	}
 	wg.Wait()
+
 	sum := newTally(len(r.delays))
 	sum.withinZone = newTally(len(r.delays))
 	for _, p := range probers {
 		sum.merge(p.tally)
-		if p.sameZone {
-			sum.withinZone.merge(p.tally)
-		}
+		sum.withinZone.merge(p.withinZone)
 	}
 	return sum
 }
@@ -86,7 +80,10 @@ func (p *prober) recordError(ctx context.Context, err error) {
 // writes one of its own keys and reads it after a random delay. If some reads have followed their write
 // immediately, but too few to judge stale reads, the phase continues for up to maxExtension times d in total.
 func (r *run) measureTimes(ctx context.Context, d time.Duration) *tally {
-	ctx, stop := context.WithCancel(ctx)
+	ctx, cancel := context.WithTimeout(ctx, maxExtension*d)
+	defer cancel()
+	// The requests in flight outlast the phase, because aborting them would lose mostly the slow ones.
+	phase, stop := context.WithCancel(ctx)
 	defer stop()
 	end := time.Now().Add(d)
 	stopIfDone := func() {
@@ -95,9 +92,9 @@ func (r *run) measureTimes(ctx context.Context, d time.Duration) *tally {
 		}
 	}
 	defer time.AfterFunc(d, stopIfDone).Stop()
-	return r.runProbers(ctx, maxExtension*d, proberCount(r.Cycle), 1, func(ctx context.Context, i int, p *prober) {
+	return r.runProbers(phase, proberCount(r.Cycle), func(i int, p *prober) {
 		var keys [keysPerProber]probedKey
-		for n := 0; ctx.Err() == nil; n++ {
+		for n := 0; p.pacer.Admit(phase, 2); n++ {
 			k := &keys[n%keysPerProber]
 			k.key = fmt.Sprintf("%s-t%d-%d", r.keyPrefix, i, n%keysPerProber)
 			p.recordError(ctx, p.writeAndRead(ctx, k))
@@ -116,36 +113,56 @@ type probedKey struct {
 // writeAndRead writes the next version of a key, waits for a random delay, reads the key through
 // the other node, and records whether the read was fresh.
 func (p *prober) writeAndRead(ctx context.Context, k *probedKey) error {
+	delay := p.nextDelay()
+	from, to, sameZone := p.nextPair(delay)
+	writer, releaseWriter := p.pool.Borrow(from)
+	defer releaseWriter()
+	reader, releaseReader := p.pool.Borrow(to)
+	defer releaseReader()
+
 	// Open both connections first, so that dialing does not add to the delay between the write and
 	// the read.
-	if err := errors.Join(p.writer.Connect(ctx), p.reader.Connect(ctx)); err != nil {
+	if err := errors.Join(writer.Connect(ctx), reader.Connect(ctx)); err != nil {
 		return err
 	}
 	k.seq++
 	start := time.Now()
-	err := p.writer.Put(ctx, k.key, encodeVersion(k.seq), k.context)
+	err := writer.Put(ctx, k.key, encodeVersion(k.seq), k.context)
 	acknowledged := time.Now()
 	if err != nil {
 		return err
 	}
 	p.writes++
-	p.reader.SetSessionToken(k.key, p.writer.SessionToken(k.key))
+	reader.SetSessionToken(k.key, writer.SessionToken(k.key))
 	appendBounded(&p.puts, toMicros(acknowledged.Sub(start)))
-	if delay := p.nextDelay(); delay > 0 && !p.wait(delay-time.Since(acknowledged)) {
+	if delay > 0 && !p.wait(delay-time.Since(acknowledged)) {
 		return ctx.Err()
 	}
 	start = time.Now()
-	seen, err := p.readVersion(ctx, k.key, &k.context)
+	seen, err := p.readVersion(ctx, reader, k.key, &k.context)
 	if err != nil {
 		return err
 	}
 	elapsed := start.Sub(acknowledged)
 	bin := nearestDelay(p.delays, elapsed)
 	p.bins[bin].add(elapsed, seen >= k.seq)
+	if sameZone {
+		p.withinZone.bins[bin].add(elapsed, seen >= k.seq)
+	}
 	if bin == 0 {
 		p.immediateReads.Add(1)
 	}
 	return nil
+}
+
+// nextPair returns the pair of nodes whose turn it is. The reads without a delay take turns separately,
+// so that the report's count of stale reads covers all pairs equally.
+func (p *prober) nextPair(delay time.Duration) (writer, reader int, sameZone bool) {
+	turns := &p.delayedTurns
+	if delay == 0 {
+		turns = &p.immediateTurns
+	}
+	return p.ProbePair(int(turns.Add(1) - 1))
 }
 
 // nextDelay chooses the delay between a write and its read. Half of the reads have no delay,
@@ -159,9 +176,9 @@ func (p *prober) nextDelay() time.Duration {
 
 // readVersion reads a key, records the read's latency, and returns the version of the value, or 0
 // if the key was not found. If vclock is not nil, readVersion stores the response's context there.
-func (p *prober) readVersion(ctx context.Context, key string, vclock *[]byte) (int64, error) {
+func (p *prober) readVersion(ctx context.Context, reader *load.Client, key string, vclock *[]byte) (int64, error) {
 	start := time.Now()
-	body, context, err := p.reader.Get(ctx, key)
+	body, context, err := reader.Get(ctx, key)
 	if err != nil && !errors.Is(err, load.ErrNotFound) {
 		return 0, err
 	}
@@ -172,18 +189,26 @@ func (p *prober) readVersion(ctx context.Context, key string, vclock *[]byte) (i
 	return decodeVersion(body), nil
 }
 
-// measureVersions runs the second phase (k-staleness) for the duration d. The probers form pairs,
-// in which one prober writes a key continuously and the other reads it.
+// measureVersions runs the second phase (k-staleness) for the duration d. Half of the probers write one
+// key each continuously, and the others read all of those keys in turn.
 func (r *run) measureVersions(ctx context.Context, d time.Duration) *tally {
-	var shared [baseProbers / 2]writeLog
-	return r.runProbers(ctx, d, baseProbers, 2, func(ctx context.Context, i int, p *prober) {
-		key, s := fmt.Sprintf("%s-v%d", r.keyPrefix, i/2), &shared[i/2]
-		step := p.writeNextVersion
-		if i%2 == 1 {
-			step = p.readAndCountMissed
-		}
-		for ctx.Err() == nil {
-			p.recordError(ctx, step(ctx, key, s))
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+
+	var logs [baseProbers / 2]writeLog
+	for i := range logs {
+		s := &logs[i]
+		s.key = fmt.Sprintf("%s-v%d", r.keyPrefix, i)
+		s.writer, s.reader, s.sameZone = r.ProbePair(i)
+	}
+
+	return r.runProbers(ctx, baseProbers, func(i int, p *prober) {
+		for turn := i; p.pacer.Admit(ctx, 1); turn++ {
+			if i < len(logs) {
+				p.recordError(ctx, p.writeNextVersion(ctx, &logs[i]))
+			} else {
+				p.recordError(ctx, p.readAndCountMissed(ctx, &logs[turn%len(logs)]))
+			}
 		}
 	})
 }
@@ -191,6 +216,10 @@ func (r *run) measureVersions(ctx context.Context, d time.Duration) *tally {
 // writeLog records the writes of one key, so that the key's reader can determine how many versions
 // it missed.
 type writeLog struct {
+	key            string
+	writer, reader int // the targets through which the key is written and read
+	sameZone       bool
+
 	sent         int64 // last version sent; used only by the writer
 	acknowledged atomic.Int64
 	sessionToken atomic.Value // a string that covers the acknowledged version, or "" without sessions
@@ -212,46 +241,58 @@ func (w *writeLog) countMissed(seen, last int64) int64 {
 	return last - seen - int64(to-from)
 }
 
-// writeNextVersion writes the next version of key, and records in s whether the write was
+// writeNextVersion writes the next version of the key of s, and records in s whether the write was
 // acknowledged.
-func (p *prober) writeNextVersion(ctx context.Context, key string, s *writeLog) error {
+func (p *prober) writeNextVersion(ctx context.Context, s *writeLog) error {
+	writer, release := p.pool.Borrow(s.writer)
+	defer release()
+
 	s.sent++
 	start := time.Now()
-	if err := p.writer.Put(ctx, key, encodeVersion(s.sent), nil); err != nil {
+	if err := writer.Put(ctx, s.key, encodeVersion(s.sent), nil); err != nil {
 		// The version number is not reused, because the failed write may still become visible.
 		s.mu.Lock()
 		s.failed = append(s.failed, s.sent)
 		s.mu.Unlock()
 		return err
 	}
-	s.sessionToken.Store(p.writer.SessionToken(key))
+	s.sessionToken.Store(writer.SessionToken(s.key))
 	s.acknowledged.Store(s.sent)
 	p.writes++
 	appendBounded(&p.puts, toMicros(time.Since(start)))
 	return nil
 }
 
-// readAndCountMissed reads key once, and records how many of the previously acknowledged versions
+// readAndCountMissed reads the key of s once, and records how many of the previously acknowledged versions
 // the response misses. Until the first write is acknowledged, it only pauses briefly.
-func (p *prober) readAndCountMissed(ctx context.Context, key string, s *writeLog) error {
+func (p *prober) readAndCountMissed(ctx context.Context, s *writeLog) error {
 	acknowledged := s.acknowledged.Load()
 	if acknowledged == 0 {
 		p.wait(time.Millisecond)
 		return nil
 	}
+
+	reader, release := p.pool.Borrow(s.reader)
+	defer release()
 	token, _ := s.sessionToken.Load().(string)
-	p.reader.SetSessionToken(key, token)
-	seen, err := p.readVersion(ctx, key, nil)
-	if err == nil {
-		p.missed[min(s.countMissed(seen, acknowledged), maxK+1)]++
+	reader.SetSessionToken(s.key, token)
+	seen, err := p.readVersion(ctx, reader, s.key, nil)
+	if err != nil {
+		return err
 	}
-	return err
+
+	missed := min(s.countMissed(seen, acknowledged), maxK+1)
+	p.missed[missed]++
+	if s.sameZone {
+		p.withinZone.missed[missed]++
+	}
+	return nil
 }
 
 // generateRemoteReads creates a key of its own, and reads it with r=all through each node in turn
 // until ctx is canceled. The nodes then have latency samples of remote reads even if the measured
 // reads use R=1.
-func (r *run) generateRemoteReads(ctx context.Context) {
+func (r *run) generateRemoteReads(ctx context.Context, pacer load.Pacer) {
 	access := r.Access
 	access.GetQuery = "r=all"
 	wait, release := access.Waiter(ctx, false)
@@ -263,7 +304,7 @@ func (r *run) generateRemoteReads(ctx context.Context) {
 	}
 	key, created := r.keyPrefix+"-all", false
 	pause := 5 * time.Millisecond
-	for n := 0; wait(pause); n++ {
+	for n := 0; wait(pause) && pacer.Admit(ctx, 1); n++ {
 		c := all[n%len(all)]
 		if !created {
 			created = c.Put(ctx, key, encodeVersion(1), nil) == nil

@@ -28,6 +28,7 @@ type Config struct {
 	// that it also yields enough samples. Cycle may be zero.
 	Cycle time.Duration
 	For   time.Duration
+	Rate  float64 // the most requests per second, or 0 for no limit
 	Seed  uint64
 }
 
@@ -57,6 +58,8 @@ type run struct {
 	httpClient *http.Client    // fetches the latency samples
 
 	immediateReads atomic.Int64 // the reads of the first phase that were sent right after their write
+
+	immediateTurns, delayedTurns atomic.Int64 // see nextPair
 }
 
 func newRun(c Config) *run {
@@ -134,6 +137,9 @@ func (r *run) timeResults(t *tally, s samples) []result.Freshness {
 // versionResults returns the measured and predicted k-staleness of the second phase, for each k
 // from 0 to maxK.
 func (r *run) versionResults(t *tally, s samples) []result.VersionLag {
+	if r.Rate > 0 { // The model assumes continuous writers, so it must not predict from these samples.
+		s = samples{}
+	}
 	predicted := r.newPredictor(t, s).versionProbabilities(r.Seed)
 	all := make([]result.VersionLag, maxK+1)
 	var reads, within int64

@@ -323,7 +323,7 @@ func TestSamplingContinuesUntilThereAreEnoughReads(t *testing.T) {
 	for _, tc := range []struct {
 		putLatency, longest time.Duration
 		enough              bool
-	}{{10 * ms, 510 * ms, true}, {50 * ms, 1200 * ms, true}, {250 * ms, 1410 * ms, false}} {
+	}{{10 * ms, 520 * ms, true}, {50 * ms, 1200 * ms, true}, {250 * ms, 1410 * ms, false}} {
 		c := &fakeCluster{putLatency: tc.putLatency}
 		var start time.Time
 		c.measure(t, 500*ms, func(*run) { start = time.Now() }, func(s *result.Staleness, err error) {

@@ -30,7 +30,7 @@ type tally struct {
 	missed     [maxK + 2]int64 // read counts by missed versions; the last is for more than maxK
 	errors     map[string]int64
 	gets, puts []float64 // request latencies in microseconds
-	withinZone *tally    // in the sum of a phase, the part of the probers that write and read in the same zone
+	withinZone *tally    // the part of the reads that went to the zone of the write
 }
 
 // countStale returns the number of reads that missed an acknowledged write.

@@ -102,6 +102,9 @@ func (w Workload) Mix() map[string]float64 {
 	return mix
 }
 
+// Has reports whether the workload has operations of the given kind.
+func (w Workload) Has(k Kind) bool { return w.shares[k] > 0 }
+
 // Distribution returns the name of the workload's default key distribution, for [ParseKeys]. The
 // caller may choose another distribution.
 func (w Workload) Distribution() string { return w.distribution }
