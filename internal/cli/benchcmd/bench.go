@@ -42,11 +42,20 @@ is measured for an additional quarter of --for. --writes selects one kind, which
 for all of --for, and loads the keys only once.
 
 With --local NODES, bench starts a temporary cluster on this machine, and --latency simulates the
-network of a LAN, of availability zones or of regions. Otherwise bench measures a running cluster.
-List all of its nodes, so that the clients are spread over them.
+network of a LAN, of availability zones or of regions. It also accepts your own round-trip times:
+10ms applies between any two nodes, or with --zones between the zones, and 20ms,60ms,70ms applies
+between the sites 1-2, 1-3 and 2-3. Without --local, bench measures a running cluster. List all of its
+nodes, so that the requests are spread over them, and stale reads can be counted.
 
---n, --r and --w accept lists, and every combination is measured. Alternatively, --matrix lists
-individual configurations, separated by spaces. A configuration is a comma-separated list of
+The column "tolerates" gives the number of failed owners that a configuration tolerates, and
+--during kill:2 tests two failures. The column "siblings" counts the reads that met a conflict.
+
+--count 5 measures all configurations in five rounds, and calls a configuration faster only if the
+ranges do not overlap. To compare two separate runs, add --benchstat FILE to each, and pass both
+files to benchstat (golang.org/x/perf/cmd/benchstat).
+
+--n, --r and --w accept lists, and every possible combination is measured. Alternatively, --matrix
+lists individual configurations, separated by spaces. A configuration is a comma-separated list of
 settings: n, sloppy (true or false), and r, w, pr, pw and dw (a number, one, quorum or all).
 r and w may also be local_quorum or each_quorum. --matrix also accepts these names:
 
@@ -75,7 +84,9 @@ and prints the ratios of their throughputs. It keeps the ordinary defaults even 
 --workload indexes likewise measures the costs of secondary indexes, relative to plain requests.
 
 With --rate, the load is an open loop. Latency is measured from the scheduled start of each
-operation, so a stall shows in every operation that it delays.
+operation, so a stall shows in every operation that it delays. The probes keep to the same rate, and
+during a fault they run in addition to the load. A rate below 40 can raise the default of --for, so
+that each fault has 20 probes. The keys of the load are still written at full speed beforehand.
 
 bench creates the buckets that the run needs: PREFIX-RANDOM-nN with allow_mult=false, and
 PREFIX-RANDOM-nN-v1, which keeps siblings. For values above 1 MiB, it sets their max_value_bytes.
@@ -85,6 +96,7 @@ configuration had no successful operation.
 See docs/measure/benchmark.md.`,
 		Example: `  cartwheel bench --local 3 --latency regions --during kill --report report.html
   cartwheel bench --local 5 --n 3,5 --r 1,quorum --w 1,quorum --latency zones
+  cartwheel bench --local 5 --n 3,5 --r quorum --w quorum --latency 10ms --during kill:2 --count 2
   cartwheel bench --local 5 --r 2 --w 2 --during partition
   cartwheel bench --local 6 --zones 2 --latency 60ms --during partition
   cartwheel bench --local 3 --workload datatypes
@@ -92,6 +104,7 @@ See docs/measure/benchmark.md.`,
 
   export CARTWHEEL_ENDPOINT=http://10.0.0.1:8098,http://10.0.0.2:8098,http://10.0.0.3:8098
   cartwheel bench --r 1,2,3 --w 1,2,3
+  cartwheel bench --r 2 --w 2 --count 6 --benchstat before.txt
   cartwheel bench --workload ycsb-b --keys 1000000 --value 100-4096 --rate 2000 --for 60s --json run.json
   cartwheel bench --n 3,5 --matrix "r=1,w=1 r=quorum,w=quorum r=quorum,w=quorum,sloppy=false"`,
 		Args: cmdutil.RangeArgs(0, 0),
@@ -107,6 +120,7 @@ See docs/measure/benchmark.md.`,
 		warnOfExtension(cmd.ErrOrStderr(), "json", o.json)
 		warnOfExtension(cmd.ErrOrStderr(), "csv", o.csv)
 		warnOfExtension(cmd.ErrOrStderr(), "report", o.html)
+		warnOfExtension(cmd.ErrOrStderr(), "benchstat", o.benchstat)
 
 		o.cfg.Command = commandLine(cmd, o.cfg.Seed)
 		if o.cfg.Local {
@@ -193,7 +207,7 @@ func runBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions) error 
 	return nil
 }
 
-// writeResults prints the results as a table or as JSON, and writes the JSON, CSV, HTML report and
+// writeResults prints the results as a table or as JSON, and writes the files and
 // charts that the flags request. A failure of one output does not prevent the others.
 func writeResults(cmd *cobra.Command, o benchOptions, result *results.Run) error {
 	out, stderr := cmd.OutOrStdout(), cmd.ErrOrStderr()
@@ -220,6 +234,9 @@ func writeResults(cmd *cobra.Command, o benchOptions, result *results.Run) error
 	}
 	if o.csv != "" {
 		wrote(o.csv, writeFile(o.csv, func(w io.Writer) error { return reports.CSV(w, result) }))
+	}
+	if o.benchstat != "" {
+		wrote(o.benchstat, writeFile(o.benchstat, func(w io.Writer) error { return reports.Benchstat(w, result) }))
 	}
 	if o.html != "" {
 		wrote(o.html, writeFile(o.html, func(w io.Writer) error { return reports.HTML(w, result) }))

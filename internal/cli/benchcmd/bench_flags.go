@@ -77,6 +77,7 @@ var benchFlagSynonyms = map[string]string{
 	"nodes": "--local", "replicas": "--n", "strict": "--quorum strict", "sloppy": "--quorum sloppy", "consistency": "--r and --w",
 	"duration": "--for", "time": "--for", "reads": "--workload mixed:0.8", "threads": "--clients", "connections": "--clients",
 	"partition": "--during partition", "kill": "--during kill", "faults": "--during",
+	"rounds": "--count", "repeat": "--count",
 }
 
 // benchFlagError turns a flag parsing error into a usage error that suggests the right flag or

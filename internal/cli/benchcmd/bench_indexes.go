@@ -18,7 +18,7 @@ import (
 // checkIndexFlags rejects the flags that --workload indexes would ignore, and --large-keys in other runs.
 func (o *benchOptions) checkIndexFlags(f *pflag.FlagSet) error {
 	isIndexRun := o.cfg.Workload == bench.CompareIndexes
-	unsupported := strings.Fields("n r w matrix quorum distribution value rate staleness during seed csv report png writes")
+	unsupported := strings.Fields("n r w matrix quorum distribution value rate staleness during seed csv report png writes count benchstat")
 	switch i := slices.IndexFunc(unsupported, f.Changed); {
 	case isIndexRun && i >= 0:
 		return fmt.Errorf("--workload indexes cannot be combined with --%s", unsupported[i])

@@ -25,6 +25,7 @@ func TestBenchDefaults(t *testing.T) {
 		"--target a:1 --w 1,2,3":                 "mixed:0.5, 2 clients, 500ms+3s, staleness false 2s, matrix , strict false",
 		"--local 6 --zones 2":                    "mixed:0.5, 12 clients, 500ms+3s, staleness true 2s, matrix zones, strict false",
 		twoNodes + "--matrix zones":              "mixed:0.5, 4 clients, 500ms+3s, staleness true 2s, matrix zones, strict false",
+		"--local 3 --during kill --rate 10":      "mixed:0.5, 64 clients, 500ms+24s, staleness true 2s, matrix classic, strict false",
 		"--local 3 --during kill":                "mixed:0.5, 6 clients, 500ms+9s, staleness true 2s, matrix classic, strict false",
 		"--local 5 --during kill,partition":      "mixed:0.5, 10 clients, 500ms+15s, staleness true 2s, matrix classic, strict true",
 		"--local 5 --during cut --quorum sloppy": "mixed:0.5, 10 clients, 500ms+9s, staleness true 2s, matrix classic, strict false",

@@ -15,6 +15,7 @@ import (
 	"cartwheel/internal/cli/errmsg"
 	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/tools/bench"
+	"cartwheel/internal/tools/bench/availability"
 	"cartwheel/internal/tools/bench/workload"
 	"cartwheel/internal/tools/chaos/control"
 )
@@ -31,6 +32,8 @@ type benchOptions struct {
 	html    string // the HTML report file
 	png     string // the directory for the charts
 	keep    bool
+	// benchstat is the output file in Go's benchmark format.
+	benchstat string
 	// largeKeys is the size of the large bucket of --workload indexes.
 	largeKeys int64
 }
@@ -72,23 +75,27 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	f.StringVar(&o.cfg.Value, "value", defaults.Value, "value size in bytes, or a range such as 100-4096, up to 8000000; "+
 		"above 1 MiB, the defaults are at most 64 keys and 8 clients")
 	f.IntVar(&o.cfg.Elements, "elements", defaults.Elements, "number of 16-byte elements in each set, for the workloads set-add and get-set")
-	f.IntVar(&o.cfg.Clients, "clients", defaults.Clients, "number of connections, each with one request in flight")
-	f.Float64Var(&o.cfg.Rate, "rate", 0, "total operations per second, regardless of response times (default: as fast as possible)")
+	f.IntVar(&o.cfg.Clients, "clients", defaults.Clients, "number of clients, each with one request in flight; the requests go to the targets in turn")
+	f.Float64Var(&o.cfg.Rate, "rate", 0, "total operations per second, regardless of response times; "+
+		"also limits the probes for stale reads and faults (default: as fast as possible)")
 	f.DurationVar(&o.cfg.WarmUp, "warm-up", bench.DefaultWarmUp, "duration of the unmeasured warm-up before each configuration")
 	f.DurationVar(&o.cfg.For, "for", defaults.For, "how long to measure each configuration")
+	f.IntVar(&o.cfg.Count, "count", defaults.Count, "measure all configurations in this many `rounds`, and print medians and ranges")
 	f.DurationVar(&o.cfg.Timeout, "timeout", defaults.Timeout, "how long a request may take before it counts as an error")
 	f.BoolVar(&o.cfg.Staleness, "staleness", false, "add a phase to each configuration that reads keys right after writing them and counts the stale reads")
 	f.DurationVar(&o.cfg.StalenessFor, "staleness-for", defaults.StalenessFor, "duration of the --staleness phase, which takes up to three times as long if it has too few samples")
 	f.StringVar(&o.cfg.Chaos, "chaos", "", "`URL` of the chaos controller of \"cartwheel dev --chaos\", to inject faults and record simulated "+
 		"delays (default with --during: "+config.ChaosVariable+" from the environment)")
 	f.StringSliceVar(&o.cfg.During, "during", nil,
-		"`faults` to inject into each configuration, one after the other: "+strings.Join(bench.Faults(), ", "))
+		"`faults` to inject into each configuration, one after the other: "+strings.Join(bench.Faults(), ", ")+
+			"; kill:2 and pause:2 affect two nodes")
 
 	f.StringVar(&o.cfg.Prefix, "bucket-prefix", defaults.Prefix, "prefix for the names of the test buckets")
 	f.BoolVar(&o.keep, "keep", false, "keep the test buckets at the end")
 	f.Uint64Var(&o.cfg.Seed, "seed", 0, "random `seed` (default: a random number, recorded in the result)")
 	f.StringVar(&o.json, "json", "", "write the result as JSON to this `file`; \"-\" prints JSON instead of the table")
 	f.StringVar(&o.csv, "csv", "", "write one row of CSV for each configuration to this `file`")
+	f.StringVar(&o.benchstat, "benchstat", "", "write each round in Go's benchmark format to this `file`, so that benchstat can compare two runs")
 	f.StringVar(&o.html, "report", "", "write an HTML report with charts to this `file`")
 	f.StringVar(&o.png, "png", "", "write the report's charts as PNG files to this `directory`")
 }
@@ -123,6 +130,7 @@ func (o *benchOptions) complete(f *pflag.FlagSet, remote *connect.Remote) (err e
 		o.useComparisonDefaults(f)
 	}
 	o.useLargeValueDefaults(f)
+	o.lengthenFaultsForRate(f)
 	if f.Changed("ring-aware") {
 		o.cfg.TargetsOnly = !o.cfg.RingAware
 	} else {
@@ -208,6 +216,18 @@ func (o *benchOptions) useLargeValueDefaults(f *pflag.FlagSet) {
 	}
 }
 
+// lengthenFaultsForRate raises the default of --for if --rate would leave a fault too few probes to be
+// judged. It treats a rate below 1 as 1, so that a fault lasts for at most about a minute.
+func (o *benchOptions) lengthenFaultsForRate(f *pflag.FlagSet) {
+	pacesProbes := o.cfg.Rate > 0 && len(o.cfg.During) > 0
+	if !pacesProbes || f.Changed("for") {
+		return
+	}
+
+	parts := time.Duration(2*len(o.cfg.During) + 1)
+	o.cfg.For = max(o.cfg.For, parts*availability.ShortestFault(max(o.cfg.Rate, 1)))
+}
+
 // validate reports all errors in the options that can be detected without a cluster.
 func (o *benchOptions) validate(f *pflag.FlagSet) error {
 	// Validate before the run applies its defaults, which would silently replace a zero that the
@@ -235,5 +255,6 @@ func (o *benchOptions) validate(f *pflag.FlagSet) error {
 	if o.json != stdoutPath {
 		errs = append(errs, checkOutputFile(f, "json", o.json))
 	}
+	errs = append(errs, checkOutputFile(f, "benchstat", o.benchstat))
 	return errors.Join(append(errs, checkOutputFile(f, "csv", o.csv), checkOutputFile(f, "report", o.html), checkOutputDirectory(f, "png", o.png))...)
 }

@@ -39,8 +39,7 @@ func drawBars(bars []bar, format func(float64) string) func(*drawing, float64) f
 		}
 		longest = cmp.Or(longest, 1)
 		for _, b := range bars {
-			d.drawText(inkColor, labelSize, alignLeft, point{0, top + labelSize}, fitText(b.name, labelSize, d.width))
-			top += labelSize + 5
+			top = d.drawWrapped(inkColor, labelSize, point{0, top + labelSize}, b.name) + 5
 			x := 0.0
 			for i, s := range b.segments {
 				length := s / longest * (d.width - labelWidth)

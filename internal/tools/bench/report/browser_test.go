@@ -84,6 +84,9 @@ const layoutScript = `(() => {
     Cell: style(document.querySelector('figure svg path[fill]')).fill, Overflow: document.documentElement.scrollWidth - window.innerWidth, Charts: charts};
 })()`
 
+// cutTablesScript returns the captions of the tables that are wider than the screen.
+const cutTablesScript = `[...document.querySelectorAll('.scroll')].filter(e => e.scrollWidth > e.clientWidth).map(e => e.ariaLabel)`
+
 // measureLayout sets the window width and the colour scheme, and measures the page.
 func (b *reportBrowser) measureLayout(width int64, scheme string) pageLayout {
 	b.SetViewport(width, 900, scheme)
@@ -109,8 +112,14 @@ func TestBrowser(t *testing.T) {
 		run  *result.Run
 	}{{"sample", sampleRun()}, {"faults", faultRun()}, {"large", largeRun()}, {"classic", classicRun()}} {
 		b.openReport(t, c.run)
+		b.SetViewport(1280, 900, "light")
+		if height := browser.Eval[float64](b.Browser, `document.documentElement.scrollHeight`); len(c.run.Cells) <= 9 && height > 3*900 {
+			t.Errorf("%s: the page is %v px long, which is more than three screens", c.name, height)
+		}
+
+		browser.Eval[[]bool](b.Browser, `[...document.querySelectorAll('details')].map(d => d.open = true)`)
 		charts := len(allCharts(c.run))
-		for _, width := range []int64{1280, 400} {
+		for _, width := range []int64{1280, 390} {
 			looks := map[string]pageLayout{}
 			for _, scheme := range []string{"light", "dark"} {
 				l := b.measureLayout(width, scheme)
@@ -120,6 +129,9 @@ func TestBrowser(t *testing.T) {
 				}
 				if l.Overflow > 0 {
 					t.Errorf("%s, %d px, %s: the page is %v px wider than the screen", c.name, width, scheme, l.Overflow)
+				}
+				if cut := browser.Eval[[]string](b.Browser, cutTablesScript); width == 390 && len(cut) > 0 {
+					t.Errorf("%s, %d px: the tables %q are cut off", c.name, width, cut)
 				}
 				for _, chart := range l.Charts {
 					if chart.Left < 0 || chart.Right > float64(width) || chart.Width < 250 || chart.Height < 80 || chart.Shapes < 1 ||

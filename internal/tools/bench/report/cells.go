@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"cartwheel/internal/tools/bench/result"
+	"cartwheel/internal/tools/bench/workload"
 )
 
 // matrix is a set of configurations that differ only in R and W. In a full matrix, every
@@ -104,7 +105,7 @@ func faultFreeOp(c *result.Cell, kind string) result.Op {
 func findOp(ops []result.Op, kind string) result.Op {
 	nan := math.NaN()
 	o := result.Op{Rate: nan}
-	if i := slices.IndexFunc(ops, func(o result.Op) bool { return o.Kind == kind && o.Count > 0 }); i >= 0 {
+	if i := slices.IndexFunc(ops, func(o result.Op) bool { return o.Kind == kind && o.Count+o.Failed() > 0 }); i >= 0 {
 		o = ops[i]
 	}
 	if o.Latency.P50 == 0 { // No operation succeeded.
@@ -130,6 +131,35 @@ func operationKinds(cells []result.Cell) (found []string) {
 		return []string{kindAll}
 	}
 	return found
+}
+
+// workloadKinds is like operationKinds, but also has the kinds of the workload that a short load missed.
+func workloadKinds(run *result.Run) (kinds []string) {
+	for k := range workload.NumKinds {
+		if run.Load.Mix[k.String()] > 0 {
+			kinds = append(kinds, k.String())
+		}
+	}
+
+	if len(kinds) == 0 {
+		return operationKinds(run.Cells)
+	}
+	return kinds
+}
+
+// countSucceeded returns the number of operations from which the latencies of o come.
+func countSucceeded(o result.Op) int64 { return o.Count + o.Errors["unsent"] - o.Failed() }
+
+// formatP99 and formatP999 return a dash if so few operations succeeded that the percentile is merely
+// the slowest of them.
+func formatP99(o result.Op) string  { return formatTail(o, o.Latency.P99, 100) }
+func formatP999(o result.Op) string { return formatTail(o, o.Latency.P999, 1000) }
+
+func formatTail(o result.Op, micros float64, minimum int64) string {
+	if countSucceeded(o) < minimum {
+		return dash
+	}
+	return formatMicros(micros)
 }
 
 // cpuPerOp returns the total CPU time of the given processes per operation of c, in microseconds.

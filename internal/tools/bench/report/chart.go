@@ -29,6 +29,7 @@ type chart struct {
 	legend   []legendEntry
 	Wide     bool    // the page has a second, wider drawing for wide screens
 	width    float64 // width of the wide drawing; wideWidth if zero
+	featured bool    // the page shows the chart at once, instead of in its folded section
 	// draw draws the body of the chart across the full width of d, starting at the y coordinate
 	// top. It returns the y coordinate of the bottom.
 	draw func(d *drawing, top float64) float64
@@ -56,10 +57,12 @@ func (c chart) fullWidth() float64 {
 // from top to bottom.
 func (c chart) layOut(width float64) *drawing {
 	d := &drawing{width: width}
-	d.drawText(inkColor, titleSize, alignLeft, point{0, titleSize}, fitText(c.title, titleSize, width))
-	d.shapes[0].bold = true
-	d.drawText(mutedColor, labelSize, alignLeft, point{0, titleSize + 18}, fitText(c.subtitle, labelSize, width))
-	d.height = c.draw(d, d.drawLegend(c.legend, titleSize+26)+8)
+	baseline := d.drawWrapped(inkColor, titleSize, point{0, titleSize}, c.title)
+	for i := range d.shapes {
+		d.shapes[i].bold = true
+	}
+	baseline = d.drawWrapped(mutedColor, labelSize, point{0, baseline + 18}, c.subtitle)
+	d.height = c.draw(d, d.drawLegend(c.legend, baseline+8)+8)
 	return d
 }
 
@@ -75,15 +78,16 @@ const symbolWidth = 24
 // coordinate of the bottom.
 func (d *drawing) drawLegend(legend []legendEntry, top float64) float64 {
 	const row, gap = 18, 16
+	const baseline = row/2 + 4
 	x := 0.0
 	for _, k := range legend {
-		name := fitText(k.name, labelSize, d.width-symbolWidth-6)
+		name := escapeUnprintable(k.name)
 		length := symbolWidth + 6 + estimateWidth(name, labelSize)
 		if x > 0 && x+length > d.width {
 			x, top = 0, top+row
 		}
 		k.symbol(d, point{x, top + row/2})
-		d.drawText(inkColor, labelSize, alignLeft, point{x + symbolWidth + 6, top + row/2 + 4}, name)
+		top = d.drawWrapped(inkColor, labelSize, point{x + symbolWidth + 6, top + baseline}, name) - baseline
 		x += length + gap
 	}
 	if len(legend) > 0 {

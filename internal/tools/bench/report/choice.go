@@ -48,10 +48,13 @@ func choose(run *result.Run) (ch choice) {
 		return ch
 	}
 
-	possible := filterCells(cellsOf(run), func(c *result.Cell) bool { return fatalFault(c, run.Cluster) == nil })
+	possible := filterCells(cellsOf(run), func(c *result.Cell) bool {
+		return fatalFault(c, run.Cluster) == nil && !isNeedlessSingleCopy(c, run)
+	})
 	ch.contenders = prefer(possible, quorumsOverlap)
 	ch.contenders = prefer(ch.contenders, func(c *result.Cell) bool { return c.OverlapInZone })
-	ch.contenders = prefer(ch.contenders, func(c *result.Cell) bool { return !waitsForAllReplicas(c, run.Cluster) })
+	ch.contenders = prefer(ch.contenders, func(c *result.Cell) bool { return survivesLostDisk(c, run.Cluster) })
+	ch.contenders = mostTolerant(ch.contenders, run.Cluster)
 
 	confirmed := filterCells(ch.contenders, servedThroughout)
 	if len(confirmed) == 0 {
@@ -70,6 +73,27 @@ func choose(run *result.Run) (ch choice) {
 	return ch
 }
 
+// isNeedlessSingleCopy reports whether a configuration has N=1 in a run that also has a higher N. Its
+// quorums overlap, but that is worth less than a second copy of the data.
+func isNeedlessSingleCopy(c *result.Cell, run *result.Run) bool {
+	return c.Levels.N == 1 && slices.ContainsFunc(run.Cells, func(other result.Cell) bool { return other.Levels.N > 1 })
+}
+
+// survivesLostDisk reports whether a configuration keeps both its quorums and its acknowledged writes if
+// one owner is lost. Without this rule, R=1 W=1 would pass for safer than R=1 W=2.
+func survivesLostDisk(c *result.Cell, cluster result.Cluster) bool {
+	return c.EffectiveW > 1 && c.ToleratedFailures(cluster) > 0
+}
+
+// mostTolerant returns the configurations that tolerate the most failed owners.
+func mostTolerant(cells []*result.Cell, cluster result.Cluster) []*result.Cell {
+	most := 0
+	for _, c := range cells {
+		most = max(most, c.ToleratedFailures(cluster))
+	}
+	return filterCells(cells, func(c *result.Cell) bool { return c.ToleratedFailures(cluster) == most })
+}
+
 // prefer returns the wanted configurations, or all configurations if none is wanted.
 func prefer(cells []*result.Cell, wanted func(*result.Cell) bool) []*result.Cell {
 	if found := filterCells(cells, wanted); len(found) > 0 {
@@ -84,8 +108,9 @@ func pickFastest(cells []*result.Cell) *result.Cell {
 	cells = prefer(cells, func(c *result.Cell) bool { return !hadStaleReads(c) })
 	cells = prefer(cells, func(c *result.Cell) bool { return !hadStaleReadsInZone(c) })
 
-	fastest := slices.MinFunc(cells, func(a, b *result.Cell) int { return cmp.Compare(slowerMean(a), slowerMean(b)) })
-	ties := filterCells(cells, func(c *result.Cell) bool { return !isClearlyFaster(fastest, c) })
+	ties := filterCells(cells, func(c *result.Cell) bool {
+		return !slices.ContainsFunc(cells, func(other *result.Cell) bool { return isClearlyFaster(other, c) })
+	})
 
 	imbalance := func(c *result.Cell) int { return max(c.EffectiveR-c.EffectiveW, c.EffectiveW-c.EffectiveR) }
 	return slices.MinFunc(ties, func(a, b *result.Cell) int {
@@ -98,7 +123,9 @@ func pickFastest(cells []*result.Cell) *result.Cell {
 func alternativesTo(best *result.Cell, survivors []*result.Cell) (list []*result.Cell) {
 	previous := best
 	for f := freshnessOf(best); f <= possiblyStale && len(list) < maxAlternatives; f++ {
-		faster := filterCells(survivors, func(c *result.Cell) bool { return freshnessOf(c) == f && isClearlyFaster(c, previous) })
+		faster := filterCells(survivors, func(c *result.Cell) bool {
+			return freshnessOf(c) == f && isClearlyFaster(c, previous)
+		})
 		if len(faster) > 0 {
 			previous = pickFastest(faster)
 			list = append(list, previous)
@@ -107,15 +134,24 @@ func alternativesTo(best *result.Cell, survivors []*result.Cell) (list []*result
 	return list
 }
 
-func isClearlyFaster(a, b *result.Cell) bool { return slowerMean(a)*noiseRatio < slowerMean(b) }
-
-// slowerMean returns the mean latency of a configuration with the slower kind of write, in microseconds.
-func slowerMean(c *result.Cell) float64 {
-	if c.WithoutContext != nil && meanLatency(c.WithoutContext) > meanLatency(c) {
-		return meanLatency(c.WithoutContext)
-	}
-	return meanLatency(c)
+// isClearlyFaster reports whether a was faster than b by more than noise. Rounds measure the noise, and
+// otherwise noiseRatio estimates it. An interrupted run may have rounds for only one of the two.
+func isClearlyFaster(a, b *result.Cell) bool {
+	bothHaveRounds := len(a.Rounds) > 0 && len(b.Rounds) > 0
+	exceedsEstimate := slowerMean(a)*noiseRatio < slowerMean(b)
+	return isAlwaysLower(slowerLoad(a), slowerLoad(b), meanLatency) && (bothHaveRounds || exceedsEstimate)
 }
+
+// slowerLoad returns the load of a configuration with the slower kind of write.
+func slowerLoad(c *result.Cell) *result.Cell {
+	if c.WithoutContext != nil && meanLatency(c.WithoutContext) > meanLatency(c) {
+		return c.WithoutContext
+	}
+	return c
+}
+
+// slowerMean returns the mean latency of that load, in microseconds.
+func slowerMean(c *result.Cell) float64 { return meanLatency(slowerLoad(c)) }
 
 // competingLoad returns the highest share of the CPU time that other programs used while the machine was busy. It returns 0
 // if the machine was never seen to be busy.

@@ -16,8 +16,6 @@ const (
 	// maxFailedShare is the share of failed operations above which a configuration is not ranked. Latency counts only
 	// successful operations, so a configuration that fails its slow requests would look fast.
 	maxFailedShare = 0.01
-	// minOperations is the number of operations that a configuration needs in order to be ranked.
-	minOperations = 20
 )
 
 // Conclude derives advice from the results of a run. It returns nil if no configuration was
@@ -34,6 +32,9 @@ func Conclude(run *result.Run) *result.Conclusion {
 	if run.Cluster.NoV1 {
 		c.Findings = append(c.Findings, newFinding("Writes without a context were not measured, because a target does not serve /v1, "+
 			"which needs version 0.8.0. They read first, so they are slower than these writes."))
+	}
+	if len(run.Skipped) > 0 {
+		c.Findings = append(c.Findings, newFinding("The run left out %s, because a quorum cannot exceed N.", joinNames(run.Skipped)))
 	}
 	if comparesLoads(run) {
 		c.Findings = append(c.Findings, ratioFinding(run))
@@ -74,7 +75,7 @@ func warningsOf(run *result.Run) (list []string) {
 		list = append(list, fmt.Sprintf("The cluster was degraded before the run, so these figures may mislead: %s. "+
 			"See \"cartwheel status\".", strings.TrimSuffix(truncate(problem, 200), ".")))
 	}
-	return list
+	return append(list, probeWarnings(run)...)
 }
 
 // furtherFindings returns the findings of a conclusion that do not repeat its warnings.
@@ -98,14 +99,18 @@ func stalenessFindings(cells []*result.Cell) (list []result.Finding) {
 	return list
 }
 
-// adviceOnN says how to get the N of the first configuration, if the configurations differ in N and the user's cluster may not
-// have that N yet.
+// adviceOnN says how to get the N of the first configuration, if the configurations differ in N and the user's cluster may have
+// a lower N. It never advises lowering the N of all buckets, because the curl command does that for one bucket.
 func adviceOnN(cluster result.Cluster, bestFirst []*result.Cell) []result.Finding {
 	differs := func(c *result.Cell) bool { return c.Levels.N != bestFirst[0].Levels.N }
-	if !slices.ContainsFunc(bestFirst, differs) || !cluster.Local && bestFirst[0].Levels.N == cluster.N {
+	currentN := cluster.N
+	if cluster.Local {
+		currentN = defaultN
+	}
+	if !slices.ContainsFunc(bestFirst, differs) || bestFirst[0].Levels.N <= currentN {
 		return nil
 	}
-	return []result.Finding{newFinding(`To change a running cluster to N=%[1]d, run "cartwheel cluster commit --n %[1]d", `+
+	return []result.Finding{newFinding(`To raise a running cluster to N=%[1]d, run "cartwheel cluster commit --n %[1]d", `+
 		"which first shows the cost and the risks.", bestFirst[0].Levels.N)}
 }
 
@@ -118,7 +123,7 @@ func newFinding(format string, args ...any) result.Finding {
 func rankByLatency(cells []result.Cell) (ranked, failing []*result.Cell) {
 	for i := range cells {
 		c := &cells[i]
-		if o := faultFreeOp(c, kindAll); o.Count >= minOperations && o.Latency.Mean > 0 && float64(o.Failed()) <= maxFailedShare*float64(o.Count) {
+		if o := faultFreeOp(c, kindAll); o.Count >= result.MinOperations && o.Latency.Mean > 0 && float64(o.Failed()) <= maxFailedShare*float64(o.Count) {
 			ranked = append(ranked, c)
 		} else {
 			failing = append(failing, c)

@@ -31,7 +31,7 @@ func CSV(w io.Writer, run *result.Run) error {
 		for i, load := range loads {
 			prefix, all := []string{"", "without_context_"}[i], faultFreeOp(load, kindAll)
 			add(prefix+"rate", all.Rate, true)
-			add(prefix+"errors", float64(all.Failed()), all.Count > 0)
+			add(prefix+"errors", float64(all.Failed()), all.Count+all.Failed() > 0)
 			add(prefix+"cpu_us_per_op", cpuPerOp(load, load.Nodes...), len(load.BeforeFaults) == 0)
 			for _, kind := range operationKinds(run.Cells) {
 				add(prefix+kind+"_p50_us", faultFreeOp(load, kind).Latency.P50, true)
@@ -41,8 +41,55 @@ func CSV(w io.Writer, run *result.Run) error {
 		probes := cmp.Or(c.StaleReads, &result.StaleReads{})
 		add("stale_reads", float64(probes.Stale), c.StaleReads != nil)
 		add("sampled_reads", float64(probes.Reads), c.StaleReads != nil)
+
+		// Released columns keep their positions, so these columns come last.
+		add("tolerated_failures", float64(c.ToleratedFailures(run.Cluster)), true)
+		belowV1 := faultFreeOp(loads[1], kindAll)
+		add("without_context_siblings", float64(belowV1.Siblings), belowV1.Count > 0)
+		addFaultColumns(add, c.Events)
+		if hasRounds(run) {
+			addRangeColumns(add, "", loads[0])
+			addRangeColumns(add, "without_context_", loads[1])
+		}
+
 		rows = append(rows, row)
 		rows[0] = header
 	}
 	return csv.NewWriter(w).WriteAll(rows)
+}
+
+// addColumn appends a column to the current row.
+type addColumn func(name string, value float64, measured bool)
+
+// addFaultColumns adds the counts of each fault, with names such as fault1_reads_served.
+func addFaultColumns(add addColumn, events []result.Event) {
+	for i, e := range events {
+		probes := cmp.Or(e.Availability, &result.Availability{})
+		addCount := func(name string, count int64) {
+			add(fmt.Sprintf("fault%d_%s", i+1, name), float64(count), e.Availability != nil)
+		}
+		addAttempts := func(kind string, a result.Attempts) {
+			addCount(kind+"_served", a.Succeeded)
+			addCount(kind+"_late", countLate(a.Errors))
+			addCount(kind+"_failed", countFailed(a))
+			addCount(kind+"_unsent", a.Unsent)
+		}
+
+		addAttempts("reads", probes.Reads)
+		addAttempts("writes", probes.Writes)
+		addCount("stale_reads", probes.StaleReads.Stale)
+		addCount("sampled_reads", probes.StaleReads.Reads)
+	}
+}
+
+// addRangeColumns adds the figures of the table of rounds for one load.
+func addRangeColumns(add addColumn, prefix string, load *result.Cell) {
+	lowest, highest := rangeOf(load, totalRate)
+	add(prefix+"rate_min", lowest, true)
+	add(prefix+"rate_max", highest, true)
+
+	lowest, highest = rangeOf(load, meanLatency)
+	add(prefix+"mean_us", meanLatency(load), true)
+	add(prefix+"mean_us_min", lowest, true)
+	add(prefix+"mean_us_max", highest, true)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"cartwheel/client"
+	"cartwheel/internal/tools/bench/load"
 	"cartwheel/internal/tools/bench/result"
 )
 
@@ -17,47 +18,79 @@ const defaultN = 3
 // commandIntroduction precedes the command in the terminal and on the page.
 const commandIntroduction = "To set this configuration on a bucket, replace BUCKET with its name:"
 
-// curlCommand returns the shell command that gives the bucket BUCKET the quorums of a configuration. A temporary cluster no
-// longer exists when the user reads the command, so the command then suits a cluster with the default address and N.
-func curlCommand(l result.Levels, cluster result.Cluster) string {
+// curlCommand returns the shell command that gives the bucket BUCKET the quorums of a configuration.
+// dataType is empty for plain objects. A temporary cluster no longer exists when the user reads the
+// command, so the command then has the default address.
+func curlCommand(l result.Levels, cluster result.Cluster, dataType string) string {
 	endpoint := client.DefaultEndpoint
-	inheritedN := defaultN
 	if !cluster.Local && len(cluster.Nodes) > 0 {
 		endpoint = strings.TrimRight(cluster.Nodes[0].URL, "/")
-		inheritedN = min(cluster.N, cluster.Members)
 	}
 
-	path := "/v1/buckets/BUCKET/props"
-	body := bucketProperties(l, inheritedN)
+	path := "/buckets/BUCKET/props"
+	if dataType != "" {
+		path = "/types/" + load.BucketType(dataType) + path
+		l.DW = cmp.Or(l.DW, impliedDW(l)) // An unset dw would be inherited from the type.
+	}
+
+	body := bucketProperties(l, cluster)
 	if cluster.NoV1 {
-		path = "/buckets/BUCKET/props"
 		body = `{"props":` + body + "}"
+	} else {
+		path = "/v1" + path
 	}
 	return "curl -X PUT " + shellWord(endpoint+path) + " --json " + shellWord(body)
 }
 
-// bucketProperties returns a configuration as a JSON object. The object has n_val only if the bucket would inherit another N.
-func bucketProperties(l result.Levels, inheritedN int) string {
+// isMinority reports whether a quorum is a number below a majority of n.
+func isMinority(quorum string, n int) bool {
+	return quorumNumber(quorum) > 0 && quorumNumber(quorum) <= n/2
+}
+
+// impliedDW returns the dw that applies to the writes of a configuration if dw is unset.
+func impliedDW(l result.Levels) string {
+	if isMinority(l.W, l.N) || result.IsZoneQuorum(l.W) {
+		return l.W
+	}
+	return "quorum"
+}
+
+// deleteQuorum returns the rw with which deletes tolerate as many failures as reads and writes. With
+// "quorum", a delete needs a majority, and also waits for a larger r or w.
+func deleteQuorum(l result.Levels) string {
+	if isMinority(l.R, l.N) && isMinority(l.W, l.N) {
+		return strconv.Itoa(max(quorumNumber(l.R), quorumNumber(l.W)))
+	}
+	return "quorum"
+}
+
+// bucketProperties returns a configuration as a JSON object. The object also has the quorums with default
+// values, because a bucket keeps every property that a request omits.
+func bucketProperties(l result.Levels, cluster result.Cluster) string {
 	var fields []string
 	add := func(name, quorum string) {
 		if number, err := strconv.Atoi(quorum); err == nil {
 			fields = append(fields, fmt.Sprintf("%q:%d", name, number))
-		} else if quorum != "" {
+		} else {
 			fields = append(fields, fmt.Sprintf("%q:%q", name, quorum))
 		}
 	}
 
-	if l.N != inheritedN && !l.PerZone {
-		add("n_val", strconv.Itoa(l.N))
+	n := l.N
+	if !cluster.Local && n == cluster.Members {
+		n = max(n, cluster.N) // A cluster with fewer members than its N must still add replicas when it grows.
+	}
+	if !l.PerZone {
+		add("n_val", strconv.Itoa(n))
 	}
 	add("r", cmp.Or(l.R, "quorum"))
 	add("w", cmp.Or(l.W, "quorum"))
-	add("pr", l.PR)
-	add("pw", l.PW)
-	add("dw", l.DW)
-	if !l.Sloppy {
-		fields = append(fields, `"sloppy_quorum":false`)
-	}
+	add("rw", deleteQuorum(l))
+	add("pr", cmp.Or(l.PR, "0"))
+	add("pw", cmp.Or(l.PW, "0"))
+	add("dw", cmp.Or(l.DW, "default"))
+	add("node_confirms", "0")
+	fields = append(fields, fmt.Sprintf(`"sloppy_quorum":%t`, l.Sloppy))
 	return "{" + strings.Join(fields, ",") + "}"
 }
 

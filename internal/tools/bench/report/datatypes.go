@@ -17,7 +17,7 @@ func ratioFinding(run *result.Run) result.Finding {
 	f := newFinding("Throughput of the data types relative to plain objects:")
 	_, unreliable := rankByLatency(run.Cells)
 	for _, r := range run.Ratios {
-		text := fmt.Sprintf("%s: %.2f times the rate of %s.", truncate(r.Name, 80), r.Throughput, truncate(r.Baseline, 80))
+		text := fmt.Sprintf("%s: %.2f times the rate of %s%s.", truncate(r.Name, 80), r.Throughput, truncate(r.Baseline, 80), noiseRemark(run, r))
 		if slices.ContainsFunc(unreliable, func(c *result.Cell) bool { return c.Name == r.Name || c.Name == r.Baseline }) {
 			text += " This ratio is unreliable, because too few operations finished or too many failed."
 		}

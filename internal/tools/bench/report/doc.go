@@ -2,6 +2,8 @@
 // HTML page ([HTML]), and as PNG files of the page's charts ([PNG]). [Conclude] computes the advice
 // with which the text ends and the page starts.
 //
+// [CSV] and [Benchstat] write the figures for other programs.
+//
 // # The conclusion
 //
 // The conclusion recommends one configuration, or says why the run cannot judge. The choice is a pure
@@ -16,6 +18,7 @@
 // paper. Each chart has a text description, its values are also in a table, and no information
 // depends on colour alone.
 //
+// The page shows the conclusion, the tables and a few featured charts, and folds the rest away.
 // Configurations that form a full matrix of R and W are drawn as heat maps, and two or more other
 // configurations are drawn as bars. The page draws at most 12 timelines and 12 staleness curves,
 // and states how many it omitted. A missing value is printed as a dash.

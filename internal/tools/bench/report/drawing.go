@@ -118,6 +118,32 @@ func estimateWidth(text string, size float64) float64 {
 	return float64(utf8.RuneCountInString(text)) * charWidth * size
 }
 
+// wrapText breaks text at spaces into lines whose estimated width is at most width. It truncates only
+// a single word that is too long for a line.
+func wrapText(text string, size, width float64) (lines []string) {
+	for word := range strings.FieldsSeq(escapeUnprintable(text)) {
+		last := len(lines) - 1
+		if last >= 0 && estimateWidth(lines[last]+" "+word, size) <= width {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, fitText(word, size, width))
+		}
+	}
+	return lines
+}
+
+// drawWrapped draws text between at.x and the right edge, with its first baseline at at.y. It returns
+// the y coordinate of the last baseline.
+func (d *drawing) drawWrapped(color themeColor, size float64, at point, text string) float64 {
+	for i, line := range wrapText(text, size, d.width-at.x) {
+		if i > 0 {
+			at.y += size + 4
+		}
+		d.drawText(color, size, alignLeft, at, line)
+	}
+	return at.y
+}
+
 // fitText truncates text so that its estimated width in the given font size is at most width.
 func fitText(text string, size, width float64) string {
 	return truncate(text, max(int(width/charWidth/size), 1))

@@ -74,15 +74,59 @@ func faultNote(run *result.Run) string {
 		return ""
 	}
 	return fmt.Sprintf("A request counts as served if it succeeded within %s, as late if it had no response by then, and as failed "+
-		"if it returned an error. Requests were spread evenly over the running nodes.",
-		tickMicros(faults[0].observations[0].Deadline))
+		"if it returned an error. Requests were spread evenly over the running nodes. "+
+		"The reads ask for keys that were stored before the fault, and fail if they find nothing. The writes are %s.",
+		tickMicros(faults[0].observations[0].Deadline), describeProbeWrites(run.Load))
+}
+
+// describeProbeWrites names the kind of write with which package availability probes a load.
+func describeProbeWrites(l result.Load) string {
+	switch {
+	case l.DataType != "":
+		return "updates of a " + truncate(l.DataType, 24)
+	case l.Writes == result.WithoutContext || l.Mix["update"] > 0:
+		return "small, and read first"
+	}
+	return "small, and do not read first"
+}
+
+// probeWarnings returns the reasons why the table of faults may show something other than the faults.
+func probeWarnings(run *result.Run) (list []string) {
+	faults := faultsOf(run)
+	if len(faults) == 0 {
+		return nil
+	}
+
+	deadline := faults[0].observations[0].Deadline
+	slow := filterCells(cellsOf(run), func(c *result.Cell) bool {
+		return slices.ContainsFunc(c.BeforeFaults, func(o result.Op) bool { return o.Latency.P99 > deadline })
+	})
+	if len(slow) > 0 {
+		list = append(list, fmt.Sprintf("With %s, requests missed the deadline of %s even before the fault, so the fault may not be "+
+			"why requests were late. The deadline grows with --for, up to 1 s.", namesOf(slow), tickMicros(deadline)))
+	}
+
+	var unsent int64
+	for _, f := range faults {
+		for _, o := range f.observations {
+			unsent += o.Reads.Unsent + o.Writes.Unsent + o.ReadBacks.Unsent
+		}
+	}
+	if unsent > 0 {
+		list = append(list, fmt.Sprintf(`The benchmark could not send %s during the faults, because it had too many open files. `+
+			`Raise "ulimit -n".`, pluralize(unsent, "request")))
+	}
+	return list
 }
 
 // formatServed formats the share of successful requests, or their counts if there are too few
 // requests for a share.
 func formatServed(a result.Attempts) string {
-	if a.Sent < result.MinSamples {
+	if a.Sent < result.MinOperations {
 		return countText(a.Succeeded, a.Sent)
+	}
+	if a.Sent < result.MinSamples {
+		return formatCount(a.Succeeded) + " of " + formatCount(a.Sent)
 	}
 	return formatRatio(a.Succeeded, a.Sent)
 }
@@ -93,6 +137,7 @@ func faultFindings(run *result.Run) (list []result.Finding) {
 	faults := faultsOf(run)
 	for _, f := range faults {
 		list = append(list, f.explainLoadErrors()...)
+		list = append(list, f.explainFallbacks(run.Cluster)...)
 	}
 	if len(faults) == 0 {
 		flags := "--during kill"
@@ -111,13 +156,13 @@ func (o observation) hadFailures() bool {
 	return o.Reads.Succeeded < o.Reads.Sent || o.Writes.Succeeded < o.Writes.Sent
 }
 
-// explainLoadErrors returns a note if configurations served all probes while their load had errors. Only the load sends
-// requests to a killed or paused node.
+// explainLoadErrors returns a note if configurations served all probes while their load had errors. Only the load has
+// requests in flight when a node is killed or paused.
 func (f fault) explainLoadErrors() []result.Finding {
 	var cells []*result.Cell
 	var count int64
 	for _, o := range f.observations {
-		if o.loadErrors > 0 && !o.hadFailures() && o.Writes.Sent >= result.MinSamples {
+		if o.loadErrors > 0 && !o.hadFailures() && o.Writes.Sent >= result.MinOperations {
 			cells, count = append(cells, o.cell), count+o.loadErrors
 		}
 	}
@@ -127,6 +172,24 @@ func (f fault) explainLoadErrors() []result.Finding {
 	return []result.Finding{newFinding("The table of faults counts only requests to the running nodes. "+
 		"The load had %s with %s, probably from requests to %s.",
 		pluralize(count, "error"), namesOf(cells), f.nodeNames())}
+}
+
+// explainFallbacks returns a note if configurations served their requests although the fault stopped more
+// nodes than they tolerate. With zones, those nodes may own different keys, so there is no note.
+func (f fault) explainFallbacks(cluster result.Cluster) []result.Finding {
+	var cells []*result.Cell
+	for _, o := range f.observations {
+		exceedsTolerance := len(f.event.Nodes) > o.cell.ToleratedFailures(cluster)
+		if exceedsTolerance && o.cell.Levels.Sloppy && servedThroughout(o.cell) {
+			cells = append(cells, o.cell)
+		}
+	}
+
+	if len(cells) == 0 || isPartition(f.event) || len(cluster.Zones) > 1 {
+		return nil
+	}
+	return []result.Finding{newFinding("%s kept serving requests %s only because fallback nodes stood in for owners. "+
+		"A read can then miss an acknowledged write. Add --quorum strict to count only owners.", namesOf(cells), duringClause(f.event))}
 }
 
 // sloppyAdvice explains that R+W>N does not prevent stale reads with sloppy quorums. If the run's

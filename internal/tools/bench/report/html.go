@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
 	"html/template"
@@ -53,11 +54,14 @@ func HTML(w io.Writer, run *result.Run) error {
 	if run.Load.Workload != "" {
 		title += ": " + truncate(run.Load.Workload, 40)
 	}
+	sections := buildSections(run)
+	featured := takeFeaturedCharts(sections)
 	page := map[string]any{
 		"Title": title, "ComparesLoads": comparesLoads(run), "ComparesSteps": comparesSteps(run),
 		"Light": template.CSS(cssVariables(false)), "Dark": template.CSS(cssVariables(true)),
 		"Setting": describeSetup(run), "Conclusion": Conclude(run), "Summary": summaryTables(run), "Notes": summaryNotes(run),
-		"Faults": faultTable(run), "FaultNote": faultNote(run), "Sections": buildSections(run), "CommandIntroduction": commandIntroduction,
+		"Faults": faultTable(run), "FaultNote": faultNote(run), "Sections": sections, "CommandIntroduction": commandIntroduction,
+		"Featured": featured, "Rounds": roundsTable(run), "RoundsNote": roundsNote(run),
 		"Command": escapeUnprintable(run.Command), "Facts": setupFacts(run), "Nodes": nodeTable(run.Cluster), "Schema": run.Schema,
 	}
 	if c, ok := tradeOffChart(run); ok {
@@ -68,6 +72,35 @@ func HTML(w io.Writer, run *result.Run) error {
 		return fmt.Errorf("write page: %w", err)
 	}
 	return nil
+}
+
+// focusOf returns the configuration whose charts the page shows at once: the recommended one, or else
+// the first. It returns nil if the run has none.
+func focusOf(run *result.Run) *result.Cell {
+	if len(run.Cells) == 0 {
+		return nil
+	}
+	return cmp.Or(choose(run).best, &run.Cells[0])
+}
+
+// takeFeaturedCharts removes the featured charts from the sections and returns them. The wide charts
+// come last, so that the others share a row.
+func takeFeaturedCharts(sections []section) []chart {
+	var narrow, wide []chart
+	for i, s := range sections {
+		sections[i].Charts = nil
+		for _, c := range s.Charts {
+			switch {
+			case !c.featured:
+				sections[i].Charts = append(sections[i].Charts, c)
+			case c.Wide:
+				wide = append(wide, c)
+			default:
+				narrow = append(narrow, c)
+			}
+		}
+	}
+	return append(narrow, wide...)
 }
 
 // buildSections returns the sections of the page that have content. It adds a numeric suffix to

@@ -37,11 +37,11 @@ func latencyGroups(kind string, full []*matrix, others []*result.Cell) (all []la
 		for _, a := range fixed {
 			d := latencyGroup{title: m.name + " " + quorumLabel(letters[0], a)}
 			for _, b := range varied {
-				c := m.cellAt(a, b)
+				r, w := a, b
 				if reads {
-					c = m.cellAt(b, a)
+					r, w = b, a
 				}
-				d.add(quorumLabel(letters[1], b), c)
+				d.add(quorumLabel(letters[1], b), m.cellAt(r, w))
 			}
 			all = append(all, d)
 		}
@@ -83,6 +83,7 @@ func latencySection(run *result.Run) section {
 	s := section{ID: "distribution", Title: "Latency distribution", Tables: []table{latencyTable(run)},
 		Notes: []string{"Each line shows latency by percentile, while no fault was in force: one request in a hundred is slower than " +
 			"the value at 99%. All charts of one kind of operation have the same logarithmic time axis."}}
+	focus := focusOf(run)
 	full, others := findMatrices(run.Cells)
 	for _, kind := range operationKinds(run.Cells) {
 		lo, hi, right := math.Inf(1), math.Inf(-1), 1.0
@@ -101,6 +102,7 @@ func latencySection(run *result.Run) section {
 		}
 		for _, d := range latencyGroups(kind, full, others) {
 			if c, ok := d.buildChart(kind, shares, times); ok {
+				c.featured = slices.Contains(d.cells, focus)
 				s.Charts = append(s.Charts, c)
 			}
 		}
@@ -154,7 +156,8 @@ func latencyTable(run *result.Run) table {
 			l := o.Latency
 			t.Rows = append(t.Rows, []string{cellName(c), escapeUnprintable(o.Kind), formatCount(o.Count), formatCount(o.NotFound),
 				errorText(o), formatRate(o.Rate),
-				formatMicros(l.Mean), formatMicros(l.Min), formatMicros(l.P50), formatMicros(l.P90), formatMicros(l.P99), formatMicros(l.P999), formatMicros(l.Max)})
+				formatMicros(l.Mean), formatMicros(l.Min), formatMicros(l.P50), formatMicros(l.P90),
+				formatP99(o), formatP999(o), formatMicros(l.Max)})
 		}
 	}
 	return t

@@ -21,8 +21,8 @@ import (
 	"golang.org/x/image/vector"
 )
 
-// PNG writes each chart of the page as a PNG file into dir, and returns the paths in the order of
-// the page. It creates dir if necessary, and replaces existing files of the same names.
+// PNG writes each chart of the page as a PNG file into dir, and returns the paths section by
+// section. It creates dir if necessary, and replaces existing files of the same names.
 func PNG(dir string, run *result.Run) ([]string, error) {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return nil, fmt.Errorf("create the directory for --png: %w", err)
@@ -42,7 +42,7 @@ func PNG(dir string, run *result.Run) ([]string, error) {
 	return files, nil
 }
 
-// allCharts returns all charts in the order in which the page shows them.
+// allCharts returns all charts of the page, section by section.
 func allCharts(run *result.Run) (list []chart) {
 	if c, ok := tradeOffChart(run); ok {
 		list = append(list, c)

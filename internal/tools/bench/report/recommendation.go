@@ -19,22 +19,60 @@ func describeChoice(run *result.Run, ch choice) *result.Recommendation {
 	r := &result.Recommendation{
 		Name:    ch.best.Name,
 		Summary: "Use " + cellName(ch.best) + ".",
-		Reason:  strings.Join(slices.Concat(reasonsFor(ch), drawbacksOf(ch.best, run.Cluster), limitsOf(run)), " "),
-		Command: curlCommand(ch.best.Levels, run.Cluster),
+		Reason:  strings.Join(slices.Concat(reasonsFor(ch), drawbacksOf(ch.best, run.Cluster), priceOfTolerance(ch.best, run), limitsOf(run)), " "),
+		Command: curlCommand(ch.best.Levels, run.Cluster, run.Load.DataType),
 	}
 	for _, c := range ch.alternatives {
-		gain := fmt.Sprintf("%s is %s times as fast on average.", cellName(c), twoDigits(slowerMean(ch.best)/slowerMean(c)))
-		sentences := append([]string{gain}, drawbacksOf(c, run.Cluster)...)
+		sentences := append([]string{describeGain(c, ch.best)}, drawbacksOf(c, run.Cluster)...)
+		if tolerated := c.ToleratedFailures(run.Cluster); tolerated > 0 && tolerated < ch.best.ToleratedFailures(run.Cluster) {
+			sentences = append(sentences, "It tolerates only "+pluralize(tolerated, "failed owner")+".")
+		}
 		r.Alternatives = append(r.Alternatives, result.Alternative{Name: c.Name, Reason: strings.Join(sentences, " ")})
 	}
 	return r
+}
+
+// describeGain returns a sentence that says how much faster c was than best.
+func describeGain(c, best *result.Cell) string {
+	ratio := slowerMean(best) / slowerMean(c)
+	if ratio < noiseRatio {
+		return fmt.Sprintf("%s is %s faster on average.", cellName(c), wholePercent(ratio-1))
+	}
+	return fmt.Sprintf("%s is %s times as fast on average.", cellName(c), twoDigits(ratio))
+}
+
+// priceOfTolerance compares best with the next safest configuration that has fewer replicas, if there is
+// one. That configuration need not have survived the faults.
+func priceOfTolerance(best *result.Cell, run *result.Run) []string {
+	tolerated := best.ToleratedFailures(run.Cluster)
+	cheaper := filterCells(cellsOf(run), func(c *result.Cell) bool {
+		toleratesFewer := c.Levels.N < best.Levels.N && c.ToleratedFailures(run.Cluster) < tolerated
+		return toleratesFewer && freshnessOf(c) == freshnessOf(best) && loadOutcome(c) == served
+	})
+	if len(cheaper) == 0 {
+		return nil
+	}
+
+	other := pickFastest(mostTolerant(cheaper, run.Cluster))
+	gain := fmt.Sprintf("It tolerates %s, whereas %s tolerates %d.",
+		pluralize(tolerated, "failed owner"), cellName(other), other.ToleratedFailures(run.Cluster))
+	price := fmt.Sprintf("The price is %d copies of the data instead of %d", best.Levels.N, other.Levels.N)
+	latencies := formatMicros(slowerMean(best)) + " instead of " + formatMicros(slowerMean(other))
+
+	switch {
+	case competingLoad(run) > 0:
+		return []string{gain, price + "."}
+	case isClearlyFaster(other, best):
+		return []string{gain, price + ", and a mean latency of " + latencies + "."}
+	}
+	return []string{gain, price + ".", "Its mean latency of " + latencies + " was not clearly higher."}
 }
 
 // limitsOf returns a sentence that says why a run could not find a configuration with both fresh reads and tolerance of
 // failures, if the reason lies in the choice of faults or configurations.
 func limitsOf(run *result.Run) []string {
 	allowsBoth := func(c result.Cell) bool { return c.Levels.N >= 3 && !isZoned(c) }
-	hasBoth := func(c result.Cell) bool { return c.Overlap && !waitsForAllReplicas(&c, run.Cluster) }
+	hasBoth := func(c result.Cell) bool { return c.Overlap && c.ToleratedFailures(run.Cluster) > 0 }
 	switch {
 	case slices.ContainsFunc(run.Cells[0].Events, isPartition):
 		return []string{"No configuration can serve both sides of a network partition without stale reads. " +
@@ -100,7 +138,7 @@ func drawbacksOf(c *result.Cell, cluster result.Cluster) (sentences []string) {
 		sentences = append(sentences, "However, R+W is not greater than N, so stale reads remain possible.")
 	}
 
-	if waitsForAllReplicas(c, cluster) {
+	if c.ToleratedFailures(cluster) == 0 {
 		sentences = append(sentences, "Some requests wait for every replica, so one node can delay or stop them.")
 	}
 
@@ -165,7 +203,7 @@ func exclusionFindings(run *result.Run) (list []result.Finding) {
 	var reasons []string
 	groups := map[string][]*result.Cell{}
 	for _, c := range cellsOf(run) {
-		if reason := exclusionReason(c, run.Cluster); reason != "" {
+		if reason := exclusionReason(c, run); reason != "" {
 			reasons = appendUnique(reasons, reason)
 			groups[reason] = append(groups[reason], c)
 		}
@@ -178,8 +216,11 @@ func exclusionFindings(run *result.Run) (list []result.Finding) {
 }
 
 // exclusionReason returns a clause that says why a configuration cannot be recommended, or "" if it can.
-func exclusionReason(c *result.Cell, cluster result.Cluster) string {
-	if e := fatalFault(c, cluster); e != nil {
+func exclusionReason(c *result.Cell, run *result.Run) string {
+	if isNeedlessSingleCopy(c, run) {
+		return "each key has only one copy, which is lost if its disk fails"
+	}
+	if e := fatalFault(c, run.Cluster); e != nil {
 		return "requests lack a quorum " + duringClause(*e)
 	}
 

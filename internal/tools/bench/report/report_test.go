@@ -178,6 +178,7 @@ func TestPNGWritesEveryChart(t *testing.T) {
 
 func TestTable(t *testing.T) {
 	few := sampleRun() // with one kind of operation, few samples, and errors
+	few.Load.Mix = map[string]float64{"get": 1}
 	few.Cells = few.Cells[:2]
 	for i := range few.Cells {
 		few.Cells[i].Ops, few.Cells[i].Staleness = few.Cells[i].Ops[:2], nil
@@ -201,7 +202,7 @@ func TestTable(t *testing.T) {
 	for range 30 {
 		few.Cells = append(few.Cells, few.Cells[1])
 	}
-	if list := summaryNotes(few); len(list) != 2+maxCellNotes+1 || list[len(list)-1] != "See the JSON for 21 more notes." {
+	if list := summaryNotes(few); len(list) != 3+maxCellNotes+1 || list[len(list)-1] != "See the JSON for 21 more notes." {
 		t.Errorf("%d notes, the last: %s", len(list), list[len(list)-1])
 	}
 	if err := errors.Join(Table(failingWriter{}, few, false), HTML(failingWriter{}, few)); !errors.Is(err, os.ErrClosed) {

@@ -68,12 +68,15 @@ func stalenessSection(run *result.Run) section {
 		predicted := func(shares []share) bool {
 			return slices.ContainsFunc(shares, func(s share) bool { return isFinite(s.predicted) })
 		}
-		incomplete := !predicted(sharesByDelay(c)) || len(sharesByVersions(c)) > 0 && !predicted(sharesByVersions(c))
+		incomplete := !predicted(sharesByDelay(c)) || run.Load.Rate == 0 && len(sharesByVersions(c)) > 0 && !predicted(sharesByVersions(c))
 		if incomplete && !isZoned(*c) {
 			unpredicted = append(unpredicted, cellName(c))
 		}
 		// All charts use the y axis of the stalest configuration, so that they are comparable.
 		s.Charts = append(s.Charts, delayChart(c, minShare(sharesByDelay(cells[0]))))
+	}
+	if len(s.Charts) > 0 {
+		s.Charts[0].featured = true
 	}
 	if len(unpredicted) > 0 {
 		s.Notes = append(s.Notes, "There were too few samples of replica latency for a prediction with "+joinNames(unpredicted)+

@@ -24,8 +24,8 @@ func stepsFinding(run *result.Run) result.Finding {
 		c := &run.Cells[i]
 		text := nameWithLatencies(c)
 		for _, r := range run.Ratios {
-			if r.Name == c.Name {
-				text += fmt.Sprintf(", %.2f times the rate of %s", r.Throughput, truncate(r.Baseline, 80))
+			if r.Name == c.Name && run.Load.Rate == 0 { // At a fixed rate, the ratio says nothing about the cost.
+				text += fmt.Sprintf(", %.2f times the rate of %s", r.Throughput, truncate(r.Baseline, 80)) + noiseRemark(run, r)
 			}
 		}
 		switch {

@@ -28,7 +28,7 @@ func outcomeOf(a result.Attempts, minimum int64) outcome {
 		return failed
 	case float64(a.Sent-a.Succeeded) > tolerated:
 		return late
-	case a.Sent < minimum:
+	case a.Sent < minimum, float64(a.Unsent) > tolerated:
 		return unmeasured
 	}
 	return served
@@ -38,10 +38,10 @@ func outcomeOf(a result.Attempts, minimum int64) outcome {
 func loadOutcome(c *result.Cell) outcome {
 	attempts := func(load *result.Cell) result.Attempts {
 		o := faultFreeOp(load, kindAll)
-		return result.Attempts{Sent: o.Count, Succeeded: o.Count - o.Failed(), Errors: o.Errors}
+		return result.Attempts{Sent: countSucceeded(o) + o.Failed(), Succeeded: countSucceeded(o), Errors: o.Errors}
 	}
 
-	worst := outcomeOf(attempts(c), minOperations)
+	worst := outcomeOf(attempts(c), result.MinOperations)
 	if c.WithoutContext != nil {
 		worst = max(worst, outcomeOf(attempts(c.WithoutContext), 0)) // This load is short, so only its errors count.
 	}
@@ -53,7 +53,8 @@ func faultOutcome(e result.Event) outcome {
 	if e.Availability == nil {
 		return unmeasured
 	}
-	return max(outcomeOf(e.Availability.Reads, result.MinSamples), outcomeOf(e.Availability.Writes, result.MinSamples))
+	a := e.Availability
+	return max(outcomeOf(a.Reads, result.MinOperations), outcomeOf(a.Writes, result.MinOperations))
 }
 
 // worstOutcome returns the worst outcome of a configuration, and the fault that had this outcome, or nil for the load.
@@ -77,7 +78,8 @@ func servedThroughout(c *result.Cell) bool {
 func isPartition(e result.Event) bool { return e.Name == "cut" || e.Name == "partition" }
 
 // fatalFault returns the first fault that leaves some running node with too few replicas for the configuration's quorums,
-// or nil. It only counts nodes, so a busy machine cannot change the result.
+// or that stops all owners of some keys, or nil.
+// It only counts nodes, so a busy machine cannot change the result.
 func fatalFault(c *result.Cell, cluster result.Cluster) *result.Event {
 	replicas := max(c.EffectiveR, c.EffectiveW)
 	owners := replicas
@@ -93,17 +95,10 @@ func fatalFault(c *result.Cell, cluster result.Cluster) *result.Event {
 
 		// Zones limit which nodes can own the same key, so only the probes can show whether enough owners remain there.
 		lacksOwners := len(cluster.Zones) < 2 && owners > max(c.Levels.N-lost, 0)
-		if lacksOwners || replicas > cluster.Members-lost {
+		losesAllCopies := !isPartition(e) && lost >= c.Replicas(cluster)
+		if losesAllCopies || lacksOwners || replicas > cluster.Members-lost {
 			return &c.Events[i]
 		}
 	}
 	return nil
-}
-
-// waitsForAllReplicas reports whether reads or writes wait for every replica of the cluster or of a zone.
-func waitsForAllReplicas(c *result.Cell, cluster result.Cluster) bool {
-	isAll := func(quorum int) bool {
-		return quorum == c.Levels.N || c.Levels.PerZone && quorum == c.Levels.N*len(cluster.Zones)
-	}
-	return isAll(c.EffectiveR) || isAll(c.EffectiveW)
 }

@@ -29,15 +29,21 @@ const maxKinds = 2
 
 // summaryTable returns a table with one row for each configuration. In a mixed workload, each kind
 // of operation has its own latency columns, because R affects only reads and W only writes.
-func summaryTable(run *result.Run) table {
-	t := table{Caption: "All configurations", Header: []string{"configuration", overlapColumn, "ops/s"}}
+// The table of the additional load below /v1 does not repeat the tolerated failures.
+func summaryTable(run *result.Run, isAdditional bool) table {
+	t := table{Caption: "All configurations", Header: []string{"configuration", overlapColumn}}
+	tolerance := !isAdditional && !comparesLoads(run)
+	if tolerance {
+		t.Header = append(t.Header, "tolerates")
+	}
+	t.Header = append(t.Header, "ops/s")
 	if comparesLoads(run) {
 		t.Caption, t.Header[0] = "All loads", "load"
 	}
 	if comparesSteps(run) {
 		t.Caption, t.Header[0] = "All steps of consistency", "consistency"
 	}
-	separateKinds := operationKinds(run.Cells)
+	separateKinds := workloadKinds(run)
 	if len(separateKinds) < 2 || len(separateKinds) > maxKinds {
 		separateKinds = nil
 		t.Header = append(t.Header, "p50", "p99", "p99.9")
@@ -46,6 +52,11 @@ func summaryTable(run *result.Run) table {
 		t.Header = append(t.Header, truncate(kind, 8)+" p50", truncate(kind, 8)+" p99")
 	}
 	t.Header = append(t.Header, "errors")
+	// Only the bucket of the load below /v1 keeps siblings.
+	siblings := (isAdditional || run.Load.Writes == result.WithoutContext) && run.Load.Mix["get"] > 0
+	if siblings {
+		t.Header = append(t.Header, "siblings")
+	}
 	cpu, stale := showsCPU(run), hasStalenessResults(run.Cells)
 	if cpu {
 		t.Header = append(t.Header, "CPU/op")
@@ -57,15 +68,23 @@ func summaryTable(run *result.Run) table {
 	for i := range run.Cells {
 		c := &run.Cells[i]
 		sum := faultFreeOp(c, kindAll)
-		row := []string{cellName(c), overlapText(c), formatRate(sum.Rate)}
+		row := []string{cellName(c), overlapText(c)}
+		if tolerance {
+			row = append(row, formatCount(c.ToleratedFailures(run.Cluster)))
+		}
+		row = append(row, formatRate(sum.Rate))
 		if len(separateKinds) == 0 {
-			row = append(row, formatMicros(sum.Latency.P50), formatMicros(sum.Latency.P99), formatMicros(sum.Latency.P999))
+			row = append(row, formatMicros(sum.Latency.P50), formatP99(sum), formatP999(sum))
 		}
 		for _, kind := range separateKinds {
-			l := faultFreeOp(c, kind).Latency
-			row = append(row, formatMicros(l.P50), formatMicros(l.P99))
+			o := faultFreeOp(c, kind)
+			row = append(row, formatMicros(o.Latency.P50), formatP99(o))
 		}
 		row = append(row, formatCount(sum.Failed()))
+		if siblings {
+			reads := faultFreeOp(c, "get")
+			row = append(row, formatCount(reads.Siblings)+" of "+formatCount(countSucceeded(reads)))
+		}
 		if cpu {
 			row = append(row, formatMicros(cpuPerOp(c, c.Nodes...)))
 		}
@@ -116,6 +135,7 @@ const maxCellNotes = 10
 
 // summaryNotes returns the sentences that explain the summary table.
 func summaryNotes(run *result.Run) (list []string) {
+	list = columnNotes(summaryTables(run))
 	if comparesLoads(run) {
 		l := run.Cells[0].Levels
 		list = append(list, "All loads ran with "+cellName(&result.Cell{Levels: l})+". A put does not read first, like a PUT with a context.")
@@ -130,10 +150,10 @@ func summaryNotes(run *result.Run) (list []string) {
 		list = append(list, "These figures were measured while no fault was in force.")
 	}
 	if hasStalenessResults(run.Cells) {
-		list = append(list, "Stale reads are a worst case: each key is written on one node and read at once on another.")
+		list = append(list, "Stale reads follow a write at once through another node, and are an average over all pairs of nodes.")
 	}
-	if run.Load.Writes == result.WithoutContext && (hasFaults(run) || hasStalenessResults(run.Cells)) {
-		list = append(list, "The probes for stale reads and faults use writes that do not read first.")
+	if hasStalenessResults(run.Cells) && (run.Load.Writes == result.WithoutContext || run.Load.DataType != "") {
+		list = append(list, "The probes for stale reads use the same quorums, but write plain objects without reading first.")
 	}
 	if nodes := nodesWithoutCPU(run.Cells); len(nodes) > 0 && showsCPU(run) {
 		list = append(list, "CPU/op is missing because the CPU time of "+joinNames(nodes)+" is unknown or too short to measure.")
@@ -143,6 +163,9 @@ func summaryNotes(run *result.Run) (list []string) {
 		c := &run.Cells[i]
 		if o := faultFreeOp(c, kindAll); o.Failed() > 0 {
 			cellNotes = append(cellNotes, "Errors with "+cellName(c)+": "+errorKinds(o.Errors)+".")
+		}
+		if missing := countNotFound(c); missing > 0 {
+			cellNotes = append(cellNotes, "With "+cellName(c)+", "+pluralize(missing, "read")+" found no value.")
 		}
 		if v1 := c.WithoutContext; v1 != nil && v1.Ops[0].Failed() > 0 {
 			cellNotes = append(cellNotes, "Errors with "+cellName(c)+" and no context: "+errorKinds(v1.Ops[0].Errors)+".")
@@ -155,6 +178,32 @@ func summaryNotes(run *result.Run) (list []string) {
 		cellNotes = append(cellNotes[:maxCellNotes], fmt.Sprintf("See the JSON for %s.", pluralize(omitted, "more note")))
 	}
 	return append(list, cellNotes...)
+}
+
+// countNotFound returns the number of reads that found no value, with both kinds of write.
+func countNotFound(c *result.Cell) int64 {
+	if c == nil {
+		return 0
+	}
+	return faultFreeOp(c, kindAll).NotFound + countNotFound(c.WithoutContext)
+}
+
+// columnNotes explains the columns of the summary tables whose names do not say enough.
+func columnNotes(tables []table) (list []string) {
+	for _, t := range tables {
+		for i, name := range t.Header {
+			hasGap := slices.ContainsFunc(t.Rows, func(row []string) bool { return row[i] == dash })
+			switch {
+			case name == "tolerates":
+				list = appendUnique(list, `"tolerates" is the number of a key's owners that can fail while the others still form both quorums.`)
+			case name == "siblings":
+				list = appendUnique(list, `"siblings" counts the reads that returned conflicting values with status 409. They are not errors.`)
+			case strings.Contains(name, "p99") && hasGap:
+				list = appendUnique(list, "A p99 needs 100 successful operations, and a p99.9 needs 1,000. Increase --for to get more.")
+			}
+		}
+	}
+	return list
 }
 
 // describeSetup describes the cluster and the load in one sentence.

@@ -58,6 +58,11 @@ func (t *terminal) writeReport(run *result.Run) {
 	for _, note := range summaryNotes(run) {
 		t.writeParagraph(note, "", "")
 	}
+	if rounds := roundsTable(run); len(rounds.Rows) > 0 {
+		t.writeLine("", "")
+		t.writeTable(rounds)
+		t.writeParagraph(roundsNote(run), "", "")
+	}
 	if faults := faultTable(run); len(faults.Rows) > 0 {
 		t.writeLine("", "")
 		t.writeTable(faults)

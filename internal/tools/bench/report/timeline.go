@@ -22,6 +22,7 @@ func timelineSection(run *result.Run) section {
 			cells = append(cells, &run.Cells[i])
 		}
 	}
+	focus := focusOf(run)
 	rank := func(c *result.Cell) int {
 		switch {
 		case len(c.Events) > 0:
@@ -38,7 +39,9 @@ func timelineSection(run *result.Run) section {
 		cells = cells[:maxTimelines]
 	}
 	for _, c := range cells {
-		s.Charts = append(s.Charts, timelineChart(c))
+		timeline := timelineChart(c)
+		timeline.featured = c == focus && len(c.Events) > 0
+		s.Charts = append(s.Charts, timeline)
 		s.Tables = append(s.Tables, timelineTable(c))
 		if len(c.Events) > 0 {
 			s.Tables = append(s.Tables, eventTable(c))

@@ -106,14 +106,18 @@ func (p panel) drawScatter(cells []*result.Cell, cluster result.Cluster, prefix 
 	}
 	for i, c := range cells {
 		name := strings.ReplaceAll(cellName(c), "_quorum", "") // The full words are too long for a label.
-		text := truncate(strings.TrimPrefix(name, prefix), 28) + ": " + formatMicros(meanLatency(c))
+		text := strings.TrimPrefix(name, prefix) + ": " + formatMicros(meanLatency(c))
 		if i == 0 && highlight {
 			text += ", recommended"
 		} else {
 			text += faultRemark(c, cluster)
 		}
-		text = fitText(text, labelSize, p.right-p.left-40)
-		box, ok := placeLabel(marks[i], estimateWidth(text, labelSize), rectangle{p.left, p.top - labelHeight/2, p.right, p.bottom}, taken)
+		lines := wrapText(text, labelSize, p.right-p.left-40)
+		width := 0.0
+		for _, line := range lines {
+			width = max(width, estimateWidth(line, labelSize))
+		}
+		box, ok := placeLabel(marks[i], width, float64(len(lines))*labelHeight, rectangle{p.left, p.top - labelHeight/2, p.right, p.bottom}, taken)
 		if !ok {
 			continue
 		}
@@ -123,9 +127,11 @@ func (p panel) drawScatter(cells []*result.Cell, cluster result.Cluster, prefix 
 			near.x, anchor = box.right, alignRight
 		}
 		p.drawLine(mutedColor, 0.75, nil, marks[i], point{near.x + (anchor*2-1)*3, near.y})
-		p.drawText(inkColor, labelSize, anchor, point{near.x, near.y + 4}, text)
-		p.shapes[len(p.shapes)-1].bold = i == 0 && highlight
-		p.shapes[len(p.shapes)-1].halo = true
+		for j, line := range lines {
+			p.drawText(inkColor, labelSize, anchor, point{near.x, near.y + 4 + float64(j)*labelHeight}, line)
+			p.shapes[len(p.shapes)-1].bold = i == 0 && highlight
+			p.shapes[len(p.shapes)-1].halo = true
+		}
 	}
 	for i, c := range cells {
 		style := noOverlapMark
@@ -168,7 +174,7 @@ func (r rectangle) isInside(o rectangle) bool {
 // placeLabel returns the position nearest to the marker at which a label lies inside area and
 // overlaps nothing in taken. It prefers the right side of the marker, and returns false if no
 // position is free.
-func placeLabel(mark point, width float64, area rectangle, taken []rectangle) (rectangle, bool) {
+func placeLabel(mark point, width, height float64, area rectangle, taken []rectangle) (rectangle, bool) {
 	const gap, step = 22, 4
 	lefts := []float64{mark.x + gap, mark.x - gap - width}
 	if lefts[0]+width > area.right && lefts[1] < area.left { // The label fits on neither side, so it moves toward the marker.
@@ -177,7 +183,7 @@ func placeLabel(mark point, width float64, area rectangle, taken []rectangle) (r
 	for shift := 0.0; shift <= maxLabelShift*labelHeight; shift += step {
 		for _, left := range lefts {
 			for _, middle := range []float64{mark.y - shift, mark.y + shift} {
-				box := rectangle{left, middle - labelHeight/2, left + width, middle + labelHeight/2}
+				box := rectangle{left, middle - height/2, left + width, middle + height/2}
 				if box.isInside(area) && !slices.ContainsFunc(taken, box.intersects) {
 					return box, true
 				}

@@ -9,7 +9,7 @@ import (
 // withoutContext returns a run whose configurations have the results of the load below /v1. It has no configurations if that
 // load was not measured. With keepProbes, they share the stale reads and the faults of the other load.
 func withoutContext(run *result.Run, keepProbes bool) *result.Run {
-	view := &result.Run{}
+	view := &result.Run{Load: run.Load}
 	for _, c := range run.Cells {
 		if c.WithoutContext == nil {
 			continue
@@ -31,14 +31,14 @@ var writeCaptions = map[string]string{
 
 // summaryTables returns the summary table of each kind of write that was measured.
 func summaryTables(run *result.Run) []table {
-	first := summaryTable(run)
+	first := summaryTable(run, false)
 	repeated := withoutContext(run, false)
 	if len(repeated.Cells) == 0 {
 		first.Caption = cmp.Or(writeCaptions[run.Load.Writes], first.Caption)
 		return []table{first}
 	}
 
-	second := summaryTable(repeated)
+	second := summaryTable(repeated, true)
 	first.Caption = writeCaptions[result.WithContext]
 	second.Caption = writeCaptions[result.WithoutContext]
 	return []table{first, second}

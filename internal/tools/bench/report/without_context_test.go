@@ -67,9 +67,9 @@ func TestCSV(t *testing.T) {
 	}
 	const want = "name,n,r,w,sloppy,r_plus_w_greater_than_n,rate,errors,cpu_us_per_op,get_p50_us,get_p99_us,put_p50_us,put_p99_us," +
 		"without_context_rate,without_context_errors,without_context_cpu_us_per_op,without_context_get_p50_us,without_context_get_p99_us," +
-		"without_context_put_p50_us,without_context_put_p99_us,stale_reads,sampled_reads\n" +
-		"N=3 R=3 W=1,3,3,1,true,true,100,0,250,60000,120000,1000,2000,100,0,250,60000,120000,61000,122000,0,1000\n" +
-		`"put, one key",3,1,3,true,true,100,0,,1000,2000,90000,180000,,,,,,,,,` + "\n"
+		"without_context_put_p50_us,without_context_put_p99_us,stale_reads,sampled_reads,tolerated_failures,without_context_siblings\n" +
+		"N=3 R=3 W=1,3,3,1,true,true,100,0,250,60000,120000,1000,2000,100,0,250,60000,120000,61000,122000,0,1000,0,0\n" +
+		`"put, one key",3,1,3,true,true,100,0,,1000,2000,90000,180000,,,,,,,,,,0,` + "\n"
 	if text.String() != want {
 		t.Errorf("got\n%swant\n%s", &text, want)
 	}

@@ -68,11 +68,12 @@ func TestStaleReadInZonePreventsRecommendation(t *testing.T) {
 
 func TestAdviceOnNNamesTheCommand(t *testing.T) {
 	two, three := &result.Cell{Levels: result.Levels{N: 2}}, &result.Cell{Levels: result.Levels{N: 3}}
+	five := &result.Cell{Levels: result.Levels{N: 5}}
 	cluster := result.Cluster{N: 3}
-	if got := adviceOnN(cluster, []*result.Cell{two, three}); len(got) != 1 || !strings.Contains(got[0].Text, "cartwheel cluster commit --n 2") {
+	if got := adviceOnN(cluster, []*result.Cell{five, three}); len(got) != 1 || !strings.Contains(got[0].Text, "cartwheel cluster commit --n 5") {
 		t.Errorf("got %v", got)
 	}
-	for _, cells := range [][]*result.Cell{nil, {two}, {three, two}} {
+	for _, cells := range [][]*result.Cell{nil, {two}, {three, two}, {two, three}} {
 		if got := adviceOnN(cluster, cells); got != nil {
 			t.Errorf("got the needless advice %v", got)
 		}

@@ -1,0 +1,91 @@
+package report
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/tools/bench/result"
+)
+
+func withN(n int) func(*result.Cell) {
+	return func(c *result.Cell) {
+		c.Name = strings.Replace(c.Name, "N=3", fmt.Sprint("N=", n), 1)
+		c.Levels.N = n
+		c.Overlap = c.EffectiveR+c.EffectiveW > n
+	}
+}
+
+// withRounds adds a round for each mean latency, in milliseconds.
+func withRounds(means ...float64) func(*result.Cell) {
+	return func(c *result.Cell) {
+		for _, mean := range means {
+			c.Rounds = append(c.Rounds, cellWith(c.EffectiveR, c.EffectiveW, mean, mean, 0))
+		}
+	}
+}
+
+// threeOrFiveRun compares majorities of three and of five replicas while two of five nodes are down.
+func threeOrFiveRun(slowestRoundOfThree float64) *result.Run {
+	survives := withFault("kill", 600, 600, 0)
+	run := runOf(
+		cellWith(2, 2, 10, 10, 0, survives, withRounds(9, 10, slowestRoundOfThree)),
+		cellWith(3, 3, 15, 15, 0, survives, withRounds(14, 15, 16), withN(5)),
+	)
+	run.Cluster.Members = 5
+	for _, c := range run.Cells {
+		c.Events[0].Nodes = []string{"n4", "n5"}
+	}
+	return run
+}
+
+func TestReportsStateTheFigures(t *testing.T) {
+	conflicts := bothWritesRun()
+	conflicts.Cells[0].WithoutContext.Ops[1].Siblings = 51
+	conflicts.Cells[0].WithoutContext.Ops[0].NotFound = 7
+
+	oneRead := runOf(cellWith(2, 2, 5, 5, 0))
+	oneRead.Cells[0].Ops = oneRead.Cells[0].Ops[:2]
+	oneRead.Cells[0].Ops[1].Count = 1
+
+	pacedSteps := runOf(cellWith(2, 2, 5, 5, 0))
+	pacedSteps.Cells[0].Consistency = "quorum"
+	pacedSteps.Ratios = []result.Ratio{{Name: pacedSteps.Cells[0].Name, Throughput: 0.93}}
+	pacedSteps.Load.Rate = 30
+
+	for name, tc := range map[string]struct {
+		run   *result.Run
+		says  []string
+		omits string
+	}{
+		"disjoint ranges": {threeOrFiveRun(11), []string{
+			"Use N=5 R=3 W=3.", "tolerates 2 failed owners, whereas N=3 R=2 W=2 tolerates 1", "It tolerates only 1 failed owner.",
+			"5 copies of the data instead of 3, and a mean latency of 15.0 ms instead of 10.0 ms", "only because fallback nodes",
+			"10.0 ms 9.00 ms to 11.0 ms", ",10000,9000,11000,",
+			"BenchmarkPut/n=5/r=3/w=3/writes=with-context 500 16000000 ns/op 32000000 p99-ns",
+		}, "not clearly higher"},
+		"overlapping ranges":      {threeOrFiveRun(14.5), []string{"Use N=5 R=3 W=3.", "was not clearly higher"}, "Alternative"},
+		"conflicts and lost keys": {conflicts, []string{"errors siblings", "0 51 of 500", "7 reads found no value"}, "A p99 needs"},
+		"a short load":            {oneRead, []string{"put p50", "5.00 ms – – – 0", "A p99 needs"}, "BenchmarkPut"},
+		"steps at a fixed rate":   {pacedSteps, []string{"writes 5.00 ms"}, "times the rate"},
+		"faults in the CSV":       {classicRun(), []string{"fault1_writes_failed", ",600,0,0,0,0,0,600,0,0,0 "}, "missed the deadline"},
+		"a deadline that is too short": {runOf(cellWith(2, 2, 800, 800, 0, withFault("kill", 0, 0, 0))),
+			[]string{"Warning: With N=3 R=2 W=2, requests missed the deadline of 750 ms"}, "Use "},
+	} {
+		var out strings.Builder
+		if err := errors.Join(Table(&out, tc.run, false), CSV(&out, tc.run), Benchstat(&out, tc.run)); err != nil {
+			t.Fatal(err)
+		}
+
+		text := strings.Join(strings.Fields(out.String()), " ")
+		for _, want := range tc.says {
+			if !strings.Contains(text, want) {
+				t.Errorf("%s: the reports lack %q:\n%s", name, want, &out)
+			}
+		}
+		if strings.Contains(text, tc.omits) {
+			t.Errorf("%s: the reports have %q:\n%s", name, tc.omits, &out)
+		}
+	}
+}
