@@ -160,7 +160,11 @@ func (c *fakeCluster) serveProperties(w http.ResponseWriter, r *http.Request, bo
 		return
 	}
 	typ, _, _ := strings.Cut(r.URL.Path, "/buckets/") // A bucket without properties has those of its type.
-	_, _ = io.WriteString(w, cmp.Or(c.props[r.URL.Path], c.props[typ+"/props"]))
+	props := cmp.Or(c.props[r.URL.Path], c.props[typ+"/props"])
+	if props == "" {
+		w.WriteHeader(http.StatusNotFound)
+	}
+	_, _ = io.WriteString(w, props)
 }
 
 func (c *fakeCluster) serveObject(w http.ResponseWriter, r *http.Request, body []byte) {

@@ -194,3 +194,12 @@ func TestFaultInjectorRejectsClusterWithActiveFaults(t *testing.T) {
 		}
 	})
 }
+
+func TestFaultMustLeaveANodeRunning(t *testing.T) {
+	for fault, fits := range map[string]bool{"kill:2": true, "kill:3": false, "pause:9": false} {
+		cfg := Config{Local: true, During: []string{fault}}.WithDefaults()
+		if err := cfg.ValidateFor(threeNodes); (err == nil) != fits {
+			t.Errorf("%s: got %v", fault, err)
+		}
+	}
+}

@@ -467,3 +467,15 @@ func TestMatrixEntryWithItsOwnNGetsABucket(t *testing.T) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 }
+
+func TestImpossibleCombinationsAreSkipped(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		_, run, _ := runOnNewCluster(t, 3, 1, func(cfg *Config, _ *fakeCluster) {
+			cfg.N, cfg.R, cfg.W = []int{1, 3}, []string{"1", "2"}, []string{"2"}
+			cfg.Rate = 20
+		})
+		if len(run.Cells) != 2 || !slices.Equal(run.Skipped, []string{"N=1 R=1 W=2", "N=1 R=2 W=2"}) {
+			t.Errorf("%d configurations were measured, and %q skipped", len(run.Cells), run.Skipped)
+		}
+	})
+}

@@ -131,7 +131,7 @@ func TestBenchShowsSloppyQuorumsInAPartition(t *testing.T) {
 	var run localRun
 	for _, length := range []string{"6s", "12s", "30s"} { // On a busy machine, all probes of a short run may time out.
 		run, _ = runLocalBench(t, "bench", "--local", "5", "--r", "2", "--w", "2", "--during", "partition",
-			"--for", length, "--rate", "20", "--clients", "5", "--keys", "50", "--warm-up", "0s", "--staleness=false")
+			"--for", length, "--rate", "100", "--clients", "5", "--keys", "50", "--warm-up", "0s", "--staleness=false")
 		if len(run.Cells) != 2 || run.Cells[1].Name != "N=3 R=2 W=2 strict" || !run.Cells[0].Overlap {
 			t.Fatalf("got %+v", run.Cells)
 		}
@@ -162,4 +162,24 @@ func TestBenchShowsLocalQuorums(t *testing.T) {
 		}
 	}
 	t.Error("the zones did not serve local quorums during the partition")
+}
+
+// The probes understand the responses for counters and sets. With R=1 W=1, reads across a cut are stale,
+// but some other reads are not.
+func TestBenchProbesDataTypes(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"increment", "set-add"} {
+		var got staleReads
+		for _, length := range []string{"3s", "12s", "30s"} { // On a busy machine, all probes of a short run may time out.
+			run, _ := runLocalBench(t, "bench", "--local", "3", "--workload", name, "--matrix", "r=1,w=1", "--during", "cut",
+				"--for", length, "--rate", "300", "--keys", "5", "--warm-up", "0s", "--staleness=false")
+			got = run.Cells[0].Events[0].Availability.StaleReads
+			if got.Stale > 0 && got.Stale < got.Reads {
+				break
+			}
+		}
+		if got.Stale == 0 || got.Stale == got.Reads {
+			t.Errorf("%s: %d of %d reads were stale", name, got.Stale, got.Reads)
+		}
+	}
 }

@@ -31,7 +31,8 @@ func TestBenchPrintsAWorkingCurlCommand(t *testing.T) {
 		matrix string
 		want   map[string]any
 	}{
-		"plain": {"r=2,w=2", map[string]any{"n_val": 3.0, "r": 2.0, "w": 2.0, "sloppy_quorum": true}},
+		"plain": {"r=2,w=2", map[string]any{"n_val": 3.0, "r": 2.0, "w": 2.0, "sloppy_quorum": true,
+			"rw": "quorum", "pr": 0.0, "pw": 0.0, "node_confirms": 0.0, "dw_follows_w": true}},
 		"detailed": {"n=2,r=1,w=2,pr=1,pw=2,dw=2,sloppy=false",
 			map[string]any{"n_val": 2.0, "r": 1.0, "w": 2.0, "pr": 1.0, "pw": 2.0, "dw": 2.0, "sloppy_quorum": false}},
 	} {
@@ -49,6 +50,9 @@ func TestBenchPrintsAWorkingCurlCommand(t *testing.T) {
 			t.Fatalf("the output has no command for %s:\n%s", endpoint, output)
 		}
 
+		// The command must undo every earlier setting.
+		runShell("curl -f -X PUT " + endpoint + "/v1/buckets/" + bucket + "/props --json " +
+			`'{"n_val":1,"r":1,"w":1,"rw":1,"pr":1,"pw":1,"dw":1,"node_confirms":1,"sloppy_quorum":false}'`)
 		if response := runShell(strings.Replace(command, "BUCKET", bucket, 1)); len(response) > 0 {
 			t.Errorf("%s returned %s", command, response)
 		}

@@ -23,7 +23,7 @@
 //
 // # Limits
 //
-// One run has at most 1,000 probes and starts at most 400 per second, or fewer with Config.Rate.
-// It uses one goroutine and one
-// connection for each request in flight, and returns after the last request has finished.
+// One run has at most 1,000 probes and 800 operations per second, or fewer with Config.Rate. It
+// uses one goroutine and one connection for each request in flight, and returns after the last
+// request has finished.
 package availability

@@ -97,6 +97,9 @@ func newFakeCluster() *fakeCluster {
 	return &fakeCluster{values: map[string]string{}, queries: map[string]bool{}}
 }
 
+// length is that of a fault with 600 probes.
+const length = 4250 * time.Millisecond
+
 func attemptsOf600(succeeded int64, errs map[string]int64) result.Attempts {
 	return result.Attempts{Sent: 600, Succeeded: succeeded, Errors: errs}
 }
@@ -136,7 +139,6 @@ func TestProbeCountsServedAndStaleRequests(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				const length = 3 * time.Second
 				c, p := newFakeCluster(), New(Config{Prefix: "k", Length: length})
 				defer c.wg.Wait()
 				if err := p.Prepare(t.Context(), c.access()); err != nil || len(c.values) != 3*2*600 {
@@ -148,7 +150,7 @@ func TestProbeCountsServedAndStaleRequests(t *testing.T) {
 				if took := time.Since(start); took > length {
 					t.Errorf("the probes took %v, longer than the fault", took)
 				}
-				if !attemptsEqual(got.Reads, tc.reads) || !attemptsEqual(got.Writes, tc.writes) || got.StaleReads != result.NewStaleReads(tc.stale, tc.checked) || got.Deadline != 750_000 {
+				if !attemptsEqual(got.Reads, tc.reads) || !attemptsEqual(got.Writes, tc.writes) || got.StaleReads != result.NewStaleReads(tc.stale, tc.checked) || got.Deadline != 1_000_000 {
 					t.Errorf("got %+v", got)
 				}
 				if want := map[string]bool{"PUT w=all": true, "PUT w=2": true, "GET r=2": true}; !maps.Equal(c.queries, want) {
@@ -210,10 +212,19 @@ func TestProbeCountsStaleReadsByZone(t *testing.T) {
 			c.isolated = isolated
 			access := c.access()
 			access.Zones = map[string]string{"a": "east", "b": "east", "c": "west"}
-			got := New(Config{Prefix: "k", Length: 3 * time.Second}).Run(t.Context(), access).StaleReads
+			got := New(Config{Prefix: "k", Length: length}).Run(t.Context(), access).StaleReads
 			if *got.SameZone != result.NewStaleReads(want, 200) || *got.OtherZone != result.NewStaleReads(got.Stale-want, 400) {
 				t.Errorf("%s is isolated: same zone %+v, other zone %+v", isolated, got.SameZone, got.OtherZone)
 			}
 		})
+	}
+}
+
+func TestShortestFaultHasEnoughProbesWithinTheRate(t *testing.T) {
+	for rate := 1.0; rate < 2000; rate++ {
+		s := scheduleFor(ShortestFault(rate), rate)
+		if s.probes < result.MinOperations || operationsPerProbe/s.interval.Seconds() > rate*1.001 {
+			t.Fatalf("the rate %v has the schedule %+v", rate, s)
+		}
 	}
 }

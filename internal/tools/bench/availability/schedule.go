@@ -9,7 +9,7 @@ import (
 
 const (
 	maxProbes   = 1000
-	minInterval = 2500 * time.Microsecond
+	minInterval = operationsPerProbe * time.Second / 800 // More requests could overload a local cluster.
 	maxDeadline = time.Second
 	// operationsPerProbe counts the read of a stored key, the write, and the read of that write.
 	operationsPerProbe = 3

@@ -345,3 +345,24 @@ func TestLateProbesAreNoFailure(t *testing.T) {
 		}
 	})
 }
+
+// Only the writes through one of three nodes are read stale. That node is slow, and keeps its share.
+func TestSlowNodeSuppliesItsShareOfSamples(t *testing.T) {
+	c := &fakeCluster{status: func(node int, r *http.Request) int {
+		time.Sleep(20 * ms)
+		if node != 2 || r.Method != http.MethodPut {
+			return 0
+		}
+		time.Sleep(400 * ms)
+		return http.StatusNoContent
+	}}
+	c.measure(t, 2*time.Second, func(*run) {}, func(s *result.Staleness, err error) {
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		if got := ImmediateStaleReads(s, false); !got.Enough || math.Abs(float64(got.Stale)-float64(got.Reads)/3) > 1 {
+			t.Errorf("%d of %d reads were stale, want a third", got.Stale, got.Reads)
+		}
+	})
+}
