@@ -77,8 +77,8 @@ func addFaultColumns(add addColumn, events []result.Event) {
 
 		addAttempts("reads", probes.Reads)
 		addAttempts("writes", probes.Writes)
+		addAttempts("read_backs", probes.ReadBacks)
 		addCount("stale_reads", probes.StaleReads.Stale)
-		addCount("sampled_reads", probes.StaleReads.Reads)
 	}
 }
 

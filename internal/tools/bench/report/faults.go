@@ -59,8 +59,8 @@ func faultTable(run *result.Run) table {
 			row := []string{truncate(f.event.Name, 24) + " " + f.nodeNames(), cellName(o.cell), overlapText(o.cell),
 				formatServed(o.Reads), formatServed(o.Writes)}
 			t.Header = append(t.Header, "late", "failed")
-			lateCount := countLate(o.Reads.Errors) + countLate(o.Writes.Errors)
-			failedCount := countFailed(o.Reads) + countFailed(o.Writes)
+			lateCount := countLate(o.Reads.Errors) + countLate(o.Writes.Errors) + countLate(o.ReadBacks.Errors)
+			failedCount := countFailed(o.Reads) + countFailed(o.Writes) + countFailed(o.ReadBacks)
 			t.Rows = append(t.Rows, slices.Concat(row, entries, []string{formatCount(lateCount), formatCount(failedCount)}))
 		}
 	}
@@ -153,7 +153,7 @@ func faultFindings(run *result.Run) (list []result.Finding) {
 }
 
 func (o observation) hadFailures() bool {
-	return o.Reads.Succeeded < o.Reads.Sent || o.Writes.Succeeded < o.Writes.Sent
+	return o.Reads.Succeeded < o.Reads.Sent || o.Writes.Succeeded < o.Writes.Sent || o.ReadBacks.Succeeded < o.ReadBacks.Sent
 }
 
 // explainLoadErrors returns a note if configurations served all probes while their load had errors. Only the load has

@@ -54,6 +54,9 @@ func TestReportsStateTheFigures(t *testing.T) {
 	pacedSteps.Ratios = []result.Ratio{{Name: pacedSteps.Cells[0].Name, Throughput: 0.93}}
 	pacedSteps.Load.Rate = 30
 
+	unreadable := classicRun()
+	unreadable.Cells[1].Events[0].Availability.ReadBacks = result.Attempts{Sent: 600, Succeeded: 550}
+
 	for name, tc := range map[string]struct {
 		run   *result.Run
 		says  []string
@@ -65,11 +68,12 @@ func TestReportsStateTheFigures(t *testing.T) {
 			"10.0 ms 9.00 ms to 11.0 ms", ",10000,9000,11000,",
 			"BenchmarkPut/n=5/r=3/w=3/writes=with-context 500 16000000 ns/op 32000000 p99-ns",
 		}, "not clearly higher"},
-		"overlapping ranges":      {threeOrFiveRun(14.5), []string{"Use N=5 R=3 W=3.", "was not clearly higher"}, "Alternative"},
-		"conflicts and lost keys": {conflicts, []string{"errors siblings", "0 51 of 500", "7 reads found no value"}, "A p99 needs"},
-		"a short load":            {oneRead, []string{"put p50", "5.00 ms – – – 0", "A p99 needs"}, "BenchmarkPut"},
-		"steps at a fixed rate":   {pacedSteps, []string{"writes 5.00 ms"}, "times the rate"},
-		"faults in the CSV":       {classicRun(), []string{"fault1_writes_failed", ",600,0,0,0,0,0,600,0,0,0 "}, "missed the deadline"},
+		"overlapping ranges":         {threeOrFiveRun(14.5), []string{"Use N=5 R=3 W=3.", "was not clearly higher"}, "Alternative"},
+		"conflicts and lost keys":    {conflicts, []string{"errors siblings", "0 51 of 500", "7 reads found no value"}, "A p99 needs"},
+		"writes cannot be read back": {unreadable, []string{"0 of 600 0 50", "too many requests failed"}, "Use "},
+		"a short load":               {oneRead, []string{"put p50", "5.00 ms – – – 0", "A p99 needs"}, "BenchmarkPut"},
+		"steps at a fixed rate":      {pacedSteps, []string{"writes 5.00 ms"}, "times the rate"},
+		"faults in the CSV":          {classicRun(), []string{"fault1_writes_failed", ",600,0,0,0,0,0,600,0,0,0,0,0,0 "}, "missed the deadline"},
 		"a deadline that is too short": {runOf(cellWith(2, 2, 800, 800, 0, withFault("kill", 0, 0, 0))),
 			[]string{"Warning: With N=3 R=2 W=2, requests missed the deadline of 750 ms"}, "Use "},
 	} {

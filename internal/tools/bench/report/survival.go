@@ -54,7 +54,7 @@ func faultOutcome(e result.Event) outcome {
 		return unmeasured
 	}
 	a := e.Availability
-	return max(outcomeOf(a.Reads, result.MinOperations), outcomeOf(a.Writes, result.MinOperations))
+	return max(outcomeOf(a.Reads, result.MinOperations), outcomeOf(a.Writes, result.MinOperations), outcomeOf(a.ReadBacks, 0))
 }
 
 // worstOutcome returns the worst outcome of a configuration, and the fault that had this outcome, or nil for the load.

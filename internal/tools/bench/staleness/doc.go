@@ -66,10 +66,9 @@
 //
 // A run takes [Config].For plus the time of one probe, and aborts the requests that are in flight at
 // the end. Fetching the samples may add one request timeout for each unresponsive node. A run holds
-// for each target at most one connection per prober, and two more.
-// Each prober keeps the first 4,096
+// for each target at most one connection per prober, and two more. Each prober keeps the first 4,096
 // measured times of each delay and kind. A prober waits 20 ms after an error, so it sends a dead
-// node about 50 requests per second.
+// node at most 50 requests per second.
 //
 // # Concurrency
 //
