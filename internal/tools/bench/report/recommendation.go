@@ -62,6 +62,8 @@ func priceOfTolerance(best *result.Cell, run *result.Run) []string {
 	switch {
 	case competingLoad(run) > 0:
 		return []string{gain, price + "."}
+	case slowerMean(best) <= slowerMean(other):
+		return []string{gain, price + ".", "Its mean latency was no higher: " + latencies + "."}
 	case isClearlyFaster(other, best):
 		return []string{gain, price + ", and a mean latency of " + latencies + "."}
 	}
