@@ -221,11 +221,10 @@ func TestReconnects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeNodes(respondAfter10ms)
 		time.AfterFunc(505*time.Millisecond, func() { f.kill("a:1") })
-		all := f.run(t, f.loadConfig(t, "put", 4, 2*time.Second)).Ops[0]
-		// All four clients lose their connection. The two clients of the dead node also fail to
-		// reconnect once.
-		if errs := all.Errors["connection"]; errs != 6 || len(all.Errors) > 1 || all.Count < 4*195 {
-			t.Errorf("%d operations, errors %v, want 6 connection errors", all.Count, all.Errors)
+		all := f.run(t, f.loadConfig(t, "put", 1, 2*time.Second)).Ops[0]
+		// The client loses its connection to each node, and fails once to reconnect to the dead node.
+		if errs := all.Errors["connection"]; errs != 3 || len(all.Errors) > 1 || all.Count < 195 {
+			t.Errorf("%d operations, errors %v, want 3 connection errors", all.Count, all.Errors)
 		}
 		f = newFakeNodes(respondAfter10ms)
 		time.AfterFunc(time.Second, func() { f.kill("a:1"); f.kill("b:1") })
