@@ -168,9 +168,19 @@ func (l *link) notePartialFrame() {
 	}
 }
 
+// notePartialRecord treats a part of a TLS record like a read that has returned a part of a frame.
+func (l *link) notePartialRecord() {
+	l.reads.Add(1)
+	l.notePartialFrame()
+}
+
 // readLoop passes each frame except heartbeats to handle, and updates lastActivity. When a read or
 // handle fails, it kills the connection and returns.
 func (l *link) readLoop(handle func(h header, payload []byte) error) {
+	if c, isTLS := l.nc.(*tlsConn); isTLS {
+		c.raw.onPartialRecord = l.notePartialRecord
+	}
+
 	r := bufio.NewReaderSize(l, readBufferBytes)
 	lastHeartbeat := -l.t.cfg.Heartbeat
 	for {

@@ -4,18 +4,19 @@ import (
 	"bufio"
 	"bytes"
 	"crypto/tls"
+	"encoding/binary"
 	"io"
 	"net"
-	"slices"
 	"sync"
 )
 
 const (
 	// tlsMagic is the start of the first record of every TLS handshake.
 	tlsMagic = "\x16\x03"
-	// recordBytes limits the payload of a TLS record. A record must fit into TCP's first round trip,
-	// because only a complete record shows the peer that this node is sending.
-	recordBytes = 11 << 10
+	// recordBytes is the maximum payload of a TLS record.
+	recordBytes = 16 << 10
+	// recordHeaderBytes is the size of a record's header, which ends with the 16-bit length of the body.
+	recordHeaderBytes = 5
 )
 
 // tlsConn is a TLS connection that batches records, so that it needs about as few system calls as
@@ -40,22 +41,11 @@ func (c *tlsConn) Write(b []byte) (int, error) {
 		return c.Conn.Write(b)
 	}
 	c.raw.startBuffering()
-	n, err := c.writeRecords(b)
+	n, err := c.Conn.Write(b)
 	if err := c.raw.flush(); err != nil {
 		return 0, err
 	}
 	return n, err
-}
-
-func (c *tlsConn) writeRecords(b []byte) (written int, err error) {
-	for record := range slices.Chunk(b, recordBytes) {
-		n, err := c.Conn.Write(record)
-		written += n
-		if err != nil {
-			return written, err
-		}
-	}
-	return written, nil
 }
 
 // Close closes the socket without a TLS close alert. The alert could block for seconds on a hung
@@ -63,17 +53,52 @@ func (c *tlsConn) writeRecords(b []byte) (written int, err error) {
 // length.
 func (c *tlsConn) Close() error { return c.raw.Close() }
 
+// recordPosition follows the boundaries of the records in an encrypted stream.
+type recordPosition struct {
+	header   []byte // the received part of the next header
+	bodyLeft int    // the bytes that the current record still lacks
+}
+
+// advance moves the position past the next bytes of the stream.
+func (r *recordPosition) advance(data []byte) {
+	for len(data) > r.bodyLeft {
+		r.header = append(r.header, data[r.bodyLeft])
+		data = data[r.bodyLeft+1:]
+		r.bodyLeft = 0
+
+		if len(r.header) == recordHeaderBytes {
+			r.bodyLeft = int(binary.BigEndian.Uint16(r.header[recordHeaderBytes-2:]))
+			r.header = r.header[:0]
+		}
+	}
+	r.bodyLeft -= len(data)
+}
+
 // bufferedConn is the connection beneath TLS. It reads and writes several records per system call.
 type bufferedConn struct {
 	net.Conn
 	r *bufio.Reader
+
+	// Only the reader uses these two fields.
+	position        recordPosition
+	onPartialRecord func() // called before Read waits for the rest of a record; may be nil
 
 	mu        sync.Mutex // needed because the TLS reader may write alerts
 	buffering bool
 	pending   []byte // the records of one write, which maxWriteBytes limits
 }
 
-func (b *bufferedConn) Read(p []byte) (int, error) { return b.r.Read(p) }
+// Read reports partial records, because package tls returns nothing until a record is complete. That
+// takes several round trips while TCP's congestion window is small.
+func (b *bufferedConn) Read(p []byte) (int, error) {
+	if b.onPartialRecord != nil && b.position.bodyLeft > 0 && b.r.Buffered() == 0 {
+		b.onPartialRecord()
+	}
+
+	n, err := b.r.Read(p)
+	b.position.advance(p[:n])
+	return n, err
+}
 
 // Write collects p for flush if startBuffering was called, and otherwise writes p to the
 // connection.
