@@ -12,6 +12,10 @@ const (
 	// readRoundTrips covers a digest, the object and a repair, and the delay before a hedged read.
 	readRoundTrips = 4
 
+	// transferRoundTrips covers an object of 1 MiB on a quiet link, where TCP starts with 14 kB per
+	// round trip and at best doubles that amount each time.
+	transferRoundTrips = 12
+
 	// forwardRoundTrips covers three transmissions of a write whose lease expires twice, a read
 	// after each of the last two, and the replication.
 	forwardRoundTrips = 8
@@ -31,7 +35,7 @@ func (g *getCore) gracePeriod() time.Duration {
 // allowForDistance extends the timeout of a read that has only a part of its write's time.
 func (r *GetRequest) allowForDistance(rt *route) {
 	if r.spareTime > 0 {
-		r.Timeout += min(r.spareTime, readRoundTrips*rt.farthestOwner())
+		r.Timeout += min(r.spareTime, (readRoundTrips+transferRoundTrips)*rt.farthestOwner())
 		r.spareTime = 0
 	}
 }
