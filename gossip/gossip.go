@@ -244,7 +244,7 @@ func (g *Gossip) Start() error {
 	c.BindPort, c.AdvertiseAddr, c.AdvertisePort = int(addr.Port()), addr.Addr().String(), int(addr.Port())
 	// After ProbeTimeout, memberlist falls back to indirect and TCP probes, which must finish
 	// within the same interval. If the two durations were equal, one lost packet would make a
-	// member suspect.
+	// member suspect. That does happen to a very distant member, which then refutes the suspicion.
 	c.ProbeInterval, c.ProbeTimeout = g.cfg.ProbeInterval, g.cfg.ProbeInterval/2
 	c.SuspicionMult = 6         // Nodes may share CPUs, so prefer late detection to false alarms.
 	c.EnableCompression = false // Messages are small, so compression is not worth its CPU time.
