@@ -34,6 +34,8 @@ var (
 	lastReleaseWithFixedN = newRelease("cc0fcb1d")
 	// releaseBeforePrefixDrops is version 0.8.0, which has /v1, but must refuse a bucket drop with a prefix.
 	releaseBeforePrefixDrops = newRelease("2ecd2d70")
+	// releaseBeforeLargeValues is version 0.9.0, which stores max_value_bytes as a free property.
+	releaseBeforeLargeValues = newRelease("86371f30")
 	latestRelease            = newRelease(e2e.LatestRelease)
 )
 

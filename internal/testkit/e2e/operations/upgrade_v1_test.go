@@ -24,6 +24,11 @@ func TestRollingUpgradeFromFifthRelease(t *testing.T) {
 	upgradeUnderV1Load(t, releaseBeforePrefixDrops)
 }
 
+func TestRollingUpgradeFromSixthRelease(t *testing.T) {
+	t.Parallel()
+	upgradeUnderV1Load(t, releaseBeforeLargeValues)
+}
+
 func TestRollingUpgradeFromLatestRelease(t *testing.T) {
 	t.Parallel()
 	upgradeUnderV1Load(t, latestRelease)

@@ -11,7 +11,7 @@ import (
 // The older release must be one that stores max_value_bytes as a free property.
 func TestValueLimitAcrossUpgradeAndDowngrade(t *testing.T) {
 	t.Parallel()
-	old := latestRelease.newLab(t)
+	old := releaseBeforeLargeValues.newLab(t)
 	nodes := lab.StartClusterWithBinary(t, old, 2)
 	const limit = `{"props":{"max_value_bytes":8000000}}`
 	value := strings.Repeat("1", 2<<20)
