@@ -26,6 +26,10 @@ javascript:
     faults.test.js/a response that hangs times out: *private
     package.test.js/the CommonJS files match the source: &packaging It tests how the package is built.
 
+django:
+  left_out:
+    django_contract/EngineTest/test_restored_field_warns_once: *private
+
 clients:
   left_out:
     TestCommandExplainsSurprises: &commands It tests the old commands.

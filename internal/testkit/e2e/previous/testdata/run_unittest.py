@@ -25,6 +25,9 @@ def report(name: str, status: str, message: str = "") -> None:
 
 
 def run(name: str, test: unittest.TestCase) -> None:
+    # A file that normally runs as a script may refer to its own classes as "__main__.NAME".
+    sys.modules["__main__"] = sys.modules[type(test).__module__]
+
     result = unittest.TestResult()
     unittest.TestSuite([test]).run(result)
 
