@@ -84,6 +84,11 @@ to a release without linearizable keys.
 The workload feed also runs only if --workload names it. Clients write and delete keys, while a
 mirror follows the change feed through random nodes. At the end, the mirror must equal the bucket.
 
+--n, --r and --w set the quorums as properties of all test buckets that are not linearizable, and
+add the workload quorums. Its clients write a key, replace or delete the value, and read the key at
+once, through random endpoints. If R+W>N, the read must be fresh unless an owner has failed. One
+client then also runs alone before the load, for half of --for and at most 30 seconds.
+
 check creates buckets named PREFIX-RANDOM-WORKLOAD. It drops them after a run without violations,
 and otherwise keeps them for inspection. The exit code is 1 if there is a violation, if a key could
 not be read at the end, or if the linearizability checker ran out of time.
@@ -102,7 +107,10 @@ See docs/measure/fault-injection.md.`,
 	f.IntVar(&o.cfg.HotKeys, "hot-keys", normal.HotKeys, "number of hot keys, which together receive half of all operations")
 	f.Uint64Var(&o.cfg.Seed, "seed", 0, "random `seed` for the clients and the faults (default: a random number, which is printed)")
 	f.StringSliceVar(&o.cfg.Workloads, "workload", []string{allWorkloads}, "comma-separated `workloads` to run: sets, register, counter, "+
-		"session, lww, all (these five), typed-counter, typed-set, datatypes (these two), cas, lock, linearizable (these two) or feed")
+		"session, lww, all (these five), typed-counter, typed-set, datatypes (these two), cas, lock, linearizable (these two), feed or quorums")
+	f.IntVarP(&o.cfg.N, "n", "n", 0, "replica `count` (N) of the test buckets (default: the cluster's N)")
+	f.StringVarP(&o.cfg.R, "r", "r", "", "read `quorum` of the test buckets: a number, one, quorum or all (default: quorum)")
+	f.StringVarP(&o.cfg.W, "w", "w", "", "write `quorum` of the test buckets, with the same values as --r")
 	f.StringVar(&o.cfg.Prefix, "bucket-prefix", normal.Prefix, "prefix for the names of the test buckets")
 	f.StringVar(&o.cfg.History, "history", "", "write the history as JSON lines to this `file` (default: a temporary file that is kept after "+
 		"a violation)")
@@ -116,6 +124,9 @@ See docs/measure/fault-injection.md.`,
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if o.judge != "" {
 			return checkSavedHistory(cmd, o)
+		}
+		if err := rejectEmptyQuorums(cmd); err != nil {
+			return err
 		}
 		if !f.Changed("seed") {
 			o.cfg.Seed = rand.Uint64()
@@ -139,12 +150,23 @@ See docs/measure/fault-injection.md.`,
 	return cmd
 }
 
+// rejectEmptyQuorums returns a usage error if --n, --r or --w was given the value that means "not set".
+func rejectEmptyQuorums(cmd *cobra.Command) error {
+	for _, name := range []string{"n", "r", "w"} {
+		flag := cmd.Flags().Lookup(name)
+		if flag.Changed && flag.Value.String() == flag.DefValue {
+			return exit.Usagef("--%s must be at least 1", name)
+		}
+	}
+	return nil
+}
+
 // checkSavedHistory checks the history file given with --judge, and prints the report. It returns
 // the exit code Failed as an error if there are violations, and a usage error if a flag for a live
 // run, such as --for, was given.
 func checkSavedHistory(cmd *cobra.Command, o checkOptions) error {
 	var conflicts error
-	for _, name := range []string{"for", "settle", "seed", "workload", "history", "chaos"} {
+	for _, name := range []string{"for", "settle", "seed", "workload", "history", "chaos", "n", "r", "w"} {
 		if cmd.Flags().Changed(name) {
 			conflicts = errors.Join(conflicts, fmt.Errorf("--%s cannot be combined with --judge", name))
 		}

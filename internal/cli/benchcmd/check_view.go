@@ -45,6 +45,9 @@ func renderCheck(p output.Palette, r *check.Report, path string) string {
 			fmt.Fprintf(&b, "%s: the mirror equals the bucket in %d of %s (events: %d, requests: %d, new starts after a 410: %d)\n",
 				w.Name, f.EqualKeys, output.Plural(w.Keys, "key"), f.Events, f.Requests, f.Gone)
 		}
+		if w.Quorums != nil {
+			b.WriteString(describeQuorums(p, *r.Info.Quorums, w.Quorums))
+		}
 		if w.LastWriteWins && w.Acknowledged > 0 {
 			b.WriteString(p.Warn.Sprintf("%s: last-write-wins lost %d of %d acknowledged adds (%.1f%%), which is not a violation",
 				w.Name, w.Lost, w.Acknowledged, 100*float64(w.Lost)/float64(w.Acknowledged)) + "\n")
@@ -57,6 +60,23 @@ func renderCheck(p output.Palette, r *check.Report, path string) string {
 	}
 	b.WriteByte('\n')
 	return b.String()
+}
+
+// describeQuorums says which reads of the workload quorums were judged, and which were not.
+func describeQuorums(p output.Palette, quorums check.Quorums, counts *check.QuorumsReport) string {
+	exempt := output.Plural(counts.Exempt, "read")
+	if !quorums.Overlap() {
+		return p.Warn.Sprintf("quorums: %v promises no fresh reads, because R+W<=N; %d of %s missed a write, which is not a violation",
+			quorums, counts.ExemptStale, exempt) + "\n"
+	}
+
+	text := fmt.Sprintf("quorums: %v promises fresh reads; judged %s after a put and %d after a delete\n",
+		quorums, output.Plural(counts.JudgedPuts, "read"), counts.JudgedDeletes)
+	if counts.Exempt > 0 {
+		text += p.Warn.Sprintf("quorums: a fallback node, a warning or a ring change exempted %s, of which %d missed a write",
+			exempt, counts.ExemptStale) + "\n"
+	}
+	return text
 }
 
 // describeTyped summarizes the final state, the requests and the result of a workload on a data type.

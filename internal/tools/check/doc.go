@@ -59,13 +59,21 @@
 // (feed_worker.go). The mirror moves to a random endpoint about once a second, and starts again with all
 // keys after a 410. feed_verify.go compares the mirror with the final reads.
 //
+// # A bucket's quorums
+//
+// [Config.N], [Config.R] and [Config.W] become properties of the buckets (quorums.go), and add the
+// workload quorums. Its trials test the rule that a read sees the last put or delete if R+W>N
+// (quorums_trial.go). One client starts with a quiet phase before the load (quorums_quiet.go). In
+// such a run, the other workloads also judge reads that are not strict (overlap.go).
+//
 // # Violations
 //
 // A strict operation is one that required a quorum of owners.
 //
 //   - lost: the final state does not include an acknowledged write.
 //   - stale: a strict read does not include a strict write that was acknowledged before the read
-//     started. A false "not found" is an example.
+//     started. A false "not found" is an example. In a run with the workload quorums, any read is
+//     stale that misses a write although their quorums must overlap.
 //   - session: a strict read does not include a write that the same client had made or read earlier.
 //   - vanished: the final state does not include an unacknowledged write that a strict read with
 //     read_repair=before included.
@@ -83,7 +91,7 @@
 //   - token: a lease does not have a higher fencing token than the lease before it.
 //   - missed: the mirror of the change feed differs from the final state, although no 410 has told it so.
 //   - diverged: the endpoints keep returning different final states.
-//   - unverified: the final read of a key failed, a workload had no acknowledged write, or the
+//   - unverified: the final read of a key failed, a workload had no acknowledged write, no trial was judged, or the
 //     search for a valid order ran out of time. There is no result, so the run must not pass.
 //
 // A last-write-wins bucket loses concurrent writes by design, so the report counts those losses but

@@ -12,6 +12,17 @@ func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
 // jsonFormats pins the encodings that other releases read and write.
 var jsonFormats = []formattest.Case{
 	{
+		Name:  "fields of the workload quorums",
+		Value: Op{Warning: "warning", Repeat: 1, Run: &Info{Quorums: &Quorums{N: 5, R: 2, W: 4}}},
+		JSON: `{
+				"type": "", "client": 0, "seq": 0, "start": 0, "end": 0, "warning": "warning", "repeat": 1,
+				"run": {
+					"seed": 0, "suffix": "", "began": "0001-01-01T00:00:00Z", "for_seconds": 0, "clients": 0, "rate": 0,
+					"endpoints": null, "workloads": null, "buckets": null, "quorums": {"n": 5, "r": 2, "w": 4}
+				}
+			}`,
+	},
+	{
 		Name: "history line",
 		Value: Op{
 			Type: "type", Workload: "workload", Client: 1, Seq: 2, Key: "key",

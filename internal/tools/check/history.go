@@ -69,7 +69,7 @@ type Op struct {
 	Remove    string `json:"remove,omitempty"`     // the element that a write removes; other writes to a set add their ID
 	Value     int64  `json:"value,omitempty"`      // the value of the counter that a read returned
 
-	// The following fields occur only in the workloads on linearizable keys, and Delete also in the workload feed.
+	// The following fields occur only in the workloads on linearizable keys, and Delete also in the workloads feed and quorums.
 	Delete    bool   `json:"delete,omitempty"`
 	IfVersion uint64 `json:"if_version,omitempty,string"`
 	IfAbsent  bool   `json:"if_absent,omitempty"`
@@ -77,6 +77,10 @@ type Op struct {
 	Version uint64 `json:"version,omitempty,string"`
 	// HeldUntil is the last time at which the client knew that it held the lease that began at End.
 	HeldUntil int64 `json:"held_until,omitempty"`
+
+	// The following fields occur only in the workload quorums.
+	Warning string `json:"warning,omitempty"` // the response's X-Cartwheel-Warning
+	Repeat  int    `json:"repeat,omitempty"`  // numbers the repeats of a stale trial, from 1
 
 	Fault string   `json:"fault,omitempty"` // the fault that was active from Start to End
 	Nodes []string `json:"nodes,omitempty"` // the nodes that the fault affected
@@ -106,6 +110,8 @@ type Info struct {
 	Weak      bool      `json:"weak,omitempty"`
 	// Zone is the only zone that received the load, if the endpoints are in several zones and N counts per zone.
 	Zone string `json:"zone,omitempty"`
+	// Quorums is set if the run has the workload quorums.
+	Quorums *Quorums `json:"quorums,omitempty"`
 }
 
 // id returns the operation's identifier, CLIENT.SEQ.
@@ -196,6 +202,9 @@ func (o *Op) validate() error {
 	}
 	if o.Key == "" || o.End < o.Start {
 		return errors.New("an operation must have a key, and must not end before it starts")
+	}
+	if o.Final && o.Workload == quorumsWorkload {
+		return errors.New("the workload quorums has no final reads")
 	}
 	if o.Type == typeWrite && o.ID != o.id() {
 		return fmt.Errorf("the write %s has the mismatched id %q", o.id(), o.ID)

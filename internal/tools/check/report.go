@@ -33,6 +33,8 @@ type WorkloadReport struct {
 	Linearizable *LinearizableReport `json:"linearizable,omitempty"`
 	// Feed is set for the workload feed.
 	Feed *FeedReport `json:"feed,omitempty"`
+	// Quorums is set for the workload quorums.
+	Quorums *QuorumsReport `json:"quorums,omitempty"`
 }
 
 // Counts holds the number of reads and writes, by outcome.
@@ -113,8 +115,18 @@ func (r *Report) workloadReport(name string) *WorkloadReport {
 	if name == feedWorkload {
 		w.Feed = &FeedReport{}
 	}
+	if name == quorumsWorkload {
+		w.Quorums = &QuorumsReport{}
+	}
 	r.Workloads = append(r.Workloads, w)
 	return w
+}
+
+// lacksQuorums reports whether the history has the workload quorums without its parameters.
+func (r *Report) lacksQuorums() bool {
+	isListed := slices.Contains(r.Info.Workloads, quorumsWorkload)
+	hasOperations := slices.ContainsFunc(r.Workloads, func(w *WorkloadReport) bool { return w.Quorums != nil })
+	return r.Info.Quorums == nil && (isListed || hasOperations)
 }
 
 // add counts a violation in total, by kind and by workload. Only the first maxViolations violations

@@ -42,6 +42,11 @@ type Config struct {
 	Chaos string
 	// Wipe adds faults that delete all objects of one node at a time.
 	Wipe bool
+	// N, R and W become properties of all buckets that are not linearizable. Any of them adds the
+	// workload quorums. The default of N is the cluster's N. R and W are a number, "one", "all" or
+	// the default "quorum".
+	N    int
+	R, W string
 }
 
 // These are the upper limits of the fields of Config.
@@ -66,13 +71,16 @@ func (c Config) WithDefaults() Config {
 	if len(c.Workloads) == 0 {
 		c.Workloads = Workloads()
 	}
+	if c.checksQuorums() && !slices.Contains(c.Workloads, quorumsWorkload) {
+		c.Workloads = append(slices.Clone(c.Workloads), quorumsWorkload)
+	}
 	c.Prefix = cmp.Or(c.Prefix, "check")
 	return c
 }
 
 // Validate returns all errors in the configuration, joined. Call WithDefaults first.
 func (c Config) Validate() error {
-	var errs []error
+	errs := []error{c.validateQuorums()}
 	for name, d := range map[string]time.Duration{"--for": c.For, "--settle": c.Settle, "--timeout": c.Timeout} {
 		if d < time.Millisecond || d > 7*24*time.Hour {
 			errs = append(errs, fmt.Errorf("check: %s %v is not between 1ms and 7 days", name, d))
@@ -94,7 +102,7 @@ func (c Config) Validate() error {
 		switch w := findWorkload(name); {
 		case w == nil:
 			errs = append(errs, fmt.Errorf("check: unknown workload %q; the workloads are %s", name,
-				strings.Join(slices.Concat(Workloads(), TypedWorkloads(), LinearizableWorkloads(), []string{feedWorkload}), ", ")))
+				strings.Join(slices.Concat(Workloads(), TypedWorkloads(), LinearizableWorkloads(), []string{feedWorkload, quorumsWorkload}), ", ")))
 		case w.isTyped() && c.For+c.Settle > maxTypedRun:
 			errs = append(errs, fmt.Errorf("check: --for and --settle must add up to at most %v for the workload %s, "+
 				"because a key remembers a request id for only a day", maxTypedRun, name))
@@ -121,9 +129,12 @@ type Run struct {
 	history  *recorder
 	mirror   *mirror  // nil without the workload feed
 	unknown  []update // the updates whose outcome was unknown at the end of the load phase
+	// openTrialStore returns a new client of one endpoint, which passes its warnings to warn.
+	openTrialStore func(url string, warn func(string)) (trialStore, error)
 
-	mu       sync.Mutex
-	progress Progress
+	mu             sync.Mutex
+	progress       Progress
+	phaseStartedAt time.Time // the start of the quiet phase or of the load
 }
 
 // Progress is a snapshot of a run's state, for display.
@@ -154,12 +165,13 @@ func New(cfg Config) (*Run, error) {
 		w := findWorkload(name)
 		bucket := cfg.Prefix + "-" + r.info.Suffix + "-" + name
 		r.info.Buckets = append(r.info.Buckets, bucket)
-		r.loads = append(r.loads, &loadState{workload: w, bucket: client.Bucket{Type: w.bucketType(), Name: bucket}, keys: newKeyPool(cfg, w)})
+		r.loads = append(r.loads, &loadState{
+			workload: w, bucket: client.Bucket{Type: w.bucketType(), Name: bucket}, keys: newKeyPool(cfg, w), quorums: cfg.quorumProperties(w),
+		})
 	}
+	r.openTrialStore = func(url string, warn func(string)) (trialStore, error) { return cfg.newClient(url, warn) }
 	for _, url := range cfg.Endpoints {
-		// Each client has one endpoint and does not retry, so that the history can attribute every
-		// response to a node.
-		c, err := client.New(client.Config{Endpoints: []string{url}, TLS: cfg.TLS, Token: cfg.Token, Retries: -1, Timeout: cfg.Timeout})
+		c, err := cfg.newClient(url, nil)
 		if err != nil {
 			r.closeClients()
 			return nil, err
@@ -174,6 +186,12 @@ func New(cfg Config) (*Run, error) {
 		return nil, err
 	}
 	return r, nil
+}
+
+// newClient returns a client that has one endpoint and does not retry, so that the history can
+// attribute every response to a node. warn may be nil.
+func (c Config) newClient(url string, warn func(string)) (*client.Client, error) {
+	return client.New(client.Config{Endpoints: []string{url}, TLS: c.TLS, Token: c.Token, Retries: -1, Timeout: c.Timeout, OnWarning: warn})
 }
 
 // Buckets returns the buckets that the run creates.
@@ -203,8 +221,8 @@ func (r *Run) opInterval() time.Duration { return time.Duration(float64(time.Sec
 func (r *Run) Progress() Progress {
 	r.mu.Lock()
 	p, history := r.progress, r.history
-	if history != nil {
-		p.Elapsed = time.Since(r.startedAt)
+	if !r.phaseStartedAt.IsZero() {
+		p.Elapsed = time.Since(r.phaseStartedAt)
 	}
 	r.mu.Unlock()
 	if history != nil {
@@ -219,6 +237,17 @@ func (r *Run) updateProgress(change func(*Progress)) {
 	change(&r.progress)
 }
 
+// startPhase shows a phase of the given length in the progress, and returns the time of its end.
+func (r *Run) startPhase(name string, length time.Duration) (until time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.progress.Phase = name
+	r.progress.For = length
+	r.phaseStartedAt = time.Now()
+	return r.phaseStartedAt.Add(length)
+}
+
 // Execute creates the buckets, runs the load and the final reads, and verifies the history. It
 // returns the report and the path of the history file. The path is empty if the file was temporary
 // and has been removed after a clean run. Violations are part of the report, and an error means
@@ -230,6 +259,9 @@ func (r *Run) Execute(ctx context.Context) (report *Report, path string, err err
 	}
 	if err := r.chooseZone(ctx); err != nil {
 		return nil, "", err
+	}
+	if err := r.learnQuorums(ctx); err != nil {
+		return nil, "", errors.Join(err, r.resetBuckets(ctx))
 	}
 	return r.recordAndVerify(ctx)
 }
@@ -262,6 +294,9 @@ func (r *Run) recordAndVerify(ctx context.Context) (report *Report, path string,
 // history.
 func (r *Run) recordHistory(ctx context.Context) error {
 	r.history.add(&Op{Type: typeRun, Run: &r.info})
+	if err := r.runQuietPhase(ctx); err != nil {
+		return err
+	}
 	stopMirror := r.startMirror(ctx)
 	defer stopMirror()
 	if err := r.runLoad(ctx); err != nil {
@@ -281,10 +316,17 @@ func (r *Run) recordHistory(ctx context.Context) error {
 // written, but leaves that error to history.close. All faults are undone when it returns, even
 // after an error.
 func (r *Run) runLoad(ctx context.Context) error {
-	r.updateProgress(func(p *Progress) { p.Phase = "running" })
+	until := r.startPhase("running", r.cfg.For)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	until := r.startedAt.Add(r.cfg.For)
+	workers := make([]*worker, r.cfg.Clients)
+	for n := range workers {
+		workers[n] = newWorker(r, n)
+		defer workers[n].closeTrials()
+		if err := workers[n].connectTrials(); err != nil {
+			return err
+		}
+	}
 	var wg sync.WaitGroup
 	var chaosErr error
 	if r.cfg.Chaos != "" {
@@ -298,8 +340,7 @@ func (r *Run) runLoad(ctx context.Context) error {
 			}
 		})
 	}
-	for n := range r.cfg.Clients {
-		w := newWorker(r, n)
+	for _, w := range workers {
 		wg.Go(func() {
 			w.runUntil(ctx, until)
 			r.mu.Lock()
@@ -345,6 +386,12 @@ func (r *Run) createBuckets(ctx context.Context) error {
 		if err := l.createBucket(ctx, all); err != nil {
 			return err
 		}
+		if l.quorums == nil {
+			continue
+		}
+		if err := all.SetProperties(ctx, l.bucket, l.quorums); err != nil {
+			return fmt.Errorf("check: set the quorums of the bucket %s: %w", l.bucket, err)
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, propertiesTimeout)
 	defer cancel()
@@ -369,7 +416,7 @@ func (l *loadState) createBucket(ctx context.Context, c *client.Client) error {
 		return c.SetProperties(ctx, l.bucket, l.bucketProperties())
 	}
 	// If the type cannot be read, the attempt to create it reports the cause.
-	if have, err := c.TypeProperties(ctx, l.bucket.Type); err == nil && l.compareProperties(have) == nil {
+	if have, err := c.TypeProperties(ctx, l.bucket.Type); err == nil && l.compareProperties(have, l.bucketProperties()) == nil {
 		return nil
 	}
 	if err := c.SetTypeProperties(ctx, l.bucket.Type, l.bucketProperties()); err != nil {
@@ -386,16 +433,19 @@ func (r *Run) checkProperties(ctx context.Context, c *client.Client) error {
 		if err != nil {
 			return err
 		}
-		if err := l.compareProperties(have); err != nil {
+		if err := l.compareProperties(have, l.bucketProperties()); err != nil {
+			return err
+		}
+		if err := l.compareProperties(have, l.quorums); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// compareProperties returns an error unless have includes the properties that the workload needs.
-func (l *loadState) compareProperties(have map[string]any) error {
-	for name, want := range l.bucketProperties() {
+// compareProperties returns an error unless have includes the wanted properties.
+func (l *loadState) compareProperties(have, wanted map[string]any) error {
+	for name, want := range wanted {
 		if have[name] != want {
 			return fmt.Errorf("bucket %s still has %s=%v instead of %v", l.bucket, name, have[name], want)
 		}

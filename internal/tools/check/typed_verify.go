@@ -39,6 +39,7 @@ func (k *keyHistory) addRetry(op *Op) {
 	w.attempts, w.retriedAfter = max(w.attempts, 1)+int32(op.Attempts), true
 	if op.Outcome == outcomeOK && !w.isAcknowledged() {
 		w.outcome, w.end, w.status, w.receipt, w.endpoint = outcomeOK[0], op.End, op.Status, op.Receipt, op.Endpoint
+		w.votes = parseVotes(op.Receipt)
 	}
 }
 
@@ -57,15 +58,15 @@ func (l *writeIndex) mayBeDuplicated(w *write) bool {
 type finding struct{ kind, text string }
 
 // typedFindings returns the violations in a successful read of a counter or a set. The final state
-// must reflect every acknowledged write. A strict read must reflect the strict writes that were
-// acknowledged before it started, and other reads may be arbitrarily old.
+// must reflect every acknowledged write. Any other read must reflect the writes that visibleTo selects.
 func (k *keyHistory) typedFindings(op *Op) []finding {
 	missingKind := "stale"
 	if op.Final {
 		missingKind = "lost"
 	}
-	mustReflect := func(w *write) bool {
-		return w.isAcknowledged() && (op.Final || op.isStrict() && w.strict && w.end < op.Start)
+	mustReflect := k.visibleTo(op)
+	if op.Final {
+		mustReflect = (*write).isAcknowledged
 	}
 	if k.load.kind == kindTypedCounter {
 		return k.counterFindings(op, mustReflect, missingKind)

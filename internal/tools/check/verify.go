@@ -1,6 +1,7 @@
 package check
 
 import (
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -19,6 +20,7 @@ func Verify(history iter.Seq2[Op, error]) (*Report, error) {
 	vf := &verifier{
 		report: newReport(), index: newWriteIndex(), lastSeq: map[int]int{},
 		sessions: map[sessionKey]*session{}, finalReads: map[keyName][]Op{}, calls: map[keyName][]call{}, mirrored: map[string]Op{},
+		trials: map[int]*trialState{},
 	}
 	n, complete := 0, false
 	for op, err := range history {
@@ -37,6 +39,9 @@ func Verify(history iter.Seq2[Op, error]) (*Report, error) {
 	if !complete {
 		return nil, errIncomplete
 	}
+	if vf.report.lacksQuorums() {
+		return nil, errors.New("check: the history has the workload quorums, but its first line lacks N, R and W")
+	}
 	vf.index.linkWrites()
 	for op, err := range history {
 		if err != nil {
@@ -54,9 +59,10 @@ type verifier struct {
 	index      *writeIndex
 	lastSeq    map[int]int // the last Seq of each client
 	sessions   map[sessionKey]*session
-	finalReads map[keyName][]Op   // each key's last round of final reads
-	calls      map[keyName][]call // the operations on each linearizable key
-	mirrored   map[string]Op      // the mirror's last state of each key
+	finalReads map[keyName][]Op    // each key's last round of final reads
+	calls      map[keyName][]call  // the operations on each linearizable key
+	mirrored   map[string]Op       // the mirror's last state of each key
+	trials     map[int]*trialState // by client
 	buffer     []bool
 }
 
@@ -76,6 +82,7 @@ func (vf *verifier) indexOp(op *Op) error {
 	switch op.Type {
 	case typeRun:
 		vf.report.Info = *op.Run
+		vf.index.comparesReceipts = op.Run.Quorums != nil
 		return nil
 	case typeFault:
 		vf.report.Faults++
@@ -114,6 +121,8 @@ func (vf *verifier) indexOp(op *Op) error {
 // linearizable keys.
 func (vf *verifier) checkOp(op *Op) {
 	switch {
+	case (op.Type == typeRead || op.Type == typeWrite) && op.Workload == quorumsWorkload:
+		vf.checkTrialOp(*op)
 	case (op.Type == typeRead || op.Type == typeWrite) && findWorkload(op.Workload).isLinearizable():
 		if vf.addCall(op, vf.index.historyFor(op)); op.Final {
 			vf.recordFinalRead(op)
@@ -149,12 +158,13 @@ func (vf *verifier) recordFinalRead(op *Op) {
 }
 
 // checkRead checks the values of a successful read from the load phase. Unless the workload is
-// last-write-wins, it also checks a strict read for staleness and session guarantees. For a strict
+// last-write-wins, it also checks the read for staleness and session guarantees. For a strict
 // read with repair, it records which writes the read observed, because the final state must include
 // them.
 func (vf *verifier) checkRead(op *Op, k *keyHistory) {
 	vf.checkValues(op, k)
-	if !op.isStrict() || k.load.lastWriteWins {
+	mayBeJudged := op.isStrict() || k.comparesReceipts
+	if !mayBeJudged || k.load.lastWriteWins {
 		return
 	}
 	included := k.includedWrites(op, vf.buffer)
@@ -175,12 +185,13 @@ func (vf *verifier) checkRead(op *Op, k *keyHistory) {
 	}
 }
 
-// checkStaleness reports a violation if a strict read misses a strict write that was acknowledged
-// before the read started. included is indexed like k.writes.
+// checkStaleness reports a violation if a read misses a write that visibleTo selects.
+// included is indexed like k.writes.
 func (vf *verifier) checkStaleness(op *Op, k *keyHistory, included []bool) {
 	var missing []*write
+	mustInclude := k.visibleTo(op)
 	for i := range k.writes {
-		if w := &k.writes[i]; !included[i] && w.strict && w.isAcknowledged() && w.end < op.Start {
+		if w := &k.writes[i]; !included[i] && mustInclude(w) {
 			missing = append(missing, w)
 		}
 	}
@@ -249,7 +260,7 @@ func (vf *verifier) checkValues(op *Op, k *keyHistory) {
 	if k.load.kind == kindCounter {
 		vf.checkCounts(op, k)
 	}
-	vf.checkResurrection(op, k, func(w *write) bool { return op.isStrict() && w.strict && w.end < op.Start })
+	vf.checkResurrection(op, k, k.visibleTo(op))
 }
 
 // checkResurrection reports a violation if the read returned a superseded value. See
@@ -312,6 +323,7 @@ func (vf *verifier) finish() {
 			vf.checkFinalState(k)
 		}
 	}
+	vf.requireJudgedTrials()
 	vf.report.finalize()
 }
 

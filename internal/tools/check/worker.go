@@ -56,8 +56,9 @@ const (
 // loadState is the state of one workload in a run. All clients share it.
 type loadState struct {
 	*workload
-	bucket client.Bucket
-	keys   *keyPool
+	bucket  client.Bucket
+	keys    *keyPool
+	quorums map[string]any // see Config.quorumProperties
 }
 
 // readResult is the result of a successful read, on which the client can base a later write.
@@ -80,6 +81,7 @@ type worker struct {
 	recentReads map[*loadState][readCacheSize]*readResult
 	counts      map[string]int // this client's attempted increments, by key
 	unknown     []update       // this client's updates whose outcome is unknown
+	trials      *trialClient   // nil without the workload quorums
 }
 
 func newWorker(r *Run, n int) *worker {
@@ -130,6 +132,9 @@ func (w *worker) runRandomOp(ctx context.Context) {
 		return
 	case kindFeed:
 		w.runFeedOp(ctx, l)
+		return
+	case kindTrial:
+		w.trials.runTrial(ctx, w.trials.drawPlan())
 		return
 	}
 	write := w.rng.Float64() >= l.readShare
@@ -252,7 +257,7 @@ func (w *worker) buildValue(l *loadState, op *Op, v *readResult) client.Value {
 		}
 		counts[strconv.Itoa(w.client)] = op.Count
 		body = counts
-	case kindRegister, kindFeed:
+	case kindRegister, kindFeed, kindTrial:
 		body = op.ID + strings.Repeat(" ", int(float64(maxPadding)*w.rng.Float64()*w.rng.Float64()))
 	}
 	text, err := json.Marshal(body)

@@ -25,11 +25,13 @@ const (
 	kindCAS                           // a linearizable key; a write replaces or deletes its value
 	kindLock                          // a linearizable key; a write acquires a lease
 	kindFeed                          // like kindRegister, but with deletes, and checked against a mirror of the change feed
+	kindTrial                         // one write id; a single client writes the key, and then replaces or deletes the value
 )
 
 const (
 	sessionWorkload = "session"
 	feedWorkload    = "feed"
+	quorumsWorkload = "quorums"
 )
 
 // consistentType is the built-in bucket type for linearizable keys.
@@ -89,11 +91,12 @@ var workloads = [...]workload{
 	{name: "lock", kind: kindLock, writesPerKey: linearizable.MaxOperationsPerKey, writes: onlyLinearizable},
 	// A later write would hide a missed event, so each key gets only a few writes.
 	{name: feedWorkload, kind: kindFeed, writesPerKey: 6, reads: mixedReads, writes: mixedWrites, blindShare: .2, removeShare: .4},
+	{name: quorumsWorkload, kind: kindTrial},
 }
 
 // Workloads returns the names of the workloads on plain objects, which run by default.
 func Workloads() []string {
-	return workloadNames(func(w *workload) bool { return w.bucketType() == "" && w.kind != kindFeed })
+	return workloadNames(func(w *workload) bool { return w.bucketType() == "" && w.kind != kindFeed && w.kind != kindTrial })
 }
 
 // TypedWorkloads returns the names of the workloads on data types. They do not run by default,
@@ -163,6 +166,7 @@ const (
 	levelStrict  = "strict"  // pr=quorum with read_repair=before, or pw=quorum
 	levelOwners  = "owners"  // a quorum with sloppy_quorum=false
 	levelFinal   = "final"   // all owners
+	levelAll     = "all"     // all owners, in the quiet phase of the workload quorums
 
 	levelLinearizable = client.ConsistencyLinearizable
 )
@@ -208,7 +212,7 @@ func readQuorum(level string, timeout time.Duration) client.Quorum {
 		q.R, q.SloppyQuorum = quorum, "false"
 	case levelLinearizable:
 		q.Consistency = level
-	case levelFinal:
+	case levelFinal, levelAll:
 		q.R, q.PR, q.SloppyQuorum, q.ReadRepair = "all", "all", "false", "before"
 	}
 	return q
@@ -224,6 +228,8 @@ func writeQuorum(level string, timeout time.Duration) client.Quorum {
 		q.W, q.PW = quorum, quorum
 	case levelOwners:
 		q.W, q.SloppyQuorum = quorum, "false"
+	case levelAll:
+		q.W, q.SloppyQuorum = "all", "false"
 	}
 	return q
 }

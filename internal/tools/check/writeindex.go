@@ -7,6 +7,8 @@ type writeIndex struct {
 	keys     map[keyName]*keyHistory
 	faults   [][2]int64        // the start and end of each fault
 	interned map[string]string // receipts and endpoints, which have few distinct values
+
+	comparesReceipts bool // see keyHistory
 }
 
 // keyName identifies a key within a run.
@@ -19,6 +21,10 @@ type keyHistory struct {
 	writes []write
 	byID   map[string]int32 // index into writes, by write id
 	tags   map[string]int32 // index into writes, by the vtag that a read returned
+
+	// comparesReceipts is set in a run with the workload quorums. A read of any level must then include
+	// the writes with which it shares an owner.
+	comparesReceipts bool
 }
 
 // write is the compact form of a write operation.
@@ -34,6 +40,7 @@ type write struct {
 	digest             string
 	status             int
 	receipt, endpoint  string
+	votes              votes // from the receipt
 	saw                []ObservedValue
 	supersedes         []int32     // indices of the writes in saw, set by linkWrites
 	firstObserved      observation // the first strict read with repair that included this write
@@ -55,6 +62,7 @@ func (l *writeIndex) historyFor(op *Op) *keyHistory {
 	k := l.keys[name]
 	if k == nil {
 		k = &keyHistory{keyName: name, load: findWorkload(op.Workload), byID: map[string]int32{}, tags: map[string]int32{}}
+		k.comparesReceipts = l.comparesReceipts
 		l.keys[name] = k
 	}
 	return k
@@ -62,6 +70,9 @@ func (l *writeIndex) historyFor(op *Op) *keyHistory {
 
 // add indexes a write, a retry or a fault. For a read it only registers the key, and it ignores other operations.
 func (l *writeIndex) add(op *Op) {
+	if op.Workload == quorumsWorkload {
+		return // Each trial is judged by itself, and has no final read.
+	}
 	if op.Type == typeFault {
 		l.faults = append(l.faults, [2]int64{op.Start, op.End})
 	}
@@ -79,7 +90,7 @@ func (l *writeIndex) add(op *Op) {
 	k.writes = append(k.writes, write{
 		client: int32(op.Client), seq: int32(op.Seq), count: int32(op.Count), attempts: int32(op.Attempts), start: op.Start, end: op.End,
 		outcome: op.Outcome[0], strict: op.isStrict(), digest: op.Digest, status: op.Status,
-		receipt: l.intern(op.Receipt), endpoint: l.intern(op.Endpoint), saw: op.Saw, remove: op.Remove,
+		receipt: l.intern(op.Receipt), endpoint: l.intern(op.Endpoint), saw: op.Saw, remove: op.Remove, votes: parseVotes(op.Receipt),
 	})
 }
 
