@@ -322,6 +322,7 @@ func (c *Cluster) readWithQuorums(keys []ring.Key) (objects map[ring.Key]vclock.
 // whether the read has succeeded. zone is that machine's zone, or "" for the owners in all zones.
 func (c *Cluster) readFromMajority(via int, key ring.Key, zone string) (o vclock.Object, ok bool) {
 	options := quorum.Options{N: c.plan.nValOf(key), R: quorum.LevelQuorum, PR: quorum.LevelQuorum, NotFoundOK: true, Timeout: time.Second}
+	options.Timeout += c.travelTime()
 	if zone == "" && c.countsPerZone() {
 		options.R = quorum.LevelEachQuorum
 	}

@@ -153,6 +153,7 @@ func casRequest(r linearizable.Request) cas.Request {
 // attempt sends one attempt to the node of a machine. The error explains a result that is not
 // definite.
 func (c *Cluster) attempt(via int, request cas.Request, expires bool) (linearizable.Result, error) {
+	request.Timeout += c.travelTime()
 	m := c.machines[via]
 	n, incarnation := c.runningNode(via)
 	if n == nil {

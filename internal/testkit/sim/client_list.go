@@ -193,7 +193,9 @@ func (h *History) checkListing(q listing.Query, names []string) string {
 		}
 	case "":
 		if h.staticKeysMustExist() && !slices.Contains(names, staticBucket) ||
-			slices.ContainsFunc(names, func(b string) bool { return b != staticBucket && b != clientBucket && b != replaceBucket }) {
+			slices.ContainsFunc(names, func(b string) bool {
+				return b != staticBucket && b != clientBucket && b != replaceBucket && b != freshBucket
+			}) {
 			return fmt.Sprintf("unexpected list of buckets: %q", names)
 		}
 	default:

@@ -57,6 +57,7 @@ type Cluster struct {
 	hasSkewedClocks    atomic.Bool // stays set, because timestamps from a clock that was ahead remain in the stores
 	powerCuts          atomic.Int64
 	replicaLog         atomic.Pointer[replicaLog] // nil until startReplicaLog
+	distances          atomic.Pointer[distances]  // nil while all machines are at one site
 
 	t         testing.TB
 	net       *memnet.Net
@@ -80,7 +81,7 @@ type Cluster struct {
 // ready.
 func newCluster(t testing.TB, p plan, rng *rand.Rand, log *slog.Logger) *Cluster {
 	c := &Cluster{t: t, plan: p, dataRoot: t.TempDir(), log: log, retired: map[string]bool{},
-		net: memnet.New(memnet.Config{Seed: rng.Uint64(), Link: healthyLink})}
+		net: memnet.New(memnet.Config{Seed: rng.Uint64(), Link: healthyLink, StreamBytes: p.streamBytes()})}
 	c.http, c.registers = c.newHTTPClient(), newRegisters(c)
 	for i := range p.nodes + p.spare {
 		name := fmt.Sprintf("n%d", i+1)

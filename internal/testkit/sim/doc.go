@@ -17,6 +17,7 @@
 //	history*.go   the record of all requests; check*.go verify it
 //	recovery*.go  recovery histories
 //	busy*.go      busy keys, and outages of their forwarding node
+//	freshness.go  a bucket's quorums, at the distances of distances.go
 //	pairs*.go     pair histories
 //	zones.go      zone histories
 //	replication*  replication histories
@@ -90,6 +91,17 @@
 // The client also sends puts, deletes and removals without request ids, and gives up by closing the connection. Such an attempt
 // must not undo a later write. The exceptions are counted: last-write-wins after a clock was skewed, and last-write-wins
 // or a removal within the longest lease. Neither applies in the last phase, in which one node is paused (late_attempts.go).
+//
+// # A bucket's quorums
+//
+// With the [Mixed] workload, a history also draws the N, R and W of one bucket, and round trips of up
+// to 500 ms between its machines (freshness.go). Recovery, pair, zone and replication histories do
+// not. In each trial, a client writes a new key over HTTP, replaces or deletes the value, and reads
+// the key (client_freshness.go). If R+W>N, the read must show the second write (check_freshness.go).
+//
+// The first trials run before any fault or other client, and have no exemptions. During the faults,
+// a fallback node, a warning, a ring change or a data loss exempts a trial. A third of these histories
+// keep their distances during the faults, for all clients.
 //
 // # Busy keys
 //

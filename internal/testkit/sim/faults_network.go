@@ -18,13 +18,16 @@ func (x *nemesis) hostsOf(machines []int) (hosts []string) {
 	return hosts
 }
 
-// setLinks applies l to the links from host to all other machines, and adds the delay between zones.
+// setLinks applies l to the links from host to all other machines, and adds the delay between zones or sites.
 func (c *Cluster) setLinks(host string, l memnet.Link) {
 	from := slices.IndexFunc(c.machines, func(m *machine) bool { return m.host == host })
 	for to, m := range c.machines {
 		link := l
 		if c.plan.zoneDelay > 0 && c.plan.zoneOf(from) != c.plan.zoneOf(to) {
 			link.Delay += c.plan.zoneDelay
+		}
+		if d := c.distances.Load(); d != nil {
+			link.Delay += d.oneWayDelay(from, to)
 		}
 		if to != from {
 			c.net.SetLink(host, m.host, link)

@@ -48,7 +48,8 @@ type plan struct {
 	blobFiles        bool          // stores even small records in blob files
 	osDurabilityMask uint          // bit i gives machine i durability=os instead of fsync
 
-	scenario replicationScenario // "" outside replication histories
+	scenario  replicationScenario // "" outside replication histories
+	freshness *freshnessPlan      // enables freshnessClient
 }
 
 const (
@@ -97,6 +98,10 @@ func newPlan(seed uint64, workload Workload, rng *rand.Rand) plan {
 	}
 	if isReplicationSeed(seed) {
 		p.changeReplication(rand.New(rand.NewPCG(seed, 62)))
+	}
+	// Zone and replication histories have their own quorums and distances.
+	if workload == Mixed && !p.isZoneHistory() && !p.isReplicationHistory() {
+		p.freshness = drawFreshnessPlan(rand.New(rand.NewPCG(seed, 70)), p)
 	}
 	return p
 }
@@ -190,6 +195,9 @@ func (p plan) String() string {
 	}
 	if p.liveSnapshot {
 		text += ", snapshot of a running node"
+	}
+	if p.freshness != nil {
+		text += ", " + p.freshness.String()
 	}
 	if p.blobFiles {
 		text += ", blob files"

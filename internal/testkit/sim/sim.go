@@ -36,6 +36,7 @@ type Outcome struct {
 	Faults         map[string]int
 	Abandoned      map[string]int // writes that followed an abandoned attempt, by their fate
 	Busy           map[string]int // what has happened to the busy keys
+	Freshness      map[string]int // the trials of a bucket's quorums, by category
 	RepairStats    RepairStats
 	Typed          TypedStats
 	Linearizable   LinearizableStats
@@ -70,7 +71,9 @@ func (o *Outcome) add(p Outcome) {
 	if o.Faults == nil {
 		o.Faults, o.Abandoned = map[string]int{}, map[string]int{}
 		o.Busy = map[string]int{}
+		o.Freshness = map[string]int{}
 	}
+	addCounts(o.Freshness, p.Freshness)
 	addCounts(o.Busy, p.Busy)
 	addCounts(o.Faults, p.Faults)
 	addCounts(o.Abandoned, p.Abandoned)
@@ -145,6 +148,12 @@ func runFaults(t testing.TB, seed uint64, workload Workload) Outcome {
 		go c.watchClocks(h, stop)
 	}
 	r := &runner{c: c, h: h, typedClients: newTypedClients(c, h), logf: logf, out: Outcome{Faults: map[string]int{}, Abandoned: map[string]int{}}}
+	if p.freshness != nil {
+		r.freshnessClient = newFreshnessClient(c)
+		if !r.freshnessClient.runWhileHealthy() {
+			return Outcome{}
+		}
+	}
 	r.listClient = &listClient{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 4))}
 	r.newBucketClient = &newBucketClient{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 6))}
 	r.retryClient = newRetryClient(c, r.h, rand.New(rand.NewPCG(seed, 5)))
@@ -166,6 +175,9 @@ func runFaults(t testing.TB, seed uint64, workload Workload) Outcome {
 			break
 		}
 	}
+	if p.freshness != nil {
+		r.out.Freshness = r.freshnessClient.check(h)
+	}
 	c.checkRollbackAlarms(trace.String(), r.out.Faults)
 	r.out.Feed = r.mirrors.stop()
 	r.out.Linearizable = c.registers.finish()
@@ -180,6 +192,9 @@ func runFaults(t testing.TB, seed uint64, workload Workload) Outcome {
 		r.out.Zones = c.zoneStats(h)
 	}
 	if workload == Mixed && !t.Failed() {
+		if c.distances.Load() != nil {
+			c.setDistances(nil) // The late attempts are timed for a fast network.
+		}
 		rng := rand.New(rand.NewPCG(seed, 63))
 		r.out.Woken, r.out.ForwardedLate = c.checkLateAttempts(rng, rng.IntN(3) > 0)
 	}
@@ -203,6 +218,7 @@ type runner struct {
 	indexClient     *indexClient
 	mirrors         *mirrors
 	newBucketClient *newBucketClient
+	freshnessClient *freshnessClient // nil if the plan has none
 	logf            func(format string, args ...any)
 	out             Outcome
 }
@@ -275,6 +291,9 @@ func (r *runner) startOrdinaryClients(start func(client func(until time.Time)), 
 	}
 	if r.c.plan.workload == Mixed {
 		start(r.replaceClient.run)
+	}
+	if r.freshnessClient != nil {
+		start(r.freshnessClient.run)
 	}
 	start(r.listClient.run)
 	start(r.indexClient.run)

@@ -150,6 +150,7 @@ func TestHistories(t *testing.T) {
 	t.Logf("%d from seed %d: %v", histories, first, total)
 	reportPairs(t, total.Pairs)
 	reportBusyKeys(t, total.Busy)
+	reportFreshness(t, total.Freshness, histories)
 	reportZones(t, total.Zones)
 	reportReplication(t, total.Replication, workload)
 	if others := histories - int64(total.Pairs.Histories+total.Zones.Histories); others > 0 {
