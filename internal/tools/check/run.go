@@ -254,6 +254,9 @@ func (r *Run) startPhase(name string, length time.Duration) (until time.Time) {
 // that the run could not be completed. The buckets remain in the cluster; see [Run.Buckets].
 func (r *Run) Execute(ctx context.Context) (report *Report, path string, err error) {
 	defer r.closeClients()
+	if err := r.rejectIneffectiveN(ctx); err != nil {
+		return nil, "", err
+	}
 	if err := r.createBuckets(ctx); err != nil {
 		return nil, "", err
 	}

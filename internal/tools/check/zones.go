@@ -49,6 +49,26 @@ func (r *Run) chooseZone(ctx context.Context) error {
 	return nil
 }
 
+// rejectIneffectiveN returns an error if Config.N differs from an N per zone, which no bucket can override.
+func (r *Run) rejectIneffectiveN(ctx context.Context) error {
+	if r.cfg.N == 0 {
+		return nil
+	}
+
+	status, err := r.retrying.Cluster(ctx)
+	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status < http.StatusInternalServerError {
+		return nil // A proxy may expose only the data routes. createBuckets still notices another n_val.
+	}
+	if err != nil {
+		return fmt.Errorf("check: read the cluster status: %w", err)
+	}
+
+	if status.PerZone && status.N != r.cfg.N {
+		return fmt.Errorf("check: --n %d would have no effect, because all buckets of this cluster have N=%d per zone; omit --n", r.cfg.N, status.N)
+	}
+	return nil
+}
+
 // pickLoadIndex returns the index of a random endpoint that receives the load.
 func (r *Run) pickLoadIndex(rng *rand.Rand) int {
 	if r.inZone == nil {
