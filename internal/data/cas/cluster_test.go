@@ -79,6 +79,7 @@ type fault struct {
 	reset       bool // the message is delivered, but the sender gets an error in place of the reply
 	duplicate   bool
 	delay       time.Duration
+	replyDelay  time.Duration
 	holdRequest chan struct{} // the message arrives when the channel is closed, even if the sender has given up
 }
 
@@ -263,7 +264,7 @@ func (p *fakePeer) Send(m replica.Message) {
 	c.network.Go(func() {
 		select {
 		case response := <-replies:
-			switch time.Sleep(oneWay); {
+			switch time.Sleep(oneWay + f.replyDelay); {
 			case f.reset:
 				m.Done(nil, errReset)
 			case response.Status != transport.StatusOK:

@@ -27,6 +27,10 @@ const (
 	maxBackoff = 100 * time.Millisecond
 )
 
+// backoffRoundTrips raises that limit on distant links. A rival needs two undisturbed round trips, and
+// the pauses must differ by as much if two proposers have refused each other.
+const backoffRoundTrips = 4
+
 // pending is a request that this node is to propose.
 type pending struct {
 	register.Request
@@ -130,8 +134,13 @@ func (s *Service) runBatch(key ring.Key, batch []*pending) {
 		// A prepare overtakes a large proposal, so two proposers would interrupt each other for ever. The rival's proposal
 		// needs about as long as the refused one has taken.
 		rivalTime := min(time.Since(start), r.transferTime)
+
+		// A quick refusal has not come from a distant owner.
+		roundTrip := min(time.Since(start), r.view.LongestRoundTrip(r.owners))
+		maxPause := pauses.NextBackOff() + backoffRoundTrips*roundTrip
+
 		select {
-		case <-time.After(rivalTime + rand.N(pauses.NextBackOff())):
+		case <-time.After(rivalTime + rand.N(maxPause)):
 		case <-s.stop:
 			r.failAll(quorum.ErrClosed)
 			return

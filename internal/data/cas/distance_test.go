@@ -1,0 +1,47 @@
+package cas
+
+import (
+	"testing"
+	"time"
+
+	"cartwheel/internal/data/register"
+	"cartwheel/vclock"
+)
+
+const distantRoundTrip = 500 * time.Millisecond
+
+// moveApart cuts off one node, and gives the other links a long round trip, which the nodes know.
+func (c *testCluster) moveApart(unreachable *testNode) {
+	c.setFaults(func(m message) fault {
+		return fault{notSent: m.involves(unreachable), delay: distantRoundTrip / 2, replyDelay: distantRoundTrip / 2}
+	})
+	for _, n := range c.nodes {
+		n.view.Load().RoundTrip = func(int) (time.Duration, time.Time) { return distantRoundTrip, time.Now() }
+	}
+}
+
+// A refused proposer that returns before its rival has finished interrupts that rival in turn.
+func TestDistantProposersTakeTurns(t *testing.T) {
+	for headStart := time.Duration(0); headStart < 2*distantRoundTrip; headStart += distantRoundTrip / 20 {
+		runCluster(t, 3, func(t *testing.T, c *testCluster) {
+			first, second, third := c.owners()
+			c.moveApart(third)
+
+			results := make(chan *UnavailableError, 2)
+			for _, n := range []*testNode{first, second} {
+				n.enqueue(testKey, &pending{
+					Request:  register.Request{Kind: register.Put, ID: vclock.NewRequestID(), Stamp: time.Now().UnixMilli()},
+					deadline: time.Now().Add(30 * time.Second),
+					done:     func(_ Response, err *UnavailableError) { results <- err },
+				})
+				time.Sleep(headStart)
+			}
+
+			for range cap(results) {
+				if err := <-results; err != nil {
+					t.Errorf("with a head start of %v, a write failed: %v", headStart, err)
+				}
+			}
+		})
+	}
+}
