@@ -16,6 +16,7 @@ type record struct {
 	kind           workload.Kind
 	due, sent, end time.Duration
 	status         string // "", notFound or siblings for a success, otherwise the kind of error
+	isFirst        bool   // in an open loop, the operation is the first of its kind for a target
 }
 
 // These statuses of a read count as successes.

@@ -59,6 +59,8 @@ type Run struct {
 	recorder *recorder
 	schedule schedule
 
+	sentByKind [workload.NumKinds]atomic.Int64 // counted only in an open loop
+
 	inBaseline   atomic.Int64  // the clients that may still execute an operation of the baseline
 	baselineDone chan struct{} // closed when inBaseline reaches 0
 }
@@ -241,14 +243,15 @@ func (c *worker) runOperations(ctx context.Context) {
 			break
 		}
 		op := c.stream.Next()
-		sent := due
+		sent, isFirst := due, false
 		if r.Rate > 0 {
 			sent = r.elapsed()
+			isFirst = r.sentByKind[op.Kind].Add(1) <= int64(max(len(r.Targets), 1))
 		}
 		err := c.operate(ctx, op)
 		c.stream.Done(op)
 		end := r.elapsed()
-		c.batch = append(c.batch, record{op.Kind, due, sent, end, operationStatus(ctx, err)})
+		c.batch = append(c.batch, record{op.Kind, due, sent, end, operationStatus(ctx, err), isFirst})
 		if len(c.batch) >= batchSize || end-c.lastFlush > batchTime {
 			r.recorder.addBatch(c.batch)
 			c.batch, c.lastFlush = c.batch[:0], end

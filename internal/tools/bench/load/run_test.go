@@ -392,3 +392,24 @@ func TestSchedule(t *testing.T) {
 		}
 	}
 }
+
+// The nodes complete 15 operations per second and queue the others. No client runs out, and every
+// operation succeeds in the end, so only the rate can show the overload.
+func TestOpenLoopReportsTheRateOfAnOverloadedStore(t *testing.T) {
+	for _, warmUp := range []time.Duration{500 * time.Millisecond, 2 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			var received atomic.Int64
+			f := newFakeNodes(func(int, request) reply {
+				finished := start.Add(time.Duration(received.Add(1)) * time.Second / 15)
+				return reply{delay: time.Until(finished)}
+			})
+			c := f.loadConfig(t, "put", 100, 3*time.Second)
+			c.Rate, c.WarmUp, c.Drain = 30, warmUp, c.Timeout
+
+			if all := f.run(t, c).Ops[0]; math.Abs(all.Rate-15) > 0.3 || all.Count != 90 || all.Failed() > 0 {
+				t.Errorf("warm-up %v: %d operations at %.1f per second, errors %v", warmUp, all.Count, all.Rate, all.Errors)
+			}
+		})
+	}
+}

@@ -13,6 +13,11 @@ type window struct {
 	warmUp, length time.Duration
 	rate           float64 // of an open loop, or 0
 	kinds          [workload.NumKinds]*tally
+
+	firstLatency time.Duration // the longest latency among the records with isFirst
+	// overdue has the operations that were in flight at the end, and had then taken longer than the
+	// warm-up. Each client has at most one.
+	overdue []record
 }
 
 func newWindow(c Config, length time.Duration) *window {
@@ -32,8 +37,16 @@ func (w *window) add(r record) {
 	if w.contains(r.due) {
 		w.kinds[r.kind].add(r)
 	}
-	if r.succeeded() {
-		w.kinds[r.kind].completed += w.completedShare(r)
+	if !r.succeeded() {
+		return
+	}
+
+	if r.isFirst {
+		w.firstLatency = max(w.firstLatency, r.end-r.sent)
+	}
+	w.kinds[r.kind].completed += w.completedShare(r)
+	if w.rate > 0 && r.sent < w.length && r.end >= w.end() {
+		w.overdue = append(w.overdue, r)
 	}
 }
 
@@ -47,17 +60,32 @@ func (w *window) completedShare(r record) float64 {
 		return float64(max(inside, 0)) / float64(took)
 	}
 
-	// An operation counts when it finishes. If operations outlast the warm-up, none can finish at
-	// the start of the window, so such an operation counts as if it had taken only the warm-up.
-	if w.contains(r.sent + min(took, w.warmUp)) {
+	if w.contains(r.end) {
 		return 1
 	}
 	return 0
 }
 
+// creditOverdue corrects the rate of an open loop whose operations outlast the warm-up. No operation
+// can finish at the start of such a window, so the window gets the lost time back at its end.
+//
+// Only the first operations show how much time was lost. A later operation may have waited in the
+// queue of an overloaded store, and crediting that wait would report the offered rate as achieved.
+func (w *window) creditOverdue() {
+	lost := w.firstLatency - w.warmUp
+	for _, r := range w.overdue {
+		if r.end < w.end()+lost {
+			w.kinds[r.kind].completed++
+		}
+	}
+	w.overdue = nil
+}
+
 // summarize returns the total of all kinds of operation, and then each kind that occurred. An
 // operation that was due, but has no record, is an error of the kind "unsent".
 func (w *window) summarize() []result.Op {
+	w.creditOverdue()
+
 	all := newTally(3)
 	var kinds []result.Op
 	for k, t := range w.kinds {
