@@ -75,7 +75,17 @@ func warningsOf(run *result.Run) (list []string) {
 		list = append(list, fmt.Sprintf("The cluster was degraded before the run, so these figures may mislead: %s. "+
 			"See \"cartwheel status\".", strings.TrimSuffix(truncate(problem, 200), ".")))
 	}
+	if slow := filterCells(cellsOf(run), func(c *result.Cell) bool { return fellBehind(c, run.Load.Rate) }); len(slow) > 0 {
+		list = append(list, fmt.Sprintf("With %s, the cluster did not keep up with --rate. Requests waited in queues, "+
+			"so a longer run may have higher latencies and errors.", namesOf(slow)))
+	}
 	return append(list, probeWarnings(run)...)
+}
+
+// fellBehind reports whether a configuration served its load, but at clearly less than the offered rate. A
+// short run can end before such a backlog causes errors.
+func fellBehind(c *result.Cell, offeredRate float64) bool {
+	return loadOutcome(c) == served && totalRate(c)*noiseRatio < offeredRate
 }
 
 // furtherFindings returns the findings of a conclusion that do not repeat its warnings.

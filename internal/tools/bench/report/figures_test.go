@@ -57,6 +57,10 @@ func TestReportsStateTheFigures(t *testing.T) {
 	unreadable := classicRun()
 	unreadable.Cells[1].Events[0].Availability.ReadBacks = result.Attempts{Sent: 600, Succeeded: 550}
 
+	overloaded := runOf(cellWith(2, 2, 900, 900, 0), cellWith(1, 1, 5, 5, 0))
+	overloaded.Load.Rate = 200
+	overloaded.Cells[1].Ops[0].Rate = 199
+
 	for name, tc := range map[string]struct {
 		run   *result.Run
 		says  []string
@@ -76,6 +80,7 @@ func TestReportsStateTheFigures(t *testing.T) {
 		"faults in the CSV":          {classicRun(), []string{"fault1_writes_failed", ",600,0,0,0,0,0,600,0,0,0,0,0,0 "}, "missed the deadline"},
 		"a deadline that is too short": {runOf(cellWith(2, 2, 800, 800, 0, withFault("kill", 0, 0, 0))),
 			[]string{"Warning: With N=3 R=2 W=2, requests missed the deadline of 750 ms"}, "Use "},
+		"an overload without errors": {overloaded, []string{"Warning: With N=3 R=2 W=2, the cluster did not keep up"}, "Errors with"},
 	} {
 		var out strings.Builder
 		if err := errors.Join(Table(&out, tc.run, false), CSV(&out, tc.run), Benchstat(&out, tc.run)); err != nil {
