@@ -67,7 +67,7 @@ func benchmarkLine(name string, o result.Op) string {
 	if isFinite(o.Latency.Mean) {
 		line += fmt.Sprintf(" %.0f ns/op", 1000*o.Latency.Mean)
 	}
-	if formatP99(o) != dash {
+	if formatP99(o, 1) != dash {
 		line += fmt.Sprintf(" %.0f p99-ns", 1000*o.Latency.P99)
 	}
 	return line + fmt.Sprintf(" %.2f ops/s %.4g errors/op\n", o.Rate, float64(o.Failed())/float64(due))

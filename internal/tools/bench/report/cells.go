@@ -151,12 +151,12 @@ func workloadKinds(run *result.Run) (kinds []string) {
 func countSucceeded(o result.Op) int64 { return o.Count + o.Errors["unsent"] - o.Failed() }
 
 // formatP99 and formatP999 return a dash if so few operations succeeded that the percentile is merely
-// the slowest of them.
-func formatP99(o result.Op) string  { return formatTail(o, o.Latency.P99, 100) }
-func formatP999(o result.Op) string { return formatTail(o, o.Latency.P999, 1000) }
+// the slowest of them. Each round has its own percentile, so the average round must have enough operations.
+func formatP99(o result.Op, rounds int) string  { return formatTail(o, o.Latency.P99, 100*rounds) }
+func formatP999(o result.Op, rounds int) string { return formatTail(o, o.Latency.P999, 1000*rounds) }
 
-func formatTail(o result.Op, micros float64, minimum int64) string {
-	if countSucceeded(o) < minimum {
+func formatTail(o result.Op, micros float64, minimum int) string {
+	if countSucceeded(o) < int64(minimum) {
 		return dash
 	}
 	return formatMicros(micros)

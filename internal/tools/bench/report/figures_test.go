@@ -61,6 +61,9 @@ func TestReportsStateTheFigures(t *testing.T) {
 	overloaded.Load.Rate = 200
 	overloaded.Cells[1].Ops[0].Rate = 199
 
+	shortRounds := runOf(cellWith(2, 2, 7, 7, 0, withRounds(7, 7, 7, 7, 7)))
+	shortRounds.Cells[0].Ops[1].Count = 5 * 20
+
 	for name, tc := range map[string]struct {
 		run   *result.Run
 		says  []string
@@ -81,6 +84,7 @@ func TestReportsStateTheFigures(t *testing.T) {
 		"a deadline that is too short": {runOf(cellWith(2, 2, 800, 800, 0, withFault("kill", 0, 0, 0))),
 			[]string{"Warning: With N=3 R=2 W=2, requests missed the deadline of 750 ms"}, "Use "},
 		"an overload without errors": {overloaded, []string{"Warning: With N=3 R=2 W=2, the cluster did not keep up"}, "Errors with"},
+		"rounds too short for a p99": {shortRounds, []string{"7.00 ms – 7.00 ms 14.0 ms"}, "14.0 ms 7.00 ms"},
 	} {
 		var out strings.Builder
 		if err := errors.Join(Table(&out, tc.run, false), CSV(&out, tc.run), Benchstat(&out, tc.run)); err != nil {

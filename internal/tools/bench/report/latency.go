@@ -152,12 +152,13 @@ func latencyTable(run *result.Run) table {
 		Header: []string{"configuration", "operation", "count", "not found", "errors", "operations/s", "mean", "min", "p50", "p90", "p99", "p99.9", "max"}}
 	for i := range run.Cells {
 		c := &run.Cells[i]
+		rounds := len(roundsOf(c))
 		for _, o := range c.Ops {
 			l := o.Latency
 			t.Rows = append(t.Rows, []string{cellName(c), escapeUnprintable(o.Kind), formatCount(o.Count), formatCount(o.NotFound),
 				errorText(o), formatRate(o.Rate),
 				formatMicros(l.Mean), formatMicros(l.Min), formatMicros(l.P50), formatMicros(l.P90),
-				formatP99(o), formatP999(o), formatMicros(l.Max)})
+				formatP99(o, rounds), formatP999(o, rounds), formatMicros(l.Max)})
 		}
 	}
 	return t

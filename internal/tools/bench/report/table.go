@@ -68,17 +68,18 @@ func summaryTable(run *result.Run, isAdditional bool) table {
 	for i := range run.Cells {
 		c := &run.Cells[i]
 		sum := faultFreeOp(c, kindAll)
+		rounds := len(roundsOf(c))
 		row := []string{cellName(c), overlapText(c)}
 		if tolerance {
 			row = append(row, formatCount(c.ToleratedFailures(run.Cluster)))
 		}
 		row = append(row, formatRate(sum.Rate))
 		if len(separateKinds) == 0 {
-			row = append(row, formatMicros(sum.Latency.P50), formatP99(sum), formatP999(sum))
+			row = append(row, formatMicros(sum.Latency.P50), formatP99(sum, rounds), formatP999(sum, rounds))
 		}
 		for _, kind := range separateKinds {
 			o := faultFreeOp(c, kind)
-			row = append(row, formatMicros(o.Latency.P50), formatP99(o))
+			row = append(row, formatMicros(o.Latency.P50), formatP99(o, rounds))
 		}
 		row = append(row, formatCount(sum.Failed()))
 		if siblings {
