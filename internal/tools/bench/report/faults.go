@@ -30,18 +30,20 @@ func faultsOf(run *result.Run) (faults []fault) {
 				faults = append(faults, fault{event: e})
 			}
 			if e.Availability != nil {
-				faults[j].observations = append(faults[j].observations, observation{c, countErrorsDuring(c, e), e.Availability})
+				faults[j].observations = append(faults[j].observations, observation{c, countErrorsDuring(c, j), e.Availability})
 			}
 		}
 	}
 	return slices.DeleteFunc(faults, func(f fault) bool { return len(f.observations) == 0 })
 }
 
-// countErrorsDuring sums the errors in the intervals of a configuration's timeline that overlap a fault.
-func countErrorsDuring(c *result.Cell, e result.Event) (count int64) {
-	for _, p := range c.Timeline {
-		if p.At < e.End && p.At+p.Seconds > e.Begin {
-			count += p.Errors
+// countErrorsDuring sums the errors in the intervals of each round's timeline that overlap the i-th fault.
+func countErrorsDuring(c *result.Cell, i int) (count int64) {
+	for _, round := range roundsOf(c) {
+		for _, p := range round.Timeline {
+			if e := round.Events[i]; p.At < e.End && p.At+p.Seconds > e.Begin {
+				count += p.Errors
+			}
 		}
 	}
 	return count

@@ -21,7 +21,9 @@ func withN(n int) func(*result.Cell) {
 func withRounds(means ...float64) func(*result.Cell) {
 	return func(c *result.Cell) {
 		for _, mean := range means {
-			c.Rounds = append(c.Rounds, cellWith(c.EffectiveR, c.EffectiveW, mean, mean, 0))
+			round := cellWith(c.EffectiveR, c.EffectiveW, mean, mean, 0)
+			round.Events = c.Events
+			c.Rounds = append(c.Rounds, round)
 		}
 	}
 }
@@ -64,6 +66,13 @@ func TestReportsStateTheFigures(t *testing.T) {
 	shortRounds := runOf(cellWith(2, 2, 7, 7, 0, withRounds(7, 7, 7, 7, 7)))
 	shortRounds.Cells[0].Ops[1].Count = 5 * 20
 
+	laterErrors := runOf(cellWith(2, 2, 5, 5, 0, withFault("kill", 600, 600, 0), withRounds(5, 5, 5)))
+	for i := range laterErrors.Cells[0].Rounds {
+		round := &laterErrors.Cells[0].Rounds[i]
+		round.Events = []result.Event{{Begin: float64(i), End: float64(i + 1)}}
+		round.Timeline = []result.Point{{At: float64(i), Seconds: 1, Errors: int64(i)}}
+	}
+
 	for name, tc := range map[string]struct {
 		run   *result.Run
 		says  []string
@@ -85,6 +94,7 @@ func TestReportsStateTheFigures(t *testing.T) {
 			[]string{"Warning: With N=3 R=2 W=2, requests missed the deadline of 750 ms"}, "Use "},
 		"an overload without errors": {overloaded, []string{"Warning: With N=3 R=2 W=2, the cluster did not keep up"}, "Errors with"},
 		"rounds too short for a p99": {shortRounds, []string{"7.00 ms – 7.00 ms 14.0 ms"}, "14.0 ms 7.00 ms"},
+		"errors in later rounds":     {laterErrors, []string{"The load had 3 errors"}, "Warning"},
 	} {
 		var out strings.Builder
 		if err := errors.Join(Table(&out, tc.run, false), CSV(&out, tc.run), Benchstat(&out, tc.run)); err != nil {
