@@ -109,10 +109,17 @@ func probeWarnings(run *result.Run) (list []string) {
 	}
 
 	var unsent int64
+	fewestProbes := int64(result.MinSamples)
 	for _, f := range faults {
 		for _, o := range f.observations {
 			unsent += o.Reads.Unsent + o.Writes.Unsent + o.ReadBacks.Unsent
+			fewestProbes = min(fewestProbes, o.Writes.Sent)
 		}
+	}
+	if fewestProbes > 0 && fewestProbes < result.MinSamples {
+		_, unnoticed := wilsonInterval(0, fewestProbes)
+		list = append(list, fmt.Sprintf("A fault had only %s, so its figures are rough, and can miss a failure of up to %s of the requests. "+
+			"Raise --for, --count or a low --rate to get more probes.", pluralize(fewestProbes, "probe"), wholePercent(unnoticed)))
 	}
 	if unsent > 0 {
 		list = append(list, fmt.Sprintf(`The benchmark could not send %s during the faults, because it had too many open files. `+

@@ -73,6 +73,9 @@ func TestReportsStateTheFigures(t *testing.T) {
 		round.Timeline = []result.Point{{At: float64(i), Seconds: 1, Errors: int64(i)}}
 	}
 
+	fewProbes := classicRun()
+	fewProbes.Cells[1].Events[0].Availability.Writes = result.Attempts{Sent: 20, Succeeded: 20}
+
 	for name, tc := range map[string]struct {
 		run   *result.Run
 		says  []string
@@ -95,6 +98,7 @@ func TestReportsStateTheFigures(t *testing.T) {
 		"an overload without errors": {overloaded, []string{"Warning: With N=3 R=2 W=2, the cluster did not keep up"}, "Errors with"},
 		"rounds too short for a p99": {shortRounds, []string{"7.00 ms – 7.00 ms 14.0 ms"}, "14.0 ms 7.00 ms"},
 		"errors in later rounds":     {laterErrors, []string{"The load had 3 errors"}, "Warning"},
+		"few probes":                 {fewProbes, []string{"20 of 20", "Warning: A fault had only 20 probes", "up to 16% of the requests"}, "too few"},
 	} {
 		var out strings.Builder
 		if err := errors.Join(Table(&out, tc.run, false), CSV(&out, tc.run), Benchstat(&out, tc.run)); err != nil {
