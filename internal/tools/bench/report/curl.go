@@ -30,7 +30,9 @@ func curlCommand(l result.Levels, cluster result.Cluster, dataType string) strin
 	path := "/buckets/BUCKET/props"
 	if dataType != "" {
 		path = "/types/" + load.BucketType(dataType) + path
-		l.DW = cmp.Or(l.DW, impliedDW(l)) // An unset dw would be inherited from the type.
+		// An unset dw would be inherited from the type. A write waits for the larger of w and dw, so
+		// dw=1 leaves the choice to w, also in a request that has its own w.
+		l.DW = cmp.Or(l.DW, "1")
 	}
 
 	body := bucketProperties(l, cluster)
@@ -45,14 +47,6 @@ func curlCommand(l result.Levels, cluster result.Cluster, dataType string) strin
 // isMinority reports whether a quorum is a number below a majority of n.
 func isMinority(quorum string, n int) bool {
 	return quorumNumber(quorum) > 0 && quorumNumber(quorum) <= n/2
-}
-
-// impliedDW returns the dw that applies to the writes of a configuration if dw is unset.
-func impliedDW(l result.Levels) string {
-	if isMinority(l.W, l.N) || result.IsZoneQuorum(l.W) {
-		return l.W
-	}
-	return "quorum"
 }
 
 // deleteQuorum returns the rw with which deletes tolerate as many failures as reads and writes. With

@@ -37,6 +37,8 @@ func TestCurlCommand(t *testing.T) {
 			"http://127.0.0.1:8098/v1/buckets/BUCKET/props", `{"r":"local_quorum","w":"each_quorum","rw":"quorum",` + unused},
 		{result.Levels{N: 5, R: "2", W: "1", Sloppy: true}, at("a:1"), "counter", "a:1/v1/types/counters/buckets/BUCKET/props",
 			`{"n_val":5,"r":2,"w":1,"rw":2,"pr":0,"pw":0,"dw":1,"node_confirms":0,"sloppy_quorum":true}`},
+		{majority, at("a:1"), "set", "a:1/v1/types/sets/buckets/BUCKET/props",
+			`{"n_val":5,"r":3,"w":3,"rw":"quorum","pr":0,"pw":0,"dw":1,"node_confirms":0,"sloppy_quorum":true}`},
 	} {
 		want := "curl -X PUT " + tc.url + " --json '" + tc.body + "'"
 		if got := curlCommand(tc.levels, tc.cluster, tc.dataType); got != want {
