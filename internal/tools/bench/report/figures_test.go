@@ -116,3 +116,23 @@ func TestReportsStateTheFigures(t *testing.T) {
 		}
 	}
 }
+
+// A low --rate leaves few samples of stale reads, but scripts expect the same files from --png.
+func TestChartsOfStaleReadsRemainWithFewSamples(t *testing.T) {
+	run := classicRun()
+	want := len(allCharts(run))
+	for i := range run.Cells {
+		run.Cells[i].StaleReads = new(result.NewStaleReads(0, 40))
+	}
+
+	charts := allCharts(run)
+	var marked []string
+	for _, c := range charts {
+		if strings.HasSuffix(c.title, "(few samples)") {
+			marked = append(marked, c.ID)
+		}
+	}
+	if len(charts) != want || strings.Join(marked, " ") != "latency-staleness bars-fresh" {
+		t.Errorf("%d of %d charts remain, and %q mention the few samples", len(charts), want, marked)
+	}
+}

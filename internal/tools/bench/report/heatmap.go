@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"cartwheel/internal/tools/bench/result"
 )
@@ -29,6 +30,9 @@ func comparisonMetrics(cells []result.Cell) []metric {
 				value: func(c *result.Cell) float64 { return faultFreeOp(c, kind).Latency.P99 }})
 	}
 	addStale := func(id, title string, count func(*result.Cell) *result.StaleReads) {
+		if slices.ContainsFunc(cells, func(c result.Cell) bool { return isRough(count(&c)) }) {
+			title += roughRemark
+		}
 		list = append(list, metric{id: id, title: title, lowerIsBetter: true, format: wholePercent,
 			value: func(c *result.Cell) float64 { return staleShare(count(c)) }})
 	}

@@ -39,7 +39,7 @@ func (m markStyle) drawSymbol(d *drawing, at point) {
 // returns false if fewer than two configurations have both values.
 func tradeOffChart(run *result.Run) (chart, bool) {
 	ranked, _ := rankByLatency(run.Cells)
-	cells := filterCells(ranked, func(c *result.Cell) bool { return c.StaleReads != nil && c.StaleReads.Enough })
+	cells := filterCells(ranked, func(c *result.Cell) bool { return isFinite(staleShare(c.StaleReads)) })
 	if len(cells) < 2 {
 		return chart{}, false
 	}
@@ -64,7 +64,11 @@ func tradeOffChart(run *result.Run) (chart, bool) {
 	if prefix != "" {
 		sub = strings.TrimSpace(prefix) + ". " + sub
 	}
-	return chart{ID: "latency-staleness", title: "Latency against stale reads", subtitle: sub, Wide: true, width: tradeOffWidth,
+	title := "Latency against stale reads"
+	if slices.ContainsFunc(cells, func(c *result.Cell) bool { return isRough(c.StaleReads) }) {
+		title += roughRemark
+	}
+	return chart{ID: "latency-staleness", title: title, subtitle: sub, Wide: true, width: tradeOffWidth,
 		legend:  []legendEntry{{"R+W>N", overlapMark.drawSymbol}, {"R+W≤N", noOverlapMark.drawSymbol}},
 		altText: fmt.Sprintf("Scatter plot of %s. The summary table has the same figures.", pluralize(len(cells), "configuration")),
 		draw: func(d *drawing, top float64) float64 {
@@ -76,13 +80,19 @@ func tradeOffChart(run *result.Run) (chart, bool) {
 		}}, true
 }
 
-// staleShare returns the share of stale reads, or NaN if s is nil or has too few samples.
+// staleShare returns the share of stale reads, or NaN if s is nil or has no samples.
 func staleShare(s *result.StaleReads) float64 {
-	if s == nil || !s.Enough {
+	if s == nil || s.Reads == 0 {
 		return math.NaN()
 	}
 	return float64(s.Stale) / float64(s.Reads)
 }
+
+// roughRemark ends the title of a chart that has a rough share of stale reads.
+const roughRemark = " (few samples)"
+
+// isRough reports whether s has samples, but too few to judge stale reads.
+func isRough(s *result.StaleReads) bool { return s != nil && s.Reads > 0 && !s.Enough }
 
 // sharedNPrefix returns the common prefix of the configurations' names, such as "N=3 ", or "" if
 // their N differs.
