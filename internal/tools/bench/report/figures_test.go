@@ -136,3 +136,13 @@ func TestChartsOfStaleReadsRemainWithFewSamples(t *testing.T) {
 		t.Errorf("%d of %d charts remain, and %q mention the few samples", len(charts), want, marked)
 	}
 }
+
+func TestPageSaysThatARateSlowsTheWritersOfVersions(t *testing.T) {
+	for _, rate := range []float64{0, 100} {
+		run := sampleRun()
+		run.Load.Rate = rate
+		if notes := strings.Join(stalenessSection(run).Notes, " "); strings.Contains(notes, "--rate") != (rate > 0) {
+			t.Errorf("the rate %v has the notes %s", rate, notes)
+		}
+	}
+}

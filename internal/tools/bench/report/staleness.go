@@ -52,6 +52,10 @@ func stalenessSection(run *result.Run) section {
 	s.Notes = append(s.Notes, "The charts show how likely a read is to return an acknowledged write, by the time since the "+
 		"acknowledgement. The marks are measured, with 95% confidence intervals. The line is what the model of probabilistically "+
 		"bounded staleness (PBS) predicts from replica latencies of the same run. The model assumes that all links are alike.")
+	if run.Load.Rate > 0 {
+		s.Notes = append(s.Notes, "Because of --rate, the probes for missed versions paused between their writes. "+
+			"A read of a key that is written continuously can miss many more versions.")
+	}
 	s.Notes = append(s.Notes, probeErrorNotes(run.Cells)...)
 	if slices.ContainsFunc(cells, func(c *result.Cell) bool { return isZoned(*c) }) {
 		s.Notes = append(s.Notes, "The model makes no prediction for quorums that count by zone. The charts combine the reads of all zones.")
