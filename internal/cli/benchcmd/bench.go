@@ -86,7 +86,8 @@ and prints the ratios of their throughputs. It keeps the ordinary defaults even 
 With --rate, the load is an open loop. Latency is measured from the scheduled start of each
 operation, so a stall shows in every operation that it delays. The probes keep to the same rate, and
 during a fault they run in addition to the load. A rate below 40 can raise the default of --for, so
-that each fault has 20 probes. The keys of the load are still written at full speed beforehand.
+that each fault has 20 probes. A rate below 100 can likewise raise the default of --staleness-for.
+The keys of the load are still written at full speed beforehand.
 
 bench creates the buckets that the run needs: PREFIX-RANDOM-nN with allow_mult=false, and
 PREFIX-RANDOM-nN-v1, which keeps siblings. For values above 1 MiB, it sets their max_value_bytes.

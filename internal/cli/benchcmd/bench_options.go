@@ -16,6 +16,7 @@ import (
 	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/tools/bench"
 	"cartwheel/internal/tools/bench/availability"
+	"cartwheel/internal/tools/bench/staleness"
 	"cartwheel/internal/tools/bench/workload"
 	"cartwheel/internal/tools/chaos/control"
 )
@@ -131,6 +132,7 @@ func (o *benchOptions) complete(f *pflag.FlagSet, remote *connect.Remote) (err e
 	}
 	o.useLargeValueDefaults(f)
 	o.lengthenFaultsForRate(f)
+	o.lengthenStalenessForRate(f)
 	if f.Changed("ring-aware") {
 		o.cfg.TargetsOnly = !o.cfg.RingAware
 	} else {
@@ -226,6 +228,14 @@ func (o *benchOptions) lengthenFaultsForRate(f *pflag.FlagSet) {
 
 	parts := time.Duration(2*len(o.cfg.During) + 1)
 	o.cfg.For = max(o.cfg.For, parts*availability.ShortestFault(max(o.cfg.Rate, 1)))
+}
+
+// lengthenStalenessForRate raises the default of --staleness-for if --rate would leave too few samples to
+// judge stale reads. It treats a rate below 10 as 10, so that the phase lasts for at most about a minute.
+func (o *benchOptions) lengthenStalenessForRate(f *pflag.FlagSet) {
+	if o.cfg.Rate > 0 && !f.Changed("staleness-for") {
+		o.cfg.StalenessFor = max(o.cfg.StalenessFor, staleness.ShortestRun(max(o.cfg.Rate, 10)))
+	}
 }
 
 // validate reports all errors in the options that can be detected without a cluster.

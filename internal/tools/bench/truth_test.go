@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cartwheel/internal/tools/bench/result"
+	"cartwheel/internal/tools/bench/staleness"
 	"cartwheel/internal/tools/chaos/control"
 )
 
@@ -227,8 +228,8 @@ func TestRateLimitsTheProbesForStaleReads(t *testing.T) {
 		}
 		cfg := majorityConfig(c)
 		cfg.Workload, cfg.Rate = "put", 20
-		cfg.Staleness, cfg.StalenessFor = true, 3*time.Second
-		if got := measureOne(t, cfg).StaleReads; got.Reads < 20 {
+		cfg.Staleness, cfg.StalenessFor = true, staleness.ShortestRun(cfg.Rate)
+		if got := measureOne(t, cfg).StaleReads; !got.Enough {
 			t.Errorf("only %d reads were sampled", got.Reads)
 		}
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"net/http"
 	"strconv"
 	"sync/atomic"
@@ -71,6 +72,13 @@ func newRun(c Config) *run {
 // is canceled. It fails if the first phase had errors and no successful probe. If the probes were
 // only too slow to finish, the result has no samples.
 func Run(ctx context.Context, c Config) (*result.Staleness, error) { return newRun(c).runPhases(ctx) }
+
+// ShortestRun returns the Config.For, in whole seconds, with which the first phase can be extended until
+// it has enough samples. The rate must be positive.
+func ShortestRun(rate float64) time.Duration {
+	// A sample takes almost four requests, and the first phase may last 2.4 times Config.For.
+	return time.Duration(math.Ceil(2*result.MinSamples/rate)) * time.Second
+}
 
 // proberCount returns the number of concurrent probers in the first phase. The number grows in
 // proportion to cycle, from baseProbers up to maxProbers.
