@@ -108,6 +108,11 @@ func probeWarnings(run *result.Run) (list []string) {
 			"why requests were late. The deadline grows with --for, up to 1 s.", namesOf(slow), tickMicros(deadline)))
 	}
 
+	if idle := filterCells(cellsOf(run), func(c *result.Cell) bool { return hadFaultAfter(c, run.Load.For) }); len(idle) > 0 {
+		list = append(list, fmt.Sprintf("With %s, a fault started only after the load had ended, because it waited for slow requests "+
+			"or for a node to recover. Its figures describe an idle cluster. Increase --for.", namesOf(idle)))
+	}
+
 	var unsent int64
 	fewestProbes := int64(result.MinSamples)
 	for _, f := range faults {
@@ -126,6 +131,12 @@ func probeWarnings(run *result.Run) (list []string) {
 			`Raise "ulimit -n".`, pluralize(unsent, "request")))
 	}
 	return list
+}
+
+// hadFaultAfter reports whether any round had a fault that began only after the given number of seconds.
+func hadFaultAfter(c *result.Cell, seconds float64) bool {
+	isAfter := func(e result.Event) bool { return e.Begin > 0 && e.Begin >= seconds }
+	return slices.ContainsFunc(roundsOf(c), func(round result.Cell) bool { return slices.ContainsFunc(round.Events, isAfter) })
 }
 
 // formatServed formats the share of successful requests, or their counts if there are too few

@@ -67,6 +67,7 @@ func TestReportsStateTheFigures(t *testing.T) {
 	shortRounds.Cells[0].Ops[1].Count = 5 * 20
 
 	laterErrors := runOf(cellWith(2, 2, 5, 5, 0, withFault("kill", 600, 600, 0), withRounds(5, 5, 5)))
+	laterErrors.Load.For = 9
 	for i := range laterErrors.Cells[0].Rounds {
 		round := &laterErrors.Cells[0].Rounds[i]
 		round.Events = []result.Event{{Begin: float64(i), End: float64(i + 1)}}
@@ -75,6 +76,10 @@ func TestReportsStateTheFigures(t *testing.T) {
 
 	fewProbes := classicRun()
 	fewProbes.Cells[1].Events[0].Availability.Writes = result.Attempts{Sent: 20, Succeeded: 20}
+
+	delayedFault := classicRun()
+	delayedFault.Load.For = 9
+	delayedFault.Cells[1].Events[0].Begin = 9
 
 	for name, tc := range map[string]struct {
 		run   *result.Run
@@ -99,6 +104,7 @@ func TestReportsStateTheFigures(t *testing.T) {
 		"rounds too short for a p99": {shortRounds, []string{"7.00 ms – 7.00 ms 14.0 ms"}, "14.0 ms 7.00 ms"},
 		"errors in later rounds":     {laterErrors, []string{"The load had 3 errors"}, "Warning"},
 		"few probes":                 {fewProbes, []string{"20 of 20", "Warning: A fault had only 20 probes", "up to 16% of the requests"}, "too few"},
+		"a fault after the load":     {delayedFault, []string{"Warning: With N=3 R=2 W=2, a fault started only after the load"}, "are rough"},
 	} {
 		var out strings.Builder
 		if err := errors.Join(Table(&out, tc.run, false), CSV(&out, tc.run), Benchstat(&out, tc.run)); err != nil {
