@@ -112,7 +112,7 @@ type outcome struct {
 }
 
 func (p *Probe) readStored(ctx context.Context, pool *load.Pool, target int, key string) error {
-	return p.attempt(pool, target, func(c *load.Client) error {
+	return p.attempt(ctx, pool, target, func(c *load.Client) error {
 		_, _, err := c.Get(ctx, key)
 		return err
 	})
@@ -120,21 +120,27 @@ func (p *Probe) readStored(ctx context.Context, pool *load.Pool, target int, key
 
 // writeAndReadBack writes a key through one node. If that succeeds, it reads the key through another.
 func (p *Probe) writeAndReadBack(ctx context.Context, pool *load.Pool, key string, o *outcome) {
-	o.writeErr = p.attempt(pool, o.writer, func(c *load.Client) error { return p.write(ctx, c, key) })
+	o.writeErr = p.attempt(ctx, pool, o.writer, func(c *load.Client) error { return p.write(ctx, c, key) })
 	if o.writeErr != nil {
 		return
 	}
 
-	o.readBackErr = p.attempt(pool, o.reader, func(c *load.Client) (err error) {
+	o.readBackErr = p.attempt(ctx, pool, o.reader, func(c *load.Client) (err error) {
 		o.sawWrite, err = p.readBack(ctx, c, key)
 		return err
 	})
 }
 
 // attempt executes one operation, whose requests together must meet the deadline.
-func (p *Probe) attempt(pool *load.Pool, target int, operation func(*load.Client) error) error {
+func (p *Probe) attempt(ctx context.Context, pool *load.Pool, target int, operation func(*load.Client) error) error {
 	c, release := pool.Borrow(target)
 	defer release()
+
+	// Connecting has a time limit of its own. The probes open many connections at once, and their TLS
+	// handshakes are no effect of the fault.
+	if err := c.Connect(ctx); err != nil {
+		return err
+	}
 
 	start := time.Now()
 	err := operation(c)

@@ -30,6 +30,7 @@ const hang = -1
 type fakeCluster struct {
 	isolated string                                 // the node that is partitioned away, if any
 	status   func(node string, r *http.Request) int // a non-zero result replaces the normal response
+	latency  time.Duration
 
 	mu      sync.Mutex
 	values  map[string]string // by node and key
@@ -65,6 +66,7 @@ func (c *fakeCluster) dial(_ context.Context, _, node string) (net.Conn, error) 
 
 func (c *fakeCluster) serve(w http.ResponseWriter, r *http.Request, node string) (responds bool) {
 	body, _ := io.ReadAll(r.Body)
+	time.Sleep(c.latency)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.queries[r.Method+" "+r.URL.RawQuery] = true
@@ -227,4 +229,26 @@ func TestShortestFaultHasEnoughProbesWithinTheRate(t *testing.T) {
 			t.Fatalf("the rate %v has the schedule %+v", rate, s)
 		}
 	}
+}
+
+// A new connection and a request each take 60% of the deadline, as they can with TLS on a busy machine.
+func TestConnectingDoesNotCountTowardTheDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const delay = maxDeadline * 6 / 10
+		c, p := newFakeCluster(), New(Config{Prefix: "k", Length: length, Rate: 30})
+		defer c.wg.Wait()
+		c.latency = delay
+		access := c.access()
+		access.Dial = func(ctx context.Context, network, node string) (net.Conn, error) {
+			time.Sleep(delay)
+			return c.dial(ctx, network, node)
+		}
+
+		got := p.Run(t.Context(), access)
+		for _, a := range []result.Attempts{got.Reads, got.Writes, got.ReadBacks} {
+			if a.Succeeded != int64(p.schedule.probes) {
+				t.Errorf("got %+v for %d probes", a, p.schedule.probes)
+			}
+		}
+	})
 }
