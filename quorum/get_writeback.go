@@ -31,10 +31,10 @@ func (c *Coordinator) writeBack(ctx context.Context, r *GetRequest, g *getOp) (G
 	_, groups := rt.zoneGroups()
 	err := c.writeToOtherPlacement(ctx, g, &rt, groups)
 	c.stats.countResult(err)
-	if err != nil {
+	if err != nil && !r.Partial {
 		return GetResult{Receipt: g.result.Receipt}, err
 	}
-	return g.result, nil
+	return g.result, err
 }
 
 // writeToOtherPlacement sends the result of a read to the owners in the other placement, and waits
