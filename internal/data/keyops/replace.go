@@ -38,6 +38,7 @@ func (op *Op) identifyPut() {
 func (op *Op) findValuesToReplace(ctx context.Context, read *quorum.ReadPlan, got quorum.GetResult, err error) (quorum.GetResult, vclock.Clock, error) {
 	// A second read only looks for another attempt. The put must not replace the newer values that it finds.
 	seen := got.Object.Context()
+	mayHaveMissedValues := err != nil
 	if read.MustReadAgain(got) {
 		got, err = op.runRead(ctx, read)
 	}
@@ -58,6 +59,7 @@ func (op *Op) findValuesToReplace(ctx context.Context, read *quorum.ReadPlan, go
 		isLastWriteWins:     op.Options.Lossy,
 		mayHaveChangedZones: read.MayHaveChangedZones,
 		missedQuorum:        err != nil,
+		mayHaveMissedValues: mayHaveMissedValues,
 		hasOwnerMajority:    got.Receipt.HasOwnerMajority(),
 		foundAttempt:        got.Did,
 		keyKnowsAttempt:     objectKnows(got.Object, op.RequestID),
@@ -82,6 +84,9 @@ type replacement struct {
 	isLastWriteWins     bool
 	mayHaveChangedZones bool // see quorum.ReadPlan
 
+	mayHaveMissedValues bool // the first read, which supplies the context, has missed its quorum
+
+	// These facts describe the last read.
 	missedQuorum     bool
 	hasOwnerMajority bool
 	foundAttempt     bool // a replica has applied another attempt of this put
@@ -114,7 +119,8 @@ func (r replacement) decide() replaceDecision {
 	}
 
 	// With last-write-wins, the put also wins against the values that the read has missed.
-	if r.missedQuorum && !r.isLastWriteWins {
+	isIncomplete := r.missedQuorum || r.mayHaveMissedValues
+	if isIncomplete && !r.isLastWriteWins {
 		return replaceDecision{replace: true, warning: partialReadWarning}
 	}
 	return replaceDecision{replace: true}
