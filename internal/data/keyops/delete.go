@@ -12,7 +12,7 @@ import (
 
 // ShortDeleteWarning is the warning for a delete that has met rw, but not its bucket's r or w.
 const ShortDeleteWarning = "Fewer owners than the bucket's r or w took part in this delete, so a read may still find a value; " +
-	"the property rw sets how many replicas a delete must reach."
+	"repeat the delete when all owners are up, or set the property rw so that such a delete fails."
 
 // deleteAndWarn is like delete, and warns if the result depends on fewer owners than it should.
 func (op *Op) deleteAndWarn(ctx context.Context) error {
