@@ -2,7 +2,7 @@
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := build
-.PHONY: help build run demo deps quick lint unit e2e test check test-long test-plain test-patches sim bench bench-peers
+.PHONY: help build run demo deps quick lint unit e2e test check test-long test-plain test-patches mutate sim bench bench-peers
 
 # The version number, followed by the commit if this is a git checkout: 0.9.0+86371f3. Git's own abbreviation
 # depends on the other objects in the clone, even with --abbrev=7, so the full hash is cut instead.
@@ -52,6 +52,9 @@ test-long: check test-plain ## also fuzz (FUZZ_FOR=60s), run heavy tests with th
 	@$(MAKE) --no-print-directory -j1 sim test-patches test-install HISTORIES=$(or $(HISTORIES),4000)
 test-plain: ## run a plain "go test ./..." without the Badger patches (PLAIN_TIMEOUT=5m for each package)
 	@.ci/test plain
+mutate: ## list the small bugs in FILES='vclock/*.go' that no test notices; CONTRIBUTING.md has the options
+	@CGO_ENABLED=0 GOGC=400 go run $(RELEASE_FLAGS) ./internal/devtools/mutate -tests '$(TESTS)' -run '$(or $(value RUN),.)' \
+		$(if $(BUDGET),-budget $(BUDGET)) $(if $(LONG),-long) $(if $(AGAIN),-again) $(FILES)
 test-patches: ## check that the test of each Badger patch fails without that patch
 	@.ci/test patches
 sim: ## replay one simulated history (SEED=n), or run new ones (HISTORIES=n); WORKLOAD=linearizable runs only those keys
