@@ -196,6 +196,9 @@ func runCheck(cmd *cobra.Command, remote *connect.Remote, o checkOptions) error 
 	stop := showCheckProgress(stderr, run.Progress)
 	report, path, err := run.Execute(cmd.Context())
 	stop()
+	if _, isUsageError := errors.AsType[check.QuorumsError](err); isUsageError {
+		return exit.Usagef("%v", errmsg.Plain(err))
+	}
 	if err != nil {
 		if path != "" && !errors.Is(err, context.Canceled) {
 			output.Warn(stderr, "the incomplete history is in %s", path)

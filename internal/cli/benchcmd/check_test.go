@@ -193,6 +193,46 @@ func TestCheckNeedsAcknowledgements(t *testing.T) {
 	}
 }
 
+// startQuorumStore returns the URL of a siblingStore that merges changes of properties, as a node does.
+func startQuorumStore(t *testing.T) string {
+	t.Helper()
+	n := startSiblingStore(t)
+
+	return clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+		setsProperties := r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "/props")
+		if !setsProperties {
+			n.ServeHTTP(w, r)
+			return
+		}
+
+		n.mu.Lock()
+		defer n.mu.Unlock()
+
+		var merged struct {
+			Props map[string]any `json:"props"`
+		}
+		_ = json.Unmarshal([]byte(n.props[r.URL.Path]), &merged) // A new bucket has no properties.
+		_ = json.NewDecoder(r.Body).Decode(&merged)
+		text, _ := json.Marshal(merged)
+		n.props[r.URL.Path] = string(text)
+		w.WriteHeader(http.StatusNoContent)
+	})).URL
+}
+
+func TestCheckRejectsQuorumsThatExceedTheCluster(t *testing.T) {
+	url := startQuorumStore(t)
+	for flag, says := range map[string]string{
+		"--n=5": "N=5 needs at least 5 nodes",
+		"--r=4": "a number between 1 and 3",
+		"--w=4": "a number between 1 and 3",
+	} {
+		got := clitest.Run(t, "", "check", "--endpoint", url, flag)
+		if got.Code != exit.Usage || !strings.Contains(got.Stderr, says) {
+			t.Errorf("%s: %+v", flag, got)
+		}
+	}
+}
+
 func TestCheckRejectsInvalidInput(t *testing.T) {
 	startSiblingStore(t)
 	missing := filepath.Join(t.TempDir(), "no", "file")

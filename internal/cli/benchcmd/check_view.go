@@ -53,6 +53,13 @@ func renderCheck(p output.Palette, r *check.Report, path string) string {
 				w.Name, w.Lost, w.Acknowledged, 100*float64(w.Lost)/float64(w.Acknowledged)) + "\n")
 		}
 	}
+
+	comparesReplicas := r.Info.Quorums != nil && r.Info.Quorums.N > 1
+	if comparesReplicas && len(r.Info.Endpoints) == 1 {
+		b.WriteString(p.Warn.Sprint("quorums: one endpoint is a weak test of fresh reads, because a node usually sees its own writes; "+
+			"list all nodes in --endpoint") + "\n")
+	}
+
 	appendViolations(&b, r)
 	b.WriteString(checkSummary(p, r, operations))
 	if path != "" {

@@ -43,3 +43,23 @@ func TestCheckProgressLine(t *testing.T) {
 		t.Error("the fraction of an empty run is not 0")
 	}
 }
+
+func TestCheckWarnsOfOneEndpoint(t *testing.T) {
+	for _, test := range []struct {
+		endpoints []string
+		quorums   *check.Quorums
+		warns     bool
+	}{
+		{[]string{"a"}, &check.Quorums{N: 3, R: 1, W: 3}, true},
+		{[]string{"a", "b"}, &check.Quorums{N: 3, R: 1, W: 3}, false},
+		{[]string{"a"}, &check.Quorums{N: 1, R: 1, W: 1}, false},
+		{[]string{"a"}, nil, false},
+	} {
+		report := &check.Report{Clean: true, Info: check.Info{Endpoints: test.endpoints, Quorums: test.quorums}}
+
+		text := renderCheck(output.NewPalette(new(strings.Builder)), report, "")
+		if strings.Contains(text, "weak test") != test.warns {
+			t.Errorf("%+v: got %s", test, text)
+		}
+	}
+}

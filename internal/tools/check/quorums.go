@@ -14,6 +14,9 @@ import (
 // maxReplicas is the largest n_val of a bucket.
 const maxReplicas = 64
 
+// QuorumsError says that the configured N, R or W does not fit the cluster.
+type QuorumsError struct{ error }
+
 // Quorums holds the N, R and W of the workload quorums, as numbers of replicas.
 type Quorums struct {
 	N int `json:"n"`
@@ -115,12 +118,13 @@ func (r *Run) learnQuorums(ctx context.Context) error {
 	case missing.Receipt.N == 0:
 		return fmt.Errorf("check: %s sends no X-Cartwheel-Receipt header, without which quorums cannot be judged", r.endpoints[0].name)
 	case missing.Receipt.N < r.cfg.N:
-		return fmt.Errorf("check: --n %d needs more members, because a quorum can count only %d in this cluster", r.cfg.N, missing.Receipt.N)
+		return QuorumsError{fmt.Errorf("check: N=%d needs at least %d nodes, and a quorum can count only %d in this cluster; lower --n",
+			r.cfg.N, r.cfg.N, missing.Receipt.N)}
 	}
 
 	quorums, err := r.cfg.resolveQuorums(missing.Receipt.N)
 	if err != nil {
-		return err
+		return QuorumsError{err}
 	}
 	r.info.Quorums = &quorums
 	return nil

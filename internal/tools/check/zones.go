@@ -64,7 +64,8 @@ func (r *Run) rejectIneffectiveN(ctx context.Context) error {
 	}
 
 	if status.PerZone && status.N != r.cfg.N {
-		return fmt.Errorf("check: --n %d would have no effect, because all buckets of this cluster have N=%d per zone; omit --n", r.cfg.N, status.N)
+		return QuorumsError{fmt.Errorf("check: --n %d would have no effect, because all buckets of this cluster have N=%d per zone; omit --n",
+			r.cfg.N, status.N)}
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func TestCheckQuorumsWithDistantMinority(t *testing.T) {
 	}
 
 	lab.ExpectError(t, e2e.Command{Args: []string{"check", "--n", "6", "--workload", "quorums", "--endpoint", d.HTTPAddr(0)}},
-		1, "--n 6 needs more members")
+		2, "N=6 needs at least 6 nodes")
 }
 
 // startDistantMinority starts five nodes, and puts 300 ms between the first three and the last two.

@@ -167,5 +167,5 @@ func TestCheckLoadsOneZone(t *testing.T) {
 	if err := p.Stdout.CheckContains("only the zone z2"); err != nil || code != 0 {
 		t.Errorf("exit code %d: %v", code, err)
 	}
-	lab.ExpectError(t, e2e.Command{Args: []string{"check", "--n", "7", "--endpoint", d.HTTPAddr(0)}}, 1, "--n 7 would have no effect")
+	lab.ExpectError(t, e2e.Command{Args: []string{"check", "--n", "7", "--endpoint", d.HTTPAddr(0)}}, 2, "--n 7 would have no effect")
 }
