@@ -52,7 +52,8 @@ The column "tolerates" gives the number of failed owners that a configuration to
 
 --count 5 measures all configurations in five rounds, and calls a configuration faster only if the
 ranges do not overlap. To compare two separate runs, add --benchstat FILE to each, and pass both
-files to benchstat (golang.org/x/perf/cmd/benchstat).
+files to benchstat (golang.org/x/perf/cmd/benchstat). Both runs need the same --workload, --clients,
+--rate, --keys and --value.
 
 --n, --r and --w accept lists, and every possible combination is measured. Alternatively, --matrix
 lists individual configurations, separated by spaces. A configuration is a comma-separated list of
@@ -65,8 +66,9 @@ r and w may also be local_quorum or each_quorum. --matrix also accepts these nam
   default  requests without quorum parameters
 
 With --r, --w or --local, the defaults change to --workload mixed:0.5, --keys 2000, two clients per
-node, --warm-up 500ms, --for 3s (plus 6s per fault), --staleness for 2s and --matrix classic. During
-a network partition, configurations with R+W>N are then also measured with strict quorums.
+given address or local node, --warm-up 500ms, --for 3s (plus 6s per fault), --staleness for 2s (with
+at least two addresses) and --matrix classic. During a network partition, configurations with R+W>N
+are then also measured with strict quorums.
 
 With --zones, the default is --matrix zones, and --during partition cuts off the last zone. Stale
 reads are counted separately for the zone of the write and for the other zones. N counts per zone,

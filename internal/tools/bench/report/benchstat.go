@@ -11,10 +11,14 @@ import (
 // Benchstat writes the figures of the summary tables in Go's benchmark format, with one line for each
 // round, configuration, kind of write and kind of operation. It returns any error from w.
 func Benchstat(w io.Writer, run *result.Run) error {
-	// benchstat compares only files whose headers are equal, so the header has nothing that a user may
-	// want to compare, such as the version or the machine.
+	// benchstat compares only files whose headers are equal, so the header describes the load. It has
+	// nothing that a user may want to compare, such as the version, the cluster or the machine.
 	var b strings.Builder
 	fmt.Fprintf(&b, "workload: %s\n", escapeUnprintable(run.Load.Workload))
+	fmt.Fprintf(&b, "clients: %d\n", run.Load.Clients)
+	fmt.Fprintf(&b, "rate: %g\n", run.Load.Rate)
+	fmt.Fprintf(&b, "keys: %d\n", run.Load.Keys)
+	fmt.Fprintf(&b, "value-bytes: %d-%d\n", run.Load.ValueMin, run.Load.ValueMax)
 
 	for _, c := range cellsOf(run) {
 		for _, l := range loadsOf(run, c) {

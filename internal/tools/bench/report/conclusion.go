@@ -16,6 +16,8 @@ const (
 	// maxFailedShare is the share of failed operations above which a configuration is not ranked. Latency counts only
 	// successful operations, so a configuration that fails its slow requests would look fast.
 	maxFailedShare = 0.01
+	// slowTailRatio is the ratio of the p90 to the median from which the median alone would mislead.
+	slowTailRatio = 3
 )
 
 // Conclude derives advice from the results of a run. It returns nil if no configuration was
@@ -60,7 +62,7 @@ func Conclude(run *result.Run) *result.Conclusion {
 	}
 	c.Findings = append(c.Findings, exclusionFindings(run)...)
 	c.Findings = append(c.Findings, localQuorumFindings(ranked)...)
-	c.Findings = append(c.Findings, stalenessFindings(cellsOf(run))...)
+	c.Findings = append(c.Findings, stalenessFindings(run)...)
 	c.Findings = append(c.Findings, faultFindings(run)...)
 	return c
 }
@@ -92,14 +94,15 @@ func fellBehind(c *result.Cell, offeredRate float64) bool {
 func furtherFindings(c *result.Conclusion) []result.Finding { return c.Findings[len(c.Warnings):] }
 
 // stalenessFindings says how to measure stale reads if the run lacks samples, and how to avoid stale reads if every
-// configuration had some. cells must not be empty.
-func stalenessFindings(cells []*result.Cell) (list []result.Finding) {
+// configuration had some. The run must have at least one configuration.
+func stalenessFindings(run *result.Run) (list []result.Finding) {
+	cells := cellsOf(run)
 	switch unknown := filterCells(cells, tooFewSamples); {
 	case cells[0].StaleReads == nil && len(cells[0].Events) > 0:
-		list = append(list, newFinding("Stale reads were measured only during the faults. To measure them without faults as well, "+
-			"use --staleness and the addresses of at least two nodes."))
+		list = append(list, newFinding("Stale reads were measured only during the faults. To measure them without faults as well, %s",
+			adviceOnStaleness(run)))
 	case cells[0].StaleReads == nil:
-		list = append(list, newFinding("Stale reads were not measured. That needs --staleness and the addresses of at least two nodes."))
+		list = append(list, newFinding("Stale reads were not measured. To measure them, %s", adviceOnStaleness(run)))
 	case len(unknown) > 0:
 		list = append(list, newFinding("Too few reads were sampled with %s. Increase --staleness-for to judge stale reads.", namesOf(unknown)))
 	case len(filterCells(cells, hadStaleReads)) == len(cells):
@@ -107,6 +110,26 @@ func stalenessFindings(cells []*result.Cell) (list []result.Finding) {
 			"such as --r quorum --w quorum --quorum strict."))
 	}
 	return list
+}
+
+// adviceOnStaleness returns the end of a sentence that says which flags make a run count stale reads.
+func adviceOnStaleness(run *result.Run) string {
+	nodes := run.Cluster.Nodes
+	if len(nodes) < 2 {
+		return "give the addresses of at least two nodes. Without --r or --w, also add --staleness."
+	}
+
+	// A ring-aware load also reaches members that the user has not named, but the probes do not.
+	namesAllNodes := run.Cluster.Local || !run.Load.RingAware
+	if namesAllNodes {
+		return "add --staleness."
+	}
+
+	var urls []string
+	for _, n := range nodes {
+		urls = append(urls, escapeUnprintable(n.URL))
+	}
+	return "use these flags, of which --r or --w implies the first: --staleness --endpoint=" + strings.Join(urls, ",")
 }
 
 // adviceOnN says how to get the N of the first configuration, if the configurations differ in N and the user's cluster may have

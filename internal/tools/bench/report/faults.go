@@ -194,22 +194,31 @@ func (f fault) explainLoadErrors() []result.Finding {
 		pluralize(count, "error"), namesOf(cells), f.nodeNames())}
 }
 
-// explainFallbacks returns a note if configurations served their requests although the fault stopped more
-// nodes than they tolerate. With zones, those nodes may own different keys, so there is no note.
+// explainFallbacks returns a note if configurations served their requests only with fallback nodes.
 func (f fault) explainFallbacks(cluster result.Cluster) []result.Finding {
 	var cells []*result.Cell
 	for _, o := range f.observations {
-		exceedsTolerance := len(f.event.Nodes) > o.cell.ToleratedFailures(cluster)
-		if exceedsTolerance && o.cell.Levels.Sloppy && servedThroughout(o.cell) {
+		if neededFallbacks(o.cell, f.event, cluster) {
 			cells = append(cells, o.cell)
 		}
 	}
 
-	if len(cells) == 0 || isPartition(f.event) || len(cluster.Zones) > 1 {
+	if len(cells) == 0 {
 		return nil
 	}
 	return []result.Finding{newFinding("%s kept serving requests %s only because fallback nodes stood in for owners. "+
 		"A read can then miss an acknowledged write. Add --quorum strict to count only owners.", namesOf(cells), duringClause(f.event))}
+}
+
+// neededFallbacks reports whether c served its requests although the fault stopped more nodes than c
+// tolerates. With zones, those nodes may own different keys, so the result is false.
+func neededFallbacks(c *result.Cell, e result.Event, cluster result.Cluster) bool {
+	if isPartition(e) || len(cluster.Zones) > 1 {
+		return false
+	}
+
+	exceedsTolerance := len(e.Nodes) > c.ToleratedFailures(cluster)
+	return exceedsTolerance && c.Levels.Sloppy && servedThroughout(c)
 }
 
 // sloppyAdvice explains that R+W>N does not prevent stale reads with sloppy quorums. If the run's

@@ -42,6 +42,19 @@ func threeOrFiveRun(slowestRoundOfThree float64) *result.Run {
 	return run
 }
 
+// runWithoutStaleness returns a run on a running cluster, in which the given nodes received requests.
+func runWithoutStaleness(isRingAware bool, urls ...string) *result.Run {
+	run := runOf(cellWith(2, 2, 5, 5, 0))
+	run.Cells[0].StaleReads = nil
+	run.Load.RingAware = isRingAware
+
+	run.Cluster = result.Cluster{Members: 2}
+	for _, url := range urls {
+		run.Cluster.Nodes = append(run.Cluster.Nodes, result.Node{URL: url})
+	}
+	return run
+}
+
 func TestReportsStateTheFigures(t *testing.T) {
 	conflicts := bothWritesRun()
 	conflicts.Cells[0].WithoutContext.Ops[1].Siblings = 51
@@ -81,6 +94,20 @@ func TestReportsStateTheFigures(t *testing.T) {
 	delayedFault.Load.For = 9
 	delayedFault.Cells[1].Events[0].Begin = 9
 
+	sized := classicRun()
+	sized.Load = result.Load{Workload: "put", Clients: 6, Rate: 0.5, Keys: 2000, ValueMin: 100, ValueMax: 4096}
+
+	distantNode := runOf(cellWith(2, 2, 8, 10, 0))
+	distantNode.Cells[0].Ops[1].Latency.P90 = 80_000
+	distantNode.Cells[0].Ops[2].Latency.P90 = 29_000
+
+	busyMachine := threeOrFiveRun(11)
+	busyMachine.Cells[0].MachineLoad = &result.MachineLoad{Others: 0.9}
+
+	failingThree := threeOrFiveRun(11)
+	failingThree.Cells[0].Ops[0].Errors = map[string]int64{"503": 100}
+	failingThree.Cells[0].Ops[1].Errors = map[string]int64{"503": 100}
+
 	for name, tc := range map[string]struct {
 		run   *result.Run
 		says  []string
@@ -105,6 +132,17 @@ func TestReportsStateTheFigures(t *testing.T) {
 		"errors in later rounds":     {laterErrors, []string{"The load had 3 errors"}, "Warning"},
 		"few probes":                 {fewProbes, []string{"20 of 20", "Warning: A fault had only 20 probes", "up to 16% of the requests"}, "too few"},
 		"a fault after the load":     {delayedFault, []string{"Warning: With N=3 R=2 W=2, a fault started only after the load"}, "are rough"},
+
+		"settings for benchstat": {sized, []string{"workload: put clients: 6 rate: 0.5 keys: 2000 value-bytes: 100-4096 Benchmark"}, "nodes:"},
+		"a distant node":         {distantNode, []string{"The slowest 10% took much longer: at least 80.0 ms for reads."}, "29.0 ms for"},
+		"discovered members": {runWithoutStaleness(true, "http://a:1", "http://b:1"),
+			[]string{"requests go straight to the owners", "--staleness --endpoint=http://a:1,http://b:1"}, "at least two"},
+		"two targets": {runWithoutStaleness(false, "http://a:1", "http://b:1"), []string{"add --staleness."}, "ring-aware"},
+		"one target":  {runWithoutStaleness(false, "http://a:1"), []string{"at least two nodes. Without --r or --w, also add"}, "--endpoint="},
+		"the price on a busy machine": {busyMachine, []string{
+			"tolerates 1 and kept serving only with fallback nodes", "instead of 3. The price in latency is unknown, because the machine was too busy.",
+		}, "15.0 ms instead of"},
+		"the price after errors": {failingThree, []string{"instead of 3. The price in latency is unknown, because N=3 R=2 W=2"}, "only with fallback"},
 	} {
 		var out strings.Builder
 		if err := errors.Join(Table(&out, tc.run, false), CSV(&out, tc.run), Benchstat(&out, tc.run)); err != nil {

@@ -47,21 +47,33 @@ func priceOfTolerance(best *result.Cell, run *result.Run) []string {
 	tolerated := best.ToleratedFailures(run.Cluster)
 	cheaper := filterCells(cellsOf(run), func(c *result.Cell) bool {
 		toleratesFewer := c.Levels.N < best.Levels.N && c.ToleratedFailures(run.Cluster) < tolerated
-		return toleratesFewer && freshnessOf(c) == freshnessOf(best) && loadOutcome(c) == served
+		return toleratesFewer && freshnessOf(c) == freshnessOf(best)
 	})
 	if len(cheaper) == 0 {
 		return nil
 	}
 
+	cheaper = prefer(cheaper, func(c *result.Cell) bool { return loadOutcome(c) == served })
 	other := pickFastest(mostTolerant(cheaper, run.Cluster))
-	gain := fmt.Sprintf("It tolerates %s, whereas %s tolerates %d.",
+	gain := fmt.Sprintf("It tolerates %s, whereas %s tolerates %d",
 		pluralize(tolerated, "failed owner"), cellName(other), other.ToleratedFailures(run.Cluster))
+
+	separatesThem := func(e result.Event) bool {
+		return len(e.Nodes) <= tolerated && neededFallbacks(other, e, run.Cluster)
+	}
+	if slices.ContainsFunc(other.Events, separatesThem) {
+		gain += " and kept serving only with fallback nodes, which can miss acknowledged writes"
+	}
+	gain += "."
+
 	price := fmt.Sprintf("The price is %d copies of the data instead of %d", best.Levels.N, other.Levels.N)
 	latencies := formatMicros(slowerMean(best)) + " instead of " + formatMicros(slowerMean(other))
 
 	switch {
 	case competingLoad(run) > 0:
-		return []string{gain, price + "."}
+		return []string{gain, price + ".", "The price in latency is unknown, because the machine was too busy."}
+	case loadOutcome(other) != served:
+		return []string{gain, price + ".", "The price in latency is unknown, because " + cellName(other) + " served too few requests."}
 	case slowerMean(best) <= slowerMean(other):
 		return []string{gain, price + ".", "Its mean latency was no higher: " + latencies + "."}
 	case isClearlyFaster(other, best):
@@ -114,7 +126,8 @@ func reasonsFor(ch choice) (sentences []string) {
 	return append(sentences, describeMedians(c))
 }
 
-// describeMedians returns a sentence with the median latency of each kind of operation.
+// describeMedians returns a sentence with the median latency of each kind of operation, and a second
+// sentence if many operations were much slower.
 func describeMedians(c *result.Cell) string {
 	var parts []string
 	for _, kind := range operationKinds([]result.Cell{*c}) {
@@ -126,7 +139,23 @@ func describeMedians(c *result.Cell) string {
 		}
 		parts = append(parts, text)
 	}
-	return "The median latency was " + joinNames(parts) + "."
+
+	text := "The median latency was " + joinNames(parts) + "."
+	if tails := slowTails(c); len(tails) > 0 {
+		text += " The slowest 10% took much longer: at least " + joinNames(tails) + "."
+	}
+	return text
+}
+
+// slowTails returns a phrase such as "80.0 ms for reads" for each p90 that is several times its median.
+func slowTails(c *result.Cell) (phrases []string) {
+	for _, kind := range operationKinds([]result.Cell{*c}) {
+		latency := faultFreeOp(c, kind).Latency
+		if latency.P90 >= slowTailRatio*latency.P50 {
+			phrases = append(phrases, formatMicros(latency.P90)+" for "+operationNoun(kind))
+		}
+	}
+	return phrases
 }
 
 // drawbacksOf returns a sentence for each thing that a configuration gives up.

@@ -227,6 +227,9 @@ func describeSetup(run *result.Run) string {
 		}
 		parts = append(parts, "requests to "+joinNames(names))
 	}
+	if l.RingAware {
+		parts = append(parts, "requests go straight to the owners of their keys (--ring-aware)")
+	}
 	clients := pluralize(l.Clients, "client")
 	if l.Rate > 0 {
 		clients = formatRate(l.Rate) + " operations/s"
