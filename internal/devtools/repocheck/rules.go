@@ -58,6 +58,10 @@ func Rules() []Rule {
 			Reason: "test support must not depend on the development tools"},
 		{Packages: []string{"internal/devtools/badgerpatch", "internal/devtools/repocheck"}, NoLibraries: true,
 			Reason: "these tools must run before Badger is patched, and when the rest of the module does not compile"},
+		{Packages: []string{"internal/devtools/mutate/mutant"}, NoLibraries: true,
+			Reason: "every mutated package imports this package"},
+		{Packages: []string{"internal/devtools/mutate"}, Imports: []string{"internal/devtools/mutate/mutant"}, TestImports: testkit,
+			Reason: "the tool must not depend on the code that it mutates"},
 		{Packages: []string{"internal/devtools/..."}, Imports: everything,
 			Reason: "each development tool is a separate program"},
 	}
