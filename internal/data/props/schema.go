@@ -12,9 +12,19 @@ import (
 // "" is shown only where it has been set. A name that is not in the table is a free property, which
 // accepts any JSON value and has no effect.
 //
-// To add a property, add one row and export it:
+// Released nodes store a free property under any name, so one new row would bring such a value into
+// force during an upgrade. A new property needs these steps instead, which tests enforce:
 //
-//	Retention = define("retention", duration, "0", 0, nil)
+//  1. Add a visible row that accepts anything, and a hidden twin that takes effect, as shown below.
+//  2. List the two names in hiddenTwins, visibleNames and deferredNames (hidden.go).
+//  3. Add a cluster.Capability. In propsync's checkCapabilities, refuse to turn the property on
+//     while a member lacks that capability, as for Change.SetsValueLimit.
+//  4. Add the property to guardedProperties in capabilities_test.go.
+//
+// The twin's default must be the behaviour of the released versions:
+//
+//	_         = define("retention", anyJSON, "", noEffect, nil)
+//	Retention = define("cartwheel:retention", duration, "", 0, nil)
 //
 // Code can then read the typed value with props.Retention.Get(bucketProperties). A row needs a field
 // only if every GET or PUT reads the value.
