@@ -322,3 +322,27 @@ func TestRevalidationStartsAgainUnderANewRing(t *testing.T) {
 		x.wantRecords("after the retry")
 	})
 }
+
+// Neither an owner that is as old as this store nor one that is still copying proves that a missing
+// value was reaped.
+func TestOldCopiesAndNextOwnersAreNoWitnesses(t *testing.T) {
+	withNode(t, func(t *testing.T, x *testNode) {
+		const sharedEpoch = 7
+		x.takePart(sharedEpoch)
+		x.write(keyOf("k"), valueAt(longAgo))
+		x.setRing(func(d *ring.Document) {
+			d.Stage = ring.StageCopying
+			d.Members[x.memberAt(secondOwner)].Status = ring.StatusLeaving
+		})
+		x.respond = func(c *peerCall) {
+			if c.place != nonOwner && c.page.since >= sharedEpoch {
+				c.response = noWitness
+			}
+		}
+
+		x.missRound()
+		x.attemptRevalidation()
+		x.wantStale("after revalidation", false)
+		x.wantRecords("after revalidation", "k")
+	})
+}
