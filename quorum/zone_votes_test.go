@@ -212,3 +212,34 @@ func TestRepeatOfALocalPutReadsItsOwnZone(t *testing.T) {
 		wantStored(t, "later", a[0])
 	})
 }
+
+// A write must count the next owners in the same way as the reads that will use them.
+func TestNextOwnersHaveTheScopeOfTheNextN(t *testing.T) {
+	whole := ring.Replication{N: 6}
+	perZone := ring.Replication{N: 3, PerZone: true}
+
+	for name, tc := range map[string]struct {
+		current, next ring.Replication
+		down          []int
+		got, want     int
+	}{
+		"N starts to count per zone": {whole, perZone, []int{1, 2}, 1, 2},
+		"N ceases to count per zone": {perZone, whole, []int{3, 4, 5}, 3, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runZones(t, "aaabbb", func(t *testing.T, c *testCluster) {
+				c.changeRing(func(doc *ring.Document) {
+					doc.Stage = ring.StageCopying
+					doc.Replication = tc.current
+					doc.NextReplication = tc.next
+				})
+				for _, member := range tc.down {
+					c.takeDown(c.nodes[member])
+				}
+
+				_, err := c.nodes[0].put("v", strictOptions(3))
+				wantUnsatisfied(t, err, "DW", tc.got, tc.want)
+			})
+		})
+	}
+}
