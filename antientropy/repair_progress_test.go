@@ -1,0 +1,92 @@
+package antientropy
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cartwheel/internal/cluster"
+)
+
+func TestObjectsLargerThanAMessageAreRepaired(t *testing.T) {
+	huge := strings.Repeat("v", maxPageBytes+1)
+	onEveryRepairPath(t, func(_ *testing.T, a, b *fakeNode) {
+		a.store.put(nameOf("local", 0), huge)
+		b.store.put(nameOf("peer", 0), huge)
+		a.wantProof(b, provesEqual)
+	})
+}
+
+func TestMoreDifferingBranchesThanFitIntoAResponseAreRepaired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, 128)
+		for i := range maxHashGroups * 3 / 2 {
+			c.nodes[i%2].store.put(nameOf("b", i), "v")
+		}
+		c.buildTrees()
+
+		c.nodes[0].mustExchange(c.nodes[1])
+		if n := c.countDivergent(); n != 0 {
+			t.Errorf("%d replicas differ", n)
+		}
+	})
+}
+
+func TestHistoryDoesNotHideAnOlderDifferenceInTheSameLeaf(t *testing.T) {
+	neighbour := 0
+	for leafOfName(nameOf("recent", neighbour)) != leafOfName(nameOf("peer", 0)) {
+		neighbour++
+	}
+
+	repairPaths["scan"].run(t, func(_ *testing.T, a, b *fakeNode) {
+		b.store.put(nameOf("recent", neighbour), "v")
+		a.wantProof(b, provesEqual)
+	})
+}
+
+// The last key stands for a tombstone, which a full node accepts and needs to free space.
+func TestFullNodeFetchesTombstonesDespiteRefusalsOnBothNodes(t *testing.T) {
+	repairPath{onlyLocal: 1, onlyPeer: 5}.run(t, func(t *testing.T, a, b *fakeNode) {
+		tombstone := nameOf("peer", 4)
+		a.store.put(nameOf("peer", 0), "concurrent")
+		b.store.put(nameOf("peer", 1), strings.Repeat("v", maxPageBytes))
+		for _, n := range a.c.nodes {
+			n.store.failMerge = func(name string) error {
+				if name == tombstone {
+					return nil
+				}
+				return &cluster.RefusedError{Failed: 1, Text: "the disk is full"}
+			}
+		}
+		a.manager().cfg.LowOnSpace = func() bool { return true }
+		a.manager().cfg.Fenced = func() error { return errInjected }
+
+		a.start()
+		time.Sleep(5 * time.Second)
+		a.shutdown()
+		if a.store.objects[0][tombstone].Missing() {
+			t.Error("the tombstone has not arrived")
+		}
+	})
+}
+
+func TestRoutineSessionsFindAnUnknownDifferenceOnEveryOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 4, 1, 4)
+		c.buildTrees()
+		n := c.nodes[0]
+		n.mustExchange(c.nodes[1:]...)
+		for i, peer := range c.nodes[1:] {
+			peer.store.put(nameOf("n4", i), "v")
+		}
+		c.nodes[1].manager().Close() // A failing member must not keep the others from their turns.
+
+		n.start()
+		time.Sleep(time.Minute)
+		n.shutdown()
+		if names := n.store.sortedNames(0); len(names) != 2 {
+			t.Errorf("the node has the keys %q, want one from each of two owners", names)
+		}
+	})
+}
