@@ -225,3 +225,18 @@ func TestDirtyMarksAreForwardedUntilAnOwnerHasTheLatest(t *testing.T) {
 		}
 	})
 }
+
+func TestDirtyMarkIsDeletedOnceNoSessionCanClearIt(t *testing.T) {
+	nodes := newCluster(t, 3, 1).byPreference()
+	n := nodes[0]
+	m := n.manager()
+	m.MarkDirty(n.uuid, 0)
+
+	n.c.nVals = []int{2}
+	n.c.setLiveness(true)
+	p := m.syncWithRing()
+	m.ledger.marksToForward(p, p.isUp)
+	if dirty := m.Status().Dirty; len(dirty) != 1 || dirty[0].Member != nodes[1].uuid {
+		t.Errorf("the marks are %v, want only that of the remaining owner", dirty)
+	}
+}

@@ -283,3 +283,40 @@ func TestSameOwnersCopyWhenQuorumsStartToCountPerZone(t *testing.T) {
 	c.nodes[0].manager().cfg.LowOnSpace = func() bool { return true }
 	c.nodes[0].wantPartitionsToCopy("even with a full disk", doc.Version, 1)
 }
+
+// The third owner leaves while N rises from 2 to 4, so it has no n_val in common with the fifth node.
+func TestCopyDoesNotWaitForAnOwnerThatSharesNoTree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5, 1, 2, 3)
+		nodes := c.byPreference()
+		doc := c.ring.Document()
+		doc.N = 2
+		doc, err := doc.Begin(ring.Change{Leave: []string{nodes[2].uuid}, Replication: ring.Replication{N: 4}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.setRing(doc)
+		c.buildTrees()
+
+		nodes[4].wantPartitionsToCopy("before the sessions", doc.Version, 1)
+		nodes[4].mustExchange(nodes[0], nodes[1], nodes[3])
+		nodes[4].wantPartitionsToCopy("after the sessions", doc.Version, 0)
+	})
+}
+
+// Each of the new owners needs the objects of the other to finish its copy.
+func TestNewOwnersServeEachOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5, 1)
+		nodes := c.byPreference()
+		doc, err := c.ring.Document().Begin(ring.Change{Leave: []string{nodes[0].uuid, nodes[1].uuid}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.setRing(doc)
+		c.buildTrees()
+
+		nodes[4].store.put(nameOf("b", 0), "v")
+		nodes[3].mustExchange(nodes[4])
+	})
+}

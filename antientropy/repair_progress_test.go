@@ -90,3 +90,51 @@ func TestRoutineSessionsFindAnUnknownDifferenceOnEveryOwner(t *testing.T) {
 		}
 	})
 }
+
+func TestKnownNeedForRepairDoesNotWaitForARoutineSession(t *testing.T) {
+	for name, event := range map[string]func(t *testing.T, a, b *fakeNode){
+		"a missed write": func(_ *testing.T, a, b *fakeNode) { a.manager().MarkDirty(b.uuid, 0) },
+		"data loss":      func(_ *testing.T, a, _ *fakeNode) { a.manager().MarkRecovering(0) },
+		"a leave":        func(t *testing.T, a, b *fakeNode) { a.c.startLeave(t, b) },
+		"a leave with a full disk": func(t *testing.T, a, b *fakeNode) {
+			a.manager().cfg.LowOnSpace = func() bool { return true }
+			a.c.startLeave(t, b)
+		},
+	} {
+		repairPath{}.run(t, func(t *testing.T, a, b *fakeNode) {
+			m := a.manager()
+			nextRoutine := time.Now().Add(time.Hour)
+			isSessionDue := func() bool {
+				_, ok := m.scheduler.chooseJob(m.syncWithRing(), time.Now(), &nextRoutine)
+				return ok
+			}
+
+			a.mustExchange(b)
+			event(t, a, b)
+			a.buildTrees()
+			if !isSessionDue() {
+				t.Errorf("no session is due after %s", name)
+			}
+
+			a.mustExchange(b)
+			if isSessionDue() {
+				t.Errorf("a session is still due after the repair for %s", name)
+			}
+		})
+	}
+}
+
+// A partition whose objects the node refuses stays urgent, and must not starve the others.
+func TestFullNodeAlsoComparesPartitionsThatAreNotUrgent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, 2)
+		c.buildTrees()
+		m := c.nodes[0].manager()
+		m.cfg.LowOnSpace = func() bool { return true }
+
+		m.runJob(t.Context(), m.syncWithRing(), job{member: "node-1", partitions: []uint16{0}})
+		if status := m.Status(); status.Never != 0 {
+			t.Errorf("a partition was left out: %+v", status.Verified)
+		}
+	})
+}

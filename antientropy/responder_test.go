@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"cartwheel/internal/cluster"
 )
@@ -98,4 +99,20 @@ func TestSumsAreEqualOnlyForEqualTrees(t *testing.T) {
 			t.Errorf("the sums for n_val %d are equal: %v, want %v", nVal, areEqual, want)
 		}
 	}
+}
+
+func TestCloseWaitsForRequestsThatReadTheStore(t *testing.T) {
+	repairPath{common: 1}.run(t, func(t *testing.T, a, b *fakeNode) {
+		b.store.midScan = func() { time.Sleep(time.Second) }
+		request := a.c.requestsFor(1, treeID{0, 3})[cluster.KindKeys]
+		go b.wantOutcome("a request in flight", a, cluster.KindKeys, request, outcomeOK)
+		synctest.Wait()
+
+		start := time.Now()
+		b.manager().Close()
+		if time.Since(start) < time.Second {
+			t.Error("Close has returned during a scan")
+		}
+		synctest.Wait()
+	})
 }

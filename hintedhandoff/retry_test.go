@@ -60,7 +60,10 @@ func TestRingChangeDuringAPassStrandsNoHint(t *testing.T) {
 		w.hintsFor("a", 2, pageBytes)
 		w.dead["a"] = true
 		withoutOwner := ringOf(t, 2, 3, "self", "b", "c", "d")
-		removeOwner := func() { w.locked(func() { w.ring = withoutOwner }) }
+		removeOwner := func() {
+			w.locked(func() { w.ring = withoutOwner })
+			time.Sleep(5 * time.Second) // Run notices the new ring before the pass does.
+		}
 
 		w.runFor(time.Minute, w.configWithEvent(removeOwner))
 		w.wantHints("a")
@@ -99,4 +102,16 @@ func TestRefusedPageDoesNotBlockTheNextPage(t *testing.T) {
 			w.wantHints("a", names[refused])
 		})
 	}
+}
+
+func TestHintsThatExceedAPageAreSentSeparately(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
+		w.hintsFor("a", 2, pageBytes/2)
+
+		w.runFor(time.Second, w.config())
+		w.wantHints("a")
+		if w.calls != 2 {
+			t.Errorf("the hints were sent in %d messages, want 2", w.calls)
+		}
+	})
 }
