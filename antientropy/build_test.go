@@ -177,3 +177,30 @@ func TestCorruptionThatOnlyAPageFindsStartsARecovery(t *testing.T) {
 		b.wantLost("after serving a page", true)
 	})
 }
+
+func TestScanThatStartedBeforeALossInstallsNoTrees(t *testing.T) {
+	repairPath{common: 2}.run(t, func(t *testing.T, a, _ *fakeNode) {
+		a.store.midScan = func() { dataLosses["partition lost"](a, nameOf("common", 0)) }
+
+		err := a.manager().trees.scanPartition(t.Context(), 0)
+		if _, ok := a.manager().Sum(0, 3); ok {
+			t.Errorf("the trees still contain the lost key, and the scan returned %v", err)
+		}
+	})
+}
+
+func TestUnrepairedValueIsFoundAgainAfterACleanRestart(t *testing.T) {
+	repairPath{common: 2}.run(t, func(t *testing.T, a, b *fakeNode) {
+		a.store.keepsOutlines = true
+		dataLosses["a read finds corruption"](a, nameOf("common", 0))
+		a.buildTrees()
+
+		saved := a.manager().Save()
+		a.resetManager()
+		if !a.manager().Load(saved, 7) {
+			t.Fatal("the saved trees were not loaded")
+		}
+		a.buildTrees()
+		a.wantProof(b, provesEqual)
+	})
+}

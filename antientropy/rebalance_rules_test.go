@@ -320,3 +320,14 @@ func TestNewOwnersServeEachOther(t *testing.T) {
 		nodes[3].mustExchange(nodes[4])
 	})
 }
+
+func TestFullNodeDoesNotSkipTheKeysOfAnNValThatItLearnsLate(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	nodes := c.byPreference()
+	nodes[1].manager().cfg.LowOnSpace = func() bool { return true }
+	version := c.startLeave(t, nodes[0])
+
+	c.nVals = []int{1, 3}
+	c.setLiveness(true)
+	nodes[1].wantPartitionsToCopy("as the next sole owner for n_val 1", version, 1)
+}

@@ -225,3 +225,19 @@ func TestScrubStartsTheRepairOfCorruptValuesAndHints(t *testing.T) {
 		}
 	})
 }
+
+// The other owner may vote in an old round until its floor has risen.
+func TestSessionDuringTheRaisingOfFloorsDoesNotEndARecovery(t *testing.T) {
+	repairPath{}.run(t, func(_ *testing.T, a, b *fakeNode) {
+		a.c.addConsistentType("a")
+		a.manager().cfg.Floors = &fakeFloors{onRaise: func() { a.mustExchange(b) }}
+		a.manager().MarkRecovering(0)
+		a.buildTrees()
+
+		a.raiseDueFloors()
+		a.wantLost("after the floors", true)
+
+		a.mustExchange(b)
+		a.wantLost("after a later session", false)
+	})
+}

@@ -33,14 +33,43 @@ func TestMoreDifferingBranchesThanFitIntoAResponseAreRepaired(t *testing.T) {
 	})
 }
 
-func TestHistoryDoesNotHideAnOlderDifferenceInTheSameLeaf(t *testing.T) {
-	neighbour := 0
-	for leafOfName(nameOf("recent", neighbour)) != leafOfName(nameOf("peer", 0)) {
-		neighbour++
+// keyInLeafOf returns the name of another key in the same leaf.
+func keyInLeafOf(name string) string {
+	for i := 0; ; i++ {
+		if other := nameOf("neighbour", i); leafOfName(other) == leafOfName(name) {
+			return other
+		}
 	}
+}
 
+func TestHistoryDoesNotHideAnOlderDifferenceInTheSameLeaf(t *testing.T) {
 	repairPaths["scan"].run(t, func(_ *testing.T, a, b *fakeNode) {
-		b.store.put(nameOf("recent", neighbour), "v")
+		b.store.put(keyInLeafOf(nameOf("peer", 0)), "v")
+		a.wantProof(b, provesEqual)
+	})
+}
+
+func TestLeafWhoseObjectsNeedTwoResponsesIsRepairedCompletely(t *testing.T) {
+	large := strings.Repeat("v", maxPageBytes/2)
+	onEveryRepairPath(t, func(_ *testing.T, a, b *fakeNode) {
+		b.store.put(nameOf("peer", 0), large)
+		b.store.put(keyInLeafOf(nameOf("peer", 0)), large)
+		a.wantProof(b, provesEqual)
+	})
+}
+
+func TestRepairContinuesAfterTheShorterOfTwoPages(t *testing.T) {
+	large := strings.Repeat("v", maxPageBytes/2)
+	repairPaths["pull"].run(t, func(_ *testing.T, a, b *fakeNode) {
+		a.c.refuseHistories()
+		for i := range 2 {
+			a.store.put(nameOf("common", i), large)
+			b.store.put(nameOf("common", 2+i), large)
+		}
+		for i := range 20 {
+			b.store.put(nameOf("peer", i), "v") // The local node still lacks most keys.
+		}
+
 		a.wantProof(b, provesEqual)
 	})
 }

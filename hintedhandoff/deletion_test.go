@@ -285,3 +285,23 @@ func TestFailedScanIsReportedAndRetried(t *testing.T) {
 		}
 	})
 }
+
+// Member a is a current owner for the cluster's N, but only a next owner for the bucket's n_val of 1.
+func TestHintIsKeptWhileItsBucketHasOnlyANextOwner(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
+		w.ring = ringOf(t, 1, 3, "a", "b")
+		name := w.keyOwnedBy("b")
+		w.storeHint("b", name, blindWrite(1, 10))
+		cfg := w.config()
+		cfg.N = func(string) int { return 1 }
+
+		doc, err := w.ring.Document().Begin(ring.Change{Dead: []string{"b"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.switchRing(New(cfg), doc)
+
+		w.runFor(time.Second, cfg)
+		w.wantHints("b", name)
+	})
+}
