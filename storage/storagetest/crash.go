@@ -46,7 +46,7 @@ func CrashCopy(src, dst string, seed uint64) error {
 			if isDirty, err := isUnsyncedBlob(src, path); err != nil || !isDirty {
 				return data, err
 			}
-			return data[:random.IntN(len(data)+1)/pageBytes*pageBytes], nil
+			return cutAtRandomPage(data, random), nil
 		})
 	})
 }
@@ -206,6 +206,11 @@ func applyPowerLoss(log []byte, dirty int, random *rand.Rand) []byte {
 	}
 	lastPage := (end + entryHeadBytes - 1) / pageBytes // Badger clears the header of the next entry, which may be in another page.
 	border := min(lastTxn, firstUnsyncedPage(lastPage, dirty)*pageBytes)
+	return dropRandomPages(log, border, end, random)
+}
+
+// dropRandomPages clears about half of the pages of log between border and end, and returns log.
+func dropRandomPages(log []byte, border, end int, random *rand.Rand) []byte {
 	for at := border; at < len(log) && at < end+pageBytes; {
 		next := min((at/pageBytes+1)*pageBytes, len(log))
 		if random.IntN(2) == 0 {
@@ -214,6 +219,11 @@ func applyPowerLoss(log []byte, dirty int, random *rand.Rand) []byte {
 		at = next
 	}
 	return log
+}
+
+// cutAtRandomPage returns what a power failure leaves of an unsynced blob file.
+func cutAtRandomPage(data []byte, random *rand.Rand) []byte {
+	return data[:random.IntN(len(data)+1)/pageBytes*pageBytes]
 }
 
 // firstUnsyncedPage returns a page from which on a log certainly has no synced data. lastPage is the

@@ -23,6 +23,9 @@
 // Directory entries and file sizes count as durable. So do pages that the kernel has written back
 // by itself, some seconds after a write.
 //
+// A [SyncRecorder] records the store's syncs instead of asking the kernel. Its copies are
+// repeatable, but cannot show whether a sync has really reached the kernel.
+//
 // # Usage
 //
 // The store may keep writing during the copy. First record the acknowledged writes, then make the

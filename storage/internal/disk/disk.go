@@ -26,6 +26,7 @@ func Sync(path string) error {
 	if err != nil {
 		return fmt.Errorf("sync: %w", err)
 	}
+	BeforeSync(f)
 	err = f.Sync()
 	if closeErr := f.Close(); err == nil {
 		err = closeErr

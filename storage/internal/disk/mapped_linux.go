@@ -90,6 +90,7 @@ const OwnSync = true
 
 // SyncData makes a file's content durable, along with the metadata that is needed to read it.
 func SyncData(f *os.File) error {
+	BeforeSync(f)
 	for {
 		if err := unix.Fdatasync(int(f.Fd())); !errors.Is(err, unix.EINTR) {
 			return err

@@ -14,7 +14,10 @@ import (
 const OwnSync = false
 
 // SyncData makes a file's content durable.
-func SyncData(f *os.File) error { return f.Sync() }
+func SyncData(f *os.File) error {
+	BeforeSync(f)
+	return f.Sync()
+}
 
 // ReadAhead controls the kernel's read-ahead on Linux.
 type ReadAhead struct{}
