@@ -18,7 +18,7 @@ e2e=internal/testkit/e2e
 # "make test" leaves these directories to "make check" too. Some of the tools start, pause and kill child processes in real
 # time. The others would make "make test" half as long again, and have none of the tests behind the guarantees.
 only_in_check='internal/(tools/|cli/[a-z]+cmd$)'
-only_in_check+='|devtools/(badgerpatch|mutate)|testkit/(nodebench|sizebench|scale|slowlinks)|^cartwheel/node$'
+only_in_check+='|devtools/(badgerpatch|mutate|simruntime)|testkit/(nodebench|sizebench|scale|slowlinks)|^cartwheel/node$'
 only_in_check+='|(rebalance|coverage|index|feed|backup)/clustertest'
 
 # The packages that take longest start first, so that the others can use the cores meanwhile.

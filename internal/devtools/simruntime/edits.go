@@ -1,0 +1,109 @@
+package main
+
+import (
+	"fmt"
+	"io/fs"
+	"strings"
+)
+
+// edit replaces a text in a file of Go's standard library.
+type edit struct {
+	file        string // relative to GOROOT/src, with slashes
+	anchor      string // must occur exactly once, unless mayRepeat is set
+	replacement string
+	mayRepeat   bool
+}
+
+func replace(file, anchor, replacement string) edit {
+	return edit{file: file, anchor: anchor, replacement: replacement}
+}
+
+func insertBefore(file, anchor, line string) edit { return replace(file, anchor, line+"\n"+anchor) }
+
+func insertAfter(file, anchor, line string) edit { return replace(file, anchor, anchor+"\n"+line) }
+
+// replaceHasher makes a file of the map implementation hash its keys with simHash.
+func replaceHasher(name string) edit {
+	return edit{file: mapsDir + name, anchor: " typ.Hasher(", replacement: " simHash(typ, ", mayRepeat: true}
+}
+
+const mapsDir = "internal/runtime/maps/"
+
+// edits removes each cause of differences between two runs. The directory "added" has the
+// functions whose names start with "sim".
+var edits = []edit{
+	// The seed determines math/rand, hash seeds, the choice of a select, and ties between timers.
+	insertAfter("runtime/rand.go", "func rand() uint64 {", "if simSuppliesRand() { return simRand() }"),
+	insertAfter("runtime/rand.go", "func maps_rand() uint64 {", "if simSuppliesRand() { return simMapRand() }"),
+	replace("runtime/select.go", "j := cheaprandn(", "j := randn("),
+	replace("runtime/time.go", "t.rand = cheaprand()", "t.rand = rand32()"),
+
+	// A thread may start at any time, so it must not take one of the seeded numbers.
+	replace("runtime/rand.go", "mp.cheaprand = rand()", "mp.cheaprand = bootstrapRand()"),
+
+	// The hash functions have the same keys in every process.
+	replace("runtime/alg.go", "uintptr(bootstrapRand())", "uintptr(simMix(uint64(i + 1)))"),
+	replace("runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = simMix(uint64(i + 1))"),
+
+	// The bubble has its own run queue, whose order no other goroutine can affect.
+	insertAfter("runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {",
+		"if simControls(gp) { simReady(gp, next); return }"),
+	insertBefore("runtime/proc.go", "if preempted && sched.gcwaiting.Load() {",
+		"if simControls(gp) { simYield(gp, preempted); schedule() }"),
+	insertBefore("runtime/proc.go", "// Poll network.\n",
+		"if gp := sim.queue.pop(); gp != nil { return gp, false, false }"),
+
+	// A goroutine keeps the processor during a long computation or a slow system call.
+	insertAfter("runtime/proc.go", "func retake(now int64) uint32 {", "if sim.isSeeded { return 0 }"),
+
+	// A mutex measures in virtual time whether a waiter is starving.
+	insertAfter("runtime/sema.go", "func internal_sync_nanotime() int64 {",
+		"if gp := getg(); simControls(gp) { return gp.bubble.now }"),
+
+	// Garbage is collected only while the bubble is idle, and a collection empties no sync.Pool.
+	insertAfter("runtime/synctest.go", "waitReasonSynctestRun, traceBlockSynctest, 0)", "simCollect(gp)"),
+	replace("sync/pool.go", "allPools = append(allPools, p)", ""),
+
+	// A select starts its timers in the order of their channels, which Go sorts by address.
+	insertBefore("runtime/chan.go", "// lock protects all fields in hchan", "simKey uintptr"),
+	insertAfter("runtime/chan.go", "c.bubble = b", "c.simKey = simChannelKey()"),
+	insertAfter("runtime/select.go", "sortkey() uintptr {", "if c.simKey != 0 { return c.simKey }"),
+
+	// The order of a map does not depend on addresses. Such a map must fit into one table, which
+	// gets the largest capacity that Go's arithmetic allows.
+	replaceHasher("map.go"),
+	replaceHasher("table.go"),
+	replaceHasher("runtime.go"),
+	replaceHasher("runtime_fast32.go"),
+	replaceHasher("runtime_fast64.go"),
+	replace(mapsDir+"table.go", "maxTableCapacity = 1024", "maxTableCapacity = 8192"),
+	insertBefore(mapsDir+"table.go", "t.split(typ, m)", "simCheckSplit(typ)"),
+
+	// The client writes its host and process id into each lock. No process has this id, so the
+	// nodes also find no start time or memory usage to send to each other.
+	replace("os/exec.go", "return syscall.Getpid()", "return 1 << 30"),
+	replace("os/sys.go", "return hostname()", `return "simulation", nil`),
+}
+
+// applyEdits returns the new content of each file that the edits change, by name.
+func applyEdits(source fs.FS, list []edit) (map[string]string, error) {
+	files := map[string]string{}
+	for _, e := range list {
+		text, isLoaded := files[e.file]
+		if !isLoaded {
+			data, err := fs.ReadFile(source, e.file)
+			if err != nil {
+				return nil, err
+			}
+			text = string(data)
+		}
+
+		count := strings.Count(text, e.anchor)
+		isAmbiguous := count > 1 && !e.mayRepeat
+		if count == 0 || isAmbiguous {
+			return nil, fmt.Errorf("the anchor %q occurs %d times in %s", e.anchor, count, e.file)
+		}
+		files[e.file] = strings.ReplaceAll(text, e.anchor, e.replacement)
+	}
+	return files, nil
+}
