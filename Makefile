@@ -49,7 +49,8 @@ check: ## run the end-to-end tests, lint, the race detector, new seeds and the o
 	@.ci/check $(ONLY)
 test-long: check test-plain ## also fuzz (FUZZ_FOR=60s), run heavy tests with the race detector, and simulate (HISTORIES=4000)
 	@.ci/test long
-	@$(MAKE) --no-print-directory -j1 sim test-patches test-install HISTORIES=$(or $(HISTORIES),4000)
+	@CARTWHEEL_SIM_TWICE=1 $(MAKE) --no-print-directory sim HISTORIES=100
+	@$(MAKE) --no-print-directory -j1 sim test-patches test-install HISTORIES=$(or $(HISTORIES),4000) SCHEDULER=go
 test-plain: ## run a plain "go test ./..." without the Badger patches (PLAIN_TIMEOUT=5m for each package)
 	@.ci/test plain
 mutate: ## list the small bugs in FILES='vclock/*.go' that no test notices; CONTRIBUTING.md has the options

@@ -15,6 +15,10 @@ type Config struct {
 	Link         Link          // parameters of all links, unless SetLink overrides them
 	StreamBytes  int           // limit on unread bytes per stream direction; default 64 KiB
 	StallTimeout time.Duration // time after which a stream with held data fails; default 15 s
+
+	// OnSend sees each packet and stream segment that a host sends, even if it is then lost. It runs
+	// while the network is locked, and must not keep data.
+	OnSend func(from, to string, data []byte)
 }
 
 // Link describes the behaviour of one direction between two hosts. The zero Link has no delay and
@@ -72,6 +76,9 @@ func New(cfg Config) *Net {
 	}
 	if cfg.StallTimeout == 0 {
 		cfg.StallTimeout = 15 * time.Second
+	}
+	if cfg.OnSend == nil {
+		cfg.OnSend = func(string, string, []byte) {}
 	}
 	return &Net{cfg: cfg, hosts: make(map[string]*host), links: make(map[[2]string]*link)}
 }

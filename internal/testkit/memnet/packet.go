@@ -75,6 +75,7 @@ func (p *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	case len(b) > maxPacketBytes:
 		return 0, p.opError("write", syscall.EMSGSIZE)
 	}
+	p.n.cfg.OnSend(p.host.name, name, b)
 	l := p.n.linkLocked(p.host.name, name)
 	seq := l.packets
 	l.packets++

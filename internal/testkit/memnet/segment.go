@@ -17,6 +17,7 @@ type segment struct {
 
 // sendSegmentLocked sends a segment to the peer, or holds it if the link is blocked.
 func (c *conn) sendSegmentLocked(s segment, now time.Time) {
+	c.n.cfg.OnSend(c.host.name, c.peer.host.name, s.data)
 	s.at, s.held = now, c.link.isBlocked()
 	if !s.held {
 		s.at = c.scheduleArrivalLocked(now, c.sent)

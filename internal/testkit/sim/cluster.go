@@ -80,8 +80,8 @@ type Cluster struct {
 // newCluster creates the machines of a plan, starts the initial nodes, and waits until they are
 // ready.
 func newCluster(t testing.TB, p plan, rng *rand.Rand, log *slog.Logger) *Cluster {
-	c := &Cluster{t: t, plan: p, dataRoot: t.TempDir(), log: log, retired: map[string]bool{},
-		net: memnet.New(memnet.Config{Seed: rng.Uint64(), Link: healthyLink, StreamBytes: p.streamBytes()})}
+	network := memnet.Config{Seed: rng.Uint64(), Link: healthyLink, StreamBytes: p.streamBytes(), OnSend: messageObserver(t)}
+	c := &Cluster{t: t, plan: p, dataRoot: t.TempDir(), log: log, retired: map[string]bool{}, net: memnet.New(network)}
 	c.http, c.registers = c.newHTTPClient(), newRegisters(c)
 	for i := range p.nodes + p.spare {
 		name := fmt.Sprintf("n%d", i+1)

@@ -3,9 +3,10 @@
 // network, injects faults, and checks what the clients observed.
 //
 // One run with its own random seed is called a history. The bubble's clock is virtual, so a minute
-// of faults takes about a second. The seed determines the workload and the faults, but not the
-// scheduling of goroutines, so a failing seed may need several runs to fail again. Replay a seed
-// with "make sim SEED=n".
+// of faults takes about a second. The seed determines the workload and the faults. Under "make sim",
+// it also determines the scheduling of goroutines, so that "make sim SEED=n" repeats a history
+// exactly (replay_test.go) and prints the same digest (digest.go). Every other run uses Go's own
+// scheduler, with which a failing seed may need several runs to fail again.
 //
 // # Where to start
 //

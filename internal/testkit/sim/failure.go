@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// failureLog is a test that also writes its messages to a file, from its first error on. A seed does not determine the
-// scheduling of goroutines, so a violation may never occur again, and must outlast the test's output.
+// failureLog is a test that also writes its messages to a file, from its first error on. Only
+// "make sim" can repeat its histories. A violation under Go's own scheduler may never occur again,
+// and must outlast the test's output.
 type failureLog struct {
 	testing.TB
 	seed uint64

@@ -17,7 +17,10 @@ var (
 	pairConditions = []string{withTTL, withResolve, withDrop, withRestore, withFullDisk, withGrowth}
 )
 
-type pair struct{ feature, condition string }
+// pair is a string, so that it can be a key in the JSON of an Outcome.
+type pair string
+
+func pairOf(feature, condition string) pair { return pair(feature + " with " + condition) }
 
 // PairStats counts what the pair histories have checked.
 type PairStats struct {
@@ -52,7 +55,7 @@ func (s PairStats) row(feature string) (text string, hasMetAll bool) {
 	var cells []string
 	hasMetAll = true
 	for _, condition := range pairConditions {
-		n := s.Met[pair{feature, condition}]
+		n := s.Met[pairOf(feature, condition)]
 		cells, hasMetAll = append(cells, fmt.Sprintf("%s %d", condition, n)), hasMetAll && n > 0
 	}
 	return strings.Join(cells, ", "), hasMetAll
@@ -64,7 +67,7 @@ func (p *pairs) countMeeting(feature string, metTTL, metResolve bool) {
 	p.record(func() {
 		for condition, met := range map[string]bool{p.condition: p.condition != "", withTTL: metTTL, withResolve: metResolve} {
 			if met {
-				p.stats.Met[pair{feature, condition}]++
+				p.stats.Met[pairOf(feature, condition)]++
 			}
 		}
 	})

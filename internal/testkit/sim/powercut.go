@@ -47,10 +47,13 @@ func copyAfterPowerCut(src, dst string, seed uint64) error {
 	return fmt.Errorf("copy %s: its metadata files changed during each of %d attempts", src, tries)
 }
 
+// crashCopy asks the kernel which data is synced. The process of a repeatable history replaces it.
+var crashCopy = storagetest.CrashCopy
+
 // copyStore copies a store without its unsynced data. If the system cannot tell which data is synced, the copy has all data,
 // as if the process had been killed. TestPowerCutsAreSupported then skips with the reason.
 func copyStore(src, dst string, seed uint64) error {
-	if err := storagetest.CrashCopy(src, dst, seed); !errors.Is(err, errors.ErrUnsupported) {
+	if err := crashCopy(src, dst, seed); !errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
 	return errors.Join(os.RemoveAll(dst), storagetest.KillCopy(src, dst))

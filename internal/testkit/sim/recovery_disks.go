@@ -1,10 +1,9 @@
 package sim
 
 import (
-	"net/http"
-	"regexp"
-	"strconv"
 	"time"
+
+	"cartwheel/internal/nodeparts"
 )
 
 // fillDisks is the scenario in which some or all members run out of space and switch to read-only
@@ -37,19 +36,13 @@ func (r *recovery) fillDisks() {
 	r.runClientsFor(8 * time.Second)
 }
 
-var reserveMetric = regexp.MustCompile(`(?m)^cartwheel_storage_floor_bytes (\S+)`)
-
-// reserveBytes returns the free-space reserve of a running node.
+// reserveBytes returns the free-space reserve of a running node. It does not request /metrics,
+// whose statistics of Go's runtime differ in each run.
 func (c *Cluster) reserveBytes(i int) int64 {
-	status, text := c.sendRequest(i, http.MethodGet, "/metrics", "")
-	match := reserveMetric.FindStringSubmatch(text)
-	if match == nil {
-		c.t.Errorf("the metrics of %s lack the free-space reserve: status %d", c.machines[i].name, status)
+	n, _ := c.runningNode(i)
+	if n == nil {
+		c.t.Errorf("cannot read the free-space reserve of %s, which is down", c.machines[i].name)
 		return 0
 	}
-	bytes, err := strconv.ParseFloat(match[1], 64)
-	if err != nil {
-		c.t.Error(err)
-	}
-	return int64(bytes)
+	return nodeparts.Of(n).Store.Stats().FloorBytes
 }

@@ -45,6 +45,7 @@ type Outcome struct {
 	Pairs          PairStats
 	Zones          ZoneStats
 	Replication    ReplicationStats
+	Digest         string // a hash of one history's messages and results; empty in a total
 }
 
 // add adds the statistics of p to o.
@@ -99,12 +100,17 @@ func (o Outcome) String() string {
 		o.Linearizable, o.RepairStats.RefusedRounds, o.Index, o.Feed, formatCounts(o.Abandoned), formatCounts(o.Faults))
 }
 
-// Run runs the history for a seed and a workload, and reports each violation as an error of t. The caller must be
+// Run runs the history for a seed and a workload, and reports each violation as a test error. The caller must be
 // in a synctest bubble. If the test fails, Run also logs the faults and the nodes' warnings in
 // chronological order, and leaves all messages in a file in the temporary directory.
-func Run(t testing.TB, seed uint64, workload Workload) Outcome {
-	t = &failureLog{TB: t, seed: seed}
-	out := runFaults(t, seed, workload)
+func Run(test testing.TB, seed uint64, workload Workload) (out Outcome) {
+	t := newDigestingTest(&failureLog{TB: test, seed: seed})
+	defer func() { // A history that ends with Fatal also prints its digest.
+		out.Digest = t.finish(out)
+		t.Logf("seed %d: history digest %s", seed, out.Digest)
+	}()
+
+	out = runFaults(t, seed, workload)
 	if workload == Mixed && seed%busySeedStep == 0 && !t.Failed() {
 		out.Busy = runBusyKeys(t, seed)
 	}

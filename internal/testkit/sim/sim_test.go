@@ -18,6 +18,11 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	if isRepeatable() {
+		m.Run() // These histories need no disk, and their runtime controls the garbage collector.
+		return
+	}
+
 	// Collect less often, because the live heap is small and opening a store creates megabytes of garbage.
 	debug.SetGCPercent(400)
 	storagetest.MainOnDisk(m)
@@ -42,8 +47,17 @@ var regressions = []struct {
 	{5007, "a bucket's first write raced with a change of its n_val, and was stored on nodes that no longer owned it"},
 }
 
-// runHistory runs the history for a seed as a subtest, in its own synctest bubble.
+// runHistory runs the history for a seed as a subtest, which is repeatable if the runtime allows it.
 func runHistory(t *testing.T, seed uint64, workload Workload) (out Outcome) {
+	if !isRepeatable() {
+		return runInBubble(t, seed, workload)
+	}
+	t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) { out = runRepeatably(t, seed, workload) })
+	return out
+}
+
+// runInBubble runs the history for a seed as a subtest, in its own synctest bubble of this process.
+func runInBubble(t *testing.T, seed uint64, workload Workload) (out Outcome) {
 	t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) { out = Run(t, seed, workload) })
 	})
@@ -79,12 +93,17 @@ func TestHistories(t *testing.T) {
 	if workload != Mixed && workload != Ordinary && workload != Linearizable {
 		t.Fatalf("CARTWHEEL_SIM_WORKLOAD=%s is not %s, %s or %s", workload, Mixed, Ordinary, Linearizable)
 	}
+	reportRepeatability(t)
 	if text := os.Getenv("CARTWHEEL_SIM_SEED"); text != "" {
 		seed, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
 			t.Fatalf("CARTWHEEL_SIM_SEED=%s is not a number", text)
 		}
-		runHistory(t, seed, workload)
+		if isChildProcess() {
+			runAsChild(t, seed, workload)
+		} else {
+			runHistory(t, seed, workload)
+		}
 		return
 	}
 	longtest.Heavy(t)
