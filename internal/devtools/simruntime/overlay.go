@@ -11,11 +11,11 @@ import (
 )
 
 var (
-	//go:embed added/runtime.go.txt
+	//go:embed added/runtime.txt
 	addedToRuntime string
-	//go:embed added/maps.go.txt
+	//go:embed added/maps.txt
 	addedToMaps string
-	//go:embed added/sim_test.go.txt
+	//go:embed added/sim_test.txt
 	addedToSimulation string
 )
 
