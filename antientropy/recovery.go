@@ -197,7 +197,8 @@ func (r *recovery) isStillRecoveringLocked(p *placement, partition uint16) bool 
 	case r.lost.has(partition) && !r.mayEndLossLocked(p):
 		return true
 	case !p.ownsPartition(partition):
-		return false
+		// A newer ring may have made this node an owner since the caller got its placement.
+		return p.view.Ring.Version() < r.cfg.View().Ring.Version()
 	}
 	return r.needsFloorsLocked(p, partition) || !isRecovered(r.recoveringSeqLocked(partition), r.ledger.receivedSeqsLocked(p, partition))
 }

@@ -241,3 +241,19 @@ func TestSessionDuringTheRaisingOfFloorsDoesNotEndARecovery(t *testing.T) {
 		a.wantLost("after a later session", false)
 	})
 }
+
+// A session that is ending may hold the placement from just before a membership change.
+func TestOutdatedPlacementDoesNotClearTheMarkOfANewOwner(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	nodes := c.byPreference()
+	m := nodes[3].manager()
+	outdated := m.syncWithRing()
+
+	c.startLeave(t, nodes[0])
+	m.syncWithRing()
+	m.recovery.clearRecovered(outdated)
+
+	if !m.IsRecovering(0) {
+		t.Error("the partition counts as complete before it has been copied")
+	}
+}
