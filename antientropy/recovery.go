@@ -197,8 +197,9 @@ func (r *recovery) isStillRecoveringLocked(p *placement, partition uint16) bool 
 	case r.lost.has(partition) && !r.mayEndLossLocked(p):
 		return true
 	case !p.ownsPartition(partition):
-		// A newer ring may have made this node an owner since the caller got its placement.
-		return p.view.Ring.Version() < r.cfg.View().Ring.Version()
+		// A newer ring or n_val may have made this node an owner since the caller got its placement.
+		latest := r.cfg.View()
+		return p.view.Ring.Version() < latest.Ring.Version() || !slices.Equal(p.view.Levels, latest.Levels)
 	}
 	return r.needsFloorsLocked(p, partition) || !isRecovered(r.recoveringSeqLocked(partition), r.ledger.receivedSeqsLocked(p, partition))
 }

@@ -257,3 +257,24 @@ func TestOutdatedPlacementDoesNotClearTheMarkOfANewOwner(t *testing.T) {
 		t.Error("the partition counts as complete before it has been copied")
 	}
 }
+
+// During a membership change, a higher n_val makes new owners without a new ring.
+func TestOutdatedNValsDoNotClearTheMarkOfANewOwner(t *testing.T) {
+	c := newCluster(t, 4, 1, 2)
+	nodes := c.byPreference()
+	m := nodes[3].manager()
+	c.startLeave(t, nodes[0])
+	outdated := m.syncWithRing()
+
+	c.nVals = []int{2, 3}
+	c.setLiveness(true)
+	m.syncWithRing()
+	if !m.IsRecovering(0) {
+		t.Fatal("the new owner has no mark")
+	}
+
+	m.recovery.clearRecovered(outdated)
+	if !m.IsRecovering(0) {
+		t.Error("the partition counts as complete before it has been copied")
+	}
+}
