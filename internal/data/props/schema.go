@@ -21,7 +21,8 @@ import (
 //     while a member lacks that capability, as for Change.SetsValueLimit.
 //  4. Add the property to guardedProperties in capabilities_test.go.
 //
-// The twin's default must be the behaviour of the released versions:
+// The twin's default must be "", because clients would see any other default. Its zero value must
+// therefore stand for the behaviour of the released versions:
 //
 //	_         = define("retention", anyJSON, "", noEffect, nil)
 //	Retention = define("cartwheel:retention", duration, "", 0, nil)
