@@ -124,5 +124,15 @@ func (b *binary) run(ctx context.Context, flag, variable string, limit cost) (o 
 	if err := syscall.Kill(-state.Pid(), syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return o, fmt.Errorf("stop the children of a test: %w", err)
 	}
-	return o, ctx.Err()
+	return o, errors.Join(ctx.Err(), removeNodeData(state.Pid()))
+}
+
+// removeNodeData removes the directories that nodetest has created for a process outside TMPDIR.
+// After a crash, they would take up memory until the machine restarts.
+func removeNodeData(pid int) error {
+	dirs, err := filepath.Glob(fmt.Sprintf("/dev/shm/cartwheel-%d-*", pid))
+	for _, dir := range dirs {
+		err = errors.Join(err, os.RemoveAll(dir))
+	}
+	return err
 }

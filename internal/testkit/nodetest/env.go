@@ -44,7 +44,8 @@ func fastTempDir(t *testing.T) string {
 	if syscall.Statfs("/dev/shm", &fs) != nil || fs.Bavail*uint64(fs.Bsize) < 4<<30 {
 		return t.TempDir()
 	}
-	dir, err := os.MkdirTemp("/dev/shm", "cartwheel-")
+	// By the process id, "make mutate" finds the directories of a test that has crashed.
+	dir, err := os.MkdirTemp("/dev/shm", fmt.Sprintf("cartwheel-%d-", os.Getpid()))
 	if err != nil {
 		return t.TempDir()
 	}
