@@ -10,6 +10,7 @@ import (
 	"testing"
 	"testing/cryptotest"
 
+	"cartwheel/storage"
 	"cartwheel/storage/storagetest"
 )
 
@@ -44,7 +45,7 @@ func reportRepeatability(t *testing.T) {
 func runRepeatably(t *testing.T, seed uint64, workload Workload) Outcome {
 	defer func() {
 		if t.Failed() {
-			t.Logf("to replay this history: make sim SEED=%d WORKLOAD=%s", seed, workload)
+			t.Logf("to replay this history: %s", replayCommand(seed, workload))
 		}
 	}()
 
@@ -56,6 +57,15 @@ func runRepeatably(t *testing.T, seed uint64, workload Workload) Outcome {
 		}
 	}
 	return out
+}
+
+// replayCommand includes PLAIN, because a seed has another history without the Badger patches.
+func replayCommand(seed uint64, workload Workload) string {
+	command := fmt.Sprintf("make sim SEED=%d WORKLOAD=%s", seed, workload)
+	if !storage.Patched() {
+		command += " PLAIN=1"
+	}
+	return command
 }
 
 // runChildProcess runs a history in a new directory, which stays if the history fails.
