@@ -151,7 +151,13 @@ func (op *Op) checkCurrent(current View, why quorum.ReadReasons) (err error) {
 }
 
 func (op *Op) plannedWrite() quorum.PlannedWrite {
-	return quorum.PlannedWrite{Options: op.Options, Attempt: op.Attempt, Replicas: op.Bucket.Replicas(), PerZone: op.Bucket.PerZone}
+	return quorum.PlannedWrite{
+		Options:    op.Options,
+		Attempt:    op.Attempt,
+		Replicas:   op.Bucket.Replicas(),
+		PerZone:    op.Bucket.PerZone,
+		WasPerZone: op.Bucket.WasPerZone,
+	}
 }
 
 // planRead returns the plan for a read before the write.

@@ -105,8 +105,10 @@ type Properties struct {
 	HLLPrecision int
 
 	// PerZone says that the cluster's N counts per zone, so that requests are local by default.
-	PerZone  bool
-	replicas int // the result of Replicas, or 0 if that is NVal
+	PerZone bool
+	// WasPerZone says that N is just ceasing to count per zone, so other nodes may still write locally.
+	WasPerZone bool
+	replicas   int // the result of Replicas, or 0 if that is NVal
 
 	// extra holds the values of the properties that have no field, as a list of extraValue. Read
 	// them with Property.Get.

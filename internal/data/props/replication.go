@@ -28,6 +28,7 @@ func (s *Set) applyReplication(p *Properties) {
 		p.replicas = count
 	}
 	p.PerZone = s.replication.PerZone
+	p.WasPerZone = s.wasPerZone
 }
 
 // WithReplication returns the properties as they are when the cluster's N is r.
@@ -39,12 +40,17 @@ func (s *Set) WithReplication(r ring.Replication) *Set {
 
 // setReplication replaces the cluster's N in the current Set. It waits for a change that is being saved only if N differs.
 func (t *Table) setReplication(r *ring.Ring) {
-	if r.Replication() == cmp.Or(t.Set().replication, ring.Replication{N: r.DefaultNVal()}) {
+	wasPerZone := r.Stage() == ring.StageSwitching && r.Also().Replication().PerZone && !r.Replication().PerZone
+	hasSameN := r.Replication() == cmp.Or(t.Set().replication, ring.Replication{N: r.DefaultNVal()})
+	if hasSameN && wasPerZone == t.Set().wasPerZone {
 		return
 	}
+
 	t.writeMu.Lock()
 	defer t.writeMu.Unlock()
-	t.current.Store(t.Set().WithReplication(r.Replication()))
+	next := t.Set().WithReplication(r.Replication())
+	next.wasPerZone = wasPerZone
+	t.current.Store(next)
 }
 
 // storedNVal is the parser of a stored n_val, which may also be a pinned one.

@@ -49,6 +49,7 @@ type Set struct {
 
 	listed      map[string]ring.ConsistentType // the ring's consistent types by name; not a part of the document
 	replication ring.Replication               // the cluster's N, or zero if it is the default n_val; not a part of the document
+	wasPerZone  bool                           // see Properties.WasPerZone
 }
 
 // Stats describes the size of a document.
