@@ -15,7 +15,7 @@ import (
 	"cartwheel/internal/devtools/mutate/mutant"
 )
 
-// These are the verdicts on a mutant. All but the first make it a survivor.
+// A mutant has one of these statuses. All but the first make it a survivor.
 const (
 	caught     = "caught"
 	unnoticed  = "unnoticed"   // it changes something in tests that still pass
@@ -93,7 +93,7 @@ func runFlag(names ...string) string { return "-test.run=^(" + strings.Join(name
 
 // judge runs the tests that reach a mutant, until one fails or they would exceed the budget of CPU
 // time. The cheapest test always runs.
-func (b *binary) judge(ctx context.Context, m *mutation, budget time.Duration) (verdict string, err error) {
+func (b *binary) judge(ctx context.Context, m *mutation, budget time.Duration) (status string, err error) {
 	if len(m.reachedBy) == 0 {
 		return unreached, nil
 	}

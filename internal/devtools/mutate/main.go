@@ -118,7 +118,7 @@ func (o options) judgeFile(ctx context.Context, b *binary, file string, all []*m
 	workers.SetLimit(runtime.GOMAXPROCS(0))
 	for _, m := range mutations {
 		workers.Go(func() (err error) {
-			m.verdict, err = b.judge(ctx, m, o.budget)
+			m.status, err = b.judge(ctx, m, o.budget)
 			return err
 		})
 	}

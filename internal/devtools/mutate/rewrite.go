@@ -19,7 +19,7 @@ type mutation struct {
 	change   string // such as "drop the term s.synced"
 
 	reachedBy []*test // the tests in which the change has an effect, the cheapest first
-	verdict   string
+	status    string
 }
 
 // name identifies a mutation within its file, even after lines have moved.

@@ -18,8 +18,8 @@ func survivorsOf(resultDir, source string) survivorList {
 // save replaces the list with the mutations that were not caught, and returns its lines.
 func (l survivorList) save(mutations []*mutation) (lines []string, err error) {
 	for _, m := range mutations {
-		if m.verdict != caught {
-			lines = append(lines, fmt.Sprintf("%s:%d: %s (%s)\n", m.file, m.line, m.name(), m.verdict))
+		if m.status != caught {
+			lines = append(lines, fmt.Sprintf("%s:%d: %s (%s)\n", m.file, m.line, m.name(), m.status))
 		}
 	}
 

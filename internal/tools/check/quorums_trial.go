@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// The workload quorums consists of trials. In a trial, one client writes a key that nobody else
+// The workload quorums consists of trials. In a trial, one client writes a key that no other client
 // uses, replaces or deletes the value, and reads the key at once. The read has only one right result.
 //
 // A wrong result is allowed if an owner has failed. A fallback node in a receipt, or a warning, is
