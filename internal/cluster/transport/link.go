@@ -160,7 +160,9 @@ func (l *link) notePartialFrame() {
 	now := l.t.clock.now()
 	l.lastActivity.Store(int64(now))
 
-	if now-l.reportedAt >= activityInterval && !l.queue.exceedsLimits(0, 0) {
+	// Other queued frames show the activity too, but the queue may hold just a periodic heartbeat.
+	hasQueuedFrames := l.queue.exceedsLimits(headerBytes, 0)
+	if now-l.reportedAt >= activityInterval && !hasQueuedFrames {
 		l.reportedAt = now
 		for range 2 { // A single heartbeat does not count as activity.
 			l.queue.pushSmall(header{flags: flagHeartbeat}, nil, nil, 0)
