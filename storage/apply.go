@@ -176,6 +176,7 @@ func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 		record = record.MergeAfterSetBack(vclock.Object{Clock: read.Unmarked()}, s.actors)
 	}
 	s.setRecord(b, r, record.Put(o.write, s.actors))
+	s.recentWrites.recordReplacedBy(o.write.Context, o.key, record.Object.Siblings, r.record.Object)
 	o.result = r.record.Object
 	o.notifyMinted()
 }
@@ -239,6 +240,7 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 		record = record.MergeAfterSetBack(o.object, s.actors)
 	} else {
 		record, changed = record.MergeOrMint(o.object, s.actors)
+		record.Object = s.recentWrites.withoutLateCopies(o.key, r.record.Object, record.Object)
 	}
 	if changed && b.isNearReserve(r, o) {
 		class := classifyWrite(r.record.Object, record.Object)

@@ -43,3 +43,41 @@ func TestRecentWritesMatchOnlyIdenticalWrites(t *testing.T) {
 		}
 	}
 }
+
+func TestRecentWritesDropOnlyProvenCopies(t *testing.T) {
+	k := key("k")
+	store := func(run uint64, value string, at vclock.Time) vclock.Record {
+		w := vclock.Write{RequestID: vclock.RequestID{1}, Value: []byte(value), Time: at}
+		return vclock.Record{}.Put(w, vclock.NewActors(run))
+	}
+	late := store(1, "milk", 1).Object
+	retry := store(2, "milk", 2)
+	siblings := retry.Object.Siblings
+
+	marked := retry.Put(vclock.Write{TakeLocal: true, Time: 3}, vclock.NewActors(3)).Object
+	forgetful := vclock.Object{Clock: marked.Clock.Unmarked(), Siblings: marked.Siblings}
+	rewritten := vclock.Record{}.Put(vclock.Write{Time: 3}, vclock.NewActors(4)).Object
+
+	r := newRecentWrites(8)
+	check := func(rule string, local, incoming vclock.Object, wantDrop bool) {
+		merged, _ := vclock.Merge(local, incoming)
+		if got := r.withoutLateCopies(k, local, merged); got.Equal(merged) == wantDrop {
+			t.Errorf("%s: the merge has %d siblings", rule, len(got.Siblings))
+		}
+	}
+
+	r.recordReplaced(k, siblings, forgetful)
+	check("the write has vanished without a marker", forgetful, late, false)
+	r.recordReplacedBy(nil, k, siblings, forgetful)
+	check("the put has not read the write", forgetful, late, false)
+	r.recordReplacedBy(retry.Object.Context(), k, siblings, forgetful)
+	check("a put has replaced the write", forgetful, late, true)
+
+	r = newRecentWrites(8)
+	r.recordReplaced(k, siblings, marked)
+	check("a marker has shown the replacement", forgetful, late, true)
+	r.recordReplaced(k, siblings, forgetful)
+	check("a stale replica has sent the write again", forgetful, late, true)
+	check("another write has the same id", forgetful, store(1, "tea", 1).Object, false)
+	check("the key has been reaped since", rewritten, late, false)
+}

@@ -224,6 +224,9 @@ func (o Object) WasRetried(id RequestID) bool {
 	return id != RequestID{} && o.Clock.Get(id.markerActor())&markRepeated != 0
 }
 
+// MarksRetry reports whether c is the context of a write with this id that was flagged by [Write.Retried].
+func (c Clock) MarksRetry(id RequestID) bool { return c.Get(id.markerActor())&markCertain != 0 }
+
 // Repeated returns w flagged as a retry of a request that another node may already have applied. It
 // adds the request's own marker to the context, so that [Record.Put] replaces a sibling from an
 // earlier attempt, whatever its dot.
