@@ -46,12 +46,13 @@ type testNode struct {
 
 // memStore is an in-memory store with injectable faults.
 type memStore struct {
-	mu      sync.Mutex
-	actors  *vclock.Actors
-	clock   vclock.HybridClock
-	records map[string]vclock.Record
-	mints   int              // number of dots assigned
-	applied vclock.RequestID // a write that the store reports as applied
+	mu         sync.Mutex
+	actors     *vclock.Actors
+	clock      vclock.HybridClock
+	records    map[string]vclock.Record
+	mints      int              // number of dots assigned
+	applied    vclock.RequestID // a write that the store reports as applied
+	replacedAt vclock.Time      // if not 0, a merge recalls every write as replaced, with this time
 
 	fsync      time.Duration
 	volatile   bool  // acknowledges writes without fsync

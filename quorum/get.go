@@ -26,7 +26,15 @@ func (c *Coordinator) Get(ctx context.Context, r GetRequest) (GetResult, error) 
 		return GetResult{}, contextError(ctx)
 	}
 	c.stats.gets.Add(1)
+
+	// The hold spans all reads. Otherwise a value could be deleted and reaped before it is repaired.
+	defer c.cfg.Grace.Hold().Release()
+	deadline := c.peers.now() + r.Timeout
+
 	got, err := c.runSessionGet(ctx, r)
+	if err == nil && got.mayHaveLateCopy && !r.Partial {
+		return c.readWithoutLateCopies(ctx, r, got, deadline), nil
+	}
 	if err != nil && r.Partial && ctx.Err() == nil && c.cfg.HasJustResumed != nil && c.cfg.HasJustResumed() {
 		return c.runSessionGet(ctx, r) // The replicas may have replied while this node was paused.
 	}
@@ -123,6 +131,7 @@ func (g *getOp) prepare(r *GetRequest) (err error) {
 	}
 	r.allowForDistance(&core.route)
 	core.now = g.c.peers.now()
+	core.lateBefore = vclock.TimeOf(time.Now().Add(-minLateCopyAge))
 	core.deadline = core.now + r.Timeout
 	// Wait for at most half of the timeout, because a fallback node needs the other half.
 	core.fallbackAfter = min(g.c.cfg.HintAfter, r.Timeout/2)

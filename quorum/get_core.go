@@ -100,6 +100,9 @@ type getCore struct {
 	applied       bool // a merged replica has applied the write in GetRequest.RequestID
 	causes        []error
 
+	lateBefore      vclock.Time // only older siblings count as possible late copies
+	mayHaveLateCopy bool        // see get_late_copy.go
+
 	replicasBuf [3]readReplica // avoids allocating replicas for the usual N
 }
 
@@ -167,6 +170,7 @@ func (g *getCore) finishStep(calls []getCall, s getStep) ([]getCall, getStep) {
 			}
 		}
 		s.mismatch = g.mismatch || slices.ContainsFunc(g.replicas, func(c readReplica) bool { return c.state != stateFailed && g.needsRepair(&c) })
+		s.result.mayHaveLateCopy = g.mayHaveLateCopy && len(g.object.Siblings) > 1
 		s.result.Unanimous = s.err == nil && !s.mismatch
 	}
 	if g.responded {
@@ -248,6 +252,7 @@ func (g *getCore) onReadReply(buf []getCall, c getCall, r ReadReply, now time.Du
 	default:
 		replica.state, replica.digest, replica.full, replica.down = stateFound, r.Digest, c.kind == readFull, false
 		if replica.full && !g.objectDropped {
+			g.noteLateCopies(replica, r.Object)
 			g.mergeObject(r.Object, r.Digest)
 		}
 	}

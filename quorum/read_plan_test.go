@@ -81,6 +81,7 @@ func TestPlanRead(t *testing.T) {
 		{"a write after a pause", forInterruption, nil, "r=quorum, 1s, owners only, partial, may miss replicas"},
 		{"a local write after a pause", forInterruption, local, "r=each_quorum, 1s, owners only, partial, may miss replicas"},
 		{"a write in every zone after a pause", forInterruption, everyZone, "r=each_quorum, 1s, owners only, partial, may miss replicas"},
+		{"a retry with last-write-wins", forOverwrite, local, "r=all, 1s, owners only, partial, may miss replicas"},
 		{"a repeat", forRepeat, nil, "r=quorum, 1m0s, owners only"},
 		{"a local repeat", forRepeat, localByDefault, "r=local_quorum, 1m0s, owners only"},
 		{"a repeat in every zone", forRepeat, everyZone, "r=each_quorum, 1m0s, owners only"},

@@ -130,7 +130,7 @@ func parseRoutedWrite(t *testing.T, words string) (w routedWrite) {
 		"id": &w.hasRequestID, "idempotency-key": &w.hasIdempotencyKey, "lww": &w.isLastWriteWins,
 		"update": &w.isUpdate, "removal": &w.isRemoval, "repeat": &w.isRepeat, "prechecked": &w.hasReadMajority,
 		"forwarded": &w.wasForwarded, "passed-on": &w.passesOn, "store-asks": &w.storeAsksRead,
-		"interrupted": &w.wasInterrupted, "cut-off": &w.appearsCutOff,
+		"interrupted": &w.wasInterrupted, "cut-off": &w.appearsCutOff, "marked": &w.hasRetryMarker,
 	})
 
 	w.needsTwoReplicas = !needsOneReplica
@@ -157,6 +157,16 @@ func TestReadsOfTheCoordinator(t *testing.T) {
 		"id retry prechecked": 0,
 		"id cut-off":          forReachability,
 		"cut-off":             0,
+
+		"lww id":                         0,
+		"lww id unnumbered":              0,
+		"lww retry":                      0,
+		"lww id retry":                   forReachability | forOverwrite,
+		"lww id retry non-owner":         forReachability,
+		"lww id retry idempotency-key":   forReachability,
+		"lww id retry update":            forReachability | forUpdate,
+		"lww id forwarded marked":        forOverwrite,
+		"lww id forwarded marked repeat": forRepeat,
 
 		"interrupted":                   0,
 		"interrupted lww":               forInterruption,
@@ -191,6 +201,7 @@ func TestReadsOfTheCoordinator(t *testing.T) {
 		for reason, applies := range map[ReadReasons]bool{
 			forReachability: w.needsReachabilityCheck(),
 			forInterruption: w.needsCatchUp(),
+			forOverwrite:    w.needsOverwriteRead(),
 			forRepeat:       w.needsRepeatRead(),
 			forRemoval:      w.needsRemovalRead(),
 			forUpdate:       w.needsUpdateRead(),

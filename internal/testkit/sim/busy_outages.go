@@ -70,7 +70,7 @@ var outageKinds = []outageKind{
 	}},
 	{name: "forwarder and second owner partitioned", begin: func(o *outage) { o.c.isolateMachines(o.forwarder, o.owners[1]) }},
 
-	// The remaining kinds aim at the documented exceptions.
+	// The remaining kinds aim at the limits of the key's and the owners' memory.
 	{name: "first owner and client partitioned", isOnMinority: true, begin: func(o *outage) { o.c.isolateMachines(o.owners[0], o.bystander) }},
 	{name: "first owner isolated during retries", marksRetries: true, begin: (*outage).isolateFirstOwner},
 	{name: "first reply lost and owners restarted", restartsOwners: true, begin: (*outage).loseFirstReply},

@@ -26,11 +26,9 @@ const (
 
 // These are the documented causes for which a write that was sent once can take effect twice.
 const (
-	causeMinority      = "excused: first attempt replaced on a minority before the repeat"
-	causeMinorityLater = "excused: first attempt replaced on a minority after the repeat"
-	causeManyRetries   = "excused: first attempt returned after 64 retries"
-	causeRestart       = "excused: restarted owner forgot the first attempt"
-	causeOverwrite     = "excused: duplicate won as the last write"
+	causeMinority  = "excused: first attempt replaced and forgotten on a minority"
+	causeRestart   = "excused: restarted owner forgot the first attempt"
+	causeOverwrite = "excused: duplicate won as the last write"
 )
 
 // These counts show that the rules were put to the test.
@@ -259,12 +257,8 @@ func (events keyEvents) explainDuplicate(id vclock.RequestID, isLastWriteWins bo
 		switch {
 		case slices.ContainsFunc(events.readsBefore(repeat), hasRestarted):
 			return causeRestart
-		case events.wasForgottenWithout(first, repeat) && events.wasReplacedBefore(first, repeat):
+		case events.wasForgottenWithout(first, repeat) && !events.mustDropLateCopy(first, repeat):
 			return causeMinority
-		case events.wasForgottenWithout(first, repeat):
-			return causeMinorityLater
-		case events.wasForgottenWithout(repeat, first) && events.countRetriesAfter(repeat) >= rememberedRetries:
-			return causeManyRetries
 		case isLastWriteWins && (events.hasOverwritten(first, repeat) || events.hasOverwritten(repeat, first)):
 			return causeOverwrite
 		}
@@ -277,23 +271,16 @@ func (events keyEvents) wasForgottenWithout(a, other appliedAttempt) bool {
 	return slices.ContainsFunc(events.objectsThatForgot(a), func(e replicaEvent) bool { return !e.object.Clock.Covers(other.dot) })
 }
 
-// wasReplacedBefore reports whether another write had followed the copy a when the other copy was stored.
-func (events keyEvents) wasReplacedBefore(a, other appliedAttempt) bool {
-	return slices.ContainsFunc(events, func(e replicaEvent) bool {
-		isAnotherWrite := e.kind == eventApply && e.id != a.id
-		return isAnotherWrite && e.end < other.end && e.object.Clock.Covers(a.dot)
-	})
-}
-
-func (events keyEvents) countRetriesAfter(a appliedAttempt) int {
-	retries := map[vclock.RequestID]bool{}
-	for _, e := range events {
-		if e.kind == eventApply && e.end > a.end && e.object.WasRetried(e.id) {
-			retries[e.id] = true
-		}
+// mustDropLateCopy reports whether the successors of the copy a are newer than the other copy. An
+// owner's memory then recognizes the other copy, unless the key is a data type.
+func (events keyEvents) mustDropLateCopy(a, other appliedAttempt) bool {
+	if crdt.TypeOf(other.object) != crdt.None {
+		return false
 	}
-	delete(retries, a.id)
-	return len(retries)
+
+	return slices.ContainsFunc(events.objectsThatForgot(a), func(e replicaEvent) bool {
+		return !e.object.Clock.Covers(other.dot) && e.object.LatestTime() > other.object.LatestTime()
+	})
 }
 
 // hasOverwritten reports whether the copy late has replaced a write that was stored after the copy early, on a node that did not

@@ -29,6 +29,7 @@ func (s *repeatScript) add(e replicaEvent) {
 
 func (s *repeatScript) put(node string, w vclock.Write) {
 	w.TakeLocal = s.isLastWriteWins
+	w.Time = vclock.Time(len(s.events))
 	s.records[node] = s.records[node].Put(w, s.actors)
 	s.add(replicaEvent{kind: eventApply, from: node, to: node, id: w.RequestID, object: s.records[node].Object})
 	s.add(replicaEvent{kind: eventHold, from: node, to: node, object: s.records[node].Object})
@@ -119,10 +120,11 @@ func TestCheckRepeats(t *testing.T) {
 		{name: "replicated after the read", steps: firstSteps + "read n5 n2 n3; replicate n1 n3; repeat n5", count: countStored},
 
 		{name: "a minority", steps: firstSteps + forgetSteps + repeatSteps, cause: causeMinority},
-		{name: "a minority, after the repeat", steps: firstSteps + repeatSteps + forgetSteps, cause: causeMinorityLater},
+		{name: "a minority, after the repeat", steps: firstSteps + repeatSteps + forgetSteps},
 		{name: "a majority has only later objects", steps: firstSteps + forgetSteps + "replicate n1 n2 n3;" + repeatSteps, cause: causeMinority},
+		{name: "a minority, with a last write after the repeat", steps: firstSteps + forgetSteps + repeatSteps + "write n1"},
 		{name: "63 retries", steps: firstSteps + repeatSteps + strings.Repeat("retry n2;", 63)},
-		{name: "64 retries", steps: firstSteps + repeatSteps + strings.Repeat("retry n2;", 64), cause: causeManyRetries},
+		{name: "64 retries", steps: firstSteps + repeatSteps + strings.Repeat("retry n2;", 64)},
 		{name: "64 retries after the copies met", steps: firstSteps + repeatSteps + "replicate n1 n2;" + strings.Repeat("retry n2;", 64)},
 		{name: "a repeat without its marker", steps: firstSteps + "forward n2; read n2 n2 n3; store n2;" + strings.Repeat("write n2;", 70)},
 		{name: "a restart", steps: spread + forgetSteps + "restart n3;" + repeatSteps, cause: causeRestart},

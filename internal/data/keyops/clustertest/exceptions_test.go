@@ -10,7 +10,7 @@ import (
 	"cartwheel/internal/testkit/nodetest"
 )
 
-// Each of these tests stages one exception from docs/concepts/guarantees.md, and most also stage a similar case that is
+// Each of these tests stages one exception from docs/develop/retries.md, and most also stage a similar case that is
 // safe. If an exception no longer occurs, remove its row from that page.
 
 func TestRetryWithoutAnIDIsASecondWrite(t *testing.T) {
@@ -67,10 +67,7 @@ func TestRetryOfAForgottenIDIsASecondWrite(t *testing.T) {
 			c.other.Want(204, "PUT", "/v1"+plainKey, "1", numberedAttempt(1, 1)...)
 			c.overwrite(c.other, plainKey, "&w=all", laterWrites, 1)
 
-			for i, owner := range c.owners {
-				owner.Stop()
-				c.Restart(c.nodes, i)
-			}
+			c.restartOwners(0, 1, 2)
 			c.AwaitUp(c.nodes...)
 			c.AwaitSettled(c.nodes...)
 
@@ -80,22 +77,44 @@ func TestRetryOfAForgottenIDIsASecondWrite(t *testing.T) {
 	}
 }
 
-// The first owner is isolated with the only copy of the first attempt. The repeat is replaced on the other side.
-func TestIsolatedCopyReturnsAfter64Retries(t *testing.T) {
+func TestForgottenRetryWithAContextOnlyAddsASibling(t *testing.T) {
+	longtest.Heavy(t)
+	runOnFiveNodes(t, "all owners restart", func(_ *testing.T, c *stagedCluster) {
+		call{"PUT", plainKey, "0"}.wantSuccess(c.other)
+		_, context := c.read(c.other, plainKey)
+		c.other.Want(204, "PUT", "/v1"+plainKey, "1", append(numberedAttempt(1, 1), "X-Cartwheel-Context", context)...)
+		c.overwrite(c.other, plainKey, "&w=all", 20, 1)
+
+		c.restartOwners(0, 1, 2)
+		c.AwaitUp(c.nodes...)
+		c.AwaitSettled(c.nodes...)
+
+		c.owners[0].Want(204, "PUT", "/v1"+plainKey, "1", append(numberedAttempt(1, 2), "X-Cartwheel-Context", context)...)
+		c.wantValues(c.owners[0], plainKey, "1,3")
+	})
+}
+
+// The first owner is isolated with the only copy of the first attempt. The repeat is replaced on the other side. The key
+// forgets the repeat after 64 retries, and an owner forgets it in a restart.
+func TestIsolatedCopyReturnsOnceAllOwnersForget(t *testing.T) {
 	longtest.Heavy(t)
 	for name, test := range map[string]struct {
 		path            string
 		writes, attempt int
+		restarted       []int
 		want            string
 	}{
-		"100 first attempts":             {plainKey, 100, 1, "3"},
-		"63 retries":                     {plainKey, 63, 2, "3"},
-		"64 retries":                     {plainKey, 64, 2, "1,3"},
-		"64 retries and last-write-wins": {lwwKey, 64, 2, "3"},
+		"100 first attempts":             {plainKey, 100, 1, []int{1, 2}, "3"},
+		"63 retries":                     {plainKey, 63, 2, []int{1, 2}, "3"},
+		"64 retries":                     {plainKey, 64, 2, []int{1, 2}, "1,3"},
+		"64 retries and last-write-wins": {lwwKey, 64, 2, []int{1, 2}, "3"},
+		"64 retries and one restart":     {plainKey, 64, 2, []int{2}, "3"},
+		"64 retries and no restart":      {plainKey, 64, 2, nil, "3"},
 	} {
 		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
 			c.repeatBesideIsolatedOwner(call{"PUT", test.path, "1"})
 			c.overwrite(c.owners[1], test.path, "", test.writes, test.attempt)
+			c.restartOwners(test.restarted...)
 
 			c.wantAfterRepair(test.path, test.want)
 		})
@@ -136,7 +155,7 @@ func TestRepeatMissesAnAttemptOnTheSmallSide(t *testing.T) {
 // The first attempt is only slow, and is acknowledged. It is the repeat that stays on an isolated owner.
 func TestIsolatedCopyOfARepeatReturns(t *testing.T) {
 	longtest.Heavy(t)
-	for name, want := range map[string]string{"put": "1,3", "addition to a set": `["milk","tea"]`, "last-write-wins put": "3"} {
+	for name, want := range map[string]string{"put": "3", "addition to a set": `["milk","tea"]`, "last-write-wins put": "3"} {
 		test := sentOnceCases()[name]
 		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
 			first := c.owners[0]
