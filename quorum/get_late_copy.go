@@ -23,10 +23,6 @@ const (
 
 // noteLateCopies compares the object of a replica with the merge of the earlier replies.
 func (g *getCore) noteLateCopies(replica *readReplica, o vclock.Object) {
-	if g.object.Missing() || replica.digest == g.digest {
-		return
-	}
-
 	// A read does not repair a fallback node, so that node would never drop anything.
 	replicaMayDrop := !replica.isFallback && o.MayFindLateCopy(g.object, g.lateBefore)
 	othersMayDrop := g.object.MayFindLateCopy(o, g.lateBefore)

@@ -60,3 +60,29 @@ func TestReadLetsTheOwnersDropALateCopy(t *testing.T) {
 		})
 	}
 }
+
+func TestFurtherReadsWaitOnlyBriefly(t *testing.T) {
+	runCluster(t, 2, 2, func(t *testing.T, c *testCluster) {
+		c.makeUnresponsive(c.nodes[1])
+		coordinator := c.nodes[0].coordinator
+		first := GetResult{Object: busyObject("last")}
+
+		start := time.Now()
+		request := GetRequest{Key: testKey, Options: strictOptions(2)}
+		got := coordinator.readWithoutLateCopies(t.Context(), request, first, coordinator.peers.now()+time.Minute)
+		if took := time.Since(start); took > 2*optionalReadTime || !got.Object.Equal(first.Object) {
+			t.Errorf("the result is %q after %v", joinValues(got.Object), took)
+		}
+	})
+}
+
+func TestStaleHintCausesNoFurtherRead(t *testing.T) {
+	old := vclock.Record{}.Put(vclock.Write{RequestID: vclock.NewRequestID(), Time: 1}, vclock.NewActors(9)).Object
+	for _, isFallback := range []bool{false, true} {
+		g := getCore{object: old, lateBefore: 2}
+		g.noteLateCopies(&readReplica{isFallback: isFallback}, busyObject("last"))
+		if g.mayHaveLateCopy == isFallback {
+			t.Errorf("with isFallback=%t, mayHaveLateCopy is %t", isFallback, g.mayHaveLateCopy)
+		}
+	}
+}

@@ -80,4 +80,31 @@ func TestRecentWritesDropOnlyProvenCopies(t *testing.T) {
 	check("a stale replica has sent the write again", forgetful, late, true)
 	check("another write has the same id", forgetful, store(1, "tea", 1).Object, false)
 	check("the key has been reaped since", rewritten, late, false)
+
+	// A new write with the same id takes the place of the remembered one, even without a proof.
+	for _, value := range []string{"milk", "tea"} {
+		again := store(5, value, 4)
+		now := again.Put(vclock.Write{TakeLocal: true, Unmarked: true, Time: 5}, vclock.NewActors(6)).Object
+		r.recordReplaced(k, again.Object.Siblings, now)
+		if !r.wasReplaced(k, &vclock.Write{RequestID: vclock.RequestID{1}, Value: []byte(value)}, now) {
+			t.Errorf("the new write of %s is not remembered", value)
+		}
+	}
+}
+
+func TestRecentWritesSpendNoMemoryOnOtherSiblings(t *testing.T) {
+	k := key("k")
+	actors := vclock.NewActors(1)
+	withoutID := vclock.Record{}.Put(vclock.Write{}, actors)
+	withID := withoutID.Put(vclock.Write{TakeLocal: true, RequestID: vclock.RequestID{1}}, actors)
+	marked := withID.Put(vclock.Write{TakeLocal: true}, actors).Object
+
+	r := newRecentWrites(8)
+	r.recordReplaced(k, withoutID.Object.Siblings, marked)
+	r.recordReplacedBy(marked.Clock, k, withoutID.Object.Siblings, marked)
+	r.recordReplaced(k, withID.Object.Siblings, vclock.Object{})
+	r.recordReplacedBy(marked.Clock, k, withID.Object.Siblings, marked) // recordReplaced handles this case.
+	if len(r.younger) > 0 {
+		t.Errorf("%d writes are remembered", len(r.younger))
+	}
 }

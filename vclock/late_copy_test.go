@@ -109,3 +109,13 @@ func TestMayFindLateCopy(t *testing.T) {
 		}
 	}
 }
+
+func TestOrdinarySiblingsAreNotCopied(t *testing.T) {
+	local := concurrentValues(1, 30)
+	merged, _ := Merge(local, concurrentValues(2, 20))
+
+	got := local.WithoutLateCopies(merged, func(Sibling) Time { return 0 })
+	if &got.Siblings[0] != &merged.Siblings[0] {
+		t.Error("the siblings were copied")
+	}
+}
