@@ -21,6 +21,7 @@ func (n *Node) openPorts() (err error) {
 		Network: n.cfg.Network, Listen: n.cfg.Peer, Advertise: advertisedAddr(n.cfg.Advertise, n.cfg.Peer), Node: n.dir.Node(),
 		Position: n.handshakePosition, OnPosition: n.onHandshake, Trust: n.newPeerTrust(), Logger: n.log,
 		MaxResponseBytes: n.cfg.memoryBudgets().PeerResponses, Members: n.memberCount,
+		AfterLongPause: n.catchUpGate.Wake, WallClock: n.cfg.Storage.Now,
 	}
 	n.endpoints.Configure(&c)
 	if n.transport, err = transport.New(c); err != nil {

@@ -6,14 +6,22 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"cartwheel/gossip"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/repair/dataloss"
 )
+
+// refetchInterval is the time between the attempts to fetch a member's metadata after a pause.
+const refetchInterval = 50 * time.Millisecond
+
+// catchUpDocuments are the documents for which client requests wait, in the order of their fetch.
+var catchUpDocuments = []string{"ring", "props", lossDocument}
 
 // gossipDocuments returns the cluster metadata that gossip spreads, by document name.
 func (n *Node) gossipDocuments() map[string]gossip.Document {
@@ -62,18 +70,49 @@ func (n *Node) onHandshake(member transport.Peer, pos transport.Position) {
 // members, which maps UUIDs to addresses. A nil map means all other members. If the properties have
 // changed, it announces that through gossip. It implements catchup.Fetch.
 func (n *Node) fetchMetadata(ctx context.Context, members map[string]string) {
-	var addrs []string
-	for _, p := range n.gossip.Load().Peers() {
-		if _, named := members[p.UUID]; members == nil && p.UUID != n.self.UUID && !named {
-			addrs = append(addrs, p.Peer)
-		}
-	}
-	addrs = slices.AppendSeq(addrs, maps.Values(members))
 	before := n.props.Digest()
-	n.fetchDocuments(ctx, nil, addrs, "ring", "props", lossDocument)
+	if members == nil {
+		n.fetchFromAllMembers(ctx)
+	} else {
+		n.fetchDocuments(ctx, nil, slices.Collect(maps.Values(members)), catchUpDocuments...)
+	}
+
 	if n.props.Digest() != before {
 		n.gossip.Load().Publish()
 	}
+}
+
+// fetchFromAllMembers fetches the metadata after a pause. The other members have closed their
+// connections by then, so the first attempts may fail at once. They are repeated until ctx is done,
+// or until this node has the properties of a majority, because other members may have been paused too.
+func (n *Node) fetchFromAllMembers(ctx context.Context) {
+	members := n.gossip.Load().Peers()
+	var missing atomic.Int64 // how many members a majority needs besides this node
+	missing.Store(int64(len(members) / 2))
+
+	fetchFrom := func(addr string) {
+		for {
+			fetched := n.fetchDocuments(ctx, nil, []string{addr}, catchUpDocuments...)
+			if slices.Contains(fetched, "props") {
+				missing.Add(-1)
+				return
+			}
+
+			n.transport.Wake(addr)
+			err := timeutil.Sleep(ctx, refetchInterval)
+			if err != nil || missing.Load() <= 0 {
+				return
+			}
+		}
+	}
+
+	var fetching sync.WaitGroup
+	for _, m := range members {
+		if m.UUID != n.self.UUID {
+			fetching.Go(func() { fetchFrom(m.Peer) })
+		}
+	}
+	fetching.Wait()
 }
 
 // fetchDocuments requests the named gossip documents from the addresses in members and from every

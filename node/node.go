@@ -150,7 +150,8 @@ func newNode(cfg Config, openStore func(*Node) error) (*Node, error) {
 	n := &Node{cfg: cfg, logDedup: logdedup.NewHandler(cfg.Logger.Handler()), breakers: map[string]*replica.Breaker{}, ringFetchSem: make(chan struct{}, 1)}
 	n.log = slog.New(n.logDedup).With("node", cfg.Name)
 	n.drainer = httpserver.NewDrainer(cfg.Drain, n.Ready, n.log)
-	n.reload.cfg, n.catchUpGate = cfg, catchup.New()
+	n.reload.cfg = cfg
+	n.catchUpGate = catchup.New(func() int64 { return n.transport.LatestLongPause() })
 	n.catchUpGate.RoundTrip = n.longestRoundTrip
 	// The order matters, because each step uses the components of earlier steps.
 	for _, open := range []func() error{

@@ -41,6 +41,11 @@ type Config struct {
 	// Members returns the size of the cluster, or 0 if it is unknown. In a large cluster, idle connections send
 	// fewer heartbeats: see heartbeat.go. It must not block, and may be nil.
 	Members func() int
+	// AfterLongPause is called when the result of [Transport.LatestLongPause] has changed. It must
+	// not block, and may be nil.
+	AfterLongPause func()
+	// WallClock is the clock by which pauses are detected. The default is time.Now.
+	WallClock func() time.Time
 
 	// Trust, if set, enables mutual TLS on top of Network.
 	Trust Trust
@@ -110,6 +115,12 @@ func (c Config) WithDefaults() Config {
 	}
 	if c.Members == nil {
 		c.Members = func() int { return 0 }
+	}
+	if c.AfterLongPause == nil {
+		c.AfterLongPause = func() {}
+	}
+	if c.WallClock == nil {
+		c.WallClock = time.Now
 	}
 	if c.BeforeSend == nil {
 		c.BeforeSend = func(Request) error { return nil }

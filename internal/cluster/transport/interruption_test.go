@@ -15,7 +15,7 @@ func TestPauseIsAnInterruption(t *testing.T) {
 		run := func(d time.Duration) {
 			ctx, cancel := context.WithTimeout(t.Context(), d)
 			defer cancel()
-			tr.clock.run(ctx)
+			tr.clock.run(ctx, func() {})
 		}
 		for i, step := range []struct {
 			pass     func(time.Duration) // time.Sleep stands for a pause, because the clock does not tick

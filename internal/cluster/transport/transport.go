@@ -68,7 +68,7 @@ func New(cfg Config) (*Transport, error) {
 		cfg.Advertise = ln.Addr().String()
 	}
 	t := &Transport{
-		cfg: cfg, log: cfg.Logger, incarnation: rand.Uint64(), clock: pauseClock{start: time.Now(), wall: time.Now}, ln: ln,
+		cfg: cfg, log: cfg.Logger, incarnation: rand.Uint64(), clock: pauseClock{start: time.Now(), wall: cfg.WallClock}, ln: ln,
 	}
 	if cfg.Trust != nil {
 		t.packets = t.newPacketPort(packets)
@@ -114,7 +114,7 @@ func (t *Transport) Start() {
 	defer t.mu.Unlock()
 	if !t.mu.closed {
 		t.wg.Go(t.acceptLoop)
-		t.wg.Go(func() { t.clock.run(t.ctx) })
+		t.wg.Go(func() { t.clock.run(t.ctx, t.cfg.AfterLongPause) })
 		if t.packets != nil {
 			t.wg.Go(t.packets.run)
 		}

@@ -4,14 +4,13 @@
 //
 // Gossip delivers such changes within a fraction of a second, but a write that is coordinated with
 // the old properties in the meantime can lose a sibling or never expire. A node may have missed a
-// change if its process was paused, or if a member with different properties connects. The wait is
-// bounded, because a node must keep serving during a network partition.
+// change if its process was paused or suspended, or if a member with different properties connects.
+// The wait is bounded, because a node must keep serving during a network partition.
 package catchup
 
 import (
 	"context"
 	"maps"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,13 +19,8 @@ import (
 	"cartwheel/internal/base/worker"
 )
 
-const (
-	// pauseThreshold is the shortest process pause after which the node must catch up. It is
-	// shorter than the time for which a property change waits for an unresponsive member.
-	pauseThreshold = 2 * time.Second
-	// FetchTimeout bounds one fetch from nearby members.
-	FetchTimeout = time.Second
-)
+// FetchTimeout bounds one fetch from nearby members.
+const FetchTimeout = time.Second
 
 // Fetch fetches the metadata of the given members and merges it into the local metadata. members
 // maps UUIDs to addresses, and nil means all members. Fetch must return when ctx is done.
@@ -38,47 +32,64 @@ type Gate struct {
 	// RoundTrip returns the usual round trip to the farthest member. It may be set before the first use.
 	RoundTrip func() time.Duration
 
-	created   time.Time
-	openUntil atomic.Int64 // nanoseconds since created; Run keeps extending it
-	wake      chan struct{}
+	latestPause func() int64
+	wake        chan struct{}
+
+	isActive     atomic.Bool  // from Run or HoldUntilRun until Run returns
+	isHeld       atomic.Bool  // changes only under mu, once Run has started
+	handledPause atomic.Int64 // the latest pause that a fetch has followed
 
 	mu        sync.Mutex
 	members   map[string]string // addresses of the members to fetch from, by UUID
 	cycleDone chan struct{}     // closed when the next cycle of Run has finished
 }
 
-// New returns a gate that stays open until Run or HoldUntilRun is called.
-func New() *Gate {
-	g := &Gate{created: time.Now(), wake: make(chan struct{}, 1), members: map[string]string{}, cycleDone: make(chan struct{})}
-	g.openUntil.Store(math.MaxInt64)
-	return g
+// New returns a gate that stays open until Run or HoldUntilRun is called. From then on, the gate
+// calls latestPause, which must return 0 at first, and a new value as soon as the process resumes
+// from a long pause.
+func New(latestPause func() int64) *Gate {
+	return &Gate{
+		latestPause: latestPause,
+		wake:        make(chan struct{}, 1),
+		members:     map[string]string{},
+		cycleDone:   make(chan struct{}),
+	}
 }
 
-// elapsedNanos returns the nanoseconds since the gate was created, which is the clock that
-// openUntil uses.
-func (g *Gate) elapsedNanos() int64 { return int64(time.Since(g.created)) }
+// isOpen asks for the latest pause itself, because a request may run before Wake has been called.
+func (g *Gate) isOpen() bool {
+	if !g.isActive.Load() {
+		return true
+	}
+	return g.latestPause() == g.handledPause.Load() && !g.isHeld.Load()
+}
 
 // Wait returns immediately if the gate is open. Otherwise it blocks until the node has caught up or
 // the fetch has timed out, and for at most twice the time of a fetch.
-//
-// Wait reads the clock itself, because a request may run before any timer has fired after a pause.
 func (g *Gate) Wait() {
-	if g.elapsedNanos() < g.openUntil.Load() {
+	if g.isOpen() {
 		return
 	}
 	g.mu.Lock()
 	done := g.cycleDone
 	g.mu.Unlock()
-	concurrent.Wake(g.wake)
+	g.Wake()
 	select {
 	case <-done:
 	case <-time.After(2 * (FetchTimeout + g.timeForDistance())): // The merge may be blocked on the disk.
 	}
 }
 
+// Wake makes Run look for a new pause, so that a node without client requests catches up too. It
+// does not block.
+func (g *Gate) Wake() { concurrent.Wake(g.wake) }
+
 // HoldUntilRun closes the gate, so that Wait blocks requests until Run has started and opened the
 // gate. Call it only before Run.
-func (g *Gate) HoldUntilRun() { g.openUntil.Store(0) }
+func (g *Gate) HoldUntilRun() {
+	g.isHeld.Store(true)
+	g.isActive.Store(true)
+}
 
 // Hold closes the gate until Run has tried to fetch the metadata of the member with the given UUID
 // and address. It does not block, and does not close a gate that is open because Run is not
@@ -87,54 +98,54 @@ func (g *Gate) Hold(member, address string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.members[member] = address
-	if g.openUntil.Load() != math.MaxInt64 {
-		g.openUntil.Store(0)
-	}
-	concurrent.Wake(g.wake)
+	g.isHeld.Store(true)
+	g.Wake()
 }
 
 // Run calls fetch after each process pause and each Hold, and opens the gate when fetch returns.
 // Once ctx is done, it leaves the gate open and returns. It must be called only once.
 func (g *Gate) Run(ctx context.Context, fetch Fetch) {
-	tick := time.NewTicker(pauseThreshold / 4)
-	defer tick.Stop()
-	for last := g.elapsedNanos(); ctx.Err() == nil; {
-		g.mu.Lock()
-		members, done := maps.Clone(g.members), g.cycleDone
-		clear(g.members)
-		g.cycleDone = make(chan struct{})
-		g.mu.Unlock()
-		started := g.elapsedNanos()
-		if paused := started-last >= int64(pauseThreshold); paused || len(members) > 0 {
-			if paused {
-				members = nil
-			}
-			fetchCtx, cancel := g.WithTimeout(ctx, FetchTimeout)
-			fetch(fetchCtx, members)
-			cancel()
-		}
-		// Counting from the start of the cycle also detects a pause in the middle of a fetch.
-		// However, the time that distant members have added to the fetch is no pause.
-		last = started
-		if overtime := g.elapsedNanos() - started - int64(FetchTimeout); overtime > 0 {
-			last += min(overtime, int64(g.timeForDistance()))
-		}
-		g.mu.Lock()
-		if len(g.members) == 0 {
-			g.openUntil.Store(last + int64(pauseThreshold))
-		}
-		g.mu.Unlock()
-		close(done)
+	g.isActive.Store(true)
+	for ctx.Err() == nil {
+		g.runCycle(ctx, fetch)
 		select {
 		case <-ctx.Done():
 		case <-g.wake:
-		case <-tick.C:
 		}
 	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.openUntil.Store(math.MaxInt64)
+	g.isActive.Store(false)
 	close(g.cycleDone)
+}
+
+// runCycle fetches if there is a reason to, and then releases the requests that were already
+// waiting. A pause or a Hold during the fetch keeps the gate closed for later requests.
+func (g *Gate) runCycle(ctx context.Context, fetch Fetch) {
+	g.mu.Lock()
+	members := maps.Clone(g.members)
+	clear(g.members)
+	done := g.cycleDone
+	g.cycleDone = make(chan struct{})
+	g.mu.Unlock()
+
+	pause := g.latestPause()
+	wasPaused := pause != g.handledPause.Load()
+	if wasPaused {
+		members = nil
+	}
+	if wasPaused || len(members) > 0 {
+		fetchCtx, cancel := g.WithTimeout(ctx, FetchTimeout)
+		fetch(fetchCtx, members)
+		cancel()
+	}
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.handledPause.Store(pause)
+	g.isHeld.Store(len(g.members) > 0)
+	close(done)
 }
 
 // Worker returns the background job that calls Run.

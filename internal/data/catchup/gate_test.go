@@ -3,20 +3,23 @@ package catchup
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
 // startGate returns a gate that runs until the test ends.
-func startGate(t *testing.T, fetch Fetch) *Gate {
-	g := New()
+func startGate(t *testing.T, latestPause func() int64, fetch Fetch) *Gate {
+	g := New(latestPause)
 	var run sync.WaitGroup
 	run.Go(func() { g.Run(t.Context(), fetch) })
 	t.Cleanup(run.Wait)
 	synctest.Wait()
 	return g
 }
+
+func neverPaused() int64 { return 0 }
 
 func waitTime(g *Gate) time.Duration {
 	start := time.Now()
@@ -26,7 +29,7 @@ func waitTime(g *Gate) time.Duration {
 
 func TestGateWaitsForTheFetch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := startGate(t, func(ctx context.Context, members map[string]string) {
+		g := startGate(t, neverPaused, func(ctx context.Context, members map[string]string) {
 			if members["up"] == "10.0.0.1:7000" {
 				time.Sleep(30 * time.Millisecond)
 				return
@@ -51,28 +54,42 @@ func TestGateWaitsForTheFetch(t *testing.T) {
 	})
 }
 
-// The test simulates a pause by moving the gate's clock forward, so no timer has fired when Wait
-// runs.
-func TestGateFetchesFromAllAfterAPause(t *testing.T) {
+func TestGateFetchesFromAllAfterEachPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fetches := 0
-		g := startGate(t, func(_ context.Context, members map[string]string) {
-			if fetches++; members != nil {
+		var pauses, fetches atomic.Int64
+		g := startGate(t, pauses.Load, func(_ context.Context, members map[string]string) {
+			if members != nil {
 				t.Errorf("fetched only from %v", members)
 			}
+			time.Sleep(30 * time.Millisecond)
+			fetches.Add(1)
 		})
-		g.mu.Lock()
-		g.created = g.created.Add(-pauseThreshold)
-		g.mu.Unlock()
-		if g.Wait(); fetches != 1 {
-			t.Errorf("the first request after a pause ran after %d fetches", fetches)
+		wantFetches := func(when string, want int64) {
+			if got := fetches.Load(); got != want {
+				t.Errorf("%s, %d fetches have finished, want %d", when, got, want)
+			}
 		}
+
+		pauses.Add(1)
+		g.Wait()
+		wantFetches("at the first request after a pause", 1)
+		g.Wait()
+		wantFetches("at the second request", 1)
+
+		pauses.Add(1)
+		g.Wake()
+		time.Sleep(10 * time.Millisecond)
+		pauses.Add(1)
+		time.Sleep(time.Second)
+		wantFetches("after a pause without requests", 2)
+		g.Wait()
+		wantFetches("after a pause in the middle of a fetch", 3)
 	})
 }
 
 func TestGateIsOpenUnlessItRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := New()
+		g := New(neverPaused)
 		g.Hold("early", "10.0.0.1:7000")
 		before := waitTime(g)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
