@@ -29,6 +29,7 @@ type Request struct {
 
 	body        []byte
 	hasBody     bool  // body has been read
+	bodyErr     error // why generateKey could not read the body
 	isIncrement bool  // the body is the bare number of a request to .../counters
 	reserved    int64 // bytes of the body budget, which are released when the operation ends
 
@@ -93,7 +94,7 @@ func (q *Request) parseTarget() (e *web.Error) {
 // response has a token, even an error. If this node is not an owner of the key, the response also names an owner.
 func (q *Request) bindKey() *web.Error {
 	if q.Key.Key == "" {
-		q.Key.Key = keyops.GenerateKey(q.Key, q.IdempotencyKey)
+		q.Key.Key = q.generateKey()
 		q.KeyGenerated = true
 	}
 	name := q.Key.Name()
@@ -118,6 +119,22 @@ func (q *Request) bindKey() *web.Error {
 		q.c.Header()["Cache-Control"] = []string{"no-cache"} // A cached response could be older than the token.
 	}
 	return nil
+}
+
+// generateKey returns the key for a POST without one. If the request id or the body is invalid, the
+// key is random, and the operation reports the error at its usual step.
+func (q *Request) generateKey() string {
+	invalidID := q.parseRequestID()
+	if invalidID != nil || q.RequestID == (vclock.RequestID{}) {
+		return keyops.GenerateKey(q.Key, q.IdempotencyKey)
+	}
+
+	body, err := q.Body()
+	if err != nil {
+		q.bodyErr = err
+		return keyops.GenerateKey(q.Key, "")
+	}
+	return q.DeriveKey(body)
 }
 
 // HasSessionLevel reports whether the query has consistency=session, which starts a session if the request has no token.

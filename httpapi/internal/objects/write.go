@@ -64,12 +64,13 @@ func (q *Request) parsePut() *web.Error {
 	if e := cmp.Or(q.parseMetadata(), q.ParseIdempotencyKey(), q.parseRequestID(), q.OpenBucket()); e != nil {
 		return e
 	}
+	var isValidType bool
+	q.ContentType, isValidType = web.ParseContentType(given) // A generated key may depend on the type.
 	if e := cmp.Or(q.bindKey(), q.parseContext(), q.rejectIgnoredHeaders()); e != nil {
 		return e
 	}
 	q.Conditional = isConditional(q.r.Method, q.header)
-	var ok bool
-	if q.ContentType, ok = web.ParseContentType(given); !ok {
+	if !isValidType {
 		return web.Errorf(http.StatusUnsupportedMediaType, web.BadHeader, "%.140q is not a valid media type for the Content-type header.\n", given)
 	}
 	return nil
@@ -138,8 +139,8 @@ func deleteObject(q *Request) *web.Error {
 // Body implements [keyops.Source]. Its first call reads the body of a single request, and verifies Content-MD5 if it is
 // present. If the declared length exceeds the limit, it fails without allocating memory for the value.
 func (q *Request) Body() ([]byte, error) {
-	if q.hasBody {
-		return q.body, nil
+	if q.hasBody || q.bodyErr != nil {
+		return q.body, q.bodyErr
 	}
 	// HTTP/1.0 has no chunked encoding, and net/http would treat a body without a length as empty.
 	if !q.r.ProtoAtLeast(1, 1) && len(q.header["Content-Length"]) == 0 {

@@ -115,7 +115,7 @@ type Op struct {
 
 	// The following fields apply only to writes.
 	Source         Source
-	KeyGenerated   bool   // the key comes from GenerateKey
+	KeyGenerated   bool   // the key comes from GenerateKey or DeriveKey
 	IdempotencyKey string // if it is not empty, Run derives RequestID from it
 	RequestID      vclock.RequestID
 	Attempt        int // the client's attempt number, or 0 if it is unknown

@@ -1,9 +1,7 @@
 package keyops
 
 import (
-	"crypto/rand"
 	"crypto/sha256"
-	"encoding/base32"
 	"encoding/binary"
 	"slices"
 	"time"
@@ -23,6 +21,7 @@ const (
 	purposeDelete = 'd'
 	purposeUpdate = 'u'
 	purposeKey    = 'k' // the generated key of an object
+	purposePost   = 'c' // the same for a request id, which is hashed together with the content
 )
 
 // hashIdempotencyKey hashes an Idempotency-Key together with its purpose and the object's key.
@@ -46,16 +45,6 @@ func (op *Op) applyIdempotencyKey(purpose byte) {
 	if op.IdempotencyKey != "" {
 		op.RequestID = deriveRequestID(purpose, op.Key, op.IdempotencyKey)
 	}
-}
-
-// GenerateKey returns a key of 26 letters and digits for an object that is posted without one. The
-// key is random, unless an Idempotency-Key makes it the same for every retry.
-func GenerateKey(bucket ring.Key, idempotencyKey string) string {
-	if idempotencyKey == "" {
-		return rand.Text()
-	}
-	sum := hashIdempotencyKey(purposeKey, bucket, idempotencyKey)
-	return base32.StdEncoding.EncodeToString(sum[:])[:26]
 }
 
 // A node cannot tell a late retry from a deliberate replay, such as one that rebuilds a dropped bucket. It must apply
