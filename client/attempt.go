@@ -116,6 +116,9 @@ func (c *Client) recordResult(ctx context.Context, o attemptResult) {
 		c.endpoints.recordFailure(o.endpoint, time.Now())
 	case o.err == nil:
 		c.endpoints.recordResponse(o.endpoint, o.sentAt)
+		if o.resp.status >= http.StatusInternalServerError {
+			c.endpoints.recordServerError(o.endpoint, time.Now())
+		}
 	case o.isPermanentError():
 	case ctx.Err() == nil:
 		c.endpoints.recordFailure(o.endpoint, time.Now())

@@ -69,7 +69,8 @@ type Config struct {
 	// number disables retries, including the speculative retry of a late request.
 	Retries int
 	// Cooldown is how long the client prefers other endpoints after an endpoint has failed or
-	// proved slow, before it probes that endpoint. The default is 5 seconds.
+	// proved slow, before it probes that endpoint. The default is 5 seconds. After a server error
+	// such as a missed quorum, the cooldown lasts at most 2 seconds.
 	Cooldown time.Duration
 	// GiveUpSilent makes a call fail with [ErrUnreachable] as soon as all endpoints have proved
 	// unresponsive, which takes two seconds for each endpoint. This suits interactive programs. By

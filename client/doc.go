@@ -97,9 +97,9 @@
 // # Failover and retries
 //
 // The client sends requests to its endpoints in round-robin order. An endpoint that is unreachable,
-// drops a connection or is not ready enters a cooldown ([Config.Cooldown]), during which the client
-// prefers other endpoints. After the cooldown, probes test the endpoint. [Client.Health]
-// reports the state of each endpoint.
+// drops a connection, is not ready or misses a quorum enters a cooldown ([Config.Cooldown]), during
+// which the client prefers other endpoints. After the cooldown, probes test the endpoint.
+// [Client.Health] reports the state of each endpoint.
 //
 // A call is retried up to [Config.Retries] times, in these cases:
 //   - If the endpoint is unreachable or unresponsive, or the connection breaks, the call moves to

@@ -16,6 +16,10 @@ const maxSlowCalls = 3
 // lateLoad is the number of outstanding requests that weigh as much as one late request.
 const lateLoad = 8
 
+// serverErrorCooldown limits the cooldown after a response such as a missed quorum. It is short,
+// because the cause may lie with the key and not with the endpoint.
+const serverErrorCooldown = 2 * time.Second
+
 // probeFunc sends one probe. status is 0 if there was no response.
 type probeFunc func(ctx context.Context, base string) (status int, timedOut bool)
 
@@ -185,6 +189,14 @@ func (e *endpointPool) recordFailure(i int, now time.Time) {
 	defer e.mu.Unlock()
 	e.states[i].failures++
 	e.states[i].suspect(now, e.cooldown)
+}
+
+// recordServerError starts a short cooldown of endpoint i. A node behind a network partition responds
+// quickly, but may store a copy of each write that it fails, and turns that write into a retry.
+func (e *endpointPool) recordServerError(i int, now time.Time) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.states[i].suspect(now, min(e.cooldown, serverErrorCooldown))
 }
 
 // recordSlowCall records that a hedged request overtook endpoint i, or that the caller's deadline

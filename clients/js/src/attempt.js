@@ -9,6 +9,9 @@ import { MAX_MEASURED_BYTES } from "./latency.js";
 const PROBE_AFTER = 500;
 // After this time, a node can tell that it was paused or cut off, and looks for a retry before it applies a write.
 const MIN_FAILOVER_WAIT = 2000;
+// A node behind a network partition responds quickly, but may store a copy of each write that misses its quorum. The cooldown is
+// short, because the cause of an error may also lie with the key.
+const COOLDOWN_AFTER_ERROR = 2000;
 
 /** Watches and measures one exchange, and aborts it if the call should move to another endpoint. The caller must stop it. */
 export class Attempt {
@@ -60,6 +63,7 @@ export class Attempt {
     const { bucketPath } = this.#request;
     this.endpoint.recordResponse(this.#sentAt);
     if (isNotReady(result) || [502, 504].includes(status)) this.endpoint.suspect();
+    else if (status >= 500) this.endpoint.suspect(COOLDOWN_AFTER_ERROR);
     if (bucketPath && receipt && status < 400) this.#health.recordReceipt(bucketPath, receipt);
     if (!this.#kind || status >= 429 || this.#exchange.bytesRead > MAX_MEASURED_BYTES) return;
     this.#health.recordLatency(this.#kind, this.endpoint, this.#sentAt);

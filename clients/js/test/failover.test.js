@@ -10,7 +10,7 @@ import { collect, simulateClock } from "./helpers.js";
 
 /** Returns a client whose nodes a, b and c respond after 2 ms, plus what `world.delay` returns. */
 function setUp(t, { receipt = "n=3", ...options } = {}) {
-  const world = { now: 1, delay: () => 0, chunks: 0, requests: [], closedPools: [] };
+  const world = { now: 1, delay: () => 0, status: () => 204, chunks: 0, requests: [], closedPools: [] };
   const advance = simulateClock(t, world);
   const tick = () => {
     advance(1);
@@ -32,7 +32,7 @@ function setUp(t, { receipt = "n=3", ...options } = {}) {
       const consume = async (onChunk) => {
         while (world.chunks-- > 0) await wait(10, signal).then(() => onChunk(new Uint8Array(1)));
       };
-      return { status: 204, header: (name) => (name === "x-cartwheel-receipt" ? receipt : undefined), consume };
+      return { status: isProbe ? 204 : world.status(host), header: (name) => (name === "x-cartwheel-receipt" ? receipt : undefined), consume };
     },
   };
   const bucket = new Client({ endpoints: ["http://a", "http://b", "http://c"], ...options }, transport).bucket("b");
@@ -84,6 +84,16 @@ for (const [fault, delay, maxRetries] of [
     assert.ok(world.requests.includes("a"));
   });
 }
+
+test("a node whose quorums fail gets few writes, and is used again after its recovery", async (t) => {
+  const { world, run } = setUp(t);
+  world.status = (host) => (host === "a" ? 503 : 204);
+  await run(400);
+  assert.equal(world.requests.filter((host) => host === "a").length, 3);
+  world.status = () => 204;
+  await run(200);
+  assert.ok(world.requests.filter((host) => host === "a").length > 20);
+});
 
 test("with last-write-wins, a slow node is only avoided", async (t) => {
   const { world, run } = setUp(t, { receipt: "n=3 lossy=true" });
