@@ -102,3 +102,47 @@ func TestGateIsOpenUnlessItRuns(t *testing.T) {
 		}
 	})
 }
+
+func TestGateFollowsItsWorker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := New(neverPaused)
+		wantOpen := func(when string, want bool) {
+			synctest.Wait()
+			if g.isOpen() != want {
+				t.Errorf("%s, isOpen is %v", when, !want)
+			}
+		}
+		g.HoldUntilRun()
+		wantOpen("before the start", false)
+
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		result := make(chan error, 1)
+		fetches := make(chan context.Context, 2)
+		job := g.Worker(func(ctx context.Context, _ map[string]string) {
+			fetches <- ctx
+			time.Sleep(30 * time.Millisecond)
+		})
+		go func() { result <- job.Run(ctx) }()
+		wantOpen("after the start", true)
+
+		g.Hold("first", "10.0.0.1:7000")
+		time.Sleep(40 * time.Millisecond)
+		wantOpen("after a fetch that no request has waited for", true)
+		if fetchCtx := <-fetches; fetchCtx.Err() == nil {
+			t.Error("the context of a finished fetch has not been released")
+		}
+
+		g.Hold("second", "10.0.0.2:7000")
+		wantOpen("during a fetch", false)
+		g.Hold("third", "10.0.0.3:7000")
+		stop()
+		if d := waitTime(g); d != 30*time.Millisecond {
+			t.Errorf("a request waits for %v, and the worker stops after 30ms", d)
+		}
+		wantOpen("after the stop", true)
+		if err := <-result; err != nil {
+			t.Error(err)
+		}
+	})
+}
