@@ -161,7 +161,7 @@ func (s *memStore) merge(t Target, o vclock.Object, done func(WriteReply)) {
 	}
 	if err == nil {
 		rec, _ := s.records[name].Merge(o)
-		rec.Object = s.records[name].Object.WithoutLateCopies(rec.Object, func(vclock.Sibling) vclock.Time { return s.replacedAt })
+		rec.Object = s.records[name].Object.WithoutLateCopies(o, rec.Object, func(vclock.Sibling) vclock.Time { return s.replacedAt })
 		s.records[name] = rec
 	}
 	s.mu.Unlock()

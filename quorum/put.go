@@ -357,7 +357,7 @@ func isPermanentRefusal(err error) bool {
 // forward hands the put to another node, or fails it if it has already been forwarded once. cause
 // is the local replica's error, or nil if this node may not coordinate the put.
 func (p *putOp) forward(cause error) {
-	if p.mayForward && p.isKnownOnlyFromMemory() {
+	if p.mayForward && p.isKnownOnlyFromMemory() && !p.describe().isReadAgainByReceiver() {
 		p.failUnsent(&RefusedError{Reason: Failed, Text: "another attempt of this write has already been applied and replaced, " +
 			"so this late attempt was not stored"})
 		return

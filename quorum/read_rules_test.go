@@ -163,7 +163,7 @@ func TestReadsOfTheCoordinator(t *testing.T) {
 		"lww retry":                      0,
 		"lww id retry":                   forReachability | forOverwrite,
 		"lww id retry non-owner":         forReachability,
-		"lww id retry idempotency-key":   forReachability,
+		"lww id retry idempotency-key":   forReachability | forOverwrite,
 		"lww id retry update":            forReachability | forUpdate,
 		"lww id forwarded marked":        forOverwrite,
 		"lww id forwarded marked repeat": forRepeat,
@@ -213,6 +213,14 @@ func TestReadsOfTheCoordinator(t *testing.T) {
 
 		if got != want {
 			t.Errorf("a write with %q has the reads %b, want %b", facts, got, want)
+		}
+	}
+}
+
+func TestReadsThatTheReceiverMakesAgain(t *testing.T) {
+	for facts, want := range map[string]bool{"lww id retry": true, "lww id retry interrupted": false, "id retry": false} {
+		if got := parseRoutedWrite(t, facts).isReadAgainByReceiver(); got != want {
+			t.Errorf("a write with %q: got %t", facts, got)
 		}
 	}
 }

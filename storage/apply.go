@@ -240,7 +240,7 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 		record = record.MergeAfterSetBack(o.object, s.actors)
 	} else {
 		record, changed = record.MergeOrMint(o.object, s.actors)
-		record.Object = s.recentWrites.withoutLateCopies(o.key, r.record.Object, record.Object)
+		record.Object = s.recentWrites.withoutLateCopies(o.key, r.record.Object, o.object, record.Object)
 	}
 	if changed && b.isNearReserve(r, o) {
 		class := classifyWrite(r.record.Object, record.Object)

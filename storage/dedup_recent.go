@@ -71,7 +71,10 @@ func hasJustVanished(s *vclock.Sibling, now vclock.Object) bool {
 	if s.RequestID == (vclock.RequestID{}) || now.Missing() || now.HasRequest(s.RequestID) {
 		return false
 	}
-	return now.LatestTime().Wall().Sub(s.Time.Wall()) <= retryWindow
+
+	// A partition can hold back the first attempt of a retry for any length of time.
+	isRecent := now.LatestTime().Wall().Sub(s.Time.Wall()) <= retryWindow
+	return isRecent || now.WasRetried(s.RequestID)
 }
 
 func (r *recentWrites) record(k Key, s *vclock.Sibling, now vclock.Object, isProven bool) {
@@ -84,10 +87,10 @@ func (r *recentWrites) record(k Key, s *vclock.Sibling, now vclock.Object, isPro
 	r.add(r.hashRequest(k, s.RequestID), w)
 }
 
-// withoutLateCopies returns merged, the result of a merge into the object before of k, without the
-// second copies of writes that before has replaced.
-func (r *recentWrites) withoutLateCopies(k Key, before, merged vclock.Object) vclock.Object {
-	return before.WithoutLateCopies(merged, func(s vclock.Sibling) vclock.Time {
+// withoutLateCopies returns merged, the result of merging other into the object before of k, without
+// the second copies of writes that before has replaced.
+func (r *recentWrites) withoutLateCopies(k Key, before, other, merged vclock.Object) vclock.Object {
+	return before.WithoutLateCopies(other, merged, func(s vclock.Sibling) vclock.Time {
 		known, ok := r.recall(k, s.RequestID, before)
 		if !ok || known.content != r.hashWrite(k, &s) {
 			return 0

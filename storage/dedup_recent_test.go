@@ -61,7 +61,7 @@ func TestRecentWritesDropOnlyProvenCopies(t *testing.T) {
 	r := newRecentWrites(8)
 	check := func(rule string, local, incoming vclock.Object, wantDrop bool) {
 		merged, _ := vclock.Merge(local, incoming)
-		if got := r.withoutLateCopies(k, local, merged); got.Equal(merged) == wantDrop {
+		if got := r.withoutLateCopies(k, local, incoming, merged); got.Equal(merged) == wantDrop {
 			t.Errorf("%s: the merge has %d siblings", rule, len(got.Siblings))
 		}
 	}
@@ -106,5 +106,18 @@ func TestRecentWritesSpendNoMemoryOnOtherSiblings(t *testing.T) {
 	r.recordReplacedBy(marked.Clock, k, withID.Object.Siblings, marked) // recordReplaced handles this case.
 	if len(r.younger) > 0 {
 		t.Errorf("%d writes are remembered", len(r.younger))
+	}
+}
+
+func TestRecentWritesRememberAnOldRetry(t *testing.T) {
+	actors := vclock.NewActors(1)
+	retry := vclock.Write{RequestID: vclock.RequestID{1}, Time: 1}.Retried()
+	before := vclock.Record{}.Put(retry, actors)
+	now := before.Put(vclock.Write{TakeLocal: true, Time: vclock.TimeOf(time.Unix(3600, 0))}, actors).Object
+
+	r := newRecentWrites(8)
+	r.recordReplaced(key("k"), before.Object.Siblings, now)
+	if !r.wasReplaced(key("k"), &retry, now) {
+		t.Error("the retry is not remembered")
 	}
 }

@@ -26,7 +26,7 @@ const (
 )
 
 // dropRule has the signature of recentWrites.withoutLateCopies.
-type dropRule func(r *recentWrites, k Key, before, merged vclock.Object) vclock.Object
+type dropRule func(r *recentWrites, k Key, before, other, merged vclock.Object) vclock.Object
 
 type copyFaults struct {
 	keepsNoMarkers bool
@@ -108,7 +108,7 @@ func (m *copyModel) merge(at int, o vclock.Object) {
 
 	isOlderMember := at == len(m.replicas)-1
 	if !isOlderMember && !wasSetBack {
-		record.Object = m.rule(r.memory, Key{}, r.record.Object, merged)
+		record.Object = m.rule(r.memory, Key{}, r.record.Object, o, merged)
 	}
 
 	for _, s := range merged.Siblings {
@@ -273,7 +273,7 @@ func TestLateCopyModel(t *testing.T) {
 }
 
 func TestLateCopyModelRefutesWiderRules(t *testing.T) {
-	ignoresTimes := func(r *recentWrites, k Key, before, merged vclock.Object) vclock.Object {
+	ignoresTimes := func(r *recentWrites, k Key, before, other, merged vclock.Object) vclock.Object {
 		kept := slices.DeleteFunc(slices.Clone(merged.Siblings), func(s vclock.Sibling) bool {
 			known, ok := r.recall(k, s.RequestID, before)
 			return ok && known.time != s.Time && !before.HasRequest(s.RequestID)
@@ -283,8 +283,8 @@ func TestLateCopyModelRefutesWiderRules(t *testing.T) {
 		}
 		return merged
 	}
-	needsNoProof := func(r *recentWrites, k Key, before, merged vclock.Object) vclock.Object {
-		return before.WithoutLateCopies(merged, func(s vclock.Sibling) vclock.Time {
+	needsNoProof := func(r *recentWrites, k Key, before, other, merged vclock.Object) vclock.Object {
+		return before.WithoutLateCopies(other, merged, func(s vclock.Sibling) vclock.Time {
 			if _, ok := r.recall(k, s.RequestID, before); ok {
 				return s.Time + 1
 			}

@@ -19,22 +19,26 @@ import "slices"
 // The replica's object must cover the dot of that copy. The result is 0 if it knows no such copy.
 type Recall func(s Sibling) Time
 
-// WithoutLateCopies returns merged, the result of a merge into o, without the late copies that the
-// merge has added.
-func (o Object) WithoutLateCopies(merged Object, recall Recall) Object {
+// WithoutLateCopies returns merged, the result of merging other into o, without the late copies that
+// the merge has added. It never drops the newest sibling.
+func (o Object) WithoutLateCopies(other, merged Object, recall Recall) Object {
+	newest := merged.LatestTime()
 	isLate := func(s Sibling) bool {
-		return o.couldDrop(&s) && o.hasSuperseded(&s, recall(s))
+		return s.Time < newest && o.couldDrop(&s) && o.hasSuperseded(&s, recall(s))
 	}
 	if !slices.ContainsFunc(merged.Siblings, isLate) {
 		return merged
 	}
 
-	// The other replica may have replaced the values of o in turn. A key must keep some value.
-	kept := slices.DeleteFunc(slices.Clone(merged.Siblings), isLate)
-	if len(kept) == 0 {
+	// If two retried writes have crossed, the late copy has replaced another copy of its own successor.
+	// The merge has dropped that successor by its marker, so the late copy must stay.
+	hasCrossed := func(s Sibling) bool { return other.Replaced(s.RequestID) && !other.Clock.Covers(s.Dot) }
+	if slices.ContainsFunc(o.Siblings, hasCrossed) {
 		return merged
 	}
-	return Object{Clock: merged.Clock, Siblings: kept}
+
+	merged.Siblings = slices.DeleteFunc(slices.Clone(merged.Siblings), isLate)
+	return merged
 }
 
 // couldDrop holds the conditions for a late copy that need no memory.

@@ -36,7 +36,7 @@ func TestWithoutLateCopies(t *testing.T) {
 	} {
 		local := concurrentValues(1, c.local...)
 		merged, _ := Merge(local, incoming)
-		got := local.WithoutLateCopies(merged, func(Sibling) Time { return c.replaced })
+		got := local.WithoutLateCopies(incoming, merged, func(Sibling) Time { return c.replaced })
 
 		want, _ := Merge(local, incoming)
 		if !merged.Equal(want) {
@@ -56,9 +56,10 @@ func TestLateCopyStaysWithAValueOfTheSameTime(t *testing.T) {
 	for replaced, times := range map[Time][]Time{10: {20, 30}, 25: {20}} {
 		local := concurrentValues(1, times...)
 		local.Siblings[0].RequestID = RequestID{1}
-		merged, _ := Merge(local, concurrentValues(2, 20))
+		incoming := concurrentValues(2, 20)
+		merged, _ := Merge(local, incoming)
 
-		if got := local.WithoutLateCopies(merged, func(Sibling) Time { return replaced }); !got.Equal(merged) {
+		if got := local.WithoutLateCopies(incoming, merged, func(Sibling) Time { return replaced }); !got.Equal(merged) {
 			t.Errorf("with the times %v, the result is %v", times, got)
 		}
 	}
@@ -70,7 +71,7 @@ func TestLateCopyStaysAsTheOnlyValue(t *testing.T) {
 	incoming.Clock = incoming.Clock.Join(local.Clock)
 	merged, _ := Merge(local, incoming)
 
-	if got := local.WithoutLateCopies(merged, func(Sibling) Time { return 25 }); !got.Equal(incoming) {
+	if got := local.WithoutLateCopies(incoming, merged, func(Sibling) Time { return 25 }); !got.Equal(incoming) {
 		t.Errorf("got %v, want %v", got, incoming)
 	}
 }
@@ -112,10 +113,27 @@ func TestMayFindLateCopy(t *testing.T) {
 
 func TestOrdinarySiblingsAreNotCopied(t *testing.T) {
 	local := concurrentValues(1, 30)
-	merged, _ := Merge(local, concurrentValues(2, 20))
+	incoming := concurrentValues(2, 20)
+	merged, _ := Merge(local, incoming)
 
-	got := local.WithoutLateCopies(merged, func(Sibling) Time { return 0 })
+	got := local.WithoutLateCopies(incoming, merged, func(Sibling) Time { return 0 })
 	if &got.Siblings[0] != &merged.Siblings[0] {
 		t.Error("the siblings were copied")
+	}
+}
+
+func TestLateCopyStaysIfRetriesHaveCrossed(t *testing.T) {
+	local := concurrentValues(1, 30)
+	anotherCopy := concurrentValues(3, 30)
+
+	for hasCrossed, replaced := range map[bool]Object{false: local, true: anotherCopy} {
+		incoming := concurrentValues(2, 20, 40)
+		incoming.Clock = incoming.Clock.Join(replaced.Context())
+		merged, _ := Merge(local, incoming)
+
+		got := local.WithoutLateCopies(incoming, merged, func(Sibling) Time { return 10 })
+		if stays := got.HasRequest(RequestID{20}); stays != hasCrossed {
+			t.Errorf("with hasCrossed=%t, the result is %v", hasCrossed, got)
+		}
 	}
 }

@@ -32,7 +32,7 @@ func TestLateFirstAttemptIsNotForwarded(t *testing.T) {
 		nodes := startInOrder(env, 4, `{"allow_mult":false}`)
 		env.CutApart(nodes[3:], nodes[:3])
 		nodes[1].Want(204, "PUT", path, "1", numberedAttempt(1, 2)...)
-		time.Sleep(62 * time.Second) // The value is now too old for the owners' cache of recent writes.
+		time.Sleep(62 * time.Second) // The owners remember a value of this age only if it is a retry.
 		for id := 2; id <= 70; id++ {
 			nodes[1].Want(204, "PUT", path, fmt.Sprint(id), numberedAttempt(id, 2)...)
 		}
