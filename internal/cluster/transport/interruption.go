@@ -21,10 +21,14 @@ type gapDetector struct {
 	last        atomic.Int64 // the latest event, or 0 before the first one
 	recentUntil atomic.Int64
 	lastGapEnd  atomic.Int64
+	longest     atomic.Int64 // the longest gap or step back
 }
 
 func (g *gapDetector) observe(now, minGap time.Duration) {
 	last := time.Duration(g.last.Load())
+	if step := (now - last).Abs(); last != 0 && int64(step) > g.longest.Load() {
+		g.longest.Store(int64(step))
+	}
 	// recentUntil is written before last and read after it, so a concurrent hasRecentGap cannot miss the gap.
 	if gap := now - last; last != 0 && gap >= minGap {
 		g.lastGapEnd.Store(int64(now))
@@ -64,6 +68,16 @@ func (t *Transport) noteArrival() {
 // request that arrives now may then have waited for so long that its sender has repeated it elsewhere.
 func (t *Transport) WasInterrupted() bool {
 	return t.HasJustResumed() || t.arrivals.hasRecentGap(time.Since(t.clock.start), minSilentHeartbeats*t.cfg.Heartbeat)
+}
+
+// LongestPause returns the longest pause of this process, or jump of its wall clock in either
+// direction, since Start. That includes a pause after which no timer has fired yet.
+func (t *Transport) LongestPause() time.Duration {
+	last := time.Duration(t.clock.ticks.last.Load()) // It is written after longest.
+	if last == 0 {
+		return 0
+	}
+	return max(time.Duration(t.clock.ticks.longest.Load()), (t.clock.wallTime() - last).Abs())
 }
 
 // HasJustResumed is like WasInterrupted, but ignores a silence of the peers that has not ended.
