@@ -90,6 +90,7 @@ func (n *Node) isClusterInSync(ctx context.Context) bool {
 // recoverAllPartitions marks all partitions as recovering, and reports a data-loss incident with
 // the given cause and name.
 func (n *Node) recoverAllPartitions(cause dataloss.Cause, name string) {
+	n.actors.RecordRollback() // The store reports a rollback of the memory as corruption.
 	n.repair.recovery.MarkAllRecovering()
 	n.losses.ReportStore(cause, name)
 }

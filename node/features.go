@@ -21,6 +21,7 @@ func (n *Node) registerServices() {
 	n.monitor.Collector().Register(s)
 	n.bootstrapper.Register(s)
 	n.witness.Register(s)
+	n.actors.Register(s)
 	n.propSync.Register(s)
 	n.linearizable.Register(s)
 	n.lists.Register(s)

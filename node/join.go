@@ -64,6 +64,7 @@ func (n *Node) joinCluster(ctx context.Context, doc ring.Document) error {
 	if err != nil {
 		return err
 	}
+	n.continueActors(ctx, doc.Partitions)
 	n.witness.BeforeServing()
 	cfg := n.cfg.Gossip
 	cfg.Self, cfg.Address, cfg.Cluster, cfg.Roster = n.self, n.bootstrapper.Address(), doc.Cluster, withoutForceRemoved(doc.Members)

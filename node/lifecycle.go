@@ -50,6 +50,7 @@ func (n *Node) Run(ctx context.Context) error {
 	err := n.joinAndRunWorkers(ctx)
 	n.log.Info("node is shutting down")
 	stopErr := n.stopServing()
+	n.actors.RequestToken()
 	cancel()
 	wg.Wait()
 	err = errors.Join(serveErr, err, stopErr, n.Close())

@@ -20,6 +20,7 @@ import (
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/data/actors"
 	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/catchup"
 	"cartwheel/internal/data/feed"
@@ -48,9 +49,9 @@ type Node struct {
 	log         *slog.Logger
 	logDedup    *logdedup.Handler // the handler of log, which suppresses repeated lines
 	self        cluster.Node      // the identity and addresses that other nodes see
-	incarnation uint64            // random ID of this process, which is part of the dots that it assigns
+	incarnation uint64            // random ID of this process, and the run of its actors unless it continues earlier ones
 
-	// Local storage (store.go, dataloss.go, witness.go).
+	// Local storage (store.go, dataloss.go, witness.go, actors.go).
 	dir          *datadir.Dir
 	inventory    *datadir.Inventory // detects missing and stale metadata files
 	store        *storage.Store
@@ -58,6 +59,7 @@ type Node struct {
 	props        *props.Store  // bucket properties
 	losses       *dataloss.Tracker
 	witness      *witness.Witness
+	actors       *actors.Service
 	storeWasLost bool // the store had lost writes when this process started
 
 	// Security (tls.go, auth.go, reload.go).
@@ -158,7 +160,7 @@ func newNode(cfg Config, openStore func(*Node) error) (*Node, error) {
 		// Security comes first, so that a wrong file is reported at once and leaves no data directory.
 		n.openAuth, n.openCerts,
 		// The store comes after the components that observe its commits and its corruption.
-		n.openDataDir, n.openDataLoss, n.openReapState, n.openRecovery, n.openRPC, n.openAntiEntropy, n.openWitness,
+		n.openDataDir, n.openDataLoss, n.openReapState, n.openRecovery, n.openRPC, n.openAntiEntropy, n.openWitness, n.openActors,
 		func() error { return openStore(n) },
 		// The network and membership.
 		n.openPorts, n.openBootstrapper, n.openTrust,

@@ -213,6 +213,7 @@ func (n *Node) closeStore() error {
 		return err
 	}
 	n.witness.RecordShutdown(witness.Position{Run: n.incarnation, Commit: n.store.FinalCommit()})
+	n.actors.SaveTicket(n.store)
 	if err := n.dir.Save(treesFile, n.repair.antiEntropy.Save()); err != nil {
 		return fmt.Errorf("save the Merkle trees: %w", err)
 	}

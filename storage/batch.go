@@ -76,6 +76,7 @@ type batch struct {
 // that is being written, or nil if all earlier batches are durable. newBatch also measures the free
 // disk space, which determines the operations that the batch accepts.
 func (s *Store) newBatch(previous *batch, expectedOps int) *batch {
+	s.adoptInheritedActors()
 	s.openedBatches++
 	b := &batch{
 		number: s.openedBatches,

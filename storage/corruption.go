@@ -137,6 +137,7 @@ func (s *Store) reportLoss(name string) {
 // reportStoreCorrupt notifies the observers that any partition may have lost writes or reverted to
 // older records. Observer.StoreCorrupt describes name.
 func (s *Store) reportStoreCorrupt(name string) {
+	s.hasLostWrites.Store(true)
 	s.ResetDerived()
 	s.observers.notifyReverted(nil, true)
 	s.observers.notifyStoreCorrupt(name)

@@ -34,7 +34,8 @@
 //   - With Durability Fsync, an acknowledged write is on disk, and every later Get sees it. After a
 //     crash, each object is in its state before or after a write, never in between.
 //   - No dot is assigned twice, even if data is lost, restored or copied. Each process incarnation
-//     has its own run id, and a record that has lost its history gets a fresh actor.
+//     has its own actors, unless it calls [Store.ContinueActors], and a record that has lost its
+//     history gets a fresh actor.
 //   - Merges into local records are never rejected for their size, because replicas could not
 //     converge otherwise. Only puts are limited, before a dot is assigned.
 //   - A record is removed only by a Drop with the digest of its current object, so a concurrent

@@ -120,6 +120,7 @@ func (s *Store) registerRun(txn engine.Snapshot, w *writer) error {
 	if err != nil && !errors.Is(err, ErrCorrupt) {
 		return fmt.Errorf("read the previous run id: %w", err)
 	}
+	s.initial = Fingerprint{Run: run, Commit: s.db.LastCommitTS, Tables: s.db.InitialTables}
 	if s.previousRun = run; s.cfg.BeforeRun != nil {
 		if err := s.cfg.BeforeRun(run); err != nil {
 			return err

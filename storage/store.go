@@ -42,6 +42,11 @@ type Store struct {
 	reapEpoch       atomic.Uint64
 	durableAcceptor atomic.Pointer[register.Acceptor] // the state of acceptor after the last durable batch
 
+	// These fields decide whether actors outlive a process (see actors.go).
+	initial       Fingerprint
+	inherited     atomic.Pointer[vclock.Actors] // waits for the next batch
+	hasLostWrites atomic.Bool
+
 	derived derived.Data
 	blobs   blob.Files
 

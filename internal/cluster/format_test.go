@@ -68,6 +68,9 @@ func TestKindNumbers(t *testing.T) {
 		KindScrubNow:        73,
 		KindTrace:           80,
 		KindWitness:         84,
+		KindIssueToken:      85,
+		KindIsStopping:      86,
+		KindRedeemToken:     87,
 	} {
 		if uint8(kind) != want {
 			t.Errorf("the kind that was released as number %d now has number %d", want, kind)

@@ -125,6 +125,13 @@ const KindTrace Kind = 80
 // KindWitness exchanges commit numbers, which reveal a restored snapshot. Package witness serves it.
 const KindWitness Kind = 84
 
+// Requests with which a node keeps its actors across a restart, served by package actors.
+const (
+	KindIssueToken  Kind = 85 // fetches a single-use token for the sender's next process
+	KindIsStopping  Kind = 86 // confirms that the member which has asked for a token is reachable
+	KindRedeemToken Kind = 87 // uses up a token
+)
+
 // Requests for the change feed, served by package feed.
 const (
 	KindChanges      Kind = 88 // fetches the entries of a member's change log after a position

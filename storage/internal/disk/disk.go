@@ -5,6 +5,7 @@ package disk
 import (
 	"errors"
 	"fmt"
+	"hash/fnv"
 	"io/fs"
 	"os"
 	"strings"
@@ -79,4 +80,26 @@ func FileSizes(dir, suffix string) (sizes []int64, err error) {
 		}
 	}
 	return sizes, nil
+}
+
+// HashTableList returns a hash of the names and sizes of the tables in dir, whose database must be
+// closed.
+func HashTableList(dir string) (uint64, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return 0, fmt.Errorf("read database directory: %w", err)
+	}
+
+	hash := fnv.New64a()
+	for _, e := range entries {
+		if !strings.HasSuffix(e.Name(), TableSuffix) {
+			continue
+		}
+		info, err := e.Info()
+		if err != nil {
+			return 0, fmt.Errorf("read database directory: %w", err)
+		}
+		fmt.Fprintln(hash, e.Name(), info.Size())
+	}
+	return hash.Sum64(), nil
 }

@@ -64,6 +64,8 @@ type Engine struct {
 	LastCommitTS uint64     // only the writer may use it
 	Failures     chan error // errors for the watchdog; holds one, and further errors are dropped
 
+	InitialTables uint64 // the result of disk.HashTableList before Open changed any table
+
 	TableBytes      atomic.Int64 // size of the tables at the last measurement
 	DeletedBytes    atomic.Int64 // size of the deleted records that may still be on disk (see reclaim.go)
 	ObsoleteBytes   atomic.Int64 // like DeletedBytes, but including overwritten records

@@ -27,9 +27,13 @@ const SweptMarkerFile = "BLOBS-SWEPT"
 func (e *Engine) Open() error {
 	var logs salvage.Result
 	err := withDirLock(e.Dir, func() (err error) {
-		if err = e.prepareFiles(); err == nil {
-			logs, err = e.newSalvager().RepairAll()
+		if err = e.prepareFiles(); err != nil {
+			return err
 		}
+		if e.InitialTables, err = disk.HashTableList(e.Dir); err != nil {
+			return err
+		}
+		logs, err = e.newSalvager().RepairAll()
 		return err
 	})
 	if err != nil {
