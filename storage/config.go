@@ -54,7 +54,7 @@ type Config struct {
 	// Run is the run id, a random 64-bit number that identifies this process incarnation in the
 	// dots that it assigns. If Run is 0, Open chooses one. Open rejects the run id of the
 	// directory's previous incarnation. It cannot recognize an even older run id, which would cause
-	// duplicate dots.
+	// duplicate dots. After [Store.ContinueActors], dots have the run id of an earlier incarnation.
 	Run uint64
 
 	// Owner identifies the node that owns the store. The database records its owner, and Open

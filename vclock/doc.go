@@ -32,15 +32,16 @@
 // # Actors
 //
 // A dot must never be used twice, or an acknowledged value would look replaced. An [Actor] is a
-// pair of a run, which is 64 random bits chosen at every process start, and an epoch, which is a
+// pair of a run, which is 64 random bits chosen at a process start, and an epoch, which is a
 // counter in memory. A replica allocates an actor for a key when it first assigns a dot for that
 // key, and keeps the actor in the [Record], outside the replicated object.
 //
 // An actor may be used only while the local record knows every dot that the actor assigned for the
 // key. Each event that could break this rule, such as a crash, a restored disk, or a record that
 // was lost and fetched from another replica, also retires the actor: the run differs, the record
-// has no actor, or [Record.Merge] has cleared it. The scheme needs no lease and no proof of a clean
-// shutdown. It costs one clock entry per key for each restart of a coordinator.
+// has no actor, or [Record.Merge] has cleared it. Each new run of a coordinator costs one clock
+// entry per key. After a clean shutdown, one later process may therefore take over the run with
+// [ContinueActors] (docs/decisions/0001).
 //
 // Actor entries are never pruned by size or age. An entry may be forgotten only when no replica can
 // still send the replaced values that it covers.

@@ -1,4 +1,4 @@
-// Package ageing recognizes the keys that are approaching a limit, which long-lived keys do because every restart of an
+// Package ageing recognizes the keys that are approaching a limit, which long-lived keys do because every new actor of an
 // owner makes them larger (docs/decisions/0001). [Of] is the rule, and a [Tracker] remembers the keys for "doctor".
 package ageing
 
