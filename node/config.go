@@ -131,7 +131,7 @@ type Config struct {
 
 	// The remaining fields are for tests and simulated clusters. In the configurations of
 	// components, set only sizes, limits and durations. The node sets the fields that connect a
-	// component to the others, and the store's Dir, Durability and Run.
+	// component to the others, and the store's Dir, Durability and Run. It keeps the store's Observers.
 	Network transport.Network // defaults to real sockets
 	Lookup  hostaddr.Lookup   // resolves seeds and advertised names; defaults to DNS
 	Storage storage.Config

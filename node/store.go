@@ -75,6 +75,7 @@ func (n *Node) openStore(progress func(storage.OpenProgress) error) error {
 	c.Progress = progress
 	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.incarnation, n.log
 	c.Observers = append(n.repair.storeObservers(), n.corruptionObserver(), n.openAgedKeys())
+	c.Observers = append(c.Observers, n.cfg.Storage.Observers...)
 	c.CompactionRate = n.repair.throttle.ChargeCompacted
 	c.MayHaveLostData = n.mustNotVote
 	c.MinBlobBytes, c.AllowBlobFiles, c.RemoveBlobFiles = cmp.Or(c.MinBlobBytes, minBlobBytes), n.allowBlobFiles, n.cfg.NoBlobFiles

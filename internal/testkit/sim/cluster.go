@@ -68,6 +68,7 @@ type Cluster struct {
 	http      *http.Client
 	registers *registers
 	rings     ringLog
+	dots      *dotLog
 
 	mu             sync.Mutex  // guards the following fields
 	stoppedStats   RepairStats // summed over the nodes that were stopped
@@ -83,6 +84,7 @@ func newCluster(t testing.TB, p plan, rng *rand.Rand, log *slog.Logger) *Cluster
 	network := memnet.Config{Seed: rng.Uint64(), Link: healthyLink, StreamBytes: p.streamBytes(), OnSend: messageObserver(t)}
 	c := &Cluster{t: t, plan: p, dataRoot: t.TempDir(), log: log, retired: map[string]bool{}, net: memnet.New(network)}
 	c.http, c.registers = c.newHTTPClient(), newRegisters(c)
+	c.dots = newDotLog(t.Errorf)
 	for i := range p.nodes + p.spare {
 		name := fmt.Sprintf("n%d", i+1)
 		c.machines = append(c.machines, &machine{
@@ -122,6 +124,7 @@ func (c *Cluster) nodeConfig(i int, m *machine) node.Config {
 		Gossip: gossip.Config{RejoinEvery: 2 * time.Second},
 		Quorum: quorum.Config{FollowUpTimeout: 3 * time.Second, Trace: c.loggedView},
 	}
+	cfg.Storage.Observers = []storage.Observer{c.dots.observer()}
 	// Each restart flushes a table. Reaping leaves delete markers in those tables, which compactions then drop.
 	cfg.Storage.CompactsEarly = c.plan.reaps
 	// Stubs are evicted on all nodes. Writes use them only if the value is not cached, so two of three nodes cache few values or none.

@@ -47,6 +47,7 @@
 //     and makes clocks jump.
 //   - It restarts or crashes one node or all nodes. A crash is a power cut, which loses all unsynced
 //     data.
+//   - It copies the directory of a node during a clean restart, and writes to an isolated clone.
 //   - It makes disks hang, fail or fill up. With the Badger patches, it also unplugs them from running nodes.
 //   - It destroys durable data: a whole store, one record (by a flipped bit), or everything that is
 //     newer than a snapshot. This happens to at most one node before the cluster converges again, so
@@ -74,7 +75,8 @@
 //   - A replaced value is never resurrected, either in a response or in the final state (see
 //     findResurrections). This rule is about writes and not about dots, because a retried write may
 //     be stored under several dots.
-//   - No dot is used for two different writes.
+//   - No dot is used for two different writes. Histories of all kinds also check this at every
+//     commit of every store (check_dots.go).
 //
 // With last-write-wins, only the last two invariants apply, and a key with an acknowledged write
 // must not be empty.

@@ -48,11 +48,7 @@ func (x *nemesis) restoreOldSnapshot() bool {
 	x.wg.Go(func() {
 		defer x.releaseMachine(i)
 		x.c.stopNode(i)
-		// The name must be unique, because the node may already run on an earlier snapshot.
-		backup, err := os.MkdirTemp(x.c.dataRoot, m.name+"-copy")
-		if err == nil {
-			err = os.CopyFS(backup, os.DirFS(m.dir))
-		}
+		backup, err := x.c.copyDataDir(m)
 		if err != nil {
 			x.c.t.Errorf("copy the directory of %s: %v", m.name, err)
 		}

@@ -112,9 +112,13 @@ func (x *nemesis) healEverything() {
 
 // injectRandomFault injects one fault from baseFaults or, in a history with spare machines, from
 // membershipFaults. The workload Linearizable also uses registerFaults, and a zone history zoneFaults.
+// Most histories add restartFaults.
 func (x *nemesis) injectRandomFault() {
 	if x.plan.workload == Linearizable && x.rng.IntN(3) == 0 {
 		x.injectFrom(registerFaults)
+	}
+	if x.plan.hasRestartFaults() && x.rng.IntN(3) == 0 {
+		x.injectFrom(restartFaults)
 	}
 	// A reaping history has long pauses, and therefore few calls of this method.
 	if x.plan.isZoneHistory() && (x.plan.reaps || x.rng.IntN(2) == 0) {

@@ -37,6 +37,7 @@ type Outcome struct {
 	Abandoned      map[string]int // writes that followed an abandoned attempt, by their fate
 	Busy           map[string]int // what has happened to the busy keys
 	Freshness      map[string]int // the trials of a bucket's quorums, by category
+	Starts         map[string]int // by their decision about the actors; see startCounter
 	RepairStats    RepairStats
 	Typed          TypedStats
 	Linearizable   LinearizableStats
@@ -72,10 +73,12 @@ func (o *Outcome) add(p Outcome) {
 	if o.Faults == nil {
 		o.Faults, o.Abandoned = map[string]int{}, map[string]int{}
 		o.Busy = map[string]int{}
+		o.Starts = map[string]int{}
 		o.Freshness = map[string]int{}
 	}
 	addCounts(o.Freshness, p.Freshness)
 	addCounts(o.Busy, p.Busy)
+	addCounts(o.Starts, p.Starts)
 	addCounts(o.Faults, p.Faults)
 	addCounts(o.Abandoned, p.Abandoned)
 }
@@ -133,7 +136,9 @@ func runFaults(t testing.TB, seed uint64, workload Workload) Outcome {
 		fmt.Fprintf(&trace, "%8.3fs "+format+"\n", append([]any{time.Since(start).Seconds()}, args...)...)
 	}
 	p := newPlan(seed, workload, rng)
-	c := newCluster(t, p, rng, slog.New(slog.NewTextHandler(&trace, &slog.HandlerOptions{Level: slog.LevelWarn})))
+	starts := &startCounter{counts: map[string]int{}}
+	warnings := slog.NewTextHandler(&trace, &slog.HandlerOptions{Level: slog.LevelWarn})
+	c := newCluster(t, p, rng, slog.New(slog.NewMultiHandler(warnings, starts)))
 	// Wait for memberlist's probes in flight, which outlive its shutdown until they time out. The
 	// bubble reports any goroutine that still runs after that.
 	defer time.Sleep(time.Minute)
@@ -185,6 +190,7 @@ func runFaults(t testing.TB, seed uint64, workload Workload) Outcome {
 		r.out.Freshness = r.freshnessClient.check(h)
 	}
 	c.checkRollbackAlarms(trace.String(), r.out.Faults)
+	r.out.Starts = starts.result()
 	r.out.Feed = r.mirrors.stop()
 	r.out.Linearizable = c.registers.finish()
 	r.out.Acknowledged = r.h.countAcknowledged()

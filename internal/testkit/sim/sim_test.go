@@ -231,6 +231,11 @@ func requireCoverage(t *testing.T, total Outcome, histories int64, workload Work
 		}
 		return
 	}
+	cloneWrites := total.Faults["write at a clone"]
+	t.Attr("actors", fmt.Sprintf("clones stored %d writes; starts: %s", cloneWrites, formatCounts(total.Starts)))
+	if histories >= 50 && hasAllKinds && min(total.Starts[continuedActors], cloneWrites) == 0 {
+		t.Error("the histories tested too little: no process continued earlier actors, or no clone stored a write")
+	}
 	r := total.RepairStats
 	t.Attr("stubs", fmt.Sprintf("%d writes used a stub, and %d stubs were evicted", r.StubWrites, r.StubEvictions))
 	if histories >= 4 && min(r.StubWrites, r.StubEvictions) == 0 {
