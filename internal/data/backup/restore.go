@@ -220,7 +220,7 @@ func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, 
 		}
 	}
 	if cost > 0 {
-		if err := r.sendToOwners(ctx, sv, n, items); err != nil {
+		if err := r.storeItems(ctx, sv, n, items); err != nil {
 			return 0, 0, err
 		}
 	}
@@ -259,6 +259,18 @@ func (r *pageRestore) fetchReplicas(
 		}
 		return replicas, count, nil
 	}
+}
+
+// storeItems prepares the items' buckets, and sends each member its items.
+func (r *pageRestore) storeItems(ctx context.Context, sv *survey, n int, items [][]cluster.Item) error {
+	if err := r.allowLifetimes(ctx, items); err != nil {
+		return err
+	}
+
+	sendErr := r.sendToOwners(ctx, sv, n, items)
+
+	// A bucket may have got a ttl while it was still empty and the items were in flight.
+	return errors.Join(sendErr, r.allowLifetimes(ctx, items))
 }
 
 // sendToOwners sends each member its items, and marks each member that misses them for repair by

@@ -41,6 +41,9 @@ type Properties interface {
 	// DataType returns the data type that an object with this name can have. That is the data type of
 	// its bucket, or crdt.Counter in an ordinary bucket that can hold the counters of Riak 1.4.
 	DataType(name string) crdt.Type
+	// AllowLifetime prepares the bucket of the named object for a value that lives this long, so that
+	// no node discards the value's tombstone merely because the bucket's ttl has passed.
+	AllowLifetime(ctx context.Context, name string, lifetime time.Duration) error
 	// Restore applies those properties in a document from Encode that the cluster lacks. It returns
 	// a message for each bucket or type that it changes.
 	Restore(ctx context.Context, document []byte, o Options) ([]string, error)

@@ -16,7 +16,7 @@ const (
 	ttlName    = "ttl"
 	ttlInForce = "cartwheel:ttl"
 	// ttlEver records that all members had the ttl while the bucket was still empty, so that every
-	// value was written under that ttl. It is valid until the ttl changes.
+	// value was written under that ttl. It is valid until the ttl changes, or a restore revokes it.
 	ttlEver = "cartwheel:ttl-ever"
 )
 
@@ -74,6 +74,32 @@ func (c Change) encodeTTLEver(s *Set) []byte {
 	}
 	ever := state{props: map[string]register{ttlEver: {ttl.stamp, json.RawMessage("true")}}}
 	return encodeBucket(c.key, ever)
+}
+
+// lifetimeTolerance allows for the clocks of the two nodes that gave a value its expiry and its
+// timestamp. It is far below the day for which an expired record is kept.
+const lifetimeTolerance = time.Minute
+
+// RevokeTTLEver returns the delta that must be merged before a bucket stores a value with the given
+// lifetime, or nil if none is needed. The delta clears [Properties].TTLEver, and leaves the ttl alone.
+// It also overrides a mark for the current ttl that s has not received yet.
+func (s *Set) RevokeTTLEver(typ, bucket string, lifetime time.Duration) (delta []byte) {
+	key := newKey(typ, bucket)
+	e := s.buckets[key]
+	if e == nil || e.parsed.TTL == 0 || lifetime <= e.parsed.TTL+lifetimeTolerance {
+		return nil
+	}
+
+	ttl := e.props[ttlInForce]
+	isInherited := ttl.value == nil
+	isRevoked := e.props[ttlEver].time > ttl.time
+	if isInherited || isRevoked {
+		return nil
+	}
+
+	justAfterMark := stamp{ttl.time + 1, ttl.node}
+	revoked := state{props: map[string]register{ttlEver: {stamp: justAfterMark}}}
+	return encodeDocument([][]byte{encodeBucket(key, revoked)})
 }
 
 // HasTTL reports whether a ttl is in effect for any bucket or type.

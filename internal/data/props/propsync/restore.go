@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/props"
@@ -45,6 +46,42 @@ func (p BackupProperties) DataType(name string) crdt.Type {
 		return crdt.Counter
 	}
 	return b.DataType
+}
+
+// AllowLifetime clears the mark that all values of the named object's bucket expire within its ttl,
+// if a value with this lifetime would outlive that ttl.
+func (p BackupProperties) AllowLifetime(ctx context.Context, name string, lifetime time.Duration) error {
+	key, err := ring.ParseName(name)
+	if err != nil {
+		return err
+	}
+	delta := p.Set().RevokeTTLEver(key.Type, key.Bucket, lifetime)
+	if delta == nil {
+		return nil
+	}
+	g := p.Gossip()
+	if g == nil {
+		return rpc.ErrNoRing
+	}
+
+	// The other members come first, because this node may fail right after the restore, and because
+	// a retry would not push a delta that this node already has.
+	reached := pushDelta(ctx, g, delta)
+	if reached < countUsablePeers(p.View()) {
+		return fmt.Errorf("not all members that are up have recorded that the bucket %q gets values that outlive its ttl; try again", key.Bucket)
+	}
+
+	defer g.Publish()
+	return p.Props.Merge(delta)
+}
+
+func countUsablePeers(v *cluster.View) (count int) {
+	for m := range v.Ring.Members() {
+		if m != v.Self && v.Usable(m) {
+			count++
+		}
+	}
+	return count
 }
 
 // Restore applies the properties in a backup's document that the cluster lacks, and returns
