@@ -922,6 +922,7 @@ paths:
         The drop keeps the bucket's properties and any keys that were written after `before`. It stops if the client
         disconnects, and it is complete only if the last line of the response has `done`. To resume an incomplete drop,
         repeat the request on any node with the `before` value from any line of the response.
+        A drop ignores request ids, and warns if it has an id but no `before`.
         A body that contains `prefix` or `before` returns 400.
       parameters: &drop
         - *dropConfirm
@@ -959,7 +960,7 @@ paths:
       operationId: putProperties
       tags: [properties]
       summary: Change the properties of a bucket.
-      description: Only the properties in the request are changed. If any value is invalid, no property is changed.
+      description: Only the properties in the request are changed. If any value is invalid, no property is changed. Request ids are ignored, and `Idempotency-Key` causes a warning.
       requestBody: {$ref: "#/components/requestBodies/Properties"}
       responses: *changeAnswers
     delete: {operationId: resetProperties, tags: [properties], summary: Reset the properties of a bucket to the defaults., responses: {

@@ -105,6 +105,7 @@ func (g *Group) serveDrop(c *web.Context, r *http.Request) *web.Error {
 			"try again later")
 	}
 	defer func() { <-g.lists }()
+	warnOfIgnoredDropID(c, r)
 	if d.consistent {
 		c.Warn(dropLocksWarning)
 	}

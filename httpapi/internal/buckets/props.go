@@ -149,6 +149,7 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 	if err := g.cfg.Properties.Apply(r.Context(), change); err != nil {
 		return g.handlePropsError(c, key, err)
 	}
+	warnOfIgnoredPropsID(c, r)
 	for _, sentence := range change.Doubts() {
 		c.Warn(sentence)
 	}

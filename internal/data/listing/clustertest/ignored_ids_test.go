@@ -1,0 +1,71 @@
+package clustertest
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/client"
+	"cartwheel/internal/testkit/nodetest"
+)
+
+const requestID = "0123456789abcdef0123456789abcdef"
+
+// wantWarning checks whether the warning header of a response contains the text.
+func wantWarning(t *testing.T, resp nodetest.Response, text string, want bool) {
+	t.Helper()
+	if warning := resp.Header.Get("X-Cartwheel-Warning"); strings.Contains(warning, text) != want {
+		t.Errorf("the response %.100q has the warning %q; want %q: %v", resp.Body, warning, text, want)
+	}
+}
+
+func TestRetriedDropWarnsUnlessItHasACutoff(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1)[0]
+		before := "&before=" + time.Now().UTC().Format(time.RFC3339)
+
+		for _, path := range []string{"/buckets/b?confirm=b", "/v1/buckets/b/keys?prefix=k&confirm=b"} {
+			for _, header := range []string{"Idempotency-Key", "X-Cartwheel-Request-Id"} {
+				time.Sleep(time.Second)
+				m.Put("k", "later")
+				time.Sleep(time.Second)
+
+				resp := m.Want(http.StatusOK, "DELETE", path+before, "", header, requestID)
+				wantWarning(t, resp, "ignores", false)
+				nodetest.WantContains(t, resp, `"dropped":0,"kept":1,"done":true`)
+
+				resp = m.Want(http.StatusOK, "DELETE", path, "", header, requestID)
+				wantWarning(t, resp, "ignores the request id", true)
+				nodetest.WantContains(t, resp, `"dropped":1,"kept":0,"done":true`)
+			}
+		}
+	})
+}
+
+func TestPropertiesWarnOfAnIdempotencyKey(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1)[0]
+		for header, warns := range map[string]bool{"Idempotency-Key": true, "X-Cartwheel-Request-Id": false} {
+			for _, path := range []string{"/v1/buckets/b/props", "/buckets/b/props", "/riak/b", "/types/t/props"} {
+				resp := m.Want(http.StatusNoContent, "PUT", path, `{"props":{"r":1}}`, "Content-Type", "application/json", header, requestID)
+				wantWarning(t, resp, "ignores", warns)
+			}
+			wantWarning(t, m.Want(http.StatusNoContent, "DELETE", "/v1/buckets/b/props", "", header, requestID), "ignores", warns)
+		}
+	})
+}
+
+func TestClientSendsNoIgnoredIDs(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1)[0]
+		c, err := client.New(client.Config{HTTPClient: env.HTTP, Endpoints: []string{m.Self().HTTP}, OnWarning: func(text string) { t.Error(text) }})
+		nodetest.Must(t, err)
+		defer c.Close()
+
+		bucket := client.Bucket{Name: "b"}
+		nodetest.Must(t, c.SetProperties(t.Context(), bucket, map[string]any{"r": 1}))
+		_, err = c.DropBucket(t.Context(), bucket, client.DropOptions{})
+		nodetest.Must(t, err)
+	})
+}
