@@ -63,3 +63,43 @@ func TestEchoedLegacyTTLStaysWithoutEffect(t *testing.T) {
 		}
 	}
 }
+
+func TestRevokedTTLEverOverridesOnlyTheMarkOfItsTTL(t *testing.T) {
+	table, err := NewTable(Config{Node: "n", Defaults: Defaults{N: 3}, Save: func([]byte) error { return nil }}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	apply := func(c Change, err error) (mark []byte) {
+		t.Helper()
+		if err == nil {
+			_, err = table.Apply(c)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c.TTLEver(table.Set())
+	}
+
+	apply(ParseTypeChange("t", []byte(`{"props":{"ttl":"1h"}}`)))
+	apply(ParseChange("t", "inherited", []byte(`{"props":{"r":1}}`)))
+	apply(ParseChange("t", "off", []byte(`{"props":{"ttl":0}}`)))
+	lateMark := apply(ParseChange("t", "b", []byte(`{"props":{"ttl":"1h"}}`)))
+	for bucket, lifetime := range map[string]time.Duration{"unset": day, "inherited": day, "off": day, "b": time.Hour + lifetimeTolerance} {
+		if delta := table.Set().RevokeTTLEver("t", bucket, lifetime); delta != nil {
+			t.Errorf("the bucket %s has the needless delta %s", bucket, delta)
+		}
+	}
+
+	revocation := table.Set().RevokeTTLEver("t", "b", day)
+	merge(t, table, revocation)
+	merge(t, table, lateMark)
+	if b := table.Set().Bucket("t", "b"); b.TTLEver || b.TTL != time.Hour || table.Set().RevokeTTLEver("t", "b", day) != nil {
+		t.Errorf("after the revocation: %+v", b)
+	}
+
+	merge(t, table, apply(ParseChange("t", "b", []byte(`{"props":{"ttl":"2h"}}`))))
+	merge(t, table, revocation)
+	if b := table.Set().Bucket("t", "b"); !b.TTLEver || table.Set().RevokeTTLEver("t", "b", day) == nil {
+		t.Errorf("after a new ttl: %+v", b)
+	}
+}
