@@ -41,6 +41,27 @@ func setNValDuringPartition(env *nodetest.Env, nodes []*nodetest.Node, at *nodet
 	}
 }
 
+// Even strict quorums do not overlap while nodes disagree about n_val. They do once every node shows the new n_val.
+func TestReadMissesAWriteUnderAnOldNVal(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		const path = "/v1/buckets/narrow/keys/k?consistency=quorum"
+		nodes := env.InPreferenceOrder(env.StartCluster(3), "narrow", "k")
+		env.AwaitInSync(nodes)
+
+		setNValDuringPartition(env, nodes, nodes[0], "narrow")
+		nodes[1].Want(http.StatusNoContent, "PUT", path, "early")
+		nodes[0].Want(http.StatusNotFound, "GET", path, "")
+
+		env.Net.HealAll()
+		env.AwaitUp(nodes...)
+		env.AwaitMetadata(nodes)
+		env.AwaitInSync(nodes)
+		nodes[1].Want(http.StatusNoContent, "PUT", path, "late")
+		nodetest.WantContains(t, nodes[0].Want(http.StatusOK, "GET", path, ""), "late")
+	})
+}
+
 // A write that was acknowledged under the old n_val reaches the owner under the new n_val, whether
 // or not the old owners still own the partition for other buckets. This needs no scrub, and leaves
 // no misplaced record.
