@@ -174,6 +174,7 @@ func (c *Client) fetchPage(ctx context.Context, path, noun string, opts ListOpti
 	if err := json.Unmarshal(resp.body, &o); err != nil {
 		return Page{}, fmt.Errorf("client: decode the list from %s: %w", resp.endpoint, err)
 	}
+	c.warn(o.Warning)
 	names, err := o.decodeNames(noun)
 	if err == nil && names == nil {
 		err = errors.New("the response does not contain a list")
@@ -224,6 +225,7 @@ type listChunk struct {
 	Buckets      []string `json:"buckets"`
 	Continuation string   `json:"continuation"`
 	Error        string   `json:"error"`
+	Warning      string   `json:"warning"` // a warning that was too late for the header
 }
 
 // decodeNames percent-decodes the chunk's keys or buckets in place, and returns them. It returns

@@ -139,7 +139,7 @@ func (c *Client) QueryPage(ctx context.Context, bucket Bucket, q IndexQuery) (Hi
 		}
 	}
 	if resp.status == http.StatusOK {
-		return resp.decodeHits(bucket, q.Values, q.Resolve)
+		return c.decodeHits(resp, bucket, q.Values, q.Resolve)
 	}
 	err = resp.statusError()
 	if e, ok := errors.AsType[*QuorumError](err); ok {
@@ -220,7 +220,7 @@ func (c *Client) fetchObjects(ctx context.Context, bucket Bucket, opts ListOptio
 	if resp.status != http.StatusOK {
 		return HitPage{}, resp.listError()
 	}
-	return resp.decodeHits(bucket, true, opts.Resolve)
+	return c.decodeHits(resp, bucket, true, opts.Resolve)
 }
 
 // iterateHits yields the hits of consecutive pages, up to limit hits unless limit is 0. fetch must
@@ -275,11 +275,12 @@ type hitsBody struct {
 	} `json:"objects"`
 	Continuation string `json:"continuation"`
 	Gaps         []Gap  `json:"gaps"`
+	Warning      string `json:"warning"` // a warning that was too late for the header
 }
 
 // decodeHits decodes a page whose keys and terms are percent-encoded. If an object could not be
 // read, decodeHits returns the preceding hits together with the error.
-func (r *response) decodeHits(bucket Bucket, withValues bool, resolve string) (HitPage, error) {
+func (c *Client) decodeHits(r *response, bucket Bucket, withValues bool, resolve string) (HitPage, error) {
 	var body hitsBody
 	switch err := json.Unmarshal(r.body, &body); {
 	case err != nil:
@@ -289,6 +290,7 @@ func (r *response) decodeHits(bucket Bucket, withValues bool, resolve string) (H
 	case body.Keys == nil && body.Results == nil && body.Objects == nil:
 		return HitPage{}, fmt.Errorf("client: the response from %s does not contain results: %.100q", r.endpoint, r.body)
 	}
+	c.warn(body.Warning)
 	hits := make([]Hit, 0, len(body.Keys)+len(body.Results)+len(body.Objects))
 	var malformed error
 	newHit := func(encodedTerm, encodedKey string) Hit {

@@ -143,6 +143,7 @@ func (l *listStream) yieldNames(resp *response, yield func(string, error) bool) 
 		if err != nil || o.Error != "" {
 			return o.toListError(resp, l.count, err)
 		}
+		l.c.warn(o.Warning)
 		for _, name := range names {
 			l.count, l.last = l.count+1, name
 			if !yield(name, nil) {

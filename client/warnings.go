@@ -12,8 +12,11 @@ const (
 )
 
 // reportWarning passes the warning of a call's final response to Config.OnWarning.
-func (c *Client) reportWarning(resp *response) {
-	if text := resp.header.Get(headerWarning); text != "" && c.cfg.OnWarning != nil {
+func (c *Client) reportWarning(resp *response) { c.warn(resp.header.Get(headerWarning)) }
+
+// warn passes a warning to Config.OnWarning, unless the text is empty.
+func (c *Client) warn(text string) {
+	if text != "" && c.cfg.OnWarning != nil {
 		c.cfg.OnWarning(text)
 	}
 }

@@ -29,7 +29,8 @@ info:
     docs/operate/security.md lists the role that each operation requires.
 
     Any response can have `X-Cartwheel-Warning`. This header names a probable mistake, such as an unknown query parameter or a
-    misspelt index. A warning never changes the status or the body. A response with `X-Cartwheel-Isolated: true` comes from the
+    misspelt index, or says that a list or a backup can miss writes that only unreachable members have.
+    The header never changes the status or the body. A response with `X-Cartwheel-Isolated: true` comes from the
     metadata of a node that does not reach a majority of the members, so a client should prefer the response of another node.
 
     In a consistent bucket type, such as the built-in type `consistent`, each key is linearizable and has one value with a
@@ -1178,10 +1179,11 @@ paths:
         - {name: after, in: query, description: "The position to continue from, which is the bytes of `next` in the header of the previous page.", schema: {type: string}}
         - {name: unless, in: query, description: "A `digest` from an earlier backup. If the partition still has this digest, the page contains no objects.", schema: {type: string}}
         - {name: partial, in: query, description: Return the objects that can be read even if too few owners respond or a data loss report is unacknowledged. The header of such a page has `gaps`., schema: {type: boolean}}
+        - {name: strict, in: query, description: "Return 503 if the members that cannot be read are enough for a write quorum. Otherwise such a page has a warning, and `may_miss_writes` in its header. This parameter excludes `partial`.", schema: {type: boolean}}
         - &onlyBucket {name: bucket, in: query, description: Back up only this bucket., schema: {type: string}}
         - &onlyType {name: type, in: query, description: The bucket type of `bucket`., schema: {type: string}}
       responses: &backup
-        "200": {description: A backup archive with at most one block., content: {application/octet-stream: {}}}
+        "200": {description: A backup archive with at most one block., headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}, content: {application/octet-stream: {}}}
         "400": {$ref: "#/components/responses/Error"}
         "409": {$ref: "#/components/responses/Error"}
         "501": {$ref: "#/components/responses/Error"}
@@ -1431,7 +1433,7 @@ components:
     Location: {description: The percent-encoded path of the new object., schema: {type: string}}
     Version: {description: "In a consistent bucket type, the version that the request created or found. Versions rise with every write of the key.", schema: {type: string, pattern: "^[1-9][0-9]*$"}}
     Outcome: {description: "For a failed write in a consistent bucket type. `unknown` means that the write may have taken effect, or may do so later.", schema: {type: string, enum: [not-applied, unknown]}}
-    Warning: {description: "Warnings about parameters or properties that have no effect, with suggested corrections.", schema: {type: string, maxLength: 1024}}
+    Warning: {description: "Warnings about parameters or properties that have no effect, or about a result that may be wrong, with suggested corrections.", schema: {type: string, maxLength: 1024}}
     Session: {description: "The token for the session's next request for this key, or `new` for a batch. It is present only if the request had a session.", schema: {type: string, pattern: "^[A-Za-z0-9_-]+$"}}
     Owner: {description: "The advertised `host:port` of an owner of the key. It is present only if the node that responds is not an owner. A request to that address saves one network hop.", schema: {type: string}}
     RetryAfter: {description: The number of seconds to wait before retrying., schema: {type: string, const: "1"}}
@@ -1658,7 +1660,7 @@ components:
       content: {application/json: {schema: {$ref: "#/components/schemas/Names"}}}
     IndexResults:
       description: |
-        The results, sorted by term and then by key. Each part of a stream is such a JSON object with a single member, and
+        The results, sorted by term and then by key. Each part of a stream is such a JSON object with a single member apart from `warning`, and
         the last part may have a `continuation` or an `error`. A warning says if unreachable members may hide writes.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/IndexResults"}}, multipart/mixed: {}}
@@ -1700,7 +1702,7 @@ components:
               dropped: {type: integer}
               kept: {type: integer, description: The number of keys that were kept because they were written after `before`.}
               done: {type: boolean}
-              warning: {type: string, description: "The last line has a warning if fewer owners than the bucket's `r` or `w` took part in a delete."}
+              warning: {type: string, description: "The last line has a warning if fewer owners than the bucket's `r` or `w` took part in a delete, or if the members that could not be read are enough for a write quorum."}
               error: {type: string}
               code: {type: string, description: The stable code of an error. Only the paths below /v1 have it.}
     Properties:
@@ -1816,6 +1818,7 @@ components:
         buckets: {type: array, items: {type: string}}
         count: {type: integer, minimum: 0}
         continuation: {type: string}
+        warning: {type: string, description: A warning that the list can miss writes. It is here only if it arose after the headers were sent.}
         error: {type: string}
         code: {type: string, description: The stable code of an error. Only the paths below /v1 have it.}
     IndexResults:
@@ -1830,6 +1833,7 @@ components:
           description: Only with `partial=true`. The partitions in which the results of this page may be missing or outdated.
           items: {type: object, required: [partition, reason], additionalProperties: false, properties: {partition: {type: integer}, reason: {type: string}}}
         continuation: {type: string}
+        warning: {type: string, description: A warning that the list can miss writes. It is here only if it arose after the headers were sent.}
         error: {type: string, description: Only in a stream.}
         code: {type: string, description: The stable code of an error. Only the paths below /v1 have it.}
     IndexPointers: {description: "A JSON Pointer, or a list of pointers whose strings are joined with `|`.", anyOf: [{type: string}, {type: array, items: {type: string}}]}
@@ -1870,6 +1874,7 @@ components:
         objects: {type: array, items: {$ref: "#/components/schemas/BatchAnswer"}}
         count: {type: integer, minimum: 0}
         continuation: {type: string}
+        warning: {type: string, description: A warning that the list can miss writes. It is here only if it arose after the headers were sent.}
         error: {type: string}
     DataType: {type: string, enum: [counter, set, gset, map, hll]}
     Operation:

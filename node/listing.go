@@ -34,7 +34,8 @@ func (n *Node) listingConfig() listing.Config {
 		IsLive: func(typ, bucket string, versions []string) (bool, error) {
 			return listing.IsLive(versions, n.props.Set().Bucket(typ, bucket).Lossy())
 		},
-		NVal: func(typ, bucket string) int { return n.props.Set().Bucket(typ, bucket).NVal },
+		NVal:  func(typ, bucket string) int { return n.props.Set().Bucket(typ, bucket).NVal },
+		Props: n.props.Set,
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
@@ -66,21 +67,22 @@ func TestDeleteSucceedsPromptlyWithoutWantedOwner(t *testing.T) {
 				env.AwaitDown([]*nodetest.Node{owner, nodes[1], other}, failing)
 				deleteAll("down", 20*time.Millisecond)
 
-				wantDropWithWarning(t, other)
+				wantDropWithWarning(t, other, name == "r") // With w=1, the missing owner alone can have a key.
 				env.Net.Resume(failing.Host())
 			})
 		})
 	}
 }
 
-func wantDropWithWarning(t *testing.T, m *nodetest.Node) {
+func wantDropWithWarning(t *testing.T, m *nodetest.Node, mayMissWrites bool) {
 	var warning string
 	c, err := client.New(client.Config{HTTPClient: m.Env.HTTP, Endpoints: []string{m.Self().HTTP}, OnWarning: func(text string) { warning = text }})
 	nodetest.Must(t, err)
 	defer c.Close()
 
 	result, err := c.DropBucket(context.Background(), client.Bucket{Name: "b"}, client.DropOptions{})
-	if err != nil || result.Dropped != 2 || warning != keyops.ShortDeleteWarning {
+	first, _, hasSecond := strings.Cut(warning, " "+coverage.MissedWritesWarning)
+	if err != nil || result.Dropped != 2 || first != keyops.ShortDeleteWarning || hasSecond != mayMissWrites {
 		t.Errorf("the drop returned %+v, %v, with the warning %q", result, err, warning)
 	}
 }

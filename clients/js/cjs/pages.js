@@ -42,6 +42,7 @@ async function* readPages(cluster, { action, path, params, sizeParam, limit = In
     pageParams[sizeParam] = Math.min(remaining, PAGE_SIZE);
     const { page = {}, warning } = await cluster.run(new Call(action), codec, signal);
     cluster.warn(warning);
+    cluster.warn(page.warning);
     for (const gap of page.gaps ?? []) gaps.set(gap.partition, gap);
     for (const item of page[field] ?? []) {
       cluster.throwIfAborted(signal);

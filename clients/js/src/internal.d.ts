@@ -120,6 +120,8 @@ export interface Page {
   objects?: Result[];
   continuation?: string;
   gaps?: Gap[];
+  /** A warning that was too late for the header. */
+  warning?: string;
 }
 
 export interface FeedLine extends Result {

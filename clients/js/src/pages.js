@@ -86,6 +86,7 @@ export async function* readPages(cluster, { action, path, params, sizeParam, lim
     pageParams[sizeParam] = Math.min(remaining, PAGE_SIZE);
     const { page = {}, warning } = await cluster.run(new Call(action), codec, signal);
     cluster.warn(warning);
+    cluster.warn(page.warning);
     for (const gap of page.gaps ?? []) gaps.set(gap.partition, gap);
     for (const item of page[field] ?? []) {
       cluster.throwIfAborted(signal);

@@ -270,6 +270,17 @@ test("a burst of calls waits, but neither an abort nor a lock waits behind it", 
   assert.deepEqual(sent("method").slice(128), ["PUT", "GET"]);
 });
 
+test("a list reports the warnings in its header and body", async (t) => {
+  const { bucket, warnings } = await setUp(t, [
+    respond(200, '{"keys":["a"],"continuation":"c"}', { "X-Cartwheel-Warning": "early" }),
+    respond(200, '{"keys":["b"],"warning":"late"}'),
+  ]);
+  const keys = [];
+  for await (const key of bucket.keys()) keys.push(key);
+  assert.deepEqual(keys, ["a", "b"]);
+  assert.deepEqual(warnings, ["early", "late"]);
+});
+
 test("unknown quorum words and warnings pass through", async (t) => {
   const { db, sent, warnings } = await setUp(t, [respond(204, "", { "X-Cartwheel-Warning": "careful" })]);
   await db.bucket("b", { pw: 0 }).put("k", 1, { context: "", w: "most", consistency: "later" });

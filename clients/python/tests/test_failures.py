@@ -256,6 +256,15 @@ class RetryTest(ScriptedTest):
         self.assertEqual(json.loads(last.body)["op"], "delete")
         self.assertEqual([request.headers["X-Cartwheel-Attempt"] for request in self.received], ["1", "2", "1"])
 
+    def test_a_list_reports_the_warnings_in_its_header_and_body(self) -> None:
+        self.script = [
+            Scripted(200, [{"keys": ["a"], "continuation": "c"}], {"X-Cartwheel-Warning": "early"}),
+            Scripted(200, [{"keys": ["b"], "warning": "late"}]),
+        ]
+        with self.assertLogs("cartwheel") as logs:
+            self.assertEqual(list(self.bucket.keys()), ["a", "b"])
+        self.assertEqual([record.getMessage() for record in logs.records], ["early", "late"])
+
     def test_a_partial_query_ends_with_the_gaps_of_all_pages(self) -> None:
         hit = {"key": "k", "status": 200}
         self.script = [

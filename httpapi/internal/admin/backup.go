@@ -24,7 +24,7 @@ type Backups interface {
 
 func (g *Group) addBackupRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/backup", Handler: g.getBackup,
-		V1Params: []string{"type", "bucket", "partition", "after", "unless", "partial"},
+		V1Params: []string{"type", "bucket", "partition", "after", "unless", "partial", "strict"},
 		Op:       web.OpCluster, Permission: web.AdminCluster, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/restore", Handler: g.postRestore, MembersOnly: true,
 		V1Params: []string{"type", "bucket", "revive", "dry_run", "fast"},
@@ -89,13 +89,20 @@ func (g *Group) warnOfUnreadableZones(c *web.Context, bucket string) {
 // getBackup serves the header of a new backup, or one page of a partition's objects if the query
 // names a partition.
 func (g *Group) getBackup(c *web.Context, r *http.Request) *web.Error {
-	q, bucket, e := g.parseBackupQuery(r, "partition", "after", "unless", "partial")
+	q, bucket, e := g.parseBackupQuery(r, "partition", "after", "unless", "partial", "strict")
 	if e != nil {
 		return e
 	}
 	partial, e := parseBackupFlag(q, "partial")
 	if e != nil {
 		return e
+	}
+	strict, e := parseBackupFlag(q, "strict")
+	if e != nil {
+		return e
+	}
+	if strict && partial {
+		return web.BadRequest(web.BadParameter, "strict and partial cannot both be true")
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), g.cfg.Timeout)
 	defer cancel()
@@ -109,7 +116,7 @@ func (g *Group) getBackup(c *web.Context, r *http.Request) *web.Error {
 		return web.BadRequest(web.BadParameter, fmt.Sprintf("%.40q is not a valid partition number", q.Get("partition")))
 	default:
 		page, err = g.cfg.Backups.Page(ctx, backup.Query{
-			Partition: uint16(p), Bucket: bucket, After: q.Get("after"), Unless: q.Get("unless"), Partial: partial,
+			Partition: uint16(p), Bucket: bucket, After: q.Get("after"), Unless: q.Get("unless"), Partial: partial, Strict: strict, Warn: c.Warn,
 		})
 	}
 	if err != nil {

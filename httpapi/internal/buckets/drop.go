@@ -16,6 +16,7 @@ import (
 
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/base/timeutil"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/repair/throttle"
@@ -76,6 +77,7 @@ type drop struct {
 	consistent           bool // the bucket's type is consistent
 	total, dropped, kept atomic.Int64
 	fellShort            atomic.Bool  // a read or a delete had fewer owners than it wanted
+	mayMissWrites        atomic.Bool  // see listing.Query
 	unchargedBytes       atomic.Int64 // the size of the values read since the last wait for the throttle
 }
 
@@ -120,9 +122,7 @@ func (g *Group) serveDrop(c *web.Context, r *http.Request) *web.Error {
 	log.Info("bucket drop started", "client", r.RemoteAddr)
 	err := d.runWithProgress(r.Context(), c)
 	last := d.currentProgress()
-	if d.fellShort.Load() {
-		last.Warning = keyops.ShortDeleteWarning
-	}
+	last.Warning = d.warning()
 	if last.Done = err == nil; !last.Done {
 		e := ListError(err)
 		if last.Error = e.Message(c.V1); c.V1 {
@@ -200,6 +200,19 @@ func (d *drop) currentProgress() dropProgress {
 	return dropProgress{Before: d.before, Prefix: d.prefix, Total: d.total.Load(), Dropped: d.dropped.Load(), Kept: d.kept.Load()}
 }
 
+// warning returns the reasons why keys may have survived the drop, or "".
+func (d *drop) warning() string {
+	var sentences []string
+	if d.fellShort.Load() {
+		sentences = append(sentences, keyops.ShortDeleteWarning)
+	}
+	if d.mayMissWrites.Load() {
+		cutoff := d.before.Format(time.RFC3339Nano)
+		sentences = append(sentences, coverage.MissedWritesWarning, "To keep newer keys, set before to "+cutoff+" when you repeat the drop.")
+	}
+	return strings.Join(sentences, " ")
+}
+
 // send sends the progress to the client as one line of JSON, and flushes it.
 func (l dropProgress) send(c *web.Context) error {
 	text, err := json.Marshal(l)
@@ -261,7 +274,7 @@ func (d *drop) run(ctx context.Context, stop func(error)) {
 
 // listQuery returns the query that lists the keys that are being dropped.
 func (d *drop) listQuery() listing.Query {
-	return listing.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket, Prefix: d.prefix, Observer: d}
+	return listing.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket, Prefix: d.prefix, Observer: d, MayMissWrites: &d.mayMissWrites}
 }
 
 // OnMissingOwners records that the list may lack a key which a read of the wanted owners would find.

@@ -52,6 +52,7 @@ type listRequest struct {
 	values   bool          // send the objects instead of the keys
 	timeout  time.Duration
 	renderer *objects.Renderer // set by serveList if values is true
+	warning  *ListWarning      // set by serveList
 
 	fetched web.Optional[[]string] // the whole result, if admitList has fetched it
 }
@@ -248,6 +249,9 @@ func (g *Group) serveList(c *web.Context, r *http.Request, l listRequest) *web.E
 		return earlyListError(c, listing.ErrNoRing)
 	}
 
+	l.warning = new(ListWarning)
+	l.query.MayMissWrites = &l.warning.IsDue
+
 	ctx, cancel := context.WithTimeout(r.Context(), l.timeout)
 	defer cancel()
 	semaphore, err := g.admitList(ctx, c, &l)
@@ -273,6 +277,7 @@ func (g *Group) sendCount(ctx context.Context, c *web.Context, l listRequest) *w
 		return earlyListError(c, err)
 	}
 	c.ExtendWriteDeadline()
+	l.warning.SetHeader(c)
 	c.JSON(http.StatusOK, map[string]int64{"count": n})
 	return nil
 }

@@ -124,6 +124,7 @@ func TestListQuery(t *testing.T) {
 		var got listing.Query
 		var left time.Duration
 		c.OnList = func(ctx context.Context, q listing.Query, _ func([]string) error) error {
+			q.MayMissWrites = nil // This field is a result, and no parameter.
 			deadline, _ := ctx.Deadline()
 			got, left = q, time.Until(deadline).Round(time.Second)
 			return nil

@@ -87,6 +87,9 @@ func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest
 		if len(b) < l.bufferBytes() {
 			return b
 		}
+		if sentBytes == 0 {
+			l.warning.SetHeader(c)
+		}
 		if sentBytes += len(b); sendErr == nil {
 			sendErr = c.SendChunk(b)
 		}
@@ -123,7 +126,8 @@ func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest
 		_ = c.SendChunk(append(AppendError(c, append(b, '\n'), e), '\n')) // The client may have disconnected too.
 		c.Abort(e.Status)
 	}
-	b = append(p.appendContinuation(append(b, ']')), "}\n"...)
+	b = l.warning.Deliver(c, append(b, ']'), sent)
+	b = append(p.appendContinuation(b), "}\n"...)
 	c.ExtendWriteDeadline()
 	if sent {
 		_, _ = c.Write(b) // An error means that the client has disconnected.

@@ -149,12 +149,18 @@ func (w *stream) resetTimer(d time.Duration) {
 // keep-alive. The caller must hold w.lock.
 func (w *stream) flush() {
 	if w.hasNames {
-		w.sendObject(append(w.names, "]}"...))
+		w.sendObject(append(w.closeNames(), '}'))
 		w.names, w.hasNames = append(w.names[:0], w.prefix...), false
 	} else {
 		w.sendKeepAlive()
 	}
 	w.resetTimer(keepAliveInterval)
+}
+
+// closeNames ends the array of names, and returns the object without its closing brace. A warning
+// goes into the earliest object, because a client with a limit may not read the last one.
+func (w *stream) closeNames() []byte {
+	return w.page.req.warning.Deliver(w.c, append(w.names, ']'), w.sent)
 }
 
 // sendKeepAlive sends the opening brace of the next object, or a newline if that brace has been
@@ -183,6 +189,9 @@ func (w *stream) sendObject(object []byte) {
 // sendChunk sends one chunk, preceded by w.head if it is the first. It records a write error in
 // w.sendErr. The caller must hold w.lock or have stopped the timer.
 func (w *stream) sendChunk(piece []byte) {
+	if !w.sent {
+		w.page.req.warning.SetHeader(w.c)
+	}
 	if !w.sent && w.head != nil {
 		w.sendErr = w.c.SendChunk(w.head)
 	}
@@ -212,13 +221,13 @@ func (w *stream) finishList(err error) *web.Error {
 	case failed && !w.sent:
 		return earlyListError(w.c, err)
 	case w.hasNames:
-		w.sendObject(append(w.names, "]}"...))
+		w.sendObject(append(w.closeNames(), '}'))
 		w.names = append(w.names[:0], w.prefix...)
 	}
 	if failed {
 		w.sendObject(AppendError(w.c, nil, ListError(err)))
 		return nil
 	}
-	w.sendObject(append(w.page.appendContinuation(append(w.names, ']')), '}'))
+	w.sendObject(append(w.page.appendContinuation(w.closeNames()), '}'))
 	return nil
 }

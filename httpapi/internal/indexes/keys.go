@@ -24,6 +24,7 @@ func (g *Group) queryKeys(ctx context.Context, q *request, out *response, memory
 		return listing.ErrNoRing
 	}
 	list := listing.Query{Type: q.Type, Bucket: q.Bucket, Sorted: true, Limit: smallListKeys, SmallPages: true, Zone: q.Zone}
+	list.MayMissWrites = &out.warning.IsDue
 	if q.Gaps != nil {
 		list.Gaps = &q.Gaps
 	}

@@ -37,7 +37,8 @@ type response struct {
 	buffer    []byte
 	isOpen    bool // a document has been started, and its list has not been closed
 	sentBytes int
-	sendErr   error // the first write error, which stops the query
+	sendErr   error               // the first write error, which stops the query
+	warning   buckets.ListWarning // for queries of $key and $bucket
 
 	hits  int      // including those whose objects have vanished
 	last  string   // the position of the last hit
@@ -53,6 +54,7 @@ func newResponse(c *web.Context, q *request) *response {
 }
 
 func (w *response) setHeaders() {
+	w.warning.SetHeader(w.c)
 	h := w.c.Header()
 	if !w.request.stream {
 		h["Content-Type"] = []string{"application/json"}
@@ -84,6 +86,12 @@ func (w *response) startElement() {
 		w.startDocument("keys")
 	}
 	w.buffer, w.isOpen = append(w.buffer, '['), true
+}
+
+// closeList ends the list of the current document, and delivers any warning.
+func (w *response) closeList() {
+	w.buffer = w.warning.Deliver(w.c, append(w.buffer, ']'), w.sentBytes > 0)
+	w.isOpen = false
 }
 
 // appendString appends a JSON string, which is percent-encoded first if escaped is true.
@@ -165,7 +173,8 @@ func (w *response) advance(position string) error {
 // endBatch sends the current part of a stream, so that results do not wait for later ones. It returns any write error.
 func (w *response) endBatch() error {
 	if w.request.stream && w.isOpen {
-		w.buffer, w.isOpen = w.send(append(w.buffer, "]}"...)), false
+		w.closeList()
+		w.buffer = w.send(append(w.buffer, '}'))
 	}
 	return w.sendErr
 }
@@ -228,6 +237,10 @@ func (w *response) appendGaps() {
 
 // finishStream sends the remaining results, the gaps, the continuation or the failure, and the final boundary.
 func (w *response) finishStream(continuation string, failure *web.Error) {
+	warningNeedsPart := w.warning.IsPending() && w.sentBytes > 0 && !w.isOpen
+	if warningNeedsPart {
+		w.startElement()
+	}
 	if w.endBatch() != nil {
 		return // The client has disconnected.
 	}
@@ -261,7 +274,7 @@ func (w *response) finishDocument(continuation string, failure *web.Error) {
 	if !w.isOpen {
 		w.startElement()
 	}
-	w.buffer = append(w.buffer, ']')
+	w.closeList()
 	if len(w.request.Gaps) > 0 {
 		w.buffer = append(w.buffer, `,"gaps":`...)
 		w.appendGaps()

@@ -36,9 +36,12 @@ buckets and bucket types. The backup is written to a new directory, or to standa
 The address of one node is enough.
 
 A successful backup contains the writes that a majority of their key's owners had stored when the
-backup started. It can miss a write that only unreachable nodes have stored; see
-docs/concepts/guarantees.md. Later writes may or may not be included. If a backup to a directory
-fails, run the same command again to resume it.
+backup started. Later writes may or may not be included. If a backup to a directory fails, run the
+same command again to resume it.
+
+If the members that cannot be read are enough for a write quorum, the backup can miss writes that
+only they have. The command then warns, and records the warning in the backup. With --strict, it
+fails after --retry-for instead. Use --strict in scheduled jobs that delete older backups.
 
 If too few owners of some partitions are up for longer than --retry-for, the backup fails. With
 --partial, the command instead saves the data that it can read, records those partitions as gaps,
@@ -54,6 +57,8 @@ See docs/operate/backup.md.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			run := func() error { return j.Backup(cmd.Context(), args[0], since) }
 			switch {
+			case j.Strict && j.Partial:
+				return exit.Usagef("--strict and --partial cannot be used together")
 			case args[0] != "-":
 			case since != "":
 				return exit.Usagef("--since requires a backup directory and cannot be used with standard output")
@@ -69,6 +74,7 @@ See docs/operate/backup.md.`,
 		"`directory` of an earlier backup; unchanged partitions are linked or copied from it instead of being downloaded")
 	cmd.Flags().BoolVar(&j.Partial, "partial", false, "if too few owners of a partition are up, save the data that can be read; "+
 		"exit with code 7 if the backup is incomplete")
+	cmd.Flags().BoolVar(&j.Strict, "strict", false, "fail instead of warning if unreachable members may have writes that the backup would miss")
 	addBackupFlags(cmd, &j)
 	return cmd
 }

@@ -12,6 +12,7 @@
 //     or a later version of that object. Like package listing, it merges the owners and the hints of
 //     all members that respond. If they do not cover the partition (see package coverage), the request
 //     fails. With [Query.Partial], it returns a page that reports the gap instead.
+//     If the other members are enough for a write quorum, the page says that it may miss writes.
 //   - A restore overwrites nothing that was written since the backup. In the cluster that the backup
 //     came from, it resurrects no deleted value unless [Options.Revive] is set (decide.go). That also
 //     holds for a backup from the other side of a split (history.go).

@@ -25,6 +25,10 @@ type Query struct {
 	// Partial makes Page return the readable objects and a gap, instead of an error, if too few
 	// owners can be read or the cluster has reported data loss.
 	Partial bool
+	// Strict makes Page fail instead of returning a page with Header.MayMissWrites.
+	Strict bool
+	// Warn, if not nil, receives a sentence for the client if the page has Header.MayMissWrites.
+	Warn func(sentence string)
 }
 
 // Begin returns an archive without objects, whose header describes a backup that starts now. bucket
@@ -113,13 +117,17 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 		} else if loss != nil {
 			h.Gaps = []archive.Gap{{Partition: int(q.Partition), Reason: "the cluster had a data loss report that was not acknowledged"}}
 		}
+		h.MayMissWrites = shortfall == "" && sv.mayMissWrites(s.cfg.Properties.Set())
+		if h.MayMissWrites && q.Strict {
+			return nil, errMayMissWrites
+		}
 		// The root hashes do not cover hints, so a page with hints has no digest.
 		if len(hashes) == len(nVals) && len(hints) == 0 && loss == nil {
 			// The digest includes the reap epoch, because the hashes return to their old values
 			// once a new key has been deleted and reaped.
 			sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %q %d %v %v", h.Cluster, q.Partition, q.Bucket, reapEpoch, nVals, hashes))
 			if h.Digest = hex.EncodeToString(sum[:16]); h.Digest == q.Unless {
-				return archive.Encode(h)
+				return q.encodePage(h)
 			}
 		}
 		pages, errs := callMembers(ctx, s, v, members, scanEndpoint, scan, decodeScanResult)
@@ -128,14 +136,22 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 		}
 		batch, next := mergePages(append(pages, hints...))
 		if h.Next = []byte(next); len(batch.Entries) == 0 {
-			return archive.Encode(h)
+			return q.encodePage(h)
 		}
 		block, err := s.codec.Pack(&batch, reapEpoch)
 		if err != nil {
 			return nil, err
 		}
-		return archive.Encode(h, block)
+		return q.encodePage(h, block)
 	}
+}
+
+// encodePage returns the response to the query, and warns if that page may miss writes.
+func (q Query) encodePage(h archive.Header, blocks ...archive.Block) ([]byte, error) {
+	if h.MayMissWrites && q.Warn != nil {
+		q.Warn(coverage.MissedWritesWarning)
+	}
+	return archive.Encode(h, blocks...)
 }
 
 // mergePages merges the scan results of several members into one batch, up to the last name that

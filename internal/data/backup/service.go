@@ -10,6 +10,7 @@ import (
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/data/props"
 	"cartwheel/vclock"
 )
 
@@ -35,6 +36,7 @@ type Store interface {
 
 // Properties gives access to the properties of buckets and bucket types.
 type Properties interface {
+	Set() *props.Set
 	Encode() ([]byte, error)
 	// Lossy reports whether an object's name belongs to a last-write-wins bucket.
 	Lossy(name string) bool

@@ -9,6 +9,7 @@
 //
 // No rule can find the hints on unreachable members. Any member can be a fallback node, so two members behind a network
 // partition can acknowledge a write to any key. [Cover.IsCovered] accepts this risk, and [Cover.Choose] reports it.
+// Lists and backups accept it too, but warn if [Reading.MayMissWrites].
 //
 // Callers must look for hints before they read the owners or their hashes. A fallback node drops a hint only after the
 // owner has stored it, so a write that has left the hints is in every later read. In the opposite order, both could miss it.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/props"
 )
 
 // busyTimeout is how long a listing retries a busy member before it tries another owner.
@@ -32,6 +33,8 @@ type Config struct {
 	// NVal returns the current n_val of a bucket. The node may learn of a new n_val only while it
 	// collects the replica states. If NVal is nil, Query.N is used.
 	NVal func(typ, bucket string) int
+	// Props returns the current bucket properties. Only queries with MayMissWrites need it.
+	Props func() *props.Set
 
 	// PageTimeout is how long a listing waits for a page before it tries another owner. The default
 	// is 5 s.

@@ -30,9 +30,8 @@
 // # Guarantees
 //
 //   - A listing contains each object that a write quorum acknowledged before the listing started,
-//     unless the object has since been changed or deleted. The only exception requires two
-//     unreachable members: a write that a fallback acknowledged is missing if none of the members
-//     that store it can be read.
+//     unless the object has since been changed or deleted. The only exception is a write of which no
+//     copy can be read. [Query].MayMissWrites reports whether the bucket's quorums allow that.
 //   - A key appears once, and only if a read of the same replicas would return a value. A bucket
 //     appears if any replica or hint has a value in it. The coordinator's clock decides which
 //     values have expired, as it does for a read.

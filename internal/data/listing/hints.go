@@ -25,6 +25,7 @@ type hintWindow struct {
 	pages      []string        // non-empty pages of ascending names, encoded like response.decodedNames
 	end        string          // exclusive upper bound of the window; "" means no bound
 	partitions map[uint16]bool // the partitions of the hinted keys; empty in a list of buckets
+	failed     []int           // the members whose hints could not be read
 }
 
 // contains reports whether a name is below the end of the window.
@@ -62,6 +63,9 @@ func (r *run) readHints(v *cluster.View) {
 	}
 	reading.Wait()
 	for i, s := range streams {
+		if errs[i] != nil {
+			r.hints.failed = append(r.hints.failed, s.member)
+		}
 		switch owner, isMember := v.Ring.Index(s.hintsFor); {
 		case errs[i] == nil:
 			if s.from != "" && r.hints.contains(s.from) {

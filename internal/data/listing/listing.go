@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 
 	"cartwheel/internal/data/coverage"
 )
@@ -31,6 +32,9 @@ type Query struct {
 	Gaps *coverage.Gaps
 	// Observer may be set if the query has a Bucket and no Zone.
 	Observer Observer
+	// MayMissWrites, if not nil, is set when the members that cannot be read are enough for a write
+	// quorum. That happens before any affected name is visited, and normally before the first name.
+	MayMissWrites *atomic.Bool
 }
 
 // Observer learns which owners a listing has read. It is called on the caller's goroutine.

@@ -27,7 +27,7 @@ func TestAssignOwners(t *testing.T) {
 		c := &coveragePlan{assigned: map[uint16][]int{}}
 		failed := map[uint16][]int{}
 		for p := range all {
-			c.readSets = append(c.readSets, []readSet{{coverage.Of(r.ReadOwners(uint16(p), 3)), rnd.IntN(3) > 0}})
+			c.readSets = append(c.readSets, []readSet{{Cover: coverage.Of(r.ReadOwners(uint16(p), 3)), isEqual: rnd.IntN(3) > 0}})
 		}
 		for range rnd.IntN(40) {
 			m, p := rnd.IntN(5), all[rnd.IntN(60)]
@@ -70,7 +70,7 @@ func TestAssignOwners(t *testing.T) {
 	c := &coveragePlan{assigned: map[uint16][]int{}, readSets: make([][]readSet, 64)}
 	v := &cluster.View{Ring: r, Self: 2, Alive: allAlive(r)}
 	for p := range c.readSets {
-		c.readSets[p] = []readSet{{coverage.Of(r.ReadOwners(uint16(p), 3)), true}}
+		c.readSets[p] = []readSet{{Cover: coverage.Of(r.ReadOwners(uint16(p), 3)), isEqual: true}}
 	}
 	groups, _ := c.assignOwners(v, all)
 	for _, g := range groups {

@@ -44,6 +44,8 @@ type readSet struct {
 	// isEqual says that the owners covered the partition with equal replicas and without hints, so
 	// that any one of them is enough. Otherwise all readable owners are merged.
 	isEqual bool
+	// compared holds the owners whose hashes were compared, including those that have failed since.
+	compared []int
 }
 
 // isEnough reports whether the partition can be listed completely.
@@ -72,7 +74,7 @@ func chooseReadSet(members []ring.Member, cover coverage.Cover, states []Replica
 	}
 	first := states[cover.Readable[0]].rootHash(n, partition)
 	differs := func(m int) bool { return first == HashUnknown || states[m].rootHash(n, partition) != first }
-	return readSet{Cover: cover, isEqual: !slices.ContainsFunc(cover.Readable[1:], differs)}
+	return readSet{Cover: cover, isEqual: !slices.ContainsFunc(cover.Readable[1:], differs), compared: cover.Readable}
 }
 
 // maxHashRounds limits how often the members' hashes are collected while those of any partition

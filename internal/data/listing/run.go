@@ -213,6 +213,7 @@ func (r *run) newStreams(partitions []uint16, from string) ([]*stream, error) {
 	} else if len(gaps) > 0 {
 		return nil, newIncompleteError(gaps, v.Ring.Partitions())
 	}
+	r.reportMissedWrites(v)
 	var list []*stream
 	for _, g := range assignments {
 		m, mode := v.Ring.Members()[g.member], r.pageMode(g)

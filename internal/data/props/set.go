@@ -127,6 +127,17 @@ func (s *Set) InUse() []Properties {
 	return list
 }
 
+// InType is like InUse for one bucket type and its buckets.
+func (s *Set) InType(typ string) []Properties {
+	distinct := map[Properties]bool{s.Bucket(typ, ""): true}
+	for k := range s.buckets {
+		if k.typ == cmp.Or(typ, defaultType) {
+			distinct[s.Bucket(k.typ, k.bucket)] = true
+		}
+	}
+	return slices.Collect(maps.Keys(distinct))
+}
+
 // Narrow maps each bucket of the type typ that has fewer replicas than the type to
 // the bucket's stored n_val. The caller owns the map.
 func (s *Set) Narrow(typ string) map[string]int {

@@ -58,23 +58,8 @@ type writeQuorum struct {
 // quorumOf computes a bucket's write quorum, given the number of owners that each of its keys has
 // in the ring.
 func quorumOf(b props.Properties, replicas int) writeQuorum {
-	resolve := func(q props.Quorum) int {
-		switch q {
-		case props.Majority, props.EachMajority, props.LocalMajority: // assessLocalWrites covers the smaller quorums of the zones.
-			return replicas/2 + 1
-		case props.All:
-			return replicas
-		}
-		return min(int(q), replicas)
-	}
-	// A delete uses rw in place of w.
-	q := writeQuorum{nVal: b.NVal, owners: resolve(b.PW)}
-	copies := func(w props.Quorum) int { return max(resolve(w), resolve(b.EffectiveDW(w))) }
-	q.nodes = max(1, min(copies(b.W), copies(b.EffectiveRW())), resolve(b.NodeConfirms), q.owners)
-	if !b.SloppyQuorum {
-		q.owners = q.nodes
-	}
-	return q
+	nodes, owners := b.SmallestWriteQuorum(replicas) // assessLocalWrites covers the smaller quorums of the zones.
+	return writeQuorum{nVal: b.NVal, nodes: nodes, owners: owners}
 }
 
 // Assess returns the risk of data loss if the data in lost disappears, given that the data in

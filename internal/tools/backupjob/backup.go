@@ -34,6 +34,14 @@ type page struct {
 	blocks []archive.Block
 }
 
+// writeTo adds the page's blocks to an archive, and marks the archive if the page may miss writes.
+func (p page) writeTo(w *archive.Writer) error {
+	if p.MayMissWrites {
+		w.MarkMayMissWrites()
+	}
+	return w.AddBlocks(p.blocks...)
+}
+
 // requestPage sends GET /backup with the given query, with retries. If cluster is not empty, the
 // response must come from the cluster with that id.
 func (j *Job) requestPage(ctx context.Context, cluster string, query url.Values) (p page, err error) {
@@ -64,6 +72,10 @@ func (j *Job) fetchHeader(ctx context.Context) (archive.Header, error) {
 // are requested with gaps allowed. A short outage therefore still results in a complete backup.
 func (j *Job) getPage(ctx context.Context, cluster string, partition int, after []byte, unless string) (page, error) {
 	query := url.Values{"partition": {strconv.Itoa(partition)}, "after": {string(after)}, "unless": {unless}}
+	if j.Strict {
+		query.Set("strict", "true")
+		return j.requestPage(ctx, cluster, query)
+	}
 	if !j.degraded.Load() {
 		p, err := j.requestPage(ctx, cluster, query)
 		_, lost := errors.AsType[dataLossError](err)
@@ -85,16 +97,19 @@ func (j *Job) getPage(ctx context.Context, cluster string, partition int, after 
 // copyPages writes the blocks of p, which is the first page of a partition, and then fetches and
 // writes the remaining pages. It adds the blocks to the progress. If any page has a gap (data that
 // could not be read), it records and returns the first gap.
-func (j *Job) copyPages(ctx context.Context, partition int, p page, write func(...archive.Block) error) (gaps []archive.Gap, err error) {
+func (j *Job) copyPages(ctx context.Context, partition int, p page, write func(page) error) (gaps []archive.Gap, err error) {
 	for err == nil {
 		if len(gaps) == 0 && len(p.Gaps) > 0 {
 			gaps = p.Gaps[:1]
 			j.addGaps(gaps)
 		}
+		if p.MayMissWrites {
+			j.mayMissWrites.Store(true)
+		}
 		for _, b := range p.blocks {
 			j.updateProgress(func(now *Progress) { now.Objects += int64(b.Count); now.Bytes += int64(len(b.Packed)) })
 		}
-		if err := write(p.blocks...); err != nil || len(p.Next) == 0 {
+		if err := write(p); err != nil || len(p.Next) == 0 {
 			return gaps, err
 		}
 		p, err = j.getPage(ctx, p.Cluster, partition, p.Next, "")
@@ -140,10 +155,10 @@ func (j *Job) BackupStream(ctx context.Context, out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		_, err = j.copyPages(ctx, p, first, func(blocks ...archive.Block) error {
+		_, err = j.copyPages(ctx, p, first, func(next page) error {
 			writing.Lock()
 			defer writing.Unlock()
-			return w.AddBlocks(blocks...)
+			return next.writeTo(w)
 		})
 		return err
 	})
@@ -155,6 +170,7 @@ func (j *Job) BackupStream(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	j.reportGaps(gaps)
+	j.reportMissedWrites(j.mayMissWrites.Load())
 	return errorForGaps(gaps)
 }
 
@@ -213,10 +229,12 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 		return err
 	}
 	h.Gaps = j.sortedGaps()
+	h.MayMissWrites = j.mayMissWrites.Load()
 	if err := finishBackup(d, h); err != nil {
 		return err
 	}
 	j.reportGaps(h.Gaps)
+	j.reportMissedWrites(h.MayMissWrites)
 	return errorForGaps(h.Gaps)
 }
 
@@ -278,8 +296,9 @@ func (j *Job) prepareDir(d *os.File, h *archive.Header) error {
 // otherwise downloads the partition.
 func (j *Job) savePartition(ctx context.Context, cluster string, p int, dir, since string) (checksum uint32, err error) {
 	path, earlier := partitionFile(dir, p), partitionFile(since, p)
-	if checksum, ok := j.tryReuse(path); ok {
-		return checksum, nil
+	if file, ok := j.checkReusable(path); ok && (!file.MayMissWrites || !j.Strict) {
+		j.recordReuse(file, file.MayMissWrites)
+		return file.checksum, nil
 	}
 	digest := ""
 	if since != "" {
@@ -287,8 +306,10 @@ func (j *Job) savePartition(ctx context.Context, cluster string, p int, dir, sin
 	}
 	first, err := j.getPage(ctx, cluster, p, nil, digest)
 	if err == nil && digest != "" && first.Digest == digest {
-		if checksum, ok := j.tryReuse(earlier); ok {
-			return checksum, linkOrCopy(earlier, path)
+		// The file must have the page's mark, because a resumed backup learns of the mark only from the file.
+		if file, ok := j.checkReusable(earlier); ok && (file.MayMissWrites || !first.MayMissWrites) {
+			j.recordReuse(file, first.MayMissWrites)
+			return file.checksum, linkOrCopy(earlier, path)
 		}
 		first, err = j.getPage(ctx, cluster, p, nil, "")
 	}
@@ -302,7 +323,7 @@ func (j *Job) savePartition(ctx context.Context, cluster string, p int, dir, sin
 		if err != nil {
 			return err
 		}
-		gaps, err := j.copyPages(ctx, p, first, w.AddBlocks)
+		gaps, err := j.copyPages(ctx, p, first, func(next page) error { return next.writeTo(w) })
 		if err != nil {
 			return err
 		}
@@ -313,17 +334,22 @@ func (j *Job) savePartition(ctx context.Context, cluster string, p int, dir, sin
 	return checksum, err
 }
 
-// tryReuse reports whether the file at path is intact and has no gap. If so, it adds the file to
-// the progress and returns its checksum.
-func (j *Job) tryReuse(path string) (checksum uint32, ok bool) {
-	c, err := verifyArchive(path)
-	if err == nil && len(c.Gaps) > 0 {
+// checkReusable reports whether the file at path is intact and has no gap.
+func (j *Job) checkReusable(path string) (archiveSummary, bool) {
+	file, err := verifyArchive(path)
+	if err == nil && len(file.Gaps) > 0 {
 		err = fmt.Errorf("%s is from a partial backup and may lack objects", path)
 	}
-	if j.reportUnusableFile(err); err == nil {
-		j.updateProgress(func(p *Progress) { p.Reused++; p.Objects += c.objects; p.Bytes += c.bytes })
+	j.reportUnusableFile(err)
+	return file, err == nil
+}
+
+// recordReuse adds a reused file to the progress, and marks the backup if the file may miss writes.
+func (j *Job) recordReuse(file archiveSummary, mayMissWrites bool) {
+	j.updateProgress(func(p *Progress) { p.Reused++; p.Objects += file.objects; p.Bytes += file.bytes })
+	if mayMissWrites {
+		j.mayMissWrites.Store(true)
 	}
-	return c.checksum, err == nil
 }
 
 // reportUnusableFile tells the operator why an existing file cannot be reused. It ignores a nil

@@ -61,6 +61,14 @@ func (j *Job) reportGaps(gaps []archive.Gap) {
 	}
 }
 
+// reportMissedWrites tells the operator if a backup is marked with archive.Header.MayMissWrites.
+func (j *Job) reportMissedWrites(isMarked bool) {
+	if isMarked {
+		j.Notify("warning: this backup may miss acknowledged writes and deletes, because too many members could not be read " +
+			"when it was taken; keep the older backups")
+	}
+}
+
 // formatRanges joins sorted numbers, and writes three or more consecutive numbers as a range: "0-5,
 // 7, 8".
 func formatRanges(numbers []int) string {

@@ -36,6 +36,9 @@ type Job struct {
 	// Partial lets a backup save the readable data of partitions that have too few available
 	// owners. If that happens, the backup is finished and the error is a *PartialError.
 	Partial bool
+	// Strict makes a backup fail, instead of warning, if the members that cannot be read are enough
+	// for a write quorum. It excludes Partial.
+	Strict bool
 
 	// Revive, DryRun and Fast configure a restore; see [backup.Options]. OnKey receives each key
 	// that the nodes list in their restore reports. Its calls are serialized.
@@ -49,6 +52,8 @@ type Job struct {
 	warned       atomic.Bool  // Notify has received a warning of a node
 	degraded     atomic.Bool  // a page has failed for RetryFor, so a partial backup accepts gaps from now on
 	askingOutage atomic.Bool  // a call of fetchOutageAge is in flight
+
+	mayMissWrites atomic.Bool // a saved page or a reused file has archive.Header.MayMissWrites
 
 	mu       sync.Mutex
 	progress Progress
@@ -250,6 +255,9 @@ func (j *Job) sendOnce(ctx context.Context, endpoint string, r request) error {
 	if resp.StatusCode == http.StatusBadRequest && r.query.Has("partial") {
 		// This error is not permanent, because another endpoint may have been upgraded.
 		return fmt.Errorf("%s; nodes that run a version before 0.3.0 cannot make a partial backup", strings.TrimSpace(err.Error()))
+	}
+	if resp.StatusCode == http.StatusBadRequest && r.query.Has("strict") {
+		return fmt.Errorf("%s; nodes that run a version before 0.11.0 cannot make a strict backup", strings.TrimSpace(err.Error()))
 	}
 	return err
 }

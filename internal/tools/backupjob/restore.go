@@ -40,6 +40,7 @@ func (j *Job) Restore(ctx context.Context, path string) error {
 	}
 	h, files, corrupt, err := j.verifyAll(ctx, path)
 	j.reportGaps(h.Gaps)
+	j.reportMissedWrites(h.MayMissWrites)
 	if err == nil && len(corrupt) > 0 && !j.SkipDamaged {
 		err = fmt.Errorf("%w\nuse --skip-damaged to restore the remaining files", joinFirstErrors(corrupt))
 	}
@@ -123,6 +124,7 @@ func (j *Job) restoreUnverified(ctx context.Context, r *archive.Reader) error {
 	}
 	err := j.restoreBlocks(ctx, r.Header, r.Blocks)
 	j.reportGaps(r.Header.Gaps) // The gaps of a stream are known only at its end.
+	j.reportMissedWrites(r.Header.MayMissWrites)
 	return cmp.Or(err, errorForGaps(r.Header.Gaps))
 }
 

@@ -50,6 +50,8 @@ class Pages(AsyncIterator[T]):
             page = (await self._transport.send(self._request)).document
         finally:
             self._is_reading = False
+        if late_warning := page.get("warning"):
+            self._transport.on_warning(late_warning)
         self._gaps.update((gap["partition"], gap["reason"]) for gap in page.get("gaps", []))
         self._elements.extend(page[self._member])
         self._has_more = bool(page.get("continuation"))

@@ -12,7 +12,7 @@
 //
 //	'H'  the [Header] as JSON; readers ignore unknown fields
 //	'B'  reap-epoch count zstd(entry*)         a [Block] of 1 to 1,024 entries
-//	'E'  empty; nothing may follow
+//	'E'  empty, or {"may_miss_writes":true}, which readers before 0.11.0 ignore; nothing may follow
 //
 //	entry = length name length object          ring.Key.Name and vclock.Object.Append
 //

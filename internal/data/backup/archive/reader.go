@@ -134,8 +134,8 @@ func (l *partitionList[T]) UnmarshalJSON(text []byte) error {
 }
 
 // Blocks calls visit for each remaining block, which visit may retain. It returns nil only if the
-// whole archive is intact. Header.Gaps is complete only after that, because gaps can follow the
-// blocks.
+// whole archive is intact. Header.Gaps and Header.MayMissWrites are final only after that, because
+// they can follow the blocks.
 func (r *Reader) Blocks(visit func(Block) error) error {
 	for {
 		kind, payload, err := r.readFrame()
@@ -143,7 +143,7 @@ func (r *Reader) Blocks(visit func(Block) error) error {
 			return err
 		}
 		if kind == kindEnd {
-			return r.expectEOF()
+			return r.readEnd(payload)
 		}
 		if kind == kindGaps {
 			return r.readGapsAndEnd(payload)
@@ -171,12 +171,24 @@ func (r *Reader) readGapsAndEnd(payload []byte) error {
 		return fmt.Errorf("%w: decode the list of gaps: %w", ErrCorrupt, err)
 	}
 	r.Header.Gaps = append(r.Header.Gaps, gaps...)
-	kind, _, err := r.readFrame()
+	kind, payload, err := r.readFrame()
 	if err != nil {
 		return err
 	}
 	if kind != kindEnd {
 		return fmt.Errorf("%w: unexpected frame after the list of gaps, before byte %d", ErrCorrupt, r.offset)
+	}
+	return r.readEnd(payload)
+}
+
+// readEnd adds the payload of the end frame to the header, and checks that nothing follows.
+func (r *Reader) readEnd(payload []byte) error {
+	if len(payload) > 0 {
+		var t trailer
+		if err := json.Unmarshal(payload, &t); err != nil {
+			return fmt.Errorf("%w: decode the end marker: %w", ErrCorrupt, err)
+		}
+		r.Header.MayMissWrites = r.Header.MayMissWrites || t.MayMissWrites
 	}
 	return r.expectEOF()
 }

@@ -44,6 +44,15 @@ type Header struct {
 	// Removed has the UUIDs of the members that the cluster had removed, which tell the sides of a split cluster apart. It is
 	// nil if the writer did not record them, and empty if there were none.
 	Removed []string `json:"removed,omitzero"`
+
+	// MayMissWrites says that the members that could not be read were enough for a write quorum. Like Gaps, it
+	// can also follow the blocks.
+	MayMissWrites bool `json:"may_miss_writes,omitempty"`
+}
+
+// trailer is the optional payload of the end frame.
+type trailer struct {
+	MayMissWrites bool `json:"may_miss_writes"`
 }
 
 // firstLine returns the line that identifies a file as an archive. An archive whose header lists
@@ -66,6 +75,7 @@ type Writer struct {
 	crc     uint32
 	pending Batch
 	codec   Codec
+	trailer trailer
 }
 
 // NewWriter writes the first line and the header of an archive.
@@ -117,6 +127,9 @@ func (w *Writer) AddBlocks(blocks ...Block) error {
 	return nil
 }
 
+// MarkMayMissWrites makes readers set Header.MayMissWrites, although the header has been written.
+func (w *Writer) MarkMayMissWrites() { w.trailer.MayMissWrites = true }
+
 // Close writes any pending entries and then the end frame, without which readers treat the archive
 // as truncated. It does not sync or close the underlying file.
 func (w *Writer) Close() error { return w.CloseWithGaps(nil) }
@@ -135,7 +148,19 @@ func (w *Writer) CloseWithGaps(gaps []Gap) error {
 			return err
 		}
 	}
-	return w.writeFrame(kindEnd, nil, nil)
+	return w.writeEnd()
+}
+
+func (w *Writer) writeEnd() error {
+	if w.trailer == (trailer{}) {
+		return w.writeFrame(kindEnd, nil, nil)
+	}
+
+	payload, err := json.Marshal(w.trailer)
+	if err != nil {
+		return err
+	}
+	return w.writeFrame(kindEnd, payload, nil)
 }
 
 // Flush writes all pending entries, and returns the end frame that would complete the archive at
@@ -145,7 +170,7 @@ func (w *Writer) Flush() (end []byte, err error) {
 		return nil, err
 	}
 	var b bytes.Buffer
-	err = (&Writer{w: &b, crc: w.crc}).Close()
+	err = (&Writer{w: &b, crc: w.crc, trailer: w.trailer}).Close()
 	return b.Bytes(), err
 }
 

@@ -1,0 +1,69 @@
+package coverage
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"cartwheel/internal/data/props"
+	"cartwheel/ring"
+)
+
+// Members 0 to 4 are in the zone a, and 5 to 9 in the zone b. Members 10 and 11 are force-removed, and 12 is joining.
+func newUnreadRing(t *testing.T) *ring.Ring {
+	d := ring.Document{Cluster: "c", Version: 1, Partitions: 1, N: 3, Tokens: 1}
+	for m, zone := range "aaaaabbbbbaaa" {
+		name := fmt.Sprintf("n%02d", m)
+		d.Members = append(d.Members, ring.Member{UUID: name, Name: name, Zone: string(zone), Weight: 1, Status: ring.StatusMember})
+	}
+	d.Members[10].Dead = true
+	d.Members[11].Dead = true
+	d.Members[12].Status = ring.StatusJoining
+
+	r, err := ring.New(d)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestMayMissWrites(t *testing.T) {
+	type bucket = props.Properties
+	r := newUnreadRing(t)
+	three, six := []int{0, 1, 5}, []int{0, 1, 2, 5, 6, 7}
+
+	for _, test := range []struct {
+		name         string
+		owners       []int
+		zone         string
+		change       func(*bucket)
+		safe, unsafe [][]int // sets of unread members
+	}{
+		{"defaults", three, "", func(*bucket) {}, [][]int{{}, {0}, {5}, {3}, {10, 11}, {0, 12}}, [][]int{{0, 9}, {3, 4}, {0, 10}}},
+		{"n=6", six, "", func(*bucket) {}, [][]int{{0, 3, 4}}, [][]int{{0, 3, 4, 9}}},
+		{"w=1", three, "", func(b *bucket) { b.W = 1 }, [][]int{{}}, [][]int{{0}, {3}}},
+		{"w=all leaves deletes", three, "", func(b *bucket) { b.W = props.All }, [][]int{{0}}, [][]int{{0, 3}}},
+		{"w=rw=all", three, "", func(b *bucket) { b.W, b.RW = props.All, props.All }, [][]int{{0, 3}}, [][]int{{0, 3, 4}}},
+		{"pw=1", three, "", func(b *bucket) { b.PW = 1 }, [][]int{{3, 4}}, [][]int{{0, 3}}},
+		{"strict", three, "", func(b *bucket) { b.SloppyQuorum = false }, [][]int{{0, 3, 4}}, [][]int{{0, 1}}},
+		{"consistent", three, "", func(b *bucket) { b.Consistent = true }, [][]int{{0, 3, 4}}, nil},
+		{"local", six, "", func(b *bucket) { b.W = props.LocalMajority }, [][]int{{0, 5}, {3, 9}}, [][]int{{0, 3}, {8, 9}}},
+		{"each", six, "", func(b *bucket) { b.W = props.EachMajority }, [][]int{{0, 3, 4, 9}}, [][]int{{0, 3, 8, 9}}},
+		{"each for puts", six, "", func(b *bucket) { b.W, b.RW = props.EachMajority, 1 }, nil, [][]int{{0}}},
+		{"each for deletes", six, "", func(b *bucket) { b.W, b.RW = 1, props.EachMajority }, nil, [][]int{{0}}},
+		{"per zone", six, "", func(b *bucket) { b.PerZone, b.W = true, 2 }, [][]int{{0, 5}}, [][]int{{0, 3}, {8, 9}}},
+		{"formerly per zone", six, "", func(b *bucket) { b.WasPerZone = true }, [][]int{{0, 5}}, [][]int{{0, 3}}},
+		{"local scan", six, "a", func(b *bucket) { b.PerZone = true }, [][]int{{0, 5, 6, 7, 8}}, [][]int{{0, 3}}},
+	} {
+		b := bucket{NVal: len(test.owners), W: props.Majority, RW: props.Majority, DW: props.Majority, DWFollowsW: true, SloppyQuorum: true}
+		test.change(&b)
+
+		for i, unread := range slices.Concat(test.safe, test.unsafe) {
+			read := slices.DeleteFunc(slices.Clone(test.owners), func(m int) bool { return slices.Contains(unread, m) })
+			reading := Reading{Ring: r, Zone: test.zone, Owners: test.owners, Read: read, UnreadHints: unread}
+			if got, want := reading.MayMissWrites(b), i >= len(test.safe); got != want {
+				t.Errorf("%s without the members %v: got %v, want %v", test.name, unread, got, want)
+			}
+		}
+	}
+}
