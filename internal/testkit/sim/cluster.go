@@ -59,12 +59,15 @@ type Cluster struct {
 	replicaLog         atomic.Pointer[replicaLog] // nil until startReplicaLog
 	distances          atomic.Pointer[distances]  // nil while all machines are at one site
 
-	t         testing.TB
-	net       *memnet.Net
-	machines  []*machine
-	plan      plan
-	dataRoot  string
-	log       *slog.Logger
+	t        testing.TB
+	net      *memnet.Net
+	machines []*machine
+	plan     plan
+	dataRoot string
+	log      *slog.Logger
+
+	cancellations cancellationWatcher
+
 	http      *http.Client
 	registers *registers
 	rings     ringLog
@@ -118,7 +121,7 @@ func (c *Cluster) nodeConfig(i int, m *machine) node.Config {
 	cfg := node.Config{
 		Name: m.name, DataDir: m.dir, HTTP: m.host + ":80", Peer: peerAddr(m), Insecure: true,
 		Join: []string{peerAddr(c.machines[(i+1)%c.plan.nodes]), peerAddr(c.machines[0])}, Expect: c.plan.nodes,
-		Partitions: 16, N: 3, Durability: c.plan.durabilityOf(i), Network: c.net.Host(m.host), Logger: c.log.With("on", m.name),
+		Partitions: 16, N: 3, Durability: c.plan.durabilityOf(i), Network: c.net.Host(m.host), Logger: c.cancellations.watch(c.log).With("on", m.name),
 		Storage: storage.Config{MemTableBytes: 1 << 20, CommitTimeout: commitTimeout, Commit: m.disk.commit,
 			FreeBytes: m.disk.freeBytes, Now: m.clock.now},
 		Gossip: gossip.Config{RejoinEvery: 2 * time.Second},

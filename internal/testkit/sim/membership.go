@@ -127,7 +127,8 @@ func (c *Cluster) finishMembershipChanges() bool {
 	for _, i := range c.activeMachines() {
 		m := c.machines[i]
 		m.mu.Lock()
-		if m.intent == intentLeaving {
+		mayBeCancelled := c.cancellations.hasSeenOne.Load() && !m.forceRemoved
+		if m.intent == intentLeaving && !mayBeCancelled {
 			c.t.Errorf("%s is still a member although its removal was accepted", m.name)
 		}
 		m.intent, m.joining = intentMember, false
