@@ -116,6 +116,7 @@ func (n *Node) onForgottenStart() {
 func (n *Node) onRollback() {
 	n.log.Warn("this node's store is missing recent changes because it is an old copy or has lost data; " +
 		"the node serves no reads until anti-entropy has verified its partitions")
+	n.store.RetireContinuedActors()
 	n.store.ResetDerived()
 	n.losses.AwaitRing(n.newestRingVersion.Load())                       // The rollback may be detected before the current ring arrives.
 	if n.mayHaveConsistentTypes() || n.props.Set().HasAutomaticTypes() { // The very next ring may open the built-in type.

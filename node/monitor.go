@@ -20,7 +20,8 @@ import (
 func (n *Node) openMonitor() error {
 	n.monitor = status.New(status.Config{
 		Self: n.self, Version: n.cfg.Version, Incarnation: n.incarnation, Seeds: n.cfg.Join, DefaultAllowMult: !n.cfg.NoDefaultSiblings,
-		Store: n.store, DataLoss: n.losses, Call: n.peers.Call, Logger: n.log,
+		ContinuedRun: n.actors.ContinuedRun,
+		Store:        n.store, DataLoss: n.losses, Call: n.peers.Call, Logger: n.log,
 		View: n.view.Load, Peers: func() []gossip.Peer { return n.gossip.Load().Peers() }, Membership: n.membershipStatus,
 		Ready: n.readyForClients, QuorumStats: n.coordinator.Stats, Repair: n.Repair,
 		Features: n.featuresInUse, DescribeSetup: n.describeSetup,

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/disk"
 	"cartwheel/vclock"
 )
@@ -44,10 +45,20 @@ func (s *Store) FinalActor() vclock.Actor {
 // Otherwise dots are assigned twice, which silently loses writes.
 func (s *Store) ContinueActors(last vclock.Actor) { s.inherited.Store(vclock.ContinueActors(last)) }
 
-// adoptInheritedActors carries out ContinueActors between two batches. Corruption that is found
+// RetireContinuedActors undoes ContinueActors for all later writes. Call it if the store turns out to
+// be an old copy, whose actors may have assigned further dots.
+func (s *Store) RetireContinuedActors() { s.mustRetire.Store(true) }
+
+// adoptInheritedActors carries out those two calls between two batches. Corruption that is found
 // afterwards retires the inherited actors like any others (see mayHideWritesOf).
 func (s *Store) adoptInheritedActors() {
 	if inherited := s.inherited.Swap(nil); inherited != nil && s.IsIntact() {
 		s.actors = inherited
+		s.hasInherited = true
+	}
+
+	if s.hasInherited && s.mustRetire.Load() {
+		s.actors.Renew(codec.RandomRunID())
+		s.hasInherited = false
 	}
 }

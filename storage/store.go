@@ -46,6 +46,8 @@ type Store struct {
 	initial       Fingerprint
 	inherited     atomic.Pointer[vclock.Actors] // waits for the next batch
 	hasLostWrites atomic.Bool
+	mustRetire    atomic.Bool // see RetireContinuedActors
+	hasInherited  bool        // belongs to the committer
 
 	derived derived.Data
 	blobs   blob.Files

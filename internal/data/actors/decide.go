@@ -19,12 +19,13 @@ type ticket struct {
 
 // evidence is what a starting process knows when it decides.
 type evidence struct {
-	ticket       ticket // zero if there was none
-	isErased     bool   // the ticket left the disk before the store opened
-	store        storage.Fingerprint
-	isIntact     bool
-	isRecovering bool
-	isRedeemed   bool
+	ticket        ticket // zero if there was none
+	isErased      bool   // the ticket left the disk before the store opened
+	store         storage.Fingerprint
+	isIntact      bool
+	isRecovering  bool
+	isClockBehind bool // the clock has not passed the latest reap epoch
+	isRedeemed    bool
 }
 
 // objection is a reason to take new actors, in the words of the log.
@@ -43,6 +44,7 @@ const (
 	otherCommit    objection = "the store is not at the commit of the last recorded shutdown"
 	otherTables    objection = "the table files of the store have changed since the shutdown"
 	recovering     objection = "some partitions are recovering"
+	clockIsBehind  objection = "the clock is behind the time of tombstones that the cluster has already reaped"
 	notRedeemed    objection = "the member that confirmed the shutdown is unreachable, was restarted or paused, or has seen another start of this node"
 )
 
@@ -78,6 +80,10 @@ func decide(e evidence) objection {
 		return otherTables
 	case e.isRecovering:
 		return recovering
+
+	// A recovery could take new writes for reaped ones, unless their actors prove that they are new.
+	case e.isClockBehind:
+		return clockIsBehind
 
 	// Every copy of the data directory passes the checks above.
 	case !e.isRedeemed:

@@ -25,6 +25,7 @@ func TestDecideNamesItsObjection(t *testing.T) {
 		{func(e *evidence) { e.store.Commit-- }, otherCommit},
 		{func(e *evidence) { e.store.Tables++ }, otherTables},
 		{func(e *evidence) { e.isRecovering = true }, recovering},
+		{func(e *evidence) { e.isClockBehind = true }, clockIsBehind},
 		{func(e *evidence) { e.isRedeemed = false }, notRedeemed},
 	} {
 		store := storage.Fingerprint{Run: 3, Commit: 4, Tables: 5}

@@ -22,6 +22,8 @@ const File = "actors.json"
 const (
 	// tokenTimeout is how long the other members can delay a shutdown or a start.
 	tokenTimeout = time.Second
+	// nextKeeperAfter is how long a request for a token waits before another member is asked too.
+	nextKeeperAfter = 400 * time.Millisecond
 	// suspectPause is the shortest pause or clock jump that is taken for a restored virtual machine.
 	suspectPause = 5 * time.Second
 )
@@ -50,6 +52,7 @@ type Service struct {
 
 	isStopping    atomic.Bool
 	wasRolledBack atomic.Bool
+	continuedRun  atomic.Uint64
 
 	mu     sync.Mutex
 	tokens map[string]string // by member UUID; they must never be saved
@@ -79,17 +82,18 @@ func Open(cfg Config) *Service {
 
 // Continue lets the store continue the actors of the previous process if that is safe, and logs the
 // decision. Call it after the other members have had the chance to prove a rollback.
-func (s *Service) Continue(ctx context.Context, store *storage.Store, isRecovering func() bool) {
+func (s *Service) Continue(ctx context.Context, store *storage.Store, isRecovering, isClockBehind func() bool) {
 	// The token is used up even if another condition fails, so that no copy of the ticket stays valid.
 	isRedeemed := s.redeemToken(ctx)
 
 	why := decide(evidence{
-		ticket:       s.previous,
-		isErased:     s.isErased,
-		store:        store.InitialFingerprint(),
-		isIntact:     store.IsIntact(),
-		isRecovering: isRecovering(),
-		isRedeemed:   isRedeemed,
+		ticket:        s.previous,
+		isErased:      s.isErased,
+		store:         store.InitialFingerprint(),
+		isIntact:      store.IsIntact(),
+		isRecovering:  isRecovering(),
+		isClockBehind: isClockBehind(),
+		isRedeemed:    isRedeemed,
 	})
 	if why != noObjection {
 		s.cfg.Logger.Info("using new actor ids in vector clocks", "why", string(why))
@@ -97,8 +101,12 @@ func (s *Service) Continue(ctx context.Context, store *storage.Store, isRecoveri
 	}
 
 	store.ContinueActors(vclock.Actor{Run: s.previous.Run, Epoch: s.previous.Epoch})
+	s.continuedRun.Store(s.previous.Run)
 	s.cfg.Logger.Info("continuing the previous actor ids in vector clocks")
 }
+
+// ContinuedRun returns the run of the actors that this process has continued, or 0.
+func (s *Service) ContinuedRun() uint64 { return s.continuedRun.Load() }
 
 // redeemToken reports whether this process was the first to present the previous process's token.
 func (s *Service) redeemToken(ctx context.Context) bool {
@@ -120,33 +128,55 @@ func (s *Service) redeemToken(ctx context.Context) bool {
 // possible before the peer port closes, because any later snapshot of the memory contains the token.
 func (s *Service) RequestToken() {
 	s.isStopping.Store(true)
-	ctx, cancel := context.WithTimeout(context.Background(), tokenTimeout)
-	defer cancel()
-
-	for _, member := range possibleKeepers(s.cfg.View()) {
-		if s.next.Token != "" || s.isSuspect() || ctx.Err() != nil {
-			break
-		}
-		if err := s.requestTokenFrom(ctx, member); err != nil {
-			s.cfg.Logger.Debug("could not get a token for the actor ids", "member", member, "err", err)
-		}
+	if !s.isSuspect() {
+		s.next = s.askKeepers()
 	}
 	s.next.WasSuspect = s.isSuspect()
 }
 
-func (s *Service) requestTokenFrom(ctx context.Context, member string) error {
-	addr, err := s.cfg.AddressOf(member)
-	if err != nil {
-		return err
-	}
-	token, err := issueEndpoint.Call(ctx, s.cfg.Call, member, rpc.None{})
-	if err != nil {
-		return err
+// askKeepers returns a ticket with the first token that a member issues, or an empty ticket. Any
+// further token is never saved, so no process can redeem it.
+func (s *Service) askKeepers() (first ticket) {
+	ctx, cancel := context.WithTimeout(context.Background(), tokenTimeout)
+	defer cancel()
+
+	var once sync.Once
+	var requests sync.WaitGroup
+	for _, member := range possibleKeepers(s.cfg.View()) {
+		if ctx.Err() != nil {
+			break
+		}
+
+		done := make(chan struct{})
+		requests.Go(func() {
+			defer close(done)
+			issued, err := s.requestTokenFrom(ctx, member)
+			if err != nil {
+				s.cfg.Logger.Debug("could not get a token for the actor ids", "member", member, "err", err)
+				return
+			}
+			once.Do(func() { first = issued })
+			cancel()
+		})
+
+		select {
+		case <-done:
+		case <-time.After(nextKeeperAfter):
+		}
 	}
 
-	s.next.Keeper = addr
-	s.next.Token = token
-	return nil
+	requests.Wait()
+	return first
+}
+
+func (s *Service) requestTokenFrom(ctx context.Context, member string) (ticket, error) {
+	addr, err := s.cfg.AddressOf(member)
+	if err != nil {
+		return ticket{}, err
+	}
+
+	token, err := issueEndpoint.Call(ctx, s.cfg.Call, member, rpc.None{})
+	return ticket{Keeper: addr, Token: token}, err
 }
 
 // possibleKeepers returns the other members that are up. Those in other zones come first, because

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -55,8 +56,11 @@ func newFixture(t *testing.T, file *ticketFile) *fixture {
 	}
 
 	f := &fixture{respond: func(context.Context, string) ([]byte, error) { return []byte("true"), nil }}
+	var mu sync.Mutex
 	call := func(ctx context.Context, member string, _ cluster.Kind, _ []byte) ([]byte, error) {
+		mu.Lock()
 		f.called = append(f.called, member)
+		mu.Unlock()
 		return f.respond(ctx, member)
 	}
 	f.Service = Open(Config{
@@ -170,7 +174,7 @@ func TestRequestSkipsMembersThatRefuse(t *testing.T) {
 			return []byte("token"), nil
 		}
 
-		f.RequestToken()
+		synctest.Test(t, func(*testing.T) { f.RequestToken() })
 		wantTicket := ticket{Keeper: want[len(want)-1] + ":1", Token: "token"}
 		if !slices.Equal(f.called, want) || f.next != wantTicket {
 			t.Errorf("the process has called %v for %+v, want %v and %+v", f.called, f.next, want, wantTicket)

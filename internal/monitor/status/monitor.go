@@ -46,6 +46,9 @@ type Config struct {
 	Seeds            []string // the addresses of --join
 	DefaultAllowMult bool     // this node's --default-allow-mult
 
+	// ContinuedRun returns the earlier incarnation that this process has in its dots, or 0. It may be nil.
+	ContinuedRun func() uint64
+
 	Store    Store
 	DataLoss DataLoss
 	Call     cluster.Call
@@ -169,6 +172,9 @@ func (m *Monitor) Status() Snapshot {
 	s := Snapshot{
 		Name: m.cfg.Self.Name, UUID: m.cfg.Self.UUID,
 		Runs: []string{fmt.Sprintf("%016x", m.cfg.Incarnation)}, Quorum: m.cfg.QuorumStats(),
+	}
+	if m.cfg.ContinuedRun != nil && m.cfg.ContinuedRun() != 0 {
+		s.Runs = append(s.Runs, fmt.Sprintf("%016x", m.cfg.ContinuedRun()))
 	}
 	if err := m.cfg.Store.Fenced(); err != nil {
 		s.Fenced = err.Error()

@@ -179,7 +179,7 @@ func (s *revalidation) validThrough(k storage.Key) uint64 {
 // mayHaveBeenReaped reports whether a sibling is old enough to have been reaped in a round that the
 // store has missed. A version that this process assigned is new regardless of its timestamp, unless
 // the process has taken part in a round. Actors that continue from an earlier process have another
-// run than the store, and rightly get no exception, because that process may have taken part.
+// run than the store, and get no exception, so they continue only if the clock has passed all epochs.
 func (s *revalidation) mayHaveBeenReaped(k storage.Key, v *vclock.Sibling) bool {
 	epoch := s.state.Reaped[k.Partition]
 	return epoch > s.validThrough(k) && uint64(writeTime(v)) <= epoch && (v.Dot.Actor.Run != s.cfg.Store.Run() || s.hasPromised.Load())
