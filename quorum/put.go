@@ -126,6 +126,9 @@ type putOp struct {
 	core       putCore
 
 	object vclock.Object // the object after the local replica has assigned the dot
+
+	baseHasMajority bool         // base includes the replicas of a majority of the owners
+	caveats         crdt.Caveats // set before object
 }
 
 // resolveRoute computes the put's route and quorums. It fails if a level is invalid, or if the key
@@ -273,7 +276,8 @@ func (p *putOp) start() {
 	// Set the timer before calling Mint, whose callbacks may run synchronously and stop the timer.
 	p.timer = time.AfterFunc(wakeAt-now, p.onTimer)
 	p.mu.Unlock()
-	core.route.view.Local.Mint(Mint{
+
+	m := Mint{
 		Target: target,
 		Write:  p.toWrite(p.attempt),
 		Update: p.request.toUpdate(p.attempt),
@@ -282,7 +286,11 @@ func (p *putOp) start() {
 		Sender: p.handler,
 		Minted: p.onDotAssigned,
 		Done:   p.onLocalResult,
-	})
+	}
+	if p.request.mayHaveCaveats() {
+		m.OnCaveats = p.onCaveats
+	}
+	core.route.view.Local.Mint(m)
 }
 
 // onDotAssigned sends the object to the other owners or to fallback nodes, as soon as the local
@@ -441,6 +449,7 @@ func (p *putOp) applyStep(calls []putCall, s putStep, err error) {
 		result.Receipt.FellShort = s.receipt.FellShort || p.fellShort
 		if s.err == nil {
 			result.Object = p.object
+			result.Receipt.Caveats = p.caveats
 		}
 		p.handler.onResult(result, s.err)
 	}

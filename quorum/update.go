@@ -55,6 +55,21 @@ func (r *PutRequest) toUpdate(kind attempt.Kind) *crdt.Update {
 	return &u
 }
 
+// mayHaveCaveats reports whether the write can concern a data type. Any delete may find a legacy counter.
+func (r *PutRequest) mayHaveCaveats() bool { return r.Update != nil || r.Deleted }
+
+// onCaveats receives the caveats from the local store. Restarting an expired value is no risk if a
+// majority of the owners know of no renewal.
+func (p *putOp) onCaveats(caveats crdt.Caveats) {
+	if p.baseHasMajority {
+		caveats &^= crdt.Restarted
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.caveats = caveats
+}
+
 // errPlainWrite rejects a plain value in a bucket with a data type.
 func errPlainWrite(t crdt.Type) error {
 	return &RefusedError{Reason: WrongType, Text: "this bucket has the data type " + t.String() +

@@ -26,6 +26,8 @@ type Put struct {
 	InBase bool
 	// Sender may be nil. If it has left when the put is about to get its dot, the put fails with [sender.ErrLeft].
 	Sender sender.Sender
+	// OnCaveats, if not nil, is called before Minted if the put has caveats. It must not block.
+	OnCaveats func(crdt.Caveats)
 	// Minted, if not nil, is called once with the resulting object, after the dot is assigned and
 	// before the object is durable. The coordinator sends the object to the other replicas at that
 	// point, so that all replicas write concurrently. It must not count the local write as stored
@@ -108,6 +110,7 @@ type op struct {
 	recovery  bool           // for opMerge
 	unlogged  bool           // for opMerge and opDrop
 
+	onCaveats    func(crdt.Caveats)
 	minted       func(vclock.Object)
 	donePut      func(vclock.Object, error)
 	doneMerge    func(error)

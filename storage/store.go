@@ -299,7 +299,7 @@ func (s *Store) Put(p Put) {
 		size += int64(p.Base.Size())
 	}
 	s.submit(&op{kind: opPut, key: p.Key, write: p.Write, update: p.Update, base: p.Base, inBase: p.InBase, sender: p.Sender,
-		minted: p.Minted, donePut: p.Done, size: size})
+		onCaveats: p.OnCaveats, minted: p.Minted, donePut: p.Done, size: size})
 }
 
 // Merge queues the merge of a replicated object and returns immediately. Put describes when m.Done

@@ -39,7 +39,7 @@ func (s *Store) applyUpdate(b *batch, r *batchRecord, o *op) {
 	before, history := r.record.Object, s.updateHistoryOf(o.key)
 	record, applied, err := crdt.Apply(r.record, o.update, crdt.Replica{
 		Actors: s.actors, History: history, Time: t, Now: now, MaxBytes: cmp.Or(s.cfg.MaxDataTypeBytes, s.cfg.MaxValueBytes),
-		IsKnownElsewhere: o.inBase,
+		IsKnownElsewhere: o.inBase, OnCaveats: o.onCaveats,
 	})
 	switch {
 	case err != nil:

@@ -30,6 +30,7 @@ const (
 	CapLeaseRenewal   // asks for a new lease when that of a forwarded write has expired, and keeps the value meanwhile
 	CapLargeValues    // applies the property max_value_bytes, and coordinates writes of values above 1 MiB
 	CapWantedOwners   // accepts forwarded writes that want more owners than they need
+	CapCaveats        // reports the caveats of a forwarded update or delete
 	capabilityCount
 )
 

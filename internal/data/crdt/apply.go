@@ -20,6 +20,9 @@ type Replica struct {
 	// IsKnownElsewhere says that another replica's History knows the request, and that the record includes that
 	// replica's object.
 	IsKnownElsewhere bool
+
+	// OnCaveats, if not nil, is called if the update has been applied and has caveats.
+	OnCaveats func(Caveats)
 }
 
 // ShouldReadFirst reports whether the replica with the object o should catch up with the other replicas before it
@@ -68,7 +71,8 @@ func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, app
 	// as removed from now on.
 	s.clock = s.clock.Join(before.Clock.Unmarked())
 	sizeBefore := s.contentBytes()
-	if err := s.apply(u, copies, sibling.Dot, r.Time); err != nil {
+	caveats, err := s.apply(u, copies, sibling.Dot, r.Time)
+	if err != nil {
 		return record, false, err
 	}
 	encoded, err := s.encodeWithinLimit(r.MaxBytes, sizeBefore)
@@ -82,6 +86,13 @@ func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, app
 		sibling.Expiry = v.Expiry // Concurrent operations have survived the delete.
 	default:
 		sibling.Expiry = u.Expiry
+	}
+
+	if v.omitsExpired && !u.IsDelete() {
+		caveats |= Restarted
+	}
+	if caveats != 0 && r.OnCaveats != nil {
+		r.OnCaveats(caveats)
 	}
 	return after, true, nil
 }
@@ -133,14 +144,15 @@ func (s *state) isRetry(u *Update, clock vclock.Clock, history KeyHistory) (bool
 }
 
 // apply changes the state by the update, which has the given dot and time. After an error, the state is unusable.
-func (s *state) apply(u *Update, copies map[vclock.Dot]bool, dot vclock.Dot, t vclock.Time) error {
+func (s *state) apply(u *Update, copies map[vclock.Dot]bool, dot vclock.Dot, t vclock.Time) (Caveats, error) {
 	now := t.Wall().UnixMilli()
-	if err := s.applyRemovals(u, copies, now); err != nil {
-		return err
+	caveats, err := s.applyRemovals(u, copies, now)
+	if err != nil {
+		return 0, err
 	}
 	increments, err := s.applyWrites(u, dot, t)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	s.clock = s.clock.Join(vclock.Clock{dot})
 	s.addToLedger(ledgerEntry{
@@ -148,7 +160,7 @@ func (s *state) apply(u *Update, copies map[vclock.Dot]bool, dot vclock.Dot, t v
 		retry: u.Retry, lasting: u.RequestID.IsLasting(), increments: increments,
 	})
 	s.pruneCancellations(dot.Actor, now)
-	return nil
+	return caveats, nil
 }
 
 // applyWrites merges the update's writes into the entries in one pass. It returns the encoded increments for the ledger.

@@ -23,6 +23,7 @@ type testReplica struct {
 	history  *History
 	now      time.Time
 	maxBytes int64
+	caveats  Caveats // of the latest operation
 }
 
 func newReplica(t testing.TB, typ Type, run uint64) *testReplica {
@@ -80,9 +81,11 @@ func newUpdate(t testing.TB, typ Type, body string, options ...option) *Update {
 }
 
 func (r *testReplica) applyUpdate(u *Update) (applied bool, err error) {
+	r.caveats = 0
 	before, history := r.record, r.history.ForKey(7)
 	after, applied, err := Apply(before, u, Replica{
 		Actors: r.actors, History: history, Time: max(vclock.TimeOf(r.now), before.Object.LatestTime()+1), Now: r.now, MaxBytes: r.maxBytes,
+		OnCaveats: func(c Caveats) { r.caveats = c },
 	})
 	if !applied && (!after.Object.Equal(before.Object) || after.Actor != before.Actor) {
 		r.t.Fatalf("an update that was not applied has changed the record; the error is %v", err)

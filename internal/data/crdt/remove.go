@@ -44,6 +44,7 @@ type remover struct {
 	copies        map[vclock.Dot]bool // operations that count as covered by the context
 	increments    incrementIndex      // built on first use
 	cancellations []cancellation
+	caveats       Caveats
 }
 
 // markRemoved marks an entry for finish to delete. No real dot has the counter 0.
@@ -86,6 +87,10 @@ func (r *remover) cancelShare(e *entry, through uint64) {
 		}
 		var known bool
 		if h, known = r.increments.rewind(e, through); !known {
+			// Another removal may already have cancelled the same part.
+			if !r.hasCancelled(cancellation{path: e.path, actor: e.dot.Actor, first: h.first, last: through}) {
+				r.caveats |= KeptTotal
+			}
 			return
 		}
 	}
@@ -113,12 +118,12 @@ func (s *state) applyDeferred() {
 
 // applyRemovals applies the removals of an update at the given time in Unix milliseconds. Without a context, they
 // remove everything that the state has, and the item of a removal must exist. A context also covers the given copies.
-func (s *state) applyRemovals(u *Update, copies map[vclock.Dot]bool, now int64) error {
+func (s *state) applyRemovals(u *Update, copies map[vclock.Dot]bool, now int64) (Caveats, error) {
 	s.deferred = slices.DeleteFunc(s.deferred, func(d deferredRemoval) bool {
 		return s.clock.Covers(d.through) || now-d.time > deferredAge.Milliseconds()
 	})
 	if len(u.removals) == 0 {
-		return nil
+		return 0, nil
 	}
 	context := s.clock
 	if u.HasContext {
@@ -128,7 +133,7 @@ func (s *state) applyRemovals(u *Update, copies map[vclock.Dot]bool, now int64) 
 	for _, removal := range u.removals {
 		existed := r.removeCovered(removal.path, context)
 		if !existed && removal.mustExist && !u.HasContext {
-			return newError(ErrNotPresent, "not_present: the %s does not exist, so nothing was changed; "+
+			return 0, newError(ErrNotPresent, "not_present: the %s does not exist, so nothing was changed; "+
 				"a remove with the context of a read succeeds in that case", removal.path.describe())
 		}
 	}
@@ -136,7 +141,7 @@ func (s *state) applyRemovals(u *Update, copies map[vclock.Dot]bool, now int64) 
 	if len(r.cancellations) > 0 && !context.Descends(s.clock) {
 		s.cancelDuplicates() // The context may have covered only some copies of an increment.
 	}
-	return s.deferRemovals(u.removals, context, now)
+	return r.caveats, s.deferRemovals(u.removals, context, now)
 }
 
 // deferRemovals keeps the parts of the removals that concern operations which the state has not seen.

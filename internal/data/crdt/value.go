@@ -90,6 +90,8 @@ type Value struct {
 	Type   Type
 	Expiry int64 // when the value expires, in Unix milliseconds, or 0 for never
 	state  *state
+
+	omitsExpired bool // the join has left out an expired state
 }
 
 // Read returns the value that an object has at the given time. It fails with [ErrWrongType] if a live sibling is not a
@@ -107,7 +109,11 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 	var corrections []cancellation
 	for i := range o.Siblings {
 		sibling := &o.Siblings[i]
-		if hasExpired(sibling, cutoff) || sibling.Deleted && sibling.ContentType != t.ContentType() {
+		if hasExpired(sibling, cutoff) {
+			v.omitsExpired = v.omitsExpired || sibling.ContentType == t.ContentType()
+			continue
+		}
+		if sibling.Deleted && sibling.ContentType != t.ContentType() {
 			continue
 		}
 		s, err := decodeSibling(sibling, t, wanted)

@@ -250,6 +250,7 @@ func (l *Local) Mint(m quorum.Mint) {
 func (l *Local) submit(m quorum.Mint) {
 	call := l.meter.BeginWithSize(lag.Writes, int64(len(m.Write.Value)))
 	l.store.Put(storage.Put{Key: storeKey(m.Target), Write: m.Write, Update: m.Update, Base: m.Base, InBase: m.InBase, Sender: m.Sender,
+		OnCaveats: m.OnCaveats,
 		Minted: func(o vclock.Object) {
 			if !o.Contradicts(&m.Write) {
 				m.Minted(o)

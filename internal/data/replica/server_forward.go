@@ -56,6 +56,10 @@ func isAbandoned(err error) bool {
 }
 
 func (p *forwardedPut) response(result quorum.PutResult, err error) transport.Response {
+	if !p.request.AcceptsCaveats {
+		result.Receipt.Caveats = 0 // An older node could not decode the receipt.
+	}
+
 	payload, tail := encodeResult(result, err, p.request.ReturnBody)
 	return transport.Response{Ring: p.ring, Payload: payload, Tail: tail}
 }

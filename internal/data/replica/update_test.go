@@ -176,3 +176,22 @@ func FuzzDecodeUpdate(f *testing.F) {
 		}
 	})
 }
+
+// An older node cannot decode a receipt with caveats, and never asks for them.
+func TestOnlyASenderThatAsksGetsCaveats(t *testing.T) {
+	for accepts, want := range map[bool]crdt.Caveats{true: crdt.AllCaveats, false: 0} {
+		sent := newForwardedUpdate(t, crdt.Counter, "1")
+		sent.AcceptsCaveats = accepts
+		received, _, err := decodeUpdate(transport.Join(encodeUpdate(&sent, false)), time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		p := forwardedPut{request: received}
+		resp := p.response(quorum.PutResult{Receipt: quorum.Receipt{Caveats: crdt.AllCaveats}}, nil)
+		got, err, malformed := decodeResult(transport.Join(resp.Payload, resp.Tail))
+		if err != nil || malformed != nil || got.Receipt != (quorum.Receipt{Caveats: want}) {
+			t.Errorf("with AcceptsCaveats=%t, the reply is %+v, %v, %v", accepts, got.Receipt, err, malformed)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 
 	"cartwheel/internal/base/wire"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/crdt"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )
@@ -139,6 +140,8 @@ const (
 	flagLossy = 1
 	flagZones = 2 // the zones follow, which only a request with a zoned level causes
 	flagShort = 4 // Receipt.FellShort, which only a request with a wanted level causes
+
+	caveatsShift = 3 // the higher bits hold Receipt.Caveats, if the request accepts them
 )
 
 func appendReceipt(b []byte, c quorum.Receipt) []byte {
@@ -146,9 +149,9 @@ func appendReceipt(b []byte, c quorum.Receipt) []byte {
 		b = binary.AppendUvarint(b, uint64(n))
 	}
 	b = binary.AppendUvarint(b, c.Ring)
-	var flags byte
+	flags := byte(c.Caveats) << caveatsShift
 	if c.Lossy {
-		flags = flagLossy
+		flags |= flagLossy
 	}
 	if c.FellShort {
 		flags |= flagShort
@@ -162,7 +165,8 @@ func appendReceipt(b []byte, c quorum.Receipt) []byte {
 func (r *decoder) readReceipt() quorum.Receipt {
 	n := func() int { return int(r.Uint(maxInt)) }
 	c := quorum.Receipt{Replicas: n(), Primaries: n(), Fallbacks: n(), Durable: n(), N: n(), Ring: r.Uint(1<<64 - 1)}
-	flags := r.Uint(flagLossy | flagZones | flagShort)
+	flags := r.Uint(flagLossy | flagZones | flagShort | uint64(crdt.AllCaveats)<<caveatsShift)
+	c.Caveats = crdt.Caveats(flags >> caveatsShift)
 	c.FellShort = flags&flagShort != 0
 	c.Lossy = flags&flagLossy != 0
 	if flags&flagZones != 0 {

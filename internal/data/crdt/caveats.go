@@ -1,0 +1,20 @@
+package crdt
+
+// Caveats are the reasons why an operation that has succeeded may not have the result that its
+// client expects. The values are sent between nodes, so they must not change.
+type Caveats uint8
+
+const (
+	// KeptTotal means that a removal has left increments which its context covers, because the ledger
+	// no longer tells them apart from the later increments.
+	KeptTotal Caveats = 1
+
+	// Restarted means that an update has discarded an expired state. If another replica has renewed
+	// that state, the merge of the two replicas discards the content too.
+	Restarted Caveats = 2
+
+	AllCaveats = KeptTotal | Restarted
+)
+
+// Has reports whether any of the given caveats applies.
+func (c Caveats) Has(caveats Caveats) bool { return c&caveats != 0 }

@@ -1,0 +1,150 @@
+package clustertest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/client"
+	"cartwheel/internal/testkit/longtest"
+	"cartwheel/internal/testkit/nodetest"
+)
+
+const (
+	keptTotalWarning = "may have kept its old total"
+	restartedWarning = "started it again"
+)
+
+// wantWarning sends a write that must succeed with a warning that contains want, or with no warning if want is empty.
+func (c call) wantWarning(m *nodetest.Node, want string, headers ...string) {
+	m.Env.T.Helper()
+	resp := m.Want(204, c.method, "/v1"+c.path, c.body, append(headers, "Content-Type", "application/json")...)
+
+	got := resp.Header.Get("X-Cartwheel-Warning")
+	if !strings.Contains(got, want) || want == "" && got != "" {
+		m.Env.T.Errorf("%v at %s has the warning %q, want %q", c, m.Config.Name, got, want)
+	}
+}
+
+// objectPath returns the path at which a data type or a legacy counter is deleted.
+func objectPath(path string) string {
+	return strings.NewReplacer("/datatypes/", "/keys/", "/b/counters/", "/b/keys/").Replace(path)
+}
+
+// contextOf returns the context of a data type or a legacy counter.
+func contextOf(m *nodetest.Node, path string) string {
+	m.Env.T.Helper()
+	return m.Want(200, "GET", objectPath(path), "").Header.Get("X-Riak-Vclock")
+}
+
+func TestRemoveWithAnOldContextWarns(t *testing.T) {
+	longtest.Heavy(t)
+	runOnFiveNodes(t, "a field", func(t *testing.T, c *stagedCluster) {
+		const path = "/types/maps/buckets/b/datatypes/k"
+		addOne := call{"POST", path, `{"update":{"n_counter":1}}`}
+		removeCurrent := func() call {
+			return call{"POST", path, fmt.Sprintf(`{"remove":"n_counter","context":%q}`, contextOf(c.other, path))}
+		}
+		addOne.wantSuccess(c.other)
+		c.AwaitMetadata(c.nodes)
+
+		old := removeCurrent()
+		sendBurst(c.owners[0], addOne)
+		for _, m := range c.nodes {
+			old.wantWarning(m, keptTotalWarning)
+		}
+		c.wantValues(c.other, path, `{"n_counter":301}`)
+
+		recent := removeCurrent()
+		addOne.wantSuccess(c.other)
+		recent.wantWarning(c.forwarder, "")
+		c.wantValues(c.other, path, `{"n_counter":1}`)
+	})
+
+	runOnFiveNodes(t, "a whole counter", func(t *testing.T, c *stagedCluster) {
+		addOne := call{"POST", counterKey, "1"}
+		addOne.wantSuccess(c.other)
+		old := contextOf(c.other, counterKey)
+		sendBurst(c.owners[0], addOne)
+
+		for _, m := range c.nodes {
+			call{"DELETE", objectPath(counterKey), ""}.wantWarning(m, keptTotalWarning, "X-Cartwheel-Context", old)
+		}
+
+		line := fmt.Sprintf(`{"op":"delete","key":"k","context":%q}`, old)
+		batch := c.forwarder.Want(200, "POST", "/v1/types/counters/buckets/b/batch", line, "Content-Type", "application/x-ndjson")
+		nodetest.WantContains(t, batch, keptTotalWarning)
+
+		var reported string
+		db, err := client.New(client.Config{
+			Endpoints: []string{c.forwarder.Self().HTTP}, HTTPClient: c.HTTP, OnWarning: func(text string) { reported = text },
+		})
+		nodetest.Must(t, err)
+		defer db.Close()
+
+		_, err = db.Delete(t.Context(), client.Key{Type: "counters", Bucket: "b", Key: "k"}, client.DeleteOptions{Context: old})
+		nodetest.Must(t, err)
+		if !strings.Contains(reported, keptTotalWarning) {
+			t.Errorf("the Go client reported the warning %q", reported)
+		}
+	})
+}
+
+// The set's lifetime is much longer than the partition. Only the lifetime that remains when the partition begins matters.
+func TestExpiryDuringAPartitionLosesARenewal(t *testing.T) {
+	longtest.Heavy(t)
+	add := func(element, ttl string) call {
+		return call{"POST", setKey + "?ttl=" + ttl, fmt.Sprintf(`{"add":%q}`, element)}
+	}
+
+	for name, test := range map[string]struct {
+		remaining     string
+		smallSideNode int
+		warning, want string
+	}{
+		"at the owner":  {"40s", 0, restartedWarning, `["large","small"]`},
+		"forwarded":     {"40s", 1, restartedWarning, `["large","small"]`},
+		"renewed early": {"30m", 1, "", `["large","old","small"]`},
+	} {
+		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
+			add("old", test.remaining+"&w=all").wantWarning(c.other, "")
+			expiry := time.Now().Add(40 * time.Second)
+
+			smallSide := []*nodetest.Node{c.owners[0], c.forwarder}
+			c.CutApart(smallSide, c.nodes[1:4])
+			add("large", "1h").wantWarning(c.other, "")
+
+			time.Sleep(time.Until(expiry))
+			c.wantValues(c.other, setKey, `["large","old"]`)
+			add("small", "1h").wantWarning(smallSide[test.smallSideNode], test.warning)
+
+			c.wantAfterRepair(setKey, test.want)
+		})
+	}
+}
+
+func TestRestartAfterAMajorityReadDoesNotWarn(t *testing.T) {
+	longtest.Heavy(t)
+	restartAt := func(nodes []*nodetest.Node) {
+		for _, m := range nodes {
+			for range 2 {
+				call{"POST", counterKey + "?ttl=1s", "1"}.wantWarning(m, "")
+				time.Sleep(time.Second)
+			}
+		}
+	}
+
+	runOnFiveNodes(t, "one zone", func(_ *testing.T, c *stagedCluster) {
+		restartAt(c.nodes)
+
+		c.CutApart(c.nodes[:1], c.nodes[1:])
+		restartAt(c.nodes[1:])
+	})
+	t.Run("two zones", func(t *testing.T) {
+		nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) { restartAt(env.StartDataCentres([]string{"a", "b"})) })
+	})
+	t.Run("one node", func(t *testing.T) {
+		nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) { restartAt(env.StartCluster(1)) })
+	})
+}
