@@ -408,7 +408,7 @@ func (f *forwardCore) isFinal(err error) bool {
 		return !f.mayBeWritten()
 	}
 
-	// After ReadFirst from the local store, runUpdate starts again as if no attempt had been made.
+	// After ReadFirst from the local store, runWrite starts again as if no attempt had been made.
 	if hasReason(err, ReadFirst) {
 		return !f.mayBeWritten()
 	}

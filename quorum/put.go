@@ -51,11 +51,23 @@ func (c *Coordinator) Coordinate(ctx context.Context, r PutRequest, asFallback b
 }
 
 // runWrite runs a put, a delete or an update. Only the node that has received the write may forward it, so it cannot loop.
+// The write runs once more if the local store asks for a read, in which case no node has applied it.
 func (c *Coordinator) runWrite(ctx context.Context, r PutRequest, mayForward, asFallback bool) (PutResult, error) {
-	if r.Update != nil {
-		return c.runUpdate(ctx, r, mayForward, asFallback)
+	kind := attempt.Of(r.Attempt)
+	if r.Update != nil && r.RequestID == (vclock.RequestID{}) {
+		// The update may be sent to several nodes, which must recognize it as one operation.
+		r.RequestID = vclock.NewRequestID()
+		kind = attempt.First
 	}
-	return c.runPut(ctx, &putOp{request: r, attempt: attempt.Of(r.Attempt), mayForward: mayForward, asFallback: asFallback})
+
+	deadline := c.peers.now() + r.Timeout
+	result, err := c.runPut(ctx, &putOp{request: r, attempt: kind, mayForward: mayForward, asFallback: asFallback})
+	if !hasReason(err, ReadFirst) {
+		return result, err
+	}
+
+	r.Timeout = deadline - c.peers.now()
+	return c.runPut(ctx, &putOp{request: r, attempt: kind, mayForward: mayForward, asFallback: asFallback, mustRead: true})
 }
 
 // runPut routes, prepares, admits and starts p, and waits for its result. It computes a new route if the
@@ -115,7 +127,7 @@ type putOp struct {
 	attempt    attempt.Kind // starts as the kind of request.Attempt, which nothing else reads
 	mayForward bool
 	asFallback bool           // this node may coordinate the put without owning the key
-	mustRead   bool           // the local store has refused this update with ReadFirst
+	mustRead   bool           // the local store has refused this write with ReadFirst
 	base       *vclock.Object // the result of readBase, or nil
 	inBase     bool           // see Mint.InBase
 	passOn     bool           // the result of prefersAnotherOwner, on which prepare and start must agree
@@ -348,7 +360,7 @@ func (p *putOp) onLocalRefusal(err error, late bool) {
 		p.c.stats.countLateReply(err)
 		p.c.finishRequest(&p.core.route)
 	case isPermanentRefusal(err), hasReason(err, ReadFirst):
-		// Every other replica would refuse the write too, or runUpdate has to read the key first.
+		// Every other replica would refuse the write too, or runWrite has to read the key first.
 		p.failUnsent(err)
 	default:
 		p.forward(err)

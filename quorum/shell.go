@@ -87,7 +87,7 @@ func (w *putClient) HasLeft() bool {
 // onResult stores the put's result, counts the put as responded, and wakes the waiting goroutine.
 func (w *putClient) onResult(result PutResult, err error) {
 	w.result, w.err = result, err
-	if !hasReason(err, ReadFirst) { // runUpdate repeats such a put, so this is not its result.
+	if !hasReason(err, ReadFirst) { // runWrite repeats such a put, so this is not its result.
 		w.c.stats.countResult(err)
 	}
 	w.c.markResponded()

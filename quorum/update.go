@@ -1,11 +1,8 @@
 package quorum
 
 import (
-	"context"
-
 	"cartwheel/internal/base/attempt"
 	"cartwheel/internal/data/crdt"
-	"cartwheel/vclock"
 )
 
 // An update is a put that carries an operation on a data type instead of a value. It differs from
@@ -16,25 +13,6 @@ import (
 //     first attempt. Correctness does not depend on this.
 //   - In some cases the coordinator first reads the key, and its store merges the result before it
 //     applies the operation. The store asks for that read by refusing the update with ReadFirst.
-
-// runUpdate is like runPut for a put with an Update. It runs the put once more if the local store
-// asks for a read, in which case no node has applied the update.
-func (c *Coordinator) runUpdate(ctx context.Context, r PutRequest, mayForward, asFallback bool) (PutResult, error) {
-	kind := attempt.Of(r.Attempt)
-	if r.RequestID == (vclock.RequestID{}) {
-		// The update may be sent to several nodes, which must recognize it as one operation.
-		r.RequestID = vclock.NewRequestID()
-		kind = attempt.First
-	}
-	deadline := c.peers.now() + r.Timeout
-	result, err := c.runPut(ctx, &putOp{request: r, attempt: kind, mayForward: mayForward, asFallback: asFallback})
-	if !hasReason(err, ReadFirst) {
-		return result, err
-	}
-
-	r.Timeout = deadline - c.peers.now()
-	return c.runPut(ctx, &putOp{request: r, attempt: kind, mayForward: mayForward, asFallback: asFallback, mustRead: true})
-}
 
 // hasReason reports whether err itself is a refusal with the given reason. The causes of an
 // UnsatisfiedError do not count.

@@ -175,7 +175,11 @@ func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 	if read := o.write.Context; s.detectRollback(record, vclock.Object{Clock: read}) {
 		record = record.MergeAfterSetBack(vclock.Object{Clock: read.Unmarked()}, s.actors)
 	}
-	s.setRecord(b, r, record.Put(o.write, s.actors))
+	after := record.Put(o.write, s.actors)
+	if after, o.err = s.cancelLegacyCounter(b, r, o, after); o.err != nil {
+		return
+	}
+	s.setRecord(b, r, after)
 	s.recentWrites.recordReplacedBy(o.write.Context, o.key, record.Object.Siblings, r.record.Object)
 	o.result = r.record.Object
 	o.notifyMinted()

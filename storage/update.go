@@ -14,8 +14,9 @@ import (
 // history takes no memory on a node that has no data types.
 const updatesPerGeneration = 112_000
 
-// ErrReadFirst rejects an update that needs Put.Base (see crdt.Update.ShouldReadFirst). Nothing was
-// written. The caller should read the key from a quorum, and submit the update again with the result.
+// ErrReadFirst rejects an update that needs Put.Base (see crdt.Update.ShouldReadFirst), or such a
+// delete of a legacy counter. Nothing was written. The caller should read the key from a quorum, and
+// submit the put again with the result.
 var ErrReadFirst = errors.New("storage: the key must be read from the other replicas before this operation")
 
 // applyUpdate is like applyPut, but for an operation on a data type. It first merges o.base into the

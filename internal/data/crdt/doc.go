@@ -13,6 +13,7 @@
 //
 //   - The client's context never becomes part of a clock, because the context may cover operations
 //     that the replica has not received. That part of a removal is deferred until they arrive.
+//     Only the plain writes to a legacy counter break this rule.
 //   - A sibling has no request id, and a write leaves no request markers. A marker would drop every
 //     sibling of its request, together with the other operations that the sibling includes.
 //   - A tombstone keeps its state, because it must still remove what concurrent siblings contain.
@@ -47,5 +48,6 @@
 //	counter.go, hll.go       the arithmetic of counters and sketches
 //	ledger.go, history.go    the detection of retries and duplicates
 //	copies.go                how the copies of a request become one write
+//	legacy.go                the delete of a counter in an ordinary bucket
 //	path.go                  the names of entries
 package crdt

@@ -217,10 +217,6 @@ func (s *state) hasCancelled(c cancellation) bool { return anyIncludes(s.cancell
 func newCorrection(t Type, duplicates []cancellation, o vclock.Object) vclock.Write {
 	s := state{typ: t}
 	s.addCancellations(duplicates)
-	var sibling vclock.Sibling
-	storeState(&sibling, t, s.encode(), true)
 	// The tombstone must not be the latest sibling. It would hide the value if the bucket were changed to last-write-wins.
-	return vclock.Write{
-		Unmarked: true, Time: max(o.LatestTime(), 1) - 1, Deleted: true, ContentType: sibling.ContentType, Meta: sibling.Meta,
-	}
+	return s.asTombstone(max(o.LatestTime(), 1) - 1)
 }

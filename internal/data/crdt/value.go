@@ -21,6 +21,13 @@ func storeState(s *vclock.Sibling, t Type, encoded []byte, asTombstone bool) {
 	}
 }
 
+// asTombstone returns the write that adds a state without entries to an object, and replaces nothing.
+func (s *state) asTombstone(t vclock.Time) vclock.Write {
+	var sibling vclock.Sibling
+	storeState(&sibling, s.typ, s.encode(), true)
+	return vclock.Write{Unmarked: true, Time: t, Deleted: true, ContentType: sibling.ContentType, Meta: sibling.Meta}
+}
+
 // encodedState returns the state that a sibling with the content type of a data type holds.
 func encodedState(s *vclock.Sibling) []byte {
 	if s.Deleted && len(s.Meta) == 1 && s.Meta[0].Name == stateMetaName {
@@ -56,23 +63,31 @@ func TypeOf(o vclock.Object) Type {
 }
 
 // HasSeveralStates reports whether an object in an ordinary bucket has several states of type t, and no other value.
-// A state that a client has stored as a plain value does not count, because its clock does not cover its sibling.
 func HasSeveralStates(t Type, o vclock.Object) bool {
 	if TypeOf(o) != t {
 		return false
 	}
 	states := 0
 	for i := range o.Siblings {
-		sibling := &o.Siblings[i]
-		s, err := decodeSibling(sibling, t, valueSections)
-		switch {
-		case err == nil && (sibling.Deleted || s.clock.Covers(sibling.Dot)):
+		switch sibling := &o.Siblings[i]; {
+		case isOwnState(sibling, t):
 			states++
 		case !sibling.Deleted:
 			return false
 		}
 	}
 	return states > 1
+}
+
+// isOwnState reports whether a sibling is a state of type t that a replica has written. A state that a
+// client has stored as a plain value does not count, because its clock does not cover its sibling.
+func isOwnState(sibling *vclock.Sibling, t Type) bool {
+	if sibling.ContentType != t.ContentType() {
+		return false // This spares plain values the cost of an error message.
+	}
+
+	s, err := decodeSibling(sibling, t, valueSections)
+	return err == nil && (sibling.Deleted || s.clock.Covers(sibling.Dot))
 }
 
 // SharesOperations reports whether a sibling is a state that includes some of the operations that the clock covers.

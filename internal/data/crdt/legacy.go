@@ -1,0 +1,53 @@
+package crdt
+
+import (
+	"slices"
+
+	"cartwheel/vclock"
+)
+
+// A legacy counter lives in an ordinary bucket, where its key may also hold plain values. Its delete
+// is therefore a plain write, whose tombstone replaces the siblings that the context covers. That
+// alone would not remove the total:
+//
+//  1. A client reads the state A1, which has the total 1000.
+//  2. Another client adds 1. The state A2 replaces A1, and has the total 1001.
+//  3. The first client deletes with the context {A:1}, which does not cover A2.
+//
+// The delete thus stores a second tombstone, whose state cancels the increments that the context
+// covers. The join of that state and A2 has the total 1.
+
+// LegacyCounter returns the object with only those siblings that are states of a counter. ok is
+// false if there are none.
+func LegacyCounter(o vclock.Object) (counter vclock.Object, ok bool) {
+	counter.Clock = o.Clock
+	for i := range o.Siblings {
+		if isOwnState(&o.Siblings[i], Counter) {
+			counter.Siblings = append(counter.Siblings, o.Siblings[i])
+		}
+	}
+	return counter, len(counter.Siblings) > 0
+}
+
+// CancelLegacyCounter returns the second tombstone for the plain delete del, given the result of
+// [LegacyCounter] before that delete. The tombstone replaces no sibling.
+func CancelLegacyCounter(counter vclock.Object, del *vclock.Write) (vclock.Write, Caveats) {
+	context := del.Context.Unmarked()
+	now := del.Time.Wall().UnixMilli()
+
+	s := joinAll(Counter, counter, allSections)
+	caveats, err := s.applyRemovals(&Update{Operation: Delete(Counter), Context: context, HasContext: true}, nil, now)
+	if err != nil { // Too many removals would have to wait, which is no reason to refuse a plain delete.
+		s.deferred = nil
+		caveats |= KeptTotal
+	}
+	s.pruneCancellations(vclock.Actor{}, now)
+
+	// The operations that the context does not cover stay in their own siblings.
+	s.clock = context
+	s.entries = nil
+	s.ledger = slices.DeleteFunc(s.ledger, func(e ledgerEntry) bool { return !context.Covers(e.dot) })
+
+	// Reads of the plain object show the latest tombstone, which must be the plain one.
+	return s.asTombstone(del.Time - 1), caveats
+}

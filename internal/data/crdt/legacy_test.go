@@ -1,0 +1,109 @@
+package crdt
+
+import (
+	"testing"
+
+	"cartwheel/vclock"
+)
+
+// deleteLegacy applies a plain delete to a legacy counter, as a store does.
+func (r *testReplica) deleteLegacy(context vclock.Clock) {
+	r.t.Helper()
+	counter, ok := LegacyCounter(r.record.Object)
+	if !ok {
+		r.t.Fatal("the object has no counter")
+	}
+
+	del := vclock.Write{Deleted: true, Context: context, Time: r.record.Object.LatestTime() + 1}
+	tombstone, caveats := CancelLegacyCounter(counter, &del)
+	r.record = r.record.Put(del, r.actors).Put(tombstone, r.actors)
+	r.caveats = caveats
+
+	if latest, _ := r.record.Object.Winner(); latest.ContentType != "" {
+		r.t.Errorf("the latest sibling is not the plain tombstone: %+v", latest)
+	}
+}
+
+func TestLegacyDeleteRemovesWhatItHasRead(t *testing.T) {
+	start := func(name string, test func(a, b *testReplica, read vclock.Clock)) {
+		forBothOrders(t, name, Counter, func(a, b, _ *testReplica) {
+			a.apply(`1000`)
+			b.merge(a)
+			test(a, b, a.clock())
+		})
+	}
+
+	start("the increment has arrived, and many follow", func(a, b *testReplica, read vclock.Clock) {
+		a.apply(`1`)
+		b.merge(a)
+		b.deleteLegacy(read)
+		b.wantCaveats(0)
+		b.wantValue(`1`)
+
+		a.fillLedger()
+		wantMerged(a, b, `1`)
+	})
+	start("a second delete replaces the tombstones", func(a, b *testReplica, read vclock.Clock) {
+		a.apply(`1`)
+		b.deleteLegacy(read)
+		b.deleteLegacy(b.clock())
+		b.apply(`10`)
+		wantMerged(a, b, `11`)
+	})
+	start("the context is ahead", func(a, b *testReplica, _ vclock.Clock) {
+		a.apply(`100`)
+		b.deleteLegacy(a.clock())
+		a.apply(`1`)
+		wantMerged(a, b, `1`)
+	})
+	start("an increment has two copies", func(a, b *testReplica, _ vclock.Clock) {
+		a.apply(`5`, withID(1))
+		b.apply(`5`, withID(1))
+		b.deleteLegacy(b.clock())
+		wantMerged(a, b, missing)
+	})
+	start("a later increment has two copies", func(a, b *testReplica, read vclock.Clock) {
+		a.apply(`5`, withID(1))
+		b.apply(`5`, withID(1))
+		b.deleteLegacy(read)
+		wantMerged(a, b, `5`)
+	})
+	start("the context is too old", func(a, b *testReplica, read vclock.Clock) {
+		a.apply(`1`)
+		a.fillLedger()
+		a.deleteLegacy(read)
+		a.wantCaveats(KeptTotal)
+		wantMerged(a, b, `1001`)
+	})
+}
+
+func TestLegacyTombstoneIsBounded(t *testing.T) {
+	r := newReplica(t, Counter, 1)
+	large := state{typ: Counter}
+	var unknown vclock.Clock
+	for i := range uint64(maxCancellations + 1) {
+		actor := vclock.Actor{Run: 10 + i, Epoch: 1}
+		large.cancelled = append(large.cancelled, cancellation{actor: actor, first: 1, last: 1})
+		unknown = append(unknown, vclock.Dot{Actor: actor, Counter: 1})
+	}
+	r.put(large.asTombstone(0))
+
+	r.deleteLegacy(r.clock().Join(unknown))
+	r.wantCaveats(KeptTotal)
+	if s := r.state(); len(s.cancelled) > maxCancellations || len(s.deferred) > maxDeferred {
+		t.Errorf("the tombstone has %d cancellations and %d deferred removals", len(s.cancelled), len(s.deferred))
+	}
+}
+
+func TestPlainValueIsNoLegacyCounter(t *testing.T) {
+	a, b, _ := newReplicas(t, Counter)
+	a.apply(`1`)
+	b.put(vclock.Write{Value: []byte("text")})
+	b.put(vclock.Write{Deleted: true})
+	b.put(vclock.Write{ContentType: Counter.ContentType(), Value: []byte("text")})
+	b.put(vclock.Write{ContentType: Counter.ContentType(), Value: a.read().Encode()})
+
+	if counter, ok := LegacyCounter(b.record.Object); ok {
+		t.Errorf("these siblings count as states: %+v", counter.Siblings)
+	}
+}

@@ -1,0 +1,36 @@
+package storage
+
+import (
+	"cartwheel/internal/data/crdt"
+	"cartwheel/vclock"
+)
+
+// cancelLegacyCounter returns after, the result of applying the plain put o to r. If o deletes a
+// legacy counter, the result also has the tombstone that subtracts the counter's total.
+func (s *Store) cancelLegacyCounter(b *batch, r *batchRecord, o *op, after vclock.Record) (vclock.Record, error) {
+	// With last-write-wins, a bucket accepts no increments.
+	if !o.write.Deleted || o.write.TakeLocal {
+		return after, nil
+	}
+	counter, ok := crdt.LegacyCounter(r.record.Object)
+	if !ok {
+		return after, nil
+	}
+
+	// A context names increments, but only a state has their amounts.
+	isBehind := !counter.Clock.Descends(o.write.Context.Unmarked())
+	if isBehind && o.base == nil {
+		return after, ErrReadFirst
+	}
+
+	tombstone, caveats := crdt.CancelLegacyCounter(counter, &o.write)
+	after = after.Put(tombstone, s.actors)
+	if err := s.admitUpdate(b, r, after); err != nil {
+		return after, err
+	}
+
+	if caveats != 0 && o.onCaveats != nil {
+		o.onCaveats(caveats)
+	}
+	return after, nil
+}
