@@ -357,6 +357,9 @@ func (f *forwardCore) onTimer(now time.Duration) forwardStep {
 // An update also waits while its delay is usual for the candidate, even if that uses up a short timeout. Each second
 // attempt makes the key's state larger, and so slows down all later updates. If mere queueing caused second attempts,
 // a busy key would never recover from an overload.
+//
+// For the same reason, each other update that the candidate completes restarts the wait. The first attempt is then
+// probably in its queue, where the read of a repeat cannot find it, and a second copy could survive a later remove.
 func (f *forwardCore) attemptDeadline(now time.Duration) time.Duration {
 	if f.next == len(f.candidates) { // no other candidate is left
 		return f.deadline
@@ -364,16 +367,18 @@ func (f *forwardCore) attemptDeadline(now time.Duration) time.Duration {
 
 	last := f.latestCandidate()
 	wait := f.attemptTimeout
+	progressAt := f.lastSentAt
 	if f.peers != nil && f.latest == awaitsPut {
 		wait = max(wait, f.peers[last].timeForUpdate(now))
+		progressAt = max(progressAt, time.Duration(f.peers[last].lastUpdateAt.Load()))
 	}
 	travelTime := f.transferTime() + forwardRoundTrips*f.route.farthestOwner()
 	if last == f.route.view.Self { // the local node reports no signs of life
-		return min(f.lastSentAt+min(wait, hangTimeout)+travelTime, f.deadline)
+		return min(progressAt+min(wait, hangTimeout)+travelTime, f.deadline)
 	}
 	unresponsiveAt := max(f.lastSentAt, f.route.lastHeardFrom(last, now)) + min(wait, maxForwardAttemptTimeout)
 	unresponsiveAt += f.route.view.RoundTripTo(last)
-	hungAt := f.lastSentAt + min(max(wait, f.timeout/minForwardShares), hangTimeout) + travelTime
+	hungAt := progressAt + min(max(wait, f.timeout/minForwardShares), hangTimeout) + travelTime
 	return min(unresponsiveAt, hungAt, f.deadline)
 }
 

@@ -18,6 +18,7 @@ type peer struct {
 	// These fields are atomic instead of guarded by mu, because every write updates them.
 	pendingWrites atomic.Int64 // number of writes in flight
 	lastAckAt     atomic.Int64 // time of the latest acknowledgement, as a time.Duration
+	lastUpdateAt  atomic.Int64 // likewise for the latest successful update that this node has forwarded
 }
 
 // peers holds the statistics of all members across ring versions. It keeps a table for each ring in
@@ -110,6 +111,8 @@ func (p *peer) recordAck(elapsed, minWait, now time.Duration) {
 
 // recordUpdate records that the peer has coordinated a forwarded update successfully.
 func (p *peer) recordUpdate(elapsed, now time.Duration) {
+	p.lastUpdateAt.Store(int64(now))
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.slowestUpdate.add(elapsed, now)

@@ -2,7 +2,9 @@ package quorum
 
 import (
 	"errors"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cartwheel/internal/cluster/lag"
@@ -79,6 +81,37 @@ func TestUpdateLeavesOwnerThatStops(t *testing.T) {
 			wantMints(t, nodes[:3], 1, 1, 0)
 		})
 	}
+}
+
+// The first owner never gets to one update, but completes other updates for some time.
+func TestUpdateStaysWithOwnerThatMakesProgress(t *testing.T) {
+	const interval, busyTime = 2 * time.Second, 12 * time.Second
+	runWithOwners(t, "a long queue", func(t *testing.T, _ *testCluster, nodes []*testNode) {
+		first := nodes[0].index
+		sender := &testNode{coordinator: New(Config{}, func() *View {
+			v := nodes[3].view()
+			v.Replicas[first] = replicaWithHealth{Replica: v.Replicas[first], usable: true, answering: true, alive: true}
+			return v
+		})}
+		defer sender.coordinator.Close()
+
+		var queued sync.WaitGroup
+		defer queued.Wait()
+
+		nodes[3].links[first].unresponsive = true
+		queued.Go(func() {
+			if got, want := sender.timeIncrement(t, time.Minute), busyTime+hangTimeout; got != want {
+				t.Errorf("the update was repeated after %v, want %v", got, want)
+			}
+		})
+		synctest.Wait()
+		nodes[3].links[first].unresponsive = false
+
+		for range busyTime / interval {
+			time.Sleep(interval)
+			sender.timeIncrement(t, time.Minute)
+		}
+	})
 }
 
 // One slow update makes later updates wait for their whole timeout, and also makes that wait too usual to cause a probe.
