@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/sender"
+	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/register"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
@@ -175,6 +176,7 @@ func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 	if read := o.write.Context; s.detectRollback(record, vclock.Object{Clock: read}) {
 		record = record.MergeAfterSetBack(vclock.Object{Clock: read.Unmarked()}, s.actors)
 	}
+	record.Object = crdt.WithoutDeletesOf(record.Object, &o.write)
 	after := record.Put(o.write, s.actors)
 	if after, o.err = s.cancelLegacyCounter(b, r, o, after); o.err != nil {
 		return

@@ -51,3 +51,21 @@ func CancelLegacyCounter(counter vclock.Object, del *vclock.Write) (vclock.Write
 	// Reads of the plain object show the latest tombstone, which must be the plain one.
 	return s.asTombstone(del.Time - 1), caveats
 }
+
+// WithoutDeletesOf prepares an object for the plain put w. If w is a saved copy of a counter,
+// the result lacks the tombstones that would remove the increments of that state. The clock is
+// unchanged, so the put replaces those tombstones on all replicas.
+func WithoutDeletesOf(o vclock.Object, w *vclock.Write) vclock.Object {
+	if w.ContentType != Counter.ContentType() {
+		return o
+	}
+	saved, err := decodeState(w.Value, Counter, 0)
+	if err != nil {
+		return o // A client can store any bytes under this content type.
+	}
+
+	o.Siblings = slices.DeleteFunc(slices.Clone(o.Siblings), func(s vclock.Sibling) bool {
+		return s.Deleted && SharesOperations(&s, saved.clock)
+	})
+	return o
+}

@@ -107,3 +107,30 @@ func TestPlainValueIsNoLegacyCounter(t *testing.T) {
 		t.Errorf("these siblings count as states: %+v", counter.Siblings)
 	}
 }
+
+func TestSavedStateReplacesOnlyTheDeletesOfItsOwnIncrements(t *testing.T) {
+	a, b, _ := newReplicas(t, Counter)
+	a.apply(`1000`)
+	b.apply(`5`)
+	saved := a.read().Encode()
+	read := a.clock()
+	a.apply(`1`)
+	a.deleteLegacy(read)
+
+	for name, test := range map[string]struct {
+		contentType string
+		value       []byte
+		siblings    int
+	}{
+		"the deleted counter": {Counter.ContentType(), saved, 2},
+		"another counter":     {Counter.ContentType(), b.read().Encode(), 3},
+		"no state":            {Counter.ContentType(), []byte("text"), 3},
+		"another type":        {"text/plain", saved, 3},
+	} {
+		o := WithoutDeletesOf(a.record.Object, &vclock.Write{ContentType: test.contentType, Value: test.value})
+		if len(o.Siblings) != test.siblings {
+			t.Errorf("%s: %d siblings remain, want %d", name, len(o.Siblings), test.siblings)
+		}
+	}
+	a.wantValue(`1`)
+}

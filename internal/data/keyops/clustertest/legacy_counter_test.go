@@ -112,3 +112,20 @@ func TestStaleOwnerReadsALegacyCounterBeforeItsDelete(t *testing.T) {
 		wantLegacyTotal(stale, fmt.Sprint(later))
 	})
 }
+
+// A program that saves and restores plain objects treats the state of a counter like any other value.
+func TestDeletedLegacyCounterCanBePutBack(t *testing.T) {
+	nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1)[0]
+		m.Want(204, "POST", legacyKey, "1000")
+		saved := m.Want(200, "GET", plainKey, "")
+		m.Want(204, "DELETE", plainKey, "")
+
+		m.Want(204, "PUT", plainKey, saved.Body,
+			"Content-Type", saved.Header.Get("Content-Type"), "X-Riak-Vclock", saved.Header.Get("X-Riak-Vclock"))
+		wantLegacyTotal(m, "1000")
+
+		m.Want(204, "POST", legacyKey, "1")
+		wantLegacyTotal(m, "1001")
+	})
+}
