@@ -129,3 +129,26 @@ func TestDeletedLegacyCounterCanBePutBack(t *testing.T) {
 		wantLegacyTotal(m, "1001")
 	})
 }
+
+// Each owner lacks an increment, and has no room to merge it.
+func TestLegacyCounterCanBeDeletedFromFullDisks(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
+		nodes := env.StartCluster(2, disks.Attach(t, 1<<40))
+		env.CutApart(nodes[:1], nodes[1:])
+		for _, m := range nodes {
+			m.Want(204, "POST", legacyKey+"?w=1&dw=1", "1")
+			stats := m.Store.Stats()
+			disks[m.Config.Name].Add(stats.FloorBytes - stats.FreeBytes - 1<<20)
+			env.Await("read-only mode", m.IsReadOnly)
+		}
+
+		env.Net.HealAll()
+		env.AwaitUp(nodes...)
+		time.Sleep(10 * time.Second) // The circuit breakers close.
+		wantLegacyTotal(nodes[0], "2")
+
+		nodes[0].Want(204, "DELETE", plainKey, "")
+		nodes[1].Want(404, "GET", legacyKey, "")
+	})
+}
