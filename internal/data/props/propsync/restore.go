@@ -65,19 +65,20 @@ func (p BackupProperties) AllowLifetime(ctx context.Context, name string, lifeti
 	}
 
 	// The other members come first, because this node may fail right after the restore, and because
-	// a retry would not push a delta that this node already has.
-	reached := pushDelta(ctx, g, delta)
-	if reached < countUsablePeers(p.View()) {
-		return fmt.Errorf("not all members that are up have recorded that the bucket %q gets values that outlive its ttl; try again", key.Bucket)
+	// a retry would not push a delta that this node already has. A majority of the members that are
+	// up is enough, so that one broken disk cannot block a restore. Gossip informs the rest.
+	informed := 1 + pushDelta(ctx, g, delta)
+	if informed <= countUsableMembers(p.View())/2 {
+		return fmt.Errorf("too few members have recorded that the bucket %q gets values that outlive its ttl; try again", key.Bucket)
 	}
 
 	defer g.Publish()
 	return p.Props.Merge(delta)
 }
 
-func countUsablePeers(v *cluster.View) (count int) {
+func countUsableMembers(v *cluster.View) (count int) {
 	for m := range v.Ring.Members() {
-		if m != v.Self && v.Usable(m) {
+		if v.Usable(m) {
 			count++
 		}
 	}

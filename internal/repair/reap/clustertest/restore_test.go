@@ -3,6 +3,7 @@ package clustertest
 import (
 	"context"
 	"net/http"
+	"os"
 	"sync"
 	"testing"
 	"time"
@@ -81,4 +82,35 @@ func TestRestoreNoticesATTLThatIsSetMeanwhile(t *testing.T) {
 			t.Errorf("the bucket has the ttl %v, and TTLEver is %v", b.TTL, b.TTLEver)
 		}
 	})
+}
+
+func TestRestoreIntoBucketWithTTLToleratesOneFaultyMember(t *testing.T) {
+	longtest.Heavy(t)
+	for name, disturb := range map[string]func(m *nodetest.Node) (undo func()){
+		"frozen": func(m *nodetest.Node) func() {
+			m.Env.Net.Pause(m.Host())
+			return func() { m.Env.Net.Resume(m.Host()) }
+		},
+		"unable to save properties": func(m *nodetest.Node) func() {
+			dir := m.Config.DataDir
+			nodetest.Must(m.Env.T, os.Rename(dir, dir+".moved"))
+			return func() { nodetest.Must(m.Env.T, os.Rename(dir+".moved", dir)) }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+				nodes := env.StartCluster(3, nodetest.FastReaping)
+				dir := backUpAndEmpty(env, nodes, "0")
+				nodes[0].SetProps(http.StatusNoContent, "b", `{"ttl":"2h"}`)
+
+				undo := disturb(nodes[2])
+				defer undo()
+				nodes[0].RestoreFrom(dir, backup.Options{Revive: true}, "revived:1")
+
+				if nodes[1].Props.Set().Bucket("", "b").TTLEver {
+					t.Error("the healthy member still has the bucket's mark")
+				}
+			})
+		})
+	}
 }
