@@ -27,6 +27,8 @@ import (
 // machine is a simulated host with its disk, its clock and the node that currently runs on it, if
 // any.
 type machine struct {
+	isUnplugged atomic.Bool // see unplugRandomDisk
+
 	name, host  string
 	dir         string // the data directory, which changes with each power cut
 	disk        disk

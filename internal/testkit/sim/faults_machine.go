@@ -127,10 +127,12 @@ func (x *nemesis) unplugRandomDisk() bool {
 	}
 	m, duration := x.c.machines[i], time.Second+x.randomDuration(7)
 	x.log("the disk of %s is unavailable for %v", m.host, duration)
+	m.isUnplugged.Store(true)
 	if err := unplugDisk(m.dir); err != nil {
 		x.c.t.Errorf("unplug the disk of %s: %v", m.host, err)
 	}
 	x.restartAfterDiskFault(i, duration, func() {
+		m.isUnplugged.Store(false)
 		if err := replugDisk(m.dir); err != nil {
 			x.c.t.Errorf("plug in the disk of %s: %v", m.host, err)
 		}
