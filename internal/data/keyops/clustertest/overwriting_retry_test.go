@@ -49,3 +49,29 @@ func TestLastWriteWinsRetryAtAReadOnlyOwner(t *testing.T) {
 		c.wantValues(nodes[1], plainKey, "3")
 	})
 }
+
+// The replicas differ, and neither owner has room to merge the other's value.
+func TestRetriedDeleteSucceedsOnFullDisks(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
+		nodes := env.StartCluster(2, disks.Attach(t, 1<<40))
+		nodes[0].SetProps(204, "lww", `{"allow_mult":false}`)
+		env.AwaitMetadata(nodes)
+
+		env.CutApart(nodes[:1], nodes[1:])
+		for _, m := range nodes {
+			m.Want(204, "PUT", lwwKey+"?w=1&dw=1", "1", nodetest.AsText...)
+			stats := m.Store.Stats()
+			disks[m.Config.Name].Add(stats.FloorBytes - stats.FreeBytes - 1<<20)
+			env.Await("read-only mode", m.IsReadOnly)
+		}
+
+		env.Net.HealAll()
+		env.AwaitUp(nodes...)
+		time.Sleep(15 * time.Second) // The circuit breakers close.
+		context := nodes[0].Want(200, "GET", "/v1"+lwwKey, "").Header.Get("X-Cartwheel-Context")
+
+		nodes[0].Want(204, "DELETE", "/v1"+lwwKey, "", append(numberedAttempt(1, 2), "X-Cartwheel-Context", context)...)
+		nodes[1].Want(404, "GET", lwwKey, "")
+	})
+}
