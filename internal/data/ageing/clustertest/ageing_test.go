@@ -166,7 +166,7 @@ func TestMapWarnsBeforeItFailsAndCanBeMoved(t *testing.T) {
 
 		ageTo(limit * 11 / 10)
 		owner := nodetest.PreferenceIndices(nodes, k)[0]
-		nodes[owner].Stop()
+		nodes[owner].StopAbruptly() // A crash gives the node a new actor.
 		env.Restart(nodes, owner)
 		env.AwaitInSync(nodes)
 		m := nodes[owner]
