@@ -65,7 +65,7 @@ func (j *Job) reportGaps(gaps []archive.Gap) {
 func (j *Job) reportMissedWrites(isMarked bool) {
 	if isMarked {
 		j.Notify("warning: this backup may miss acknowledged writes and deletes, because too many members could not be read " +
-			"when it was taken; keep the older backups")
+			"when it was taken; keep the older backups, and back up to a new directory when the cluster is healthy")
 	}
 }
 
