@@ -1,6 +1,6 @@
 // Package actors lets a process continue the vector-clock actors of the process before it, so that
 // a rolling restart does not enlarge clocks and counters. A dot that is assigned twice silently
-// loses a write, so any doubt means new actors.
+// loses a write, so a process takes new actors unless all of these steps succeed:
 //
 //  1. A stopping node gets a random token from one other member, the keeper. The keeper holds the
 //     token only in memory, where no restored or copied disk can bring it back.
