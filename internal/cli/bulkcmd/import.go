@@ -48,8 +48,9 @@ different value in Cartwheel, or were deleted there, are reported and left uncha
 --replace. The exit code is 0 only if all keys that Riak lists match.
 
 Use --replace for the last pass, after you have stopped all writers. That pass lists each bucket five
-times, and fails if the lists disagree. Unless you pass --keep-props, the import raises
-max_value_bytes for a bucket with larger values.
+times, and fails if the lists disagree. It reads every key from all of Riak's primary replicas, even
+with --checkpoint. Add --delete-surplus to remove the keys that were deleted in Riak. Unless you pass
+--keep-props, the import raises max_value_bytes for a bucket with larger values.
 
 See docs/operate/migrate-from-riak.md.`,
 		Example: `  cartwheel import --from-riak http://riak1:8098 --checkpoint import.state
@@ -87,7 +88,7 @@ See docs/operate/migrate-from-riak.md.`,
 			defer o.From.Close()
 			return remote.WithClient(func(c *client.Client) error {
 				o.Client = c
-				return o.run(cmd)
+				return o.run(cmd, remote.Endpoints)
 			})
 		},
 	}
@@ -97,10 +98,10 @@ See docs/operate/migrate-from-riak.md.`,
 	f.StringVar(&o.Type, "type", "", `bucket type (default: the type "default")`)
 	f.BoolVar(&o.Replace, "replace", false, "overwrite keys that have a different value in Cartwheel or were deleted there")
 	f.BoolVar(&o.DeleteSurplus, "delete-surplus", false, "with --replace, delete the keys of the imported buckets that have no value in Riak")
-	f.BoolVar(&o.DryRun, "dry-run", false, "only report the properties that cannot be kept, and write nothing")
+	f.BoolVar(&o.DryRun, "dry-run", false, "only report the properties that cannot be kept and the command that creates the type, and write nothing")
 	f.StringVar(&o.keyFile, "keys-from", "", "`file` with one percent-encoded key per line, for a bucket that Riak cannot list")
 	f.BoolVar(&o.KeepProps, "keep-props", false, "do not copy bucket properties from Riak, and do not raise max_value_bytes")
-	f.StringVar(&o.checkpoint, "checkpoint", "", "`file` in which to record progress, so that an interrupted import can resume")
+	f.StringVar(&o.checkpoint, "checkpoint", "", "`file` in which to record progress, so that an interrupted first pass can resume")
 	f.IntVar(&o.Workers, "clients", 32, "number of keys to import concurrently")
 	f.DurationVar(&o.RetryFor, "retry-for", time.Minute, "how long to keep retrying temporary failures before giving up")
 	connect.AddRingAwareFlag(f)
@@ -110,7 +111,7 @@ See docs/operate/migrate-from-riak.md.`,
 // run verifies that the target is a Cartwheel cluster, and imports the selected buckets. With
 // --checkpoint, it resumes from that file and records its progress there. It returns an error if
 // any bucket does not match Riak afterwards.
-func (o *importOptions) run(cmd *cobra.Command) error {
+func (o *importOptions) run(cmd *cobra.Command, endpoints []string) error {
 	// Verify that the target is Cartwheel. Riak has the same default port and accepts the same
 	// writes, but has no /cluster.
 	target, err := o.Client.Cluster(cmd.Context())
@@ -135,6 +136,9 @@ func (o *importOptions) run(cmd *cobra.Command) error {
 		}
 	}
 	mismatched, err := o.importBuckets(cmd)
+	if props := o.MissingType(); props != nil {
+		err = errors.Join(err, printTypeCommand(cmd, endpoints, o.Type, props))
+	}
 	if o.Checkpoint != nil {
 		err = errors.Join(err, o.Checkpoint.Close(err == nil))
 	}
@@ -198,7 +202,7 @@ func (o *importOptions) importBuckets(cmd *cobra.Command) (mismatched int, err e
 			output.Warn(stderr, "%s: %s", name, output.Printable(note))
 		}
 		if err != nil {
-			output.Warn(stderr, "%s: the import stopped after %s; run the same command again to resume", name, output.Plural(p.InRiak(), "key"))
+			output.Warn(stderr, "%s: the import stopped after %s; run the same command again to finish it", name, output.Plural(p.InRiak(), "key"))
 			return mismatched, cmp.Or(cmd.Context().Err(), err)
 		}
 		if !p.Verified() {

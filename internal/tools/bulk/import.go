@@ -32,11 +32,11 @@ type Importer struct {
 	From       *Riak
 	Client     *client.Client
 	Type       string
-	Replace    bool          // the last pass: overwrite different values, and verify Riak's lists
+	Replace    bool          // the last pass: read all primaries, overwrite different values, and verify Riak's lists
 	KeepProps  bool          // do not copy any bucket properties
 	Workers    int           // number of keys copied concurrently, at least 1
 	RetryFor   time.Duration // how long to retry transient errors; 0 disables retries
-	Checkpoint *Checkpoint   // may be nil
+	Checkpoint *Checkpoint   // may be nil; the last pass neither resumes from it nor advances it
 	DryRun     bool          // only compare the properties, and write nothing
 	KeyFile    io.Reader     // percent-encoded keys, one per line, that replace Riak's list in one Run; may be nil
 	// DeleteSurplus deletes the keys that have no value in Riak. It needs Replace and OnDelete, and excludes KeyFile.
@@ -49,6 +49,7 @@ type Importer struct {
 
 	dataType       client.DataType // of the current bucket, or empty
 	bucketsInDoubt bool            // Riak's lists of buckets were incomplete, or disagreed
+	missingType    map[string]any  // see MissingType
 
 	mu       sync.Mutex
 	progress ImportProgress
@@ -68,7 +69,7 @@ type ImportProgress struct {
 	Siblings int64  `json:"Siblings"`           // keys in Copied and Same that have siblings
 	Unlisted int64  `json:"Unlisted,omitempty"` // keys in InRiak that a list of the last pass has missed
 	Stale    int64  `json:"Stale,omitempty"`    // have a value in Cartwheel that should have been deleted
-	Digest   uint64 `json:"Digest,omitempty"`   // identifies the lists to which Next refers
+	Digest   uint64 `json:"Digest,omitempty"`   // identifies the file of keys to which Next refers
 
 	Listed      int64    `json:"-"` // entries in Riak's longest key list, including duplicates
 	Removed     int64    `json:"-"` // surplus keys that were deleted in Cartwheel
@@ -116,7 +117,7 @@ func (m *Importer) note(format string, args ...any) {
 // an empty bucket. An error means that the import was aborted. Problems with single keys or with
 // the bucket itself are reported in the result.
 func (m *Importer) Run(ctx context.Context, name string) (_ ImportProgress, err error) {
-	m.updateProgress(func(p *ImportProgress) { *p = m.Checkpoint.savedProgress(name) })
+	m.updateProgress(func(p *ImportProgress) { *p = m.activeCheckpoint().savedProgress(name) })
 	b := bucketImport{
 		Importer:   m,
 		to:         &storer{client: m.Client, bucket: client.Bucket{Type: m.Type, Name: name}},
@@ -168,8 +169,8 @@ func (b *bucketImport) run(ctx context.Context) error {
 
 // affectsOneBucket reports whether the import can continue with other buckets after an error.
 func (m *Importer) affectsOneBucket(ctx context.Context, err error) bool {
-	if _, fromRiak := errors.AsType[riakError](err); fromRiak {
-		return !lacksPrimaries(err) && m.From.servesReads(ctx, m.anyBucket())
+	if e, fromRiak := errors.AsType[riakError](err); fromRiak {
+		return !m.isRiakDown(ctx, m.anyBucket(), e)
 	}
 	return errors.Is(err, client.ErrBadRequest) || errors.Is(err, client.ErrTooLarge)
 }
@@ -177,9 +178,7 @@ func (m *Importer) affectsOneBucket(ctx context.Context, err error) bool {
 // copyListedKeys copies the keys that Riak lists, except those that the checkpoint records as done. It advances the
 // checkpoint after every keysPerCheckpoint keys.
 func (b *bucketImport) copyListedKeys(ctx context.Context) error {
-	// A first pass could never resume if it depended on lists that writers keep changing.
-	verifiesLists := b.Replace || b.KeyFile != nil
-	if b.Progress().Next >= endRank && !verifiesLists {
+	if b.Progress().Next >= endRank && b.KeyFile == nil {
 		b.noteResumption()
 		return nil
 	}
@@ -187,7 +186,9 @@ func (b *bucketImport) copyListedKeys(ctx context.Context) error {
 		return err
 	}
 
-	if verifiesLists {
+	// Only a file must be unchanged. An import could never resume if it depended on Riak's lists,
+	// which writers keep changing.
+	if b.KeyFile != nil {
 		digest, err := b.list.digest()
 		if err != nil {
 			return err
@@ -212,11 +213,20 @@ func (b *bucketImport) copyListedKeys(ctx context.Context) error {
 	return b.advanceCheckpoint(endRank)
 }
 
+// activeCheckpoint returns nil in the last pass, because any value may have changed since an
+// earlier run compared it.
+func (m *Importer) activeCheckpoint() *Checkpoint {
+	if m.Replace {
+		return nil
+	}
+	return m.Checkpoint
+}
+
 // noteResumption warns if part of the bucket's result comes from an earlier run.
 func (b *bucketImport) noteResumption() {
 	if b.Progress().Next > 0 {
 		b.note("resumed from the checkpoint, without comparing the finished part again; " +
-			"if keys have failed or changed, import again with --replace and without --checkpoint")
+			"if keys have failed or changed, import again with --replace")
 	}
 }
 
@@ -227,7 +237,7 @@ func (m *Importer) advanceCheckpoint(rank uint64) error {
 		return nil
 	}
 	m.updateProgress(func(p *ImportProgress) { p.Next = rank })
-	return m.Checkpoint.saveProgress(m.Progress())
+	return m.activeCheckpoint().saveProgress(m.Progress())
 }
 
 func (b *bucketImport) copyKeys(ctx context.Context, keys []rankedKey) error {
@@ -261,10 +271,20 @@ func (b *bucketImport) processKeys(ctx context.Context, keys []rankedKey,
 
 // suggestsOutage reports whether the last error of a key is likely to affect other keys too.
 func (b *bucketImport) suggestsOutage(ctx context.Context, err error) bool {
-	if _, fromRiak := errors.AsType[riakError](err); fromRiak {
-		return lacksPrimaries(err) || isTransientImportError(err) && !b.From.servesReads(ctx, b.to.bucket)
+	if e, fromRiak := errors.AsType[riakError](err); fromRiak {
+		return isTransientImportError(err) && b.isRiakDown(ctx, b.to.bucket, e)
 	}
 	return isTransient(err)
+}
+
+// isRiakDown reports whether an outage has caused an error, and not the data that was requested.
+func (m *Importer) isRiakDown(ctx context.Context, bucket client.Bucket, e riakError) bool {
+	if lacksPrimaries(e) || !m.From.servesReads(ctx, bucket) {
+		return true
+	}
+
+	// One frozen node makes the reads of the last pass time out, although quorums still respond.
+	return m.Replace && isTransient(e.cause) && m.From.findOutage(ctx, bucket) != nil
 }
 
 // countOutcome adds the outcome of copying one key to the progress, and passes any error to OnKeyError.

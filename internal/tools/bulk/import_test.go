@@ -173,7 +173,7 @@ func TestImportFindsAKeyThatOneReplicaHas(t *testing.T) {
 	}
 	defer from.Close()
 	bucket := client.Bucket{Name: "b"}
-	if err := from.listNames(t.Context(), bucket, func(string) error { return nil }); err != nil {
+	if err := from.listNames(t.Context(), bucket, func() {}, func(string) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	for key, want := range map[string]int{"lone": 1, "deleted": 0, "reaped": 0} {

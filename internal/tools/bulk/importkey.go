@@ -94,18 +94,25 @@ func (c *keyCopy) copyOnce(ctx context.Context) (err error) {
 	return err
 }
 
+// getSource reads the key from all of Riak's primaries. A first pass does so only if a quorum has
+// no trace of the key.
+func (c *keyCopy) getSource(ctx context.Context) (riakObject, error) {
+	if !c.replace {
+		o, err := c.from.getObject(ctx, c.key)
+		if err != nil || len(o.values) > 0 || o.tombstone {
+			return o, err
+		}
+	}
+	return c.from.getFromAllPrimaries(ctx, c.key)
+}
+
 // readSource sets c.values to the key's values in Riak, if it has any and they can be copied exactly.
 func (c *keyCopy) readSource(ctx context.Context) error {
-	o, err := c.from.getObject(ctx, c.key)
-	mustProveAbsence := len(o.values) == 0 && (c.replace || !o.tombstone)
-	c.tombstone = o.tombstone // The first read may make Riak reap the tombstone.
-	if err == nil && mustProveAbsence {
-		o, err = c.from.getFromAllPrimaries(ctx, c.key)
-		c.tombstone = c.tombstone || o.tombstone
-	}
+	o, err := c.getSource(ctx)
 	if err != nil {
 		return err
 	}
+	c.tombstone = o.tombstone
 
 	hasVanished := len(o.values) == 0 && !c.tombstone && !c.lists.isOnlyInCartwheel()
 	if hasVanished {

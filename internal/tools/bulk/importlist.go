@@ -47,16 +47,14 @@ func (m *Importer) Buckets(ctx context.Context) (list BucketList, err error) {
 	shortest := maxBuckets
 	for i := 0; i < m.listCount() && err == nil; i++ {
 		names := map[string]bool{}
-		err = m.retryTransient(ctx, func() error {
-			clear(names)
-			return m.From.listNames(ctx, client.Bucket{Type: m.Type}, func(name string) error {
-				names[name] = true
-				union[name] = true
-				if len(union) > maxBuckets {
-					return fmt.Errorf("there are more than %d buckets; specify which buckets to import", maxBuckets)
-				}
-				return nil
-			})
+		begin := func() { clear(names) }
+		err = m.listWithRetries(ctx, client.Bucket{Type: m.Type}, begin, func(name string) error {
+			names[name] = true
+			union[name] = true
+			if len(union) > maxBuckets {
+				return fmt.Errorf("there are more than %d buckets; specify which buckets to import", maxBuckets)
+			}
+			return nil
 		})
 		shortest = min(shortest, len(names))
 	}
@@ -116,12 +114,12 @@ func (b *bucketImport) spoolKeys(ctx context.Context) error {
 		return readKeyFile(b.KeyFile, add)
 	}
 
+	begin := func() {
+		listed = 0
+		b.list.startList(inPartialList)
+	}
 	for i := range b.listCount() {
-		err := b.retryTransient(ctx, func() error {
-			listed = 0
-			b.list.startList(inPartialList)
-			return b.From.listNames(ctx, b.to.bucket, add)
-		})
+		err := b.listWithRetries(ctx, b.to.bucket, begin, add)
 		if err != nil && b.affectsOneBucket(ctx, err) {
 			b.updateProgress(func(p *ImportProgress) { p.ListError = err })
 			return nil

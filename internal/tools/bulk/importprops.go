@@ -11,6 +11,9 @@ import (
 	"cartwheel/client"
 )
 
+// quorumProps are the properties that both stores have, and whose differences an import only reports.
+var quorumProps = []string{"n_val", "r", "pr", "w", "pw", "dw", "rw", "node_confirms", "notfound_ok", "basic_quorum", "sloppy_quorum"}
+
 // prepareBucket creates the bucket type if necessary, and copies Riak's sibling properties if the
 // bucket is empty. It reports the remaining differences in ImportProgress.Notes, and sets
 // ImportProgress.Refused if the bucket's values cannot be copied because of their data type.
@@ -169,7 +172,25 @@ func (m *Importer) ensureBucketType(ctx context.Context) (planned map[string]any
 		planned["allow_mult"] = true
 	}
 	maps.Copy(planned, props)
+
+	m.missingType = props
+	if !m.KeepProps && props["consistent"] != true {
+		for _, name := range differingProps(quorumProps, riakProps, planned) {
+			m.missingType[name] = riakProps[name]
+		}
+	}
 	return planned, nil
+}
+
+// MissingType returns nil, unless a dry run has found that Cartwheel lacks the bucket type. It then
+// returns the properties that the import would give the type, and Riak's differing n_val and quorums.
+func (m *Importer) MissingType() map[string]any { return m.missingType }
+
+// differingProps returns those names for which Riak has a value that differs from the local one.
+func differingProps(names []string, riakProps, localProps map[string]any) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return riakProps[name] == nil || fmt.Sprint(riakProps[name]) == fmt.Sprint(localProps[name])
+	})
 }
 
 // siblingPropsToCopy returns Riak's values of allow_mult and last_write_wins where they differ from
@@ -188,8 +209,7 @@ func (m *Importer) siblingPropsToCopy(riakProps, localProps map[string]any) map[
 // describeDifferences returns a message for each property whose difference an application could
 // notice after the migration.
 func describeDifferences(riakProps, localProps map[string]any) (notes []string) {
-	shared := []string{"allow_mult", "last_write_wins", "n_val", "r", "pr", "w", "pw", "dw", "rw", "node_confirms", "notfound_ok",
-		"basic_quorum", "sloppy_quorum"}
+	shared := append([]string{"allow_mult", "last_write_wins"}, quorumProps...)
 	names := shared
 	switch inRiak, local := riakProps["consistent"] == true, localProps["consistent"] == true; {
 	case inRiak && local:
@@ -200,10 +220,8 @@ func describeDifferences(riakProps, localProps map[string]any) (notes []string) 
 	case local:
 		notes = append(notes, "the bucket type is consistent in Cartwheel but not in Riak, so it keeps no siblings")
 	}
-	for _, name := range names {
-		if riakProps[name] != nil && fmt.Sprint(riakProps[name]) != fmt.Sprint(localProps[name]) {
-			notes = append(notes, fmt.Sprintf("%s is %v in Riak but %v in Cartwheel", name, riakProps[name], localProps[name]))
-		}
+	for _, name := range differingProps(names, riakProps, localProps) {
+		notes = append(notes, fmt.Sprintf("%s is %v in Riak but %v in Cartwheel", name, riakProps[name], localProps[name]))
 	}
 	for _, name := range slices.Sorted(maps.Keys(riakProps)) {
 		value := fmt.Sprint(riakProps[name])

@@ -56,8 +56,8 @@ func whyNotDelete(p ImportProgress, completeLists int, bucketListsAgree bool) st
 	return ""
 }
 
-// mayResume reports whether a run that verifies its lists may skip the keys that a checkpoint records as done. Different
-// lists may have new keys among the skipped ranks, and a checkpoint does not name the keys that remain to be copied or deleted.
+// mayResume reports whether a run with a file of keys may skip the keys that a checkpoint records as done. A different
+// file may have new keys among the skipped ranks, and a checkpoint does not name the keys that remain to be copied or deleted.
 func mayResume(saved ImportProgress, digest uint64) bool {
 	return saved.Digest == digest && saved.Stale == 0 && saved.Failed == 0
 }

@@ -25,7 +25,7 @@ func TestImportRules(t *testing.T) {
 		}
 	}
 	if !mayResume(ImportProgress{Digest: 1}, 1) || mayResume(ImportProgress{Digest: 1}, 2) || mayResume(ImportProgress{Digest: 1, Stale: 1}, 1) {
-		t.Error("a last pass must resume only with the same lists, and without stale keys")
+		t.Error("an import must resume only with the same file of keys, and without stale keys")
 	}
 }
 

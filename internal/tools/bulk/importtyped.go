@@ -39,10 +39,16 @@ func checkForCounter(key client.Key, values []client.Value) error {
 
 // getTyped returns the value of a key with the data type t in Riak, or nil if the key has no value. In
 // the default bucket type, it reads a counter of Riak 1.4.
-func (r *Riak) getTyped(ctx context.Context, key client.Key, t client.DataType) (*client.TypedValue, error) {
-	v, err := readAnyReplica(func(q client.Quorum) (*client.TypedValue, error) {
+func (r *Riak) getTyped(ctx context.Context, key client.Key, t client.DataType, fromAllPrimaries bool) (v *client.TypedValue, err error) {
+	read := func(q client.Quorum) (*client.TypedValue, error) {
 		return r.objects.GetTyped(ctx, key, client.TypedGetOptions{Quorum: q})
-	})
+	}
+	if fromAllPrimaries {
+		v, err = read(allPrimaries())
+	} else {
+		v, err = readAnyReplica(read)
+	}
+
 	switch {
 	case errors.Is(err, client.ErrNotFound):
 		return nil, nil
@@ -60,7 +66,7 @@ func (r *Riak) getTyped(ctx context.Context, key client.Key, t client.DataType) 
 // copyTypedOnce is copyOnce for a key with a data type.
 func (c *keyCopy) copyTypedOnce(ctx context.Context) (err error) {
 	if c.typed == nil {
-		if c.typed, err = c.from.getTyped(ctx, c.key, c.dataType); c.typed == nil {
+		if c.typed, err = c.from.getTyped(ctx, c.key, c.dataType, c.replace); c.typed == nil {
 			c.values = nil // The next attempt reads the object again.
 			return cmp.Or[error](err, riakError{errChanged})
 		}

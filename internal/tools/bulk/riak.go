@@ -134,8 +134,8 @@ func escapePathSegment(name string) string {
 }
 
 // listNames calls visit for each key of a bucket, or for each bucket of the type if bucket.Name is
-// empty. The list may contain duplicates and deleted keys.
-func (r *Riak) listNames(ctx context.Context, bucket client.Bucket, visit func(string) error) error {
+// empty. The list may contain duplicates and deleted keys. It calls onData whenever bytes arrive.
+func (r *Riak) listNames(ctx context.Context, bucket client.Bucket, onData func(), visit func(string) error) error {
 	path := "/buckets?buckets=stream"
 	if bucket.Name != "" {
 		path = "/buckets/" + escapePathSegment(bucket.Name) + "/keys?keys=stream"
@@ -156,7 +156,15 @@ func (r *Riak) listNames(ctx context.Context, bucket client.Bucket, visit func(s
 	if res.StatusCode != http.StatusOK {
 		return riakError{&client.StatusError{Endpoint: r.base, Status: res.StatusCode, Message: "GET " + path}}
 	}
-	return readList(res.Body, visit)
+	return readList(io.TeeReader(res.Body, onWrite(onData)), visit)
+}
+
+// onWrite is an io.Writer that discards its input, and calls the function.
+type onWrite func()
+
+func (f onWrite) Write(p []byte) (int, error) {
+	f()
+	return len(p), nil
 }
 
 // readList calls visit for each name in a streamed list. A complete list ends with a JSON object

@@ -6,9 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"time"
 	"unicode/utf8"
 
 	"cartwheel/client"
+)
+
+const (
+	// outageProbes is the number of keys that findOutage reads. With three replicas on 50 nodes, the
+	// keys miss a given node with a probability of 0.04%.
+	outageProbes = 128
+	probeTimeout = 10 * time.Second
 )
 
 // errChanged means that two reads of one key contradict each other. A retry may succeed.
@@ -29,13 +37,17 @@ func (r *Riak) getObject(ctx context.Context, key client.Key) (riakObject, error
 	})
 }
 
-// getFromAllPrimaries reads a key, and fails unless all of its primary replicas respond. Only this read proves that a key has
-// no value, because empty fallback vnodes can make up any other quorum. With notfound_ok=false, Riak would return 404
-// without checking PR.
+// allPrimaries returns the quorums of a read that fails unless all primary replicas respond. With
+// notfound_ok=false, Riak would return 404 without checking PR.
+func allPrimaries() client.Quorum {
+	return client.Quorum{R: "all", PR: "all", NotFoundOK: "true", BasicQuorum: "false"}
+}
+
+// getFromAllPrimaries reads a key from all of its primary replicas. Outdated replicas or empty
+// fallback vnodes can make up any other quorum.
 func (r *Riak) getFromAllPrimaries(ctx context.Context, key client.Key) (riakObject, error) {
-	all := client.Quorum{R: "all", PR: "all", NotFoundOK: "true", BasicQuorum: "false"}
 	return checkedRead(func(vtag string) (*client.Object, error) {
-		return r.objects.Get(ctx, key, client.GetOptions{Quorum: all, Resolve: client.ResolveSiblings, VTag: vtag})
+		return r.objects.Get(ctx, key, client.GetOptions{Quorum: allPrimaries(), Resolve: client.ResolveSiblings, VTag: vtag})
 	})
 }
 
@@ -100,6 +112,27 @@ func isTombstone(missing *client.NotFoundError) bool { return missing.Deleted ||
 func (r *Riak) servesReads(ctx context.Context, bucket client.Bucket) bool {
 	_, err := r.getObject(ctx, bucket.Key("cartwheel-import-"+client.NewRequestID()))
 	return err == nil
+}
+
+// findOutage returns an error if a Riak node seems to be down. It reads unused keys from all of
+// their primaries. The keys are always the same, so that a lasting outage is found each time.
+func (r *Riak) findOutage(ctx context.Context, bucket client.Bucket) error {
+	for i := range outageProbes {
+		probe, cancel := context.WithTimeout(ctx, probeTimeout)
+		_, err := r.objects.Get(probe, bucket.Key(fmt.Sprint("cartwheel-import-probe-", i)), client.GetOptions{Quorum: allPrimaries()})
+		cancel()
+
+		switch {
+		case err == nil, errors.Is(err, client.ErrNotFound):
+		case isInternalError(err), errors.Is(err, client.ErrRateLimited):
+			return nil
+		case isTransient(err), errors.Is(err, context.DeadlineExceeded):
+			return newRiakError(err)
+		default: // For example, access may be limited to certain buckets.
+			return nil
+		}
+	}
+	return nil
 }
 
 // checkNameArrives returns an error if a proxy changes the key's name in a URL, so that Riak looks up another key. It asks for

@@ -41,6 +41,11 @@ type fakeRiak struct {
 	listed        map[client.Key]bool                              // the keys that any list of keys has named
 	primariesDown map[client.Key]bool                              // the keys for which empty fallback vnodes respond
 	beforeRead    func(key client.Key, r *http.Request)            // is called with the lock held; may be nil
+
+	outdated   map[client.Key][]riakValue // what a read returns unless it waits for all replicas
+	silentList int                        // the number of a list that stops after one name and stays open, or 0
+	isNodeDown bool                       // all reads with pr=all fail, and the lists after silentList are silent too
+	otherTypes map[string]string          // the properties of further bucket types
 }
 
 // riakValue is one sibling of a Riak object. Each line of its header ends with a line feed, and <LF> stands for
@@ -48,7 +53,8 @@ type fakeRiak struct {
 type riakValue struct{ header, body string }
 
 // riakDataTypes has the data type of each bucket type that has one.
-var riakDataTypes = map[string]string{"hits": "counter", "tags": "set", "seen": "gset", "maps": "map", "visitors": "hll", "taken": "set"}
+var riakDataTypes = map[string]string{"hits": "counter", "tags": "set", "seen": "gset", "maps": "map", "visitors": "hll", "taken": "set",
+	"likes": "counter"}
 
 // riakTyped returns an object that stands for a value of a data type, or for a counter of Riak 1.4. In
 // place of Riak's binary encoding, it has the first byte of that encoding and the value as JSON.
@@ -96,6 +102,9 @@ func startFakeRiak(t testing.TB) *fakeRiak {
 // cutHeader makes serveConn close the connection in the middle of a chunked body.
 const cutHeader = "Cut"
 
+// silentCut is a value of cutHeader with which the connection stays open instead.
+const silentCut = "silent"
+
 // serveConn writes responses as Riak does, and as net/http would not: with unescaped headers in descending order.
 func (s *fakeRiak) serveConn(conn net.Conn) {
 	defer conn.Close()
@@ -111,6 +120,9 @@ func (s *fakeRiak) serveConn(conn net.Conn) {
 		h := w.Header()
 		if h.Get(cutHeader) != "" {
 			fmt.Fprintf(conn, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n", w.Body.Len(), w.Body)
+			if h.Get(cutHeader) == silentCut {
+				continue
+			}
 			return
 		}
 
@@ -165,9 +177,12 @@ func (s *fakeRiak) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if dataType := riakDataTypes[typ]; dataType != "" {
 		props, known = fmt.Sprintf(`"allow_mult":true,"hll_precision":12,"datatype":%q`, dataType), true
 	}
+	if other := s.otherTypes[typ]; other != "" {
+		props, known = other, true
+	}
 	switch {
 	case known && len(path) == 4 && (path[2] == "datatypes" && riakDataTypes[typ] != "" || path[2] == "counters" && typ == ""):
-		s.serveTyped(w, client.Key{Type: typ, Bucket: path[1], Key: path[3]})
+		s.serveTyped(w, r, client.Key{Type: typ, Bucket: path[1], Key: path[3]})
 	case known && len(path) == 4 && path[2] == "keys":
 		s.serveObject(w, r, client.Key{Type: typ, Bucket: path[1], Key: path[3]})
 	case known && path[len(path)-1] == "props":
@@ -196,6 +211,10 @@ func (s *fakeRiak) serveList(w http.ResponseWriter, noun string, pick func(clien
 		return
 	}
 	s.lists++
+	isSilent := s.lists == s.silentList || s.isNodeDown && s.lists > s.silentList
+	if isSilent {
+		w.Header().Set(cutHeader, silentCut)
+	}
 	for range 2 {
 		for key := range s.objects {
 			switch name, ok := pick(key); {
@@ -206,15 +225,26 @@ func (s *fakeRiak) serveList(w http.ResponseWriter, noun string, pick func(clien
 				s.listed[key] = s.listed[key] || noun == "keys"
 				text, _ := json.Marshal(name) // Encoding a string cannot fail.
 				fmt.Fprintf(w, `{%q:[%s]}{%[1]q:[]}`, noun, text)
+				if isSilent {
+					return
+				}
 			}
 		}
 	}
 }
 
+// valuesFor returns the values of a key that a read sees.
+func (s *fakeRiak) valuesFor(r *http.Request, key client.Key) []riakValue {
+	if old, isOutdated := s.outdated[key]; isOutdated && r.FormValue("pr") != "all" {
+		return old
+	}
+	return s.objects[key]
+}
+
 // serveTyped serves the value of a key whose siblings come from riakTyped. The siblings of a counter
 // are added up.
-func (s *fakeRiak) serveTyped(w http.ResponseWriter, key client.Key) {
-	values, dataType := s.objects[key], riakDataTypes[key.Type]
+func (s *fakeRiak) serveTyped(w http.ResponseWriter, r *http.Request, key client.Key) {
+	values, dataType := s.valuesFor(r, key), riakDataTypes[key.Type]
 	if dataType == "" {
 		sum := 0
 		for _, v := range values {
@@ -241,7 +271,7 @@ func (s *fakeRiak) serveObject(w http.ResponseWriter, r *http.Request, key clien
 	if s.beforeRead != nil {
 		s.beforeRead(key, r)
 	}
-	values, h := s.objects[key], w.Header()
+	values, h := s.valuesFor(r, key), w.Header()
 	if s.primariesDown[key] {
 		values = nil
 	}
@@ -255,7 +285,7 @@ func (s *fakeRiak) serveObject(w http.ResponseWriter, r *http.Request, key clien
 	switch s.reads++; {
 	case s.failsAfter > 0 && s.reads > s.failsAfter:
 		http.Error(w, "request timed out", http.StatusServiceUnavailable)
-	case s.primariesDown[key] && r.FormValue("pr") == "all" && r.FormValue("notfound_ok") == "true":
+	case (s.isNodeDown || s.primariesDown[key]) && r.FormValue("pr") == "all" && r.FormValue("notfound_ok") == "true":
 		http.Error(w, "PR-value unsatisfied: 0/3", http.StatusServiceUnavailable)
 	case slices.Contains(values, riakUnreadable):
 		w.WriteHeader(http.StatusInternalServerError)

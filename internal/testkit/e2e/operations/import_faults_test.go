@@ -88,6 +88,8 @@ func TestImportFaults(t *testing.T) {
 		"binary": testBinaryNames, "unreadable": testUnreadableKeys, "large": testLargeValues, "properties": testDryRunAndProperties,
 		"node-down": testRiakNodeDown, "proxy": testProxyThatChangesPaths, "commas": testIndexTermsWithCommas,
 		"skipped": testResumeNamesWhatItSkips, "retried": testResumedLastPassRetriesFailedKeys,
+		"outdated": testOutdatedReplicas, "silent": testSilentLists, "frozen": testFrozenPrimary,
+		"compared": testResumedLastPassComparesAgain, "type-command": testDryRunCommandCreatesTheType,
 	} {
 		t.Run(name, func(t *testing.T) { test(newMigration(t, node, name)) })
 	}
@@ -227,7 +229,7 @@ func testDeleteGuards(m migration) {
 	confirmations := 0
 	m.riak.withLock(func() {
 		m.riak.beforeRead = func(key client.Key, r *http.Request) {
-			if r.FormValue("pr") != "all" {
+			if r.FormValue("pr") != "all" || key.Key != "surplus" {
 				return
 			}
 			if confirmations++; confirmations == 2 {
@@ -361,9 +363,7 @@ func (m migration) interruptInLaterBucket(flags string) string {
 
 func testResumeNamesWhatItSkips(m migration) {
 	m.set("k", riakText("v"))
-	for _, flags := range []string{"", "--replace"} {
-		m.expectImport(m.interruptInLaterBucket(flags), 0, "/skipped: resumed from the checkpoint")
-	}
+	m.expectImport(m.interruptInLaterBucket(""), 0, "/skipped: resumed from the checkpoint")
 }
 
 func testResumedLastPassRetriesFailedKeys(m migration) {

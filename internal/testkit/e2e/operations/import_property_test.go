@@ -28,7 +28,7 @@ func TestImportThatSucceedsHasCopiedEverything(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, flags := range []string{"", "--replace", "--replace --delete-surplus", "--replace --delete-surplus"} {
-				m.changeRandomly(random)
+				m.changeRandomly(random, flags != "")
 				exits[m.checkPass(flags)]++
 			}
 		})
@@ -40,10 +40,14 @@ func TestImportThatSucceedsHasCopiedEverything(t *testing.T) {
 }
 
 // changeRandomly writes and deletes keys, and gives at most one key a fault, so that no fault hides another.
-func (m migration) changeRandomly(random *rand.Rand) {
+// Only a last pass meets outdated replicas, because a first pass may copy their values.
+func (m migration) changeRandomly(random *rand.Rand, isLastPass bool) {
 	m.riak.mu.Lock()
 	defer m.riak.mu.Unlock()
 	m.riak.omits = nil
+	m.riak.outdated = nil
+	m.riak.silentList = 0
+	m.riak.isNodeDown = false
 	clear(m.riak.primariesDown)
 	clear(m.riak.listed)
 
@@ -67,7 +71,7 @@ func (m migration) changeRandomly(random *rand.Rand) {
 
 	victim := m.bucket.Key(fmt.Sprint(random.IntN(randomKeys)))
 	missingFrom := random.Uint64()
-	switch random.IntN(9) {
+	switch random.IntN(13) {
 	case 0:
 		m.riak.objects[victim] = []riakValue{riakUnreadable}
 	case 1, 2:
@@ -79,6 +83,18 @@ func (m migration) changeRandomly(random *rand.Rand) {
 		m.riak.omits = func(_ int, _ string, k client.Key) bool { return k == victim }
 	case 5, 6:
 		m.riak.omits = func(list int, _ string, k client.Key) bool { return k == victim && missingFrom>>list&1 == 1 }
+	case 7, 8:
+		if isLastPass {
+			old := []riakValue{riakText("outdated"), riakTombstone}[random.IntN(2)]
+			m.riak.outdated = map[client.Key][]riakValue{victim: {old}}
+		}
+	case 9, 10:
+		lists := 2
+		if isLastPass {
+			lists = 10
+		}
+		m.riak.silentList = m.riak.lists + 1 + random.IntN(lists)
+		m.riak.isNodeDown = random.IntN(3) == 0
 	}
 }
 
@@ -88,7 +104,13 @@ func (m migration) checkPass(flags string) int {
 	for i := range before {
 		before[i] = m.describeStored(fmt.Sprint(i))
 	}
-	args := strings.Fields(m.command(flags + " --clients 2 --retry-for 0s --endpoint " + m.HTTPAddr(0)))
+	var hasSilentList bool
+	m.riak.withLock(func() { hasSilentList = m.riak.silentList > 0 })
+	retryFor := "0s"
+	if hasSilentList {
+		retryFor = "100ms"
+	}
+	args := strings.Fields(m.command(flags + " --clients 2 --retry-for " + retryFor + " --endpoint " + m.HTTPAddr(0)))
 	p, code := lab.Run(m.t, e2e.LongTimeout, e2e.Command{Args: args})
 
 	m.riak.mu.Lock()
@@ -106,7 +128,7 @@ func (m migration) checkPass(flags string) int {
 		// A key from an earlier pass may stay only if Riak has no trace of it, and surplus keys are kept.
 		_, hasTrace := m.riak.objects[key]
 		isTracked := len(before[i]) > 0 && (hasTrace || strings.Contains(flags, "--delete-surplus"))
-		mustMatch := code == 0 && (m.riak.listed[key] || isTracked)
+		mustMatch := code == 0 && (m.riak.listed[key] || isTracked || hasSilentList && hasTrace)
 		got := m.describeStored(key.Key)
 		if !slices.Equal(got, want) && (mustMatch || !slices.Equal(got, before[i])) {
 			m.t.Errorf("import %s exited with %d, and %v went from %q to %q, but Riak has %q:\n%s", flags, code, key, before[i], got, want, p.Stdout.String())

@@ -15,8 +15,10 @@ import (
 func TestImportFromRiak(t *testing.T) {
 	t.Parallel()
 	node := startSingleNode(t)
+	// The manual's dry run needs a node that lacks the type shop.
+	t.Run("document", func(t *testing.T) { testImportAsDocumented(singleNode{t, node.Dev}, startFakeRiak(t)) })
 	for name, test := range map[string]func(singleNode, *fakeRiak, string){
-		"document": testImportAsDocumented, "objects": testImportObjects, "failures": testImportFailures, "checkpoint": testImportResumesFromCheckpoint,
+		"objects": testImportObjects, "failures": testImportFailures, "checkpoint": testImportResumesFromCheckpoint,
 		"data types": testImportDataTypes, "consistent type": testImportConsistentType,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -26,7 +28,7 @@ func TestImportFromRiak(t *testing.T) {
 	}
 }
 
-func testImportAsDocumented(n singleNode, riak *fakeRiak, _ string) {
+func testImportAsDocumented(n singleNode, riak *fakeRiak) {
 	riak.set("", "users", "ann", riakText("Ann"))
 	riak.set("", "users", "bert", riakText("Bert"))
 	riak.set("", "users", "carl", riakTombstone)
