@@ -29,8 +29,9 @@ type Remote struct {
 	files       credentialFiles
 	credentials func() (credentials, error) // reads the files only once, because they may be pipes
 	warn        func(text string)
-	sessionFile string // the value of --session
-	ringAware   bool   // the value of --ring-aware, if the running command has that flag
+	sessionFile string   // the value of --session
+	ringAware   bool     // the value of --ring-aware, if the running command has that flag
+	advice      []string // the warnings for a command that connects to the default endpoint
 }
 
 // NewRemote adds the connection flags to flags, and returns the Remote that they configure. The Remote passes warnings
@@ -79,6 +80,9 @@ func (r *Remote) Prepare(cmd *cobra.Command) error {
 		r.Endpoints[i] = strings.TrimSuffix(strings.TrimSuffix(e, "/"), "/ui")
 	}
 	r.ringAware, _ = cmd.Flags().GetBool(ringAwareFlag) // The error means that the command has no such flag.
+	if !cmd.Flags().Changed("endpoint") && os.Getenv(config.EndpointVariable) == "" {
+		r.advice = endpointAdvice(os.Environ())
+	}
 	return r.files.rejectForServers(cmd)
 }
 
@@ -98,6 +102,10 @@ func (r *Remote) WithEndpoints(endpoints []string) *Remote {
 // the credentials cannot be read. An endpoint without a scheme uses https if a CA or a client
 // certificate was given, and http otherwise.
 func (r *Remote) ClientConfig() (client.Config, error) {
+	for _, text := range r.advice {
+		r.warn(text)
+	}
+
 	creds, err := r.credentials()
 	if err != nil {
 		// a token may have been pasted in place of its file name
