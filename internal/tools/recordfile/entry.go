@@ -136,6 +136,14 @@ func isPlainPath(key string) bool {
 	return true
 }
 
+// emptyExportWarning names the mistakes for which the other store exports nothing without an error.
+func (d *entryDecoder) emptyExportWarning() string {
+	if d.from == Consul {
+		return "the export has no entries; check its prefix and its token, because Consul silently omits the keys that the token may not read"
+	}
+	return "the export has no entries; check its prefix, including any leading slash, and pass --prefix to etcdctl"
+}
+
 // warnings describes the keys that may differ from those in the other store, or that behave differently here.
 func (d *entryDecoder) warnings() (texts []string) {
 	warn := func(t keyTally, text string) {

@@ -39,7 +39,9 @@ type Reader struct {
 	suggestion *Suggestion
 	entries    *entryDecoder // nil unless the input comes from a key-value store
 
-	lookahead []result // results that NewReader has read and Next has not returned yet
+	lookahead  []result // results that NewReader has read and Next has not returned yet
+	hasResults bool     // Next has returned something other than io.EOF
+	isAtEnd    bool     // Next has returned io.EOF
 }
 
 // result is the outcome of reading one record.
@@ -204,6 +206,13 @@ func hasLaterJSONLine(text []byte) bool {
 // Next returns the next record, or io.EOF at the end of the input. It returns an [*Error] for an
 // invalid record, after which it can be called again. Any other error is fatal.
 func (r *Reader) Next() (Record, error) {
+	record, err := r.nextResult()
+	r.isAtEnd = errors.Is(err, io.EOF)
+	r.hasResults = r.hasResults || !r.isAtEnd
+	return record, err
+}
+
+func (r *Reader) nextResult() (Record, error) {
 	if len(r.lookahead) == 0 {
 		return r.parser.nextRecord()
 	}
@@ -216,7 +225,8 @@ func (r *Reader) Next() (Record, error) {
 // Suggestion returns the options that suit the input better than the reader's options, or nil.
 func (r *Reader) Suggestion() *Suggestion { return r.suggestion }
 
-// Warnings describes the data that a database has left out of the input, or that behaves differently here.
+// Warnings describes the data that a database has left out of the input, that behaves differently here,
+// or that is probably not a record.
 // Call it after the last record.
 func (r *Reader) Warnings() (texts []string) {
 	if p, ok := r.parser.(*responseParser); ok {
@@ -224,6 +234,16 @@ func (r *Reader) Warnings() (texts []string) {
 	}
 	if r.entries != nil {
 		texts = append(texts, r.entries.warnings()...)
+	}
+	if !r.isAtEnd {
+		return texts
+	}
+
+	if r.entries != nil && !r.hasResults {
+		texts = append(texts, r.entries.emptyExportWarning())
+	}
+	if t, ok := r.parser.(*tableParser); ok && t.totals.warning != "" {
+		texts = append(texts, t.totals.warning)
 	}
 	return texts
 }

@@ -32,6 +32,8 @@ type tableParser struct {
 	row  []byte
 	ends []int
 	size int // bytes that the current row takes in the input
+
+	totals totalsRow
 }
 
 // columnKind says how the cells of a column are used.
@@ -58,6 +60,7 @@ func (t *tableParser) nextRecord() (Record, error) {
 		case recordErr == nil && t.isBlankRow():
 			continue
 		}
+		t.totals.warning = ""
 		rec := Record{Position: at}
 		if recordErr == nil {
 			recordErr = t.fillRecord(&rec)
@@ -65,6 +68,7 @@ func (t *tableParser) nextRecord() (Record, error) {
 		if recordErr != nil {
 			return Record{}, newError(at, rec.Key, recordErr)
 		}
+		t.totals.observe(&rec, t.cell(0))
 		return rec, nil
 	}
 }
