@@ -31,6 +31,24 @@ func TestCommandsFailAgainstAMaintenancePage(t *testing.T) {
 	}
 }
 
+// A wrapper script may set a default that its caller overrides.
+func TestReadingCommandsUseTheLastPrefix(t *testing.T) {
+	srv := clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Cartwheel-Receipt", "n=3")
+		if strings.HasSuffix(r.URL.Path, "/props") {
+			_, _ = io.WriteString(w, `{"props":{"n_val":3}}`)
+			return
+		}
+		http.Error(w, "got the prefix "+r.FormValue("prefix"), http.StatusBadRequest)
+	}))
+	for _, command := range []string{"keys b", "count b", "buckets", "export b", "watch b"} {
+		r := clitest.Run(t, "", strings.Fields(command+" --prefix= --prefix first --prefix last --endpoint "+srv.URL)...)
+		if !strings.Contains(r.Stderr, "got the prefix last") {
+			t.Errorf("%s: %+v", command, r)
+		}
+	}
+}
+
 func TestUsageErrors(t *testing.T) {
 	clitest.StartFakeNode(t)
 	host := strings.TrimPrefix(os.Getenv(config.EndpointVariable), "http://")
@@ -58,9 +76,6 @@ func TestUsageErrors(t *testing.T) {
 		{"members", `use "cartwheel cluster members"`},
 		{"bucket drop b --yes --prefix a --prefix b", "once for each prefix"},
 		{"bucket drop b --yes --prefix= --prefix b", "once for each prefix"},
-		{"keys b --prefix a --prefix b", "once for each prefix"},
-		{"export b --prefix a --prefix b", "once for each prefix"},
-		{"watch b --prefix a --prefix b", "once for each prefix"},
 		{"restore dir --bucket b --prefix a --prefix b", "once for each prefix"},
 		{"restore dir --bucket b --prefix=", "--prefix is empty"},
 		{"restore dir --prefix a", "--prefix needs --bucket"},

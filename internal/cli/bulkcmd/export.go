@@ -61,7 +61,7 @@ See docs/develop/import-export.md.`,
 		},
 	}
 	f := cmd.Flags()
-	cmdutil.AddPrefixFlag(f, &e.List.Prefix, "export only keys that start with this prefix")
+	f.StringVar(&e.List.Prefix, "prefix", "", "export only keys that start with this prefix")
 	f.StringVar(&after, "after", "", "export only keys that sort after this key, to resume an export")
 	f.DurationVar(&e.RetryFor, "retry-for", time.Minute, "how long to keep retrying temporary failures before giving up")
 	cmdutil.AddScopeFlag(f, &e.List.Scope)

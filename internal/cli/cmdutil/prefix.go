@@ -6,7 +6,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// AddPrefixFlag adds --prefix. It refuses two different prefixes, of which an ordinary flag would silently keep the last.
+// AddPrefixFlag adds --prefix to a command that changes data. It refuses two different prefixes,
+// of which an ordinary flag would silently keep the last.
 func AddPrefixFlag(f *pflag.FlagSet, prefix *string, usage string) {
 	f.Var(&prefixValue{prefix: prefix}, "prefix", usage)
 }

@@ -74,7 +74,7 @@ func addListFlags(f *pflag.FlagSet, typ *string, opts *client.ListOptions) {
 // addCountFlags adds the flags that select the names to list or count.
 func addCountFlags(f *pflag.FlagSet, typ *string, opts *client.ListOptions) {
 	f.StringVar(typ, "type", "", `bucket type (default: the type "default")`)
-	cmdutil.AddPrefixFlag(f, &opts.Prefix, "include only names that start with this prefix")
+	f.StringVar(&opts.Prefix, "prefix", "", "include only names that start with this prefix")
 	cmdutil.AddScopeFlag(f, &opts.Scope)
 	f.StringVar(&opts.Start, "start", "", "skip names that sort before this name")
 	f.DurationVar(&opts.Timeout, "timeout", 0, "timeout for the whole scan, such as 30m (default: 8m for keys, 5m for buckets)")

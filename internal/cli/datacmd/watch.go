@@ -58,7 +58,7 @@ See docs/develop/change-feed.md.`,
 	f := cmd.Flags()
 	f.StringVar(&w.bucket.Type, "type", "", `bucket type (default: the type "default")`)
 	f.BoolVar(&w.opts.Enable, "enable", false, "turn the feed on if it is off, and keep changes for 24 hours")
-	cmdutil.AddPrefixFlag(f, &w.opts.Prefix, "include only keys that start with this prefix")
+	f.StringVar(&w.opts.Prefix, "prefix", "", "include only keys that start with this prefix")
 	f.StringVar(&w.opts.Since, "since", client.SinceNow, "where to start: now, all (every existing key first) or a cursor")
 	cmdutil.AddScopeFlag(f, &w.opts.Scope)
 	f.BoolVar(&w.opts.Values, "values", false, "print the value after each key")
