@@ -924,7 +924,7 @@ paths:
         disconnects, and it is complete only if the last line of the response has `done`. To resume an incomplete drop,
         repeat the request on any node with the `before` value from any line of the response.
         A drop ignores request ids, and warns if it has an id but no `before`.
-        A body that contains `prefix` or `before` returns 400.
+        A body that contains `prefix` or `before` returns 400, unless the URL has the same values.
       parameters: &drop
         - *dropConfirm
         - {name: prefix, in: query, description: Delete only the keys that start with this prefix., schema: {type: string, minLength: 1, maxLength: 4096}}

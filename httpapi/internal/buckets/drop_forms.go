@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 
 	"cartwheel/internal/server/web"
 )
@@ -16,16 +15,13 @@ import (
 // maxDropBodyBytes limits the body that a drop searches for misplaced parameters.
 const maxDropBodyBytes = web.UncountedBytes
 
-// narrowingParam finds the parameters that narrow a drop, in a form, in JSON or in a multipart body.
-var narrowingParam = regexp.MustCompile(`(?i)prefix|\bbefore["'=:]`)
-
-// dropBucket serves DELETE of a bucket. It ignores a body, as earlier releases do, unless the client seems to select keys there.
+// dropBucket serves DELETE of a bucket. It ignores a body, as earlier releases do, unless the client seems to select other keys there.
 func (g *Group) dropBucket(c *web.Context, r *http.Request) *web.Error {
 	body, e := readDropBody(c, r)
 	if e != nil {
 		return e
 	}
-	if narrowingParam.Match(body) {
+	if bodyNarrowsDrop(body, web.HeaderValue(r.Header, "Content-Type"), r.URL.Query()) {
 		return dropBodyError()
 	}
 
