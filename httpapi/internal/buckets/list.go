@@ -178,6 +178,9 @@ func (l *listRequest) setContinuation(v web.Optional[string]) string {
 	if l.form == listCount {
 		return "continuation query parameter cannot be used with " + l.noun + "=count"
 	}
+	if v.Value == "" {
+		return EmptyContinuation
+	}
 	last, ok := decodeContinuation(l.query, v.Value)
 	if !ok {
 		return "continuation query parameter is corrupt or belongs to another list; " +

@@ -39,6 +39,10 @@ func EncodeContinuation(last string, scope ...string) string {
 	return continuationCoding.EncodeToString(binary.BigEndian.AppendUint64(b, continuationSum(scope, last)))
 }
 
+// EmptyContinuation is the message for an empty continuation. If that meant the first page, a loop
+// would start again after the last page.
+const EmptyContinuation = "continuation query parameter is empty; omit it for the first page, and stop when a page has no continuation"
+
 // DecodeContinuation is the inverse of EncodeContinuation. ok is false if text is corrupt or has another scope.
 func DecodeContinuation(text string, scope ...string) (last string, ok bool) {
 	b, err := continuationCoding.DecodeString(text)

@@ -168,6 +168,9 @@ func (q *request) setParam(param int, value string) string {
 			return `Invalid "max_results". ` + showValue(value) + " is not a positive integer"
 		}
 	case paramContinuation:
+		if value == "" {
+			return buckets.EmptyContinuation
+		}
 		if !q.setContinuation(value) {
 			return "continuation query parameter is corrupt or belongs to another query; " +
 				"send the continuation from the previous page, with the same bucket and field"
