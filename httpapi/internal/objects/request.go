@@ -175,6 +175,9 @@ func (q *Request) runSingle() *web.Error {
 		}
 		err = q.execute(q.r.Context())
 	}
+	if err == nil {
+		q.warnOfEmptyJSON()
+	}
 	q.body = nil // A large response takes over the memory of the body.
 	e := q.explain(err)
 	c, result := q.c, &q.Result

@@ -76,6 +76,14 @@ func (q *Request) parsePut() *web.Error {
 	return nil
 }
 
+// warnOfEmptyJSON warns of a put without a document, which is what a failed command leaves in a pipe.
+func (q *Request) warnOfEmptyJSON() {
+	isEmptyPut := q.Action == keyops.Put && q.hasBody && len(bytes.TrimSpace(q.body)) == 0
+	if isEmptyPut && render.IsJSONType(q.ContentType) {
+		q.c.Warn("The stored value is empty, which is not valid JSON; if the body came from a pipe, check whether an earlier command has failed.")
+	}
+}
+
 // sendStored responds to a put with returnbody. It returns an error only if the response budget is exhausted.
 func (q *Request) sendStored() *web.Error {
 	c, v := q.c, &q.Result.View

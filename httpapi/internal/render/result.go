@@ -127,7 +127,7 @@ func NewResult(v *keyops.View, notes string, o Options) Result {
 // value to r.streamed instead of including it.
 func (r *Result) convertSibling(s *vclock.Sibling, o Options) ResultValue {
 	v := siblingMetadata(s)
-	v.isInline = o.InlineJSON && isJSONType(v.ContentType) && utf8.Valid(s.Value) && json.Valid(s.Value)
+	v.isInline = o.InlineJSON && IsJSONType(v.ContentType) && utf8.Valid(s.Value) && json.Valid(s.Value)
 	switch {
 	case r.ValueBytes > streamPieceBytes:
 		r.streamed = append(r.streamed, s.Value)
@@ -141,8 +141,8 @@ func (r *Result) convertSibling(s *vclock.Sibling, o Options) ResultValue {
 	return v
 }
 
-// isJSONType reports whether a content type is application/json or has the suffix +json.
-func isJSONType(contentType string) bool {
+// IsJSONType reports whether a content type is application/json or has the suffix +json.
+func IsJSONType(contentType string) bool {
 	media, _, _ := strings.Cut(strings.ToLower(contentType), ";")
 	return media == "application/json" || strings.HasSuffix(media, "+json")
 }

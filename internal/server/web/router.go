@@ -198,6 +198,7 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // sendRouteError is like sendErrorAs, but first offers a temporary error to Op.SendTemporary.
 func (c *Context) sendRouteError(r *http.Request, asText bool, e *Error) {
+	c.warnShortTimeout(r, e)
 	isTemporary := e.Status == http.StatusTooManyRequests || e.Status == http.StatusServiceUnavailable
 	if isTemporary && c.Op.SendTemporary != nil && c.Op.SendTemporary(c, r, e) {
 		c.router.CountRejection(e)

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
+	"time"
 )
 
 const (
@@ -18,6 +20,8 @@ const (
 	proxyHeaderBytes = 4096
 	// serverHeaderBytes covers the status line, and the headers that the HTTP server adds, such as Date.
 	serverHeaderBytes = 160
+	// maxLikelySeconds is the largest value of the parameter timeout that was probably meant in seconds.
+	maxLikelySeconds = 60
 )
 
 // Warn adds a sentence to the warning header of the response. It must be called before the response begins. The
@@ -62,6 +66,20 @@ func quoteInput(text string) string {
 func (c *Context) warnWeakIfMatch(h http.Header) {
 	if strings.HasPrefix(HeaderValue(h, "If-Match"), "W/") {
 		c.Warn("A weak ETag never matches If-Match; use the ETag of a read without format=json, or the etag field of the JSON response.")
+	}
+}
+
+// warnShortTimeout names the unit of the parameter timeout if a request has failed after using up a
+// very short timeout. The error's own text cannot change, because clients match it.
+func (c *Context) warnShortTimeout(r *http.Request, e *Error) {
+	if e.Status != http.StatusServiceUnavailable {
+		return
+	}
+
+	ms, err := strconv.Atoi(r.URL.Query().Get("timeout"))
+	isShort := err == nil && ms > 0 && ms <= maxLikelySeconds
+	if isShort && time.Since(c.start) >= time.Duration(ms)*time.Millisecond {
+		c.Warn(fmt.Sprintf("The parameter timeout is in milliseconds, so this request had only %d ms; timeout=%[1]d000 would allow %[1]d s.", ms))
 	}
 }
 

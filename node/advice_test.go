@@ -1,0 +1,59 @@
+package node_test
+
+import (
+	"strings"
+	"testing"
+
+	"cartwheel/internal/testkit/nodetest"
+)
+
+// wantAdvice checks whether the warning of a response has a text.
+func wantAdvice(t *testing.T, resp nodetest.Response, text string, want bool) {
+	t.Helper()
+	if warning := resp.Header.Get("X-Cartwheel-Warning"); strings.Contains(warning, text) != want {
+		t.Errorf("the response %v has the warning %q; want %q: %t", resp, warning, text, want)
+	}
+}
+
+func TestSlipsKeepTheirStatusAndGetAdvice(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1)[0]
+		for _, bucket := range []string{"/v1/buckets/b", "/buckets/b", "/v1/types/consistent/buckets/b"} {
+			for contentType, isJSON := range map[string]bool{"application/json": true, "application/ld+json; charset=utf-8": true, "text/plain": false} {
+				for body, isEmpty := range map[string]bool{"": true, "\n": true, " {}": false} {
+					wantAdvice(t, m.Want(204, "PUT", bucket+"/keys/k", body, "Content-Type", contentType), "is empty", isJSON && isEmpty)
+					wantAdvice(t, m.Want(204, "DELETE", bucket+"/keys/k", "", "Content-Type", contentType), "is empty", false)
+				}
+			}
+			wantAdvice(t, m.Want(201, "POST", bucket+"/keys", "", "Content-Type", "application/json"), "is empty", true)
+
+			const line = `{"op":"get","key":"k"}`
+			for body, isArray := range map[string]bool{"[" + line + "]": true, "\n[\n" + line + "\n]": true, line: false, "": false} {
+				wantAdvice(t, m.Want(200, "POST", bucket+"/batch", body, "Content-Type", "application/x-ndjson"), "JSON array", isArray)
+			}
+
+			nodetest.WantContains(t, m.Want(400, "GET", bucket+"/keys?keys=true&continuation=", ""), "omit it for the first page")
+		}
+		nodetest.WantContains(t, m.Want(400, "GET", "/v1/buckets/b/index/f_bin/t?continuation=", ""), "omit it for the first page")
+	})
+}
+
+func TestShortTimeoutNamesItsUnitWhenItExpires(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		m := nodes[0]
+		m.Put("k", "v")
+		wantAdvice(t, m.Want(200, "GET", "/v1/buckets/b/keys/k?timeout=60", ""), "milliseconds", false)
+
+		env.Net.Partition([]string{m.Host()}, []string{nodes[1].Host(), nodes[2].Host()})
+		defer env.Net.HealAll()
+		for _, bucket := range []string{"/v1/buckets/b", "/buckets/b"} {
+			for _, request := range []string{"GET /keys/k?r=3", "GET /keys/k?format=json", "PUT /keys/k?w=3", "DELETE /keys/k?w=3",
+				"GET /keys?keys=true", "GET /index/f_bin/t?max_results=1"} {
+				method, path, _ := strings.Cut(request, " ")
+				wantAdvice(t, m.Want(503, method, bucket+path+"&timeout=2", "", nodetest.AsText...), "timeout=2000", true)
+			}
+		}
+		wantAdvice(t, m.Want(503, "GET", "/v1/buckets/b/keys/k?timeout=100", ""), "milliseconds", false)
+	})
+}
