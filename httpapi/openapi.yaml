@@ -1450,7 +1450,7 @@ components:
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
-        Cache-Control: {description: "Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache` below /v1 and on reads in a session.", schema: {type: string}}
+        Cache-Control: {description: "Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache`, with `private` if the node checks tokens. Without /v1, tokens, a session or the parameter `_`, a plain value has no such header.", schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
@@ -1483,7 +1483,7 @@ components:
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
-        Cache-Control: {description: "Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache` below /v1 and on reads in a session.", schema: {type: string}}
+        Cache-Control: {description: "Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache`, with `private` if the node checks tokens. Without /v1, tokens, a session or the parameter `_`, a plain value has no such header.", schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
     NotFound:
       description: The key, the vtag or the bucket type does not exist.
@@ -1539,7 +1539,7 @@ components:
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
-        Cache-Control: {description: "Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache` below /v1 and on reads in a session.", schema: {type: string}}
+        Cache-Control: {description: "Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache`, with `private` if the node checks tokens. Without /v1, tokens, a session or the parameter `_`, a plain value has no such header.", schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}

@@ -14,7 +14,7 @@ info:
 
     Metadata is sent in headers whose names the client chooses: `X-Cartwheel-Meta-NAME`, `X-Cartwheel-Index-NAME_bin` and
     `X-Cartwheel-Index-NAME_int`. Any response can have `X-Cartwheel-Warning`, which names a probable mistake.
-    Every response has `Cache-Control: no-cache` or `no-store`.
+    Every response has `no-cache` or `no-store` in `Cache-Control`.
 paths:
   /riak: null
   /riak/{bucket}: null

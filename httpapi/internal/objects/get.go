@@ -60,6 +60,12 @@ func getObject(q *Request) *web.Error {
 		}
 		vtag.Set = false
 	}
+
+	inSession := len(c.Header()[web.SessionHeader]) > 0 // A cached response could be older than the token.
+	if !c.FormatJSON && !inSession && q.Bucket.DataType == crdt.None {
+		c.AllowCaching(r)
+	}
+
 	switch {
 	case c.FormatJSON:
 		return q.readAsJSON(r.Header, vtag)

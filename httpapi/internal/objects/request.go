@@ -115,9 +115,6 @@ func (q *Request) bindKey() *web.Error {
 		return q.explain(err)
 	}
 	q.c.Header()[web.SessionHeader] = []string{q.SessionToken()}
-	if !q.Action.IsWrite() {
-		q.c.Header()["Cache-Control"] = []string{"no-cache"} // A cached response could be older than the token.
-	}
 	return nil
 }
 

@@ -37,6 +37,8 @@ type Context struct {
 	ReceiptNotes string
 	// optionalWarning is the sentence of WarnIfRoom.
 	optionalWarning string
+	// allowsCaching is set by AllowCaching.
+	allowsCaching bool
 	// Cache survives when the Context returns to the pool. A handler may keep parsed data there that
 	// the next request is likely to need, but must expect to find a value of another type.
 	Cache any
@@ -275,7 +277,7 @@ var (
 	nosniff = []string{"nosniff"}
 )
 
-// startResponse records the status and adds the security, CORS and error headers. Only its first call has
+// startResponse records the status and adds the security, cache, CORS and error headers. Only its first call has
 // an effect. It keeps a policy that the handler has set, as the web console does.
 func (c *Context) startResponse(status int) {
 	if c.status != 0 {
@@ -287,6 +289,7 @@ func (c *Context) startResponse(status int) {
 	if !c.Inert && len(h[policyHeader]) == 0 {
 		h[policyHeader] = sandbox
 	}
+	c.addCacheControl(h)
 	if c.V1 {
 		translateResponseHeaders(h)
 	} else if status >= http.StatusBadRequest {

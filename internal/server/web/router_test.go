@@ -129,7 +129,8 @@ func BenchmarkAdmit(b *testing.B) {
 
 func TestV1KeepsTheCacheControlOfAHandler(t *testing.T) {
 	h := http.Header{"Cache-Control": {"no-store"}}
-	if translateResponseHeaders(h); len(h["Cache-Control"]) != 1 || h.Get("Cache-Control") != "no-store" {
+	c := &Context{V1: true}
+	if c.addCacheControl(h); len(h["Cache-Control"]) != 1 || h.Get("Cache-Control") != "no-store" {
 		t.Errorf("the headers are %v", h)
 	}
 }

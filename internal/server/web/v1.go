@@ -118,16 +118,8 @@ next:
 	return nil
 }
 
-// noCache makes a cache revalidate a response before each reuse. Without this header, a browser or proxy may guess how long
-// a value, a list or a 404 stays fresh (RFC 9111, section 4.2.2), and then serve it after a later write.
-var noCache = []string{"no-cache"}
-
-// translateResponseHeaders replaces Riak's names of headers, and adds the prefix to a location. It also adds noCache, unless
-// the handler has set a Cache-Control of its own.
+// translateResponseHeaders replaces Riak's names of headers, and adds the prefix to a location.
 func translateResponseHeaders(h http.Header) {
-	if len(h["Cache-Control"]) == 0 {
-		h["Cache-Control"] = noCache
-	}
 	for name, values := range h {
 		if !strings.HasPrefix(name, "X-Riak-") && !strings.HasPrefix(name, "x-riak-") {
 			continue
