@@ -20,7 +20,8 @@ func (t *Tree) AddAuthority() error {
 	if err != nil {
 		return err
 	}
-	if err := writeKey(t.caPath(fmt.Sprintf("old-%.8s.key", Serial(t.signer.Certificate))), t.signer.key); err != nil {
+	oldKeyFile, err := keyUpdate(t.caPath(fmt.Sprintf("old-%.8s.key", Serial(t.signer.Certificate))), t.signer.key)
+	if err != nil {
 		return err
 	}
 	keyFile, err := keyUpdate(t.caPath(authorityKeyFile), next.key)
@@ -29,7 +30,7 @@ func (t *Tree) AddAuthority() error {
 	}
 	// The new key is written last. If an earlier step fails, the old CA still signs and the tree
 	// stays usable.
-	if err := t.writeTrustedCAs(append([]*x509.Certificate{next.Certificate}, t.trusted...), keyFile); err != nil {
+	if err := t.writeTrustedCAs(append([]*x509.Certificate{next.Certificate}, t.trusted...), oldKeyFile, keyFile); err != nil {
 		return err
 	}
 	t.signer = next

@@ -1,6 +1,8 @@
 // Package userfile replaces a user's file atomically, and keeps what the user has set up around the content: the mode, the
 // owner, the group and, on Linux, its access control list (ACL). Other hard links keep the old content. A symbolic link is
-// replaced by a new file, so a caller that wants to change the target must resolve the link.
+// replaced by a new file, so a caller that wants to change the target must call [Resolve] first.
+//
+// A file that is a mount point cannot be replaced. [CheckCurrent] tells its reader if the original has been replaced instead.
 package userfile
 
 import (
@@ -32,6 +34,9 @@ func Prepare(path string, mode fs.FileMode) (*Replacement, error) {
 	isNew := err != nil || old.Mode()&fs.ModeSymlink != 0
 	if !isNew && !old.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file", path)
+	}
+	if !isNew && inspectMount(path) != notMounted {
+		return nil, fmt.Errorf("%s is mounted as a single file, so it cannot be replaced; mount its directory instead", path)
 	}
 
 	f, err := os.CreateTemp(filepath.Dir(path), ".cartwheel-new-*")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -29,15 +28,16 @@ const maxSessionFileBytes = 256 << 20
 // inSession calls do with a client that continues the session in the file at path, and then saves the
 // session, even if do has failed. It does not call do if the file is unusable.
 func inSession(c *client.Client, path string, do func(*client.Client) error) error {
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target
-	}
 	session := c.Session()
 	if err := loadSession(session, path); err != nil {
 		return exit.Usagef("cannot use the session file %s: %v", path, errmsg.Plain(err))
 	}
+	target, err := userfile.Resolve(path)
+	if err != nil {
+		return exit.Usagef("cannot write the session file %s: %v", path, err)
+	}
 	// The file is replaced by a rename, so that an interrupted command cannot leave half a session.
-	next, err := userfile.Prepare(path, 0o600)
+	next, err := userfile.Prepare(target, 0o600)
 	if err != nil {
 		return exit.Usagef("cannot write the session file %s: %v", path, err)
 	}

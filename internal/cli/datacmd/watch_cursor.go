@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"time"
@@ -40,9 +39,11 @@ func openCursorFile(path string) (*cursorFile, error) {
 	if path == "" {
 		return &cursorFile{}, nil
 	}
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target
+	path, err := userfile.Resolve(path)
+	if err != nil {
+		return nil, err
 	}
+
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return nil, errors.New("it is not a regular file")
 	}

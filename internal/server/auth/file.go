@@ -106,9 +106,11 @@ func loadTokensFile(path string) (*tokensFile, error) {
 // locks the directory, so that concurrent edits do not overwrite each other. It fails without
 // writing if the result would be invalid or too large.
 func editTokensFile(path string, change func(*tokensFile) error) error {
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target
+	path, err := userfile.Resolve(path)
+	if err != nil {
+		return err
 	}
+
 	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err

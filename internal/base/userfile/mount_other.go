@@ -1,0 +1,5 @@
+//go:build !linux
+
+package userfile
+
+func inspectMount(string) mountState { return notMounted }
