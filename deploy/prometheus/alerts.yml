@@ -199,12 +199,12 @@ groups:
           summary: The {{ $labels.kind }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
           description: Renew the certificate now. Once it has expired, clients and other nodes cannot connect.
       - alert: CartwheelReloadFails
-        expr: cartwheel_certificate_reload_failing == 1 or cartwheel_tokens_reload_failing == 1
+        expr: cartwheel_certificate_reload_failing == 1 or cartwheel_tokens_reload_failing == 1 or cartwheel_settings_reload_failing == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} cannot load its new certificates or tokens and is still using the old ones.'
-          description: Run "cartwheel status" to see the error. Fix the files before the next restart, or the node will not start.
+          summary: '{{ $labels.instance }} cannot load its new certificates, tokens or settings and is still using the old ones.'
+          description: Run "cartwheel status" to see the error. Fix invalid files before the next restart, or the node will not start.
       - alert: CartwheelPeersRefused
         expr: sum by (job, instance) (rate(cartwheel_peers_refused_total[5m])) > 0
         for: 10m

@@ -219,12 +219,13 @@ tests:
     input_series:
       - {series: 'cartwheel_certificate_reload_failing{job="cartwheel",instance="a"}', values: 0x10}
       - {series: 'cartwheel_tokens_reload_failing{job="cartwheel",instance="a"}', values: 1x10}
+      - {series: 'cartwheel_settings_reload_failing{job="cartwheel",instance="b"}', values: 1x10}
       - {series: 'cartwheel_certificate_reload_failing{job="cartwheel-calm",instance="a"}', values: 0x9 1}
       - {series: 'cartwheel_tokens_reload_failing{job="cartwheel-calm",instance="a"}', values: 0x10}
     promql_expr_test:
       - expr: count by (job) (ALERTS{alertname="CartwheelReloadFails",alertstate="firing"})
         eval_time: 10m
-        exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
+        exp_samples: [{labels: '{job="cartwheel"}', value: 2}]
   - interval: 1m
     input_series:
       - {series: 'cartwheel_peers_refused_total{job="cartwheel",instance="a"}', values: 0+1x20}

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -69,6 +70,16 @@ func (s *Store) Reload() (changed bool, err error) {
 		s.current.Store(&next)
 	}
 	return changed, err
+}
+
+// Files returns the paths of the files that Reload reads.
+func (s *Store) Files() []string {
+	certificate, key := keyPairPaths(s.cfg.Dir, RoleNode)
+	files := []string{certificate, key, filepath.Join(s.cfg.Dir, AuthorityFile)}
+	if s.cfg.HTTPCert != "" {
+		files = append(files, s.cfg.HTTPCert, s.cfg.HTTPKey)
+	}
+	return files
 }
 
 // loadNodeCertificate reads the node's certificate directory. If the content has changed, it

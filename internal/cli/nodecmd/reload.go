@@ -7,6 +7,7 @@ import (
 	"sync"
 	"syscall"
 
+	"cartwheel/internal/base/userfile"
 	"cartwheel/node"
 )
 
@@ -36,6 +37,11 @@ func handleHangups(log *slog.Logger, reload func()) (end func()) {
 // is not a regular file, such as a pipe that can be read only once, it applies the original cfg
 // instead. Errors are left to the node to report.
 func reloadNode(n *node.Node, cfg node.Config, file string, reread func() (node.Config, error)) {
+	if err := userfile.CheckCurrent(file); err != nil {
+		n.ReloadFailed(err)
+		return
+	}
+
 	if info, err := os.Stat(file); err != nil || info.Mode().IsRegular() {
 		if cfg, err = reread(); err != nil {
 			n.ReloadFailed(err)

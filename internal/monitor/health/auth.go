@@ -56,7 +56,7 @@ func (e *evaluator) checkTokens() {
 		if a.Error != "" {
 			e.add(Finding{State: Degraded, Kind: KindTokens, Member: name,
 				What: name + " could not reload its tokens file and still uses its previous access rules: " + a.Error,
-				Do:   "fix the file, and the node will reload it automatically"})
+				Do:   reloadAdvice(a.Error, "fix the file, and the node will reload it automatically")})
 		}
 		if a.AuditError != "" {
 			e.add(Finding{State: Degraded, Kind: KindAuditLog, Member: name, What: name + " has a problem with its audit log: " + a.AuditError,

@@ -66,14 +66,16 @@ func (t *TLS) Expiry(member string, now time.Time) (found []Finding) {
 // certificates, or if its certificates are about to expire.
 func (e *evaluator) checkSettingsAndCertificates(member string, r *Report) {
 	if r.SettingsError != "" {
-		e.add(Finding{State: Degraded, Kind: KindSettings, Member: member, Do: "fix the settings and send SIGHUP again",
+		e.add(Finding{State: Degraded, Kind: KindSettings, Member: member,
+			Do:   reloadAdvice(r.SettingsError, "fix the settings and send SIGHUP again"),
 			What: member + " rejected the new settings and still uses the previous ones: " + r.SettingsError})
 	}
 	if r.TLS == nil {
 		return
 	}
 	if r.TLS.ReloadError != "" {
-		e.add(Finding{State: Degraded, Kind: KindCertificate, Member: member, Do: "fix the certificate files, or the node's next start will fail",
+		e.add(Finding{State: Degraded, Kind: KindCertificate, Member: member,
+			Do:   reloadAdvice(r.TLS.ReloadError, "fix the certificate files, or the node's next start will fail"),
 			What: member + " rejected the new certificates and still uses the previous ones: " + r.TLS.ReloadError})
 	}
 	e.findings = append(e.findings, r.TLS.Expiry(member, e.Now)...)

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"log/slog"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/logdedup"
+	"cartwheel/internal/base/userfile"
 )
 
 // Config configures a Gate.
@@ -70,6 +72,10 @@ func (g *Gate) Reload(s Settings) error {
 		return nil
 	}
 	err := g.loadPolicy(s)
+	if s.Mode != Off {
+		// This check follows the load, so that a stale mount does not prevent a switch to Require.
+		err = cmp.Or(userfile.CheckCurrent(s.Tokens), err)
+	}
 	if g.reloadErr.Record(err) {
 		g.log.Error("cannot reload the tokens; the previous tokens and access settings stay in effect", "err", err)
 	}

@@ -4,6 +4,7 @@
 package tlsmanager
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -15,6 +16,7 @@ import (
 
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/base/logdedup"
+	"cartwheel/internal/base/userfile"
 	"cartwheel/internal/server/httpserver"
 )
 
@@ -75,6 +77,8 @@ func (m *Manager) Reload(mode certs.Mode) error {
 		return nil
 	}
 	renewed, err := m.store.Reload()
+	// A stale mount comes first, because it would explain a key that does not match its certificate.
+	err = cmp.Or(userfile.CheckCurrent(m.store.Files()...), err)
 	if m.recordReload(err) {
 		m.log.Error("rejected the new certificates; the node keeps using the previous ones", "err", err)
 	}
