@@ -5,7 +5,8 @@ metadata:
 spec:
   replicas: 3
   serviceName: cartwheel-peers
-  # The pods must start together to bootstrap the cluster. Rolling updates still replace one pod at a time.
+  # The pods must start together to bootstrap the cluster. Rolling updates still replace one pod at a time,
+  # but they ignore the disruption budget, and can proceed while another pod is unready.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app.kubernetes.io/name: cartwheel}
