@@ -69,3 +69,15 @@ func TestCachesStoreOnlyWhatTheyCanRevalidate(t *testing.T) {
 		}
 	})
 }
+
+func TestNotModifiedRepeatsVary(t *testing.T) {
+	a := NewCluster(t).NewAPI(t)
+	for _, status := range []int{200, 300} {
+		Put(t, a, KeyPath, "v")
+		full := WantResponse(t, Do(a, "GET", KeyPath, ""), status, "-")
+		repeated := WantResponse(t, Do(a, "GET", KeyPath, "", "If-None-Match", ETagOf(full)), 304, "")
+		if got, want := repeated.Header.Get("Vary"), full.Header.Get("Vary"); got != want {
+			t.Errorf("the 304 after a %d has Vary %q, want %q", status, got, want)
+		}
+	}
+}

@@ -19,6 +19,7 @@ type validators struct {
 	etag          string   // with quotes
 	resolvedETags []string // the ETags of the same siblings when they are merged; only for writes
 	gzipETag      string   // the ETag of the response if it is compressed, and otherwise ""
+	isRange       bool     // the read asks for a part of the stored bytes
 	modified      time.Time
 	context       string // the encoded context, which a deleted object has too
 }
@@ -54,8 +55,8 @@ func (q *Request) CheckConditions(current keyops.View) (vclock.Clock, error) {
 // checkReadConditions evaluates the conditional headers of a read of an existing object. It returns
 // 412 or 304, or 0 if the read should proceed.
 func checkReadConditions(h http.Header, v validators, now func() time.Time) int {
-	if tags := web.HeaderValue(h, "If-Match"); tags != "" {
-		if !containsETag(tags, v.etag) {
+	if len(h["If-Match"]) > 0 { // An empty If-Match matches nothing, as in a write.
+		if !v.matchesForRead(web.HeaderValue(h, "If-Match")) {
 			return http.StatusPreconditionFailed
 		}
 	} else if since, ok := parseDateHeader(h, "If-Unmodified-Since"); ok && v.modified.After(since) {
@@ -73,6 +74,15 @@ func checkReadConditions(h http.Header, v validators, now func() time.Time) int 
 		return http.StatusNotModified
 	}
 	return 0
+}
+
+// matchesForRead reports whether a list of ETags satisfies the If-Match of a read. A range needs the
+// exact ETag, because stored bytes cannot continue a compressed download.
+func (v *validators) matchesForRead(tags string) bool {
+	if v.isRange {
+		return containsExactETag(tags, v.etag)
+	}
+	return containsETag(tags, v.etag)
 }
 
 // checkWriteConditions evaluates the conditional headers of a write. It returns 412, 409 or 404, or

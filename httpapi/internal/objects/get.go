@@ -115,6 +115,7 @@ func (g *Group) sendReadResponse(c *web.Context, r *http.Request, v *keyops.View
 		mode = gzipNever
 	}
 	validators := validators{exists: true, etag: etag, modified: v.LastModified()}
+	validators.isRange = mode == gzipNever && asksForRange(c, r.Header, v)
 	if mode != gzipNever {
 		validators.gzipETag = gzipTag(etag)
 	}
@@ -125,7 +126,11 @@ func (g *Group) sendReadResponse(c *web.Context, r *http.Request, v *keyops.View
 		h.SetReceipt(v.Receipt)
 		setContextHeader(&h, v) // A cache must replace its context, which a restore can change under the same ETag.
 		h.Set("ETag", cmp.Or(validators.gzipETag, etag))
-		h.Set("Vary", "Accept-Encoding")
+		if several { // A cache replaces its stored Vary with this one.
+			h.Set("Vary", varyOfSiblings)
+		} else {
+			h.Set("Vary", "Accept-Encoding")
+		}
 		c.Send(status)
 	case status != 0:
 		sendTextWithReceipt(c, v, status, conditionFailed)

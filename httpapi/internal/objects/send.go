@@ -65,6 +65,9 @@ func (g *Group) sendValue(c *web.Context, status int, v *keyops.View, s *vclock.
 	return nil
 }
 
+// varyOfSiblings includes Accept, which chooses between the values and their vtags.
+const varyOfSiblings = "Accept, Accept-Encoding"
+
 // sendSiblings responds with 300 and either all values of v or their vtags. It returns an error
 // only if the response budget is exhausted.
 func sendSiblings(c *web.Context, v *keyops.View, format siblingFormat) *web.Error {
@@ -79,7 +82,7 @@ func sendSiblings(c *web.Context, v *keyops.View, format siblingFormat) *web.Err
 	h.Set("ETag", v.ETag())
 	h.Set("Last-Modified", render.HTTPDate(v.LastModified()))
 	setRefreshHeader(c, v)
-	h.Set("Vary", "Accept, Accept-Encoding")
+	h.Set("Vary", varyOfSiblings)
 	if format == asText {
 		c.Warn("The key has several values. Add ?format=json to see them, and write with that context to replace them. " +
 			"Below /v1, or with the bucket property allow_mult=false, a write needs no context to replace a value.")
