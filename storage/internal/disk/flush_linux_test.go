@@ -20,3 +20,14 @@ func TestFlushInStepsReturnsErrors(t *testing.T) {
 		t.Errorf("flushing a pipe gives %v", err)
 	}
 }
+
+func TestOnlyARefusedFlushIsSkipped(t *testing.T) {
+	for err, want := range map[error]bool{
+		syscall.ENOSYS: true, syscall.EOPNOTSUPP: true, syscall.EPERM: true, syscall.EINVAL: true, syscall.EINTR: true,
+		syscall.EIO: false, syscall.ENOSPC: false, syscall.EDQUOT: false, nil: false,
+	} {
+		if got := isFlushSkipped(err); got != want {
+			t.Errorf("isFlushSkipped(%v) = %t", err, got)
+		}
+	}
+}
