@@ -203,10 +203,12 @@ const (
 type Use uint8
 
 const (
-	// UseUnknown is the result if the file or the record is corrupt. The file may be the only copy of a value, so it is kept.
+	// UseUnknown is the result if the record is corrupt or outdated. The file may be the only copy of a value, so it is kept.
 	UseUnknown Use = iota
 	Used
 	Unused
+	// Damaged is the result if the file is torn or corrupt, so that it does not show which record may use it.
+	Damaged
 )
 
 // FindUse looks up whether a record refers to a blob file at the snapshot of txn. k is set if the file is used.
@@ -215,9 +217,12 @@ func (b *Files) FindUse(txn engine.Snapshot, id ID, size int64) (use Use, k code
 		return Unused, codec.Key{}, nil
 	}
 	key, err := b.readBlobKey(id, size)
-	k, _, ok := codec.RecordKeyspace.ParseKey(key)
-	if err != nil || !ok {
+	if err != nil {
 		return UseUnknown, codec.Key{}, err
+	}
+	k, _, ok := codec.RecordKeyspace.ParseKey(key)
+	if !ok {
+		return Damaged, codec.Key{}, nil
 	}
 	ref, isCertain := b.lookUpBlobRef(txn, codec.RecordKeyspace, k)
 	switch {
@@ -232,7 +237,7 @@ func (b *Files) FindUse(txn engine.Snapshot, id ID, size int64) (use Use, k code
 	// Only the checksum shows that the key in the file is right.
 	switch _, _, err := b.Read(key, Ref{id, size}); {
 	case errors.Is(err, codec.ErrCorrupt):
-		return UseUnknown, codec.Key{}, nil
+		return Damaged, codec.Key{}, nil
 	case err != nil:
 		return UseUnknown, codec.Key{}, err
 	}
@@ -276,7 +281,7 @@ func (b *Files) mayBeQuarantined(txn engine.Snapshot, k codec.Key, id ID) bool {
 func (b *Files) StartSweep(previousRun uint64) {
 	marker, err := os.ReadFile(filepath.Join(b.DB.Dir, engine.SweptMarkerFile))
 	switch {
-	case !b.InUse.Load(), err == nil && string(marker) == formatRun(previousRun) && b.DB.Corruptions.Load() == 0:
+	case !b.InUse.Load(), err == nil && string(marker) == sweptMarker(previousRun) && b.DB.Corruptions.Load() == 0:
 		b.isSwept.Store(true)
 	case b.DB.HasQuarantinedFiles():
 		// A quarantined table may hold references to files that now seem unused.
@@ -287,11 +292,14 @@ func (b *Files) StartSweep(previousRun uint64) {
 	}
 }
 
-func formatRun(run uint64) string { return strconv.FormatUint(run, 10) }
+// sweptMarker returns the content of engine.SweptMarkerFile. Versions whose sweep keeps torn files write
+// only the run. Any version sweeps if it finds other content than it would have written.
+func sweptMarker(run uint64) string { return strconv.FormatUint(run, 10) + " no torn files" }
 
 // sweepBlobs retires the unused files of earlier processes. It stops when the store closes or fails.
 func (b *Files) sweepBlobs() {
-	var files, unused, unknown int
+	var files, unused, unknown, torn int
+	damaged := map[ID]bool{}
 	err := b.Dir.WalkEarlier(func(id ID, size int64) error {
 		if files++; files%sweepStep == 0 {
 			isBehind := func() bool { return b.CountRetired() >= maxBlobDeletions }
@@ -311,13 +319,23 @@ func (b *Files) sweepBlobs() {
 			b.Retire(id, at) // An older snapshot may still refer to the file.
 		case UseUnknown:
 			unknown++
+		case Damaged:
+			unknown++
+			if len(damaged) < maxDamagedFiles {
+				damaged[id] = true
+			}
 		}
 		return err
 	})
+
+	isComplete := len(damaged) < maxDamagedFiles
+	if err == nil {
+		torn, err = b.retireTorn(damaged)
+	}
 	switch {
 	case err == nil:
-		b.isSwept.Store(true)
-		b.DB.Log.Info("checked which blob files are in use", "files", files, "unused", unused, "kept_as_corrupt", unknown)
+		b.isSwept.Store(isComplete)
+		b.DB.Log.Info("checked which blob files are in use", "files", files, "unused", unused, "torn", torn, "kept_as_corrupt", unknown-torn)
 	case !errors.Is(err, engine.ErrClosed):
 		b.DB.Log.Warn("could not check which blob files are in use; unused files take up disk space until the next start", "err", err)
 	}
@@ -334,7 +352,7 @@ func (b *Files) Close(run uint64) {
 		return
 	}
 	// The marker needs no sync, because a missing or incomplete marker only causes a sweep.
-	if err := os.WriteFile(filepath.Join(b.DB.Dir, engine.SweptMarkerFile), []byte(formatRun(run)), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(b.DB.Dir, engine.SweptMarkerFile), []byte(sweptMarker(run)), 0o600); err != nil {
 		b.DB.Log.Warn("could not record that all blob files are in use; the next start will check them", "err", err)
 	}
 }
