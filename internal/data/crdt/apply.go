@@ -33,8 +33,7 @@ type Replica struct {
 //   - The update merges a sketch of low precision. Another replica may have a sketch that the merge would degrade.
 func (u *Update) ShouldReadFirst(o vclock.Object, now time.Time) bool {
 	_, isCoarse := u.CoarseMerge()
-	return isCoarse || u.RequiresRead() || len(u.removals) > 0 && !o.Clock.Descends(u.Context) ||
-		slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return hasExpired(&s, now.UnixMilli()) })
+	return isCoarse || u.RequiresRead() || len(u.removals) > 0 && !o.Clock.Descends(u.Context) || hasExpiredSibling(o, now)
 }
 
 // Apply returns the record after the update, which has a single sibling. If the request has been applied before, Apply
@@ -55,7 +54,7 @@ func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, app
 	if known, err := v.state.isRetry(u, before.Clock, r.History); known || err != nil {
 		return record, false, err
 	}
-	if r.IsKnownElsewhere {
+	if r.IsKnownElsewhere || u.isRetryOfExpired(before, r.Now) {
 		return record, false, nil
 	}
 	after = record.Put(vclock.Write{TakeLocal: true, Unmarked: true, Time: r.Time}, r.Actors)

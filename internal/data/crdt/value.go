@@ -122,6 +122,7 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 	v, states, endless := Value{Type: t, state: &state{typ: t}}, 0, false
 	cutoff := expiryCutoff(o, now.UnixMilli())
 	var corrections []cancellation
+	hasFreedState := false
 	for i := range o.Siblings {
 		sibling := &o.Siblings[i]
 		if hasExpired(sibling, cutoff) {
@@ -129,6 +130,7 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 			continue
 		}
 		if sibling.Deleted && sibling.ContentType != t.ContentType() {
+			hasFreedState = hasFreedState || isFreedState(sibling)
 			continue
 		}
 		s, err := decodeSibling(sibling, t, wanted)
@@ -155,6 +157,9 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 	v.state.addCancellations(slices.DeleteFunc(corrections, v.state.hasCancelled))
 	if states > 1 {
 		v.state.settle()
+	}
+	if hasFreedState && states == 0 { // Any other state is probably a renewal of the freed one.
+		v.omitsExpired = true
 	}
 	if endless {
 		v.Expiry = 0
@@ -253,11 +258,8 @@ func DotsOfRequest(o vclock.Object, id vclock.RequestID) (dots []vclock.Dot) {
 // It reads only the headers of the states.
 func HasIdempotencyKey(o vclock.Object) bool {
 	return slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool {
-		if TypeOfContent(s.ContentType) == None {
-			return false
-		}
-		encoded := encodedState(&s)
-		return len(encoded) >= headerBytes && encoded[0] == formatState && encoded[1]&flagIdempotencyKeys != 0
+		t, encoded := stateWithLedger(&s)
+		return t != None && len(encoded) >= headerBytes && encoded[0] == formatState && encoded[1]&flagIdempotencyKeys != 0
 	})
 }
 
@@ -265,8 +267,8 @@ func HasIdempotencyKey(o vclock.Object) bool {
 // states, because a client can store any bytes under any content type in an ordinary bucket.
 func decodeLedgers(o vclock.Object) (states []*state) {
 	for i := range o.Siblings {
-		if t := TypeOfContent(o.Siblings[i].ContentType); t != None {
-			if s, err := decodeState(encodedState(&o.Siblings[i]), t, ledgerSections); err == nil {
+		if t, encoded := stateWithLedger(&o.Siblings[i]); t != None {
+			if s, err := decodeState(encoded, t, ledgerSections); err == nil {
 				states = append(states, s)
 			}
 		}
