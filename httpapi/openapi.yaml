@@ -923,6 +923,7 @@ paths:
         The drop keeps the bucket's properties and any keys that were written after `before`. It stops if the client
         disconnects, and it is complete only if the last line of the response has `done`. To resume an incomplete drop,
         repeat the request on any node with the `before` value from any line of the response.
+        A drop also frees the disk space of expired values, but does not count their keys.
         A drop ignores request ids, and warns if it has an id but no `before`.
         A body that contains `prefix` or `before` returns 400, unless the URL has the same values.
       parameters: &drop

@@ -300,3 +300,24 @@ func TestNodeKeepsABallastFile(t *testing.T) {
 		env.Await("the ballast to be refilled", filled)
 	})
 }
+
+func TestDropFreesExpiredValuesOnFullDisksWithAMemberDown(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
+		nodes, keys := startFullCluster(env, disks, 3, "X-Cartwheel-Expires", "+3m")
+		up := []*nodetest.Node{nodes[0], nodes[2]}
+		nodes[1].Stop()
+		time.Sleep(3 * time.Minute)
+		if !up[0].IsReadOnly() || !up[1].IsReadOnly() {
+			t.Fatal("the disks are no longer full")
+		}
+
+		nodetest.WantContains(t, up[0].Want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", ""), `"dropped":0,"kept":0,"done":true}`)
+		env.Await("the end of read-only mode", func() bool { return !up[0].IsReadOnly() && !up[1].IsReadOnly() })
+		for _, key := range keys {
+			if n := up[1].LocalObject(key).ValueBytes(); n > 0 {
+				t.Fatalf("%s still has %d bytes", key, n)
+			}
+		}
+	})
+}

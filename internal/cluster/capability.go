@@ -31,6 +31,7 @@ const (
 	CapLargeValues    // applies the property max_value_bytes, and coordinates writes of values above 1 MiB
 	CapWantedOwners   // accepts forwarded writes that want more owners than they need
 	CapCaveats        // reports the caveats of a forwarded update or delete
+	CapFreedValues    // frees expired values, and finds the requests of a data type in the resulting tombstones
 	capabilityCount
 )
 

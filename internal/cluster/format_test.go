@@ -60,6 +60,8 @@ func TestKindNumbers(t *testing.T) {
 		KindReapEpochs:      61,
 		KindReapClocks:      62,
 		KindTombstones:      63,
+		KindReapFree:        68,
+		KindFreeExpired:     69,
 		KindBackupState:     64,
 		KindBackupScan:      65,
 		KindBackupFetch:     66,

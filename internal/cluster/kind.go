@@ -113,6 +113,12 @@ const (
 	KindRestoreTransfer Kind = 67 // delivers a batch like KindTransfer, but without throttling
 )
 
+// Requests that replace expired values with tombstones, served by package reap.
+const (
+	KindReapFree    Kind = 68 // instructs an owner to free the values of records that a reaping round must keep
+	KindFreeExpired Kind = 69 // instructs a member to free a page of the expired values of a bucket drop
+)
+
 // Scrub requests, served by package antientropy. Both return the progress of the member's scrub.
 const (
 	KindScrub    Kind = 72 // only fetches the progress

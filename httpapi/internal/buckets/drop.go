@@ -52,6 +52,10 @@ type Background struct {
 	Coordinator  keyops.Coordinator                     // its requests are not counted as client requests
 	Linearizable keyops.Linearizable                    // serves consistent types; may be nil
 	Wait         func(ctx context.Context, n int) error // blocks until the repair throttle allows n more replicas
+
+	// FreeExpired frees the expired values that were written up to the time before, under the keys that
+	// start with prefix.Key. It calls read for each such linearizable key. It may be nil.
+	FreeExpired func(ctx context.Context, prefix ring.Key, before time.Time, read func(ctx context.Context, key string) error) error
 }
 
 // addDropRoutes adds the routes that drop a bucket or a prefix. A drop counts as a list, both in the metrics and
@@ -79,6 +83,7 @@ type drop struct {
 	fellShort            atomic.Bool  // a read or a delete had fewer owners than it wanted
 	mayMissWrites        atomic.Bool  // see listing.Query
 	unchargedBytes       atomic.Int64 // the size of the values read since the last wait for the throttle
+	freeErr              error        // why expired values may remain; set before the drop ends
 }
 
 // dropProgress is one line of a drop's response. The last line has Done or Error set.
@@ -210,6 +215,9 @@ func (d *drop) warning() string {
 		cutoff := d.before.Format(time.RFC3339Nano)
 		sentences = append(sentences, coverage.MissedWritesWarning, "To keep newer keys, set before to "+cutoff+" when you repeat the drop.")
 	}
+	if d.freeErr != nil {
+		sentences = append(sentences, "Some expired values may still take disk space ("+web.OneLine(d.freeErr)+"). Repeat the drop with the same before to free them.")
+	}
 	return strings.Join(sentences, " ")
 }
 
@@ -231,6 +239,7 @@ func (d *drop) runWithProgress(ctx context.Context, c *web.Context) error {
 	go func() {
 		defer close(done)
 		d.run(ctx, stop)
+		d.freeExpired(ctx)
 	}()
 	tick := time.NewTicker(dropReportInterval)
 	defer tick.Stop()
@@ -269,6 +278,22 @@ func (d *drop) run(ctx context.Context, stop func(error)) {
 	})
 	if ctx.Err() == nil {
 		d.forEachKey(ctx, stop, d.deleteUntilUnlisted)
+	}
+}
+
+// freeExpired frees the space of the expired values, which the list omits and the drop does not count.
+// A failure causes only a warning, because no reader can see those values.
+func (d *drop) freeExpired(ctx context.Context) {
+	background := d.group.cfg.Background
+	if background.FreeExpired == nil || ctx.Err() != nil {
+		return
+	}
+
+	prefix := d.bucket
+	prefix.Key = d.prefix
+	err := background.FreeExpired(ctx, prefix, d.before, d.expireVersion)
+	if ctx.Err() == nil {
+		d.freeErr = err
 	}
 }
 

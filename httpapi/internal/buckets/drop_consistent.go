@@ -40,3 +40,11 @@ func (d *drop) deleteVersionIfOld(ctx context.Context, key ring.Key) (kept bool,
 	}
 	return false, errDeleteUnknown
 }
+
+// expireVersion reads a linearizable key, which makes its proposer replace an expired value with a tombstone.
+func (d *drop) expireVersion(ctx context.Context, name string) error {
+	key := d.bucket
+	key.Key = name
+	_, err := d.group.cfg.Background.Linearizable.Do(ctx, cas.Request{Key: key, Kind: register.Get, Timeout: d.options.Timeout})
+	return err
+}

@@ -2,12 +2,16 @@ package buckets
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
+	"cartwheel/ring"
 )
 
 // outOfMemoryCoordinator fails its first reads because the memory budget is exhausted.
@@ -33,4 +37,16 @@ func TestDropWaitsForMemory(t *testing.T) {
 			t.Errorf("after %d reads: %v", c.reads, err)
 		}
 	})
+}
+
+func TestDropWarnsIfExpiredValuesRemain(t *testing.T) {
+	fail := func(context.Context, ring.Key, time.Time, func(context.Context, string) error) error {
+		return errors.New("member n2: the disk has failed")
+	}
+	d := &drop{group: New(Config{Background: &Background{FreeExpired: fail}})}
+
+	d.freeExpired(t.Context())
+	if warning := d.warning(); !strings.Contains(warning, "expired values may still take disk space (member n2") {
+		t.Errorf("the warning is %q", warning)
+	}
 }

@@ -30,7 +30,7 @@ func (c *recordCounts) addObject(o vclock.Object, n int64) {
 type reapTimes struct {
 	// Deleted is when a tombstone was written, or never for other records.
 	Deleted int64 `json:"Deleted"`
-	// Due is the result of Bucket.dueTime.
+	// Due is the result of Bucket.dueTime, or the time to free the values if that is earlier.
 	Due int64 `json:"Due"`
 	// TTLDrop is the result of Bucket.ttlDropTime.
 	TTLDrop int64 `json:"Lapse"`
@@ -48,13 +48,13 @@ func (b Bucket) reapTimesOf(o vclock.Object, hasIdempotencyKey bool) reapTimes {
 	return b.reapTimesWithDue(o, b.dueTime(o, hasIdempotencyKey))
 }
 
-// earliestReapTimesOf returns a lower bound for reapTimesOf. It runs for commits, so it does not
-// decode the request table of a linearizable key.
+// earliestReapTimesOf returns a lower bound for the times that a search computes. It runs for
+// commits, so it does not decode the request table of a linearizable key.
 func (b Bucket) earliestReapTimesOf(o vclock.Object) reapTimes {
 	if register.Is(o) {
 		return b.reapTimesWithDue(o, b.deadFrom(o))
 	}
-	return b.reapTimesOf(o, false)
+	return b.reapTimesWithDue(o, min(b.dueTime(o, false), freeTime(o)))
 }
 
 func (b Bucket) reapTimesWithDue(o vclock.Object, due int64) reapTimes {

@@ -26,6 +26,12 @@
 // If an owner misses the last step, anti-entropy can only spread the tombstone again, and never a
 // value.
 //
+// # Freeing expired values
+//
+// A record may have to stay for a day, so that retries are recognized. If its values have expired,
+// it takes part in a round all the same, but the owners replace the values with tombstones instead
+// of dropping the record. A bucket drop frees expired values in the same way, and needs no round.
+//
 // # Stale stores
 //
 // The proof does not cover a copy of a data directory that is restored later. Nodes therefore
@@ -52,6 +58,8 @@
 //	find.go, search.go            which partitions are searched, and how
 //	round.go, serve.go, hints.go  the leader's and the members' sides of a round
 //	register.go                   the additional rules for linearizable keys
+//	free_rules.go, free.go        when and how expired values are freed
+//	bucketdrop*.go                how a bucket drop finds expired values
 //	wire.go                       the messages
 //	epochs.go, epochs_fetch.go    reap epochs, and how a node gets the epochs that it has missed
 //	revalidate.go                 how a node revalidates a stale store

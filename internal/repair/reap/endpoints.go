@@ -17,6 +17,9 @@ var endpoints = []rpc.RawEndpoint{
 	// recovering partition objects to each of those steps.
 	rpc.Raw(cluster.KindReapVerify, rpc.ServesPartitions),
 	rpc.Raw(cluster.KindReapDrop, rpc.NoObjects),
+	rpc.Raw(cluster.KindReapFree, rpc.NoObjects),
+	// The caller only reads the keys that the response names, so a stale name does no harm.
+	rpc.Raw(cluster.KindFreeExpired, rpc.NoObjects),
 	rpc.Raw(cluster.KindReapEpochs, rpc.NoObjects),
 	rpc.Raw(cluster.KindReapClocks, rpc.ServesPartitions),
 	rpc.Raw(cluster.KindTombstones, rpc.NoObjects),

@@ -40,7 +40,9 @@ type record struct {
 	name       string
 	digest     uint64
 	times      reapTimes
-	isRegister bool // set only on the node that has found the record
+	isRegister bool  // set only on the node that has found the record
+	keptUntil  int64 // the result of Bucket.dueTime on that node
+	mustStay   bool  // an owner needs the record for its request ids, so the round only frees its values
 }
 
 // A cooldown postpones the next scan of a partition, unless many of its records are tombstones.

@@ -80,7 +80,7 @@ type peerCall struct {
 
 var callNames = map[cluster.Kind]string{
 	cluster.KindReapBarrier: "barrier", cluster.KindReapVerify: "verify", cluster.KindReapDrop: "drop",
-	cluster.KindReapClocks: "clocks", cluster.KindReapEpochs: "epochs",
+	cluster.KindReapClocks: "clocks", cluster.KindReapEpochs: "epochs", cluster.KindReapFree: "free", cluster.KindFreeExpired: "expired",
 }
 
 // withNode runs test in simulated time, with a node that was started an hour ago.
@@ -163,13 +163,13 @@ func (x *testNode) call(_ context.Context, uuid string, kind cluster.Kind, reque
 		c.err = json.Unmarshal(request, &c.step)
 		c.name = c.step.Step
 		c.vote = vote{Run: uint64(c.place), Owners: ownersVersionOf(view), Now: testNow, Cutoff: testCutoff}
-	case cluster.KindReapVerify, cluster.KindReapDrop:
+	case cluster.KindReapVerify, cluster.KindReapDrop, cluster.KindReapFree:
 		c.page, c.err = decodePageRequest(request)
 		c.response = bytes.Repeat([]byte{verifyConfirmed}, len(c.page.records))
 	case cluster.KindReapClocks:
 		c.page, c.err = decodePageRequest(request)
 		c.respondAsWitness(true, nil)
-	case cluster.KindReapEpochs:
+	case cluster.KindReapEpochs, cluster.KindFreeExpired:
 		c.response = []byte("{}")
 	}
 	x.respond(&c)

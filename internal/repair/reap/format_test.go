@@ -12,6 +12,16 @@ func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
 // jsonFormats pins the encodings that other releases read and write.
 var jsonFormats = []formattest.Case{
 	{
+		Name:  "request for a page of expired values",
+		Value: expiredRequest{Prefix: []byte("p"), Before: 1, Now: 2, From: storePosition{"h", 3, []byte("n")}},
+		JSON:  `{"prefix": "cA==", "before": 1, "now": 2, "from": {"hint": "h", "partition": 3, "name": "bg=="}}`,
+	},
+	{
+		Name:  "page of expired values",
+		Value: expiredResponse{Busy: true, Cost: 1, Registers: [][]byte{[]byte("p")}, Next: &storePosition{"h", 3, []byte("n")}},
+		JSON:  `{"busy": true, "cost": 1, "registers": ["cA=="], "next": {"hint": "h", "partition": 3, "name": "bg=="}}`,
+	},
+	{
 		Name: "step request",
 		Value: stepRequest{
 			Step: "step", Epoch: 1, Partitions: []uint16{2},

@@ -24,12 +24,13 @@ const (
 	settleCost         = 4 // a Paxos round, in the throttle's unit of one transferred object
 )
 
-// These are an owner's responses for one record in KindReapVerify. Only linearizable keys get the
-// last one, so older releases never see it.
+// These are an owner's responses for one record in KindReapVerify. An older leader treats a
+// response that it does not know as a refusal.
 const (
 	verifyRefused byte = iota
 	verifyConfirmed
 	verifyUnsettled // the record is identical and due, but needs a Paxos round
+	verifyMustStay  // the record is identical and its values may be freed, but its request ids are needed
 )
 
 // verifyRegister returns this owner's response for a linearizable key that is due.

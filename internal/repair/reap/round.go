@@ -72,6 +72,11 @@ func (r *Reaper) leadRound(ctx context.Context, view *cluster.View) (more bool, 
 			return false, err
 		}
 	}
+	for _, f := range results {
+		if err := rnd.freeOnAllOwners(ctx, f, cutoff); err != nil {
+			return false, err
+		}
+	}
 	hasUnsettled, err := rnd.settle(ctx, results)
 	return err == nil && (hasUnsettled || more && len(partitions) > 0), err
 }
@@ -181,7 +186,7 @@ func (rnd *round) runStep(ctx context.Context, s stepRequest) ([]vote, error) {
 
 // excludeUnverified removes the records from f that some owner does not confirm as identical and
 // due. Anti-entropy repairs those that differ, so that a later round can reap them. Linearizable
-// keys that only need a Paxos round are added to f.unsettled.
+// keys that only need a Paxos round are added to f.unsettled. It sets mustStay in the other records.
 func (rnd *round) excludeUnverified(ctx context.Context, f *searchResult, cutoff int64) error {
 	var kept []record
 	for records := range rnd.splitIntoPages(f.records) {
@@ -191,7 +196,7 @@ func (rnd *round) excludeUnverified(ctx context.Context, f *searchResult, cutoff
 		}
 		for i, rec := range records {
 			refused := slices.ContainsFunc(responses, func(a []byte) bool {
-				return len(a) != len(records) || a[i] != verifyConfirmed && a[i] != verifyUnsettled
+				return len(a) != len(records) || a[i] == verifyRefused || a[i] > verifyMustStay
 			})
 			switch {
 			case refused:
@@ -200,6 +205,7 @@ func (rnd *round) excludeUnverified(ctx context.Context, f *searchResult, cutoff
 				f.postponed = append(f.postponed, rec)
 				f.unsettled = append(f.unsettled, rec.name)
 			default:
+				rec.mustStay = rec.keptUntil > cutoff || slices.ContainsFunc(responses, func(a []byte) bool { return a[i] == verifyMustStay })
 				kept = append(kept, rec)
 			}
 		}
@@ -212,7 +218,8 @@ func (rnd *round) excludeUnverified(ctx context.Context, f *searchResult, cutoff
 // same time, because anti-entropy would otherwise copy the records back. After a scan, it then starts
 // the partition's cooldown, unless the memory budget has left due records for the next round.
 func (rnd *round) dropOnAllOwners(ctx context.Context, f *searchResult) error {
-	for records := range rnd.splitIntoPages(f.records) {
+	unneeded := slices.DeleteFunc(slices.Clone(f.records), func(rec record) bool { return rec.mustStay })
+	for records := range rnd.splitIntoPages(unneeded) {
 		if _, err := rnd.callOwners(ctx, cluster.KindReapDrop, pageRequest{ownersVersionOf(rnd.view), f.partition, rnd.epoch, records}); err != nil {
 			return err
 		}
@@ -240,10 +247,11 @@ func (rnd *round) splitIntoPages(records []record) func(yield func([]record) boo
 }
 
 // callOwners sends a page to its owners concurrently, and returns their responses. It leaves out
-// this node for KindReapVerify unless the page has a linearizable key, and fails if any call fails.
+// this node for KindReapVerify unless the page has a linearizable key or is verified for the second
+// time. It fails if any call fails.
 func (rnd *round) callOwners(ctx context.Context, kind cluster.Kind, p pageRequest) ([][]byte, error) {
 	owners, request := rnd.view.Ring.Owners(p.partition, rnd.view.N(p.records[0].name)), p.encode()
-	if kind == cluster.KindReapVerify && !slices.ContainsFunc(p.records, func(rec record) bool { return rec.isRegister }) {
+	if kind == cluster.KindReapVerify && !slices.ContainsFunc(p.records, func(rec record) bool { return rec.isRegister || rec.mustStay }) {
 		// The leader has just read its own records, but not whether they are clean.
 		owners = slices.DeleteFunc(slices.Clone(owners), func(m int) bool { return m == rnd.view.Self })
 	}

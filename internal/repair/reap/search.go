@@ -113,9 +113,16 @@ func (s search) examine(key storage.Key, o vclock.Object, isOutline bool) {
 	}
 	counts := s.cfg.Counts
 	e := counts.bucketOf(key.Name).reapTimesOf(o, s.cfg.Store.Remembers(key))
+	keptUntil := e.Due
+	if isOutline {
+		e.Due = min(e.Due, Bucket{}.deadFrom(o)) // An outline does not show the size of its values.
+	} else if freeTime(o) < e.Due {
+		e.Due = min(e.Due, s.nextFreeTime(o))
+	}
+
 	if *s.budget > 0 && !isOutline && s.wanted(e) {
 		*s.budget -= recordBytes(key.Name)
-		s.records = append(s.records, record{key.Name, o.Digest(), e, register.Is(o)})
+		s.records = append(s.records, record{name: key.Name, digest: o.Digest(), times: e, isRegister: register.Is(o), keptUntil: keptUntil})
 		counts.updatePartition(s.partition, func(t *partitionCounts) { t.selected[key.Name] = true })
 		return
 	}

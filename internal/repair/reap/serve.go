@@ -15,9 +15,8 @@ import (
 	"cartwheel/vclock"
 )
 
-// Serve handles a member's request. The kinds range from [cluster.KindReapStep] to
-// [cluster.KindTombstones]. Serve may wait for the disk, for other nodes and for the grace period,
-// so the caller must not hold Config.Grace.
+// Serve handles a member's request. The variable endpoints lists the kinds. Serve may wait for the
+// disk, for other nodes and for the grace period, so the caller must not hold Config.Grace.
 func (r *Reaper) Serve(ctx context.Context, kind cluster.Kind, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -42,6 +41,8 @@ func (r *Reaper) Serve(ctx context.Context, kind cluster.Kind, request []byte) (
 		return json.Marshal(epochMap{})
 	case cluster.KindTombstones:
 		return json.Marshal(r.Status())
+	case cluster.KindFreeExpired:
+		return r.serveExpired(view, request)
 	}
 	p, err := decodePageRequest(request)
 	switch {
@@ -53,6 +54,8 @@ func (r *Reaper) Serve(ctx context.Context, kind cluster.Kind, request []byte) (
 		return r.serveVerify(ctx, p)
 	case kind == cluster.KindReapDrop:
 		return nil, r.dropRecords(ctx, p.partition, p.records, p.since)
+	case kind == cluster.KindReapFree:
+		return nil, r.serveFree(ctx, p)
 	case kind == cluster.KindReapClocks:
 		return r.serveClocks(ctx, p)
 	}
@@ -212,12 +215,17 @@ func (r *Reaper) serveVerify(ctx context.Context, p pageRequest) (response []byt
 		}
 		due := r.cfg.Counts.bucketOf(rec.name).dueTime(o, r.cfg.Store.Remembers(key))
 		result := verifyConfirmed
-		if o.Digest() != rec.digest || due > int64(p.since) {
+		switch cutoff := int64(p.since); {
+		case o.Digest() != rec.digest, min(due, freeTime(o)) > cutoff:
 			result = verifyRefused
-		} else if register.Is(o) {
+		case register.Is(o):
 			if result, err = r.verifyRegister(key, rec.digest); err != nil {
 				return nil, err
 			}
+		case due > cutoff && r.nextFreeTime(o) > cutoff:
+			result = verifyRefused
+		case due > cutoff:
+			result = verifyMustStay
 		}
 		response = append(response, result)
 	}

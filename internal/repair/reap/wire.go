@@ -63,6 +63,7 @@ func ownersVersionOf(v *cluster.View) ownersVersion {
 //	kind             since                     response
 //	KindReapVerify   the round's cutoff        one byte per record: whether it may be reaped (see verifyRefused)
 //	KindReapDrop     the round's epoch         empty
+//	KindReapFree     0                         empty
 //	KindReapClocks   the stale store's epoch   isWitness inSync (clock)*, with clocks only from a witness
 type pageRequest struct {
 	owners    ownersVersion
@@ -94,4 +95,27 @@ func decodePageRequest(b []byte) (pageRequest, error) {
 		p.records = append(p.records, rec)
 	}
 	return p, r.End()
+}
+
+// expiredRequest is the JSON request of cluster.KindFreeExpired.
+type expiredRequest struct {
+	Prefix []byte        `json:"prefix"` // the start of the names, which includes the type and the bucket
+	Before int64         `json:"before"` // the cutoff of the drop
+	Now    int64         `json:"now"`    // decides which values have expired
+	From   storePosition `json:"from,omitzero"`
+}
+
+// storePosition is the first record of a page. The zero value is the start of the store.
+type storePosition struct {
+	Hint      string `json:"hint,omitempty"`
+	Partition uint16 `json:"partition"`
+	Name      []byte `json:"name"`
+}
+
+// expiredResponse is the JSON response to cluster.KindFreeExpired.
+type expiredResponse struct {
+	Busy      bool           `json:"busy,omitempty"`      // the request must be repeated later
+	Cost      int            `json:"cost,omitempty"`      // in the throttle's unit
+	Registers [][]byte       `json:"registers,omitempty"` // the names of the expired linearizable keys
+	Next      *storePosition `json:"next,omitempty"`      // nil after the last page
 }
