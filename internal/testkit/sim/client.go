@@ -184,6 +184,9 @@ func (s *kvClient) writeKey(key ring.Key) {
 			req.Expiry = time.Now().Add(ttl).UnixMilli()
 		}
 		req.Value = []byte(description)
+		if ttl > 0 && keepsRequestIDs(key) {
+			makeFreeable(&req)
+		}
 		terms = s.c.plan.addTerms(&req)
 		if s.rng.IntN(60) == 0 {
 			// Occasionally write a value that the store splits into chunks. With siblings, the

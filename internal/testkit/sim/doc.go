@@ -161,7 +161,8 @@
 // tombstone or an expired value may then disappear, together with everything that it replaced.
 // These histories also keep nodes with hints down for a long time, and run a clone of a node at the
 // same time as the original. The same invariants apply, and in the end no record of a deleted or
-// expired key may remain.
+// expired key may remain. Three keys get idempotency keys, so their records stay, and their expired
+// values must be freed instead (freeing.go).
 //
 // # Recovery histories
 //

@@ -132,11 +132,13 @@ func newHistory(p plan) *History {
 		dots: map[dotKey]vclock.RequestID{}, currentTypedKeys: map[string]*typedKey{}}
 }
 
-// requestIDs returns the set of the request ids of an object's siblings.
+// requestIDs returns the set of the request ids of an object's siblings. A freed value counts as reaped.
 func requestIDs(o vclock.Object) map[vclock.RequestID]bool {
 	m := map[vclock.RequestID]bool{}
 	for i := range o.Siblings {
-		m[o.Siblings[i].RequestID] = true
+		if s := &o.Siblings[i]; !isFreed(s) {
+			m[s.RequestID] = true
+		}
 	}
 	return m
 }
@@ -198,7 +200,9 @@ func (h *History) checkDots(key ring.Key, o vclock.Object) {
 				fmt.Sprintf("key %s: dot %v was used for two writes, %x and %x", key.Key, s.Dot, id[:4], s.RequestID[:4]))
 		}
 		h.dots[k] = s.RequestID
-		if h.writes[s.RequestID] == nil {
+		if isFreed(&s) {
+			h.checkFreedLocked(key, &s)
+		} else if h.writes[s.RequestID] == nil {
 			h.violations = append(h.violations, fmt.Sprintf("key %s: value %x was never written", key.Key, s.RequestID))
 		}
 	}

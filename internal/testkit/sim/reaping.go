@@ -140,5 +140,8 @@ func (p plan) checkReaped(key ring.Key, o vclock.Object) string {
 	if !p.reaps || o.Missing() || o.Lives(soon, p.lastWriteWins) || o.LatestTime().Wall().After(soon) {
 		return ""
 	}
+	if keepsRequestIDs(key) {
+		return checkValuesFreed(key, o)
+	}
 	return fmt.Sprintf("key %s is deleted or expired, but was not reaped", key.Key)
 }
