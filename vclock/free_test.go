@@ -144,3 +144,14 @@ func TestObjectsThatCannotBeFreed(t *testing.T) {
 		}
 	}
 }
+
+func TestFreeingReusesOnlyTheTimeOfAFirstAttempt(t *testing.T) {
+	c := Clock{
+		{Actor{1, markEpoch}, 5*markUnstored | 1},
+		{Actor{2, markEpoch}, 6*markUnstored | markRepeated},
+		{Actor{3, 1}, 7 * markUnstored},
+	}
+	if got := c.latestWriteStamp() / markUnstored; got != 5 {
+		t.Errorf("got the time %d, want 5", got)
+	}
+}

@@ -70,3 +70,14 @@ func TestFreedStateKeepsOnlyRequests(t *testing.T) {
 		}
 	}
 }
+
+func TestFreedStatesCostOtherUpdatesNothing(t *testing.T) {
+	r := newReplica(t, Counter, 3)
+	r.apply(`1`, withID(1), withExpiry(time.Minute))
+
+	for after, u := range map[time.Duration]*Update{0: newUpdate(t, Counter, `1`, withID(2)), time.Hour: newUpdate(t, Counter, `1`)} {
+		if n := testing.AllocsPerRun(100, func() { u.isRetryOfExpired(r.record.Object, startTime.Add(after)) }); n > 0 {
+			t.Errorf("after %v, the check decodes the ledger with %v allocations", after, n)
+		}
+	}
+}
