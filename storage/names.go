@@ -1,7 +1,7 @@
 package storage
 
 import (
-	"encoding/binary"
+	"bytes"
 	"errors"
 	"fmt"
 	"time"
@@ -26,6 +26,9 @@ type Names struct {
 	key       []byte // database key of the current record, owned by it; nil at the end
 	seekBuf   []byte
 	err       error
+
+	namePrefix string // see SetPrefix
+	keyPrefix  []byte // the prefix of the open iterator, which retains this slice
 }
 
 // Names calls read with an iterator over the local records, and returns read's error. It returns
@@ -84,30 +87,41 @@ func (s *Store) awaitQueuedWrites() error {
 // SetNow sets the time at which Live decides whether a value has expired. The default is the time of the snapshot.
 func (n *Names) SetNow(now time.Time) { n.now = now }
 
+// SetPrefix hides the records whose names lack the prefix. Call it before Seek. Without a prefix, a
+// move may step over the delete markers of all later names in the partition.
+func (n *Names) SetPrefix(prefix string) { n.namePrefix = prefix }
+
 // Seek moves to the first record of the partition whose name is greater than or equal to name, and
 // reports whether there is one. If there is none, Err distinguishes the end of the partition from
 // an error.
 func (n *Names) Seek(partition uint16, name string) bool {
-	if n.hint != "" && partition != n.partition {
-		// Hints get an iterator for each partition. With a shared iterator, every seek in an empty
-		// partition would step over the deletion markers of all delivered hints that follow it.
-		n.it.Close()
-		n.it = nil
-	}
 	n.partition = partition
-	n.seekBuf = append(codec.RecordKeyspace.AppendPartitionPrefix(n.seekBuf[:0], n.hint, partition), name...)
+	n.seekBuf = codec.RecordKeyspace.AppendPartitionPrefix(n.seekBuf[:0], n.hint, partition)
+	n.seekBuf = append(n.seekBuf, n.namePrefix...)
+
 	return n.advance(func() {
-		if n.it == nil {
-			prefix := codec.RecordKeyspace.LocalPrefix()
-			if n.hint != "" {
-				prefix = codec.RecordKeyspace.AppendPartitionPrefix(nil, n.hint, partition)
-			}
-			if n.it, n.err = n.txn.NewIterator(prefix); n.err != nil {
-				return
-			}
+		if n.err = n.confineTo(n.seekBuf); n.err != nil {
+			return
 		}
+		n.seekBuf = append(n.seekBuf[:n.prefixLen], max(name, n.namePrefix)...)
 		n.it.Seek(n.seekBuf)
 	})
+}
+
+// confineTo makes n.it an iterator over the database keys with the prefix.
+//
+// A seek in Badger steps over delete markers until it has found two live keys or has left the
+// iterator's prefix. With one iterator for all partitions, every seek could therefore pass the
+// markers of all later buckets and partitions.
+func (n *Names) confineTo(prefix []byte) (err error) {
+	if n.it != nil && bytes.Equal(prefix, n.keyPrefix) {
+		return nil
+	}
+
+	n.it.Close()
+	n.keyPrefix = append(n.keyPrefix[:0], prefix...)
+	n.it, err = n.txn.NewIterator(n.keyPrefix)
+	return err
 }
 
 // Next moves to the next record of the partition, and reports whether there is one. It must not be
@@ -143,13 +157,6 @@ func (n *Names) advance(step func()) bool {
 		return false
 	}
 	key := n.it.Item().Key()
-	if len(key) < n.prefixLen {
-		return n.fail("", fmt.Errorf("%w: invalid key %q", ErrCorrupt, key))
-	}
-	if binary.BigEndian.Uint16(key[n.prefixLen-2:]) != n.partition {
-		// The iterator has reached a later partition.
-		return false
-	}
 	if name := len(key) - n.prefixLen; name < 1 || name > codec.MaxNameBytes {
 		return n.fail("", fmt.Errorf("%w: invalid key %q", ErrCorrupt, key))
 	}

@@ -70,6 +70,8 @@ type fakeWalker struct {
 	at   int
 	err  error
 	now  time.Time
+
+	prefix string
 }
 
 func (w *fakeWalker) Seek(partition uint16, name string) bool {
@@ -81,7 +83,7 @@ func (w *fakeWalker) Seek(partition uint16, name string) bool {
 		w.err = errors.New("the walk stopped at a corrupt block")
 		return false
 	}
-	w.at, _ = slices.BinarySearchFunc(w.s.parts[partition], name,
+	w.at, _ = slices.BinarySearchFunc(w.s.parts[partition], max(name, w.prefix),
 		func(r record, name string) int { return strings.Compare(r.name, name) })
 	return w.visit()
 }
@@ -95,13 +97,15 @@ func (w *fakeWalker) visit() bool {
 	w.s.mu.Lock()
 	w.s.visited++
 	w.s.mu.Unlock()
-	return w.at < len(w.s.parts[w.part])
+	return w.at < len(w.s.parts[w.part]) && strings.HasPrefix(w.record().name, w.prefix)
 }
 
 func (w *fakeWalker) record() record { return w.s.parts[w.part][w.at] }
 func (w *fakeWalker) Err() error     { return w.err }
 func (w *fakeWalker) Name() []byte   { return []byte(w.record().name) }
 func (w *fakeWalker) Bytes() int64   { return int64(len(w.record().name)) + w.s.size }
+
+func (w *fakeWalker) SetPrefix(prefix string) { w.prefix = prefix }
 
 func (w *fakeWalker) SetNow(now time.Time) { w.now = now }
 

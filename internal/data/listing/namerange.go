@@ -53,6 +53,14 @@ func newNameRange(m mode, typ, bucket, prefix, start string) nameRange {
 	return s
 }
 
+// commonPrefix returns the prefix that all record names in the range share.
+func (s *nameRange) commonPrefix() string {
+	if s.buckets {
+		return s.base // The length of a bucket's name precedes the query's prefix.
+	}
+	return s.base + s.prefix
+}
+
 // firstBound returns the position, relative to s.base, at which the scan of a partition starts.
 // That is the lowest key that can match, or "" in a listing of buckets.
 func (s *nameRange) firstBound() string {

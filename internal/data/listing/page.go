@@ -21,6 +21,8 @@ type Walker interface {
 	Live() (bool, error) // whether a read would return a value; fails if the record is corrupt
 	// SetNow sets the time at which Live decides whether a value has expired. The default is the member's own time.
 	SetNow(time.Time)
+	// SetPrefix hides the records whose names lack the prefix, so that the walk does not pay for them.
+	SetPrefix(string)
 	// Versions returns the current object without its values, which is enough to merge it with
 	// other replicas (see [EncodeVersions]).
 	Versions() ([]byte, error)
@@ -77,6 +79,7 @@ func buildPage(req *request, w Walker, cost budget, mem *scratch) (response, err
 		req: req, nameRange: newNameRange(req.mode, req.typ, req.bucket, req.prefix, req.start), walker: w,
 		deadline: time.Now().Add(cost.time), budget: cost, mem: mem, names: mem.names[:0],
 	}
+	w.SetPrefix(p.nameRange.commonPrefix())
 	if req.scanTime != 0 {
 		w.SetNow(time.UnixMilli(req.scanTime))
 	}
@@ -98,12 +101,7 @@ func buildPage(req *request, w Walker, cost budget, mem *scratch) (response, err
 // seek moves to the first record at or above bound, in the partition with the given index in the
 // request. It returns false if that record is outside the name range.
 func (p *pageBuilder) seek(index int, bound string) bool {
-	return p.walker.Seek(p.req.partitions[index], p.nameRange.base+bound) && hasPrefix(p.walker.Name(), p.nameRange.base)
-}
-
-// next moves to the following record, and returns false if that record is outside the name range.
-func (p *pageBuilder) next() bool {
-	return p.walker.Next() && hasPrefix(p.walker.Name(), p.nameRange.base)
+	return p.walker.Seek(p.req.partitions[index], p.nameRange.base+bound)
 }
 
 // nameSuffix returns the name of the current record without the prefix that all listed records
@@ -162,7 +160,7 @@ func (p *pageBuilder) buildSequential() (response, error) {
 			return response{finished: index}, nil
 		}
 		ok := p.seek(index, max(from, p.nameRange.firstBound()))
-		for from = ""; ok; ok = p.next() {
+		for from = ""; ok; ok = p.walker.Next() {
 			if p.recordsRead > 0 && p.isFull() {
 				return response{finished: index, from: string(p.nameSuffix())}, nil
 			}

@@ -119,7 +119,7 @@ func (m *pageMerger) walkPartition(cur cursor) error {
 		case err != nil || end:
 			return err
 		case bound == "":
-			ok = m.next()
+			ok = m.walker.Next()
 		default:
 			ok = m.seek(cur.index, bound)
 		}
