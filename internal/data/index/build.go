@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"cartwheel/internal/base/metric"
@@ -149,16 +148,12 @@ func (b *buildStep) isFull() bool {
 }
 
 func (b *buildStep) read(names *storage.Names) error {
-	prefix := ""
 	if b.index != headersIndex {
-		prefix = b.index.scope.NamePrefix()
+		names.SetPrefix(b.index.scope.NamePrefix())
 	}
 	for {
-		for ok := names.Seek(b.next.Partition, max(prefix, b.next.Name)); ok; ok = names.Next() {
+		for ok := names.Seek(b.next.Partition, b.next.Name); ok; ok = names.Next() {
 			name := string(names.Name())
-			if !strings.HasPrefix(name, prefix) {
-				break
-			}
 			if b.isFull() {
 				b.next.Name = name
 				return nil

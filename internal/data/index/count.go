@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"cartwheel/internal/cluster"
@@ -156,11 +155,12 @@ func (s *Service) serveCount(ctx context.Context, _ string, req countRequest) (t
 func (s *Service) tallyRecords(t *tally, d *definition, req countRequest, names *storage.Names) error {
 	prefix, shown := ring.Key{Type: req.typ, Bucket: req.bucket}.Name(), visibilityOf(s.cfg.Props().Bucket(req.typ, req.bucket))
 	records, bytes, start, now := 0, int64(0), time.Now(), s.cfg.Store.Now()
+	names.SetPrefix(prefix)
 	for p := range 8 * len(req.partitions) {
 		if !req.partitions.has(uint16(p)) {
 			continue
 		}
-		for ok := names.Seek(uint16(p), prefix); ok && strings.HasPrefix(string(names.Name()), prefix); ok = names.Next() {
+		for ok := names.Seek(uint16(p), ""); ok; ok = names.Next() {
 			if t.isPartial = records >= countRecords || bytes >= countBytes || records > 0 && time.Since(start) >= countTime; t.isPartial {
 				return nil
 			}
