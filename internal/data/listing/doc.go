@@ -21,7 +21,7 @@
 // A sorted listing is merged twice. Each member merges its partitions into one page
 // (page_merged.go), and the coordinator merges the members' pages (merge.go). An unsorted listing
 // scans one partition after another (page.go). plan.go assigns the partitions to members, and
-// run.go fetches their pages.
+// run.go fetches their pages. With a limit, each member is asked only for its share (share.go).
 //
 // A member serves requests for its current and its previous ring version, so a listing can continue
 // during a membership change. If a member refuses a request and the ring has changed, the listing

@@ -16,6 +16,7 @@ type source struct {
 	head     string // the next name, if the source is in the heap
 	versions string // the member's versions of head, in mode keysWithVersions
 	rest     string // the rest of the page after head
+	isPaused bool   // the stream has paused after this page
 }
 
 // advance moves head to the next name of the page, which decodeResponse has validated.
@@ -117,6 +118,10 @@ func (m *merger) addSources(partitions []uint16, from string) error {
 func (m *merger) fillHeap() error {
 	for len(m.waiting) > 0 {
 		src := m.waiting[len(m.waiting)-1]
+		if src.isPaused {
+			m.r.resumeStreams()
+		}
+
 		e, err := m.nextEvent(src)
 		if err != nil {
 			return err
@@ -125,6 +130,7 @@ func (m *merger) fillHeap() error {
 		case e.page != nil:
 			m.waiting = m.waiting[:len(m.waiting)-1]
 			src.rest = e.page.decodedNames
+			src.isPaused = e.pauses
 			m.pushSource(src)
 		case e.failed != nil:
 			// The source has delivered all names below e.from, so another member continues there.

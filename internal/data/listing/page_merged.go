@@ -14,6 +14,8 @@ type pageMerger struct {
 	seenBuckets map[string]bool // buckets in which a live record was found; nil in a listing of keys
 	walkBudget  budget          // the cost limit of one walk
 	walkBytes   int             // the most bytes of names that one walk may collect
+	walkNames   int             // the most names that one walk may collect, or 0 for no limit
+	settled     int             // the leading entries of scratch.refs that every partition has passed
 	cursors     []cursor        // the unfinished partitions
 }
 
@@ -22,6 +24,8 @@ type cursor struct {
 	index         int    // index of the partition in the request
 	bound         string // all records below this bound have been read
 	atLargeRecord bool   // the record at bound exceeds the budget of a walk
+	recordsRead   int    // by all walks of the partition
+	isCutShort    bool   // walkNames has ended the walks before they had read minWalkRecords
 }
 
 // An entryRef locates an entry in scratch.found. The entry's versions, if the request wants them,
@@ -47,6 +51,7 @@ func (p *pageBuilder) buildMerged() (response, error) {
 	// Some names will be discarded, so collect a quarter more than fits in order to fill the page.
 	targetBytes := p.req.pageBytes * 5 / 4
 	m.walkBytes = targetBytes / walks
+	m.walkNames = namesPerWalk(p.req.maxNames, len(p.req.partitions))
 	if p.nameRange.buckets {
 		m.seenBuckets = make(map[string]bool)
 	}
@@ -62,10 +67,15 @@ func (p *pageBuilder) buildMerged() (response, error) {
 			return m.finishPage("", true), nil
 		}
 		slowest := m.cursors[i]
-		// The deadline does not apply at a large record, because the seeks alone may have used up
-		// the time. The limit on bytes read then ends the page.
-		if len(m.mem.found) >= targetBytes || p.req.maxNames > 0 && len(m.mem.refs) >= 2*p.req.maxNames ||
-			p.recordsRead >= p.budget.records || p.bytesRead >= p.budget.bytesRead || !slowest.atLargeRecord && !time.Now().Before(p.deadline) {
+		mayHaveEnoughNames := p.req.maxNames > 0 && len(m.mem.refs) >= p.req.maxNames
+		hasEnoughNames := mayHaveEnoughNames && m.settleBelow(slowest.bound) >= p.req.maxNames
+
+		// The seeks alone may have used up the time, and the next page would repeat them. The deadline
+		// therefore applies neither to a walk that was cut short, nor at a large record, where the
+		// limit on bytes read ends the page.
+		isOverdue := !slowest.isCutShort && !slowest.atLargeRecord && !time.Now().Before(p.deadline)
+		if len(m.mem.found) >= targetBytes || hasEnoughNames ||
+			p.recordsRead >= p.budget.records || p.bytesRead >= p.budget.bytesRead || isOverdue {
 			return m.finishPage(slowest.bound, false), nil
 		}
 		m.cursors = slices.Delete(m.cursors, i, i+1)
@@ -73,6 +83,19 @@ func (p *pageBuilder) buildMerged() (response, error) {
 			return response{}, err
 		}
 	}
+}
+
+// settleBelow returns the number of collected entries below bound, which must not decrease between
+// calls. It moves those entries to the front, so that later calls need not compare them again.
+func (m *pageMerger) settleBelow(bound string) int {
+	refs := m.mem.refs
+	for i := m.settled; i < len(refs); i++ {
+		if string(m.mem.found[refs[i].start:refs[i].end]) < bound {
+			refs[i], refs[m.settled] = refs[m.settled], refs[i]
+			m.settled++
+		}
+	}
+	return m.settled
 }
 
 // furthestBehind returns the index in m.cursors of the partition with the lowest scan position, or
@@ -98,8 +121,11 @@ func (m *pageMerger) furthestBehind() int {
 // the names that it has found, and the size of those names.
 func (m *pageMerger) isWalkBudgetSpent(records int, read int64, names, found int) bool {
 	return records > 0 && (records >= m.walkBudget.records || read >= m.walkBudget.bytesRead || found >= m.walkBytes ||
-		m.req.maxNames > 0 && names >= m.req.maxNames || records%minWalkRecords == 0 && !time.Now().Before(m.deadline))
+		m.hasWalkNames(names) || records%minWalkRecords == 0 && !time.Now().Before(m.deadline))
 }
+
+// hasWalkNames reports whether a walk that has found this many names may collect no more.
+func (m *pageMerger) hasWalkNames(names int) bool { return m.walkNames > 0 && names >= m.walkNames }
 
 // walkPartition collects entries of one partition from cur.bound until the walk's budget is spent.
 // It saves the new cursor, unless the partition is finished.
@@ -111,6 +137,8 @@ func (m *pageMerger) walkPartition(cur cursor) error {
 		cur.atLargeRecord = m.walker.Bytes() > m.walkBudget.bytesRead && string(m.nameSuffix()) > cur.bound
 		if cur.atLargeRecord || m.isWalkBudgetSpent(m.recordsRead-records, m.bytesRead-read, len(m.mem.refs)-names, len(m.mem.found)-found) {
 			cur.bound = string(m.nameSuffix())
+			cur.recordsRead += m.recordsRead - records
+			cur.isCutShort = m.hasWalkNames(len(m.mem.refs)-names) && cur.recordsRead < minWalkRecords
 			m.cursors = append(m.cursors, cur)
 			return nil
 		}

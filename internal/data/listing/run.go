@@ -1,6 +1,7 @@
 package listing
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,7 +36,8 @@ type run struct {
 	hints   hintWindow
 	states  []ReplicaState
 	streams sync.WaitGroup
-	events  chan event // shared by all sequential streams
+	events  chan event    // shared by all sequential streams
+	resumed chan struct{} // closed when the merge has used up the share of a stream (share.go)
 }
 
 // A stream fetches the pages of a set of partitions from one member.
@@ -50,6 +52,7 @@ type stream struct {
 	gotPage      bool   // whether the member has returned a page for this stream
 	pageBytes    int    // size of the next page
 	maxPageBytes int
+	shareLeft    int // names to fetch before the stream pauses, or 0 if it will not pause
 	out          chan event
 }
 
@@ -58,6 +61,7 @@ type stream struct {
 type event struct {
 	page      *response
 	requested []uint16 // the partitions for which the page was requested
+	pauses    bool     // the stream fetches no page after this one until the run resumes it
 	failed    []uint16
 	// from is the bound at which the failed partitions continue. In a sequential stream, it applies
 	// only to the first of them.
@@ -107,7 +111,7 @@ func (c *Coordinator) runWithView(
 	r := &run{
 		progress: prog, coordinator: c, ctx: ctx, query: q, mode: m,
 		view: v, nVals: []int{q.N},
-		nameRange: newNameRange(m, q.Type, q.Bucket, q.Prefix, q.Start), events: make(chan event),
+		nameRange: newNameRange(m, q.Type, q.Bucket, q.Prefix, q.Start), events: make(chan event), resumed: make(chan struct{}),
 	}
 	if m == bucketNames && len(v.Levels) > 0 {
 		// The caller lists the buckets with fewer replicas separately. A change of N can alter which buckets those are.
@@ -239,7 +243,12 @@ func (r *run) startStreams(list []*stream, total int, out func() chan event) {
 		if r.wanted != nil && r.wanted.limit > 0 { // A stream skips only between pages, so a page has about the wanted number of typical names.
 			s.maxPageBytes = min(s.maxPageBytes, minPageBytes+32*r.wanted.limit)
 		}
-		s.pageBytes = min(firstPageBytes, s.maxPageBytes) // A small first page returns the first names sooner.
+		if r.remaining > 0 {
+			s.assignShare()
+		}
+
+		// A small first page returns the first names sooner.
+		s.pageBytes = min(max(firstPageBytes, s.shareLeft*bytesPerSharedName), s.maxPageBytes)
 		s.out = out()
 		r.streams.Go(s.fetchPages)
 	}
@@ -257,8 +266,8 @@ func (r *run) pageLimit(streams int) int {
 // smallBufferBytes replaces Config.BufferBytes in a query with SmallPages.
 const smallBufferBytes = 128 << 10
 
-// firstPageBytes is the size of a stream's first page. Each further page is four times as large, up
-// to the limit.
+// firstPageBytes is the size of a stream's first page, unless its share needs more. Each further
+// page is four times as large, up to the limit.
 const firstPageBytes = 16 << 10
 
 // readSequential reads each partition from one replica, calls handlePage for each page in any
@@ -336,7 +345,13 @@ func (s *stream) fetchPages() {
 			s.partitions = nil
 		}
 		s.pageBytes = min(4*s.pageBytes, s.maxPageBytes)
-		if resp.count > 0 && !s.send(event{page: &resp, requested: requested}) {
+
+		isShareComplete := s.spendShare(int(resp.count))
+		pauses := isShareComplete && len(s.partitions) > 0
+		if resp.count > 0 && !s.send(event{page: &resp, requested: requested, pauses: pauses}) {
+			return
+		}
+		if pauses && !s.awaitResume() {
 			return
 		}
 	}
@@ -388,7 +403,7 @@ func (s *stream) nextPage(partitions []uint16) (response, error) {
 	req := request{
 		mode: s.mode, firstPage: !s.gotPage, ringVersion: r.view.Ring.Version(), nVal: slices.MaxFunc(r.nVals, coverage.ByReplicas(r.view.Ring)),
 		typ: r.query.Type, bucket: r.query.Bucket, prefix: r.query.Prefix, start: r.query.Start,
-		from: s.from, pageBytes: s.pageBytes, maxNames: r.query.Limit, partitions: partitions,
+		from: s.from, pageBytes: s.pageBytes, maxNames: cmp.Or(s.shareLeft, r.query.Limit), partitions: partitions,
 		scanTime: r.view.ScanTime(time.Now()),
 	}
 	if s.hintsFor != "" {

@@ -283,3 +283,13 @@ func TestRequestsShareOnlyALaterWaitForWrites(t *testing.T) {
 		requests.Wait()
 	})
 }
+
+// The store must learn the whole prefix, or it would pass the delete markers of other keys.
+func TestPageConfinesItsWalker(t *testing.T) {
+	w := &fakeWalker{s: new(fakeStore)}
+	req := request{mode: keysSorted, bucket: "b", prefix: "p", partitions: []uint16{0}}
+	_, err := buildPage(&req, w, budget{}, new(scratch))
+	if want := (ring.Key{Bucket: "b", Key: "p"}).Name(); err != nil || w.prefix != want {
+		t.Errorf("the prefix is %q, want %q: %v", w.prefix, want, err)
+	}
+}
