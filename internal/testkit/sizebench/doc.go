@@ -13,4 +13,11 @@
 // UPLOADS is the number of values of 8 MB in the burst of BenchmarkUploads:
 //
 //	CARTWHEEL_BENCH_UPLOADS=48 CARTWHEEL_BENCH_MILLIS=2000 CARTWHEEL_BENCH_ROUNDS=2 go test -v -bench Uploads -benchtime 1x
+//
+// The benchmarks of lists need these sizes. All but the first also need a BASELINE:
+//
+//	export CARTWHEEL_BENCH_MILLIS=2000 CARTWHEEL_BENCH_ROUNDS=5
+//	CARTWHEEL_BENCH_KEYS=10000 go test -v -bench ListAfterReaping -benchtime 1x
+//	CARTWHEEL_BENCH_KEYS=20000 go test -v -bench ListPages -benchtime 1x
+//	CARTWHEEL_BENCH_KEYS=100000 go test -v -bench ShortList -benchtime 1x
 package sizebench
