@@ -111,17 +111,29 @@ func (n *Names) Seek(partition uint16, name string) bool {
 // confineTo makes n.it an iterator over the database keys with the prefix.
 //
 // A seek in Badger steps over delete markers until it has found two live keys or has left the
-// iterator's prefix. With one iterator for all partitions, every seek could therefore pass the
+// iterator's prefix. With one prefix for all partitions, every seek could therefore pass the
 // markers of all later buckets and partitions.
 func (n *Names) confineTo(prefix []byte) (err error) {
 	if n.it != nil && bytes.Equal(prefix, n.keyPrefix) {
 		return nil
 	}
 
-	n.it.Close()
 	n.keyPrefix = append(n.keyPrefix[:0], prefix...)
-	n.it, err = n.txn.NewIterator(n.keyPrefix)
-	return err
+	if !engine.CanNarrow() {
+		n.it.Close()
+		n.it, err = n.txn.NewIterator(n.keyPrefix)
+		return err
+	}
+
+	if n.it == nil {
+		const partitionBytes = 2
+		allPartitions := n.keyPrefix[:n.prefixLen-partitionBytes]
+		if n.it, err = n.txn.NewIterator(allPartitions); err != nil {
+			return err
+		}
+	}
+	n.it.Narrow(n.keyPrefix)
+	return nil
 }
 
 // Next moves to the next record of the partition, and reports whether there is one. It must not be

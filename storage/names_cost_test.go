@@ -44,29 +44,41 @@ func TestNamesHideOtherPrefixes(t *testing.T) {
 	}
 }
 
-// Each partition gets a new iterator, which must still read the original snapshot.
-func TestNamesKeepTheirSnapshotAcrossCompactions(t *testing.T) {
-	skipUnlessPatched(t, "compaction-on-request")
-	synctest.Test(t, func(t *testing.T) {
-		s := openLayoutStore(t, smallConfig(t.TempDir()))
-		s.write("old")
+func TestNamesReuseTheirIterator(t *testing.T) {
+	skipUnlessPatched(t, "narrow-iterator")
+	s := mustOpen(t, smallConfig(t.TempDir()))
 
-		err := s.Names(false, func(n *Names) error {
-			n.Seek(0, "")
-			s.remove("old")
-			s.write("new")
-			s.db.FlushMemTable()
-			s.mustCompact(0, 0)
-
-			if !n.Seek(key("").Partition, "") || string(n.Name()) != "old" {
-				t.Error("the first name is not that of the snapshot")
-			}
-			return n.Err()
-		})
-		if err != nil {
-			t.Fatal(err)
+	err := s.Names(false, func(n *Names) error {
+		n.Seek(0, "")
+		first := n.it
+		n.Seek(1, "")
+		if n.it != first {
+			t.Error("the second partition has its own iterator")
 		}
+		return n.Err()
 	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// In a plain build, each partition gets a new iterator, which must still read the original snapshot.
+func TestNamesKeepTheirSnapshot(t *testing.T) {
+	s := layoutStore{Store: mustOpen(t, smallConfig(t.TempDir())), t: t}
+	s.write("old")
+
+	err := s.Names(false, func(n *Names) error {
+		n.Seek(0, "")
+		s.remove("old")
+		s.write("new")
+		if !n.Seek(key("").Partition, "") || string(n.Name()) != "old" {
+			t.Error("the first name is not that of the snapshot")
+		}
+		return n.Err()
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // Badger allocates for each block that it reads, so the allocations show how far a list walks.

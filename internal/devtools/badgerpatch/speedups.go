@@ -20,6 +20,18 @@ var speedups = []patch{
 		},
 	},
 	{
+		name:   "narrow-iterator",
+		reason: "An iterator's prefix cannot change, so a list would need a new iterator for each partition.",
+		tests:  []string{"TestNamesReuseTheirIterator"},
+		edits: []edit{
+			{"iterator.go", "func hasPrefix(it *Iterator) bool {\n", `// Narrow replaces the prefix with one that starts with the original prefix. A Seek must follow.
+func (it *Iterator) Narrow(prefix []byte) { it.opt.Prefix = prefix }
+
+func hasPrefix(it *Iterator) bool {
+`},
+		},
+	},
+	{
 		name:   "memtable-arena",
 		reason: "A memtable's bounds checks allocate memory, and its values lie between the keys that a search compares.",
 		tests:  []string{"TestMemTableInsertDoesNotAllocate"},

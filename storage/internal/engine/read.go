@@ -41,6 +41,19 @@ func (i *Iterator) Next()           { i.it.Next() }
 func (i *Iterator) Valid() bool     { return i.it.Valid() }
 func (i *Iterator) Item() Item      { return Item{i.it.Item()} }
 
+// narrower is a Badger iterator with the patch narrow-iterator.
+type narrower interface{ Narrow(prefix []byte) }
+
+// CanNarrow reports whether this build supports Iterator.Narrow.
+func CanNarrow() bool {
+	_, ok := any((*badger.Iterator)(nil)).(narrower)
+	return ok
+}
+
+// Narrow replaces the iterator's prefix, and retains the slice. The new prefix must start with the
+// original one, by which Badger has chosen the tables. The next move must be a Seek.
+func (i *Iterator) Narrow(prefix []byte) { any(i.it.Iterator).(narrower).Narrow(prefix) }
+
 // Close releases the iterator, which may be nil. It ignores a panic, which can only follow the panic of a move.
 func (i *Iterator) Close() {
 	defer RecoverRead(new(error))
