@@ -153,13 +153,26 @@ func (s *Service) servePage(ctx context.Context, _ string, req pageRequest) (pag
 	}
 	b.selection, b.checked = m.selection(), &s.checked
 	_, b.to = terms.Bounds(m.low, m.high)
-	if err := s.cfg.Store.ScanIndex(m.index.id, m.index.entryPrefix(b.bucketPrefix, req.field), req.from, b.addEntry); err != nil {
+
+	// The store reads ahead within the prefix. A long prefix keeps it from the delete markers of later terms.
+	b.shared = commonPrefix(req.from, b.to)
+	prefix := m.index.entryPrefix(b.bucketPrefix, req.field) + b.shared
+	if err := s.cfg.Store.ScanIndex(m.index.id, prefix, req.from[len(b.shared):], b.addEntry); err != nil {
 		return pageResponse{}, err
 	}
 	if b.err != nil {
 		return pageResponse{}, b.err
 	}
 	return b.page, s.checkPartitions(req.ringVersion, req.nVal, req.partitions)
+}
+
+// commonPrefix returns the longest prefix of both a and b.
+func commonPrefix(a, b string) string {
+	n := 0
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return a[:n]
 }
 
 // pageBuilder checks index entries against their records, and collects the hits.
@@ -171,6 +184,7 @@ type pageBuilder struct {
 	ring         *ring.Ring
 	bucketPrefix string
 	to           string // the end of the range
+	shared       string // the start of all positions in the range, which the scan omits
 	start        time.Time
 	now          time.Time // decides which values have expired
 
@@ -187,10 +201,10 @@ func (b *pageBuilder) isFull() bool {
 
 // addEntry handles the next entry, and reports whether the scan should go on.
 func (b *pageBuilder) addEntry(entry []byte, records storage.IndexReader) bool {
-	if string(entry) >= b.to {
+	position := b.shared + string(entry)
+	if position >= b.to {
 		return false
 	}
-	position := string(entry)
 	if b.entries > 0 && b.isFull() {
 		b.page.next = position
 		return false

@@ -55,3 +55,34 @@ func TestLaterPagesSeeChangedRecords(t *testing.T) {
 		m.WantKeys(path+"continuation="+first.Continuation, "changed changed")
 	})
 }
+
+// The database allocates for each block that it reads, so the allocations show how far a query walks.
+func TestQuerySkipsDeletedEntriesOfLaterTerms(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(1)
+		nodes[0].SetProps(http.StatusNoContent, "b", `{"indexes":{"state_bin":"/state"}}`)
+		nodes[0].Put("kept", `{"state":"done"}`)
+		const path = "/buckets/b/index/state_bin/done"
+		nodes[0].WantKeys(path, "kept")
+
+		longKeys := nodetest.NumberedKeys(strings.Repeat("k", 450), 8) // Their entries for one term fill a block.
+		states := `"waiting"`
+		for i := range 500 {
+			states += fmt.Sprintf(`,"waiting-%d"`, i)
+		}
+		measure := func() float64 {
+			nodes[0].Stop() // This moves the entries into a table.
+			env.Restart(nodes, 0)
+			return testing.AllocsPerRun(20, func() { nodes[0].WantKeys(path, "kept") })
+		}
+
+		for _, key := range longKeys {
+			nodes[0].Put(key, `{"state":[`+states+`]}`)
+		}
+		before := measure()
+		nodes[0].Delete(longKeys...)
+		if after := measure(); after > before+300 {
+			t.Errorf("a query makes %.0f allocations before the delete, and %.0f afterwards", before, after)
+		}
+	})
+}
