@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
 
@@ -77,6 +78,7 @@ func (c *fakeCluster) countRoundTrips(t *testing.T, q Query) int {
 
 // A page takes one round trip, in which each member builds one page from few records.
 func TestSharesNeedOneRoundTripAndFewRecords(t *testing.T) {
+	longtest.Heavy(t)
 	const partitions, lists = 256, 20
 	synctest.Test(t, func(t *testing.T) {
 		for _, members := range []int{1, 3, 9} {
@@ -183,6 +185,7 @@ func (c *fakeCluster) skewedHistory(rnd *rand.Rand, isSloppy bool) (keys []strin
 // Every page is complete and sorted, whatever the skew, the hints and N are. If N allows it, one
 // member also fails every second request for its records.
 func TestSharesKeepSkewedPagesComplete(t *testing.T) {
+	longtest.Heavy(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var resumed, failed, hinted atomic.Int64
