@@ -95,6 +95,7 @@ func (n *Names) SetPrefix(prefix string) { n.namePrefix = prefix }
 // reports whether there is one. If there is none, Err distinguishes the end of the partition from
 // an error.
 func (n *Names) Seek(partition uint16, name string) bool {
+	n.s.db.CountListSeek()
 	n.partition = partition
 	n.seekBuf = codec.RecordKeyspace.AppendPartitionPrefix(n.seekBuf[:0], n.hint, partition)
 	n.seekBuf = append(n.seekBuf, n.namePrefix...)

@@ -86,6 +86,8 @@ type Engine struct {
 	compactions   compactionSpace
 	compactionSem chan struct{} // serializes manual compactions, because Badger keeps only one pending request
 	lastTables    tableState    // as of the last call of Monitor
+	listSeeks     atomic.Int64  // since the last call of compactForLists
+	listCost      listCost
 	advice        tableAdvice
 	commitMarker  string // the file that MarkLastCommit has created, if any
 }

@@ -103,6 +103,7 @@ func (e *Engine) RunReclaimer() {
 			e.ReclaimSpace()
 			quiet = 0
 		}
+		e.compactForLists()
 	}
 }
 
