@@ -20,6 +20,7 @@ type (
 	ChangeLogRule = derived.ChangeLogRule // defines the change logs of a store
 	ChangeLog     = derived.ChangeLog     // the state of a change log
 	LoggedChange  = derived.LoggedChange  // one entry of a change log
+	BucketWatch   = derived.BucketWatch   // waits for the next entry of one bucket in a change log
 )
 
 var (
@@ -77,6 +78,12 @@ func (s *Store) SetChangeLogs(rule ChangeLogRule) { s.derived.SetChangeLogs(rule
 // there is no usable log.
 func (s *Store) ChangeLog(scope string) (state ChangeLog, changed <-chan struct{}, ok bool) {
 	return s.derived.ChangeLog(scope)
+}
+
+// WatchBucket is like [Store.ChangeLog], but returns a watch that ignores trims and the entries of
+// other buckets. If ok is true, the caller must stop the watch.
+func (s *Store) WatchBucket(scope, bucket string) (state ChangeLog, watch *BucketWatch, ok bool) {
+	return s.derived.WatchBucket(scope, bucket)
 }
 
 // ReadChanges visits the entries of a scope's log that have at least the sequence number from, in order, until visit

@@ -30,7 +30,7 @@ func (s *Service) servePoll(ctx context.Context, _ string, req pollRequest) (pol
 	start, ringChanged := req.after, s.ringChanged.next()
 	var timeout <-chan time.Time
 	for mayWait, attempts := req.wait > 0, 0; ; {
-		resp, changed, err := s.readLog(&req)
+		resp, watch, err := s.readLog(&req)
 		if attempts++; errors.Is(err, storage.ErrNoChangeLog) && attempts < 3 {
 			continue // The log has just been trimmed or replaced.
 		}
@@ -38,6 +38,7 @@ func (s *Service) servePoll(ctx context.Context, _ string, req pollRequest) (pol
 			return pollResponse{}, err
 		}
 		if !mayWait || resp.skipped || resp.log != req.log || resp.closed || len(resp.entries) > 0 || resp.through < resp.end {
+			watch.Stop()
 			if !resp.skipped {
 				resp.start = start
 			}
@@ -48,24 +49,29 @@ func (s *Service) servePoll(ctx context.Context, _ string, req pollRequest) (pol
 			defer timer.Stop()
 			timeout = timer.C
 		}
-		req.after, attempts = resp.through, 0
 		select {
-		case <-changed:
+		case <-watch.Changed():
 		case <-ringChanged:
 			mayWait = false
 		case <-timeout:
 			mayWait = false
 		case <-s.stopped.Done():
-			return pollResponse{}, ErrClosed
+			err = ErrClosed
 		case <-ctx.Done():
-			return pollResponse{}, ctx.Err()
+			err = ctx.Err()
+		}
+
+		// Pass the entries that other buckets have added meanwhile, without reading them.
+		req.after, attempts = watch.Stop(), 0
+		if err != nil {
+			return pollResponse{}, err
 		}
 	}
 }
 
-// readLog builds the response to a poll without waiting. The channel is closed when the log changes. It may move
-// req.after past entries of other buckets.
-func (s *Service) readLog(req *pollRequest) (resp pollResponse, changed <-chan struct{}, err error) {
+// readLog builds the response to a poll without waiting. It may move req.after past entries of
+// other buckets. Unless it fails, the caller must stop the watch, which begins at resp.end.
+func (s *Service) readLog(req *pollRequest) (resp pollResponse, watch *storage.BucketWatch, err error) {
 	v := s.cfg.View()
 	if v == nil {
 		return resp, nil, rpc.ErrNoRing
@@ -92,7 +98,7 @@ func (s *Service) readLog(req *pollRequest) (resp pollResponse, changed <-chan s
 		}
 	}
 	scope := logScope.NamePrefix()
-	log, changed, ok := s.cfg.Store.ChangeLog(scope)
+	log, watch, ok := s.cfg.Store.WatchBucket(scope, req.scope.Bucket)
 	if !ok {
 		return resp, nil, storage.ErrNoChangeLog
 	}
@@ -102,7 +108,11 @@ func (s *Service) readLog(req *pollRequest) (resp pollResponse, changed <-chan s
 	}
 	resp.start, resp.skipped = startOfRead(req, log)
 	resp.through = resp.start
-	return resp, changed, s.readEntries(scope, log, req, &resp)
+	if err := s.readEntries(scope, log, req, &resp); err != nil {
+		watch.Stop()
+		return resp, nil, err
+	}
+	return resp, watch, nil
 }
 
 // startOfRead returns the sequence number after which a reader continues, and whether it skips entries to get there.
@@ -128,6 +138,7 @@ func (s *Service) readEntries(scope string, log storage.ChangeLog, req *pollRequ
 	}
 	bucketPrefix := req.scope.NamePrefix()
 	mustExist, scanned, bytes := resp.start > log.Horizon, 0, 0
+	defer func() { s.stats.scannedEntries.Add(uint64(scanned)) }()
 	return s.cfg.Store.ReadChanges(scope, log, resp.start, func(c storage.LoggedChange) bool {
 		if mustExist {
 			if mustExist = false; c.Sequence == resp.start {

@@ -100,7 +100,7 @@ type Service struct {
 	dropped     atomic.Pointer[droppedJoiners] // since this process started, because a ring has no history
 	heartbeat   broadcast
 	ringChanged broadcast
-	stats       struct{ events, lostLogs, gone, fellBehind atomic.Uint64 }
+	stats       struct{ events, lostLogs, gone, fellBehind, scannedEntries atomic.Uint64 }
 
 	mu struct {
 		sync.Mutex

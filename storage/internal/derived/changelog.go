@@ -55,6 +55,14 @@ type changeLog struct {
 	scope   string
 	trims   trimHistory
 	changed chan struct{} // closed at the next change; nil while no reader waits
+
+	watches map[string]map[*BucketWatch]bool // by bucket
+}
+
+// logUpdate is the next state of a log, with the names in the entries that the state adds.
+type logUpdate struct {
+	ChangeLog
+	names []string
 }
 
 func (l *changeLog) wakeReadersLocked() {
@@ -132,7 +140,7 @@ func logEntryBytes(key, value []byte) int64 {
 
 // LogChanges adds the log entries for those of n changes that have a name and a version. It returns the new states of the logs, which
 // PublishLogs must receive once the batch is durable.
-func (d *Data) LogChanges(w *engine.Batch, n int, nameOf func(int) string, versionOf func(int) (uint64, bool)) (states map[*changeLog]ChangeLog, err error) {
+func (d *Data) LogChanges(w *engine.Batch, n int, nameOf func(int) string, versionOf func(int) (uint64, bool)) (states map[*changeLog]logUpdate, err error) {
 	if d.logScopes == nil {
 		return nil, nil
 	}
@@ -152,7 +160,7 @@ func (d *Data) LogChanges(w *engine.Batch, n int, nameOf func(int) string, versi
 		}
 		state, isChanged := states[log]
 		if !isChanged {
-			state = log.ChangeLog
+			state.ChangeLog = log.ChangeLog
 		}
 		state.End = nextSequence(state.End, now)
 		key := logEntryKey(state.ID, state.End)
@@ -162,13 +170,14 @@ func (d *Data) LogChanges(w *engine.Batch, n int, nameOf func(int) string, versi
 			return nil, err
 		}
 		if states == nil {
-			states = map[*changeLog]ChangeLog{}
+			states = map[*changeLog]logUpdate{}
 		}
 		state.Bytes += logEntryBytes(key, value)
+		state.names = append(state.names, name)
 		states[log] = state
 	}
 	for log, state := range states {
-		if err := w.Add(d.logStateEntry(log.scope, state)); err != nil {
+		if err := w.Add(d.logStateEntry(log.scope, state.ChangeLog)); err != nil {
 			return nil, err
 		}
 	}
@@ -176,7 +185,7 @@ func (d *Data) LogChanges(w *engine.Batch, n int, nameOf func(int) string, versi
 }
 
 // PublishLogs shows the new states of logs to their readers.
-func (d *Data) PublishLogs(states map[*changeLog]ChangeLog) {
+func (d *Data) PublishLogs(states map[*changeLog]logUpdate) {
 	if len(states) == 0 {
 		return
 	}
@@ -184,7 +193,8 @@ func (d *Data) PublishLogs(states map[*changeLog]ChangeLog) {
 	defer d.mu.Unlock()
 	for log, state := range states {
 		log.trims.noteEnd(log.End, state.End)
-		log.ChangeLog = state
+		log.endWatchesOfLocked(state.names)
+		log.ChangeLog = state.ChangeLog
 		log.wakeReadersLocked()
 	}
 }
@@ -271,7 +281,7 @@ func (d *Data) TrimChangeLog(scope string, before time.Time, maxBytes int64) (mo
 		if trimmed.Horizon, trimmed.Bytes = horizon, max(0, trimmed.Bytes-freed); horizon == trimmed.End {
 			trimmed.Bytes = 0
 		}
-		d.PublishLogs(map[*changeLog]ChangeLog{log: trimmed})
+		d.PublishLogs(map[*changeLog]logUpdate{log: {ChangeLog: trimmed}})
 		if err := w.Add(d.logStateEntry(scope, trimmed)); err != nil {
 			return err
 		}

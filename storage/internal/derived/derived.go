@@ -91,7 +91,7 @@ func (d *Data) resetDerivedLocked() {
 	d.mu.resets++
 	d.outdated.Store(true)
 	for _, log := range d.mu.logs {
-		log.wakeReadersLocked()
+		log.wakeAllLocked()
 	}
 	if !isFirst {
 		return
@@ -191,7 +191,7 @@ func (d *Data) ApplyRules(w *engine.Batch) error {
 	defer d.mu.Unlock()
 	for scope, log := range d.mu.logs {
 		if logs[scope] != log {
-			log.wakeReadersLocked()
+			log.wakeAllLocked()
 		}
 	}
 	d.mu.indexes, d.mu.logs, d.mu.appliedResets = indexes, logs, resets
