@@ -216,6 +216,27 @@ func DecodeRecord(b []byte) (Record, error) {
 	return r, err
 }
 
+// DecodeFirstMeta returns the user metadata of the first sibling of an encoded record. start may end
+// anywhere after that metadata, and so need not include a value. Errors wrap [ErrDecode].
+func DecodeFirstMeta(start []byte) ([]Pair, error) {
+	d := newDecoder(start)
+	d.Uint64()             // the actor's run
+	d.Uint(math.MaxUint64) // the actor's epoch
+	if d.Uint(formatObject) != formatObject {
+		d.Fail("unknown format")
+	}
+
+	clock := d.readClock()
+	if d.Uint(math.MaxUint64) == 0 {
+		d.Fail("no siblings")
+	}
+	first := d.readSiblingBeforeValue(clock)
+	if d.Err() != nil {
+		return nil, d.Err()
+	}
+	return first.Meta, nil
+}
+
 // decoder reads clocks, siblings and objects.
 type decoder struct {
 	wire.Reader
@@ -280,7 +301,11 @@ func (d *decoder) readObject() Object {
 		o.Siblings = make([]Sibling, 0, n)
 	}
 	for range n {
-		s := d.readSibling(o.Clock)
+		s := d.readSiblingBeforeValue(o.Clock)
+		s.Value = d.Bytes()
+		if s.Deleted && len(s.Value) > 0 {
+			d.Fail("a tombstone with a value")
+		}
 		if d.Err() != nil {
 			return Object{}
 		}
@@ -293,7 +318,7 @@ func (d *decoder) readObject() Object {
 	return o
 }
 
-func (d *decoder) readSibling(c Clock) Sibling {
+func (d *decoder) readSiblingBeforeValue(c Clock) Sibling {
 	index, offset := d.Uint(math.MaxUint64), d.Uint(math.MaxUint64)
 	if d.Err() != nil {
 		return Sibling{}
@@ -329,10 +354,6 @@ func (d *decoder) readSibling(c Clock) Sibling {
 		for range n {
 			s.Meta = append(s.Meta, Pair{Name: d.Text(), Value: d.Text()})
 		}
-	}
-	s.Value = d.Bytes()
-	if s.Deleted && len(s.Value) > 0 {
-		d.Fail("a tombstone with a value")
 	}
 	return s
 }

@@ -13,6 +13,7 @@ type checkedRecord struct {
 	terms, hidden matchedTerms
 	digest        uint64
 	version       uint64 // see storage.IndexReader.Version; 0 for an object that was merged from several replicas
+	isUnverified  bool   // the terms come from metadata without a checksum; see storage.IndexReader.Peek
 	// No value of the record expires between these times, which are in Unix milliseconds.
 	validFrom, validUntil int64
 }
@@ -28,6 +29,16 @@ func (m *matcher) check(o vclock.Object, now time.Time) checkedRecord {
 		}
 	}
 	return r
+}
+
+// canDecide reports whether r suffices to check an entry with the given term. Unverified terms can
+// confirm an entry, but cannot refute it.
+func (r *checkedRecord) canDecide(encoded string) bool {
+	if !r.isUnverified {
+		return true
+	}
+	_, isShown := r.terms.find(encoded)
+	return isShown
 }
 
 // hasAfter reports whether the query will come back to the record after the given term.

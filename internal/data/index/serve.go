@@ -241,16 +241,18 @@ func (b *pageBuilder) checkRecord(k storage.Key, encoded string, records storage
 	cacheKey, wantsObject := checkedKey{selection: b.selection, name: k.Name}, b.req.withObjects.has(k.Partition)
 	record, isCached := b.checked.get(cacheKey, encoded, b.now)
 	isCached = isCached && record.version != 0 && record.version == records.Version(k)
+	isCached = isCached && record.canDecide(encoded)
 	if isCached && !wantsObject {
 		return record, vclock.Object{}, nil
 	}
-	o, err := records.Get(k)
+	o, isUnverified, err := b.readRecord(k, encoded, records)
 	if err != nil {
 		return checkedRecord{}, vclock.Object{}, err
 	}
 	if !isCached || record.digest != o.Digest() {
 		if record = b.matcher.check(o, b.now); record.hasAfter(encoded) {
 			record.version = records.Version(k)
+			record.isUnverified = isUnverified
 			b.checked.put(cacheKey, record)
 		}
 	}
@@ -258,6 +260,24 @@ func (b *pageBuilder) checkRecord(k storage.Key, encoded string, records storage
 		o = vclock.Object{}
 	}
 	return record, o, nil
+}
+
+// readRecord reads as much of a record as is needed to check an entry with the given term. If
+// isUnverified is set, the object lacks its value, and only that one term is known to be right.
+func (b *pageBuilder) readRecord(k storage.Key, encoded string, records storage.IndexReader) (o vclock.Object, isUnverified bool, err error) {
+	if needsValues := b.matcher.index != headersIndex || b.req.withObjects.has(k.Partition); needsValues {
+		o, err = records.Get(k)
+		return o, false, err
+	}
+
+	o, err = records.Peek(k, func(offered vclock.Object) (hasTerm bool) {
+		visitHeaderTerms(&offered.Siblings[0], func(field string, t terms.Term) {
+			hasTerm = hasTerm || field == b.matcher.field && t.Encode() == encoded
+		})
+		isUnverified = hasTerm
+		return hasTerm
+	})
+	return o, isUnverified, err
 }
 
 // serveFetch returns the objects of the first keys of a request. It stops after the object that reaches the size limit,
