@@ -3,7 +3,6 @@ package feed
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -19,25 +18,45 @@ import (
 type logRules struct {
 	sync.Mutex
 	set       *props.Set
-	retention map[string]time.Duration // by the name prefix of the scope; replaced, and never modified
+	retention *retentions // replaced, and never modified
 }
 
-// logScopes implements storage.ChangeLogRule. The name of a scope is the prefix of its keys' names.
-type logScopes struct{ retention map[string]time.Duration }
+// retentions holds the retention of each scope that has a log.
+type retentions = props.ScopeMap[time.Duration]
 
-func (l *logScopes) Scopes() []string { return slices.Collect(maps.Keys(l.retention)) }
+// logScopes implements storage.ChangeLogRule. The name of a scope is the prefix of its keys' names.
+type logScopes struct{ retention *retentions }
+
+func (l *logScopes) Scopes() (names []string) {
+	for scope := range l.retention.All {
+		names = append(names, scope.NamePrefix())
+	}
+	return names
+}
+
+// ScopesSince returns the scopes whose retention differs in old, and whether l has a log for each.
+func (l *logScopes) ScopesSince(old storage.ChangeLogRule) (isWanted map[string]bool, ok bool) {
+	before, ok := old.(*logScopes)
+	if !ok {
+		return nil, false
+	}
+
+	isWanted = map[string]bool{}
+	for scope, keep := range l.retention.ChangedSince(before.retention) {
+		isWanted[scope.NamePrefix()] = keep > 0
+	}
+	return isWanted, true
+}
 
 func (l *logScopes) ScopeOf(name string) string {
 	key, err := ring.ParseName(name)
-	if err != nil {
-		return ""
-	}
-	// A type's name has at most 255 bytes, so its length takes one or two.
-	typeBytes := 1 + len(key.Type) + min(1, len(key.Type)/128)
-	for _, scope := range [...]string{name[:typeBytes], name[:len(name)-len(key.Key)]} {
-		if l.retention[scope] > 0 {
-			return scope
-		}
+	switch {
+	case err != nil:
+	case l.retention.Get(props.Scope{Type: key.Type}) > 0:
+		// A type's name has at most 255 bytes, so its length takes one or two.
+		return name[:1+len(key.Type)+min(1, len(key.Type)/128)]
+	case l.retention.Get(props.Scope{Type: key.Type, Bucket: key.Bucket}) > 0:
+		return name[:len(name)-len(key.Key)]
 	}
 	return ""
 }
@@ -46,7 +65,7 @@ func (l *logScopes) ScopeOf(name string) string {
 func (s *Service) PropertiesChanged() { s.currentLogs() }
 
 // currentLogs returns the current properties, and the retention of each log that they ask for.
-func (s *Service) currentLogs() (*props.Set, map[string]time.Duration) {
+func (s *Service) currentLogs() (*props.Set, *retentions) {
 	l := &s.logs
 	l.Lock()
 	defer l.Unlock()
@@ -54,15 +73,25 @@ func (s *Service) currentLogs() (*props.Set, map[string]time.Duration) {
 	if set == l.set {
 		return set, l.retention
 	}
-	retention := map[string]time.Duration{}
-	for customized := range set.Customized() {
-		if scope, d := set.ChangeFeed(customized.Type, customized.Bucket); d > 0 {
-			retention[scope.NamePrefix()] = d
+
+	retention, isChanged := new(retentions), false
+	if l.retention != nil {
+		retention = l.retention.Clone()
+	}
+	for _, scope := range set.ChangedSince(l.set) {
+		logScope, keep := set.ChangeFeed(scope.Type, scope.Bucket)
+		if logScope != scope {
+			keep = 0 // The bucket uses the log of its type.
+		}
+		if keep != retention.Get(scope) {
+			retention.Set(scope, keep)
+			isChanged = true
 		}
 	}
+
 	switch {
-	case maps.Equal(retention, l.retention):
-	case len(retention) == 0:
+	case !isChanged:
+	case retention.Len() == 0:
 		s.cfg.Store.SetChangeLogs(nil)
 	default:
 		s.cfg.Store.SetChangeLogs(&logScopes{retention})
@@ -126,17 +155,17 @@ func (s *Service) maintainLogs(ctx context.Context, cleaned *[]uint64) error {
 	if err := s.cfg.Store.SyncDerived(); err != nil {
 		return err
 	}
-	ids, sizes := []uint64{}, make([]int64, 0, len(retention))
-	for scope := range retention {
-		if log, _, ok := s.cfg.Store.ChangeLog(scope); ok {
+	ids, sizes := []uint64{}, make([]int64, 0, retention.Len())
+	for scope := range retention.All {
+		if log, _, ok := s.cfg.Store.ChangeLog(scope.NamePrefix()); ok {
 			ids, sizes = append(ids, log.ID), append(sizes, log.Bytes)
 		}
 	}
 	maxBytes := fairShare(sizes, s.cfg.LogBytes)
-	for scope, keep := range retention {
+	for scope, keep := range retention.All {
 		for more := true; more && ctx.Err() == nil; {
 			var err error
-			if more, err = s.cfg.Store.TrimChangeLog(scope, s.cfg.Now().Add(-keep), maxBytes); err != nil {
+			if more, err = s.cfg.Store.TrimChangeLog(scope.NamePrefix(), s.cfg.Now().Add(-keep), maxBytes); err != nil {
 				return err
 			}
 		}
@@ -172,8 +201,8 @@ func fairShare(sizes []int64, total int64) int64 {
 func (s *Service) metrics() []metric.Sample {
 	var bytes int64
 	_, retention := s.currentLogs()
-	for scope := range retention {
-		log, _, _ := s.cfg.Store.ChangeLog(scope)
+	for scope := range retention.All {
+		log, _, _ := s.cfg.Store.ChangeLog(scope.NamePrefix())
 		bytes += log.Bytes
 	}
 	s.mu.Lock()

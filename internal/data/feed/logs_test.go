@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -33,7 +34,8 @@ func TestScopeOf(t *testing.T) {
 	for _, length := range []int{1, 127, 128, 255} {
 		typ := strings.Repeat("t", length)
 		for _, scope := range []props.Scope{{Type: typ}, {Type: typ, Bucket: "b"}} {
-			rule := &logScopes{map[string]time.Duration{scope.NamePrefix(): time.Hour}}
+			rule := &logScopes{new(retentions)}
+			rule.retention.Set(scope, time.Hour)
 			for key, isLogged := range map[ring.Key]bool{
 				{Type: typ, Bucket: "b", Key: "k"}:     true,
 				{Type: typ, Bucket: "bb", Key: "k"}:    scope.Bucket == "",
@@ -66,4 +68,44 @@ func TestStartOfRead(t *testing.T) {
 			t.Errorf("%s: got %d and %t, want %d and %t", test.name, start, skipped, test.start, test.skipped)
 		}
 	}
+}
+
+func TestLogsFollowTheProperties(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		n, random := c.nodes[0], rand.New(rand.NewPCG(1, 2))
+		buckets, retentions := []string{"", "a", "b", "c"}, []string{`"default"`, `"default"`, `"1h"`, `"2h"`}
+		ids := map[string]uint64{}
+		for step := range 150 {
+			changed := buckets[random.IntN(len(buckets))]
+			body := []byte(`{"props":{"changes":` + retentions[random.IntN(len(retentions))] + `}}`)
+			change, err := props.ParseTypeChange(testScope.Type, body)
+			if changed != "" {
+				change, err = props.ParseChange(testScope.Type, changed, body)
+			}
+			must(t, err)
+
+			_, before := n.currentLogs()
+			_, err = c.table.Apply(change)
+			must(t, err)
+			set, after := n.currentLogs()
+			must(t, n.store.SyncDerived())
+			if visited, _ := (&logScopes{after}).ScopesSince(&logScopes{before}); changed != "" && len(visited) > 1 {
+				t.Fatalf("step %d: a change of one bucket makes the store visit %d logs", step, len(visited))
+			}
+
+			for _, bucket := range buckets {
+				scope := props.Scope{Type: testScope.Type, Bucket: bucket}
+				logScope, want := set.ChangeFeed(scope.Type, bucket)
+				if logScope != scope {
+					want = 0
+				}
+				log, _, exists := n.store.ChangeLog(scope.NamePrefix())
+				isReplaced := exists && ids[bucket] != 0 && ids[bucket] != log.ID
+				if exists != (want > 0) || after.Get(scope) != want || isReplaced {
+					t.Fatalf("step %d: %v has the log %d for %v, but had the log %d and wants %v", step, scope, log.ID, after.Get(scope), ids[bucket], want)
+				}
+				ids[bucket] = log.ID
+			}
+		}
+	})
 }

@@ -35,14 +35,30 @@ func (s *Service) Worker() worker.Worker {
 	return worker.Worker{Name: "indexes", Run: worker.NoError(s.runBuilder), Metrics: s.metrics}
 }
 
+// recheckInterval is how often the builder checks all indexes, because a reset of the store sends no
+// signal. In between, it checks only the indexes whose declarations have changed.
+const recheckInterval = time.Second
+
 func (s *Service) runBuilder(ctx context.Context) {
-	ticker := time.NewTicker(time.Second) // A reset of the store sends no signal.
+	ticker := time.NewTicker(recheckInterval)
 	defer ticker.Stop()
 	var cleaned *catalog
+	built := emptyCatalog // The declared indexes of this catalog need no step.
 	for {
+		select {
+		case <-ticker.C:
+			built = emptyCatalog
+		default:
+		}
+
 		_, c := s.current() // The store has received this catalog.
-		more, err := s.buildStep(ctx, c)
-		if err == nil && !more && cleaned != c {
+		more, err := s.buildStep(ctx, c, c.since(built))
+		isIdle := err == nil && !more
+		if isIdle && len(*s.paused.Load()) == 0 {
+			built = c
+		}
+
+		if isIdle && (cleaned == nil || cleaned.drops != c.drops) {
 			err = s.cfg.Store.DeleteUnusedIndexes(func(entries int) error {
 				if s.catalog.Load() != c {
 					return errCatalogChanged
@@ -68,19 +84,20 @@ func (s *Service) runBuilder(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
+			built = emptyCatalog
 		case <-s.wakeBuilder:
 		}
 	}
 }
 
-// buildStep advances each index of c that is not ready by one step, so that a large build does not delay a small one. It
-// reports whether any index has advanced.
-func (s *Service) buildStep(ctx context.Context, c *catalog) (more bool, err error) {
+// buildStep advances each of the given indexes of c that is not ready by one step, so that a large
+// build does not delay a small one. It reports whether any index has advanced.
+func (s *Service) buildStep(ctx context.Context, c *catalog, indexes []*definition) (more bool, err error) {
 	if err := s.cfg.Store.SyncDerived(); err != nil {
 		return false, err
 	}
 	var paused []ID
-	for _, d := range c.all {
+	for _, d := range indexes {
 		from, ok := s.cfg.Store.IndexState(d.id)
 		if !ok || from.Ready {
 			continue
@@ -186,14 +203,14 @@ func (b *buildStep) addRecord(name string, names *storage.Names) {
 }
 
 func (s *Service) metrics() []metric.Sample {
-	c, building := s.catalog.Load(), 0
-	for _, d := range c.all {
+	all, building := s.catalog.Load().all(), 0
+	for _, d := range all {
 		if state, _ := s.cfg.Store.IndexState(d.id); !state.Ready {
 			building++
 		}
 	}
 	return []metric.Sample{
-		metric.Gauge("indexes_declared", "Secondary indexes that buckets and bucket types declare.", float64(len(c.all)-1)),
+		metric.Gauge("indexes_declared", "Secondary indexes that buckets and bucket types declare.", float64(len(all)-1)),
 		metric.Gauge("indexes_building", "Secondary indexes that this node has yet to build, including that of the index headers.", float64(building)),
 		metric.Counter("index_build_records_total", "Existing records that this node has read in order to build indexes.", float64(s.stats.recordsIndexed.Load())),
 		metric.Counter("index_queries_total", "Index queries that this node has coordinated.", float64(s.stats.queries.Load())),

@@ -67,79 +67,120 @@ type bucketIndexes struct {
 	// list has the bucket's own indexes, followed by those of its type. The type's index of a field is maintained even if
 	// the bucket declares that field differently, because the bucket may drop its declaration at any time.
 	list      []*definition
+	own       []*definition    // the start of list
 	extractor *terms.Extractor // for all of list
 }
 
-func newBucketIndexes(list []*definition) *bucketIndexes {
+// newBucketIndexes returns the indexes of a bucket or type, or nil if it only inherits indexes.
+func newBucketIndexes(scope props.Scope, declared []terms.Declaration, inherited []*definition) *bucketIndexes {
+	var own []*definition
+	for _, d := range declared {
+		if !slices.ContainsFunc(inherited, func(i *definition) bool { return i.Equal(d) }) {
+			own = append(own, newDefinition(scope, d))
+		}
+	}
+	if len(own) == 0 {
+		return nil
+	}
+
+	list := slices.Concat(own, inherited)
 	declarations := make([]terms.Declaration, len(list))
 	for i, d := range list {
 		declarations[i] = d.Declaration
 	}
-	return &bucketIndexes{list, terms.NewExtractor(declarations)}
+	return &bucketIndexes{list, own, terms.NewExtractor(declarations)}
+}
+
+// ownIndexes returns the indexes that are not inherited. b may be nil.
+func (b *bucketIndexes) ownIndexes() []*definition {
+	if b == nil {
+		return nil
+	}
+	return b.own
 }
 
 // catalog holds the indexes that one version of the bucket properties declares. It is immutable, and implements
 // storage.Indexer.
 type catalog struct {
-	all     []*definition // starts with headersIndex; the others are sorted by id
-	byScope map[props.Scope]*bucketIndexes
+	byScope *props.ScopeMap[*bucketIndexes]
+	drops   int // the number of indexes that were dropped on the way from emptyCatalog
 }
 
-// declaredTexts returns the property "indexes" of each bucket and type that declares or inherits any index.
-func declaredTexts(set *props.Set) map[props.Scope]string {
-	texts := map[props.Scope]string{}
-	for scope, p := range set.Customized() {
-		if text := props.Indexes.Get(p); text != "" {
-			texts[scope] = text
-		}
+// emptyCatalog has only the index of header terms.
+var emptyCatalog = &catalog{byScope: new(props.ScopeMap[*bucketIndexes])}
+
+// declaredText returns the property "indexes" that a bucket or type sets or inherits. set may be nil.
+func declaredText(set *props.Set, scope props.Scope) string {
+	if set == nil {
+		return ""
 	}
-	return texts
+	return props.Indexes.Get(set.Bucket(scope.Type, scope.Bucket))
 }
 
-// newCatalog returns the catalog for the result of declaredTexts. It leaves out invalid declarations and reports them in
-// the error, although package props lets none through.
-func newCatalog(texts map[props.Scope]string) (*catalog, error) {
-	c := &catalog{all: []*definition{headersIndex}, byScope: map[props.Scope]*bucketIndexes{}}
+// updated returns the catalog of the properties after, given that c is the catalog of before, which
+// is nil for emptyCatalog. It returns c if no declaration differs. It leaves out invalid
+// declarations and reports them in the error, although package props lets none through.
+func (c *catalog) updated(before, after *props.Set) (*catalog, error) {
+	differs := func(scope props.Scope) bool { return declaredText(before, scope) != declaredText(after, scope) }
+
+	next := c
 	var errs []error
-	for _, ofTypes := range []bool{true, false} {
-		for scope, text := range texts {
-			if (scope.Bucket == "") != ofTypes {
-				continue
-			}
-			declarations, err := terms.ParseDeclarations(text)
-			if err != nil {
-				errs = append(errs, fmt.Errorf("bucket %q of type %q: %w", scope.Bucket, scope.Type, err))
-			}
-			c.addScope(scope, declarations)
+	for _, scope := range after.ChangedSince(before) {
+		if !differs(scope) && !differs(props.Scope{Type: scope.Type}) {
+			continue
+		}
+		if next == c {
+			next = c.clone()
+		}
+		if err := next.declare(scope, declaredText(after, scope)); err != nil {
+			errs = append(errs, fmt.Errorf("bucket %q of type %q: %w", scope.Bucket, scope.Type, err))
 		}
 	}
-	slices.SortFunc(c.all[1:], func(a, b *definition) int { return cmp.Compare(a.id, b.id) })
-	return c, errors.Join(errs...)
+	return next, errors.Join(errs...)
 }
 
-// addScope adds the declarations of a bucket or type, except for those that a bucket shares with its type.
-func (c *catalog) addScope(scope props.Scope, declarations []terms.Declaration) {
-	var own, inherited []*definition
-	if ofType := c.byScope[props.Scope{Type: scope.Type}]; ofType != nil {
-		inherited = ofType.list
+func (c *catalog) clone() *catalog { return &catalog{byScope: c.byScope.Clone(), drops: c.drops} }
+
+// declare replaces the indexes of a bucket or type in a catalog that is not in use yet. A type must
+// be declared before its buckets.
+func (c *catalog) declare(scope props.Scope, text string) (err error) {
+	var declared []terms.Declaration
+	if text != "" {
+		declared, err = terms.ParseDeclarations(text)
 	}
-	for _, d := range declarations {
-		if !slices.ContainsFunc(inherited, func(i *definition) bool { return i.Equal(d) }) {
-			own = append(own, newDefinition(scope, d))
+	var inherited []*definition
+	if scope.Bucket != "" {
+		inherited = c.byScope.Get(props.Scope{Type: scope.Type}).ownIndexes()
+	}
+	indexes := newBucketIndexes(scope, declared, inherited)
+
+	for _, old := range c.byScope.Get(scope).ownIndexes() {
+		if !slices.ContainsFunc(indexes.ownIndexes(), func(d *definition) bool { return d.id == old.id }) {
+			c.drops++
 		}
 	}
-	if len(own) > 0 {
-		c.all, c.byScope[scope] = append(c.all, own...), newBucketIndexes(slices.Concat(own, inherited))
-	}
+	c.byScope.Set(scope, indexes)
+	return err
 }
+
+// since returns the index of header terms, and the indexes of the scopes that differ in old.
+func (c *catalog) since(old *catalog) []*definition {
+	list := []*definition{headersIndex}
+	for _, indexes := range c.byScope.ChangedSince(old.byScope) {
+		list = append(list, indexes.ownIndexes()...)
+	}
+	return list
+}
+
+func (c *catalog) all() []*definition { return c.since(emptyCatalog) }
 
 // indexesOf returns the declared indexes of a bucket, or nil if it has none.
 func (c *catalog) indexesOf(typ, bucket string) *bucketIndexes {
 	typ = cmp.Or(typ, ring.DefaultType)
-	if own := c.byScope[props.Scope{Type: typ, Bucket: bucket}]; own != nil {
+	if own := c.byScope.Get(props.Scope{Type: typ, Bucket: bucket}); own != nil {
 		return own
 	}
-	return c.byScope[props.Scope{Type: typ}]
+	return c.byScope.Get(props.Scope{Type: typ})
 }
 
 // lookup returns the index that serves the queries for a field of a bucket.
@@ -153,17 +194,33 @@ func (c *catalog) lookup(typ, bucket, field string) *definition {
 }
 
 // Indexes implements storage.Indexer.
-func (c *catalog) Indexes() []storage.IndexID {
-	ids := make([]storage.IndexID, len(c.all))
-	for i, d := range c.all {
-		ids[i] = d.id
+func (c *catalog) Indexes() (ids []storage.IndexID) {
+	for _, d := range c.all() {
+		ids = append(ids, d.id)
 	}
 	return ids
 }
 
+// IndexesSince returns the indexes of the scopes that differ in old, and whether c has each index.
+func (c *catalog) IndexesSince(old storage.Indexer) (isWanted map[storage.IndexID]bool, ok bool) {
+	before, ok := old.(*catalog)
+	if !ok {
+		return nil, false
+	}
+
+	isWanted = map[storage.IndexID]bool{}
+	for _, d := range before.since(c) {
+		isWanted[d.id] = false
+	}
+	for _, d := range c.since(before) {
+		isWanted[d.id] = true
+	}
+	return isWanted, true
+}
+
 // ReadsValues reports whether the entries of a record can depend on its values, and not only on their metadata.
 func (c *catalog) ReadsValues(name string) bool {
-	if len(c.byScope) == 0 {
+	if c.byScope.Len() == 0 {
 		return false
 	}
 	key, err := ring.ParseName(name)
@@ -173,7 +230,7 @@ func (c *catalog) ReadsValues(name string) bool {
 // Entries implements storage.Indexer. Every sibling that is not a tombstone has entries, even if it has expired or loses
 // under last-write-wins, because the time, the bucket's properties and the other replicas decide what a read shows.
 func (c *catalog) Entries(name string, o vclock.Object) (entries []storage.IndexEntry) {
-	if len(c.byScope) == 0 && !slices.ContainsFunc(o.Siblings, hasHeaderTerms) {
+	if c.byScope.Len() == 0 && !slices.ContainsFunc(o.Siblings, hasHeaderTerms) {
 		return nil
 	}
 	key, err := ring.ParseName(name)

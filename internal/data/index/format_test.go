@@ -14,8 +14,8 @@ import (
 )
 
 func TestEntryFormat(t *testing.T) {
-	c, err := newCatalog(map[props.Scope]string{{Type: "t", Bucket: "b"}: `{"f_bin":"/f"}`})
-	if err != nil {
+	c := emptyCatalog.clone()
+	if err := c.declare(props.Scope{Type: "t", Bucket: "b"}, `{"f_bin":"/f"}`); err != nil {
 		t.Fatal(err)
 	}
 	sum, bucket := sha256.Sum256([]byte("\x01\x01t\x01b\x05f_bin\x02/f")), ring.Key{Type: "t", Bucket: "b"}.Name()

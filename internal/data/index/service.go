@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"runtime"
 	"slices"
 	"strings"
@@ -55,8 +54,7 @@ type Service struct {
 
 	mu struct {
 		sync.Mutex
-		set   *props.Set // the properties that the catalog is up to date with
-		texts map[props.Scope]string
+		set *props.Set // the properties that the catalog is up to date with
 	}
 }
 
@@ -82,12 +80,13 @@ func (s *Service) current() (*props.Set, *catalog) {
 	if set == s.mu.set {
 		return set, s.catalog.Load()
 	}
-	if texts := declaredTexts(set); s.mu.set == nil || !maps.Equal(texts, s.mu.texts) {
-		c, err := newCatalog(texts)
-		if err != nil {
-			s.cfg.Logger.Error("ignoring invalid declarations of secondary indexes", "err", err)
-		}
-		s.mu.texts = texts
+
+	old := s.catalog.Load()
+	c, err := cmp.Or(old, emptyCatalog).updated(s.mu.set, set)
+	if err != nil {
+		s.cfg.Logger.Error("ignoring invalid declarations of secondary indexes", "err", err)
+	}
+	if c != old {
 		s.catalog.Store(c)
 		s.cfg.Store.SetIndexer(c)
 		concurrent.Wake(s.wakeBuilder)

@@ -35,7 +35,7 @@ func (f Flag) Delta() []byte {
 
 // HasFlag reports whether a flag is set.
 func (s *Set) HasFlag(f Flag) bool {
-	e := s.buckets[flagsKey]
+	e := s.entry(flagsKey)
 	return e != nil && e.props[string(f)].stamp == flagStamp
 }
 

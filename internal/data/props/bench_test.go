@@ -21,7 +21,7 @@ func TestBucketAllocatesNothing(t *testing.T) {
 	}
 }
 
-func tableWithBuckets(b *testing.B, buckets int) *Table {
+func tableWithBuckets(b testing.TB, buckets int) *Table {
 	states := make(map[bucketKey]state, buckets)
 	for i := range buckets {
 		states[newKey("", fmt.Sprint("bucket", i))] = mergeOps([]op{{5, "z", "r", "1"}, {5, "z", "allow_mult", "false"}})

@@ -60,14 +60,14 @@ func (e *entry) definesType() bool { return e != nil && len(e.props) > 0 }
 // HasType does not allocate.
 func (s *Set) HasType(typ string) bool {
 	k := typeKey(typ)
-	return k.typ == defaultType || s.buckets[k].definesType() || s.listed[k.typ].Open
+	return k.typ == defaultType || s.entry(k).definesType() || s.listed[k.typ].Open
 }
 
 // Types returns the sorted names of all bucket types, including "default". The caller owns the
 // slice.
 func (s *Set) Types() []string {
 	names := []string{defaultType}
-	for k, e := range s.buckets {
+	for k, e := range s.entries {
 		if k.isType() && e.definesType() {
 			names = append(names, k.typ)
 		}
@@ -93,7 +93,7 @@ func (s *Set) TypeJSON(typ string) map[string]json.RawMessage {
 		return shown
 	}
 	shown["allow_mult"] = json.RawMessage("true")
-	if e := s.buckets[typeKey(typ)]; e != nil {
+	if e := s.entry(typeKey(typ)); e != nil {
 		maps.Insert(shown, e.effectiveValues)
 		removeHidden(shown)
 		e.parsed.showDWFollowsW(shown)
@@ -109,7 +109,7 @@ func (s *Set) typeProperties(typ string) Properties {
 	if typ == defaultType {
 		return s.defaults
 	}
-	if e := s.buckets[bucketKey{typ: typ}]; e != nil {
+	if e := s.entry(bucketKey{typ: typ}); e != nil {
 		return e.parsed
 	}
 	p := s.typeDefaults
@@ -158,17 +158,14 @@ func hashNVal(k bucketKey, nVal int) uint64 {
 }
 
 // refreshBucketsOfTypes recomputes the inherited properties of all buckets whose type is in
-// changed. s must not be visible to other goroutines yet. The entries are shared with older sets,
-// so they are copied instead of modified.
+// changed. s must not be visible to other goroutines yet.
 func (s *Set) refreshBucketsOfTypes(changed map[string]bool) {
 	if len(changed) == 0 {
 		return
 	}
-	for k, e := range s.buckets {
+	for k, e := range s.entries {
 		if k.bucket != "" && changed[k.typ] {
-			updated := *e
-			s.computeDerivedFields(k, &updated)
-			s.buckets[k] = &updated
+			s.refreshEntry(k, e)
 		}
 	}
 }

@@ -131,7 +131,7 @@ func FuzzDecode(f *testing.F) {
 		if changed, err := table.Merge(data); changed || err != nil {
 			t.Fatalf("merging %q again: %v, %v", data, changed, err)
 		}
-		for k := range set.buckets {
+		for k := range set.entries {
 			if p := set.Bucket(k.typ, k.bucket); p.NVal < 1 || p.R < All || p.R == 0 {
 				t.Fatalf("%q gives %+v", data, p)
 			}

@@ -92,21 +92,19 @@ func (s *Set) withRing(types []ring.ConsistentType) *Set {
 	if maps.Equal(listed, s.listed) {
 		return s
 	}
-	next, changed := *s, make(map[string]bool)
-	next.listed, next.buckets = listed, maps.Clone(s.buckets)
+	next, changed := s.clone(), make(map[string]bool)
+	next.listed = listed
 	for _, name := range slices.Concat(slices.Collect(maps.Keys(listed)), slices.Collect(maps.Keys(s.listed))) {
 		if listed[name] == s.listed[name] {
 			continue
 		}
 		changed[name] = true
-		if k := typeKey(name); s.buckets[k] != nil {
-			updated := *s.buckets[k]
-			next.computeDerivedFields(k, &updated)
-			next.buckets[k] = &updated
+		if k := typeKey(name); s.entry(k) != nil {
+			next.refreshEntry(k, next.entry(k))
 		}
 	}
 	next.refreshBucketsOfTypes(changed)
-	return &next
+	return next
 }
 
 // SetConsistentTypes replaces the ring's entries in the current Set. It waits for a change that is being saved, so no
@@ -200,7 +198,7 @@ func (s *Set) EncodeForBackup() []byte {
 			continue
 		}
 		at := stamp{time: 1, node: "ring"}
-		if e := s.buckets[typeKey(name)]; e != nil {
+		if e := s.entry(typeKey(name)); e != nil {
 			at.time = min(e.latestTime()+1, maxTime)
 		}
 		states[typeKey(name)] = state{props: map[string]register{

@@ -57,8 +57,8 @@ func (c Change) CreationBody() []byte {
 // returns nil for "default" and for a type that does not exist.
 func (s *Set) EncodeType(typ string) []byte {
 	k := typeKey(typ)
-	if !k.isType() || !s.buckets[k].definesType() {
+	if !k.isType() || !s.entry(k).definesType() {
 		return nil
 	}
-	return encodeDocument([][]byte{s.buckets[k].encoded})
+	return encodeDocument([][]byte{s.entry(k).encoded})
 }

@@ -144,7 +144,7 @@ func (c Change) precisionToKeep(s *Set) json.RawMessage {
 // type then names the data type, so a node that has missed the type's creation never takes the type
 // for a plain one.
 func (s *Set) withDataType(k bucketKey, delta state) state {
-	if e := s.buckets[k]; e != nil && k.isType() && e.parsed.DataType != crdt.None {
+	if e := s.entry(k); e != nil && k.isType() && e.parsed.DataType != crdt.None {
 		delta.props[dataTypeName] = e.props[dataTypeName]
 	}
 	return delta

@@ -55,8 +55,8 @@ func (c *Change) applyDWFollowsW(raw json.RawMessage) (problem string) {
 // bucket or its type has such a stored value, the result therefore sets dw=quorum instead.
 // dw=default still unsets dw.
 func (c Change) keepingExplicitDW(s *Set) Change {
-	isStored := func(k bucketKey) bool { return s.buckets[k] != nil && s.buckets[k].props[dwFollowsWName].value != nil }
-	e := s.buckets[c.key]
+	isStored := func(k bucketKey) bool { return s.entry(k) != nil && s.entry(k).props[dwFollowsWName].value != nil }
+	e := s.entry(c.key)
 	if c.echoesUnsetDW && e != nil && e.props[dwName].value != nil && (isStored(c.key) || isStored(typeKey(c.key.typ))) {
 		c.values = maps.Clone(c.values)
 		c.values[dwName] = json.RawMessage(schema[dwName].defaultJSON)

@@ -3,7 +3,6 @@ package props
 import (
 	"bytes"
 	"encoding/json"
-	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -121,15 +120,24 @@ func EnableChanges(typ, bucket string) Change {
 // Scope is a bucket, or all buckets of a type if Bucket is empty.
 type Scope struct{ Type, Bucket string }
 
-// Customized yields the buckets and types that have properties of their own, with their effective properties.
-func (s *Set) Customized() iter.Seq2[Scope, Properties] {
-	return func(yield func(Scope, Properties) bool) {
-		for k, e := range s.buckets {
-			if (k.bucket != "" || k.isType()) && !yield(Scope{k.typ, k.bucket}, e.parsed) {
-				return
-			}
+// ChangedSince returns at least the buckets and types whose own or inherited properties differ from
+// those in old. It leaves out buckets that have never had properties of their own. The types come
+// first. A nil old stands for an empty document.
+func (s *Set) ChangedSince(old *Set) []Scope {
+	oldEntries := new(ScopeMap[*entry])
+	if old != nil {
+		oldEntries = old.buckets
+	}
+
+	var types, buckets []Scope
+	for scope := range s.buckets.ChangedSince(oldEntries) {
+		if scope.Bucket == "" {
+			types = append(types, scope)
+		} else {
+			buckets = append(buckets, scope)
 		}
 	}
+	return append(types, buckets...)
 }
 
 // ChangeFeed returns the scope whose log has the changes of a bucket, and how long that log keeps them. The retention is

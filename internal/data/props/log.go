@@ -25,7 +25,7 @@ func logLine(s *Set, changed []bucketKey) []byte {
 	slices.SortFunc(changed, bucketKey.compare)
 	encoded := make([][]byte, len(changed))
 	for i, k := range changed {
-		encoded[i] = s.buckets[k].encoded
+		encoded[i] = s.entry(k).encoded
 	}
 	document := encodeDocument(encoded)
 	return fmt.Appendf(nil, "%08x %s\n", crc32.Checksum(document, castagnoli), document)

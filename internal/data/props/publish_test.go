@@ -3,7 +3,6 @@ package props
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -114,7 +113,7 @@ func TestLimits(t *testing.T) {
 	refused("a new mark", ResetChange("", "new"), ErrFull)
 	apply(t, table, "a", long(10))
 	apply(t, table, "m0", long(500))
-	for _, k := range slices.Collect(maps.Keys(table.Set().buckets)) {
+	for _, k := range table.Set().sortedKeys() {
 		if _, err := table.Apply(ResetChange("", k.bucket)); err != nil {
 			t.Errorf("reset of %s: %v", k.bucket, err)
 		}

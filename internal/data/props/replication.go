@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"slices"
 	"strconv"
 
 	"cartwheel/ring"
@@ -78,7 +77,7 @@ func (c Change) WithStoredNVal(s *Set) (_ Change, ignored string) {
 	case now.PerZone:
 		delete(c.values, nValName)
 		ignored = fmt.Sprintf("The property n_val=%d has no effect, because the cluster keeps %v in every bucket.", wanted, s.replication)
-	case wanted == now.NVal && (now.Consistent || s.buckets[c.key] != nil && s.buckets[c.key].props[nValName].value != nil):
+	case wanted == now.NVal && (now.Consistent || s.entry(c.key) != nil && s.entry(c.key).props[nValName].value != nil):
 		// A program repeats the properties that it had set before N was changed.
 		ignored = fmt.Sprintf("The property n_val=%d has no effect, because this n_val has followed the cluster to %v.", wanted, s.replication)
 	case wanted == s.countOf(0):
@@ -100,7 +99,7 @@ func (c Change) LosesNValTo(s *Set, next ring.Replication) bool {
 func (s *Set) withCountedNVals() *Set {
 	states := make(map[bucketKey]state)
 	total := s.WithReplication(ring.Replication{N: s.countOf(0)})
-	for k, e := range s.buckets {
+	for k, e := range s.entries {
 		count := total.countOf(e.parsed.NVal)
 		if e.props[nValName].value == nil || count == e.parsed.NVal {
 			continue
@@ -125,9 +124,9 @@ type ReplicationEffects struct {
 func (s *Set) EffectsOf(next ring.Replication) (effects ReplicationEffects) {
 	var unreachable, disjoint, replaced []string
 	changed := s.WithReplication(next)
-	for _, k := range slices.SortedFunc(maps.Keys(s.buckets), bucketKey.compare) {
+	for _, k := range s.sortedKeys() {
 		before, after := s.Bucket(k.typ, k.bucket), changed.Bucket(k.typ, k.bucket)
-		if s.buckets[k].countExplicit() == 0 {
+		if s.entry(k).countExplicit() == 0 {
 			continue
 		}
 		for _, name := range quorumProperties {
@@ -139,7 +138,7 @@ func (s *Set) EffectsOf(next ring.Replication) (effects ReplicationEffects) {
 			disjoint = append(disjoint, describeDisjointQuorums(k))
 		}
 		switch will := (ring.Replication{N: after.Replicas(), PerZone: after.PerZone}); {
-		case s.buckets[k].props[nValName].value == nil:
+		case s.entry(k).props[nValName].value == nil:
 		case before.PerZone && will != next:
 			replaced = append(replaced, fmt.Sprintf("the %v will return to its own n_val=%d", k, will.N))
 		case !before.PerZone && will != ring.Replication{N: before.Replicas()}:

@@ -75,7 +75,7 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 		if err := cmp.Or(s.CheckSavedConsistency(k.typ, consistent), s.CheckSavedDataType(k.typ, dataType)); err != nil {
 			return nil, nil, err
 		}
-		if e := s.buckets[k]; e != nil && (e.countExplicit() > 0 || !reset) {
+		if e := s.entry(k); e != nil && (e.countExplicit() > 0 || !reset) {
 			if list := s.listDifferences(k, saved[k]); len(list) > 0 {
 				messages = append(messages, fmt.Sprintf("%v keeps its current properties; the backup has %s", k, strings.Join(list, ", ")))
 			}

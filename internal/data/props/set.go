@@ -38,14 +38,11 @@ type entry struct {
 // Set is a snapshot of the properties of all buckets and bucket types. It is immutable and safe for
 // concurrent use.
 type Set struct {
-	defaultsJSON  map[string]json.RawMessage
-	defaults      Properties // the defaults of buckets in the type "default"
-	typeDefaults  Properties // the defaults of buckets in other types
-	buckets       map[bucketKey]*entry
-	customBuckets int    // number of buckets with properties of their own
-	types         int    // number of bucket types that exist
-	bytes         int    // sum of the lengths of the encoded buckets
-	digest        uint64 // XOR of the entries' sums
+	defaultsJSON map[string]json.RawMessage
+	defaults     Properties // the defaults of buckets in the type "default"
+	typeDefaults Properties // the defaults of buckets in other types
+	buckets      *ScopeMap[*entry]
+	totals
 
 	listed      map[string]ring.ConsistentType // the ring's consistent types by name; not a part of the document
 	replication ring.Replication               // the cluster's N, or zero if it is the default n_val; not a part of the document
@@ -61,7 +58,7 @@ type Stats struct {
 }
 
 func newSet(d Defaults) *Set {
-	s := &Set{defaultsJSON: make(map[string]json.RawMessage, len(schema)), buckets: make(map[bucketKey]*entry)}
+	s := &Set{defaultsJSON: make(map[string]json.RawMessage, len(schema)), buckets: new(ScopeMap[*entry])}
 	for name, p := range schema {
 		if p.defaultJSON != "" {
 			s.defaultsJSON[name] = json.RawMessage(p.defaultJSON)
@@ -77,11 +74,37 @@ func newSet(d Defaults) *Set {
 	return s
 }
 
+// clone returns a copy of s whose entries the caller may replace until it publishes the copy.
+func (s *Set) clone() *Set {
+	copied := *s
+	copied.buckets = s.buckets.Clone()
+	copied.writeRules = maps.Clone(s.writeRules)
+	return &copied
+}
+
+// entry returns the entry of a bucket or type, or nil.
+func (s *Set) entry(k bucketKey) *entry { return s.buckets.Get(Scope{k.typ, k.bucket}) }
+
+// entries yields all entries, in no particular order.
+func (s *Set) entries(yield func(bucketKey, *entry) bool) {
+	s.buckets.All(func(scope Scope, e *entry) bool { return yield(bucketKey{scope.Type, scope.Bucket}, e) })
+}
+
+// sortedKeys returns the keys of all entries in the order of the document.
+func (s *Set) sortedKeys() []bucketKey {
+	keys := make([]bucketKey, 0, s.buckets.Len())
+	for k := range s.entries {
+		keys = append(keys, k)
+	}
+	slices.SortFunc(keys, bucketKey.compare)
+	return keys
+}
+
 // Bucket returns the effective properties of a bucket. Its own values override those of its type,
 // which override the defaults. Bucket does not allocate.
 func (s *Set) Bucket(typ, bucket string) (p Properties) {
 	k := newKey(typ, bucket)
-	if e := s.buckets[k]; e != nil {
+	if e := s.entry(k); e != nil {
 		p = e.parsed
 	} else {
 		p = s.typeProperties(k.typ)
@@ -94,10 +117,8 @@ func (s *Set) Bucket(typ, bucket string) (p Properties) {
 // order. The caller owns the slice.
 func (s *Set) Levels() []int {
 	levels := []int{s.defaults.NVal}
-	for _, e := range s.buckets {
-		if !slices.Contains(levels, e.parsed.NVal) {
-			levels = append(levels, e.parsed.NVal)
-		}
+	for rule := range s.writeRules {
+		levels = append(levels, rule.nVal)
 	}
 	for _, t := range s.listed {
 		if t.Open {
@@ -112,7 +133,7 @@ func (s *Set) Levels() []int {
 // particular order.
 func (s *Set) InUse() []Properties {
 	distinct := map[Properties]bool{s.defaults: true}
-	for _, e := range s.buckets {
+	for _, e := range s.entries {
 		distinct[e.parsed] = true
 	}
 	for name, t := range s.listed {
@@ -130,7 +151,7 @@ func (s *Set) InUse() []Properties {
 // InType is like InUse for one bucket type and its buckets.
 func (s *Set) InType(typ string) []Properties {
 	distinct := map[Properties]bool{s.Bucket(typ, ""): true}
-	for k := range s.buckets {
+	for k := range s.entries {
 		if k.typ == cmp.Or(typ, defaultType) {
 			distinct[s.Bucket(k.typ, k.bucket)] = true
 		}
@@ -143,7 +164,7 @@ func (s *Set) InType(typ string) []Properties {
 func (s *Set) Narrow(typ string) map[string]int {
 	narrow := make(map[string]int)
 	typeNVal := s.Bucket(typ, "").NVal
-	for k, e := range s.buckets {
+	for k, e := range s.entries {
 		if k.bucket != "" && k.typ == cmp.Or(typ, defaultType) && s.countOf(e.parsed.NVal) < s.countOf(typeNVal) {
 			narrow[k.bucket] = e.parsed.NVal
 		}
@@ -155,9 +176,7 @@ func (s *Set) Narrow(typ string) map[string]int {
 // default and the buckets that differ from their type. While the hash is unchanged, so is the
 // number of replicas of every key.
 func (s *Set) Placement() (sum uint64) {
-	for _, e := range s.buckets {
-		sum ^= e.nValHash
-	}
+	sum = s.placement
 	for name, t := range s.listed {
 		if t.Open && t.N != s.typeDefaults.NVal {
 			sum ^= hashNVal(typeKey(name), t.N)
@@ -170,16 +189,8 @@ func (s *Set) Placement() (sum uint64) {
 // empty name stands for the type itself, and so for all buckets that inherit its n_val.
 func (s *Set) Moved(o *Set) iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
-		for k, e := range s.buckets {
-			if old := o.buckets[k]; old != nil && old.parsed.NVal == e.parsed.NVal {
-				continue // This is the common case, which needs only one lookup.
-			}
-			if e.parsed.NVal != o.nVal(k) && !yield(k.typ, k.bucket) {
-				return
-			}
-		}
-		for k := range o.buckets {
-			if s.buckets[k] == nil && s.nVal(k) != o.nVal(k) && !yield(k.typ, k.bucket) {
+		for scope := range s.buckets.ChangedSince(o.buckets) {
+			if k := newKey(scope.Type, scope.Bucket); s.nVal(k) != o.nVal(k) && !yield(k.typ, k.bucket) {
 				return
 			}
 		}
@@ -188,7 +199,7 @@ func (s *Set) Moved(o *Set) iter.Seq2[string, string] {
 		maps.Copy(listed, s.listed)
 		maps.Copy(listed, o.listed)
 		for name := range listed {
-			if k := typeKey(name); s.buckets[k] == nil && o.buckets[k] == nil && s.nVal(k) != o.nVal(k) && !yield(name, "") {
+			if k := typeKey(name); s.entry(k) == nil && o.entry(k) == nil && s.nVal(k) != o.nVal(k) && !yield(name, "") {
 				return
 			}
 		}
@@ -201,7 +212,7 @@ func (s *Set) nVal(k bucketKey) int { return s.Bucket(k.typ, k.bucket).NVal }
 // properties. The caller owns the map, but the values are shared and must not be modified.
 func (s *Set) JSON(typ, bucket string) map[string]json.RawMessage {
 	shown := s.TypeJSON(typ)
-	if e := s.buckets[newKey(typ, bucket)]; e != nil {
+	if e := s.entry(newKey(typ, bucket)); e != nil {
 		maps.Insert(shown, e.effectiveValues)
 		removeHidden(shown)
 		e.parsed.showDWFollowsW(shown)
@@ -219,10 +230,10 @@ func (s *Set) Digest() uint64 { return s.digest }
 
 // Encode returns the whole document in its canonical encoding. The caller owns the bytes.
 func (s *Set) Encode() []byte {
-	keys := slices.SortedFunc(maps.Keys(s.buckets), bucketKey.compare)
+	keys := s.sortedKeys()
 	encoded := make([][]byte, len(keys))
 	for i, k := range keys {
-		encoded[i] = s.buckets[k].encoded
+		encoded[i] = s.entry(k).encoded
 	}
 	return encodeDocument(encoded)
 }
@@ -230,7 +241,7 @@ func (s *Set) Encode() []byte {
 // Stats returns the numbers of customized buckets, types and stored entries, and their encoded size
 // in bytes.
 func (s *Set) Stats() Stats {
-	return Stats{Buckets: s.customBuckets, Types: s.types, Entries: len(s.buckets), Bytes: s.bytes}
+	return Stats{Buckets: s.customBuckets, Types: s.types, Entries: s.buckets.Len(), Bytes: s.bytes}
 }
 
 // effectiveValues yields the name and value of each property that s sets and that is in effect. It
@@ -261,7 +272,7 @@ func (s *Set) merge(states map[bucketKey]state) (m *Set, changed []bucketKey) {
 	types := make(map[string]bool) // types that changed
 	for k, other := range states {
 		var old state
-		e := s.buckets[k]
+		e := s.entry(k)
 		if e != nil {
 			old = e.state
 		}
@@ -270,9 +281,7 @@ func (s *Set) merge(states map[bucketKey]state) (m *Set, changed []bucketKey) {
 			continue
 		}
 		if changed = append(changed, k); len(changed) == 1 {
-			copied := *s
-			copied.buckets = maps.Clone(s.buckets)
-			m = &copied
+			m = s.clone()
 		}
 		m.putEntry(k, e, m.newEntry(k, joined))
 		if k.isType() {
@@ -300,17 +309,13 @@ func (s *Set) putEntry(k bucketKey, old, e *entry) {
 		s.addToTotals(k, old, -1)
 	}
 	s.addToTotals(k, e, 1)
-	s.buckets[k] = e
+	s.buckets.Set(Scope{k.typ, k.bucket}, e)
 }
 
-// addToTotals adds e to the Set's counts, size and digest, or subtracts it if sign is -1.
-func (s *Set) addToTotals(k bucketKey, e *entry, sign int) {
-	s.bytes += sign * len(e.encoded)
-	s.digest ^= e.sum
-	switch {
-	case k.isType() && e.definesType():
-		s.types += sign
-	case e.countExplicit() > 0:
-		s.customBuckets += sign
-	}
+// refreshEntry recomputes what the entry e inherits. s must not be visible to other goroutines yet.
+// Older sets share e, so it is copied instead of modified.
+func (s *Set) refreshEntry(k bucketKey, e *entry) {
+	updated := *e
+	s.computeDerivedFields(k, &updated)
+	s.putEntry(k, e, &updated)
 }

@@ -100,7 +100,7 @@ func (t *Table) Set() *Set { return t.current.Load() }
 // Apply creates a consistent type, or a type with a data type, without asking other nodes. In a
 // cluster, such a change must go through package propsync.
 //
-// Each call copies the Set, so pass many changes in one call. They must be for different buckets,
+// Each call syncs a file, so pass many changes in one call. They must be for different buckets,
 // and a type must not be changed in the same call as its buckets.
 func (t *Table) Apply(changes ...Change) (delta []byte, err error) {
 	var effective []Change
@@ -125,7 +125,7 @@ func (t *Table) Apply(changes ...Change) (delta []byte, err error) {
 			continue
 		}
 		var latest vclock.Time
-		if old := set.buckets[c.key]; old != nil {
+		if old := set.entry(c.key); old != nil {
 			latest = old.latestTime()
 		}
 		if latest >= maxTime {
@@ -238,10 +238,10 @@ func (t *Table) saveLocked(s *Set) error {
 // grow the quantity is accepted.
 func (l limits) checkChange(before, after *Set, k bucketKey) error {
 	oldSize := 0
-	if e := before.buckets[k]; e != nil {
+	if e := before.entry(k); e != nil {
 		oldSize = len(e.encoded)
 	}
-	size := len(after.buckets[k].encoded)
+	size := len(after.entry(k).encoded)
 	switch {
 	case size > l.bucketBytes && size > oldSize:
 		return fmt.Errorf("%w: the properties of %v would take %d bytes, but the limit is %d", ErrTooLarge, k, size, l.bucketBytes)

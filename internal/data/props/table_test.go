@@ -208,7 +208,7 @@ func TestTablesConverge(t *testing.T) {
 func TestIncrementalTotalsAreCorrect(t *testing.T) {
 	set := sampleSet(t)
 	var want Set
-	for k, e := range set.buckets {
+	for k, e := range set.entries {
 		want.addToTotals(k, e, 1)
 	}
 	if set.customBuckets != want.customBuckets || set.bytes != want.bytes || set.digest != want.digest {
@@ -239,7 +239,7 @@ func TestChangeOverridesFutureTimestamp(t *testing.T) {
 		t.Errorf("change over a reset far ahead: r is %d", p.R)
 	}
 	apply(t, table, "c", `{"props":{"r":7}}`)
-	if got := table.Set().buckets[newKey("", "c")].latestTime(); got >= ahead {
+	if got := table.Set().entry(newKey("", "c")).latestTime(); got >= ahead {
 		t.Errorf("another bucket was stamped %d, far ahead", got)
 	}
 	last, _ := newTable(t, "a")

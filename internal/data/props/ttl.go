@@ -64,7 +64,7 @@ func TTLEver(s *Set, changes []Change) (delta []byte) {
 // encodeTTLEver returns an encoded state that marks c's bucket as one in which every value expires.
 // It returns nil if the bucket needs no such mark or does not qualify (see [Change.TTLEver]).
 func (c Change) encodeTTLEver(s *Set) []byte {
-	e := s.buckets[c.key]
+	e := s.entry(c.key)
 	if c.key.bucket == "" || c.mayOutliveTTL || e == nil || e.parsed.TTLEver || e.parsed.Consistent || e.parsed.TTL == 0 || c.values[ttlName] == nil {
 		return nil
 	}
@@ -85,7 +85,7 @@ const lifetimeTolerance = time.Minute
 // It also overrides a mark for the current ttl that s has not received yet.
 func (s *Set) RevokeTTLEver(typ, bucket string, lifetime time.Duration) (delta []byte) {
 	key := newKey(typ, bucket)
-	e := s.buckets[key]
+	e := s.entry(key)
 	if e == nil || e.parsed.TTL == 0 || lifetime <= e.parsed.TTL+lifetimeTolerance {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (s *Set) RevokeTTLEver(typ, bucket string, lifetime time.Duration) (delta [
 
 // HasTTL reports whether a ttl is in effect for any bucket or type.
 func (s *Set) HasTTL() bool {
-	for _, e := range s.buckets {
+	for _, e := range s.entries {
 		if e.parsed.TTL > 0 {
 			return true
 		}

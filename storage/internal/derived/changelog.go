@@ -98,32 +98,30 @@ func (d *Data) SetChangeLogs(rule ChangeLogRule) {
 // updateLogStates is like updateIndexStates, for the change logs.
 func (d *Data) updateLogStates(w *engine.Batch, rule ChangeLogRule, isReset bool) (map[string]*changeLog, error) {
 	logs := map[string]*changeLog{}
-	var scopes []string
-	if rule != nil {
-		scopes = rule.Scopes()
-	}
-	for _, scope := range scopes {
-		if logs[scope] = d.mu.logs[scope]; logs[scope] != nil && !isReset {
-			continue
+	for scope, isWanted := range d.logsToUpdate(rule, isReset) {
+		var err error
+		switch {
+		case !isWanted:
+			logs[scope] = nil
+			err = w.Add(engine.Entry{Key: codec.MetadataKey(logStatePrefix + scope)})
+		case isReset || d.mu.logs[scope] == nil:
+			logs[scope] = d.newLog(scope)
+			err = w.Add(d.logStateEntry(scope, logs[scope].ChangeLog))
 		}
-		l := ChangeLog{ID: codec.RandomRunID()}
-		if !d.pristine {
-			l.Horizon = nextSequence(0, d.Now())
-			l.End = l.Horizon
-		}
-		logs[scope] = &changeLog{ChangeLog: l, scope: scope}
-		if err := w.Add(d.logStateEntry(scope, l)); err != nil {
+		if err != nil {
 			return nil, err
 		}
 	}
-	for scope := range d.mu.logs {
-		if logs[scope] == nil {
-			if err := w.Add(engine.Entry{Key: codec.MetadataKey(logStatePrefix + scope)}); err != nil {
-				return nil, err
-			}
-		}
-	}
 	return logs, nil
+}
+
+func (d *Data) newLog(scope string) *changeLog {
+	l := ChangeLog{ID: codec.RandomRunID()}
+	if !d.pristine {
+		l.Horizon = nextSequence(0, d.Now())
+		l.End = l.Horizon
+	}
+	return &changeLog{ChangeLog: l, scope: scope}
 }
 
 func nextSequence(last uint64, now time.Time) uint64 {

@@ -189,12 +189,14 @@ func (d *Data) ApplyRules(w *engine.Batch) error {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for scope, log := range d.mu.logs {
-		if logs[scope] != log {
-			log.wakeAllLocked()
+	for scope := range logs {
+		if discarded := d.mu.logs[scope]; discarded != nil {
+			discarded.wakeAllLocked()
 		}
 	}
-	d.mu.indexes, d.mu.logs, d.mu.appliedResets = indexes, logs, resets
+	applyUpdates(d.mu.indexes, indexes)
+	applyUpdates(d.mu.logs, logs)
+	d.mu.appliedResets = resets
 	d.outdated.Store(d.isResettingLocked() || d.mu.indexer != indexer || d.mu.logScopes != logScopes)
 	if !isReset || d.isResettingLocked() {
 		return nil

@@ -76,28 +76,22 @@ func (d *Data) SetIndexer(indexer Indexer) {
 	d.outdated.Store(true)
 }
 
-// updateIndexStates returns the states of the indexer's indexes. It adds the state entries of the new indexes to w, and
-// deletes those of the indexes that have ended. After a reset, all indexes are new.
+// updateIndexStates returns the states of the indexes that start, and nil for each index that ends.
+// It adds and deletes their state entries through w. After a reset, all indexes start again.
 func (d *Data) updateIndexStates(w *engine.Batch, indexer Indexer, isReset bool) (map[IndexID]*IndexState, error) {
 	states := map[IndexID]*IndexState{}
-	var ids []IndexID
-	if indexer != nil {
-		ids = indexer.Indexes()
-	}
-	for _, id := range ids {
-		if states[id] = d.mu.indexes[id]; states[id] != nil && !isReset {
-			continue
+	for id, isWanted := range d.indexesToUpdate(indexer, isReset) {
+		var err error
+		switch {
+		case !isWanted:
+			states[id] = nil
+			err = w.Add(engine.Entry{Key: codec.MetadataKey(indexStatePrefix + id.stateName())})
+		case isReset || d.mu.indexes[id] == nil:
+			states[id] = &IndexState{Ready: d.pristine, build: new(IndexID)}
+			err = w.Add(d.indexStateEntry(id, states[id]))
 		}
-		states[id] = &IndexState{Ready: d.pristine, build: new(IndexID)}
-		if err := w.Add(d.indexStateEntry(id, states[id])); err != nil {
+		if err != nil {
 			return nil, err
-		}
-	}
-	for id := range d.mu.indexes {
-		if states[id] == nil {
-			if err := w.Add(engine.Entry{Key: codec.MetadataKey(indexStatePrefix + id.stateName())}); err != nil {
-				return nil, err
-			}
 		}
 	}
 	return states, nil
