@@ -52,10 +52,27 @@ func newHTTPConfig(nodeBundle, httpBundle Bundle) *tls.Config {
 		ClientAuth:   tls.VerifyClientCertIfGiven, ClientCAs: nodeBundle.Pool(),
 		DynamicRecordSizingDisabled: true, // small records cost a system call each
 	}
+	keepResumedTickets(config)
 	if len(httpBundle.Chain) > 0 {
 		config.Certificates, config.GetCertificate = nil, chooseCertificate(httpBundle.Certificate(), nodeBundle.Certificate())
 	}
 	return config
+}
+
+// keepResumedTickets makes a server send an empty ticket when it resumes a TLS 1.2 session, so that
+// the client goes on using its old ticket. By default, crypto/tls sends a replacement. nginx then
+// gives up the old ticket without saving the new one, and its next handshake is a full one.
+//
+// No session lasts longer as a result, because crypto/tls counts a session's age from its full
+// handshake, and checks the client's certificate again at each resumption. TLS 1.3 allows no empty
+// tickets. The tickets use the keys of config, so the server must use config itself, not a clone.
+func keepResumedTickets(config *tls.Config) {
+	config.WrapSession = func(cs tls.ConnectionState, session *tls.SessionState) ([]byte, error) {
+		if cs.DidResume && cs.Version == tls.VersionTLS12 {
+			return nil, nil
+		}
+		return config.EncryptTicket(cs, session)
+	}
 }
 
 // ClientName returns the name in the client certificate of a connection, or "" if the connection
