@@ -46,6 +46,8 @@ type testNode struct {
 
 // memStore is an in-memory store with injectable faults.
 type memStore struct {
+	maxOrdinary int64 // replaces valuesize.MaxOrdinary, unless it is 0
+
 	mu         sync.Mutex
 	actors     *vclock.Actors
 	clock      vclock.HybridClock
@@ -65,6 +67,8 @@ type memStore struct {
 // link leads to a node's replica, and delivers each call after delay. If cut is set, calls fail
 // immediately. If breaks is set, they fail after delay. If unresponsive is set, they time out.
 type link struct {
+	objects atomic.Int64 // the replies that have carried an object
+
 	node *testNode
 
 	mu                sync.Mutex // for tests that change a link while it is in use

@@ -1,11 +1,13 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
 	"time"
 
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -58,6 +60,9 @@ func (l *link) Read(r Read) {
 	l.deliver(r.Budget, func(reply func(func())) {
 		l.node.checkTarget(r.Target)
 		a := l.node.store.read(r)
+		if !a.Object.Missing() {
+			l.objects.Add(1)
+		}
 		reply(func() { r.Done(a) })
 	}, func() { r.Done(ReadReply{Err: refusedError(Unreachable)}) })
 }
@@ -143,7 +148,8 @@ func (s *memStore) read(r Read) ReadReply {
 		}
 	}
 	a := ReadReply{Missing: o.Missing(), Did: r.Did == s.applied && s.applied != vclock.RequestID{}, Digest: o.Digest()}
-	if !r.Digest {
+	a.Withheld = r.MayWithhold && o.ValueBytes() > cmp.Or(s.maxOrdinary, valuesize.MaxOrdinary)
+	if !r.Digest && !a.Withheld {
 		a.Object = o
 	}
 	if r.AllowStub && a.Object.CanBeStub() {

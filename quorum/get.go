@@ -290,6 +290,7 @@ func (g *getOp) sendCall(c getCall, object vclock.Object) {
 		}
 		g.onReadReply(c, r)
 	}}
+	q.MayWithhold = c.mayWithhold
 	q.IncludeRecent = g.includeRecent && route.view.Supports(cluster.CapRepeatReads)
 	if c.owner != noMember {
 		g.c.stats.fallbackReads.Add(1)

@@ -36,6 +36,7 @@ type readReplica struct {
 	isFallback   bool
 	down         bool          // an owner that is down, for which the read does not wait
 	full         bool          // the pending or latest reply includes the object
+	mayWithhold  bool          // the pending full read may return only a digest
 	repairable   bool          // the failure is of a kind that a read repair can fix
 	applied      bool          // the replica has applied the write in GetRequest.RequestID
 	digest       uint64        // the object's digest, or 0 if the replica has none
@@ -46,8 +47,8 @@ type readReplica struct {
 // confirmsWrite reports whether the replica has applied the write that the read asks about, and
 // contributes to the read's result. A replica whose object is still being fetched, or has failed to
 // arrive, does not count, because it may be the only replica with the write.
-func (c readReplica) confirmsWrite() bool {
-	return c.applied && c.state != stateReading && c.state != stateFailed
+func (g *getCore) confirmsWrite(c readReplica) bool {
+	return c.applied && c.state != stateReading && c.state != stateFailed && !g.isUnfetched(&c)
 }
 
 // getCore is the state machine of a read. It decides which replicas to query for the object or a
@@ -103,6 +104,8 @@ type getCore struct {
 	lateBefore      vclock.Time // only older siblings count as possible late copies
 	mayHaveLateCopy bool        // see get_late_copy.go
 
+	largeDigests []uint64 // of the objects that replicas have withheld; see get_large.go
+
 	replicasBuf [3]readReplica // avoids allocating replicas for the usual N
 }
 
@@ -147,9 +150,9 @@ func (g *getCore) advance(buf []getCall) ([]getCall, getStep) {
 	if !g.responded {
 		wasFailing := g.failing
 		calls, s.responded, s.err = g.evaluateQuorum(calls)
-		// The read has just entered or left its failure grace period, so move the timer. In all
-		// other cases the timer stays set for the next slow replica.
-		if g.failing != wasFailing {
+		// The read has just entered or left its failure grace period, or must watch the transfer of
+		// a large object, so move the timer. Otherwise it stays set for the next slow replica.
+		if g.failing != wasFailing || g.hasLargeObject() {
 			s.wakeAt = g.now + g.timerDelay()
 		}
 	}
@@ -164,7 +167,7 @@ func (g *getCore) finishStep(calls []getCall, s getStep) ([]getCall, getStep) {
 		g.responded, s.wakeAt = true, stopTimer
 		s.result.Receipt = g.buildReceipt()
 		if (s.err == nil || g.partial) && !g.abandoned {
-			s.result.Object, s.result.Did = g.object, g.applied || slices.ContainsFunc(g.replicas, readReplica.confirmsWrite)
+			s.result.Object, s.result.Did = g.object, g.applied || slices.ContainsFunc(g.replicas, g.confirmsWrite)
 			if g.stub.Object.IsStub() {
 				s.result.Object = g.stub.Object
 			}
@@ -241,6 +244,10 @@ func (g *getCore) onReadReply(buf []getCall, c getCall, r ReadReply, now time.Du
 	g.now = now
 	g.pending--
 	replica := &g.replicas[c.replica]
+	if r.Withheld {
+		g.largeDigests = append(g.largeDigests, r.Digest)
+		c.kind = readDigest
+	}
 	switch {
 	case r.Err != nil:
 		g.markFailed(replica, r.Err)
@@ -264,8 +271,9 @@ func (g *getCore) onReadReply(buf []getCall, c getCall, r ReadReply, now time.Du
 	late := g.responded
 	// The memory quota is too small for the object, so drop the object and fail the read.
 	if !late && !g.reserveQuota() {
+		refused := GetResult{RefusedBytes: g.object.ValueBytes()}
 		g.dropObject()
-		return g.finishStep(buf, getStep{progress: progress{responded: true}, err: ErrQuotaExceeded})
+		return g.finishStep(buf, getStep{progress: progress{responded: true}, result: refused, err: ErrQuotaExceeded})
 	}
 	calls, s := g.advance(buf)
 	s.late = late
@@ -308,12 +316,14 @@ func (g *getCore) onTimer(buf []getCall, now time.Duration) ([]getCall, getStep)
 	case g.deadline <= g.now, g.mayStopEarly():
 		s.responded, s.err = true, ErrTimeout
 		return g.finishStep(calls, s)
+	case g.hasStalledTransfer():
+		calls, s.responded, s.err = g.evaluateQuorum(calls)
 	case g.queried < g.upOwners:
 		// Send a hedged read to the next owner, because the earlier ones are taking longer than
 		// usual.
 		g.queried++
 		kind := readDigest
-		if g.lacksObject() {
+		if g.lacksObject() && !g.hasLargeObject() {
 			kind = readFull // the pending full read may be the slow one
 		}
 		calls = append(calls, g.startRead(g.queried-1, kind))

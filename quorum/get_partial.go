@@ -19,7 +19,7 @@ func (g *getCore) untilNextSilence() time.Duration {
 // mayStopEarly reports whether a partial read has heard from as many replicas as its write needs, and waits only for replicas
 // that are down or unresponsive. With fewer replies the write would have to wait too, so stopping would gain nothing.
 func (g *getCore) mayStopEarly() bool {
-	if !g.partial {
+	if !g.partial || g.awaitsLargeObject() {
 		return false
 	}
 	needed := len(g.route.owners)/2 + 1

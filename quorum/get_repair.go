@@ -19,27 +19,33 @@ func (g *getCore) includesDigest(digest uint64) bool {
 }
 
 // fetchMismatched appends a full read for each replica whose digest is not included in g.object,
-// and returns the resulting outcome. Afterwards g.object includes every replica that still has a
-// vote.
+// and returns the resulting outcome. If that is quorumMet, g.object includes every replica that
+// still has a vote.
 //
 // While the first full read is pending, fetchMismatched fetches nothing, because that object will
 // probably match the digests. The exception is a read that has reached its quorum and lacks only
-// the object.
+// the object. Once an object is known to be large, fetchDelay decides instead.
 func (g *getCore) fetchMismatched(calls []getCall) ([]getCall, outcome) {
 	result := g.currentOutcome()
 	// Wait for the pending full read. Otherwise a large object would be transferred twice just to
 	// find that the replicas agree.
-	if result == quorumFailed && !g.partial || result != quorumMet && g.object.Missing() && !g.hadStub && g.hasPendingFullRead() {
+	awaitsFirstObject := g.object.Missing() && !g.hadStub && !g.hasLargeObject() && g.hasPendingFullRead()
+	if result == quorumFailed && !g.partial || result != quorumMet && awaitsFirstObject {
 		return calls, result
 	}
+
 	before := len(calls)
+	isLastChance := result == quorumFailed // The grace period is too short to wait for a stall.
 	for i := range g.replicas {
-		if c := &g.replicas[i]; c.state == stateFound && !g.includesDigest(c.digest) {
+		if c := &g.replicas[i]; g.isUnfetched(c) && (isLastChance || g.fetchDelay(c) == 0) {
 			calls = append(calls, g.startRead(i, readFull))
 		}
 	}
 	if len(calls) > before {
 		result = g.currentOutcome()
+	}
+	if result == quorumMet && g.awaitsLargeObject() {
+		result = quorumPending
 	}
 	return calls, result
 }
@@ -195,7 +201,10 @@ func (g *getCore) startFollowUps(calls []getCall) []getCall {
 	for i := range g.replicas {
 		c := &g.replicas[i]
 		// A replica whose digest arrived late may have a value that no other replica has.
-		unread := c.state == stateFound && !g.includesDigest(c.digest)
+		unread := g.isUnfetched(c)
+		if unread && g.fetchDelay(c) > 0 {
+			continue // The next reply either brings the object or leads here again.
+		}
 		if !unread && !g.needsRepair(c) {
 			continue
 		}

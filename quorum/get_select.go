@@ -19,14 +19,15 @@ const (
 // getCall describes one replica call of a read. The core creates it under the lock, and the shell
 // sends it after unlocking.
 type getCall struct {
-	replica   int32 // index into getCore.replicas
-	member    int32
-	owner     int32 // the owner for which member is a fallback, or noMember
-	kind      callKind
-	followUp  bool          // made after the response, and counted in MaxFollowUps
-	allowStub bool          // see Read.AllowStub
-	digest    uint64        // for readRepair, the digest of the object that is sent
-	at        time.Duration // when the core created the call
+	replica     int32 // index into getCore.replicas
+	member      int32
+	owner       int32 // the owner for which member is a fallback, or noMember
+	kind        callKind
+	followUp    bool          // made after the response, and counted in MaxFollowUps
+	allowStub   bool          // see Read.AllowStub
+	mayWithhold bool          // see Read.MayWithhold
+	digest      uint64        // for readRepair, the digest of the object that is sent
+	at          time.Duration // when the core created the call
 }
 
 // These penalties are added to an owner's rank, so that it is contacted only after the healthy
@@ -156,8 +157,10 @@ func (g *getCore) queryRemainingOwners(calls []getCall) []getCall {
 // to send.
 func (g *getCore) startRead(i int, kind callKind) getCall {
 	c := &g.replicas[i]
+	c.mayWithhold = kind == readFull && g.allowsWithholding(c)
 	c.state, c.full, c.sentAt = stateReading, kind == readFull, g.now
 	call := g.newCall(i, kind)
+	call.mayWithhold = c.mayWithhold
 	// Only the first read may return a stub, so that each later full read makes progress. The capabilities of a node that is down are unknown.
 	call.allowStub, g.allowStub = g.allowStub && !c.down, false
 	return call
@@ -178,6 +181,9 @@ func (g *getCore) newCall(i int, kind callKind) getCall {
 // of failureGracePeriod, or the deadline.
 func (g *getCore) timerDelay() time.Duration {
 	remaining := g.deadline - g.now
+	if g.hasLargeObject() {
+		remaining = g.untilNextStall()
+	}
 	if g.partial {
 		remaining = min(remaining, g.untilNextSilence()) // mayStopEarly depends on the time.
 	}

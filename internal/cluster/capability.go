@@ -32,6 +32,8 @@ const (
 	CapWantedOwners   // accepts forwarded writes that want more owners than they need
 	CapCaveats        // reports the caveats of a forwarded update or delete
 	CapFreedValues    // frees expired values, and finds the requests of a data type in the resulting tombstones
+
+	CapWithheldObjects // accepts reads that allow a digest in place of a large object
 	capabilityCount
 )
 

@@ -252,6 +252,7 @@ func (c *outgoing) handleFrame(h header, payload []byte) error {
 	}
 	if h.hasFlag(flagMore | flagPart) {
 		c.owner.largeResponseBytes.Add(int64(len(payload)))
+		c.owner.largeResponseAt.Store(int64(c.t.clock.now()))
 	}
 	head, message, whole, err := c.parts.addFrame(h, payload)
 	if err != nil {

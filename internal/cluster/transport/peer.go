@@ -23,6 +23,7 @@ type peer struct {
 	retryNow chan struct{} // interrupts the backoff
 
 	largeResponseBytes atomic.Int64 // see Transport.LargeResponseBytes
+	largeResponseAt    atomic.Int64 // when that count last grew, by the pause clock
 	roundTrip          roundTripEstimate
 
 	mu struct {

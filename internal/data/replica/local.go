@@ -161,11 +161,13 @@ func (l *Local) isApplied(q quorum.Read, k storage.Key, o vclock.Object) bool {
 }
 
 // newReadReply builds the reply to q from the object that was read. It omits the object if q asks
-// only for the digest.
+// only for the digest, or lets the replica withhold an object of this size.
 func newReadReply(q quorum.Read, o vclock.Object, applied bool) quorum.ReadReply {
 	a := quorum.ReadReply{Object: o, Missing: o.Missing(), Did: applied, Digest: o.Digest()}
+	a.Withheld = q.MayWithhold && o.ValueBytes() > valuesize.MaxOrdinary
+
 	// The coordinator compares digests first, and fetches the object only if they differ.
-	if q.Digest {
+	if q.Digest || a.Withheld {
 		a.Object = vclock.Object{}
 	}
 	return a

@@ -101,7 +101,11 @@ func (s *Server) serveRead(view *quorum.View, req transport.Request, reply func(
 			return
 		}
 		resp := transport.Response{Ring: version}
-		resp.Payload, resp.Tail = encodeReadReply(a, digest, withApplied)
+		if a.Withheld {
+			resp.Payload = encodeWithheldReply(a, withApplied)
+		} else {
+			resp.Payload, resp.Tail = encodeReadReply(a, digest, withApplied)
+		}
 		resp.Optional = resp.Size() > maxSmallResponse
 		reply(resp)
 	}

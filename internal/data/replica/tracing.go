@@ -23,7 +23,7 @@ func TracedView(ctx context.Context, v *quorum.View, selfName string, caller Cal
 	for i, m := range v.Ring.Members() {
 		replica := quorum.Replica(traced.Local)
 		if remote, ok := v.Replicas[i].(*Remote); ok {
-			replica = tracedRemote{tracedReplica{view: v, request: request, name: m.Name, remote: remote, caller: caller}, remote, remote, remote}
+			replica = tracedRemote{tracedReplica{view: v, request: request, name: m.Name, remote: remote, caller: caller}, remote, remote, remote, remote}
 		}
 		traced.Replicas = append(traced.Replicas, replica)
 	}
@@ -46,6 +46,7 @@ type tracedRemote struct {
 	quorum.PeerHealth
 	quorum.Pinger
 	quorum.LargeAllowance
+	quorum.TransferProgress
 }
 
 // startSpan starts the span of a call, and returns the replica to call. If the member acts as a
