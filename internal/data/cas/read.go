@@ -60,12 +60,16 @@ type read struct {
 	votes    []register.Vote
 	objects  []vclock.Object // the states that the owners have sent
 	deadline time.Time
+	timeout  time.Duration
+	peeks    []peek // at most two for each owner
+	isLarge  bool   // an owner has withheld its state; see read_large.go
 }
 
 // readChosen returns a state that was chosen at some time during the call, and the number of owners that have replied. It
 // fails with errNotChosen if only a round can tell the state.
 func (s *Service) readChosen(ctx context.Context, rt *route, deadline time.Time) (o vclock.Object, votes int, err error) {
-	r := read{poll: newPoll(rt), s: s, deadline: deadline}
+	r := read{poll: newPoll(rt), s: s, deadline: deadline, timeout: time.Until(deadline)}
+	r.peeks = make([]peek, 0, len(rt.owners))
 	r.unasked = rt.ownersByHealth(func(m int) int { return s.latencies.rank(rt, m) })
 	hedgeDelay := r.askQuorum()
 	timer := time.NewTimer(min(hedgeDelay, time.Until(deadline)))
@@ -79,12 +83,14 @@ func (s *Service) readChosen(ctx context.Context, rt *route, deadline time.Time)
 			if reply.err != nil || r.waiting == 0 {
 				r.askRemaining()
 			}
+			r.replaceSource()
 		case <-timer.C:
+			r.replaceSource()
 			remaining := time.Until(deadline)
 			switch {
 			case remaining <= 0:
 				return o, 0, r.failure(quorum.ErrTimeout)
-			case len(r.unasked) == 0 && r.hasQuorumOfReplies():
+			case len(r.unasked) == 0 && r.quorum.IsMet(r.hasVoted) && !r.awaitsLargeState():
 				return o, 0, errNotChosen // A round does not have to wait for the slow owner.
 			}
 			r.askRemaining()
@@ -112,42 +118,55 @@ func (r *read) askQuorum() (hedgeDelay time.Duration) {
 	for _, m := range all[:n] {
 		hedgeDelay = max(hedgeDelay, hedgeFactor*r.s.latencies.usual(r.route, m))
 	}
-	if r.s.latencies.isProbeDue() {
-		n = len(all)
-	}
 	r.unasked = all[n:]
 	for i, m := range all[:n] {
-		r.ask(m, i == 0)
+		if i == 0 {
+			r.ask(m, anyState)
+		} else {
+			r.ask(m, noState)
+		}
+	}
+	if r.s.latencies.isProbeDue() {
+		r.askRemaining()
 	}
 	return hedgeDelay
 }
 
 func (r *read) askRemaining() {
 	for _, m := range r.unasked {
-		r.ask(m, true)
+		r.ask(m, ordinaryState)
 	}
 	r.unasked = nil
 }
 
-func (r *read) ask(member int, withState bool) {
+func (r *read) ask(member int, wish stateWish) {
+	r.peeks = append(r.peeks, peek{member: member, wish: wish, sentAt: time.Now(), isPending: true})
 	if r.waiting++; member == r.view.Self {
 		r.s.peekLocal(r.key, r.deliverLocal)
 		return
 	}
 	request := voteRequest{key: r.key}
-	if !withState {
+	switch wish {
+	case noState:
 		request.known = math.MaxUint64
+	case ordinaryState:
+		request.round = withholdLargeState
 	}
 	r.send(member, cluster.KindPeek, request.encode(), r.deadline, r.s.latencies.of(r.route, member))
 }
 
 // addReply counts a reply, and returns the chosen state if the votes now prove one.
 func (r *read) addReply(reply ownerReply) (o vclock.Object, ok bool) {
+	r.finishPeek(reply)
 	if r.waiting--; reply.err != nil {
 		r.addFailure(reply)
 		return o, false
 	}
-	r.votes, r.objects = append(r.votes, register.Vote{Member: reply.member, Replica: reply.Replica}), append(r.objects, reply.Object)
+
+	r.objects = append(r.objects, reply.Object)
+	if !r.hasVoted(reply.member) { // A new source replies for the second time.
+		r.votes = append(r.votes, register.Vote{Member: reply.member, Replica: reply.Replica})
+	}
 	ballot, ok := r.quorum.Chosen(r.votes)
 	if !ok || ballot == 0 {
 		return o, ok
@@ -156,12 +175,6 @@ func (r *read) addReply(reply ownerReply) (o vclock.Object, ok bool) {
 		return r.objects[i], true
 	}
 	return o, false
-}
-
-func (r *read) hasQuorumOfReplies() bool {
-	return r.quorum.IsMet(func(m int) bool {
-		return slices.ContainsFunc(r.votes, func(v register.Vote) bool { return v.Member == m })
-	})
 }
 
 // latencies tracks how long the other members take for a peek, so that a read asks the nearest ones.

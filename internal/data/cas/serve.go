@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/sender"
+	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
@@ -42,8 +43,10 @@ func (s *Service) serveVote(_ transport.Peer, req transport.Request, reply func(
 		err = checkOwner(s.cfg.View(), req.Ring, r.key)
 	}
 	kind, known := cluster.Kind(req.Kind), r.known
+	mayWithhold := kind == cluster.KindPeek && r.round == withholdLargeState
 	done := func(result storage.VoteResult, err error) {
-		if kind == cluster.KindAccept || result.Ballot <= known || kind == cluster.KindPrepare && !result.Granted {
+		isWithheld := mayWithhold && result.Object.ValueBytes() > valuesize.MaxOrdinary
+		if isWithheld || kind == cluster.KindAccept || result.Ballot <= known || kind == cluster.KindPrepare && !result.Granted {
 			result.Object = vclock.Object{}
 		}
 		payload := encodeVoteReply(result, err)

@@ -27,10 +27,14 @@ import (
 
 var errMalformed = errors.New("cas: malformed message")
 
+// withholdLargeState asks an owner to reply to a peek without a state above valuesize.MaxOrdinary.
+// Older releases ignore the round of a peek, and send the state.
+const withholdLargeState = 1
+
 // voteRequest is a peek, a prepare or an accept.
 type voteRequest struct {
 	key    storage.Key
-	round  uint64          // for a prepare
+	round  uint64          // for a prepare; in a peek, 0 or withholdLargeState
 	known  register.Ballot // the reply includes the owner's state only if its ballot is higher
 	object vclock.Object   // for an accept
 }
