@@ -24,6 +24,9 @@ const (
 	// larger object may exceed a budget, because it could otherwise never be read or restored.
 	OversizedBytes = 16 << 20
 
+	// overdueAfter is how long a request waits before others must make room for it.
+	overdueAfter = time.Second
+
 	// A client has baseReadTime to read a large response, plus one second for each
 	// minReadBytesPerSecond bytes. After that, the server closes the connection.
 	baseReadTime          = 10 * time.Second
@@ -37,7 +40,7 @@ const (
 // Budget is a limit on memory that concurrent requests share. It is also the memory quota that the
 // coordinator charges for the objects it reads. It is safe for concurrent use.
 //
-// A [Reservation] that does not fit can wait, first come, first served. Three rules prevent deadlocks:
+// A [Reservation] that does not fit can wait, in the order that admission.go defines. Three rules prevent deadlocks:
 //
 //  1. One reservation counts for at most maxCharge, which is two thirds of a node's budget.
 //  2. All requests that may wait for a budget while they hold a part of it share the remaining third. The first
@@ -49,21 +52,45 @@ type Budget struct {
 	waits    atomic.Int64 // the number of waits that have ended
 	waitTime atomic.Int64 // their total duration
 
-	mu          sync.Mutex
-	queue       []*waiter // sorted by ticket; bounded, because a connection has at most one waiter
-	lastTicket  uint64
-	keptBytes   int64 // the bytes to which rule 2 applies
-	slowUploads []*speedWatch
+	mu         sync.Mutex
+	queue      []*waiter // sorted by ticket; bounded, because a connection has at most one waiter
+	lastTicket uint64
+	usage
+	waiters      waitersAhead // summarizes the whole queue
+	blockedSince time.Time    // when the waiter of waiters.missing has arrived
+	slowUploads  []*speedWatch
 }
 
 // NewBudget returns a budget of limit bytes, or other units.
 func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
 
-// Take reserves n bytes if they are free. It overtakes the queue, because its callers cannot wait.
-func (b *Budget) Take(n int64) bool { return b.add(b.charge(n), true) }
+// Take reserves n bytes if they are free. It overtakes the queue, because its callers cannot wait,
+// unless an overdue request lacks only the memory of the overtakers.
+func (b *Budget) Take(n int64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	c := change{wanted: b.takenClaim(n)}
+	wouldStarve := b.isHeldUpByOvertakers(b.waiters, b.free()) && time.Since(b.blockedSince) >= overdueAfter
+	if c.missing() > b.free() || wouldStarve {
+		return false
+	}
+	b.applyLocked(c)
+	return true
+}
 
 // Give releases n bytes that Take has reserved. More than OversizedBytes must be released as they were reserved.
-func (b *Budget) Give(n int64) { b.add(-b.charge(n), true) }
+func (b *Budget) Give(n int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.applyLocked(change{held: b.takenClaim(n)})
+	b.grantLocked()
+}
+
+func (b *Budget) takenClaim(n int64) claim {
+	return claim{bytes: b.charge(n), use: forLookup, hasOvertaken: true}
+}
 
 // Used returns the number of bytes that currently count against the limit.
 func (b *Budget) Used() int64 { return b.used.Load() }
@@ -83,18 +110,20 @@ func (b *Budget) Clamp(n int64) int64 {
 	return b.limit
 }
 
-// add changes the used bytes without waiting. A decrease always succeeds.
-func (b *Budget) add(n int64, mayOvertake bool) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-
-	mustWait := n > b.free() || len(b.queue) > 0 && !mayOvertake
-	if n > 0 && mustWait {
-		return false
+// admitLocked applies c if the rules allow that, and then completes c.wanted.
+func (b *Budget) admitLocked(c *change, ahead waitersAhead) decision {
+	d := b.decide(*c, ahead, b.free())
+	if d.isAdmitted() {
+		c.wanted.hasOvertaken = d == admitOutOfOrder || c.held.hasOvertaken && c.wanted.isQuick() && c.wanted.bytes > 0
+		b.applyLocked(*c)
 	}
-	b.used.Add(n)
-	b.grantLocked()
-	return true
+	return d
+}
+
+func (b *Budget) applyLocked(c change) {
+	b.used.Add(c.missing())
+	b.longBytes += c.wanted.longBytes() - c.held.longBytes()
+	b.overtakingBytes += c.wanted.overtakingBytes() - c.held.overtakingBytes()
 }
 
 // charge returns how much a reservation of n bytes counts. An oversized object thus needs no empty budget, and only one

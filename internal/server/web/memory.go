@@ -29,7 +29,17 @@ func (m *Memory) Release() {
 
 // Wait is like [Reservation.Wait] for one of the two reservations, but also ends when MaxMemoryWait is used up.
 func (m *Memory) Wait(ctx context.Context, r *Reservation, n int64, timeout time.Duration) error {
-	waited, err := r.Wait(ctx, n, min(timeout, MaxMemoryWait-m.waited))
+	return m.wait(ctx, r, n, forClient, timeout)
+}
+
+// AwaitLookup is like Wait for an object that the request reads but does not send, and therefore
+// does not queue behind downloads. The caller must resize m.Response before it sends a large body.
+func (m *Memory) AwaitLookup(ctx context.Context, n int64, timeout time.Duration) error {
+	return m.wait(ctx, &m.Response, n, forLookup, timeout)
+}
+
+func (m *Memory) wait(ctx context.Context, r *Reservation, n int64, purpose use, timeout time.Duration) error {
+	waited, err := r.wait(ctx, n, purpose, min(timeout, MaxMemoryWait-m.waited))
 	m.waited += waited
 	return err
 }

@@ -16,14 +16,15 @@ var ErrBudgetExhausted = errors.New("the budget is used up")
 type Reservation struct {
 	budget    *Budget
 	size      int64
+	claim     claim
 	keptBytes int64  // its share of Budget.keptBytes
 	ticket    uint64 // its place in the queue, which it keeps for later waits; 0 before the first wait
 }
 
 // waiter is a reservation in the queue of a Budget.
 type waiter struct {
+	change
 	ticket  uint64
-	missing int64
 	since   time.Time
 	granted chan struct{}
 }
@@ -42,7 +43,7 @@ func (r *Reservation) Release() {
 	}
 }
 
-// Resize changes the size to n bytes without waiting. It refuses to grow if the bytes are not free, or if other requests wait.
+// Resize changes the size to n bytes without waiting. It refuses to grow if the bytes are not free, or if it would have to queue.
 func (r *Reservation) Resize(n int64) bool { return r.resize(n, false) }
 
 // ResizeAhead is like Resize for a holder that may wait before it releases the bytes, such as a batch that reads ahead. It
@@ -58,10 +59,20 @@ func (r *Reservation) ResizeAhead(n int64) bool {
 
 func (r *Reservation) resize(n int64, mayOvertake bool) bool {
 	b := r.budget
-	if !b.add(b.charge(n)-b.charge(r.size), mayOvertake) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	ahead := b.waiters
+	if mayOvertake {
+		ahead = waitersAhead{}
+	}
+	c := change{held: r.claim, wanted: claim{bytes: b.charge(n)}}
+	if !b.admitLocked(&c, ahead).isAdmitted() {
 		return false
 	}
-	r.size = n
+
+	r.size, r.claim = n, c.wanted
+	b.grantLocked()
 	return true
 }
 
@@ -86,50 +97,68 @@ func (r *Reservation) setKept(n int64) bool {
 // Wait changes the size to n bytes, and waits up to timeout for them. Unless the holder has the right to keep its bytes, Wait
 // releases them first, so they must no longer be in use. The error is ErrBudgetExhausted or that of ctx.
 func (r *Reservation) Wait(ctx context.Context, n int64, timeout time.Duration) (waited time.Duration, err error) {
+	return r.wait(ctx, n, forClient, timeout)
+}
+
+func (r *Reservation) wait(ctx context.Context, n int64, purpose use, timeout time.Duration) (waited time.Duration, err error) {
 	b := r.budget
 	if !b.canHold(n) {
 		return 0, ErrBudgetExhausted
 	}
 
-	if w := r.enqueue(n); w != nil {
+	if w := r.enqueue(claim{bytes: b.charge(n), use: purpose}); w != nil {
 		err = b.await(ctx, w, timeout)
 		waited = time.Since(w.since)
 		b.waits.Add(1)
 		b.waitTime.Add(int64(waited))
+		if err != nil {
+			return waited, err
+		}
+		r.claim = w.wanted
 	}
-	if err == nil {
-		r.size = n
-	}
-	return waited, err
+	r.size = n
+	return waited, nil
 }
 
-// enqueue asks for a size of n bytes. It returns nil if they are granted at once.
-func (r *Reservation) enqueue(n int64) *waiter {
+// enqueue asks for a claim. It returns nil if the claim is granted at once.
+func (r *Reservation) enqueue(wanted claim) *waiter {
 	b := r.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
 	if r.size > r.keptBytes {
-		b.used.Add(-b.charge(r.size))
 		r.size = 0
 	}
+	kept := claim{bytes: b.charge(r.size)} // A waiter does not finish soon, so it counts as no overtaker.
+	b.applyLocked(change{held: r.claim, wanted: kept})
+	r.claim = kept
+
 	if r.ticket == 0 {
 		b.lastTicket++
 		r.ticket = b.lastTicket
 	}
 
-	missing := b.charge(n) - b.charge(r.size)
-	place, _ := slices.BinarySearchFunc(b.queue, r.ticket, func(w *waiter, ticket uint64) int { return cmp.Compare(w.ticket, ticket) })
-	defer b.grantLocked()
-	if place == 0 && missing <= b.free() {
-		b.used.Add(missing)
+	c := change{held: kept, wanted: wanted}
+	if len(b.queue) == 0 && b.admitLocked(&c, waitersAhead{}).isAdmitted() {
+		r.claim = c.wanted
 		return nil
 	}
 
-	w := &waiter{ticket: r.ticket, missing: missing, since: time.Now(), granted: make(chan struct{})}
+	w := &waiter{change: c, ticket: r.ticket, since: time.Now(), granted: make(chan struct{})}
+	place, _ := slices.BinarySearchFunc(b.queue, w, compareTickets)
 	b.queue = slices.Insert(b.queue, place, w)
-	return w
+	b.grantLocked()
+
+	select {
+	case <-w.granted:
+		r.claim = w.wanted
+		return nil
+	default:
+		return w
+	}
 }
+
+func compareTickets(x, y *waiter) int { return cmp.Compare(x.ticket, y.ticket) }
 
 // await blocks until w has its bytes. After an error, w has left the queue without them.
 func (b *Budget) await(ctx context.Context, w *waiter, timeout time.Duration) error {
@@ -153,11 +182,24 @@ func (b *Budget) await(ctx context.Context, w *waiter, timeout time.Duration) er
 	return cmp.Or(ctx.Err(), ErrBudgetExhausted)
 }
 
-// grantLocked serves the queue from its front, until a reservation does not fit.
+// grantLocked serves all waiters that the rules admit, and summarizes the others in b.waiters.
 func (b *Budget) grantLocked() {
-	for len(b.queue) > 0 && b.queue[0].missing <= b.free() {
-		b.used.Add(b.queue[0].missing)
-		close(b.queue[0].granted)
-		b.queue = b.queue[1:]
+	b.waiters = waitersAhead{}
+	remaining := b.queue[:0]
+	for _, w := range b.queue {
+		switch d := b.admitLocked(&w.change, b.waiters); {
+		case d.isAdmitted():
+			close(w.granted)
+			continue
+		case d == awaitShare:
+			b.waiters.hasDownload = true
+		case b.waiters.missing == 0:
+			b.waiters.missing = w.missing()
+			b.blockedSince = w.since
+		}
+		remaining = append(remaining, w)
 	}
+
+	clear(b.queue[len(remaining):])
+	b.queue = remaining
 }

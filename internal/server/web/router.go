@@ -80,6 +80,7 @@ func NewRouter(cfg Config) *Router {
 	rt := &Router{cfg: cfg, Metrics: newMetrics(), resources: map[string]*resource{}, params: knownParams{}}
 	rt.BodyBudget.limit = cmp.Or(cfg.MaxBodyBytes, DefaultMaxBodyBytes)
 	rt.ResponseBudget.limit = cmp.Or(cfg.MaxResponseBytes, DefaultMaxResponseBytes)
+	rt.ResponseBudget.maxLongBytes = downloadShare(rt.ResponseBudget.limit)
 	rt.Metrics.AddBudget("bodies", &rt.BodyBudget)
 	rt.Metrics.AddBudget("responses", &rt.ResponseBudget)
 	rt.contexts.New = func() any { return &Context{router: rt, match: mux.RouteMatch{Vars: map[string]string{}}} }

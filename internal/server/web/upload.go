@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"sync"
+	"time"
 
 	"cartwheel/internal/base/sender"
 )
@@ -27,6 +28,7 @@ type upload struct {
 
 	data       []byte
 	isComplete bool
+	readTime   time.Duration // how long data has taken to arrive, without the waits for memory
 }
 
 // readUpload reads a body whose declared length, if it has one, is within the limit.
@@ -67,7 +69,9 @@ func MaxBodyBytes(r *http.Request, limit int64) int64 {
 func (u *upload) readAll() error {
 	for {
 		watch := u.watchSpeed()
+		start := time.Now()
 		next, err := u.fillBuffer(watch)
+		u.readTime += time.Since(start)
 		if wasInterrupted := watch.stop(); wasInterrupted {
 			return errSlowUpload
 		}
@@ -131,12 +135,16 @@ func (u *upload) growBuffer() error {
 // need, so that it never waits again.
 func (u *upload) reserve(size int64) error {
 	m := &u.c.Memory
-	isStep := size < u.maxBytes && size <= maxStepBytes && m.Body.setKept(size)
+	isStep := size < u.maxBytes && size <= maxStepBytes && u.growsInSteps() && m.Body.setKept(size)
 	if !isStep {
 		size = max(size, m.Body.budget.Clamp(u.maxBytes))
 	}
 
-	err := m.Wait(u.c.ctx, &m.Body, size, MaxMemoryWait)
+	purpose := forClient
+	if u.hasBeenSlow(size) {
+		purpose = forSlowUpload
+	}
+	err := m.wait(u.c.ctx, &m.Body, size, purpose, MaxMemoryWait)
 	u.c.resumeBody()
 	if err != nil {
 		return err
@@ -150,4 +158,14 @@ func (u *upload) reserve(size int64) error {
 		return sender.ErrLeft
 	}
 	return nil
+}
+
+// growsInSteps reports whether the upload may reserve less than its whole body. The steps of a long
+// body stay idle if it then has to wait, and take the room of a running upload. That is likely
+// behind a queue, and among slow uploads.
+func (u *upload) growsInSteps() bool {
+	if u.isChunked || u.maxBytes <= maxStepBytes {
+		return true
+	}
+	return u.c.Memory.Body.budget.Waiting() == 0 && !u.hasBeenSlow(u.maxBytes)
 }
