@@ -39,7 +39,7 @@ func (c chargingCoordinator) Get(ctx context.Context, r quorum.GetRequest) (quor
 	got, err := c.Cluster.Get(ctx, r)
 	if n := got.Object.ValueBytes(); n > web.UncountedBytes {
 		if !r.Room.Take(n) {
-			return quorum.GetResult{}, quorum.ErrQuotaExceeded
+			return quorum.GetResult{RefusedBytes: n}, quorum.ErrQuotaExceeded
 		}
 		defer r.Room.Give(n)
 	}

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"net/http"
@@ -91,9 +92,16 @@ func (g *Group) sendValueOrRange(c *web.Context, h http.Header, v *keyops.View, 
 		c.Header().Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", selected.start, selected.end-1, size))
 	}
 
-	// The part keeps the whole object in memory, so sendValue must still count all of v against the budget.
 	part := *s
 	part.Value = s.Value[selected.start:selected.end]
+
+	// sendValue counts all of v against the budget, so a short range replaces its large object.
+	if selected.isShort() && v.Object.ValueBytes() > web.UncountedBytes {
+		part.Value = bytes.Clone(part.Value)
+		v.Visible = []vclock.Sibling{part}
+		v.Object.Siblings = []vclock.Sibling{{Value: part.Value}}
+	}
+
 	e := g.sendValue(c, selected.status, v, &part, etag, gzipNever)
 	if e != nil {
 		c.Header().Del("Content-Range")

@@ -37,6 +37,7 @@ type Request struct {
 	turn         *Turn      // nil for a single request
 	lineMemory   web.Memory // a single request uses that of c
 	neededBytes  int64      // the size of the reservation that the last run did not get, or 0
+	isDownload   bool       // a run has found that the response keeps the whole object
 	prepaidBytes int64      // the memory that the operation has waited for
 }
 

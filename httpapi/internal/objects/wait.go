@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -14,7 +15,7 @@ import (
 // The size of an object is known only after it has been read. An operation therefore first runs without waiting. If it lacks
 // memory before it has changed anything, it drops what it has read, waits for that much memory, and starts again.
 
-// runWithMemory runs the operation. After a successful read, the response reservation covers the object.
+// runWithMemory runs the operation. After a successful read, the response reservation covers what will be sent.
 func (q *Request) runWithMemory(ctx context.Context) error {
 	initial := q.Op
 	var initialSession keyops.Session
@@ -32,8 +33,8 @@ func (q *Request) runWithMemory(ctx context.Context) error {
 	}
 
 	reservation, budget := q.placeToWait()
-	needed := q.neededBytes
-	if needed == 0 { // The shared budget does not say which size it has refused.
+	needed := cmp.Or(q.neededBytes, q.Result.RefusedBytes)
+	if needed == 0 { // The read before a write does not say which size was refused.
 		needed = budget.Clamp(max(q.group.cfg.MaxValueBytes, int64(q.Bucket.MaxValueBytes)))
 	}
 
@@ -45,7 +46,14 @@ func (q *Request) runWithMemory(ctx context.Context) error {
 		}
 
 		deadline = deadline.Add(q.turn.await())
-		if failure := q.memory().Wait(ctx, reservation, needed, time.Until(deadline)); errors.Is(failure, web.ErrBudgetExhausted) {
+		isLookup := reservation == &q.memory().Response && q.mayBeLookup() && !q.isDownload
+		var failure error
+		if isLookup {
+			failure = q.memory().AwaitLookup(ctx, needed, time.Until(deadline))
+		} else {
+			failure = q.memory().Wait(ctx, reservation, needed, time.Until(deadline))
+		}
+		if errors.Is(failure, web.ErrBudgetExhausted) {
 			return err
 		} else if failure != nil {
 			return failure
@@ -57,7 +65,8 @@ func (q *Request) runWithMemory(ctx context.Context) error {
 		q.Config = initial.Config
 
 		needed = max(q.neededBytes, quota.refused.Load())
-		if !q.lacksMemory(err) || needed <= quota.size {
+		needsMore := needed > quota.size || isLookup && q.isDownload
+		if !q.lacksMemory(err) || !needsMore {
 			return err
 		}
 	}
@@ -71,12 +80,12 @@ func (q *Request) runOnce(ctx context.Context) error {
 		return err
 	}
 
-	n := q.Result.Object.ValueBytes()
-	isHead := q.c != nil && q.c.Head
-	if n <= web.UncountedBytes || isHead {
+	n := q.responseBytes()
+	if n <= web.UncountedBytes {
 		q.memory().Response.Release()
 	} else if !q.resizeResponse(n) {
-		q.neededBytes = n
+		q.neededBytes = q.Result.Object.ValueBytes()
+		q.isDownload = q.isDownload || n == q.neededBytes
 		return web.OutOfMemory()
 	}
 	return nil

@@ -52,6 +52,7 @@ func (op *Op) getTyped(ctx context.Context) error {
 func (op *Op) readResult(ctx context.Context) error {
 	got, err := op.readInSession(ctx, quorum.GetRequest{Key: op.Key, Room: op.Config.ResultQuota, Options: op.Options})
 	op.Result.Object, op.Result.Receipt = got.Object, got.Receipt
+	op.Result.RefusedBytes = got.RefusedBytes
 	return err
 }
 

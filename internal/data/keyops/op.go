@@ -146,6 +146,8 @@ type Result struct {
 	NotFound  bool           // a delete has found no live value
 	Submitted bool           // the write has been passed to the Coordinator
 	Stored    bool           // the Coordinator has acknowledged a put or update, so an error concerns only ReturnBody
+
+	RefusedBytes int64 // the size of the object for which a get has found no room in ResultQuota
 }
 
 // Run executes the operation, and blocks until it has finished or timed out. An error is an *Error, or comes from ctx,
