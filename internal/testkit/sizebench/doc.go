@@ -20,4 +20,9 @@
 //	CARTWHEEL_BENCH_KEYS=10000 go test -v -bench ListAfterReaping -benchtime 1x
 //	CARTWHEEL_BENCH_KEYS=20000 go test -v -bench ListPages -benchtime 1x
 //	CARTWHEEL_BENCH_KEYS=100000 go test -v -bench ShortList -benchtime 1x
+//
+// Three more benchmarks measure such values with slow clients, and between nodes:
+//
+//	CARTWHEEL_BENCH_MILLIS=145000 go test -v -bench SlowSenders -benchtime 1x
+//	CARTWHEEL_BENCH_MILLIS=1000 CARTWHEEL_BENCH_ROUNDS=9 go test -v -bench 'StalledDownloads|CopiesPerRead' -benchtime 1x
 package sizebench

@@ -23,7 +23,7 @@ const (
 // BenchmarkUploads measures values of 8 MB on three nodes with little memory: a burst of uploads, small requests beside
 // two uploaders, and the CPU time per byte. It never retries a request.
 func BenchmarkUploads(b *testing.B) {
-	c := startUploadCluster(b)
+	c := startUploadCluster(b, 3)
 	c.measureBurst(b, setting(b, "UPLOADS", 3))
 	c.measureSmallRequests(b)
 	c.measureCPUPerByte(b)
@@ -37,10 +37,10 @@ type uploadCluster struct {
 	keys   atomic.Int64 // the number of keys that have been used
 }
 
-func startUploadCluster(b *testing.B) *uploadCluster {
+func startUploadCluster(b *testing.B, nodes int) *uploadCluster {
 	sizes := workload.Sizes{Min: valuesize.MaxLimit, Max: valuesize.MaxLimit}
 	c := &uploadCluster{
-		nodes:  startCluster(b, labFor(b, "BINARY"), 3, fmt.Sprintf("--memory=%dMiB", uploadMemoryMiB)),
+		nodes:  startCluster(b, labFor(b, "BINARY"), nodes, fmt.Sprintf("--memory=%dMiB", uploadMemoryMiB)),
 		client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: uploadClients}, Timeout: e2e.ShortTimeout},
 		value:  string(sizes.Values(1).Next(workload.Rand(1, 0))),
 	}
