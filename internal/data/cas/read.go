@@ -70,6 +70,8 @@ type read struct {
 func (s *Service) readChosen(ctx context.Context, rt *route, deadline time.Time) (o vclock.Object, votes int, err error) {
 	r := read{poll: newPoll(rt), s: s, deadline: deadline, timeout: time.Until(deadline)}
 	r.peeks = make([]peek, 0, len(rt.owners))
+	r.votes = make([]register.Vote, 0, len(rt.owners))
+	r.objects = make([]vclock.Object, 0, len(rt.owners))
 	r.unasked = rt.ownersByHealth(func(m int) int { return s.latencies.rank(rt, m) })
 	hedgeDelay := r.askQuorum()
 	timer := time.NewTimer(min(hedgeDelay, time.Until(deadline)))
