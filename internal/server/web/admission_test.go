@@ -158,3 +158,26 @@ func TestAdmissionLeavesRoomForALookup(t *testing.T) {
 		t.Errorf("downloads may hold %d of %d bytes", share, limit)
 	}
 }
+
+// The first waiter needs the memory of a slow client, and then only that of an overtaker.
+func TestAdmissionOvertakesUntilThatWouldStarve(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(10)
+		slow, early, late := b.NewReservation(), b.NewReservation(), b.NewReservation()
+		slow.Resize(5)
+		first := startWait(t.Context(), b, 9)
+		if !early.Resize(2) {
+			t.Error("a small request waits for a slow client")
+		}
+
+		slow.Release()
+		if late.Resize(2) {
+			t.Error("a further small request delays the first waiter")
+		}
+
+		early.Release()
+		if err := <-first; err != nil {
+			t.Error(err)
+		}
+	})
+}
