@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -52,6 +53,9 @@ type cacheCase struct {
 	isPlain                        bool // the query and the header allow a plain value to be cached
 }
 
+// keysOrLists matches the paths whose responses differ between the cases.
+var keysOrLists = regexp.MustCompile(`(\{key\}|/keys|/buckets)$|^/riak`)
+
 var cacheCases = []cacheCase{
 	{bucketType: "t", key: "value", isPlain: true},
 	{bucketType: "t", key: "siblings", isPlain: true},
@@ -91,12 +95,12 @@ func startCacheWalk(t *testing.T, prefix string, mode auth.Mode, fastPath bool) 
 func (w *cacheWalk) visitAllRoutes() {
 	paths := append(slices.Sorted(maps.Keys(w.node.API.Router.Routes())), "/unknown")
 	for _, method := range []string{"GET", "HEAD", "POST", "PUT", "DELETE"} {
-		cases := cacheCases
-		if method != "GET" {
-			cases = cases[:1]
-		}
-
 		for _, path := range paths {
+			cases := cacheCases
+			if method != "GET" || !keysOrLists.MatchString(path) {
+				cases = cases[:1]
+			}
+
 			for _, c := range cases {
 				w.visit(method, path, c, "")
 				w.visit(method, path, c, "Authorization: Bearer "+w.node.Secrets["admin"]+"\r\n")
