@@ -3,6 +3,7 @@ package props
 import (
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"testing"
 )
@@ -42,5 +43,14 @@ func TestScopeMapAgainstAMap(t *testing.T) {
 	empty.ChangedSince(old)(stop)
 	if calls != 3 {
 		t.Errorf("three loops that stop at once have received %d values", calls)
+	}
+}
+
+// NaN differs from itself, so a comparison that visits the value reports it.
+func TestScopeMapDoesNotCompareSharedShards(t *testing.T) {
+	var m ScopeMap[float64]
+	m.Set(Scope{"t", "b"}, math.NaN())
+	for scope := range m.Clone().ChangedSince(&m) {
+		t.Errorf("the comparison has visited %v", scope)
 	}
 }

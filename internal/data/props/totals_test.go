@@ -104,3 +104,10 @@ func TestChangeTouchesFewOfManyBuckets(t *testing.T) {
 		t.Errorf("the change has copied %d entries and %d rules, and reports %d scopes", copied, len(after.writeRules), len(changed))
 	}
 }
+
+func TestTotalsCountNoTypeThatWasOnlyReset(t *testing.T) {
+	s, _ := newSet(Defaults{N: 3}).merge(map[bucketKey]state{typeKey("t"): {reset: stamp{1, "n"}}})
+	if got := s.Stats(); got.Types != 0 || got.Entries != 1 {
+		t.Errorf("got %+v, want one entry and no type", got)
+	}
+}

@@ -34,7 +34,9 @@ func TestBucketWatch(t *testing.T) {
 	}
 
 	stopped, first, second, quiet, last := watch("a"), watch("a"), watch("a"), watch("b"), watch("c")
+	unnamed := watch("")
 	publish(ChangeLog{End: 10}, "other")
+	expect("an invalid name", unnamed, false, 10)
 	expect("an entry of another bucket", stopped, false, 10)
 
 	publish(ChangeLog{End: 20}, "other", "a")
@@ -44,7 +46,13 @@ func TestBucketWatch(t *testing.T) {
 	expect("another watch of that bucket", second, true, 10)
 	expect("a trim", quiet, false, 30)
 
+	_, changed, _ := d.ChangeLog("scope")
 	log.wakeAllLocked()
+	select {
+	case <-changed:
+	default:
+		t.Error("a reader of the whole log was not woken")
+	}
 	expect("a discarded log", last, true, 30)
 	if len(log.watches) != 0 {
 		t.Errorf("the log still has the watches %v", log.watches)

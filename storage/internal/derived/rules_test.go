@@ -42,6 +42,11 @@ func TestOnlyAStartOrResetVisitsAllIndexesAndLogs(t *testing.T) {
 	expect("later rules", false, map[IndexID]bool{2: true}, map[string]bool{"new": true})
 	expect("a reset", true, allIndexes, allLogs)
 
+	plainIndexer, plainLogs := struct{ Indexer }{growingRules{}}, struct{ ChangeLogRule }{growingRules{}}
+	if !maps.Equal(d.indexesToUpdate(plainIndexer, false), allIndexes) || !maps.Equal(d.logsToUpdate(plainLogs, false), allLogs) {
+		t.Error("rules that cannot list their differences must update all indexes and logs")
+	}
+
 	applyUpdates(d.mu.indexes, map[IndexID]*IndexState{2: {}, 3: nil})
 	applyUpdates(d.mu.logs, map[string]*changeLog{"old": nil})
 	indexes, logs := d.indexesToUpdate(nil, false), d.logsToUpdate(nil, false)
