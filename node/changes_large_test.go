@@ -20,9 +20,9 @@ func TestFeedWaitsForTheMemoryOfALargeValue(t *testing.T) {
 		value := strings.Repeat("v", 8_000_000)
 		a.Put("k", value)
 
-		// Four unread downloads fill the response budget for 5 s.
+		// Three unread downloads fill their share of the response budget for 5 s.
 		fillBudget := func() {
-			for range 4 {
+			for range 3 {
 				download := openStalledFeed(a, "/buckets/b/keys/k", "HTTP/1.1")
 				time.AfterFunc(5*time.Second, func() { _ = download.Close() })
 			}
