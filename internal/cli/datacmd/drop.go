@@ -47,6 +47,8 @@ func newDropCmd(remote *connect.Remote) *cobra.Command {
 after the drop has started. The drop is throttled so that it does not slow down clients. Unless you
 pass --yes, you must type the bucket's name to confirm.
 
+A drop also frees the disk space of expired values, but does not count their keys.
+
 In a consistent bucket type, a drop also deletes locks that are held. Stop their holders first.
 
 Ctrl-C stops the drop, but does not bring back deleted keys. An interrupted drop prints the --before
@@ -65,8 +67,11 @@ value with which you can resume it. If a node fails, the drop continues on anoth
 				return exit.Usagef("--before %q is not a valid time; use a time such as 2026-01-31T12:00:00Z", before)
 			}
 			if !yes && !output.IsTerminal(cmd.InOrStdin()) {
-				return exit.Usagef("cannot ask for confirmation because standard input is not a terminal; add --yes to delete all keys in %s",
-					describeDrop(bucket, prefix))
+				selection := describeDrop(bucket, prefix)
+				if before != "" {
+					selection += " that were written before " + before
+				}
+				return exit.Usagef("cannot ask for confirmation because standard input is not a terminal; add --yes to delete all keys in %s", selection)
 			}
 			return remote.WithClient(func(c *client.Client) error {
 				if !yes {

@@ -149,6 +149,8 @@ func (e *evaluator) checkMember(m Member) {
 			} else if r.Build != nil && !r.Build.Patched {
 				f.Do = "enlarge its disk, or remove files that do not belong to Cartwheel; deletes and new nodes free no space " +
 					`until you restart the node with a release package or a binary from "make"`
+			} else if r.Setup.Expiring {
+				f.Do += "; expired values keep their space while a member is down, and docs/operate/full-disks.md says how to free them"
 			}
 		}
 		e.blockedUntil[m.Name] = "when it accepts writes again"

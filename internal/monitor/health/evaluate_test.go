@@ -92,6 +92,10 @@ func TestEvaluate(t *testing.T) {
 			n2.Since, n2.Report.ReadOnlyReason, n2.Report.LowOnSpace = now, "full", true
 		}, Degraded,
 			[]string{"fenced: n2 is read-only: full; free up space on its disk, delete data"}},
+		{"a full disk with values that expire", func(_ *Cluster, _, n2, _ *Member) {
+			n2.Since, n2.Report.ReadOnlyReason, n2.Report.LowOnSpace, n2.Report.Setup.Expiring = now, "full", true, true
+		}, Degraded, []string{"fenced: n2 is read-only: full; free up space on its disk, delete data or add nodes; " +
+			"the node then accepts writes again without a restart; expired values keep their space"}},
 		{"a full disk without the Badger patches", func(_ *Cluster, _, n2, _ *Member) {
 			n2.Since, n2.Report.ReadOnlyReason, n2.Report.LowOnSpace, n2.Report.Build = now, "full", true, &Build{Guarded: true}
 		}, Degraded, []string{"fenced: n2 is read-only: full; enlarge its disk, or remove files that do not belong to Cartwheel; deletes and new nodes free no space"}},
