@@ -66,6 +66,7 @@ func (q *Request) singleValueBytes(whole int64) int64 {
 	isCompressed := mode == gzipAlways || mode == gzipIfIdle && !hasRange
 
 	current := validators{exists: true, etag: v.ETag(), modified: v.LastModified()}
+	current.isRange = hasRange && !isCompressed
 	if isCompressed && !q.c.FormatJSON {
 		current.gzipETag = gzipTag(current.etag)
 	}
@@ -73,7 +74,7 @@ func (q *Request) singleValueBytes(whole int64) int64 {
 		return 0
 	}
 
-	if hasRange && !isCompressed {
+	if current.isRange {
 		if selected := selectRange(h, current.etag, len(v.Visible[0].Value)); selected.isShort() {
 			return int64(selected.end - selected.start)
 		}
