@@ -54,6 +54,10 @@ func (o Object) Freed(keep func(value *Sibling) []Pair) (freed Object, ok bool) 
 	return Object{Clock: clock, Siblings: siblings}, ok
 }
 
+// IsFreed reports whether a stored sibling is the tombstone of an expired value. The tombstone of a
+// delete has no expiry.
+func (s *Sibling) IsFreed() bool { return s.Deleted && s.Expiry != 0 }
+
 // freed returns the dot of the tombstone that frees the value with the dot d. Runs are random, so no
 // process has the adjacent run, and the new dot breaks ties between equal times as d does. A key that
 // is freed repeatedly gains only one clock entry for each actor.
@@ -64,7 +68,7 @@ func (d Dot) freed() Dot {
 
 // Freed returns the request id of the tombstone that frees the value of this request. It differs
 // from id, because a retry would otherwise seem to reuse its id for other content. It is an
-// idempotency key if id is one, so the record is kept for as long as before.
+// idempotency key if id is one, so the record is kept for as long as before. Freed is its own inverse.
 func (id RequestID) Freed() RequestID {
 	if id == (RequestID{}) {
 		return id

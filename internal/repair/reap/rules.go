@@ -75,7 +75,14 @@ func (b Bucket) dueTime(o vclock.Object, hasIdempotencyKey bool) int64 {
 		return max(b.deadFrom(o), register.KeepUntil(o))
 	}
 	hasIdempotencyKey = hasIdempotencyKey || crdt.HasIdempotencyKey(o)
-	if hasIdempotencyKey || slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return s.RequestID.IsLasting() && !o.IsBrief(s.RequestID) }) {
+	delaysReaping := func(s vclock.Sibling) bool {
+		id := s.RequestID
+		if s.IsFreed() {
+			id = id.Freed() // This is the id of the freed value.
+		}
+		return id.IsLasting() && !o.IsBrief(id)
+	}
+	if hasIdempotencyKey || slices.ContainsFunc(o.Siblings, delaysReaping) {
 		return max(b.deadFrom(o), o.LatestTime().Wall().UnixMilli()+day)
 	}
 	return b.deadFrom(o)

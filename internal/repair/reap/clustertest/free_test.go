@@ -197,3 +197,21 @@ func TestFreeingWithOtherQuorumsFeedsAndIndexes(t *testing.T) {
 		})
 	}
 }
+
+func TestDropDoesNotDelayTheReapingOfFirstWrites(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3, nodetest.FastReaping)
+		id := strings.Repeat("a", 32)
+		for _, key := range []string{"dropped", "other"} {
+			nodes[0].Want(http.StatusNoContent, "PUT", plainPath+key+"?w=all&ttl=20", largeValue, "X-Cartwheel-Request-Id", id)
+		}
+		nodes[2].Stop()
+		time.Sleep(30 * time.Second)
+
+		dropBucket(nodes[0], "default", "&prefix=dropped", nothingFound)
+		awaitFiles(env, 2, nodes[:2]...)
+		env.Restart(nodes, 2)
+		env.AwaitReaped(nodes, "other")
+		env.AwaitReaped(nodes, "dropped")
+	})
+}
