@@ -2,6 +2,7 @@ package keyops
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"cartwheel/internal/data/ageing"
@@ -106,7 +107,12 @@ func (op *Op) ContextAfterPut() string {
 		return op.Result.Context
 	}
 	o := op.Result.Object
-	if len(o.Siblings) != 1 || o.Siblings[0].RequestID != op.RequestID || o.Siblings[0].Deleted {
+	siblings := o.Siblings
+	if len(siblings) > 1 {
+		// A context that covers an expired value does not cover the tombstone that has since freed it.
+		siblings = slices.DeleteFunc(slices.Clone(siblings), func(s vclock.Sibling) bool { return s.IsFreed() })
+	}
+	if len(siblings) != 1 || siblings[0].RequestID != op.RequestID || siblings[0].Deleted {
 		return ""
 	}
 	return op.EncodeContext(o.Context())

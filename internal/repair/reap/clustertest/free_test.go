@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -214,4 +215,30 @@ func TestDropDoesNotDelayTheReapingOfFirstWrites(t *testing.T) {
 		env.AwaitReaped(nodes, "other")
 		env.AwaitReaped(nodes, "dropped")
 	})
+}
+
+func TestPutWithAContextFromBeforeTheFreeing(t *testing.T) {
+	for _, props := range []string{`{"allow_mult":true}`, `{"allow_mult":false}`} {
+		t.Run(props, func(t *testing.T) {
+			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+				nodes := env.StartCluster(3, nodetest.FastReaping)
+				nodes[0].SetProps(http.StatusNoContent, "b", props)
+				nodes[0].WriteIdempotent(http.StatusNoContent, "PUT", plainPath+"k?w=all&ttl=20", largeValue, "once")
+				_, context := nodes[0].ReadAllReplicas("/buckets/b/keys/k")
+				awaitFiles(env, 0, nodes...)
+
+				for _, value := range []string{"second", "third"} {
+					line := fmt.Sprintf(`{"op":"put","key":"k","value":%q,"context":%q}`, value, context)
+					body := nodes[0].Want(http.StatusOK, "POST", "/v1/buckets/b/batch", line, "Content-Type", "application/x-ndjson").Body
+					nodes[1].Get("k", value)
+
+					var result struct{ Context string }
+					nodetest.Must(t, json.NewDecoder(strings.NewReader(body)).Decode(&result))
+					if context = result.Context; context == "" {
+						t.Fatalf("the put returns no context for the next write: %s", body)
+					}
+				}
+			})
+		})
+	}
 }
