@@ -209,7 +209,7 @@ func TestDropRetriesAMemberThatCannotFree(t *testing.T) {
 
 		view := x.view.Load()
 		view.Unsupported = 1 << cluster.CapFreedValues
-		check(0, false)
+		check(0, true)
 		view.Unsupported, view.Alive[x.memberAt(nonOwner)] = 0, false
 		check(0, false)
 	})
