@@ -87,16 +87,17 @@ func (s *expiredScan) scanPartitions(names *storage.Names, hint string) error {
 		from = s.From
 	}
 	names.SetNow(time.UnixMilli(s.Now))
+	names.SetPrefix(string(s.Prefix))
 
 	for p := int(from.Partition); p < s.partitions; p++ {
 		partition := uint16(p)
-		start := max(string(s.Prefix), string(from.Name))
+		start := string(from.Name)
 		from.Name = nil
 		if t := s.counts.forPartition(partition); hint == "" && t.Counted && t.Counts.Expiring == 0 {
 			continue
 		}
 
-		for ok := names.Seek(partition, start); ok && bytes.HasPrefix(names.Name(), s.Prefix); ok = names.Next() {
+		for ok := names.Seek(partition, start); ok; ok = names.Next() {
 			if s.isFull() {
 				s.response.Next = &storePosition{hint, partition, bytes.Clone(names.Name())}
 				return nil

@@ -242,3 +242,18 @@ func TestPutWithAContextFromBeforeTheFreeing(t *testing.T) {
 		})
 	}
 }
+
+func TestDropWaitsOnlyBrieflyForAFrozenMember(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3, nodetest.TwoPartitions)
+		nodes[0].Put("k", "v")
+		env.Net.Pause(nodes[2].Host())
+		defer env.Net.Resume(nodes[2].Host())
+
+		start := time.Now()
+		dropBucket(nodes[0], "default", "", `"dropped":1,"kept":0,"done":true`)
+		if took := time.Since(start); took > 5*time.Second {
+			t.Errorf("the drop took %v", took)
+		}
+	})
+}
