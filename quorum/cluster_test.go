@@ -67,7 +67,8 @@ type memStore struct {
 // link leads to a node's replica, and delivers each call after delay. If cut is set, calls fail
 // immediately. If breaks is set, they fail after delay. If unresponsive is set, they time out.
 type link struct {
-	objects atomic.Int64 // the replies that have carried an object
+	objects      atomic.Int64 // the replies that have carried an object
+	withholdable atomic.Int64 // the reads with MayWithhold
 
 	node *testNode
 

@@ -54,6 +54,9 @@ func (l *link) deliver(budget time.Duration, do func(reply func(func())), expire
 
 func (l *link) Read(r Read) {
 	l.reads.Add(1)
+	if r.MayWithhold {
+		l.withholdable.Add(1)
+	}
 	if r.Digest {
 		l.digests.Add(1)
 	}

@@ -38,8 +38,8 @@ func (g *getCore) allowsWithholding(c *readReplica) bool {
 		return false
 	}
 
-	// The capabilities of a node that is down are unknown.
-	return !c.down && g.route.view.Supports(cluster.CapWithheldObjects)
+	// The capabilities of a node that is down are unknown, even after its reply has cleared c.down.
+	return g.route.isUp(int(c.member)) && g.route.view.Supports(cluster.CapWithheldObjects)
 }
 
 // isUnfetched reports whether c has an object that is not part of g.object.

@@ -189,3 +189,20 @@ func TestLargeReadPrefersOwnersToFallbacks(t *testing.T) {
 		})
 	}
 }
+
+// The view lacks the capabilities of an owner that gossip reports as down, even after that owner has
+// replied. An older release would refuse the flag, and the read would miss its quorum.
+func TestOwnerReportedDownIsNotAskedToWithhold(t *testing.T) {
+	older := newObject(9, "old")
+	newer := overwrite(older, 10, "new")
+	runLargeRead(t, 3, []vclock.Object{older, newer, newer}, func(t *testing.T, l *largeRead) {
+		l.links[0].delay = time.Millisecond
+		l.takeDown(l.owners[2])
+		l.links[2].cut = false
+
+		got, _, _ := l.run(t)
+		if flagged := l.links[2].withholdable.Load(); flagged > 0 || !got.Object.Equal(newer) {
+			t.Errorf("got %q, and %d reads have had the flag", joinValues(got.Object), flagged)
+		}
+	})
+}
