@@ -23,16 +23,15 @@ func reservedBytes(e *feed.Event) int64 { return 2 * int64(e.Object.Size()) }
 // eventMemory charges the large events that are being sent to the response budget. Watchers share their events, so an
 // event is charged once, however many watchers send it. It is safe for concurrent use.
 type eventMemory struct {
-	budget *web.Budget
-	limit  int64 // leaves the rest of the budget to other responses
+	limit int64 // leaves the rest of the budget to other responses
 
-	mu      sync.Mutex
-	used    int64
-	senders map[*feed.Event]int
+	mu       sync.Mutex
+	reserved web.Reservation
+	senders  map[*feed.Event]int
 }
 
 func (m *eventMemory) init(budget *web.Budget, limit int64) {
-	m.budget, m.limit, m.senders = budget, limit, map[*feed.Event]int{}
+	m.reserved, m.limit, m.senders = budget.NewReservation(), limit, map[*feed.Event]int{}
 }
 
 // reserve reports whether the caller may keep the event until it calls release. A single event may exceed the limit, or it
@@ -41,10 +40,10 @@ func (m *eventMemory) reserve(e *feed.Event) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if n := reservedBytes(e); m.senders[e] == 0 {
-		if m.used > 0 && m.used+n > m.limit || !m.budget.Take(n) {
+		used := m.reserved.Size()
+		if used > 0 && used+n > m.limit || !m.reserved.ResizeNow(used+n) {
 			return false
 		}
-		m.used += n
 	}
 	m.senders[e]++
 	return true
@@ -55,7 +54,6 @@ func (m *eventMemory) release(e *feed.Event) {
 	defer m.mu.Unlock()
 	if m.senders[e]--; m.senders[e] == 0 {
 		delete(m.senders, e)
-		m.used -= reservedBytes(e)
-		m.budget.Give(reservedBytes(e))
+		m.reserved.ResizeNow(m.reserved.Size() - reservedBytes(e))
 	}
 }

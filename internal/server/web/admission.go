@@ -28,10 +28,13 @@ const (
 	forClient     use = iota // a client sends or receives the bytes, at any speed
 	forSlowUpload            // the start of the body has shown that the client is slow
 	forLookup                // the bytes are needed only while the replicas are read
+	forUnqueued              // the holder cannot wait, so the share of the downloads does not apply
 )
 
-// isLong reports whether a slow client could hold the claim for a long time.
-func (c claim) isLong() bool { return c.use != forLookup && c.bytes > valuesize.MaxOrdinary }
+// isLong reports whether the claim is limited because a slow client could hold it for a long time.
+func (c claim) isLong() bool {
+	return c.use != forLookup && c.use != forUnqueued && c.bytes > valuesize.MaxOrdinary
+}
 
 func (c claim) isQuick() bool { return c.use != forSlowUpload && !c.isLong() }
 

@@ -181,3 +181,23 @@ func TestAdmissionOvertakesUntilThatWouldStarve(t *testing.T) {
 		}
 	})
 }
+
+// The response is already in memory, and cannot wait because the uploads have left no room for it.
+func TestResponseThatCannotWaitUsesAnyFreeMemory(t *testing.T) {
+	sizes := memlimit.Divide(256 << 20)
+	rt := NewRouter(Config{MaxBodyBytes: sizes.Bodies, MaxResponseBytes: sizes.Responses})
+	for range 3 {
+		other := rt.NewMemory()
+		if !other.Body.Resize(valuesize.MaxLimit) || !other.Response.Resize(valuesize.MaxLimit) {
+			t.Fatal("the budgets do not hold three uploads and three downloads")
+		}
+	}
+
+	m := rt.NewMemory()
+	if !m.AwaitResponse(t.Context(), 2<<20) {
+		t.Errorf("the response is refused while %d bytes are free", rt.ResponseBudget.free())
+	}
+	if m.AwaitResponse(t.Context(), 2*valuesize.MaxLimit) {
+		t.Error("the response exceeds the budget")
+	}
+}

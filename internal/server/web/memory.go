@@ -62,10 +62,10 @@ func (m *Memory) AwaitResponse(ctx context.Context, n int64) bool {
 	switch {
 	case n <= m.Response.Size(), m.Response.Resize(n):
 		return true
-	case m.Body.resize(n, true):
+	case m.Body.ResizeNow(n):
 		return m.Wait(ctx, &m.Response, n, MaxMemoryWait) == nil
 	}
-	return m.Response.resize(n, true)
+	return m.Response.ResizeNow(n)
 }
 
 // resumeBody must be called before the body is read further, if the request may have waited for memory. The wait does not

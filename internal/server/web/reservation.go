@@ -44,20 +44,24 @@ func (r *Reservation) Release() {
 }
 
 // Resize changes the size to n bytes without waiting. It refuses to grow if the bytes are not free, or if it would have to queue.
-func (r *Reservation) Resize(n int64) bool { return r.resize(n, false) }
+func (r *Reservation) Resize(n int64) bool { return r.resize(n, forClient, false) }
 
 // ResizeAhead is like Resize for a holder that may wait before it releases the bytes, such as a batch that reads ahead. It
 // fails if such holders have used up their part of the budget. It may overtake the queue, which never depends on that part.
 func (r *Reservation) ResizeAhead(n int64) bool {
 	before := r.keptBytes
-	if r.setKept(n) && r.resize(n, true) {
+	if r.setKept(n) && r.resize(n, forClient, true) {
 		return true
 	}
 	r.setKept(before)
 	return false
 }
 
-func (r *Reservation) resize(n int64, mayOvertake bool) bool {
+// ResizeNow is like Resize for a holder that would fail instead of waiting. It succeeds whenever
+// the bytes are free. The holder counts as no overtaker, because its client may be slow.
+func (r *Reservation) ResizeNow(n int64) bool { return r.resize(n, forUnqueued, true) }
+
+func (r *Reservation) resize(n int64, purpose use, mayOvertake bool) bool {
 	b := r.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -66,7 +70,7 @@ func (r *Reservation) resize(n int64, mayOvertake bool) bool {
 	if mayOvertake {
 		ahead = waitersAhead{}
 	}
-	c := change{held: r.claim, wanted: claim{bytes: b.charge(n)}}
+	c := change{held: r.claim, wanted: claim{bytes: b.charge(n), use: purpose}}
 	if !b.admitLocked(&c, ahead).isAdmitted() {
 		return false
 	}
