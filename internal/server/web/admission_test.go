@@ -201,3 +201,26 @@ func TestResponseThatCannotWaitUsesAnyFreeMemory(t *testing.T) {
 		t.Error("the response exceeds the budget")
 	}
 }
+
+// The second waiter is nil, so the test panics if a short read looks beyond the first one.
+func TestShortReadDoesNotVisitWaitingDownloads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &NewRouter(Config{MaxResponseBytes: 24 << 20}).ResponseBudget
+		downloads, short := b.NewReservation(), b.NewReservation()
+		downloads.Resize(2 * valuesize.MaxLimit)
+		first := startWait(t.Context(), b, valuesize.MaxLimit)
+
+		b.queue = append(b.queue, nil)
+		if !b.Take(100_000) || !short.Resize(100_000) {
+			t.Fatal("a short read waits for downloads")
+		}
+		b.Give(100_000)
+		short.Release()
+		b.queue = b.queue[:1]
+
+		downloads.Release()
+		if err := <-first; err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -85,7 +85,7 @@ func (b *Budget) Give(n int64) {
 	defer b.mu.Unlock()
 
 	b.applyLocked(change{held: b.takenClaim(n)})
-	b.grantLocked()
+	b.grantAfterResizeLocked()
 }
 
 func (b *Budget) takenClaim(n int64) claim {

@@ -76,7 +76,7 @@ func (r *Reservation) resize(n int64, purpose use, mayOvertake bool) bool {
 	}
 
 	r.size, r.claim = n, c.wanted
-	b.grantLocked()
+	b.grantAfterResizeLocked()
 	return true
 }
 
@@ -184,6 +184,16 @@ func (b *Budget) await(ctx context.Context, w *waiter, timeout time.Duration) er
 	b.queue = slices.Delete(b.queue, place, place+1)
 	b.grantLocked()
 	return cmp.Or(ctx.Err(), ErrBudgetExhausted)
+}
+
+// grantAfterResizeLocked is grantLocked for an unchanged queue. Short reads pass any number of
+// waiting downloads, and must not pay for visiting them.
+func (b *Budget) grantAfterResizeLocked() {
+	allAwaitShare := b.waiters == waitersAhead{hasDownload: true}
+	if allAwaitShare && !b.hasShareFor(b.queue[0].change) {
+		return
+	}
+	b.grantLocked()
 }
 
 // grantLocked serves all waiters that the rules admit, and summarizes the others in b.waiters.
