@@ -42,8 +42,6 @@ var apiPages = []string{
 	"docs/reference/request-parameters.md",
 	"docs/reference/bucket-properties.md",
 	"docs/reference/riak-compatibility.md",
-	"docs/develop/conditional-writes.md",
-	"docs/develop/sessions.md",
 	"docs/develop/expiry-and-deletes.md",
 	"docs/develop/lists-and-batches.md",
 	"docs/reference/indexes.md",
