@@ -1,7 +1,8 @@
 // Package httpapi assembles the HTTP API of a node: objects, lists, bucket properties, cluster
 // administration, health checks and metrics. The API follows the conventions of Riak KV, so that curl
 // and existing Riak clients work. Each response about an object also has a receipt, which reports how
-// many replicas took part. openapi.yaml describes every route.
+// many replicas took part. openapi.yaml describes every route, and openapi-v1.yaml, which is
+// generated from it, describes their form below /v1.
 //
 // An [API] is an http.Handler. It reaches the disk and other nodes only through the interfaces in its
 // [Config]. A node serves it like this:

@@ -4,7 +4,8 @@ info:
   version: "1"
   summary: A Dynamo-style key-value store with the HTTP conventions of Riak KV.
   description: |
-    This is the Riak-compatible API. New programs should use the API that /v1/openapi.yaml describes.
+    This is the Riak-compatible API, in which a second PUT without a context adds a sibling. New programs should use the
+    API below /v1. Generate their clients from httpapi/openapi-v1.yaml, which every node serves at /v1/openapi.yaml.
 
     You can send any request to any node. That node coordinates the request with the replicas of the key.
 

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	_ "embed"
 	"errors"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -43,10 +44,24 @@ func V1(released []byte, routes map[string]map[string]web.Route) ([]byte, error)
 		}
 	}
 	doc["paths"] = paths
+	return encode(doc)
+}
+
+// encode returns the document as YAML. It starts with the introduction and the paths, which
+// alphabetical order would put after thousands of lines of components.
+func encode(doc object) ([]byte, error) {
+	ordered := struct {
+		OpenAPI, Info, Paths any
+		Others               object `yaml:",inline"`
+	}{doc["openapi"], doc["info"], doc["paths"], maps.Clone(doc)}
+	for _, name := range []string{"openapi", "info", "paths"} {
+		delete(ordered.Others, name)
+	}
+
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
-	err = errors.Join(encoder.Encode(doc), encoder.Close())
+	err := errors.Join(encoder.Encode(ordered), encoder.Close())
 	return out.Bytes(), err
 }
 

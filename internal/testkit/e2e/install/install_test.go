@@ -46,7 +46,7 @@ func newBuiltTree(t *testing.T) string {
 	e2e.RequireTools(t, "make")
 	dir := t.TempDir()
 	runBash(t, dir, `cp -R "$REPO"/{Makefile,.ci,deploy,docs,examples,*.md,LICENSE} .; rm -rf deploy{,/kubernetes}/secrets
-		(cd "$REPO"; tar -cf - clients httpapi/openapi.yaml */doc.go $(find internal -name doc.go)) | tar -xof -
+		(cd "$REPO"; tar -cf - clients httpapi/*.yaml */doc.go $(find internal -name doc.go)) | tar -xof -
 		mkdir bin; cp "$1" bin; echo licences >bin/THIRD-PARTY-LICENSES.txt`, lab.Binary)
 	return dir
 }
@@ -72,6 +72,7 @@ func TestInstallBelowDestdir(t *testing.T) {
 	}
 	runBash(t, to, "grep '^ExecStart=/opt/store/bin/cartwheel ' opt/store/lib/systemd/system/cartwheel.service")
 	runBash(t, to, "test -s opt/store/share/doc/cartwheel/THIRD-PARTY-LICENSES.txt")
+	runBash(t, to, "test -s opt/store/share/doc/cartwheel/httpapi/openapi-v1.yaml")
 	if hidden := runBash(t, to, "find . ! -perm -004"); hidden != "" {
 		t.Errorf("the service's user cannot read %s", hidden)
 	}
