@@ -203,7 +203,13 @@ func (cfg Config) printReady(firstURL string, nodes int) {
 			fmt.Fprintln(cfg.Out, cfg.Export(firstURL, cfg.caFile(), admin))
 		}
 		usage = "ca=" + cfg.caFile() + " admin=" + admin
+	} else {
+		keyURL := firstURL + "/v1/buckets/hello/keys/world"
+		fmt.Fprintf(cfg.Out, "to write a key: curl -X PUT %s --json '{\"n\":1}'\n", keyURL)
+		fmt.Fprintf(cfg.Out, "to read it:     curl %s\n", keyURL)
 	}
+
+	// Scripts parse this line, so its text must not change, and it must come last.
 	fmt.Fprintf(cfg.Out, "ready: %d nodes, data in %s; %s\n", nodes, cfg.Data, usage)
 }
 
