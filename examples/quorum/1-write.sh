@@ -27,6 +27,7 @@ expect '.value == "milk,bread"'
 
 step '4. The third replica receives the write too, although the client did not wait for it.'
 await_equal_replicas "$a"
+remember_write "$a" "$value"
 show_replicas "$a"
 
 step 'Result: with strict quorums and R + W > N, each read returned the latest write.'

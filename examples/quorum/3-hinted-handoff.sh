@@ -16,6 +16,7 @@ kill_node "$c"
 
 step "2. Write with W=2. The coordinator cannot reach $c, so it sends that replica to the fallback node $fallback."
 call 204 -X PUT "$(url "$a")$path?w=2" -H 'Content-Type: text/plain' -d milk
+remember_write "$a" milk
 
 step "3. $fallback stores the write as a hint, which names the owner that it is meant for."
 await "$fallback has a hint for $c" holds "$cluster" "any(.repair.hints[]?; .owner == \"$c\")"

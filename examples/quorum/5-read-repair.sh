@@ -9,6 +9,7 @@ pause_anti_entropy
 step '2. Store "old" on all three replicas.'
 store_everywhere old
 seen=$context
+remember_write "$b" old
 
 # b is an owner, so it never has a hint for this key. A hint on any other node cannot reach c.
 step "3. Cut all links of $c except the one to $b. Neither $a nor a node with a hint can reach $c now."
@@ -27,6 +28,7 @@ while true; do
 	request 200 "$(url "$a")$path?r=2&pr=2&format=json"
 	seen=$context
 done
+remember_write "$b" new
 show_replicas "$b"
 expect '[.owners[].digest] | .[0] == .[1] and .[1] != .[2] and .[2] != null'
 before=$(counter cartwheel_read_repairs_total "$b")

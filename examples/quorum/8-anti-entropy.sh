@@ -8,6 +8,7 @@ repaired=cartwheel_antientropy_repaired_keys_total
 step '1. Store "old" on all three replicas.'
 store_everywhere old
 seen=$context
+remember_write "$b" old
 show_replicas "$b"
 
 step "2. Cut $c off from any fallback nodes, so that no hint can reach it. Kill $c, and write \"new\"." \
@@ -15,6 +16,7 @@ step "2. Cut $c off from any fallback nodes, so that no hint can reach it. Kill 
 cut_links "$c" $others
 kill_node "$c"
 call 204 -X PUT "$(url "$a")$path?w=2&pw=2" -H 'Content-Type: text/plain' -H "X-Cartwheel-Context: $seen" -d new
+remember_write "$b" new
 show_replicas "$b"
 before=$(counter $repaired "$a" "$b") # The counter of c starts again at zero.
 

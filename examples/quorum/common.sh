@@ -173,8 +173,24 @@ show_increase() {
 # /v1/cluster/explain shows each owner's replica without repairing it, which a read could do.
 explain_url() { echo "$(url "$1")/cluster/explain?bucket=$bucket&key=$key"; }
 
-# show_replicas NODE: prints the versions on each owner that this node can reach.
-show_replicas() { show "$(explain_url "$1")" '.owners[] | select(.error | not) | [.name, .siblings[]?.vtag]'; }
+# remember_write NODE VALUE: records that the versions which have appeared since the last call have this value.
+# show_replicas needs that record, because /v1/cluster/explain identifies a version only by its tag.
+values_by_tag='{}'
+remember_write() {
+	local json
+	json=$(fetch "$(explain_url "$1")") || fail "$1 cannot inspect the replicas of $key"
+	values_by_tag=$(jq --arg value "$2" --argjson known "$values_by_tag" \
+		'([.owners[].siblings[]? | {(.vtag): $value}] | add) + $known' <<<"$json")
+}
+
+# show_replicas NODE: prints the counters of the vector clock of each owner that this node can reach, and then each owner's value.
+show_replicas() {
+	show "$(explain_url "$1")" '.owners[] | select(.error | not) | {name, clock: [.clock[]?.counter]}'
+	note "$(jq -r --argjson values "$values_by_tag" '
+		def contents: [.siblings[] | $values[.vtag] // .vtag | tojson] | join(" and ");
+		def state: if .error then "is unreachable" elif .siblings then "has " + contents else "has nothing" end;
+		"Replicas: " + ([.owners[] | .name + " " + state] | join(", ")) + "."' "$work/body")"
+}
 
 # await_equal_replicas NODE [DESCRIPTION]: waits until all three owners store the same version.
 await_equal_replicas() {
