@@ -83,3 +83,23 @@ func TestLabDoesNotTickAStepWithoutItsFault(t *testing.T) {
 	p.click("Start again")
 	p.awaitTextIn(".tutorial li.present", "Write with W = 2")
 }
+
+// The top of this test's screenshot is docs/pictures/page-lab.png.
+func TestLabShowsAnOwnerThatIsDown(t *testing.T) {
+	t.Parallel()
+	p, _ := openChaosConsole(t)
+	p.SetViewport(1184, 760, "light") // The Lab's three columns just fit.
+	p.click("Lab")
+	p.click("Write “green”")
+	p.click("Read with R = 2")
+	p.awaitTextIn(".tutorial li.present", "Kill a node")
+	p.click(browser.Eval[string](p.Browser, `document.querySelector(".tutorial button.main").textContent`))
+	p.click("Write “black”")
+
+	p.awaitTextIn(".tutorial li.present", "Try a read with R = 3")
+	p.awaitTextIn("header", "Degraded")
+	p.awaitTextIn(".lab .legend", "black")
+	p.WaitUntil("the owner to be struck through", `document.querySelector(".key .node-circle.unavailable")`, e2e.ShortTimeout)
+	p.checkAccessibility()
+	p.Screenshot("lab-down")
+}
