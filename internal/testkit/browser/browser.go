@@ -134,6 +134,14 @@ func (b *Browser) SetViewport(width, height int64, scheme string) {
 	}
 }
 
+// PressEnter presses the Enter key, which activates the control that has the focus.
+func (b *Browser) PressEnter() {
+	b.t.Helper()
+	if err := chromedp.Do(b.ctx, chromedp.KeyEvent("\r")); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
 // Eval evaluates a JavaScript expression in the current page and returns its value.
 func Eval[T any](b *Browser, script string) T {
 	b.t.Helper()

@@ -2,6 +2,7 @@
 
 import { curlCommand, decodeUTF8, describeReceipt, errorMessage, formatStatus, keyPath, parseSiblings, parseValue, sendRequest } from "./api.js";
 import { commandBox, h, svg } from "./dom.js";
+import { keepFocus, keepFocusNearby } from "./focus.js";
 import { formatList } from "./format.js";
 import { awaitRepair, readRepairCounters } from "./lab-repair.js";
 import { formatDelay, latencyControls } from "./latency.js";
@@ -62,6 +63,9 @@ async function runChaosOperation(operation, body = {}) {
   return response;
 }
 
+/** @type {(operation: string, body?: object) => Promise<void>} Runs the operation for a button of the fault panel. */
+const operate = (operation, body) => keepFocusNearby(() => runChaosOperation(operation, body));
+
 /** @returns {boolean} Whether a link has a cut or a delay that the heal operation would remove. */
 const hasLinkFaults = () => [state.chaos.cuts, state.chaos.delays, state.chaos.slow].some((faults) => faults?.length > 0);
 
@@ -74,16 +78,16 @@ async function healAll() {
 /** @returns {HTMLElement} */
 function faultPanel() {
   const { nodes, cuts } = state.chaos, hasFaults = hasLinkFaults() || nodes.some((n) => n.state !== "running");
-  const nodeButton = (name, operation, node) => h("button", { type: "button", disabled: lab.busy, onclick: () => runChaosOperation(operation, { node }), "aria-label": `${name} ${node}` }, name);
+  const nodeButton = (name, operation, node) => h("button", { type: "button", disabled: lab.busy, onclick: () => operate(operation, { node }), "aria-label": `${name} ${node}` }, name);
   return h("section", { class: "faults" },
-    h("div", { class: "bar" }, h("h2", {}, "Inject faults"), h("button", { type: "button", disabled: !hasFaults || lab.busy, onclick: healAll }, "Heal all")),
+    h("div", { class: "bar" }, h("h2", {}, "Inject faults"), h("button", { type: "button", disabled: !hasFaults || lab.busy, onclick: () => keepFocusNearby(healAll) }, "Heal all")),
     linkDiagram(nodes, cuts, state.chaos.links),
     h("small", {}, "Click a link to partition two nodes from each other."),
     h("ul", { class: "nodes" }, nodes.map((n) => h("li", {},
       h("i", { class: `swatch ${colourClass(n.name)}${n.state === "running" ? "" : " unavailable"}` }), h("b", {}, n.name), h("span", { class: "soft" }, n.state === "dead" ? "down" : n.state),
       h("span", { class: "actions" }, n.state === "dead" ? nodeButton("Start", "start", n.name)
         : [n.state === "paused" ? nodeButton("Resume", "resume", n.name) : nodeButton("Pause", "pause", n.name), nodeButton("Kill", "kill", n.name), nodeButton("Restart", "restart", n.name)])))),
-    latencyControls(state.chaos, lab.busy, runChaosOperation),
+    latencyControls(state.chaos, lab.busy, operate),
     lab.error && h("p", { class: "error", role: "alert" }, lab.error),
     lab.lastCommand && commandBox(lab.lastCommand));
 }
@@ -242,8 +246,16 @@ async function runStep(index, roles) {
   lab.results[index] = results;
   lab.busy = false;
   if (results.every((result) => result.ok)) lab.step = index + 1;
-  await refreshKey();
+  refreshKey(); // The next step does not wait for the diagram.
 }
+
+/** @returns {void} */
+function startAgain() {
+  Object.assign(lab, { step: 0, results: [] });
+}
+
+/** @returns {?HTMLElement} The button of the current step, or the link that follows the last step. */
+const nextControl = () => document.querySelector(".tutorial button.main, .tutorial .actions a");
 
 /** @type {(explanation: import("./replicas.js").Explanation) => HTMLElement} */
 function tutorialPanel(explanation) {
@@ -256,11 +268,11 @@ function tutorialPanel(explanation) {
       h("h2", {}, [step.title, lab.results[i]?.at(-1).mechanism].filter(Boolean).join(": ")),
       i <= lab.step && [i === lab.step && h("p", {}, resolve(step.text)),
         lab.results[i]?.map((result) => h("p", { class: `result${result.ok ? "" : " error"}` }, result.line)),
-        i === lab.step && h("button", { type: "button", class: "main", disabled: lab.busy, onclick: () => runStep(i, roles) }, resolve(step.button)),
+        i === lab.step && h("button", { type: "button", class: "main", disabled: lab.busy, onclick: () => keepFocus(() => runStep(i, roles), nextControl) }, resolve(step.button)),
         lab.results[i]?.[0].curl && i >= lab.step - 1 && commandBox(lab.results[i].flatMap((result) => result.curl ?? []).join("\n"))]))),
     lab.step > 0 && h("p", { class: "actions" },
       lab.step === STEPS.length && ["You have completed all steps.", h("a", { href: `#/data/${BUCKET}/${KEY}` }, "Open the key in the Data view")],
-      h("button", { type: "button", disabled: lab.busy, onclick() { Object.assign(lab, { step: 0, results: [] }); scheduleRender(); } }, "Start again")));
+      h("button", { type: "button", disabled: lab.busy, onclick: () => keepFocus(startAgain, nextControl) }, "Start again")));
 }
 
 /** @returns {HTMLElement} The way to the Lab from the console of a node, which cannot inject faults. */

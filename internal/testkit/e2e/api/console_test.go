@@ -142,10 +142,13 @@ func TestConsoleTour(t *testing.T) {
 	p.expectNoBrowserErrors(failedRequestMessage)
 }
 
+// labSteps has the start of the label of each step's button.
+var labSteps = []string{"Write “green”", "Read with R = 2", "Kill", "Write “black”", "Read with R = 2, then R = 3", "Start", "Write both", "Write “mint and chai”"}
+
 // completeLab runs all steps of the Lab, calls afterStep after each, and checks the errors that the steps teach.
 func (p *console) completeLab(afterStep func()) {
 	p.t.Helper()
-	for i, step := range []string{"Write “green”", "Read with R = 2", "Kill", "Write “black”", "Read with R = 2, then R = 3", "Start", "Write both", "Write “mint and chai”"} {
+	for i, step := range labSteps {
 		find := fmt.Sprintf(`[...document.querySelectorAll(".tutorial li.present button.main")].find((e) => e.textContent.startsWith(%q) && !e.disabled)`, step)
 		p.WaitUntil("the step "+step, find, e2e.ShortTimeout)
 		browser.Eval[bool](p.Browser, "("+find+").click() || true")
