@@ -72,8 +72,14 @@ func hasJustVanished(s *vclock.Sibling, now vclock.Object) bool {
 		return false
 	}
 
+	// Freeing adds no later time to the object, but shows that the expiry has passed.
+	vanishedAt := now.LatestTime().Wall()
+	if s.Expiry > vanishedAt.UnixMilli() && hasFreed(now, s.RequestID) {
+		vanishedAt = time.UnixMilli(s.Expiry)
+	}
+
 	// A partition can hold back the first attempt of a retry for any length of time.
-	isRecent := now.LatestTime().Wall().Sub(s.Time.Wall()) <= retryWindow
+	isRecent := vanishedAt.Sub(s.Time.Wall()) <= retryWindow
 	return isRecent || now.WasRetried(s.RequestID)
 }
 
