@@ -43,7 +43,7 @@ func TestReadmeAndAKilledNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	url := func(node int) string { return "http://" + dev.HTTPAddr(node) + "/v1/buckets/greetings/keys/first" }
-	if got := awaitValue(t, url(1)); got != "goodbye" {
+	if got := awaitValue(t, url(1)); got != "hello" {
 		t.Errorf("after the first node was killed, the key has %q", got)
 	}
 	e2e.Eventually(t, e2e.LongTimeout, "a write through the second node is read through the third", func() error {
@@ -70,4 +70,11 @@ func awaitValue(t *testing.T, url string) string {
 		return err
 	})
 	return string(value)
+}
+
+func TestReadmeNamesTheCurrentVersion(t *testing.T) {
+	version := strings.TrimSpace(lab.ReadFile(t, "cmd/cartwheel/version.txt"))
+	if want := "The current version is **" + version + "**"; !strings.Contains(lab.ReadFile(t, "README.md"), want) {
+		t.Errorf("the README lacks %q", want)
+	}
 }

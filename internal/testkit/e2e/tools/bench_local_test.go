@@ -117,9 +117,12 @@ func TestReadmeBenchmark(t *testing.T) {
 	if r := run.Conclusion.Recommendation; strings.HasSuffix(r.Name, "W=3") || !strings.Contains(output, "\nConclusion\n"+r.Summary+"\n") {
 		t.Errorf("the recommendation %+v cannot survive the kill, or does not start the conclusion", r)
 	}
-	heading := strings.Join(strings.Fields(regexp.MustCompile(`(?m)^configuration .*`).FindString(readme)), " ")
-	if heading == "" || !strings.Contains(strings.Join(strings.Fields(output), " "), heading) {
-		t.Errorf("the output lacks the heading %q of the README's table:\n%s", heading, output)
+	for _, firstColumn := range []string{"configuration", "fault"} {
+		line := regexp.MustCompile(`(?m)^` + firstColumn + ` .*`).FindString(readme)
+		heading := strings.Join(strings.Fields(line), " ")
+		if heading == "" || !strings.Contains(strings.Join(strings.Fields(output), " "), heading) {
+			t.Errorf("the output lacks the heading %q of the README's table:\n%s", heading, output)
+		}
 	}
 }
 
