@@ -77,3 +77,12 @@ func TestOnlyTableWritesTolerateAFullDisk(t *testing.T) {
 		}
 	}
 }
+
+// Badger logs a failed commit after it has returned the error, and so perhaps during Close.
+func TestLoggedCommitErrorIsNotReportedAgain(t *testing.T) {
+	e := newUnopened()
+	badgerEvents{e: e}.Errorf("writeRequests: %v", syscall.EIO)
+	if len(e.Failures) > 0 {
+		t.Errorf("Close would take this error for a failed flush: %v", <-e.Failures)
+	}
+}

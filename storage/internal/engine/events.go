@@ -63,6 +63,14 @@ func (b badgerEvents) Errorf(format string, args ...any) {
 	if strings.HasPrefix(format, "Received err: ") { // Open also returns this error, and may succeed after a repair.
 		return
 	}
+
+	// The commit has returned this error, which fails the store. Badger logs it afterwards, perhaps so
+	// late that Close would take it for a failure of its own flush.
+	isCommitError := strings.HasPrefix(format, "writeRequests: ")
+	if isCommitError && b.audit == nil {
+		return
+	}
+
 	if err = fmt.Errorf("badger: %s", text); b.audit != nil {
 		b.audit.Halt(err) // An unpatched Badger may panic or hang after an error. This also fails the store.
 	} else {
