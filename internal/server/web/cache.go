@@ -20,7 +20,7 @@ var (
 // the Riak-compatible paths of a node without authentication, such a response has no Cache-Control,
 // so that a proxy can cache it on purpose.
 //
-// It has no effect if the query has the parameter "_", with which clients make a URL unique. Nobody
+// It has no effect if the query has the parameter "_", with which clients make a URL unique. No client
 // requests that URL again, so the response would only fill the cache.
 func (c *Context) AllowCaching(r *http.Request) {
 	query := r.URL.RawQuery

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// defaultListPatience applies if retries are disabled, because every list is silent at first.
+	// defaultListPatience applies if retries are disabled, because no list sends data at once.
 	defaultListPatience = time.Minute
 	minListPatience     = 100 * time.Millisecond
 )
@@ -21,7 +21,7 @@ const (
 // errSilentList stops the import. It is not transient, because the retry period has already passed.
 var errSilentList = errors.New("a list from Riak has fallen silent, and a Riak node seems to be down")
 
-// listWatch reads one list, and applies the rule of listSilence. A repeat runs beside the first
+// listWatch reads one list, and applies the rule of listSilence. A repeat runs alongside the first
 // request, which may only be slow, and the request that ends first supplies the result.
 type listWatch struct {
 	// request sends one request for the list, and calls onData whenever bytes arrive.
@@ -128,7 +128,7 @@ func (w *listWatch) checkPeriodically(ctx context.Context) {
 	}
 }
 
-// check asks Riak about its health if the list is silent. The error explains silentInOutage.
+// check asks Riak about its health if the list has sent no data. The error explains silentInOutage.
 func (w *listWatch) check(ctx context.Context) (listCheck, error) {
 	if w.hasData.Swap(false) {
 		return listAdvances, nil
@@ -152,7 +152,7 @@ func (w *listWatch) startRepeat(ctx context.Context) context.CancelFunc {
 		err = w.request(ctx, w.noteData, names.add)
 		isAbandoned := ctx.Err() != nil
 		if isAbandoned || !w.finish(names, err) {
-			_ = names.file.Close() // Nobody reads these names.
+			_ = names.file.Close() // These names are not needed.
 		}
 	})
 	return cancel
