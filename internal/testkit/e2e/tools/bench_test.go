@@ -29,6 +29,7 @@ type benchRun struct {
 		Properties                     map[string]any
 		Keys, Clients                  int
 		Seed                           uint64
+		WarmUp                         float64 `json:"warm_up_seconds"`
 	}
 	Cells []benchConfigResult
 }
@@ -142,6 +143,7 @@ func TestBenchReportsPlausibleResults(t *testing.T) {
 	}
 	for _, cell := range run.Cells {
 		cell.checkInvariants(t)
+		cell.checkTimeline(t, run)
 		for _, o := range cell.Ops {
 			if len(o.Errors) > 0 || o.NotFound > 0 {
 				t.Errorf("%s: %s: %v, %d not found", cell.Name, o.Kind, o.Errors, o.NotFound)
@@ -167,7 +169,7 @@ func (c benchConfigResult) isTooShort() bool {
 // successful operations.
 func (c benchConfigResult) checkInvariants(t *testing.T) {
 	t.Helper()
-	var sum, points int64
+	var sum int64
 	for i, o := range c.Ops {
 		if want := []string{"all", "get", "put"}; i >= len(want) || o.Kind != want[i] || o.Count == 0 || o.Rate <= 0 {
 			t.Errorf("%s: operations %+v", c.Name, o)
@@ -180,11 +182,28 @@ func (c benchConfigResult) checkInvariants(t *testing.T) {
 			t.Errorf("%s: %s took %v", c.Name, o.Kind, order)
 		}
 	}
-	for _, p := range c.Timeline {
-		points += p.Count + p.Errors
+	if len(c.Ops) != 3 || c.Ops[0].Count != sum || c.Seconds < .9 {
+		t.Fatalf("%s: %v s, %d operations, %+v", c.Name, c.Seconds, sum, c.Ops)
 	}
-	if len(c.Ops) != 3 || c.Ops[0].Count != sum || points == 0 || points > sum || c.Seconds < .9 {
-		t.Errorf("%s: %v s, %d operations, %d in the timeline, %+v", c.Name, c.Seconds, sum, points, c.Ops)
+}
+
+// checkTimeline compares the operations that finished in the measured time with those that started
+// in it. Each client can have one operation in flight at the end, and one at the end of a warm-up.
+func (c benchConfigResult) checkTimeline(t *testing.T, run benchRun) {
+	t.Helper()
+	var finished int64
+	for _, p := range c.Timeline {
+		finished += p.Count + p.Errors
+	}
+
+	started, clients := c.Ops[0].Count, int64(run.Load.Clients)
+	least, most := max(started-clients, 1), started
+	if run.Load.WarmUp > 0 {
+		most += clients
+	}
+
+	if finished < least || finished > most {
+		t.Errorf("%s: the timeline has %d operations, want %d to %d", c.Name, finished, least, most)
 	}
 }
 
@@ -223,6 +242,7 @@ func TestBenchDuringKill(t *testing.T) {
 	}
 	cell := run.Cells[0]
 	cell.checkInvariants(t)
+	cell.checkTimeline(t, run)
 	if len(cell.Events) != 1 {
 		t.Fatalf("events: %+v", cell.Events)
 	}
