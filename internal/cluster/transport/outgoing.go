@@ -55,7 +55,7 @@ type pendingCall struct {
 	id       uint64
 	req      Request
 	deadline time.Time
-	sentAt   time.Time // zero for a long poll, whose duration says nothing about the link
+	sentAt   time.Time // zero for a long poll or a large request, which do not show the distance
 	done     func(Response, error)
 	finished atomic.Bool // the call has succeeded or failed
 }
@@ -120,7 +120,7 @@ func (c *outgoing) sendLocked(k *pendingCall, timeout time.Duration) error {
 	if err := c.t.cfg.BeforeSend(req); err != nil {
 		return fmt.Errorf("%w: %w", ErrBusy, err)
 	}
-	if !c.t.cfg.LongPoll(req.Kind) {
+	if !c.t.cfg.LongPoll(req.Kind) && req.Size() <= maxTimedBytes {
 		k.sentAt = k.deadline.Add(-timeout)
 	}
 	h := header{id: k.id, kind: uint8(req.Kind), ring: req.Ring, timeoutMillis: timeoutToMillis(timeout)}
@@ -270,7 +270,7 @@ func (c *outgoing) handleFrame(h header, payload []byte) error {
 	case k == nil:
 		c.parts.discardMessage(h.id) // The call has timed out.
 	case whole:
-		if !k.sentAt.IsZero() {
+		if !k.sentAt.IsZero() && len(message) <= maxTimedBytes {
 			took := time.Since(k.sentAt)
 			c.owner.roundTrip.add(took, k.sentAt.Add(took))
 		}

@@ -17,6 +17,10 @@ const (
 	// maxRoundTrip limits the estimate during an overload. It is twice the supported distance.
 	maxRoundTrip = time.Second
 
+	// A call with a request or a response above maxTimedBytes is not a sample, because it takes
+	// many round trips. A link that carries only such calls gets its samples from probes.
+	maxTimedBytes = defaultFrameBytes
+
 	// handshakeRoundTrips is more than the longest handshake needs: two round trips for the query of
 	// the TLS mode, and one each for TCP, TLS, the certificates and the hello.
 	handshakeRoundTrips = 7

@@ -35,6 +35,27 @@ func TestRoundTripEstimate(t *testing.T) {
 	}
 }
 
+func TestLargeCallsDoNotLengthenTheRoundTrip(t *testing.T) {
+	const roundTrip = 100 * time.Millisecond
+	network := memnet.Config{Link: memnet.Link{Delay: roundTrip / 2}, StreamBytes: 16 << 10}
+
+	for _, kind := range []Kind{echoKind, delayedKind} { // The second kind has an empty response.
+		runWithNetwork(t, network, func(w testEnv) {
+			a, _ := w.startTLSNode("a", Plain)
+			w.startTLSNode("b", Plain)
+
+			request := Request{Kind: kind, Payload: make([]byte, 2*maxTimedBytes), Timeout: time.Minute}
+			for range 3 {
+				w.must(callSync(a, "b:8099", request).err)
+			}
+
+			if got, _ := a.RoundTrip("b:8099"); got != roundTrip {
+				w.Errorf("kind %d: the round trip is %v, want %v", kind, got, roundTrip)
+			}
+		})
+	}
+}
+
 func TestDistantPeerIsNotSilentDuringRenewal(t *testing.T) {
 	const roundTrip = 500 * time.Millisecond
 

@@ -80,7 +80,7 @@ func (p *prober) probeIdleMembers(ctx context.Context, view *quorum.View) {
 }
 
 // hasOldRoundTrip reports whether the round trip to a member needs the sample that a probe provides.
-// A link that carries only the long polls of change feeds is not quiet, but provides no samples.
+// A link that carries only long polls or large values is not quiet, but provides no samples.
 func hasOldRoundTrip(view *quorum.View, member int) bool {
 	if view.RoundTrip == nil {
 		return false
