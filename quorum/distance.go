@@ -19,7 +19,21 @@ const (
 	// forwardRoundTrips covers three transmissions of a write whose lease expires twice, a read
 	// after each of the last two, and the replication.
 	forwardRoundTrips = 8
+
+	// minRankedDistance is the shortest round trip that affects the order of reads. Shorter ones
+	// vary with the load of the machines.
+	minRankedDistance = 4 * time.Millisecond
 )
+
+// distanceRank returns the best latency rank that a member can have at its distance. It keeps a
+// distant member without recent reads from becoming the only source of a large object.
+func (r *route) distanceRank(member int) int {
+	roundTrip := r.view.RoundTripTo(member)
+	if roundTrip < minRankedDistance {
+		return 0
+	}
+	return rankOfLatency(roundTrip)
+}
 
 // farthestOwner returns the longest usual round trip to an owner that the request counts.
 func (r *route) farthestOwner() time.Duration { return r.view.LongestRoundTrip(r.owners) }

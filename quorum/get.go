@@ -160,7 +160,7 @@ func (g *getOp) start() {
 // resulting step.
 func (g *getOp) onReadReply(c getCall, r ReadReply) {
 	now := g.c.peers.now()
-	g.recordLatency(c, r.Err, now)
+	g.recordLatency(c, &r, now)
 	// Release the follow-up before the core runs, because the core may start another one.
 	g.finishFollowUp(c)
 	var buf [4]getCall
@@ -176,16 +176,16 @@ func (g *getOp) onReadReply(c getCall, r ReadReply) {
 
 // recordLatency records the latency or the failure of a replica call in the latency samples and in
 // the peer's statistics.
-func (g *getOp) recordLatency(c getCall, err error, now time.Duration) {
-	g.c.samples.recordRead(err, int(c.member) == g.core.route.view.Self, c.at, now)
+func (g *getOp) recordLatency(c getCall, r *ReadReply, now time.Duration) {
+	g.c.samples.recordRead(r.Err, int(c.member) == g.core.route.view.Self, c.at, now)
 	// The peer's latency determines which owners later reads contact first, and when they send a
 	// hedged request.
 	switch peer := g.core.peers[c.member]; {
-	case err == nil:
-		peer.recordRead(now-c.at, now)
+	case r.Err == nil:
+		peer.recordTransfer(now-c.at, r.Object.ValueBytes(), now)
 	// A corrupt or recovering replica is not penalized, because its node is reachable and as fast
 	// as before.
-	case !isRepairable(err):
+	case !isRepairable(r.Err):
 		peer.recordReadFailure(now)
 	}
 }
@@ -230,7 +230,11 @@ func (g *getOp) onTimer() {
 		// Record the time so far as a sample. A hung peer produces no samples, so it would
 		// otherwise keep its good average until the call fails.
 		for _, c := range slow {
-			g.core.peers[c.member].recordRead(now-c.at, now)
+			elapsed := now - c.at
+			isSending := g.core.route.view.sinceLargeResponse(int(c.member)) < elapsed
+			if !isSending {
+				g.core.peers[c.member].recordRead(elapsed, now)
+			}
 		}
 	}
 	g.applyStep(calls, s)

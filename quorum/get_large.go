@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -118,9 +119,14 @@ func (g *getCore) untilNextStall() time.Duration {
 // PatienceWith returns how much longer a read with the given timeout waits for a large object from
 // a member. elapsed is the time since the read has requested the object.
 func (v *View) PatienceWith(member int, elapsed, timeout time.Duration) time.Duration {
-	fetch := valuesize.Fetch{Elapsed: elapsed, SinceFrame: elapsed, RoundTrip: v.RoundTripTo(member), Timeout: timeout}
-	if peer, ok := v.Replicas[member].(TransferProgress); ok {
-		fetch.SinceFrame = peer.SinceLargeResponse()
-	}
+	fetch := valuesize.Fetch{Elapsed: elapsed, SinceFrame: v.sinceLargeResponse(member), RoundTrip: v.RoundTripTo(member), Timeout: timeout}
 	return fetch.Patience()
+}
+
+// sinceLargeResponse returns the time since a part of any large response arrived from a member.
+func (v *View) sinceLargeResponse(member int) time.Duration {
+	if peer, ok := v.Replicas[member].(TransferProgress); ok {
+		return peer.SinceLargeResponse()
+	}
+	return math.MaxInt64
 }

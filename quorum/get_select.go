@@ -48,7 +48,7 @@ func (g *getCore) sortOwners() {
 	var buf [3]int
 	ranks := buf[:0]
 	for i, c := range g.replicas {
-		rank := g.peers[c.member].latencyRank(g.now)
+		rank := max(g.peers[c.member].latencyRank(g.now), g.route.distanceRank(int(c.member)))
 		switch {
 		case int(c.member) == view.Self:
 			rank = -1

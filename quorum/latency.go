@@ -3,6 +3,8 @@ package quorum
 import (
 	"math/bits"
 	"time"
+
+	"cartwheel/internal/base/valuesize"
 )
 
 // These constants bound the delay before a hedged read. Below a millisecond, a second request costs
@@ -21,7 +23,7 @@ const (
 	// follows a change within a few hundred reads.
 	latencyWindow = 512
 	// latencyMaxAge is how long an average stays valid without new samples. After that time the
-	// peer ranks like the fastest peers, so a peer that was once slow is tried again.
+	// peer ranks by its distance alone, so a peer that was once slow is tried again.
 	latencyMaxAge = 10 * time.Second
 
 	latencyUnit               = 64 * time.Microsecond          // width of the narrowest histogram buckets
@@ -66,12 +68,22 @@ func latencyCeiling(bucket int) time.Duration {
 }
 
 // add records the latency sample d at the time now.
-func (l *latencyEstimator) add(d, now time.Duration) {
+func (l *latencyEstimator) add(d, now time.Duration) { l.addTransfer(d, 0, now) }
+
+// addTransfer records a read that has returned size bytes after the time d. A large object enters
+// the average with its time per 64 KiB. Otherwise the nearest peer, which sends the objects, would
+// seem slower than the distant peers, which send only digests.
+func (l *latencyEstimator) addTransfer(d time.Duration, size int64, now time.Duration) {
+	sample := d
+	if size > valuesize.MaxOrdinary {
+		sample /= time.Duration(size / valuesize.MaxSmall)
+	}
+
 	// Restart the average at the first sample, and after a long period without samples.
 	if l.total == 0 || now-l.last > latencyMaxAge {
-		l.average = d
+		l.average = sample
 	}
-	l.average += (d - l.average) / 8
+	l.average += (sample - l.average) / 8
 	l.last = now
 	l.counts[latencyBucket(d)]++
 	if l.total++; l.total < latencyWindow {
@@ -116,8 +128,10 @@ func (l *latencyEstimator) rank(now time.Duration) int {
 	if now-l.last > latencyMaxAge {
 		return 0
 	}
-	return bits.Len64(uint64(l.average / (4 * latencyUnit)))
+	return rankOfLatency(l.average)
 }
+
+func rankOfLatency(d time.Duration) int { return bits.Len64(uint64(d / (4 * latencyUnit))) }
 
 // recentPeak remembers the longest latency for latencyMaxAge, even if shorter ones follow. It keeps one peak for each half
 // of that time, so that a later peak is known when the highest one expires.

@@ -105,6 +105,23 @@ func TestLatencyRank(t *testing.T) {
 	}
 }
 
+// The size of an object does not make its sender rank lower, but a narrow link does.
+func TestLargeTransferRanksByItsRate(t *testing.T) {
+	var wide, narrow latencyEstimator
+	for range minLatencySamples {
+		wide.addTransfer(200*time.Millisecond, 8_000_000, 0)
+		narrow.addTransfer(16*time.Second, 8_000_000, 0)
+	}
+
+	distant := rankOfLatency(30 * time.Millisecond)
+	if wide.rank(0) >= distant || narrow.rank(0) <= distant {
+		t.Errorf("the wide link has rank %d, a distant peer has %d, and the narrow link has %d", wide.rank(0), distant, narrow.rank(0))
+	}
+	if wide.p95() < 200*time.Millisecond {
+		t.Errorf("a hedged read would start after %v, before the usual end of the transfer", wide.p95())
+	}
+}
+
 // A member's statistics survive a ring change, but those of a former member do not.
 func TestPeersAcrossRings(t *testing.T) {
 	small, large := newCluster(t, 3, 3, Config{}).ring, newCluster(t, 5, 3, Config{}).ring

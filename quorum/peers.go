@@ -91,6 +91,13 @@ func (p *peer) recordRead(elapsed, now time.Duration) {
 	p.mu.Unlock()
 }
 
+// recordTransfer is like recordRead, for a reply with size bytes of values.
+func (p *peer) recordTransfer(elapsed time.Duration, size int64, now time.Duration) {
+	p.mu.Lock()
+	p.latency.addTransfer(elapsed, size, now)
+	p.mu.Unlock()
+}
+
 // recordReadFailure makes the peer rank last until new samples arrive.
 func (p *peer) recordReadFailure(now time.Duration) {
 	p.mu.Lock()

@@ -218,7 +218,10 @@ func (l *latencies) rank(rt *route, member int) int {
 	if member == rt.view.Self {
 		return -1
 	}
-	return bits.Len64(uint64(l.usual(rt, member) / (8 * time.Millisecond)))
+
+	// A member has no samples before the first read, or if it has sent only large states.
+	expected := max(l.usual(rt, member), rt.view.RoundTripTo(member))
+	return bits.Len64(uint64(expected / (8 * time.Millisecond)))
 }
 
 func (l *latencies) isProbeDue() bool { return l.reads.Add(1)%probeInterval == 0 }

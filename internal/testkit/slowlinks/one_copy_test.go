@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
 )
 
@@ -19,8 +18,7 @@ func runWithLargeValue(t *testing.T, test func(c *cluster, path string, roundTri
 		run := func(c *cluster, path string) {
 			c.want(http.StatusNoContent, c.outsider, "PUT", path, copiedValue)
 			for _, owner := range c.owners {
-				c.Net.SetLink(owner.Host(), c.outsider.Host(), memnet.Link{Delay: roundTrip / 2})
-				c.Net.SetLink(c.outsider.Host(), owner.Host(), memnet.Link{Delay: roundTrip / 2})
+				c.setRoundTrip(owner, roundTrip)
 			}
 			time.Sleep(time.Minute) // The nodes learn their distances.
 			test(c, path, roundTrip)
