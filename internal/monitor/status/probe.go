@@ -71,7 +71,11 @@ func (p *prober) probeIdleMembers(ctx context.Context, view *quorum.View) {
 			callCtx, cancel := context.WithTimeout(ctx, probeTimeout)
 			defer cancel()
 			_, err := probeEndpoint.Call(callCtx, p.call, m.UUID, rpc.None{})
-			if p.recordResult(m.UUID, rpc.IsUnresponsive(err) && ctx.Err() == nil, time.Now()) {
+
+			// A probe can time out behind large values while the member keeps sending.
+			isQuiet := view.Replicas[i].(*replica.Remote).Quiet() >= probeAfter
+			failed := rpc.IsUnresponsive(err) && isQuiet && ctx.Err() == nil
+			if p.recordResult(m.UUID, failed, time.Now()) {
 				p.log.Warn("a member is unresponsive although gossip reports it as up; check the network between the two nodes", "member", m.Name)
 			}
 		})
