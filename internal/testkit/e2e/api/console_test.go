@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -124,7 +125,10 @@ func TestConsoleTour(t *testing.T) {
 	p.click("Resolve siblings")
 	p.confirm()
 	p.awaitText("This key has one value.")
-	if r, err := client.Do(node, "GET", "?r=all", "", ""); err != nil || r.Status != 200 || r.Body != "milk\n<script>bread</script>\neggs" {
+
+	// The order of the siblings depends on which owners have coordinated the writes.
+	merges := []string{"milk\n<script>bread</script>\neggs", "milk\neggs\n<script>bread</script>"}
+	if r, err := client.Do(node, "GET", "?r=all", "", ""); err != nil || r.Status != 200 || !slices.Contains(merges, r.Body) {
 		t.Errorf("after the merge: %+v, %v", r, err)
 	}
 	p.expectNoBrowserErrors(failedRequestMessage)

@@ -104,8 +104,11 @@ curl -si $R/buckets/sib/keys/k
 # => HTTP/1.1 300 Multiple Choices
 # => Content-Type: text/plain
 # => Siblings:
-curl -s "$R/buckets/sib/keys/k?vtag=$(curl -s $R/buckets/sib/keys/k | sed -n 2p)"
-# => one
+# Each vtag selects one of the values. Their order depends on which owners have coordinated the writes.
+for vtag in $(curl -s $R/buckets/sib/keys/k | tail -n +2); do
+	curl -s -w '\n' "$R/buckets/sib/keys/k?vtag=$vtag"
+done | sort | paste -sd ' ' | sed 's/.*/[&]/'
+# => [one two]
 curl -si -H 'Accept: multipart/mixed' $R/buckets/sib/keys/k
 # => HTTP/1.1 300 Multiple Choices
 # => Content-Type: multipart/mixed; boundary=
