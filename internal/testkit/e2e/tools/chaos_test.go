@@ -3,6 +3,7 @@ package tools
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -122,6 +123,28 @@ func (d chaosDev) expectPutAllFails(t *testing.T, i int, key string) {
 	t.Helper()
 	if err := d.put(i, key, "w=all&timeout=1000"); err == nil || !strings.Contains(err.Error(), "status 50") {
 		t.Errorf("w=all at n%d across a cut link: %v", i+1, err)
+	}
+}
+
+// expectOwnPutAllFails is like expectPutAllFails, for a write that node i coordinates itself. While
+// its disk is slow, the node forwards writes to another owner, which may reach all replicas.
+func (d chaosDev) expectOwnPutAllFails(t *testing.T, i int, key string) {
+	t.Helper()
+	const forwardedPuts = "cartwheel_forwarded_puts_total"
+	node := &e2e.Node{Name: fmt.Sprintf("n%d", i+1), HTTP: d.HTTPAddr(i), Lab: lab}
+
+	var putErr error
+	e2e.Eventually(t, e2e.ShortTimeout, node.Name+" coordinates a write", func() error {
+		before := node.Metric(t, forwardedPuts)
+		putErr = d.put(i, key, "w=all&timeout=1000")
+		if node.Metric(t, forwardedPuts) > before {
+			return errors.New("the node has forwarded the write")
+		}
+		return nil
+	})
+
+	if putErr == nil || !strings.Contains(putErr.Error(), "status 50") {
+		t.Errorf("w=all at %s across a cut link: %v", node.Name, putErr)
 	}
 }
 
@@ -245,8 +268,8 @@ func TestChaosLinks(t *testing.T) {
 	// With one link cut in both directions, only the node that is on neither end reaches all
 	// replicas.
 	d.runChaos(t, "cut n1 n3")
-	d.expectPutAllFails(t, 0, "a")
-	d.expectPutAllFails(t, 2, "a")
+	d.expectOwnPutAllFails(t, 0, "a")
+	d.expectOwnPutAllFails(t, 2, "a")
 	d.awaitPutAll(t, 1, "a")
 	d.checkOneWayLink(t)
 	if err := d.put(0, "from-n1", "w=1"); err != nil {
