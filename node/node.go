@@ -33,6 +33,7 @@ import (
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/repair/rebalance"
 	"cartwheel/internal/repair/witness"
+	"cartwheel/internal/server/admission"
 	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/httpserver"
 	"cartwheel/internal/server/tlsmanager"
@@ -98,6 +99,7 @@ type Node struct {
 	listener      *httpserver.Listener
 	http          *httpserver.Server
 	drainer       *httpserver.Drainer
+	admission     *admission.Controller // nil if it is turned off
 	api           *httpapi.API
 	keyTasks      concurrent.Pool // runs the lines of batches, and the reads of lists with values
 	coordinator   *quorum.Coordinator
@@ -165,7 +167,7 @@ func newNode(cfg Config, openStore func(*Node) error) (*Node, error) {
 		// The network and membership.
 		n.openPorts, n.openBootstrapper, n.openTrust,
 		// The request path, repair and the other services, and finally the APIs that expose them.
-		n.openTracer, n.openRequestPath, n.openRepair, n.openServices, n.openMonitor, n.addWorkers, n.openAPI,
+		n.openTracer, n.openAdmission, n.openRequestPath, n.openRepair, n.openServices, n.openMonitor, n.addWorkers, n.openAPI,
 		n.registerEndpoints,
 	} {
 		if err := open(); err != nil {

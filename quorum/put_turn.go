@@ -24,7 +24,7 @@ func (p *putOp) awaitTurn(ctx context.Context) error {
 	}
 
 	// The wait must not make the put skip a read. It can outlast both of these facts.
-	p.wasHeldUp = p.c.cfg.WasInterrupted()
+	p.wasHeldUp = p.wasHeldUp || p.c.cfg.WasInterrupted()
 	p.request.HasReadMajority = false
 
 	start := time.Now()

@@ -3,6 +3,7 @@ package buckets
 import (
 	"net/http"
 
+	"cartwheel/internal/server/admission"
 	"cartwheel/internal/server/web"
 )
 
@@ -14,7 +15,7 @@ func (g *Group) RegisterLegacy(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodPut, Path: "/riak/{bucket}", Handler: g.putProps,
 		Op: web.OpProps, Permission: web.AdminBucket, Query: propsRules, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/riak", Handler: g.getList,
-		Op: web.OpList, Permission: web.ReadType, Query: bucketListRules})
+		Op: web.OpList, Permission: web.ReadType, Query: bucketListRules, Scans: true})
 }
 
 // getLegacyBucket serves /riak/BUCKET, which returns the bucket's properties, its keys, or both.
@@ -26,6 +27,9 @@ func (g *Group) getLegacyBucket(c *web.Context, r *http.Request) *web.Error {
 	case l.form != listNone:
 		c.Op = web.OpList
 		l.props = !l.noProps
+		if r, e = c.AwaitTurn(admission.Scan, r); e != nil {
+			return e
+		}
 		return g.serveList(c, r, l)
 	case l.noProps:
 		warnNoList(c, &l)

@@ -33,3 +33,14 @@ func Of(ctx context.Context) Sender {
 	s, _ := ctx.Value(contextKey{}).(Sender)
 	return s
 }
+
+type delayKey struct{}
+
+// WithDelay returns the context for a request that may have been held up for so long that its sender
+// has repeated it elsewhere, even if no close has arrived.
+func WithDelay(ctx context.Context) context.Context {
+	return context.WithValue(ctx, delayKey{}, true)
+}
+
+// WasDelayed reports whether ctx comes from WithDelay.
+func WasDelayed(ctx context.Context) bool { return ctx.Value(delayKey{}) != nil }

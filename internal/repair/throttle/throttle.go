@@ -57,6 +57,7 @@ type Throttle struct {
 	sent, received *rate.Limiter
 	limit          atomic.Pointer[operatorLimit] // nil until an operator sets a limit
 	checkAbort     func() error
+	isOverloaded   func() bool
 }
 
 // countBits is the width of the count in Throttle.latencies. It allows 16 million operations per
@@ -68,16 +69,22 @@ const countBits = 24
 func New(cfg Config) *Throttle {
 	c := newController(cfg, 0)
 	t := &Throttle{
-		cfg:        cfg,
-		started:    time.Now(),
-		checkAbort: func() error { return nil },
-		sent:       rate.NewLimiter(rate.Limit(c.minRate), burst),
-		received:   rate.NewLimiter(rate.Limit(c.minRate), burst),
+		cfg:          cfg,
+		started:      time.Now(),
+		isOverloaded: func() bool { return false },
+		checkAbort:   func() error { return nil },
+		sent:         rate.NewLimiter(rate.Limit(c.minRate), burst),
+		received:     rate.NewLimiter(rate.Limit(c.minRate), burst),
 	}
 	t.mu.controller = c
 	t.windowEnd.Store(int64(window))
 	return t
 }
+
+// SetOverloadCheck keeps the rate at its minimum while isOverloaded returns true. The latency does not
+// show an overload, because the admission control keeps it low. SetOverloadCheck must be called before
+// the throttle is used.
+func (t *Throttle) SetOverloadCheck(isOverloaded func() bool) { t.isOverloaded = isOverloaded }
 
 // RecordLatency records how long a client operation took, and adjusts the rate if the current
 // window has ended. It costs some tens of nanoseconds, and never blocks.
@@ -111,6 +118,9 @@ func (t *Throttle) closeWindow() {
 	}
 	before := t.mu.effectiveRate()
 	t.mu.adjustRate(w)
+	if t.isOverloaded() {
+		t.mu.rate = t.mu.minRate
+	}
 	if after := t.mu.effectiveRate(); after != before {
 		t.setRate(after)
 	}

@@ -61,10 +61,25 @@ func (c *conn) HasLeft() bool {
 
 // SetBodyDelay records for how long the handler of the request with the context ctx has stopped reading the body. The close
 // of a client that gave up in that time arrives right behind the rest of the body, so it only appears to be prompt. The
-// handler must set the delay to 0 when the request ends.
+// handler must call ForgetDelay when the request ends.
 func SetBodyDelay(ctx context.Context, delay time.Duration) {
+	if c, ok := sender.Of(ctx).(*conn); ok && delay >= maxPromptClose {
+		c.isBodyDelayed.Store(true)
+	}
+}
+
+// RememberDelay must be called before a request waits. If a recent interruption may have delayed the
+// request, that stays known until ForgetDelay, however long the wait is.
+func RememberDelay(ctx context.Context) {
+	if c, ok := sender.Of(ctx).(*conn); ok && c.mayBeDelayed() {
+		c.isBodyDelayed.Store(true)
+	}
+}
+
+// ForgetDelay ends the effects of SetBodyDelay and RememberDelay.
+func ForgetDelay(ctx context.Context) {
 	if c, ok := sender.Of(ctx).(*conn); ok {
-		c.isBodyDelayed.Store(delay >= maxPromptClose)
+		c.isBodyDelayed.Store(false)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"cartwheel/internal/server/admission"
 	"cartwheel/internal/server/httpserver"
 )
 
@@ -14,6 +15,7 @@ const MaxMemoryWait = 30 * time.Second
 type Memory struct {
 	Body, Response Reservation
 	waited         time.Duration
+	ticket         *admission.Ticket // is paused during each wait; may be nil
 }
 
 // NewMemory returns empty reservations in the router's budgets.
@@ -39,6 +41,9 @@ func (m *Memory) AwaitLookup(ctx context.Context, n int64, timeout time.Duration
 }
 
 func (m *Memory) wait(ctx context.Context, r *Reservation, n int64, purpose use, timeout time.Duration) error {
+	m.ticket.Pause()
+	defer m.ticket.Resume()
+
 	waited, err := r.wait(ctx, n, purpose, min(timeout, MaxMemoryWait-m.waited))
 	m.waited += waited
 	return err
@@ -68,19 +73,11 @@ func (m *Memory) AwaitResponse(ctx context.Context, n int64) bool {
 	return m.Response.ResizeNow(n)
 }
 
-// resumeBody must be called before the body is read further, if the request may have waited for memory. The wait does not
+// resumeBody must be called before the body is read further, if the request may have waited for memory or for its turn. The wait does not
 // count against the client's time for the body, and may have hidden that the client has disconnected.
 func (c *Context) resumeBody() {
-	if waited := c.Memory.waited; waited > 0 {
+	if waited := c.Memory.waited + c.turn.bodyDelay; waited > 0 {
 		c.setReadDeadline(c.start.Add(httpserver.ReadTimeout + waited))
 		httpserver.SetBodyDelay(c.ctx, waited)
-	}
-}
-
-// releaseMemory ends the request's reservations, and the effect of resumeBody on its connection.
-func (c *Context) releaseMemory() {
-	c.Memory.Release()
-	if c.Memory.waited > 0 {
-		httpserver.SetBodyDelay(c.ctx, 0)
 	}
 }

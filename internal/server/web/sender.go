@@ -31,7 +31,7 @@ func (c *Context) runHandler(route *Route, r *http.Request) *Error {
 		return route.Handler(c, r)
 	}
 
-	r, err := c.withSmallBodyRead(r)
+	r, err := c.withSmallBodyRead(r, maxBodyBeforeCheck)
 	if err != nil {
 		return c.BodyError(err)
 	}
@@ -43,13 +43,13 @@ func (c *Context) runHandler(route *Route, r *http.Request) *Error {
 
 // withSmallBodyRead returns a request whose body, if it is small, has been read from the connection. An unread body would
 // hide a TLS close alert, and some handlers ignore their body. After a larger body, ReadBody checks the sender again.
-func (c *Context) withSmallBodyRead(r *http.Request) (*http.Request, error) {
-	if r.ContentLength == 0 || r.ContentLength > maxBodyBeforeCheck {
+func (c *Context) withSmallBodyRead(r *http.Request, limit int64) (*http.Request, error) {
+	if r.ContentLength == 0 || r.ContentLength > limit {
 		return r, nil
 	}
 
 	c.unread = r.Body // Reading sends "100 Continue", so the rest of a chunked body must be discarded.
-	start, err := io.ReadAll(io.LimitReader(r.Body, maxBodyBeforeCheck))
+	start, err := io.ReadAll(io.LimitReader(r.Body, limit))
 	if err != nil {
 		return nil, err
 	}

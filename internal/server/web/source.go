@@ -47,6 +47,13 @@ func (c *Context) serveRoute(route *Route, r *http.Request) *Error {
 		c.markNotApplied(route.Op, r)
 		return NotReady()
 	}
+	if kind, isControlled := kindOf(route); isControlled {
+		admitted, e := c.AwaitTurn(kind, r)
+		if e != nil {
+			return e
+		}
+		r = admitted
+	}
 	if rt.cfg.CheckRemoved != nil && (!route.Op.Operational || route.MembersOnly) {
 		if err := rt.cfg.CheckRemoved(); err != nil {
 			c.markNotApplied(route.Op, r)

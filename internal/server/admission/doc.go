@@ -1,0 +1,21 @@
+// Package admission decides when a client's request may start. It keeps this law: a node starts
+// only as much work as it can finish, lets a burst wait, and refuses a lasting excess early. When
+// the excess ends, the refusals end. docs/decisions/0059 gives the reasons for the design.
+//
+// Each [Kind] of request has a lane. A request passes the gate of its key, if it has a key, and
+// then the gate of its lane. A gate is a number of slots with a queue in front of them:
+//
+//	read    ── gate of its key ── gate of all reads  ──┐
+//	write   ── gate of its key ── gate of all writes ──┼── handler
+//	batch   ───────────────────── gate of batches    ──┤
+//	scan    ───────────────────── gate of scans      ──┘
+//
+// The decisions are pure functions, which run once per window of 100 ms:
+//
+//	latency.go    what latency a lane has without load, and how much more is acceptable
+//	limit.go      how many slots a gate has, judging by the latency of the finished requests
+//	overload.go   whether a gate refuses requests, judging by the clients that have given up
+//
+// The latency includes the processor, the disk and the other owners, so one rule covers all three.
+// The other files hold the lock, the clock and the queues. Start with [Controller.TryStart].
+package admission

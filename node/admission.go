@@ -1,0 +1,16 @@
+package node
+
+import "cartwheel/internal/server/admission"
+
+// openAdmission creates the admission control for client requests, unless it is turned off.
+func (n *Node) openAdmission() error {
+	if n.cfg.NoAdmissionControl {
+		return nil
+	}
+
+	cfg := n.cfg.Admission
+	cfg.RoundTrip = n.longestRoundTrip
+	n.admission = admission.New(cfg)
+	n.repair.throttle.SetOverloadCheck(n.admission.IsOverloaded)
+	return nil
+}
