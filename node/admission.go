@@ -11,6 +11,7 @@ func (n *Node) openAdmission() error {
 	cfg := n.cfg.Admission
 	cfg.RoundTrip = n.longestRoundTrip
 	n.admission = admission.New(cfg)
+	n.listener.Admission.Store(n.admission)
 	n.repair.throttle.SetOverloadCheck(n.admission.IsOverloaded)
 	return nil
 }

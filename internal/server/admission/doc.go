@@ -10,6 +10,8 @@
 //	batch   ───────────────────── gate of batches    ──┤
 //	scan    ───────────────────── gate of scans      ──┘
 //
+// TLS handshakes have a fifth lane, which gives way to single keys as batches and scans do.
+//
 // The decisions are pure functions, which run once per window of 100 ms:
 //
 //	latency.go    what latency a lane has without load, and how much more is acceptable

@@ -57,6 +57,19 @@ func hasUnreadBytes(nc net.Conn) bool {
 	return ok && count > 0
 }
 
+// peekSocket returns the first bytes that have arrived, without consuming them or waiting for them.
+func peekSocket(nc net.Conn) []byte {
+	start := make([]byte, 128)
+	count, ok := askKernel(nc, func(fd int) (int, error) {
+		n, _, err := unix.Recvfrom(fd, start, unix.MSG_PEEK|unix.MSG_DONTWAIT)
+		return n, err
+	})
+	if !ok {
+		return nil
+	}
+	return start[:count]
+}
+
 // askKernel calls ask with the descriptor of a socket. It does not wait for a concurrent read or write.
 func askKernel[T any](nc net.Conn, ask func(fd int) (T, error)) (result T, ok bool) {
 	socket, ok := nc.(syscall.Conn)

@@ -14,3 +14,5 @@ func inspectTCPSocket(net.Conn) socketState { return socketState{} }
 func tcpOpeningTime(*net.TCPConn) time.Time { return time.Time{} }
 
 func hasUnreadBytes(net.Conn) bool { return false }
+
+func peekSocket(net.Conn) []byte { return nil }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/sender"
+	"cartwheel/internal/server/admission"
 )
 
 // Listener limits the number of open client connections. Each connection uses a file descriptor,
@@ -36,8 +37,12 @@ type Listener struct {
 	// connection has received. It must be set before the first Accept.
 	MayHaveDelayed func(openedAt time.Time) bool
 
+	// Admission, if it is set, decides about new connections and their TLS handshakes. It may be set at any time.
+	Admission atomic.Pointer[admission.Controller]
+
 	maxConns              int64
 	open, refused, failed atomic.Int64
+	admitted              atomic.Int64
 	lastReport            atomic.Int64 // when HandshakeFailed was last called, in Unix nanoseconds
 	plaintext             plaintextTracker
 }
@@ -83,6 +88,10 @@ func (l *Listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
+		openedAt := openingTime(nc)
+		if !l.admitsConn(nc, openedAt) {
+			continue
+		}
 		open := l.open.Add(1)
 		if open <= l.maxConns+spareConns || l.maxConns == 0 {
 			if tcp, ok := nc.(*net.TCPConn); ok && l.SocketBuffer > 0 {
@@ -90,7 +99,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 				_, _ = tcp.SetReadBuffer(l.SocketBuffer), tcp.SetWriteBuffer(l.SocketBuffer)
 			}
 			c := newConn(nc, func() { l.open.Add(-1) })
-			c.openedAt = openingTime(nc)
+			c.openedAt = openedAt
 			c.mayHaveDelayed = l.MayHaveDelayed
 			if open > l.maxConns && l.maxConns > 0 {
 				c.spareUntil = time.Now().Add(spareTimeout)
@@ -103,7 +112,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 		}
 		l.open.Add(-1)
 		l.refused.Add(1)
-		l.refuseConn(nc)
+		l.refuseConn(nc, tooManyConnsResponse)
 	}
 }
 
@@ -162,9 +171,9 @@ const TooManyConnsMessage = "this node has too many open connections; close idle
 
 var tooManyConnsResponse = unavailableResponse(TooManyConnsMessage)
 
-// refuseConn sends tooManyConnsResponse and closes the connection, without waiting for a request. A
+// refuseConn sends a response and closes the connection, without waiting for a request. A
 // client that has already sent a request may see only the closed connection.
-func (l *Listener) refuseConn(nc net.Conn) {
+func (l *Listener) refuseConn(nc net.Conn, response []byte) {
 	defer nc.Close()
 	if l.TLS != nil {
 		if config, _ := l.TLS(); config != nil {
@@ -173,5 +182,5 @@ func (l *Listener) refuseConn(nc net.Conn) {
 	}
 	// The response fits into the buffer of a new socket, so the write does not block.
 	_ = nc.SetWriteDeadline(time.Now().Add(time.Second))
-	_, _ = nc.Write(tooManyConnsResponse)
+	_, _ = nc.Write(response)
 }

@@ -8,6 +8,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"cartwheel/internal/server/admission"
 )
 
 const (
@@ -62,7 +64,7 @@ func (c *sniffingConn) ConnectionState() tls.ConnectionState {
 		return tls.ConnectionState{}
 	}
 	tc := tls.Server(&c.raw, config)
-	if err := tc.Handshake(); err != nil {
+	if err := c.handshakeInTurn(tc); err != nil {
 		c.listener.recordFailedHandshake(c, err)
 		return tls.ConnectionState{}
 	}
@@ -148,6 +150,8 @@ type rawConn struct {
 	*conn
 	peeked         []byte // bytes read to detect the protocol, which Read returns first
 	isReadingAhead bool   // makes Read time out instead of waiting for the socket; see tlsReader
+
+	ticket *admission.Ticket // set only during the handshake
 }
 
 // Read first returns the bytes that were read to detect the protocol, and then reads from the
@@ -162,7 +166,9 @@ func (w *rawConn) Read(p []byte) (n int, err error) {
 	case w.isReadingAhead && !w.hasDelayedInput():
 		err = os.ErrDeadlineExceeded // A TLS connection survives the timeout of a read, even within a record.
 	default:
+		w.ticket.Pause()
 		n, err = w.readSocket(p)
+		w.ticket.Resume()
 	}
 	return n, err
 }

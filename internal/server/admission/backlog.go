@@ -1,0 +1,64 @@
+package admission
+
+import "time"
+
+// This file decides about the kernel's queue of new connections, which comes before every gate. If
+// that queue is longer than the clients wait, each request needs a new connection, and costs several
+// times as much. The queue would then stay long after the excess has ended.
+
+// MaxConnAge is how long a connection may have waited in the kernel without a call of RefusesOldConn.
+const MaxConnAge = shortWait
+
+// minAbandonedConns is the number of abandoned connections that prove an overload.
+const minAbandonedConns = 32
+
+// backlog holds what the node has seen of connections that were closed before it accepted them.
+type backlog struct {
+	noticedAt time.Duration // when the first such connection was accepted
+	latestAt  time.Duration // when the latest one was accepted, or 0
+	abandoned int           // those that were opened after noticedAt
+	until     time.Duration // when the refusals end
+}
+
+// withAbandoned returns the backlog after one more such connection. A burst or a pause of the node
+// also leaves many of them, but those were all opened before the first one was noticed.
+func (b backlog) withAbandoned(age, now time.Duration) backlog {
+	if b.latestAt == 0 || now-b.latestAt > quietPeriod {
+		b.noticedAt = now
+		b.abandoned = 0
+	}
+	b.latestAt = now
+
+	if openedAt := now - age; openedAt > b.noticedAt {
+		b.abandoned++
+	}
+	if b.abandoned >= minAbandonedConns {
+		b.until = now + minRefusalPeriod
+	}
+	return b
+}
+
+func (b backlog) isRefusing(now time.Duration) bool { return now < b.until }
+
+// RefusesOldConn reports whether a connection that has waited in the kernel for more than MaxConnAge
+// must be closed without reading its request.
+func (c *Controller) RefusesOldConn(age time.Duration, isAbandoned bool) bool {
+	now := c.lock()
+	defer c.mu.Unlock()
+
+	if isAbandoned {
+		c.backlog = c.backlog.withAbandoned(age, now)
+	}
+	if !c.backlog.isRefusing(now) {
+		return false
+	}
+	c.lanes[Connection].totals.Refused++
+	return true
+}
+
+// HasTooManyNewConns reports whether old connections are being refused.
+func (c *Controller) HasTooManyNewConns() bool {
+	now := c.lock()
+	defer c.mu.Unlock()
+	return c.backlog.isRefusing(now)
+}
