@@ -33,6 +33,8 @@ func newStatusCmd(remote *connect.Remote) *cobra.Command {
   repairing  The cluster is repairing replicas or rebalancing. No action is needed.
   degraded   A problem needs an operator. Each line names the problem and what to do.
 
+An overload or a hot key is shown as a warning, and does not change the health.
+
 With --check, only the health is printed. The exit code is then 0 for healthy, 6 for repairing, and
 1 for degraded or if no node responds. Without --check, the exit code does not depend on the health.
 Use --check with --watch to wait until the cluster is healthy.
@@ -114,8 +116,8 @@ const watchInterval = 2 * time.Second
 
 // watchStatus prints the status repeatedly until the command is interrupted or, with --check, until
 // the cluster is healthy. A terminal is redrawn each time, and any other output gets a new status
-// only when its changeKey differs. An error is printed in place of the status and does not stop the
-// loop, unless access was denied.
+// only when its changeKey or its overload warnings differ. An error is printed in place of the
+// status and does not stop the loop, unless access was denied.
 func (o statusOutput) watchStatus(cmd *cobra.Command, c *client.Client) error {
 	out, before := cmd.OutOrStdout(), ""
 	p := output.NewPalette(out)
@@ -129,6 +131,9 @@ func (o statusOutput) watchStatus(cmd *cobra.Command, c *client.Client) error {
 		}
 		var text strings.Builder
 		now := s.changeKey()
+		if !o.check {
+			now += s.renderOverload(p)
+		}
 		if err != nil {
 			now = errmsg.Full(err)
 			fmt.Fprintln(&text, p.Bad.Sprint(now))

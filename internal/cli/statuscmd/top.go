@@ -143,6 +143,7 @@ func fetchAndRenderTop(ctx context.Context, c *client.Client, p output.Palette) 
 func renderTop(s clusterStatus, nodes status.NodeList, history topHistory, p output.Palette) string {
 	var b strings.Builder
 	b.WriteString(s.renderHealth(p))
+	b.WriteString(s.renderOverload(p))
 	b.WriteByte('\n')
 	rows := [][]output.Cell{output.Cells("NODE", "STATE", "READS/S", "WRITES/S", "FAILED/S",
 		"P50 MS", "P99 MS", "NO QUORUM/S", "HINTS", "MEMORY", "DISK FREE")}

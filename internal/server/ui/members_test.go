@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"cartwheel/internal/testkit/browser"
@@ -79,4 +81,30 @@ func TestMembersOfSeveralReleases(t *testing.T) {
 	if problems, _ := b.DrainEvents(); len(problems) > 0 {
 		t.Errorf("the browser reports: %q", problems)
 	}
+}
+
+func TestOverloadIsShownWhileItLasts(t *testing.T) {
+	const withRefusals = `"risks": [
+		{"kind": "overload", "what": "there is an overload on <b>n1</b>", "do": "wait"},
+		{"kind": "hot_key", "what": "there is a hot key on n2", "do": "split it"},`
+	var hasEnded atomic.Bool
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if Serve(w, r) {
+			return
+		}
+
+		body := mixedCluster[r.URL.Path]
+		if !hasEnded.Load() {
+			body = strings.Replace(body, `"risks": [`, withRefusals, 1)
+		}
+		_, _ = io.WriteString(w, body)
+	}))
+	defer s.Close()
+
+	b := browser.Open(t)
+	b.Navigate(s.URL+"/ui/", "header nav")
+	expectText(b, ".overload", "There is an overload on <b>n1</b>. Wait.", "There is a hot key on n2. Split it.")
+
+	hasEnded.Store(true)
+	b.WaitUntil("the end of the warning", `!document.querySelector(".overload")`, waitTimeout)
 }

@@ -26,12 +26,20 @@ export function clusterView(health) {
   // Pointing at the ring redraws only the ring, and pointing at a chart redraws only the charts.
   return [
     healthBanner(health),
+    overloadWarning(),
     unpatchedWarning(),
     state.change?.open && memo([state.pollCount], () => rebalancingPanel(state.change)),
     h("div", { class: "ring-layout" }, ringPanel(state.highlightedMember), memo([state.pollCount], () =>
       h("div", { class: "stack" }, nodesTable(), h("div", { class: "pair" }, repairPanel(), eventList())))),
     memo([state.pollCount, state.chartSpan, state.chartCursor], () => chartsPanel()),
   ];
+}
+
+/** @returns {HTMLElement | false} A warning if members refuse requests because of an overload or a hot key. */
+function overloadWarning() {
+  const risks = (state.cluster.risks ?? []).filter(({ kind }) => kind === "overload" || kind === "hot_key");
+  const lines = risks.map((risk) => reasonLine(reasonOf(risk, [])));
+  return lines.length > 0 && h("section", { class: "notice overload" }, lines);
 }
 
 /** @returns {HTMLElement | undefined} A warning if members run a binary without the Badger patches. */

@@ -1,0 +1,61 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// The kinds of the risks that report refused requests. They are not findings of [Evaluate], because
+// an overload must not fail a health check, or block a script that waits to add or enlarge a node.
+const (
+	KindOverload = "overload"
+	KindHotKey   = "hot_key"
+)
+
+// maxRefusingMembers limits the members that one risk names.
+const maxRefusingMembers = 10
+
+// requestNouns translates the labels of the admission control's kinds of requests.
+var requestNouns = map[string]string{"read": "reads", "write": "writes", "batch": "batches", "scan": "lists and queries"}
+
+// checkOverload adds the risks for the members that have recently refused requests.
+func (rc *riskChecker) checkOverload() {
+	overloaded := describeRefusingMembers(rc.Members, func(r *Report) []string { return r.Overloaded })
+	if overloaded != "" {
+		rc.add(Warning, KindOverload, "requests are being refused because of an overload on "+overloaded,
+			"reduce the load or add capacity if this lasts; see docs/operate/overload.md")
+	}
+
+	withHotKey := describeRefusingMembers(rc.Members, func(r *Report) []string { return r.HotKey })
+	if withHotKey != "" {
+		rc.add(Warning, KindHotKey, "requests for a hot key are being refused on "+withHotKey,
+			"find the bucket in the node's log, and spread the load over more keys; see docs/operate/overload.md")
+	}
+}
+
+// describeRefusingMembers returns a phrase such as "n1 (reads, writes), n2 (batches)", or "".
+func describeRefusingMembers(members []Member, refusedKinds func(*Report) []string) string {
+	var phrases []string
+	for _, m := range members {
+		report := m.currentReport()
+		if report == nil {
+			continue
+		}
+
+		var nouns []string
+		for _, kind := range refusedKinds(report) {
+			nouns = append(nouns, cmp.Or(requestNouns[kind], kind))
+		}
+		if len(nouns) > 0 {
+			phrases = append(phrases, m.Name+" ("+strings.Join(nouns, ", ")+")")
+		}
+	}
+
+	slices.Sort(phrases)
+	if omitted := len(phrases) - maxRefusingMembers; omitted > 0 {
+		phrases = append(phrases[:maxRefusingMembers], fmt.Sprintf("and %d more", omitted))
+	}
+	return strings.Join(phrases, ", ")
+}

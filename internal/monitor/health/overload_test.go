@@ -1,0 +1,38 @@
+package health
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestOverloadNamesOnlyMembersWithCurrentRefusals(t *testing.T) {
+	rc := riskChecker{Cluster: Cluster{Members: []Member{
+		{Name: "n2", Alive: true, Report: &Report{Overloaded: []string{"batch", "scan", "newer"}, HotKey: []string{"write"}}},
+		{Name: "n1", Alive: true, Report: &Report{Overloaded: []string{"read"}}},
+		{Name: "calm or older", Alive: true, Report: &Report{}},
+		{Name: "without a report", Alive: true},
+		{Name: "down", Report: &Report{Overloaded: []string{"read"}}},
+	}}}
+	rc.checkOverload()
+
+	var got []string
+	for _, risk := range rc.risks {
+		got = append(got, string(risk.State)+" "+risk.Kind+": "+risk.What)
+	}
+	want := []string{
+		"warning overload: requests are being refused because of an overload on n1 (reads), n2 (batches, lists and queries, newer)",
+		"warning hot_key: requests for a hot key are being refused on n2 (writes)",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestOverloadOfALargeClusterIsSummarized(t *testing.T) {
+	members := slices.Repeat([]Member{{Name: "n", Alive: true, Report: &Report{}}}, 25)
+	got := describeRefusingMembers(members, func(*Report) []string { return []string{"read"} })
+	if want := strings.Repeat("n (reads), ", 10) + "and 15 more"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
