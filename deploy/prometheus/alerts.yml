@@ -11,7 +11,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: More than 1% of the requests to cluster {{ $labels.job }} are failing.
-          description: Run "cartwheel status" to find nodes that are down or read-only. If the cluster is healthy, the nodes are overloaded.
+          description: Run "cartwheel status" to find nodes that are down, read-only or overloaded.
       - alert: CartwheelRequestsSlow
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(cartwheel_request_seconds_bucket{op=~"get|put|delete|update"}[5m]))) > 1
         for: 10m
@@ -19,6 +19,21 @@ groups:
         annotations:
           summary: The p99 request latency on {{ $labels.instance }} is above 1 second.
           description: Check the commit latency and CPU usage of this node on the dashboard.
+      - alert: CartwheelOverloaded
+        # The range is shorter than "for", so that a short spike raises no alert.
+        expr: rate(cartwheel_admission_refused_total[3m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} keeps refusing {{ $labels.kind }} requests because of an overload.'
+          description: Check the CPU usage and commit latency of all nodes on the dashboard. Reduce the load, or add capacity. See docs/operate/overload.md.
+      - alert: CartwheelHotKey
+        expr: rate(cartwheel_admission_hot_key_refused_total[3m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} keeps refusing {{ $labels.kind }} requests for a hot key.'
+          description: Find the bucket in the node's log, and spread the load over more keys. See docs/operate/overload.md.
       - alert: CartwheelClientsTurnedAway
         expr: increase(cartwheel_client_connections_refused_total[5m]) > 0
         labels: {severity: critical}

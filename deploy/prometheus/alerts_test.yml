@@ -27,6 +27,28 @@ tests:
         exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'cartwheel_admission_refused_total{kind="write",job="cartwheel",instance="a"}', values: 0+100x10 1000x10}
+      - {series: 'cartwheel_admission_refused_total{kind="write",job="cartwheel-calm",instance="a"}', values: 0 5000 9000x18}
+    promql_expr_test:
+      - expr: count by (job) (max_over_time(ALERTS{alertname="CartwheelOverloaded",alertstate="firing"}[10m]))
+        eval_time: 10m
+        exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
+      - expr: ALERTS{alertname="CartwheelOverloaded"}
+        eval_time: 14m
+        exp_samples: []
+  - interval: 1m
+    input_series:
+      - {series: 'cartwheel_admission_hot_key_refused_total{kind="write",job="cartwheel",instance="a"}', values: 0+100x10 1000x10}
+      - {series: 'cartwheel_admission_hot_key_refused_total{kind="write",job="cartwheel-calm",instance="a"}', values: 0 5000 9000x18}
+    promql_expr_test:
+      - expr: count by (job) (max_over_time(ALERTS{alertname="CartwheelHotKey",alertstate="firing"}[10m]))
+        eval_time: 10m
+        exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
+      - expr: ALERTS{alertname="CartwheelHotKey"}
+        eval_time: 14m
+        exp_samples: []
+  - interval: 1m
+    input_series:
       - {series: 'cartwheel_client_connections_refused_total{job="cartwheel",instance="a"}', values: 0+1x20}
       - {series: 'cartwheel_client_connections_refused_total{job="cartwheel-calm",instance="a"}', values: 7x20}
     promql_expr_test:
