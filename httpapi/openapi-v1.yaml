@@ -3528,7 +3528,7 @@ components:
       schema:
         type: string
     Outcome:
-      description: For a failed write in a consistent bucket type. `unknown` means that the write may have taken effect, or may do so later.
+      description: For a failed write in a consistent bucket type, and for any write or batch that the admission control refuses. `not-applied` means that this attempt will never take effect. `unknown` means that the write may have taken effect, or may do so later.
       schema:
         enum:
           - not-applied
@@ -4747,6 +4747,7 @@ components:
       description: |
         The quorum was not reached, the request timed out, or the node cannot serve requests at the moment. The body
         states whether a failed write may still become visible, and whether a smaller quorum can succeed.
+        A request that the admission control refuses, because of an overload or a hot key, has the code `overloaded` and no effect.
       headers:
         Retry-After:
           $ref: '#/components/headers/RetryAfter'
@@ -6536,7 +6537,7 @@ components:
       type: object
     Risk:
       additionalProperties: false
-      description: A condition that causes no errors now, but can cause data loss or failed requests when something fails.
+      description: A condition that causes no errors now, but can cause data loss or failed requests when something fails. The kinds `overload` and `hot_key` instead report that members have refused requests in the last ten seconds.
       properties:
         do:
           type: string

@@ -276,3 +276,25 @@ func TestChangesSpace(t *testing.T) {
 		}
 	}
 }
+
+func TestAdmissionControlIsOnUnlessTurnedOff(t *testing.T) {
+	for _, tc := range []struct {
+		args, environment []string
+		isOff             bool
+	}{
+		{},
+		{args: []string{"--admission-control=false"}, isOff: true},
+		{args: []string{"--config", configFile(t, "admission-control: false\n")}, isOff: true},
+		{environment: []string{"CARTWHEEL_ADMISSION_CONTROL=false"}, isOff: true},
+	} {
+		f := newFlags()
+		if err := f.Parse(append(tc.args, "--name=n1", "--data=d")); err != nil {
+			t.Fatal(err)
+		}
+
+		cfg, err := Read(f, tc.environment, new(strings.Builder))
+		if err != nil || cfg.NoAdmissionControl != tc.isOff {
+			t.Errorf("%+v: NoAdmissionControl is %t, with the error %v", tc, cfg.NoAdmissionControl, err)
+		}
+	}
+}
