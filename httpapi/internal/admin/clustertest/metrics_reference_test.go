@@ -1,4 +1,4 @@
-// Package clustertest tests the metrics and warnings of complete nodes.
+// Package clustertest compares the metrics of complete nodes with the manual.
 package clustertest
 
 import (

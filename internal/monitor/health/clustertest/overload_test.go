@@ -1,3 +1,4 @@
+// Package clustertest tests what operators see of an overload, on clusters in simulated time.
 package clustertest
 
 import (
