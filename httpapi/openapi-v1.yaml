@@ -3528,7 +3528,7 @@ components:
       schema:
         type: string
     Outcome:
-      description: For a failed write in a consistent bucket type, and for any write or batch that the admission control refuses. `not-applied` means that this attempt will never take effect. `unknown` means that the write may have taken effect, or may do so later.
+      description: For a failed write in a consistent bucket type. `unknown` means that the write may have taken effect, or may do so later.
       schema:
         enum:
           - not-applied
@@ -4757,6 +4757,12 @@ components:
           $ref: '#/components/headers/Owner'
         X-Cartwheel-Receipt:
           $ref: '#/components/headers/Receipt'
+        X-Cartwheel-Refused:
+          description: The admission control has not started the request, so it had no effect.
+          schema:
+            enum:
+              - "true"
+            type: string
         X-Cartwheel-Session:
           $ref: '#/components/headers/Session'
         X-Cartwheel-Warning:

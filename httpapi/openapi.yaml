@@ -1434,7 +1434,7 @@ components:
     ContentEncoding: {description: "The stored encoding, or `gzip` if the node compressed the response.", schema: {type: string}}
     Location: {description: The percent-encoded path of the new object., schema: {type: string}}
     Version: {description: "In a consistent bucket type, the version that the request created or found. Versions rise with every write of the key.", schema: {type: string, pattern: "^[1-9][0-9]*$"}}
-    Outcome: {description: "For a failed write in a consistent bucket type, and for any write or batch that the admission control refuses. `not-applied` means that this attempt will never take effect. `unknown` means that the write may have taken effect, or may do so later.", schema: {type: string, enum: [not-applied, unknown]}}
+    Outcome: {description: "For a failed write in a consistent bucket type. `unknown` means that the write may have taken effect, or may do so later.", schema: {type: string, enum: [not-applied, unknown]}}
     Warning: {description: "Warnings about parameters or properties that have no effect, or about a result that may be wrong, with suggested corrections.", schema: {type: string, maxLength: 1024}}
     Session: {description: "The token for the session's next request for this key, or `new` for a batch. It is present only if the request had a session.", schema: {type: string, pattern: "^[A-Za-z0-9_-]+$"}}
     Owner: {description: "The advertised `host:port` of an owner of the key. It is present only if the node that responds is not an owner. A request to that address saves one network hop.", schema: {type: string}}
@@ -1644,6 +1644,7 @@ components:
         states whether a failed write may still become visible, and whether a smaller quorum can succeed.
         A request that the admission control refuses, because of an overload or a hot key, has the code `overloaded` and no effect.
       headers:
+        X-Cartwheel-Refused: {description: "The admission control has not started the request, so it had no effect.", schema: {type: string, enum: ["true"]}}
         X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}

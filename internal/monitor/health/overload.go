@@ -18,7 +18,9 @@ const (
 const maxRefusingMembers = 10
 
 // requestNouns translates the labels of the admission control's kinds of requests.
-var requestNouns = map[string]string{"read": "reads", "write": "writes", "batch": "batches", "scan": "lists and queries"}
+var requestNouns = map[string]string{
+	"read": "reads", "write": "writes", "batch": "batches", "scan": "lists and queries", "connection": "new connections",
+}
 
 // checkOverload adds the risks for the members that have recently refused requests.
 func (rc *riskChecker) checkOverload() {

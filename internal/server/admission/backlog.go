@@ -52,7 +52,9 @@ func (c *Controller) RefusesOldConn(age time.Duration, isAbandoned bool) bool {
 	if !c.backlog.isRefusing(now) {
 		return false
 	}
-	c.lanes[Connection].totals.Refused++
+	l := c.lanes[Connection]
+	l.totals.Refused++
+	l.lastRefusal = now
 	return true
 }
 
@@ -61,4 +63,17 @@ func (c *Controller) HasTooManyNewConns() bool {
 	now := c.lock()
 	defer c.mu.Unlock()
 	return c.backlog.isRefusing(now)
+}
+
+// HasRefusedConns reports whether a connection or a handshake has been refused within the given
+// time. The receiver may be nil.
+func (c *Controller) HasRefusedConns(within time.Duration) bool {
+	if c == nil {
+		return false
+	}
+
+	now := c.lock()
+	defer c.mu.Unlock()
+	l := c.lanes[Connection]
+	return l.totals.Refused > 0 && now-l.lastRefusal < within
 }

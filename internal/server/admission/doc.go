@@ -17,6 +17,7 @@
 //	latency.go    what latency a lane has without load, and how much more is acceptable
 //	limit.go      how many slots a gate has, judging by the latency of the finished requests
 //	overload.go   whether a gate refuses requests, judging by the clients that have given up
+//	backlog.go    the same for the kernel's queue of new connections
 //
 // The latency includes the processor, the disk and the other owners, so one rule covers all three.
 // The other files hold the lock, the clock and the queues. Start with [Controller.TryStart].

@@ -275,11 +275,11 @@ func TestOldConnectionsAreRefusedOnlyWhileClientsKeepGivingUp(t *testing.T) {
 			t.Error("the connections from before a pause have caused a refusal")
 		}
 		abandon(10 * ms)
-		if !w.control.RefusesOldConn(time.Second, false) {
+		if !w.control.RefusesOldConn(time.Second, false) || !w.control.HasRefusedConns(time.Second) {
 			t.Error("a lasting backlog has caused no refusal")
 		}
 		time.Sleep(5 * time.Second)
-		if w.control.RefusesOldConn(time.Second, false) {
+		if w.control.RefusesOldConn(time.Second, false) || w.control.HasRefusedConns(time.Second) {
 			t.Error("the refusals have not ended")
 		}
 	})

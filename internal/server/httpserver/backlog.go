@@ -14,7 +14,8 @@ import (
 const acceptsPerTurn = 8
 
 var tooManyNewConnsResponse = unavailableResponse(
-	"this node gets more new connections than it can serve, so this request had no effect; try again after a pause\n")
+	"this node gets more new connections than it can serve, so this request had no effect; try again after a pause\n",
+	"X-Cartwheel-Error-Code: overloaded\r\n", "X-Cartwheel-Refused: true\r\n")
 
 // admitsConn applies the admission control to a connection that has just been accepted. If it returns
 // false, it has closed the connection.

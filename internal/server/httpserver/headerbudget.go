@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -94,7 +95,7 @@ func (h *headerCharge) chargeBytes(p []byte) bool {
 }
 
 // unavailableResponse returns a complete HTTP 503 response with "Connection: close".
-func unavailableResponse(text string) []byte {
+func unavailableResponse(text string, headerLines ...string) []byte {
 	return []byte("HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: " + strconv.Itoa(len(text)) +
-		"\r\nContent-Type: text/plain\r\nRetry-After: 1\r\n\r\n" + text)
+		"\r\nContent-Type: text/plain\r\nRetry-After: 1\r\n" + strings.Join(headerLines, "") + "\r\n" + text)
 }

@@ -63,6 +63,10 @@ func (h *refusalHistory) record(cause refusalCause, now time.Time) (mustLog bool
 // RecentRefusals returns the sorted labels of the kinds of requests that have recently been refused
 // because of an overload, and because of a hot key.
 func (rt *Router) RecentRefusals() (overloaded, hotKey []string) {
+	if rt.cfg.Admission.HasRefusedConns(recentRefusalAge) {
+		overloaded = append(overloaded, admission.Connection.String())
+	}
+
 	rt.refusals.mu.Lock()
 	defer rt.refusals.mu.Unlock()
 

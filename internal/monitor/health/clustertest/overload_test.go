@@ -41,7 +41,7 @@ func offerWrites(t *testing.T, m *nodetest.Node, keys int) int64 {
 	for i := range 120 {
 		clients.Go(func() {
 			resp, err := m.Request("PUT", fmt.Sprint("/buckets/b/keys/secret", i%keys), "v", nodetest.AsText...)
-			isRefused := resp.Status == http.StatusServiceUnavailable && resp.Header.Get("X-Cartwheel-Outcome") == "not-applied"
+			isRefused := resp.Status == http.StatusServiceUnavailable && resp.Header.Get("X-Cartwheel-Refused") == "true"
 			if isRefused {
 				refused.Add(1)
 			} else if resp.Status != http.StatusNoContent {
