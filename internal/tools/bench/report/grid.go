@@ -30,7 +30,7 @@ type LatencyLine struct {
 
 // SVG returns the chart as the content of an SVG file, which follows the reader's light or dark theme.
 func (g LatencyGrid) SVG() string {
-	const width, margin, columns, rowHeight = 860, 12, 3, 190
+	const columns, rowHeight = 3, 190
 	c := chart{title: g.Title, subtitle: g.Subtitle}
 	styles, lowest := map[string]lineStyle{}, 1000.0
 	for _, p := range g.Panels {
@@ -59,8 +59,14 @@ func (g LatencyGrid) SVG() string {
 		}
 		return max(top, bottom)
 	}
+	return c.svgFile()
+}
+
+// svgFile returns the chart as a picture for the manual, which needs no style sheet.
+func (c chart) svgFile() string {
+	const width, margin = 860, 12
 	d := c.layOut(width)
-	inner := strings.Replace(d.toSVG("", g.Title+". "+g.Subtitle), "<svg ",
+	inner := strings.Replace(d.toSVG("", c.title+". "+c.subtitle), "<svg ",
 		fmt.Sprintf(`<svg x="%d" y="%[1]d" width="%d" height="%.0f" `, margin, width, d.height), 1)
 	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" viewBox="0 0 %[1]d %.0f" font-family="system-ui,sans-serif" fill="none" stroke-linejoin="round">`+
 		`<style>:root{%s}@media(prefers-color-scheme:dark){:root{%s}}</style><rect width="100%%" height="100%%" fill="var(--paper)"/>%s</svg>`+"\n",
