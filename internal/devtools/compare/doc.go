@@ -20,6 +20,9 @@
 // With --failures, the command instead measures the latency of Cartwheel and etcd while one server fails.
 // docs/measure/failures.md describes the method. Start reading at failure.go.
 //
+// With --overload, the command instead offers Cartwheel and etcd multiples of their capacity, and
+// measures how much they serve. Start reading at overload.go.
+//
 // With --more-data, the command instead measures large data, in memory and under a memory limit. Start reading at moredata.go.
 //
 // The report gives the median, minimum and maximum over the trials, and each ratio in its tables

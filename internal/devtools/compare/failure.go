@@ -28,15 +28,15 @@ func (s *failureSettings) defineFlags(f *flag.FlagSet) {
 		names = append(names, one.name)
 	}
 	choiceFlag(f, &s.faults, "faults", "with --failures, the rows to measure; the ratios need the healthy row", names)
-	choiceFlag(f, &s.nodes, "nodes", "with --failures, the sizes of the clusters", []string{"3", "5"})
+	choiceFlag(f, &s.nodes, "nodes", "with --failures or --overload, the sizes of the clusters", []string{"3", "5"})
 	f.IntVar(&s.rate, "rate", 500, "with --failures, operations per second of each store's Go client")
 	f.BoolVar(&s.changingLoad, "changing-load", false, "with --failures, precede each row by a burst of writes and a period of reads")
 }
 
 func (o *options) checkFailureFlags() error {
 	switch s := o.failures; {
-	case !o.failuresOnly && o.svg != "":
-		return errors.New("--svg needs --failures")
+	case !o.failuresOnly && !o.overloadOnly && o.svg != "":
+		return errors.New("--svg needs --failures or --overload")
 	case !o.failuresOnly && s.changingLoad:
 		return errors.New("--changing-load needs --failures")
 	case !o.failuresOnly:

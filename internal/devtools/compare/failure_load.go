@@ -34,6 +34,7 @@ type caller func(ctx context.Context, op, key string, value []byte) error
 type outcome struct {
 	op      string
 	due     time.Duration // the scheduled start, from the start of the load
+	lag     time.Duration // from the scheduled start to the real start
 	latency time.Duration // from the scheduled start
 	err     error
 }
@@ -45,6 +46,8 @@ type openLoop struct {
 	rate, keys int
 	random     *rand.Rand
 	values     *workload.Values
+	mix        []string      // each operation is drawn from this list
+	deadline   time.Duration // from the scheduled start
 	casCount   int
 	readsOnly  bool
 	isPrecise  bool // see timeutil.NewSleeper
@@ -52,7 +55,8 @@ type openLoop struct {
 
 func (p *plan) newOpenLoop(rate int) *openLoop {
 	values := workload.Sizes{Min: p.valueBytes, Max: p.valueBytes}.Values(p.seed)
-	return &openLoop{rate: rate, keys: p.keys, random: workload.Rand(p.seed, 0), values: values, isPrecise: true}
+	mix := []string{callGet, callGet, callGet, callGet, callPut, callPut, callPut, callPut, callCounter, callCAS}
+	return &openLoop{rate: rate, keys: p.keys, random: workload.Rand(p.seed, 0), values: values, mix: mix, deadline: callDeadline, isPrecise: true}
 }
 
 // fillKeys writes the ordinary keys and the linearizable keys.
@@ -111,8 +115,7 @@ func (l *openLoop) writeThenRead(ctx context.Context, writers int) error {
 // nextOp chooses at random, because a fixed cycle could stay in step with a client's rotation through the servers.
 // Compare-and-set takes the keys in turn, so that no two operations in flight conflict.
 func (l *openLoop) nextOp() (op, key string) {
-	mix := [...]string{callGet, callGet, callGet, callGet, callPut, callPut, callPut, callPut, callCounter, callCAS}
-	op, index := mix[l.random.IntN(len(mix))], l.random.IntN(l.keys)
+	op, index := l.mix[l.random.IntN(len(l.mix))], l.random.IntN(l.keys)
 	if l.readsOnly {
 		op = callGet
 	}
@@ -147,8 +150,9 @@ func (l *openLoop) runDuring(ctx context.Context, period func() error) (outcomes
 		value, o := l.values.Next(l.random), &outcome{op: op, due: due}
 		outcomes = append(outcomes, o)
 		group.Go(func() {
-			ctx, cancel := context.WithDeadline(ctx, start.Add(due+callDeadline))
+			ctx, cancel := context.WithDeadline(ctx, start.Add(due+l.deadline))
 			defer cancel()
+			o.lag = time.Since(start) - due
 			o.err = l.call(ctx, op, key, value)
 			o.latency = time.Since(start) - due
 		})

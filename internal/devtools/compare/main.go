@@ -58,11 +58,14 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	f.BoolVar(&o.failuresOnly, "failures", false, "measure only the latency while one server fails, by default with --systems "+
 		withoutRedis+" --keys 500 --warm-up 1s")
 	o.failures.defineFlags(f)
+	f.BoolVar(&o.overloadOnly, "overload", false, "measure only served against offered load, by default with --systems "+
+		strings.Join(systemNames(overloadSystems()), ",")+" --nodes 3 --warm-up 3s --for 8s")
+	o.overload.defineFlags(f)
 	f.BoolVar(&o.moreDataOnly, "more-data", false, "measure only large data, in memory and under a memory limit, by default with --systems "+
 		withoutRedis+" --keys 1000000 --rounds 1 --turns 3 --for 5s --warm-up 2s")
 	o.moreData.defineFlags(f)
 	f.StringVar(&o.baseline, "baseline", "", "a second binary of Cartwheel, which is measured like the first of --systems")
-	f.StringVar(&o.svg, "svg", "", "with --failures, file for the chart of latency over time")
+	f.StringVar(&o.svg, "svg", "", "with --failures or --overload, file for the chart")
 	f.StringVar(&o.cartwheel, "cartwheel", "bin/cartwheel", "Cartwheel's binary")
 	f.IntVar(&o.clients, "clients", 64, "clients, each with one request outstanding")
 	f.IntVar(&o.keys, "keys", 10_000, "keys, drawn uniformly")
@@ -82,14 +85,18 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	}
 	isFalse := func(set bool) bool { return !set }
 	switch {
-	case len(slices.DeleteFunc([]bool{o.linearizableOnly, o.batchesOnly, o.failuresOnly, o.moreDataOnly}, isFalse)) > 1:
-		return nil, errors.New("use only one of --linearizable, --batches, --failures and --more-data")
+	case len(slices.DeleteFunc([]bool{o.linearizableOnly, o.batchesOnly, o.failuresOnly, o.overloadOnly, o.moreDataOnly}, isFalse)) > 1:
+		return nil, errors.New("use only one of --linearizable, --batches, --failures, --overload and --more-data")
 	case o.baseline != "" && o.failuresOnly:
 		return nil, errors.New("--failures cannot measure a --baseline")
 	case o.moreDataOnly:
 		o.systemNames, o.keys, o.rounds, o.trials, o.trialDuration, o.warmUp = withoutRedis, 1_000_000, 1, 3, 5*time.Second, 2*time.Second
 	case o.failuresOnly:
 		o.systemNames, o.keys, o.warmUp, o.rounds = withoutRedis, 500, time.Second, 1
+	case o.overloadOnly:
+		o.systemNames = strings.Join(systemNames(overloadSystems()), ",")
+		o.failures.nodes = []string{"3"}
+		o.rounds, o.warmUp, o.trialDuration = 1, 3*time.Second, 8*time.Second
 	case o.batchesOnly:
 		o.rounds, o.trials = 1, 3
 	case o.linearizableOnly:
@@ -103,7 +110,7 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	if err := f.Parse(args); err != nil { // Explicit flags replace these defaults.
 		return nil, err
 	}
-	if err := o.checkFailureFlags(); err != nil {
+	if err := errors.Join(o.checkFailureFlags(), o.checkOverloadFlags()); err != nil {
 		return nil, err
 	}
 	if f.NArg() > 0 {
@@ -164,14 +171,14 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// measureAndReport runs the comparison and writes its report. Except with --failures, which compares each system with
-// itself, it is an error if fewer than two systems were measured.
+// measureAndReport runs the comparison and writes its report. Except with --failures and --overload, which compare each
+// system with itself, it is an error if fewer than two systems were measured.
 func (o *options) measureAndReport(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	report, err := o.runComparison(ctx, stderr)
 	if report != nil { // an interrupted comparison returns a partial report
 		report.Command = strings.Join(append([]string{"bin/peers"}, args...), " ")
 		err = errors.Join(err, o.writeReport(report, stdout))
-		if err == nil && len(systemNames(report.Rows)) < 2 && !o.failuresOnly {
+		if err == nil && len(systemNames(report.Rows)) < 2 && !o.failuresOnly && !o.overloadOnly {
 			err = errors.New("nothing to compare: fewer than two systems were measured")
 		}
 	}
@@ -211,6 +218,9 @@ func (o *options) runComparison(ctx context.Context, log io.Writer) (*Report, er
 	if o.failuresOnly {
 		return report, o.runFailures(ctx, report)
 	}
+	if o.overloadOnly {
+		return report, o.runOverload(ctx, report)
+	}
 	fmt.Fprintf(log, "%d systems, %d rounds: about %v\n", len(o.systems), o.rounds, o.estimateDuration().Round(time.Second))
 	return report, o.runSessions(ctx, report)
 }
@@ -229,16 +239,22 @@ func (o *options) writeReport(report *Report, stdout io.Writer) error {
 	if err == nil && o.markdown != "" {
 		err = os.WriteFile(o.markdown, table, 0o644)
 	}
-	if err == nil && o.svg != "" {
-		err = report.Failures.writeChart(o.svg)
+	if err != nil || o.svg == "" {
+		return err
 	}
-	return err
+	if report.Overload != nil {
+		return report.Overload.writeChart(o.svg)
+	}
+	return report.Failures.writeChart(o.svg)
 }
 
 // selectSystems sets o.systems to the requested systems that can run on this machine. It returns a
 // message for each system that cannot run, and an error for an unknown or repeated name.
 func (o *options) selectSystems(ctx context.Context) (missing []string, err error) {
 	known := allSystems()
+	if o.overloadOnly {
+		known = overloadSystems()
+	}
 	wanted := strings.Split(o.systemNames, ",")
 	for i, name := range wanted {
 		if !slices.Contains(systemNames(known), name) || slices.Contains(wanted[:i], name) {

@@ -28,6 +28,8 @@ type plan struct {
 	batchesOnly      bool // skips all other phases
 	failuresOnly     bool // measures latency while one server fails, instead of all operations
 	failures         failureSettings
+	overloadOnly     bool // measures served against offered load, instead of all operations
+	overload         overloadSettings
 	moreDataOnly     bool // measures large data in memory and under a memory limit, instead of all operations
 	moreData         MoreDataSettings
 	rounds           int
@@ -39,7 +41,7 @@ type plan struct {
 
 // isFullComparison reports whether no flag has restricted the comparison to one of its parts.
 func (p *plan) isFullComparison() bool {
-	return !p.linearizableOnly && !p.batchesOnly && !p.failuresOnly && !p.moreDataOnly
+	return !p.linearizableOnly && !p.batchesOnly && !p.failuresOnly && !p.overloadOnly && !p.moreDataOnly
 }
 
 // session is a set of clusters that run at the same time, and the trials to run on them.

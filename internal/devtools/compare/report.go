@@ -30,6 +30,7 @@ type Report struct {
 	Rows        []Row            `json:"rows"`
 	Samples     []Sample         `json:"samples"`            // the measurements from which Rows is computed
 	Failures    *FailureReport   `json:"failures,omitempty"` // replaces Rows and Samples with --failures
+	Overload    *OverloadReport  `json:"overload,omitempty"` // replaces Rows and Samples with --overload
 	Missing     []string         `json:"missing,omitempty"`
 }
 

@@ -48,10 +48,11 @@ type op struct {
 
 // These are the names of the systems.
 const (
-	cartwheelName = "cartwheel-go"
-	etcdName      = "etcd-shared"
-	redisName     = "redis"
-	baselineName  = "baseline" // runs the binary of --baseline
+	cartwheelName   = "cartwheel-go"
+	etcdName        = "etcd-shared"
+	redisName       = "redis"
+	noAdmissionName = "cartwheel-no-admission" // only with --overload
+	baselineName    = "baseline"               // runs the binary of --baseline
 )
 
 // system is one store to compare.

@@ -135,6 +135,8 @@ func (r *Report) renderMarkdown() []byte {
 	}
 	if r.Failures != nil {
 		r.Failures.writeTables(w)
+	} else if r.Overload != nil {
+		r.Overload.writeTables(w)
 	} else {
 		fmt.Fprintf(w, "\n%s\n\n", notes)
 		writeAlignedTable(w, r.guaranteeTable())
@@ -199,6 +201,10 @@ func (r *Report) writeHeader(w *bytes.Buffer) {
 		r.Machine.Cores, r.Machine.CPU, float64(r.Machine.MemoryBytes)/(1<<30), r.FileSystem, formatMillis(r.FsyncMicros))
 	if r.Failures != nil {
 		p("load: open loop, %d keys, values of %d bytes, a new cluster and %g s of warm-up for each row", r.Load.Keys, r.Load.Bytes, r.Load.WarmUp)
+	} else if r.Overload != nil {
+		p("load: open loop, %d%% writes, %d keys, values of %d bytes, %g s after %g s of settling; the capacity is the rate of %d waiting clients",
+			r.Overload.WritePercent, r.Load.Keys, r.Load.Bytes, r.Load.For, r.Load.WarmUp, r.Load.Clients)
+		p("cores: %v", r.Overload.Cores)
 	} else {
 		p("load: %d clients, %d keys, values of %d bytes, %g s after %g s warm-up per trial, %d rounds of %d trials, order shuffled",
 			r.Load.Clients, r.Load.Keys, r.Load.Bytes, r.Load.For, r.Load.WarmUp, r.Load.Rounds, r.Load.Trials)
