@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"net"
 	"sync"
 	"sync/atomic"
 
@@ -77,14 +78,32 @@ func (s *cartwheelStore) connectWithoutRetries(c *cluster) (caller, error) {
 type connPool struct {
 	access load.Access
 
-	mu   sync.Mutex
-	idle []pooledConn
+	mu     sync.Mutex
+	idle   []*pooledConn
+	closed []*pooledConn // kept for their buffers, and used only if no connection is idle
 }
 
+// pooledConn is a client, and its latest connection.
 type pooledConn struct {
+	net.Conn
 	client *load.Client
-	ctx    context.Context
-	close  context.CancelFunc // also interrupts a request
+	isOpen bool
+}
+
+func (c *pooledConn) Close() error {
+	c.isOpen = false
+	return c.Conn.Close()
+}
+
+// connect dials unless the connection is open. Only the dial ends with ctx.
+func (c *pooledConn) connect(ctx context.Context, address string) (err error) {
+	if c.isOpen {
+		return nil
+	}
+	dialer := net.Dialer{KeepAlive: -1} // Keepalives would cost four more system calls.
+	c.Conn, err = dialer.DialContext(ctx, "tcp", address)
+	c.isOpen = err == nil
+	return err
 }
 
 // call is a caller. If ctx ends first, it closes the connection, which is how HTTP/1.1 gives up.
@@ -93,34 +112,53 @@ func (p *connPool) call(ctx context.Context, op, key string, value []byte) (err 
 		return ctx.Err()
 	}
 	conn := p.take()
-	keepOpen := context.AfterFunc(ctx, conn.close)
-
-	if op == callGet {
-		_, _, err = conn.client.Get(conn.ctx, key)
-	} else {
-		err = conn.client.Put(conn.ctx, key, value, nil)
+	defer p.giveBack(conn)
+	if err := conn.connect(ctx, p.access.Targets[0]); err != nil {
+		return err
 	}
+
+	socket := conn.Conn
+	keepOpen := context.AfterFunc(ctx, func() { socket.Close() })
+	// The client would bind its connection to the context, but the connection outlives the request.
+	if op == callGet {
+		_, _, err = conn.client.Get(context.Background(), key)
+	} else {
+		err = conn.client.Put(context.Background(), key, value, nil)
+	}
+
 	if !keepOpen() {
+		conn.client.Close()
 		return ctx.Err()
 	}
-
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.idle = append(p.idle, conn)
 	return err
 }
 
-func (p *connPool) take() pooledConn {
+func (p *connPool) take() *pooledConn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if last := len(p.idle) - 1; last >= 0 {
-		conn := p.idle[last]
-		p.idle = p.idle[:last]
-		return conn
+	for _, list := range []*[]*pooledConn{&p.idle, &p.closed} {
+		if last := len(*list) - 1; last >= 0 {
+			conn := (*list)[last]
+			*list = (*list)[:last]
+			return conn
+		}
 	}
 
-	ctx, cancel := context.WithCancel(context.Background())
-	return pooledConn{p.access.Client(0), ctx, cancel}
+	conn := &pooledConn{}
+	access := p.access
+	access.Dial = func(context.Context, string, string) (net.Conn, error) { return conn, nil }
+	conn.client = access.Client(0)
+	return conn
+}
+
+func (p *connPool) giveBack(conn *pooledConn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if conn.isOpen {
+		p.idle = append(p.idle, conn)
+	} else {
+		p.closed = append(p.closed, conn)
+	}
 }
 
 // close closes all connections. No request may be in flight.

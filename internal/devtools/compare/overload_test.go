@@ -108,12 +108,9 @@ func TestOverloadClientClosesOnlyAbandonedConnections(t *testing.T) {
 	}))
 	defer server.Close()
 	pool := connPool{access: load.Access{Targets: []string{server.Listener.Addr().String()}, Timeout: time.Hour}}
-	pool.access.Dial = func(_ context.Context, network, address string) (net.Conn, error) {
-		return net.Dial(network, address) // A busy machine could exceed the client's limit of one second.
-	}
 	defer pool.close()
 
-	for range 2 {
+	sendBurst := func() {
 		arrivals.Add(burst)
 		var clients sync.WaitGroup
 		for range burst {
@@ -126,9 +123,16 @@ func TestOverloadClientClosesOnlyAbandonedConnections(t *testing.T) {
 		clients.Wait()
 	}
 
+	sendBurst()
+	sendBurst()
 	err := pool.call(impatient, callGet, "k", nil)
 	if !errors.Is(err, context.Canceled) || opened.Load() != burst || len(pool.idle) != burst-1 {
 		t.Errorf("%v, with %d opened and %d idle connections", err, opened.Load(), len(pool.idle))
+	}
+
+	sendBurst()
+	if opened.Load() != burst+1 {
+		t.Errorf("opened %d connections, want one more than %d", opened.Load(), burst)
 	}
 }
 

@@ -57,7 +57,7 @@ func (p panel) drawServed(unit, tickFormat string, lines [][]point) {
 	p.x = linearAxis(0, highest.x, 7, format)
 	p.x.hi = max(1.02*highest.x, 1)
 	p.y = linearAxis(0, highest.y, 6, format)
-	p.left += p.y.labelWidth()
+	p.left += p.y.labelWidth() + 6 // A percent sign is wider than the estimate.
 	p.drawAxes()
 	p.drawText(mutedColor, labelSize, alignCenter, point{(p.left + p.right) / 2, p.bottom + 35}, "Offered, "+unit)
 	p.drawText(inkColor, labelSize, alignLeft, point{p.left, p.top - 12}, "Served, "+unit)
