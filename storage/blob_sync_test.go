@@ -9,8 +9,19 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/internal/base/fsync"
 	"cartwheel/storage/internal/blob"
 )
+
+// observeDirectorySyncs is like fsync.Observe, but leaves out the syncs of files.
+func observeDirectorySyncs(before func(*os.File) error) (stop func()) {
+	return fsync.Observe(func(f *os.File) error {
+		if info, err := f.Stat(); err != nil || !info.IsDir() {
+			return err
+		}
+		return before(f)
+	})
+}
 
 // A name survives a power failure only if its directory was synced after the name was created. storagetest.CrashCopy
 // keeps all names, so this test tracks the durable names itself.
@@ -35,13 +46,13 @@ func TestBlobDirectoriesAreSyncedBeforeCommit(t *testing.T) {
 		return commit(txn, at)
 	}
 	s = mustOpenHooked(t, cfg, h)
-	s.blobs.Dir.SyncDir = func(dir *os.File) error {
+	defer observeDirectorySyncs(func(dir *os.File) error {
 		names, err := dir.Readdirnames(0)
 		for _, name := range names {
 			durable[filepath.Join(dir.Name(), name)] = true
 		}
 		return err
-	}
+	})()
 	write := func(name string) { mustPut(t, s, key(name), blindWrite(largeValue(""))) }
 	write("first")
 	write("in the same subdirectory")
@@ -70,12 +81,12 @@ func TestBlobDirectoriesAreSyncedBeforeCommit(t *testing.T) {
 func TestFailedBlobDirectorySyncCommitsNothing(t *testing.T) {
 	for failAt := 1; failAt <= 3; failAt++ {
 		s, syncs := mustOpen(t, blobConfig(t.TempDir())), 0
-		s.blobs.Dir.SyncDir = func(*os.File) error {
+		t.Cleanup(observeDirectorySyncs(func(*os.File) error {
 			if syncs++; syncs == failAt {
 				return syscall.EIO
 			}
 			return nil
-		}
+		}))
 		if _, err := put(s, key("k"), blindWrite(largeValue(""))); !errors.Is(err, ErrFenced) {
 			t.Errorf("sync %d failed, and the put returned %v", failAt, err)
 		}

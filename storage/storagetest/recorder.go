@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"cartwheel/storage/internal/disk"
+	"cartwheel/internal/base/fsync"
 )
 
 // SyncRecorder knows which data the stores of this process have synced. Its power failures are
@@ -32,13 +32,12 @@ type logHeader [logHeaderBytes]byte
 func RecordSyncs(t testing.TB) *SyncRecorder {
 	r := &SyncRecorder{syncedEnds: map[logHeader]int{}, isSynced: map[string]bool{}}
 
-	previous := disk.BeforeSync
-	t.Cleanup(func() { disk.BeforeSync = previous })
-	disk.BeforeSync = func(f *os.File) {
+	t.Cleanup(fsync.Observe(func(f *os.File) error {
 		if err := r.record(f); err != nil {
 			t.Errorf("record the sync of %s: %v", f.Name(), err)
 		}
-	}
+		return nil
+	}))
 	return r
 }
 

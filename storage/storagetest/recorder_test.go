@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"cartwheel/storage/internal/disk"
+	"cartwheel/internal/base/fsync"
 )
 
 // writeThenSync replaces the content of a file, and then calls sync.
@@ -49,9 +49,9 @@ func readAfterCrash(t *testing.T, r *SyncRecorder, dir, name string, seed uint64
 func TestRecordedPowerLossStartsAtTheLastSync(t *testing.T) {
 	const name = "00001.mem"
 	const synced = pageBytes + 100
-	syncByPath := func(f *os.File) error { return disk.Sync(f.Name()) }
+	syncByPath := func(f *os.File) error { return fsync.Path(f.Name()) }
 
-	for _, sync := range []func(*os.File) error{disk.SyncData, syncByPath} {
+	for _, sync := range []func(*os.File) error{fsync.Data, syncByPath} {
 		r := RecordSyncs(t)
 		dir := t.TempDir()
 		path := filepath.Join(dir, name)
@@ -84,7 +84,7 @@ func TestRecordedPowerLossCutsOnlyUnsyncedBlobs(t *testing.T) {
 	r := RecordSyncs(t)
 	dir := t.TempDir()
 	blob := bytes.Repeat([]byte{'v'}, 2*pageBytes+1)
-	writeThenSync(t, filepath.Join(dir, "blobs/00/synced"), blob, disk.SyncData)
+	writeThenSync(t, filepath.Join(dir, "blobs/00/synced"), blob, fsync.Data)
 	writeThenSync(t, filepath.Join(dir, "blobs/00/unsynced"), blob, writeBack)
 
 	if got := readAfterCrash(t, r, dir, "blobs/00/synced", 1); !bytes.Equal(got, blob) {

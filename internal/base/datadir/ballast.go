@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"cartwheel/internal/base/fsync"
 )
 
 // ballastFile holds no data. It reserves disk space that the node can release when another program
@@ -110,5 +112,5 @@ func writeRandom(f *os.File, from, to int64) error {
 			return err
 		}
 	}
-	return f.Sync()
+	return fsync.File(f)
 }

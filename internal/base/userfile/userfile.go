@@ -11,6 +11,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"cartwheel/internal/base/fsync"
 )
 
 // Replacement is a temporary file that can take the place of another file. Call either Commit or Discard.
@@ -61,7 +63,7 @@ func Prepare(path string, mode fs.FileMode) (*Replacement, error) {
 func (r *Replacement) Fill(data []byte) error {
 	_, err := r.Write(data)
 	if err == nil {
-		err = r.Sync()
+		err = fsync.File(r.File)
 	}
 	if err != nil {
 		return errors.Join(err, r.Discard())

@@ -3,7 +3,6 @@ package recovery
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -11,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/base/fsync"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/internal/data/register"
@@ -64,7 +64,7 @@ func (q *Quarantine) createArchive() (err error) {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(file.Close(), syncDir(dir), syncDir(q.dataDir)); err != nil {
+	if err := errors.Join(file.Close(), fsync.Path(dir), fsync.Path(q.dataDir)); err != nil {
 		return err
 	}
 	q.path, q.offset = file.Name(), 0
@@ -92,7 +92,7 @@ func (q *Quarantine) appendItems(items []cluster.Item) error {
 	_, err = file.WriteAt(append(q.pending.Bytes(), endMarker...), q.offset)
 	q.offset += int64(q.pending.Len())
 	q.pending = bytes.Buffer{}
-	return errors.Join(err, file.Sync(), file.Close())
+	return errors.Join(err, fsync.File(file), file.Close())
 }
 
 // withFreshDots returns the values of o under the dots of a new random actor. The original clock also
@@ -109,12 +109,4 @@ func withFreshDots(o vclock.Object) vclock.Object {
 		values[i].Dot = dot
 	}
 	return vclock.Object{Clock: vclock.Clock{dot}, Siblings: values}
-}
-
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return fmt.Errorf("sync a directory: %w", err)
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

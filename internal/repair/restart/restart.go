@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"cartwheel/internal/base/fsync"
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/base/worker"
 	"cartwheel/storage"
@@ -52,5 +53,5 @@ func probe(store *storage.Store, dir string) error {
 		return err
 	}
 	_, err = f.Write(make([]byte, 4096))
-	return errors.Join(err, f.Sync(), f.Close(), os.Remove(f.Name()))
+	return errors.Join(err, fsync.File(f), f.Close(), os.Remove(f.Name()))
 }

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"syscall"
 
-	"cartwheel/internal/base/dirsync"
+	"cartwheel/internal/base/fsync"
 
 	"go.yaml.in/yaml/v3"
 
@@ -139,7 +139,7 @@ func editTokensFile(path string, change func(*tokensFile) error) error {
 	if _, err := parseTokensFile(data); err != nil {
 		return fmt.Errorf("the change would make the file invalid: %w", err)
 	}
-	return errors.Join(replaceFile(path, data), dirsync.IfSupported(dir))
+	return errors.Join(replaceFile(path, data), fsync.IfSupported(dir))
 }
 
 // replaceFile atomically replaces a file's contents. It preserves the owner and mode, because the

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/concurrent"
-	"cartwheel/internal/base/dirsync"
+	"cartwheel/internal/base/fsync"
 	"cartwheel/internal/data/backup/archive"
 )
 
@@ -185,9 +185,7 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 	if err != nil {
 		return err
 	}
-	// Do not create the parent directories, because a missing parent may be a disk that is not
-	// mounted.
-	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := createBackupDir(dir); err != nil {
 		return err
 	}
 	d, err := os.Open(dir)
@@ -238,25 +236,18 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 	return errorForGaps(h.Gaps)
 }
 
-// directory is the part of an open *os.File that finishBackup uses. Tests replace it to make Sync
-// fail.
-type directory interface {
-	Name() string
-	Sync() error
-}
-
 // finishBackup writes the manifest, which marks the backup as finished, and removes the marker of
 // the unfinished backup.
-func finishBackup(d directory, h archive.Header) error {
+func finishBackup(d *os.File, h archive.Header) error {
 	// A power failure must not leave the manifest without its files. If the file system cannot sync directories, a restore
 	// still detects missing files.
-	if err := dirsync.IfSupported(d); err != nil {
+	if err := fsync.IfSupported(d); err != nil {
 		return err
 	}
 	if err := writeHeaderFile(filepath.Join(d.Name(), manifestFile), h); err != nil {
 		return err
 	}
-	return errors.Join(dirsync.IfSupported(d), os.Remove(filepath.Join(d.Name(), unfinishedFile)))
+	return errors.Join(fsync.IfSupported(d), os.Remove(filepath.Join(d.Name(), unfinishedFile)))
 }
 
 // prepareDir checks that d is empty or contains an unfinished backup of the same cluster and

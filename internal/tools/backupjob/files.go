@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 
+	"cartwheel/internal/base/fsync"
 	"cartwheel/internal/data/backup/archive"
 )
 
@@ -22,6 +24,24 @@ func partitionFile(dir string, p int) string { return filepath.Join(dir, fmt.Spr
 func IsBackupDir(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, manifestFile))
 	return err == nil
+}
+
+// createBackupDir durably creates dir unless it exists. It does not create the parent directories,
+// because a missing parent may be a disk that is not mounted.
+func createBackupDir(dir string) error {
+	err := os.Mkdir(dir, 0o700)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	err = fsync.Path(dir + "/..")
+	if fsync.Unsupported(err) || errors.Is(err, fs.ErrPermission) { // The parent may be write-only.
+		return nil
+	}
+	return err
 }
 
 // readArchive opens the archive at path and passes it to read. Its errors include the path.
@@ -70,7 +90,7 @@ func writeFileAtomic(path string, write func(io.Writer) error) error {
 		return err
 	}
 	if err = write(f); err == nil {
-		err = f.Sync()
+		err = fsync.File(f)
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		return errors.Join(err, os.Remove(f.Name()))

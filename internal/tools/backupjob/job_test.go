@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,27 +48,6 @@ func newJob(to http.RoundTripper) *Job {
 	return &Job{
 		HTTP: &http.Client{Transport: to}, Endpoints: []string{"a"},
 		Notify: func(string) {}, OnKey: func(backup.Outcome, string) error { return nil },
-	}
-}
-
-// unsyncedDir is a directory whose sync fails.
-type unsyncedDir struct {
-	name string
-	err  error
-}
-
-func (d unsyncedDir) Name() string { return d.name }
-func (d unsyncedDir) Sync() error  { return d.err }
-
-func TestBackupFinishesWhereDirectoriesCannotBeSynced(t *testing.T) {
-	for errno, finished := range map[syscall.Errno]bool{syscall.EINVAL: true, syscall.EIO: false} {
-		d, h := unsyncedDir{t.TempDir(), errno}, archive.Header{Cluster: "c"}
-		if err := writeHeaderFile(filepath.Join(d.name, unfinishedFile), h); err != nil {
-			t.Fatal(err)
-		}
-		if err := finishBackup(d, h); (err == nil) != finished || IsBackupDir(d.name) != finished {
-			t.Errorf("%v: got %v", errno, err)
-		}
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"cartwheel/internal/base/fsync"
 	"cartwheel/storage/internal/disk"
 )
 
@@ -77,20 +78,11 @@ func (d *Dir) ensureSubdirectory(sub subdirectory) error {
 	if err := os.Mkdir(sub.in(d), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if err := errors.Join(d.syncPath(d.path), d.syncPath(filepath.Dir(d.path))); err != nil {
+	if err := errors.Join(fsync.Path(d.path), fsync.Path(filepath.Dir(d.path))); err != nil {
 		return err
 	}
 	d.durable[sub] = true
 	return nil
-}
-
-// syncPath makes the names in the directory at path durable.
-func (d *Dir) syncPath(path string) error {
-	f, err := openFile(path, syscall.O_RDONLY)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.SyncDir(f), f.Close())
 }
 
 // ID returns the id of the group's file number i.
@@ -115,7 +107,7 @@ func (g *Group) Write(id ID, pieces ...[]byte) error {
 		err = disk.FlushInSteps(f, size)
 	}
 	if err == nil {
-		err = disk.SyncData(f)
+		err = fsync.Data(f)
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
 		return nil
@@ -128,7 +120,7 @@ func (g *Group) Write(id ID, pieces ...[]byte) error {
 
 // Commit makes the names of the files durable, and releases the group.
 func (g *Group) Commit() error {
-	return errors.Join(g.dir.SyncDir(g.subdirectory), g.subdirectory.Close())
+	return errors.Join(fsync.File(g.subdirectory), g.subdirectory.Close())
 }
 
 // classifyWriteError wraps ErrNotWritten around an error that only means that a resource has run out, and explains a missing directory.

@@ -23,8 +23,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/fsync"
 	"cartwheel/storage/internal/codec"
-	"cartwheel/storage/internal/disk"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/storage/internal/lsm"
 )
@@ -98,7 +98,7 @@ func (d *Data) resetDerivedLocked() {
 	}
 	err := os.WriteFile(filepath.Join(d.DB.Dir, ResetMarkerFile), nil, 0o600)
 	if err == nil {
-		err = disk.Sync(d.DB.Dir)
+		err = fsync.Path(d.DB.Dir)
 	}
 	if err != nil {
 		d.DB.Log.Error("could not record on disk that the indexes and change logs must be rebuilt; after a crash they could be incomplete", "err", err)

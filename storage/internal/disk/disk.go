@@ -21,23 +21,6 @@ const (
 	ValueLogSuffix = ".vlog" // value logs, which Badger creates but which stay empty
 )
 
-// Sync makes a file's content or a directory's entries durable.
-func Sync(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return fmt.Errorf("sync: %w", err)
-	}
-	BeforeSync(f)
-	err = f.Sync()
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
-		return fmt.Errorf("sync %s: %w", path, err)
-	}
-	return nil
-}
-
 // IsDataLoss reports whether an error from opening or reading a file shows that the file is missing or that the disk
 // cannot read it.
 func IsDataLoss(err error) bool {

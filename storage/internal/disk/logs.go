@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"cartwheel/internal/base/fsync"
 )
 
 // LogWatch makes commits durable by syncing Badger's current write-ahead log.
@@ -55,7 +57,7 @@ func WatchLogs(dir string, noSync bool, log *slog.Logger) (*LogWatch, error) {
 			w.next = max(w.next, n)
 		}
 		if strings.HasSuffix(e.Name(), ValueLogSuffix) {
-			if err := Sync(filepath.Join(dir, e.Name())); err != nil {
+			if err := fsync.Path(filepath.Join(dir, e.Name())); err != nil {
 				return nil, err
 			}
 		}
@@ -66,7 +68,7 @@ func WatchLogs(dir string, noSync bool, log *slog.Logger) (*LogWatch, error) {
 	}
 	w.expectNext()
 	if w.noSync {
-		return w, Sync(dir)
+		return w, fsync.Path(dir)
 	}
 	defer w.advising.Wait()
 	return w, w.switchLog()
@@ -109,11 +111,11 @@ func (w *LogWatch) SyncAll() error {
 			continue
 		}
 		// Badger may delete a log between the listing and this sync.
-		if err := Sync(filepath.Join(w.dir, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := fsync.Path(filepath.Join(w.dir, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return Sync(w.dir)
+	return fsync.Path(w.dir)
 }
 
 // Switches returns how many times Sync has found that Badger switched to a new log.
@@ -146,12 +148,12 @@ func (w *LogWatch) switchLog() error {
 	if err := w.syncFile(); err != nil {
 		return err
 	}
-	return Sync(w.dir)
+	return fsync.Path(w.dir)
 }
 
 // syncFile makes the commits in the current log durable.
 func (w *LogWatch) syncFile() error {
-	if err := SyncData(w.file); err != nil {
+	if err := fsync.Data(w.file); err != nil {
 		return fmt.Errorf("sync the log %s: %w", w.file.Name(), err)
 	}
 	return nil

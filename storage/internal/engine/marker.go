@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"cartwheel/storage/internal/disk"
+	"cartwheel/internal/base/fsync"
 	"cartwheel/storage/internal/salvage"
 )
 
@@ -28,7 +28,7 @@ func (e *Engine) MarkLastCommit() error {
 		return err
 	}
 	e.commitMarker = name
-	return disk.Sync(e.Dir)
+	return fsync.Path(e.Dir)
 }
 
 // closeAndUnmark closes Badger. The marker remains unless all logs have been flushed.
@@ -39,5 +39,5 @@ func (e *Engine) closeAndUnmark() error {
 	if err := e.closeBadger(e.db); err != nil {
 		return err
 	}
-	return errors.Join(os.RemoveAll(filepath.Join(e.Dir, cmp.Or(e.commitMarker, salvage.OpenMarkerFile))), disk.Sync(e.Dir))
+	return errors.Join(os.RemoveAll(filepath.Join(e.Dir, cmp.Or(e.commitMarker, salvage.OpenMarkerFile))), fsync.Path(e.Dir))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/internal/base/fsync"
 	"cartwheel/storage/internal/disk"
 )
 
@@ -99,7 +100,7 @@ func (v Salvager) restoreTables(checkpoint map[uint64]uint8, logs []logFile) err
 			return err
 		}
 	}
-	return disk.Sync(v.Dir)
+	return fsync.Path(v.Dir)
 }
 
 // splitNewTables divides the valid tables that are not in the checkpoint into flushed memtables and the names of all others.

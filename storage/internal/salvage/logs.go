@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4/y"
 
+	"cartwheel/internal/base/fsync"
 	"cartwheel/storage/internal/disk"
 	"cartwheel/storage/internal/guard"
 )
@@ -78,7 +79,7 @@ func (v Salvager) removeFlushedLogs(logs []logFile, flushed uint64, keep bool) (
 			return nil, fmt.Errorf("remove a flushed log: %w", err)
 		}
 	}
-	return unflushed, disk.Sync(v.Dir)
+	return unflushed, fsync.Path(v.Dir)
 }
 
 // repairLogs repairs and describes all write-ahead logs.

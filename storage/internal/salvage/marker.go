@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"cartwheel/internal/base/fsync"
 	"cartwheel/storage/internal/disk"
 )
 
@@ -45,7 +46,7 @@ func setMarker(dir, name string) error {
 	if err != nil {
 		return fmt.Errorf("record whether the database is open: %w", err)
 	}
-	return disk.Sync(dir)
+	return fsync.Path(dir)
 }
 
 // checkLastCommit reports a loss if a marker names a later commit than the logs and the tables have. It then replaces all markers

@@ -19,6 +19,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/internal/base/fsync"
 	"cartwheel/storage/internal/disk"
 )
 
@@ -78,7 +79,7 @@ func (v Salvager) CopyToQuarantine(name string) error {
 	if err := os.WriteFile(to, data, 0o600); err != nil {
 		return errors.Join(err, os.Remove(to))
 	}
-	return disk.Sync(to)
+	return fsync.Path(to)
 }
 
 // quarantinePath creates QuarantineDir and returns an unused path in it for the named file. Badger
@@ -124,14 +125,14 @@ func (v Salvager) writeAtomically(name string, data []byte) error {
 	if err != nil {
 		return fmt.Errorf("replace %s: %w", name, err)
 	}
-	return disk.Sync(v.Dir)
+	return fsync.Path(v.Dir)
 }
 
 func writeSynced(path string, data []byte) error {
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		return err
 	}
-	return disk.Sync(path)
+	return fsync.Path(path)
 }
 
 // Result describes the logs that Badger will replay.

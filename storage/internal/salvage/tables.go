@@ -17,6 +17,7 @@ import (
 	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/y"
 
+	"cartwheel/internal/base/fsync"
 	"cartwheel/storage/internal/disk"
 	"cartwheel/storage/internal/guard"
 )
@@ -54,7 +55,7 @@ func (v Salvager) repairTables(logs []logFile) (flushed uint64, err error) {
 	unverified := map[uint64]string{}
 	for id := range levels {
 		if _, isListed := listed[id]; !isListed { // The process may have been killed before it synced the table.
-			if err := disk.Sync(filepath.Join(v.Dir, found[id].name)); err != nil {
+			if err := fsync.Path(filepath.Join(v.Dir, found[id].name)); err != nil {
 				return 0, err
 			}
 		}
