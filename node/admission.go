@@ -10,7 +10,7 @@ func (n *Node) openAdmission() error {
 
 	cfg := n.cfg.Admission
 	cfg.RoundTrip = n.longestRoundTrip
-	n.admission = admission.New(cfg)
+	n.admission = admission.New(wire(n, cfg))
 	n.listener.Admission.Store(n.admission)
 	n.repair.throttle.SetOverloadCheck(n.admission.IsOverloaded)
 	return nil

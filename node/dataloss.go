@@ -31,7 +31,7 @@ func (n *Node) openDataLoss() error {
 	if err != nil {
 		return fmt.Errorf("read the data-loss reports: %w", err)
 	}
-	n.losses, err = dataloss.New(dataloss.Config{
+	n.losses, err = dataloss.New(wire(n, dataloss.Config{
 		Self: n.dir.Node(), Name: n.cfg.Name, Run: n.incarnation,
 		Save:    func(data []byte) error { return n.inventory.Save(lossFile, data) },
 		Buckets: func() []props.Properties { return n.props.Set().InUse() },
@@ -41,7 +41,7 @@ func (n *Node) openDataLoss() error {
 				n.witness.RolledBackTo(run)
 			}
 		},
-	}, saved)
+	}), saved)
 	if _, loadErr := n.dir.Load(lossFile); err != nil || errors.Is(loadErr, datadir.ErrDamaged) {
 		n.log.Warn("a metadata file is corrupt; fetching it from the other members", "file", lossFile)
 		n.inventory.MarkLost(lossFile)

@@ -4,7 +4,8 @@
 //
 // Start reading at node.go, where [Node] lists the components and [New] creates them in order.
 // lifecycle.go runs and stops the node, join.go makes it a member of the cluster, and features.go
-// lists the peer services and background jobs. Each of the other files connects one component.
+// lists the peer services and background jobs. wiring.go keeps a node from starting without a
+// dependency. Each of the other files connects one component.
 //
 // # Request path
 //

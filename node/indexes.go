@@ -4,11 +4,11 @@ import "cartwheel/internal/data/index"
 
 // newIndexService creates the service for secondary indexes. It must run before the store's first write.
 func (n *Node) newIndexService() *index.Service {
-	return index.New(index.Config{
+	return index.New(wire(n, index.Config{
 		View: n.clusterView, Call: n.peers.Call, Store: n.store, Props: n.props.Set, FetchProps: n.propSync.FetchFrom,
 		IsUnavailable: n.repair.recovery.IsUnavailable, Grace: &n.repair.grace, Throttle: n.repair.throttle.Wait,
 		BufferBytes: n.cfg.memoryBudgets().List, Logger: n.log,
-	})
+	}))
 }
 
 // Indexes returns the service that queries the secondary indexes of the whole cluster.

@@ -24,13 +24,15 @@ func (n *Node) openPorts() (err error) {
 		AfterLongPause: n.catchUpGate.Wake, WallClock: n.cfg.Storage.Now,
 	}
 	n.endpoints.Configure(&c)
-	if n.transport, err = transport.New(c); err != nil {
+	if n.transport, err = transport.New(wire(n, c, "Trust", "WallClock")); err != nil {
 		return err
 	}
 	n.peers.Transport = n.transport
 	if err := n.listenHTTP(); err != nil {
 		return err
 	}
+	wire(n, n.peers)
+	wire(n, n.listener, "TLS", "HandshakeFailed")
 	n.warnIfLoopback("--peer", n.cfg.Peer, n.transport.Addr())
 	n.warnIfLoopback("--http", n.cfg.HTTP, n.listener.Addr())
 	n.self = cluster.Node{

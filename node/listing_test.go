@@ -36,7 +36,7 @@ func TestListsStopWhenClientDisconnects(t *testing.T) {
 			return n
 		}
 		for _, m := range nodes {
-			m.SetListPages(listing.NewServer(listing.ServerConfig{View: m.ClusterView, IsRecovering: m.AntiEntropy.IsRecovering, Store: m.NameStore(), PageRecords: 1}))
+			m.SetListPages(listing.NewServer(listing.ServerConfig{View: m.ClusterView, IsUnavailable: m.AntiEntropy.IsRecovering, Store: m.NameStore(), PageRecords: 1}))
 			for _, to := range nodes {
 				env.Net.SetLink(m.Host(), to.Host(), memnet.Link{Delay: 5 * time.Millisecond})
 			}

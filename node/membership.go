@@ -17,7 +17,7 @@ import (
 
 // newReconfigurer creates the component that agrees with the other members on the next ring.
 func (n *Node) newReconfigurer() (*membership.Reconfigurer, error) {
-	return membership.NewReconfigurer(membership.ReconfigConfig{
+	return membership.NewReconfigurer(wire(n, membership.ReconfigConfig{
 		Self: n.self.UUID, Chain: n.bootstrapper.Chain(), Store: n.dir, Call: n.peers.Call, Alive: n.isAlive, Progress: n.reportProgress, Logger: n.log,
 		RemovalRisk: n.removalRisk, CallAddr: n.peers.CallAddr, AnnouncedVersion: n.announcedRingVersion,
 		PartitionKeys:   n.rebalanceProgress.PartitionKeys,
@@ -29,7 +29,7 @@ func (n *Node) newReconfigurer() (*membership.Reconfigurer, error) {
 				n.log.Error("could not apply a new ring version", "err", err)
 			}
 		},
-	})
+	}))
 }
 
 // reportProgress returns this node's progress towards the next ring version.
@@ -88,7 +88,7 @@ func (n *Node) updateRing(update func(*membership.Reconfigurer) error) error {
 // change. Once this node has left and handed off its data, the reporter also drains the clients and
 // closes the coordinator.
 func (n *Node) newProgressReporter() *rebalance.Reporter {
-	return rebalance.NewReporter(rebalance.Config{
+	return rebalance.NewReporter(wire(n, rebalance.Config{
 		View: n.clusterView, Store: n.store, AntiEntropy: n.repair.antiEntropy, OpenIncidents: n.losses.OpenDigest,
 		Drained: func(version uint64) bool {
 			return n.coordinator.Drained(version) && n.linearizable.Drained(version) &&
@@ -101,7 +101,7 @@ func (n *Node) newProgressReporter() *rebalance.Reporter {
 			}
 			return drained
 		},
-	})
+	}))
 }
 
 // checkRemoved returns an error if other members have force-removed this node and continue as a

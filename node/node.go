@@ -124,7 +124,8 @@ type Node struct {
 	aged    agedKeys
 	tracer  *tracing.Tracer // nil without a collector
 
-	// Lifecycle (startup.go, lifecycle.go).
+	// Lifecycle (wiring.go, startup.go, lifecycle.go).
+	wiring    wiring
 	startup   startup
 	awaitHTTP func() error // waits until the HTTP server has stopped; nil until it has started
 	used      atomic.Bool  // whether Run or Close has been called
@@ -155,7 +156,7 @@ func newNode(cfg Config, openStore func(*Node) error) (*Node, error) {
 	n.log = slog.New(n.logDedup).With("node", cfg.Name)
 	n.drainer = httpserver.NewDrainer(cfg.Drain, n.Ready, n.log)
 	n.reload.cfg = cfg
-	n.catchUpGate = catchup.New(func() int64 { return n.transport.LatestLongPause() })
+	n.catchUpGate = wire(n, catchup.New(func() int64 { return n.transport.LatestLongPause() }))
 	n.catchUpGate.RoundTrip = n.longestRoundTrip
 	// The order matters, because each step uses the components of earlier steps.
 	for _, open := range []func() error{
@@ -168,7 +169,7 @@ func newNode(cfg Config, openStore func(*Node) error) (*Node, error) {
 		n.openPorts, n.openBootstrapper, n.openTrust,
 		// The request path, repair and the other services, and finally the APIs that expose them.
 		n.openTracer, n.openAdmission, n.openRequestPath, n.openRepair, n.openServices, n.openMonitor, n.addWorkers, n.openAPI,
-		n.registerEndpoints,
+		n.registerEndpoints, n.wiring.check,
 	} {
 		if err := open(); err != nil {
 			return nil, errors.Join(datadir.ExplainOwnership(cfg.DataDir, err), n.Close())
@@ -179,10 +180,10 @@ func newNode(cfg Config, openStore func(*Node) error) (*Node, error) {
 
 // openServices creates the services for bucket properties, listings, backups, indexes and change feeds.
 func (n *Node) openServices() error {
-	n.propSync = &propsync.Service{
+	n.propSync = wire(n, &propsync.Service{
 		Props: n.props, Gate: n.catchUpGate, Objects: n.store, View: n.clusterView, Gossip: n.gossip.Load, Call: n.peers.Call,
 		CreateConsistentType: n.createConsistentType, OpenBuiltInType: n.openBuiltInType,
-	}
+	})
 	n.replicaStates = n.newReplicaStates()
 	n.lists = n.newListService()
 	n.backups = n.newBackupService()

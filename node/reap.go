@@ -69,11 +69,11 @@ func (n *Node) saveReapCounts() error {
 
 func (n *Node) newReaper() *reap.Reaper {
 	r := &n.repair
-	return reap.New(reap.Config{
+	return reap.New(wire(n, reap.Config{
 		View: n.clusterView, Call: n.peers.Call, Store: n.store, Counts: r.reapCounts, Epochs: r.reapEpochs, Grace: &r.grace,
 		Local: reapRepairState{n}, Wait: r.throttle.Wait, Quarantine: recovery.NewQuarantine(n.dir.Path(), n.clusterView, n.log).Add,
 		Settle: n.settleKey, After: n.cfg.ReapAfter, Now: n.cfg.Storage.Now, Logger: n.log,
-	})
+	}, "Now"))
 }
 
 // settleTimeout limits a Paxos round that the reaper has asked for.

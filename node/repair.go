@@ -54,14 +54,14 @@ func (n *Node) openAntiEntropy() (err error) {
 	r.throttle = throttle.New(n.cfg.Pace)
 	// Revalidation waits for all objects in flight, so a throttled transfer would block it.
 	r.throttle.SetAbortCheck(r.recovery.CheckStore)
-	r.sender = transfer.NewSender(transfer.SenderConfig{Call: n.peers.Call, Version: n.ringVersion, Wait: r.throttle.Move})
+	r.sender = transfer.NewSender(wire(n, transfer.SenderConfig{Call: n.peers.Call, Version: n.ringVersion, Wait: r.throttle.Move}))
 	n.replicaStore = &replicaStore{repair: r}
 	c := n.cfg.AntiEntropy
-	c.Grace, c.Floors = &r.grace, &r.floors
+	c.Grace, c.Floors = &r.grace, wire(n, &r.floors)
 	c.View, c.N, c.Run, c.Store, c.Fenced = n.clusterView, n.props.NVal, n.incarnation, n.replicaStore, n.replicaStore.readOnlyErr
 	c.LowOnSpace = n.replicaStore.isLowOnSpace
 	c.Call, c.Sender, c.Throttle, c.UnsureChanged, c.Logger = n.peers.Call, r.sender, r.throttle, r.recovery.SaveRecovering, n.log
-	if r.antiEntropy, err = antientropy.New(c); err != nil {
+	if r.antiEntropy, err = antientropy.New(wire(n, c)); err != nil {
 		return err
 	}
 	r.recovery.Attach(r.antiEntropy)
@@ -93,13 +93,13 @@ func (r *repair) storeObservers() []storage.Observer {
 // rebalancing.
 func (n *Node) openRepair() error {
 	r := &n.repair
-	r.receiver = transfer.NewReceiver(transfer.ReceiverConfig{
+	r.receiver = transfer.NewReceiver(wire(n, transfer.ReceiverConfig{
 		View: n.clusterView, Store: n.replicaStore, Pause: r.throttle.ChargeReceived, MaxBytes: n.cfg.memoryBudgets().Transfers,
-	})
+	}))
 	c := n.cfg.Handoff
 	c.View, c.N, c.Store, c.Sender, c.Merge = n.clusterView, n.props.NVal, hintStore{n.store, &r.drops}, hintSender{n}, r.recovery.WrapHintMerge(n.replicaStore.mergeHint)
 	c.Missed, c.Grace, c.Logger = r.antiEntropy.MarkDirty, &r.grace, n.log
-	r.handoff = hintedhandoff.New(c)
+	r.handoff = hintedhandoff.New(wire(n, c))
 	n.openCleanup()
 	r.scrubber = antientropy.NewScrubService(r.antiEntropy, n.store, n.dir, func() int { return len(n.losses.Unacknowledged()) })
 	n.rebalanceProgress = n.newProgressReporter()
@@ -108,16 +108,16 @@ func (n *Node) openRepair() error {
 
 // openCleanup creates the components that transfer misplaced records to their owners.
 func (n *Node) openCleanup() {
-	n.repair.cleanupPeers = &cleanup.PeerService{
-		View: n.clusterView, Call: n.peers.Call, Replicas: n.replicaStore, NValsHash: n.nValsHash, Recovering: n.unavailablePartitions,
-	}
-	n.repair.cleanup = cleanup.New(cleanup.Config{
+	n.repair.cleanupPeers = wire(n, &cleanup.PeerService{
+		View: n.clusterView, Call: n.peers.Call, Replicas: n.replicaStore, NValsHash: n.nValsHash, UnavailablePartitions: n.unavailablePartitions,
+	})
+	n.repair.cleanup = cleanup.New(wire(n, cleanup.Config{
 		View: n.clusterView, Misplaced: n.misplacedPartitions, Store: cleanupStore{n.store, &n.repair.drops}, Grace: &n.repair.grace,
 		ConfirmOwners: n.repair.cleanupPeers.ConfirmOwners, HasVersions: cleanup.NewHasVersions(n.peers.Call), Sender: n.repair.sender, Logger: n.log,
 		WaitToRead: func(ctx context.Context, records, bytes int) error {
 			return n.repair.throttle.Wait(ctx, throttle.ScanCost(records, bytes))
 		},
-	})
+	}))
 }
 
 // misplacedPartitions returns the partitions that have misplaced records according to the Merkle

@@ -12,7 +12,7 @@ import (
 // openRPC creates the server and the client for requests between nodes. openPorts gives the client
 // its transport.
 func (n *Node) openRPC() error {
-	n.endpoints = rpc.NewServer(rpc.ServerConfig{View: n.clusterView, FetchRing: n.fetchRing, Guard: n.repair.recovery, Grace: &n.repair.grace})
+	n.endpoints = rpc.NewServer(wire(n, rpc.ServerConfig{View: n.clusterView, FetchRing: n.fetchRing, Guard: n.repair.recovery, Grace: &n.repair.grace}))
 	n.peers = rpc.Client{Self: n.dir.Node(), Local: n.endpoints, Resolve: n.peerAddress, RingVersion: n.ringVersion}
 	return nil
 }
@@ -24,7 +24,7 @@ func (n *Node) registerEndpoints() error {
 	s, r := n.endpoints, &n.repair
 	membership.RegisterReconfigurer(s, n.reconfigurer.Load)
 	gossip.Register(s, n.gossip.Load, n.documentBeforeGossip)
-	n.replicaServer.Register(s, n.tracer, &r.grace, r.throttle.RecordLatency)
+	n.replicaServer.Register(s, n.tracer, r.throttle.RecordLatency)
 	r.receiver.Register(s, cluster.KindTransfer)
 	r.receiver.RegisterWith(s, cluster.KindHintTransfer, n.replicaStore.mergeHint)
 	n.backups.unthrottledReceiver.Register(s, cluster.KindRestoreTransfer)

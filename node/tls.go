@@ -29,7 +29,7 @@ func (n *Node) newPeerTrust() transport.Trust {
 	if n.certs == nil {
 		return nil
 	}
-	n.trust = &membership.Trust{Certs: n.certs}
+	n.trust = wire(n, &membership.Trust{Certs: n.certs})
 	return n.trust
 }
 

@@ -66,8 +66,8 @@ type Config struct {
 	// RootHash returns the root hash of the local Merkle tree for a partition and an n_val, if it
 	// is known.
 	RootHash func(partition uint16, n int) (sum uint64, ok bool)
-	// IsRecovering reports whether the local replica of a partition may lack acknowledged writes.
-	IsRecovering func(partition uint16) bool
+	// IsUnavailable reports whether the local replica of a partition is recovering or stale.
+	IsUnavailable func(partition uint16) bool
 	// HintOwners returns the UUIDs of the owners for which this node stores hints in a partition.
 	HintOwners func(partition uint16) ([]string, error)
 	// ScanHints visits the hints of a partition that this node stores for an owner, starting after a

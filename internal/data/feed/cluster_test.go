@@ -79,7 +79,7 @@ type testNode struct {
 }
 
 func (n *testNode) IfCurrent(read func() error) error { return read() }
-func (n *testNode) IsRecovering() bool                { return n.isRecovering.Load() }
+func (n *testNode) IsAnyUnavailable() bool            { return n.isRecovering.Load() }
 func (n *testNode) MayHaveLostData(uint16) bool       { return n.isRecovering.Load() }
 func (n *testNode) ComparedSince() time.Time          { return *n.comparedAt.Load() }
 

@@ -48,7 +48,7 @@ func newChangingCluster(t *testing.T) *changingCluster {
 	for _, m := range c.rings[1].Members() {
 		c.ringIndex[m.UUID] = 0
 		c.servers[m.UUID] = NewServer(ServerConfig{
-			View: func() *cluster.View { return c.view(m.UUID) }, IsRecovering: func(uint16) bool { return false },
+			View: func() *cluster.View { return c.view(m.UUID) }, IsUnavailable: func(uint16) bool { return false },
 			Store: changingStore{c, m.UUID}, PageRecords: 5,
 			Hints: func(_ string, read func(Walker) error) error { return c.hints.Names(read) },
 		})

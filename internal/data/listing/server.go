@@ -34,9 +34,9 @@ var errBusy = errors.New("the node is busy with too many other lists")
 
 // ServerConfig configures a Server. Zero limits select the defaults.
 type ServerConfig struct {
-	View         func() *cluster.View // returns nil before the ring is known
-	IsRecovering func(uint16) bool    // whether the local replica of a partition may lack acknowledged writes
-	Store        Store
+	View          func() *cluster.View // returns nil before the ring is known
+	IsUnavailable func(uint16) bool    // whether the local replica of a partition is recovering or stale
+	Store         Store
 	// Hints is like Store.Names for the hints that this node stores for an owner. It returns an error
 	// if the hints must not be served.
 	Hints func(owner string, read func(Walker) error) error
@@ -223,7 +223,7 @@ func (s *Server) refusedPartitions(r *ring.Ring, self int, req *request) (list [
 		switch {
 		case !slices.Contains(r.ReadOwners(p, req.nVal), self):
 			list = append(list, refusal{i, "the node does not own the partition"})
-		case s.cfg.IsRecovering(p):
+		case s.cfg.IsUnavailable(p):
 			list = append(list, refusal{i, "the node is recovering, and may lack acknowledged writes until anti-entropy has finished"})
 		}
 	}

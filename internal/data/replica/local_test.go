@@ -35,7 +35,7 @@ func TestCachedDigestAvoidsDiskRead(t *testing.T) {
 	}
 }
 
-// Another reader finds a corrupt block between this read's first call of isRecovering and its cache
+// Another reader finds a corrupt block between this read's first call of isUnavailable and its cache
 // lookup. That reader leaves an older version in the cache, perhaps one that was already reaped, so
 // the read must be refused.
 func TestCachedReadIsRefusedAfterCorruption(t *testing.T) {

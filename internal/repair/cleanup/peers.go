@@ -37,8 +37,8 @@ type PeerService struct {
 	Replicas Replicas
 	// NValsHash returns a hash of the n_vals of all buckets.
 	NValsHash func() uint64
-	// Recovering returns the partitions whose local replicas may lack acknowledged writes.
-	Recovering func() []uint16
+	// UnavailablePartitions returns the partitions whose local replicas are recovering or stale.
+	UnavailablePartitions func() []uint16
 }
 
 // Register registers the endpoints that [PeerService.ConfirmOwners] and [NewHasVersions] call.
@@ -49,7 +49,7 @@ func (s *PeerService) Register(server *rpc.Server) {
 			return ownership{}, rpc.ErrNoRing
 		}
 		local := newOwnership(v.Ring, s.NValsHash())
-		local.Recovering = s.Recovering()
+		local.Recovering = s.UnavailablePartitions()
 		return local, nil
 	})
 	hasEndpoint.Handle(server, func(_ context.Context, _ string, request []byte) ([]byte, error) {

@@ -23,7 +23,7 @@ func callPeers(c *fakeCluster, member int, change func(*PeerService)) cluster.Ca
 	view := c.view()
 	return func(ctx context.Context, uuid string, kind cluster.Kind, request []byte) ([]byte, error) {
 		peer := &PeerService{
-			View: c.view, NValsHash: func() uint64 { return view.Placement }, Recovering: func() []uint16 { return nil },
+			View: c.view, NValsHash: func() uint64 { return view.Placement }, UnavailablePartitions: func() []uint16 { return nil },
 		}
 		if uuid == view.UUID(member) {
 			change(peer)
@@ -56,7 +56,7 @@ func TestEveryMemberMustConfirmTheOwners(t *testing.T) {
 func TestConfirmationSaysWhichMemberRecoversWhichPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		startRecovery := func(s *PeerService) { s.Recovering = func() []uint16 { return []uint16{1, partition} } }
+		startRecovery := func(s *PeerService) { s.UnavailablePartitions = func() []uint16 { return []uint16{1, partition} } }
 		for _, place := range []int{0, 1, 3} {
 			s := PeerService{Call: callPeers(c, c.owner(place), startRecovery)}
 			isRecovering, err := s.ConfirmOwners(t.Context(), c.view())
