@@ -116,7 +116,9 @@ func (c *Client) recordResult(ctx context.Context, o attemptResult) {
 		c.endpoints.recordFailure(o.endpoint, time.Now())
 	case o.err == nil:
 		c.endpoints.recordResponse(o.endpoint, o.sentAt)
-		if o.resp.status >= http.StatusInternalServerError {
+		if o.resp.isOverloaded() {
+			c.endpoints.recordRefusal(o.resp.endpoint, o.resp.retryAfter())
+		} else if o.resp.status >= http.StatusInternalServerError {
 			c.endpoints.recordServerError(o.endpoint, time.Now())
 		}
 	case o.isPermanentError():

@@ -161,6 +161,8 @@ type batch struct {
 	results []BatchResult
 	avoid   []string // see call.avoid
 
+	refusals refusals // of the operations that this batch retries
+
 	readBytes int // the size of the values in the results
 }
 
@@ -269,6 +271,7 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 		method: http.MethodPost, path: b.path, query: query, header: header,
 		accept: ndjson, body: body, timeout: b.opts.Timeout, write: b.hasWrites(from, end), stream: true, watchBody: true,
 		avoid: b.avoid, inSession: tokens != nil, routing: routing{key: b.bucket.Key(b.ops[from].Key), batch: b.ops[from:end]},
+		refusals: b.refusals,
 	})
 	if err != nil {
 		return from, err

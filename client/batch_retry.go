@@ -9,8 +9,10 @@ import (
 // failOver resends the operations in [from, end) that have failed with 503 to the other endpoints, as a single call would.
 func (b *batch) failOver(ctx context.Context, from, end int) {
 	var refusedBy []string
+	var overloads refusals
 	for range b.c.cfg.Retries {
 		maybeExecuted, linearizable := false, false
+		isOverloaded := false
 		retry, indices := b.selectForRetry(from, end, func(op BatchOp, err error) bool {
 			refusal, ok := errors.AsType[*QuorumError](err)
 			if !ok || refusal.timedOut() {
@@ -19,6 +21,10 @@ func (b *batch) failOver(ctx context.Context, from, end int) {
 			if !slices.Contains(refusedBy, refusal.Endpoint) {
 				refusedBy = append(refusedBy, refusal.Endpoint)
 			}
+			if refusal.Is(ErrOverloaded) {
+				isOverloaded = true
+				b.c.endpoints.recordRefusal(refusal.Endpoint, refusal.RetryAfter)
+			}
 			maybeExecuted = maybeExecuted || op.Kind != BatchGet && !refusal.NotApplied
 			linearizable = linearizable || refusal.NotApplied
 			return true
@@ -26,6 +32,10 @@ func (b *batch) failOver(ctx context.Context, from, end int) {
 		if retry.avoid = refusedBy; len(indices) == 0 || !slices.Contains(b.c.endpoints.mark(refusedBy), false) {
 			return
 		}
+		if isOverloaded {
+			overloads.add(minRetryAfter)
+		}
+		retry.refusals = overloads
 		if linearizable { // Any attempt that may have run then results in an IndeterminateError.
 			retry.opts.Consistency = ConsistencyLinearizable
 		}

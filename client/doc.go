@@ -105,8 +105,11 @@
 //   - If the endpoint is unreachable or unresponsive, or the connection breaks, the call moves to
 //     the next endpoint immediately. When it has tried all endpoints, it starts another round after
 //     an exponential backoff with jitter.
-//   - If the node returns 503, the call immediately moves to an endpoint that it has not tried,
-//     because another node may reach more replicas or be less busy. The call fails if there is no
+//   - If the node is overloaded, the call moves to an endpoint that has not refused a request
+//     recently. If there is none, the call first waits as long as the Retry-After header says, plus
+//     jitter. A short timeout or deadline shortens that wait. The final error matches [ErrOverloaded].
+//   - If the node returns another 503, the call immediately moves to an endpoint that it has not
+//     tried, because another node may reach more replicas. The call fails if there is no
 //     such endpoint, or if the 503 reports that the request's timeout has expired.
 //   - If a node without a majority responds from its own copy of the metadata, such as the bucket
 //     properties, the call tries the other healthy endpoints. If none has a majority, the call returns

@@ -54,6 +54,7 @@ type livenessState struct {
 	recovering   bool            // a series of probes is running; see startRecoveryLocked
 	slowUntil    time.Time       // the end of the latest cooldown for slowness
 	relapses     int             // how often that cooldown was doubled
+	busyUntil    time.Time       // the end of the Retry-After of the latest refusal
 }
 
 // load is high for an endpoint that seems to make no progress.

@@ -245,10 +245,10 @@ func (c *Client) readContext(ctx context.Context, key Key, q Quorum) (string, er
 }
 
 // needsErrorMessage reports whether a failed HEAD should be repeated as a GET to obtain the
-// server's error message. A timeout is not repeated, because the caller would wait twice.
+// server's error message. A timeout or a refusal is not repeated, because the caller would wait twice.
 func needsErrorMessage(err error) bool {
 	if quorumErr, ok := errors.AsType[*QuorumError](err); ok {
-		return !quorumErr.timedOut()
+		return !quorumErr.timedOut() && !quorumErr.Is(ErrOverloaded)
 	}
 	_, ok := errors.AsType[*StatusError](err)
 	return ok

@@ -2,6 +2,7 @@
 "use strict";
 const { isNotReady } = require("./call.js");
 const { MAX_MEASURED_BYTES } = require("./latency.js");
+const { isOverloaded } = require("./overload.js");
 const PROBE_AFTER = 500;
 const MIN_FAILOVER_WAIT = 2000;
 const COOLDOWN_AFTER_ERROR = 2000;
@@ -39,7 +40,7 @@ class Attempt {
     const { bucketPath } = this.#request;
     this.endpoint.recordResponse(this.#sentAt);
     if (isNotReady(result) || [502, 504].includes(status)) this.endpoint.suspect();
-    else if (status >= 500) this.endpoint.suspect(COOLDOWN_AFTER_ERROR);
+    else if (status >= 500 && !isOverloaded(result)) this.endpoint.suspect(COOLDOWN_AFTER_ERROR);
     if (bucketPath && receipt && status < 400) this.#health.recordReceipt(bucketPath, receipt);
     if (!this.#kind || status >= 429 || this.#exchange.bytesRead > MAX_MEASURED_BYTES) return;
     this.#health.recordLatency(this.#kind, this.endpoint, this.#sentAt);

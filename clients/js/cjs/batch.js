@@ -15,6 +15,7 @@ const {
   putOperation,
   updateOperation,
 } = require("./operations.js");
+const { allowsWeakerRead } = require("./overload.js");
 const { backoff, sleep } = require("./timing.js");
 const { Entry } = require("./values.js");
 const MAX_LINES = 1000;
@@ -102,12 +103,12 @@ class Batch {
       for (const [i, { result }] of reads.entries()) {
         if (isSuccess(result)) {
           puts[i].operation.context = contextToOverwrite(result);
-        } else if (result.status !== 503) {
+        } else if (!allowsWeakerRead(result)) {
           puts[i].result = result;
           failed.add(puts[i]);
         }
       }
-      puts = puts.filter((_, i) => reads[i].result.status === 503);
+      puts = puts.filter((_, i) => allowsWeakerRead(reads[i].result));
     }
     return failed;
   }

@@ -7,6 +7,7 @@ const { unescapeName } = require("./encoding.js");
 const { ConditionError, UnavailableError, UnknownOutcomeError } = require("./errors.js");
 const { Feed } = require("./feed.js");
 const { CONTEXT_READS, contextToOverwrite, deleteOperation, needsContext, needsNewContext, putOperation } = require("./operations.js");
+const { allowsWeakerRead } = require("./overload.js");
 const { indexListing, keyListing, readPages } = require("./pages.js");
 const { backoff, sleep } = require("./timing.js");
 const { Entry } = require("./values.js");
@@ -97,7 +98,7 @@ class Bucket {
       try {
         return contextToOverwrite(await this.#remote.readContext(key, { ...options, ...quorums }));
       } catch (error) {
-        if (!(error instanceof UnavailableError && error.status === 503)) throw error;
+        if (!(error instanceof UnavailableError && allowsWeakerRead(error))) throw error;
       }
     }
     return "";

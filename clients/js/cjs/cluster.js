@@ -6,10 +6,12 @@ const { isRetriable } = require("./call.js");
 const { CartwheelError, UnavailableError } = require("./errors.js");
 const { Exchange } = require("./exchange.js");
 const { Health } = require("./health.js");
+const { Refusals, isOverloaded } = require("./overload.js");
 const { sendProbe } = require("./probe.js");
 const { Queue } = require("./queue.js");
 const { MAX_DELAY, backoff, sleep } = require("./timing.js");
 const MAX_CONCURRENT_CALLS = 128;
+const URGENT_TIMEOUT = 400;
 const LOOPBACK = /^((.+\.)?localhost|127(\.\d+){3}|\[::1\])$/;
 class Cluster {
   #onWarning;
@@ -68,6 +70,7 @@ class Cluster {
   }
   async #attemptWithRetries(calls, codec, signal) {
     const tried = new Set();
+    const refusals = new Refusals();
     let pending = calls;
     const { health, timeout } = this;
     let retries = this.retries;
@@ -75,12 +78,18 @@ class Cluster {
     let previous;
     for (let number = 1; ; number++) {
       const request = codec.toRequest(pending, number);
-      const endpoint = previous?.replacement ?? health.pick(tried);
+      const endpoint = previous?.replacement ?? health.pick(tried, refusals.count > 0);
+      if (refusals.count > 0) {
+        await this.#pauseAfterRefusal(refusals, endpoint, codec.isUrgent, signal);
+        if (signal?.aborted || this.closed.aborted) return;
+      }
       if (hasLostConnection) this.transport.closeIdle?.(endpoint.url); // The idle connections may be dead too.
       const exchange = new Exchange(this, endpoint, signal, request);
       const canFailOver = retries >= 1 && tried.size < health.endpoints.length;
       const attempt = new Attempt(health, endpoint, exchange, { request, timeout, canFailOver, previous });
       const results = await this.#readResults(attempt, exchange, pending, codec, signal);
+      const refusal = results.find(isOverloaded);
+      if (refusal) refusals.add(endpoint, refusal, performance.now());
       pending.forEach((call, i) => call.record(results[i], this.transport.resends));
       pending = pending.filter((call) => isRetriable(call.result));
       if (pending.length === 0 || retries < 1) return;
@@ -92,13 +101,19 @@ class Cluster {
         hasLostConnection = results.some(({ status, neverSent }) => status === 0 && !neverSent);
       }
       const rateLimit = results.find(({ status }) => status === 429);
-      if (rateLimit || tried.size === health.endpoints.length) {
+      if (rateLimit || (tried.size === health.endpoints.length && !refusal)) {
         const requestedDelay = rateLimit?.retryAfter ?? 0;
         if (requestedDelay > this.timeout) return;
         await sleep(requestedDelay + backoff(number), signal, this.closed);
       }
       if (signal?.aborted || this.closed.aborted) return;
     }
+  }
+  async #pauseAfterRefusal(refusals, next, isUrgent, signal) {
+    const delay = refusals.pause(next.isBusy, isUrgent ? URGENT_TIMEOUT : this.timeout, Math.random());
+    if (delay === 0) return;
+    const pause = sleep(delay, signal, this.closed);
+    await (isUrgent ? pause : this.#queue.lendSlot(pause, signal));
   }
   async #readResults(attempt, exchange, calls, codec, signal) {
     const wasAbortedBefore = signal?.aborted;

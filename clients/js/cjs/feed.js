@@ -4,6 +4,7 @@ const { checkName, checkOptions } = require("./arguments.js");
 const { Call, describeFailure, isRetriable, isSuccess } = require("./call.js");
 const { FeedGoneError, RequestError } = require("./errors.js");
 const { Exchange } = require("./exchange.js");
+const { Refusals, isOverloaded } = require("./overload.js");
 const { backoff, sleep } = require("./timing.js");
 const MIN_BLOCKED_TIME = 5000;
 const MAX_BLOCKED_TIME = 60_000;
@@ -26,15 +27,23 @@ class Feed {
     const { cluster, name } = this.#remote;
     const { signal, follow } = this.#options;
     const tried = new Set();
+    let refusals = new Refusals();
     for (let failures = 0; ; failures++) {
-      const endpoint = cluster.health.pick(tried);
+      const endpoint = cluster.health.pick(tried, refusals.count > 0);
+      const pause = refusals.pause(endpoint.isBusy, cluster.timeout, Math.random());
+      if (pause > 0) await sleep(pause, signal, cluster.closed);
       const connectedAt = performance.now();
       const failure = yield* this.#readConnection(endpoint);
       if (!failure) return;
       cluster.throwIfAborted(signal);
       const retriesForever = this.#wasAccepted && follow;
       this.#throwIfFinal(failure, retriesForever || failures < cluster.retries);
-      endpoint.suspect();
+      if (isOverloaded(failure)) {
+        refusals.add(endpoint, failure, performance.now());
+      } else {
+        refusals = new Refusals();
+        endpoint.suspect();
+      }
       if (failure.status === 0) cluster.transport.closeIdle?.(endpoint.url);
       if (this.#wasAccepted) cluster.warn(`The change feed of ${name} will resume from its last cursor. ${describeFailure(failure)}`);
       if (retriesForever && performance.now() - connectedAt > STABLE_CONNECTION_TIME) failures = 0;

@@ -16,6 +16,7 @@ class Endpoint {
   suspectSince = -Infinity;
   slowUntil = -Infinity;
   relapses = 0;
+  busyUntil = -Infinity;
   lastResponse = -Infinity;
   isUnresponsive = false;
   isRecovering = false;
@@ -31,6 +32,9 @@ class Endpoint {
   }
   get isHealthy() {
     return this.cooldownUntil === 0 && (!this.probe || this.lastResponse > this.probe.start);
+  }
+  get isBusy() {
+    return this.busyUntil > performance.now();
   }
   get load() {
     return this.outstanding + LATE_LOAD * this.late;
@@ -57,14 +61,16 @@ class Health {
     this.endpoints = urls.map((url, index) => new Endpoint(url, index));
     this.#sendProbe = sendProbe;
   }
-  pick(tried) {
+  pick(tried, avoidsBusy = false) {
     for (const endpoint of this.endpoints) {
       const isDue = endpoint.cooldownUntil !== 0 && endpoint.cooldownUntil <= performance.now();
       if (isDue && !endpoint.isRecovering && this.endpoints.length > 1) void this.#recover(endpoint);
     }
     if (tried.size === this.endpoints.length) tried.clear();
     const untried = this.endpoints.filter((endpoint) => !tried.has(endpoint));
+    const notBusy = avoidsBusy ? this.pickHealthy(untried.filter(({ isBusy }) => !isBusy)) : undefined;
     const picked =
+      notBusy ??
       this.pickHealthy(untried) ??
       untried.sort((a, b) => Number(a.isUnresponsive) - Number(b.isUnresponsive) || a.cooldownUntil - b.cooldownUntil)[0];
     tried.add(picked);

@@ -5,20 +5,30 @@ class Queue {
   #freeSlots;
   #lastProgress = -Infinity;
   #waiters = new Set();
+  #returning = new Set();
   constructor(slots) {
     this.#freeSlots = slots;
   }
   async run(task, signal) {
     if (this.#freeSlots > 0 || signal?.aborted) this.#freeSlots--;
-    else if (!(await this.#waitForSlot(signal))) return false;
+    else if (!(await this.#waitForSlot(this.#waiters, signal))) return false;
     try {
       await task();
       return true;
     } finally {
-      this.#freeSlots++;
-      const [next] = this.#waiters;
-      if (this.#freeSlots > 0) next?.leave(true);
+      this.#releaseSlot();
     }
+  }
+  async lendSlot(pause, signal) {
+    this.#releaseSlot();
+    await pause;
+    if (this.#freeSlots > 0 || signal?.aborted) this.#freeSlots--;
+    else await this.#waitForSlot(this.#returning, signal);
+  }
+  #releaseSlot() {
+    this.#freeSlots++;
+    const [next] = this.#returning.size > 0 ? this.#returning : this.#waiters;
+    if (this.#freeSlots > 0) next?.leave(true);
   }
   recordProgress() {
     this.#lastProgress = performance.now();
@@ -30,18 +40,18 @@ class Queue {
       leave(false);
     }
   }
-  #waitForSlot(signal) {
+  #waitForSlot(waiters, signal) {
     return new Promise((resolve) => {
       const scope = new Scope(signal);
       const leave = (/** @type {boolean} */ isAdmitted) => {
         scope.detach();
-        this.#waiters.delete(waiter);
+        waiters.delete(waiter);
         if (isAdmitted) this.#freeSlots--;
         resolve(isAdmitted);
       };
       const waiter = { since: performance.now(), leave };
       scope.onAbort = () => leave(true);
-      this.#waiters.add(waiter);
+      waiters.add(waiter);
     });
   }
 }

@@ -1,5 +1,6 @@
 import { isNotReady } from "./call.js";
 import { MAX_MEASURED_BYTES } from "./latency.js";
+import { isOverloaded } from "./overload.js";
 
 /** @import { Exchange } from "./exchange.js" */
 /** @import { Endpoint, Health } from "./health.js" */
@@ -63,7 +64,7 @@ export class Attempt {
     const { bucketPath } = this.#request;
     this.endpoint.recordResponse(this.#sentAt);
     if (isNotReady(result) || [502, 504].includes(status)) this.endpoint.suspect();
-    else if (status >= 500) this.endpoint.suspect(COOLDOWN_AFTER_ERROR);
+    else if (status >= 500 && !isOverloaded(result)) this.endpoint.suspect(COOLDOWN_AFTER_ERROR);
     if (bucketPath && receipt && status < 400) this.#health.recordReceipt(bucketPath, receipt);
     if (!this.#kind || status >= 429 || this.#exchange.bytesRead > MAX_MEASURED_BYTES) return;
     this.#health.recordLatency(this.#kind, this.endpoint, this.#sentAt);

@@ -13,6 +13,7 @@ import {
   putOperation,
   updateOperation,
 } from "./operations.js";
+import { allowsWeakerRead } from "./overload.js";
 import { backoff, sleep } from "./timing.js";
 import { Entry } from "./values.js";
 
@@ -146,12 +147,12 @@ export class Batch {
       for (const [i, { result }] of reads.entries()) {
         if (isSuccess(result)) {
           puts[i].operation.context = contextToOverwrite(result);
-        } else if (result.status !== 503) {
+        } else if (!allowsWeakerRead(result)) {
           puts[i].result = result;
           failed.add(puts[i]);
         }
       }
-      puts = puts.filter((_, i) => reads[i].result.status === 503);
+      puts = puts.filter((_, i) => allowsWeakerRead(reads[i].result));
     }
     return failed;
   }

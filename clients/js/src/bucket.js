@@ -5,6 +5,7 @@ import { unescapeName } from "./encoding.js";
 import { ConditionError, UnavailableError, UnknownOutcomeError } from "./errors.js";
 import { Feed } from "./feed.js";
 import { CONTEXT_READS, contextToOverwrite, deleteOperation, needsContext, needsNewContext, putOperation } from "./operations.js";
+import { allowsWeakerRead } from "./overload.js";
 import { indexListing, keyListing, readPages } from "./pages.js";
 import { backoff, sleep } from "./timing.js";
 import { Entry } from "./values.js";
@@ -137,7 +138,7 @@ export class Bucket {
       try {
         return contextToOverwrite(await this.#remote.readContext(key, { ...options, ...quorums }));
       } catch (error) {
-        if (!(error instanceof UnavailableError && error.status === 503)) throw error;
+        if (!(error instanceof UnavailableError && allowsWeakerRead(error))) throw error;
       }
     }
     return "";

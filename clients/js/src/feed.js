@@ -2,6 +2,7 @@ import { checkName, checkOptions } from "./arguments.js";
 import { Call, describeFailure, isRetriable, isSuccess } from "./call.js";
 import { FeedGoneError, RequestError } from "./errors.js";
 import { Exchange } from "./exchange.js";
+import { Refusals, isOverloaded } from "./overload.js";
 import { backoff, sleep } from "./timing.js";
 
 /** @import * as api from "./api.js" */
@@ -45,15 +46,23 @@ export class Feed {
     const { signal, follow } = this.#options;
     /** @type {Set<Endpoint>} */
     const tried = new Set();
+    let refusals = new Refusals();
     for (let failures = 0; ; failures++) {
-      const endpoint = cluster.health.pick(tried);
+      const endpoint = cluster.health.pick(tried, refusals.count > 0);
+      const pause = refusals.pause(endpoint.isBusy, cluster.timeout, Math.random());
+      if (pause > 0) await sleep(pause, signal, cluster.closed);
       const connectedAt = performance.now();
       const failure = yield* this.#readConnection(endpoint);
       if (!failure) return;
       cluster.throwIfAborted(signal);
       const retriesForever = this.#wasAccepted && follow;
       this.#throwIfFinal(failure, retriesForever || failures < cluster.retries);
-      endpoint.suspect();
+      if (isOverloaded(failure)) {
+        refusals.add(endpoint, failure, performance.now());
+      } else {
+        refusals = new Refusals();
+        endpoint.suspect();
+      }
       if (failure.status === 0) cluster.transport.closeIdle?.(endpoint.url);
       if (this.#wasAccepted) cluster.warn(`The change feed of ${name} will resume from its last cursor. ${describeFailure(failure)}`);
       if (retriesForever && performance.now() - connectedAt > STABLE_CONNECTION_TIME) failures = 0;

@@ -23,6 +23,8 @@ export class Endpoint {
   suspectSince = -Infinity;
   slowUntil = -Infinity;
   relapses = 0;
+  /** The end of the Retry-After of the latest refusal. */
+  busyUntil = -Infinity;
   lastResponse = -Infinity;
   isUnresponsive = false;
   isRecovering = false;
@@ -46,6 +48,10 @@ export class Endpoint {
 
   get isHealthy() {
     return this.cooldownUntil === 0 && (!this.probe || this.lastResponse > this.probe.start);
+  }
+
+  get isBusy() {
+    return this.busyUntil > performance.now();
   }
 
   get load() {
@@ -90,15 +96,18 @@ export class Health {
    * Returns the next endpoint, and adds it to `tried`. Once all endpoints have been tried, a new round starts. This method also
    * starts to test the endpoints whose cooldown has ended.
    * @param {Set<Endpoint>} tried
+   * @param {boolean} [avoidsBusy]
    */
-  pick(tried) {
+  pick(tried, avoidsBusy = false) {
     for (const endpoint of this.endpoints) {
       const isDue = endpoint.cooldownUntil !== 0 && endpoint.cooldownUntil <= performance.now();
       if (isDue && !endpoint.isRecovering && this.endpoints.length > 1) void this.#recover(endpoint);
     }
     if (tried.size === this.endpoints.length) tried.clear();
     const untried = this.endpoints.filter((endpoint) => !tried.has(endpoint));
+    const notBusy = avoidsBusy ? this.pickHealthy(untried.filter(({ isBusy }) => !isBusy)) : undefined;
     const picked =
+      notBusy ??
       this.pickHealthy(untried) ??
       untried.sort((a, b) => Number(a.isUnresponsive) - Number(b.isUnresponsive) || a.cooldownUntil - b.cooldownUntil)[0];
     tried.add(picked);

@@ -6,6 +6,8 @@ export class Queue {
   #lastProgress = -Infinity;
   /** @type {Set<{since: number, leave: (isAdmitted: boolean) => void}>} */
   #waiters = new Set();
+  /** @type {Set<{since: number, leave: (isAdmitted: boolean) => void}>} */
+  #returning = new Set();
 
   /** @param {number} slots */
   constructor(slots) {
@@ -19,15 +21,33 @@ export class Queue {
    */
   async run(task, signal) {
     if (this.#freeSlots > 0 || signal?.aborted) this.#freeSlots--;
-    else if (!(await this.#waitForSlot(signal))) return false;
+    else if (!(await this.#waitForSlot(this.#waiters, signal))) return false;
     try {
       await task();
       return true;
     } finally {
-      this.#freeSlots++;
-      const [next] = this.#waiters;
-      if (this.#freeSlots > 0) next?.leave(true);
+      this.#releaseSlot();
     }
+  }
+
+  /**
+   * Lets other tasks use the slot of a running task during a pause. The task then goes before those that have not started,
+   * because a retry must arrive before its request id is forgotten.
+   * @param {Promise<void>} pause It must not reject.
+   * @param {AbortSignal | undefined} signal
+   */
+  async lendSlot(pause, signal) {
+    this.#releaseSlot();
+    await pause;
+
+    if (this.#freeSlots > 0 || signal?.aborted) this.#freeSlots--;
+    else await this.#waitForSlot(this.#returning, signal);
+  }
+
+  #releaseSlot() {
+    this.#freeSlots++;
+    const [next] = this.#returning.size > 0 ? this.#returning : this.#waiters;
+    if (this.#freeSlots > 0) next?.leave(true);
   }
 
   recordProgress() {
@@ -47,21 +67,22 @@ export class Queue {
   }
 
   /**
+   * @param {Set<unknown>} waiters
    * @param {AbortSignal | undefined} signal
    * @returns {Promise<boolean>}
    */
-  #waitForSlot(signal) {
+  #waitForSlot(waiters, signal) {
     return new Promise((resolve) => {
       const scope = new Scope(signal);
       const leave = (/** @type {boolean} */ isAdmitted) => {
         scope.detach();
-        this.#waiters.delete(waiter);
+        waiters.delete(waiter);
         if (isAdmitted) this.#freeSlots--;
         resolve(isAdmitted);
       };
       const waiter = { since: performance.now(), leave };
       scope.onAbort = () => leave(true);
-      this.#waiters.add(waiter);
+      waiters.add(waiter);
     });
   }
 }

@@ -114,12 +114,14 @@ class _Turns:
         self._waiters: OrderedDict[_Waiter, None] = OrderedDict()
         self._served_at = -math.inf
 
-    async def take(self, patience: float) -> None:
+    async def take(self, patience: float, goes_first: bool = False) -> None:
         if self._free:
             self._free -= 1
             return
         waiter, queued_at = _Waiter(), time.monotonic()
         self._waiters[waiter] = None
+        if goes_first:
+            self._waiters.move_to_end(waiter, last=False)
         try:
             while not await waiter.wait(max(queued_at, self._served_at) + patience - time.monotonic()):
                 if time.monotonic() >= max(queued_at, self._served_at) + patience:
@@ -150,12 +152,12 @@ class AsyncioRuntime:
     def __reduce__(self) -> tuple[Any, ...]:
         return AsyncioRuntime, ()
 
-    async def take_turn(self, is_for_lock: bool, patience: float) -> EndTurn:
+    async def take_turn(self, is_for_lock: bool, patience: float, goes_first: bool = False) -> EndTurn:
         loop = asyncio.get_running_loop()
         turns = self._turns.get(is_for_lock)
         if turns is None or turns.loop is not loop:  # The requests of an earlier loop or a parent process never end.
             turns = self._turns[is_for_lock] = _Turns()
-        await turns.take(patience)
+        await turns.take(patience, goes_first)
         return turns.end
 
     async def sleep(self, seconds: float, wake: threading.Event | None = None) -> None:

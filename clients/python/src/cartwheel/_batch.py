@@ -2,13 +2,14 @@
 
 import base64
 import copy
+import time
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
 from ._entry import Entry, Merge, context_to_overwrite, encode_json, encode_value
-from ._errors import BatchError, CartwheelError, UnavailableError
+from ._errors import BatchError, CartwheelError
 from ._protocol import (
     ATTEMPT_HEADER,
     CONTEXT_READS,
@@ -21,6 +22,7 @@ from ._protocol import (
     Outcome,
     Reply,
     Request,
+    allows_weaker_read,
     check_session_token,
     escape,
     format_ttl,
@@ -175,7 +177,7 @@ class Batch:
                         put.fields["context"] = context
                         put.outcome.context = context
                 except CartwheelError as error:
-                    if isinstance(error, UnavailableError) and error.status == 503:
+                    if allows_weaker_read(error):
                         unread.append(put)
                     else:
                         put.error = error
@@ -193,15 +195,16 @@ class Batch:
                     operation.error = error
         for part in _split_by_size([operation for operation in operations if operation.error is None]):
             pending = part
-            end_turn = await self._transport.take_turn()
+            turn = await self._transport.take_turn()
             try:
                 for attempt in self._transport.attempts():
+                    await self._transport.wait_if_refused(attempt, turn)
                     await self._attempt(attempt, pending, options)
                     pending = [operation for operation in pending if not operation.outcome.is_final]
                     if not pending:
                         break
             finally:
-                end_turn(len(pending) < len(part))
+                turn.end(len(pending) < len(part))
             if not any(operation.outcome.has_reply for operation in part):
                 raise part[0].outcome.latest.to_error()  # Each further request would only wait for its timeouts.
 
@@ -216,7 +219,10 @@ class Batch:
             with await self._transport.open(attempt, request) as response:
                 if response.status == 200:
                     while unanswered:
-                        self._record(unanswered[0], Reply.from_line(response.url, await response.read_line()))
+                        reply = Reply.from_line(response.url, await response.read_line())
+                        if reply.is_overloaded:
+                            attempt.record_refusal(reply, time.monotonic())
+                        self._record(unanswered[0], reply)
                         unanswered.popleft()
                     await response.read_body()  # The connection can be reused only after the end of the body.
                     return

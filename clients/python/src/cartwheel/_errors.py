@@ -14,12 +14,14 @@ class CartwheelError(Exception):
 class UnavailableError(CartwheelError):
     """No node could serve the call, and the call has changed nothing. Try again later.
 
-    `status` is the HTTP status of the last response, or 0 if no node has responded.
+    `status` is the HTTP status of the last response, or 0 if no node has responded. `code` names the cause in that
+    response, such as "overloaded", and may be empty.
     """
 
-    def __init__(self, message: str, status: int = 0) -> None:
+    def __init__(self, message: str, status: int = 0, code: str = "") -> None:
         super().__init__(message)
         self.status = status
+        self.code = code
 
 
 class UnknownOutcomeError(CartwheelError):

@@ -144,6 +144,7 @@ class Feed(AsyncIterator[Entry | Cursor]):
             self._check_resumable("a read was cancelled")
             if self._follow:  # If Client.close ended a finite feed, its events would pass for complete.
                 self._transport.feeds.add(self)
+            await self._transport.wait_if_refused(attempt)
             self._response = await self._transport.open(attempt, self._request, _IDLE_TIMEOUT)
             if self._response.status != 200:
                 return await self._response.read_reply()

@@ -4,6 +4,7 @@ import math
 
 from ._health import EndpointState, Health, Kind, randomness
 from ._latency import MAX_MEASURED_BYTES
+from ._overload import MIN_RETRY_AFTER, Refusals
 from ._protocol import ATTEMPT_HEADER, NoReplyError, Reply, Request
 
 # An endpoint is probed if it responds to nothing for this many seconds, plus the time to send the request.
@@ -48,8 +49,8 @@ def _allows_speculation(request: Request, health: Health) -> bool:
 class Attempt:
     """One request to one endpoint.
 
-    The caller waits for `pause`, and calls `start`. While it waits for the network, it calls `check` at `check_at`.
-    It records the result, and always calls `stop`. `next` then returns the following attempt.
+    The caller waits for `refusal_pause` and `pause`, and calls `start`. While it waits for the network, it calls
+    `check` at `check_at`. It records the result, and always calls `stop`. `next` then returns the following attempt.
     """
 
     def __init__(self, health: Health, retries: int, now: float, previous: "Attempt | None" = None) -> None:
@@ -57,9 +58,11 @@ class Attempt:
         replacement = previous._replacement if previous else None
         if replacement:
             tried = []  # A later retry may return to the endpoint that was only late.
-        self.endpoint: EndpointState = replacement or health.choose(tried, now)
+        refusals = previous._refusals if previous else None
+        self.endpoint: EndpointState = replacement or health.choose(tried, now, avoid_busy=refusals is not None)
         self.number: int = previous.number + 1 if previous else 1
-        self.pause = backoff(len(tried)) if self.endpoint in tried else 0
+        follows_refusal = previous is not None and previous._was_refused
+        self.pause: float = backoff(len(tried)) if self.endpoint in tried and not follows_refusal else 0
         self.is_last = retries == 0
         self.can_fail_over = not self.is_last and len(tried) + 1 < len(health.endpoints)
         # If one connection was lost, the idle connections may be dead too.
@@ -68,6 +71,9 @@ class Attempt:
         self.check_at = math.inf
         self._health = health
         self._retries = retries
+        self._refusals: Refusals | None = refusals
+        self._was_refused: bool = False
+        self._is_busy = self.endpoint.busy_until > now
         self._tried: list[EndpointState] = [*tried, self.endpoint]
         self._abandoned = previous if replacement else None
         self._replacement: EndpointState | None = None
@@ -80,6 +86,10 @@ class Attempt:
         if self.is_last:
             return None
         return Attempt(self._health, self._retries if self._replacement else self._retries - 1, now, self)
+
+    def refusal_pause(self, timeout: float) -> float:
+        """The cause of a refusal may be one key, so only a call that has itself been refused waits."""
+        return self._refusals.pause(self._is_busy, timeout, randomness.random()) if self._refusals else 0
 
     def start(self, request: Request, timeout: float, now: float) -> None:
         self._request = request
@@ -121,6 +131,8 @@ class Attempt:
     def record_reply(self, reply: Reply, size: int, now: float) -> None:
         if reply.status in (502, 504) or reply.is_not_ready:
             self.endpoint.suspect(now)
+        elif reply.is_overloaded:
+            self.record_refusal(reply, now)
         elif reply.status >= 500:
             self.endpoint.suspect(now, _COOLDOWN_AFTER_ERROR)
         if self._kind is None or reply.status >= 429 or size > MAX_MEASURED_BYTES:
@@ -129,6 +141,16 @@ class Attempt:
         # If a speculative retry is late too, the cause is the call and not the first endpoint.
         if (first := self._abandoned) and now - self.sent_at < first._late_after:
             self._health.record_latency(self._kind, first.endpoint, first.sent_at, now)
+
+    def record_refusal(self, reply: Reply, now: float) -> None:
+        """The refused lines of one batch count as one refusal."""
+        retry_after = max(reply.retry_after, MIN_RETRY_AFTER)
+        self.endpoint.busy_until = now + retry_after
+
+        if not self._was_refused:
+            self._was_refused = True
+            earlier = self._refusals.count if self._refusals else 0
+            self._refusals = Refusals(earlier + 1, retry_after)
 
     def record_failure(self, error: NoReplyError, now: float) -> None:
         if not self._replacement:

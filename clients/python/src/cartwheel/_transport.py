@@ -1,10 +1,10 @@
-"""Sends the attempts of a call. The rules are in _retry, _health, _latency and _protocol."""
+"""Sends the attempts of a call. The rules are in _retry, _health, _latency, _overload and _protocol."""
 
 import logging
 import math
 import threading
 import time
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Protocol
@@ -71,6 +71,18 @@ class _Feeds:
                 feed.close()
 
 
+@dataclass(slots=True)
+class Turn:
+    """A call's place among the requests in flight."""
+
+    release: EndTurn | None  # None while the call has no place
+
+    def end(self, was_served: bool) -> None:
+        if release := self.release:
+            self.release = None
+            release(was_served)
+
+
 @dataclass(frozen=True)
 class Transport:
     """The endpoints and settings of a client. Copies with other settings share the connections."""
@@ -112,9 +124,9 @@ class Transport:
     def with_timeout_at_most(self, seconds: float) -> "Transport":
         return replace(self, timeout=float(min(self.timeout, seconds)))  # This is no DefaultTimeout.
 
-    def take_turn(self) -> Awaitable[EndTurn]:
+    async def take_turn(self) -> Turn:
         """Call this before `attempts`, so that the wait counts against neither an endpoint nor the timeout."""
-        return self.runtime.take_turn(self.is_for_lock, self.timeout * (self.retries + 1))
+        return Turn(await self.runtime.take_turn(self.is_for_lock, self.timeout * (self.retries + 1)))
 
     def attempts(self) -> Iterator[Attempt]:
         """Yield each attempt of a call."""
@@ -179,19 +191,32 @@ class Transport:
         if pause := rate_limit_pause(reply, attempt, self.timeout):
             await self.sleep(pause)
 
+    async def wait_if_refused(self, attempt: Attempt, turn: Turn | None = None) -> None:
+        """Pause before an attempt. Other calls use the turn meanwhile, so that a hot key does not hold them up."""
+        pause = attempt.refusal_pause(self.timeout)
+        if not pause:
+            return
+
+        if turn:
+            turn.end(False)
+        await self.sleep(pause)
+        if turn:  # Behind a long queue, the retry could arrive after its request id has been forgotten.
+            turn.release = await self.runtime.take_turn(self.is_for_lock, math.inf, goes_first=True)
+
     async def send(self, request: Request) -> Reply:
         """Send a request with retries, and return its successful reply."""
         outcome = None
-        end_turn = await self.take_turn()
+        turn = await self.take_turn()
         try:
-            outcome = await self._send(request)
+            outcome = await self._send(request, turn)
         finally:
-            end_turn(outcome is not None and outcome.is_final)
+            turn.end(outcome is not None and outcome.is_final)
         return outcome.result()
 
-    async def _send(self, request: Request) -> Outcome:
+    async def _send(self, request: Request, turn: Turn) -> Outcome:
         outcome = Outcome(request.request_id, request.headers.get("X-Riak-Vclock"))
         for attempt in self.attempts():
+            await self.wait_if_refused(attempt, turn)
             if outcome.may_have_applied:
                 request.headers[ATTEMPT_HEADER] = str(attempt.number)
             try:
@@ -207,7 +232,7 @@ class Transport:
             if request.is_shortcut and not reply.document:
                 request.drop_shortcut()
                 if not reply.is_transient:
-                    return await self._send(request)
+                    return await self._send(request, turn)
             outcome.record(reply)
             if outcome.is_final:
                 break

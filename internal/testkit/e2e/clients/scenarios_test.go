@@ -25,6 +25,7 @@ func TestScenarios(t *testing.T) {
 	t.Run("lost response", func(t *testing.T) { c.forEachLanguage(t, lostResponse) })
 	t.Run("late first attempt", func(t *testing.T) { c.forEachLanguage(t, lateFirstAttempt) })
 	t.Run("late unsafe write", func(t *testing.T) { c.forEachLanguage(t, lateUnsafeWrite) })
+	t.Run("overload", func(t *testing.T) { c.forEachLanguage(t, overload) })
 	t.Run("feed gone", func(t *testing.T) { c.forEachLanguage(t, feedGone) })
 	t.Run("stolen lock", func(t *testing.T) { c.forEachLanguage(t, stolenLock) })
 	t.Run("lost lease", func(t *testing.T) { c.forEachLanguage(t, lostLease) })
