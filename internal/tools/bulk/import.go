@@ -50,6 +50,7 @@ type Importer struct {
 	dataType       client.DataType // of the current bucket, or empty
 	bucketsInDoubt bool            // Riak's lists of buckets were incomplete, or disagreed
 	missingType    map[string]any  // see MissingType
+	overload       overloadRetrier
 
 	mu       sync.Mutex
 	progress ImportProgress
@@ -349,10 +350,22 @@ func (m *Importer) retryTransient(ctx context.Context, do func() error) error {
 	delays := timeutil.NewBackoff(initialBackoff, maxBackoff, backoffJitter)
 	defer m.updateProgress(func(p *ImportProgress) { p.Retrying = nil })
 	encodingFailures := 0
-	err := do()
+	attempt := func() error {
+		return m.overload.run(ctx, m.RetryFor, func() error {
+			err := do()
+			if errors.Is(err, client.ErrOverloaded) {
+				m.updateProgress(func(p *ImportProgress) { p.Retrying = err })
+			}
+			return err
+		})
+	}
+	err := attempt()
 	// RetryFor counts from the first failure, because a list may have run for an hour before it
 	// failed.
-	for until := time.Now().Add(m.RetryFor); isTransientImportError(err) && time.Now().Before(until); err = do() {
+	for until := time.Now().Add(m.RetryFor); isTransientImportError(err) && time.Now().Before(until); err = attempt() {
+		if errors.Is(err, client.ErrOverloaded) {
+			break // The attempt has already waited for RetryFor.
+		}
 		if mayBeEncodingFailure(err) {
 			encodingFailures++
 			if encodingFailures >= maxEncodingFailures && m.From.servesReads(ctx, m.anyBucket()) {

@@ -128,6 +128,8 @@ func TestWorkersDoNotMakeEachOtherFail(t *testing.T) {
 		"no batch slot": {&client.QuorumError{RetryAfter: time.Second}, true},
 		"rate limit":    {&client.StatusError{Status: 429, RetryAfter: time.Second}, true},
 		"missed quorum": {&client.QuorumError{RetryAfter: time.Second, Requirement: "PW"}, false},
+
+		"refused update": {&client.IndeterminateError{Err: client.ErrOverloaded}, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var slot sync.Mutex

@@ -42,8 +42,12 @@ func (l *Loader) hasStoredSince(t time.Time) bool {
 	return l.lastStored.After(t)
 }
 
-// isRefusal reports whether a node has asked for a later retry without having tried to reach the key's replicas.
+// isRefusal reports whether a node is overloaded, or has asked for a later retry without having tried
+// to reach the key's replicas.
 func isRefusal(err error) bool {
+	if errors.Is(err, client.ErrOverloaded) {
+		return true
+	}
 	if _, ok := errors.AsType[*client.IndeterminateError](err); ok {
 		return false
 	}
@@ -103,13 +107,18 @@ func (l *Loader) updateRetrying(delta int, err error) {
 
 // retryAfter returns the delay that a node requested in its error response, or 0.
 func retryAfter(err error) time.Duration {
+	var least time.Duration
+	if errors.Is(err, client.ErrOverloaded) {
+		least = minOverloadPause
+	}
+
 	if q, ok := errors.AsType[*client.QuorumError](err); ok {
-		return q.RetryAfter
+		return max(q.RetryAfter, least)
 	}
 	if s, ok := errors.AsType[*client.StatusError](err); ok {
 		return s.RetryAfter
 	}
-	return 0
+	return least
 }
 
 // isTransient reports whether a retry of the failed request may succeed.
