@@ -2,10 +2,13 @@ package check
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"cartwheel/client"
 	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
 )
@@ -78,6 +81,8 @@ type finalReader struct {
 	run *Run
 	mu  sync.Mutex
 	seq int
+	// hasGivenUp means that a node stayed overloaded. Every further read would wait just as long.
+	hasGivenUp atomic.Bool
 }
 
 // readRound reads the keys from every endpoint, records the reads in the history, and returns the
@@ -107,7 +112,7 @@ func (s *finalReader) readKey(ctx context.Context, round int, k *keyHistory) boo
 			Type: typeRead, Workload: k.workload, Client: finalClient, Key: k.key,
 			Level: levelFinal, Final: true, Round: round, Start: s.run.elapsedMicros(),
 		}
-		s.run.sendGet(ctx, l, &op, e)
+		s.sendRead(ctx, l, &op, e)
 		s.recordRead(&op)
 		reads = append(reads, op)
 	}
@@ -117,6 +122,24 @@ func (s *finalReader) readKey(ctx context.Context, round int, k *keyHistory) boo
 		return state != nil && mirrorEquals(mirrored, state)
 	}
 	return state != nil && (l.isLinearizable() || k.hasConverged(state))
+}
+
+// sendRead sends one final read, and stores its outcome in op. It repeats a refused read by itself,
+// because an overloaded cluster would rarely serve all reads of a key in the same round.
+func (s *finalReader) sendRead(ctx context.Context, l *loadState, op *Op, e *endpoint) {
+	if s.hasGivenUp.Load() {
+		s.run.sendGet(ctx, l, op, e)
+		return
+	}
+
+	err := s.run.retryWhileOverloaded(ctx, func() error {
+		op.Start = s.run.elapsedMicros()
+		s.run.sendGet(ctx, l, op, e)
+		return op.cause
+	})
+	if errors.Is(err, client.ErrOverloaded) {
+		s.hasGivenUp.Store(true)
+	}
 }
 
 // recordRead assigns the next sequence number to a final read and appends it to the history. The

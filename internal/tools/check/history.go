@@ -87,6 +87,8 @@ type Op struct {
 
 	Feed *FeedCounts `json:"feed,omitempty"`
 	Run  *Info       `json:"run,omitempty"`
+
+	cause error // the error of the last attempt, of which the history has only the text
 }
 
 // ObservedValue identifies one value that a read returned.

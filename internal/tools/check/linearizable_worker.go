@@ -91,7 +91,6 @@ func (o *Op) setLinearizableOutcome(err error) {
 	o.Outcome, o.Status = classifyError(err)
 	_, unknown := errors.AsType[*client.IndeterminateError](err)
 	refusal, refused := errors.AsType[*client.ConditionError](err)
-	unavailable, isQuorumError := errors.AsType[*client.QuorumError](err)
 	switch {
 	case unknown:
 		o.Outcome = outcomeUnknown
@@ -99,7 +98,7 @@ func (o *Op) setLinearizableOutcome(err error) {
 		o.Outcome, o.Status, o.Version = outcomeFail, http.StatusPreconditionFailed, refusal.Version
 	case errors.Is(err, client.ErrLocked):
 		o.Outcome, o.Status = outcomeFail, http.StatusPreconditionFailed
-	case errors.Is(err, client.ErrNotFound), isQuorumError && unavailable.NotApplied:
+	case errors.Is(err, client.ErrNotFound):
 		o.Outcome = outcomeFail
 	}
 }

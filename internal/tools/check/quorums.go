@@ -108,7 +108,10 @@ func (r *Run) learnQuorums(ctx context.Context) error {
 	}
 
 	key := r.loadByName(quorumsWorkload).bucket.Key("unwritten")
-	_, err := r.endpoints[0].Get(ctx, key, client.GetOptions{Quorum: readQuorum(levelWeak, propertiesTimeout)})
+	err := r.retryWhileOverloaded(ctx, func() error {
+		_, err := r.endpoints[0].Get(ctx, key, client.GetOptions{Quorum: readQuorum(levelWeak, propertiesTimeout)})
+		return err
+	})
 	missing, isMissing := errors.AsType[*client.NotFoundError](err)
 	switch {
 	case err == nil:

@@ -386,13 +386,13 @@ func (r *Run) createBuckets(ctx context.Context) error {
 	}
 	defer all.Close()
 	for _, l := range r.loads {
-		if err := l.createBucket(ctx, all); err != nil {
+		if err := r.retryWhileOverloaded(ctx, func() error { return l.createBucket(ctx, all) }); err != nil {
 			return err
 		}
 		if l.quorums == nil {
 			continue
 		}
-		if err := all.SetProperties(ctx, l.bucket, l.quorums); err != nil {
+		if err := r.retryWhileOverloaded(ctx, func() error { return all.SetProperties(ctx, l.bucket, l.quorums) }); err != nil {
 			return fmt.Errorf("check: set the quorums of the bucket %s: %w", l.bucket, err)
 		}
 	}

@@ -350,6 +350,7 @@ func (r *Run) finishAttempt(op *Op, e *endpoint, err error) {
 	op.End, op.Endpoint = r.elapsedMicros(), e.name
 	op.Outcome, op.Status = classifyError(err)
 	op.Error, op.Receipt = "", ""
+	op.cause = err
 	if err != nil {
 		op.Error = firstLine(err)
 	}
@@ -362,7 +363,9 @@ func (r *Run) finishAttempt(op *Op, e *endpoint, err error) {
 }
 
 // classifyError returns the outcome and the HTTP status for the error of an attempt. An attempt
-// certainly had no effect only if it was never sent or was rejected as malformed.
+// certainly had no effect only if it was never sent, was rejected as malformed, or got a response
+// that says so. The code "overloaded" alone does not, because a node can store a write and then
+// lack the memory for its response.
 func classifyError(err error) (outcome string, status int) {
 	if err == nil {
 		return outcomeOK, 0
@@ -370,7 +373,10 @@ func classifyError(err error) (outcome string, status int) {
 	if errors.Is(err, client.ErrNotFound) {
 		return outcomeUnknown, http.StatusNotFound
 	}
-	if _, ok := errors.AsType[*client.QuorumError](err); ok {
+	if q, ok := errors.AsType[*client.QuorumError](err); ok {
+		if q.NotApplied && !errors.As(err, new(*client.IndeterminateError)) {
+			return outcomeFail, http.StatusServiceUnavailable
+		}
 		return outcomeUnknown, http.StatusServiceUnavailable
 	}
 	if s, ok := errors.AsType[*client.StatusError](err); ok {

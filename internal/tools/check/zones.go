@@ -24,7 +24,7 @@ func (r *Run) chooseZone(ctx context.Context) error {
 			PerZone bool `json:"per_zone"`
 			Members []struct{ Name, Zone string }
 		}
-		err := c.GetJSON(ctx, "/cluster", nil, &status)
+		err := r.retryWhileOverloaded(ctx, func() error { return c.GetJSON(ctx, "/cluster", nil, &status) })
 		if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status < http.StatusInternalServerError {
 			return nil // A proxy may expose only the data routes. Loading all endpoints hides no violation.
 		}
