@@ -154,7 +154,7 @@ func newUpdateCall(key Key, op Operation, opts ApplyOptions) (call, error) {
 // leavesUpdateUnknown reports whether an update may have been applied although r is a failure. A
 // rejection speaks only for its own attempt, and a 500 or 503 can follow a write to some replicas.
 func (r *response) leavesUpdateUnknown() bool {
-	hadNoEffect := r.isNotReady() || r.isOverloaded() && r.outcome() == outcomeNotApplied
+	hadNoEffect := r.isNotReady() || r.isRefusedWrite()
 	return r.maybeExecuted || r.status == http.StatusInternalServerError || r.status == http.StatusServiceUnavailable && !hadNoEffect
 }
 

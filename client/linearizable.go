@@ -109,7 +109,16 @@ func (cl call) mayBeConsistent() bool {
 	return cl.write && cl.header != nil && strings.HasPrefix(cl.path, "/types/")
 }
 
-// unknownWriteError returns the error for a write in a consistent type whose last response is r.
+// suggestsLinearizable reports whether a response makes the call follow the rules of a consistent
+// type. A refusal does not reveal the type, so those stricter rules apply wherever they might be needed.
+func (cl call) suggestsLinearizable(r *response) bool {
+	if r.isRefusedWrite() {
+		return cl.mayBeConsistent() && !cl.routing.isUpdate
+	}
+	return r.outcome() != ""
+}
+
+// unknownWriteError returns the error for a write whose last response r leaves its outcome unknown.
 func (cl call) unknownWriteError(r *response) error {
 	err := cl.indeterminateError(r.statusError())
 	err.Forgotten = r.isForgotten()

@@ -54,6 +54,10 @@ func (r *response) isOverloaded() bool {
 	return r.status == http.StatusServiceUnavailable && causeOfCode[r.header.Get(headerErrorCode)] == ErrOverloaded
 }
 
+// isRefusedWrite reports whether an overloaded node says that the attempt had no effect. A node can
+// say so in any bucket type.
+func (r *response) isRefusedWrite() bool { return r.isOverloaded() && r.outcome() == outcomeNotApplied }
+
 func (r *response) retryAfter() time.Duration { return parseRetryAfter(r.header.Get("Retry-After")) }
 
 // recordRefusal marks a node as busy, if it is one of the endpoints.

@@ -21,6 +21,7 @@ func refusingNode(name, suffix string) func(*requestLog) http.HandlerFunc {
 				status = http.StatusServiceUnavailable
 				w.Header().Set("X-Cartwheel-Error-Code", "overloaded")
 				w.Header().Set("Retry-After", "2")
+				w.Header().Set("X-Cartwheel-Outcome", "not-applied")
 			}
 			replyHandler(l, name, status, "")(w, r)
 		}
@@ -111,6 +112,22 @@ func TestCancellationEndsThePauseAfterARefusal(t *testing.T) {
 			t.Errorf("the call took %v, with the error %v", took, err)
 		}
 	})
+}
+
+func TestRefusalDescribesOnlyItsOwnAttempt(t *testing.T) {
+	lost := func(l *requestLog) http.HandlerFunc { return abortHandler(l, "lost") }
+	refused := refusingNode("refused", "")
+	for _, cluster := range []nodes{{"a": lost, "b": refused}, {"a": refused, "b": lost}} {
+		withCluster(t, client.Config{Retries: 1}, cluster, func(t *testing.T, c *client.Client, _ *requestLog) {
+			_, err := timePut(t.Context(), c, "k")
+
+			unknown, isUnknown := errors.AsType[*client.IndeterminateError](err)
+			refusal, isRefusal := errors.AsType[*client.QuorumError](err)
+			if !isUnknown || unknown.Linearizable || !isRefusal || refusal.NotApplied {
+				t.Errorf("got %#v, want an unknown outcome for an ordinary key", err)
+			}
+		})
+	}
 }
 
 func TestDeleteDoesNotRepeatItsRefusedRead(t *testing.T) {
