@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -78,7 +80,7 @@ func New(c Config) *Run {
 func (r *Run) BaselineDone() <-chan struct{} { return r.baselineDone }
 
 // Do generates the load and blocks until the run has finished. It fails if ctx is canceled, or if a
-// client cannot connect to any target.
+// client cannot connect to any target. A timeout is no failure if another client has connected.
 func (r *Run) Do(ctx context.Context) (*Outcome, error) {
 	runCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -127,8 +129,14 @@ func (r *Run) connectWorkers(ctx context.Context) ([]*worker, error) {
 		})
 	}
 	wg.Wait()
-	if err := cmp.Or(errs...); err != nil {
-		return nil, fmt.Errorf("connect to a node: %w", err)
+
+	// Busy nodes may not accept thousands of connections in time. Those clients connect on demand.
+	isReachable := slices.Contains(errs, nil)
+	for i, err := range errs {
+		connectsLater := isReachable && clients[i].operate != nil && os.IsTimeout(err)
+		if err != nil && !connectsLater {
+			return nil, fmt.Errorf("connect to a node: %w", err)
+		}
 	}
 	return clients, nil
 }
