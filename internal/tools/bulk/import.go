@@ -142,7 +142,7 @@ func (m *Importer) Run(ctx context.Context, name string) (_ ImportProgress, err 
 }
 
 func (b *bucketImport) run(ctx context.Context) error {
-	if err := b.prepareBucket(ctx); err != nil || b.Progress().Refused != nil || b.DryRun {
+	if err := b.overload.run(ctx, b.RetryFor, func() error { return b.prepareBucket(ctx) }); err != nil || b.Progress().Refused != nil || b.DryRun {
 		return err
 	}
 	if err := b.copyListedKeys(ctx); err != nil {

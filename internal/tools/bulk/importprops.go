@@ -64,11 +64,7 @@ func (b *bucketImport) copySiblingProps(ctx context.Context, riakProps, localPro
 		return nil
 	}
 	if typeExists {
-		var page client.Page
-		err := b.overload.run(ctx, b.RetryFor, func() (err error) {
-			page, err = b.Client.KeysPage(ctx, b.to.bucket, client.ListOptions{Limit: 1, Scope: client.ScopeCluster})
-			return err
-		})
+		page, err := b.Client.KeysPage(ctx, b.to.bucket, client.ListOptions{Limit: 1, Scope: client.ScopeCluster})
 		if err != nil || len(page.Names) > 0 {
 			return err
 		}

@@ -370,14 +370,14 @@ func (r *Run) runLoad(ctx context.Context) error {
 }
 
 // pollInterval is the pause between polls of an endpoint. propertiesTimeout limits the wait for the
-// bucket properties to reach all endpoints.
+// bucket properties to reach an endpoint.
 const (
 	pollInterval      = 100 * time.Millisecond
 	propertiesTimeout = 15 * time.Second
 )
 
-// createBuckets sets the properties of the run's buckets, and waits up to propertiesTimeout until
-// every endpoint has them.
+// createBuckets sets the properties of the run's buckets, and waits up to propertiesTimeout for
+// each endpoint to have them.
 func (r *Run) createBuckets(ctx context.Context) error {
 	r.updateProgress(func(p *Progress) { p.Phase = "creating buckets" })
 	all, err := client.New(client.Config{Endpoints: r.cfg.Endpoints, TLS: r.cfg.TLS, Token: r.cfg.Token})
@@ -396,15 +396,13 @@ func (r *Run) createBuckets(ctx context.Context) error {
 			return fmt.Errorf("check: set the quorums of the bucket %s: %w", l.bucket, err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, propertiesTimeout)
-	defer cancel()
 	for i, c := range r.clients {
-		for {
+		for deadline := time.Now().Add(propertiesTimeout); ; {
 			err := r.checkProperties(ctx, c)
 			if err == nil {
 				break
 			}
-			if client.Denied(err) || timeutil.Sleep(ctx, pollInterval) != nil {
+			if client.Denied(err) || time.Now().After(deadline) || timeutil.Sleep(ctx, pollInterval) != nil {
 				return fmt.Errorf("check: the properties of the test buckets have not reached %s: %w", r.endpoints[i].name, err)
 			}
 		}
@@ -432,7 +430,11 @@ func (l *loadState) createBucket(ctx context.Context, c *client.Client) error {
 // of the run.
 func (r *Run) checkProperties(ctx context.Context, c *client.Client) error {
 	for _, l := range r.loads {
-		have, err := c.Properties(ctx, l.bucket)
+		var have map[string]any
+		err := r.retryWhileOverloaded(ctx, func() (err error) {
+			have, err = c.Properties(ctx, l.bucket)
+			return err
+		})
 		if err != nil {
 			return err
 		}
