@@ -79,11 +79,19 @@ func parseVersion(text string) uint64 {
 }
 
 func (r *response) version() uint64 { return parseVersion(r.header.Get(headerVersion)) }
-func (r *response) outcome() string { return r.header.Get(headerOutcome) }
+
+// outcome returns what the response says about the effect of its own attempt, or "".
+func (r *response) outcome() string {
+	outcome := r.header.Get(headerOutcome)
+	if outcome == "" && r.header.Get(headerRefused) == "true" {
+		return outcomeNotApplied
+	}
+	return outcome
+}
 
 // isLinearizable reports whether the response shows that the bucket type is consistent.
 func (r *response) isLinearizable() bool {
-	return r.outcome() != "" || r.receipt().Consistency == ConsistencyLinearizable
+	return r.header.Get(headerOutcome) != "" || r.receipt().Consistency == ConsistencyLinearizable
 }
 
 // isForgotten reports whether the key no longer remembers if an earlier attempt was applied.
@@ -107,15 +115,6 @@ func (r *response) leavesWriteUnknown() bool {
 // must be told about a retry even if the caller has chosen the request id.
 func (cl call) mayBeConsistent() bool {
 	return cl.write && cl.header != nil && strings.HasPrefix(cl.path, "/types/")
-}
-
-// suggestsLinearizable reports whether a response makes the call follow the rules of a consistent
-// type. A refusal does not reveal the type, so those stricter rules apply wherever they might be needed.
-func (cl call) suggestsLinearizable(r *response) bool {
-	if r.isRefusedWrite() {
-		return cl.mayBeConsistent() && !cl.routing.isUpdate
-	}
-	return r.outcome() != ""
 }
 
 // unknownWriteError returns the error for a write whose last response r leaves its outcome unknown.

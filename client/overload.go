@@ -15,6 +15,8 @@ import (
 // docs/internals/failover.md describes.
 
 const (
+	// headerRefused marks a request that the node has not started.
+	headerRefused = "X-Cartwheel-Refused"
 	// minRetryAfter also stands in for the Retry-After that a line of a batch lacks.
 	minRetryAfter = time.Second
 	// pausesPerTimeout shortens the pauses of a call with little time, so that it still reaches

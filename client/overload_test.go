@@ -21,7 +21,7 @@ func refusingNode(name, suffix string) func(*requestLog) http.HandlerFunc {
 				status = http.StatusServiceUnavailable
 				w.Header().Set("X-Cartwheel-Error-Code", "overloaded")
 				w.Header().Set("Retry-After", "2")
-				w.Header().Set("X-Cartwheel-Outcome", "not-applied")
+				w.Header().Set("X-Cartwheel-Refused", "true")
 			}
 			replyHandler(l, name, status, "")(w, r)
 		}

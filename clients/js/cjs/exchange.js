@@ -70,7 +70,7 @@ class Exchange {
       version: header("x-cartwheel-version"),
       expires: header("x-cartwheel-expires"),
       receipt: header("x-cartwheel-receipt"),
-      outcome: header("x-cartwheel-outcome"),
+      outcome: header("x-cartwheel-outcome") ?? (header("x-cartwheel-refused") === "true" ? "not-applied" : undefined),
       session: header("x-cartwheel-session"),
       warning: header("x-cartwheel-warning"),
       retryAfter: 1000 * (Number(header("retry-after")) || 1),

@@ -30,7 +30,7 @@ from ._protocol import (
     new_request_id,
 )
 from ._retry import Attempt, backoff
-from ._transport import Transport
+from ._transport import Transport, Turn
 
 # These are the server's limits for one request.
 _MAX_LINES = 1000
@@ -195,7 +195,7 @@ class Batch:
                     operation.error = error
         for part in _split_by_size([operation for operation in operations if operation.error is None]):
             pending = part
-            turn = await self._transport.take_turn()
+            turn = Turn(await self._transport.take_turn())
             try:
                 for attempt in self._transport.attempts():
                     await self._transport.wait_if_refused(attempt, turn)

@@ -56,13 +56,14 @@ def parse_reply(url: str, request: Request, status: int, headers: dict[str, str]
         document = _parse_shortcut(request, status, headers, body, code)
     elif status == 200 or (status < 400 and is_json and body):
         document = parse_document(url, body)
+    was_refused = headers.get("x-cartwheel-refused") == "true"
     retry_after = headers.get("retry-after", "")
     return Reply(
         url,
         status,
         document,
         message,
-        outcome=headers.get("x-cartwheel-outcome", ""),
+        outcome=headers.get("x-cartwheel-outcome", "not-applied" if was_refused else ""),
         version=parse_version(headers.get("x-cartwheel-version")),
         session_token=headers.get("x-cartwheel-session", ""),
         retry_after=int(retry_after) if retry_after.isdecimal() else 0,

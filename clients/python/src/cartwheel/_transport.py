@@ -4,7 +4,7 @@ import logging
 import math
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Protocol
@@ -124,9 +124,9 @@ class Transport:
     def with_timeout_at_most(self, seconds: float) -> "Transport":
         return replace(self, timeout=float(min(self.timeout, seconds)))  # This is no DefaultTimeout.
 
-    async def take_turn(self) -> Turn:
+    def take_turn(self) -> Awaitable[EndTurn]:
         """Call this before `attempts`, so that the wait counts against neither an endpoint nor the timeout."""
-        return Turn(await self.runtime.take_turn(self.is_for_lock, self.timeout * (self.retries + 1)))
+        return self.runtime.take_turn(self.is_for_lock, self.timeout * (self.retries + 1))
 
     def attempts(self) -> Iterator[Attempt]:
         """Yield each attempt of a call."""
@@ -206,7 +206,7 @@ class Transport:
     async def send(self, request: Request) -> Reply:
         """Send a request with retries, and return its successful reply."""
         outcome = None
-        turn = await self.take_turn()
+        turn = Turn(await self.take_turn())
         try:
             outcome = await self._send(request, turn)
         finally:

@@ -13,7 +13,7 @@ func writeOverloaded(w http.ResponseWriter) {
 
 // refuse rejects a request before it has any effect, and says so.
 func refuse(w http.ResponseWriter, _ *http.Request, _ http.Handler) {
-	w.Header().Set("X-Cartwheel-Outcome", "not-applied")
+	w.Header().Set("X-Cartwheel-Refused", "true")
 	writeOverloaded(w)
 }
 
