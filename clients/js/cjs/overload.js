@@ -21,6 +21,7 @@ class Refusals {
   }
 }
 function allowsWeakerRead(failure) {
-  return failure.status === 503 && !isOverloaded(failure);
+  const wasNotStarted = isOverloaded(failure) && failure.outcome === "not-applied";
+  return failure.status === 503 && !wasNotStarted;
 }
 module.exports = { isOverloaded, Refusals, allowsWeakerRead };

@@ -110,7 +110,8 @@ export class Call {
       const advice = TLS_ERROR_CODE.test(Object(cause).code)
         ? 'Nothing was changed. Check the option "tls", the certificate of the node, and that the node serves https.'
         : "Nothing was changed, so you can try again.";
-      return new UnavailableError(`${failure} ${advice} ${reason}`, details);
+      const error = new UnavailableError(`${failure} ${advice} ${reason}`, details);
+      return Object.defineProperty(error, "outcome", { value: outcome }); // See allowsWeakerRead.
     }
     if ([412, 428].includes(status)) return new ConditionError(`${failure} ${reason}`, { ...details, version: parseVersion(version) });
     if ([401, 403, 426].includes(status)) return new AuthError(`${failure} ${reason}`, details);

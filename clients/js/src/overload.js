@@ -49,9 +49,10 @@ export class Refusals {
 
 /**
  * Reports whether a put goes on after a failed read of its context. More reads and siblings would feed an overload.
- * @param {{status?: number, code?: string}} failure A result or an error.
+ * @param {{status?: number, code?: string, outcome?: string}} failure A result or an error.
  * @returns {boolean}
  */
 export function allowsWeakerRead(failure) {
-  return failure.status === 503 && !isOverloaded(failure);
+  const wasNotStarted = isOverloaded(failure) && failure.outcome === "not-applied";
+  return failure.status === 503 && !wasNotStarted;
 }

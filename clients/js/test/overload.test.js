@@ -30,9 +30,10 @@ async function setUp(t, names, refused) {
 
   /** @type {string[]} */
   const visited = [];
+  const refusal = { "X-Cartwheel-Error-Code": "overloaded", "X-Cartwheel-Refused": "true", "Retry-After": "2" };
   const server = createServer({ keepAliveTimeout: 0, requestTimeout: 0 }, (request, response) => {
     visited.push(request.url[1]);
-    if (refused.test(request.url)) response.writeHead(503, { "X-Cartwheel-Error-Code": "overloaded", "Retry-After": "2" }).end();
+    if (refused.test(request.url)) response.writeHead(503, refusal).end();
     else response.writeHead(204, { "X-Cartwheel-Receipt": "n=3" }).end();
   });
   await once(server.listen(0, "127.0.0.1"), "listening");

@@ -8,7 +8,8 @@ from support import TIMEOUT, Scripted, ScriptedTest
 import cartwheel
 import cartwheel.asyncio
 
-REFUSED = Scripted(503, "busy", {"X-Cartwheel-Error-Code": "overloaded", "Retry-After": "2"})
+OVERLOADED = {"X-Cartwheel-Error-Code": "overloaded", "Retry-After": "2"}
+REFUSED = Scripted(503, "busy", {**OVERLOADED, "X-Cartwheel-Refused": "true"})
 REFUSED_LINE = Scripted(200, [{"key": "k", "status": 503, "code": "overloaded"}])
 STORED = Scripted(204)
 
@@ -47,11 +48,16 @@ class OverloadTest(ScriptedTest):
         with self.assertRaises(cartwheel.UnavailableError):
             self.bucket.put("k", 1)
 
-    def test_a_refused_line_waits_and_its_put_is_not_sent(self) -> None:
+    def test_a_put_still_writes_if_its_read_lacks_memory(self) -> None:
+        self.script = [Scripted(503, "no memory", OVERLOADED)] * 4 + [STORED]
+        self.bucket.put("k", 1)
+        self.assertEqual(self.received[-1].body, b"1")
+
+    def test_a_refused_line_waits(self) -> None:
         self.make_all_nodes_busy()
         self.script = [REFUSED_LINE, REFUSED_LINE]
         with self.assertRaises(cartwheel.BatchError):
-            self.bucket.batch().put("k", 1).execute()
+            self.bucket.batch().get("k").execute()
 
         [pause] = self.pauses()
         self.assertTrue(1 <= pause <= 1.5, pause)

@@ -13,9 +13,12 @@ import (
 // get the processor.
 const acceptsPerTurn = 8
 
+// overloadedCode is the header line that makes the clients back off.
+const overloadedCode = "X-Cartwheel-Error-Code: overloaded\r\n"
+
 var tooManyNewConnsResponse = unavailableResponse(
 	"this node gets more new connections than it can serve, so this request had no effect; try again after a pause\n",
-	"X-Cartwheel-Error-Code: overloaded\r\n", "X-Cartwheel-Refused: true\r\n")
+	overloadedCode, "X-Cartwheel-Refused: true\r\n")
 
 // admitsConn applies the admission control to a connection that has just been accepted. If it returns
 // false, it has closed the connection.

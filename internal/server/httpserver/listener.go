@@ -169,7 +169,7 @@ func FinishAfterHalfClose(r *http.Request, enable bool) {
 // connection limit.
 const TooManyConnsMessage = "this node has too many open connections; close idle connections, and try again later\n"
 
-var tooManyConnsResponse = unavailableResponse(TooManyConnsMessage)
+var tooManyConnsResponse = unavailableResponse(TooManyConnsMessage, overloadedCode)
 
 // refuseConn sends a response and closes the connection, without waiting for a request. A
 // client that has already sent a request may see only the closed connection.

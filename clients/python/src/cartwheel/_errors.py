@@ -15,11 +15,12 @@ class UnavailableError(CartwheelError):
     """No node could serve the call, and the call has changed nothing. Try again later.
 
     `status` is the HTTP status of the last response, or 0 if no node has responded. `code` names the cause in that
-    response, such as "overloaded", and may be empty.
+    response, such as "overloaded", and may be empty. `refused` means that the node did not even start the request.
     """
 
-    def __init__(self, message: str, status: int = 0, code: str = "") -> None:
+    def __init__(self, message: str, status: int = 0, code: str = "", refused: bool = False) -> None:
         super().__init__(message)
+        self.refused = refused
         self.status = status
         self.code = code
 
