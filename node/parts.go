@@ -15,6 +15,7 @@ func (n *Node) parts() nodeparts.Parts {
 	r := &n.repair
 	return nodeparts.Parts{
 		Dir: n.dir, Store: n.store, ReplicaStore: n.replicaStore, Props: n.props, PropSync: n.propSync, Monitor: n.monitor,
+		Admission: n.admission,
 
 		Transport: n.transport, Peers: &n.peers, Bootstrapper: n.bootstrapper,
 		Reconfigurer: &n.reconfigurer, RebalanceProgress: n.rebalanceProgress,

@@ -22,6 +22,7 @@ import (
 	"cartwheel/internal/repair/rebalance"
 	"cartwheel/internal/repair/recovery"
 	"cartwheel/internal/repair/throttle"
+	"cartwheel/internal/server/admission"
 	"cartwheel/storage"
 )
 
@@ -36,6 +37,7 @@ type Parts struct {
 	Props        *props.Store
 	PropSync     *propsync.Service
 	Monitor      *status.Monitor
+	Admission    *admission.Controller // nil if it is turned off
 
 	Transport         *transport.Transport
 	Peers             *rpc.Client

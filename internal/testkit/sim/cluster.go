@@ -74,6 +74,7 @@ type Cluster struct {
 	registers *registers
 	rings     ringLog
 	dots      *dotLog
+	overload  *overload // nil outside overload histories
 
 	mu             sync.Mutex  // guards the following fields
 	stoppedStats   RepairStats // summed over the nodes that were stopped
@@ -90,6 +91,9 @@ func newCluster(t testing.TB, p plan, rng *rand.Rand, log *slog.Logger) *Cluster
 	c := &Cluster{t: t, plan: p, dataRoot: t.TempDir(), log: log, retired: map[string]bool{}, net: memnet.New(network)}
 	c.http, c.registers = c.newHTTPClient(), newRegisters(c)
 	c.dots = newDotLog(t.Errorf)
+	if p.isOverloadHistory() {
+		c.overload = newOverload(c)
+	}
 	for i := range p.nodes + p.spare {
 		name := fmt.Sprintf("n%d", i+1)
 		c.machines = append(c.machines, &machine{
@@ -130,6 +134,10 @@ func (c *Cluster) nodeConfig(i int, m *machine) node.Config {
 		Quorum: quorum.Config{FollowUpTimeout: 3 * time.Second, Trace: c.loggedView},
 	}
 	cfg.Storage.Observers = []storage.Observer{c.dots.observer()}
+	if c.overload != nil {
+		cfg.Admission = smallGates(i)
+		cfg.Storage.Observers = append(cfg.Storage.Observers, c.overload.observer())
+	}
 	// Each restart flushes a table. Reaping leaves delete markers in those tables, which compactions then drop.
 	cfg.Storage.CompactsEarly = c.plan.reaps
 	// Stubs are evicted on all nodes. Writes use them only if the value is not cached, so two of three nodes cache few values or none.

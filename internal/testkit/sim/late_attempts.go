@@ -67,10 +67,11 @@ func lateCases(rng *rand.Rand) []lateCase {
 type lateAttempts struct {
 	c           *Cluster
 	ring        *ring.Ring
-	paused      int  // a machine
-	via         int  // the machine that receives the prompt attempts
-	isForwarded bool // via owns none of the keys, and itself sends the first attempts to the paused node
-	forwarded   int  // the number of those attempts
+	paused      int           // a machine
+	via         int           // the machine that receives the prompt attempts
+	isForwarded bool          // via owns none of the keys, and itself sends the first attempts to the paused node
+	forwarded   int           // the number of those attempts
+	queueTime   time.Duration // how long the late attempts then wait for their turn, in an overload history
 	ids         atomic.Int64
 	abandoned   []*abandonedKey
 }
@@ -125,6 +126,9 @@ func (c *Cluster) checkLateAttempts(rng *rand.Rand, wantsForwarding bool) (check
 	}
 	if l.isForwarded {
 		time.Sleep(longLeaseTime)
+	}
+	if c.overload != nil {
+		l.queueTime = time.Duration(rng.IntN(4500)) * time.Millisecond
 	}
 	l.run(keys, 1600*time.Millisecond+time.Duration(rng.IntN(1<<rng.IntN(13)))*time.Millisecond)
 	for _, k := range keys {
@@ -212,6 +216,9 @@ func (l *lateAttempts) run(keys []*lateKey, pause time.Duration) {
 
 	time.Sleep(pause)
 	wg.Wait()
+	if l.queueTime > 0 {
+		c.overload.startBurst(l.paused, l.queueTime, &wg)
+	}
 	c.net.Resume(host)
 	for _, k := range keys {
 		wg.Go(func() {

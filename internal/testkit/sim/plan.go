@@ -193,6 +193,9 @@ func (p plan) String() string {
 	if p.isReplicationHistory() {
 		text = fmt.Sprintf("seed %d, %s workload, %d nodes, %s", p.seed, p.workload, p.nodes, p.scenario)
 	}
+	if p.isOverloadHistory() {
+		text += ", overload"
+	}
 	if p.liveSnapshot {
 		text += ", snapshot of a running node"
 	}

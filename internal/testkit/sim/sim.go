@@ -37,6 +37,7 @@ type Outcome struct {
 	Abandoned      map[string]int // writes that followed an abandoned attempt, by their fate
 	Busy           map[string]int // what has happened to the busy keys
 	Freshness      map[string]int // the trials of a bucket's quorums, by category
+	Overload       map[string]int // the waits and refusals of overload histories
 	Starts         map[string]int // by their decision about the actors; see startCounter
 	RepairStats    RepairStats
 	Typed          TypedStats
@@ -73,11 +74,13 @@ func (o *Outcome) add(p Outcome) {
 	if o.Faults == nil {
 		o.Faults, o.Abandoned = map[string]int{}, map[string]int{}
 		o.Busy = map[string]int{}
+		o.Overload = map[string]int{}
 		o.Starts = map[string]int{}
 		o.Freshness = map[string]int{}
 	}
 	addCounts(o.Freshness, p.Freshness)
 	addCounts(o.Busy, p.Busy)
+	addCounts(o.Overload, p.Overload)
 	addCounts(o.Starts, p.Starts)
 	addCounts(o.Faults, p.Faults)
 	addCounts(o.Abandoned, p.Abandoned)
@@ -214,6 +217,10 @@ func runFaults(t testing.TB, seed uint64, workload Workload) Outcome {
 		r.out.Replication.countRequests(h, &c.rings)
 		r.out.Replication.countLocalScans(r)
 	}
+	if c.overload != nil {
+		r.out.Overload = c.overload.finish()
+		t.Logf("seed %d: overload: %s", seed, formatCounts(r.out.Overload))
+	}
 	t.Logf("%v: %v", p, r.out)
 	return r.out
 }
@@ -260,11 +267,20 @@ func (r *runner) runRound(i int, rng *rand.Rand) bool {
 	for _, s := range c.registers.clients {
 		start(s.run)
 	}
+	if c.overload != nil {
+		for machine := range c.machines {
+			rushRNG := rand.New(rand.NewPCG(rng.Uint64(), 71))
+			wg.Go(func() { c.overload.runRushes(machine, until, rushRNG, r.logf) })
+		}
+	}
 	wg.Wait()
 	if c.plan.reaps {
 		c.resetClocks()
 	}
 	r.logf("all faults healed")
+	if c.overload != nil {
+		c.overload.checkRecovery()
+	}
 	if c.plan.spare > 0 && !c.finishMembershipChanges() {
 		return false
 	}

@@ -149,6 +149,12 @@ func TestHistories(t *testing.T) {
 			step *= 2 // only the odd seeds
 		}
 	}
+	if os.Getenv("CARTWHEEL_SIM_OVERLOAD") != "" {
+		if workload != Mixed {
+			t.Fatal("CARTWHEEL_SIM_OVERLOAD needs the workload mixed, because the other workloads have no overload histories")
+		}
+		first, step = first/overloadSeedStep*overloadSeedStep+overloadSeedOffset, overloadSeedStep
+	}
 	var next atomic.Int64
 	var mu sync.Mutex
 	var total Outcome // guarded by mu
@@ -170,6 +176,7 @@ func TestHistories(t *testing.T) {
 	reportPairs(t, total.Pairs)
 	reportBusyKeys(t, total.Busy)
 	reportFreshness(t, total.Freshness, histories)
+	reportOverload(t, total.Overload)
 	reportZones(t, total.Zones)
 	reportReplication(t, total.Replication, workload)
 	if others := histories - int64(total.Pairs.Histories+total.Zones.Histories); others > 0 {
