@@ -6,6 +6,7 @@ package sender
 import (
 	"context"
 	"errors"
+	"time"
 )
 
 // ErrLeft is the error of a write that was not stored, because its sender has left.
@@ -37,10 +38,16 @@ func Of(ctx context.Context) Sender {
 type delayKey struct{}
 
 // WithDelay returns the context for a request that may have been held up for so long that its sender
-// has repeated it elsewhere, even if no close has arrived.
-func WithDelay(ctx context.Context) context.Context {
-	return context.WithValue(ctx, delayKey{}, true)
+// has repeated it elsewhere, even if no close has arrived. waited is the time in this node's queue.
+func WithDelay(ctx context.Context, waited time.Duration) context.Context {
+	return context.WithValue(ctx, delayKey{}, waited)
 }
 
 // WasDelayed reports whether ctx comes from WithDelay.
 func WasDelayed(ctx context.Context) bool { return ctx.Value(delayKey{}) != nil }
+
+// DelayOf returns the time that was passed to WithDelay, or 0.
+func DelayOf(ctx context.Context) time.Duration {
+	waited, _ := ctx.Value(delayKey{}).(time.Duration)
+	return waited
+}

@@ -12,6 +12,7 @@ import (
 
 	"cartwheel/internal/base/attempt"
 	"cartwheel/internal/base/metric"
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/base/valuesize"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/lag"
@@ -142,6 +143,14 @@ const maxRestampDelay = 250 * time.Millisecond
 func (s *Service) Do(ctx context.Context, r Request) (Response, error) {
 	start, now := time.Now(), s.cfg.Now()
 	deadline := start.Add(r.Timeout)
+
+	// The stamp is the time of arrival, because a retry may have overtaken this attempt in the queue.
+	if r.ID != (vclock.RequestID{}) {
+		waited := sender.DelayOf(ctx)
+		start = start.Add(-waited)
+		now = now.Add(-waited)
+	}
+
 	request := register.Request{Kind: r.Kind, Value: r.Value, Conditions: r.Conditions, ID: r.ID, Stamp: now.UnixMilli()}
 	switch {
 	case r.Kind == register.Get:

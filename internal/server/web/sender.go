@@ -31,7 +31,7 @@ func (c *Context) runHandler(route *Route, r *http.Request) *Error {
 		return route.Handler(c, r)
 	}
 
-	r, err := c.withSmallBodyRead(r, maxBodyBeforeCheck)
+	r, _, err := c.withSmallBodyRead(r, maxBodyBeforeCheck)
 	if err != nil {
 		return c.BodyError(err)
 	}
@@ -43,18 +43,19 @@ func (c *Context) runHandler(route *Route, r *http.Request) *Error {
 
 // withSmallBodyRead returns a request whose body, if it is small, has been read from the connection. An unread body would
 // hide a TLS close alert, and some handlers ignore their body. After a larger body, ReadBody checks the sender again.
-func (c *Context) withSmallBodyRead(r *http.Request, limit int64) (*http.Request, error) {
+func (c *Context) withSmallBodyRead(r *http.Request, limit int64) (_ *http.Request, isWhole bool, _ error) {
 	if r.ContentLength == 0 || r.ContentLength > limit {
-		return r, nil
+		return r, r.ContentLength == 0, nil
 	}
 
 	c.unread = r.Body // Reading sends "100 Continue", so the rest of a chunked body must be discarded.
 	start, err := io.ReadAll(io.LimitReader(r.Body, limit))
 	if err != nil {
-		return nil, err
+		return r, false, err
 	}
 
 	buffered := *r // net/http examines the body of the original request when it responds.
 	buffered.Body = io.NopCloser(io.MultiReader(bytes.NewReader(start), r.Body))
-	return &buffered, nil
+	isWhole = r.ContentLength > 0 || int64(len(start)) < limit
+	return &buffered, isWhole, nil
 }
