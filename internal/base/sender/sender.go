@@ -35,19 +35,22 @@ func Of(ctx context.Context) Sender {
 	return s
 }
 
-type delayKey struct{}
-
-// WithDelay returns the context for a request that may have been held up for so long that its sender
-// has repeated it elsewhere, even if no close has arrived. waited is the time in this node's queue.
-func WithDelay(ctx context.Context, waited time.Duration) context.Context {
-	return context.WithValue(ctx, delayKey{}, waited)
+// Delay describes the wait of a request in this node's queue.
+type Delay struct {
+	Waited time.Duration
+	// MayBeLate means that the sender may have repeated the request elsewhere, even if no close has arrived.
+	MayBeLate bool
 }
 
-// WasDelayed reports whether ctx comes from WithDelay.
-func WasDelayed(ctx context.Context) bool { return ctx.Value(delayKey{}) != nil }
+type delayKey struct{}
 
-// DelayOf returns the time that was passed to WithDelay, or 0.
-func DelayOf(ctx context.Context) time.Duration {
-	waited, _ := ctx.Value(delayKey{}).(time.Duration)
-	return waited
+// WithDelay returns the context for a request that has waited.
+func WithDelay(ctx context.Context, d Delay) context.Context {
+	return context.WithValue(ctx, delayKey{}, d)
+}
+
+// DelayOf returns what was passed to WithDelay, or the zero Delay.
+func DelayOf(ctx context.Context) Delay {
+	d, _ := ctx.Value(delayKey{}).(Delay)
+	return d
 }

@@ -146,7 +146,7 @@ func (s *Service) Do(ctx context.Context, r Request) (Response, error) {
 
 	// The stamp is the time of arrival, because a retry may have overtaken this attempt in the queue.
 	if r.ID != (vclock.RequestID{}) {
-		waited := sender.DelayOf(ctx)
+		waited := sender.DelayOf(ctx).Waited
 		start = start.Add(-waited)
 		now = now.Add(-waited)
 	}

@@ -74,6 +74,17 @@ func TestOverloadedServerKeepsServingAndRecovers(t *testing.T) {
 	})
 }
 
+func TestVeryShortTimeoutsProveAnOverload(t *testing.T) {
+	runWorld(t, 0, func(t *testing.T, w *world) {
+		w.useHTTP(t, w.control)
+		w.offer(put.withTimeout(220*ms), 2*capacity, 2)
+		during := w.offer(put.withTimeout(220*ms), 2*capacity, 1)
+		w.requests.Wait()
+
+		during.wantServed(t, capacity*8/10, 220*ms)
+	})
+}
+
 // This shows that the machine of these tests needs the admission control.
 func TestServerCollapsesWithoutAdmissionControl(t *testing.T) {
 	runWorld(t, 0, func(t *testing.T, w *world) {

@@ -25,6 +25,7 @@ type conn struct {
 	timedOut                    bool      // the last read timed out
 	readAt                      time.Time // when a read last returned a part of a request
 	isEncrypted                 bool
+	patience                    time.Duration
 	closeKind                   closeKind
 
 	header          headerCharge // memory charged for the request header that net/http is reading

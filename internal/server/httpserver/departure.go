@@ -59,6 +59,14 @@ func (c *conn) HasLeft() bool {
 	return hasLeft
 }
 
+// Patience returns how long after its request the client has closed the connection, or 0. It knows
+// only of a close that HasLeft or a read has met.
+func (c *conn) Patience() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.patience
+}
+
 // SetBodyDelay records for how long the handler of the request with the context ctx has stopped reading the body. The close
 // of a client that gave up in that time arrives right behind the rest of the body, so it only appears to be prompt. The
 // handler must call ForgetDelay when the request ends.
@@ -121,12 +129,17 @@ func (c *conn) recordCloseBeforeResponse() {
 func (c *conn) recordClose(socket socketState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.closeKind = classifyClose(closeFacts{
+	facts := closeFacts{
 		known:          c.closeKind,
 		closedAt:       socket.closedAt,
 		dataAt:         socket.dataAt,
 		readAt:         c.readAt,
 		isEncrypted:    c.isEncrypted,
 		isClosedByNode: c.closed,
-	})
+	}
+
+	if c.closeKind == notClosed {
+		c.patience = facts.patience()
+	}
+	c.closeKind = classifyClose(facts)
 }

@@ -60,6 +60,17 @@ func classifyClose(f closeFacts) closeKind {
 
 func (f closeFacts) isClosedByClient() bool { return !f.closedAt.IsZero() }
 
+// patience returns the time between the request and the client's close, or 0 without such a close.
+func (f closeFacts) patience() time.Duration {
+	switch {
+	case !f.isClosedByClient():
+		return 0
+	case f.isEncrypted:
+		return f.closedAt.Sub(f.readAt)
+	}
+	return f.closedAt.Sub(f.dataAt)
+}
+
 // closeFollowsRequest reports whether the client closed the connection as soon as it had sent its request.
 func (f closeFacts) closeFollowsRequest() bool {
 	followsData := f.closedAt.Sub(f.dataAt) < maxPromptClose

@@ -36,7 +36,7 @@ var handlers = map[string]web.Handler{
 			return c.BodyError(err)
 		}
 		hasLeft := sender.HasLeft(sender.Of(r.Context()))
-		c.Text(http.StatusOK, fmt.Sprintf("left=%v delayed=%v", hasLeft, sender.WasDelayed(r.Context())))
+		c.Text(http.StatusOK, fmt.Sprintf("left=%v delayed=%v", hasLeft, sender.DelayOf(r.Context()).MayBeLate))
 		return nil
 	},
 	"/panic": func(*web.Context, *http.Request) *web.Error { panic("planned") },
