@@ -46,3 +46,20 @@ func TestLargeHeadersShareMemory(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyBytesLimitTheNumberOfHeaderLines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := rawhttp.Listen()
+		accept := func(http.ResponseWriter, *http.Request) {}
+		rawhttp.Serve(t, New(http.HandlerFunc(accept), Config{}), NewListener(l, 0))
+
+		for lines, want := range map[int]int{501: 200, 65_000: 200, 70_000: 431} {
+			c := l.Dial()
+			request := "GET / HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("a:\r\n", lines) + "\r\n"
+			if r, _ := rawhttp.Exchange(t, c, bufio.NewReader(c), request); r.StatusCode != want {
+				t.Errorf("%d lines: got %d, want %d", lines, r.StatusCode, want)
+			}
+			c.Close()
+		}
+	})
+}

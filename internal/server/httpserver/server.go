@@ -59,6 +59,7 @@ func New(handler http.Handler, cfg Config) *Server {
 		ConnState:      s.onConnState,
 		ErrorLog:       slog.NewLogLogger(cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).Handler(), slog.LevelDebug),
 	}
+	allowAnyHeaderCount(s.http)
 	return s
 }
 

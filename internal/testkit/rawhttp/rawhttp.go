@@ -73,6 +73,12 @@ func Serve(t *testing.T, s Server, l net.Listener) {
 		if err := <-done; !errors.Is(err, http.ErrServerClosed) {
 			t.Error(err)
 		}
+
+		// net/http sleeps before it closes a connection with unread input, and a bubble must not end
+		// during that sleep.
+		if server, ok := s.(interface{ Wait() }); ok {
+			server.Wait()
+		}
 	})
 }
 
