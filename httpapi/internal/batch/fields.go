@@ -2,7 +2,6 @@ package batch
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"cartwheel/internal/base/jsonsyntax"
 	"cartwheel/internal/data/keyops"
 )
 
@@ -63,7 +63,7 @@ func (d *lineDecoder) decodeFields(line []byte) (f lineFields, err error) {
 		return f, fmt.Errorf(`%w such as {"op":"put","key":"k","value":"v"}; a batch has one object per line`, err)
 	case !utf8.Valid(line):
 		return lineFields{}, errors.New(`the line is not valid UTF-8; send binary values in the field "base64"`)
-	case err == errSyntax && json.Valid(line): // In valid UTF-8, the two packages disagree only about unpaired surrogates.
+	case err == errSyntax && jsonsyntax.IsValid(line): // In valid UTF-8, the two packages disagree only about unpaired surrogates.
 		return lineFields{}, errors.New(`the line contains an unpaired surrogate in a \u escape; send binary values in the field "base64"`)
 	}
 	return f, err

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"cartwheel/internal/base/jsonsyntax"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
@@ -127,7 +128,7 @@ func NewResult(v *keyops.View, notes string, o Options) Result {
 // value to r.streamed instead of including it.
 func (r *Result) convertSibling(s *vclock.Sibling, o Options) ResultValue {
 	v := siblingMetadata(s)
-	v.isInline = o.InlineJSON && IsJSONType(v.ContentType) && utf8.Valid(s.Value) && json.Valid(s.Value)
+	v.isInline = o.InlineJSON && IsJSONType(v.ContentType) && utf8.Valid(s.Value) && jsonsyntax.IsValid(s.Value)
 	switch {
 	case r.ValueBytes > streamPieceBytes:
 		r.streamed = append(r.streamed, s.Value)

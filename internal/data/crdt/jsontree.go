@@ -6,6 +6,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"cartwheel/internal/base/jsonsyntax"
 )
 
 // jsonObject is a JSON object with its members in their original order. The members of an operation run in that order,
@@ -25,8 +27,8 @@ func decodeJSON(body []byte) (any, error) {
 		return nil, newError(ErrInvalid, "Malformed JSON submitted, invalid UTF-8")
 	}
 	// This check also limits the depth of the recursion below.
-	if !json.Valid(body) {
-		return nil, newError(ErrInvalid, "Couldn't decode JSON: %v", json.Unmarshal(body, new(json.RawMessage)))
+	if mistake := jsonsyntax.FindMistake(body); mistake != nil {
+		return nil, newError(ErrInvalid, "Couldn't decode JSON: %s", mistake.Message)
 	}
 	if text := bytes.TrimSpace(body); text[0] == '-' || text[0] >= '0' && text[0] <= '9' {
 		return json.Number(text), nil // Most increments need no decoder.

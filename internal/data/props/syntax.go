@@ -3,10 +3,10 @@ package props
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"strings"
 	"unicode/utf8"
+
+	"cartwheel/internal/base/jsonsyntax"
 )
 
 // parseBody returns the fields of the "props" object in a JSON request body, and ignores the body's
@@ -23,12 +23,16 @@ func parseBody(body []byte, form error) (map[string]json.RawMessage, error) {
 		}
 		return wrong("%s: invalid UTF-8", lineAndColumn(body, at))
 	}
+	if len(bytes.TrimSpace(body)) == 0 {
+		return wrong("the body is empty")
+	}
+	if mistake := jsonsyntax.FindMistake(body); mistake != nil {
+		return wrong("%s: %s", lineAndColumn(body, mistake.Offset), mistake.Message)
+	}
+
 	// Decode into maps, because a struct field would also match "Props".
 	var top, given map[string]json.RawMessage
 	err := json.Unmarshal(body, &top)
-	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return wrong("%s", describeSyntaxError(body, syntax))
-	}
 	switch props, ok := top["props"]; {
 	case err != nil || top == nil:
 		return wrong("the body is not a JSON object")
@@ -45,43 +49,4 @@ func lineAndColumn(body []byte, at int) string {
 	before := body[:at]
 	line := bytes.Count(before, []byte{'\n'}) + 1
 	return fmt.Sprintf("line %d, column %d", line, utf8.RuneCount(before[bytes.LastIndexByte(before, '\n')+1:])+1)
-}
-
-// expectedTokens maps phrases in encoding/json's syntax errors to a description of what was
-// expected. The first match applies.
-var expectedTokens = [...]struct{ words, missing string }{
-	{"beginning of value", "a value"},
-	{"beginning of object key", "a name in double quotes"},
-	{"after object key:value pair", "a comma or }"},
-	{"after object key", "a colon"},
-	{"after array element", "a comma or ]"},
-	{"after top-level value", "the end of the body"},
-	{"in string escape", `one of "\/bfnrtu after a backslash`},
-	{"hexadecimal", `four hexadecimal digits after \u`},
-	{"in string literal", "an escape sequence instead of a control character"},
-	{"in numeric literal", "a digit"},
-	{"in literal", "true, false or null"},
-}
-
-// describeSyntaxError returns a message that says where body stops being valid JSON, and what was
-// expected there.
-func describeSyntaxError(body []byte, err *json.SyntaxError) string {
-	text := err.Error()
-	if len(bytes.TrimSpace(body)) == 0 {
-		return "the body is empty"
-	}
-	if strings.Contains(text, "unexpected end") {
-		return lineAndColumn(body, len(body)) + ": unexpected end of the JSON"
-	}
-	at := max(int(err.Offset)-1, 0)
-	if strings.Contains(text, "max depth") {
-		return lineAndColumn(body, at) + ": the JSON is nested too deeply"
-	}
-	found, _ := utf8.DecodeRune(body[at:])
-	for _, e := range expectedTokens {
-		if strings.Contains(text, e.words) {
-			return fmt.Sprintf("%s: expected %s, found %q", lineAndColumn(body, at), e.missing, found)
-		}
-	}
-	return lineAndColumn(body, at) + ": " + text
 }

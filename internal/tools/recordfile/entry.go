@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/jsonsyntax"
 )
 
 // entryDecoder converts the entries of one Consul or etcd export to records with the same keys and bytes. It also collects the
@@ -106,7 +107,7 @@ func detectContentType(body []byte) string {
 
 	start := bytes.TrimLeft(body, whitespace)
 	mayBeDocument := isObject(start) || bytes.HasPrefix(start, []byte("["))
-	if mayBeDocument && isValidJSON(body) {
+	if mayBeDocument && jsonsyntax.IsValid(body) {
 		return JSONType
 	}
 	return TextType

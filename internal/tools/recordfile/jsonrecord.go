@@ -13,6 +13,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/jsonsyntax"
 )
 
 // These errors describe an invalid record.
@@ -59,7 +60,7 @@ func (o *Options) parseObject(text []byte) (rec Record, err error) {
 	if len(text) == 0 || text[0] != '{' { // an array, or part of a multi-line object
 		return rec, errNoObject
 	}
-	if !isValidJSON(text) {
+	if !jsonsyntax.IsValid(text) {
 		return rec, explainSyntaxError(text)
 	}
 	if o.entries != nil {

@@ -18,8 +18,6 @@ const (
 	maxMapDepth = 16
 	// maxHeaderBytes limits the header of a table.
 	maxHeaderBytes = 4 << 20
-	// maxDepth is the limit of encoding/json on nested arrays and objects.
-	maxDepth = 10_000
 	// maxDocumentDepth limits the nesting in an export of MongoDB or DynamoDB, because the conversion scans a value again at
 	// each level. Those databases allow 100 and 32 levels.
 	maxDocumentDepth = 128

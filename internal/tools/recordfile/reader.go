@@ -2,10 +2,11 @@ package recordfile
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"io"
 	"strings"
+
+	"cartwheel/internal/base/jsonsyntax"
 )
 
 // Options override the default field names and the encoding of a file.
@@ -190,7 +191,7 @@ func looksLikeJSONStream(text []byte) bool {
 	line, _, complete := bytes.Cut(text, []byte("\n"))
 	line = bytes.TrimSpace(line)
 	if before, ok := bytes.CutSuffix(line, []byte(",")); ok {
-		return complete && json.Valid(before)
+		return complete && jsonsyntax.IsValid(before)
 	}
 	return complete && (len(line) == 1 || bytes.HasSuffix(line, []byte("[")))
 }
@@ -200,7 +201,7 @@ func looksLikeJSONStream(text []byte) bool {
 func hasLaterJSONLine(text []byte) bool {
 	_, rest, found := bytes.Cut(text, []byte("\n{"))
 	line, _, _ := bytes.Cut(rest, []byte("\n"))
-	return found && json.Valid(append([]byte("{"), line...))
+	return found && jsonsyntax.IsValid(append([]byte("{"), line...))
 }
 
 // Next returns the next record, or io.EOF at the end of the input. It returns an [*Error] for an

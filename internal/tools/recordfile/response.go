@@ -2,11 +2,12 @@ package recordfile
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"strconv"
+
+	"cartwheel/internal/base/jsonsyntax"
 )
 
 // responseParser streams the records of a DynamoDB scan, of CouchDB's _all_docs or of a range in etcd. Such a response is one
@@ -72,7 +73,7 @@ func (p *responseParser) extendEnvelope(c byte) error {
 		return fmt.Errorf("the response has more than 1 MiB outside of the array %q, which is the limit", name)
 	case !done:
 		return nil
-	case !json.Valid(p.envelope):
+	case !jsonsyntax.IsValid(p.envelope):
 		return errors.New("the response is not valid JSON")
 	case findChild(p.envelope, "error") != nil:
 		return fmt.Errorf("the response reports the error %s", truncateName(string(findChild(p.envelope, "error"))))

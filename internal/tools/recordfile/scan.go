@@ -2,11 +2,12 @@ package recordfile
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"cartwheel/internal/base/jsonsyntax"
 )
 
 // scanner finds the end of a JSON object or array in a sequence of chunks. It only tracks quotes
@@ -64,16 +65,6 @@ func eachField(text []byte, f func(name string, raw []byte) error) error {
 // keeps the escapes of strings as they are.
 var lenientJSON = []jsontext.Options{jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true), jsontext.PreserveRawStrings(true)}
 
-// isValidJSON reports whether text is one JSON value. jsontext is faster than encoding/json, but its syntax errors copy the
-// names of all enclosing objects, which can take 30 times the size of the text. It therefore checks only short texts.
-func isValidJSON(text []byte) bool {
-	const maxShortBytes = 1 << 20
-	if len(text) > maxShortBytes {
-		return json.Valid(text)
-	}
-	return jsontext.Value(text).IsValid(lenientJSON...)
-}
-
 // eachElement calls f with the text of each element of a valid JSON array, until f returns an error. For an object, the
 // elements are its names and values in turn.
 func eachElement(text []byte, f func(raw []byte) error) error {
@@ -111,19 +102,19 @@ func jsonTypeName(raw []byte) string {
 func explainSyntaxError(text []byte) error {
 	var s scanner
 	n, done := s.scan(text)
-	if s.deepest > maxDepth {
+	if s.deepest > jsonsyntax.MaxDepth {
 		return errTooDeep
 	}
 	if done {
-		if rest := bytes.TrimSpace(text[n:]); len(rest) > 0 && json.Valid(text[:n]) {
+		if rest := bytes.TrimSpace(text[n:]); len(rest) > 0 && jsonsyntax.IsValid(text[:n]) {
 			return fmt.Errorf("unexpected data after the object; %w", errNoObject)
 		}
 	}
-	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(any)))
-	if !ok || syntax.Offset >= int64(len(text)) && !bytes.HasSuffix(text, []byte("}")) {
+	mistake := jsonsyntax.FindMistake(text)
+	if mistake == nil || mistake.Offset >= len(text)-1 && !bytes.HasSuffix(text, []byte("}")) {
 		return fmt.Errorf("the JSON object is incomplete; %w", errNoObject)
 	}
-	at := max(int(syntax.Offset)-1, 0)
+	at := min(mistake.Offset, len(text)-1)
 	word := text[at:]
 	if i := bytes.IndexAny(word[1:], whitespace+",:]}"); i >= 0 {
 		word = word[:i+1]

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/jsonsyntax"
 )
 
 // typedFields holds the fields that only the record of a data type has.
@@ -47,7 +48,7 @@ func (f *typedFields) build(rec *Record, d *valueBuilder) (*client.TypedValue, e
 // the given type. Unlike the methods of [client.TypedValue], it rejects everything that decoding would
 // alter, such as null, a repeated field and half of a surrogate pair.
 func CheckTypedValue(t client.DataType, text []byte) error {
-	if !json.Valid(text) {
+	if !jsonsyntax.IsValid(text) {
 		return wrongShapeError(string(t))
 	}
 	return new(typedChecker).checkItem(string(t), appendCompact(nil, text), 1)
