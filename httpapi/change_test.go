@@ -130,6 +130,7 @@ func TestChange(t *testing.T) {
 		"node is not waiting": {`{"join":["n9"]}`, 400, `there is no waiting node named \"n9\"`, ring.Change{}},
 		"twice":               {`{"leave":["n3"],"remove":["n3"]}`, 400, `listed twice`, ring.Change{}},
 		"all":                 {`{"leave":["n1","n2","n3"]}`, 400, `no member would own the data`, ring.Change{}},
+		"zone in Unicode 16":  {`{"zone":{"n1":"\ud83e\udee9"}}`, 400, `unprintable character`, ring.Change{}},
 		"weight 0":            {`{"weight":{"n1":0}}`, 400, `the weight of n1 must be 1 to 100, not 0`, ring.Change{}},
 		"weight 101":          {`{"weight":{"n1":101}}`, 400, `101, but must be 1 to 100`, ring.Change{}},
 	} {

@@ -49,6 +49,9 @@ func (p *problems) checkID(what, s string) {
 
 // checkText records an error unless s is printable UTF-8 of low to high bytes. JSON would alter
 // invalid UTF-8, and control characters would break log lines.
+//
+// Newer releases of Go know more printable characters. Text from users must therefore also pass
+// stabletext.IsPrint, or some members could not decode the document.
 func (p *problems) checkText(what, s string, low, high int) {
 	if len(s) < low || len(s) > high {
 		p.addf("%s %.80q has %d bytes, but must have %d to %d", what, s, len(s), low, high)

@@ -10,7 +10,9 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
+	"cartwheel/internal/base/stabletext"
 	"cartwheel/internal/server/web"
 	"cartwheel/ring"
 )
@@ -141,7 +143,7 @@ func (w changeRequest) newReplication() (ring.Replication, error) {
 }
 
 // newPlacements returns the new weight and zone of each member for which the request sets either,
-// by UUID. It fails if find rejects a name, or if a weight is 0.
+// by UUID. It fails if find rejects a name, if a weight is 0, or if a zone is unprintable.
 func (w changeRequest) newPlacements(find func([]ring.Member, string, string) (ring.Member, error), members []ring.Member) (map[string]ring.Place, error) {
 	places := map[string]ring.Place{}
 	names := slices.Concat(slices.Collect(maps.Keys(w.Weight)), slices.Collect(maps.Keys(w.Zone)))
@@ -159,6 +161,9 @@ func (w changeRequest) newPlacements(find func([]ring.Member, string, string) (r
 			place.Weight = weight
 		}
 		if zone, ok := w.Zone[name]; ok {
+			if strings.ContainsFunc(zone, func(r rune) bool { return !stabletext.IsPrint(r) }) {
+				return nil, fmt.Errorf("the zone %+.80q contains an unprintable character", zone)
+			}
 			place.Zone = zone
 		}
 		places[m.UUID] = place

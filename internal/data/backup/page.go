@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"cartwheel/internal/base/stabletext"
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/internal/data/coverage"
 	"cartwheel/ring"
@@ -125,7 +126,7 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 		if len(hashes) == len(nVals) && len(hints) == 0 && loss == nil {
 			// The digest includes the reap epoch, because the hashes return to their old values
 			// once a new key has been deleted and reaped.
-			sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %q %d %v %v", h.Cluster, q.Partition, q.Bucket, reapEpoch, nVals, hashes))
+			sum := sha256.Sum256(stabletext.Format("%s %d %q %d %v %v", h.Cluster, q.Partition, q.Bucket, reapEpoch, nVals, hashes))
 			if h.Digest = hex.EncodeToString(sum[:16]); h.Digest == q.Unless {
 				return q.encodePage(h)
 			}

@@ -93,6 +93,7 @@ func TestParseTypeChangeRefuses(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"", "/", ".", "..", "a/b", "a\x00", "a\nb", "\x7f", "\xff", "a\u200b", "\u00a0",
+		"\U0001fae9", // This character is newer than Unicode 15.
 		strings.Repeat("x", 256), strings.Repeat("ä", 128)} {
 		if _, err := ParseTypeChange(name, []byte(good)); !errors.Is(err, ErrTypeName) {
 			t.Errorf("%q: got %v, want ErrTypeName", name, err)

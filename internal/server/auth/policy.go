@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+
+	"cartwheel/internal/base/stabletext"
 )
 
 // Mode determines how a node handles a request that no token allows.
@@ -55,7 +57,8 @@ func (p *Policy) ByName(name string) *Token { return p.byName[name] }
 func Digest(tokens []Token) string {
 	var lines []string
 	for _, t := range tokens {
-		lines = append(lines, fmt.Sprintf("%s %s %q %x\n", t.Name, t.Role, slices.Sorted(slices.Values(t.Patterns())), t.hash))
+		line := stabletext.Format("%s %s %q %x\n", t.Name, t.Role, slices.Sorted(slices.Values(t.Patterns())), t.hash)
+		lines = append(lines, string(line))
 	}
 	slices.Sort(lines)
 	return fmt.Sprintf("%.6x", sha256.Sum256(fmt.Append(nil, lines)))

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/stabletext"
 )
 
 // These errors explain why a key is left unchanged. The vector clocks of two clusters are not
@@ -171,7 +172,7 @@ func (c *keyCopy) writeMissing(ctx context.Context, want, have []string, readCon
 		if slices.Contains(have, want[i]) {
 			continue
 		}
-		id := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", c.key, want[i], cmp.Or(readContext, c.salt)))
+		id := sha256.Sum256(stabletext.Format("%q %q %q", c.key, want[i], cmp.Or(readContext, c.salt)))
 		// Otherwise the id could look like an Idempotency-Key by chance, and owners remember those
 		// even after the key is gone.
 		id[0] = 0
@@ -218,6 +219,6 @@ func hashValue(v client.Value) [sha256.Size]byte {
 	// The error can be ignored, because a node rejects a malformed content type when the value is
 	// written.
 	media, params, _ := mime.ParseMediaType(cmp.Or(v.ContentType, "application/octet-stream"))
-	return sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %q %x",
+	return sha256.Sum256(stabletext.Format("%q %q %q %q %q %x",
 		media, params["charset"], v.ContentEncoding, v.Meta, extra, sha256.Sum256(v.Body)))
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/stabletext"
 )
 
 // typedTarget is the state of a key into which a value of a data type is to be written.
@@ -83,7 +84,7 @@ func (s *storer) applyTyped(ctx context.Context, w *typedWrite, q client.Quorum)
 		opts.Context = v.Context
 	}
 	for ; len(w.operations) > 0; w.operations = w.operations[1:] {
-		id := sha256.Sum256(fmt.Appendf(nil, "%q %q %#v", w.key, w.target.version, w.operations[0]))
+		id := sha256.Sum256(stabletext.Format("%q %q %#v", w.key, w.target.version, w.operations[0]))
 		id[0] = 0 // The id must not look like an idempotency key.
 		opts.RequestID = hex.EncodeToString(id[:16])
 		if _, err := s.client.Apply(ctx, w.key, w.operations[0], opts); err != nil {
