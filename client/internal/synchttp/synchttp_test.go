@@ -295,7 +295,7 @@ func TestTLSFailures(t *testing.T) {
 			f.settings.TLSClientConfig.RootCAs = x509.NewCertPool()
 			result := f.start("PUT")
 			f.accept().wantClosed()
-			if err := f.wantError(result, "unknown authority", notSent); !errors.As(err, new(*tls.CertificateVerificationError)) {
+			if err := f.wantError(result, x509.UnknownAuthorityError{}.Error(), notSent); !errors.As(err, new(*tls.CertificateVerificationError)) {
 				f.Errorf("the error %v has lost its type", err)
 			}
 		},
@@ -303,13 +303,16 @@ func TestTLSFailures(t *testing.T) {
 			f.settings.TLSClientConfig.ServerName = "other.invalid"
 			result := f.start("PUT")
 			f.accept().wantClosed()
-			f.wantError(result, "not other.invalid", notSent)
+			if err := f.wantError(result, "other.invalid", notSent); !errors.As(err, new(x509.HostnameError)) {
+				f.Errorf("the error %v has lost its type", err)
+			}
 		},
 		"no client certificate": func(f *fixture) {
 			f.serverTLS.ClientAuth = tls.RequireAnyClientCert
 			result := f.start("PUT")
 			f.accept().wantClosed()
-			f.wantError(result, "remote error: tls: certificate required", maybeSent)
+			const certificateRequired = tls.AlertError(116)
+			f.wantError(result, certificateRequired.Error(), maybeSent)
 		},
 		"plain HTTP": func(f *fixture) {
 			f.serverTLS = nil
