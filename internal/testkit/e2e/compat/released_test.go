@@ -1,7 +1,10 @@
 package compat
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +21,12 @@ const releasedDir = "../testdata/released"
 
 // releaseWithoutBackups is the only release that had no backup command.
 const releaseWithoutBackups = "eaa17db"
+
+// backupArchives names the archive with the backups for each release in which that is not crashed.tar.xz.
+var backupArchives = map[string]string{"824cf5b4": "stopped.tar.xz"}
+
+// upgradedFrom names the release whose scripts check an archive, if the archive holds that release's data after an upgrade.
+var upgradedFrom = map[string]string{"cc0fcb1d/upgraded.tar.xz": "f195e044"}
 
 // releases returns the names of all releases.
 func releases(t *testing.T) (names []string) {
@@ -56,14 +65,37 @@ func runChecks(t *testing.T, env []string, args ...string) string {
 	return string(passed[1])
 }
 
-// unpack extracts an archive into a new temporary directory.
-func unpack(t *testing.T, archive string) string {
+// unpack extracts an archive of a release into a new temporary directory, and copies the scripts for that data next to it.
+func unpack(t *testing.T, release, name string) string {
 	t.Helper()
 	dir := t.TempDir()
+	archive := filepath.Join(releasedDir, release, name)
 	if out, err := exec.Command("tar", "-xJf", archive, "-C", dir).CombinedOutput(); err != nil {
 		t.Fatalf("unpack %s: %v\n%s", archive, err, out)
 	}
+	if err := fs.WalkDir(os.DirFS(dir), ".", checkIsData); err != nil {
+		t.Fatalf("%s: %v", archive, err)
+	}
+
+	writtenBy := cmp.Or(upgradedFrom[release+"/"+name], release)
+	if err := os.CopyFS(dir, os.DirFS(filepath.Join(releasedDir, writtenBy, "scripts"))); err != nil {
+		t.Fatalf("copy the scripts of %s: %v", writtenBy, err)
+	}
 	return dir
+}
+
+// dataFile matches the files that an archive may contain. Python would import a module that lies beside verify.py.
+var dataFile = regexp.MustCompile(`^(README|expected\.json|make/written\.json|backup\.cwb|backup/.+\.cwb|data/.+)$`)
+
+// checkIsData is an [fs.WalkDirFunc] that rejects programs, because no diff or linter would show them inside an archive.
+func checkIsData(name string, entry fs.DirEntry, err error) error {
+	if err != nil || entry.IsDir() {
+		return err
+	}
+	if !entry.Type().IsRegular() || !dataFile.MatchString(name) {
+		return fmt.Errorf("%s is not a data file; keep programs in the release's directory scripts", name)
+	}
+	return nil
 }
 
 // verifyAndStop runs the verify.py of an unpacked archive against the cluster, and then shuts the cluster down.
@@ -79,8 +111,8 @@ func verifyAndStop(t *testing.T, d *e2e.Dev, dir string, flags ...string) {
 	}
 }
 
-// TestReleasedData opens the data directories that earlier releases wrote. Each archive has the data of three nodes and a
-// script that compares objects, siblings, properties and lists with what that release returned. The script also checks
+// TestReleasedData opens the data directories that earlier releases wrote. Each archive has the data of three nodes, and a
+// script compares objects, siblings, properties and lists with what that release returned. The script also checks
 // that contexts and request ids that clients may have kept are still valid.
 func TestReleasedData(t *testing.T) {
 	t.Parallel()
@@ -93,7 +125,7 @@ func TestReleasedData(t *testing.T) {
 		for _, archive := range archives {
 			t.Run(release+" "+strings.TrimSuffix(filepath.Base(archive), ".tar.xz"), func(t *testing.T) {
 				t.Parallel() // The test mostly waits for anti-entropy.
-				dir := unpack(t, archive)
+				dir := unpack(t, release, filepath.Base(archive))
 				d := lab.StartDev(t, "--data", filepath.Join(dir, "data"))
 				d.AwaitReady(t)
 				verifyAndStop(t, d, dir)
@@ -102,7 +134,7 @@ func TestReleasedData(t *testing.T) {
 	}
 }
 
-// TestReleasedBackups restores the backups that earlier releases wrote, each into an empty cluster. The crashed.tar.xz of a
+// TestReleasedBackups restores the backups that earlier releases wrote, each into an empty cluster. One archive of a
 // release has one backup in the directory format and one in the stream format.
 func TestReleasedBackups(t *testing.T) {
 	t.Parallel()
@@ -111,15 +143,15 @@ func TestReleasedBackups(t *testing.T) {
 		if release == releaseWithoutBackups {
 			continue
 		}
-		archive := filepath.Join(releasedDir, release, "crashed.tar.xz")
+		archive := cmp.Or(backupArchives[release], "crashed.tar.xz")
 		t.Run(release+" directory", func(t *testing.T) {
 			t.Parallel()
-			dir := unpack(t, archive)
+			dir := unpack(t, release, archive)
 			restoreAndVerify(t, dir, e2e.Command{Args: []string{"restore", filepath.Join(dir, "backup")}})
 		})
 		t.Run(release+" stream", func(t *testing.T) {
 			t.Parallel()
-			dir := unpack(t, archive)
+			dir := unpack(t, release, archive)
 			stream, err := os.Open(filepath.Join(dir, "backup.cwb"))
 			if err != nil {
 				t.Fatal(err)
