@@ -8,15 +8,6 @@
 #   left_out:
 #     NAME OF A TEST, OR ITS START UP TO A SLASH: the reason
 
-go:
-  differences:
-    TestConditionsAndIdempotencyKeys:
-      message: "query _="
-      corrects: &cached Reads of a key had the same URL, so a caching proxy returned stale values.
-    TestRequestsCarryTheirOptions:
-      message: "get: got GET ?_="
-      corrects: *cached
-
 python:
   left_out:
     test_asyncio/CancellationTest: &private It uses private names.
