@@ -4,6 +4,6 @@ package httpserver
 
 import "net/http"
 
-// allowAnyHeaderCount lifts net/http's default limit of 500 header lines, because a value may have
-// more metadata and index entries than that. MaxHeaderBytes and the header budget bound the memory.
+// allowAnyHeaderCount lifts net/http's default limit of 500 header lines, because a client may send
+// each index term in its own line. MaxHeaderBytes and the header budget bound the memory.
 func allowAnyHeaderCount(s *http.Server) { s.MaxHeaderValueCount = s.MaxHeaderBytes }
