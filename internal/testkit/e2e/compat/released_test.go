@@ -92,7 +92,7 @@ func checkIsData(name string, entry fs.DirEntry, err error) error {
 	if err != nil || entry.IsDir() {
 		return err
 	}
-	if !entry.Type().IsRegular() || !dataFile.MatchString(name) {
+	if !dataFile.MatchString(name) {
 		return fmt.Errorf("%s is not a data file; keep programs in the release's directory scripts", name)
 	}
 	return nil
