@@ -16,13 +16,13 @@ apicompat_module=internal/devtools/apicompat
 e2e=internal/testkit/e2e
 
 # "make test" leaves these directories to "make check" too. Some of the tools start, pause and kill child processes in real
-# time. The others would make "make test" half as long again, and have none of the tests behind the guarantees.
-only_in_check='internal/(tools/|cli/[a-z]+cmd$)'
-only_in_check+='|devtools/(badgerpatch|mutate|simruntime)|testkit/(nodebench|sizebench|scale|slowlinks)|^cartwheel/node$'
-only_in_check+='|(rebalance|coverage|index|feed|backup)/clustertest'
+# time. The others test only development tools, or take long to compile or to run.
+only_in_check='internal/tools/(bulk|chaos|check|devcluster|recordfile)|internal/cli/[a-z]+cmd$'
+only_in_check+='|devtools/|testkit/(formattest|memnet|nodebench|sizebench|scale|slowlinks)'
+only_in_check+='|(rebalance|coverage|feed)/clustertest'
 
 # The packages that take longest start first, so that the others can use the cores meanwhile.
-slowest_first='./storage ./internal/testkit/sim'
+slowest_first='./storage ./node ./internal/data/keyops/clustertest ./internal/testkit/sim ./quorum/clustertest'
 
 # This flag adds the tests that drive Chromium.
 with_browser=-tags=nethttpomithttp2,browser

@@ -16,6 +16,7 @@ import (
 
 // All nodes are at the supported distance from the start, so every handshake crosses it.
 func TestClusterLivesAtSupportedDistance(t *testing.T) {
+	longtest.LeaveToCheck(t, "TestEveryReadSeesEveryWrite also runs distant nodes")
 	longtest.Heavy(t)
 
 	// The mode "prefer" has the longest handshake.

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 )
 
@@ -21,6 +22,7 @@ import (
 // The limits leave room for rounding and for the growth of the request body, but not for another
 // copy.
 func TestLargeValuesAreNotCopiedNeedlessly(t *testing.T) {
+	longtest.LeaveToCheck(t, "it counts the allocations of Go's libraries too")
 	// Buffer pools are kept per processor, and garbage collections empty them.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))

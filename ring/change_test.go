@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // ownerUUIDs returns the UUIDs of the owners of each partition, in order.
@@ -22,7 +24,7 @@ func ownerUUIDs(r *Ring, p *Placement) (all [][]string) {
 // serve reads in one version receive the writes of the other. The final ring has the owners that
 // the copying stage announced as the next owners.
 func TestChange(t *testing.T) {
-	for seed := range uint64(300) {
+	for seed := range longtest.Sample[uint64](75, 300) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		d := randomDocument(rnd)
 		for i := range d.Members {

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/cespare/xxhash/v2"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // naivePlacement is a second implementation of the placement algorithm, written from the package
@@ -154,7 +156,7 @@ func uuidLists(r *Ring) [][]string {
 }
 
 func TestPlacementEqualsNaive(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range longtest.Sample[uint64](15, 60) {
 		d := randomDocument(rand.New(rand.NewPCG(seed, 0)))
 		d.Partitions = min(d.Partitions, 16)
 		got, want := uuidLists(mustNew(t, d)), naiveLists(d)
@@ -268,7 +270,7 @@ func TestPairsAreNearestFirst(t *testing.T) {
 }
 
 func TestPlacementGuarantees(t *testing.T) {
-	for seed := range uint64(500) {
+	for seed := range longtest.Sample[uint64](125, 500) {
 		checkGuarantees(t, randomDocument(rand.New(rand.NewPCG(seed, 1))))
 	}
 }

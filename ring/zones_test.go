@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // hasThreeOwnersPerZone reports whether n_val = 3 * zones gives each zone three owners of every partition.
@@ -23,7 +25,7 @@ func hasThreeOwnersPerZone(r *Ring, zones int) bool {
 }
 
 func TestEachZoneHasThreeOwners(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range longtest.Sample[uint64](25, 100) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		zones := 2 + random.IntN(2)
 		newMember := func(zone int) Member {

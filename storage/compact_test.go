@@ -32,7 +32,7 @@ func (c recordSet) write(s *Store) {
 func TestOverwrittenSpaceIsReclaimed(t *testing.T) {
 	longtest.Heavy(t)
 	skipUnlessPatched(t, "compaction-on-request")
-	for _, name := range []string{"an hour", "chunks", "smaller", "reaped", "restart", "crash", "earlier version", "kept for a reader"} {
+	for _, name := range longtest.SampleOf([]string{"an hour", "crash"}, "chunks", "smaller", "reaped", "restart", "earlier version", "kept for a reader") {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c, cfg, idle := recordSet{t, 300, 10 << 10}, smallConfig(t.TempDir()), 90*time.Second

@@ -121,7 +121,7 @@ func TestFailedCompactionKeepsItsInput(t *testing.T) {
 	skipUnlessPatched(t, "compaction-write-error")
 	full := smallConfig(t.TempDir())
 	writes := fillLevel0(t, full)
-	for _, every := range []uint64{1, 2, 3} {
+	for _, every := range longtest.SampleOf([]uint64{2}, 1, 3) {
 		t.Run(fmt.Sprint("every ", every), func(t *testing.T) {
 			cfg := smallConfig(copyDir(t, full.Dir))
 			last := uint64(0)
@@ -168,12 +168,13 @@ func TestCorruptBlockDoesNotAffectOthers(t *testing.T) {
 	frame := []byte{0, 0, 0, 0, 0, 0, 0, 1}
 	full := smallConfig(t.TempDir())
 	writes := fillLevel0(t, full)
-	for name, damage := range map[string]func(end []byte){
+	cases := map[string]func(end []byte){
 		"offset":             func(end []byte) { end[1] ^= 0x20 },
 		"count":              func(end []byte) { end[4] ^= 0x40 },
 		"checksum":           func(end []byte) { end[9] ^= 0x01 },
 		"length of checksum": func(end []byte) { end[8+bytes.Index(end[8:], []byte{0, 0, 0})+1] ^= 0x20 },
-	} {
+	}
+	for name, damage := range longtest.SampleByName(t, cases, "checksum") {
 		t.Run(name, func(t *testing.T) {
 			cfg := smallConfig(copyDir(t, full.Dir))
 			path := tablePath(cfg.Dir, tableIDs(t, cfg.Dir)[5])

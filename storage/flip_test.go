@@ -21,7 +21,7 @@ func flipRounds() int {
 	if os.Getenv("CARTWHEEL_E2E_LONG") != "" {
 		return 40
 	}
-	return 16
+	return longtest.Sample(6, 16)
 }
 
 // corruptionReports collects the corruption that a store reports to its observers.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/vclock"
 )
 
@@ -242,7 +243,7 @@ func playCopies(seed uint64, faults copyFaults, rule dropRule) *copyModel {
 }
 
 func TestLateCopyModel(t *testing.T) {
-	histories := uint64(20_000)
+	histories := longtest.Sample[uint64](3000, 20_000)
 	if testing.Short() {
 		histories = 3000
 	}

@@ -18,7 +18,7 @@ import (
 // After the faults are healed, the changes must complete.
 func TestReconfigHistories(t *testing.T) {
 	longtest.Heavy(t)
-	histories := 16
+	histories := longtest.Sample(4, 16)
 	if os.Getenv("CARTWHEEL_E2E_LONG") != "" {
 		histories = 40
 	}

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/memnet"
 )
 
@@ -412,7 +413,7 @@ func TestCloseDuringCalls(t *testing.T) {
 // Under random network faults, each call completes exactly once and in time, and never gets another
 // call's response.
 func TestCallsUnderRandomFaults(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range longtest.Sample[uint64](2, 8) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runRandomFaults(t, seed) })
 	}
 }

@@ -183,7 +183,7 @@ func TestListingContinuesDuringMembershipChange(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		through, whole := 0, 0
-		for seed := range uint64(100) {
+		for seed := range longtest.Sample[uint64](25, 100) {
 			rnd := rand.New(rand.NewPCG(seed, 4))
 			c := newChangingCluster(t)
 			want := c.fill(rnd)
@@ -255,7 +255,7 @@ func TestListingContinuesDuringMembershipChange(t *testing.T) {
 			}
 		}
 		t.Attr("listings", fmt.Sprintf("%d continued under another ring, %d did not", through, whole))
-		if through < 50 {
+		if through < longtest.Sample(5, 50) {
 			t.Errorf("only %d listings continued under another ring", through)
 		}
 	})

@@ -100,7 +100,7 @@ func TestListingMatchesSloppyQuorumWrites(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		complete, windowed, failed := 0, 0, 0
-		for seed := range uint64(600) {
+		for seed := range longtest.Sample[uint64](150, 600) {
 			rnd := rand.New(rand.NewPCG(seed, 5))
 			c := newCluster(t, 4+rnd.IntN(4), 1<<rnd.IntN(4), 3)
 			c.useStates = true
@@ -162,7 +162,7 @@ func TestListingMatchesSloppyQuorumWrites(t *testing.T) {
 			}
 		}
 		t.Attr("listings", fmt.Sprintf("%d complete, %d of them with several pages of hints, %d failed", complete, windowed, failed))
-		if complete < 400 || windowed < 50 || failed < 20 {
+		if complete < longtest.Sample(40, 400) || windowed < longtest.Sample(5, 50) || failed < longtest.Sample(2, 20) {
 			t.Errorf("%d complete, %d with several pages of hints, %d failed: the cases are not covered", complete, windowed, failed)
 		}
 	})

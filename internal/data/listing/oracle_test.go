@@ -27,7 +27,7 @@ func TestListingMatchesOracle(t *testing.T) {
 	longtest.Heavy(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		for seed := range uint64(60) {
+		for seed := range longtest.Sample[uint64](15, 60) {
 			rnd := rand.New(rand.NewPCG(seed, 1))
 			c := newCluster(t, 1+rnd.IntN(5), 1<<rnd.IntN(6), 1+rnd.IntN(3))
 			buckets := c.fill(rnd, rnd.IntN(1200))
@@ -52,7 +52,7 @@ func TestListUnderFaults(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		complete, incomplete, moved := 0, 0, 0
-		for seed := range uint64(250) {
+		for seed := range longtest.Sample[uint64](62, 250) {
 			rnd := rand.New(rand.NewPCG(seed, 2))
 			c := newCluster(t, 3+rnd.IntN(3), 1<<rnd.IntN(6), 1+rnd.IntN(3))
 			buckets := c.fill(rnd, rnd.IntN(800))
@@ -99,7 +99,7 @@ func TestListUnderFaults(t *testing.T) {
 		}
 		t.Attr("listings", fmt.Sprintf("%d complete, %d of them with another owner, %d incomplete", complete, moved,
 			incomplete))
-		if complete < 50 || incomplete < 20 || moved < 30 {
+		if complete < longtest.Sample(5, 50) || incomplete < longtest.Sample(2, 20) || moved < longtest.Sample(3, 30) {
 			t.Errorf("%d complete, %d with another owner, %d incomplete: the faults do not cover all cases", complete,
 				moved, incomplete)
 		}

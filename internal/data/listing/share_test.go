@@ -189,7 +189,7 @@ func TestSharesKeepSkewedPagesComplete(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var resumed, failed, hinted atomic.Int64
-		for seed := range uint64(100) {
+		for seed := range longtest.Sample[uint64](25, 100) {
 			rnd := rand.New(rand.NewPCG(seed, 6))
 			n := 1 + rnd.IntN(5)
 			c := newCluster(t, n+rnd.IntN(5), 4<<rnd.IntN(4), n)

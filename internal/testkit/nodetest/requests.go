@@ -1,11 +1,13 @@
 package nodetest
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
+	"time"
 )
 
 // Response is the result of an HTTP request.
@@ -34,9 +36,16 @@ func WithHeaders(headers []string, more ...string) []string {
 // SessionHeader is the header that carries a session's token.
 const SessionHeader = "X-Cartwheel-Session"
 
+// requestTimeout makes a test fail instead of hang if a response never ends, such as a change feed that
+// the node should have refused. The nodes' timers would keep simulated time running forever.
+const requestTimeout = 10 * time.Minute
+
 // Request sends an HTTP request to the node. headers alternates between names and values.
 func (m *Node) Request(method, path, body string, headers ...string) (Response, error) {
-	req, err := http.NewRequest(method, "http://"+m.Self().HTTP+path, strings.NewReader(body))
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	defer cancel()
+
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+m.Self().HTTP+path, strings.NewReader(body))
 	if err != nil {
 		return Response{}, err
 	}

@@ -14,6 +14,7 @@ import (
 // TestFreshness runs only the trials before the first fault, with two distant nodes out of five.
 // The last quorums promise nothing, and show that the trials can see a stale read.
 func TestFreshness(t *testing.T) {
+	longtest.LeaveToCheck(t, "TestEveryReadSeesEveryWrite checks the same law")
 	longtest.Heavy(t)
 	minority := &distances{sites: []int{0, 0, 0, 1, 1}}
 	minority.roundTrips[0][1] = maxRoundTrip

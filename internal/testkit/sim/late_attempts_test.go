@@ -14,7 +14,7 @@ import (
 // TestLateAttempts runs only the last phase of a history, which is much cheaper than the rest.
 func TestLateAttempts(t *testing.T) {
 	longtest.Heavy(t)
-	for nodes := 3; nodes <= 5; nodes++ {
+	for _, nodes := range longtest.SampleOf([]int{4}, 3, 5) {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(longtest.Seed(t), uint64(nodes)))
 			synctest.Test(t, func(t *testing.T) {

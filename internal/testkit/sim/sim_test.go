@@ -65,6 +65,7 @@ func runInBubble(t *testing.T, seed uint64, workload Workload) (out Outcome) {
 }
 
 func TestRegressions(t *testing.T) {
+	longtest.LeaveToCheck(t, "each of these bugs also has a directed test")
 	longtest.Heavy(t)
 	for _, r := range regressions {
 		runHistory(t, r.seed, Ordinary)
@@ -73,6 +74,7 @@ func TestRegressions(t *testing.T) {
 
 // TestPairRegressions replays the pair histories that once found a bug.
 func TestPairRegressions(t *testing.T) {
+	longtest.LeaveToCheck(t, "each of these bugs also has a directed test")
 	longtest.Heavy(t)
 	for _, seed := range []uint64{
 		1798432063652271140, // a single node grew and then lost its log, and the feed caught up without that log's writes
@@ -84,7 +86,8 @@ func TestPairRegressions(t *testing.T) {
 }
 
 // defaultHistories is enough for one history of each kind, starting at the default seed.
-const defaultHistories = "8"
+// The first three are a pair history, a history that reaps tombstones, and a recovery history.
+var defaultHistories = longtest.Sample("3", "8")
 
 // TestHistories runs CARTWHEEL_SIM_HISTORIES histories, whose seeds count up from longtest.Seed. CARTWHEEL_SIM_SEED
 // replays one seed instead. CARTWHEEL_SIM_WORKLOAD selects another workload than Mixed.

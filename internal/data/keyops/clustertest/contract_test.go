@@ -234,7 +234,7 @@ func TestAcknowledgedWriteIsOnWDisks(t *testing.T) {
 // The forwarding node is cut off before the reply arrives, so it cannot learn what has become of the write.
 func TestIsolatedNodeDoesNotRepeatAWrite(t *testing.T) {
 	longtest.Heavy(t)
-	for name, test := range sentOnceCases() {
+	for name, test := range longtest.SampleByName(t, sentOnceCases(), "put", "increment") {
 		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
 			test.before.wantSuccess(c.other)
 			status := c.forwardDuring(c.holdReplies, test.write)
@@ -257,7 +257,7 @@ func TestIsolatedNodeDoesNotRepeatAWrite(t *testing.T) {
 // The second owner misses the first attempt, and gets the repeat when only the third owner's memory knows the write.
 func TestRepeatFindsAWriteThatItsKeyHasForgotten(t *testing.T) {
 	longtest.Heavy(t)
-	for name, test := range sentOnceCases() {
+	for name, test := range longtest.SampleByName(t, sentOnceCases(), "last-write-wins delete", "addition to a set") {
 		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
 			test.before.wantSuccess(c.other)
 			status := c.forwardDuring(func() {
@@ -282,7 +282,7 @@ func TestRepeatFindsAWriteThatItsKeyHasForgotten(t *testing.T) {
 
 func TestAttemptsWithOneIDAreOneWrite(t *testing.T) {
 	longtest.Heavy(t)
-	for name, test := range sentOnceCases() {
+	for name, test := range longtest.SampleByName(t, sentOnceCases(), "put before a delete", "removal from a set") {
 		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
 			id := numberedAttempt(1, 0)[:4] // curl does not number its attempts.
 			test.before.wantSuccess(c.other)
@@ -300,7 +300,7 @@ func TestAttemptsWithOneIDAreOneWrite(t *testing.T) {
 // A write that starts after the failure has reached no owner, so it needs no majority. Gossip has not noticed the failure yet.
 func TestNewWritesSucceedWithoutAMajority(t *testing.T) {
 	longtest.Heavy(t)
-	for _, lost := range []int{2, 3} {
+	for _, lost := range longtest.SampleOf([]int{2}, 3) {
 		runOnFiveNodes(t, fmt.Sprint(lost, " owners are cut off"), func(t *testing.T, c *stagedCluster) {
 			hearOwners(c.forwarder)
 			c.separate(c.nodes[:lost], c.nodes[lost:]...)

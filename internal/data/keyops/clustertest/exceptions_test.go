@@ -29,7 +29,7 @@ func TestRetryWithoutAnIDIsASecondWrite(t *testing.T) {
 
 func TestForwardedWriteOutlivesItsClientByOneLease(t *testing.T) {
 	longtest.Heavy(t)
-	for name, test := range map[string]struct {
+	cases := map[string]struct {
 		header string
 		delay  time.Duration
 		want   string
@@ -37,7 +37,8 @@ func TestForwardedWriteOutlivesItsClientByOneLease(t *testing.T) {
 		"within the lease":  {"", 0, "1"},
 		"after the lease":   {"", time.Second, "2"},
 		"with a request id": {fmt.Sprintf("X-Cartwheel-Request-Id: %032x\r\n", 1), 0, "2"},
-	} {
+	}
+	for name, test := range longtest.SampleByName(t, cases, "after the lease") {
 		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
 			conn := connect(c.forwarder)
 			hearOwners(c.forwarder)
@@ -98,7 +99,7 @@ func TestForgottenRetryWithAContextOnlyAddsASibling(t *testing.T) {
 // forgets the repeat after 64 retries, and an owner forgets it in a restart.
 func TestIsolatedCopyReturnsOnceAllOwnersForget(t *testing.T) {
 	longtest.Heavy(t)
-	for name, test := range map[string]struct {
+	cases := map[string]struct {
 		path            string
 		writes, attempt int
 		restarted       []int
@@ -110,7 +111,8 @@ func TestIsolatedCopyReturnsOnceAllOwnersForget(t *testing.T) {
 		"64 retries and last-write-wins": {lwwKey, 64, 2, []int{1, 2}, "3"},
 		"64 retries and one restart":     {plainKey, 64, 2, []int{2}, "3"},
 		"64 retries and no restart":      {plainKey, 64, 2, nil, "3"},
-	} {
+	}
+	for name, test := range longtest.SampleByName(t, cases, "63 retries") {
 		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
 			c.repeatBesideIsolatedOwner(call{"PUT", test.path, "1"})
 			c.overwrite(c.owners[1], test.path, "", test.writes, test.attempt)
@@ -124,7 +126,7 @@ func TestIsolatedCopyReturnsOnceAllOwnersForget(t *testing.T) {
 // The first attempt is read and replaced on the small side of a partition, before the large side repeats it.
 func TestRepeatMissesAnAttemptOnTheSmallSide(t *testing.T) {
 	longtest.Heavy(t)
-	for name, test := range map[string]struct {
+	cases := map[string]struct {
 		path   string
 		writes int
 		want   string
@@ -132,7 +134,8 @@ func TestRepeatMissesAnAttemptOnTheSmallSide(t *testing.T) {
 		"a quiet key":                    {lwwKey, 15, "3"},
 		"a busy key":                     {plainKey, 16, "1,3"},
 		"a busy key and last-write-wins": {lwwKey, 16, "1"},
-	} {
+	}
+	for name, test := range longtest.SampleByName(t, cases, "a quiet key") {
 		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
 			smallSide := []*nodetest.Node{c.owners[0], c.other}
 			status := c.forwardDuring(func() {
@@ -155,7 +158,8 @@ func TestRepeatMissesAnAttemptOnTheSmallSide(t *testing.T) {
 // The first attempt is only slow, and is acknowledged. It is the repeat that stays on an isolated owner.
 func TestIsolatedCopyOfARepeatReturns(t *testing.T) {
 	longtest.Heavy(t)
-	for name, want := range map[string]string{"put": "3", "addition to a set": `["milk","tea"]`, "last-write-wins put": "3"} {
+	cases := map[string]string{"put": "3", "addition to a set": `["milk","tea"]`, "last-write-wins put": "3"}
+	for name, want := range longtest.SampleByName(t, cases, "put") {
 		test := sentOnceCases()[name]
 		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
 			first := c.owners[0]

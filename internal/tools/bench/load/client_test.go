@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // Each way in which a request can succeed or fail is counted under the right name.
@@ -92,6 +94,7 @@ func TestClient(t *testing.T) {
 
 // A wait never returns early, except that it returns false once its context is canceled.
 func TestWaiter(t *testing.T) {
+	longtest.LeaveToCheck(t, "it waits in real time")
 	for _, precise := range []bool{false, true} {
 		ctx, cancel := context.WithCancel(t.Context())
 		wait, release := Access{}.Waiter(ctx, precise)

@@ -208,11 +208,13 @@ func TestCancellationStopsTheRun(t *testing.T) {
 }
 
 func TestRunFailsIfNoTargetIsReachable(t *testing.T) {
-	f := newFakeNodes(respondAfter10ms)
-	f.down["a:1"], f.down["b:1"] = true, true
-	if o, err := New(f.loadConfig(t, "put", 2, time.Second)).Do(t.Context()); err == nil || !strings.Contains(err.Error(), "refused") {
-		t.Errorf("Do = %v, %v", o, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeNodes(respondAfter10ms)
+		f.down["a:1"], f.down["b:1"] = true, true
+		if o, err := New(f.loadConfig(t, "put", 2, time.Second)).Do(t.Context()); err == nil || !strings.Contains(err.Error(), "refused") {
+			t.Errorf("Do = %v, %v", o, err)
+		}
+	})
 }
 
 // The clients of a dead node fail over to another node. While all nodes are down, the clients back

@@ -228,7 +228,7 @@ func TestRandomRunsFollowTheManual(t *testing.T) {
 func TestRandomRunsRenderInEveryFormat(t *testing.T) {
 	longtest.Heavy(t)
 	rng := rand.New(rand.NewPCG(longtest.Seed(t), 0))
-	for i := range 30 {
+	for i := range longtest.Sample(6, 30) {
 		run := newRandomRun(t, rng).run
 		run.Conclusion = Conclude(run)
 

@@ -166,6 +166,7 @@ func TestDetectsFixedReplicationDelay(t *testing.T) {
 // replication delay counts from the acknowledgement at the node, so a read arrives one client round
 // trip (0.2 ms) later than its nominal delay.
 func TestPredictionNearMeasured(t *testing.T) {
+	longtest.LeaveToCheck(t, "TestDetectsFixedReplicationDelay checks the prediction with far fewer probes")
 	longtest.Heavy(t)
 	rng := rand.New(rand.NewPCG(2, 2))
 	c := &fakeCluster{replicationDelay: func(rng *rand.Rand) time.Duration { return time.Duration(rng.ExpFloat64() * float64(4*ms)) }, putLatency: ms,
