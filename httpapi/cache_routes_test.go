@@ -15,12 +15,13 @@ import (
 	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/httpserver"
 	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/rawhttp"
 )
 
 func TestCacheHeadersOfAllRoutes(t *testing.T) {
 	inBothAPIs(t, func(t *testing.T, prefix string) {
-		for _, mode := range []auth.Mode{auth.Off, auth.Observe, auth.Require} {
+		for _, mode := range longtest.SampleOf([]auth.Mode{auth.Require}, auth.Off, auth.Observe) {
 			for _, fastPath := range []bool{true, false} {
 				t.Run(fmt.Sprintf("auth=%v,fast=%v", mode, fastPath), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {

@@ -106,6 +106,7 @@ func (g garbage) send(l *rawhttp.Listener) int {
 // Ten seconds of 300 malformed requests per second cause no panic, no 500 and no leaked goroutine, and
 // change no other key. Valid requests are served normally and without delay in the meantime.
 func TestGarbage(t *testing.T) {
+	longtest.LeaveToCheck(t, "it needs thousands of random requests, and directed tests cover invalid input")
 	longtest.Heavy(t)
 	synctest.Test(t, func(t *testing.T) {
 		cl := NewCluster(t)

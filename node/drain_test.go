@@ -64,6 +64,7 @@ func (b *balancer) put(key string) error {
 
 // No write fails while the nodes behind a load balancer are restarted one at a time.
 func TestRollingRestartBehindBalancer(t *testing.T) {
+	longtest.LeaveToCheck(t, "TestDrain checks the drain of a single node")
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)

@@ -35,6 +35,7 @@ type apiDriver struct {
 // TestOpenAPIMatchesResponses provokes every path, method and status of the specification on real
 // nodes. It fails for an undocumented response, and for a documented response that no node returns.
 func TestOpenAPIMatchesResponses(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is slow and checks the documentation of the API")
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -128,6 +129,7 @@ func forwardedDuring(nodes []*nodetest.Node, do func()) (n int) {
 }
 
 func TestRingAwareClient(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is slow, and the client has its own tests of routing")
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(5)
 		env.AwaitInSync(nodes)

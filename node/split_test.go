@@ -50,7 +50,7 @@ func wantClientsRefused(t *testing.T, m *nodetest.Node) {
 
 func TestRemovedMajorityRefusesClientsUntilItRemovesTheOtherPart(t *testing.T) {
 	longtest.Heavy(t)
-	for _, withTLS := range []bool{false, true} {
+	for _, withTLS := range longtest.SampleOf([]bool{true}, false) {
 		t.Run(fmt.Sprint("TLS=", withTLS), func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 				var options []func(*node.Config)

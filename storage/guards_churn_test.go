@@ -18,6 +18,7 @@ import (
 // Keys are written and deleted while slow compactions run in several levels, and the store crashes or closes at random
 // steps of those compactions. Every key must keep its state, and no guard may raise a false alarm.
 func TestGuardsUnderCrashesAndCompactions(t *testing.T) {
+	longtest.LeaveToCheck(t, "the guards matter most for an unpatched Badger")
 	longtest.Heavy(t)
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(200 * 365 * 24 * time.Hour) // Badger merges only old files, and file times come from the real clock.

@@ -18,6 +18,7 @@ import (
 // afterwards. If a corrupt index silently hid a record, a put would find an older version and reuse
 // the hidden version's dot. A compaction would drop the record, and nothing would repair it.
 func TestCorruptIndexHidesNoRecordSilently(t *testing.T) {
+	longtest.LeaveToCheck(t, "it flips every bit of an index, and TestFlippedBitIsNoticed flips a sample")
 	longtest.Heavy(t)
 	skipUnlessPatched(t, "corrupt-index")
 	var keys []Key

@@ -17,6 +17,7 @@ import (
 // memtable is smaller than the one that wrote the log. The records are as small as possible,
 // because a memtable is then largest relative to its log.
 func TestLogsOfLargerMemTables(t *testing.T) {
+	longtest.LeaveToCheck(t, "it needs 30,000 writes, and the power-cut tests also replay logs")
 	longtest.Heavy(t)
 	const writes, atOnce = 30000, 1000
 	name := func(i int) Key { return key(fmt.Sprint(i)) }

@@ -31,6 +31,7 @@ func hearOwners(via *nodetest.Node) {
 // a second owner. The first owner comes back after the client has replaced or deleted the value.
 // The old value must not reappear.
 func TestWriteWithTwoDotsStaysReplaced(t *testing.T) {
+	longtest.LeaveToCheck(t, "TestRepeatFindsAWriteThatItsKeyHasForgotten also repeats forwarded writes")
 	longtest.Heavy(t)
 	faults := map[string]func(env *nodetest.Env, owner string, others []string){
 		"paused": func(env *nodetest.Env, owner string, _ []string) { env.Net.Pause(owner) },

@@ -31,7 +31,7 @@ func (c *stagedCluster) isolateFirstAttempt(attempt int) {
 // The law: after a partition, not even the first read shows a retried write that has been replaced.
 func TestReplacedRetryDoesNotReturn(t *testing.T) {
 	longtest.Heavy(t)
-	for name, test := range map[string]struct {
+	cases := map[string]struct {
 		props     string
 		attempt   int
 		reader    int
@@ -42,7 +42,8 @@ func TestReplacedRetryDoesNotReturn(t *testing.T) {
 		"a delete":                   {props: `{}`, reader: 4, isDeleted: true},
 		"two replicas":               {props: `{"n_val":2,"r":2,"w":1,"dw":1}`, reader: 0},
 		"five replicas and a delete": {props: `{"n_val":5,"r":2,"w":4}`, attempt: 2, reader: 0, isDeleted: true},
-	} {
+	}
+	for name, test := range longtest.SampleByName(t, cases, "curl", "five replicas and a delete") {
 		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
 			c.other.SetProps(204, "busy", test.props)
 			c.AwaitMetadata(c.nodes)
@@ -117,7 +118,7 @@ func TestLastWriteWinsRetryAsksTheOtherOwners(t *testing.T) {
 
 func TestLastWriteWinsRetryNeedsNoOtherOwner(t *testing.T) {
 	longtest.Heavy(t)
-	for _, lost := range []int{2, 3} {
+	for _, lost := range longtest.SampleOf([]int{2}, 3) {
 		runOnFiveNodes(t, fmt.Sprint(lost, " owners are cut off"), func(_ *testing.T, c *stagedCluster) {
 			c.CutApart(c.nodes[:lost], c.nodes[lost:])
 			c.nodes[lost].Want(204, "PUT", lwwKey, "1", numberedAttempt(1, 2)...)

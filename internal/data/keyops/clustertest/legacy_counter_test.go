@@ -55,7 +55,7 @@ func TestDeleteOfALegacyCounterKeepsOnlyLaterIncrements(t *testing.T) {
 // The first owner is cut off, and increments the counter while the other side deletes it.
 func TestEveryKindOfDeleteRemovesALegacyTotal(t *testing.T) {
 	longtest.Heavy(t)
-	for name, remove := range map[string]func(m *nodetest.Node){
+	cases := map[string]func(m *nodetest.Node){
 		"without a context": func(m *nodetest.Node) { m.Want(204, "DELETE", plainKey, "") },
 		"with a retry": func(m *nodetest.Node) {
 			m.Want(204, "DELETE", plainKey, "", numberedAttempt(1, 1)...)
@@ -70,7 +70,8 @@ func TestEveryKindOfDeleteRemovesALegacyTotal(t *testing.T) {
 			m.Want(409, "GET", legacyKey, "")
 			m.Want(204, "DELETE", plainKey, "")
 		},
-	} {
+	}
+	for name, remove := range longtest.SampleByName(t, cases, "with a retry") {
 		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
 			c.other.Want(204, "POST", legacyKey+"?w=all", "1000")
 			c.CutApart(c.nodes[:1], c.nodes[1:])

@@ -25,7 +25,8 @@ func (c *stagedCluster) repeatBesideIsolatedOwner(write call) {
 func TestIsolatedCopyOfAnUpdateHasNoEffect(t *testing.T) {
 	longtest.Heavy(t)
 	addTea := call{"POST", setKey, `{"add":"tea"}`}
-	for name, isBusy := range map[string]bool{"a quiet set": false, "a busy set": true} {
+	cases := map[string]bool{"a quiet set": false, "a busy set": true}
+	for name, isBusy := range longtest.SampleByName(t, cases, "a busy set") {
 		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
 			addTea.wantSuccess(c.other)
 			c.repeatBesideIsolatedOwner(call{"POST", setKey, `{"add":"milk"}`})

@@ -58,6 +58,7 @@ func (c *slowLinks) wantValue(m *nodetest.Node, path, value string) {
 
 // Neither an expired lease, nor a second attempt, nor a hint may send the value again.
 func TestForwardedValueTravelsOnce(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is slow and concerns only performance")
 	runOnSlowLinks(t, func(t *testing.T, c *slowLinks) {
 		for _, load := range []struct {
 			path          string

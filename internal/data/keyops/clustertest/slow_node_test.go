@@ -103,7 +103,8 @@ func (c *slowCluster) secondAttempts() (n uint64) {
 
 func TestSlowOwnerIsAvoided(t *testing.T) {
 	longtest.Heavy(t)
-	for name, pauses := range map[string]int{"frozen": 1, "stopped for 400 ms of every 500": 16} {
+	cases := map[string]int{"frozen": 1, "stopped for 400 ms of every 500": 16}
+	for name, pauses := range longtest.SampleByName(t, cases, "frozen") {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 				c := startSlowCluster(env)
@@ -133,6 +134,7 @@ func TestSlowOwnerIsAvoided(t *testing.T) {
 }
 
 func TestSlowDisks(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is slow and concerns only performance")
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		c := startSlowCluster(env)

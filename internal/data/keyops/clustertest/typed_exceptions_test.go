@@ -66,10 +66,11 @@ func TestTotalSurvivesADeleteUntilTheWritersStop(t *testing.T) {
 		fields = append(fields, fmt.Sprintf(`"%04d_counter":1000`, i))
 	}
 
-	for bucketType, test := range map[string]struct{ first, concurrent, kept string }{
+	cases := map[string]struct{ first, concurrent, kept string }{
 		"hlls": {`{"add_all":["a","b"]}`, `{"add":"c"}`, "3"},
 		"maps": {`{"update":{` + strings.Join(fields, ",") + `}}`, `{"update":{"0000_counter":1}}`, `{"0000_counter":1001}`},
-	} {
+	}
+	for bucketType, test := range longtest.SampleByName(t, cases, "hlls") {
 		runOnFiveNodes(t, bucketType, func(_ *testing.T, c *stagedCluster) {
 			path := "/types/" + bucketType + "/buckets/b/datatypes/k"
 			remove := call{"DELETE", objectPath(path), ""}

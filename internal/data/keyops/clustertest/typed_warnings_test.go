@@ -98,7 +98,7 @@ func TestExpiryDuringAPartitionLosesARenewal(t *testing.T) {
 		return call{"POST", setKey + "?ttl=" + ttl, fmt.Sprintf(`{"add":%q}`, element)}
 	}
 
-	for name, test := range map[string]struct {
+	cases := map[string]struct {
 		remaining     string
 		smallSideNode int
 		warning, want string
@@ -106,7 +106,8 @@ func TestExpiryDuringAPartitionLosesARenewal(t *testing.T) {
 		"at the owner":  {"40s", 0, restartedWarning, `["large","small"]`},
 		"forwarded":     {"40s", 1, restartedWarning, `["large","small"]`},
 		"renewed early": {"30m", 1, "", `["large","old","small"]`},
-	} {
+	}
+	for name, test := range longtest.SampleByName(t, cases, "forwarded") {
 		runOnFiveNodes(t, name, func(_ *testing.T, c *stagedCluster) {
 			add("old", test.remaining+"&w=all").wantWarning(c.other, "")
 			expiry := time.Now().Add(40 * time.Second)
@@ -125,6 +126,7 @@ func TestExpiryDuringAPartitionLosesARenewal(t *testing.T) {
 }
 
 func TestRestartAfterAMajorityReadDoesNotWarn(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is slow and only rules out a needless warning")
 	longtest.Heavy(t)
 	restartAt := func(nodes []*nodetest.Node) {
 		for _, m := range nodes {

@@ -47,6 +47,7 @@ func (z distantZones) wantValue(m *nodetest.Node, level, want string) {
 
 // If all replicas agree, only digests cross between the zones, whatever R is.
 func TestLargeValueIsReadFromTheOwnZone(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is slow and concerns only performance")
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		z := startDistantZones(env)

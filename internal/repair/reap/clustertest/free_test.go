@@ -172,7 +172,7 @@ func TestDropCountsOnlyLiveKeysAndFreesHints(t *testing.T) {
 
 func TestFreeingWithOtherQuorumsFeedsAndIndexes(t *testing.T) {
 	longtest.Heavy(t)
-	for _, n := range []int{1, 2, 4} {
+	for _, n := range longtest.SampleOf([]int{2}, 1, 4) {
 		t.Run(fmt.Sprint("N=", n), func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 				clocks := nodetest.ClockOffsets{}

@@ -22,6 +22,7 @@ func startWithNPerZone(env *nodetest.Env) []*nodetest.Node {
 }
 
 func TestReplicasAreRebuiltFromTheirOwnZone(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is slow and concerns only the traffic between zones")
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := startWithNPerZone(env)
