@@ -19,7 +19,7 @@ e2e=internal/testkit/e2e
 # time. The others test only development tools, or take long to compile or to run.
 only_in_check='internal/tools/(bulk|chaos|check|devcluster|recordfile)|internal/cli/[a-z]+cmd$'
 only_in_check+='|devtools/|testkit/(formattest|memnet|nodebench|sizebench|scale|slowlinks)'
-only_in_check+='|(rebalance|coverage|feed)/clustertest'
+only_in_check+='|(rebalance|coverage|feed|ageing|batch)/clustertest'
 
 # The packages that take longest start first, so that the others can use the cores meanwhile.
 slowest_first='./storage ./node ./internal/data/keyops/clustertest ./internal/testkit/sim ./quorum/clustertest'

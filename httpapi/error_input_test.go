@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/quorum"
 )
 
@@ -29,6 +30,7 @@ func TestErrorsQuoteInputUnchanged(t *testing.T) {
 }
 
 func TestErrorsCutInputShort(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	inBothAPIs(t, func(t *testing.T, prefix string) {
 		a := NewCluster(t).NewAPI(t)
 		check := func(method, target, body string, headers ...string) {

@@ -149,6 +149,7 @@ func TestDrain(t *testing.T) {
 // A leaving member must turn its clients away before the other members reject it. Otherwise the
 // outcome of their writes would be unknown.
 func TestClientsOfAMemberThatLeaves(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(4)

@@ -128,6 +128,7 @@ func TestFullClusterRecoversByDeletes(t *testing.T) {
 // The bucket's tombstones do not fit into the free-space reserve at once, so the drop has to wait
 // for a compaction.
 func TestDropWaitsWhileAFullNodeReclaims(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
 		m := env.StartCluster(1, disks.Attach(t, 1<<40))[0]
@@ -245,6 +246,7 @@ func TestFullMemberAmongHealthyOnes(t *testing.T) {
 // A full member misses many new values and then the deletes that would free its disk. It starts in read-only mode, and
 // anti-entropy has to find the tombstones among the values that it refuses.
 func TestFullMemberFetchesTheDeletesThatItMissed(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
 		nodes := env.StartCluster(3, disks.Attach(t, 1<<40))
@@ -274,6 +276,7 @@ func TestFullMemberFetchesTheDeletesThatItMissed(t *testing.T) {
 // A full member may use its free-space reserve only for a partition that it could not serve
 // otherwise.
 func TestFullMemberRecoversAPartitionFromItsReserve(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
 		nodes, keys := startFullCluster(env, disks, 3)

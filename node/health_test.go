@@ -37,6 +37,7 @@ func findingKinds(v health.Summary) string {
 
 // Every node reports the problems of another member within two seconds, and logs each problem once.
 func TestHealthReportsProblemsOfOtherMembers(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		var free atomic.Int64
@@ -118,6 +119,7 @@ func TestHealthIsDegradedWhenAnotherNodeHasMemberAddress(t *testing.T) {
 // If a running member's certificate is rejected, the advice must be to fix the certificate, and not to start the member
 // or to check the network.
 func TestHealthExplainsRejectedCertificate(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		old, next := newPeerCA(env, certifiedCluster), newPeerCA(env, certifiedCluster)

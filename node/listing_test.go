@@ -19,6 +19,7 @@ import (
 // When a client disconnects during a list, all members stop working on the list. The bubble also
 // checks that no goroutines leak.
 func TestListsStopWhenClientDisconnects(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)

@@ -106,6 +106,7 @@ func TestFailedStoreExitsOnceItsDiskWorks(t *testing.T) {
 // A read-only node falls further and further behind, but must not keep starting anti-entropy
 // sessions or flood the log. It still serves reads.
 func TestReadOnlyNodeStartsNoAntiEntropySessions(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		var full atomic.Bool

@@ -134,6 +134,7 @@ var metadataFaults = map[string]func(path, old string) error{
 // A single node has no other member that could supply a lost file, so it must check each file
 // against its other data.
 func TestMetadataFileOfASingleNode(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	for file, wantLoss := range map[string]string{
 		node.ReapEpochsFile: "", membership.RingFile: "", node.TreesFile: "", node.ReapCountsFile: "", antientropy.ScrubFile: "",

@@ -4,14 +4,17 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // TestBalanceAndMovement checks the figures that operators rely on when they plan a ring: how
 // evenly the data is spread, and how much data a change moves. "go test -v" prints the figures.
 func TestBalanceAndMovement(t *testing.T) {
+	step := longtest.Sample(7, 1)
 	t.Run("equal members", func(t *testing.T) {
 		worst := 0.0
-		for members := 3; members <= 64; members++ {
+		for members := 3; members <= 64; members += step {
 			worst = max(worst, maxLoadRatio(t, testDocument("figures", 1024, 3, members)))
 		}
 		t.Logf("3 to 64 members: the fullest has at most %.3f times the mean", worst)
@@ -23,7 +26,7 @@ func TestBalanceAndMovement(t *testing.T) {
 	// nearly all partitions, so the matching overflows and a member gets up to 1.4 times its share.
 	t.Run("weights", func(t *testing.T) {
 		worst := 0.0
-		for members := 8; members <= 64; members += 4 {
+		for members := 8; members <= 64; members += 4 * step {
 			d := testDocument("figures", 1024, 3, members)
 			for i := range d.Members {
 				d.Members[i].Weight = 1 + i%3
@@ -37,7 +40,7 @@ func TestBalanceAndMovement(t *testing.T) {
 	})
 	t.Run("one member more or fewer", func(t *testing.T) {
 		var more, fewer float64
-		for members := 3; members < 32; members++ {
+		for members := 3; members < 32; members += step {
 			small, large := mustNew(t, testDocument("figures", 1024, 3, members)), mustNew(t, testDocument("figures", 1024, 3, members+1))
 			ideal := float64(1024*3) / float64(members+1)
 			more = max(more, float64(countMoved(small, large))/ideal)

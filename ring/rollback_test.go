@@ -105,7 +105,7 @@ func smallChanges(d Document) (changes []Change) {
 func TestChangeRollsBackExactlyIfItWouldStrandAKey(t *testing.T) {
 	longtest.Heavy(t)
 	s := &rollbackSearch{t: t}
-	maxMembers, failures := 3, 2
+	maxMembers, failures := 3, longtest.Sample(1, 2)
 	if longtest.Enabled() {
 		maxMembers, failures = 5, 3
 	}

@@ -269,6 +269,7 @@ func TestCloseDoesNotWaitForFailingFlush(t *testing.T) {
 // With many CPUs, a compaction runs in several parts, each with its own key range. If one part
 // cannot write a table, all input tables are kept.
 func TestCompactionInParts(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	skipUnlessPatched(t, "compaction-write-error")
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(20))

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
 )
@@ -36,6 +37,7 @@ func TestDeletionsOfDerivedEntriesLeaveRoomForCompactions(t *testing.T) {
 
 // The index entries of each record are a hundred times as large as the record, so those of one batch could fill the disk.
 func TestIndexEntriesOfWritesRespectTheReserve(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	skipUnlessPatched(t, "compaction-space")
 	var words string
 	for i := range 200 {

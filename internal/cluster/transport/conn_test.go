@@ -92,7 +92,7 @@ func TestIncomingConnectionEndsBackoff(t *testing.T) {
 	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
 		n1 := w.startNode("n1", func(c *Config) { c.BackoffMax = time.Hour; c.IdleTimeout = 24 * time.Hour })
 		callSync(n1, "n2:8099", Request{Kind: echoKind})
-		time.Sleep(10 * time.Hour)
+		time.Sleep(longtest.Sample(10*time.Minute, 10*time.Hour))
 		n2 := w.startNode("n2")
 		w.mustEcho(n2, "n1:8099")
 		time.Sleep(10 * time.Millisecond)

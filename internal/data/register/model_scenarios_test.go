@@ -304,6 +304,7 @@ func TestOwnFloorIsRedundant(t *testing.T) {
 
 // Run this test with -v to see the shortest trace that shows why a rule is needed.
 func TestEveryRuleIsNeeded(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is slow and tests only the model")
 	for without := noRule + 1; without < ruleCount; without++ {
 		t.Run(variants[without].instead, func(t *testing.T) {
 			s, ok := scenarios[variants[without].scenario]

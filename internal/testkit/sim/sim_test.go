@@ -86,8 +86,11 @@ func TestPairRegressions(t *testing.T) {
 }
 
 // defaultHistories is enough for one history of each kind, starting at the default seed.
-// The first three are a pair history, a history that reaps tombstones, and a recovery history.
-var defaultHistories = longtest.Sample("3", "8")
+var defaultHistories = longtest.Sample("2", "8")
+
+// skippedHistories leaves the last two of those histories to "make test". The first has all kinds of
+// clients and busy keys, and the second has two zones and reaps tombstones.
+var skippedHistories = longtest.Sample[uint64](6, 0)
 
 // TestHistories runs CARTWHEEL_SIM_HISTORIES histories, whose seeds count up from longtest.Seed. CARTWHEEL_SIM_SEED
 // replays one seed instead. CARTWHEEL_SIM_WORKLOAD selects another workload than Mixed.
@@ -114,7 +117,7 @@ func TestHistories(t *testing.T) {
 	if err != nil {
 		t.Fatalf("CARTWHEEL_SIM_HISTORIES is not a number: %v", err)
 	}
-	first, step := longtest.Seed(t)&^1, uint64(1)
+	first, step := longtest.Seed(t)&^1+skippedHistories, uint64(1)
 	if os.Getenv("CARTWHEEL_SIM_REAPING") != "" {
 		first, step = first/30*30+1, 30 // only reaping histories that are neither recovery nor pair histories
 	}

@@ -9,6 +9,7 @@ import (
 
 // No node restarts, and the owners' memory is almost empty.
 func TestRetryThatIsReplacedAfterAMinuteDoesNotReturn(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	runOnFiveNodes(t, "a burst of writes", func(_ *testing.T, c *stagedCluster) {
 		c.isolateFirstAttempt(0)

@@ -20,6 +20,7 @@ func wantLegacyTotal(m *nodetest.Node, want string) {
 }
 
 func TestDeleteOfALegacyCounterKeepsOnlyLaterIncrements(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	runOnFiveNodes(t, "at each node", func(_ *testing.T, c *stagedCluster) {
 		for _, m := range c.nodes {

@@ -156,6 +156,7 @@ func TestSlowDisks(t *testing.T) {
 }
 
 func TestEarlySecondAttemptsAreLimited(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	for call, want := range map[string]uint64{"PUT /buckets/b/keys/": 16, "PUT /buckets/lww/keys/": 0, "POST /buckets/b/counters/": 0} {
 		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
@@ -188,6 +189,7 @@ func TestWritesMoveOnFromAnUnansweredPing(t *testing.T) {
 
 // A node wakes up with the first attempt of a write that only another zone knows. Its own zone has a later write.
 func TestLateFirstAttemptInAnotherZone(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartDataCentres([]string{"a", "b"})

@@ -12,6 +12,7 @@ import (
 	"cartwheel/client"
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -76,6 +77,7 @@ func awaitNoObjects(env *nodetest.Env, nodes []*nodetest.Node) {
 }
 
 func TestTypedValuesSurviveHandoffJoinAndLeave(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(4, nodetest.FastReaping, func(c *node.Config) { c.Partitions = 4 })
 		postMovedValues(nodes[0], 0)

@@ -10,6 +10,7 @@ import (
 
 // The retry of a replaced write stores nothing. Here its precheck reaches four of the six owners, but only one in the west.
 func TestRetryOfReplacedWriteNeedsItsZones(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	for _, c := range []struct{ method, body, levels string }{
 		{"PUT", "new", "w=each_quorum"},

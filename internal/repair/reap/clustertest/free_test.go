@@ -58,6 +58,7 @@ func writeEachKind(m *nodetest.Node) {
 }
 
 func TestFreedValuesLeaveNoFilesAndRetriesStayKnown(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	for name, isOutage := range map[string]bool{"by a round": false, "by a drop": true} {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
@@ -99,6 +100,7 @@ func TestFreedValuesLeaveNoFilesAndRetriesStayKnown(t *testing.T) {
 }
 
 func TestDropOfExpiredValuesKeepsRenewalsAndHidesOlderValues(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	for _, props := range []string{`{"allow_mult":true}`, `{"allow_mult":false}`} {
 		t.Run(props, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {

@@ -11,6 +11,7 @@ import (
 )
 
 func TestZoneLagDuringANetworkPartition(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := startWithNPerZone(env)

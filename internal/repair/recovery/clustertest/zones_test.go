@@ -28,6 +28,7 @@ func awaitOnAllNodes(env *nodetest.Env, nodes []*nodetest.Node, keys ...string) 
 }
 
 func TestZonesServeWhileTheyAreCutApart(t *testing.T) {
+	longtest.LeaveToCheck(t, "it is among the slowest tests of its package")
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartDataCentres(eastAndWest, nodetest.FastReaping)
