@@ -216,7 +216,10 @@ func admitsIgnorance(resp nodetest.Response) bool {
 // The routes come from openapi.yaml, so a new route is covered without a change here.
 func TestEveryRouteAdmitsWhatTheNodeDoesNotKnow(t *testing.T) {
 	longtest.Heavy(t)
-	t.Run("riak", func(t *testing.T) { checkEveryRouteWhileUninformed(t, "") })
+	t.Run("riak", func(t *testing.T) {
+		longtest.LeaveToCheck(t, "the /v1 paths have the same handlers")
+		checkEveryRouteWhileUninformed(t, "")
+	})
 	t.Run("v1", func(t *testing.T) { checkEveryRouteWhileUninformed(t, web.V1Prefix) })
 }
 
