@@ -166,7 +166,7 @@ func (w *rawConn) Read(p []byte) (n int, err error) {
 	case w.isReadingAhead && !w.hasDelayedInput():
 		err = os.ErrDeadlineExceeded // A TLS connection survives the timeout of a read, even within a record.
 	default:
-		w.ticket.Pause()
+		w.ticket.PauseForLong()
 		n, err = w.readSocket(p)
 		w.ticket.Resume()
 	}

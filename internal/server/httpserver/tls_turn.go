@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"runtime"
 
 	"cartwheel/internal/server/admission"
@@ -14,25 +15,25 @@ import (
 // client that times out needs a new one. Without turns, handshakes that finish too late could keep
 // the processor busy long after an overload has ended.
 
-// handshakeInTurn runs the handshake. Its turn ends with the server's first response, which takes
-// most of the work, and is paused while the handshake waits for the client.
+// handshakeInTurn runs the handshake. Its turn is paused whenever it waits for the client.
 func (c *sniffingConn) handshakeInTurn(tc *tls.Conn) error {
 	var ticket admission.Ticket
 	if err := c.awaitHandshakeTurn(&ticket); err != nil {
-		return fmt.Errorf("wait among too many new connections: %w", err)
+		return c.explainMissedTurn(err)
 	}
 
 	c.raw.ticket = &ticket
 	err := tc.Handshake()
 	c.raw.ticket = nil
 
-	ticket.Finish(admission.Outcome{})
+	ticket.Finish(admission.Outcome{IsTypical: err == nil})
 	return err
 }
 
 func (c *sniffingConn) awaitHandshakeTurn(ticket *admission.Ticket) error {
 	control := c.listener.Admission.Load()
-	if control == nil {
+	isSpare := !c.spareUntil.IsZero() // These few connections are for health checks, and expire soon.
+	if control == nil || isSpare {
 		return nil
 	}
 
@@ -53,8 +54,19 @@ func (c *sniffingConn) awaitHandshakeTurn(ticket *admission.Ticket) error {
 	return nil
 }
 
+func (c *sniffingConn) explainMissedTurn(err error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.closed {
+		return net.ErrClosed // The server is shutting down.
+	}
+	return fmt.Errorf("this node has too many new connections (%w); see docs/operate/overload.md", err)
+}
+
 // Write implements net.Conn.
 func (w *rawConn) Write(p []byte) (int, error) {
-	w.ticket.Finish(admission.Outcome{IsTypical: true})
+	w.ticket.Pause()
+	defer w.ticket.Resume()
 	return w.conn.Write(p)
 }

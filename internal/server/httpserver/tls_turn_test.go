@@ -3,6 +3,7 @@ package httpserver
 import (
 	"crypto/tls"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cartwheel/internal/server/admission"
@@ -19,6 +20,11 @@ func TestHandshakeWaitsForItsTurn(t *testing.T) {
 		var other admission.Ticket
 		p.must(control.TryStart(admission.Request{Kind: admission.Connection}, &other))
 		time.AfterFunc(time.Second, func() { other.Finish(admission.Outcome{}) })
+		for range 3 { // Incomplete handshakes pass the slot on at once.
+			_, err := p.dial(1).Write([]byte{tlsHandshakeByte})
+			p.must(err)
+		}
+		synctest.Wait()
 
 		start := time.Now()
 		p.must(p.dialTLS().Handshake())
@@ -46,5 +52,18 @@ func TestSlowOrFailedHandshakeHoldsNoSlot(t *testing.T) {
 			return nil
 		}
 		p.must(tls.Client(p.dial(1), slow).Handshake())
+	})
+}
+
+func TestSpareConnectionNeedsNoTurn(t *testing.T) {
+	withTLS(t, 1, func(t *testing.T, p *tlsPort) {
+		control := newControlWithOneSlot()
+		p.Admission.Store(control)
+		p.must(control.TryStart(admission.Request{Kind: admission.Connection}, new(admission.Ticket)))
+
+		p.expectResponse(p.dial(1), getRoot, "spare=false")
+		spare := p.dialTLS()
+		p.must(spare.Handshake())
+		p.expectResponse(spare, getRoot, "tls=true spare=true")
 	})
 }
