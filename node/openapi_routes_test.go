@@ -77,6 +77,7 @@ func TestOpenAPIMatchesResponses(t *testing.T) {
 		}
 		d.checkUnsupportedMethods()
 		d.checkBodyTimeouts()
+		d.checkOverload()
 		d.checkChangeFeeds()
 		d.checkLinearizableKeys()
 		nodes[2].Stop()

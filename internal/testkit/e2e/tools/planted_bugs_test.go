@@ -93,13 +93,13 @@ var plantedBugs = []plantedBug{
 		// the writes while it was down. The only node that has the writes is paused, but too
 		// briefly to be marked as down.
 		name: "read-while-recovering",
-		edits: []e2e.Edit{{File: "internal/data/replica/local.go", Old: `		if l.isRecovering(q.Partition) {
+		edits: []e2e.Edit{{File: "internal/data/replica/local.go", Old: `		if l.isUnavailable(q.Partition) {
 			return vclock.Object{}, false, errRecovering
 		}
 		k := storeKey(q.Target)
 		o, err = l.store.Get(k)
 		// Check again, because this very read may have discovered corruption.
-		if l.isRecovering(q.Partition) {
+		if l.isUnavailable(q.Partition) {
 			return vclock.Object{}, false, errRecovering
 		}
 `, New: `		k := storeKey(q.Target)
