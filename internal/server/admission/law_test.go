@@ -161,6 +161,17 @@ func TestCrowdDoesNotProlongRefusals(t *testing.T) {
 	})
 }
 
+func TestOverloadThatReturnsFindsALowLimit(t *testing.T) {
+	runWorld(t, 0, func(t *testing.T, w *world) {
+		w.offer(put, 2*capacity, 5)
+		w.offer(put, capacity/2, 4)
+		again := w.offer(put, 2*capacity, 3)
+		w.requests.Wait()
+
+		again.wantServed(t, 3*capacity*8/10, 500*ms)
+	})
+}
+
 // A disk whose syncs have become slow needs more concurrent requests for the same capacity.
 func TestLowLimitDoesNotProlongRefusals(t *testing.T) {
 	for _, latency := range []time.Duration{120 * ms, 300 * ms} {
