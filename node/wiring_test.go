@@ -272,7 +272,8 @@ func TestWiringLetsOnlyAFastRestoreBypassTheReceiversThrottle(t *testing.T) {
 		isSlowedDown := func(sender cluster.Sender) bool {
 			peer.Throttle.ChargeReceived(1 << 30)
 			send := sendingTo(peer, sender, "k")
-			return blocks(t, send) || blocks(t, send)
+			firstBlocks := blocks(t, send)
+			return firstBlocks || blocks(t, send)
 		}
 		wantSame(t, "Unthrottled waits", isSlowedDown(given[backup.Config](m).Unthrottled), false)
 		wantSame(t, "Throttled waits", isSlowedDown(given[backup.Config](m).Throttled), true)
