@@ -46,9 +46,11 @@ func (c *Coordinator) findValuesToDelete(ctx context.Context, r *DeleteRequest, 
 		c.stats.countResult(err)
 		return result, false, err
 	}
+
+	defer c.cfg.Grace.Hold().Release()
 	plan := p.planRead(ForDeletion)
 	plan.Room, plan.Session = r.Room, r.Session
-	read, err := plan.Run(ctx, c.runSessionGet, &w.Timeout)
+	read, err := plan.Run(ctx, c.read, &w.Timeout)
 	if result.Session, result.Receipt = read.Session, read.Receipt; err != nil {
 		return result, false, err
 	}

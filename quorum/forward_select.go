@@ -21,7 +21,7 @@ func (r *route) needsPing(member int) bool {
 // coordinatorRank orders the owners that are up as the coordinators of a put. It is 0 for a healthy owner, 1 for a slow
 // owner, and higher for an overloaded or unresponsive owner.
 func (r *route) coordinatorRank(owner int) int {
-	if health := healthRank(r.view.Replicas[owner]); health > 0 {
+	if health := healthRank(r.view.Replicas[owner]); health != peerHealthy {
 		return 1 + health
 	}
 	if r.view.Lag.IsSlow(owner, r.owners) {

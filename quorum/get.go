@@ -9,42 +9,9 @@ import (
 	"cartwheel/vclock"
 )
 
-// Get reads an object. It requests the full object from one owner, and digests from as many other
-// owners as the quorums need. It then fetches the objects whose digests differ, and returns the
-// merge of all objects. With Sloppy, fallback nodes replace the owners that fail or are down, as
-// far as the quorums require.
-//
-// Get repairs the stale owners that it finds after it has returned, or before it returns if
-// RepairBefore is set. A missing or deleted key is not an error; see [vclock.Object.Missing]. Get
-// returns when the quorums are met or can no longer be met, when the timeout expires, or when ctx
-// is done.
-//
-// The returned Object is shared with read repairs in flight and must not be modified. After an
-// error, the Receipt holds as much as is known.
-func (c *Coordinator) Get(ctx context.Context, r GetRequest) (GetResult, error) {
-	if ctx.Err() != nil {
-		return GetResult{}, contextError(ctx)
-	}
-	c.stats.gets.Add(1)
-
-	// The hold spans all reads. Otherwise a value could be deleted and reaped before it is repaired.
-	defer c.cfg.Grace.Hold().Release()
-	deadline := c.peers.now() + r.Timeout
-
-	got, err := c.runSessionGet(ctx, r)
-	if err == nil && got.mayHaveLateCopy && !r.Partial {
-		return c.readWithoutLateCopies(ctx, r, got, deadline), nil
-	}
-	if err != nil && r.Partial && ctx.Err() == nil && c.cfg.HasJustResumed != nil && c.cfg.HasJustResumed() {
-		return c.runSessionGet(ctx, r) // The replicas may have replied while this node was paused.
-	}
-	return got, err
-}
-
-// runGet runs a read and waits for its result. During a membership change, a read with RepairBefore
-// also waits for writeBack. Unlike Get, runGet does not count towards Stats.Gets, so the reads
-// before a write use it too.
-func (c *Coordinator) runGet(ctx context.Context, r *GetRequest) (GetResult, error) {
+// runRound runs one round of a read, and waits for its result. During a membership change, a round
+// with RepairBefore also waits for writeBack. runRound adds the time for distant owners to r.Timeout.
+func (c *Coordinator) runRound(ctx context.Context, r *GetRequest) (GetResult, error) {
 	g := &getOp{requestID: r.RequestID, includeRecent: r.includeRecent, uncounted: r.uncounted, done: make(chan struct{})}
 	g.c = c
 	err := errRingChanged
@@ -84,7 +51,7 @@ func (c *Coordinator) runGet(ctx context.Context, r *GetRequest) (GetResult, err
 	return result, g.err
 }
 
-// getOp is one read in flight. It is the shell around a [getCore], and its methods run in this
+// getOp is one round in flight. It is the shell around a [getCore], and its methods run in this
 // order:
 //
 //	prepare ─> start ─> sendCall ─> onReadReply ─> ... ─> applyStep responds to the client
@@ -108,6 +75,7 @@ func (g *getOp) prepare(r *GetRequest) (err error) {
 	core := &g.core
 	core.options, core.quota, core.votesOnly, core.followUps = r.Options, r.Room, r.votesOnly, g.c
 	core.partial = r.Partial
+	core.enoughReplies = r.enoughReplies
 	core.asksAllOwners = r.asksAllOwners
 	if core.route, err = g.c.routeForRequest(r.Key, r.N); err != nil {
 		return err
@@ -256,7 +224,7 @@ func (g *getOp) applyStep(calls []getCall, s getStep) {
 			g.c.stats.countResult(s.err)
 		}
 		g.c.markResponded()
-		// Close done last, because runGet reads the result without a lock.
+		// Close done last, because runRound reads the result without a lock.
 		close(g.done)
 	}
 	for _, c := range calls {

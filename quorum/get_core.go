@@ -73,8 +73,9 @@ type getCore struct {
 	quota         Quota
 	followUps     followUpLimiter
 
-	votesOnly     bool // see GetRequest.votesOnly
-	asksAllOwners bool // see GetRequest.asksAllOwners
+	enoughReplies int  // see repliesToStop
+	votesOnly     bool // see roundOptions
+	asksAllOwners bool // see roundOptions
 	partial       bool // see GetRequest.Partial
 	allowStub     bool // see GetRequest.AllowStub; cleared by the first replica call
 
@@ -132,7 +133,7 @@ type getStep struct {
 func (g *getCore) start(buf []getCall) ([]getCall, getStep) {
 	g.replicas = g.replicasBuf[:0]
 	for _, i := range g.route.owners {
-		c := readReplica{member: int32(i), down: !g.route.isUp(i) || g.partial && healthRank(g.route.view.Replicas[i]) == 2}
+		c := readReplica{member: int32(i), down: !g.route.isUp(i) || g.partial && healthRank(g.route.view.Replicas[i]) == peerUnresponsive}
 		if g.route.isForceRemoved(i) {
 			g.markFailed(&c, errForceRemoved)
 		}

@@ -44,7 +44,7 @@ func (c *Coordinator) readWithoutLateCopies(ctx context.Context, r GetRequest, g
 		r.Timeout = min(available, optionalReadTime+valuesize.TransferTime(got.Object.ValueBytes()))
 		r.spareTime = available - r.Timeout
 
-		again, err := c.runGet(ctx, &r)
+		again, err := c.runRound(ctx, &r)
 		if err != nil {
 			break
 		}

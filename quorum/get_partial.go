@@ -16,16 +16,26 @@ func (g *getCore) untilNextSilence() time.Duration {
 	return max(wait, minHedgeDelay)
 }
 
-// mayStopEarly reports whether a partial read has heard from as many replicas as its write needs, and waits only for replicas
-// that are down or unresponsive. With fewer replies the write would have to wait too, so stopping would gain nothing.
+// repliesToStop returns the number of replies after which a partial read may stop early. Unless the
+// round has its own number, that is as many as the following write needs. With fewer replies, the
+// write would have to wait too, so stopping would gain nothing.
+func (g *getCore) repliesToStop() int {
+	switch {
+	case g.enoughReplies > 0:
+		return g.enoughReplies
+	case g.options.W > 0:
+		return int(g.options.W)
+	}
+	return len(g.route.owners)/2 + 1
+}
+
+// mayStopEarly reports whether a partial read has enough replies, and waits only for replicas that
+// are down or unresponsive.
 func (g *getCore) mayStopEarly() bool {
 	if !g.partial || g.awaitsLargeObject() {
 		return false
 	}
-	needed := len(g.route.owners)/2 + 1
-	if g.options.W > 0 {
-		needed = int(g.options.W)
-	}
+	needed := g.repliesToStop()
 	awaited := false
 	for i, c := range g.replicas {
 		switch {

@@ -24,7 +24,7 @@ func (c *Coordinator) writeBack(ctx context.Context, r *GetRequest, g *getOp) (G
 	if err := c.startRequest(&rt); err == errRingChanged {
 		retry := *r
 		retry.Timeout = g.core.deadline - c.peers.now()
-		return c.runGet(ctx, &retry)
+		return c.runRound(ctx, &retry)
 	} else if err != nil {
 		return GetResult{}, err
 	}

@@ -30,21 +30,11 @@ var ErrSessionUnsatisfied = errors.New("quorum: session unsatisfied: no reachabl
 // to try another node.
 const maxWideningTime = 5 * time.Second
 
-// runSessionGet is like runGet, but widens the read if its result does not descend r.Session.
-func (c *Coordinator) runSessionGet(ctx context.Context, r GetRequest) (GetResult, error) {
-	if len(r.Session) == 0 {
-		return c.runWantedGet(ctx, &r)
-	}
-	// The hold spans the read and the repair after widening. Otherwise a value that was read could be
-	// deleted and reaped before it is merged.
-	defer c.cfg.Grace.Hold().Release()
-	start := c.peers.now()
-	got, err := c.runWantedGet(ctx, &r)
-	if err != nil || got.Object.Clock.Descends(r.Session) {
-		return got, err
-	}
-	w := &widening{c: c, request: r, result: got, deadline: start + r.Timeout, digests: map[int]uint64{}}
-	if err = w.run(ctx); err != nil && !r.Partial {
+// searchForSession widens a read whose result got lacks some writes of r.Session.
+func (c *Coordinator) searchForSession(ctx context.Context, r GetRequest, got GetResult, deadline time.Duration) (GetResult, error) {
+	w := &widening{c: c, request: r, result: got, deadline: deadline, digests: map[int]uint64{}}
+	err := w.run(ctx)
+	if err != nil && !r.Partial {
 		return GetResult{Receipt: w.result.Receipt}, err
 	}
 	w.result.Unanimous = false

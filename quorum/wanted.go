@@ -65,33 +65,18 @@ func (c *Coordinator) wantsWiderRead(r *GetRequest) bool {
 	return r.WantedR.among(len(route.owners)) > needed.r
 }
 
-// runWantedGet is like runGet, and then also reads the wanted owners. The needed read comes first, so
-// that the wanted owners get only the time that the request can spare.
-func (c *Coordinator) runWantedGet(ctx context.Context, r *GetRequest) (GetResult, error) {
-	if !c.wantsWiderRead(r) {
-		return c.runGet(ctx, r)
-	}
-
-	// The hold spans all reads. Otherwise a value could be deleted and reaped before it is repaired.
-	defer c.cfg.Grace.Hold().Release()
-	start := c.peers.now()
-	deadline := start + r.Timeout + r.spareTime
-
-	r.AllowStub = false
-	got, err := c.runGet(ctx, r)
-	if err != nil {
-		return got, err
-	}
-
+// addWantedOwners adds the replies of the wanted owners to got, the result of the needed read. That
+// read comes first, so that the wanted owners get only the time that the request can spare.
+func (c *Coordinator) addWantedOwners(ctx context.Context, r GetRequest, got GetResult, times readTimes) (GetResult, error) {
 	now := c.peers.now()
-	timeForWrite := writeTimeFactor * (now - start)
-	wide := r.widened(&got, deadline-now-timeForWrite)
-	found, err := c.runGet(ctx, &wide)
+	timeForWrite := writeTimeFactor * (now - times.start)
+	wide := r.widened(&got, times.latest-now-timeForWrite)
+	found, err := c.runRound(ctx, &wide)
 	if err == nil || ctx.Err() != nil || errors.Is(err, ErrQuotaExceeded) {
 		return found, err
 	}
 
-	got, err = c.addPartialResult(ctx, *r, got, found, deadline)
+	got, err = c.addPartialResult(ctx, r, got, found, times.latest)
 	got.Receipt.FellShort = true
 	return got, err
 }
@@ -107,7 +92,7 @@ func (c *Coordinator) addPartialResult(ctx context.Context, r GetRequest, got, f
 	if r.RepairBefore {
 		r.earlier = &found
 		r.Timeout = deadline - c.peers.now()
-		return c.runGet(ctx, &r)
+		return c.runRound(ctx, &r)
 	}
 
 	found.Receipt = got.Receipt
@@ -126,7 +111,7 @@ func (r GetRequest) widened(needed *GetResult, available time.Duration) GetReque
 	r.Sloppy = false
 	r.NotFoundOK = true // An owner that lacks the key has taken part too.
 	r.Partial = true
-	r.W = 1 // After one reply, a partial read waits for no owner that is down or unresponsive.
+	r.enoughReplies = 1
 	r.uncounted = true
 	return r
 }
@@ -207,7 +192,7 @@ func (p *putCore) wantedAcksDue(now time.Duration) (due time.Duration) {
 		s := &p.slots[i]
 		counts := i < p.wanted.slots || p.route.hasVote(i)
 		isReplaced := s.lastMember != s.owner
-		isFailing := s.down || healthRank(p.route.view.Replicas[s.owner]) == 2
+		isFailing := s.down || healthRank(p.route.view.Replicas[s.owner]) == peerUnresponsive
 
 		if counts && s.primary == ackPending && !isReplaced && !isFailing {
 			due = max(due, p.unresponsiveAt(s, now))
