@@ -16,20 +16,21 @@ const minAbandonedConns = 32
 type backlog struct {
 	noticedAt time.Duration // when the first such connection was accepted
 	latestAt  time.Duration // when the latest one was accepted, or 0
-	abandoned int           // those that were opened after noticedAt
+	abandoned int           // those that count as evidence
 	until     time.Duration // when the refusals end
 }
 
 // withAbandoned returns the backlog after one more such connection. A burst or a pause of the node
-// also leaves many of them, but those were all opened before the first one was noticed.
-func (b backlog) withAbandoned(age, now time.Duration) backlog {
+// also leaves many of them, but those were all opened before the first one was noticed. A node
+// that is already overloaded needs no such proof, which would take as long as the whole queue.
+func (b backlog) withAbandoned(age, now time.Duration, isOverloaded bool) backlog {
 	if b.latestAt == 0 || now-b.latestAt > quietPeriod {
 		b.noticedAt = now
 		b.abandoned = 0
 	}
 	b.latestAt = now
 
-	if openedAt := now - age; openedAt > b.noticedAt {
+	if openedAt := now - age; openedAt > b.noticedAt || isOverloaded {
 		b.abandoned++
 	}
 	if b.abandoned >= minAbandonedConns {
@@ -47,7 +48,7 @@ func (c *Controller) RefusesOldConn(age time.Duration, isAbandoned bool) bool {
 	defer c.mu.Unlock()
 
 	if isAbandoned {
-		c.backlog = c.backlog.withAbandoned(age, now)
+		c.backlog = c.backlog.withAbandoned(age, now, c.isOverloaded)
 	}
 	if !c.backlog.isRefusing(now) {
 		return false

@@ -28,9 +28,10 @@ func (l *Listener) admitsConn(nc net.Conn, openedAt time.Time) bool {
 		return true
 	}
 
+	// The listener never gives way while it is behind, because health checks wait in the same queue.
 	age := time.Since(openedAt)
-	if age > admission.MaxConnAge && l.refusesOldConn(control, nc, age) {
-		return false
+	if age > admission.MaxConnAge {
+		return !l.refusesOldConn(control, nc, age)
 	}
 
 	if l.admitted.Add(1)%acceptsPerTurn == 0 && control.HasTooManyNewConns() {
