@@ -90,3 +90,8 @@ func (n *Node) TracedView(ctx context.Context, v *quorum.View) *quorum.View {
 func RegisterListPages(s *rpc.Server, pages *listing.Server) {
 	(&listService{pages: pages}).Register(s)
 }
+
+// ListenerHasAdmission reports whether the listener uses the node's own admission control.
+func (n *Node) ListenerHasAdmission() bool {
+	return n.admission != nil && n.listener.Admission.Load() == n.admission
+}

@@ -338,3 +338,12 @@ func TestWiringDrainsEveryKindOfRequest(t *testing.T) {
 		wantSame(t, "drained during the request of a peer", wasDrained, false)
 	}, slowDisk)
 }
+
+// The listener opens before the admission control exists, so wire cannot check this dependency.
+func TestListenerGetsTheAdmissionControl(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		if !env.StartCluster(1)[0].ListenerHasAdmission() {
+			t.Error("new connections and TLS handshakes are not limited")
+		}
+	})
+}
