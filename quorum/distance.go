@@ -1,6 +1,9 @@
 package quorum
 
-import "time"
+import (
+	"math/bits"
+	"time"
+)
 
 // Each fixed time in this package is what a node on the same network may need. A distant node also
 // gets the round trips that the step takes. Otherwise a fallback node that has nothing would vote in
@@ -24,6 +27,13 @@ const (
 	// vary with the load of the machines.
 	minRankedDistance = 4 * time.Millisecond
 )
+
+// flightsFor returns the further round trips that an object may need on a quiet link.
+func flightsFor(bytes int64) time.Duration {
+	const firstFlight = 14_000
+	doublings := bits.Len64(uint64(bytes / firstFlight))
+	return time.Duration(min(2*doublings, transferRoundTrips))
+}
 
 // distanceRank returns the best latency rank that a member can have at its distance. It keeps a
 // distant member without recent reads from becoming the only source of a large object.

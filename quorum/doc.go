@@ -11,15 +11,18 @@
 //
 // # Where to start reading
 //
-// Read types.go for the API, and then follow [Coordinator.Put] through put.go and put_core.go. Each
-// request has a core, which is a state machine that makes the decisions, and a shell, which holds
+// Read types.go for the API, and then follow [Coordinator.Put] through put.go and put_core.go.
+// For [Coordinator.Get], start at get_steps.go.
+//
+// Each request has a core, which is a state machine that makes the decisions, and a shell, which holds
 // the lock and the timer and calls the replicas (shell.go). A core sends nothing and takes the time
-// as an argument. Its only other inputs are the peers' latencies and their [PeerHealth].
+// as an argument. It also looks at the peers' latencies, round trips, [PeerHealth] and
+// [TransferProgress]. docs/internals/request-path.md lists all mechanisms that judge a peer.
 //
 //	request         shell        core
 //	put             put.go       put_core.go, put_slot.go, put_local_hint.go
-//	forwarded put   forward.go   forward_core.go
-//	get             get.go       get_core.go, get_slot.go, get_select.go, get_repair.go
+//	forwarded put   forward.go   forward_core.go, forward_select.go
+//	round of a get  get.go       get_core.go, get_slot.go, get_select.go, get_repair.go
 //
 // The other files support these three:
 //
@@ -30,7 +33,13 @@
 //	peers.go, latency.go   latency estimates for hedged reads and for hints
 //	distance.go            the time that distant owners get in addition
 //	wanted.go              owners for which a request waits, although it does not need them
+//	wanted_fallbacks.go    the same wait for the owners that fallback nodes have outvoted
+//	put_turn.go            the queue for large puts
 //	read_plan.go           when and why a write reads first; put_prepare.go runs the coordinator's reads
+//	get_partial.go         when a read before a write stops without its quorum
+//	get_stub.go            reads that need no values
+//	get_large.go           how a large object travels only once; get_again.go asks a busy replica again
+//	get_late_copy.go       the further reads that drop a sibling which has already been replaced
 //	get_writeback.go       the write that follows a monotonic read during a membership change
 //	get_agreed.go          the reads of a batch, which share one message per peer
 //	session.go             the further reads that find the writes of a client's session
@@ -50,6 +59,9 @@
 // node can fill the slot of an unavailable owner, and then counts towards every quorum except PR
 // and PW. A fallback node fills at most one slot, so no node votes twice. A request fails as soon
 // as the open slots can no longer satisfy a quorum, without waiting for its timeout.
+//
+// A fallback node completes a quorum only if the owners cannot. While enough owners may still reply,
+// the request gives them half a second more than [Config].HintAfter.
 //
 // The effective N is the bucket's n_val, or the number of members if that is smaller. The levels
 // "quorum" and "all" refer to the effective N, so they also work on a single node. A numeric level
@@ -116,6 +128,7 @@
 //   - A successful write is stored on as many nodes as its quorums require, and [Receipt].Durable of
 //     those nodes have fsynced it.
 //   - If PR + PW > N and no replica loses its data, a later read finds the write.
+//   - The same holds if R + W > N, while max(R, W) owners reply to each coordinator in time.
 //   - A write that relied on fallback nodes is found while the same nodes are reachable, and
 //     otherwise after its hints have been delivered.
 //   - An error does not roll a write back. A write that has timed out or failed its quorum may

@@ -103,6 +103,10 @@ func (g *getOp) prepare(r *GetRequest) (err error) {
 	core.deadline = core.now + r.Timeout
 	// Wait for at most half of the timeout, because a fallback node needs the other half.
 	core.fallbackAfter = min(g.c.cfg.HintAfter, r.Timeout/2)
+	core.isPatient = r.patience > 0
+	if core.isPatient {
+		core.fallbackAfter = r.patience
+	}
 	return nil
 }
 

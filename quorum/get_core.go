@@ -73,6 +73,7 @@ type getCore struct {
 	quota         Quota
 	followUps     followUpLimiter
 
+	isPatient     bool // see roundOptions.patience
 	enoughReplies int  // see repliesToStop
 	votesOnly     bool // see roundOptions
 	asksAllOwners bool // see roundOptions
@@ -133,7 +134,7 @@ type getStep struct {
 func (g *getCore) start(buf []getCall) ([]getCall, getStep) {
 	g.replicas = g.replicasBuf[:0]
 	for _, i := range g.route.owners {
-		c := readReplica{member: int32(i), down: !g.route.isUp(i) || g.partial && healthRank(g.route.view.Replicas[i]) == peerUnresponsive}
+		c := readReplica{member: int32(i), down: !g.route.isUp(i) || g.partial && g.route.isFailing(i)}
 		if g.route.isForceRemoved(i) {
 			g.markFailed(&c, errForceRemoved)
 		}
@@ -171,6 +172,10 @@ func (g *getCore) finishStep(calls []getCall, s getStep) ([]getCall, getStep) {
 			s.result.Object, s.result.Did = g.object, g.applied || slices.ContainsFunc(g.replicas, g.confirmsWrite)
 			if g.stub.Object.IsStub() {
 				s.result.Object = g.stub.Object
+			}
+			if s.err != ErrQuotaExceeded && g.hasOutvotedOwners() {
+				s.result.hasOutvotedOwners = true
+				s.result.farthestOwner = g.route.farthestOwner()
 			}
 		}
 		s.mismatch = g.mismatch || slices.ContainsFunc(g.replicas, func(c readReplica) bool { return c.state != stateFailed && g.needsRepair(&c) })

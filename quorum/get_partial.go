@@ -21,6 +21,8 @@ func (g *getCore) untilNextSilence() time.Duration {
 // write would have to wait too, so stopping would gain nothing.
 func (g *getCore) repliesToStop() int {
 	switch {
+	case g.isPatient:
+		return 0 // An earlier round has the result.
 	case g.enoughReplies > 0:
 		return g.enoughReplies
 	case g.options.W > 0:

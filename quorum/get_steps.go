@@ -11,6 +11,7 @@ import (
 //
 //	step                    reason                                       file
 //	runRound                every read needs its quorums                 get.go, get_core.go
+//	addOutvotedOwners       fallback nodes were faster than the owners   wanted_fallbacks.go
 //	addWantedOwners         a delete wants more owners than it needs     wanted.go
 //	searchForSession        the result lacks a write of the session      session.go
 //	readWithoutLateCopies   a sibling may already have been replaced     get_late_copy.go
@@ -56,6 +57,9 @@ func (c *Coordinator) read(ctx context.Context, r GetRequest) (GetResult, error)
 	}
 
 	got, err := c.runRound(ctx, &r)
+	if got.hasOutvotedOwners {
+		got, err = c.addOutvotedOwners(ctx, &r, got, err, times)
+	}
 	if err == nil && wantsMoreOwners {
 		got, err = c.addWantedOwners(ctx, r, got, times)
 	}
@@ -85,6 +89,7 @@ func (r *GetRequest) timesFrom(now time.Duration) readTimes {
 type roundOptions struct {
 	earlier       *GetResult    // what another round has found, which this round merges and repairs too
 	spareTime     time.Duration // the most that distant owners may add to Timeout
+	patience      time.Duration // replaces Config.HintAfter in a partial round, which then needs no reply to stop
 	enoughReplies int           // see getCore.repliesToStop
 	asksAllOwners bool          // the round queries all owners at once, instead of as many as the quorums need
 	includeRecent bool          // see Read.IncludeRecent

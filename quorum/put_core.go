@@ -28,12 +28,14 @@ type putCore struct {
 	deadline        time.Duration // like all times here, relative to peers.start
 	hintAfter       time.Duration // how long to wait for an owner before also using a fallback
 	followUpTimeout time.Duration // how long replication may continue after the dot is assigned
+	objectBytes     int64
 	transferTime    time.Duration // what the size of the object adds to the time limits
 	localSlot       int           // index of the slot that the local replica fills
 	ownersToSkip    int           // number of overloaded owners that sendToOwners may skip
 
 	slots            []writeSlot // one per member of route.writeOwners()
 	dotAssigned      bool
+	sentAt           time.Duration // when the object was sent to the owners
 	timerFiredEarly  bool          // the timer fired early, so onDotAssigned must set it again
 	localDone        bool          // the local store has committed or failed the write
 	missedDeferred   bool          // a report to Config.Missed is waiting for localDone
@@ -100,6 +102,7 @@ func (p *putCore) coordinatesAsFallback() bool {
 // timer if the timer fired before the dot was assigned, and otherwise 0.
 func (p *putCore) onDotAssigned(buf []putCall, now time.Duration) (calls []putCall, wakeAt time.Duration) {
 	p.dotAssigned = true
+	p.sentAt = now
 	// Replication continues for followUpTimeout even if the request has a shorter timeout.
 	p.followUpDeadline = max(p.deadline+budgetSlack, now+p.followUpTimeout+p.transferTime)
 	// The hints for owners that are down are sent together with the writes to the other owners.
@@ -211,7 +214,7 @@ func (p *putCore) evaluateQuorum(now time.Duration, timedOut bool) (decided bool
 	short, result := p.countVotes(p.slots)
 	switch result {
 	case quorumMet:
-		if due := p.wantedAcksDue(now); due > now {
+		if due := max(p.wantedAcksDue(now), p.outvotedAcksDue(now)); due > now {
 			p.respondBy = due
 			return false, nil
 		}

@@ -204,7 +204,7 @@ func TestHedgeToFallback(t *testing.T) {
 		c.makeUnresponsive(owners[2])
 		start = time.Now()
 		res, err = n.get(sloppyOptions(3))
-		if err != nil || res.Receipt.Fallbacks != 1 || joinValues(res.Object) != "v" || time.Since(start) > 350*time.Millisecond {
+		if err != nil || res.Receipt.Fallbacks != 1 || joinValues(res.Object) != "v" || time.Since(start) > 350*time.Millisecond+ownerPatience {
 			t.Errorf("%+v, %v after %v", res.Receipt, err, time.Since(start))
 		}
 		// With a short timeout, fallback nodes are used sooner, and a failed one is replaced by the

@@ -76,7 +76,11 @@ func TestPaperSloppyPut(t *testing.T) {
 					if err != nil || res.Receipt != want {
 						t.Errorf("%+v, %v", res.Receipt, err)
 					}
-					if elapsed := time.Since(start); elapsed != f.took && k > 0 {
+					took := f.took
+					if took > 0 { // An owner that is only silent may still complete the quorum.
+						took += ownerPatience
+					}
+					if elapsed := time.Since(start); elapsed != took && k > 0 {
 						t.Errorf("took %v", elapsed)
 					}
 					checkHints(t, c, gone, res.Object)
@@ -402,7 +406,7 @@ func TestUnresponsiveFallbackIsReplaced(t *testing.T) {
 		o.W = LevelAll
 		start := time.Now()
 		res, err := owners[0].put("v", o)
-		if err != nil || time.Since(start) != 500*time.Millisecond || res.Receipt.Fallbacks != 1 {
+		if err != nil || time.Since(start) != outvotedWait || res.Receipt.Fallbacks != 1 {
 			t.Errorf("%+v, %v after %v", res.Receipt, err, time.Since(start))
 		}
 	})
@@ -440,7 +444,7 @@ func TestOwnerAfterFallback(t *testing.T) {
 		time.Sleep(latencyMaxAge + time.Second) // the coordinator forgets that the owner was slow
 		o.PW = 0
 		start = time.Now()
-		if res, err = owners[0].put("w", o); err != nil || time.Since(start) != 250*time.Millisecond || res.Receipt.Fallbacks != 1 {
+		if res, err = owners[0].put("w", o); err != nil || time.Since(start) != 700*time.Millisecond || res.Receipt != want {
 			t.Errorf("%+v, %v after %v", res.Receipt, err, time.Since(start))
 		}
 		// With a short timeout, the fallback node is contacted sooner.
@@ -476,7 +480,7 @@ func TestSlowDisksGetNoHints(t *testing.T) {
 				for _, n := range owners[3:5] {
 					n.store.fsync = 0
 				}
-				for _, most := range []time.Duration{time.Second, 250 * time.Millisecond} {
+				for _, most := range []time.Duration{time.Second, outvotedWait} {
 					owners[0].store.fsync = 0
 					start := time.Now()
 					if _, err := owners[0].put("v", sloppyOptions(3)); err != nil || time.Since(start) > most {

@@ -14,6 +14,8 @@ import (
 // Options.WantedR and Options.WantedW. It then waits for those owners for as long as they respond,
 // and otherwise succeeds with Receipt.FellShort. A delete needs rw, and wants its bucket's r and w,
 // so that it overlaps with every other request. See docs/decisions/0057.
+//
+// A sloppy request also wants the owners that fallback nodes have outvoted; see wanted_fallbacks.go.
 
 const (
 	// maxWantedTime limits the wait for an owner that shows signs of life but does not reply, as with
@@ -99,19 +101,25 @@ func (c *Coordinator) addPartialResult(ctx context.Context, r GetRequest, got, f
 	return found, nil
 }
 
-// widened returns the read of the wanted owners, which adds whichever replies arrive to the result
-// of the needed read. Owners that agree with that result send only their digests.
+// widened returns the round that reads the wanted owners.
 func (r GetRequest) widened(needed *GetResult, available time.Duration) GetRequest {
+	wide := r.furtherRound(needed, maxWantedTime+valuesize.TransferTime(r.WantedBytes), available)
+	wide.R = r.WantedR
+	wide.enoughReplies = 1
+	return wide
+}
+
+// furtherRound returns a round that adds whichever replies of owners arrive to an earlier result.
+// Owners that agree with that result send only their digests.
+func (r GetRequest) furtherRound(earlier *GetResult, limit, available time.Duration) GetRequest {
 	share := available / wantedReadShares
-	r.Timeout = min(share, maxWantedTime+valuesize.TransferTime(r.WantedBytes))
+	r.Timeout = min(share, limit)
 	r.spareTime = share - r.Timeout
 
-	r.earlier = needed
-	r.R = r.WantedR
+	r.earlier = earlier
 	r.Sloppy = false
 	r.NotFoundOK = true // An owner that lacks the key has taken part too.
 	r.Partial = true
-	r.enoughReplies = 1
 	r.uncounted = true
 	return r
 }
@@ -122,6 +130,9 @@ type wantedAcks struct {
 	slots int           // putCore.slots[:slots] are the owners that count
 	other int           // like count, for the other placement of a membership change
 	until time.Duration // when the put stops waiting for them
+
+	prefersOwners bool // the put also waits for outvoted owners
+	wasForwarded  bool
 }
 
 // wantedAcks returns what a write with these options and quorums wants on this route.
@@ -150,15 +161,21 @@ func (r *route) wantedAcks(o *Options, needed writeQuorums) wantedAcks {
 	return wanted
 }
 
-// want makes a put that starts now wait for the owners that its options want.
-func (p *putCore) want(o *Options, now time.Duration) {
-	p.wanted = p.route.wantedAcks(o, p.quorums)
-	if p.wanted.count == 0 {
-		return
+// wantedAcks returns the owners for which a put that starts now also waits.
+func (p *putOp) wantedAcks(now time.Duration) wantedAcks {
+	o := &p.request.Options
+	route := &p.core.route
+
+	wanted := route.wantedAcks(o, p.core.quorums)
+	wanted.prefersOwners = o.Sloppy && !o.acceptsAnyReplica() && !p.hasWaitedInVain
+	wanted.wasForwarded = !p.mayForward
+	if wanted.count == 0 {
+		return wanted
 	}
 
-	wait := maxWantedTime + p.route.view.LongestRoundTrip(p.route.writeOwners())
-	p.wanted.until = now + min(wait, p.timeout/wantedWriteShares)
+	wait := maxWantedTime + route.view.LongestRoundTrip(route.writeOwners())
+	wanted.until = now + min(wait, o.Timeout/wantedWriteShares)
+	return wanted
 }
 
 // lacksWantedAcks reports whether fewer owners than wanted have acknowledged the write. During a
@@ -192,7 +209,7 @@ func (p *putCore) wantedAcksDue(now time.Duration) (due time.Duration) {
 		s := &p.slots[i]
 		counts := i < p.wanted.slots || p.route.hasVote(i)
 		isReplaced := s.lastMember != s.owner
-		isFailing := s.down || healthRank(p.route.view.Replicas[s.owner]) == peerUnresponsive
+		isFailing := s.down || p.route.isFailing(s.owner)
 
 		if counts && s.primary == ackPending && !isReplaced && !isFailing {
 			due = max(due, p.unresponsiveAt(s, now))

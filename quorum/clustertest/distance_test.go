@@ -17,6 +17,25 @@ func spreadOut(env *nodetest.Env, nodes []*nodetest.Node, roundTrip time.Duratio
 	time.Sleep(learningTime)
 }
 
+// timeUntilFallback runs a request, and returns when its coordinator has first called a fallback node.
+func timeUntilFallback(m *nodetest.Node, request func()) (elapsed time.Duration) {
+	calls := func() uint64 {
+		stats := m.Coordinator().Stats()
+		return stats.FallbackReads + stats.HintsSent
+	}
+	before := calls()
+
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		for ; calls() == before && elapsed < time.Second; elapsed += time.Millisecond {
+			time.Sleep(time.Millisecond)
+		}
+	})
+	request()
+	watcher.Wait()
+	return elapsed
+}
+
 func TestFrozenOwnerIsReplacedWhenItsReplyIsOverdue(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := startInOrder(env, 4)
@@ -34,17 +53,16 @@ func TestFrozenOwnerIsReplacedWhenItsReplyIsOverdue(t *testing.T) {
 
 				// An earlier pause must not count as distance.
 				env.Net.Pause(frozen)
+				time.AfterFunc(roundTrip+450*time.Millisecond, func() { env.Net.Resume(frozen) })
 				nodes[0].Get("k?r=3", "v")
-				time.Sleep(200 * time.Millisecond)
-				env.Net.Resume(frozen)
 				time.Sleep(2 * roundTrip)
 
 				env.Net.Pause(frozen)
 				time.Sleep(roundTrip / 2) // A message that is still on its way would be a sign of life.
-				extra := timed(request) - roundTrip
+				extra := timeUntilFallback(nodes[0], request) - roundTrip
 				env.Net.Resume(frozen)
 				if extra < 250*time.Millisecond || extra > 255*time.Millisecond {
-					t.Errorf("a %s took %v more than the round trip of %v, want 250 ms", name, extra, roundTrip)
+					t.Errorf("a %s asked a fallback node %v after the round trip of %v, want 250 ms", name, extra, roundTrip)
 				}
 			}
 		}

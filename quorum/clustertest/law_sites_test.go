@@ -109,6 +109,9 @@ func (s *sites) place(x *trial) {
 }
 
 func (x *trial) fits(owners []int, writer, reader int) bool {
+	if x.fault != nil {
+		return x.fault.fits(owners, writer, reader)
+	}
 	if x.isStrict { // The owner that misses the write is the most likely node to return a stale value.
 		isReaderRight := reader != secondVictim && x.places.readerOwns == (reader == firstVictim)
 		return slices.Contains(owners, firstVictim) && writer != firstVictim && isReaderRight

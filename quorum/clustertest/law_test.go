@@ -44,6 +44,9 @@ func TestEveryReadSeesEveryWrite(t *testing.T) {
 	}
 
 	t.Run("control with R+W=N", func(t *testing.T) { nodetest.Run(t, findStaleReads) })
+	t.Run("sloppy quorums and a single fault", func(t *testing.T) {
+		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) { readDuringFaults(t, env, product) })
+	})
 	t.Run("strict quorums and a failed owner", func(t *testing.T) {
 		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) { readAfterFailure(t, env, trialsFor(pairwise)) })
 	})

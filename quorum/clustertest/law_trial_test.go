@@ -22,6 +22,7 @@ var errNoPromise = errors.New("the request has missed its quorum")
 // trial is one write and one read of a key that no other trial uses.
 type trial struct {
 	choice
+	fault          *singleFault // lasts during the write and the read, or is nil
 	isStrict       bool
 	hasFailedNode  bool // during the read
 	key            ring.Key
@@ -101,6 +102,7 @@ func (x *trial) request(method, path, body string, headers ...string) nodetest.R
 	resp, err := x.at.Request(method, path, body, nodetest.WithHeaders(nodetest.AsJSON, headers...)...)
 	x.fail(err)
 	x.noteWarning(resp.Header.Get(warningHeader) + resp.Body)
+	x.checkVotes(method, resp)
 
 	results := []int{200, 204, 300, 304, 404, 409, 412}
 	hasFailedLine := strings.Contains(resp.Body, `"status":503`) || resp.Status == http.StatusOK && strings.Contains(resp.Body, "unsatisfied")

@@ -1,0 +1,141 @@
+package clustertest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/nodetest"
+)
+
+// singleFault leaves each coordinator with enough owners, so no quorum may depend on a fallback node.
+type singleFault struct {
+	name       string
+	fits       func(owners []int, writer, reader int) bool
+	beforeWave func(s *sites, wave int)
+}
+
+const (
+	faultWaves    = 3
+	trialsPerWave = 12
+
+	// cutWriter is the node that loses its link to the first victim.
+	cutWriter = 0
+)
+
+var singleFaults = []singleFault{
+	{"a cut link", usesCutLink, atFirstWave(func(s *sites) {
+		s.env.Net.Partition([]string{s.nodes[cutWriter].Host()}, []string{s.firstVictim().Host()})
+	})},
+	{"delayed messages", hasOwners(firstVictim, secondVictim), delayBothVictims},
+	{"a frozen owner", hasOwners(firstVictim), atFirstWave(func(s *sites) { s.env.Net.Pause(s.firstVictim().Host()) })},
+	{"a restarting owner", hasOwners(firstVictim), restartVictim},
+	{"a dead owner", hasOwners(firstVictim), atFirstWave(func(s *sites) { s.firstVictim().StopAbruptly() })},
+}
+
+// hasOwners accepts the keys of the given victims, and sends no request to a victim.
+func hasOwners(victims ...int) func([]int, int, int) bool {
+	return func(owners []int, writer, reader int) bool {
+		isUnsuitable := func(victim int) bool { return !slices.Contains(owners, victim) || victim == writer || victim == reader }
+		return !slices.ContainsFunc(victims, isUnsuitable)
+	}
+}
+
+// usesCutLink writes at one end of the link, and reads at the other end.
+func usesCutLink(owners []int, writer, reader int) bool {
+	return writer == cutWriter && reader == firstVictim && slices.Contains(owners, writer) && slices.Contains(owners, reader)
+}
+
+// atFirstWave starts a lasting fault, which the nodes notice during the later waves.
+func atFirstWave(begin func(*sites)) func(*sites, int) {
+	return func(s *sites, wave int) {
+		if wave == 0 {
+			begin(s)
+		}
+	}
+}
+
+// delayBothVictims holds the messages of two owners for as long as two retransmissions take.
+func delayBothVictims(s *sites, _ int) {
+	for _, host := range []string{s.firstVictim().Host(), s.secondVictim().Host()} {
+		s.env.Net.Pause(host)
+		time.AfterFunc(600*time.Millisecond, func() { s.env.Net.Resume(host) })
+	}
+}
+
+func restartVictim(s *sites, wave int) {
+	switch wave {
+	case 0:
+		s.firstVictim().Stop()
+	case 1:
+		s.env.Restart(s.nodes, firstVictim)
+	}
+}
+
+// readDuringFaults runs trials at two sites during each fault, and lets the cluster recover in between.
+func readDuringFaults(t *testing.T, env *nodetest.Env, product []choice) {
+	const trialsPerFault = faultWaves * trialsPerWave
+	choices := slices.DeleteFunc(slices.Clone(product), func(c choice) bool {
+		toleratesOneFailure := max(c.r, c.w) == c.n-1
+		return !toleratesOneFailure || c.read.promise != overlappingQuorum || !c.write.acceptsQuorums()
+	})
+
+	trials := trialsFor(choices[:len(singleFaults)*trialsPerFault])
+	for i, x := range trials {
+		x.fault = &singleFaults[i/trialsPerFault]
+	}
+	s := startSites(env, trials)
+	setDistance(env, s.nodes[:firstSiteNodes], s.nodes[firstSiteNodes:], supportedRoundTrip)
+
+	for group := range slices.Chunk(trials, trialsPerFault) {
+		env.Net.HealAll()
+		env.Net.Resume(s.firstVictim().Host())
+		env.AwaitUp(s.nodes...)
+		time.Sleep(learningTime)
+
+		for wave := range faultWaves {
+			group[0].fault.beforeWave(s, wave)
+			runTogether(group[wave*trialsPerWave:][:trialsPerWave], func(x *trial) {
+				x.runWrite()
+				x.runRead()
+			})
+		}
+	}
+
+	for _, x := range trials {
+		// The read before a PUT with an id uses no fallback nodes. It stops after W owners, and warns.
+		hasStoppedAtW := x.r > x.w && x.err != nil && strings.Contains(x.err.Error(), "may be a retry")
+		if hasStoppedAtW && x.fault.name == "delayed messages" {
+			continue
+		}
+
+		if want := x.read.shows(x.write.after); x.err != nil || x.seen != want {
+			t.Errorf("%s: %v: the read found %q (%v), want %q", x.fault.name, x, x.seen, x.err, want)
+		}
+	}
+}
+
+// checkVotes fails a trial during a single fault if a quorum has needed a fallback node. Most such
+// votes do not happen to make the read stale.
+func (x *trial) checkVotes(method string, resp nodetest.Response) {
+	receipt := resp.Header.Get("X-Cartwheel-Receipt")
+	if x.fault == nil || receipt == "" {
+		return
+	}
+
+	quorum := min(x.r, x.w) // A write that ends after its read has that read's receipt.
+	if method == "GET" {
+		quorum = x.r
+	} else if resp.Status == 204 {
+		quorum = x.w
+	}
+
+	var replicas, primaries int
+	_, err := fmt.Sscanf(receipt, "replicas=%d primaries=%d", &replicas, &primaries)
+	x.fail(err)
+	if primaries < min(quorum, replicas) {
+		x.fail(fmt.Errorf("a fallback node has completed the quorum of a %s: %s", method, receipt))
+	}
+}

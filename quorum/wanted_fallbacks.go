@@ -1,0 +1,195 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"cartwheel/internal/base/valuesize"
+)
+
+// A fallback node completes a quorum only if the owners cannot. A request that has met its quorums
+// with fallback nodes therefore wants the same quorums from the owners alone, in the sense of
+// wanted.go. Otherwise a single cut link could make a read stale, although R+W>N:
+//
+//  1. n1 cannot reach n2, so it stores a hint on its neighbour n4. With n1 itself, that meets W=2.
+//  2. The write is still on its way to the distant n3, and a read of n2 and n3 misses it.
+//
+// With this rule, n1 waits for n3. See docs/decisions/0060.
+
+const (
+	// ownerPatience is how long an owner may stay silent beyond Config.HintAfter and its round trip.
+	// It covers TCP's retransmissions. A write can wait twice, once on each of its two nodes or once
+	// for its read, and must still respond to a client whose timeout is two seconds.
+	ownerPatience = 500 * time.Millisecond
+
+	// forwardingRoundTrips covers the part of a forwarded write that its storing node cannot see.
+	forwardingRoundTrips = 3
+)
+
+// acceptsAnyReplica reports whether the request prefers speed to any overlap, as "eventual" does.
+func (o *Options) acceptsAnyReplica() bool { return o.R == 1 && o.W == 1 }
+
+// ownerVotes counts the owners of one quorum.
+type ownerVotes struct{ replied, awaited int }
+
+// areWorthAwaiting reports whether the owners have not met the quorum, but still can.
+func (v ownerVotes) areWorthAwaiting(quorum int) bool {
+	return v.replied < quorum && v.replied+v.awaited >= quorum
+}
+
+// isFailing reports whether the member's circuit breaker is open.
+func (r *route) isFailing(member int) bool {
+	return healthRank(r.view.Replicas[member]) == peerUnresponsive
+}
+
+// hasOutvotedOwners reports whether fallback nodes have replied in place of owners that can still
+// complete the read's quorums.
+func (g *getCore) hasOutvotedOwners() bool {
+	hasReplied := func(c readReplica) bool { return c.state == stateFound || c.state == stateNotFound }
+	fallbacks := g.replicas[len(g.route.owners):]
+	if !slices.ContainsFunc(fallbacks, hasReplied) || g.votesOnly || g.options.acceptsAnyReplica() {
+		return false
+	}
+
+	var votes ownerVotes
+	for i := range g.route.owners {
+		owner := &g.replicas[i]
+		hasHadItsTime := g.now >= g.unresponsiveAt(i)+ownerPatience && owner.state != stateIdle
+
+		switch s := g.summarizeSlot(i); {
+		case s.ownerReplied():
+			votes.replied++
+		case s.awaitsOwner && !hasHadItsTime && !g.route.isFailing(int(owner.member)):
+			votes.awaited++
+		}
+	}
+	return votes.areWorthAwaiting(g.quorums.r)
+}
+
+// addOutvotedOwners reads the owners alone, after a round in which fallback nodes were faster. If the
+// owners do not complete the quorums in time, got and firstErr stand. Only a partial round can have
+// such an error.
+func (c *Coordinator) addOutvotedOwners(ctx context.Context, r *GetRequest, got GetResult, firstErr error, times readTimes) (GetResult, error) {
+	now := c.peers.now()
+	available := times.latest - now
+	if r.precedesWrite {
+		available -= max(writeTimeFactor*(now-times.start), forwardRoundTrips*got.farthestOwner)
+	}
+
+	owners := r.ofOwnersAlone(&got, available)
+	found, err := c.runRound(ctx, &owners)
+	if ctx.Err() != nil || errors.Is(err, ErrQuotaExceeded) {
+		return found, err
+	}
+
+	// The wait comes out of the spare time first, because a session may still need the read's own time.
+	waited := c.peers.now() - now
+	r.Timeout = min(r.Timeout+waited, times.latest-times.start)
+
+	if err != nil {
+		got.hasWaitedInVain = waited >= ownerPatience/2 // A short timeout allows less time.
+
+		// With RepairBefore, the result may hold only what a quorum has stored.
+		hasUsableObject := owners.earlier != nil && !found.Object.Missing() && !r.RepairBefore
+		if hasUsableObject {
+			got.Unanimous = got.Unanimous && found.Object.Equal(got.Object)
+			got.Object = found.Object
+			got.Did = found.Did
+		}
+		return got, firstErr
+	}
+
+	found.Unanimous = found.Unanimous && got.Unanimous
+	found.Receipt.Stale = max(found.Receipt.Stale, got.Receipt.Stale)
+	found.mayHaveLateCopy = found.mayHaveLateCopy || got.mayHaveLateCopy
+
+	// A partial read without notfound_ok needs more than R owners to learn that the key is missing.
+	if found.Object.Missing() && !r.NotFoundOK {
+		return found, firstErr
+	}
+	return found, nil
+}
+
+// ofOwnersAlone returns the round of addOutvotedOwners. It has time for a digest and for the object.
+func (r GetRequest) ofOwnersAlone(got *GetResult, available time.Duration) GetRequest {
+	size := max(r.WantedBytes, got.Object.ValueBytes())
+	owners := r.furtherRound(got, 2*ownerPatience+valuesize.TransferTime(size), available)
+	owners.asksAllOwners = true
+	owners.patience = ownerPatience
+
+	// A stub cannot be merged, so the result of the owners replaces it.
+	owners.AllowStub = got.Object.IsStub()
+	if owners.AllowStub {
+		owners.earlier = nil
+	}
+	return owners
+}
+
+// outvotedAcksDue returns the time until which a put that has met its quorums waits for the owners in
+// whose place hints have voted. Readers may use either placement of a membership change, or only one
+// zone, so each of those quorums counts by itself.
+func (p *putCore) outvotedAcksDue(now time.Duration) time.Duration {
+	hasHint := func(s writeSlot) bool { return s.withLocalHint().hinted }
+	if !p.wanted.prefersOwners || !slices.ContainsFunc(p.slots, hasHint) {
+		return 0
+	}
+
+	due := p.quorumDue(p.route.owners, max(p.quorums.w, p.quorums.dw), now)
+	if other := p.route.other; other != nil {
+		due = max(due, p.quorumDue(other.owners, max(other.quorums.w, other.quorums.dw), now))
+	}
+	for _, group := range slices.Concat(p.route.zoneGroups()) {
+		due = max(due, p.quorumDue(group.owners, len(group.owners)/2+1, now))
+	}
+	return min(due, p.endOfSpareTime())
+}
+
+// quorumDue returns the time until which the put waits for a quorum among the given owners, or 0.
+func (p *putCore) quorumDue(owners []int, quorum int, now time.Duration) time.Duration {
+	var votes ownerVotes
+	due := p.deadline
+
+	for i := range p.slots {
+		s := &p.slots[i]
+		isExpected := s.primary == ackPending && !s.down && !p.route.isFailing(s.owner)
+		overdueAt := p.overdueAt(s.owner, now)
+
+		switch {
+		case !slices.Contains(owners, s.owner):
+		case s.primary == ackReceived:
+			votes.replied++
+		case isExpected && now < overdueAt:
+			votes.awaited++
+			due = min(due, overdueAt) // The put then decides again.
+		}
+	}
+
+	if !votes.areWorthAwaiting(quorum) {
+		return 0
+	}
+	return due
+}
+
+// overdueAt returns when the put stops waiting for an outvoted owner. A large object gets more time
+// for as long as the owner shows signs of life.
+func (p *putCore) overdueAt(owner int, now time.Duration) time.Duration {
+	roundTrip := p.route.view.RoundTripTo(owner)
+	transfer := p.transferTime + roundTrip*flightsFor(p.objectBytes)
+
+	heardAt := max(p.sentAt, p.route.lastHeardFrom(owner, now))
+	return min(heardAt, p.sentAt+transfer) + p.hintAfter + ownerPatience + roundTrip
+}
+
+// endOfSpareTime returns the time by which the put must respond, so that the wait causes no timeout.
+func (p *putCore) endOfSpareTime() time.Duration {
+	start := p.deadline - p.timeout
+	end := start + p.timeout/wantedWriteShares
+	if !p.wanted.wasForwarded {
+		return end
+	}
+
+	possibleSenders := slices.Concat(p.route.owners, p.route.fallbacks)
+	return min(end, p.deadline-forwardingRoundTrips*p.route.view.LongestRoundTrip(possibleSenders))
+}
