@@ -13,6 +13,7 @@ import (
 const (
 	judgedHealthyPut    = "judged puts without faults"
 	judgedHealthyDelete = "judged deletes without faults"
+	judgedSingleFault   = "judged during a single fault"
 	judgedPut           = "judged puts during faults"
 	judgedDelete        = "judged deletes during faults"
 
@@ -28,9 +29,10 @@ const (
 
 // freshnessTrial records a put of a new key, a second put or a delete, and a read.
 type freshnessTrial struct {
-	key       string
-	isHealthy bool        // no fault has occurred yet
-	steps     []trialStep // ends early with a request that has failed
+	key         string
+	isHealthy   bool        // no fault has occurred yet
+	singleFault string      // describes the only fault so far, which excuses nothing
+	steps       []trialStep // ends early with a request that has failed
 }
 
 // trialStep is one request of a trial, with its response.
@@ -65,6 +67,10 @@ func (p *freshnessPlan) judge(t *freshnessTrial, h *History) (category, violatio
 	switch {
 	case !isComplete && t.isHealthy:
 		return trialFailed, "a request failed although all nodes were up"
+	case !isComplete && t.singleFault != "":
+		return trialFailed, "a request failed during a single fault"
+	case t.singleFault != "":
+		return judgedSingleFault, t.findStaleness()
 	case !isComplete:
 		return trialFailed, ""
 	case !isPromised && t.findStaleness() != "":
@@ -138,6 +144,9 @@ func (t *freshnessTrial) findExemption(h *History) (string, error) {
 
 func (t *freshnessTrial) String() string {
 	var text strings.Builder
+	if t.singleFault != "" {
+		fmt.Fprintln(&text, t.singleFault)
+	}
 	for _, s := range t.steps {
 		fmt.Fprintf(&text, "%s to %s: %s: %d %.200q (%s) %s\n", s.start.Format(timeFormat), s.end.Format(timeFormat),
 			s.description, s.Status, s.Body, s.receipt(), s.warning())

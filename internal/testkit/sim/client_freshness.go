@@ -20,6 +20,7 @@ type freshnessClient struct {
 	plan   *freshnessPlan
 	rng    *rand.Rand
 	trials []*freshnessTrial
+	fault  *singleFault // nil outside runDuringSingleFault
 }
 
 func newFreshnessClient(c *Cluster) *freshnessClient {
@@ -71,6 +72,11 @@ func (s *freshnessClient) runTrial(isHealthy bool) {
 // send adds a request through a random node to the trial, and reports whether it has succeeded.
 func (s *freshnessClient) send(t *freshnessTrial, method, path, body string, header http.Header) bool {
 	active := s.c.activeMachines()
+	if s.fault != nil {
+		t.singleFault = s.fault.description
+		active = s.fault.receivers
+		path = withSloppyMajorities(method, path, header)
+	}
 	via := active[s.rng.IntN(len(active))]
 
 	step := trialStep{method: method, start: time.Now()}

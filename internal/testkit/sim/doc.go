@@ -102,9 +102,10 @@
 // not. In each trial, a client writes a new key over HTTP, replaces or deletes the value, and reads
 // the key (client_freshness.go). If R+W>N, the read must show the second write (check_freshness.go).
 //
-// The first trials run before any fault or other client, and have no exemptions. During the faults,
-// a fallback node, a warning, a ring change or a data loss exempts a trial. A third of these histories
-// keep their distances during the faults, for all clients.
+// The first trials run before any fault or other client, and have no exemptions. Neither have the
+// next trials, during which one link or one node has failed (freshness_fault.go). The random faults
+// can leave too few owners, so a fallback node, a warning, a ring change or a data loss then exempts a
+// trial. A third of these histories keep their distances during those faults, for all clients.
 //
 // # Busy keys
 //

@@ -70,6 +70,11 @@ func (s *freshnessClient) runWhileHealthy() bool {
 		s.runTrial(true)
 	}
 
+	s.runDuringSingleFault()
+	if !s.c.waitFor("all nodes to recover from a single fault", isHealthy) {
+		return false
+	}
+
 	if !s.plan.staysDistant {
 		s.c.setDistances(nil)
 	}

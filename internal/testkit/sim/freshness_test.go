@@ -11,7 +11,7 @@ import (
 	"cartwheel/internal/testkit/longtest"
 )
 
-// TestFreshness runs only the trials before the first fault, with two distant nodes out of five.
+// TestFreshness runs only the trials before the random faults, with two distant nodes out of five.
 // The last quorums promise nothing, and show that the trials can see a stale read.
 func TestFreshness(t *testing.T) {
 	longtest.LeaveToCheck(t, "TestEveryReadSeesEveryWrite checks the same law")
@@ -54,7 +54,7 @@ func reportFreshness(t *testing.T, counts map[string]int, histories int64) {
 	}
 
 	t.Attr("freshness", formatCounts(counts))
-	for _, category := range []string{judgedHealthyPut, judgedHealthyDelete, judgedPut, judgedDelete} {
+	for _, category := range []string{judgedHealthyPut, judgedHealthyDelete, judgedSingleFault, judgedPut, judgedDelete} {
 		if histories >= 30 && counts[category] == 0 {
 			t.Errorf("the histories tested too little: the count of %q is 0", category)
 		}
