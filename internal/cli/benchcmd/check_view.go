@@ -124,6 +124,7 @@ func checkSummary(p output.Palette, r *check.Report, operations int) string {
 	if r.Info.Zone != "" {
 		what += "; only the zone " + output.Printable(r.Info.Zone) + " received the load, because quorums are local"
 	}
+	what += describeExemptStaleReads(p, r)
 	if r.Clean {
 		return p.Good.Sprint("clean: no violations") + what
 	}
@@ -132,6 +133,27 @@ func checkSummary(p output.Palette, r *check.Report, operations int) string {
 		kinds = append(kinds, fmt.Sprintf("%d %s", r.Kinds[kind], kind))
 	}
 	return p.Bad.Sprintf("not clean: %s", strings.Join(kinds, ", ")) + what
+}
+
+// describeExemptStaleReads returns the clause of the last line that counts the stale reads which are
+// not violations, or "" if there are none. Without it, "clean" would suggest that all reads were fresh.
+func describeExemptStaleReads(p output.Palette, r *check.Report) string {
+	stale := 0
+	for _, w := range r.Workloads {
+		if w.Quorums != nil {
+			stale += w.Quorums.ExemptStale
+		}
+	}
+	if stale == 0 {
+		return ""
+	}
+
+	cause, remedy := "sloppy quorums", "read and write with consistency=quorum"
+	if !r.Info.Quorums.Overlap() {
+		cause = "R+W<=N"
+		remedy += " instead of this R and W"
+	}
+	return "; " + p.Warn.Sprintf("%s allowed %s (for fresh reads, %s)", cause, output.Plural(stale, "stale read"), remedy)
 }
 
 // showCheckProgress displays the progress of a check on w until stop is called.

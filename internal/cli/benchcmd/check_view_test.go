@@ -63,3 +63,31 @@ func TestCheckWarnsOfOneEndpoint(t *testing.T) {
 		}
 	}
 }
+
+func TestLastLineOfCheckNamesExemptStaleReads(t *testing.T) {
+	const run = " in 0 operations by 0 clients, 0 faults, seed 0; "
+	const remedy = " (for fresh reads, read and write with consistency=quorum"
+
+	for _, test := range []struct {
+		r, stale   int
+		violations map[string]int
+		want       string
+	}{
+		{2, 0, nil, "clean: no violations" + run},
+		{2, 7, nil, "clean: no violations" + run + "sloppy quorums allowed 7 stale reads" + remedy + "); "},
+		{2, 1, map[string]int{"lost": 2}, "not clean: 2 lost" + run + "sloppy quorums allowed 1 stale read" + remedy + "); "},
+		{1, 7, nil, "clean: no violations" + run + "R+W<=N allowed 7 stale reads" + remedy + " instead of this R and W); "},
+	} {
+		counts := &check.QuorumsReport{Exempt: 9, ExemptStale: test.stale}
+		report := &check.Report{
+			Clean: test.violations == nil, Kinds: test.violations,
+			Info:      check.Info{Quorums: &check.Quorums{N: 3, R: test.r, W: 2}},
+			Workloads: []*check.WorkloadReport{{Name: "sets"}, {Name: "quorums", Quorums: counts}},
+		}
+
+		text := renderCheck(output.MakePalette(false), report, "file")
+		if !strings.HasSuffix(text, "\n"+test.want+"history in file\n") {
+			t.Errorf("want the last line %q, got:\n%s", test.want, text)
+		}
+	}
+}
