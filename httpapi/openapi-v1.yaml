@@ -2054,7 +2054,13 @@ paths:
   /v1/readyz:
     get:
       operationId: ready
-      parameters: []
+      parameters:
+        - description: Also return 503 while the node reaches too few members for the default quorums. If no node passes this check, a load balancer should fall back to the plain check.
+          in: query
+          name: quorum
+          schema:
+            default: false
+            type: boolean
       responses:
         "200":
           $ref: '#/components/responses/OK'
@@ -2068,7 +2074,13 @@ paths:
         - node
     head:
       operationId: headReady
-      parameters: []
+      parameters:
+        - description: Also return 503 while the node reaches too few members for the default quorums. If no node passes this check, a load balancer should fall back to the plain check.
+          in: query
+          name: quorum
+          schema:
+            default: false
+            type: boolean
       responses:
         "200":
           $ref: '#/components/responses/OK'

@@ -1027,9 +1027,23 @@ paths:
     get: {operationId: live, security: [], tags: [node], summary: Check that the process is running (liveness probe)., responses: &live {"200": {$ref: "#/components/responses/OK"}}}
     head: {operationId: headLive, security: [], tags: [node], summary: "Same as GET, without a response body.", responses: *live}
   /readyz:
-    get: {operationId: ready, security: [], tags: [node], summary: Check that the node can serve object requests (readiness probe)., responses: &ready {
-      "200": {$ref: "#/components/responses/OK"}, "503": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headReady, security: [], tags: [node], summary: "Same as GET, without a response body.", responses: *ready}
+    get:
+      operationId: ready
+      security: []
+      tags: [node]
+      summary: Check that the node can serve object requests (readiness probe).
+      parameters: &readyParameters
+        - name: quorum
+          in: query
+          description: >-
+            Also return 503 while the node reaches too few members for the default quorums.
+            If no node passes this check, a load balancer should fall back to the plain check.
+          schema: {type: boolean, default: false}
+      responses: &ready
+        "200": {$ref: "#/components/responses/OK"}
+        "400": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+    head: {operationId: headReady, security: [], tags: [node], summary: "Same as GET, without a response body.", parameters: *readyParameters, responses: *ready}
   /stats:
     get: {operationId: getStats, tags: [node], summary: Get basic statistics under Riak's names., responses: &stats {"200": {$ref: "#/components/responses/Stats"}}}
     head: {operationId: headStats, tags: [node], summary: "Same as GET, without a response body.", responses: *stats}

@@ -51,6 +51,23 @@ func TestReady(t *testing.T) {
 	WantResponse(t, Do(a, "GET", "/readyz", ""), 503, `{"error":"the node has not joined a cluster yet"}`+"\n")
 }
 
+func TestReadyWithQuorum(t *testing.T) {
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	a.Reconfigure(t, func(cfg *httpapi.Config) {
+		cfg.CheckQuorum = func() error { return errors.New("no quorum") }
+	})
+
+	for query, status := range map[string]int{"": 200, "?quorum=false": 200, "?quorum=true": 503, "?quorum": 400, "?quorum=2": 400} {
+		WantResponse(t, Do(a, "GET", "/readyz"+query, ""), status, "-")
+		WantResponse(t, Do(a, "HEAD", "/v1/readyz"+query, ""), status, "-")
+	}
+	WantResponse(t, Do(a, "GET", "/readyz?other=%zz", ""), 200, "OK\n")
+
+	c.Snapshot.NotReady = "stopping"
+	WantResponse(t, Do(a, "GET", "/readyz?quorum=true", ""), 503, `{"error":"stopping"}`+"\n")
+}
+
 // Every resource that "/" advertises exists.
 func TestRoot(t *testing.T) {
 	a := NewCluster(t).NewAPI(t)

@@ -421,6 +421,8 @@ func (d *apiDriver) checkStatusRoutes() {
 		d.send(200, m, "/metrics", "", "Accept-Encoding", "gzip")
 		d.send(200, m, "/", "", "Accept", "application/json")
 		d.send(200, m, "/stats", "", "Accept", "text/plain")
+		d.send(200, m, "/readyz?quorum=true", "")
+		d.send(400, m, "/readyz?quorum=2", "")
 		d.send(400, m, "/cluster/explain", "")
 		d.send(404, m, "/cluster/explain?bucket=b&key=k&type=U", "")
 		d.send(414, m, "/cluster/explain?bucket=b&key="+longName, "")

@@ -34,6 +34,7 @@ type Config struct {
 	Backups     Backups
 	Scrub       func(ctx context.Context, now bool) []MemberScrub
 	Collector   *status.Collector
+	CheckQuorum func() error
 
 	OpenAPI    []byte // the document that /openapi.yaml serves
 	ChaosURL   string

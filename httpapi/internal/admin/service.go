@@ -25,7 +25,7 @@ func (g *Group) addServiceRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/livez", Handler: g.getLive,
 		Op: web.OpService, Permission: web.Public, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/readyz", Handler: g.getReady,
-		Op: web.OpService, Permission: web.Public, Source: web.FromNode})
+		Op: web.OpService, Permission: web.Public, Source: web.FromNode, Query: readyRules})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/metrics", Handler: g.getMetrics,
 		Op: web.OpService, Permission: web.AnyToken, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/openapi.yaml", Handler: g.getOpenAPI,
@@ -122,10 +122,26 @@ func (g *Group) notReadyReason(s status.Snapshot) string {
 	return ""
 }
 
+var readyRules = &web.QueryRules{Request: "a readiness check", Names: []string{"quorum"}, Private: true}
+
 // getReady serves the readiness probe, which tells load balancers whether to send requests to this
-// node.
-func (g *Group) getReady(c *web.Context, _ *http.Request) *web.Error {
-	if reason := g.notReadyReason(g.cfg.Node.Status()); reason != "" {
+// node. With quorum=true, the node must also reach a quorum.
+func (g *Group) getReady(c *web.Context, r *http.Request) *web.Error {
+	var needsQuorum web.Optional[bool]
+	if query := r.URL.Query(); query.Has("quorum") {
+		if problem := web.SetBool(&needsQuorum, "quorum", query.Get("quorum")); problem != "" {
+			return web.BadRequest(web.BadParameter, problem)
+		}
+	}
+
+	reason := g.notReadyReason(g.cfg.Node.Status())
+	if reason == "" && needsQuorum.Value && g.cfg.CheckQuorum != nil {
+		if err := g.cfg.CheckQuorum(); err != nil {
+			reason = err.Error()
+		}
+	}
+
+	if reason != "" {
 		if c.IsAnonymous() { // The reason may reveal the names of members and files.
 			reason = "not ready; send a token to see the reason"
 		}

@@ -1,4 +1,4 @@
-// Package clustertest tests what operators see of an overload, on clusters in simulated time.
+// Package clustertest tests what operators see of an overload or a partition, in simulated time.
 package clustertest
 
 import (
@@ -77,6 +77,7 @@ func wantHealthyWithWarning(t *testing.T, nodes []*nodetest.Node, want string) {
 			t.Errorf("%s reports %q with the warning %q, want %q", m.Config.Name, cluster.Verdict.Text, got, want)
 		}
 		m.Want(200, "GET", "/readyz", "")
+		m.Want(200, "GET", quorumCheck, "")
 	}
 }
 

@@ -128,7 +128,7 @@ func startBehindProxies(t *testing.T, size int) (nodes []*e2e.Node, routes map[s
 		routes[name] = []string{p.startForNodes(t, [3]*e2e.Node(nodes), func(config string) string {
 			third := regexp.MustCompile(`.*10\.0\.0\.3:8098.*\n`).FindString(config)
 			for _, n := range nodes[3:] {
-				config = strings.Replace(config, third, third+strings.NewReplacer("10.0.0.3:8098", n.HTTP, " c ", " "+n.Name+" ").Replace(third), 1)
+				config = strings.ReplaceAll(config, third, third+strings.NewReplacer("10.0.0.3:8098", n.HTTP, " c ", " "+n.Name+" ").Replace(third))
 			}
 			return config
 		})}

@@ -78,7 +78,8 @@ func (p proxy) startForNodes(t *testing.T, nodes [3]*e2e.Node, change func(strin
 		servers += strings.Count(config, documented)
 		config = strings.ReplaceAll(config, documented, n.HTTP)
 	}
-	if !found || !closed || listens != 1 || servers != 3 {
+	backends := max(1, strings.Count(config, "\nbackend "))
+	if !found || !closed || listens != 1 || servers != 3*backends {
 		t.Fatalf("%s has no configuration of %s for three nodes and port 80:\n%s", proxyPage, p.program, config)
 	}
 	dir := t.TempDir()
