@@ -86,6 +86,10 @@ func kindOrder(kind string) int {
 // zoneContactTime is the time in which a node that has started normally reaches a running zone.
 const zoneContactTime = 10 * time.Second
 
+// networkCauses lists the faults that stop requests to a member although gossip, whose packets are
+// small and can take other routes, reports the member as up.
+const networkCauses = "a blocked peer port, lost packets or an MTU mismatch"
+
 // evaluator accumulates the findings about a cluster. Its maps are keyed by member name.
 type evaluator struct {
 	Cluster
@@ -108,7 +112,9 @@ func (e *evaluator) checkMember(m Member) {
 	switch {
 	case !m.Alive:
 		f.Kind, f.What = KindDown, e.describeState(m, "down")
-		f.Do = `start the node, and it will catch up automatically; if it is lost, replace it with "cartwheel serve --replace"`
+		f.Do = "start the node, and it will catch up automatically; " +
+			"if it is running, check whether " + cmp.Or(m.Peer, "its peer port") + " is blocked or its address has changed; " +
+			`if it is lost, replace it with "cartwheel serve --replace"`
 		if e.isZoneDown(m.Zone) {
 			f.Lasting = m.NeverUp && e.Now.Sub(m.Since) >= zoneContactTime
 			f.Do = "no member of zone " + m.Zone + " can be reached, so check the network first, because that zone may still be serving clients; " +
@@ -129,7 +135,7 @@ func (e *evaluator) checkMember(m Member) {
 		f.Kind, f.What = KindUnresponsive, e.describeState(m, "unresponsive")
 		// A process that has just died is unresponsive at first, and is marked as down a few
 		// seconds later.
-		f.Do = "check whether its process has exited, is hung or is paused, and whether the network is dropping its traffic"
+		f.Do = "check whether its process has exited, is hung or is paused; otherwise check the network for " + networkCauses
 		e.blockedUntil[m.Name] = "when it responds again"
 		e.add(e.withRefusal(f, "", m.Name))
 		return
@@ -340,7 +346,7 @@ func (e *evaluator) checkLinks() {
 			reported[pair] = true
 			e.add(e.withRefusal(Finding{State: Degraded, Kind: KindLink, Member: pair[0],
 				What: pair[0] + " and " + pair[1] + " cannot reach each other, although other members can reach both",
-				Do:   "check the network between these two nodes"}, m.Name, other))
+				Do:   "check the network between these two nodes for " + networkCauses}, m.Name, other))
 		}
 	}
 }
@@ -391,7 +397,8 @@ func (e *evaluator) checkMissedWrites() {
 		if len(lacks) == 0 || e.forceRemoved[owner] {
 			continue
 		}
-		advice := e.unlessPaused("no action is needed, because the other nodes send the missing writes automatically")
+		advice := e.unlessPaused("no action is needed, because the other nodes send the missing writes automatically; " +
+			"if this keeps happening while all members are up, check for lost packets or an overload")
 		if until := e.blockedUntil[owner]; until != "" {
 			advice = "it will catch up " + until
 		} else if deliveryErrors[owner] != "" {

@@ -197,3 +197,31 @@ func TestFormatDuration(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceNamesNetworkCausesWhereTheyFit(t *testing.T) {
+	cluster := newTestCluster(func(c *Cluster, n1, n2, n3 *Member) {
+		n1.Report.Responsive = []string{"n2", "n3"}
+		n1.Report.Hints = map[string]int64{"n3": 1, "n4": 1}
+		n2.Report.Unresponsive = []string{"n3"}
+		c.Members = append(c.Members, Member{Name: "n4", Peer: "10.0.0.4:8099"}, Member{Name: "n5", Alive: true, Unresponsive: true})
+	})
+
+	advice := map[string]string{}
+	for _, f := range Evaluate(cluster).Findings {
+		advice[f.Kind+" "+f.Member] = f.Do
+	}
+
+	for finding, want := range map[string]string{
+		KindDown + " n4":         "10.0.0.4:8099 is blocked or its address has changed",
+		KindUnresponsive + " n5": "a blocked peer port, lost packets or an MTU mismatch",
+		KindLink + " n2":         "a blocked peer port, lost packets or an MTU mismatch",
+		KindMissedWrites + " n3": "lost packets",
+	} {
+		if !strings.Contains(advice[finding], want) {
+			t.Errorf("%s: the advice %q lacks %q", finding, advice[finding], want)
+		}
+	}
+	if got := advice[KindMissedWrites+" n4"]; got != "it will catch up when it is up again" {
+		t.Errorf("the hints for a member that is down have the advice %q", got)
+	}
+}
