@@ -112,10 +112,15 @@ func (c *Coordinator) addOutvotedOwners(ctx context.Context, r *GetRequest, got 
 	return found, nil
 }
 
-// ofOwnersAlone returns the round of addOutvotedOwners. It has time for a digest and for the object.
+// ofOwnersAlone returns the round of addOutvotedOwners.
 func (r GetRequest) ofOwnersAlone(got *GetResult, available time.Duration) GetRequest {
+	limit := 2 * ownerPatience // An owner sends its digest, and then its object.
+	if r.RepairBefore {
+		limit += ownerPatience
+	}
+
 	size := max(r.WantedBytes, got.Object.ValueBytes())
-	owners := r.furtherRound(got, 2*ownerPatience+valuesize.TransferTime(size), available)
+	owners := r.furtherRound(got, limit+valuesize.TransferTime(size), available)
 	owners.asksAllOwners = true
 	owners.patience = ownerPatience
 

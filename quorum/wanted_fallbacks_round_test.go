@@ -1,0 +1,22 @@
+package quorum
+
+import (
+	"testing"
+)
+
+// The late owner must send its digest and its object, and then acknowledge a repair.
+func TestOutvotedOwnerHasTimeForABlockingRepair(t *testing.T) {
+	runWithOwners(t, "siblings", func(t *testing.T, c *testCluster, nodes []*testNode) {
+		nodes[0].seed(testKey, newObject(9, "milk"))
+		nodes[2].seed(testKey, newObject(10, "eggs"))
+		c.takeDown(nodes[1])
+		c.delayCallsTo(overdueReply, nodes[2])
+
+		o := sloppyOptions(3)
+		o.RepairBefore = true
+		got, err := nodes[0].get(o)
+		if err != nil || len(got.Object.Siblings) != 2 {
+			t.Errorf("got %q with %+v, %v", joinValues(got.Object), got.Receipt, err)
+		}
+	})
+}
