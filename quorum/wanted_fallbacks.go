@@ -105,6 +105,12 @@ func (c *Coordinator) addOutvotedOwners(ctx context.Context, r *GetRequest, got 
 	found.Receipt.Stale = max(found.Receipt.Stale, got.Receipt.Stale)
 	found.mayHaveLateCopy = found.mayHaveLateCopy || got.mayHaveLateCopy
 
+	// The fallback nodes still count towards node_confirms.
+	if r.NodeConfirms != 0 && got.Receipt.Replicas > found.Receipt.Replicas {
+		found.Receipt.Replicas = got.Receipt.Replicas
+		found.Receipt.Fallbacks = got.Receipt.Replicas - found.Receipt.Primaries
+	}
+
 	// A partial read without notfound_ok needs more than R owners to learn that the key is missing.
 	if found.Object.Missing() && !r.NotFoundOK {
 		return found, firstErr
@@ -123,6 +129,7 @@ func (r GetRequest) ofOwnersAlone(got *GetResult, available time.Duration) GetRe
 	owners := r.furtherRound(got, limit+valuesize.TransferTime(size), available)
 	owners.asksAllOwners = true
 	owners.patience = ownerPatience
+	owners.NodeConfirms = 0 // Only R matters for the overlap, and the owners may be too few for more.
 
 	// A stub cannot be merged, so the result of the owners replaces it.
 	owners.AllowStub = got.Object.IsStub()
