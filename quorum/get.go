@@ -106,6 +106,7 @@ func (g *getOp) prepare(r *GetRequest) (err error) {
 	core.isPatient = r.patience > 0
 	if core.isPatient {
 		core.fallbackAfter = r.patience
+		core.options.Timeout = r.Timeout // A distant owner that is still sending must not count as hung.
 	}
 	return nil
 }

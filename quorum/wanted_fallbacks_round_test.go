@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"testing"
+	"time"
 )
 
 // The late owner must send its digest and its object, and then acknowledge a repair.
@@ -35,6 +36,44 @@ func TestOutvotedOwnersNeedNotMeetNodeConfirms(t *testing.T) {
 		got, err := nodes[0].get(o)
 		hasAllVotes := got.Receipt.Replicas == 3 && got.Receipt.Primaries == 2 && got.Receipt.Fallbacks == 1
 		if err != nil || joinValues(got.Object) != "new" || !hasAllVotes {
+			t.Errorf("got %q with %+v, %v", joinValues(got.Object), got.Receipt, err)
+		}
+	})
+}
+
+// slowSender is a replica whose objects take longer than its digests.
+type slowSender struct {
+	Replica
+	transfer time.Duration
+}
+
+func (s slowSender) Read(r Read) {
+	if done := r.Done; !r.Digest {
+		r.Done = func(reply ReadReply) { time.AfterFunc(s.transfer, func() { done(reply) }) }
+	}
+	s.Replica.Read(r)
+}
+
+// The size of the older value says nothing about the round trips that the newer value needs.
+func TestDistantOutvotedOwnerHasTimeToSendItsObject(t *testing.T) {
+	const roundTrip = 200 * time.Millisecond
+
+	runWithOwners(t, "one owner is frozen", func(t *testing.T, c *testCluster, nodes []*testNode) {
+		older := newObject(9, "old")
+		distant := nodes[2]
+		nodes[0].seed(testKey, older)
+		distant.seed(testKey, overwrite(older, 10, "new"))
+		c.makeUnresponsive(nodes[1])
+		c.delayCallsTo(roundTrip, distant)
+
+		nodes[0].changeView(func(v *View) {
+			sender := slowSender{v.Replicas[distant.index], 5 * roundTrip}
+			v.Replicas[distant.index] = replicaWithHealth{Replica: sender, usable: true, answering: true, alive: true}
+			v.RoundTrip = func(member int) (time.Duration, time.Time) { return nodes[0].links[member].delay, time.Now() }
+		})
+
+		got, err := nodes[0].get(sloppyOptions(3))
+		if err != nil || joinValues(got.Object) != "new" {
 			t.Errorf("got %q with %+v, %v", joinValues(got.Object), got.Receipt, err)
 		}
 	})
