@@ -101,6 +101,14 @@ func (c *Coordinator) addOutvotedOwners(ctx context.Context, r *GetRequest, got 
 		return got, firstErr
 	}
 
+	// The round has not merged the stub, and the fastest owners may have missed its write.
+	if got.Object.IsStub() && found.Object.Digest() != got.Object.Digest() {
+		found.Unanimous = false
+		if got.Object.Clock.Descends(found.Object.Clock) {
+			found.Object = got.Object
+		}
+	}
+
 	found.Unanimous = found.Unanimous && got.Unanimous
 	found.Receipt.Stale = max(found.Receipt.Stale, got.Receipt.Stale)
 	found.mayHaveLateCopy = found.mayHaveLateCopy || got.mayHaveLateCopy
@@ -131,7 +139,7 @@ func (r GetRequest) ofOwnersAlone(got *GetResult, available time.Duration) GetRe
 	owners.patience = ownerPatience
 	owners.NodeConfirms = 0 // Only R matters for the overlap, and the owners may be too few for more.
 
-	// A stub cannot be merged, so the result of the owners replaces it.
+	// A stub cannot be merged, so the round starts without it.
 	owners.AllowStub = got.Object.IsStub()
 	if owners.AllowStub {
 		owners.earlier = nil

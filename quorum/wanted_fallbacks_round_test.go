@@ -78,3 +78,27 @@ func TestDistantOutvotedOwnerHasTimeToSendItsObject(t *testing.T) {
 		}
 	})
 }
+
+// Two owners have missed a write, and return just in time to be the fastest in the second round.
+func TestOutvotedOwnersDoNotHideANewerStub(t *testing.T) {
+	runWithOwners(t, "the owners lack the key", func(t *testing.T, c *testCluster, nodes []*testNode) {
+		written := newObject(9, "v")
+		reader := nodes[4]
+		nodes[0].seed(testKey, written)
+		nodes[3].seedHint(nodes[1], written)
+		c.makeUnresponsive(nodes[1:3]...)
+
+		time.AfterFunc(slowReply, func() {
+			reader.links[nodes[0].index].set(func(l *link) { l.delay = time.Millisecond })
+			for _, owner := range nodes[1:3] {
+				reader.links[owner.index].set(func(l *link) { l.unresponsive = false })
+			}
+		})
+
+		r := GetRequest{Key: testKey, Options: sloppyOptions(3), Partial: true, AllowStub: true}
+		got, err := reader.coordinator.Get(t.Context(), r)
+		if err != nil || !got.Object.Clock.Descends(written.Clock) || got.Unanimous {
+			t.Errorf("got the clock %v, %v, and Unanimous is %v", got.Object.Clock, err, got.Unanimous)
+		}
+	})
+}
