@@ -15,6 +15,9 @@ import (
 //	addWantedOwners         a delete wants more owners than it needs     wanted.go
 //	searchForSession        the result lacks a write of the session      session.go
 //	readWithoutLateCopies   a sibling may already have been replaced     get_late_copy.go
+//
+// A read also starts again in two rare cases: Get repeats a failed partial read after this node was
+// paused, and writeBack repeats a round whose ring has changed.
 
 // Get reads an object. It requests the full object from one owner, and digests from as many other
 // owners as the quorums need. It then fetches the objects whose digests differ, and returns the
