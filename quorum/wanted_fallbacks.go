@@ -74,8 +74,10 @@ func (g *getCore) hasOutvotedOwners() bool {
 func (c *Coordinator) addOutvotedOwners(ctx context.Context, r *GetRequest, got GetResult, firstErr error, times readTimes) (GetResult, error) {
 	now := c.peers.now()
 	available := times.latest - now
-	if r.precedesWrite {
-		available -= max(writeTimeFactor*(now-times.start), forwardRoundTrips*got.farthestOwner)
+	if r.writeTimeout > 0 {
+		elapsed := now - times.start
+		timeForWrite := max(writeTimeFactor*elapsed, forwardRoundTrips*got.farthestOwner)
+		available = r.writeTimeout - elapsed - timeForWrite
 	}
 
 	owners := r.ofOwnersAlone(&got, available)

@@ -159,3 +159,21 @@ func TestWaitForOutvotedOwnersFitsEveryTimeout(t *testing.T) {
 		})
 	}
 }
+
+// The read before a plain PUT has only half of the timeout, but the time to spare depends on all of it.
+func TestOptionalReadAwaitsOutvotedOwnersWithAModerateTimeout(t *testing.T) {
+	runWithOwners(t, "4 s", func(t *testing.T, c *testCluster, nodes []*testNode) {
+		older := newObject(9, "old")
+		nodes[0].seed(testKey, older)
+		c.takeDown(nodes[1])
+		nodes[2].seed(testKey, overwrite(older, 10, "new"))
+		c.delayCallsTo(overdueReply, nodes[2])
+
+		plan := PlanRead(ForReplacement, &PlannedWrite{Options: sloppyOptions(3)})
+		plan.Key = testKey
+		timeout := 4 * time.Second
+		if got, err := plan.Run(t.Context(), nodes[0].coordinator.Get, &timeout); err != nil || got.Receipt.Primaries != 2 {
+			t.Errorf("got %+v, %v", got.Receipt, err)
+		}
+	})
+}
