@@ -60,7 +60,7 @@ func (c *Coordinator) read(ctx context.Context, r GetRequest) (GetResult, error)
 	}
 
 	got, err := c.runRound(ctx, &r)
-	if got.hasOutvotedOwners {
+	if got.hasOutvotedOwners && !r.isEventual {
 		got, err = c.addOutvotedOwners(ctx, &r, got, err, times)
 	}
 	if err == nil && wantsMoreOwners {

@@ -129,6 +129,18 @@ func TestRequestForOneReplicaAwaitsNoOutvotedOwner(t *testing.T) {
 			t.Errorf("got %v after %v", err, time.Since(start))
 		}
 	})
+	runWithOwners(t, "search for an earlier attempt", func(t *testing.T, c *testCluster, nodes []*testNode) {
+		nodes[0].seed(testKey, newObject(9, "v"))
+		c.makeUnresponsive(nodes[1:3]...)
+		plan := PlanRead(ForRetry, &PlannedWrite{Options: oneReplicaOptions(), Replicas: 3})
+		plan.Key = testKey
+
+		timeout := 10 * time.Second
+		start := time.Now()
+		if _, err := plan.Run(t.Context(), nodes[0].coordinator.Get, &timeout); err != nil || time.Since(start) != defaultHintAfter {
+			t.Errorf("got %v after %v", err, time.Since(start))
+		}
+	})
 	runWithOwners(t, "write", func(t *testing.T, c *testCluster, nodes []*testNode) {
 		nodes[0].store.fsync = slowReply
 		c.takeDown(nodes[1:3]...)

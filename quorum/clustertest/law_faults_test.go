@@ -105,8 +105,8 @@ func readDuringFaults(t *testing.T, env *nodetest.Env, product []choice) {
 	}
 
 	for _, x := range trials {
-		// The read before a PUT with an id uses no fallback nodes. It stops after W owners, and warns.
-		hasStoppedAtW := x.r > x.w && x.err != nil && strings.Contains(x.err.Error(), "may be a retry")
+		// Once W owners have replied, the read before a plain PUT leaves out silent owners, and warns.
+		hasStoppedAtW := x.r > x.w && x.err != nil && strings.Contains(x.err.Error(), "stay as siblings")
 		if hasStoppedAtW && x.fault.name == "delayed messages" {
 			continue
 		}
