@@ -50,6 +50,23 @@ func (s ScrubState) Age() time.Duration {
 	return time.Since(s.Last.Ended)
 }
 
+// resumedAt returns a saved state for a process that starts at the time now. A clock that was ahead
+// must neither delay the round nor hide its age. The times are therefore at most now, and are derived
+// from now, so that they follow the monotonic clock if the wall clock is corrected later.
+func (s ScrubState) resumedAt(now time.Time) ScrubState {
+	resume := func(saved time.Time) time.Time { return now.Add(min(saved.Sub(now), 0)) }
+
+	if s.Round.Began.IsZero() {
+		s.Round.Began = now
+	}
+	s.Round.Began = resume(s.Round.Began)
+
+	if !s.Last.Ended.IsZero() {
+		s.Last.Ended = resume(s.Last.Ended)
+	}
+	return s
+}
+
 // ScrubDisk gives a scrub access to the data that [Store] does not cover. All methods block.
 type ScrubDisk interface {
 	// Tables divides the store's table files into parts shares, and verifies share number part,
@@ -85,10 +102,7 @@ type Scrubber struct {
 // NewScrubber returns a Scrubber that resumes from a saved state. The zero state starts a new
 // round.
 func NewScrubber(m *Manager, disk ScrubDisk, st ScrubState) *Scrubber {
-	// A start time in the future, from a clock that was ahead, must not delay the round.
-	if now := time.Now(); st.Round.Began.IsZero() || st.Round.Began.After(now) {
-		st.Round.Began = now
-	}
+	st = st.resumedAt(time.Now())
 	s := &Scrubber{
 		environment: m.environment, trees: &m.trees, recovery: &m.recovery, syncWithRing: m.syncWithRing, markDirty: m.MarkDirty,
 		disk: disk, forced: make(chan struct{}, 1),

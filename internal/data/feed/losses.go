@@ -188,6 +188,11 @@ func (c *cursor) observeRepair(responses []*pollResponse) {
 			c.phase = phaseNone
 			return
 		}
+		if c.phase == phaseComparing && resp.now < p.mark {
+			// The member's clock was set back, and may need hours to reach the mark again.
+			c.phase = phaseNone
+			return
+		}
 		allCompared = allCompared && resp.comparedSince > p.mark
 	}
 	switch {

@@ -127,6 +127,7 @@ func TestForgettingLosses(t *testing.T) {
 		{"all conditions hold", func(*cursor, **pollResponse) {}, 20, phaseNone, 0},
 		{"a log is not read to its end", func(*cursor, **pollResponse) {}, 19, phaseReading, 2},
 		{"a comparison is too old", func(_ *cursor, r **pollResponse) { (*r).comparedSince = 100 }, 999, phaseComparing, 2},
+		{"a member's clock was set back", func(_ *cursor, r **pollResponse) { (*r).now, (*r).comparedSince = 50, 49 }, 999, phaseNone, 2},
 		{"a member does not respond", func(_ *cursor, r **pollResponse) { *r = nil }, 999, phaseNone, 2},
 		{"a member is recovering", func(_ *cursor, r **pollResponse) { (*r).recovering = true }, 999, phaseNone, 2},
 		{"a member has another ring", func(_ *cursor, r **pollResponse) { (*r).ringVersion = 3 }, 999, phaseNone, 2},
