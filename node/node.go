@@ -17,6 +17,7 @@ import (
 	"cartwheel/internal/base/tracing"
 	"cartwheel/internal/base/worker"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/clocks"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
@@ -71,10 +72,11 @@ type Node struct {
 	authGate *auth.Gate        // checks the tokens of clients
 	reload   reloadState
 
-	// Communication between nodes (listen.go, rpc.go).
+	// Communication between nodes (listen.go, rpc.go, clocks.go).
 	transport *transport.Transport
 	endpoints *rpc.Server // serves the requests of other nodes
 	peers     rpc.Client  // sends requests to other nodes
+	clocks    *clocks.Watch
 
 	// Membership and the ring (join.go, membership.go, ring.go).
 	bootstrapper      *membership.Bootstrapper
@@ -164,6 +166,7 @@ func newNode(cfg Config, openStore func(*Node) error) (*Node, error) {
 		n.openAuth, n.openCerts,
 		// The store comes after the components that observe its commits and its corruption.
 		n.openDataDir, n.openDataLoss, n.openReapState, n.openRecovery, n.openRPC, n.openAntiEntropy, n.openWitness, n.openActors,
+		n.openClocks,
 		func() error { return openStore(n) },
 		// The network and membership.
 		n.openPorts, n.openBootstrapper, n.openTrust,

@@ -178,6 +178,12 @@ type Config struct {
 
 	// Logger receives state changes and reports of corruption. If it is nil, they are discarded.
 	Logger *slog.Logger
+
+	// MayStepBack is passed to the [vclock.HybridClock] that gives writes their timestamps. It may be nil.
+	MayStepBack func(now, last time.Time) bool
+	// ConfirmedTime returns the time by which a put may discard expired siblings when the wall
+	// clock shows now. If it is nil, the wall clock is trusted.
+	ConfirmedTime func(now time.Time) time.Time
 }
 
 // WithDefaults returns a copy of c in which zero fields have their defaults. It does not choose a
@@ -197,6 +203,9 @@ func (c Config) WithDefaults() Config {
 	c.CommitTimeout = cmp.Or(c.CommitTimeout, 30*time.Second)
 	if c.AllowBlobFiles == nil {
 		c.AllowBlobFiles = func() bool { return true }
+	}
+	if c.ConfirmedTime == nil {
+		c.ConfirmedTime = func(now time.Time) time.Time { return now }
 	}
 	if c.Now == nil {
 		c.Now = time.Now

@@ -158,7 +158,7 @@ func newStore(cfg Config, h hooks) *Store {
 		observers:       append(slices.Clone(cfg.Observers), cfg.deprecatedObserver()),
 		queue:           newQueue(cfg.MaxQueueOps, cfg.MaxQueueBytes, cmp.Or(cfg.MaxLargeQueueBytes, cfg.MaxQueueBytes)),
 		actors:          vclock.NewActors(cfg.Run),
-		clock:           vclock.HybridClock{Wall: cfg.Now},
+		clock:           vclock.HybridClock{Wall: cfg.Now, MayStepBack: cfg.MayStepBack},
 		idempotencyKeys: newIdempotencyKeys(idempotencyKeysPerGeneration),
 		retriedWrites:   newIdempotencyKeys(retriedWritesPerGeneration),
 		recentWrites:    newRecentWrites(recentWritesPerGeneration),

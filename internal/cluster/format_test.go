@@ -34,6 +34,7 @@ func TestKindNumbers(t *testing.T) {
 		KindRenewLease:      23,
 		KindStoreLag:        31,
 		KindProbe:           37,
+		KindWallClock:       38,
 		KindHistory:         39,
 		KindRoots:           40,
 		KindBranches:        41,

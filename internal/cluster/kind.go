@@ -63,6 +63,7 @@ const (
 	KindHealthReport  Kind = 35 // fetches a health report, for package status
 	KindConsoleStatus Kind = 36 // fetches recent metrics and events for the web console
 	KindProbe         Kind = 37 // checks that a member responds, for package status
+	KindWallClock     Kind = 38 // reads a member's wall clock, for package clocks
 )
 
 // Requests of an anti-entropy session between two owners, served by package antientropy.

@@ -91,6 +91,9 @@ type Config struct {
 	// HoldReaping prevents the reaping of tombstones that are written from now on, until release is
 	// called.
 	HoldReaping func() (release func())
+
+	// MayStepBack is passed to the [vclock.HybridClock] that gives revived values their timestamps. It may be nil.
+	MayStepBack func(now, last time.Time) bool
 }
 
 const (
@@ -116,6 +119,7 @@ type Service struct {
 func New(cfg Config) *Service {
 	return &Service{
 		cfg:           cfg,
+		clock:         vclock.HybridClock{MayStepBack: cfg.MayStepBack},
 		pageSem:       make(semaphore, maxConcurrentPages),
 		restoreSem:    make(semaphore, maxConcurrentPages),
 		largeBlockSem: make(semaphore, 1),

@@ -47,7 +47,7 @@
 //
 // If every value ever written to a bucket expires, a resurrected value has expired too and stays
 // invisible. Each owner drops such records without a round, one day after every value that they may
-// have replaced has expired.
+// have replaced has expired. It uses a time that other members' clocks confirm (package clocks).
 //
 // # Where to read
 //

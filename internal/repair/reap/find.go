@@ -132,7 +132,7 @@ func (r *Reaper) findDue(ctx context.Context, v *cluster.View, cutoff int64) (re
 // dropExpiredByTTL drops the local records that need no round, because their bucket has always had
 // a ttl. It contacts no other node.
 func (r *Reaper) dropExpiredByTTL(ctx context.Context, v *cluster.View) error {
-	now := r.nowMillis()
+	now := r.confirmedMillis()
 	for p := range v.Ring.Partitions() {
 		if r.cfg.Counts.forPartition(uint16(p)).Earliest.TTLDrop > now {
 			continue

@@ -45,6 +45,9 @@ type Config struct {
 	Interval time.Duration
 	Now      func() time.Time // the wall clock
 	Logger   *slog.Logger
+	// ConfirmedTime returns the time by which records may be dropped without a round when the wall
+	// clock shows now. If it is nil, the wall clock is trusted.
+	ConfirmedTime func(now time.Time) time.Time
 }
 
 // LocalState connects the reaper to the node's knowledge of misplaced and missing data.
@@ -98,6 +101,9 @@ func New(cfg Config) *Reaper {
 	cfg.After = cmp.Or(cfg.After, DefaultAfter)
 	cfg.Interval = cmp.Or(cfg.Interval, min(max(cfg.After, time.Second), 20*time.Second))
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	if cfg.ConfirmedTime == nil {
+		cfg.ConfirmedTime = func(now time.Time) time.Time { return now }
+	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
@@ -171,10 +177,12 @@ func sleepOrWake(ctx context.Context, d time.Duration, wake <-chan struct{}) boo
 // CanDropByTTL reports whether this node would drop the object without a round. Repair need not
 // store such an object. Otherwise owners whose clocks differ would keep sending it back and forth.
 func (r *Reaper) CanDropByTTL(name string, o vclock.Object) bool {
-	return r.cfg.After > 0 && r.cfg.Counts.canDropByTTL(name, o, r.nowMillis())
+	return r.cfg.After > 0 && r.cfg.Counts.canDropByTTL(name, o, r.confirmedMillis())
 }
 
 func (r *Reaper) nowMillis() int64 { return r.cfg.Now().UnixMilli() }
+
+func (r *Reaper) confirmedMillis() int64 { return r.cfg.ConfirmedTime(r.cfg.Now()).UnixMilli() }
 
 // dueCutoff returns the latest due time, in Unix milliseconds, with which a record may be reaped
 // according to the local clock.
