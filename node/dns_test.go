@@ -44,14 +44,10 @@ func (d *fakeDNS) configure(cfg node.Config, join ...string) node.Config {
 	return cfg
 }
 
-// namedNetwork adds host names to an in-memory network.
+// namedNetwork lets an in-memory network listen on host names.
 type namedNetwork struct {
 	transport.Network
 	lookup hostaddr.Lookup
-}
-
-func (n namedNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	return n.lookup.Dial(ctx, "tcp", addr, func(ctx context.Context, _, addr string) (net.Conn, error) { return n.Network.Dial(ctx, addr) })
 }
 
 func (n namedNetwork) Listen(addr string) (net.Listener, error) {

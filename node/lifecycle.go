@@ -80,6 +80,7 @@ func (n *Node) serveHTTP() error {
 // joinAndRunWorkers bootstraps or joins the cluster, and then runs the background workers. It
 // returns nil when ctx is canceled or the node has left the cluster gracefully.
 func (n *Node) joinAndRunWorkers(ctx context.Context) error {
+	n.prefetchNames()
 	doc, err := n.bootstrapper.Run(ctx)
 	if err == nil {
 		err = n.joinCluster(ctx, doc)
@@ -190,6 +191,7 @@ func (n *Node) closeComponents() error {
 	if n.transport != nil {
 		errs = append(errs, n.transport.Close())
 	}
+	n.names.Close()
 	// Peers can no longer send requests, but their last requests may still be using the store.
 	if n.endpoints != nil {
 		n.endpoints.Wait()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/gossip"
+	"cartwheel/internal/base/hostaddr"
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
@@ -143,7 +144,7 @@ func (n *Node) fetchDocuments(ctx context.Context, seeds, members []string, name
 	for _, addr := range slices.Compact(slices.Sorted(slices.Values(members))) {
 		fetching.Go(func() { fetch(addr) })
 	}
-	n.cfg.Lookup.Each(ctx, seeds, func(addr string, err error) {
+	hostaddr.Lookup(n.names.Lookup).Each(ctx, seeds, func(addr string, err error) {
 		if err != nil {
 			n.log.Debug("could not resolve a --join address", "address", addr, "err", err)
 		} else if !slices.Contains(members, addr) {

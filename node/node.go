@@ -13,6 +13,7 @@ import (
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/datadir"
+	"cartwheel/internal/base/hostaddr"
 	"cartwheel/internal/base/logdedup"
 	"cartwheel/internal/base/tracing"
 	"cartwheel/internal/base/worker"
@@ -72,7 +73,8 @@ type Node struct {
 	authGate *auth.Gate        // checks the tokens of clients
 	reload   reloadState
 
-	// Communication between nodes (listen.go, rpc.go, clocks.go).
+	// Communication between nodes (listen.go, names.go, rpc.go, clocks.go).
+	names     *hostaddr.Cache
 	transport *transport.Transport
 	endpoints *rpc.Server // serves the requests of other nodes
 	peers     rpc.Client  // sends requests to other nodes
@@ -158,6 +160,7 @@ func newNode(cfg Config, openStore func(*Node) error) (*Node, error) {
 	n.log = slog.New(n.logDedup).With("node", cfg.Name)
 	n.drainer = httpserver.NewDrainer(cfg.Drain, n.Ready, n.log)
 	n.reload.cfg = cfg
+	n.names = n.newNameCache()
 	n.catchUpGate = wire(n, catchup.New(func() int64 { return n.transport.LatestLongPause() }))
 	n.catchUpGate.RoundTrip = n.longestRoundTrip
 	// The order matters, because each step uses the components of earlier steps.

@@ -1,7 +1,8 @@
 // Package hostaddr resolves, dials and listens on addresses whose host is a name.
 //
 // A name can have several IP addresses, such as one for each pod of a headless Kubernetes service, or one for IPv4 and one for
-// IPv6. Any of them can be dead, and they change over time. The package therefore considers all of them, and caches nothing.
+// IPv6. Any of them can be dead, and they change over time. The package therefore considers all of them. A [Cache] supplies
+// earlier addresses only while the name servers are slow or failing.
 //
 // The Go client imports this package, so it must use only the standard library.
 package hostaddr

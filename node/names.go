@@ -1,0 +1,41 @@
+package node
+
+import (
+	"context"
+	"net"
+
+	"cartwheel/gossip"
+	"cartwheel/internal/base/hostaddr"
+	"cartwheel/internal/cluster/transport"
+)
+
+// newNameCache returns the cache through which this node resolves seeds and members.
+//
+// A member keeps even the addresses of a name that no longer exists, because a second name server
+// may not know private names. That is safe, because the handshake checks who has the address. A
+// node without a ring cannot check that, and might join another cluster.
+func (n *Node) newNameCache() *hostaddr.Cache {
+	hasRing := func() bool { return n.ringState.Load() != nil }
+	return hostaddr.NewCache(n.cfg.Lookup, hasRing)
+}
+
+// prefetchNames starts the lookups of all known peers. They run while a restarted node waits for
+// its own name, so that slow name servers do not make its first requests to the members time out.
+func (n *Node) prefetchNames() {
+	n.names.Prefetch(n.cfg.Join...)
+	for _, addr := range gossip.LastAddresses(n.dir) {
+		n.names.Prefetch(addr)
+	}
+}
+
+// resolvingNetwork dials host names through a cache.
+type resolvingNetwork struct {
+	transport.Network
+	names *hostaddr.Cache
+}
+
+func (r resolvingNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return r.names.Dial(ctx, "tcp", addr, func(ctx context.Context, _, resolved string) (net.Conn, error) {
+		return r.Network.Dial(ctx, resolved)
+	})
+}
