@@ -26,6 +26,7 @@ type routedNet struct {
 	failsChecks  atomic.Bool   // the owner does not identify itself
 	localQuorums atomic.Bool   // a bucket has a local quorum
 	quorum       client.Quorum // for checkPut
+	replace      bool          // for checkPut
 
 	mu      sync.Mutex
 	failure http.HandlerFunc // if not nil, handles the owner's writes
@@ -73,7 +74,7 @@ func (n *routedNet) checkPut(t *testing.T, c *client.Client, failure http.Handle
 	n.mu.Lock()
 	n.failure, n.writes = failure, nil
 	n.mu.Unlock()
-	_, err := c.Put(t.Context(), key, client.Value{Body: []byte("v")}, client.PutOptions{Quorum: n.quorum})
+	_, err := c.Put(t.Context(), key, client.Value{Body: []byte("v")}, client.PutOptions{Quorum: n.quorum, Replace: n.replace})
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err != nil || !slices.Equal(n.writes, want) {
@@ -151,6 +152,29 @@ func TestIdleClientWaitsForANewTable(t *testing.T) {
 		if name := c.Coordinator(client.Key{Bucket: "b", Key: "k"}); name != "" {
 			t.Errorf("the old table routes to %s", name)
 		}
+		n.checkPut(t, c, nil, ownerAddr)
+	})
+}
+
+func TestReplaceAvoidsMembersThatRejectTheRoutedHeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newRoutedNet(t)
+		httpClient, closeIdle := n.client()
+		defer closeIdle()
+		c := newClient(t, client.Config{Endpoints: []string{"entry:80"}, HTTPClient: httpClient, RingAware: true, Retries: -1})
+		oldNode := func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, `the header "x-cartwheel-routed" is unknown`, http.StatusBadRequest)
+		}
+
+		n.replace = true
+		n.checkPut(t, c, oldNode, ownerAddr, "entry:80")
+		n.checkPut(t, c, oldNode, "entry:80")
+
+		n.replace = false
+		n.checkPut(t, c, nil, ownerAddr)
+
+		time.Sleep(time.Minute) // The member is upgraded.
+		n.replace = true
 		n.checkPut(t, c, nil, ownerAddr)
 	})
 }
