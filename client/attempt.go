@@ -49,7 +49,9 @@ func (c *Client) tryEndpoint(ctx context.Context, cl call, i int, tried []bool) 
 	sentAt := time.Now()
 	cl.noFailover = cl.noFailover || !cl.toOwner && !slices.Contains(tried, false)
 	resp, err := c.sendWatched(ctx, i, cl)
-	if err == nil {
+	if err != nil {
+		err = c.names.explain(i, err)
+	} else {
 		resp.pool, resp.endpointIndex = c.endpoints, i
 		if cl.object && !resp.isError() {
 			c.endpoints.recordReceipt(cl.routing.key, resp.header.Get("X-Cartwheel-Receipt"))

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"cartwheel/client/internal/synchttp"
-	"cartwheel/internal/base/hostaddr"
 )
 
 // The defaults of [Config].
@@ -119,9 +118,10 @@ type Client struct {
 	pingClient   *http.Client              // replaces http for GET /ping; the same unless http limits its connections
 	ownTransport *http.Transport           // the transport that New created and Close cleans up, or nil
 	endpoints    *endpointPool
-	verifiedAt   sync.Map    // maps a base URL to the time.Time at which pingsLikeNode last succeeded
-	router       *router     // nil without Config.RingAware
-	session      *tokenStore // nil unless the client belongs to a Session
+	names        *endpointNames // nil with Config.HTTPClient
+	verifiedAt   sync.Map       // maps a base URL to the time.Time at which pingsLikeNode last succeeded
+	router       *router        // nil without Config.RingAware
+	session      *tokenStore    // nil unless the client belongs to a Session
 }
 
 // New returns a client for the cluster at cfg.Endpoints. It opens no connections, so it succeeds
@@ -174,7 +174,8 @@ func newClient(cfg Config, httpClient *http.Client, bases []string) *Client {
 	c.endpoints = newEndpointPool(bases, cfg.Cooldown, c.probe)
 	c.endpoints.watchRequests = len(bases) > 1 || cfg.GiveUpSilent
 	if c.http == nil {
-		c.ownTransport = newTransport(cfg.TLS)
+		c.names = newEndpointNames(bases, nil, http.ProxyFromEnvironment)
+		c.ownTransport = newTransport(cfg.TLS, c.names)
 		c.http = &http.Client{Transport: c.ownTransport, CheckRedirect: doNotFollowRedirects}
 		for _, base := range bases {
 			c.pools[base] = synchttp.NewPool(base, c.ownTransport, nil)
@@ -204,20 +205,16 @@ func (c *Client) Close() {
 	if c.ownTransport != nil {
 		c.ownTransport.CloseIdleConnections()
 	}
+	c.names.close()
 }
 
 // newTransport returns the default transport. Transparent decompression is disabled, so that values
 // arrive exactly as they were stored.
-func newTransport(tlsConfig *tls.Config) *http.Transport {
+func newTransport(tlsConfig *tls.Config, names *endpointNames) *http.Transport {
 	dialer := &net.Dialer{KeepAlive: 30 * time.Second}
-	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-		defer cancel()
-		return hostaddr.Lookup(nil).Dial(ctx, network, addr, dialer.DialContext)
-	}
 	return &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
-		DialContext:           dial,
+		DialContext:           names.dialer(dialer.DialContext),
 		MaxIdleConns:          0, // only the limit per endpoint applies
 		MaxIdleConnsPerHost:   maxIdlePerEndpoint,
 		IdleConnTimeout:       idleTimeout,

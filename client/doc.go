@@ -154,6 +154,13 @@
 //
 // [Config.HedgeAfter] replaces the speculative retries of reads with hedged reads after a fixed delay.
 //
+// # Host names
+//
+// The client looks up a host name for each new connection. If the lookup takes more than 250 ms or
+// fails, the client uses the name's previous addresses, unless the name no longer exists. A call
+// that cannot fail over waits for the first lookup of a name. If DNS makes a call fail, the error
+// wraps a [*net.DNSError]. A custom [Config.HTTPClient] resolves names in its own way.
+//
 // # Ring-aware routing
 //
 // With [Config.RingAware], the client reads the routing table from its endpoints in the background,
@@ -161,7 +168,8 @@
 // for a batch if one member owns all of its keys. Retries and all other requests go to the endpoints.
 // So does a request for which no owner is usable, or for which the table is missing or stale.
 // A request with [LocalQuorum] must stay in the zone of the endpoints, so it is not routed. If the
-// table says that a bucket has such a quorum as a property, no request is routed.
+// table says that a bucket has such a quorum as a property, no request is routed. Members up to
+// version 0.11.0 reject a routed put with [PutOptions.Replace], which then goes to the endpoints.
 //
 // A member becomes usable when a background check has reached it, and stays usable until a request
 // to it fails. Unreachable addresses therefore delay no calls. On each new connection, the member

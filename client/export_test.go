@@ -2,8 +2,12 @@ package client
 
 import (
 	"net"
+	"net/http"
+	"net/url"
 	"testing"
 	"time"
+
+	"cartwheel/internal/base/hostaddr"
 )
 
 // NewForSockets returns a client for a test that uses real sockets and therefore real time. The client sends no probes and no
@@ -23,4 +27,13 @@ func NewForSockets(t testing.TB, cfg Config) *Client {
 		own.TLSHandshakeTimeout, own.ExpectContinueTimeout, own.IdleConnTimeout = hangTimeout, hangTimeout, hangTimeout
 	}
 	return c
+}
+
+// UseNetwork gives an unused client with the default transport another resolver and an in-memory network.
+func (c *Client) UseNetwork(resolver hostaddr.Lookup, dial hostaddr.DialFunc) {
+	clear(c.pools) // The pools need sockets.
+	c.names.close()
+	c.ownTransport.Proxy = func(*http.Request) (*url.URL, error) { return nil, nil }
+	c.names = newEndpointNames(c.endpoints.baseURLs, resolver, c.ownTransport.Proxy)
+	c.ownTransport.DialContext = c.names.dialer(dial)
 }

@@ -42,7 +42,8 @@ type Session struct {
 // Session returns a new, empty session. It shares the connections of c, and is usable until c is closed.
 func (c *Client) Session() *Session {
 	return &Session{&Client{
-		cfg: c.cfg, pools: c.pools, http: c.http, pingClient: c.pingClient, endpoints: c.endpoints, router: c.router, session: newTokenStore(),
+		cfg: c.cfg, pools: c.pools, http: c.http, pingClient: c.pingClient, endpoints: c.endpoints, router: c.router,
+		names: c.names, session: newTokenStore(),
 	}}
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -105,6 +106,9 @@ func describe(err error) Message {
 	if errors.Is(err, context.Canceled) {
 		return Message{Problem: "interrupted"}
 	}
+	if _, ok := errors.AsType[*net.DNSError](err); ok {
+		return describeLookup(err)
+	}
 	if errors.Is(err, client.ErrSilent) && errors.Is(err, client.ErrUnreachable) {
 		return describeUnreachable(err, "the node may be hung, paused or cut off by the network, so try other nodes")
 	}
@@ -118,6 +122,15 @@ func describe(err error) Message {
 		return describeUnreachable(err, `start a cluster with "cartwheel dev", or specify a running node`)
 	}
 	return Message{Problem: withoutSentinel(Plain(err), client.ErrBadRequest)}
+}
+
+// describeLookup describes an error that a DNS lookup has caused.
+func describeLookup(err error) Message {
+	const advice = "the DNS lookup failed, so check the host name and the name servers, or specify an IP address"
+	if errors.Is(err, client.ErrUnreachable) {
+		return describeUnreachable(err, advice)
+	}
+	return Message{Problem: Plain(err), Advice: advice}
 }
 
 // DescribeNotNode describes a response from something other than a node.
