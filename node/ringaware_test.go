@@ -363,3 +363,16 @@ func TestOutdatedTableKeepsRequestsInTheirZone(t *testing.T) {
 		nodetest.Must(t, err)
 	})
 }
+
+func TestRoutedHeaderBelowV1(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		const path, routed = "/v1/buckets/b/keys/k", "X-Cartwheel-Routed"
+		m := env.StartCluster(2, func(c *node.Config) { c.Zone = c.Name })[0]
+		m.Want(204, "PUT", path, "v", routed, "true")
+
+		m.SetProps(204, "b", `{"r":"local_quorum","w":"local_quorum"}`)
+		if refusal := m.Want(503, "PUT", path, "v", routed, "true"); refusal.Header.Get(routed) == "" {
+			t.Errorf("the refusal lacks the header %s", routed)
+		}
+	})
+}
