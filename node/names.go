@@ -19,8 +19,8 @@ func (n *Node) newNameCache() *hostaddr.Cache {
 	return hostaddr.NewCache(n.cfg.Lookup, hasRing)
 }
 
-// prefetchNames starts the lookups of all known peers. They run while a restarted node waits for
-// its own name, so that slow name servers do not make its first requests to the members time out.
+// prefetchNames starts the lookups of the seeds and of all known members, including this node. A
+// restarted node then waits for slow name servers once, instead of in each step of its start.
 func (n *Node) prefetchNames() {
 	n.names.Prefetch(n.cfg.Join...)
 	for _, addr := range gossip.LastAddresses(n.dir) {

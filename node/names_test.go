@@ -65,8 +65,13 @@ func TestMemberMovesWhileTheFirstNameServerIsDown(t *testing.T) {
 		env.Await("the bootstrap", func() bool { return nodetest.AllConnected(nodes) })
 
 		nodes[1].Stop()
+		restartedAt := time.Now()
 		nodes[1] = d.startMember(env, "b", 12)
 		env.Await("b to serve", func() bool { return nodes[1].Ready() == nil })
+		if took := time.Since(restartedAt); took > 7*time.Second {
+			t.Errorf("the restart took %v, so its lookups have not overlapped", took)
+		}
+
 		response, err := env.HTTP.Post("http://10.0.0.12/buckets/b/keys/k?pw=2", "text/plain", http.NoBody)
 		nodetest.Must(t, err)
 		nodetest.Must(t, response.Body.Close())

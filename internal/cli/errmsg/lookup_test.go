@@ -12,7 +12,7 @@ import (
 func TestAFailedLookupIsNotBlamedOnTheNode(t *testing.T) {
 	lookup := &net.DNSError{Err: "timeout", Name: "db.test"}
 	for _, err := range []error{lookup, fmt.Errorf("%w: %w: %w", client.ErrUnreachable, client.ErrSilent, lookup)} {
-		if m := Describe(err); !strings.Contains(m.Problem, "db.test") || !strings.Contains(m.Advice, "DNS") {
+		if m := describe(err); !strings.Contains(m.Problem, "db.test") || !strings.Contains(m.Advice, "DNS") {
 			t.Errorf("%v: got %+v", err, m)
 		}
 	}
