@@ -26,6 +26,7 @@ func parseReceivedWrite(t *testing.T, words string) (w ReceivedWrite) {
 		"context": &w.HasContext, "condition": &w.HasConditions, "id": &w.HasRequestID, "idempotency-key": &w.HasIdempotencyKey,
 		"v1": &w.AsksToReplace, "context-required": &w.LacksRequiredContext, "generated": &w.IsKeyGenerated,
 		"lww": &w.IsLastWriteWins, "typed": &w.HasDataType, "removal": &w.IsRemoval, "session": &w.HasSessionWrites,
+		"retry": &w.MayBeRetry,
 	})
 	return w
 }
@@ -38,6 +39,9 @@ func TestReasonsForPut(t *testing.T) {
 		"v1 id":                      ForReplacement | ForRetry,
 		"v1 id context":              0,
 		"v1 id generated":            0,
+		"id generated retry":         ForRetry,
+		"generated retry":            0,
+		"id retry":                   0,
 		"v1 condition":               ForReplacement | ForCondition,
 		"context idempotency-key":    ForRetry,
 		"generated idempotency-key":  ForRetry,
@@ -49,6 +53,12 @@ func TestReasonsForPut(t *testing.T) {
 		if got := parseReceivedWrite(t, facts).ReasonsForPut(); got != want {
 			t.Errorf("a put with %q has the reasons %b, want %b", facts, got, want)
 		}
+	}
+}
+
+func TestIdempotencyKeyKeepsItsStricterRulesInAPost(t *testing.T) {
+	if parseReceivedWrite(t, "id generated retry idempotency-key").MayRepeatPost() {
+		t.Error("a POST with an idempotency key may be stored without an owner")
 	}
 }
 

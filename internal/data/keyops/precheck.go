@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"cartwheel/internal/base/attempt"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
@@ -17,6 +18,7 @@ func (op *Op) describeWrite() quorum.ReceivedWrite {
 		HasConditions:        op.Conditional,
 		HasRequestID:         op.RequestID != vclock.RequestID{},
 		HasIdempotencyKey:    op.IdempotencyKey != "",
+		MayBeRetry:           attempt.Of(op.Attempt) != attempt.First,
 		AsksToReplace:        op.Replace,
 		LacksRequiredContext: op.Bucket.RequireContext && len(op.Context) == 0,
 		IsKeyGenerated:       op.KeyGenerated,
@@ -63,7 +65,8 @@ func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retry
 	}
 	switch {
 	case err != nil && read.Tolerates(err):
-		if why == quorum.ForRetry || why.Has(quorum.ForRetry) && op.Options.Lossy {
+		reliesOnOwner := why == quorum.ForRetry || why.Has(quorum.ForRetry) && op.Options.Lossy
+		if reliesOnOwner && !op.describeWrite().MayRepeatPost() {
 			// Only owners remember request ids. With PW >= 1, an owner assigns the dot, so a retry is still detected.
 			op.Options.PW = cmp.Or(op.Options.PW, 1)
 		}
@@ -103,6 +106,11 @@ func (op *Op) confirmInZones(ctx context.Context, first *quorum.ReadPlan, got qu
 	read := op.planRead(quorum.ForConfirmation)
 	read.Sloppy = first.Sloppy
 	confirmed, err := read.Run(ctx, op.Config.Coordinator.Get, &op.Options.Timeout)
+	if err != nil && op.describeWrite().MayRepeatPost() {
+		op.warn(shortRetryWarning)
+		return got, nil
+	}
+
 	got.Receipt, op.Result.Receipt = confirmed.Receipt, confirmed.Receipt
 	return got, err
 }

@@ -1,0 +1,87 @@
+package clustertest
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/longtest"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
+)
+
+func unnumberedAttempt(id int) []string { return numberedAttempt(id, 1)[:4] }
+
+// The key has forgotten the request id, and the node that gets the retry has never seen that id.
+func TestRetriedPostKeepsLaterWrites(t *testing.T) {
+	longtest.Heavy(t)
+	for _, props := range []string{`{"allow_mult":true}`, `{"allow_mult":false}`} {
+		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+			nodes := startInOrder(env, 3, props)
+			c := &stagedCluster{Env: env, nodes: nodes, owners: nodes}
+			nodes[0].Stop()
+			env.AwaitDown(nodes[1:], nodes[0])
+
+			key := postForKey(nodes[1], "/buckets/b/keys", "1", unnumberedAttempt(1)...)
+			c.overwrite(nodes[1], key, "", 80, 2)
+
+			nodes[0] = env.Start(nodes[0].Config)
+			env.AwaitUp(nodes...)
+			env.AwaitSettled(nodes...)
+			time.Sleep(15 * time.Second)
+
+			for _, headers := range [][]string{unnumberedAttempt(1), numberedAttempt(1, 2)} {
+				retry := nodes[0].Want(201, "POST", "/buckets/b/keys", "1", headers...)
+				nodetest.WantContains(t, retry, "was applied earlier")
+				c.wantValues(nodes[1], key+"?r=all", "3")
+			}
+		})
+	}
+}
+
+func TestPostWithRequestIDNeedsNoOwner(t *testing.T) {
+	longtest.Heavy(t)
+	for _, props := range []string{`{"allow_mult":true}`, `{"allow_mult":false}`} {
+		for _, sinceCut := range []time.Duration{0, time.Minute} {
+			for attempt, headers := range map[string][]string{"unnumbered": unnumberedAttempt(1), "second": numberedAttempt(1, 2)} {
+				t.Run(fmt.Sprint(props, sinceCut, attempt), func(t *testing.T) {
+					nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) {
+						nodes := startInOrder(env, 5, props)
+						key := postForKey(nodes[0], "/v1/buckets/b/keys", "1", headers...)
+						nodes = env.InPreferenceOrder(nodes, "b", path.Base(key))
+
+						for _, owner := range nodes[:3] {
+							env.Net.Partition([]string{owner.Host()}, []string{nodes[3].Host(), nodes[4].Host()})
+						}
+						time.Sleep(sinceCut)
+						postForKey(nodes[4], "/v1/buckets/b/keys", "1", headers...)
+					})
+				})
+			}
+		}
+	}
+}
+
+// One zone has only fallback nodes, which can acknowledge a write but cannot confirm a read.
+func TestSupersededPostNeedsNoOwnerInOtherZone(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		const route = "/buckets/b/keys?w=each_quorum"
+		zones := map[string]string{"n1": "a", "n2": "a", "n3": "b", "n4": "b", "n5": "c", "n6": "c"}
+		nodes := env.StartCluster(6, nodetest.TwoPartitions, func(c *node.Config) { c.Zone = zones[c.Name] })
+		env.AwaitInSync(nodes)
+
+		key := postForKey(nodes[0], route, "1", unnumberedAttempt(1)...)
+		nodes = env.InPreferenceOrder(nodes, "b", path.Base(key))
+		c := &stagedCluster{Env: env, nodes: nodes}
+		c.overwrite(nodes[0], key, "", 80, 2)
+
+		env.CutApart(nodes[2:3], slices.Concat(nodes[:2], nodes[3:]))
+		retry := nodes[0].Want(201, "POST", route, "1", unnumberedAttempt(1)...)
+
+		nodetest.WantContains(t, retry, "fewer owners than w have confirmed")
+		c.wantValues(nodes[0], key, "3")
+	})
+}
