@@ -74,7 +74,8 @@ func TestUnknownFreeSpaceMakesStoreReadOnly(t *testing.T) {
 		if fail.Load() {
 			return 0, syscall.EIO
 		}
-		return disk.FreeBytes(dir)
+		free, _, err := disk.FreeSpace(dir)
+		return free, err
 	}
 	s := mustOpenHooked(t, smallConfig(t.TempDir()), h)
 	mustPut(t, s, key("acknowledged"), blindWrite("v"))

@@ -22,7 +22,8 @@ func TestNoDotIsAssignedAfterAHang(t *testing.T) {
 			if hanging.Load() {
 				<-hang
 			}
-			return disk.FreeBytes(dir)
+			free, _, err := disk.FreeSpace(dir)
+			return free, err
 		}
 		s := mustOpenHooked(t, smallConfig(t.TempDir()), h)
 		hanging.Store(true)

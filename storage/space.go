@@ -48,16 +48,30 @@ func (g *spaceGate) updateReadOnlyMode() error {
 
 // enterReadOnly switches to read-only mode, or updates the figures in its error.
 func (g *spaceGate) enterReadOnly(d engine.DiskState) {
-	state, tooFull := "full", d.FreeAfterCompactions() < engine.CompactionHeadroom(d.Data, d.MemTable)
+	state, tooFull := "full", d.FreeAfterCompactions() < engine.CompactionHeadroom(d.Data, d.MemTable) || d.OutOfInodes()
 	if tooFull {
 		state = "too full even for deletes"
 	}
-	cause := fmt.Sprintf("the disk of %s is %s (%s free, %s needed)", g.db.Dir, state, engine.Megabytes(d.Free), engine.Megabytes(d.ResumeAt()))
+	cause := fmt.Sprintf("the disk of %s is %s (%s)", g.db.Dir, state, describeShortage(d))
 	err := &ReadOnlyError{Cause: cause, TooFull: tooFull, err: &noSpaceError{text: cause + "; writes are refused until space is freed"}}
 	if g.lowSpace.Swap(err) == nil {
 		g.db.Log.Warn("the disk is full: the node is in read-only mode until you "+g.remedies(),
-			"dir", g.db.Dir, "free_bytes", d.Free, "needed_bytes", d.ResumeAt())
+			"dir", g.db.Dir, "free_bytes", d.Free, "needed_bytes", d.ResumeAt(), "shortage", describeShortage(d))
 	}
+}
+
+// describeShortage says what a full disk lacks before the store can leave read-only mode.
+func describeShortage(d engine.DiskState) string {
+	bytes := fmt.Sprintf("%s free, %s needed", engine.Megabytes(d.Free), engine.Megabytes(d.ResumeAt()))
+	if !d.LowOnInodes(true) {
+		return bytes
+	}
+
+	inodes := fmt.Sprintf("%d inodes free, %d needed", d.Inodes.Free, d.InodesToResume())
+	if d.FreeAfterCompactions() < d.ResumeAt() {
+		return bytes + "; " + inodes
+	}
+	return inodes
 }
 
 // remedies returns what an operator can do about a full disk. Deleting data and adding nodes help only if the store can reclaim space.
@@ -104,6 +118,8 @@ func (g *spaceGate) admitLowOnSpace(b *batch, class engine.WriteClass, size int6
 	}
 	// These messages contain no figures, because peers log every distinct error.
 	switch {
+	case b.disk.OutOfInodes(), class < engine.ClassDelete && b.disk.LowOnInodes(true):
+		return &noSpaceError{text: "the disk of " + g.db.Dir + " is full, because too few inodes are free; remove other files from it or enlarge it"}
 	case class < engine.ClassDelete:
 		return &noSpaceError{text: "the disk of " + g.db.Dir + " is full; " + g.remedies()}
 	case g.db.CanReclaim() && g.db.ObsoleteBytes.Load() >= engine.ObsoleteStep && b.disk.FreeAfterCompactions() >= engine.CompactionHeadroom(b.disk.Data, b.disk.MemTable):

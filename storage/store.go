@@ -16,7 +16,6 @@ import (
 	"cartwheel/storage/internal/blob"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/derived"
-	"cartwheel/storage/internal/disk"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/storage/internal/lsm"
 	"cartwheel/vclock"
@@ -90,9 +89,9 @@ type Store struct {
 // hooks are the points at which tests inject faults.
 type hooks struct {
 	lsm.Probe
-	synced func()    // called when a batch is durable but not yet acknowledged
-	lookup func(Key) // called before a write reads the database
-	free   func(dir string) (int64, error)
+	synced func()                          // called when a batch is durable but not yet acknowledged
+	lookup func(Key)                       // called before a write reads the database
+	free   func(dir string) (int64, error) // nil measures the real disk
 	// writeBlob writes one blob file. It is called concurrently.
 	writeBlob func(*blob.Group, blob.ID, ...[]byte) error
 	cores     int // number of goroutines that can run at once
@@ -105,7 +104,6 @@ func defaultHooks() hooks {
 		Probe:  lsm.Probe{Commit: lsm.CommitThrough(nil)},
 		synced: func() {},
 		lookup: func(Key) {},
-		free:   disk.FreeBytes,
 
 		writeBlob: (*blob.Group).Write,
 		cores:     runtime.GOMAXPROCS(0),

@@ -32,18 +32,21 @@ func IsDataLoss(err error) bool {
 	return false
 }
 
-// FreeBytes returns how many bytes an unprivileged process can still write to the file system of
-// dir.
-func FreeBytes(dir string) (int64, error) {
+// Inodes counts the inodes of a file system. Total is 0 if their number is not fixed, as in Btrfs.
+type Inodes struct{ Free, Total uint64 }
+
+// FreeSpace returns how many bytes an unprivileged process can still write to the file system of
+// dir, and the inodes of that file system.
+func FreeSpace(dir string) (int64, Inodes, error) {
 	var st unix.Statfs_t
 	err := unix.Statfs(dir, &st)
 	for err == unix.EINTR { // Calls to network and FUSE file systems can be interrupted.
 		err = unix.Statfs(dir, &st)
 	}
 	if err != nil {
-		return 0, err
+		return 0, Inodes{}, err
 	}
-	return int64(st.Bavail) * blockBytes(&st), nil
+	return int64(st.Bavail) * blockBytes(&st), Inodes{Free: uint64(st.Ffree), Total: st.Files}, nil
 }
 
 // FileSizes returns the sizes of the files in dir whose names have the suffix.

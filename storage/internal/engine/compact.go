@@ -157,7 +157,7 @@ func (b badgerEvents) DiskFull(badgerErr error) bool {
 		return false
 	}
 	d, err := b.e.MeasureDisk()
-	return err == nil && d.Free < d.Reserve()
+	return err == nil && (d.Free < d.Reserve() || d.LowOnInodes(false))
 }
 
 // splitWideTables rewrites the tables that span too much of the level below. Scattered deletes make such tables:

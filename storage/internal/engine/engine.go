@@ -34,7 +34,7 @@ type Config struct {
 	LargeMemTableBytes                 int64
 	Fsync, CompactsEarly, MayHaveBlobs bool
 	CommitTimeout                      time.Duration
-	FreeBytes                          func(dir string) (int64, error)
+	FreeBytes                          func(dir string) (int64, error) // nil measures the real disk
 	ReleaseSpace                       func(bytes int64) error
 	ErrIfMissing                       error // if not nil, Open returns this error instead of creating a database
 	Log                                *slog.Logger
@@ -59,6 +59,9 @@ type Config struct {
 // Engine is one database.
 type Engine struct {
 	Config
+
+	inodeFilter inodeFilter
+
 	Limits       lsm.Limits
 	Snapshots    *Snapshots
 	LastCommitTS uint64     // only the writer may use it

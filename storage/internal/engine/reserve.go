@@ -1,6 +1,9 @@
 package engine
 
-import "cartwheel/storage/internal/lsm"
+import (
+	"cartwheel/storage/internal/disk"
+	"cartwheel/storage/internal/lsm"
+)
 
 // This file has the rules of the free-space reserve as pure functions. The store applies them, and
 // docs/decisions/0007 explains them.
@@ -100,6 +103,8 @@ type DiskState struct {
 
 	MemTable int64 // Config.MemTableBytes
 	minFree  int64 // Config.MinFreeBytes
+
+	Inodes disk.Inodes
 }
 
 // Reserve returns the free space below which the store is in read-only mode.
@@ -115,12 +120,21 @@ func (d DiskState) ResumeAt() int64 { return d.Reserve() + d.MemTable }
 func (d DiskState) FreeAfterCompactions() int64 { return d.Free + d.compacted }
 
 // SpareBytes returns the free space that is not needed for the log, a flush or the running
-// compactions. It may be negative.
-func (d DiskState) SpareBytes() int64 { return d.Free - d.reserved - MinimumSpace(d.MemTable) }
+// compactions. It may be negative, and always is if the inodes have run out.
+func (d DiskState) SpareBytes() int64 {
+	if d.OutOfInodes() {
+		return -1
+	}
+	return d.Free - d.reserved - MinimumSpace(d.MemTable)
+}
 
 // BudgetFor returns how many bytes the operations of a class may still write. It is negative if the
 // free space is below the limit of that class.
 func (d DiskState) BudgetFor(class WriteClass) int64 {
+	if class < ClassRecovery && d.LowOnInodes(false) {
+		return -1
+	}
+
 	limit := d.Reserve()
 	if class != ClassValue {
 		limit = MinFreeFor(class, d.Data, d.MemTable)
@@ -132,6 +146,9 @@ func (d DiskState) BudgetFor(class WriteClass) int64 {
 // LowOnSpace reports whether the store should be in read-only mode. was says whether it is in that
 // mode now, in which case the higher threshold ResumeAt applies.
 func (d DiskState) LowOnSpace(was bool) bool {
+	if d.LowOnInodes(was) {
+		return true
+	}
 	if was {
 		return d.FreeAfterCompactions() < d.ResumeAt()
 	}

@@ -26,7 +26,7 @@ func (e *Engine) MeasureDisk() (d DiskState, err error) {
 	d = DiskState{MemTable: e.MemTableBytes, minFree: e.MinFreeBytes}
 	for range measureAttempts {
 		d.Data, d.compacted, d.reserved = e.dataBytes.Load(), e.compactions.written.Load(), e.compactions.reserved.Load()
-		if d.Free, err = e.FreeBytes(e.Dir); err != nil {
+		if d.Free, d.Inodes, err = e.freeSpace(); err != nil {
 			return d, fmt.Errorf("check the free space of %s: %w", e.Dir, err)
 		}
 		if d.compacted == e.compactions.written.Load() {
@@ -34,6 +34,17 @@ func (e *Engine) MeasureDisk() (d DiskState, err error) {
 		}
 	}
 	return d, nil
+}
+
+// freeSpace returns the free bytes and the inodes of the disk. A simulated disk has no inodes.
+func (e *Engine) freeSpace() (free int64, inodes disk.Inodes, err error) {
+	if e.FreeBytes != nil {
+		free, err = e.FreeBytes(e.Dir)
+		return free, inodes, err
+	}
+
+	free, inodes, err = disk.FreeSpace(e.Dir)
+	return free, e.inodeFilter.credible(inodes), err
 }
 
 // MeasureTables updates the store's cached sizes of Badger's memtables and tables. This costs more than a
