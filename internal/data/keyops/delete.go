@@ -12,7 +12,7 @@ import (
 
 // ShortDeleteWarning is the warning for a delete that has met rw, but not its bucket's r or w.
 const ShortDeleteWarning = "Fewer owners than the bucket's r or w took part in this delete, so a read may still find a value; " +
-	"repeat the delete when all owners are up, unless the key has been written again. " +
+	"repeat the delete with a new request id when all owners are up, unless the key has been written again. " +
 	"The property rw sets how many replicas a delete must reach."
 
 // deleteAndWarn is like delete, and warns if the result depends on fewer owners than it should.
