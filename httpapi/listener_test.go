@@ -67,6 +67,9 @@ func TestIdleConnectionsAreBounded(t *testing.T) {
 		if open := front.OpenConns(); open != 2 {
 			t.Errorf("%d open once the silent ones are gone", open)
 		}
+		if got, want := front.RefusedClients(), int64(2+spareConns+4); got != want {
+			t.Errorf("%d clients count as refused, want %d: two data requests, the silent connections and the four beyond them", got, want)
+		}
 		if a, b := ping(first), ping(second); a != 200 || b != 200 {
 			t.Errorf("the first connections get %d and %d", a, b)
 		}

@@ -20,7 +20,7 @@ func (s *apiNode) requestPathSamples() []metric.Sample {
 		metric.Gauge("client_connections", "Open client connections.", float64(s.listener.OpenConns())),
 		metric.Gauge("client_connections_lean", "Open client connections that use the HTTP fast path.", float64(s.http.FastPathConns())),
 		metric.Counter("client_connections_refused_total", "Client connections rejected because the connection limit was reached.",
-			float64(s.listener.RefusedConns())),
+			float64(s.listener.RefusedClients())),
 		metric.Counter("requests_without_token_total", "Requests that were served under --auth observe but would be rejected under --auth require.",
 			float64(gate.Observed)),
 		metric.Gauge("tokens_reload_failing", "1 if the tokens file cannot be reloaded and the node still uses the previous tokens, otherwise 0.",

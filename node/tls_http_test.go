@@ -183,6 +183,12 @@ func TestShortLivedHTTPCertificate(t *testing.T) {
 			wantText("/cluster", `"state":"well"`)
 			time.Sleep(265 * time.Second)
 			wantText("/cluster", warning)
+
+			metrics := fetchText(env.HTTP, "https://10.0.0.1:80/metrics")
+			expiry := seriesValue(t, metrics, `cartwheel_certificate_expiry_timestamp_seconds{kind="http"}`)
+			if left := time.Until(time.Unix(int64(expiry), 0)); left <= 0 || left > 35*time.Second {
+				t.Errorf("by its metric, the certificate expires in %v, want at most 35s", left)
+			}
 			renew()
 		}
 		if n := strings.Count(env.Logs.String(), warning); n != 2 {

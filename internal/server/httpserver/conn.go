@@ -39,6 +39,7 @@ type conn struct {
 	writeFailed     atomic.Bool
 	openedAt        time.Time
 	mayHaveDelayed  func(openedAt time.Time) bool // see Listener; set before use
+	settleSpare     func(isRefused bool)          // counts the first outcome of a spare connection, else nil; set before use
 	onUnexpectedTLS func()                        // if not nil, called when the first byte starts a TLS handshake; set before use
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -42,6 +43,7 @@ type Listener struct {
 
 	maxConns              int64
 	open, refused, failed atomic.Int64
+	refusedSpare          atomic.Int64
 	admitted              atomic.Int64
 	lastReport            atomic.Int64 // when HandshakeFailed was last called, in Unix nanoseconds
 	plaintext             plaintextTracker
@@ -56,8 +58,13 @@ func NewListener(l net.Listener, maxConns int) *Listener {
 // OpenConns returns the number of open connections.
 func (l *Listener) OpenConns() int64 { return l.open.Load() }
 
-// RefusedConns returns the total number of connections that were refused because of the limit.
+// RefusedConns returns the total number of connections that were refused at once, because the limit
+// was reached and no spare connection was left.
 func (l *Listener) RefusedConns() int64 { return l.refused.Load() }
+
+// RefusedClients returns the total number of connections that the limit has kept from being served.
+// It adds the spare connections whose request was rejected or came too late to RefusedConns.
+func (l *Listener) RefusedClients() int64 { return l.RefusedConns() + l.refusedSpare.Load() }
 
 // FailedHandshakes returns the total number of failed TLS handshakes.
 func (l *Listener) FailedHandshakes() int64 { return l.failed.Load() }
@@ -102,7 +109,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 			c.openedAt = openedAt
 			c.mayHaveDelayed = l.MayHaveDelayed
 			if open > l.maxConns && l.maxConns > 0 {
-				c.spareUntil = time.Now().Add(spareTimeout)
+				l.makeSpare(c)
 			}
 			if l.TLS != nil {
 				return &sniffingConn{conn: c, listener: l}, nil
@@ -123,6 +130,28 @@ const (
 	spareConns   = 64
 	spareTimeout = time.Second
 )
+
+// makeSpare turns a new connection into a spare one.
+func (l *Listener) makeSpare(c *conn) {
+	c.spareUntil = time.Now().Add(spareTimeout)
+
+	var once sync.Once
+	c.settleSpare = func(isRefused bool) {
+		once.Do(func() {
+			if isRefused {
+				l.refusedSpare.Add(1)
+			}
+		})
+	}
+
+	// A client that leaves early without a request, such as a TCP health check, was not refused.
+	release := c.onClose
+	c.onClose = func() {
+		hasExpired := !time.Now().Before(c.spareUntil)
+		c.settleSpare(hasExpired)
+		release()
+	}
+}
 
 // listenerKey is the context key for a request's *Listener. It is set only if the listener has TLS.
 type listenerKey struct{}
@@ -154,6 +183,13 @@ func connContext(ctx context.Context, nc net.Conn) context.Context {
 func IsSpare(r *http.Request) bool {
 	c, ok := sender.Of(r.Context()).(*conn)
 	return ok && !c.spareUntil.IsZero()
+}
+
+// SettleSpare records whether the handler refuses or serves a request on a spare connection.
+func SettleSpare(r *http.Request, isRefused bool) {
+	if c, ok := sender.Of(r.Context()).(*conn); ok && c.settleSpare != nil {
+		c.settleSpare(isRefused)
+	}
 }
 
 // FinishAfterHalfClose sets whether a request continues for a while after its client has closed its

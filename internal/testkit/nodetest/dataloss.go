@@ -22,7 +22,8 @@ func (m *Node) WantLoss(text string) {
 		t.Errorf("the health of %s is %q: %s", m.Config.Name, v.State, v.Text)
 	}
 	WantContains(t, m.Want(http.StatusOK, "GET", "/cluster/data-loss", ""), text)
-	if resp := m.Want(http.StatusOK, "GET", "/metrics", ""); strings.Contains(resp.Body, "\ncartwheel_data_loss_unacknowledged 0\n") {
+	_, count, isExported := strings.Cut(m.Want(http.StatusOK, "GET", "/metrics", "").Body, "\ncartwheel_data_loss_unacknowledged ")
+	if !isExported || strings.HasPrefix(count, "0\n") {
 		t.Errorf("the metric of %s shows no data loss", m.Config.Name)
 	}
 	if resp := m.Want(http.StatusOK, "GET", "/cluster/scrub", ""); strings.Contains(resp.Body, `"data_loss":0`) && len(v.Findings) == 1 {
