@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"bufio"
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -79,5 +80,29 @@ func TestNotModifiedRepeatsVary(t *testing.T) {
 		if got, want := repeated.Header.Get("Vary"), full.Header.Get("Vary"); got != want {
 			t.Errorf("the 304 after a %d has Vary %q, want %q", status, got, want)
 		}
+	}
+}
+
+func TestReusableResponsesVaryBySession(t *testing.T) {
+	a := NewCluster(t).NewAPI(t)
+	read := func(status int, headers ...string) *http.Response {
+		t.Helper()
+		r := WantResponse(t, Do(a, "GET", KeyPath, "", headers...), status, "-")
+		lines := r.Header["Vary"]
+		if len(lines) == 0 {
+			t.Fatalf("a %d has no Vary", status)
+		}
+
+		last := lines[len(lines)-1]
+		if !strings.Contains(last, "X-Cartwheel-Session") || !strings.Contains(last, lines[0]) {
+			t.Errorf("a %d has Vary %q, want the session header and all other names in the last line", status, lines)
+		}
+		return r
+	}
+
+	read(404)
+	for _, status := range []int{200, 300} {
+		Put(t, a, KeyPath, "v")
+		read(304, "If-None-Match", ETagOf(read(status)))
 	}
 }

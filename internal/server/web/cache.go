@@ -2,6 +2,7 @@ package web
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"cartwheel/internal/server/auth"
@@ -43,4 +44,27 @@ func (c *Context) addCacheControl(h http.Header) {
 	case c.V1 || !concernsValue || isFailure:
 		h["Cache-Control"] = noCache
 	}
+}
+
+// varyOfValue is the result of varyBySession for a single value, which saves most reads an allocation.
+var varyOfValue = []string{"Accept-Encoding", "Accept-Encoding, " + SessionHeader}
+
+// varyBySession keeps a cache from reusing a response for a read in a session, whose token may be
+// newer than that response. It must run after Cache-Control and all other lines of Vary are set.
+//
+// The new line repeats the earlier ones, because nginx before 1.23 obeys only the last line.
+func (c *Context) varyBySession(h http.Header) {
+	isReusable := c.allowsCaching && len(h["Cache-Control"]) == 0
+	if !isReusable {
+		return
+	}
+
+	lines := slices.Clip(h["Vary"])
+	if slices.Equal(lines, varyOfValue[:1]) {
+		h["Vary"] = varyOfValue
+		return
+	}
+
+	all := strings.Join(append(lines, SessionHeader), ", ")
+	h["Vary"] = append(lines, all)
 }

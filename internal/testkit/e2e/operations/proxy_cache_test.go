@@ -161,3 +161,23 @@ func runGoCacheRound(t *testing.T, s *deployment, round int) {
 		t.Errorf("in round %d, Go reads %+v, %d keys and the counter %s", round, object.Values, keys, counter.JSON)
 	}
 }
+
+func TestSessionBehindCachingProxy(t *testing.T) {
+	t.Parallel()
+	e2e.RequireTools(t, "nginx")
+	_, _, addr := startCachedNode(t, "off")
+
+	const session = "X-Cartwheel-Session"
+	sendRequest(t, "PUT", addr, "/v1/buckets/b/keys/existing", "old")
+	for _, path := range []string{"/buckets/b/keys/existing", "/buckets/b/keys/missing"} {
+		cached := sendRequest(t, "GET", addr, path, "")
+		written := sendRequest(t, "PUT", addr, "/v1"+path, "new", session, "new")
+
+		if got := sendRequest(t, "GET", addr, path, ""); got.body != cached.body {
+			t.Errorf("the proxy has not cached %s: %d %s", path, got.status, got.body)
+		}
+		if got := sendRequest(t, "GET", addr, path, "", session, written.header.Get(session)); got.body != "new" {
+			t.Errorf("the session misses its own write to %s: %d %s", path, got.status, got.body)
+		}
+	}
+}
