@@ -119,6 +119,9 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := c.startAll(ctx); err != nil {
 		return err
 	}
+	if err := cfg.awaitMembersUp(ctx, c); err != nil {
+		return err
+	}
 	state := c.state()
 	for _, zone := range state.Zones() {
 		fmt.Fprintf(cfg.Out, "zone %s  %s\n", zone, strings.Join(state.NodesIn(zone), " "))

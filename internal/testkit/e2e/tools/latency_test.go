@@ -86,3 +86,25 @@ func TestQuorumsWaitForTheNetwork(t *testing.T) {
 	}
 	takesAtLeast(http.MethodPut, "pw=3", 240*time.Millisecond)
 }
+
+// On slow links, gossip needs longer to find all members than the nodes need to become ready.
+func TestDevIsReadyOnlyWhenAllMembersAreUp(t *testing.T) {
+	_, state := startDevCluster(t, devcluster.Config{Nodes: 3, Latency: "300ms"})
+
+	// Unlike /cluster, the metrics need no round trip, during which gossip could catch up.
+	for _, n := range state.Nodes {
+		resp, err := lab.HTTP.Get(n.URL() + "/metrics")
+		if err != nil {
+			t.Fatal(err)
+		}
+		metrics, err := io.ReadAll(resp.Body)
+		resp.Body.Close()
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if !strings.Contains(string(metrics), `cartwheel_members{state="alive"} 3`) {
+			t.Errorf("%s does not see all three members as up", n.Name)
+		}
+	}
+}
