@@ -3,6 +3,7 @@ package node_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"cartwheel/internal/testkit/nodetest"
 )
@@ -55,5 +56,44 @@ func TestShortTimeoutNamesItsUnitWhenItExpires(t *testing.T) {
 			}
 		}
 		wantAdvice(t, m.Want(503, "GET", "/v1/buckets/b/keys/k?timeout=100", ""), "milliseconds", false)
+	})
+}
+
+func TestHabitsFromCassandraGetAdvice(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1)[0]
+		const create = "/buckets/b/keys/k?if_not_exists=true"
+		nodetest.WantContains(t, m.Want(400, "PUT", "/v1"+create, "v"), "If-None-Match")
+		wantAdvice(t, m.Want(204, "PUT", create, "v", nodetest.AsText...), "If-None-Match", true)
+
+		nodetest.WantContains(t, m.Want(400, "GET", "/v1/buckets/b/keys?start=a&end=z", ""), "/index/$key/FROM/TO")
+		nodetest.WantContains(t, m.Want(200, "GET", "/v1/buckets/b/index/$key/a/z", ""), `"k"`)
+
+		nodetest.WantContains(t, m.Want(404, "GET", "/v1/ring", ""), "/v1/cluster/ring")
+		m.Want(200, "GET", "/v1/cluster/ring", "")
+	})
+}
+
+func TestNewNodesThatReachEachOtherAskForExpect(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		start := func(name string, host int, isStaged bool) *nodetest.Node {
+			cfg := env.Config(name, host, 3)
+			cfg.Expect, cfg.Staged = 1, isStaged
+			return env.Start(cfg)
+		}
+		wantExpect := func(m *nodetest.Node, want bool) {
+			t.Helper()
+			time.Sleep(10 * time.Second)
+			if reason := m.Want(503, "GET", "/readyz", "").Body; strings.Contains(reason, "--expect") != want {
+				t.Errorf("%s waits with %q; want --expect: %t", m.Config.Name, reason, want)
+			}
+		}
+
+		first := start("n1", 1, false)
+		wantExpect(first, false)
+
+		wantExpect(start("n2", 2, false), true)
+		wantExpect(first, true)
+		wantExpect(start("n3", 3, true), false)
 	})
 }

@@ -26,6 +26,9 @@ func (n *Node) openPorts() (err error) {
 	}
 	n.endpoints.Configure(&c)
 	if n.transport, err = transport.New(wire(n, c, "Trust", "WallClock")); err != nil {
+		if _, isOfSocket := errors.AsType[*net.OpError](err); isOfSocket {
+			return fmt.Errorf("%w; check --peer, and that no other process uses the port", err)
+		}
 		return err
 	}
 	n.peers.Transport = n.transport

@@ -15,7 +15,9 @@ import (
 // newRingCmd returns "ring", which groups the commands that calculate partition ownership without a
 // cluster.
 func newRingCmd() *cobra.Command {
-	cmd := cmdutil.NewParent("ring", "Calculate partition ownership without a running cluster", "")
+	cmd := cmdutil.NewParent("ring", "Calculate partition ownership without a running cluster",
+		`Calculate partition ownership without a running cluster. For a running cluster, "cartwheel status"
+shows each member's share of the ring, and "cartwheel explain BUCKET KEY" shows the owners of a key.`)
 	cmd.AddCommand(newSimulateCmd())
 	return cmd
 }

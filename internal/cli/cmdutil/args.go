@@ -53,6 +53,7 @@ var foreignCommands = map[string]string{
 	"member":       `use "cartwheel cluster members"`,
 	"members":      `use "cartwheel cluster members"`,
 	"decommission": `use "cartwheel cluster leave NAME"`,
+	"getendpoints": `use "cartwheel explain BUCKET KEY"`,
 	"removenode":   `use "cartwheel cluster remove NAME"`,
 }
 
@@ -72,13 +73,18 @@ func UnknownCommand(parent *cobra.Command, name string) error {
 // FlagError turns a flag parsing error into a usage error, and suggests a similar flag if the flag
 // is unknown.
 func FlagError(cmd *cobra.Command, err error) error {
+	// The flags of another program's command are unknown too, but the advice for the command helps more.
+	if name := cmd.Flags().Arg(0); !cmd.HasParent() && foreignCommands[name] != "" {
+		return UnknownCommand(cmd, name)
+	}
+
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		// The parser treats a single dash as a group of short flags, so it reports -endpoint as an
 		// unknown -e.
 		name := cmp.Or(strings.TrimLeft(unknown.GetSpecifiedShortnames(), "-"), unknown.GetSpecifiedName())
 		suggestion := name // an exact match, such as -r for --r
 		if cmd.Flags().Lookup(name) == nil {
-			suggestion = config.SuggestFlag(cmd.Flags(), name)
+			suggestion = cmp.Or(config.SuggestFlag(cmd.Flags(), name), config.EquivalentFlag(cmd.Flags(), name))
 		}
 		if suggestion != "" {
 			return exit.Usagef("%s; did you mean --%s? See %q", describeFlagError(err), suggestion, cmd.CommandPath()+" --help")

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,6 +27,24 @@ func SuggestFlag(known *pflag.FlagSet, name string) string {
 	return closestName(names, name)
 }
 
+// foreignFlags maps names that people know from other databases to the flags that do the same here.
+// The first flag that a command has applies.
+var foreignFlags = map[string][]string{
+	"seed":  {"join"},
+	"seeds": {"join"},
+	"host":  {"http", "endpoint"},
+}
+
+// EquivalentFlag returns the known flag that does what name does in other databases, or "".
+func EquivalentFlag(known *pflag.FlagSet, name string) string {
+	for _, flag := range foreignFlags[name] {
+		if known.Lookup(flag) != nil {
+			return flag
+		}
+	}
+	return ""
+}
+
 // closestName returns the last of the known names that differs from name only by a typo, or "" if
 // there is none. It skips known names of up to three letters, because one changed letter may make
 // them another word.
@@ -47,7 +66,7 @@ func closestName(known []string, name string) (found string) {
 // case, so this function matches more loosely than SuggestFlag and also accepts shared words.
 func suggestSetting(known *pflag.FlagSet, name string) string {
 	words := strings.FieldsFunc(strings.ToLower(name), func(r rune) bool { return r == '-' || r == '_' || r == '.' })
-	likely := SuggestFlag(known, strings.Join(words, "-"))
+	likely := cmp.Or(SuggestFlag(known, strings.Join(words, "-")), EquivalentFlag(known, name))
 	known.VisitAll(func(flag *pflag.Flag) {
 		parts := strings.Split(flag.Name, "-")
 		if likely == "" && !flag.Hidden && (isSubset(parts, words) || isSubset(words, parts)) {

@@ -196,7 +196,7 @@ func (f *Bootstrapper) Run(ctx context.Context) (ring.Document, error) {
 			f.cfg.Expect == 1 && slices.ContainsFunc(f.state.seeds, f.state.mayBeOtherNode):
 			// A node that was told to join other nodes never bootstraps without them. With
 			// --replace or --staged, that holds even if --join names only its own address.
-			if reason := f.state.withSeedProblem("no other member responds at any --join address"); f.setWaitReason(reason) {
+			if reason := f.explainMissingCluster(); f.setWaitReason(reason) {
 				f.cfg.Logger.Info("waiting to join the cluster", "why", reason)
 			}
 		default:
@@ -220,6 +220,20 @@ func (f *Bootstrapper) Run(ctx context.Context) (ring.Document, error) {
 			return ring.Document{}, err
 		}
 	}
+}
+
+// explainMissingCluster returns the wait reason of a node that has found no member to join.
+func (f *Bootstrapper) explainMissingCluster() string {
+	f.lockState()
+	defer f.mu.Unlock()
+
+	reason := "no other member responds at any --join address"
+	knowsOfCluster := f.cfg.Replace != "" || f.cfg.Staged || f.state.foundCluster
+	if !knowsOfCluster && len(f.state.candidates.others) > 0 {
+		reason += "; the nodes that respond are new too, so if no cluster exists yet, " +
+			"restart every node with --expect and the number of nodes"
+	}
+	return f.state.withSeedProblem(reason)
 }
 
 // checkMember returns an error unless this node is a member of doc.

@@ -51,6 +51,8 @@ func explainNotFound(path string, v1 bool) (status int, text string) {
 		return http.StatusNotImplemented, "search is not supported"
 	case strings.HasPrefix(s[0], "health"), s[0] == "status", s[0] == "ready":
 		return http.StatusNotFound, noSuchResource + "; /readyz says whether this node serves requests, and " + root + "/cluster has the health of the cluster"
+	case s[0] == "ring":
+		return http.StatusNotFound, noSuchResource + "; " + root + "/cluster/ring has the owners of each partition"
 	case s[0] == "version", s[0] == "members", s[0] == "nodes", s[0] == "cluster":
 		return http.StatusNotFound, noSuchResource + "; " + root + "/cluster has this node's version and the members of the cluster, and " +
 			root + "/openapi.yaml describes all routes"

@@ -79,6 +79,8 @@ func parameterAdvice(name string) string {
 		return "to make a value expire, write it with a header such as " + ExpiresHeader + ": +60s, or set the bucket property ttl."
 	case "vclock", "context":
 		return "send the context in the header X-Riak-Vclock."
+	case "if_not_exists":
+		return "to create a key only if it is missing, send the header If-None-Match: *."
 	case "n", "n_val":
 		return "the number of replicas is the bucket property n_val."
 	case "allow_mult", "last_write_wins", "require_context":

@@ -132,13 +132,15 @@ func (r *QueryRules) unusedProblem(name string, known knownParams) string {
 		return sentence + "; to watch a bucket, follow /v1/buckets/BUCKET/changes."
 	case name == "vclock" || name == "context":
 		return sentence + "; send the context in the header X-Cartwheel-Context."
-	case name == "cas" || name == "version":
+	case name == "cas" || name == "version" || name == "if_not_exists":
 		return sentence + "; send If-None-Match: * to create a key, or If-Match with the ETag of a read to change it. " +
 			"These conditions are atomic only in a consistent bucket type, such as /v1/types/consistent."
 	case name == "prefix" || strings.HasPrefix(name, "recurs"):
 		return sentence + "; to read the keys with a prefix, GET /v1/buckets/BUCKET/keys?prefix=PREFIX&values=true; " + PrefixAdvice
 	case name == "key" || name == "keys" || name == "ids":
 		return sentence + "; " + BatchAdvice
+	case (name == "end" || name == "reverse") && slices.Contains(r.Names, "keys"):
+		return sentence + "; to list a range of keys in ascending order, query /v1/buckets/BUCKET/index/$key/FROM/TO."
 	case meant != "":
 		return sentence + "; did you mean " + meant + "?"
 	case parameterAdvice(name) != "":

@@ -45,7 +45,7 @@ func TestStartFailsIfPortIsTaken(t *testing.T) {
 				}
 				defer l.Close()
 			}
-			expectStartFailure(t, n, addr, "address already in use")
+			expectStartFailure(t, n, addr, "address already in use", "check --"+c.port)
 		})
 	}
 }
