@@ -100,3 +100,13 @@ func TestSparseBallastIsFilledAgain(t *testing.T) {
 		t.Errorf("the ballast takes %d bytes on the disk, want %d", st.Blocks*512, size)
 	}
 }
+
+// The kernel reports a lack of inodes as a lack of space, although df shows enough of it.
+func TestFullDiskAtTheStartNamesInodes(t *testing.T) {
+	for cause, want := range map[error]bool{unix.ENOSPC: true, unix.EACCES: false} {
+		err := notWritableError("/data", &os.PathError{Op: "open", Path: "/data/file", Err: cause})
+		if !errors.Is(err, cause) || strings.Contains(err.Error(), "inodes") != want {
+			t.Errorf("the error is %q; want inodes: %t", err, want)
+		}
+	}
+}
