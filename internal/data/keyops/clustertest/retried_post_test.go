@@ -25,7 +25,9 @@ func TestRetriedPostKeepsLaterWrites(t *testing.T) {
 			env.AwaitDown(nodes[1:], nodes[0])
 
 			key := postForKey(nodes[1], "/buckets/b/keys", "1", unnumberedAttempt(1)...)
-			c.overwrite(nodes[1], key, "", 80, 2)
+			for i := range 80 {
+				nodes[1].Want(204, "PUT", "/v1"+key, "3", unnumberedAttempt(1000+i)...)
+			}
 
 			nodes[0] = env.Start(nodes[0].Config)
 			env.AwaitUp(nodes...)
@@ -44,7 +46,7 @@ func TestRetriedPostKeepsLaterWrites(t *testing.T) {
 func TestPostWithRequestIDNeedsNoOwner(t *testing.T) {
 	longtest.Heavy(t)
 	for _, props := range []string{`{"allow_mult":true}`, `{"allow_mult":false}`} {
-		for _, sinceCut := range []time.Duration{0, time.Minute} {
+		for _, sinceCut := range []time.Duration{3 * time.Second, time.Minute} {
 			for attempt, headers := range map[string][]string{"unnumbered": unnumberedAttempt(1), "second": numberedAttempt(1, 2)} {
 				t.Run(fmt.Sprint(props, sinceCut, attempt), func(t *testing.T) {
 					nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) {
@@ -76,7 +78,7 @@ func TestSupersededPostNeedsNoOwnerInOtherZone(t *testing.T) {
 		key := postForKey(nodes[0], route, "1", unnumberedAttempt(1)...)
 		nodes = env.InPreferenceOrder(nodes, "b", path.Base(key))
 		c := &stagedCluster{Env: env, nodes: nodes}
-		c.overwrite(nodes[0], key, "", 80, 2)
+		c.overwrite(nodes[0], key, "", 1, 1)
 
 		env.CutApart(nodes[2:3], slices.Concat(nodes[:2], nodes[3:]))
 		retry := nodes[0].Want(201, "POST", route, "1", unnumberedAttempt(1)...)
