@@ -105,9 +105,7 @@ func readDuringFaults(t *testing.T, env *nodetest.Env, product []choice) {
 	}
 
 	for _, x := range trials {
-		// Once W owners have replied, the read before a plain PUT leaves out silent owners, and warns.
-		hasStoppedAtW := x.r > x.w && x.err != nil && strings.Contains(x.err.Error(), "stay as siblings")
-		if hasStoppedAtW && x.fault.name == "delayed messages" {
+		if x.fault.name == "delayed messages" && x.hasWarnedOfLateOwner() {
 			continue
 		}
 
@@ -138,4 +136,12 @@ func (x *trial) checkVotes(method string, resp nodetest.Response) {
 	if primaries < min(quorum, replicas) {
 		x.fail(fmt.Errorf("a fallback node has completed the quorum of a %s: %s", method, receipt))
 	}
+}
+
+// hasWarnedOfLateOwner holds the manual's two exceptions for unequal quorums. A plain PUT's read beyond
+// W owners, and a delete beyond a majority, wait only 250 ms for a silent owner, and then warn.
+func (x *trial) hasWarnedOfLateOwner() bool {
+	says := func(text string) bool { return x.err != nil && strings.Contains(x.err.Error(), text) }
+	exceedsMajority := max(x.r, x.w) > x.n/2+1
+	return x.r > x.w && says("stay as siblings") || exceedsMajority && says("took part in this delete")
 }
