@@ -175,7 +175,8 @@ func newClient(cfg Config, httpClient *http.Client, bases []string) *Client {
 	c.endpoints.watchRequests = len(bases) > 1 || cfg.GiveUpSilent
 	if c.http == nil {
 		c.names = newEndpointNames(bases, nil, http.ProxyFromEnvironment)
-		c.ownTransport = newTransport(cfg.TLS, c.names)
+		c.ownTransport = newTransport(cfg.TLS)
+		c.ownTransport.DialContext = c.names.dialer(c.ownTransport.DialContext)
 		c.http = &http.Client{Transport: c.ownTransport, CheckRedirect: doNotFollowRedirects}
 		for _, base := range bases {
 			c.pools[base] = synchttp.NewPool(base, c.ownTransport, nil)
@@ -210,11 +211,11 @@ func (c *Client) Close() {
 
 // newTransport returns the default transport. Transparent decompression is disabled, so that values
 // arrive exactly as they were stored.
-func newTransport(tlsConfig *tls.Config, names *endpointNames) *http.Transport {
+func newTransport(tlsConfig *tls.Config) *http.Transport {
 	dialer := &net.Dialer{KeepAlive: 30 * time.Second}
 	return &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
-		DialContext:           names.dialer(dialer.DialContext),
+		DialContext:           dialer.DialContext,
 		MaxIdleConns:          0, // only the limit per endpoint applies
 		MaxIdleConnsPerHost:   maxIdlePerEndpoint,
 		IdleConnTimeout:       idleTimeout,

@@ -100,8 +100,7 @@ func TestWriteAfterInterruptedHandshakeWasNotSent(t *testing.T) {
 			conn.Close()
 		}
 	})
-	defaultTransport := NewForSockets(t, Config{}).ownTransport
-	for name, httpClient := range map[string]*http.Client{"pool": nil, "net/http": {Transport: defaultTransport}} {
+	for name, httpClient := range map[string]*http.Client{"pool": nil, "net/http": {Transport: newTransport(nil)}} {
 		c := NewForSockets(t, Config{Endpoints: []string{"https://" + listener.Addr().String()}, HTTPClient: httpClient, Retries: -1})
 		_, err := c.Put(t.Context(), Key{Bucket: "b", Key: "k"}, Value{}, PutOptions{})
 		if !errors.Is(err, ErrUnreachable) || errors.As(err, new(*IndeterminateError)) {

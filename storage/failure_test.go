@@ -74,8 +74,7 @@ func TestUnknownFreeSpaceMakesStoreReadOnly(t *testing.T) {
 		if fail.Load() {
 			return 0, syscall.EIO
 		}
-		free, _, err := disk.FreeSpace(dir)
-		return free, err
+		return disk.FreeBytes(dir)
 	}
 	s := mustOpenHooked(t, smallConfig(t.TempDir()), h)
 	mustPut(t, s, key("acknowledged"), blindWrite("v"))

@@ -22,8 +22,7 @@ func TestNoDotIsAssignedAfterAHang(t *testing.T) {
 			if hanging.Load() {
 				<-hang
 			}
-			free, _, err := disk.FreeSpace(dir)
-			return free, err
+			return disk.FreeBytes(dir)
 		}
 		s := mustOpenHooked(t, smallConfig(t.TempDir()), h)
 		hanging.Store(true)

@@ -35,18 +35,29 @@ func IsDataLoss(err error) bool {
 // Inodes counts the inodes of a file system. Total is 0 if their number is not fixed, as in Btrfs.
 type Inodes struct{ Free, Total uint64 }
 
-// FreeSpace returns how many bytes an unprivileged process can still write to the file system of
-// dir, and the inodes of that file system.
-func FreeSpace(dir string) (int64, Inodes, error) {
+// CountInodes returns the inodes of the file system of dir.
+func CountInodes(dir string) (Inodes, error) {
+	st, err := statFileSystem(dir)
+	return Inodes{Free: uint64(st.Ffree), Total: st.Files}, err
+}
+
+// FreeBytes returns how many bytes an unprivileged process can still write to the file system of
+// dir.
+func FreeBytes(dir string) (int64, error) {
+	st, err := statFileSystem(dir)
+	if err != nil {
+		return 0, err
+	}
+	return int64(st.Bavail) * blockBytes(&st), nil
+}
+
+func statFileSystem(dir string) (unix.Statfs_t, error) {
 	var st unix.Statfs_t
 	err := unix.Statfs(dir, &st)
 	for err == unix.EINTR { // Calls to network and FUSE file systems can be interrupted.
 		err = unix.Statfs(dir, &st)
 	}
-	if err != nil {
-		return 0, Inodes{}, err
-	}
-	return int64(st.Bavail) * blockBytes(&st), Inodes{Free: uint64(st.Ffree), Total: st.Files}, nil
+	return st, err
 }
 
 // FileSizes returns the sizes of the files in dir whose names have the suffix.

@@ -43,7 +43,10 @@ func (e *Engine) freeSpace() (free int64, inodes disk.Inodes, err error) {
 		return free, inodes, err
 	}
 
-	free, inodes, err = disk.FreeSpace(e.Dir)
+	if free, err = disk.FreeBytes(e.Dir); err != nil {
+		return 0, inodes, err
+	}
+	inodes, err = disk.CountInodes(e.Dir)
 	return free, e.inodeFilter.credible(inodes), err
 }
 
