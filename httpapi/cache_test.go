@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"cartwheel/httpapi"
 	"cartwheel/internal/server/httpserver"
 	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/internal/testkit/rawhttp"
@@ -85,6 +86,7 @@ func TestNotModifiedRepeatsVary(t *testing.T) {
 
 func TestReusableResponsesVaryBySession(t *testing.T) {
 	a := NewCluster(t).NewAPI(t)
+	a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.VarySession = true })
 	read := func(status int, headers ...string) *http.Response {
 		t.Helper()
 		r := WantResponse(t, Do(a, "GET", KeyPath, "", headers...), status, "-")

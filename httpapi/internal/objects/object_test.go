@@ -46,7 +46,7 @@ func TestStoreAndRead(t *testing.T) {
 	}
 	got := WantResponse(t, Do(a, "GET", KeyPath, ""), 200, "hello")
 	for name, pattern := range map[string]string{"Content-Type": "^text/plain$", "Content-Length": "^5$", "X-Riak-Vclock": "^[A-Za-z0-9_-]+$",
-		"Etag": `^"[A-Za-z0-9_-]+"$`, "Link": `^</buckets/b>; rel="up"$`, "Vary": `^Accept-Encoding\|Accept-Encoding, X-Cartwheel-Session$`,
+		"Etag": `^"[A-Za-z0-9_-]+"$`, "Link": `^</buckets/b>; rel="up"$`, "Vary": "^Accept-Encoding$",
 		"X-Cartwheel-Receipt": "^replicas=2 primaries=2 fallbacks=0 durable=0 n=3 ring=17$"} {
 		if v := strings.Join(HeaderOf(got, name), "|"); !regexp.MustCompile(pattern).MatchString(v) {
 			t.Errorf("GET: %s: %q does not match %s", name, v, pattern)

@@ -52,10 +52,11 @@ var varyOfValue = []string{"Accept-Encoding", "Accept-Encoding, " + SessionHeade
 // varyBySession keeps a cache from reusing a response for a read in a session, whose token may be
 // newer than that response. It must run after Cache-Control and all other lines of Vary are set.
 //
-// The new line repeats the earlier ones, because nginx before 1.23 obeys only the last line.
+// The new line repeats the earlier ones, because nginx before 1.23 obeys only the last line. HAProxy
+// caches no response with that line, which is why it needs a setting.
 func (c *Context) varyBySession(h http.Header) {
 	isReusable := c.allowsCaching && len(h["Cache-Control"]) == 0
-	if !isReusable {
+	if !isReusable || !c.router.cfg.VarySession {
 		return
 	}
 

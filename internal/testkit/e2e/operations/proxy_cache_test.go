@@ -92,9 +92,10 @@ func TestClientsBehindCachingProxy(t *testing.T) {
 }
 
 // startCachedNode starts a node behind an nginx that caches every status, and returns a shell that uses that proxy.
-func startCachedNode(t *testing.T, mode string) (s *deployment, n *e2e.Node, addr string) {
+func startCachedNode(t *testing.T, mode string, flags ...string) (s *deployment, n *e2e.Node, addr string) {
 	s = &deployment{t: t, dir: t.TempDir(), env: map[string]string{"ROOT": lab.Root, "CARTWHEEL_TOKEN": ""}}
 	n = lab.NewNode(t, "a", t.TempDir(), "--partitions=16", "--allow-host=carts.example")
+	n.Args = append(n.Args, flags...)
 	if mode == "require" {
 		s.runStep(e2e.Step{Commands: "cartwheel token add admin --role admin --tokens tokens.yaml >admin.token"})
 		token, err := os.ReadFile(filepath.Join(s.dir, "admin.token"))
@@ -165,7 +166,7 @@ func runGoCacheRound(t *testing.T, s *deployment, round int) {
 func TestSessionBehindCachingProxy(t *testing.T) {
 	t.Parallel()
 	e2e.RequireTools(t, "nginx")
-	_, _, addr := startCachedNode(t, "off")
+	_, _, addr := startCachedNode(t, "off", "--vary-session")
 
 	const session = "X-Cartwheel-Session"
 	sendRequest(t, "PUT", addr, "/v1/buckets/b/keys/existing", "old")
