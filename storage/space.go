@@ -55,7 +55,7 @@ func (g *spaceGate) enterReadOnly(d engine.DiskState) {
 	cause := fmt.Sprintf("the disk of %s is %s (%s)", g.db.Dir, state, describeShortage(d))
 	err := &ReadOnlyError{Cause: cause, TooFull: tooFull, err: &noSpaceError{text: cause + "; writes are refused until space is freed"}}
 	if g.lowSpace.Swap(err) == nil {
-		g.db.Log.Warn("the disk is full: the node is in read-only mode until you "+g.remedies(),
+		g.db.Log.Warn("the disk is full: the node is in read-only mode until you "+g.remedies(d),
 			"dir", g.db.Dir, "free_bytes", d.Free, "needed_bytes", d.ResumeAt(), "shortage", describeShortage(d))
 	}
 }
@@ -68,14 +68,23 @@ func describeShortage(d engine.DiskState) string {
 	}
 
 	inodes := fmt.Sprintf("%d inodes free, %d needed", d.Inodes.Free, d.InodesToResume())
-	if d.FreeAfterCompactions() < d.ResumeAt() {
-		return bytes + "; " + inodes
+	if lacksOnlyInodes(d) {
+		return inodes
 	}
-	return inodes
+	return bytes + "; " + inodes
+}
+
+// lacksOnlyInodes reports whether a disk has enough bytes, but too few inodes. XFS and ZFS derive
+// their free inodes from their free bytes, so inodes are not the cause if both are lacking.
+func lacksOnlyInodes(d engine.DiskState) bool {
+	return d.LowOnInodes(true) && d.FreeAfterCompactions() >= d.ResumeAt()
 }
 
 // remedies returns what an operator can do about a full disk. Deleting data and adding nodes help only if the store can reclaim space.
-func (g *spaceGate) remedies() string {
+func (g *spaceGate) remedies(d engine.DiskState) string {
+	if lacksOnlyInodes(d) {
+		return "remove other programs' files from the disk or enlarge it"
+	}
 	if g.db.CanReclaim() {
 		return "delete data, add nodes or enlarge the disk"
 	}
@@ -118,10 +127,11 @@ func (g *spaceGate) admitLowOnSpace(b *batch, class engine.WriteClass, size int6
 	}
 	// These messages contain no figures, because peers log every distinct error.
 	switch {
-	case b.disk.OutOfInodes(), class < engine.ClassDelete && b.disk.LowOnInodes(true):
+	case lacksOnlyInodes(b.disk) && (class < engine.ClassDelete || b.disk.OutOfInodes()):
 		return &noSpaceError{text: "the disk of " + g.db.Dir + " is full, because too few inodes are free; remove other files from it or enlarge it"}
 	case class < engine.ClassDelete:
-		return &noSpaceError{text: "the disk of " + g.db.Dir + " is full; " + g.remedies()}
+		return &noSpaceError{text: "the disk of " + g.db.Dir + " is full; " + g.remedies(b.disk)}
+	case b.disk.OutOfInodes(): // No compaction can run, so waiting does not help.
 	case g.db.CanReclaim() && g.db.ObsoleteBytes.Load() >= engine.ObsoleteStep && b.disk.FreeAfterCompactions() >= engine.CompactionHeadroom(b.disk.Data, b.disk.MemTable):
 		return &noSpaceError{busy: true, text: "the disk of " + g.db.Dir +
 			" is full, and the node is reclaiming the space of earlier deletes; try again shortly"}
