@@ -52,3 +52,30 @@ func TestStoreIsReadOnlyWhileNoInodeIsFree(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestStartWithTooFewInodesNamesThem(t *testing.T) {
+	longtest.Heavy(t)
+	mount := mountSmallDisk(t)
+	if err := unix.Mount("tmpfs", mount, "tmpfs", unix.MS_REMOUNT, "nr_inodes=400"); err != nil {
+		t.Fatal(err)
+	}
+	cfg := smallConfig(filepath.Join(mount, "objects"))
+	if err := mustOpenHooked(t, cfg, defaultHooks()).Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	others := filepath.Join(mount, "others")
+	useAllInodes(t, others)
+	if err := os.Remove(filepath.Join(others, "0")); err != nil {
+		t.Fatal(err)
+	}
+	_, err := Open(cfg)
+	if !errors.Is(err, ErrNoSpace) || !strings.Contains(err.Error(), " inodes ") {
+		t.Fatalf("the error is %v, want ErrNoSpace with a text that names the inodes", err)
+	}
+
+	if err := os.RemoveAll(others); err != nil {
+		t.Fatal(err)
+	}
+	mustOpenHooked(t, cfg, defaultHooks())
+}

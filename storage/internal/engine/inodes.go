@@ -31,6 +31,15 @@ func (d DiskState) LowOnInodes(was bool) bool {
 // for flushes and metadata files.
 func (d DiskState) OutOfInodes() bool { return d.Inodes.Free < d.inodeReserve()/4 }
 
+// startupInodes covers the files that opening the database creates.
+const startupInodes = 8
+
+// lacksInodesToStart reports whether the database must not be opened. Badger exits the process if it
+// cannot create its DISCARD file.
+func (d DiskState) lacksInodesToStart() bool {
+	return d.Inodes.Free < min(startupInodes, d.inodeReserve())
+}
+
 // inodeFilter hides the figures of a file system that counts its files, but always reports 0 free
 // inodes. A real count is above 0 while the store opens, because opening creates files.
 type inodeFilter struct{ hasSeenFree atomic.Bool }

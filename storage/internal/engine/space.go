@@ -146,6 +146,10 @@ func (e *Engine) checkSpaceToStart(flush int64) error {
 		err = NoSpaceError(fmt.Sprintf("storage: cannot start: the disk of %s has %s free, but opening the database needs %s; "+
 			"remove other files from the disk or enlarge it", e.Dir, Megabytes(d.Free), Megabytes(need)))
 	}
+	if err == nil && d.lacksInodesToStart() {
+		err = NoSpaceError(fmt.Sprintf("storage: cannot start: the disk of %s is full (%d inodes free, %d needed for writes); "+
+			"remove other files from the disk or enlarge it", e.Dir, d.Inodes.Free, d.InodesToResume()))
+	}
 	return err
 }
 
