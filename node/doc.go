@@ -2,6 +2,10 @@
 // algorithms are in the packages that it connects. Production uses it with sockets, and the
 // simulation uses the same code with an in-memory network.
 //
+// The supported way to run a node is the cartwheel binary. A program that embeds a node gets the
+// unpatched Badger, unless it is built with Cartwheel's patches. docs/internals/badger-patches.md
+// says what that changes.
+//
 // Start reading at node.go, where [Node] lists the components and [New] creates them in order.
 // lifecycle.go runs and stops the node, join.go makes it a member of the cluster, and features.go
 // lists the peer services and background jobs. wiring.go keeps a node from starting without a
