@@ -98,7 +98,7 @@ type PutOptions struct {
 	// Context is the [Object.Context] of the read whose values this write replaces. Leave it empty
 	// for a new key.
 	Context string
-	// Replace makes a Put without a context replace the key's current values, as a PUT below /v1 does.
+	// Replace makes a Put without a context replace the key's current values, as a PUT on /v1 paths does.
 	// The node reads the key first, and also rejects options that would have no effect. The client
 	// skips nodes older than 0.8.0; see [ErrReplaceUnsupported]. Replace excludes ReturnBody.
 	// Unless a majority of the key's owners respond, the node adds a sibling and warns. A [*QuorumError] has no Requirement.

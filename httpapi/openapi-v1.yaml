@@ -4318,7 +4318,7 @@ components:
                 format: date-time
                 type: string
               code:
-                description: The stable code of an error. Only the paths below /v1 have it.
+                description: The stable code of an error. Only the /v1 paths have it.
                 type: string
               done:
                 type: boolean
@@ -5503,7 +5503,7 @@ components:
           description: The last line of a feed that has failed.
           properties:
             code:
-              description: The stable code of an error. Only the paths below /v1 have it.
+              description: The stable code of an error. Only the /v1 paths have it.
               type: string
             error:
               type: string
@@ -5674,7 +5674,7 @@ components:
       additionalProperties: false
       properties:
         code:
-          description: The stable code of an error. Only the paths below /v1 have it.
+          description: The stable code of an error. Only the /v1 paths have it.
           type: string
         continuation:
           type: string
@@ -5993,7 +5993,7 @@ components:
             type: string
           type: array
         code:
-          description: The stable code of an error. Only the paths below /v1 have it.
+          description: The stable code of an error. Only the /v1 paths have it.
           type: string
         continuation:
           type: string

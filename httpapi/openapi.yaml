@@ -5,7 +5,7 @@ info:
   summary: A Dynamo-style key-value store with the HTTP conventions of Riak KV.
   description: |
     This is the Riak-compatible API, in which a second PUT without a context adds a sibling. New programs should use the
-    API below /v1. Generate their clients from httpapi/openapi-v1.yaml, which every node serves at /v1/openapi.yaml.
+    API on /v1 paths. Generate their clients from httpapi/openapi-v1.yaml, which every node serves at /v1/openapi.yaml.
 
     You can send any request to any node. That node coordinates the request with the replicas of the key.
 
@@ -1722,7 +1722,7 @@ components:
               done: {type: boolean}
               warning: {type: string, description: "The last line has a warning if fewer owners than the bucket's `r` or `w` took part in a delete, or if the members that could not be read are enough for a write quorum."}
               error: {type: string}
-              code: {type: string, description: The stable code of an error. Only the paths below /v1 have it.}
+              code: {type: string, description: The stable code of an error. Only the /v1 paths have it.}
     Properties:
       description: All properties.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
@@ -1838,7 +1838,7 @@ components:
         continuation: {type: string}
         warning: {type: string, description: A warning that the list can miss writes. It is here only if it arose after the headers were sent.}
         error: {type: string}
-        code: {type: string, description: The stable code of an error. Only the paths below /v1 have it.}
+        code: {type: string, description: The stable code of an error. Only the /v1 paths have it.}
     IndexResults:
       type: object
       additionalProperties: false
@@ -1853,7 +1853,7 @@ components:
         continuation: {type: string}
         warning: {type: string, description: A warning that the list can miss writes. It is here only if it arose after the headers were sent.}
         error: {type: string, description: Only in a stream.}
-        code: {type: string, description: The stable code of an error. Only the paths below /v1 have it.}
+        code: {type: string, description: The stable code of an error. Only the /v1 paths have it.}
     IndexPointers: {description: "A JSON Pointer, or a list of pointers whose strings are joined with `|`.", anyOf: [{type: string}, {type: array, items: {type: string}}]}
     IndexStates:
       type: object
@@ -2006,7 +2006,7 @@ components:
           additionalProperties: false
           properties:
             error: {type: string}
-            code: {type: string, description: The stable code of an error. Only the paths below /v1 have it.}
+            code: {type: string, description: The stable code of an error. Only the /v1 paths have it.}
             status: {type: integer, description: The status that a new request would probably get.}
     BatchValue:
       type: object

@@ -85,7 +85,7 @@ func sendSiblings(c *web.Context, v *keyops.View, format siblingFormat) *web.Err
 	h.Set("Vary", varyOfSiblings)
 	if format == asText {
 		c.Warn("The key has several values. Add ?format=json to see them, and write with that context to replace them. " +
-			"Below /v1, or with the bucket property allow_mult=false, a write needs no context to replace a value.")
+			"On /v1 paths, or with the bucket property allow_mult=false, a write needs no context to replace a value.")
 		b := []byte("Siblings:\n")
 		for i := range v.Visible {
 			b = append(append(b, v.Visible[i].Dot.Tag()...), '\n')

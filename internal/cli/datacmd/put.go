@@ -42,7 +42,7 @@ func newPutCmd(remote *connect.Remote) *cobra.Command {
 		Long: `Write a value to a key. If VALUE is missing or is "-", the value is read from standard input. Put
 "--" before a VALUE that starts with "-" or "@".
 
-With --replace, the value replaces the key's current values, as a PUT below /v1 does. With --context,
+With --replace, the value replaces the key's current values, as a PUT on /v1 paths does. With --context,
 it replaces only the values that an earlier get has returned. Without either flag, the value is
 stored as a sibling of any existing value, and put prints a warning.
 
