@@ -10,7 +10,7 @@ import (
 	"cartwheel/internal/testkit/nodetest"
 )
 
-// Each of these tests stages one exception from docs/develop/retries.md, and most also stage a similar case that is
+// Each of these tests stages one exception from docs/reference/request-ids.md, and most also stage a similar case that is
 // safe. If an exception no longer occurs, remove its row from that page.
 
 func TestRetryWithoutAnIDIsASecondWrite(t *testing.T) {

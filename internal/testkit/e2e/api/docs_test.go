@@ -43,6 +43,7 @@ var apiPages = []string{
 	"docs/reference/bucket-properties.md",
 	"docs/reference/riak-compatibility.md",
 	"docs/develop/expiry-and-deletes.md",
+	"docs/develop/drops.md",
 	"docs/develop/lists-and-batches.md",
 	"docs/reference/indexes.md",
 	changesPage,

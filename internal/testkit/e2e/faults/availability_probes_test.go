@@ -49,7 +49,7 @@ var availabilityProbes = map[string][]probe{
 		{bucketType: "maps", send: updateProbe(probeMapUpdate)},
 	},
 	"Retry the write of a value": {{stored: probeValue, send: probeTarget.retryPut}, {send: probeTarget.retryPut}},
-	"PUT below `/v1` with an `Idempotency-Key` and no context": {
+	"PUT on `/v1` paths with an `Idempotency-Key` and no context": {
 		{isOnlyV1: true, stored: probeValue, send: probeTarget.putWithIdempotencyKey},
 		{isOnlyV1: true, send: probeTarget.putWithIdempotencyKey},
 	},

@@ -105,7 +105,7 @@ func TestSessionStoresMatchTheFrameworksOwn(t *testing.T) {
 // TestRemovedFieldsExampleOfTheManual compares the manual's table with the table that each store produces.
 func TestRemovedFieldsExampleOfTheManual(t *testing.T) {
 	const header = "| `user` is a login field | `removalWins` | No login field is known |\n|---|---|---|---|---|\n"
-	_, rest, found := strings.Cut(lab.ReadFile(t, "docs/develop/web-sessions.md"), header)
+	_, rest, found := strings.Cut(lab.ReadFile(t, "docs/reference/session-stores.md"), header)
 	if !found {
 		t.Fatalf("the manual has no table with the columns %q", header)
 	}
