@@ -1,48 +1,93 @@
 #!/usr/bin/env bash
-# A shopping cart as a set, with curl. A phone and a laptop change one cart without knowing of each
-# other, and the cluster merges their changes. The script prints each step, and exits with status 1
-# at the first unexpected response.
+# A shopping cart that several devices can fill at once, even while a node is down. The cart is a
+# JSON array of strings in a bucket that keeps siblings. The script needs only curl and jq.
 #
-#   ./cart.sh
+#   ./cart.sh add CART ITEM
+#   ./cart.sh show CART
+#   ./cart.sh delete CART
 #
-#   CARTWHEEL_ENDPOINT     a node of the cluster (http://127.0.0.1:8098); the first one of a list
+# CARTWHEEL_ENDPOINT lists the nodes with commas. The default is the three nodes of "make run".
 set -euo pipefail
 
-source "$(dirname "${BASH_SOURCE[0]}")/../http.sh"
+endpoints=${CARTWHEEL_ENDPOINT:-http://127.0.0.1:8098,http://127.0.0.1:8108,http://127.0.0.1:8118}
+IFS=', ' read -ra nodes <<<"$endpoints"
+current_node=0
+max_attempts=6
 
-bucket=$endpoint/v1/types/sets/buckets/carts
-key=anna-$$-$RANDOM
-
-# update OPERATION applies an operation to the cart.
-update() { request 204 --header 'Content-Type: application/json' --data "$1" "$bucket/datatypes/$key"; }
-
-# expect ITEMS reads and prints the cart, which must be this JSON array. It stores the context of
-# the read in the variable seen.
-expect() {
-	local items
-	request 200 "$bucket/datatypes/$key"
-	items=$(sed 's/.*"value":\(\[[^]]*\]\).*/\1/' "$work/body")
-	seen=$(sed 's/.*"context":"\([^"]*\)".*/\1/' "$work/body")
-	echo "   the cart contains $items"
-	[[ $items == "$1" ]] || fail "the cart should contain $1"
+fail() {
+	printf 'cart.sh: %s\n' "$*" >&2
+	exit 1
 }
 
-echo '1. The phone adds milk, and the laptop adds bread. Neither device reads the cart first.'
-update '{"add":"milk"}'
-update '{"add":"bread"}'
-expect '["bread","milk"]'
+# request METHOD PATH CURL-ARGUMENT... sends a request, and saves the body of the response
+# in $work/response. After a timeout, a broken connection or a 5xx status, it tries the next node.
+request() {
+	local method=$1 path=$2 id attempt url status
+	shift 2
 
-echo '2. The laptop adds tea, while the phone removes the milk with the context of its last read.'
-update '{"add":"tea"}'
-update '{"remove":"milk","context":"'"$seen"'"}'
-expect '["bread","tea"]'
+	# All attempts have the same id, so the cluster counts them as one write.
+	id=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
 
-echo '3. The laptop adds bread again, while the phone removes the bread and the tea. The phone has'
-echo '   not seen the new addition, so the bread stays.'
-update '{"add":"bread"}'
-update '{"remove_all":["bread","tea"],"context":"'"$seen"'"}'
-expect '["bread"]'
+	for ((attempt = 1; attempt <= max_attempts; attempt++)); do
+		# The pause grows, and its random part keeps clients from retrying at the same moment.
+		((attempt == 1)) || sleep "$((attempt / 2)).$((RANDOM % 10))"
 
-request 204 --request DELETE "$bucket/keys/$key"
-request 404 "$bucket/datatypes/$key"
-echo 'The cart was deleted.'
+		url=${nodes[current_node]%/}$path
+		status=$(curl --silent --show-error --max-time 5 --path-as-is \
+			--output "$work/response" --write-out '%{http_code}' \
+			--header "X-Cartwheel-Request-Id: $id" --header "X-Cartwheel-Attempt: $attempt" \
+			--request "$method" "$@" "$url") || status=none
+
+		case $method:$status in
+		*:2?? | GET:404 | DELETE:404) return ;;
+		*:5??) printf '%s returned %s: %s\n' "$url" "$status" "$(<"$work/response")" >&2 ;;
+		*:none) ;; # curl has printed the reason.
+		*) fail "$url returned $status: $(<"$work/response")" ;;
+		esac
+		current_node=$(((current_node + 1) % ${#nodes[@]}))
+	done
+
+	[[ $method == GET ]] || fail "the write with the id $id may or may not have been stored"
+	fail "cannot read the cart from $endpoints; is a cluster running there (make run)?"
+}
+
+# read_cart sets items to the union of all siblings, and context to the context of the read. A write
+# with that context replaces only these siblings, so it keeps what others have added meanwhile.
+read_cart() {
+	request GET "$cart?format=json"
+	context=$(jq -er .context "$work/response") || fail "unexpected response: $(<"$work/response")"
+	items=$(jq -c '
+		if .status == 404 then [] else .siblings // [.] end
+		| map(.json | arrays // error("a value is not a JSON array"))
+		| add // []
+		| unique' "$work/response") || fail "$cart does not hold a cart"
+}
+
+# Without arguments, run the demonstration of a set, if it is next to this script.
+demo=$(dirname "$0")/set.sh
+if [[ $# == 0 && -f $demo ]]; then
+	exec bash "$demo"
+fi
+
+usage='usage: cart.sh add CART ITEM | show CART | delete CART'
+[[ -n ${2:-} ]] || fail "$usage"
+cart=/v1/buckets/carts/keys/$(jq -rn --arg name "$2" '$name | @uri')
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+case $1:$# in
+add:3)
+	read_cart
+	jq -c --arg item "$3" '. + [$item] | unique' <<<"$items" >"$work/cart"
+	request PUT "$cart" --header "X-Cartwheel-Context: $context" --json "@$work/cart"
+	;;
+show:2)
+	read_cart
+	printf '%s\n' "$items"
+	;;
+delete:2)
+	read_cart
+	request DELETE "$cart" --header "X-Cartwheel-Context: $context"
+	;;
+*) fail "$usage" ;;
+esac

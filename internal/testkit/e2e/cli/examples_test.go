@@ -79,8 +79,8 @@ func TestPackagesExample(t *testing.T) {
 func checkExampleDirs(t *testing.T) {
 	t.Helper()
 	for _, name := range e2e.ReadDir(t, filepath.Join(lab.Root, "examples")) {
-		if name == "http.sh" {
-			continue // This file holds the functions that the scripts share.
+		if name == "http.sh" || name == "README.md" {
+			continue // These files hold the functions that the scripts share, and the index.
 		}
 		text, err := os.ReadFile(filepath.Join(lab.Root, "examples", name, "README.md"))
 		if err != nil {
