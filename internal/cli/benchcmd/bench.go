@@ -32,84 +32,41 @@ func newBenchCmd(remote *connect.Remote, version string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Measure how N, R and W affect latency, stale reads and availability",
-		Long: `Run the same workload once for each configuration of N, R and W. The command prints throughput,
-latency, errors and stale reads. It recommends one configuration that survived the tested faults,
-with the curl command that sets it on a bucket, or says why it cannot judge.
+		Long: `Run the same workload with several configurations of N, R and W. The command
+prints their latency, errors and stale reads. It ends with the configuration
+that it recommends and the curl command that sets it, or says why it has none.
 
-There are two kinds of write: one that does not read first, like a PUT with a context, and the PUT
-below /v1 without a context, which reads first. The second kind needs its own copy of the keys, and
-is measured for an additional quarter of --for. --writes selects one kind, which is then measured
-for all of --for, and loads the keys only once.
+--local starts a temporary cluster. Without it, list all nodes of your running
+cluster. The benchmark uses its own buckets, and drops them at the end.
 
-With --local NODES, bench starts a temporary cluster on this machine, and --latency simulates the
-network of a LAN, of availability zones or of regions. It also accepts your own round-trip times:
-10ms applies between any two nodes, or with --zones between the zones, and 20ms,60ms,70ms applies
-between the sites 1-2, 1-3 and 2-3. Without --local, bench measures a running cluster. List all of its
-nodes, so that the requests are spread over them, and stale reads can be counted.
+With --local, --r or --w, the defaults suit a comparison of quorums:
+--workload mixed:0.5, --keys 2000, --warm-up 500ms, --for 3s (plus 6s for each
+fault), --staleness for 2s, and --matrix classic. --clients is then 2 for each
+local node or listed address, but stays 64 with --rate.
 
-The column "tolerates" gives the number of failed owners that a configuration tolerates, and
---during kill:2 tests two failures. The column "siblings" counts the reads that met a conflict.
-
---count 5 measures all configurations in five rounds, and calls a configuration faster only if the
-ranges do not overlap. To compare two separate runs, add --benchstat FILE to each, and pass both
-files to benchstat (golang.org/x/perf/cmd/benchstat). Both runs need the same --workload, --clients,
---rate, --keys and --value.
-
---n, --r and --w accept lists, and every possible combination is measured. Alternatively, --matrix
-lists individual configurations, separated by spaces. A configuration is a comma-separated list of
-settings: n, sloppy (true or false), and r, w, pr, pw and dw (a number, one, quorum or all).
-r and w may also be local_quorum or each_quorum. --matrix also accepts these names:
-
-  all      every R and W from 1 to N
-  classic  R=1 W=1, majority quorums, R=1 W=N, and R=N W=1
-  zones    R=1 W=1, local quorums, R=local_quorum W=each_quorum, and majority quorums
-  default  requests without quorum parameters
-
-With --r, --w or --local, the defaults change to --workload mixed:0.5, --keys 2000, two clients per
-given address or local node, --warm-up 500ms, --for 3s (plus 6s per fault), --staleness for 2s (with
-at least two addresses) and --matrix classic. During a network partition, configurations with R+W>N
-are then also measured with strict quorums.
-
-With --zones, the default is --matrix zones, and --during partition cuts off the last zone. Stale
-reads are counted separately for the zone of the write and for the other zones. N counts per zone,
-unless you ask for an N, a number above 1, quorum, all or ring-aware routing. With an N per zone,
-numbers and quorum are local, and --matrix zones measures each_quorum instead of majority quorums.
-
---matrix consistency measures four steps in one table, with the same changed defaults: eventual
-(R=1 W=1), session (R=1 W=1 with session tokens), quorum (majorities) and linearizable. It creates
-the bucket type consistent if necessary. The cluster can then no longer be downgraded to a release
-without linearizable keys.
-
-The workloads increment, get-counter, set-add and get-set use the built-in bucket types counters and
-sets. --workload datatypes measures counters and sets next to plain objects with one configuration,
-and prints the ratios of their throughputs. It keeps the ordinary defaults even with --local.
---workload indexes likewise measures the costs of secondary indexes, relative to plain requests.
-
-With --rate, the load is an open loop. Latency is measured from the scheduled start of each
-operation, so a stall shows in every operation that it delays. The probes keep to the same rate, and
-during a fault they run in addition to the load. A rate below 40 can raise the default of --for, so
-that each fault has 20 probes. A rate below 100 can likewise raise the default of --staleness-for.
-The keys of the load are still written at full speed beforehand.
-
-bench creates the buckets that the run needs: PREFIX-RANDOM-nN with allow_mult=false, and
-PREFIX-RANDOM-nN-v1, which keeps siblings. For values above 1 MiB, it sets their max_value_bytes.
-It drops the buckets at the end unless you pass --keep. The exit code is 1 if a
-configuration had no successful operation.
+The exit code is 1 if a configuration had no successful operation.
 
 See docs/measure/benchmark.md.`,
-		Example: `  cartwheel bench --local 3 --latency regions --during kill --report report.html
-  cartwheel bench --local 5 --n 3,5 --r 1,quorum --w 1,quorum --latency zones
-  cartwheel bench --local 5 --n 3,5 --r quorum --w quorum --latency 10ms --during kill:2 --count 2
-  cartwheel bench --local 5 --r 2 --w 2 --during partition
-  cartwheel bench --local 6 --zones 2 --latency 60ms --during partition
-  cartwheel bench --local 3 --workload datatypes
-  cartwheel bench --local 3 --matrix consistency --latency zones
+		Example: `  # Which R and W should I use?
+  cartwheel bench --local 3 --latency regions --during kill --report report.html
 
-  export CARTWHEEL_ENDPOINT=http://10.0.0.1:8098,http://10.0.0.2:8098,http://10.0.0.3:8098
-  cartwheel bench --r 1,2,3 --w 1,2,3
-  cartwheel bench --r 2 --w 2 --count 6 --benchstat before.txt
-  cartwheel bench --workload ycsb-b --keys 1000000 --value 100-4096 --rate 2000 --for 60s --json run.json
-  cartwheel bench --n 3,5 --matrix "r=1,w=1 r=quorum,w=quorum r=quorum,w=quorum,sloppy=false"`,
+  # N=3 or N=5?
+  cartwheel bench --local 5 --n 3,5 --r quorum --w quorum --during kill:2
+
+  # What happens during a network partition, also between two data centres?
+  cartwheel bench --local 3 --during partition
+  cartwheel bench --local 6 --zones 2 --latency 60ms --during partition
+
+  # What do stronger consistency levels, counters and sets cost?
+  cartwheel bench --local 3 --matrix consistency --latency zones
+  cartwheel bench --local 3 --workload datatypes
+
+  # How does my running cluster behave, also while a node is down?
+  export CARTWHEEL_ENDPOINT=http://db1:8098,http://db2:8098,http://db3:8098
+  cartwheel bench --r 1,2,3 --w 1,2,3 --rate 100 --keys 200
+
+  # Did my change make it slower? Compare two such files with benchstat.
+  cartwheel bench --r 2 --w 2 --count 6 --benchstat before.txt`,
 		Args: cmdutil.RangeArgs(0, 0),
 	}
 	f := cmd.Flags()
@@ -185,7 +142,8 @@ func runBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions) error 
 		}
 		return err
 	}
-	if got := len(result.Cluster.Nodes); got < result.Cluster.Members && result.Cluster.Problem == "" {
+	isHealthy := result.Cluster.Problem == "" && len(result.Cluster.Unreachable) == 0
+	if got := len(result.Cluster.Nodes); got < result.Cluster.Members && isHealthy {
 		output.Warn(stderr, "requests were sent to only %d of %d members; list all members in --target to spread the load",
 			got, result.Cluster.Members)
 	}
@@ -227,11 +185,6 @@ func writeResults(cmd *cobra.Command, o benchOptions, result *results.Run) error
 		}
 		errs = append(errs, err)
 	}
-	if o.json == stdoutPath {
-		errs = append(errs, asJSON(out))
-	} else {
-		errs = append(errs, reports.Table(out, result, output.UseColour(out)))
-	}
 	if o.json != "" && o.json != stdoutPath {
 		wrote(o.json, writeFile(o.json, asJSON))
 	}
@@ -247,6 +200,17 @@ func writeResults(cmd *cobra.Command, o benchOptions, result *results.Run) error
 	if o.png != "" {
 		files, err := reports.PNG(o.png, result)
 		wrote(output.Plural(len(files), "chart")+" in "+o.png, err)
+	}
+
+	// Standard output comes last, so that the recommendation stays on the screen.
+	switch {
+	case o.json == stdoutPath:
+		errs = append(errs, asJSON(out))
+	case output.IsTerminal(out):
+		width := output.TerminalWidth(output.Unescaped(out))
+		errs = append(errs, reports.TableForWidth(out, result, output.UseColour(out), width))
+	default:
+		errs = append(errs, reports.Table(out, result, false))
 	}
 	return errors.Join(errs...)
 }

@@ -40,9 +40,12 @@ func runIndexBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions, r
 	if len(ratios) == 0 {
 		return err
 	}
-	asJSON := func(w io.Writer) error {
-		return output.PrintJSON(w, map[string]any{"version": o.cfg.Version, "machine": bench.Machine(), "large_keys": o.largeKeys, "indexes": ratios})
+	fields := map[string]any{"version": o.cfg.Version, "machine": bench.Machine(), "large_keys": o.largeKeys, "indexes": ratios}
+	isUnfinished := err != nil
+	if isUnfinished {
+		fields["unfinished"] = err.Error()
 	}
+	asJSON := func(w io.Writer) error { return output.PrintJSON(w, fields) }
 	if o.json == stdoutPath {
 		return errors.Join(err, asJSON(cmd.OutOrStdout()))
 	} else if o.json != "" {
@@ -58,6 +61,9 @@ func runIndexBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions, r
 	}
 	var table strings.Builder
 	output.AppendTable(&table, rows)
+	if isUnfinished {
+		table.WriteString("\nWarning: This run is unfinished.\n")
+	}
 	_, printErr := io.WriteString(cmd.OutOrStdout(), table.String())
 	return errors.Join(err, printErr)
 }

@@ -22,6 +22,8 @@ func TestBenchDefaults(t *testing.T) {
 		twoNodes + "--matrix R=2,W=2 --n 2":      "put, 64 clients, 2s+10s, staleness false 5s, matrix R=2,W=2, strict false",
 		twoNodes + "--r 2":                       "mixed:0.5, 4 clients, 500ms+3s, staleness true 2s, matrix , strict false",
 		twoNodes + "--w 2 --rate 100":            "mixed:0.5, 64 clients, 500ms+3s, staleness true 2s, matrix , strict false",
+		"--local 3 --rate 5":                     "mixed:0.5, 64 clients, 500ms+3s, staleness true 2s, matrix classic, strict false",
+		"--local 3 --during kill --rate 0.5":     "mixed:0.5, 64 clients, 500ms+9s, staleness true 2s, matrix classic, strict false",
 		"--local 3 --rate 30":                    "mixed:0.5, 64 clients, 500ms+3s, staleness true 7s, matrix classic, strict false",
 		"--local 3 --rate 30 --staleness-for 1s": "mixed:0.5, 64 clients, 500ms+3s, staleness true 1s, matrix classic, strict false",
 		"--target a:1 --w 1,2,3":                 "mixed:0.5, 2 clients, 500ms+3s, staleness false 2s, matrix , strict false",

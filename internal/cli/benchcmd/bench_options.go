@@ -76,7 +76,8 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	f.StringVar(&o.cfg.Value, "value", defaults.Value, "value size in bytes, or a range such as 100-4096, up to 8000000; "+
 		"above 1 MiB, the defaults are at most 64 keys and 8 clients")
 	f.IntVar(&o.cfg.Elements, "elements", defaults.Elements, "number of 16-byte elements in each set, for the workloads set-add and get-set")
-	f.IntVar(&o.cfg.Clients, "clients", defaults.Clients, "number of clients, each with one request in flight; the requests go to the targets in turn")
+	f.IntVar(&o.cfg.Clients, "clients", defaults.Clients, "number of clients, each with one request in flight; "+
+		"with --local, --r or --w, and without --rate, the default is 2 for each local node or listed address")
 	f.Float64Var(&o.cfg.Rate, "rate", 0, "total operations per second, regardless of response times; "+
 		"also limits the probes for stale reads and faults (default: as fast as possible)")
 	f.DurationVar(&o.cfg.WarmUp, "warm-up", bench.DefaultWarmUp, "duration of the unmeasured warm-up before each configuration")
@@ -219,22 +220,22 @@ func (o *benchOptions) useLargeValueDefaults(f *pflag.FlagSet) {
 }
 
 // lengthenFaultsForRate raises the default of --for if --rate would leave a fault too few probes to be
-// judged. It treats a rate below 1 as 1, so that a fault lasts for at most about a minute.
+// judged. Below a rate of 1, even a fault of a minute would have too few, so the default stays.
 func (o *benchOptions) lengthenFaultsForRate(f *pflag.FlagSet) {
-	pacesProbes := o.cfg.Rate > 0 && len(o.cfg.During) > 0
-	if !pacesProbes || f.Changed("for") {
+	canBeJudged := o.cfg.Rate >= 1 && len(o.cfg.During) > 0
+	if !canBeJudged || f.Changed("for") {
 		return
 	}
 
 	parts := time.Duration(2*len(o.cfg.During) + 1)
-	o.cfg.For = max(o.cfg.For, parts*availability.ShortestFault(max(o.cfg.Rate, 1)))
+	o.cfg.For = max(o.cfg.For, parts*availability.ShortestFault(o.cfg.Rate))
 }
 
 // lengthenStalenessForRate raises the default of --staleness-for if --rate would leave too few samples to
-// judge stale reads. It treats a rate below 10 as 10, so that the phase lasts for at most about a minute.
+// judge stale reads. Below a rate of 10, even a minute may yield too few, so the default stays.
 func (o *benchOptions) lengthenStalenessForRate(f *pflag.FlagSet) {
-	if o.cfg.Rate > 0 && !f.Changed("staleness-for") {
-		o.cfg.StalenessFor = max(o.cfg.StalenessFor, staleness.ShortestRun(max(o.cfg.Rate, 10)))
+	if o.cfg.Rate >= 10 && !f.Changed("staleness-for") {
+		o.cfg.StalenessFor = max(o.cfg.StalenessFor, staleness.ShortestRun(o.cfg.Rate))
 	}
 }
 

@@ -55,6 +55,7 @@ func TestBenchUsage(t *testing.T) {
 		{"--png " + file + "/a/b", file + " is not a directory"},
 		{"--r 4 --n 3", "--r: R=4 is above N=3, the number of replicas"},
 		{"--W -1", `--w "-1": use a number from 1 to 16, one, quorum or all`},
+		{"--r 1-3", "ranges are not supported; list each quorum, as in --r 1,2,3"},
 		{"--r=", "--r is empty"},
 		{"--r 1 --matrix all", "--matrix cannot be combined with --r or --w"},
 		{"--quorum weak", `--quorum "weak": use sloppy, strict`},

@@ -58,6 +58,7 @@ type fault struct {
 	nodes                  []string // the nodes that are killed, paused or partitioned away
 	injectSteps, undoSteps []control.Step
 	reachable              []string // the HTTP addresses of the nodes that still accept client requests
+	majority               []string // those on the majority side of a network partition, if it has one
 }
 
 // stoppedAmong returns the indices of the named nodes that the fault kills or pauses.
@@ -87,11 +88,15 @@ func affectedNodes(kind string, count int, cluster control.State) []string {
 func planFault(text string, cluster control.State) fault {
 	kind, count, _ := parseFault(text) // checkFaultsFit has validated the text.
 	f := fault{kind: kind, nodes: affectedNodes(kind, count, cluster)}
+	leavesMajority := SplitsNetwork(kind) && 2*len(f.nodes) < len(cluster.Nodes)
 	var others []string
 	for _, n := range cluster.Nodes {
 		affected := slices.Contains(f.nodes, n.Name)
 		if !affected {
 			others = append(others, n.Name)
+		}
+		if !affected && leavesMajority {
+			f.majority = append(f.majority, n.HTTP)
 		}
 		if !affected || SplitsNetwork(kind) {
 			f.reachable = append(f.reachable, n.HTTP)

@@ -54,6 +54,9 @@ func (r *Run) MeasureIndexes(ctx context.Context, largeKeys int64) ([]IndexRatio
 	if err != nil {
 		return nil, err
 	}
+	if down := surveyed.cluster.Unreachable; len(down) > 0 {
+		return nil, fmt.Errorf("bench: %s does not respond; start this node, or list only running nodes", down[0])
+	}
 	r.meter = r.cfg.newUsageMeter(surveyed.monitored)
 	defer r.meter.close()
 	x := &indexRun{Run: r}

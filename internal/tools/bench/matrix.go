@@ -3,6 +3,7 @@ package bench
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -64,6 +65,9 @@ func quorumParams(l *result.Levels) [5]quorumParam {
 	return [...]quorumParam{{"r", &l.R, 1}, {"w", &l.W, 1}, {"pr", &l.PR, 0}, {"pw", &l.PW, 0}, {"dw", &l.DW, 1}}
 }
 
+// numberRange matches a range such as 1-3 or 1..3.
+var numberRange = regexp.MustCompile(`^\d+(-|\.\.)\d+$`)
+
 // checkQuorum returns an error unless value is "one", "quorum", "all", or a number from minimum to
 // MaxN. The parameters r and w also accept the zone quorums. The value must be in lower case.
 func checkQuorum(param, value string, minimum int) error {
@@ -72,6 +76,9 @@ func checkQuorum(param, value string, minimum int) error {
 	}
 	if result.IsZoneQuorum(value) && (param == "r" || param == "w") {
 		return nil
+	}
+	if numberRange.MatchString(value) {
+		return errors.New("ranges are not supported; list each quorum, as in --r 1,2,3 --w 1,2,3, or use --matrix all")
 	}
 	return fmt.Errorf("use a number from %d to %d, one, quorum or all; r and w also accept local_quorum and each_quorum", minimum, MaxN)
 }

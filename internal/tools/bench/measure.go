@@ -54,6 +54,7 @@ func (r *Run) measureConfiguration(ctx context.Context, s bucketGroup, cluster r
 	}
 	if r.cfg.Staleness {
 		r.setPhase("measuring stale reads")
+		r.beginStage(r.cfg.StalenessFor)
 		if err := r.measureStaleness(ctx, access, cluster, &cell); err != nil {
 			return cell, err
 		}
@@ -123,6 +124,7 @@ func (r *Run) runLoad(ctx context.Context, planned loadPlan, access load.Access,
 			}
 		})
 	}
+	r.beginStage(c.WarmUp + c.For)
 	r.withLock(func() { r.currentLoad = l })
 	out, err := l.Do(ctx)
 	r.withLock(func() { r.currentLoad = nil })

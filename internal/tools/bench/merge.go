@@ -156,7 +156,12 @@ func addStaleReads(a, b *result.StaleReads) *result.StaleReads {
 }
 
 func addAvailability(a, b *result.Availability) *result.Availability {
+	if a == nil || b == nil {
+		return nil
+	}
+
 	return &result.Availability{
+		Majority:   addAvailability(a.Majority, b.Majority),
 		Deadline:   a.Deadline,
 		Reads:      addAttempts(a.Reads, b.Reads),
 		Writes:     addAttempts(a.Writes, b.Writes),

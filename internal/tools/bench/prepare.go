@@ -81,12 +81,17 @@ func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
 	if err != nil {
 		return err
 	}
+	quorum := "the default quorum"
+	if r.lacksNodes && s.load.step != stepLinearizable { // A quorum that cannot be met must not prevent the measurement.
+		quorum = "w=1"
+		access.PutQuery = quorum
+	}
 	fill := r.loadConfig(s.load, access)
 	if !s.load.sizes.ExceedsDefaultLimit() {
 		fill.Clients = max(fill.Clients, minPreloadClients)
 	}
 	if err := load.Fill(ctx, fill, &r.preloaded); err != nil {
-		return fmt.Errorf("bench: write the keys with the default quorum: %w", err)
+		return fmt.Errorf("bench: write the keys with %s: %w", quorum, err)
 	}
 	return nil
 }
@@ -111,6 +116,7 @@ func (r *Run) prepareProbes(ctx context.Context, l loadPlan, access load.Access)
 			Length:   faultLength(r.cfg.For, len(r.cfg.During)),
 			Rate:     r.cfg.Rate,
 			Workload: l.workload,
+			Majority: r.faults.planned[i].majority,
 		})
 		if err := p.Prepare(ctx, access); err != nil {
 			return nil, fmt.Errorf("bench: write the keys for the availability probes: %w", err)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"time"
 
 	"cartwheel/internal/tools/bench/result"
 )
@@ -67,9 +66,9 @@ func (r *Run) measureWithProgress(ctx context.Context, s bucketGroup, cluster re
 	r.withLock(func() {
 		r.progress.Cell++
 		r.progress.Name = name
-		r.cellStart = time.Now()
+		r.stages = &stageClock{}
 	})
-	defer r.withLock(func() { r.cellStart = time.Time{} })
+	defer r.withLock(func() { r.stages = nil })
 
 	cell, err := r.measureConfiguration(ctx, s, cluster, levels)
 	if err != nil {

@@ -26,6 +26,7 @@ type Run struct {
 	plan         plan
 	bucketPrefix string // Config.Prefix with a random suffix
 	members      int    // number of nodes in the cluster
+	lacksNodes   bool   // a member or a target was down before the run
 	meter        *usageMeter
 	unmonitored  []string          // the members that are up, but whose metrics the meter cannot read
 	faults       *faultInjector    // nil without a chaos controller
@@ -43,8 +44,8 @@ type Run struct {
 	// mu guards the following fields, which Progress reads.
 	mu          sync.Mutex
 	progress    Progress
-	currentLoad *load.Run // nil while no load is running
-	cellStart   time.Time // start of the current configuration; zero between configurations
+	currentLoad *load.Run   // nil while no load is running
+	stages      *stageClock // of the current configuration; nil between configurations
 }
 
 // Progress describes how far a run has advanced.
@@ -86,10 +87,11 @@ func (r *Run) Progress() Progress {
 	p, l := r.progress, r.currentLoad
 	perCell := r.timePerConfiguration()
 	done, total := time.Duration(p.Cell)*perCell, time.Duration(p.Cells)*perCell
-	if !r.cellStart.IsZero() {
-		// A configuration may take longer than estimated, but it never counts for more than its
-		// share.
-		done -= max(perCell-time.Since(r.cellStart), 0)
+	if r.stages != nil {
+		done -= max(perCell-r.stages.completed(time.Now()), 0)
+	}
+	if r.stages != nil || p.Cell < p.Cells {
+		done = min(done, total/100*99) // Only a finished run shows 100%.
 	}
 	r.mu.Unlock()
 	if p.Keys > 0 {
@@ -131,6 +133,7 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 	}
 	r.members, r.unmonitored = surveyed.cluster.Members, surveyed.unmonitored
 	r.targetNames = surveyed.targetNames
+	r.avoidDownNodes(surveyed.cluster)
 	if err := r.inheritTypeQuorums(ctx, surveyed.cluster); err != nil {
 		return nil, err
 	}
@@ -171,6 +174,13 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 			err = fmt.Errorf("%w; the cluster was already degraded before the run: %s", err, problem)
 		}
 		return nil, err
+	}
+
+	switch {
+	case errors.Is(err, context.Canceled):
+		out.Unfinished = "it was interrupted"
+	case err != nil:
+		out.Unfinished = strings.TrimPrefix(err.Error(), "bench: ")
 	}
 	return out, err
 }

@@ -70,37 +70,53 @@ func (c Config) surveyAfterStartup(ctx context.Context) (*survey, error) {
 	}
 }
 
-// surveyCluster reads the status of every target, and fails unless all targets are ready and belong
-// to the same cluster. It then tries to reach the other members at their advertised HTTP addresses,
+// surveyCluster reads the status of every target. It fails unless some targets respond, and all of
+// those are ready and belong to the same cluster.
+// It then tries to reach the other members at their advertised HTTP addresses,
 // so that their resource usage can be measured too.
 func (c Config) surveyCluster(ctx context.Context) (*survey, error) {
 	targets, nodes := c.Targets, c.targetNodes()
 	views, errs := c.fetchStatuses(ctx, nodes)
-	first := views[0]
+	firstUp := max(slices.Index(errs, nil), 0)
+	first := views[firstUp]
+	var unreachable []string
 	for i, v := range views {
+		if !c.Local && isDown(errs[i]) {
+			unreachable = append(unreachable, targets[i])
+		}
+
 		switch {
 		case errs[i] != nil:
 			errs[i] = fmt.Errorf("bench: read the cluster status from %s: %w", targets[i], errs[i])
 		case !v.Ready:
 			errs[i] = fmt.Errorf("bench: %s is not ready yet (%s); wait for it, or leave it out of the targets", targets[i], v.NotReady)
 		case first != nil && v.ID != first.ID:
-			errs[i] = fmt.Errorf("bench: %s and %s belong to different clusters", targets[0], targets[i])
+			errs[i] = fmt.Errorf("bench: %s and %s belong to different clusters", targets[firstUp], targets[i])
 		}
 	}
-	if err := errors.Join(errs...); err != nil {
-		return nil, err
+	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+	if len(errs) > len(unreachable) || len(unreachable) == len(targets) {
+		return nil, errors.Join(errs...)
 	}
 	s := &survey{cluster: result.Cluster{Members: len(first.Members), N: first.N, Partitions: first.Partitions, Zones: zoneSizes(first)}}
 	s.cluster.PerZone = first.PerZone
+	s.cluster.Unreachable = unreachable
 	s.zones = map[string]string{}
 	for _, m := range first.Members {
 		s.zones[m.Name] = m.Zone
+		if !m.Alive {
+			s.cluster.Down = append(s.cluster.Down, m.Name)
+		}
 	}
 	for i, v := range views {
+		if slices.Contains(unreachable, targets[i]) {
+			continue
+		}
 		s.targetNames = append(s.targetNames, v.Node)
 		s.addNode(nodes[i], v)
 		s.cluster.Problem = cmp.Or(s.cluster.Problem, clusterProblem(v))
 	}
+	slices.Sort(s.cluster.Down)
 	s.cluster.Nodes = s.describeNodes()
 	others := slices.DeleteFunc(c.advertisedNodes(ctx, first), func(n node) bool { return s.hasNode(n.Name) })
 	views, _ = c.fetchStatuses(ctx, others)
@@ -118,6 +134,31 @@ func (c Config) surveyCluster(ctx context.Context) (*survey, error) {
 	}
 	s.cluster.Durability = durabilityModes(s.describeNodes(), s.cluster.Members)
 	return s, nil
+}
+
+// isDown reports whether a request failed because nothing responded. A rejected certificate or a
+// server that is no node shows a mistake in the flags instead.
+func isDown(err error) bool {
+	isUnanswered := errors.Is(err, client.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded)
+	return isUnanswered && !client.Denied(err) && !errors.Is(err, client.ErrNotNode)
+}
+
+// avoidDownNodes removes the targets that did not respond to the survey from the run.
+func (r *Run) avoidDownNodes(cluster result.Cluster) {
+	var targets, addresses []string
+	for i, target := range r.cfg.Targets {
+		if !slices.Contains(cluster.Unreachable, target) {
+			targets = append(targets, target)
+			addresses = append(addresses, r.plan.addresses[i])
+		}
+	}
+
+	r.lacksNodes = len(cluster.Down)+len(cluster.Unreachable) > 0
+	r.withLock(func() { // Progress reads the configuration and the plan.
+		r.cfg.Targets = targets
+		r.plan.addresses = addresses
+		r.cfg.Staleness = r.cfg.Staleness && len(targets) > 1
+	})
 }
 
 // clusterProblem returns the reason why a node considers its cluster degraded, or "" if the node

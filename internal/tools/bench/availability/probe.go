@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -26,6 +27,7 @@ type Config struct {
 	Length   time.Duration // of the fault
 	Rate     float64       // the most operations per second, or 0 for no limit
 	Workload workload.Workload
+	Majority []string // the targets on the majority side, if the fault is a network partition
 }
 
 // Probe measures availability during one fault. Call Prepare before the fault, and then Run once.
@@ -92,19 +94,25 @@ func (p *Probe) Run(ctx context.Context, access load.Access) *result.Availabilit
 
 		o := &outcomes[i]
 		o.writer, o.reader, o.sameZone = access.ProbePair(i)
-		wg.Go(func() { o.readErr = p.readStored(ctx, pool, i%len(access.Targets), p.storedKey(i)) })
+		o.storedReader = i % len(access.Targets)
+		wg.Go(func() { o.readErr = p.readStored(ctx, pool, o.storedReader, p.storedKey(i)) })
 		wg.Go(func() { p.writeAndReadBack(ctx, pool, p.writtenKey(i), o) })
 	}
 	wg.Wait()
 
 	counted := countOutcomes(outcomes, access.Zones != nil)
 	counted.Deadline = float64(p.schedule.deadline / time.Microsecond)
+	if len(p.Majority) > 0 {
+		counted.Majority = countSide(outcomes, func(target int) bool { return slices.Contains(p.Majority, access.Targets[target]) })
+		counted.Majority.Deadline = counted.Deadline
+	}
 	return counted
 }
 
 // outcome is the result of one probe.
 type outcome struct {
 	writer, reader int // the targets of the write and of its read
+	storedReader   int // the target of the read of a stored key
 	sameZone       bool
 
 	readErr, writeErr, readBackErr error
@@ -184,6 +192,33 @@ func countOutcomes(outcomes []outcome, byZone bool) *result.Availability {
 	if byZone {
 		a.StaleReads.DivideByZone(staleInZone, readsInZone)
 	}
+	return &a
+}
+
+// countSide sums up the requests that stayed on one side of a network partition.
+func countSide(outcomes []outcome, isOnSide func(target int) bool) *result.Availability {
+	var a result.Availability
+	var stale int64
+	for _, o := range outcomes {
+		if isOnSide(o.storedReader) {
+			countAttempt(&a.Reads, o.readErr)
+		}
+		if !isOnSide(o.writer) {
+			continue
+		}
+
+		countAttempt(&a.Writes, o.writeErr)
+		if o.writeErr != nil || !isOnSide(o.reader) {
+			continue
+		}
+
+		countAttempt(&a.ReadBacks, o.readBackErr)
+		if o.readBackErr == nil && !o.sawWrite {
+			stale++
+		}
+	}
+
+	a.StaleReads = result.NewStaleReads(stale, a.ReadBacks.Succeeded)
 	return &a
 }
 

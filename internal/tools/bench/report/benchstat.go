@@ -19,6 +19,9 @@ func Benchstat(w io.Writer, run *result.Run) error {
 	fmt.Fprintf(&b, "rate: %g\n", run.Load.Rate)
 	fmt.Fprintf(&b, "keys: %d\n", run.Load.Keys)
 	fmt.Fprintf(&b, "value-bytes: %d-%d\n", run.Load.ValueMin, run.Load.ValueMax)
+	if run.Unfinished != "" {
+		fmt.Fprintf(&b, "# %s\n", describeUnfinished(run))
+	}
 
 	for _, c := range cellsOf(run) {
 		for _, l := range loadsOf(run, c) {

@@ -14,49 +14,37 @@ const (
 	spareShare = 0.1
 )
 
-// freshness is what the quorums of a configuration promise about reads. A lower value is a stronger promise.
-type freshness int
-
-const (
-	freshEverywhere freshness = iota // R+W>N
-	freshWithinZone
-	possiblyStale
-)
-
-func freshnessOf(c *result.Cell) freshness {
-	switch {
-	case c.Overlap:
-		return freshEverywhere
-	case c.OverlapInZone:
-		return freshWithinZone
-	}
-	return possiblyStale
-}
-
 // choice is the result of comparing the configurations of a run.
 type choice struct {
-	contenders   []*result.Cell // the configurations with the safest quorums that the faults allow
+	side         side           // the side of network partitions by which the contenders were judged
+	contenders   []*result.Cell // the safest configurations, as far as the faults leave them a quorum
 	best         *result.Cell   // one of the contenders, or nil if the run supports no recommendation
 	alternatives []*result.Cell // faster than best, but less safe
+	forBothSides *result.Cell   // served both sides of a network partition, which no contender did safely
 }
 
-// choose selects the configuration to recommend. Safety comes before speed: the quorums alone determine the contenders,
-// and the measurements only confirm and order them. A disturbed run can therefore end without a recommendation, but never
-// with weaker quorums.
-func choose(run *result.Run) (ch choice) {
-	if len(run.Cells) < 2 || comparesLoads(run) || comparesSteps(run) {
-		return ch
+// choose selects the configuration to recommend. It is a pure function, and keeps three laws:
+//
+//  1. Without zones, adding a fault never makes the recommendation less safe.
+//  2. If the run has quorums that overlap, at least within a zone, it recommends one of those or nothing.
+//  3. An unfinished run recommends nothing.
+//
+// The first two hold because the quorums alone determine the safest configurations. Faults and
+// measurements can only strike some of those out, and order the rest.
+func choose(run *result.Run) choice {
+	if run.Unfinished != "" || len(run.Cells) < 2 || comparesLoads(run) || comparesSteps(run) {
+		return choice{}
 	}
 
-	possible := filterCells(cellsOf(run), func(c *result.Cell) bool {
-		return fatalFault(c, run.Cluster) == nil && !isNeedlessSingleCopy(c, run)
-	})
-	ch.contenders = prefer(possible, quorumsOverlap)
-	ch.contenders = prefer(ch.contenders, func(c *result.Cell) bool { return c.OverlapInZone })
-	ch.contenders = prefer(ch.contenders, func(c *result.Cell) bool { return survivesLostDisk(c, run.Cluster) })
-	ch.contenders = mostTolerant(ch.contenders, run.Cluster)
+	ch := choice{side: bothSides, contenders: contendersOn(bothSides, run)}
+	if len(ch.confirmed()) == 0 && hasPartition(run) {
+		ch = choice{side: majoritySide, contenders: contendersOn(majoritySide, run)}
+		if weaker := survivorsOn(bothSides, run); len(weaker) > 0 {
+			ch.forBothSides = pickFastest(safest(weaker, run.Cluster))
+		}
+	}
 
-	confirmed := filterCells(ch.contenders, servedThroughout)
+	confirmed := ch.confirmed()
 	if len(confirmed) == 0 {
 		return ch
 	}
@@ -69,29 +57,54 @@ func choose(run *result.Run) (ch choice) {
 	}
 
 	ch.best = pickFastest(confirmed)
-	ch.alternatives = alternativesTo(ch.best, filterCells(possible, servedThroughout))
+	ch.alternatives = alternativesTo(ch.best, survivorsOn(ch.side, run))
 	return ch
 }
 
-// isNeedlessSingleCopy reports whether a configuration has N=1 in a run that also has a higher N. Its
-// quorums overlap, but that is worth less than a second copy of the data.
-func isNeedlessSingleCopy(c *result.Cell, run *result.Run) bool {
-	return c.Levels.N == 1 && slices.ContainsFunc(run.Cells, func(other result.Cell) bool { return other.Levels.N > 1 })
+// candidatesOf returns the configurations that the order of safety compares.
+func candidatesOf(run *result.Run) []*result.Cell {
+	return filterCells(cellsOf(run), func(c *result.Cell) bool { return !isNeedlessSingleCopy(c, run) })
 }
 
-// survivesLostDisk reports whether a configuration keeps both its quorums and its acknowledged writes if
-// one owner is lost. Without this rule, R=1 W=1 would pass for safer than R=1 W=2.
-func survivesLostDisk(c *result.Cell, cluster result.Cluster) bool {
-	return c.EffectiveW > 1 && c.ToleratedFailures(cluster) > 0
-}
-
-// mostTolerant returns the configurations that tolerate the most failed owners.
-func mostTolerant(cells []*result.Cell, cluster result.Cluster) []*result.Cell {
-	most := 0
-	for _, c := range cells {
-		most = max(most, c.ToleratedFailures(cluster))
+// contendersOn returns those of the safest configurations that keep their quorums on a side. Only
+// quorums that overlap within a zone can replace them, because zones exist to work on their own.
+func contendersOn(s side, run *result.Run) []*result.Cell {
+	candidates := candidatesOf(run)
+	keepsQuorums := func(c *result.Cell) bool { return s.keepsQuorums(c, run.Cluster) }
+	if contenders := filterCells(safest(candidates, run.Cluster), keepsQuorums); len(contenders) > 0 {
+		return contenders
 	}
-	return filterCells(cells, func(c *result.Cell) bool { return c.ToleratedFailures(cluster) == most })
+
+	local := filterCells(candidates, func(c *result.Cell) bool { return isSafeWithinZone(c, run.Cluster) })
+	return filterCells(safest(local, run.Cluster), keepsQuorums)
+}
+
+// survivorsOn returns the configurations, however unsafe, that served a side throughout the run.
+func survivorsOn(s side, run *result.Run) []*result.Cell {
+	return filterCells(candidatesOf(run), func(c *result.Cell) bool {
+		return s.keepsQuorums(c, run.Cluster) && s.servedThroughout(c)
+	})
+}
+
+// confirmed returns the contenders whose measurements show what their quorums promise.
+func (ch choice) confirmed() []*result.Cell {
+	return filterCells(ch.contenders, func(c *result.Cell) bool {
+		return ch.side.servedThroughout(c) && !divergedInPartition(c)
+	})
+}
+
+// divergedInPartition reports whether a network partition caused stale reads that the overlap of the
+// quorums should prevent. That happens if fallback nodes complete quorums on both sides.
+func divergedInPartition(c *result.Cell) bool {
+	return slices.ContainsFunc(c.Events, func(e result.Event) bool {
+		if !isPartition(e) || e.Availability == nil {
+			return false
+		}
+
+		reads := e.Availability.StaleReads
+		wasStaleInZone := reads.SameZone != nil && reads.SameZone.Stale > 0
+		return c.Overlap && reads.Stale > 0 || c.OverlapInZone && wasStaleInZone
+	})
 }
 
 // prefer returns the wanted configurations, or all configurations if none is wanted.

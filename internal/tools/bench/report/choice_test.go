@@ -70,7 +70,7 @@ func TestChoice(t *testing.T) {
 		"local quorums survive a partition": {zonesRun(), []string{"local"}, "both sides of a network partition"},
 		"without faults, a spare replica comes first": {runOf(cellWith(1, 1, 1, 1, 9), cellWith(1, 2, 1, 2, 9), cellWith(1, 3, 1, 9, 0),
 			cellWith(2, 2, 9, 9, 0)), []string{majority, "N=3 R=1 W=3", one}, "wait for every replica"},
-		"only weak quorums survive": {runOf(classicRun().Cells[0], classicRun().Cells[2]), []string{one}, "--r quorum --w quorum"},
+		"only weak quorums survive": {runOf(classicRun().Cells[0], classicRun().Cells[2]), nil, "--r quorum --w quorum"},
 		"nothing survives":          {runOf(classicRun().Cells[2:]...), nil, "None of these configurations can survive"},
 	} {
 		c := Conclude(tc.run)

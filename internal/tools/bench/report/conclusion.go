@@ -60,7 +60,7 @@ func Conclude(run *result.Run) *result.Conclusion {
 	if ch.best != nil {
 		c.Findings = append(c.Findings, adviceOnN(run.Cluster, append([]*result.Cell{ch.best}, ranked...))...)
 	}
-	c.Findings = append(c.Findings, exclusionFindings(run)...)
+	c.Findings = append(c.Findings, exclusionFindings(run, ch.side)...)
 	c.Findings = append(c.Findings, localQuorumFindings(ranked)...)
 	c.Findings = append(c.Findings, stalenessFindings(run)...)
 	c.Findings = append(c.Findings, faultFindings(run)...)
@@ -69,19 +69,32 @@ func Conclude(run *result.Run) *result.Conclusion {
 
 // warningsOf returns the reasons why the figures of a run may mislead.
 func warningsOf(run *result.Run) (list []string) {
+	if run.Unfinished != "" {
+		list = append(list, describeUnfinished(run))
+	}
 	if share := competingLoad(run); share > 0 {
 		list = append(list, fmt.Sprintf("Other programs used up to %s of the CPU time, so this machine was too busy to judge speed.",
 			wholePercent(share)))
 	}
-	if problem := run.Cluster.Problem; problem != "" {
+	if problem, _, _ := strings.Cut(run.Cluster.Problem, "; "); problem != "" { // The status gives the remedies that follow.
 		list = append(list, fmt.Sprintf("The cluster was degraded before the run, so these figures may mislead: %s. "+
 			"See \"cartwheel status\".", strings.TrimSuffix(truncate(problem, 200), ".")))
+	}
+	if targets := run.Cluster.Unreachable; len(targets) > 0 {
+		list = append(list, fmt.Sprintf("The run left out %s, which did not respond.", truncate(joinNames(targets), 200)))
+	}
+	if stopped := filterCells(cellsOf(run), func(c *result.Cell) bool { return needsDownNodes(c, run.Cluster) }); len(stopped) > 0 {
+		list = append(list, fmt.Sprintf("The quorums of %s cannot be met %s.", namesOf(stopped), whileDownClause(run.Cluster)))
 	}
 	if slow := filterCells(cellsOf(run), func(c *result.Cell) bool { return fellBehind(c, run.Load.Rate) }); len(slow) > 0 {
 		list = append(list, fmt.Sprintf("With %s, the cluster did not keep up with --rate. Requests waited in queues, "+
 			"so a longer run may have higher latencies and errors.", namesOf(slow)))
 	}
 	return append(list, probeWarnings(run)...)
+}
+
+func describeUnfinished(run *result.Run) string {
+	return "This run is unfinished: " + strings.TrimSuffix(truncate(run.Unfinished, 300), ".") + "."
 }
 
 // fellBehind reports whether a configuration served its load, but at clearly less than the offered rate. A
@@ -97,7 +110,8 @@ func furtherFindings(c *result.Conclusion) []result.Finding { return c.Findings[
 // configuration had some. The run must have at least one configuration.
 func stalenessFindings(run *result.Run) (list []result.Finding) {
 	cells := cellsOf(run)
-	switch unknown := filterCells(cells, tooFewSamples); {
+	needsMoreTime := func(c *result.Cell) bool { return tooFewSamples(c) && loadOutcome(c) != failed }
+	switch unknown := filterCells(cells, needsMoreTime); {
 	case cells[0].StaleReads == nil && len(cells[0].Events) > 0:
 		list = append(list, newFinding("Stale reads were measured only during the faults. To measure them without faults as well, %s",
 			adviceOnStaleness(run)))
@@ -240,6 +254,9 @@ func describeStaleReads(c *result.Cell) string {
 		return "further staleness probes saw " + pluralize(otherStaleReads(c), "stale read")
 	}
 	e := firstStaleFault(c)
+	if s := e.Availability.StaleReads; s.SameZone != nil && s.SameZone.Stale == 0 {
+		return counts(*s.OtherZone) + " in another zone were stale during the " + truncate(e.Name, 24)
+	}
 	return counts(e.Availability.StaleReads) + " were stale during the " + truncate(e.Name, 24)
 }
 

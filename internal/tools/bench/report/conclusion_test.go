@@ -126,7 +126,7 @@ func TestConclusion(t *testing.T) {
 		"a fresh configuration that is not ranked": {runOf(cellWith(1, 1, 1, 1, 9), cellWith(2, 2, 2, 2, 0, withStrictQuorums, failing)), "N=3 R=1 W=1", "",
 			nil, []string{"Every configuration had stale reads", "Compare several"}},
 		"stale reads were measured only during a fault": {runOf(cellWith(1, 1, 1, 1, 0, unmeasured, withFault("kill", 600, 600, 9)),
-			cellWith(1, 3, 1, 9, 0, unmeasured, withFault("kill", 600, 0, 0))), "N=3 R=1 W=1", "",
+			cellWith(2, 2, 1, 9, 0, unmeasured, withFault("kill", 600, 600, 0))), "N=3 R=1 W=1", "",
 			[]string{"were stale during the kill", "measured only during the faults"}, []string{"were not measured"}},
 		"stale strict reads are not hidden": {runOf(cellWith(2, 2, 2, 2, 0, withFault("partition", 600, 600, 9)),
 			cellWith(2, 2, 2, 2, 0, withStrictQuorums, withFault("partition", 600, 600, 1))), "N=3 R=2 W=2", "",

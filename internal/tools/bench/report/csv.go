@@ -51,6 +51,10 @@ func CSV(w io.Writer, run *result.Run) error {
 			addRangeColumns(add, "", loads[0])
 			addRangeColumns(add, "without_context_", loads[1])
 		}
+		if run.Unfinished != "" {
+			header = append(header, "unfinished")
+			row = append(row, "true")
+		}
 
 		rows = append(rows, row)
 		rows[0] = header

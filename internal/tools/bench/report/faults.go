@@ -53,7 +53,7 @@ func (f fault) nodeNames() string { return truncate(strings.Join(f.event.Nodes, 
 
 // faultTable returns a table with one row for each fault and configuration.
 func faultTable(run *result.Run) table {
-	t := table{Caption: "During faults", LeftColumns: 2}
+	t := table{Caption: "During faults", LeftColumns: 2, repeatsOverlap: true}
 	for _, f := range faultsOf(run) {
 		for _, o := range f.observations {
 			names, entries := staleColumns(&o.StaleReads)
@@ -159,7 +159,8 @@ func faultFindings(run *result.Run) (list []result.Finding) {
 		list = append(list, f.explainLoadErrors()...)
 		list = append(list, f.explainFallbacks(run.Cluster)...)
 	}
-	if len(faults) == 0 {
+	canInjectFault := run.Cluster.Members > 1 && len(run.Cluster.Down) == 0
+	if len(faults) == 0 && canInjectFault {
 		flags := "--during kill"
 		if !run.Cluster.Local {
 			flags += " (with --local or --chaos)"
@@ -207,7 +208,8 @@ func (f fault) explainFallbacks(cluster result.Cluster) []result.Finding {
 		return nil
 	}
 	return []result.Finding{newFinding("%s kept serving requests %s only because fallback nodes stood in for owners. "+
-		"A read can then miss an acknowledged write. Add --quorum strict to count only owners.", namesOf(cells), duringClause(f.event))}
+		"A read can then miss an acknowledged write, and reads of missing keys fail if fewer than R owners remain. "+
+		"Add --quorum strict to count only owners.", namesOf(cells), duringClause(f.event))}
 }
 
 // neededFallbacks reports whether c served its requests although the fault stopped more nodes than c
@@ -218,7 +220,7 @@ func neededFallbacks(c *result.Cell, e result.Event, cluster result.Cluster) boo
 	}
 
 	exceedsTolerance := len(e.Nodes) > c.ToleratedFailures(cluster)
-	return exceedsTolerance && c.Levels.Sloppy && servedThroughout(c)
+	return exceedsTolerance && c.Levels.Sloppy && bothSides.servedThroughout(c)
 }
 
 // sloppyAdvice explains that R+W>N does not prevent stale reads with sloppy quorums. If the run's
@@ -246,6 +248,13 @@ func sloppyAdvice(run *result.Run, faults []fault) string {
 		}
 		return text + " With strict quorums (sloppy_quorum=false), requests that could not reach enough owners failed instead."
 	}
-	return "If a cluster has more nodes than replicas, sloppy quorums (the default) can return stale reads even with R+W>N. This can " +
-		"happen from the start of a network partition until the hints are delivered. To see it, use --local 5 --r 2 --w 2 --during partition."
+	return sloppyNote
+}
+
+// sloppyNote applies only to a cluster that has fallback nodes.
+const sloppyNote = "If more owners are unreachable than a configuration tolerates, sloppy quorums (the default) can return stale reads " +
+	"even with R+W>N. That needs more nodes than replicas. To see it, use --local 5 --r 2 --w 2 --during partition."
+
+func hasFallbackNodes(run *result.Run) bool {
+	return slices.ContainsFunc(run.Cells, func(c result.Cell) bool { return c.Replicas(run.Cluster) < run.Cluster.Members })
 }

@@ -16,7 +16,7 @@ import (
 var pageSource string
 
 var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
-	"splitFlags": splitFlags, "furtherFindings": furtherFindings,
+	"splitFlags": splitFlags, "furtherFindings": furtherFindings, "allAlternatives": allAlternatives,
 }).Parse(pageSource))
 
 // flagsInText matches command-line flags with their values, such as "--r 2 --w 2" or "--during kill".

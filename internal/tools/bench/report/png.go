@@ -50,6 +50,12 @@ func allCharts(run *result.Run) (list []chart) {
 	for _, s := range buildSections(run) {
 		list = append(list, s.Charts...)
 	}
+
+	if run.Unfinished != "" { // A picture is seen without the page's warning.
+		for i := range list {
+			list[i].title += " (unfinished run)"
+		}
+	}
 	return list
 }
 

@@ -19,13 +19,13 @@ import (
 // truth is what the generator of a random run knows about one configuration.
 type truth struct {
 	n, r, w  int
-	possible bool // it passes the first step of the manual's rules
+	possible bool // it is no needless single copy, and the faults leave it a quorum
 	served   bool
 	stale    bool
 	means    []float64 // of the rounds with the slower kind of write, ascending
 }
 
-// safety orders the configurations by the second step of the manual's rules.
+// safety orders the configurations by the first step of the manual's rules.
 func (c truth) safety() int {
 	rank := c.n - max(c.r, c.w)
 	if rank > 0 && c.w > 1 {
@@ -176,7 +176,7 @@ func (g *randomRun) leavesQuorums(e result.Event, c truth) bool {
 	return max(c.r, c.w) <= reachable && (owners > 0 || !stopsNodes)
 }
 
-// allowedChoices applies the rules of docs/measure/benchmark.md, up to the tie between equals.
+// allowedChoices applies the rules of docs/reference/benchmark.md, up to the tie between equals.
 func (g *randomRun) allowedChoices() map[string]truth {
 	left := maps.Clone(g.truths)
 	dropIfBeaten := func(beats func(a, b truth) bool) {
@@ -186,9 +186,10 @@ func (g *randomRun) allowedChoices() map[string]truth {
 		})
 	}
 
-	maps.DeleteFunc(left, func(_ string, c truth) bool { return !c.possible || len(g.truths) == 1 })
+	maps.DeleteFunc(left, func(_ string, c truth) bool { return len(g.truths) == 1 })
+	dropIfBeaten(func(a, b truth) bool { return a.n > 1 && b.n == 1 })
 	dropIfBeaten(func(a, b truth) bool { return a.safety() > b.safety() })
-	maps.DeleteFunc(left, func(_ string, c truth) bool { return !c.served })
+	maps.DeleteFunc(left, func(_ string, c truth) bool { return !c.possible || !c.served })
 	dropIfBeaten(func(a, b truth) bool { return !a.stale && b.stale })
 	dropIfBeaten(truth.isFasterThan)
 	dropIfBeaten(func(a, b truth) bool { return max(a.r-a.w, a.w-a.r) < max(b.r-b.w, b.w-b.r) })

@@ -10,17 +10,24 @@ import (
 
 // describeChoice puts a choice into words. The run must have at least one configuration.
 func describeChoice(run *result.Run, ch choice) *result.Recommendation {
+	if run.Unfinished != "" {
+		return &result.Recommendation{Summary: "This run is unfinished, so it recommends no configuration.",
+			Reason: "The measurements that are missing could change the advice. Run the benchmark again."}
+	}
 	if ch.best == nil {
-		r := explainNoChoice(run, ch.contenders)
+		r := explainNoChoice(run, ch)
 		r.Reason = strings.Join(append([]string{r.Reason}, limitsOf(run)...), " ")
+		r.BothSides = describeBothSides(ch.forBothSides, run.Cluster)
 		return r
 	}
 
+	reasons := slices.Concat(reasonsFor(ch, run.Cluster), drawbacksOf(ch.best, run.Cluster), priceOfTolerance(ch.best, run), limitsOf(run))
 	r := &result.Recommendation{
-		Name:    ch.best.Name,
-		Summary: "Use " + cellName(ch.best) + ".",
-		Reason:  strings.Join(slices.Concat(reasonsFor(ch), drawbacksOf(ch.best, run.Cluster), priceOfTolerance(ch.best, run), limitsOf(run)), " "),
-		Command: curlCommand(ch.best.Levels, run.Cluster, run.Load.DataType),
+		Name:      ch.best.Name,
+		Summary:   "Use " + cellName(ch.best) + ".",
+		Reason:    strings.Join(reasons, " "),
+		Command:   curlCommand(ch.best.Levels, run.Cluster, run.Load.DataType),
+		BothSides: describeBothSides(ch.forBothSides, run.Cluster),
 	}
 	for _, c := range ch.alternatives {
 		sentences := append([]string{describeGain(c, ch.best)}, drawbacksOf(c, run.Cluster)...)
@@ -30,6 +37,33 @@ func describeChoice(run *result.Run, ch choice) *result.Recommendation {
 		r.Alternatives = append(r.Alternatives, result.Alternative{Name: c.Name, Reason: strings.Join(sentences, " ")})
 	}
 	return r
+}
+
+// describeBothSides offers c, which may be nil, for serving both sides of a network partition.
+func describeBothSides(c *result.Cell, cluster result.Cluster) *result.Alternative {
+	if c == nil {
+		return nil
+	}
+
+	// The price is that of the partition, so the stale reads of other times are left out.
+	partitioned := *c
+	partitioned.StaleReads = nil
+	partitioned.Events = slices.DeleteFunc(slices.Clone(c.Events), func(e result.Event) bool { return !isPartition(e) })
+
+	sentences := []string{cellName(c) + " served both sides of the network partition."}
+	sentences = append(sentences, drawbacksOf(&partitioned, cluster)...)
+	sentences = append(sentences, "Each side misses the other's writes, and writes to the same key conflict.")
+	return &result.Alternative{Name: c.Name, Reason: strings.Join(sentences, " ")}
+}
+
+// allAlternatives returns the alternatives of a recommendation, and names each configuration only once.
+func allAlternatives(r *result.Recommendation) []result.Alternative {
+	if r.BothSides == nil {
+		return r.Alternatives
+	}
+
+	faster := slices.DeleteFunc(slices.Clone(r.Alternatives), func(a result.Alternative) bool { return a.Name == r.BothSides.Name })
+	return append(faster, *r.BothSides)
 }
 
 // describeGain returns a sentence that says how much faster c was than best.
@@ -82,31 +116,41 @@ func priceOfTolerance(best *result.Cell, run *result.Run) []string {
 	return []string{gain, price + ".", "Its mean latency of " + latencies + " was not clearly higher."}
 }
 
-// limitsOf returns a sentence that says why a run could not find a configuration with both fresh reads and tolerance of
+// limitsOf returns the sentences that say why a run could not find a configuration with both fresh reads and tolerance of
 // failures, if the reason lies in the choice of faults or configurations.
-func limitsOf(run *result.Run) []string {
+func limitsOf(run *result.Run) (sentences []string) {
 	allowsBoth := func(c result.Cell) bool { return c.Levels.N >= 3 && !isZoned(c) }
 	hasBoth := func(c result.Cell) bool { return c.Overlap && c.ToleratedFailures(run.Cluster) > 0 }
-	switch {
-	case slices.ContainsFunc(run.Cells[0].Events, isPartition):
-		return []string{"No configuration can serve both sides of a network partition without stale reads. " +
-			"Fresh reads need strict quorums with R+W>N, which reject requests instead."}
-	case slices.ContainsFunc(run.Cells, allowsBoth) && !slices.ContainsFunc(run.Cells, hasBoth):
-		return []string{"Majority quorums are safer, but this run did not measure them; try --r quorum --w quorum."}
+	if hasPartition(run) {
+		sentences = append(sentences, "No configuration can serve both sides of a network partition without stale reads.")
 	}
-	return nil
+	if slices.ContainsFunc(run.Cells, allowsBoth) && !slices.ContainsFunc(run.Cells, hasBoth) {
+		sentences = append(sentences, "Majority quorums are safer, but this run did not measure them; try --r quorum --w quorum.")
+	}
+	return sentences
 }
 
 // reasonsFor returns the sentences that say why ch.best was chosen, and how fast it was.
-func reasonsFor(ch choice) (sentences []string) {
+func reasonsFor(ch choice, cluster result.Cluster) (sentences []string) {
 	c := ch.best
 
+	requests := "reads and writes"
+	if len(c.Events) == 0 { // Without the probes of a fault, the run may have had only reads or only writes.
+		requests = "the load"
+	}
+
 	var faults []string
+	if len(cluster.Down) > 0 {
+		faults = append(faults, whileDownClause(cluster))
+	}
 	for _, e := range c.Events {
-		faults = appendUnique(faults, duringClause(e))
+		faults = appendUnique(faults, ch.side.duringClause(e))
 	}
 	if len(faults) > 0 {
-		sentences = append(sentences, "It kept serving reads and writes "+joinNames(faults)+".")
+		sentences = append(sentences, "It kept serving "+requests+" "+joinNames(faults)+".")
+	}
+	if slices.ContainsFunc(c.Events, ch.side.ignoresMinority) {
+		sentences = append(sentences, "Clients on the minority side must fail over or wait.")
 	}
 
 	switch {
@@ -181,27 +225,37 @@ func drawbacksOf(c *result.Cell, cluster result.Cluster) (sentences []string) {
 	if c.EffectiveW == 1 && l.W != result.LocalQuorum {
 		sentences = append(sentences, "An acknowledged write may be on one disk only, and is lost if that disk fails.")
 	}
-	return sentences
+	return append(sentences, caveatsOf(c, cluster)...)
 }
 
 // explainNoChoice says why a run recommends none of its contenders, and what to do next.
-func explainNoChoice(run *result.Run, contenders []*result.Cell) *result.Recommendation {
+func explainNoChoice(run *result.Run, ch choice) *result.Recommendation {
+	contenders := ch.contenders
 	const cannotJudge = "This run cannot judge which configuration to use"
 	switch {
 	case len(run.Cells) == 1:
 		return &result.Recommendation{Summary: cannotJudge + ", because it measured only one.",
 			Reason: describeMedians(&run.Cells[0]) + " Compare several configurations with --r 1,2 --w 1,2."}
+	case len(contenders) == 0 && len(survivorsOn(ch.side, run)) > 0:
+		return &result.Recommendation{Summary: "This run recommends no configuration, because only less safe quorums survived.",
+			Reason: "The safest quorums of this run are those of " + namesOf(safest(candidatesOf(run), run.Cluster)) +
+				", which need more replicas than remained reachable. Majorities of N=3 survive one failure, and those of N=5 survive two."}
 	case len(contenders) == 0:
 		return &result.Recommendation{Summary: "None of these configurations can survive the tested failure.",
-			Reason: "Their quorums need more replicas than remain reachable. Measure lower quorums or more nodes."}
+			Reason: "Their quorums need more replicas than remain reachable. Measure majority quorums with a higher N on more nodes."}
+	case len(ch.confirmed()) == 0 && slices.ContainsFunc(contenders, divergedInPartition):
+		return &result.Recommendation{Summary: "This run recommends no configuration, because the partition caused stale reads.",
+			Reason: "The quorums of " + namesOf(filterCells(contenders, divergedInPartition)) + " overlap, but reads missed acknowledged writes. " +
+				"If reads must be fresh, use strict quorums, which reject the requests for keys with too few reachable owners. " +
+				"A higher N leaves fewer such keys on the majority side."}
 	case competingLoad(run) > 0:
 		return &result.Recommendation{Summary: cannotJudge + ", because the machine was too busy.",
-			Reason: "Stop the other programs, and run the benchmark again."}
+			Reason: strings.Join(append(describeUndecided(ch, run.Cluster), "Stop the other programs, and run the benchmark again."), " ")}
 	}
 
 	mildest := failed
 	for _, c := range contenders {
-		worst, _ := worstOutcome(c)
+		worst, _ := ch.side.worstOutcome(c)
 		mildest = min(mildest, worst)
 	}
 
@@ -224,17 +278,51 @@ func explainNoChoice(run *result.Run, contenders []*result.Cell) *result.Recomme
 		Reason: subject + "The tables show which requests failed."}
 }
 
+// describeUndecided names the confirmed contenders of a run that could not compare their speed.
+func describeUndecided(ch choice, cluster result.Cluster) []string {
+	confirmed := ch.confirmed()
+	if len(confirmed) == 0 {
+		return nil
+	}
+
+	what := "their requests"
+	if slices.ContainsFunc(confirmed[0].Events, ch.side.ignoresMinority) {
+		what = "the majority side"
+	}
+
+	sentences := []string{"The safest quorums that served " + what + " are those of " + namesOf(confirmed) + "."}
+	for _, c := range confirmed {
+		for _, caveat := range caveatsOf(c, cluster) {
+			sentences = appendUnique(sentences, caveat)
+		}
+	}
+	return sentences
+}
+
 // duringClause returns a phrase such as "during the kill of n3".
 func duringClause(e result.Event) string {
 	return "during the " + truncate(e.Name, 24) + " of " + fault{event: e}.nodeNames()
 }
 
+// duringClause is like the function of that name, but also says if only the majority side counts.
+func (s side) duringClause(e result.Event) string {
+	if s.ignoresMinority(e) {
+		return "on the majority side " + duringClause(e)
+	}
+	return duringClause(e)
+}
+
+// whileDownClause returns a phrase such as "with n3 down".
+func whileDownClause(cluster result.Cluster) string {
+	return "with " + truncate(joinNames(cluster.Down), 80) + " down"
+}
+
 // exclusionFindings names the configurations that cannot be recommended, with one finding for each reason.
-func exclusionFindings(run *result.Run) (list []result.Finding) {
+func exclusionFindings(run *result.Run, s side) (list []result.Finding) {
 	var reasons []string
 	groups := map[string][]*result.Cell{}
 	for _, c := range cellsOf(run) {
-		if reason := exclusionReason(c, run); reason != "" {
+		if reason := exclusionReason(c, run, s); reason != "" {
 			reasons = appendUnique(reasons, reason)
 			groups[reason] = append(groups[reason], c)
 		}
@@ -247,18 +335,21 @@ func exclusionFindings(run *result.Run) (list []result.Finding) {
 }
 
 // exclusionReason returns a clause that says why a configuration cannot be recommended, or "" if it can.
-func exclusionReason(c *result.Cell, run *result.Run) string {
+func exclusionReason(c *result.Cell, run *result.Run, s side) string {
+	if needsDownNodes(c, run.Cluster) {
+		return "" // A warning names these configurations.
+	}
 	if isNeedlessSingleCopy(c, run) {
 		return "each key has only one copy, which is lost if its disk fails"
 	}
-	if e := fatalFault(c, run.Cluster); e != nil {
-		return "requests lack a quorum " + duringClause(*e)
+	if e := s.fatalFault(c, run.Cluster); e != nil {
+		return "requests lack a quorum " + s.duringClause(*e)
 	}
 
-	worst, e := worstOutcome(c)
+	worst, e := s.worstOutcome(c)
 	when := ""
 	if e != nil {
-		when = " " + duringClause(*e)
+		when = " " + s.duringClause(*e)
 	}
 
 	tooMany := "more than " + formatPercent(maxFailedShare) + " of the reads or writes "

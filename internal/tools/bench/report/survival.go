@@ -1,6 +1,24 @@
 package report
 
-import "cartwheel/internal/tools/bench/result"
+import (
+	"slices"
+
+	"cartwheel/internal/tools/bench/result"
+)
+
+// side says which nodes must serve requests during a network partition. During any other fault, and
+// during a partition into equal halves, all running nodes must.
+type side int
+
+const (
+	bothSides side = iota
+	majoritySide
+)
+
+// ignoresMinority reports whether only the majority side of the fault e counts.
+func (s side) ignoresMinority(e result.Event) bool {
+	return s == majoritySide && e.Availability != nil && e.Availability.Majority != nil
+}
 
 // outcome says how well a configuration served requests. A higher value is worse.
 type outcome int
@@ -49,19 +67,24 @@ func loadOutcome(c *result.Cell) outcome {
 }
 
 // faultOutcome judges the probes that ran during a fault.
-func faultOutcome(e result.Event) outcome {
+func (s side) faultOutcome(e result.Event) outcome {
 	if e.Availability == nil {
 		return unmeasured
 	}
 	a := e.Availability
-	return max(outcomeOf(a.Reads, result.MinOperations), outcomeOf(a.Writes, result.MinOperations), outcomeOf(a.ReadBacks, 0))
+	minimum := int64(result.MinOperations)
+	if s.ignoresMinority(e) {
+		a = a.Majority
+		minimum /= 2 // This side receives more than half of the probes.
+	}
+	return max(outcomeOf(a.Reads, minimum), outcomeOf(a.Writes, minimum), outcomeOf(a.ReadBacks, 0))
 }
 
 // worstOutcome returns the worst outcome of a configuration, and the fault that had this outcome, or nil for the load.
-func worstOutcome(c *result.Cell) (worst outcome, during *result.Event) {
+func (s side) worstOutcome(c *result.Cell) (worst outcome, during *result.Event) {
 	worst = loadOutcome(c)
 	for i, e := range c.Events {
-		if o := faultOutcome(e); o > worst {
+		if o := s.faultOutcome(e); o > worst {
 			worst = o
 			during = &c.Events[i]
 		}
@@ -70,35 +93,60 @@ func worstOutcome(c *result.Cell) (worst outcome, during *result.Event) {
 }
 
 // servedThroughout reports whether a configuration has served its requests, both without a fault and during every fault.
-func servedThroughout(c *result.Cell) bool {
-	worst, _ := worstOutcome(c)
+func (s side) servedThroughout(c *result.Cell) bool {
+	worst, _ := s.worstOutcome(c)
 	return worst == served
 }
 
 func isPartition(e result.Event) bool { return e.Name == "cut" || e.Name == "partition" }
 
-// fatalFault returns the first fault that leaves some running node with too few replicas for the configuration's quorums,
-// or that stops all owners of some keys, or nil.
-// It only counts nodes, so a busy machine cannot change the result.
-func fatalFault(c *result.Cell, cluster result.Cluster) *result.Event {
+// hasPartition reports whether a run, which must have a configuration, partitioned the network.
+func hasPartition(run *result.Run) bool { return slices.ContainsFunc(run.Cells[0].Events, isPartition) }
+
+// keepsQuorums reports whether enough replicas remain for a configuration throughout its run. It only
+// counts nodes, so a busy machine cannot change the result.
+func (s side) keepsQuorums(c *result.Cell, cluster result.Cluster) bool {
+	return !needsDownNodes(c, cluster) && s.fatalFault(c, cluster) == nil
+}
+
+// needsDownNodes reports whether a configuration cannot do without the nodes that were down before the run.
+func needsDownNodes(c *result.Cell, cluster result.Cluster) bool {
+	down := len(cluster.Down)
+	return down > 0 && (down >= c.Replicas(cluster) || lacksQuorum(c, cluster, down))
+}
+
+// fatalFault returns the first fault that leaves some node of the side with too few replicas for the
+// configuration's quorums, or that stops all owners of some keys, or nil.
+func (s side) fatalFault(c *result.Cell, cluster result.Cluster) *result.Event {
+	needsEveryZone := c.Levels.R == result.EachQuorum || c.Levels.W == result.EachQuorum
+	for i, e := range c.Events {
+		lost := len(e.Nodes)
+		if isPartition(e) && !s.ignoresMinority(e) { // The smaller side loses the larger side.
+			lost = max(lost, cluster.Members-lost)
+		}
+
+		losesAllCopies := !isPartition(e) && lost >= c.Replicas(cluster)
+		losesNeededZone := needsEveryZone && cutsOffZone(e, cluster)
+		if losesAllCopies || losesNeededZone || lacksQuorum(c, cluster, lost) {
+			return &c.Events[i]
+		}
+	}
+	return nil
+}
+
+func cutsOffZone(e result.Event, cluster result.Cluster) bool {
+	return e.Name == "partition" && len(cluster.Zones) > 1
+}
+
+// lacksQuorum reports whether some keys have too few replicas if a number of nodes is unreachable.
+func lacksQuorum(c *result.Cell, cluster result.Cluster, lost int) bool {
 	replicas := max(c.EffectiveR, c.EffectiveW)
 	owners := replicas
 	if c.Levels.Sloppy {
 		owners = max(quorumNumber(c.Levels.PR), quorumNumber(c.Levels.PW))
 	}
 
-	for i, e := range c.Events {
-		lost := len(e.Nodes)
-		if isPartition(e) { // The smaller side loses the larger side.
-			lost = max(lost, cluster.Members-lost)
-		}
-
-		// Zones limit which nodes can own the same key, so only the probes can show whether enough owners remain there.
-		lacksOwners := len(cluster.Zones) < 2 && owners > max(c.Levels.N-lost, 0)
-		losesAllCopies := !isPartition(e) && lost >= c.Replicas(cluster)
-		if losesAllCopies || lacksOwners || replicas > cluster.Members-lost {
-			return &c.Events[i]
-		}
-	}
-	return nil
+	// Zones limit which nodes can own the same key, so only the probes can show whether enough owners remain there.
+	lacksOwners := len(cluster.Zones) < 2 && owners > max(c.Levels.N-lost, 0)
+	return lacksOwners || replicas > cluster.Members-lost
 }

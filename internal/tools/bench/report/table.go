@@ -15,6 +15,8 @@ type table struct {
 	Header      []string
 	Rows        [][]string
 	LeftColumns int // number of leading left-aligned columns; 0 means 1
+
+	repeatsOverlap bool // an earlier table also has overlapColumn
 }
 
 // IsNumeric reports whether the i-th column holds numbers, and is therefore aligned right.
@@ -22,6 +24,12 @@ func (t table) IsNumeric(i int) bool { return i >= max(t.LeftColumns, 1) }
 
 // overlapColumn names a column of the summary table and of the fault table.
 const overlapColumn = "R+W>N"
+
+// toleratesNote explains toleratesColumn in one line of a terminal.
+const (
+	toleratesColumn = "tolerates"
+	toleratesNote   = `"tolerates" counts the owners that may be down. Safety also needs R+W>N and W>1.`
+)
 
 // maxKinds is the number of kinds of operation whose latency columns fit into one line of a
 // terminal.
@@ -31,10 +39,10 @@ const maxKinds = 2
 // of operation has its own latency columns, because R affects only reads and W only writes.
 // The table of the additional load below /v1 does not repeat the tolerated failures.
 func summaryTable(run *result.Run, isAdditional bool) table {
-	t := table{Caption: "All configurations", Header: []string{"configuration", overlapColumn}}
+	t := table{Caption: "All configurations", Header: []string{"configuration", overlapColumn}, repeatsOverlap: isAdditional}
 	tolerance := !isAdditional && !comparesLoads(run)
 	if tolerance {
-		t.Header = append(t.Header, "tolerates")
+		t.Header = append(t.Header, toleratesColumn)
 	}
 	t.Header = append(t.Header, "ops/s")
 	if comparesLoads(run) {
@@ -115,6 +123,9 @@ func staleText(s *result.StaleReads) string {
 	if s == nil {
 		return dash
 	}
+	if s.Stale > 0 { // Only the absence of stale reads needs many samples.
+		return formatCount(s.Stale) + " of " + formatCount(s.Reads)
+	}
 	return countText(s.Stale, s.Reads)
 }
 
@@ -135,11 +146,19 @@ func countText(part, total int64) string {
 const maxCellNotes = 10
 
 // summaryNotes returns the sentences that explain the summary table.
-func summaryNotes(run *result.Run) (list []string) {
-	list = columnNotes(summaryTables(run))
-	if comparesLoads(run) {
-		l := run.Cells[0].Levels
-		list = append(list, "All loads ran with "+cellName(&result.Cell{Levels: l})+". A put does not read first, like a PUT with a context.")
+func summaryNotes(run *result.Run) []string {
+	return append(definitionsOf(run), notesOnFigures(run)...)
+}
+
+// definitionsOf returns the explanations that do not depend on the results. Only the page has them all.
+func definitionsOf(run *result.Run) (list []string) {
+	for _, t := range summaryTables(run) {
+		if slices.Contains(t.Header, toleratesColumn) {
+			list = append(list, toleratesNote+" With R+W>N, reads stay fresh while that many owners are down. With W=1, one lost disk can lose a write.")
+		}
+		if slices.Contains(t.Header, "siblings") {
+			list = append(list, `"siblings" counts the reads that returned conflicting values with status 409. They are not errors.`)
+		}
 	}
 	if comparesSteps(run) {
 		list = append(list, stepsNote)
@@ -155,6 +174,18 @@ func summaryNotes(run *result.Run) (list []string) {
 	}
 	if hasStalenessResults(run.Cells) && (run.Load.Writes == result.WithoutContext || run.Load.DataType != "") {
 		list = append(list, "The probes for stale reads use the same quorums, but write plain objects without reading first.")
+	}
+	return list
+}
+
+// notesOnFigures returns the sentences that explain gaps and errors in the summary tables of this run.
+func notesOnFigures(run *result.Run) (list []string) {
+	if slices.ContainsFunc(summaryTables(run), lacksPercentile) {
+		list = append(list, "A p99 needs 100 successful operations, and a p99.9 needs 1,000. Increase --for to get more.")
+	}
+	if comparesLoads(run) {
+		l := run.Cells[0].Levels
+		list = append(list, "All loads ran with "+cellName(&result.Cell{Levels: l})+". A put does not read first, like a PUT with a context.")
 	}
 	if nodes := nodesWithoutCPU(run.Cells); len(nodes) > 0 && showsCPU(run) {
 		list = append(list, "CPU/op is missing because the CPU time of "+joinNames(nodes)+" is unknown or too short to measure.")
@@ -189,22 +220,15 @@ func countNotFound(c *result.Cell) int64 {
 	return faultFreeOp(c, kindAll).NotFound + countNotFound(c.WithoutContext)
 }
 
-// columnNotes explains the columns of the summary tables whose names do not say enough.
-func columnNotes(tables []table) (list []string) {
-	for _, t := range tables {
-		for i, name := range t.Header {
-			hasGap := slices.ContainsFunc(t.Rows, func(row []string) bool { return row[i] == dash })
-			switch {
-			case name == "tolerates":
-				list = appendUnique(list, `"tolerates" is the number of a key's owners that can fail while the others still form both quorums.`)
-			case name == "siblings":
-				list = appendUnique(list, `"siblings" counts the reads that returned conflicting values with status 409. They are not errors.`)
-			case strings.Contains(name, "p99") && hasGap:
-				list = appendUnique(list, "A p99 needs 100 successful operations, and a p99.9 needs 1,000. Increase --for to get more.")
-			}
+// lacksPercentile reports whether a table has a dash in place of a p99 or a p99.9.
+func lacksPercentile(t table) bool {
+	for i, name := range t.Header {
+		hasGap := slices.ContainsFunc(t.Rows, func(row []string) bool { return row[i] == dash })
+		if strings.Contains(name, "p99") && hasGap {
+			return true
 		}
 	}
-	return list
+	return false
 }
 
 // describeSetup describes the cluster and the load in one sentence.
@@ -216,6 +240,9 @@ func describeSetup(run *result.Run) string {
 	}
 	if len(c.Zones) > 1 {
 		parts[0] += " in " + pluralize(len(c.Zones), "zone")
+	}
+	if len(c.Down) > 0 {
+		parts[0] += ", " + whileDownClause(c)
 	}
 	if len(c.Links) > 0 {
 		parts = append(parts, "simulated round trips "+describeDelays(c.Links))

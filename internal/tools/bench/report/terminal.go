@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"regexp"
@@ -18,15 +19,24 @@ const (
 	reset = "\x1b[0m"
 )
 
-// textWidth is the column at which sentences are wrapped.
-const textWidth = 100
+// Sentences are wrapped at the terminal's width up to maxTextWidth, and in a file at fileTextWidth.
+const (
+	fileTextWidth = 80
+	maxTextWidth  = 100
+)
 
-// Table writes the report for a terminal: a table with one line for each configuration, a table of
+// Table writes the report as text: a table with one line for each configuration, a table of
 // the faults if there were any, and the conclusion. If color is set, headings are bold and
 // configurations with errors are red. Names in the run are escaped, so they cannot change the
 // terminal's state. Table returns any error from w.
 func Table(w io.Writer, run *result.Run, color bool) error {
-	t := terminal{color: color}
+	return TableForWidth(w, run, color, 0)
+}
+
+// TableForWidth is like [Table] for a terminal with the given number of columns, and splits the tables
+// that are wider. A width of 0 stands for a file or a pipe, where each table stays whole.
+func TableForWidth(w io.Writer, run *result.Run, color bool, width int) error {
+	t := terminal{color: color, width: width}
 	if len(run.Cells) == 0 {
 		t.writeLine("No configuration was measured.", "")
 	} else {
@@ -42,6 +52,7 @@ func Table(w io.Writer, run *result.Run, color bool) error {
 type terminal struct {
 	strings.Builder
 	color bool
+	width int // 0 for a file or a pipe
 }
 
 // writeReport writes the setup, the summary tables, the fault table if there were faults, and the
@@ -51,11 +62,14 @@ func (t *terminal) writeReport(run *result.Run) {
 	tables := summaryTables(run)
 	for _, tbl := range tables {
 		if t.writeLine("", ""); len(tables) > 1 || run.Load.Writes != "" {
-			t.writeLine(tbl.Caption+":", "")
+			t.writeHeading(tbl.Caption+":", "")
 		}
 		t.writeTable(tbl)
+		if slices.Contains(tbl.Header, toleratesColumn) {
+			t.writeParagraph(toleratesNote, "", "")
+		}
 	}
-	for _, note := range summaryNotes(run) {
+	for _, note := range notesOnFigures(run) {
 		t.writeParagraph(note, "", "")
 	}
 	if rounds := roundsTable(run); len(rounds.Rows) > 0 {
@@ -63,54 +77,86 @@ func (t *terminal) writeReport(run *result.Run) {
 		t.writeTable(rounds)
 		t.writeParagraph(roundsNote(run), "", "")
 	}
-	if faults := faultTable(run); len(faults.Rows) > 0 {
+	t.writeFaults(faultTable(run))
+	t.writeConclusion(run)
+}
+
+// writeFaults writes the table of faults. If the terminal is too narrow, each fault gets its own table.
+func (t *terminal) writeFaults(faults table) {
+	if len(faults.Rows) > 0 && faults.fits(t.width) {
 		t.writeLine("", "")
 		t.writeTable(faults)
-		t.writeParagraph(faultNote(run), "", "")
-	}
-	t.writeLine("", "")
-	t.writeConclusion(Conclude(run))
-}
-
-// writeRecommendation writes the recommendation and its alternatives. The command is never wrapped, so that it can be copied.
-func (t *terminal) writeRecommendation(r *result.Recommendation) {
-	t.writeLine(r.Summary, bold)
-	t.writeParagraph(r.Reason, "  ", "  ")
-
-	if r.Command != "" {
-		t.writeLine("", "")
-		t.writeLine(commandIntroduction, "")
-		t.writeLine("  "+r.Command, "")
+		return
 	}
 
-	for _, a := range r.Alternatives {
+	for _, group := range faults.groupByFirstColumn() {
 		t.writeLine("", "")
-		t.writeParagraph(a.Reason, "Alternative: ", "  ")
+		t.writeHeading("During "+group.Caption+":", "")
+		t.writeTable(group)
 	}
 }
 
-// writeConclusion writes the recommendation, the warnings, and then the other findings.
-func (t *terminal) writeConclusion(c *result.Conclusion) {
-	t.writeLine("Conclusion", bold)
-	if c.Recommendation != nil {
-		t.writeRecommendation(c.Recommendation)
+// writeConclusion writes the most important part last, so that it stays on the screen: the notes and
+// the alternatives come first, then the warnings, and then the recommendation.
+func (t *terminal) writeConclusion(run *result.Run) {
+	c := Conclude(run)
+	findings := furtherFindings(c)
+	if c.Recommendation == nil {
+		t.writeWarnings(c.Warnings)
+		t.writeFindings("Conclusion", findings)
+		return
 	}
 
-	for _, text := range c.Warnings {
+	if !hasFallbackNodes(run) {
+		findings = slices.DeleteFunc(findings, func(f result.Finding) bool { return f.Text == sloppyNote })
+	}
+	t.writeFindings("Notes", findings)
+
+	var alternatives []result.Finding
+	for _, a := range allAlternatives(c.Recommendation) {
+		alternatives = append(alternatives, result.Finding{Text: a.Reason})
+	}
+	safer := cmp.Or(truncate(c.Recommendation.Name, 80), "fresh reads")
+	t.writeFindings("Alternatives to "+safer, alternatives)
+
+	t.writeWarnings(c.Warnings)
+	t.writeRecommendation(c.Recommendation)
+}
+
+func (t *terminal) writeWarnings(warnings []string) {
+	for _, text := range warnings {
 		t.writeLine("", "")
 		t.writeParagraph(text, "Warning: ", "  ")
 	}
+}
 
-	findings := furtherFindings(c)
-	if c.Recommendation != nil && len(findings) > 0 {
-		t.writeLine("", "")
-		t.writeLine("Notes", bold)
+// writeFindings writes a list with a heading, unless the list is empty.
+func (t *terminal) writeFindings(heading string, findings []result.Finding) {
+	if len(findings) == 0 {
+		return
 	}
+
+	t.writeLine("", "")
+	t.writeHeading(heading, bold)
 	for _, f := range findings {
 		t.writeParagraph(f.Text, "- ", "  ")
 		for _, item := range f.Items {
 			t.writeParagraph(item, "  - ", "    ")
 		}
+	}
+}
+
+// writeRecommendation writes the recommendation. The command is never wrapped, so that it can be copied.
+func (t *terminal) writeRecommendation(r *result.Recommendation) {
+	t.writeLine("", "")
+	t.writeLine("Conclusion", bold)
+	t.writeHeading(r.Summary, bold)
+	t.writeParagraph(r.Reason, "  ", "  ")
+
+	if r.Command != "" {
+		t.writeLine("", "")
+		t.writeHeading(commandIntroduction, "")
+		t.writeLine("  "+r.Command, "")
 	}
 }
 
@@ -123,14 +169,19 @@ func (t *terminal) writeLine(text, attribute string) {
 	t.WriteString(text + "\n")
 }
 
-// writeTable writes a table with aligned columns. Rows with errors are red.
+// writeTable writes a table, in several parts if it is wider than the terminal.
 func (t *terminal) writeTable(tbl table) {
-	widths := make([]int, len(tbl.Header))
-	for _, row := range append([][]string{tbl.Header}, tbl.Rows...) {
-		for i, text := range row {
-			widths[i] = max(widths[i], utf8.RuneCountInString(text))
+	for i, part := range tbl.splitToFit(t.width) {
+		if i > 0 {
+			t.writeLine("", "")
 		}
+		t.writeAligned(part)
 	}
+}
+
+// writeAligned writes a table with aligned columns. Rows with errors are red.
+func (t *terminal) writeAligned(tbl table) {
+	widths := tbl.columnWidths()
 	aligned := func(row []string) string {
 		fields := make([]string, len(row))
 		for i, text := range row {
@@ -139,7 +190,7 @@ func (t *terminal) writeTable(tbl table) {
 				fields[i] = pad + text
 			}
 		}
-		return strings.TrimRight(strings.Join(fields, "  "), " ")
+		return strings.TrimRight(strings.Join(fields, columnGap), " ")
 	}
 	t.writeLine(aligned(tbl.Header), bold)
 	for _, row := range tbl.Rows {
@@ -153,11 +204,24 @@ func (t *terminal) writeTable(tbl table) {
 
 // continuation matches a word that must stay on the same line as the preceding word: a part of a
 // configuration's name, or a unit.
-var continuation = regexp.MustCompile(`^(?:(?:R|W|PR|PW|DW)=|(?:strict|default|µs|ms|s)\b)`)
+var continuation = regexp.MustCompile(`^(?:(?:R|W|PR|PW|DW)=|(?:strict|default|clients|operations/s|per|zone|µs|ms|s)\b)`)
 
-// writeParagraph writes text wrapped at textWidth. The first line starts with first, and the other
-// lines start with indent.
+// writeHeading writes text that is wrapped only on a terminal, so that scripts find it in one line.
+func (t *terminal) writeHeading(text, attribute string) {
+	if t.width > 0 {
+		text = wrapWords(text, "", "", t.width)
+	}
+	t.writeLine(text, attribute)
+}
+
+// writeParagraph writes wrapped text, with first and indent as in wrapWords.
 func (t *terminal) writeParagraph(text, first, indent string) {
+	width := min(cmp.Or(t.width, fileTextWidth), maxTextWidth)
+	t.writeLine(wrapWords(text, first, indent, width), "")
+}
+
+// wrapWords breaks text into lines. The first line starts with first, and the others with indent.
+func wrapWords(text, first, indent string, width int) string {
 	var words []string
 	for word := range strings.FieldsSeq(text) {
 		if len(words) > 0 && continuation.MatchString(word) {
@@ -166,17 +230,18 @@ func (t *terminal) writeParagraph(text, first, indent string) {
 			words = append(words, word)
 		}
 	}
+	var lines []string
 	line := first
 	for i, word := range words {
 		switch {
 		case i == 0:
 			line += word
-		case utf8.RuneCountInString(line+" "+word) > textWidth:
-			t.writeLine(line, "")
+		case utf8.RuneCountInString(line+" "+word) > width:
+			lines = append(lines, line)
 			line = indent + word
 		default:
 			line += " " + word
 		}
 	}
-	t.writeLine(line, "")
+	return strings.Join(append(lines, line), "\n")
 }

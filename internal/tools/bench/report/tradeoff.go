@@ -44,7 +44,8 @@ func tradeOffChart(run *result.Run) (chart, bool) {
 		return chart{}, false
 	}
 	// Move the recommended configuration to the front, so that its label gets the best position.
-	recommended := slices.Index(cells, choose(run).best)
+	ch := choose(run)
+	recommended := slices.Index(cells, ch.best)
 	fastest, slowest := meanLatency(cells[0]), meanLatency(cells[len(cells)-1])
 	if recommended > 0 {
 		best := cells[recommended]
@@ -75,7 +76,7 @@ func tradeOffChart(run *result.Run) (chart, bool) {
 			p := panel{d, y.labelWidth(), top + 8, d.width - 14, top + tradeOffHeight, x, y}
 			p.drawAxes()
 			p.drawText(mutedColor, labelSize, alignCenter, point{(p.left + p.right) / 2, p.bottom + 36}, "stale reads right after a write")
-			p.drawScatter(cells, run.Cluster, prefix, recommended >= 0)
+			p.drawScatter(cells, run.Cluster, ch.side, prefix, recommended >= 0)
 			return p.bottom + 42
 		}}, true
 }
@@ -107,7 +108,7 @@ func sharedNPrefix(cells []*result.Cell) string {
 // drawScatter draws a marker for each configuration, and a label if there is space for it. The
 // labels omit prefix. If highlight is set, the first configuration is labelled in bold as the
 // recommended one.
-func (p panel) drawScatter(cells []*result.Cell, cluster result.Cluster, prefix string, highlight bool) {
+func (p panel) drawScatter(cells []*result.Cell, cluster result.Cluster, judged side, prefix string, highlight bool) {
 	marks := make([]point, len(cells))
 	var taken []rectangle
 	for i, c := range cells {
@@ -120,7 +121,7 @@ func (p panel) drawScatter(cells []*result.Cell, cluster result.Cluster, prefix 
 		if i == 0 && highlight {
 			text += ", recommended"
 		} else {
-			text += faultRemark(c, cluster)
+			text += judged.faultRemark(c, cluster)
 		}
 		lines := wrapText(text, labelSize, p.right-p.left-40)
 		width := 0.0
@@ -153,9 +154,9 @@ func (p panel) drawScatter(cells []*result.Cell, cluster result.Cluster, prefix 
 }
 
 // faultRemark returns the end of a label, which says what went wrong with a configuration during a fault, or "".
-func faultRemark(c *result.Cell, cluster result.Cluster) string {
-	worst, e := worstOutcome(c)
-	if fatal := fatalFault(c, cluster); fatal != nil {
+func (s side) faultRemark(c *result.Cell, cluster result.Cluster) string {
+	worst, e := s.worstOutcome(c)
+	if fatal := s.fatalFault(c, cluster); fatal != nil {
 		worst = failed
 		e = fatal
 	}

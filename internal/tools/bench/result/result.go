@@ -36,6 +36,8 @@ type Run struct {
 	Cluster  Cluster   `json:"cluster"`
 	Load     Load      `json:"load"`
 	Cells    []Cell    `json:"cells"` // one for each configuration
+	// Unfinished says why the run stopped before it had measured everything. It is empty in a complete run.
+	Unfinished string `json:"unfinished,omitempty"`
 	// Skipped names the combinations of --n, --r and --w that were left out, because a quorum exceeds N.
 	Skipped []string `json:"skipped,omitempty"`
 	// Ratios is set in a run that compares data types with plain objects. Such a run has one cell for
@@ -73,11 +75,13 @@ type Recommendation struct {
 	Name         string        `json:"name,omitempty"`
 	Summary      string        `json:"summary"`
 	Reason       string        `json:"reason"`
-	Command      string        `json:"command,omitempty"` // sets the configuration on the bucket BUCKET
-	Alternatives []Alternative `json:"alternatives,omitempty"`
+	Command      string        `json:"command,omitempty"`      // sets the configuration on the bucket BUCKET
+	Alternatives []Alternative `json:"alternatives,omitempty"` // faster than the recommended configuration
+	// BothSides served both sides of a network partition, which no safe configuration did.
+	BothSides *Alternative `json:"both_sides,omitempty"`
 }
 
-// Alternative is a configuration that is faster than the recommended one, but less safe.
+// Alternative is a configuration that has an advantage over the recommended one, but is less safe.
 type Alternative struct {
 	Name   string `json:"name"`
 	Reason string `json:"reason"`
@@ -120,6 +124,10 @@ type Cluster struct {
 	Durability string `json:"durability"`
 	// Problem is the worst problem that the cluster reported before the run, such as a node that is down.
 	Problem string `json:"problem,omitempty"`
+	// Down names the members that were down before the run. Unreachable has the URLs of the targets
+	// that did not respond then, and that the run therefore left out.
+	Down        []string `json:"down,omitempty"`
+	Unreachable []string `json:"unreachable,omitempty"`
 	// Local indicates that the benchmark started the cluster itself, on the machine of the load
 	// generator.
 	Local bool `json:"local,omitempty"`
@@ -373,6 +381,9 @@ type Availability struct {
 	Writes     Attempts   `json:"writes"`
 	ReadBacks  Attempts   `json:"read_backs"`  // of the keys of the acknowledged writes
 	StaleReads StaleReads `json:"stale_reads"` // among successful reads after an acknowledged write
+	// Majority counts only the requests to the majority side of a network partition, and among the
+	// read-backs only those of that side's writes. It is nil for other faults, and for equal halves.
+	Majority *Availability `json:"majority_side,omitempty"`
 }
 
 // Attempts counts the probe requests of one kind, either reads or writes.

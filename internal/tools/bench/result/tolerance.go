@@ -2,6 +2,7 @@ package result
 
 // ToleratedFailures returns how many of a key's owners may fail, in the worst choice, while the other
 // owners still form both quorums. Fallback nodes do not count, because they lack the stored data.
+// If R+W>N, reads also stay fresh with that many failed owners.
 func (c *Cell) ToleratedFailures(cluster Cluster) int {
 	l := c.Levels
 	spareOwners := func(level string, quorum int) int {

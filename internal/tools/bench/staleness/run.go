@@ -70,7 +70,7 @@ func newRun(c Config) *run {
 // Run measures stale reads on a cluster, with keys that it writes into the bucket and does not
 // delete. It blocks for Config.For, or up to three times as long if it has too few samples, or until ctx
 // is canceled. It fails if the first phase had errors and no successful probe. If the probes were
-// only too slow to finish, the result has no samples.
+// only too slow to finish, or lacked a quorum, the result has no samples.
 func Run(ctx context.Context, c Config) (*result.Staleness, error) { return newRun(c).runPhases(ctx) }
 
 // ShortestRun returns the Config.For, in whole seconds, with which the first phase can be extended until
@@ -121,7 +121,8 @@ func (r *run) runPhases(ctx context.Context) (*result.Staleness, error) {
 	for kind, n := range missed.errors {
 		s.Errors[kind] += n
 	}
-	if ctx.Err() == nil && len(s.Times) == 0 && len(times.errors) > 0 {
+	lacksQuorum := times.errors["503"]+times.errors["timeout"] > 0
+	if ctx.Err() == nil && len(s.Times) == 0 && len(times.errors) > 0 && !lacksQuorum {
 		return nil, fmt.Errorf("all probes failed: %v", s.Errors)
 	}
 	return s, ctx.Err()
