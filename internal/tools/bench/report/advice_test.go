@@ -84,7 +84,7 @@ func TestAdviceAfterFailures(t *testing.T) {
 }
 
 // Only the command may be wider than the terminal, because it must stay one line to be copied.
-func TestReportFitsTheTerminalAndKeepsEveryFigure(t *testing.T) {
+func TestReportFitsTheTerminalAndKeepsItsFigures(t *testing.T) {
 	for _, run := range []*result.Run{classicRun(), bothWritesRun(), zonesRun(), threeOrFiveRun(11), perZoneRun(3, "kill", "a1", "b1")} {
 		for _, width := range []int{60, 80, 100} {
 			text, command, _ := strings.Cut(renderText(t, run, width), "  curl ")

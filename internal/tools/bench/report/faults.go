@@ -53,7 +53,7 @@ func (f fault) nodeNames() string { return truncate(strings.Join(f.event.Nodes, 
 
 // faultTable returns a table with one row for each fault and configuration.
 func faultTable(run *result.Run) table {
-	t := table{Caption: "During faults", LeftColumns: 2, repeatsOverlap: true}
+	t := table{Caption: "During faults", LeftColumns: 2, isSecondary: true}
 	for _, f := range faultsOf(run) {
 		for _, o := range f.observations {
 			names, entries := staleColumns(&o.StaleReads)

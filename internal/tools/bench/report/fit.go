@@ -60,7 +60,7 @@ func (t table) splitToFit(width int) (parts []table) {
 		switch {
 		case !t.IsNumeric(i):
 			names = append(names, i)
-		case name == overlapColumn && t.repeatsOverlap:
+		case t.isSecondary && (name == overlapColumn || name == "CPU/op"): // These are not worth another table.
 		case separatesSpeed && isSpeedColumn(name):
 			speeds = append(speeds, i)
 		default:
@@ -91,7 +91,7 @@ func isSpeedColumn(name string) bool {
 func (t table) groupByFirstColumn() (groups []table) {
 	for i, row := range t.Rows {
 		if i == 0 || row[0] != t.Rows[i-1][0] {
-			groups = append(groups, table{Caption: row[0], Header: t.Header[1:], repeatsOverlap: t.repeatsOverlap})
+			groups = append(groups, table{Caption: row[0], Header: t.Header[1:], isSecondary: t.isSecondary})
 		}
 
 		last := &groups[len(groups)-1]

@@ -16,7 +16,7 @@ type table struct {
 	Rows        [][]string
 	LeftColumns int // number of leading left-aligned columns; 0 means 1
 
-	repeatsOverlap bool // an earlier table also has overlapColumn
+	isSecondary bool // the table follows the main summary table, and has the same configurations
 }
 
 // IsNumeric reports whether the i-th column holds numbers, and is therefore aligned right.
@@ -39,7 +39,7 @@ const maxKinds = 2
 // of operation has its own latency columns, because R affects only reads and W only writes.
 // The table of the additional load below /v1 does not repeat the tolerated failures.
 func summaryTable(run *result.Run, isAdditional bool) table {
-	t := table{Caption: "All configurations", Header: []string{"configuration", overlapColumn}, repeatsOverlap: isAdditional}
+	t := table{Caption: "All configurations", Header: []string{"configuration", overlapColumn}, isSecondary: isAdditional}
 	tolerance := !isAdditional && !comparesLoads(run)
 	if tolerance {
 		t.Header = append(t.Header, toleratesColumn)
