@@ -55,6 +55,24 @@ func TestAdviceAfterFailures(t *testing.T) {
 	undecided.Cells[0].OverlapInZone = false
 	withMachineLoad(0.9, 0)(&undecided.Cells[0])
 
+	twoDown := runOf(cellWith(1, 2, 9, 9, 0), cellWith(2, 2, 9, 9, 0))
+	twoDown.Cluster.Members = 5
+	twoDown.Cluster.Down = []string{"n4", "n5"}
+
+	zoneDown := runOf(twoDown.Cells...)
+	zoneDown.Cluster.Members = 9
+	zoneDown.Cluster.Zones = map[string]int{"a": 3, "b": 3, "c": 3}
+	zoneDown.Cluster.Down = []string{"c1", "c2", "c3"}
+
+	fewSamples := perZoneRun(3, "partition", "b1", "b2", "b3")
+	fewSamples.Cells[0].StaleReads = new(result.NewStaleReads(49, 100))
+	fewSamples.Cells[0].StaleReads.DivideByZone(0, 51)
+	fewSamples.Cells[1].StaleReads.DivideByZone(0, 51)
+
+	lucky := runOf(weakest, cellWith(2, 2, 9, 9, 0, withFault("partition", 400, 400, 0), withMajority))
+	lucky.Cluster.Members = 5
+	lucky.Cells[1].Events[0].Nodes = []string{"n4", "n5"}
+
 	for name, tc := range map[string]struct {
 		run   *result.Run
 		says  []string
@@ -68,6 +86,12 @@ func TestAdviceAfterFailures(t *testing.T) {
 		"the same on a busy machine":   {undecided, []string{"cannot judge", "2 failures in one zone"}, "curl"},
 		"a zone is cut off":            {perZoneRun(3, "partition", "b1", "b2", "b3"), []string{"Use N=3 per zone R=local_quorum W=local_quorum."}, "majority side"},
 		"local quorums of one replica": {perZoneRun(1, "kill", "b1"), []string{"only less safe quorums survived"}, "curl"},
+		"two owners are down":          {twoDown, []string{"Use N=3 R=2 W=2.", "With more than 1 failed owner, reads can be stale"}, "cannot be met"},
+		"two owners are cut off":       {lucky, []string{"Use N=3 R=2 W=2.", "With more than 1 failed owner, reads can be stale"}, "cannot be met"},
+		"one of three zones is down":   {zoneDown, []string{"Use N=3 R=2 W=2."}, "cannot be met"},
+		"safer quorums were stopped":   {perZoneRun(3, "partition", "b1", "b2", "b3"), []string{"at least as safe"}, "tolerate fewer failures"},
+		"only the other zone is stale": {fewSamples, []string{"49 of 49 reads right after a write in another zone"}, "49 of 100"},
+		"writes need every zone":       {perZoneRun(3, "kill", "b1"), []string{"Requests with each_quorum fail while any zone is unreachable"}, "missing keys"},
 		"a node is down": {degraded, []string{"Use N=3 R=2 W=2.", "Warning: The run left out http://n3:8098",
 			"Warning: The quorums of N=3 R=1 W=3 cannot be met with n3 down."}, "--during"},
 	} {

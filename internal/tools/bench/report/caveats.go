@@ -14,7 +14,9 @@ func caveatsOf(c *result.Cell, cluster result.Cluster) (sentences []string) {
 		sentences = append(sentences, describeMissingKeys(whileDownClause(cluster)))
 	}
 
+	mostLost := len(cluster.Down)
 	for _, e := range c.Events {
+		mostLost = max(mostLost, len(e.Nodes))
 		if cutsOffZone(e, cluster) {
 			continue
 		}
@@ -23,15 +25,16 @@ func caveatsOf(c *result.Cell, cluster result.Cluster) (sentences []string) {
 			sentences = appendUnique(sentences, describeMissingKeys(duringClause(e)))
 		}
 
-		if c.Overlap && neededFallbacks(c, e, cluster) {
-			sentences = appendUnique(sentences, "With more than "+pluralize(tolerated, "failed owner")+", reads can be stale.")
-		}
-
 		isSpreadOverZones := isZoned(*c) && mostInOneZone(e.Nodes, cluster) <= tolerated
 		if isSpreadOverZones && len(e.Nodes) > tolerated {
 			sentences = appendUnique(sentences, fmt.Sprintf(
 				"The stopped nodes were in different zones; %s in one zone can stop these quorums.", pluralize(tolerated+1, "failure")))
 		}
+	}
+
+	reliedOnFallbacks := c.Levels.Sloppy && mostLost > tolerated && len(cluster.Zones) < 2
+	if c.Overlap && reliedOnFallbacks {
+		sentences = append(sentences, "With more than "+pluralize(tolerated, "failed owner")+", reads can be stale.")
 	}
 	return sentences
 }

@@ -241,12 +241,17 @@ func tooFewSamples(c *result.Cell) bool {
 	return c.StaleReads != nil && !c.StaleReads.Enough && !hadStaleReads(c)
 }
 
+// staleOnlyInOtherZone reports whether s, which may be nil, has stale reads, but none in the zone of the write.
+func staleOnlyInOtherZone(s *result.StaleReads) bool {
+	return s != nil && s.Stale > 0 && s.SameZone != nil && s.SameZone.Stale == 0
+}
+
 // describeStaleReads returns a clause that states how many reads were stale. The configuration must
 // have had stale reads.
 func describeStaleReads(c *result.Cell) string {
 	counts := func(s result.StaleReads) string { return formatCount(s.Stale) + " of " + pluralize(s.Reads, "read") }
 	switch {
-	case freshInZone(c.StaleReads) && c.StaleReads.Stale > 0:
+	case staleOnlyInOtherZone(c.StaleReads):
 		return counts(*c.StaleReads.OtherZone) + " right after a write in another zone were stale"
 	case c.StaleReads != nil && c.StaleReads.Stale > 0:
 		return counts(*c.StaleReads) + " right after a write were stale"
@@ -254,7 +259,7 @@ func describeStaleReads(c *result.Cell) string {
 		return "further staleness probes saw " + pluralize(otherStaleReads(c), "stale read")
 	}
 	e := firstStaleFault(c)
-	if s := e.Availability.StaleReads; s.SameZone != nil && s.SameZone.Stale == 0 {
+	if s := e.Availability.StaleReads; staleOnlyInOtherZone(&s) {
 		return counts(*s.OtherZone) + " in another zone were stale during the " + truncate(e.Name, 24)
 	}
 	return counts(e.Availability.StaleReads) + " were stale during the " + truncate(e.Name, 24)

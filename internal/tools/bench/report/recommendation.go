@@ -21,7 +21,7 @@ func describeChoice(run *result.Run, ch choice) *result.Recommendation {
 		return r
 	}
 
-	reasons := slices.Concat(reasonsFor(ch, run.Cluster), drawbacksOf(ch.best, run.Cluster), priceOfTolerance(ch.best, run), limitsOf(run))
+	reasons := slices.Concat(reasonsFor(ch, run), drawbacksOf(ch.best, run.Cluster), priceOfTolerance(ch.best, run), limitsOf(run))
 	r := &result.Recommendation{
 		Name:      ch.best.Name,
 		Summary:   "Use " + cellName(ch.best) + ".",
@@ -131,8 +131,9 @@ func limitsOf(run *result.Run) (sentences []string) {
 }
 
 // reasonsFor returns the sentences that say why ch.best was chosen, and how fast it was.
-func reasonsFor(ch choice, cluster result.Cluster) (sentences []string) {
+func reasonsFor(ch choice, run *result.Run) (sentences []string) {
 	c := ch.best
+	cluster := run.Cluster
 
 	requests := "reads and writes"
 	if len(c.Events) == 0 { // Without the probes of a fault, the run may have had only reads or only writes.
@@ -162,9 +163,13 @@ func reasonsFor(ch choice, cluster result.Cluster) (sentences []string) {
 		sentences = append(sentences, "Its quorums overlap within each zone.")
 	}
 
-	if len(ch.contenders) == 1 {
+	isOnlySafest := slices.Equal(safest(candidatesOf(run), cluster), []*result.Cell{c})
+	switch {
+	case isOnlySafest:
 		sentences = append(sentences, "The other configurations of this run allow stale reads or tolerate fewer failures.")
-	} else {
+	case len(ch.contenders) == 1:
+		sentences = append(sentences, "The other configurations that are at least as safe lost their quorums.")
+	default:
 		sentences = append(sentences, "No equally safe configuration was clearly faster.")
 	}
 	return append(sentences, describeMedians(c))
@@ -218,6 +223,10 @@ func drawbacksOf(c *result.Cell, cluster result.Cluster) (sentences []string) {
 	}
 
 	l := c.Levels
+	if l.R == result.EachQuorum || l.W == result.EachQuorum {
+		sentences = append(sentences, "Requests with each_quorum fail while any zone is unreachable.")
+	}
+
 	waitsForAllZones := l.W == result.EachQuorum || l.W == result.AllReplicas
 	if l.W == result.LocalQuorum || l.PerZone && !waitsForAllZones {
 		sentences = append(sentences, "An acknowledged write may be in one zone only, and is lost if that zone is lost.")

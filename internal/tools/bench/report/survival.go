@@ -112,7 +112,12 @@ func (s side) keepsQuorums(c *result.Cell, cluster result.Cluster) bool {
 // needsDownNodes reports whether a configuration cannot do without the nodes that were down before the run.
 func needsDownNodes(c *result.Cell, cluster result.Cluster) bool {
 	down := len(cluster.Down)
-	return down > 0 && (down >= c.Replicas(cluster) || lacksQuorum(c, cluster, down))
+	replicas := c.Replicas(cluster)
+
+	// Replicas in several zones outlast the loss of one zone, however many nodes it has.
+	spansZones := len(cluster.Zones) > 1 && replicas > 1
+	losesAllCopies := down >= replicas && !spansZones
+	return down > 0 && (losesAllCopies || lacksQuorum(c, cluster, down))
 }
 
 // fatalFault returns the first fault that leaves some node of the side with too few replicas for the

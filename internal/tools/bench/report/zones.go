@@ -32,11 +32,6 @@ func staleColumns(s *result.StaleReads) (names, entries []string) {
 	return []string{"stale, same zone", "stale, other zone"}, []string{staleText(s.SameZone), staleText(s.OtherZone)}
 }
 
-// freshInZone reports whether s has enough reads in the zone of the write, and none of those reads was stale.
-func freshInZone(s *result.StaleReads) bool {
-	return s != nil && s.SameZone != nil && s.SameZone.Enough && s.SameZone.Stale == 0
-}
-
 // hadStaleReadsInZone is like hadStaleReads for the reads in the zone of the write.
 func hadStaleReadsInZone(c *result.Cell) bool {
 	return c.Staleness != nil && c.Staleness.SameZoneStale > 0 || slices.ContainsFunc(c.Events, func(e result.Event) bool {
