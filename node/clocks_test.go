@@ -170,3 +170,18 @@ func TestFastClockTrimsNoChangeLog(t *testing.T) {
 		m.Env.Await("the log to be trimmed", func() bool { return logBytes() == 0 })
 	})
 }
+
+// The simulated clock does not reach the properties or a restore, so this test calls what they were given.
+func TestEveryTimestampSourceAsksTheOtherClocks(t *testing.T) {
+	runWithClocks(t, 3, func(t *testing.T, nodes []*nodetest.Node, _ nodetest.ClockOffsets) {
+		now := time.Now()
+		for name, mayStepBack := range fieldsOfType[func(now, last time.Time) bool](nodes[0]) {
+			if !mayStepBack(now, now.Add(time.Hour)) {
+				t.Errorf("%s refuses a return to the correct time", name)
+			}
+			if mayStepBack(now.Add(-time.Hour), now) {
+				t.Errorf("%s follows a wrong step backwards", name)
+			}
+		}
+	})
+}
