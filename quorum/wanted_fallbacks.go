@@ -20,8 +20,8 @@ import (
 
 const (
 	// ownerPatience is how long an owner may stay silent beyond Config.HintAfter and its round trip.
-	// It covers TCP's retransmissions. A write can wait twice, once on each of its two nodes or once
-	// for its read, and must still respond to a client whose timeout is two seconds.
+	// It covers TCP's retransmissions. A PUT that reads first can wait twice, so a longer time would
+	// use up the two seconds that many clients allow.
 	ownerPatience = 500 * time.Millisecond
 
 	// forwardingRoundTrips covers the part of a forwarded write that its storing node cannot see.
@@ -91,7 +91,8 @@ func (c *Coordinator) addOutvotedOwners(ctx context.Context, r *GetRequest, got 
 	r.Timeout = min(r.Timeout+waited, times.latest-times.start)
 
 	if err != nil {
-		got.hasWaitedInVain = waited >= ownerPatience/2 // A short timeout allows less time.
+		// Half of the wait counts too, because a short timeout ends the round early.
+		got.hasWaitedInVain = waited >= ownerPatience/2
 
 		// With RepairBefore, the result may hold only what a quorum has stored.
 		hasUsableObject := owners.earlier != nil && !found.Object.Missing() && !r.RepairBefore

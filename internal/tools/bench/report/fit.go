@@ -53,7 +53,7 @@ func (t table) splitToFit(width int) (parts []table) {
 		return []table{t}
 	}
 
-	// The figures on speed get their own table, so that the stale reads stay beside "tolerates".
+	// The figures on speed get their own table, so that the stale reads stay next to "tolerates".
 	var names, outcomes, speeds []int
 	separatesSpeed := slices.Contains(t.Header, toleratesColumn)
 	for i, name := range t.Header {
