@@ -430,7 +430,7 @@ func runRandomFaults(t *testing.T, seed uint64) {
 			c.IdleTimeout = 2 * time.Second
 		}
 		for _, name := range names {
-			nodes = append(nodes, w.startNode(name, small))
+			nodes = append(nodes, w.startNode(name, small, forbidDuplicates(t)))
 		}
 		var answered, ended atomic.Int64
 		var wg sync.WaitGroup
@@ -468,6 +468,24 @@ func runRandomFaults(t *testing.T, seed uint64) {
 			}
 		}
 	})
+}
+
+// forbidDuplicates makes a node fail the test if it receives the same payload twice. Only mustEcho
+// repeats its payload.
+func forbidDuplicates(t *testing.T) func(*Config) {
+	var received sync.Map
+
+	return func(c *Config) {
+		c.Handler = func(from Peer, req Request, reply func(Response)) {
+			payload := string(req.Payload)
+			_, isDuplicate := received.LoadOrStore(payload, true)
+			if isDuplicate && payload != "hello" {
+				t.Errorf("the request %.20q has arrived twice", payload)
+			}
+
+			serveTest(from, req, reply)
+		}
+	}
 }
 
 // callOnce makes a call, and checks that it completes exactly once, in time, and with its own

@@ -77,7 +77,7 @@ type fault struct {
 	dropRequest bool
 	dropReply   bool
 	reset       bool // the message is delivered, but the sender gets an error in place of the reply
-	duplicate   bool
+	duplicate   bool // a peek, a prepare or an accept arrives twice
 	delay       time.Duration
 	replyDelay  time.Duration
 	holdRequest chan struct{} // the message arrives when the channel is closed, even if the sender has given up
@@ -297,7 +297,12 @@ func (p *fakePeer) deliver(m replica.Message, f fault, replies chan<- transport.
 			}
 		})
 	}
-	if serve(f.dropReply); f.duplicate {
+	serve(f.dropReply)
+
+	// Paxos tolerates a duplicate of any vote request. A submitted request instead relies on the
+	// transport, which never sends a request twice: a proposer that reports "not applied" cannot know
+	// of a copy that is still on its way.
+	if f.duplicate && m.Kind != cluster.KindSubmit {
 		serve(true)
 	}
 }

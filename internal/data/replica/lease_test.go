@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/sender"
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/transport"
 )
 
@@ -128,4 +129,43 @@ func TestTicketIsAwaitedOnlyWhileItsSenderWaits(t *testing.T) {
 			}
 		}
 	})
+}
+
+// replyLoser is a leaseOwner whose reply to a stored write is replaced by an error.
+type replyLoser struct {
+	leaseOwner
+	err error
+}
+
+func (o *replyLoser) Call(addr string, req transport.Request, done func(transport.Response, error)) {
+	o.leaseOwner.Call(addr, req, func(resp transport.Response, err error) {
+		if o.stored == 1 {
+			done(transport.Response{}, o.err)
+			return
+		}
+		done(resp, err)
+	})
+}
+
+// The reply to a second copy could say "not applied", although the first copy has been applied.
+func TestSubmittedWriteIsNotRepeatedAfterALostReply(t *testing.T) {
+	for _, cause := range []error{transport.ErrTimeout, transport.ErrUnreachable} {
+		for _, withLease := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				owner := &replyLoser{err: cause}
+				remote := NewRemote(owner, "node", "addr", NewBreaker(BreakerConfig{}))
+
+				var got error
+				remote.Send(Message{
+					Kind: cluster.KindSubmit, Budget: time.Minute, Payload: []byte("write"), WithLease: withLease,
+					Done: func(_ []byte, err error) { got = err },
+				})
+
+				isUnknown := got != nil && !errors.Is(got, ErrNotSent)
+				if owner.stored != 1 || !isUnknown {
+					t.Errorf("%v, lease %t: the owner has stored %d copies, and the error is %v", cause, withLease, owner.stored, got)
+				}
+			})
+		}
+	}
 }
