@@ -43,6 +43,9 @@ func TestLoadWhileNodeIsKilled(t *testing.T) {
 	nodes := lab.StartCluster(t, 3)
 	third := nodes[2]
 
+	// Anti-entropy could otherwise repair the restarted node before the reads do.
+	membershipScenario{lab: lab}.runCommand(t, nodes[0], "cluster", "pause")
+
 	runLoadCommand(t, nodes, writeRecordFile(t, old, 0, changed), changed)
 	mainLoad := startLoadCommand(t, nodes, writeRecordFile(t, current, changed, total))
 	awaitPuts(t, nodes, changed+(total-changed)/4)
