@@ -18,7 +18,7 @@ import (
 // openPorts listens on the peer port and the HTTP port, and sets n.self from the bound addresses.
 func (n *Node) openPorts() (err error) {
 	c := transport.Config{
-		Network: resolvingNetwork{n.cfg.Network, n.names},
+		Network: n.peerNetwork(),
 		Listen:  n.cfg.Peer, Advertise: advertisedAddr(n.cfg.Advertise, n.cfg.Peer), Node: n.dir.Node(),
 		Position: n.handshakePosition, OnPosition: n.onHandshake, Trust: n.newPeerTrust(), Logger: n.log,
 		MaxResponseBytes: n.cfg.memoryBudgets().PeerResponses, Members: n.memberCount,

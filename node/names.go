@@ -28,6 +28,16 @@ func (n *Node) prefetchNames() {
 	}
 }
 
+// peerNetwork returns the network on which this node dials its peers. A custom network gets host
+// names unchanged, because DNS may not know them, unless it comes with a custom lookup.
+func (n *Node) peerNetwork() transport.Network {
+	resolvesByItself := n.cfg.Network != transport.TCP() && n.cfg.Lookup == nil
+	if resolvesByItself {
+		return n.cfg.Network
+	}
+	return resolvingNetwork{n.cfg.Network, n.names}
+}
+
 // resolvingNetwork dials host names through a cache.
 type resolvingNetwork struct {
 	transport.Network
