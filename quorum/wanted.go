@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/valuesize"
+	"cartwheel/internal/cluster"
 )
 
 // A request fails without its quorums. It may also want more owners than it needs, through
@@ -232,4 +233,12 @@ func (p *putOp) dropUnusedWants() (hasWants bool) {
 		r.WantedR = 0
 	}
 	return r.WantedR != 0 || r.WantedW != 0
+}
+
+// mayReportShortRead reports whether the put's receipt may have FellShort. An older node that has
+// forwarded the put would reject such a receipt, and would not have sent a wanted level.
+func (p *putOp) mayReportShortRead() bool {
+	wasForwarded := !p.mayForward
+	senderKnowsWants := p.request.WantedR != 0 || p.core.route.view.Supports(cluster.CapWantedOwners)
+	return !wasForwarded || senderKnowsWants
 }

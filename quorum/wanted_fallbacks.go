@@ -74,7 +74,8 @@ func (g *getCore) hasOutvotedOwners() bool {
 func (c *Coordinator) addOutvotedOwners(ctx context.Context, r *GetRequest, got GetResult, firstErr error, times readTimes) (GetResult, error) {
 	now := c.peers.now()
 	available := times.latest - now
-	if r.writeTimeout > 0 {
+	precedesWrite := r.writeTimeout > 0
+	if precedesWrite {
 		elapsed := now - times.start
 		timeForWrite := max(writeTimeFactor*elapsed, forwardRoundTrips*got.farthestOwner)
 		available = r.writeTimeout - elapsed - timeForWrite
@@ -91,6 +92,10 @@ func (c *Coordinator) addOutvotedOwners(ctx context.Context, r *GetRequest, got 
 	r.Timeout = min(r.Timeout+waited, times.latest-times.start)
 
 	if err != nil {
+		// A write's receipt does not show the replicas of its read, so the write must warn. It already
+		// does so after an error.
+		got.Receipt.FellShort = precedesWrite && firstErr == nil
+
 		// Half of the wait counts too, because a short timeout ends the round early.
 		got.hasWaitedInVain = waited >= ownerPatience/2
 

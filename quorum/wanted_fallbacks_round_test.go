@@ -3,6 +3,9 @@ package quorum
 import (
 	"testing"
 	"time"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/crdt"
 )
 
 // The late owner must send its digest and its object, and then acknowledge a repair.
@@ -101,4 +104,33 @@ func TestOutvotedOwnersDoNotHideANewerStub(t *testing.T) {
 			t.Errorf("got the clock %v, %v, and Unanimous is %v", got.Object.Clock, err, got.Unanimous)
 		}
 	})
+}
+
+func TestShortReadIsReportedUnlessAnOlderNodeMayHaveForwarded(t *testing.T) {
+	for _, tc := range []struct {
+		name                string
+		receiver            int
+		hasOlder, fellShort bool
+	}{
+		{"forwarded", 4, false, true},
+		{"forwarded with an older member", 4, true, false},
+		{"at an owner with an older member", 0, true, true},
+	} {
+		runWithOwners(t, tc.name, func(t *testing.T, c *testCluster, nodes []*testNode) {
+			if tc.hasOlder {
+				c.unsupported = 1 << cluster.CapWantedOwners
+			}
+			nodes[0].mustUpdate(t, newUpdateRequest(t, crdt.Set, `{"add":"a"}`))
+			c.makeUnresponsive(nodes[1:3]...)
+
+			removal := newUpdateRequest(t, crdt.Set, `{"remove":"a"}`)
+			removal.Sloppy = true
+			removal.Timeout = time.Minute
+
+			got, err := nodes[tc.receiver].coordinator.Put(t.Context(), removal)
+			if err != nil || got.Receipt.FellShort != tc.fellShort {
+				t.Errorf("got %+v, %v", got.Receipt, err)
+			}
+		})
+	}
 }
