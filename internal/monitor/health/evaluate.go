@@ -21,6 +21,7 @@ func Evaluate(c Cluster) Summary {
 		e.down[m.Name], e.forceRemoved[m.Name] = !m.Alive || gone, gone
 	}
 	e.Members = slices.DeleteFunc(slices.Clone(c.Members), func(m Member) bool { return m.ForceRemoved || slices.Contains(c.RemovedBy, m.Name) })
+	e.isOverloaded = slices.ContainsFunc(e.Members, isRefusingRequests)
 	if len(c.RemovedBy) > 0 {
 		e.reportRemoval()
 	} else if c.NotReady != "" {
@@ -99,6 +100,7 @@ type evaluator struct {
 	// completes the advice "it will catch up ...".
 	blockedUntil map[string]string
 	findings     []Finding
+	isOverloaded bool // some member has recently refused requests
 }
 
 func (e *evaluator) add(f Finding) { e.findings = append(e.findings, f) }
@@ -135,7 +137,7 @@ func (e *evaluator) checkMember(m Member) {
 		f.Kind, f.What = KindUnresponsive, e.describeState(m, "unresponsive")
 		// A process that has just died is unresponsive at first, and is marked as down a few
 		// seconds later.
-		f.Do = "check whether its process has exited, is hung or is paused; otherwise check the network for " + networkCauses
+		f.Do = e.suspectOverload("check whether its process has exited, is hung or is paused; otherwise check the network for " + networkCauses)
 		e.blockedUntil[m.Name] = "when it responds again"
 		e.add(e.withRefusal(f, "", m.Name))
 		return
@@ -346,7 +348,7 @@ func (e *evaluator) checkLinks() {
 			reported[pair] = true
 			e.add(e.withRefusal(Finding{State: Degraded, Kind: KindLink, Member: pair[0],
 				What: pair[0] + " and " + pair[1] + " cannot reach each other, although other members can reach both",
-				Do:   "check the network between these two nodes for " + networkCauses}, m.Name, other))
+				Do:   e.suspectOverload("check the network between these two nodes for " + networkCauses)}, m.Name, other))
 		}
 	}
 }

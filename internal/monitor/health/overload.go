@@ -61,3 +61,17 @@ func describeRefusingMembers(members []Member, refusedKinds func(*Report) []stri
 	}
 	return strings.Join(phrases, ", ")
 }
+
+func isRefusingRequests(m Member) bool {
+	report := m.currentReport()
+	return report != nil && len(report.Overloaded)+len(report.HotKey) > 0
+}
+
+// suspectOverload completes the advice about a member that does not respond. A very busy member can
+// look like a hung one, and its restart would make the overload worse.
+func (e *evaluator) suspectOverload(advice string) string {
+	if !e.isOverloaded {
+		return advice
+	}
+	return "the cluster is overloaded, which can cause this, so look at the CPU usage before you restart a node; if it is low, " + advice
+}

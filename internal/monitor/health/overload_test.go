@@ -36,3 +36,36 @@ func TestOverloadOfALargeClusterIsSummarized(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestAdviceSuspectsAnOverloadOnlyWhileItLasts(t *testing.T) {
+	writes := []string{"write"}
+
+	for name, test := range map[string]struct {
+		overloaded, hotKey []string
+		isSuspected        bool
+	}{
+		"overload":                {writes, nil, true},
+		"hot key":                 {nil, writes, true},
+		"only an outdated report": {nil, nil, false},
+	} {
+		cluster := newTestCluster(func(c *Cluster, n1, n2, _ *Member) {
+			n1.Report.Overloaded = test.overloaded
+			n1.Report.HotKey = test.hotKey
+			n1.Report.Responsive = []string{"n2", "n3"}
+			n2.Report.Unresponsive = []string{"n3"}
+			c.Members = append(c.Members, Member{Name: "n4", Alive: true, Unresponsive: true, Report: &Report{Overloaded: writes}})
+		})
+
+		advice := map[string]string{}
+		for _, f := range Evaluate(cluster).Findings {
+			advice[f.Kind] = f.Do
+		}
+
+		for _, kind := range []string{KindUnresponsive, KindLink} {
+			isSuspected := strings.Contains(advice[kind], "overloaded")
+			if isSuspected != test.isSuspected || !strings.Contains(advice[kind], networkCauses) {
+				t.Errorf("%s: the advice for %s is %q", name, kind, advice[kind])
+			}
+		}
+	}
+}
