@@ -242,3 +242,14 @@ func (p *putOp) mayReportShortRead() bool {
 	senderKnowsWants := p.request.WantedR != 0 || p.core.route.view.Supports(cluster.CapWantedOwners)
 	return !wasForwarded || senderKnowsWants
 }
+
+// qualifyRefusal adds a caveat if a removal has missed its element after a short read. The caveat
+// is part of the text, because the refusal of a forwarded put has no receipt.
+func (p *putOp) qualifyRefusal(err error) error {
+	if !p.fellShort || !hasReason(err, NotPresent) {
+		return err
+	}
+
+	const caveat = "; fewer owners than r replied to the search for the element or field, so another owner may have it"
+	return &RefusedError{Reason: NotPresent, Text: err.Error() + caveat}
+}

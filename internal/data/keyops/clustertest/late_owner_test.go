@@ -7,6 +7,7 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/memnet"
+	"cartwheel/internal/testkit/nodetest"
 )
 
 // lateOwnerCase is a write that reads its key first, and must act on a write that its node has missed.
@@ -80,5 +81,23 @@ func TestWriteActsOnALateOwnersValueOrWarns(t *testing.T) {
 				c.wantValues(stale, readAll, test.want)
 			})
 		}
+	}
+}
+
+// The refusal says that the element does not exist, although the late owner has it.
+func TestRefusedRemovalWarnsOfALateOwner(t *testing.T) {
+	longtest.Heavy(t)
+
+	for name, receiver := range map[string]int{"at an owner": 0, "forwarded": 4} {
+		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
+			call{"POST", setKey + "?w=all", `{"add":"milk"}`}.wantSuccess(c.owners[0])
+
+			c.separate(c.owners[1:2], c.owners[0], c.other, c.forwarder)
+			c.delayThirdOwner(2 * time.Second)
+			call{"POST", setKey + "?sloppy_quorum=false", `{"add":"tea"}`}.wantSuccess(c.owners[1])
+
+			resp := c.nodes[receiver].Want(412, "POST", "/v1"+setKey+"?timeout=700", `{"remove":"tea"}`, nodetest.AsJSON...)
+			nodetest.WantContains(t, resp, "another owner may have it")
+		})
 	}
 }
