@@ -15,6 +15,10 @@ import (
 func (op *Op) put(ctx context.Context, expiry int64) error {
 	op.identifyPut()
 	why := op.describeWrite().ReasonsForPut()
+	if op.isHurriedPost() {
+		why = 0
+	}
+
 	state, got, err := op.precheck(ctx, why)
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -85,5 +86,22 @@ func TestSupersededPostNeedsNoOwnerInOtherZone(t *testing.T) {
 
 		nodetest.WantContains(t, retry, "fewer owners than w have confirmed")
 		c.wantValues(nodes[0], key, "3")
+	})
+}
+
+// The timeout has room for the write, but not for a read before it.
+func TestPostWithTightTimeoutReachesDistantOwners(t *testing.T) {
+	longtest.Heavy(t)
+	runOnFiveNodes(t, "round trips of 100 ms", func(_ *testing.T, c *stagedCluster) {
+		link := memnet.Link{Delay: 50 * time.Millisecond}
+		for i, a := range c.nodes {
+			for _, b := range c.nodes[:i] {
+				c.Net.SetLink(a.Host(), b.Host(), link)
+				c.Net.SetLink(b.Host(), a.Host(), link)
+			}
+		}
+		time.Sleep(time.Minute) // The nodes learn the distance.
+
+		postForKey(c.owners[0], "/v1/buckets/b/keys?timeout=150", "1", unnumberedAttempt(1)...)
 	})
 }
