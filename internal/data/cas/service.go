@@ -113,6 +113,10 @@ type Response struct {
 	register.Result
 	Receipt quorum.Receipt
 	Rounds  int // the round trips between the owners that the request has taken
+
+	// MayBeApplied is set with [register.Reused] if another attempt may still take effect. The key does
+	// not record that outcome, so it accepts the attempt once it has forgotten the id's first use.
+	MayBeApplied bool
 }
 
 // ErrNotConsistent means that the ring does not list the key's bucket type as an open consistent type.
@@ -176,7 +180,8 @@ func (s *Service) Do(ctx context.Context, r Request) (Response, error) {
 		request.Stamp = response.MinStamp
 		response, err = s.submit(ctx, r.Key, request, deadline)
 	}
-	if e, failed := errors.AsType[*UnavailableError](err); failed && e.MayBeApplied || response.Outcome == register.Forgotten {
+	hasUnknownResult := response.Outcome == register.Forgotten || response.MayBeApplied
+	if e, failed := errors.AsType[*UnavailableError](err); failed && e.MayBeApplied || hasUnknownResult {
 		s.stats.unknown.Add(1)
 	}
 	return response, err

@@ -78,6 +78,7 @@ func (s *Service) submit(ctx context.Context, key ring.Key, r register.Request, 
 		response, err := u.tryCandidates(ctx)
 		switch {
 		case err == nil:
+			response.MayBeApplied = response.Outcome == register.Reused && u.mayBeApplied()
 			return response, nil
 		// All owners have failed. After a ring change, other nodes may own the key.
 		case !errors.Is(err, errNoMajority) || s.cfg.View().Ring == u.view.Ring:

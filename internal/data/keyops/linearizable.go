@@ -73,7 +73,7 @@ func (op *Op) runLinearizable(ctx context.Context) (err error) {
 	case response.Outcome == register.Read:
 		op.showVersion(&r.View, response.Version, response.Value)
 	case response.Outcome != register.Applied:
-		return op.failLinearizableWrite(response.Result, conditions)
+		return op.failLinearizableWrite(response, conditions)
 	case op.Action == Put:
 		value := op.storedValue(ctx, request.Value, response.Version)
 		op.showVersion(&r.View, response.Version, &value)
@@ -169,7 +169,7 @@ func (op *Op) storedValue(ctx context.Context, value register.Value, version uin
 }
 
 // failLinearizableWrite sets the outcome of a write that the key has not applied, and returns its error.
-func (op *Op) failLinearizableWrite(result register.Result, conditions VersionConditions) error {
+func (op *Op) failLinearizableWrite(result cas.Response, conditions VersionConditions) error {
 	op.Result.Outcome = OutcomeNotApplied
 	switch result.Outcome {
 	case register.NotFound:
@@ -178,6 +178,9 @@ func (op *Op) failLinearizableWrite(result register.Result, conditions VersionCo
 	case register.Refused:
 		return op.refusalError(conditions, result.Condition, op.Result.Version)
 	case register.Reused:
+		if result.MayBeApplied {
+			op.Result.Outcome = OutcomeUnknown
+		}
 		return reject(RequestIDReused, "this X-Cartwheel-Request-Id or Idempotency-Key was "+
 			"already used for a write to this key with a different value, metadata or conditions; use a new id for each write\n")
 	}
