@@ -26,7 +26,7 @@ func parseReceivedWrite(t *testing.T, words string) (w ReceivedWrite) {
 		"context": &w.HasContext, "condition": &w.HasConditions, "id": &w.HasRequestID, "idempotency-key": &w.HasIdempotencyKey,
 		"v1": &w.AsksToReplace, "context-required": &w.LacksRequiredContext, "generated": &w.IsKeyGenerated,
 		"lww": &w.IsLastWriteWins, "typed": &w.HasDataType, "removal": &w.IsRemoval, "session": &w.HasSessionWrites,
-		"retry": &w.MayBeRetry,
+		"retry": &w.MayBeRetry, "2nd": &w.IsCertainRetry, "tight": &w.HasTightTimeout,
 	})
 	return w
 }
@@ -49,6 +49,9 @@ func TestReasonsForPut(t *testing.T) {
 		"condition generated":        0,
 		"context-required":           ForMissingContext,
 		"context-required generated": 0,
+
+		"id generated retry tight":     0,
+		"id generated retry tight 2nd": ForRetry,
 	} {
 		if got := parseReceivedWrite(t, facts).ReasonsForPut(); got != want {
 			t.Errorf("a put with %q has the reasons %b, want %b", facts, got, want)

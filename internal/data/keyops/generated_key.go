@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"cartwheel/internal/base/attempt"
 	"cartwheel/ring"
 )
 
@@ -33,17 +32,6 @@ func (op *Op) DeriveKey(body []byte) string {
 	}
 
 	return encodeKey(hashIdempotencyKey(purposePost, op.Key, string(seed)))
-}
-
-// postRoundTrips is the time that a POST needs if it reads first. The read may take half of it. A
-// forwarded write takes two round trips, and more after a ping or an expired lease.
-const postRoundTrips = 8
-
-// isHurriedPost reports whether a POST skips the search for an earlier attempt, because the write
-// could then time out. A numbered retry always reads, because it could overwrite later writes.
-func (op *Op) isHurriedPost() bool {
-	isProbablyFirst := op.describeWrite().MayRepeatPost() && attempt.Of(op.Attempt) != attempt.CertainRetry
-	return isProbablyFirst && op.Options.Timeout < op.Config.TimeFor(postRoundTrips)
 }
 
 func appendWithLength(b []byte, text string) []byte {

@@ -19,6 +19,8 @@ func (op *Op) describeWrite() quorum.ReceivedWrite {
 		HasRequestID:         op.RequestID != vclock.RequestID{},
 		HasIdempotencyKey:    op.IdempotencyKey != "",
 		MayBeRetry:           attempt.Of(op.Attempt) != attempt.First,
+		IsCertainRetry:       attempt.Of(op.Attempt) == attempt.CertainRetry,
+		HasTightTimeout:      op.KeyGenerated && op.Options.Timeout < op.Config.TimeFor(quorum.PostRoundTrips),
 		AsksToReplace:        op.Replace,
 		LacksRequiredContext: op.Bucket.RequireContext && len(op.Context) == 0,
 		IsKeyGenerated:       op.KeyGenerated,
@@ -44,6 +46,9 @@ const (
 const nonAtomicWarning = "This conditional write is not atomic, so concurrent writers can all succeed; " +
 	"for a compare-and-set, use a consistent bucket type such as /v1/types/consistent."
 
+const uncheckedPostWarning = "This POST lacked the time or the owners to look for an earlier attempt. " +
+	"If it is a retry, it may have brought back a value that was replaced."
+
 // precheck reads the object if there is a reason to, and returns an error if the write must not proceed. It takes no lock,
 // so two concurrent writers can both pass.
 //
@@ -66,7 +71,9 @@ func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retry
 	switch {
 	case err != nil && read.Tolerates(err):
 		reliesOnOwner := why == quorum.ForRetry || why.Has(quorum.ForRetry) && op.Options.Lossy
-		if reliesOnOwner && !op.describeWrite().MayRepeatPost() {
+		if op.describeWrite().MayRepeatPost() {
+			op.warn(uncheckedPostWarning)
+		} else if reliesOnOwner {
 			// Only owners remember request ids. With PW >= 1, an owner assigns the dot, so a retry is still detected.
 			op.Options.PW = cmp.Or(op.Options.PW, 1)
 		}

@@ -14,11 +14,12 @@ import (
 // value that would be rejected.
 func (op *Op) put(ctx context.Context, expiry int64) error {
 	op.identifyPut()
-	why := op.describeWrite().ReasonsForPut()
-	if op.isHurriedPost() {
-		why = 0
+	w := op.describeWrite()
+	if w.IsHurriedPost() {
+		op.warn(uncheckedPostWarning)
 	}
 
+	why := w.ReasonsForPut()
 	state, got, err := op.precheck(ctx, why)
 	if err != nil {
 		return err

@@ -50,7 +50,7 @@ func TestPostWithRequestIDNeedsNoOwner(t *testing.T) {
 		for _, sinceCut := range []time.Duration{3 * time.Second, time.Minute} {
 			for attempt, headers := range map[string][]string{"unnumbered": unnumberedAttempt(1), "second": numberedAttempt(1, 2)} {
 				t.Run(fmt.Sprint(props, sinceCut, attempt), func(t *testing.T) {
-					nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) {
+					nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 						nodes := startInOrder(env, 5, props)
 						key := postForKey(nodes[0], "/v1/buckets/b/keys", "1", headers...)
 						nodes = env.InPreferenceOrder(nodes, "b", path.Base(key))
@@ -59,7 +59,8 @@ func TestPostWithRequestIDNeedsNoOwner(t *testing.T) {
 							env.Net.Partition([]string{owner.Host()}, []string{nodes[3].Host(), nodes[4].Host()})
 						}
 						time.Sleep(sinceCut)
-						postForKey(nodes[4], "/v1/buckets/b/keys", "1", headers...)
+						retry := nodes[4].Want(201, "POST", "/v1/buckets/b/keys", "1", headers...)
+						nodetest.WantContains(t, retry, "to look for an earlier attempt")
 					})
 				})
 			}
@@ -92,7 +93,7 @@ func TestSupersededPostNeedsNoOwnerInOtherZone(t *testing.T) {
 // The timeout has room for the write, but not for a read before it.
 func TestPostWithTightTimeoutReachesDistantOwners(t *testing.T) {
 	longtest.Heavy(t)
-	runOnFiveNodes(t, "round trips of 100 ms", func(_ *testing.T, c *stagedCluster) {
+	runOnFiveNodes(t, "round trips of 100 ms", func(t *testing.T, c *stagedCluster) {
 		link := memnet.Link{Delay: 50 * time.Millisecond}
 		for i, a := range c.nodes {
 			for _, b := range c.nodes[:i] {
@@ -102,6 +103,12 @@ func TestPostWithTightTimeoutReachesDistantOwners(t *testing.T) {
 		}
 		time.Sleep(time.Minute) // The nodes learn the distance.
 
-		postForKey(c.owners[0], "/v1/buckets/b/keys?timeout=150", "1", unnumberedAttempt(1)...)
+		hurried := c.owners[0].Want(201, "POST", "/v1/buckets/b/keys?timeout=150", "1", unnumberedAttempt(1)...)
+		nodetest.WantContains(t, hurried, "to look for an earlier attempt")
+
+		patient := c.owners[0].Want(201, "POST", "/v1/buckets/b/keys", "1", unnumberedAttempt(2)...)
+		if warning := patient.Header.Get("X-Cartwheel-Warning"); warning != "" {
+			t.Errorf("a POST with the default timeout warns: %s", warning)
+		}
 	})
 }
