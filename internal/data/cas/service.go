@@ -180,8 +180,11 @@ func (s *Service) Do(ctx context.Context, r Request) (Response, error) {
 		request.Stamp = response.MinStamp
 		response, err = s.submit(ctx, r.Key, request, deadline)
 	}
+
+	failure, hasFailed := errors.AsType[*UnavailableError](err)
+	mayApplyDespiteError := hasFailed && failure.MayBeApplied
 	hasUnknownResult := response.Outcome == register.Forgotten || response.MayBeApplied
-	if e, failed := errors.AsType[*UnavailableError](err); failed && e.MayBeApplied || hasUnknownResult {
+	if mayApplyDespiteError || hasUnknownResult {
 		s.stats.unknown.Add(1)
 	}
 	return response, err

@@ -46,7 +46,7 @@ const (
 const nonAtomicWarning = "This conditional write is not atomic, so concurrent writers can all succeed; " +
 	"for a compare-and-set, use a consistent bucket type such as /v1/types/consistent."
 
-const uncheckedPostWarning = "This POST lacked the time or the owners to look for an earlier attempt. " +
+const uncheckedPostWarning = "This POST could not look for an earlier attempt, because its timeout was too short or too few owners replied. " +
 	"If it is a retry, it may have brought back a value that was replaced."
 
 // precheck reads the object if there is a reason to, and returns an error if the write must not proceed. It takes no lock,

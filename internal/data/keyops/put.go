@@ -15,7 +15,7 @@ import (
 func (op *Op) put(ctx context.Context, expiry int64) error {
 	op.identifyPut()
 	w := op.describeWrite()
-	if w.IsHurriedPost() {
+	if w.SkipsReadBeforePost() {
 		op.warn(uncheckedPostWarning)
 	}
 

@@ -73,5 +73,5 @@ func (e *evaluator) suspectOverload(advice string) string {
 	if !e.isOverloaded {
 		return advice
 	}
-	return "the cluster is overloaded, which can cause this, so look at the CPU usage before you restart a node; if it is low, " + advice
+	return "the cluster is overloaded, which can cause this, so look at the CPU usage before you restart a node; if the usage is low, " + advice
 }

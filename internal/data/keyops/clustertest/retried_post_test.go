@@ -60,7 +60,7 @@ func TestPostWithRequestIDNeedsNoOwner(t *testing.T) {
 						}
 						time.Sleep(sinceCut)
 						retry := nodes[4].Want(201, "POST", "/v1/buckets/b/keys", "1", headers...)
-						nodetest.WantContains(t, retry, "to look for an earlier attempt")
+						nodetest.WantContains(t, retry, "could not look for an earlier attempt")
 					})
 				})
 			}
@@ -104,11 +104,38 @@ func TestPostWithTightTimeoutReachesDistantOwners(t *testing.T) {
 		time.Sleep(time.Minute) // The nodes learn the distance.
 
 		hurried := c.owners[0].Want(201, "POST", "/v1/buckets/b/keys?timeout=150", "1", unnumberedAttempt(1)...)
-		nodetest.WantContains(t, hurried, "to look for an earlier attempt")
+		nodetest.WantContains(t, hurried, "could not look for an earlier attempt")
 
 		patient := c.owners[0].Want(201, "POST", "/v1/buckets/b/keys", "1", unnumberedAttempt(2)...)
 		if warning := patient.Header.Get("X-Cartwheel-Warning"); warning != "" {
 			t.Errorf("a POST with the default timeout warns: %s", warning)
 		}
 	})
+}
+
+// Only the missing owners may know an earlier attempt, so the reply of a fallback node proves nothing.
+func TestPostWarnsOnlyWhileMostOwnersAreMissing(t *testing.T) {
+	longtest.Heavy(t)
+
+	for _, quorums := range []string{"r=2&w=2", "r=1&w=3", "r=3&w=1"} {
+		runOnFiveNodes(t, quorums, func(t *testing.T, c *stagedCluster) {
+			wantWarning := func(id int, isWanted bool) {
+				t.Helper()
+				resp := c.owners[0].Want(201, "POST", "/v1/buckets/b/keys?"+quorums, "1", unnumberedAttempt(id)...)
+
+				hasWarned := resp.Header.Get("X-Cartwheel-Warning") != ""
+				if hasWarned != isWanted {
+					t.Errorf("POST %d should warn: %t, but got %v", id, isWanted, resp)
+				}
+			}
+
+			c.CutApart(c.owners[1:], []*nodetest.Node{c.owners[0], c.other, c.forwarder})
+			wantWarning(1, true)
+
+			c.Net.HealAll()
+			c.AwaitUp(c.nodes...)
+			c.AwaitInSync(c.nodes)
+			wantWarning(2, false)
+		})
+	}
 }
