@@ -44,7 +44,7 @@ func (c *Client) runAttempt(ctx context.Context, cl call, i int, tried []bool) a
 
 // tryEndpoint sends a call to endpoint i without hedging. tried marks the endpoints that the call
 // has used. If none is left, the request keeps waiting for an unresponsive endpoint, unless
-// Config.GiveUpSilent is set.
+// another endpoint responds or Config.GiveUpSilent is set.
 func (c *Client) tryEndpoint(ctx context.Context, cl call, i int, tried []bool) attemptResult {
 	sentAt := time.Now()
 	cl.noFailover = cl.noFailover || !cl.toOwner && !slices.Contains(tried, false)
@@ -126,6 +126,9 @@ func (c *Client) recordResult(ctx context.Context, o attemptResult) {
 	case o.isPermanentError():
 	case ctx.Err() == nil:
 		c.endpoints.recordFailure(o.endpoint, time.Now())
+		if neverSent(o.err) {
+			c.endpoints.recordRefusedConnection(o.endpoint)
+		}
 	case !errors.As(o.err, new(notSentError)):
 		c.endpoints.recordAbandoned(o.endpoint, o.sentAt)
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {

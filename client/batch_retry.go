@@ -29,7 +29,11 @@ func (b *batch) failOver(ctx context.Context, from, end int) {
 			linearizable = linearizable || refusal.NotApplied
 			return true
 		})
-		if retry.avoid = refusedBy; len(indices) == 0 || !slices.Contains(b.c.endpoints.mark(refusedBy), false) {
+		if retry.avoid = refusedBy; len(indices) == 0 {
+			return
+		}
+		excluded := b.c.endpoints.excludeForAttempt(ctx, b.c.endpoints.mark(refusedBy), true)
+		if !slices.Contains(excluded, false) {
 			return
 		}
 		if isOverloaded {

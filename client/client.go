@@ -73,7 +73,7 @@ type Config struct {
 	Cooldown time.Duration
 	// GiveUpSilent makes a call fail with [ErrUnreachable] as soon as all endpoints have proved
 	// unresponsive, which takes two seconds for each endpoint. This suits interactive programs. By
-	// default, the attempt at the last endpoint waits for its full timeout.
+	// default, the attempt at the last endpoint then waits for its full timeout.
 	GiveUpSilent bool
 	// HedgeAfter enables hedged reads. If a Get, Head or GetJSON has waited this long for one
 	// endpoint, the client also sends it to a second endpoint. It uses the first response and

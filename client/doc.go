@@ -149,8 +149,8 @@
 // The client also probes an endpoint when a caller abandons a request. An endpoint that lets three
 // consecutive calls miss their deadlines enters a cooldown.
 //
-// A call that has no untried endpoint or no retry left waits for its full timeout, unless
-// [Config.GiveUpSilent] is set.
+// Calls skip an unresponsive endpoint while another endpoint responds, even with 503. If a call has had
+// no response, its last attempt waits for the full timeout, unless [Config.GiveUpSilent] is set.
 //
 // [Config.HedgeAfter] replaces the speculative retries of reads with hedged reads after a fixed delay.
 //

@@ -33,11 +33,15 @@ type endpointPool struct {
 	probeCtx      context.Context // canceled by close
 	cancelProbes  context.CancelFunc
 	probes        sync.WaitGroup
+	// onUnresponsive is called with mu held when an endpoint becomes unresponsive. It may be nil.
+	onUnresponsive func()
 
 	mu       sync.Mutex
 	next     int             // the next endpoint in round-robin order
 	states   []endpointState // parallel to baseURLs
 	liveness []livenessState // parallel to baseURLs
+
+	feeds map[*response]struct{} // see watchFeed
 
 	latencies          map[callKind]*latencies
 	budget             budget
@@ -51,7 +55,9 @@ type endpointState struct {
 	suspectSince  time.Time // when the latest cooldown began
 	failures      int       // failures since the last response
 	slowCalls     int       // slow calls since the last response; see maxSlowCalls
-	unresponsive  bool      // the last probe timed out
+	unresponsive  bool      // a probe has timed out, and no response has arrived since
+
+	refusesConnections bool // a request could not be sent, and no response has arrived since
 }
 
 // suspect starts a cooldown.
@@ -73,6 +79,7 @@ func newEndpointPool(bases []string, cooldown time.Duration, probe probeFunc) *e
 	e := &endpointPool{baseURLs: bases, cooldown: cooldown, probe: probe, states: make([]endpointState, len(bases)), liveness: make([]livenessState, len(bases))}
 	e.latencies, e.budget, e.slowProbeAfter = map[callKind]*latencies{}, initialBudget, probeTimeout
 	e.speculativeBuckets = map[Bucket]bool{}
+	e.feeds = map[*response]struct{}{}
 	e.probeCtx, e.cancelProbes = context.WithCancel(context.Background())
 	return e
 }
@@ -218,5 +225,6 @@ func (e *endpointPool) recordResponse(i int, sentAt time.Time) {
 	if !sentAt.Before(e.states[i].suspectSince) {
 		e.states[i] = endpointState{}
 	}
+	e.states[i].markResponsive()
 	e.liveness[i].lastResponse, e.liveness[i].outstanding = time.Now(), 0
 }

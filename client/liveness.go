@@ -73,6 +73,7 @@ type requestWatch struct {
 	pool            *endpointPool
 	endpoint        int
 	abort           context.CancelFunc // cancels the request; nil if the request must keep waiting
+	isLastResort    bool               // see call.isLastResort
 	sentAt          time.Time
 	lateAfter       time.Duration // 0 if the request is never late
 	speculateExcept []bool        // see call.speculateExcept
@@ -95,7 +96,7 @@ type requestWatch struct {
 // The watch does nothing if the client has a single endpoint and Config.GiveUpSilent is not set,
 // because the request could neither fail over nor fail early.
 func (e *endpointPool) watchRequest(i int, cl *call, timeout time.Duration, abort context.CancelFunc) *requestWatch {
-	w := &requestWatch{pool: e, endpoint: i, abort: abort, since: time.Now()}
+	w := &requestWatch{pool: e, endpoint: i, abort: abort, isLastResort: cl.isLastResort, since: time.Now()}
 	w.sentAt = w.since
 	if e.watchRequests {
 		e.mu.Lock()
@@ -106,7 +107,7 @@ func (e *endpointPool) watchRequest(i int, cl *call, timeout time.Duration, abor
 		// A speculative retry starts from the beginning, so it needs most of the time that is left.
 		if l := e.latencies[cl.kind()]; l != nil && cl.isMeasured() && l.lateAfter > 0 && l.lateAfter < min(probeAfter, timeout/4) {
 			wait, w.lateAfter, w.awaitsLate = l.lateAfter, l.lateAfter, true
-			if abort != nil {
+			if abort != nil && !cl.isLastResort {
 				w.speculateExcept = cl.speculateExcept
 			}
 		}
@@ -186,8 +187,7 @@ func (e *endpointPool) startProbeLocked(i int) bool {
 	if e.liveness[i].probeStart.IsZero() {
 		e.liveness[i].probeStart = time.Now()
 		e.probes.Go(func() {
-			// Any response counts as responsive. So does a refused connection, because it does not delay callers.
-			_, timedOut := e.probe(e.probeCtx, e.baseURLs[i])
+			_, timedOut := e.sendProbe(i)
 			e.finishProbe(i, timedOut)
 		})
 	}
@@ -236,7 +236,6 @@ func (e *endpointPool) finishProbe(i int, unresponsive bool) {
 	switch {
 	case unresponsive:
 		state.failures++
-		state.unresponsive = true
 		state.suspect(now, e.cooldown)
 	case latency > e.slowProbeAfter:
 		e.makeRoomForSuspectLocked(i)
@@ -245,7 +244,7 @@ func (e *endpointPool) finishProbe(i int, unresponsive bool) {
 	for _, w := range waiters {
 		switch {
 		case w.stopped:
-		case unresponsive && w.abort != nil:
+		case unresponsive && w.abort != nil && (!w.isLastResort || e.isSkippedLocked(i)):
 			w.since, w.awaitsAbort = now, true
 			w.timer.Reset(minFailoverWait - now.Sub(w.sentAt))
 		default:

@@ -124,6 +124,7 @@ func newMemberSet(parent *Client, members []RouteMember) *memberSet {
 	direct := &http.Client{Transport: s.transport, CheckRedirect: doNotFollowRedirects}
 	s.client = newClient(parent.cfg, direct, urls)
 	s.client.endpoints.watchRequests = true // A request can always fail over to the given endpoints.
+	s.client.endpoints.onUnresponsive = parent.endpoints.probeAll
 	for i, m := range members {
 		if s.allowed[i] && parent.cfg.HTTPClient == nil {
 			s.client.pools[urls[i]] = synchttp.NewPool(urls[i], base, m.verifyConn)
@@ -208,10 +209,10 @@ func (s *memberSet) has(members []RouteMember) bool {
 }
 
 // update makes the members unusable that are down, and checks the other members that are not usable yet. Only these
-// checks try an address that may be unreachable, so such an address does not delay requests.
-func (s *memberSet) update(ctx context.Context, members []RouteMember) {
+// checks try an address that may be unreachable, so such an address does not delay requests. It reports whether a
+// member that the client may contact is unusable.
+func (s *memberSet) update(ctx context.Context, members []RouteMember) (hasFailedMember bool) {
 	var checks sync.WaitGroup
-	defer checks.Wait()
 	slots := make(chan struct{}, maxMemberChecks)
 	for i, m := range members {
 		switch {
@@ -228,6 +229,14 @@ func (s *memberSet) update(ctx context.Context, members []RouteMember) {
 			})
 		}
 	}
+	checks.Wait()
+
+	for i := range members {
+		if s.allowed[i] && !s.usable[i].Load() {
+			return true
+		}
+	}
+	return false
 }
 
 // servesClient reports whether member i is reachable and ready, and accepts the client's credentials. The last

@@ -77,7 +77,7 @@ func (e *endpointPool) passesProbes(i int, limit time.Duration) bool {
 			return false
 		}
 		start := time.Now()
-		status, _ := e.probe(e.probeCtx, e.baseURLs[i])
+		status, _ := e.sendProbe(i)
 		if status == 0 || status >= http.StatusInternalServerError || time.Since(start) > limit {
 			return false
 		}

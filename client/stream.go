@@ -163,7 +163,7 @@ type streamBody struct {
 	io.ReadCloser
 	idleTimeout time.Duration
 	cancel      context.CancelFunc
-	idleExpired atomic.Bool   // the idle timeout has canceled the request
+	isSilent    atomic.Bool   // abortAsSilent has canceled the request
 	liveness    *requestWatch // nil unless call.watchBody is set
 }
 
@@ -173,16 +173,19 @@ func (b *streamBody) startIdleTimer() (stop func()) {
 	if b.idleTimeout == 0 {
 		return func() {}
 	}
-	t := time.AfterFunc(b.idleTimeout, func() {
-		b.idleExpired.Store(true)
-		b.cancel()
-	})
+	t := time.AfterFunc(b.idleTimeout, b.abortAsSilent)
 	return func() { t.Stop() }
 }
 
-// classifyError replaces err with ErrSilent if the idle timeout canceled the request.
+// abortAsSilent cancels the request, whose reads then fail with ErrSilent.
+func (b *streamBody) abortAsSilent() {
+	b.isSilent.Store(true)
+	b.cancel()
+}
+
+// classifyError replaces err with ErrSilent if abortAsSilent canceled the request.
 func (b *streamBody) classifyError(err error) error {
-	if err != nil && b.idleExpired.Load() {
+	if err != nil && b.isSilent.Load() {
 		return ErrSilent
 	}
 	return err

@@ -108,7 +108,7 @@ func missedDefaultR(err error, q Quorum) bool {
 func toleratesStaleReads(props map[string]any) bool {
 	rule, _ := props["resolve"].(string) // The property may be absent.
 	return props["r"] == "quorum" && props["allow_mult"] == true && props["last_write_wins"] != true &&
-		(rule == "" || rule == ResolveSiblings)
+		props["consistent"] != true && (rule == "" || rule == ResolveSiblings)
 }
 
 // readForUpdate reads a key and merges its siblings. It returns the value, or nil if there is none,

@@ -175,6 +175,7 @@ func (s *feedStream) requestOnce(ctx context.Context, path string, yield func(Ev
 		s.accepted, s.waitingSince = true, time.Time{}
 		// Close cancels the request, so its error is irrelevant.
 		defer func() { _ = resp.stream.Close() }()
+		defer resp.pool.unwatchFeed(resp)
 		canRetry, err = s.yieldLines(resp, yield)
 		if canRetry && ctx.Err() == nil {
 			s.c.endpoints.recordFailure(resp.endpointIndex, time.Now())
@@ -241,6 +242,7 @@ func (s *feedStream) yieldLines(resp *response, yield func(Event, error) bool) (
 			s.hasYielded = true
 		case line.Cursor != "":
 			s.opts.Since, event = line.Cursor, Event{Cursor: line.Cursor, CaughtUp: line.CaughtUp, Waiting: line.Waiting}
+			resp.pool.watchFeed(resp) // With a cursor, the feed can continue at another node.
 		default: // A later cursor would skip this line, which might be a change.
 			return false, fmt.Errorf("client: a line of the change feed from %s has neither a key nor a cursor", resp.endpoint)
 		}

@@ -12,6 +12,7 @@ class Attempt {
   #exchange;
   #request;
   #canFailOver;
+  #hasAlternative;
   #previous;
   #kind;
   #lateAfter;
@@ -19,13 +20,14 @@ class Attempt {
   #isLate = false;
   #isStopped = false;
   #timer;
-  constructor(health, endpoint, exchange, { request, timeout, canFailOver, previous }) {
+  constructor(health, endpoint, exchange, { request, timeout, canFailOver, hasAlternative, previous }) {
     const size = request.body?.length ?? 0;
     this.endpoint = endpoint;
     this.#health = health;
     this.#exchange = exchange;
     this.#request = request;
     this.#canFailOver = canFailOver;
+    this.#hasAlternative = hasAlternative;
     this.#previous = previous;
     this.#kind = size <= MAX_MEASURED_BYTES ? request.kind : undefined;
     this.#lateAfter = health.lateAfter(this.#kind);
@@ -89,7 +91,8 @@ class Attempt {
   }
   #failOverIfUnresponsive() {
     const wait = this.#sentAt + MIN_FAILOVER_WAIT - performance.now();
-    if (!this.endpoint.isUnresponsive || !this.#canFailOver) this.#watchLiveness(PROBE_AFTER);
+    const mayLeave = this.#canFailOver || (this.#hasAlternative && this.#health.isSkipped(this.endpoint));
+    if (!this.endpoint.isUnresponsive || !mayLeave) this.#watchLiveness(PROBE_AFTER);
     else if (wait > 0) this.#schedule(wait, () => this.#failOverIfUnresponsive());
     else this.#exchange.abort("the node has stopped responding");
   }

@@ -40,6 +40,8 @@ class Call {
   }
   record(result, resends) {
     if (this.requestId && mayTakeEffect(result, resends)) this.maybeApplied = true;
+    const hasMissedQuorum = !this.requestId && this.result.code === "quorum_not_reached";
+    if (hasMissedQuorum && (isNotReady(result) || [502, 504].includes(result.status))) return;
     if (result.status !== 0 || this.result.status === 0) this.result = result;
   }
   restart() {

@@ -1,6 +1,7 @@
 // Code generated from src/feed.js by "npm run generate". DO NOT EDIT.
 "use strict";
 const { checkName, checkOptions } = require("./arguments.js");
+const { Attempt } = require("./attempt.js");
 const { Call, describeFailure, isRetriable, isSuccess } = require("./call.js");
 const { FeedGoneError, RequestError } = require("./errors.js");
 const { Exchange } = require("./exchange.js");
@@ -28,13 +29,15 @@ class Feed {
     const { signal, follow } = this.#options;
     const tried = new Set();
     let refusals = new Refusals();
+    let hasHadResponse = false;
     for (let failures = 0; ; failures++) {
       const endpoint = cluster.health.pick(tried, refusals.count > 0);
       const pause = refusals.pause(endpoint.isBusy, cluster.timeout, Math.random());
       if (pause > 0) await sleep(pause, signal, cluster.closed);
       const connectedAt = performance.now();
-      const failure = yield* this.#readConnection(endpoint);
+      const failure = yield* this.#readConnection(endpoint, hasHadResponse || failures < cluster.retries);
       if (!failure) return;
+      if (this.#wasAccepted || failure.status !== 0) hasHadResponse = true;
       cluster.throwIfAborted(signal);
       const retriesForever = this.#wasAccepted && follow;
       this.#throwIfFinal(failure, retriesForever || failures < cluster.retries);
@@ -44,6 +47,8 @@ class Feed {
         refusals = new Refusals();
         endpoint.suspect();
       }
+      if (failure.neverSent) endpoint.refusesConnections = true;
+      cluster.health.probeUnresponsive();
       if (failure.status === 0) cluster.transport.closeIdle?.(endpoint.url);
       if (this.#wasAccepted) cluster.warn(`The change feed of ${name} will resume from its last cursor. ${describeFailure(failure)}`);
       if (retriesForever && performance.now() - connectedAt > STABLE_CONNECTION_TIME) failures = 0;
@@ -63,17 +68,18 @@ class Feed {
     call.record(failure, false);
     throw call.toError();
   }
-  async *#readConnection(endpoint) {
+  async *#readConnection(endpoint, hasAlternative) {
     const { cluster, path } = this.#remote;
     const { enable, prefix, follow, signal } = this.#options;
-    const exchange = new Exchange(cluster, endpoint, signal, {
+    const request = {
       method: enable && !this.#wasAccepted ? "POST" : "GET", // A reconnection must not turn on a feed that was turned off.
       path: `${path}/changes`,
       params: { since: this.#since, prefix, follow, values: true, encoding: "url" },
       isFeed: true,
-    });
+    };
+    const exchange = new Exchange(cluster, endpoint, signal, request);
     try {
-      const head = await exchange.send();
+      const head = await this.#connect(endpoint, exchange, request, hasAlternative);
       if (!isSuccess(head)) return head;
       cluster.warn(head.warning);
       this.#wasAccepted = true;
@@ -82,6 +88,7 @@ class Feed {
         if (line.error && !isSuccess(line)) return { ...line, endpoint: head.endpoint };
         if (!line.key && !line.cursor) throw new Error("a line has neither a key nor a cursor");
         this.#hasYielded = true;
+        if (line.cursor && (follow || hasAlternative)) endpoint.feeds.add(exchange);
         yield line;
         if (!line.cursor) continue;
         this.#since = line.cursor;
@@ -97,7 +104,20 @@ class Feed {
     } catch (error) {
       return exchange.toFailure(error);
     } finally {
+      endpoint.feeds.delete(exchange);
       exchange.close();
+    }
+  }
+  async #connect(endpoint, exchange, request, hasAlternative) {
+    const { health, timeout } = this.#remote.cluster;
+    const sentAt = performance.now();
+    const attempt = new Attempt(health, endpoint, exchange, { request, timeout, canFailOver: false, hasAlternative });
+    try {
+      const head = await exchange.send();
+      endpoint.recordResponse(sentAt);
+      return head;
+    } finally {
+      attempt.stop();
     }
   }
 }

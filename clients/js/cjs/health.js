@@ -19,6 +19,8 @@ class Endpoint {
   busyUntil = -Infinity;
   lastResponse = -Infinity;
   isUnresponsive = false;
+  refusesConnections = false;
+  feeds = new Set();
   isRecovering = false;
   probe;
   inFlight = 0;
@@ -33,6 +35,9 @@ class Endpoint {
   get isHealthy() {
     return this.cooldownUntil === 0 && (!this.probe || this.lastResponse > this.probe.start);
   }
+  get responds() {
+    return !this.isUnresponsive && !this.refusesConnections;
+  }
   get isBusy() {
     return this.busyUntil > performance.now();
   }
@@ -46,8 +51,12 @@ class Endpoint {
   recordResponse(sentAt) {
     this.lastResponse = performance.now();
     this.outstanding = 0;
-    this.isUnresponsive = false;
+    this.markResponsive();
     if (sentAt >= this.suspectSince) this.cooldownUntil = 0;
+  }
+  markResponsive() {
+    this.isUnresponsive = false;
+    this.refusesConnections = false;
   }
 }
 class Health {
@@ -66,8 +75,9 @@ class Health {
       const isDue = endpoint.cooldownUntil !== 0 && endpoint.cooldownUntil <= performance.now();
       if (isDue && !endpoint.isRecovering && this.endpoints.length > 1) void this.#recover(endpoint);
     }
-    if (tried.size === this.endpoints.length) tried.clear();
-    const untried = this.endpoints.filter((endpoint) => !tried.has(endpoint));
+    if (!this.endpoints.some(({ responds }) => responds)) this.probeUnresponsive();
+    if (tried.size > 0 && this.untried(tried).length === 0) tried.clear();
+    const untried = this.untried(tried);
     const notBusy = avoidsBusy ? this.pickHealthy(untried.filter(({ isBusy }) => !isBusy)) : undefined;
     const picked =
       notBusy ??
@@ -75,6 +85,17 @@ class Health {
       untried.sort((a, b) => Number(a.isUnresponsive) - Number(b.isUnresponsive) || a.cooldownUntil - b.cooldownUntil)[0];
     tried.add(picked);
     return picked;
+  }
+  untried(tried) {
+    return this.endpoints.filter((endpoint) => !tried.has(endpoint) && !this.isSkipped(endpoint));
+  }
+  isSkipped(endpoint) {
+    return endpoint.isUnresponsive && this.endpoints.some(({ responds }) => responds);
+  }
+  probeUnresponsive() {
+    for (const endpoint of this.endpoints) {
+      if (endpoint.isUnresponsive) void this.probe(endpoint);
+    }
   }
   pickHealthy(candidates) {
     const healthy = candidates.filter(({ isHealthy }) => isHealthy);
@@ -104,14 +125,26 @@ class Health {
     const start = performance.now();
     endpoint.probe ??= {
       start,
-      done: this.#sendProbe(endpoint.url).then(({ timedOut }) => {
+      done: this.#testResponsiveness(endpoint).then(() => {
         endpoint.probe = undefined;
-        endpoint.isUnresponsive = timedOut && endpoint.lastResponse <= start;
-        if (endpoint.isUnresponsive) endpoint.suspect();
-        else if (performance.now() - start > this.#slowProbeAfter) this.#recordSlowProbe(endpoint);
+        if (!endpoint.isUnresponsive && performance.now() - start > this.#slowProbeAfter) this.#recordSlowProbe(endpoint);
       }),
     };
     return endpoint.probe.done;
+  }
+  async #testResponsiveness(endpoint) {
+    const sentAt = performance.now();
+    const probe = await this.#sendProbe(endpoint.url);
+    if (probe.responded) {
+      endpoint.markResponsive();
+    } else if (probe.timedOut && endpoint.lastResponse <= sentAt) {
+      endpoint.isUnresponsive = true;
+      endpoint.suspect();
+    }
+    for (const other of this.endpoints) {
+      if (this.isSkipped(other)) other.feeds.forEach((feed) => feed.abort("the node has stopped responding"));
+    }
+    return probe;
   }
   async #recover(endpoint) {
     const since = endpoint.suspectSince;
@@ -120,7 +153,7 @@ class Health {
     for (let i = 0; passed && i < RECOVERY_PROBES; i++) {
       await new Promise((resolve) => setBackgroundTimeout(() => resolve(undefined), RECOVERY_INTERVAL));
       const limit = performance.now() + this.#slowProbeAfter;
-      passed = (await this.#sendProbe(endpoint.url)).succeeded && performance.now() <= limit;
+      passed = (await this.#testResponsiveness(endpoint)).succeeded && performance.now() <= limit;
     }
     endpoint.isRecovering = false;
     if (endpoint.cooldownUntil === 0 || endpoint.suspectSince !== since) return; // A call has had a newer result.

@@ -19,10 +19,10 @@ async function sendProbe({ transport, token, closed }, url) {
       onSent() {},
     });
     await response.consume(() => {}); // The connection can then be reused.
-    return { succeeded: response.status < 500, timedOut: false };
+    return { responded: true, succeeded: response.status < 500, timedOut: false };
   } catch {
     transport.closeIdle?.(url); // The next probe must not take another dead connection.
-    return { succeeded: false, timedOut: scope.isAborted };
+    return { responded: false, succeeded: false, timedOut: scope.isAborted };
   } finally {
     clearTimeout(timer);
     scope.detach();

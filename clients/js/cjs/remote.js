@@ -1,11 +1,12 @@
 // Code generated from src/remote.js by "npm run generate". DO NOT EDIT.
 "use strict";
 const { checkName } = require("./arguments.js");
-const { isSuccess } = require("./call.js");
+const { Call, isSuccess } = require("./call.js");
 const { escapeName, isDotSegment, toUtf8 } = require("./encoding.js");
 const { KeyCall, attemptNumber, getOperation, quorumParams } = require("./operations.js");
 const { readKeyResponse } = require("./response.js");
 const { MAX_TOKENS_PER_REQUEST } = require("./session.js");
+const { missedDefaultQuorum, toleratesStaleReads } = require("./stale-reads.js");
 function typePath(type) {
   checkName("bucket type", type);
   return type === "default" ? "" : `/types/${escapeName(type)}`;
@@ -31,6 +32,33 @@ class RemoteBucket {
     const call = new KeyCall(this, getOperation(key));
     call.form = "raw";
     return this.#runCall(call, options);
+  }
+  async readForUpdate(key, options) {
+    try {
+      return await this.read(key, options);
+    } catch (error) {
+      const params = this.#params([new KeyCall(this, getOperation(key))], options);
+      if (!missedDefaultQuorum(error, params)) throw error;
+      const properties = await this.#readProperties(options.signal).catch((cause) => {
+        this.cluster.throwIfAborted(options.signal);
+        throw Object.assign(error, { cause });
+      });
+      if (!toleratesStaleReads(properties, params)) throw error;
+    }
+    return this.read(key, { ...options, r: 1 });
+  }
+  async #readProperties(signal) {
+    const codec = {
+      toRequest: () => ({ method: "GET", path: `${this.path}/props`, params: {} }),
+      async readResults(exchange, _, results) {
+        const head = await exchange.send();
+        const body = head.status === 200 ? await exchange.readJson() : {};
+        results.push({ ...head, props: body.props });
+      },
+    };
+    const { props = {}, warning } = await this.cluster.run(new Call(`read the properties of ${this.name}`), codec, signal);
+    this.cluster.warn(warning);
+    return props;
   }
   readContext(key, options) {
     const call = new KeyCall(this, getOperation(key));

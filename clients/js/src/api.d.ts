@@ -152,6 +152,9 @@ export interface Bucket<T> {
   /**
    * Reads the key, and writes and returns the result of `change`. In a consistent bucket type, the update is atomic, and starts
    * again up to 100 times if another client was faster. Elsewhere, concurrent updates become siblings.
+   *
+   * If the read misses the default quorum in a bucket that shows siblings, the update reads one replica. `change` may then get an
+   * old value or `undefined`, and the missed values stay as siblings. `r: "quorum"` prevents that.
    */
   update(key: string, change: (current: T | undefined) => T | Promise<T>, options?: CallOptions & Expiry): Promise<T>;
   keys(options?: ListOptions): AsyncGenerator<string, void>;

@@ -25,6 +25,7 @@ export class Attempt {
   #exchange;
   #request;
   #canFailOver;
+  #hasAlternative;
   #previous;
   #kind;
   #lateAfter;
@@ -38,15 +39,17 @@ export class Attempt {
    * @param {Health} health
    * @param {Endpoint} endpoint
    * @param {Exchange} exchange
-   * @param {{request: Request, timeout: number, canFailOver: boolean, previous?: Attempt}} options
+   * @param {{request: Request, timeout: number, canFailOver: boolean, hasAlternative: boolean, previous?: Attempt}} options
+   *   With `hasAlternative`, the call has a retry left, or an earlier response that it can report.
    */
-  constructor(health, endpoint, exchange, { request, timeout, canFailOver, previous }) {
+  constructor(health, endpoint, exchange, { request, timeout, canFailOver, hasAlternative, previous }) {
     const size = request.body?.length ?? 0;
     this.endpoint = endpoint;
     this.#health = health;
     this.#exchange = exchange;
     this.#request = request;
     this.#canFailOver = canFailOver;
+    this.#hasAlternative = hasAlternative;
     this.#previous = previous;
     this.#kind = size <= MAX_MEASURED_BYTES ? request.kind : undefined;
     this.#lateAfter = health.lateAfter(this.#kind);
@@ -126,7 +129,8 @@ export class Attempt {
 
   #failOverIfUnresponsive() {
     const wait = this.#sentAt + MIN_FAILOVER_WAIT - performance.now();
-    if (!this.endpoint.isUnresponsive || !this.#canFailOver) this.#watchLiveness(PROBE_AFTER);
+    const mayLeave = this.#canFailOver || (this.#hasAlternative && this.#health.isSkipped(this.endpoint));
+    if (!this.endpoint.isUnresponsive || !mayLeave) this.#watchLiveness(PROBE_AFTER);
     else if (wait > 0) this.#schedule(wait, () => this.#failOverIfUnresponsive());
     else this.#exchange.abort("the node has stopped responding");
   }

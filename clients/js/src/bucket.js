@@ -82,7 +82,7 @@ export class Bucket {
     checkOptions(options, ["ttl", ...CALL_OPTIONS]);
     const { ttl, ...callOptions } = options;
     for (let attempt = 1; ; attempt++) {
-      const { value, context } = await this.fetch(key, callOptions);
+      const { value, context } = new Entry(key, await this.#remote.readForUpdate(key, callOptions), this.#merge);
       const newValue = await change(value);
       try {
         await this.put(key, newValue, { ...callOptions, ttl, context });

@@ -81,6 +81,11 @@ export class Call {
    */
   record(result, resends) {
     if (this.requestId && mayTakeEffect(result, resends)) this.maybeApplied = true;
+
+    // A weaker read may follow a missed quorum, even if the last attempt has reached no working node.
+    const hasMissedQuorum = !this.requestId && this.result.code === "quorum_not_reached";
+    if (hasMissedQuorum && (isNotReady(result) || [502, 504].includes(result.status))) return;
+
     // Any response says more than a broken connection.
     if (result.status !== 0 || this.result.status === 0) this.result = result;
   }

@@ -1,4 +1,5 @@
 import { checkName, checkOptions } from "./arguments.js";
+import { Attempt } from "./attempt.js";
 import { Call, describeFailure, isRetriable, isSuccess } from "./call.js";
 import { FeedGoneError, RequestError } from "./errors.js";
 import { Exchange } from "./exchange.js";
@@ -7,7 +8,7 @@ import { backoff, sleep } from "./timing.js";
 
 /** @import * as api from "./api.js" */
 /** @import { Endpoint } from "./health.js" */
-/** @import { FeedLine, Result } from "./internal.js" */
+/** @import { FeedLine, Request, Result } from "./internal.js" */
 /** @import { RemoteBucket } from "./remote.js" */
 
 // A blocked feed moves to another node, because its node may be isolated. Each move repeats some events, and all nodes may be
@@ -47,13 +48,15 @@ export class Feed {
     /** @type {Set<Endpoint>} */
     const tried = new Set();
     let refusals = new Refusals();
+    let hasHadResponse = false;
     for (let failures = 0; ; failures++) {
       const endpoint = cluster.health.pick(tried, refusals.count > 0);
       const pause = refusals.pause(endpoint.isBusy, cluster.timeout, Math.random());
       if (pause > 0) await sleep(pause, signal, cluster.closed);
       const connectedAt = performance.now();
-      const failure = yield* this.#readConnection(endpoint);
+      const failure = yield* this.#readConnection(endpoint, hasHadResponse || failures < cluster.retries);
       if (!failure) return;
+      if (this.#wasAccepted || failure.status !== 0) hasHadResponse = true;
       cluster.throwIfAborted(signal);
       const retriesForever = this.#wasAccepted && follow;
       this.#throwIfFinal(failure, retriesForever || failures < cluster.retries);
@@ -63,6 +66,8 @@ export class Feed {
         refusals = new Refusals();
         endpoint.suspect();
       }
+      if (failure.neverSent) endpoint.refusesConnections = true;
+      cluster.health.probeUnresponsive();
       if (failure.status === 0) cluster.transport.closeIdle?.(endpoint.url);
       if (this.#wasAccepted) cluster.warn(`The change feed of ${name} will resume from its last cursor. ${describeFailure(failure)}`);
       if (retriesForever && performance.now() - connectedAt > STABLE_CONNECTION_TIME) failures = 0;
@@ -92,19 +97,22 @@ export class Feed {
   /**
    * Yields the lines of one response, and returns the failure that ended it, if any.
    * @param {Endpoint} endpoint
+   * @param {boolean} hasAlternative See Attempt.
    * @returns {AsyncGenerator<FeedLine, Result | undefined>}
    */
-  async *#readConnection(endpoint) {
+  async *#readConnection(endpoint, hasAlternative) {
     const { cluster, path } = this.#remote;
     const { enable, prefix, follow, signal } = this.#options;
-    const exchange = new Exchange(cluster, endpoint, signal, {
+    /** @type {Request} */
+    const request = {
       method: enable && !this.#wasAccepted ? "POST" : "GET", // A reconnection must not turn on a feed that was turned off.
       path: `${path}/changes`,
       params: { since: this.#since, prefix, follow, values: true, encoding: "url" },
       isFeed: true,
-    });
+    };
+    const exchange = new Exchange(cluster, endpoint, signal, request);
     try {
-      const head = await exchange.send();
+      const head = await this.#connect(endpoint, exchange, request, hasAlternative);
       if (!isSuccess(head)) return head;
       cluster.warn(head.warning);
       this.#wasAccepted = true;
@@ -113,6 +121,7 @@ export class Feed {
         if (line.error && !isSuccess(line)) return { ...line, endpoint: head.endpoint };
         if (!line.key && !line.cursor) throw new Error("a line has neither a key nor a cursor");
         this.#hasYielded = true;
+        if (line.cursor && (follow || hasAlternative)) endpoint.feeds.add(exchange);
         yield line;
         if (!line.cursor) continue;
 
@@ -129,7 +138,28 @@ export class Feed {
     } catch (error) {
       return exchange.toFailure(error);
     } finally {
+      endpoint.feeds.delete(exchange);
       exchange.close();
+    }
+  }
+
+  /**
+   * Watches the request only until its response starts, because a quiet feed is no reason for probes.
+   * @param {Endpoint} endpoint
+   * @param {Exchange} exchange
+   * @param {Request} request
+   * @param {boolean} hasAlternative
+   */
+  async #connect(endpoint, exchange, request, hasAlternative) {
+    const { health, timeout } = this.#remote.cluster;
+    const sentAt = performance.now();
+    const attempt = new Attempt(health, endpoint, exchange, { request, timeout, canFailOver: false, hasAlternative });
+    try {
+      const head = await exchange.send();
+      endpoint.recordResponse(sentAt);
+      return head;
+    } finally {
+      attempt.stop();
     }
   }
 }

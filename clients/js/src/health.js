@@ -3,6 +3,7 @@
 import { Budget, Latencies } from "./latency.js";
 import { setBackgroundTimeout } from "./timing.js";
 
+/** @import { Exchange } from "./exchange.js" */
 /** @import { Probe } from "./probe.js" */
 
 // A suspect endpoint must pass a series of probes, because a node that pauses again and again passes a single one.
@@ -26,7 +27,12 @@ export class Endpoint {
   /** The end of the Retry-After of the latest refusal. */
   busyUntil = -Infinity;
   lastResponse = -Infinity;
+  /** A probe has timed out, and no response has arrived since. */
   isUnresponsive = false;
+  /** A request could not be sent, and no response has arrived since. */
+  refusesConnections = false;
+  /** @type {Set<Exchange>} The open feeds that can continue at another endpoint. */
+  feeds = new Set();
   isRecovering = false;
   /** @type {{start: number, done: Promise<void>} | undefined} */
   probe;
@@ -50,6 +56,11 @@ export class Endpoint {
     return this.cooldownUntil === 0 && (!this.probe || this.lastResponse > this.probe.start);
   }
 
+  /** Whether a call can expect a response, which may be an error status. */
+  get responds() {
+    return !this.isUnresponsive && !this.refusesConnections;
+  }
+
   get isBusy() {
     return this.busyUntil > performance.now();
   }
@@ -67,8 +78,13 @@ export class Endpoint {
   recordResponse(sentAt) {
     this.lastResponse = performance.now();
     this.outstanding = 0;
-    this.isUnresponsive = false;
+    this.markResponsive();
     if (sentAt >= this.suspectSince) this.cooldownUntil = 0;
+  }
+
+  markResponsive() {
+    this.isUnresponsive = false;
+    this.refusesConnections = false;
   }
 }
 
@@ -93,7 +109,7 @@ export class Health {
   }
 
   /**
-   * Returns the next endpoint, and adds it to `tried`. Once all endpoints have been tried, a new round starts. This method also
+   * Returns the next endpoint, and adds it to `tried`. If no usable endpoint is left, a new round starts. This method also
    * starts to test the endpoints whose cooldown has ended.
    * @param {Set<Endpoint>} tried
    * @param {boolean} [avoidsBusy]
@@ -103,8 +119,9 @@ export class Health {
       const isDue = endpoint.cooldownUntil !== 0 && endpoint.cooldownUntil <= performance.now();
       if (isDue && !endpoint.isRecovering && this.endpoints.length > 1) void this.#recover(endpoint);
     }
-    if (tried.size === this.endpoints.length) tried.clear();
-    const untried = this.endpoints.filter((endpoint) => !tried.has(endpoint));
+    if (!this.endpoints.some(({ responds }) => responds)) this.probeUnresponsive();
+    if (tried.size > 0 && this.untried(tried).length === 0) tried.clear();
+    const untried = this.untried(tried);
     const notBusy = avoidsBusy ? this.pickHealthy(untried.filter(({ isBusy }) => !isBusy)) : undefined;
     const picked =
       notBusy ??
@@ -112,6 +129,29 @@ export class Health {
       untried.sort((a, b) => Number(a.isUnresponsive) - Number(b.isUnresponsive) || a.cooldownUntil - b.cooldownUntil)[0];
     tried.add(picked);
     return picked;
+  }
+
+  /**
+   * Returns the endpoints that a call may still use in its current round.
+   * @param {Set<Endpoint>} tried
+   */
+  untried(tried) {
+    return this.endpoints.filter((endpoint) => !tried.has(endpoint) && !this.isSkipped(endpoint));
+  }
+
+  /**
+   * No call waits for an unresponsive endpoint while another endpoint responds.
+   * @param {Endpoint} endpoint
+   */
+  isSkipped(endpoint) {
+    return endpoint.isUnresponsive && this.endpoints.some(({ responds }) => responds);
+  }
+
+  /** Call this before a retry, because only a node that has returned may be able to serve the call. */
+  probeUnresponsive() {
+    for (const endpoint of this.endpoints) {
+      if (endpoint.isUnresponsive) void this.probe(endpoint);
+    }
   }
 
   /**
@@ -158,21 +198,39 @@ export class Health {
   }
 
   /**
-   * Probes an endpoint, or joins the running probe. Only the latency matters, because a refused connection delays no call.
+   * Probes an endpoint, or joins the running probe.
    * @param {Endpoint} endpoint
    */
   probe(endpoint) {
     const start = performance.now();
     endpoint.probe ??= {
       start,
-      done: this.#sendProbe(endpoint.url).then(({ timedOut }) => {
+      done: this.#testResponsiveness(endpoint).then(() => {
         endpoint.probe = undefined;
-        endpoint.isUnresponsive = timedOut && endpoint.lastResponse <= start;
-        if (endpoint.isUnresponsive) endpoint.suspect();
-        else if (performance.now() - start > this.#slowProbeAfter) this.#recordSlowProbe(endpoint);
+        if (!endpoint.isUnresponsive && performance.now() - start > this.#slowProbeAfter) this.#recordSlowProbe(endpoint);
       }),
     };
     return endpoint.probe.done;
+  }
+
+  /**
+   * Sends one probe. A quick failure changes nothing, because a router may report a dead host only now and then.
+   * @param {Endpoint} endpoint
+   */
+  async #testResponsiveness(endpoint) {
+    const sentAt = performance.now();
+    const probe = await this.#sendProbe(endpoint.url);
+    if (probe.responded) {
+      endpoint.markResponsive();
+    } else if (probe.timedOut && endpoint.lastResponse <= sentAt) {
+      endpoint.isUnresponsive = true;
+      endpoint.suspect();
+    }
+
+    for (const other of this.endpoints) {
+      if (this.isSkipped(other)) other.feeds.forEach((feed) => feed.abort("the node has stopped responding"));
+    }
+    return probe;
   }
 
   /** @param {Endpoint} endpoint */
@@ -183,7 +241,7 @@ export class Health {
     for (let i = 0; passed && i < RECOVERY_PROBES; i++) {
       await new Promise((resolve) => setBackgroundTimeout(() => resolve(undefined), RECOVERY_INTERVAL));
       const limit = performance.now() + this.#slowProbeAfter;
-      passed = (await this.#sendProbe(endpoint.url)).succeeded && performance.now() <= limit;
+      passed = (await this.#testResponsiveness(endpoint)).succeeded && performance.now() <= limit;
     }
     endpoint.isRecovering = false;
     if (endpoint.cooldownUntil === 0 || endpoint.suspectSince !== since) return; // A call has had a newer result.

@@ -112,6 +112,7 @@ export interface Result extends StoredValue {
   neverSent?: boolean;
   retryAfter?: number;
   page?: Page;
+  props?: Record<string, unknown>;
 }
 
 export interface Page {

@@ -1,7 +1,7 @@
 import { Scope, setBackgroundTimeout } from "./timing.js";
 
 /** @import { Cluster } from "./cluster.js" */
-/** @typedef {{succeeded: boolean, timedOut: boolean}} Probe */
+/** @typedef {{responded: boolean, succeeded: boolean, timedOut: boolean}} Probe */
 
 const PROBE_TIMEOUT = 1500;
 // This last part of the timeout has its own timer. Otherwise a pause of the client could use up the whole timeout, and a healthy
@@ -30,10 +30,10 @@ export async function sendProbe({ transport, token, closed }, url) {
       onSent() {},
     });
     await response.consume(() => {}); // The connection can then be reused.
-    return { succeeded: response.status < 500, timedOut: false };
+    return { responded: true, succeeded: response.status < 500, timedOut: false };
   } catch {
     transport.closeIdle?.(url); // The next probe must not take another dead connection.
-    return { succeeded: false, timedOut: scope.isAborted };
+    return { responded: false, succeeded: false, timedOut: scope.isAborted };
   } finally {
     clearTimeout(timer);
     scope.detach();

@@ -1,9 +1,10 @@
 import { checkName } from "./arguments.js";
-import { isSuccess } from "./call.js";
+import { Call, isSuccess } from "./call.js";
 import { escapeName, isDotSegment, toUtf8 } from "./encoding.js";
 import { KeyCall, attemptNumber, getOperation, quorumParams } from "./operations.js";
 import { readKeyResponse } from "./response.js";
 import { MAX_TOKENS_PER_REQUEST } from "./session.js";
+import { missedDefaultQuorum, toleratesStaleReads } from "./stale-reads.js";
 
 /** @import * as api from "./api.js" */
 /** @import { Cluster, Codec } from "./cluster.js" */
@@ -61,6 +62,45 @@ export class RemoteBucket {
     const call = new KeyCall(this, getOperation(key));
     call.form = "raw";
     return this.#runCall(call, options);
+  }
+
+  /**
+   * Reads a key, if necessary from one replica, provided that the values which this read misses would stay as siblings.
+   * @param {string} key
+   * @param {api.CallOptions} options
+   */
+  async readForUpdate(key, options) {
+    try {
+      return await this.read(key, options);
+    } catch (error) {
+      const params = this.#params([new KeyCall(this, getOperation(key))], options);
+      if (!missedDefaultQuorum(error, params)) throw error;
+
+      const properties = await this.#readProperties(options.signal).catch((cause) => {
+        this.cluster.throwIfAborted(options.signal);
+        throw Object.assign(error, { cause });
+      });
+      if (!toleratesStaleReads(properties, params)) throw error;
+    }
+
+    return this.read(key, { ...options, r: 1 });
+  }
+
+  /** @param {AbortSignal | undefined} signal */
+  async #readProperties(signal) {
+    /** @type {Codec<Call>} */
+    const codec = {
+      toRequest: () => ({ method: "GET", path: `${this.path}/props`, params: {} }),
+      async readResults(exchange, _, results) {
+        const head = await exchange.send();
+        const body = head.status === 200 ? await exchange.readJson() : {};
+        results.push({ ...head, props: body.props });
+      },
+    };
+
+    const { props = {}, warning } = await this.cluster.run(new Call(`read the properties of ${this.name}`), codec, signal);
+    this.cluster.warn(warning);
+    return props;
   }
 
   /**

@@ -164,6 +164,8 @@ class Feed(AsyncIterator[Entry | Cursor]):
             raise CartwheelError(f"a line of the change feed from {url} has neither a key nor a cursor")
         self._cursor = Cursor(line["cursor"], line.get("caught_up", False), line.get("waiting", ""))
         self._request.query["since"] = self._cursor.position
+        if self._follow or not attempt.is_last:  # With a cursor, the feed can continue at another node.
+            attempt.watch_passively(time.monotonic())
         if self._cursor.caught_up and not self._follow:
             self._stop.set()
         return self._cursor

@@ -113,12 +113,15 @@ class _Probes:
 
     async def _send(self, state: EndpointState) -> bool:
         endpoint = self._endpoints[state.index]
+        sent_at = time.monotonic()
         try:
             with await endpoint.open(self._ping, _ProbeLimits()) as response:
                 await response.read_body()
+                state.record_probe_response()
                 return response.status < 500
         except NoReplyError:
             endpoint.close()  # The next probe must not take another dead connection.
+            state.record_probe_failure(sent_at, time.monotonic())
             return False
 
     def _spawn(self, work: Work, finish: Callable[[], None]) -> bool:

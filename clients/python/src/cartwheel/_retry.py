@@ -64,7 +64,6 @@ class Attempt:
         follows_refusal = previous is not None and previous._was_refused
         self.pause: float = backoff(len(tried)) if self.endpoint in tried and not follows_refusal else 0
         self.is_last = retries == 0
-        self.can_fail_over = not self.is_last and len(tried) + 1 < len(health.endpoints)
         # If one connection was lost, the idle connections may be dead too.
         self.needs_new_connection: bool = previous is not None and previous.has_lost_connection
         self.has_lost_connection: bool = False
@@ -80,6 +79,26 @@ class Attempt:
         self._kind: Kind | None = None
         self._late_after = math.inf
         self._awaits_late = False
+        self._is_passive = False
+        self._has_response: bool = False
+        self._follows_response: bool = previous is not None and (previous._has_response or previous._follows_response)
+
+    @property
+    def can_fail_over(self) -> bool:
+        """Whether the attempt ends if its endpoint is unresponsive."""
+        has_untried_endpoint = not self.is_last and len(self._tried) < len(self._health.endpoints)
+        has_alternative = not self.is_last or self._follows_response
+        return has_untried_endpoint or (has_alternative and self._health.another_responds(self.endpoint))
+
+    def choose_again(self, now: float) -> None:
+        """Call this after `pause`, during which a skipped endpoint may have responded to its probe."""
+        if any(other.responds and other not in self._tried for other in self._health.endpoints):
+            self.endpoint = self._tried[-1] = self._health.choose(self._tried[:-1], now)
+
+    def watch_passively(self, now: float) -> None:
+        """Let an open feed leave its endpoint when other calls find that endpoint unresponsive."""
+        self._is_passive = True
+        self.check_at = now + _PROBE_AFTER
 
     def next(self, now: float) -> "Attempt | None":
         """A speculative retry does not count against the retries."""
@@ -107,6 +126,9 @@ class Attempt:
     def check(self, now: float) -> str:
         """Return the reason to abandon the attempt, or an empty string to keep waiting."""
         endpoint = self.endpoint
+        if self._is_passive:
+            self.check_at = now + _PROBE_AFTER
+            return "the node has stopped responding" if self._health.is_skipped(endpoint) else ""
         if self._awaits_late:
             self._stop_awaiting_late()
             self._become_late(now)
@@ -124,6 +146,7 @@ class Attempt:
     def record_header(self, status: int, receipt: str, now: float) -> None:
         if self._awaits_late:
             self._stop_awaiting_late()
+        self._has_response = True
         self.endpoint.record_response(self.sent_at, now)
         if self._kind and status < 400:
             self._health.record_receipt(self._request.bucket_path, receipt)
@@ -155,6 +178,7 @@ class Attempt:
     def record_failure(self, error: NoReplyError, now: float) -> None:
         if not self._replacement:
             self.has_lost_connection = error.sent
+            self.endpoint.refuses_connections |= not error.sent
             self.endpoint.suspect(now)
 
     def stop(self) -> None:

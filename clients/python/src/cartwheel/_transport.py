@@ -143,6 +143,7 @@ class Transport:
         """Make one attempt. With `idle_timeout`, the response may last for any time while data keeps arriving."""
         if attempt.pause:
             await self.sleep(attempt.pause)
+            attempt.choose_again(time.monotonic())
         if self.token:
             # The caller's dictionary must not get the token, because error pages show local variables.
             request.headers = {**request.headers, "Authorization": f"Bearer {self.token}"}
