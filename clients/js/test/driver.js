@@ -24,6 +24,18 @@ async function execute(request) {
     case "put":
       await bucket.put(key, request.value, { context: "", ifAbsent: request.if_absent, requestId });
       return {};
+    case "replace":
+      await bucket.put(key, request.value);
+      return {};
+    case "update":
+      await bucket.update(key, (old = "") => old + request.value, { r: request.r, consistency: request.consistency });
+      return {};
+    case "delete":
+      await bucket.delete(key);
+      return {};
+    case "batch_get":
+      await request.keys.reduce((batch, name) => batch.get(name), bucket.batch()).exec();
+      return {};
     case "get": {
       const { values } = await bucket.fetch(key, { consistency: request.consistency });
       return { values };

@@ -36,14 +36,21 @@ class Driver:
         match op:
             case "put":
                 await finish(target.put(key, context="", **arguments))
+            case "replace":
+                await finish(target.put(key, **arguments))
+            case "update":
+                suffix = arguments.pop("value")
+                await finish(target.update(key, lambda old: old + suffix, default="", **arguments))
+            case "delete":
+                await finish(target.delete(key))
             case "get":
                 return {"values": (await finish(target.fetch(key, **arguments))).values}
             case "increment":
                 await finish(self.db.counter(bucket, key, type=type).increment(**arguments))
-            case "batch_increment":
+            case "batch_increment" | "batch_get":
                 batch = target.batch()
                 for name in arguments["keys"]:
-                    batch.increment(name)
+                    getattr(batch, op.removeprefix("batch_"))(name)
                 await finish(batch.execute())
             case "keys":
                 keys = target.keys()

@@ -38,6 +38,7 @@ type request struct {
 	IfAbsent    bool     `json:"if_absent,omitempty"`
 	RequestID   string   `json:"request_id,omitempty"`
 	Consistency string   `json:"consistency,omitempty"`
+	R           string   `json:"r,omitempty"`
 	Since       string   `json:"since,omitempty"`
 	TTLMillis   int      `json:"ttl_ms,omitempty"`
 }

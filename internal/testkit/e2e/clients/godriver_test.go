@@ -39,12 +39,23 @@ func (g *goDriver) execute(req request) (r reply, err error) {
 	case "put":
 		opts := client.PutOptions{Conditions: client.Conditions{IfAbsent: req.IfAbsent}, RequestID: req.RequestID}
 		_, err = g.client.Put(g.ctx, key, textValue(req.Value), opts)
+	case "replace":
+		_, err = g.client.Put(g.ctx, key, textValue(req.Value), client.PutOptions{Replace: true})
+	case "update":
+		appendValue := func(old client.Value, _ bool) (client.Value, error) {
+			return textValue(string(old.Body) + req.Value), nil
+		}
+		_, err = g.client.Update(g.ctx, key, appendValue, client.UpdateOptions{Quorum: client.Quorum{R: req.R, Consistency: req.Consistency}})
+	case "delete":
+		_, err = g.client.Delete(g.ctx, key, client.DeleteOptions{})
+	case "batch_get":
+		err = g.runBatch(bucket, req.Keys, client.BatchOp{Kind: client.BatchGet})
 	case "get":
 		r.Values, err = readValues(g.ctx, g.client, key, client.Quorum{Consistency: req.Consistency})
 	case "increment":
 		_, err = g.client.Increment(g.ctx, key, 1, client.ApplyOptions{RequestID: req.RequestID})
 	case "batch_increment":
-		err = g.incrementAll(bucket, req.Keys)
+		err = g.runBatch(bucket, req.Keys, client.BatchOp{Kind: client.BatchUpdate, Update: client.RawOp("1")})
 	case "keys":
 		for name, err := range g.client.Keys(g.ctx, bucket, client.ListOptions{}) {
 			if err != nil {
@@ -77,10 +88,11 @@ func (g *goDriver) execute(req request) (r reply, err error) {
 	return r, err
 }
 
-func (g *goDriver) incrementAll(bucket client.Bucket, keys []string) error {
+func (g *goDriver) runBatch(bucket client.Bucket, keys []string, op client.BatchOp) error {
 	var ops []client.BatchOp
 	for _, key := range keys {
-		ops = append(ops, client.BatchOp{Kind: client.BatchUpdate, Key: key, Update: client.RawOp("1")})
+		op.Key = key
+		ops = append(ops, op)
 	}
 	results, err := g.client.BatchDo(g.ctx, bucket, ops, client.BatchOptions{})
 	for _, result := range results {

@@ -51,21 +51,25 @@ func truncateResponse(w http.ResponseWriter, r *http.Request, node http.Handler)
 func startProxy(t *testing.T, nodes ...string) *proxy {
 	p := &proxy{unused: nodes, fallback: noFault}
 	for range nodes {
-		nodeAddr := sync.OnceValue(p.takeNode)
-		node := &httputil.ReverseProxy{
-			Rewrite: func(r *httputil.ProxyRequest) {
-				r.Out.URL.Scheme = "http"
-				r.Out.URL.Host = nodeAddr()
-			},
-			Transport:    &http.Transport{DisableKeepAlives: true, DisableCompression: true},
-			ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
-			ErrorLog:     log.New(io.Discard, "", 0),
-		}
+		node := forwardTo(sync.OnceValue(p.takeNode))
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { p.nextFault(r)(w, r, node) }))
 		t.Cleanup(server.Close)
 		p.endpoints = append(p.endpoints, server.URL)
 	}
 	return p
+}
+
+// forwardTo returns a handler that passes each request to a node.
+func forwardTo(nodeAddr func() string) http.Handler {
+	return &httputil.ReverseProxy{
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.Out.URL.Scheme = "http"
+			r.Out.URL.Host = nodeAddr()
+		},
+		Transport:    &http.Transport{DisableKeepAlives: true, DisableCompression: true},
+		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
+		ErrorLog:     log.New(io.Discard, "", 0),
+	}
 }
 
 // takeNode returns the address of the next unused node.

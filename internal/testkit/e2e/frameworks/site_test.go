@@ -30,6 +30,8 @@ type site struct {
 	processes [2]*e2e.Process
 	traps     sync.Map       // from "METHOD KEY" to the trap that handles the next such request at a proxy
 	db        *client.Client // uses the last node, which keeps running
+
+	blackholes sync.Map // from a node to the *e2e.Blackhole that has replaced it
 }
 
 // trap handles a request instead of the node.
@@ -77,7 +79,9 @@ func (s *site) startProxy(t *testing.T, node *e2e.Node) string {
 	proxy.Transport = transport
 	proxy.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if handle, ok := s.traps.LoadAndDelete(r.Method + " " + path.Base(r.URL.Path)); ok {
+		if hole, ok := s.blackholes.Load(node); ok {
+			hole.(http.Handler).ServeHTTP(w, r)
+		} else if handle, ok := s.traps.LoadAndDelete(r.Method + " " + path.Base(r.URL.Path)); ok {
 			handle.(trap)(w, r, proxy)
 		} else {
 			proxy.ServeHTTP(w, r)

@@ -1,0 +1,277 @@
+package clients
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"cartwheel/client"
+	"cartwheel/internal/testkit/e2e"
+)
+
+// strictBuckets has the properties with which an update must not rely on one replica.
+var strictBuckets = map[string]map[string]any{
+	"last-write-wins": {"allow_mult": false, "last_write_wins": true},
+	"no-siblings":     {"allow_mult": false},
+	"hidden-siblings": {"resolve": "lww"},
+	"own-quorum":      {"r": 2},
+}
+
+// TestLastingOutage runs every client while two of five nodes are down, and no connection is reset.
+func TestLastingOutage(t *testing.T) {
+	t.Parallel()
+	nodes := lab.StartCluster(t, 5, "--partitions", "16", "--durability", "os")
+	c := &cluster{}
+	for _, node := range nodes[:3] {
+		c.urls = append(c.urls, "http://"+node.HTTP)
+	}
+	c.admin = newGoClient(t, c.urls)
+
+	must(t, c.admin.SetTypeProperties(t.Context(), "counters", map[string]any{"datatype": "counter"}))
+	must(t, c.admin.SetTypeProperties(t.Context(), "consistent", map[string]any{"consistent": true}))
+	for name, props := range strictBuckets {
+		must(t, c.admin.SetProperties(t.Context(), client.Bucket{Name: name}, props))
+	}
+
+	for _, node := range nodes[3:] {
+		node.Kill()
+	}
+	for _, node := range nodes[:3] {
+		node.AwaitAlive(t, 3)
+	}
+
+	// The scenarios mostly wait for probes, so they overlap.
+	var group sync.WaitGroup
+	for name, run := range map[string]func(*scenario){
+		"calls": callsInOutage, "updates": updatesInOutage, "feed": feedInOutage, "return": returnAfterTotalOutage,
+	} {
+		group.Go(func() { t.Run(name, func(t *testing.T) { c.forEachLanguage(t, run) }) })
+	}
+	group.Wait()
+}
+
+// outageEndpoint is a proxy whose fault also applies to probes.
+type outageEndpoint struct {
+	e2e.Blackhole
+	fault atomic.Pointer[fault]
+}
+
+func (e *outageEndpoint) inject(f fault) { e.fault.Store(&f) }
+
+func (e *outageEndpoint) losePower() {
+	e.inject(func(w http.ResponseWriter, r *http.Request, _ http.Handler) { e.ServeHTTP(w, r) })
+}
+
+// connectForOutage starts a client whose endpoints all lead to live nodes at first.
+func (s *scenario) connectForOutage(count int) (*driver, []*outageEndpoint) {
+	var endpoints []*outageEndpoint
+	var urls []string
+	for i := range count {
+		node := forwardTo(func() string { return strings.TrimPrefix(s.urls[i%len(s.urls)], "http://") })
+		endpoint := &outageEndpoint{}
+		endpoint.inject(noFault)
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			(*endpoint.fault.Load())(w, r, node)
+		}))
+		s.Cleanup(server.Close)
+
+		endpoints = append(endpoints, endpoint)
+		urls = append(urls, server.URL)
+	}
+	return s.connect(urls...), endpoints
+}
+
+// cutOff makes endpoints unresponsive, and repeats a failing call until the client has noticed.
+func (s *scenario) cutOff(d *driver, endpoints ...*outageEndpoint) {
+	for _, endpoint := range endpoints {
+		endpoint.losePower()
+	}
+
+	for _, endpoint := range endpoints {
+		e2e.Eventually(s.T, e2e.ShortTimeout, "the client notices the outage", func() error {
+			d.expectError("unavailable", request{Op: "keys"})
+			if !endpoint.IsNoticed() {
+				return errors.New("too few probes have timed out")
+			}
+			return nil
+		})
+		endpoint.Attempts.Store(0)
+	}
+}
+
+// keyWithOneOwner returns a new key of which only one owner is alive.
+func (s *scenario) keyWithOneOwner(bucketType, prefix string) string {
+	for i := range 200 {
+		key := fmt.Sprint(prefix, i)
+		_, err := s.admin.Get(s.Context(), s.key(bucketType, key), client.GetOptions{})
+		if errors.As(err, new(*client.QuorumError)) {
+			return key
+		}
+	}
+	s.Fatal("every key has a majority of its owners")
+	return ""
+}
+
+// missQuorum acts like an isolated node.
+func missQuorum(w http.ResponseWriter, r *http.Request, node http.Handler) {
+	if r.URL.Path == "/ping" {
+		node.ServeHTTP(w, r)
+		return
+	}
+	http.Error(w, "R-value unsatisfied: 0/2", http.StatusServiceUnavailable)
+}
+
+// callsInOutage checks that a 503 from all live nodes leads no kind of call to a dead node.
+func callsInOutage(s *scenario) {
+	d, endpoints := s.connectForOutage(5)
+	live, dead := endpoints[:3], endpoints[3:]
+	s.cutOff(d, dead...)
+	try := func(req request) reply {
+		r := d.try(req)
+		if count := dead[0].Attempts.Swap(0) + dead[1].Attempts.Swap(0); count > 0 {
+			s.Errorf("the request %+v has made %d attempts at dead endpoints", req, count)
+		}
+		return r
+	}
+
+	cart := s.keyWithOneOwner("default", "cart")
+	lock := s.keyWithOneOwner("consistent", "lock")
+	working := []request{
+		{Op: "update", Key: cart, Value: "tea"},
+		{Op: "get", Key: cart},
+		{Op: "put", Key: s.keyWithOneOwner("default", "put"), Value: "tea"},
+		{Op: "replace", Key: s.keyWithOneOwner("default", "replace"), Value: "tea"},
+		increment(s.keyWithOneOwner("counters", "likes")),
+		{Op: "batch_increment", Type: "counters", Keys: []string{s.keyWithOneOwner("counters", "batch")}},
+	}
+	deletion := []request{{Op: "delete", Key: cart}}
+	for _, req := range slices.Concat(working, working, deletion) { // The keys are new at first.
+		if r := try(req); r.Error != "" {
+			s.Errorf("the request %+v has failed: %s", req, r.Message)
+		}
+	}
+
+	expectFailures := func(requests ...request) {
+		for _, req := range requests {
+			if try(req).Error == "" {
+				s.Errorf("the request %+v has succeeded without its quorum", req)
+			}
+		}
+	}
+	missing := s.keyWithOneOwner("default", "missing")
+	expectFailures(
+		request{Op: "get", Key: missing},
+		request{Op: "batch_get", Keys: []string{missing}},
+		request{Op: "keys"},
+		request{Op: "get", Type: "consistent", Key: lock},
+		request{Op: "lock", Type: "consistent", Key: lock, TTLMillis: 60_000},
+		claim(lock),
+	)
+
+	for _, endpoint := range live {
+		endpoint.inject(missQuorum)
+	}
+	d.do(request{Op: "watch", Since: "all"})
+	expectFailures(slices.Concat(working, deletion, []request{{Op: "next"}})...)
+
+	// The client must find a node that has returned, although the other nodes keep responding.
+	dead[0].inject(noFault)
+	e2e.Eventually(s.T, e2e.ShortTimeout, "the client uses the node that has returned", func() error {
+		if r := try(increment("returned")); r.Error != "" {
+			return errors.New(r.Message)
+		}
+		return nil
+	})
+}
+
+// updatesInOutage checks that an update reads one replica only if a missed value would stay visible.
+func updatesInOutage(s *scenario) {
+	d, p := s.connectThroughProxy(s.urls...)
+	key := s.keyWithOneOwner("default", "cart")
+	update := request{Op: "update", Key: key, Value: "tea"}
+	d.expectError("unavailable", request{Op: "update", Key: key, Value: "tea", R: "quorum"})
+	d.expectError("unavailable", request{Op: "update", Key: key, Value: "tea", Consistency: "quorum"})
+	d.expectError("unavailable", request{Op: "update", Type: "consistent", Key: s.keyWithOneOwner("consistent", "cart"), Value: "tea"})
+
+	p.inject(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if strings.HasSuffix(r.URL.Path, "/props") {
+			http.Error(w, "forbidden", http.StatusForbidden)
+			return
+		}
+		node.ServeHTTP(w, r)
+	})
+	d.expectError("unavailable", update)
+
+	// The 502 of a proxy must not hide the missed quorum.
+	badGateway := func(w http.ResponseWriter, _ *http.Request, _ http.Handler) { w.WriteHeader(http.StatusBadGateway) }
+	p.inject(noFault, badGateway, badGateway, badGateway, noFault)
+	d.do(update)
+	d.do(update)
+	s.expectStrings(d.do(request{Op: "get", Key: key}).Values, "teatea")
+
+	for name := range strictBuckets {
+		s.bucket, d.bucket = name, name
+		d.expectError("unavailable", request{Op: "update", Key: s.keyWithOneOwner("default", name), Value: "tea"})
+	}
+}
+
+// feedInOutage checks that an open feed leaves an endpoint that other calls have found unresponsive.
+func feedInOutage(s *scenario) {
+	d, endpoints := s.connectForOutage(2)
+	var first atomic.Pointer[outageEndpoint]
+	for _, endpoint := range endpoints {
+		endpoint.inject(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+			switch {
+			case !strings.HasSuffix(r.URL.Path, "/changes"):
+				node.ServeHTTP(w, r)
+			case first.CompareAndSwap(nil, endpoint):
+				serveQuietFeed(w, r, "first")
+			default:
+				serveQuietFeed(w, r, "second")
+			}
+		})
+	}
+	d.do(request{Op: "watch", Since: "all"})
+	d.do(request{Op: "next"})
+
+	s.cutOff(d, first.Load())
+	if r := d.do(request{Op: "next"}); r.Cursor != "second" || first.Load().Attempts.Load() > 0 {
+		s.Errorf("the feed has continued with %+v, after %d attempts at the dead endpoint", r, first.Load().Attempts.Load())
+	}
+}
+
+// serveQuietFeed sends one cursor. The spaces after it keep the client's idle timeout from ending the feed.
+func serveQuietFeed(w http.ResponseWriter, r *http.Request, cursor string) {
+	w.Header().Set("X-Cartwheel-Receipt", "n=3")
+	fmt.Fprintf(w, "{\"cursor\":%q}\n", cursor)
+	for http.NewResponseController(w).Flush() == nil {
+		select {
+		case <-r.Context().Done():
+			return
+		case <-time.After(10 * time.Second):
+			fmt.Fprint(w, " ")
+		}
+	}
+}
+
+// returnAfterTotalOutage checks that a client tries a dead endpoint again once no other responds.
+func returnAfterTotalOutage(s *scenario) {
+	d, endpoints := s.connectForOutage(2)
+	s.cutOff(d, endpoints[0])
+
+	endpoints[1].losePower()
+	endpoints[0].inject(noFault)
+	for range 3 {
+		d.do(increment("likes"))
+	}
+	if count := endpoints[1].Attempts.Load(); count > 1 {
+		s.Errorf("the endpoint that has failed last got %d attempts, want at most 1", count)
+	}
+}
