@@ -96,7 +96,9 @@ func (g *goDriver) runBatch(bucket client.Bucket, keys []string, op client.Batch
 	}
 	results, err := g.client.BatchDo(g.ctx, bucket, ops, client.BatchOptions{})
 	for _, result := range results {
-		err = errors.Join(err, result.Err)
+		if !errors.Is(result.Err, client.ErrNotFound) {
+			err = errors.Join(err, result.Err)
+		}
 	}
 	return err
 }

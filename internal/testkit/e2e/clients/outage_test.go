@@ -50,7 +50,7 @@ func TestLastingOutage(t *testing.T) {
 	// The scenarios mostly wait for probes, so they overlap.
 	var group sync.WaitGroup
 	for name, run := range map[string]func(*scenario){
-		"calls": callsInOutage, "updates": updatesInOutage, "feed": feedInOutage, "return": returnAfterTotalOutage,
+		"calls": callsInOutage, "updates": updatesInOutage, "feed": feedInOutage, "return": lastEndpointFails,
 	} {
 		group.Go(func() { t.Run(name, func(t *testing.T) { c.forEachLanguage(t, run) }) })
 	}
@@ -261,8 +261,8 @@ func serveQuietFeed(w http.ResponseWriter, r *http.Request, cursor string) {
 	}
 }
 
-// returnAfterTotalOutage checks that a client tries a dead endpoint again once no other responds.
-func returnAfterTotalOutage(s *scenario) {
+// lastEndpointFails checks that a client tries a dead endpoint again once no other responds.
+func lastEndpointFails(s *scenario) {
 	d, endpoints := s.connectForOutage(2)
 	s.cutOff(d, endpoints[0])
 

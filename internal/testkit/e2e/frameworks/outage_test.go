@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
@@ -37,7 +38,8 @@ func TestWebSessionsInALastingOutage(t *testing.T) {
 		inParallel(func(worker int) {
 			for i := worker; i < len(visitors); i += parallelRequests {
 				results[i].existing = get(s.apps[0]+"set=item", visitors[i].cookie)
-				results[i].created = get(s.apps[0]+"set=user", "")
+				login := get(s.apps[0]+"set=user", "") // Express sends its status before it saves the session.
+				results[i].created = get(s.apps[0]+"read", login.cookie)
 			}
 		})
 		if count := holes[0].Attempts.Load() + holes[1].Attempts.Load() - before; count > 0 {
@@ -49,7 +51,7 @@ func TestWebSessionsInALastingOutage(t *testing.T) {
 			if r.existing.status == http.StatusOK {
 				existing++
 			}
-			if r.created.status == http.StatusOK {
+			if r.created.status == http.StatusOK && strings.Contains(r.created.body, `"user"`) {
 				created++
 			}
 		}
