@@ -16,17 +16,22 @@ func (g *getCore) untilNextSilence() time.Duration {
 	return max(wait, minHedgeDelay)
 }
 
-// repliesToStop returns the number of replies after which a partial read may stop early. Unless the
-// round has its own number, that is as many as the following write needs. With fewer replies, the
-// write would have to wait too, so stopping would gain nothing.
+// repliesToStop returns EnoughReplies or its default, with 0 for a majority. With fewer replies than
+// the following write needs, that write would have to wait too, so stopping would gain nothing.
+func (r *GetRequest) repliesToStop() int {
+	if r.EnoughReplies > 0 {
+		return r.EnoughReplies
+	}
+	return max(0, int(r.W))
+}
+
+// repliesToStop returns the number of replies after which a partial read may stop early.
 func (g *getCore) repliesToStop() int {
 	switch {
 	case g.isPatient:
 		return 0 // An earlier round has the result.
 	case g.enoughReplies > 0:
 		return g.enoughReplies
-	case g.options.W > 0:
-		return int(g.options.W)
 	}
 	return len(g.route.owners)/2 + 1
 }

@@ -93,7 +93,6 @@ type roundOptions struct {
 	earlier       *GetResult    // what another round has found, which this round merges and repairs too
 	spareTime     time.Duration // the most that distant owners may add to Timeout
 	patience      time.Duration // replaces Config.HintAfter in a partial round, which then needs no reply to stop
-	enoughReplies int           // see getCore.repliesToStop
 	asksAllOwners bool          // the round queries all owners at once, instead of as many as the quorums need
 	includeRecent bool          // see Read.IncludeRecent
 	uncounted     bool          // a failure does not count in Stats, because no request fails with it

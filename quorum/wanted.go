@@ -106,7 +106,7 @@ func (c *Coordinator) addPartialResult(ctx context.Context, r GetRequest, got, f
 func (r GetRequest) widened(needed *GetResult, available time.Duration) GetRequest {
 	wide := r.furtherRound(needed, maxWantedTime+valuesize.TransferTime(r.WantedBytes), available)
 	wide.R = r.WantedR
-	wide.enoughReplies = 1
+	wide.EnoughReplies = 1
 	return wide
 }
 
