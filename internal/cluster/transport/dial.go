@@ -51,8 +51,7 @@ func (s *session) needsTLS(timeout time.Duration) (bool, error) {
 // dialAndSetUp opens a TCP connection and calls setUp with it. The connection has the deadline of
 // ctx, and is closed if setUp fails.
 func (s *session) dialAndSetUp(ctx context.Context, setUp func(net.Conn) error) (net.Conn, error) {
-	start := time.Now()
-	nc, err := s.t.cfg.Network.Dial(ctx, s.remoteAddr)
+	nc, took, err := s.t.dialTCP(ctx, s.remoteAddr)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +61,7 @@ func (s *session) dialAndSetUp(ctx context.Context, setUp func(net.Conn) error) 
 	defer s.t.untrackConn(nc)
 	s.connected = true
 	if s.onConnect != nil {
-		s.onConnect(time.Since(start))
+		s.onConnect(took)
 	}
 	deadline, _ := ctx.Deadline()
 	if err = nc.SetDeadline(deadline); err == nil {

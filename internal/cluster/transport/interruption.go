@@ -59,9 +59,15 @@ func (g *gapDetector) hasRecentGapWithin(now, age time.Duration) bool {
 	return g.isInAftermath(now) && now-time.Duration(g.lastGapEnd.Load()) < age
 }
 
-// noteArrival records that data has arrived from some peer.
-func (t *Transport) noteArrival() {
-	t.arrivals.observe(time.Since(t.clock.start), minSilentHeartbeats*t.cfg.Heartbeat)
+// noteArrival records that data has arrived from some peer, on a connection with the given factor for idle heartbeats.
+func (t *Transport) noteArrival(idleTicks int) {
+	now := time.Since(t.clock.start)
+
+	// The arrival is recorded last, so that no other reader delivers a response before IsReconnecting is true.
+	if t.endsIsolation(now, idleTicks) {
+		t.reconnect(now)
+	}
+	t.arrivals.observe(now, minSilentHeartbeats*t.cfg.Heartbeat)
 }
 
 // WasInterrupted reports whether this process has recently been paused or suspended, or has heard from none of its peers. A

@@ -45,7 +45,7 @@ func TestPauseIsAnInterruption(t *testing.T) {
 func TestInterruptionDelaysOnlyOlderConnections(t *testing.T) {
 	for name, observe := range map[string]func(*Transport){
 		"pause":             func(tr *Transport) { tr.clock.ticks.observe(tr.clock.wallTime(), minPause) },
-		"network partition": (*Transport).noteArrival,
+		"network partition": func(tr *Transport) { tr.noteArrival(1) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			tr := &Transport{cfg: Config{Heartbeat: time.Second / 2}, clock: pauseClock{start: time.Now(), wall: time.Now}}

@@ -147,7 +147,7 @@ func (l *link) Read(b []byte) (int, error) {
 	n, err := l.nc.Read(b)
 	if n > 0 {
 		l.reads.Add(1)
-		l.t.noteArrival()
+		l.t.noteArrival(l.heartbeat.idleTicks)
 		l.bytesSinceFrame += n
 	}
 	return n, err

@@ -120,8 +120,12 @@ func (c *outgoing) sendLocked(k *pendingCall, timeout time.Duration) error {
 	if err := c.t.cfg.BeforeSend(req); err != nil {
 		return fmt.Errorf("%w: %w", ErrBusy, err)
 	}
-	if !c.t.cfg.LongPoll(req.Kind) && req.Size() <= maxTimedBytes {
-		k.sentAt = k.deadline.Add(-timeout)
+	if !c.t.cfg.LongPoll(req.Kind) {
+		now := k.deadline.Add(-timeout)
+		c.owner.noteCall(now)
+		if req.Size() <= maxTimedBytes {
+			k.sentAt = now
+		}
 	}
 	h := header{id: k.id, kind: uint8(req.Kind), ring: req.Ring, timeoutMillis: timeoutToMillis(timeout)}
 	if !c.enqueueMessage(h, req.Payload, req.Tail, c.t.cfg.MaxQueuedBytes, c.t.cfg.MaxMessageBytes, &k.finished) {

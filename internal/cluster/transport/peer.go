@@ -24,6 +24,7 @@ type peer struct {
 
 	largeResponseBytes atomic.Int64 // see Transport.LargeResponseBytes
 	largeResponseAt    atomic.Int64 // when that count last grew, by the pause clock
+	firstCallInSilence atomic.Int64 // the uptime at the first call since data arrived from any peer
 	roundTrip          roundTripEstimate
 
 	mu struct {
@@ -78,6 +79,7 @@ func (p *peer) startCall(req Request, done func(Response, error)) error {
 //	an attempt fails                 calls fail immediately; the next attempt follows after 50 ms to 5 s
 //	a connection closes after 5 s    the next attempt follows immediately, and new calls wait for it
 //	a connection closes sooner       this counts as a failed attempt
+//	this node's isolation has ended  attempts follow each other after 50 ms; see isolation.go
 //	there is no call for 5 minutes   the peer is removed
 func (p *peer) run() {
 	defer p.stop()
@@ -108,6 +110,9 @@ func (p *peer) run() {
 				failures++
 				p.setUnreachable(c, nil, failures)
 			}
+		}
+		if p.t.IsReconnecting() {
+			delays.Reset()
 		}
 		if failures > 0 {
 			p.waitForEvent(nil, delays.NextBackOff(), func() bool { return true })

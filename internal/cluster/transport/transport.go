@@ -24,6 +24,7 @@ type Transport struct {
 	incarnation uint64
 	clock       pauseClock
 	arrivals    gapDetector
+	isolations  isolations
 	ln          net.Listener
 	gossip      *Gossip
 	count       counters
