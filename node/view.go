@@ -115,6 +115,8 @@ func (n *Node) buildView(installed *ringState, gossipPeers []gossip.Peer, set *p
 	}
 	addresses := make([]string, len(v.Ring.Members()))
 	v.RoundTrip = func(member int) (time.Duration, time.Time) { return n.transport.RoundTrip(addresses[member]) }
+	v.IsReconnecting = n.transport.IsReconnecting
+	v.MayBeReachable = func(member int) bool { return !n.transport.IsUnreachable(addresses[member]) }
 	for i, m := range v.Ring.Members() {
 		p := peers[m.UUID]
 		addresses[i] = p.Peer

@@ -135,6 +135,9 @@ func (g *getCore) start(buf []getCall) ([]getCall, getStep) {
 	g.replicas = g.replicasBuf[:0]
 	for _, i := range g.route.owners {
 		c := readReplica{member: int32(i), down: !g.route.isUp(i) || g.partial && g.route.isFailing(i)}
+		if c.down && g.isPatient {
+			c.down = !g.route.mayReply(i)
+		}
 		if g.route.isForceRemoved(i) {
 			g.markFailed(&c, errForceRemoved)
 		}

@@ -162,7 +162,7 @@ func (g *getCore) startRead(i int, kind callKind) getCall {
 	call := g.newCall(i, kind)
 	call.mayWithhold = c.mayWithhold
 	// Only the first read may return a stub, so that each later full read makes progress. The capabilities of a node that is down are unknown.
-	call.allowStub, g.allowStub = g.allowStub && !c.down, false
+	call.allowStub, g.allowStub = g.allowStub && !c.down && g.route.isUp(int(c.member)), false
 	return call
 }
 

@@ -151,6 +151,7 @@ func (p *putCore) onWriteReply(buf []putCall, call putCall, w WriteReply, now ti
 	if needsFallback {
 		calls = p.replaceFailedReplicas(buf, now)
 	}
+	calls = p.askOutvotedOwners(calls, now)
 	return calls, p.finishStep(s, len(calls) > 0, now, false)
 }
 
@@ -163,6 +164,7 @@ func (p *putCore) onTimer(buf []putCall, now time.Duration) ([]putCall, putStep)
 	}
 	p.timerFiredEarly = !p.dotAssigned
 	calls := p.replaceFailedReplicas(buf, now)
+	calls = p.askOutvotedOwners(calls, now)
 	return calls, p.finishStep(putStep{}, len(calls) > 0, now, true)
 }
 

@@ -33,6 +33,7 @@ const (
 type writeSlot struct {
 	owner          int           // the owner's member index
 	lastSentAt     time.Duration // when the latest call for this slot was sent
+	askAgainAt     time.Duration // the earliest time for the next call of askOutvotedOwners to the owner
 	lastMember     int           // the member to which that call was sent
 	fallbacksUsed  int16         // one more than the index in route.allFallbacks of the slot's latest fallback node
 	pendingHints   int16         // number of hints that have had no reply yet
@@ -40,6 +41,7 @@ type writeSlot struct {
 	localHint      ackState      // state of the local hint; see hintLocally
 	hinted         bool          // a fallback node has stored the hint
 	down           bool          // the owner is down, so the put does not wait for it
+	wasUnreachable bool          // the latest failed call to the owner has had no reply
 	noMoreHints    bool          // send no further hints, for example after a permanent refusal
 	skipped        bool          // the owner is overloaded and was skipped; implies noMoreHints
 	missedReported bool          // Config.Missed has been called, or must not be called
@@ -63,6 +65,7 @@ func (s *writeSlot) recordReply(hint bool, w WriteReply) {
 		s.primary, s.ownerDurable = ackReceived, w.Durable
 	default:
 		s.primary = ackFailed
+		s.wasUnreachable = hasReason(w.Err, Unreachable)
 	}
 	// Fallback nodes would refuse the write for the same reason.
 	s.noMoreHints = s.noMoreHints || w.Err != nil && isPermanentRefusal(w.Err)

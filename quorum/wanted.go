@@ -168,7 +168,8 @@ func (p *putOp) wantedAcks(now time.Duration) wantedAcks {
 	route := &p.core.route
 
 	wanted := route.wantedAcks(o, p.core.quorums)
-	wanted.prefersOwners = o.Sloppy && !o.acceptsAnyReplica() && !p.hasWaitedInVain
+	hasGivenUp := p.hasWaitedInVain && !route.view.isReconnecting()
+	wanted.prefersOwners = o.Sloppy && !o.acceptsAnyReplica() && !hasGivenUp
 	wanted.wasForwarded = !p.mayForward
 	if wanted.count == 0 {
 		return wanted

@@ -57,11 +57,12 @@ func (g *getCore) hasOutvotedOwners() bool {
 	for i := range g.route.owners {
 		owner := &g.replicas[i]
 		hasHadItsTime := g.now >= g.unresponsiveAt(i)+ownerPatience && owner.state != stateIdle
+		hasHadItsChance := (hasHadItsTime || owner.state == stateFailed) && !g.route.view.isReconnecting()
 
 		switch s := g.summarizeSlot(i); {
 		case s.ownerReplied():
 			votes.replied++
-		case s.awaitsOwner && !hasHadItsTime && !g.route.isFailing(int(owner.member)):
+		case !hasHadItsChance && g.route.mayReply(int(owner.member)):
 			votes.awaited++
 		}
 	}
@@ -81,8 +82,7 @@ func (c *Coordinator) addOutvotedOwners(ctx context.Context, r *GetRequest, got 
 		available = r.writeTimeout - elapsed - timeForWrite
 	}
 
-	owners := r.ofOwnersAlone(&got, available)
-	found, err := c.runRound(ctx, &owners)
+	found, err := c.readOwnersAlone(ctx, r, got, available)
 	if ctx.Err() != nil || errors.Is(err, ErrQuotaExceeded) {
 		return found, err
 	}
@@ -100,7 +100,7 @@ func (c *Coordinator) addOutvotedOwners(ctx context.Context, r *GetRequest, got 
 		got.hasWaitedInVain = waited >= ownerPatience/2
 
 		// With RepairBefore, the result may hold only what a quorum has stored.
-		hasUsableObject := owners.earlier != nil && !found.Object.Missing() && !r.RepairBefore
+		hasUsableObject := !got.Object.IsStub() && !found.Object.Missing() && !r.RepairBefore
 		if hasUsableObject {
 			got.Unanimous = got.Unanimous && found.Object.Equal(got.Object)
 			got.Object = found.Object
@@ -181,13 +181,16 @@ func (p *putCore) quorumDue(owners []int, quorum int, now time.Duration) time.Du
 
 	for i := range p.slots {
 		s := &p.slots[i]
-		isExpected := s.primary == ackPending && !s.down && !p.route.isFailing(s.owner)
-		overdueAt := p.overdueAt(s.owner, now)
+		isExpected := s.primary == ackPending && p.route.mayReply(s.owner)
+		overdueAt := p.overdueAt(s, now)
 
 		switch {
 		case !slices.Contains(owners, s.owner):
 		case s.primary == ackReceived:
 			votes.replied++
+		case p.deservesNewCall(s), isExpected && p.route.view.isReconnecting():
+			votes.awaited++
+			due = min(due, now+askAgainInterval)
 		case isExpected && now < overdueAt:
 			votes.awaited++
 			due = min(due, overdueAt) // The put then decides again.
@@ -202,18 +205,22 @@ func (p *putCore) quorumDue(owners []int, quorum int, now time.Duration) time.Du
 
 // overdueAt returns when the put stops waiting for an outvoted owner. A large object gets more time
 // for as long as the owner shows signs of life.
-func (p *putCore) overdueAt(owner int, now time.Duration) time.Duration {
-	roundTrip := p.route.view.RoundTripTo(owner)
+func (p *putCore) overdueAt(s *writeSlot, now time.Duration) time.Duration {
+	roundTrip := p.route.view.RoundTripTo(s.owner)
 	transfer := p.transferTime + roundTrip*flightsFor(p.objectBytes)
 
-	heardAt := max(p.sentAt, p.route.lastHeardFrom(owner, now))
-	return min(heardAt, p.sentAt+transfer) + p.hintAfter + ownerPatience + roundTrip
+	sentAt := max(p.sentAt, s.askAgainAt-askAgainInterval)
+	heardAt := max(sentAt, p.route.lastHeardFrom(s.owner, now))
+	return min(heardAt, sentAt+transfer) + p.hintAfter + ownerPatience + roundTrip
 }
 
 // endOfSpareTime returns the time by which the put must respond, so that the wait causes no timeout.
 func (p *putCore) endOfSpareTime() time.Duration {
 	start := p.deadline - p.timeout
 	end := start + p.timeout/wantedWriteShares
+	if p.route.view.isReconnecting() {
+		end = p.deadline - p.timeout/wantedWriteShares // The isolation may have used up the usual share.
+	}
 	if !p.wanted.wasForwarded {
 		return end
 	}

@@ -25,6 +25,10 @@ type View struct {
 	Quiet func(member int) time.Duration
 	// RoundTrip returns the usual round trip to the member, and when it was measured. It may be nil.
 	RoundTrip func(member int) (usual time.Duration, measuredAt time.Time)
+	// IsReconnecting reports whether this node was isolated until just now, so that healthy members may seem to have failed. It may be nil.
+	IsReconnecting func() bool
+	// MayBeReachable reports whether the transport would send a call to the member, whatever gossip says. It may be nil.
+	MayBeReachable func(member int) bool
 
 	// Unsupported holds the capabilities that at least one live member lacks. Use Supports to read it.
 	Unsupported Capabilities

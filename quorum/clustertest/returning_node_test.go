@@ -1,0 +1,188 @@
+package clustertest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/longtest"
+	"cartwheel/internal/testkit/nodetest"
+)
+
+// returningNode is a cluster of five in which one node loses all its links. The link to a fallback
+// node returns first.
+type returningNode struct {
+	env              *nodetest.Env
+	nodes            []*nodetest.Node
+	victim, fallback *nodetest.Node
+	writer           *nodetest.Node // another owner of all keys
+	order            []*nodetest.Node
+	usedKeys         int
+}
+
+// startReturningNode chooses the victim by its position in the preference list of all keys.
+func startReturningNode(env *nodetest.Env, position int) *returningNode {
+	nodes := env.StartCluster(5)
+	env.AwaitInSync(nodes)
+	nodetest.PauseRepair(nodes, true)
+
+	order := env.InPreferenceOrder(nodes, "b", "k")
+	return &returningNode{env: env, nodes: nodes, order: order, victim: order[position], writer: order[1], fallback: order[3]}
+}
+
+// newKey returns the path of a key that has the value "old" on all owners.
+func (c *returningNode) newKey() string {
+	for {
+		c.usedKeys++
+		key := fmt.Sprint("k", c.usedKeys)
+		if slices.Equal(c.env.InPreferenceOrder(c.nodes, "b", key), c.order) {
+			path := "/v1/buckets/b/keys/" + key
+			c.writer.Want(204, "PUT", path+"?pw=all", "old")
+			return path
+		}
+	}
+}
+
+func (c *returningNode) isolate() {
+	for _, other := range c.nodes {
+		if other != c.victim {
+			c.env.Net.Partition([]string{c.victim.Host()}, []string{other.Host()})
+		}
+	}
+}
+
+func (c *returningNode) reachFallback() {
+	c.env.Net.Heal(c.victim.Host(), c.fallback.Host())
+	c.env.Net.Heal(c.fallback.Host(), c.victim.Host())
+}
+
+// check sends one request to the victim, and reports whether the request has succeeded.
+func (c *returningNode) check(t *testing.T, when, method, path string) bool {
+	body := ""
+	if method == "PUT" {
+		body = "newest"
+		path = strings.TrimPrefix(path, "/v1") // Such a PUT does not read first.
+	}
+
+	resp, err := c.victim.Request(method, path, body, "Content-Type", "text/plain")
+	if err != nil {
+		t.Errorf("%s: %s: %v", when, method, err)
+		return false
+	}
+	if resp.Status == 503 {
+		return false
+	}
+
+	receipt := resp.Header.Get("X-Cartwheel-Receipt")
+	hasWarned := resp.Header.Get("X-Cartwheel-Warning") != ""
+	switch {
+	case !strings.Contains(receipt, "primaries=2") && !strings.Contains(receipt, "primaries=3"):
+		t.Errorf("%s: a fallback node has completed the quorum of a %s: %d (%s)", when, method, resp.Status, receipt)
+	case method == "GET" && resp.Body != "new":
+		t.Errorf("%s: a read has returned %v", when, resp)
+	case method == "DELETE" && !hasWarned:
+		if after, err := c.writer.Request("GET", path+"?pr=2", ""); err != nil || after.Status != 404 {
+			t.Errorf("%s: a read after a delete has returned %v (%v)", when, after, err)
+		}
+	}
+	return true
+}
+
+// runOutage sends requests to the victim from a second before the end of its isolation.
+func (c *returningNode) runOutage(t *testing.T, length time.Duration) {
+	const waves = 16
+	methods := []string{"GET", "PUT", "DELETE"}
+
+	var paths []string
+	for range waves * len(methods) {
+		paths = append(paths, c.newKey())
+	}
+
+	c.isolate()
+	end := time.Now().Add(length)
+	time.AfterFunc(length, c.reachFallback)
+	time.AfterFunc(length+1200*time.Millisecond, c.env.Net.HealAll)
+
+	var requests sync.WaitGroup
+	for i, path := range paths {
+		wave := i / len(methods)
+		offset := time.Duration(wave*wave)*30*time.Millisecond - time.Second
+		when := fmt.Sprintf("%v after an isolation of %v", offset, length)
+
+		requests.Go(func() {
+			if resp, err := c.writer.Request("PUT", path, "new"); err != nil || resp.Status != 204 {
+				t.Errorf("a write during the isolation has returned %v (%v)", resp, err)
+			}
+
+			time.Sleep(time.Until(end.Add(offset)))
+			hasSucceeded := c.check(t, when, methods[i%len(methods)], path)
+			if !hasSucceeded && wave == waves-1 {
+				t.Errorf("%s: requests still fail", when)
+			}
+		})
+	}
+	requests.Go(func() { c.checkLists(t, fmt.Sprint("listed", length.Milliseconds()), end) })
+	requests.Wait()
+}
+
+// checkLists creates a key during the isolation. The victim's lists must have that key, fail or warn.
+func (c *returningNode) checkLists(t *testing.T, key string, end time.Time) {
+	if resp, err := c.writer.Request("PUT", "/v1/buckets/b/keys/"+key, "new"); err != nil || resp.Status != 204 {
+		t.Errorf("a write during the isolation has returned %v (%v)", resp, err)
+	}
+
+	time.Sleep(time.Until(end))
+	for range 8 {
+		time.Sleep(250 * time.Millisecond)
+		resp, err := c.victim.Request("GET", "/v1/buckets/b/keys?prefix="+key, "")
+
+		admitsGaps := resp.Status == 503 || resp.Header.Get("X-Cartwheel-Warning") != ""
+		if err != nil || !admitsGaps && !strings.Contains(resp.Body, key) {
+			t.Errorf("a list lacks %s: %v (%v)", key, resp, err)
+		}
+	}
+}
+
+// The lengths of the isolations let the circuit breakers, the connections, the dials and gossip give up in turn.
+func TestReturningNodeAsksTheOwnersAgain(t *testing.T) {
+	for _, position := range longtest.Sample([]int{0}, []int{0, 4}) {
+		t.Run(fmt.Sprint("position ", position), func(t *testing.T) {
+			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+				c := startReturningNode(env, position)
+				for _, millis := range longtest.Sample([]time.Duration{3000}, []time.Duration{1200, 1800, 3000, 10_000, 45_000}) {
+					c.runOutage(t, millis*time.Millisecond)
+					env.AwaitUp(c.nodes...)
+				}
+			})
+		})
+	}
+}
+
+func TestNodeThatReachesOnlyAFallbackStaysAvailable(t *testing.T) {
+	longtest.LeaveToCheck(t, "TestEndlessReconnectingDelaysRequestsButFailsNone checks the limits of the wait")
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		c := startReturningNode(env, 0)
+		path := c.newKey()
+
+		c.isolate()
+		time.Sleep(3 * time.Second)
+		c.reachFallback()
+
+		env.Await("the connection to the fallback node", func() bool {
+			resp, err := c.victim.Request("GET", path+"?timeout=500", "")
+			return err == nil && resp.Status == 200
+		})
+		c.victim.Want(204, "PUT", path+"?timeout=500", "new")
+		c.victim.Want(204, "PUT", path, "newer")
+
+		time.Sleep(time.Second)
+		start := time.Now()
+		c.victim.Want(204, "DELETE", path, "")
+		if took := time.Since(start); took > 100*time.Millisecond {
+			t.Errorf("a delete took %v of virtual time after the owners had had their new chance", took)
+		}
+	})
+}

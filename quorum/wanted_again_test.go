@@ -1,0 +1,64 @@
+package quorum
+
+import (
+	"testing"
+	"time"
+)
+
+// editViews applies a change to each view that the node's coordinator gets.
+func (n *testNode) editViews(change func(*View)) {
+	original := n.coordinator.view
+	n.coordinator.view = func() *View {
+		v := *original()
+		change(&v)
+		return &v
+	}
+}
+
+func TestOwnersThatGossipWronglyReportsAsDownAreNotOutvoted(t *testing.T) {
+	for name, doubt := range map[string]func(*View){
+		"reconnecting": func(v *View) { v.IsReconnecting = func() bool { return true } },
+		"connected":    func(v *View) { v.MayBeReachable = func(int) bool { return true } },
+	} {
+		runWithOwners(t, name, func(t *testing.T, c *testCluster, nodes []*testNode) {
+			fallback := nodes[3].coordinator.view().Self
+			nodes[0].editViews(func(v *View) {
+				v.Alive = make([]bool, len(v.Alive))
+				v.Alive[fallback] = true
+				doubt(v)
+			})
+			c.delayCallsTo(overdueReply, nodes[1], nodes[2])
+
+			written, err := nodes[0].put("v", sloppyOptions(3))
+			if err != nil || written.Receipt.Primaries < 2 {
+				t.Errorf("the put has returned %+v, %v", written.Receipt, err)
+			}
+			read, err := nodes[0].get(sloppyOptions(3))
+			if err != nil || read.Receipt.Primaries < 2 {
+				t.Errorf("the read has returned %+v, %v", read.Receipt, err)
+			}
+		})
+	}
+}
+
+func TestEndlessReconnectingDelaysRequestsButFailsNone(t *testing.T) {
+	runWithOwners(t, "two owners are down", func(t *testing.T, c *testCluster, nodes []*testNode) {
+		c.takeDown(nodes[1], nodes[2])
+		nodes[0].editViews(func(v *View) { v.IsReconnecting = func() bool { return true } })
+		o := sloppyOptions(3)
+
+		check := func(request string, start time.Time, err error) {
+			if took := time.Since(start); err != nil || took < o.Timeout/3 || took > o.Timeout*3/4 {
+				t.Errorf("the %s has returned %v after %v of %v", request, err, took, o.Timeout)
+			}
+		}
+
+		start := time.Now()
+		_, err := nodes[0].put("v", o)
+		check("put", start, err)
+
+		start = time.Now()
+		_, err = nodes[0].get(o)
+		check("read", start, err)
+	})
+}
