@@ -14,6 +14,7 @@ const (
 	judgedHealthyPut    = "judged puts without faults"
 	judgedHealthyDelete = "judged deletes without faults"
 	judgedSingleFault   = "judged during a single fault"
+	judgedFailedNode    = "judged at a returning node"
 	judgedPut           = "judged puts during faults"
 	judgedDelete        = "judged deletes during faults"
 
@@ -41,6 +42,8 @@ type trialStep struct {
 	method      string
 	start, end  time.Time
 	description string
+
+	isAtFailedNode bool // the node is frozen or isolated, or has just returned
 }
 
 // hasSucceeded reports whether the request has reached its quorums, whatever it has found.
@@ -62,13 +65,20 @@ func (s trialStep) warning() string { return s.Header.Get("X-Cartwheel-Warning")
 
 // judge returns the category of a trial, and describes its violation if it has one.
 func (p *freshnessPlan) judge(t *freshnessTrial, h *History) (category, violation string) {
-	isComplete := t.steps[len(t.steps)-1].hasSucceeded()
+	last := t.steps[len(t.steps)-1]
+	isComplete := last.hasSucceeded()
 	isPromised := p.r+p.w > p.n
 	switch {
 	case !isComplete && t.isHealthy:
 		return trialFailed, "a request failed although all nodes were up"
+	case !isComplete && last.isAtFailedNode:
+		return trialFailed, ""
 	case !isComplete && t.singleFault != "":
 		return trialFailed, "a request failed during a single fault"
+	case isComplete && t.steps[1].isAtFailedNode && t.steps[1].warning() != "":
+		return exemptByWarning, ""
+	case isComplete && (t.steps[1].isAtFailedNode || last.isAtFailedNode):
+		return judgedFailedNode, t.findStaleness()
 	case t.singleFault != "":
 		return judgedSingleFault, t.findStaleness()
 	case !isComplete:

@@ -7,10 +7,11 @@ import (
 	"time"
 )
 
-// These are the values of a trial's two writes.
+// These are the values of a trial's two writes, and the value that some keys have before their trial.
 const (
-	oldValue = "1"
-	newValue = "2"
+	initialValue = "0"
+	oldValue     = "1"
+	newValue     = "2"
 )
 
 // freshnessClient tests the quorums of a bucket. It uses HTTP, because the bucket's properties are
@@ -20,7 +21,7 @@ type freshnessClient struct {
 	plan   *freshnessPlan
 	rng    *rand.Rand
 	trials []*freshnessTrial
-	fault  *singleFault // nil outside runDuringSingleFault
+	fault  *singleFault // nil outside runDuringSingleFaults
 }
 
 func newFreshnessClient(c *Cluster) *freshnessClient {
@@ -37,14 +38,22 @@ func (s *freshnessClient) run(until time.Time) {
 
 // runTrial writes a new key, replaces or deletes its value, and reads the key, each through a random
 // node. It stops at the first request that fails.
-func (s *freshnessClient) runTrial(isHealthy bool) {
+func (s *freshnessClient) runTrial(isHealthy bool) { s.runSteps(s.addTrial(isHealthy)) }
+
+func (s *freshnessClient) addTrial(isHealthy bool) *freshnessTrial {
 	t := &freshnessTrial{key: fmt.Sprint("f", len(s.trials)), isHealthy: isHealthy}
 	s.trials = append(s.trials, t)
-	path := "/v1/buckets/" + freshBucket + "/keys/" + t.key
+	return t
+}
+
+func (t *freshnessTrial) path() string { return "/v1/buckets/" + freshBucket + "/keys/" + t.key }
+
+func (s *freshnessClient) runSteps(t *freshnessTrial) {
+	path := t.path()
 
 	// If all owners have the old value, a read can return it. Otherwise, the second write can miss it.
 	query := "?returnbody=true"
-	if isHealthy && s.rng.IntN(2) == 0 {
+	if t.isHealthy && s.rng.IntN(2) == 0 {
 		query += "&pw=all"
 	}
 	if !s.send(t, http.MethodPut, path+query, oldValue, jsonHeader) {
@@ -56,7 +65,7 @@ func (s *freshnessClient) runTrial(isHealthy bool) {
 		header.Set(contextHeader, t.steps[0].Header.Get(contextHeader))
 	}
 	if s.rng.IntN(2) == 0 {
-		header.Set("X-Cartwheel-Request-Id", fmt.Sprintf("%032x", len(s.trials)))
+		header.Set("X-Cartwheel-Request-Id", fmt.Sprintf("%032x", t.key))
 		header.Set("X-Cartwheel-Attempt", "1")
 	}
 
@@ -79,7 +88,13 @@ func (s *freshnessClient) send(t *freshnessTrial, method, path, body string, hea
 	}
 	via := active[s.rng.IntN(len(active))]
 
-	step := trialStep{method: method, start: time.Now()}
+	isForVictim := s.fault != nil && s.fault.victimStep > 0 && s.fault.victimStep == len(t.steps)
+	if isForVictim {
+		time.Sleep(time.Until(s.fault.victimTime))
+		via = s.fault.victim
+	}
+
+	step := trialStep{method: method, start: time.Now(), isAtFailedNode: isForVictim && s.fault.isCutOff}
 	step.description = fmt.Sprintf("%s %s %v at %s", method, path, header, s.c.machines[via].name)
 	step.Response = s.c.send(via, method, path, body, header)
 	step.end = time.Now()

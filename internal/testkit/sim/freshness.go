@@ -60,8 +60,7 @@ func (s *freshnessClient) runWhileHealthy() bool {
 		return false
 	}
 
-	isHealthy := func() bool { return s.c.allMembersUp() && s.c.allRecovered() }
-	if !s.c.waitFor("all nodes to be up and recovered", isHealthy) {
+	if !s.c.waitFor("all nodes to be up and recovered", s.isClusterHealthy) {
 		return false
 	}
 
@@ -70,8 +69,7 @@ func (s *freshnessClient) runWhileHealthy() bool {
 		s.runTrial(true)
 	}
 
-	s.runDuringSingleFault()
-	if !s.c.waitFor("all nodes to recover from a single fault", isHealthy) {
+	if !s.runDuringSingleFaults() {
 		return false
 	}
 
@@ -80,6 +78,8 @@ func (s *freshnessClient) runWhileHealthy() bool {
 	}
 	return true
 }
+
+func (s *freshnessClient) isClusterHealthy() bool { return s.c.allMembersUp() && s.c.allRecovered() }
 
 // check judges the trials, and fails the test with each violation. All faults must have ended.
 func (s *freshnessClient) check(h *History) (counts map[string]int) {

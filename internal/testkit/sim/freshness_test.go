@@ -54,7 +54,7 @@ func reportFreshness(t *testing.T, counts map[string]int, histories int64) {
 	}
 
 	t.Attr("freshness", formatCounts(counts))
-	for _, category := range []string{judgedHealthyPut, judgedHealthyDelete, judgedSingleFault, judgedPut, judgedDelete} {
+	for _, category := range []string{judgedHealthyPut, judgedHealthyDelete, judgedSingleFault, judgedFailedNode, judgedPut, judgedDelete} {
 		if histories >= 30 && counts[category] == 0 {
 			t.Errorf("the histories tested too little: the count of %q is 0", category)
 		}
