@@ -10,6 +10,7 @@ import (
 
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 )
 
 // returningNode is a cluster of five in which one node loses all its links. The link to a fallback
@@ -24,8 +25,8 @@ type returningNode struct {
 }
 
 // startReturningNode chooses the victim by its position in the preference list of all keys.
-func startReturningNode(env *nodetest.Env, position int) *returningNode {
-	nodes := env.StartCluster(5)
+func startReturningNode(env *nodetest.Env, position int, change ...func(*node.Config)) *returningNode {
+	nodes := env.StartCluster(5, change...)
 	env.AwaitInSync(nodes)
 	nodetest.PauseRepair(nodes, true)
 
@@ -164,7 +165,8 @@ func TestReturningNodeAsksTheOwnersAgain(t *testing.T) {
 func TestNodeThatReachesOnlyAFallbackStaysAvailable(t *testing.T) {
 	longtest.LeaveToCheck(t, "TestEndlessReconnectingDelaysRequestsButFailsNone checks the limits of the wait")
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		c := startReturningNode(env, 0)
+		// Gossip must not report the fallback node as down, because no request would then ask that node.
+		c := startReturningNode(env, 0, func(cfg *node.Config) { cfg.Gossip.ProbeInterval = 5 * time.Second })
 		path := c.newKey()
 
 		c.isolate()
