@@ -60,5 +60,14 @@ func TestWebSessionsInALastingOutage(t *testing.T) {
 		if existing == 0 || created == 0 || existing == len(visitors) {
 			t.Errorf("%s have worked, want only those with two live owners", summary)
 		}
+
+		if s.framework == "express" && created < len(visitors) {
+			e2e.Eventually(t, e2e.ShortTimeout, "Express logs the failed automatic save", func() error {
+				if !strings.Contains(s.processes[0].Stderr.String(), "Could not save the web session") {
+					return errors.New("the log has no such error")
+				}
+				return nil
+			})
+		}
 	})
 }

@@ -43,11 +43,17 @@ func TestDjangoEngineContract(t *testing.T) {
 
 func TestExpressExampleOfTheManual(t *testing.T) {
 	dir, port := installedProject(t, "js"), lab.AllocatePorts(t, 0)
-	program := strings.Replace(manualExample(t, "js", "http://"+startNodes(t, 1)[0].HTTP), "(3000", "("+strconv.Itoa(port), 1)
+	node := startNodes(t, 1)[0]
+	program := strings.Replace(manualExample(t, "js", "http://"+node.HTTP), "(3000", "("+strconv.Itoa(port), 1)
 	url := "http://" + e2e.Addr(port)
 	awaitResponse(t, start(t, dir, `SESSION_SECRET=test exec node --input-type=module --eval "$1"`, program), url, "")
 	if r := get(url, get(url, "").cookie); r.body != `{"visits":2}` {
 		t.Errorf("the second visit returned %+v", r)
+	}
+
+	node.Kill()
+	if r := get(url, ""); r.status != http.StatusInternalServerError {
+		t.Errorf("a visit whose new session cannot be saved returned %+v", r)
 	}
 }
 
