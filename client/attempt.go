@@ -126,9 +126,7 @@ func (c *Client) recordResult(ctx context.Context, o attemptResult) {
 	case o.isPermanentError():
 	case ctx.Err() == nil:
 		c.endpoints.recordFailure(o.endpoint, time.Now())
-		if neverSent(o.err) {
-			c.endpoints.recordRefusedConnection(o.endpoint)
-		}
+		c.endpoints.recordLostRequest(o.endpoint, !neverSent(o.err))
 	case !errors.As(o.err, new(notSentError)):
 		c.endpoints.recordAbandoned(o.endpoint, o.sentAt)
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {

@@ -57,7 +57,8 @@ type endpointState struct {
 	slowCalls     int       // slow calls since the last response; see maxSlowCalls
 	unresponsive  bool      // a probe has timed out, and no response has arrived since
 
-	refusesConnections bool // a request could not be sent, and no response has arrived since
+	hasLostRequest bool // a request has failed without a response, and none has arrived since
+	isUnreachable  bool // see recordLostRequest
 }
 
 // suspect starts a cooldown.

@@ -11,11 +11,12 @@ import (
 // rules, which docs/internals/failover.md describes.
 
 // responds reports whether a call can expect a response, which may be an error status.
-func (s endpointState) responds() bool { return !s.unresponsive && !s.refusesConnections }
+func (s endpointState) responds() bool { return !s.unresponsive && !s.isUnreachable }
 
 func (s *endpointState) markResponsive() {
 	s.unresponsive = false
-	s.refusesConnections = false
+	s.hasLostRequest = false
+	s.isUnreachable = false
 }
 
 // isSkippedLocked reports whether no call may wait for endpoint i. A closed pool skips nothing,
@@ -110,11 +111,15 @@ func (e *endpointPool) probeAll() {
 	}
 }
 
-// recordRefusedConnection records that a request could not be sent to endpoint i.
-func (e *endpointPool) recordRefusedConnection(i int) {
+// recordLostRequest records that endpoint i has not responded to a request. If the request was sent,
+// only its connection may have broken, so it takes a second loss to make the endpoint unreachable.
+func (e *endpointPool) recordLostRequest(i int, wasSent bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.states[i].refusesConnections = true
+
+	state := &e.states[i]
+	state.isUnreachable = state.hasLostRequest || !wasSent
+	state.hasLostRequest = true
 }
 
 // watchFeed has the stream of resp canceled when its endpoint must be skipped. It may be called

@@ -130,7 +130,7 @@ class Cluster {
       const wasCanceled = signal?.aborted && signal.reason?.name !== "TimeoutError";
       if (!wasCanceled && !wasAbortedBefore && !attempt.replacement) {
         attempt.endpoint.suspect();
-        if (failure.neverSent) attempt.endpoint.refusesConnections = true;
+        attempt.endpoint.recordLostRequest(!failure.neverSent);
         this.transport.closeIdle?.(attempt.endpoint.url);
       }
       return calls.map((_, i) => results[i] ?? failure);

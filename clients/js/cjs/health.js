@@ -19,7 +19,8 @@ class Endpoint {
   busyUntil = -Infinity;
   lastResponse = -Infinity;
   isUnresponsive = false;
-  refusesConnections = false;
+  hasLostRequest = false;
+  isUnreachable = false;
   feeds = new Set();
   isRecovering = false;
   probe;
@@ -36,7 +37,7 @@ class Endpoint {
     return this.cooldownUntil === 0 && (!this.probe || this.lastResponse > this.probe.start);
   }
   get responds() {
-    return !this.isUnresponsive && !this.refusesConnections;
+    return !this.isUnresponsive && !this.isUnreachable;
   }
   get isBusy() {
     return this.busyUntil > performance.now();
@@ -54,9 +55,14 @@ class Endpoint {
     this.markResponsive();
     if (sentAt >= this.suspectSince) this.cooldownUntil = 0;
   }
+  recordLostRequest(wasSent) {
+    this.isUnreachable = this.hasLostRequest || !wasSent;
+    this.hasLostRequest = true;
+  }
   markResponsive() {
     this.isUnresponsive = false;
-    this.refusesConnections = false;
+    this.hasLostRequest = false;
+    this.isUnreachable = false;
   }
 }
 class Health {

@@ -66,7 +66,7 @@ export class Feed {
         refusals = new Refusals();
         endpoint.suspect();
       }
-      if (failure.neverSent) endpoint.refusesConnections = true;
+      if (failure.status === 0) endpoint.recordLostRequest(!failure.neverSent);
       cluster.health.probeUnresponsive();
       if (failure.status === 0) cluster.transport.closeIdle?.(endpoint.url);
       if (this.#wasAccepted) cluster.warn(`The change feed of ${name} will resume from its last cursor. ${describeFailure(failure)}`);

@@ -29,8 +29,9 @@ export class Endpoint {
   lastResponse = -Infinity;
   /** A probe has timed out, and no response has arrived since. */
   isUnresponsive = false;
-  /** A request could not be sent, and no response has arrived since. */
-  refusesConnections = false;
+  /** A request has failed without a response, and none has arrived since. */
+  hasLostRequest = false;
+  isUnreachable = false;
   /** @type {Set<Exchange>} The open feeds that can continue at another endpoint. */
   feeds = new Set();
   isRecovering = false;
@@ -58,7 +59,7 @@ export class Endpoint {
 
   /** Whether a call can expect a response, which may be an error status. */
   get responds() {
-    return !this.isUnresponsive && !this.refusesConnections;
+    return !this.isUnresponsive && !this.isUnreachable;
   }
 
   get isBusy() {
@@ -82,9 +83,19 @@ export class Endpoint {
     if (sentAt >= this.suspectSince) this.cooldownUntil = 0;
   }
 
+  /**
+   * If the request was sent, only its connection may have broken, so it takes a second loss to make the endpoint unreachable.
+   * @param {boolean} wasSent
+   */
+  recordLostRequest(wasSent) {
+    this.isUnreachable = this.hasLostRequest || !wasSent;
+    this.hasLostRequest = true;
+  }
+
   markResponsive() {
     this.isUnresponsive = false;
-    this.refusesConnections = false;
+    this.hasLostRequest = false;
+    this.isUnreachable = false;
   }
 }
 

@@ -48,6 +48,10 @@ async function execute(request) {
       return {};
     case "keys":
       return { keys: await collect(bucket.keys()) };
+    case "query": {
+      const hits = await collect(bucket.query("tag_bin", request.value));
+      return { keys: hits.map((hit) => hit.key) };
+    }
     case "watch":
       await feed?.return();
       feed = bucket.watch({ since: request.since });

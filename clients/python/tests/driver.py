@@ -55,6 +55,9 @@ class Driver:
             case "keys":
                 keys = target.keys()
                 return {"keys": list(keys) if self.is_blocking else [key async for key in keys]}
+            case "query":
+                hits = target.query("tag_bin", arguments["value"])
+                return {"keys": [hit.key for hit in hits] if self.is_blocking else [hit.key async for hit in hits]}
             case "watch":
                 self.feed = target.watch(**arguments)
             case "next":

@@ -178,7 +178,7 @@ class Attempt:
     def record_failure(self, error: NoReplyError, now: float) -> None:
         if not self._replacement:
             self.has_lost_connection = error.sent
-            self.endpoint.refuses_connections |= not error.sent
+            self.endpoint.record_lost_request(error.sent)
             self.endpoint.suspect(now)
 
     def stop(self) -> None:

@@ -63,6 +63,13 @@ func (g *goDriver) execute(req request) (r reply, err error) {
 			}
 			r.Keys = append(r.Keys, name)
 		}
+	case "query":
+		for hit, err := range g.client.Query(g.ctx, bucket, client.IndexQuery{Index: "tag_bin", From: req.Value}) {
+			if err != nil {
+				return r, err
+			}
+			r.Keys = append(r.Keys, hit.Key.Key)
+		}
 	case "watch":
 		next, stop := iter.Pull2(g.client.Watch(g.ctx, bucket, client.WatchOptions{Since: req.Since, Values: true}))
 		g.nextEvent = next
@@ -119,7 +126,7 @@ func errorKind(req request, err error) string {
 		return "unknown"
 	case errors.Is(err, client.ErrPrecondition):
 		return "condition"
-	case missedQuorum, errors.Is(err, client.ErrUnreachable), errors.As(err, new(*client.ListError)):
+	case missedQuorum, errors.Is(err, client.ErrUnreachable), errors.As(err, new(*client.ListError)), errors.As(err, new(*client.QueryError)):
 		return "unavailable"
 	}
 	return "other"

@@ -51,6 +51,7 @@ func TestLastingOutage(t *testing.T) {
 	var group sync.WaitGroup
 	for name, run := range map[string]func(*scenario){
 		"calls": callsInOutage, "updates": updatesInOutage, "feed": feedInOutage, "return": lastEndpointFails,
+		"slow": onlySlowEndpointWorks, "sibling": updateKeepsMissedValue,
 	} {
 		group.Go(func() { t.Run(name, func(t *testing.T) { c.forEachLanguage(t, run) }) })
 	}
@@ -160,8 +161,8 @@ func callsInOutage(s *scenario) {
 
 	expectFailures := func(requests ...request) {
 		for _, req := range requests {
-			if try(req).Error == "" {
-				s.Errorf("the request %+v has succeeded without its quorum", req)
+			if r := try(req); r.Error == "" || req.Op == "query" && r.Error != "unavailable" {
+				s.Errorf("the request %+v must miss its quorum, but has the reply %+v", req, r)
 			}
 		}
 	}
@@ -170,6 +171,7 @@ func callsInOutage(s *scenario) {
 		request{Op: "get", Key: missing},
 		request{Op: "batch_get", Keys: []string{missing}},
 		request{Op: "keys"},
+		request{Op: "query", Value: "tea"},
 		request{Op: "get", Type: "consistent", Key: lock},
 		request{Op: "lock", Type: "consistent", Key: lock, TTLMillis: 60_000},
 		claim(lock),
@@ -220,6 +222,50 @@ func updatesInOutage(s *scenario) {
 		s.bucket, d.bucket = name, name
 		d.expectError("unavailable", request{Op: "update", Key: s.keyWithOneOwner("default", name), Value: "tea"})
 	}
+}
+
+// updateKeepsMissedValue stores a value just after an update has read one replica.
+func updateKeepsMissedValue(s *scenario) {
+	d, p := s.connectThroughProxy(s.urls...)
+	key := s.keyWithOneOwner("default", "cart")
+	storeOnce := sync.OnceFunc(func() {
+		if _, err := s.admin.Put(s.Context(), s.key("default", key), textValue("milk"), client.PutOptions{}); err != nil {
+			s.Error(err)
+		}
+	})
+
+	var hasReadOneReplica atomic.Bool
+	p.inject(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if hasReadOneReplica.Load() {
+			storeOnce()
+		} else if r.URL.Query().Get("r") == "1" {
+			hasReadOneReplica.Store(true)
+		}
+		node.ServeHTTP(w, r)
+	})
+	d.do(request{Op: "update", Key: key, Value: "tea"})
+
+	values := d.do(request{Op: "get", Key: key}).Values
+	slices.Sort(values)
+	s.expectStrings(values, "milk", "tea")
+}
+
+// onlySlowEndpointWorks checks that an endpoint which closes every connection, as a TCP proxy
+// without its node does, is no reason to skip a node that is too slow for probes.
+func onlySlowEndpointWorks(s *scenario) {
+	d, endpoints := s.connectForOutage(2)
+	endpoints[0].inject(func(http.ResponseWriter, *http.Request, http.Handler) { panic(http.ErrAbortHandler) })
+	endpoints[1].inject(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		select {
+		case <-r.Context().Done():
+		case <-time.After(3 * time.Second):
+			node.ServeHTTP(w, r)
+		}
+	})
+
+	_, err := s.admin.Put(s.Context(), s.key("default", "cart"), textValue("tea"), client.PutOptions{})
+	must(s.T, err)
+	s.expectStrings(d.do(request{Op: "get", Key: "cart"}).Values, "tea")
 }
 
 // feedInOutage checks that an open feed leaves an endpoint that other calls have found unresponsive.
