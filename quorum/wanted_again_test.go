@@ -1,6 +1,8 @@
 package quorum
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 )
@@ -61,4 +63,42 @@ func TestEndlessReconnectingDelaysRequestsButFailsNone(t *testing.T) {
 		_, err = nodes[0].get(o)
 		check("read", start, err)
 	})
+}
+
+func TestReconnectingNodeAsksTheOwnersOfItsZoneAgain(t *testing.T) {
+	for _, level := range []Level{LevelLocalQuorum, LevelEachQuorum} {
+		runTwoZones(t, func(t *testing.T, c *testCluster, _, b []*testNode) {
+			b[0].editViews(func(v *View) {
+				v.Alive = slices.Clone(v.Alive)
+				v.Alive[b[1].index] = false
+				v.Alive[b[2].index] = false
+				v.IsReconnecting = func() bool { return true }
+			})
+			c.takeDown(b[1])
+			c.delayCallsTo(overdueReply, b[2])
+
+			_, err := b[0].put("v", zoneOptions(level))
+			mustSucceed(t, err)
+			wantStored(t, "v", b[2])
+
+			read, err := b[0].get(zoneOptions(LevelLocalQuorum))
+			if err != nil || read.Receipt.Primaries < 2 {
+				t.Errorf("the read has returned %+v, %v", read.Receipt, err)
+			}
+		})
+	}
+}
+
+func TestDeleteFallsShortIfFallbackNodesCompleteItsRead(t *testing.T) {
+	for down, want := range map[int]bool{1: false, 2: true} {
+		runWithOwners(t, fmt.Sprint(down, " down"), func(t *testing.T, c *testCluster, nodes []*testNode) {
+			nodes[0].seed(testKey, newObject(9, "old"))
+			c.takeDown(nodes[1:][:down]...)
+
+			got, err := nodes[0].coordinator.Delete(t.Context(), DeleteRequest{Key: testKey, Options: sloppyOptions(3)})
+			if err != nil || got.Receipt.FellShort != want {
+				t.Errorf("the delete has returned %+v, %v", got.Receipt, err)
+			}
+		})
+	}
 }

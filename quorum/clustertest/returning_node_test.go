@@ -147,7 +147,7 @@ func (c *returningNode) checkLists(t *testing.T, key string, end time.Time) {
 	}
 }
 
-// The lengths of the isolations let the circuit breakers, the connections, the dials and gossip give up in turn.
+// The lengths of the isolations exceed the timeouts of the circuit breakers, the connections, the dials and gossip in turn.
 func TestReturningNodeAsksTheOwnersAgain(t *testing.T) {
 	for _, position := range longtest.Sample([]int{0}, []int{0, 4}) {
 		t.Run(fmt.Sprint("position ", position), func(t *testing.T) {
@@ -187,4 +187,72 @@ func TestNodeThatReachesOnlyAFallbackStaysAvailable(t *testing.T) {
 			t.Errorf("a delete took %v of virtual time after the owners had had their new chance", took)
 		}
 	})
+}
+
+// Two nodes that hear each other are not isolated, so they use fallback nodes until they have reconnected.
+func TestTwoNodesThatReturnTogetherAdmitWhatTheyMiss(t *testing.T) {
+	longtest.LeaveToCheck(t, "TestDeleteFallsShortIfFallbackNodesCompleteItsRead checks the rule")
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		c := startReturningNode(env, 0)
+		paths := make([]string, 20)
+		for i := range paths {
+			paths[i] = c.newKey()
+		}
+
+		env.CutApart([]*nodetest.Node{c.victim, c.fallback}, []*nodetest.Node{c.order[1], c.order[2], c.order[4]})
+		for _, path := range paths {
+			c.writer.Want(204, "PUT", path, "new")
+		}
+		time.Sleep(20 * time.Second) // The network must drop the writes that it holds for the victim.
+		time.AfterFunc(200*time.Millisecond, env.Net.HealAll)
+
+		for i, path := range paths {
+			read := c.victim.Want(200, "GET", path, "")
+			if read.Body != "new" && !strings.Contains(read.Header.Get("X-Cartwheel-Receipt"), "primaries=1") {
+				t.Errorf("the receipt of stale read %d shows no missing owner: %v", i, read)
+			}
+
+			deleted := c.victim.Want(204, "DELETE", path, "")
+			after, err := c.writer.Request("GET", path+"?pr=2", "")
+			if err != nil || after.Status != 404 && deleted.Header.Get(warningHeader) == "" {
+				t.Errorf("a value has survived delete %d without a warning (%v)", i, err)
+			}
+			time.Sleep(150 * time.Millisecond)
+		}
+	})
+}
+
+func TestDeadOwnersDelayAReturningNodeOnlyBriefly(t *testing.T) {
+	longtest.LeaveToCheck(t, "TestEndlessReconnectingDelaysRequestsButFailsNone checks the limits of the wait")
+	for _, position := range []int{0, 4} {
+		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+			c := startReturningNode(env, position, func(cfg *node.Config) { cfg.Gossip.ProbeInterval = 5 * time.Second })
+			paths := map[string]string{"GET": c.newKey(), "PUT": c.newKey(), "DELETE": c.newKey()}
+			probe := c.newKey()
+
+			env.CutApart(c.order[1:3], []*nodetest.Node{c.order[0], c.order[3], c.order[4]})
+			c.isolate()
+			time.Sleep(3 * time.Second)
+			for _, other := range []*nodetest.Node{c.order[0], c.order[3], c.order[4]} {
+				env.Net.Heal(c.victim.Host(), other.Host())
+				env.Net.Heal(other.Host(), c.victim.Host())
+			}
+			env.Await("the first connections", func() bool {
+				resp, err := c.victim.Request("GET", probe+"?timeout=100", "")
+				return err == nil && resp.Status == 200
+			})
+
+			var requests sync.WaitGroup
+			for method, path := range paths {
+				requests.Go(func() {
+					start := time.Now()
+					resp, err := c.victim.Request(method, path, "", "Content-Type", "text/plain")
+					if took := time.Since(start); err != nil || resp.Status > 204 || took >= 4*time.Second {
+						t.Errorf("position %d: a %s has returned %d (%v) after %v of virtual time", position, method, resp.Status, err, took)
+					}
+				})
+			}
+			requests.Wait()
+		})
+	}
 }
