@@ -168,8 +168,8 @@ func (p *putOp) wantedAcks(now time.Duration) wantedAcks {
 	route := &p.core.route
 
 	wanted := route.wantedAcks(o, p.core.quorums)
-	hasGivenUp := p.hasWaitedInVain && !route.view.isReconnecting()
-	wanted.prefersOwners = o.Sloppy && !o.acceptsAnyReplica() && !hasGivenUp
+	expectsNoOwner := p.hasWaitedInVain && !route.view.isReconnecting()
+	wanted.prefersOwners = o.Sloppy && !o.acceptsAnyReplica() && !expectsNoOwner
 	wanted.wasForwarded = !p.mayForward
 	if wanted.count == 0 {
 		return wanted
