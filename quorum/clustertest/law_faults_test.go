@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ type singleFault struct {
 	name       string
 	fits       func(owners []int, writer, reader int) bool
 	beforeWave func(s *sites, wave int)
+	end        func(*sites) // nil if the fault ends by itself or never
 }
 
 const (
@@ -28,14 +30,15 @@ const (
 var singleFaults = []singleFault{
 	{"a cut link", usesCutLink, atFirstWave(func(s *sites) {
 		s.env.Net.Partition([]string{s.nodes[cutWriter].Host()}, []string{s.firstVictim().Host()})
-	})},
-	{"delayed messages", hasOwners(firstVictim, secondVictim), delayBothVictims},
-	{"a frozen owner", hasOwners(firstVictim), atFirstWave(func(s *sites) { s.env.Net.Pause(s.firstVictim().Host()) })},
-	{"a restarting owner", hasOwners(firstVictim), restartVictim},
-	{"a dead owner", hasOwners(firstVictim), atFirstWave(func(s *sites) { s.firstVictim().StopAbruptly() })},
+	}), func(s *sites) { s.env.Net.HealAll() }},
+	{"delayed messages", hasOwners(firstVictim, secondVictim), delayBothVictims, nil},
+	{"a frozen owner", hasOwners(firstVictim), atFirstWave(func(s *sites) { s.env.Net.Pause(s.firstVictim().Host()) }),
+		func(s *sites) { s.env.Net.Resume(s.firstVictim().Host()) }},
+	{"a restarting owner", hasOwners(firstVictim), restartVictim, nil},
+	{"a dead owner", hasOwners(firstVictim), atFirstWave(func(s *sites) { s.firstVictim().StopAbruptly() }), nil},
 }
 
-// hasOwners accepts the keys of the given victims, and sends no request to a victim.
+// hasOwners accepts the keys of the given victims, and sends no request to a victim during its fault.
 func hasOwners(victims ...int) func([]int, int, int) bool {
 	return func(owners []int, writer, reader int) bool {
 		isUnsuitable := func(victim int) bool { return !slices.Contains(owners, victim) || victim == writer || victim == reader }
@@ -74,7 +77,7 @@ func restartVictim(s *sites, wave int) {
 	}
 }
 
-// readDuringFaults runs trials at two sites during each fault, and lets the cluster recover in between.
+// readDuringFaults runs trials at two sites during each fault, and across its end.
 func readDuringFaults(t *testing.T, env *nodetest.Env, product []choice) {
 	const trialsPerFault = faultWaves * trialsPerWave
 	choices := slices.DeleteFunc(slices.Clone(product), func(c choice) bool {
@@ -88,19 +91,23 @@ func readDuringFaults(t *testing.T, env *nodetest.Env, product []choice) {
 	}
 	s := startSites(env, trials)
 	setDistance(env, s.nodes[:firstSiteNodes], s.nodes[firstSiteNodes:], supportedRoundTrip)
+	time.Sleep(learningTime)
 
 	for group := range slices.Chunk(trials, trialsPerFault) {
-		env.Net.HealAll()
-		env.Net.Resume(s.firstVictim().Host())
-		env.AwaitUp(s.nodes...)
-		time.Sleep(learningTime)
+		env.AwaitUp(s.nodes...) // The next fault would otherwise be a second fault.
+		fault := group[0].fault
 
 		for wave := range faultWaves {
-			group[0].fault.beforeWave(s, wave)
+			fault.beforeWave(s, wave)
 			runTogether(group[wave*trialsPerWave:][:trialsPerWave], func(x *trial) {
 				x.runWrite()
 				x.runRead()
 			})
+		}
+
+		if fault.end != nil {
+			fault.end(s)
+			s.readAtReturningVictim(t, group)
 		}
 	}
 
@@ -115,11 +122,36 @@ func readDuringFaults(t *testing.T, env *nodetest.Env, product []choice) {
 	}
 }
 
+// readAtReturningVictim repeats the trials' GETs at the victim. Each GET may fail until the victim
+// has connections again, but its first result must be fresh.
+func (s *sites) readAtReturningVictim(t *testing.T, trials []*trial) {
+	deadline := time.Now().Add(time.Minute)
+
+	runTogether(trials, func(x *trial) {
+		if x.err != nil || !strings.HasPrefix(x.read.name, "GET") {
+			return
+		}
+
+		again := *x
+		again.reader = s.firstVictim()
+		again.runRead()
+		for errors.Is(again.err, errNoPromise) && time.Now().Before(deadline) {
+			time.Sleep(100 * time.Millisecond)
+			again.err = nil
+			again.runRead()
+		}
+
+		if again.err != nil || again.seen != x.seen {
+			t.Errorf("after %s: %v: the victim found %q (%v), want %q", x.fault.name, x, again.seen, again.err, x.seen)
+		}
+	})
+}
+
 // checkVotes fails a trial during a single fault if a quorum has needed a fallback node. Most such
 // votes do not happen to make the read stale.
 func (x *trial) checkVotes(method string, resp nodetest.Response) {
 	receipt := resp.Header.Get("X-Cartwheel-Receipt")
-	if x.fault == nil || receipt == "" {
+	if x.fault == nil || receipt == "" || resp.Status == 503 {
 		return
 	}
 

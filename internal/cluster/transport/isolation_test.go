@@ -93,3 +93,20 @@ func TestShortSilenceIsAnIsolationOnlyIfThreePeersIgnoreCalls(t *testing.T) {
 		})
 	}
 }
+
+func TestOneIdlePeerIsNoIsolation(t *testing.T) {
+	for _, members := range []int{2, 17, 160} {
+		runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
+			n1 := w.startNode("n1", withMembers(members))
+			n2 := w.startNode("n2", withMembers(members))
+			w.mustEcho(n1, "n2:8099")
+
+			for second := range 30 {
+				if n1.IsReconnecting() || n2.IsReconnecting() {
+					t.Errorf("with %d members, a node is reconnecting after %d idle seconds", members, second)
+				}
+				time.Sleep(time.Second)
+			}
+		})
+	}
+}
