@@ -2,6 +2,16 @@
 # Each alert must fire for the job "cartwheel", but not for "cartwheel-calm", which stays just short of the condition.
 rule_files: [alerts.yml]
 tests:
+  - name: A spike of 30 seconds raises no critical alert.
+    interval: 15s
+    input_series:
+      - {series: 'cartwheel_requests_total{op="put",code="204",job="cartwheel",instance="a"}', values: 0+15000x60}
+      - {series: 'cartwheel_requests_total{op="put",code="503",job="cartwheel",instance="a"}', values: 0x19 4000 8000x39}
+      - {series: 'cartwheel_client_connections_refused_total{job="cartwheel",instance="a"}', values: 0x19 40 80x39}
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{severity="critical",alertstate="firing"}[15m])
+        eval_time: 15m
+        exp_samples: []
   - interval: 1m
     input_series:
       - {series: 'cartwheel_requests_total{op="put",code="204",job="cartwheel",instance="a"}', values: 0+1000x20}
