@@ -1,6 +1,7 @@
 // Package admission decides when a client's request may start. It keeps this law: a node starts
 // only as much work as it can finish, lets a burst wait, and refuses a lasting excess early. When
-// the excess ends, the refusals end. docs/decisions/0059 gives the reasons for the design.
+// the excess ends, the refusals end. A limit that does not lower the latency is lifted, so slowness
+// alone is no overload. docs/decisions/0059 gives the reasons, and names the test of each rule.
 //
 // Each [Kind] of request has a lane. A request passes the gate of its key, if it has a key, and
 // then the gate of its lane. A gate is a number of slots with a queue in front of them:
@@ -14,8 +15,8 @@
 //
 // The decisions are pure functions, which run once per window of 100 ms:
 //
-//	latency.go    what latency a lane has without load, and how much more is acceptable
-//	limit.go      how many slots a gate has, judging by the latency of the finished requests
+//	latency.go    what latency a gate has, and how much of it the load cannot explain
+//	limit.go      whether a gate has a limit, and how many slots
 //	overload.go   whether a gate refuses requests, judging by the clients that have given up
 //	backlog.go    the same for the kernel's queue of new connections
 //

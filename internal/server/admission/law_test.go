@@ -128,11 +128,13 @@ func TestLawHoldsForOtherLoadsAndClients(t *testing.T) {
 
 func TestClientsThatWaitAreNeverRefused(t *testing.T) {
 	for name, disturb := range map[string]func(*world){
-		"alone":                func(*world) {},
-		"one impatient client": func(w *world) { w.offer(put.withTimeout(260*ms), 4, 6) },
-		"a burst":              func(w *world) { w.startCrowd(put.withTimeout(time.Minute), 2000, 0, ms) },
-		"a program that exits": func(w *world) { w.startCrowd(put.withTimeout(1500*ms), 1000, 0, ms) },
-		"a busy machine":       func(w *world) { w.work(3 * time.Second) },
+		"alone":                       func(*world) {},
+		"one impatient client":        func(w *world) { w.offer(put.withTimeout(260*ms), 4, 6) },
+		"a burst":                     func(w *world) { w.startCrowd(put.withTimeout(time.Minute), 2000, 0, ms) },
+		"a program that exits":        func(w *world) { w.startCrowd(put.withTimeout(1500*ms), 1000, 0, ms) },
+		"a program that exits slowly": func(w *world) { w.offer(put.withTimeout(1500*ms), 1000, 1) },
+		"hedged requests":             func(w *world) { w.offer(job{kind: admission.Write, cancelsAfter: 20 * ms}, 200, 6) },
+		"a busy machine":              func(w *world) { w.work(3 * time.Second) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			runWorld(t, 0, func(t *testing.T, w *world) {

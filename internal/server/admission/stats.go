@@ -31,7 +31,7 @@ func (c *Controller) Stats() []Stats {
 
 	all := make([]Stats, numKinds)
 	for kind, l := range c.lanes {
-		all[kind] = Stats{Totals: l.totals, Kind: l.kind, Limit: l.slots(&l.gate), Running: l.gate.running, Waiting: l.waiting}
+		all[kind] = Stats{Totals: l.totals, Kind: l.gate.kind, Limit: l.slots(&l.gate), Running: l.gate.running, Waiting: l.waiting}
 	}
 	return all
 }

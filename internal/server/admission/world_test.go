@@ -1,6 +1,7 @@
 package admission_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -26,13 +27,15 @@ type machine struct {
 	latency time.Duration // is added to each request, and uses no capacity
 }
 
-func (m *machine) work(cost time.Duration) {
-	m.mu.Lock()
-	m.freeAt = time.Now().Add(max(0, time.Until(m.freeAt)) + cost)
-	end := m.freeAt.Add(m.latency)
-	m.mu.Unlock()
+func (m *machine) work(cost time.Duration) { time.Sleep(m.schedule(cost)) }
 
-	time.Sleep(time.Until(end))
+// schedule adds work, and returns how long its request will take.
+func (m *machine) schedule(cost time.Duration) time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	m.freeAt = time.Now().Add(max(0, time.Until(m.freeAt)) + cost)
+	return time.Until(m.freeAt) + m.latency
 }
 
 func (m *machine) setLatency(latency time.Duration) {
@@ -43,11 +46,14 @@ func (m *machine) setLatency(latency time.Duration) {
 
 // job describes the requests of one load.
 type job struct {
-	kind    admission.Kind
-	key     uint64 // NoKey gives each read or write a key of its own
-	cost    time.Duration
-	hangs   time.Duration // at a peer, after which the request fails
-	timeout time.Duration
+	kind         admission.Kind
+	key          uint64 // NoKey gives each read or write a key of its own
+	cost         time.Duration
+	hangs        time.Duration // at a peer, after which the request fails
+	timeout      time.Duration
+	cancelsAfter time.Duration // in the queue; 0 means never
+	expires      bool          // The node knows the timeout, and ends the request, but not its work.
+	extra        time.Duration // is added to the latency, like a further round trip
 }
 
 var put = job{kind: admission.Write, cost: unitCost, timeout: time.Second}
@@ -94,7 +100,9 @@ func runWorld(t *testing.T, roundTrip time.Duration, test func(*testing.T, *worl
 	})
 }
 
-func (w *world) sendDirectly(j job) error {
+func (w *world) sendDirectly(j job) error { return w.sendThrough(w.control, j) }
+
+func (w *world) sendThrough(control *admission.Controller, j job) error {
 	client := leavesAt(time.Now().Add(j.timeout))
 	request := admission.Request{Kind: j.kind, Key: j.key, Client: client}
 	if j.key == admission.NoKey && j.kind <= admission.Write {
@@ -102,14 +110,23 @@ func (w *world) sendDirectly(j job) error {
 	}
 
 	var ticket admission.Ticket
-	err := w.control.TryStart(request, &ticket)
+	err := control.TryStart(request, &ticket)
 	if errors.Is(err, admission.ErrMustWait) {
-		err = w.control.Wait(context.Background(), request, &ticket)
+		ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(j.cancelsAfter, time.Hour))
+		defer cancel()
+		err = control.Wait(ctx, request, &ticket)
 	}
 	if err == nil {
-		w.work(j.cost)
-		time.Sleep(j.hangs)
-		ticket.Finish(admission.Outcome{IsTypical: j.hangs == 0, AddsSibling: j.cost > unitCost})
+		latency := w.schedule(j.cost) + j.hangs + j.extra
+		timeLeft := time.Until(time.Time(client))
+		hasExpired := j.expires && latency > timeLeft
+		if hasExpired {
+			latency = timeLeft + ms
+		}
+
+		time.Sleep(latency)
+		isTypical := j.hangs == 0 && !hasExpired
+		ticket.Finish(admission.Outcome{IsTypical: isTypical, HasExpired: hasExpired, AddsSibling: j.cost > unitCost})
 	}
 
 	if client.HasLeft() {

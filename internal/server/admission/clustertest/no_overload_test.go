@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -144,4 +145,31 @@ func wantNoDelay(m *nodetest.Node, pathPrefix string, usual time.Duration) {
 	if n := delayed.Load(); n > 0 || m.Admission.IsOverloaded() {
 		m.Env.T.Errorf("%d writes have failed or were delayed: %+v", n, m.Admission.Stats())
 	}
+}
+
+// Slow puts make the batch run fewer lines at once, although it is not their cause.
+func TestBatchGivesWayOnlyBriefly(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		var disk slowDisk
+		m := startInOrder(env, 1, disk.attachTo("n1"))[0]
+		learnBaseline(m)
+		disk.setDelay(100 * ms)
+		defer disk.setDelay(0)
+
+		var puts sync.WaitGroup
+		defer puts.Wait()
+		for i := range 120 {
+			puts.Go(func() {
+				time.Sleep(time.Duration(i/40) * 800 * ms)
+				put(fmt.Sprint(plainKey, i), "1").wantSuccess(m)
+			})
+		}
+		env.Await("curbed batches", m.Admission.AreBatchesCurbed)
+
+		var lines strings.Builder
+		for i := range 700 {
+			fmt.Fprintf(&lines, `{"op":"put","key":"k%d","value":"1"}`+"\n", i)
+		}
+		post("/buckets/c/batch?timeout=1500", lines.String()).wantSuccess(m)
+	})
 }
