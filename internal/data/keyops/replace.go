@@ -14,10 +14,12 @@ import (
 // if a majority of the owners confirm that they know no earlier attempt. Every acknowledgement by a majority of the owners
 // overlaps with that read.
 
+// These warnings precede the write, so they must also be true if the write is then refused.
 const (
-	partialReadWarning     = "The read before this write missed its quorum, so values that the read did not find stay as siblings."
-	nothingReplacedWarning = "This write may be a retry, and too few owners replied to rule that out, so earlier values stay as siblings; " +
-		"a write with the context of a read replaces them."
+	partialReadWarning = "The read before this write missed its quorum, so values that the read did not find stay as siblings " +
+		"if the write is stored."
+	nothingReplacedWarning = "This write may be a retry, and too few owners replied to rule that out, so it cannot replace any value. " +
+		"If the write is stored, earlier values stay as siblings; a write with the context of a read replaces them."
 	mayOverwriteWarning = "Too few owners replied to rule out that this write is a retry, and the last write wins in this bucket."
 )
 
