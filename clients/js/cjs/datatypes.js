@@ -3,6 +3,7 @@
 const { CALL_OPTIONS, WRITE_OPTIONS, checkInteger, checkOptions } = require("./arguments.js");
 const { CartwheelError } = require("./errors.js");
 const { deleteOperation, getOperation, updateOperation } = require("./operations.js");
+const { warnIfValuesMaySurvive } = require("./removals.js");
 const { Entry } = require("./values.js");
 const OPERATION_OPTIONS = ["ttl", ...WRITE_OPTIONS, ...CALL_OPTIONS];
 class DataType {
@@ -34,8 +35,9 @@ class DataType {
   }
   async #contextForRemoval(options) {
     if (options.context !== undefined) return options.context;
-    const { status, context } = await this.#read(options);
-    return status === 404 ? null : context;
+    const read = await this.#read(options);
+    warnIfValuesMaySurvive(this.#remote, this.#key, read);
+    return read.status === 404 ? null : read.context;
   }
   #read(options) {
     return this.#remote.run({ ...getOperation(this.#key), isTyped: true }, options);

@@ -7,6 +7,7 @@ import { Feed } from "./feed.js";
 import { CONTEXT_READS, contextToOverwrite, deleteOperation, needsContext, needsNewContext, putOperation } from "./operations.js";
 import { allowsWeakerRead } from "./overload.js";
 import { indexListing, keyListing, readPages } from "./pages.js";
+import { warnIfValuesMaySurvive } from "./removals.js";
 import { backoff, sleep } from "./timing.js";
 import { Entry } from "./values.js";
 
@@ -70,6 +71,7 @@ export class Bucket {
     // A repeated call must not take a new context, which would cover the values written since the first call.
     if (operation.hasNewId && needsContext(operation)) {
       const read = await this.#remote.readContext(key, options);
+      warnIfValuesMaySurvive(this.#remote, key, read);
       if (read.status === 404) return false;
       operation.context = contextToOverwrite(read);
     }

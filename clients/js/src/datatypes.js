@@ -3,6 +3,7 @@
 import { CALL_OPTIONS, WRITE_OPTIONS, checkInteger, checkOptions } from "./arguments.js";
 import { CartwheelError } from "./errors.js";
 import { deleteOperation, getOperation, updateOperation } from "./operations.js";
+import { warnIfValuesMaySurvive } from "./removals.js";
 import { Entry } from "./values.js";
 
 /** @import * as api from "./api.js" */
@@ -69,8 +70,9 @@ class DataType {
    */
   async #contextForRemoval(options) {
     if (options.context !== undefined) return options.context;
-    const { status, context } = await this.#read(options);
-    return status === 404 ? null : context;
+    const read = await this.#read(options);
+    warnIfValuesMaySurvive(this.#remote, this.#key, read);
+    return read.status === 404 ? null : read.context;
   }
 
   /** @param {api.CallOptions} options */
