@@ -220,3 +220,34 @@ func TestNodeWithoutTimeForConnectionsNeedsNoTrial(t *testing.T) {
 		}
 	})
 }
+
+// Few of these scans finish in a second, so their latency and their rate are hard to measure.
+func TestLongScansKeepTheirLimit(t *testing.T) {
+	for _, c := range []struct{ capacity, rate int }{{2, 4}, {5, 20}, {10, 20}} {
+		t.Run(fmt.Sprint(c.rate, " of ", c.capacity), func(t *testing.T) {
+			runWorld(t, 0, func(t *testing.T, w *world) {
+				scan := job{kind: admission.Scan, cost: time.Second / time.Duration(c.capacity), timeout: time.Minute}
+				w.offerInBackground(put, 25, 5)
+				w.offer(scan, c.capacity/2, 5)
+				w.offerInBackground(scan, c.rate, 45)
+				w.offer(put.withTimeout(4*time.Second), 25, 25)
+				puts := w.offer(put.withTimeout(4*time.Second), 25, 20)
+				w.requests.Wait()
+
+				puts.wantAllServed(t, "the puts", 5*scan.cost)
+			})
+		})
+	}
+}
+
+func TestTrialKeepsItsLimitWhileAllRequestsExpire(t *testing.T) {
+	runWorld(t, 0, func(t *testing.T, w *world) {
+		j := put.expiringAfter(500 * ms)
+		w.offer(j, capacity/2, 2)
+		w.offer(j, 2*capacity, 10)
+		during := w.offer(j, 2*capacity, 3)
+		w.requests.Wait()
+
+		during.wantServed(t, 3*capacity*8/10, 500*ms)
+	})
+}

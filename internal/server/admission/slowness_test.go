@@ -232,3 +232,34 @@ func TestChangingMixOfRequestsDelaysNothing(t *testing.T) {
 		w.wantNoWaits(t)
 	})
 }
+
+func TestSlownessThatEasesDuringATrialRefusesNothing(t *testing.T) {
+	runWorld(t, 0, func(t *testing.T, w *world) {
+		impatient := query.withTimeout(time.Second)
+		w.offerInBackground(cheapPut, 25, 8)
+		w.offerInBackground(impatient, 100, 6)
+		time.Sleep(time.Second)
+		for passed := time.Duration(0); passed < 2500*ms; passed += 10 * ms {
+			w.setLatency(min(passed, 1200*ms))
+			time.Sleep(10 * ms)
+		}
+
+		w.setLatency(200 * ms)
+		time.Sleep(2500 * ms)
+		after := w.offer(impatient, 100, 2)
+		w.requests.Wait()
+
+		after.wantAllServed(t, "after the change", 200*ms)
+	})
+}
+
+func TestLoadThatResumesOnASlowerLinkIsNoBurst(t *testing.T) {
+	runWorld(t, 0, func(t *testing.T, w *world) {
+		w.offer(cheapPut, 100, 1)
+		time.Sleep(30 * time.Second)
+		w.setLatency(500 * ms)
+		w.offer(cheapPut, 1000, 2)
+
+		w.wantNoWaits(t)
+	})
+}
