@@ -6,9 +6,9 @@ groups:
       - alert: CartwheelRequestsFail
         # The range is shorter than "for", so that a short spike raises no alert.
         expr: >-
-          sum by (job) (rate(cartwheel_requests_total{op=~"get|put|delete|update",code=~"5.."}[2m]))
-          > 0.01 * sum by (job) (rate(cartwheel_requests_total{op=~"get|put|delete|update"}[2m]))
-        for: 3m
+          sum by (job) (rate(cartwheel_requests_total{op=~"get|put|delete|update",code=~"5.."}[3m]))
+          > 0.01 * sum by (job) (rate(cartwheel_requests_total{op=~"get|put|delete|update"}[3m]))
+        for: 4m
         labels: {severity: critical}
         annotations:
           summary: More than 1% of the requests to cluster {{ $labels.job }} are failing.
@@ -35,8 +35,8 @@ groups:
           summary: '{{ $labels.instance }} keeps refusing {{ $labels.kind }} requests for a hot key.'
           description: Find the bucket in the node's log, and spread the load over more keys. See docs/operate/overload.md.
       - alert: CartwheelClientsTurnedAway
-        expr: increase(cartwheel_client_connections_refused_total[2m]) > 0
-        for: 3m
+        expr: increase(cartwheel_client_connections_refused_total[3m]) > 0
+        for: 4m
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} has reached its connection limit and is rejecting new clients.'
