@@ -119,12 +119,19 @@ func (c *Cluster) handleExit(m *machine, n *node.Node, err error) {
 // removal was accepted. It then marks all active machines as full members. It returns false if the
 // test has failed.
 func (c *Cluster) finishMembershipChanges() bool {
-	if !c.waitForWithin(5*waitTimeout, "the ring to settle", func() string {
-		c.retryOperatorTasks()
-		return c.checkRingSettled()
-	}) {
+	if !c.awaitSettledRing() {
 		return false
 	}
+
+	// A request with an unknown outcome may have left a proposal, which the leader completes later.
+	isUncertain := func(i int) bool { return c.intentOf(i) == intentMaybeLeaving }
+	if slices.ContainsFunc(c.activeMachines(), isUncertain) {
+		time.Sleep(proposalDelay)
+		if !c.awaitSettledRing() {
+			return false
+		}
+	}
+
 	for _, i := range c.activeMachines() {
 		m := c.machines[i]
 		m.mu.Lock()
@@ -136,6 +143,16 @@ func (c *Cluster) finishMembershipChanges() bool {
 		m.mu.Unlock()
 	}
 	return !c.t.Failed()
+}
+
+// proposalDelay is how long a healed cluster may take to complete an interrupted proposal.
+const proposalDelay = 15 * time.Second
+
+func (c *Cluster) awaitSettledRing() bool {
+	return c.waitForWithin(5*waitTimeout, "the ring to settle", func() string {
+		c.retryOperatorTasks()
+		return c.checkRingSettled()
+	})
 }
 
 // retryOperatorTasks starts a new node on each machine whose join was refused, and force-removes
