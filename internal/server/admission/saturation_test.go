@@ -251,3 +251,15 @@ func TestTrialKeepsItsLimitWhileAllRequestsExpire(t *testing.T) {
 		during.wantServed(t, 3*capacity*8/10, 500*ms)
 	})
 }
+
+func TestProbeLosesFewClients(t *testing.T) {
+	runWorld(t, 0, func(t *testing.T, w *world) {
+		w.offer(put, 2*capacity, 4)
+		during := w.offer(put, 2*capacity, 8)
+		w.requests.Wait()
+
+		if during.timedOut == 0 || during.timedOut > capacity/6 {
+			t.Errorf("%d requests have timed out", during.timedOut)
+		}
+	})
+}
