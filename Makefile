@@ -53,7 +53,7 @@ test-long: check test-plain ## also fuzz (FUZZ_FOR=60s), run heavy tests with th
 	@$(MAKE) --no-print-directory -j1 sim test-patches test-install HISTORIES=$(or $(HISTORIES),4000) SCHEDULER=go
 test-plain: ## run a plain "go test ./..." without the Badger patches (PLAIN_TIMEOUT=5m for each package)
 	@.ci/test plain
-mutate: ## list the small bugs in FILES='vclock/*.go' that no test notices; CONTRIBUTING.md has the options
+mutate: ## list the small bugs in FILES='vclock/*.go' that no test notices; docs/internals/mutants.md has the options
 	@CGO_ENABLED=0 GOGC=400 go run $(RELEASE_FLAGS) ./internal/devtools/mutate -tests '$(TESTS)' -run '$(or $(value RUN),.)' \
 		$(if $(BUDGET),-budget $(BUDGET)) $(if $(LONG),-long) $(if $(AGAIN),-again) $(FILES)
 test-patches: ## check that the test of each Badger patch fails without that patch

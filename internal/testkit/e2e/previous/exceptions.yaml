@@ -1,4 +1,4 @@
-# The tests of the latest release that the current packages need not pass. CONTRIBUTING.md has the rules.
+# The tests of the latest release that the current packages need not pass. docs/internals/releases.md has the rules.
 #
 # SUITE:
 #   differences:
