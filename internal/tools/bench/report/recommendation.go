@@ -83,7 +83,17 @@ func allAlternatives(r *result.Recommendation) []result.Alternative {
 }
 
 // describeGain returns a sentence that says how much faster c was than best.
+// The chart beside it shows the writes with a context, so each kind of write gets its own figure.
 func describeGain(c, best *result.Cell) string {
+	if c.WithoutContext != nil && best.WithoutContext != nil {
+		with := meanLatency(best) / meanLatency(c)
+		without := meanLatency(best.WithoutContext) / meanLatency(c.WithoutContext)
+		if isFinite(with) && isFinite(without) {
+			return fmt.Sprintf("%s is %s times as fast on average if writes have a context, and %s times otherwise.",
+				cellName(c), twoDigits(with), twoDigits(without))
+		}
+	}
+
 	ratio := slowerMean(best) / slowerMean(c)
 	if ratio < noiseRatio {
 		return fmt.Sprintf("%s is %s faster on average.", cellName(c), wholePercent(ratio-1))

@@ -92,3 +92,15 @@ func TestReportsNameTheOnlyKindOfWrite(t *testing.T) {
 		t.Error("a report names the kind of write that was not measured")
 	}
 }
+
+func TestGainNamesEachKindOfWrite(t *testing.T) {
+	withMean := func(mean float64, withoutContext *result.Cell) *result.Cell {
+		op := result.Op{Kind: kindAll, Count: 100, Latency: result.Latency{Mean: mean, P50: mean}}
+		return &result.Cell{Ops: []result.Op{op}, WithoutContext: withoutContext}
+	}
+
+	got := describeGain(withMean(2, withMean(3, nil)), withMean(34, withMean(72, nil)))
+	if !strings.HasSuffix(got, "17 times as fast on average if writes have a context, and 24 times otherwise.") {
+		t.Error(got)
+	}
+}
