@@ -140,7 +140,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} is in read-only mode.'
-          description: Run "cartwheel status" to see the cause and the remedies. If the disk is full, enlarge it or remove other programs' files. If the disk hangs (cartwheel_storage_hung), the node resumes when the disk responds. After an I/O error, restart the node.
+          description: Run "cartwheel status" to see the cause and the remedies. If the disk is full, enlarge it or remove other programs' files. If the disk hangs (cartwheel_storage_hung), the node resumes when the disk responds. After a failed write, restart the node.
       - alert: CartwheelDiskNearFence
         # -1 means that the free space is unknown.
         expr: (cartwheel_storage_free_bytes >= 0) < 2 * cartwheel_storage_floor_bytes + 256 * 2^20
