@@ -151,13 +151,13 @@ func (f *FailureReport) writeTables(w *bytes.Buffer) {
 }
 
 // writeChart draws the rows that have the cluster size of the first row.
-func (f *FailureReport) writeChart(file string) error {
+func (f *FailureReport) writeChart(file, versions string) error {
 	if len(f.Rows) == 0 {
 		return errors.New("draw the chart: there are no results of --failures")
 	}
 	first := f.Rows[0]
 	chart := charts.LatencyGrid{
-		Title: fmt.Sprintf("Latency while one of %d servers fails", first.Nodes),
+		Title: fmt.Sprintf("Latency while one of %d servers fails (%s)", first.Nodes, versions),
 		Subtitle: fmt.Sprintf("p99 of GET and PUT in each half second, at %d operations per second. An error or a wait of %g s counts as failed.",
 			first.Rate, callDeadline.Seconds()),
 		Step: timelineStep.Seconds(), Failed: failedMicros,

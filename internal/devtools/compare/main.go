@@ -243,9 +243,9 @@ func (o *options) writeReport(report *Report, stdout io.Writer) error {
 		return err
 	}
 	if report.Overload != nil {
-		return report.Overload.writeChart(o.svg)
+		return report.Overload.writeChart(o.svg, listVersions(report.Systems))
 	}
-	return report.Failures.writeChart(o.svg)
+	return report.Failures.writeChart(o.svg, listVersions(report.Systems))
 }
 
 // selectSystems sets o.systems to the requested systems that can run on this machine. It returns a

@@ -145,7 +145,7 @@ func (p *plan) measureSeries(ctx context.Context, c *cluster, store overloadStor
 		if err := cmp.Or(err, c.checkServersRunning()); err != nil {
 			return err
 		}
-		series.Points = append(series.Points, point)
+		series.add(point)
 		fmt.Fprintf(p.log, "  %g times: offered %.0f/s, served %.0f/s %s\n", multiple, point.Offered, point.Served, point.GeneratorLimit)
 
 		if err := p.drain(ctx, c, store); err != nil {

@@ -58,8 +58,26 @@ func (p *plan) configureWaitingClients(c *cluster, call caller) {
 	}
 }
 
-// measureCapacity returns the requests per second of clients that wait for their responses.
+// crowdFactors multiply --clients, because a store that batches its work gains from more clients.
+var crowdFactors = []int{1, 4, 16}
+
+// measureCapacity returns the highest rate of several numbers of waiting clients.
 func (p *plan) measureCapacity(ctx context.Context, c *cluster) (float64, error) {
+	highest := 0.0
+	for _, factor := range crowdFactors {
+		crowd := *p
+		crowd.clients *= factor
+		rate, err := crowd.measureRate(ctx, c)
+		if err != nil {
+			return 0, err
+		}
+		highest = max(highest, rate)
+	}
+	return highest, nil
+}
+
+// measureRate returns the requests per second of clients that wait for their responses.
+func (p *plan) measureRate(ctx context.Context, c *cluster) (float64, error) {
 	sample, err := p.measureTrial(ctx, c, trial{op: op{name: mixedOps}, duration: p.trialDuration, keys: p.keys})
 	switch {
 	case err != nil:

@@ -43,14 +43,27 @@ type OverloadPoint struct {
 	GeneratorLimit string `json:"generator_limit,omitempty"`
 }
 
+// add appends a point. A point that exceeds the capacity raises it, which changes the earlier multiples.
+func (s *OverloadSeries) add(point OverloadPoint) {
+	s.Points = append(s.Points, point)
+	if point.Served <= s.Capacity {
+		return
+	}
+
+	for i := range s.Points {
+		s.Points[i].Multiple *= s.Capacity / point.Served
+	}
+	s.Capacity = point.Served
+}
+
 func (s OverloadSeries) title() string {
 	titles := map[string]string{cartwheelName: "Cartwheel", noAdmissionName: "Cartwheel without admission control", etcdName: "etcd"}
 	return titles[s.System]
 }
 
 const overloadNotes = "Clients do not wait for each other, do not retry, and give up %v after the scheduled start. The p99 covers only " +
-	"served requests. A refusal is any 503 from Cartwheel, or etcd's \"too many requests\". A store that batches its work can serve " +
-	"more than its capacity with waiting clients. etcd's operations are linearizable and every member stores every key, whereas " +
+	"served requests. A refusal is any 503 from Cartwheel, or etcd's \"too many requests\". " +
+	"etcd's operations are linearizable and every member stores every key, whereas " +
 	"Cartwheel's are not linearizable and three nodes store each key."
 
 // writeTables writes one Markdown table for each series, and then the warnings about single points.
@@ -63,13 +76,13 @@ func (r *OverloadReport) writeTables(w *bytes.Buffer) {
 		name := fmt.Sprintf("%s, %d nodes", s.title(), s.Nodes)
 		grid := [][]string{{"x capacity", "offered/s", "served/s", "of capacity", "p99 ms", "refused/s", "timed out/s", "failed/s", "generator CPU"}}
 		for _, p := range s.Points {
-			label := fmt.Sprint(p.Multiple)
+			label := fmt.Sprintf("%.3g", p.Multiple)
 			if p.GeneratorLimit != "" {
 				label += " (invalid)"
-				fmt.Fprintf(&warnings, "- %s, %g times: invalid, because %s\n", name, p.Multiple, p.GeneratorLimit)
+				fmt.Fprintf(&warnings, "- %s, %.3g times: invalid, because %s\n", name, p.Multiple, p.GeneratorLimit)
 			}
 			if p.Error != "" {
-				fmt.Fprintf(&warnings, "- %s, %g times: the first failure was %q\n", name, p.Multiple, p.Error)
+				fmt.Fprintf(&warnings, "- %s, %.3g times: the first failure was %q\n", name, p.Multiple, p.Error)
 			}
 			grid = append(grid, []string{label, rate(p.Offered), rate(p.Served), percent(p.Served / s.Capacity), formatLatency(p.P99),
 				rate(p.Refused), rate(p.TimedOut), rate(p.Failed), percent(p.GeneratorCPU)})
@@ -85,11 +98,14 @@ func (r *OverloadReport) writeTables(w *bytes.Buffer) {
 	fmt.Fprintf(w, "\n"+overloadNotes+"\n\n%s", overloadDeadline, &warnings)
 }
 
-func (r *OverloadReport) writeChart(file string) error {
+func (r *OverloadReport) writeChart(file, versions string) error {
 	if len(r.Series) == 0 {
 		return errors.New("draw the chart: there are no results of --overload")
 	}
-	return os.WriteFile(file, []byte(r.chart(r.Series[0].Nodes).SVG()), 0o644)
+
+	chart := r.chart(r.Series[0].Nodes)
+	chart.Title += " (" + versions + ")"
+	return os.WriteFile(file, []byte(chart.SVG()), 0o644)
 }
 
 // chart returns the valid points of one cluster size.

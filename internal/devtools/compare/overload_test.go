@@ -162,6 +162,24 @@ func TestOverloadReportMarksInvalidPoints(t *testing.T) {
 	}
 }
 
+func TestCapacityIsTheHighestRate(t *testing.T) {
+	series := OverloadSeries{Capacity: 200}
+	series.add(OverloadPoint{Multiple: 1.5, Served: 300})
+	series.add(OverloadPoint{Multiple: 2, Served: 250})
+
+	if series.Capacity != 300 || series.Points[0].Multiple != 1 || series.Points[1].Multiple != 2 {
+		t.Errorf("%+v", series)
+	}
+}
+
+func TestChartsNameEachVersionOnce(t *testing.T) {
+	cartwheel := SystemReport{Version: "cartwheel 0.13.0+6d4bd87"}
+	got := listVersions([]SystemReport{cartwheel, cartwheel, {Version: "etcd Version: 3.7.4"}})
+	if got != "Cartwheel 0.13.0, etcd 3.7.4" {
+		t.Error(got)
+	}
+}
+
 func TestOverloadUsageErrors(t *testing.T) {
 	for _, args := range []string{"--failures", "--rounds 2", "--baseline x", "--writes 101", "--multiples 0", "--multiples 1,NaN"} {
 		if _, err := parseFlags(strings.Fields("--overload "+args), &bytes.Buffer{}); err == nil {

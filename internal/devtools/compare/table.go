@@ -202,7 +202,7 @@ func (r *Report) writeHeader(w *bytes.Buffer) {
 	if r.Failures != nil {
 		p("load: open loop, %d keys, values of %d bytes, a new cluster and %g s of warm-up for each row", r.Load.Keys, r.Load.Bytes, r.Load.WarmUp)
 	} else if r.Overload != nil {
-		p("load: open loop, %d%% writes, %d keys, values of %d bytes, %g s after %g s of settling; the capacity is the rate of %d waiting clients",
+		p("load: open loop, %d%% writes, %d keys, values of %d bytes, %g s after %g s of settling; the capacity is the highest rate of %d or more clients",
 			r.Overload.WritePercent, r.Load.Keys, r.Load.Bytes, r.Load.For, r.Load.WarmUp, r.Load.Clients)
 		p("cores: %v", r.Overload.Cores)
 	} else {
