@@ -94,3 +94,18 @@ func TestGossipDocumentsRejectInvalidData(t *testing.T) {
 		}
 	})
 }
+
+// Anti-entropy learns from the incarnation that a member has restarted, and has forgotten which
+// owners missed its writes.
+func TestViewShowsThatAPeerHasRestarted(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(2, nodetest.TwoPartitions)
+		env.AwaitSettled(nodes...)
+		peer := nodes[0].RingIndexOf(nodes[1])
+		before := nodes[0].View().Lives[peer]
+
+		nodes[1].Stop()
+		env.Restart(nodes, 1)
+		env.Await("the view to show the restart", func() bool { return nodes[0].View().Lives[peer] != before })
+	})
+}

@@ -32,3 +32,26 @@ func TestServerAcceptsWritesWithPreviousRing(t *testing.T) {
 		}
 	})
 }
+
+func TestReadWithPreviousRingFindsTheHintOfAFormerOwner(t *testing.T) {
+	runWithRealStore(t, storage.Fsync, func(t *testing.T, p *nodePair, _ quorum.Replica) {
+		hint := fallbackTarget(findTarget(p.ring, 0, false), p.ring.Members()[1].UUID)
+		if err := p.merge(p.remote, hint, newObject("a")).Err; err != nil {
+			t.Fatal(err)
+		}
+
+		doc := p.ring.Document()
+		doc.Version, doc.Parent, doc.Members[1].Status = 2, doc.Hash(), ring.StatusLeft
+		next, err := ring.New(doc)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.view.Ring, p.view.Before = next, p.ring
+
+		done, wait := expectOneCall[quorum.ReadReply](t)
+		p.remote.Read(quorum.Read{Target: hint, Budget: budget, Done: done})
+		if got := wait(); got.Err != nil || got.Missing {
+			t.Errorf("the read has missed the hint: %+v", got)
+		}
+	})
+}
