@@ -60,7 +60,7 @@ func TestMixedClusterRefusesNewProperties(t *testing.T) {
 
 		guard, ok := guardedProperties[name]
 		if !ok {
-			t.Errorf("add %s to guardedProperties, as the recipe in schema.go says", name)
+			t.Errorf("give %s a cluster.Capability, check it in propsync's checkCapabilities, and list both in guardedProperties", name)
 			continue
 		}
 

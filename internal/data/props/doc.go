@@ -22,8 +22,7 @@
 // A bucket type can instead be created as a consistent type. The ring lists those types with their
 // n_val, and a Set applies the ring's list on top of the replicated properties (consistent.go).
 //
-// To add a property, add a row to the table in schema.go, and describe the property in
-// httpapi/openapi.yaml.
+// To add a property, start with the table in schema.go.
 //
 // # Guarantees
 //   - A change is durable before a reader can see it and before it is sent to other nodes. If saving

@@ -16,25 +16,40 @@ import (
 // Clients can neither see nor set a hidden property, and it is valid only while it has the stamp of its visible property.
 //
 // Programs send back the properties that they have read, so a value that repeats the visible one is ignored. Except
-// for ttl, that decision comes before the validation, because an old value can be any JSON.
+// for ttl, that decision comes before the validation, because an old value can be any JSON. inherited.go has the exception.
 const (
+	hiddenPrefix = "cartwheel:"
+
 	indexesName    = "indexes"
-	indexesInForce = "cartwheel:indexes"
+	indexesInForce = hiddenPrefix + indexesName
 	changesName    = "changes"
-	changesInForce = "cartwheel:changes"
+	changesInForce = hiddenPrefix + changesName
 
 	maxValueName    = "max_value_bytes"
-	maxValueInForce = "cartwheel:max_value_bytes"
+	maxValueInForce = hiddenPrefix + maxValueName
 )
 
-// hiddenTwins maps each visible property to the hidden property that takes effect.
-var hiddenTwins = map[string]string{ttlName: ttlInForce, indexesName: indexesInForce, changesName: changesInForce, maxValueName: maxValueInForce}
+// defineWithTwin fills these lists. Only ttl, which has its own rules, is listed by hand.
+var (
+	// hiddenTwins maps each visible property to the hidden property that takes effect.
+	hiddenTwins = map[string]string{ttlName: ttlInForce}
+	// visibleNames maps each hidden property to the visible property whose stamp it must have.
+	visibleNames = map[string]string{ttlInForce: ttlName, ttlEver: ttlName}
+	// deferredNames lists the properties that are validated only if they differ from the visible value.
+	deferredNames []string
+)
 
-// visibleNames maps each hidden property to the visible property whose stamp it must have.
-var visibleNames = map[string]string{ttlInForce: ttlName, ttlEver: ttlName, indexesInForce: indexesName, changesInForce: changesName, maxValueInForce: maxValueName}
+// defineWithTwin is like define for a name under which older versions store any value. It adds a
+// visible row and a hidden twin, and returns the twin. The default is the zero value of T.
+func defineWithTwin[T comparable](name string, parse parser[T], field func(*Properties) *T) *Property[T] {
+	hidden := hiddenPrefix + name
+	hiddenTwins[name] = hidden
+	visibleNames[hidden] = name
+	deferredNames = append(deferredNames, name)
 
-// deferredNames lists the properties that are validated only if they differ from the visible value.
-var deferredNames = []string{indexesName, changesName, maxValueName}
+	define(name, anyJSON, "", noEffect, nil)
+	return define(hidden, parse, "", 0, field)
+}
 
 func isHidden(name string) bool { return visibleNames[name] != "" }
 
@@ -103,11 +118,19 @@ func (c Change) checkTwins(s *Set, invalid map[string]string) {
 	}
 }
 
+// activatedValue returns the value that applying c to s would put into effect for a deferred
+// property, or nil. A value that the bucket inherits is in effect already.
+func (c Change) activatedValue(s *Set, name string) json.RawMessage {
+	if c.repeatsInherited(s, name) {
+		return nil
+	}
+	return c.withoutRepeatedTwins(s).values[hiddenTwins[name]]
+}
+
 // Enables reports whether applying c to s would declare indexes, and whether it would turn on the change feed.
 func (c Change) Enables(s *Set) (indexes, changes bool) {
-	c = c.withoutRepeatedTwins(s)
-	retention, _ := ParseTTL(unquote(c.values[changesInForce]))
-	return len(c.values[indexesInForce]) > len("{}"), retention > 0
+	retention, _ := ParseTTL(unquote(c.activatedValue(s, changesName)))
+	return len(c.activatedValue(s, indexesName)) > len("{}"), retention > 0
 }
 
 // EnableChanges returns the change that turns on the change feed of a bucket, with a retention of one day. It also

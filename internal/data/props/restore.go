@@ -114,7 +114,7 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 			return nil, nil, fmt.Errorf("%v: %w", k, err)
 		}
 		maps.Copy(c.values, withoutEffect)
-		delete(c.deferred, maxValueName) // A bucket keeps its own limit, even if its type shows the same number.
+		c = c.withoutDeferring(deferredNames) // A backup has only the values that a bucket has set itself.
 		c.mayOutliveTTL = values[ttlEver] == nil
 		changes = append(changes, c)
 	}
@@ -193,6 +193,9 @@ func (c Change) Harmless(s *Set) (_ Change, omitted []string) {
 		if value := c.values[name]; value != nil && !bytes.Equal(value, now[name]) {
 			omitted = append(omitted, name+" "+string(value))
 			delete(c.values, name)
+			if hidden, hasTwin := hiddenTwins[name]; hasTwin {
+				delete(c.values, hidden)
+			}
 		}
 	}
 	if c.values[ttlName] == nil {

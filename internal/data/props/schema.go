@@ -12,20 +12,12 @@ import (
 // "" is shown only where it has been set. A name that is not in the table is a free property, which
 // accepts any JSON value and has no effect.
 //
-// Released nodes store a free property under any name, so one new row would bring such a value into
-// force during an upgrade. A new property needs these steps instead, which tests enforce:
+// Released nodes store a free property under any name, so a row with define would bring such a value
+// into force during an upgrade. A new property uses defineWithTwin instead, and its zero value must
+// stand for the behaviour of the released versions. The tests of this package then name the other
+// places to edit, as does the recipe in ARCHITECTURE.md.
 //
-//  1. Add a visible row that accepts anything, and a hidden twin that takes effect, as shown below.
-//  2. List the two names in hiddenTwins, visibleNames and deferredNames (hidden.go).
-//  3. Add a cluster.Capability. In propsync's checkCapabilities, refuse to turn the property on
-//     while a member lacks that capability, as for Change.SetsValueLimit.
-//  4. Add the property to guardedProperties in capabilities_test.go.
-//
-// The twin's default must be "", because clients would see any other default. Its zero value must
-// therefore stand for the behaviour of the released versions:
-//
-//	_         = define("retention", anyJSON, "", noEffect, nil)
-//	Retention = define("cartwheel:retention", duration, "", 0, nil)
+//	Retention = defineWithTwin("retention", duration, nil)
 //
 // Code can then read the typed value with props.Retention.Get(bucketProperties). A row needs a field
 // only if every GET or PUT reads the value.
@@ -62,16 +54,12 @@ var (
 	_ = define(ttlEver, boolean, "", 0, func(p *Properties) *bool { return &p.TTLEver })
 
 	// Older versions stored these as free properties too, so each has a hidden twin (see hidden.go).
-	_ = define(indexesName, anyJSON, "", noEffect, nil)
-	_ = define(changesName, anyJSON, "", noEffect, nil)
-	_ = define(maxValueName, anyJSON, "", noEffect, nil)
-
-	_ = define(maxValueInForce, valueLimit, "", 0, func(p *Properties) *int { return &p.MaxValueBytes })
+	_ = defineWithTwin(maxValueName, valueLimit, func(p *Properties) *int { return &p.MaxValueBytes })
 
 	// Indexes holds the declarations of secondary indexes as canonical JSON, which terms.ParseDeclarations accepts, or "".
-	Indexes = define(indexesInForce, indexDeclarations, "", 0, nil)
+	Indexes = defineWithTwin(indexesName, indexDeclarations, nil)
 	// Changes is how long the change feed keeps changes, or 0 if the feed is off. See also [Set.ChangeFeed].
-	Changes = define(changesInForce, duration, "", 0, nil)
+	Changes = defineWithTwin(changesName, duration, nil)
 
 	_ = define("name", anyJSON, "", derived|noEffect, nil)     // the bucket's name, from the request's path
 	_ = define(activeName, anyJSON, "", derived|noEffect, nil) // true for a bucket type that exists

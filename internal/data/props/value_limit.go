@@ -32,7 +32,7 @@ func normalizeValueLimit(v any) (stored json.RawMessage, problem string) {
 
 // SetsValueLimit reports whether applying c to s would put a max_value_bytes into effect.
 func (c Change) SetsValueLimit(s *Set) bool {
-	return c.withoutRepeatedTwins(s).values[maxValueInForce] != nil
+	return c.activatedValue(s, maxValueName) != nil
 }
 
 // RepeatsIgnoredValueLimit reports whether c only repeats a max_value_bytes that has no effect in s.
