@@ -6256,6 +6256,8 @@ components:
           $ref: '#/components/schemas/Bool'
         changes:
           description: How long the change feed keeps changes, in seconds or as a duration such as 24h. With 0, the feed is off. A value that an older version has stored can be any JSON, and has no effect.
+        consistent:
+          description: With true, all keys are linearizable. It can be given only when a bucket type is created.
         datatype:
           description: The data type of all keys. It can be given only when a bucket type is created, which then returns 503 unless all members are up and support data types. It fixes `allow_mult`, `last_write_wins`, `resolve` and `require_context`.
           enum:

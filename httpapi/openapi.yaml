@@ -1820,6 +1820,7 @@ components:
         require_context: {$ref: "#/components/schemas/Bool"}
         resolve: {type: string, enum: [siblings, lww, union, max, json_merge]}
         datatype: {type: string, enum: [counter, set, gset, map, hll], description: "The data type of all keys. It can be given only when a bucket type is created, which then returns 503 unless all members are up and support data types. It fixes `allow_mult`, `last_write_wins`, `resolve` and `require_context`."}
+        consistent: {description: "With true, all keys are linearizable. It can be given only when a bucket type is created."}
         indexes: {description: "An object that maps up to 16 fields to their `IndexPointers`, or null to remove the declarations. A value that an older version has stored can be any JSON, and has no effect."}
         changes: {description: "How long the change feed keeps changes, in seconds or as a duration such as 24h. With 0, the feed is off. A value that an older version has stored can be any JSON, and has no effect."}
         max_value_bytes: {description: "The limit for a plain or linearizable value, as an integer from 1 to 8000000. Without it, the limit is 1 MiB, and null resets it. A value that an older version has stored can be any JSON, and has no effect."}
