@@ -21,12 +21,16 @@
 //	observer.go               notifications of commits and of corruption (corruption.go)
 //	hints.go, dedup.go        the space limit for hints; the detection of retried writes
 //	failure.go, space.go      disk failures; read-only mode on a full disk
+//	hang.go                   a disk that stops responding, and resumes
+//	coldwrites.go             writes whose record is not in memory; repairreads.go: their limit for repairs
+//	preload.go                parallel disk reads for lists and queries
 //	internal/derived          secondary indexes and change logs; derived.go: their API
 //	internal/blob             large records in files of their own; blobs.go: which records get one
 //	internal/codec            the format of database keys and values
 //	internal/engine           Badger, with compactions, the free-space reserve and the scrub of tables
 //	internal/guard, salvage   the guards that make an unpatched Badger safe; the repair of corrupt files
-//	internal/paging           reads that wait for the disk; coldwrites.go: the writes that need them
+//	internal/paging           reads that wait for the disk
+//	internal/sector           tells a bad sector from a disk fault that passes
 //	internal/lsm, disk        Badger's options; syncing its write-ahead log
 //
 // To store a new kind of entry, declare a [Keyspace]. To follow commits, add an [Observer].

@@ -9,7 +9,8 @@
 //   - A key of a consistent type is served by [Linearizable], which evaluates conditions and recognizes retries
 //     atomically (linearizable.go).
 //
-// A rule that rejects writes belongs in admitWrite, which every write of every kind of key passes.
+// A rule that rejects writes belongs in admitWrite, which every write in this package passes. Drops, restores and
+// repairs do not use this package; see ARCHITECTURE.md.
 package keyops
 
 import (
