@@ -263,3 +263,30 @@ func TestProbeLosesFewClients(t *testing.T) {
 		}
 	})
 }
+
+// The limit has already proven itself, so these changes must not prolong the probe.
+func TestProbeEndsAlthoughTheMachineGetsSlower(t *testing.T) {
+	for name, c := range map[string]struct {
+		later   job
+		disturb func(*world)
+	}{
+		"a sixth of the capacity": {job{kind: admission.Write, cost: 6 * unitCost, timeout: time.Second}, func(*world) {}},
+		"a slow minority": {put, func(w *world) {
+			time.Sleep(2200 * ms)
+			w.offer(put.slowerBy(400*ms), 500, 3)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runWorld(t, 0, func(t *testing.T, w *world) {
+				w.offer(put, 2*capacity, 4)
+				w.requests.Go(func() { c.disturb(w) })
+				during := w.offer(c.later, 2*capacity, 6)
+				w.requests.Wait()
+
+				if during.timedOut > capacity {
+					t.Errorf("%d requests have timed out", during.timedOut)
+				}
+			})
+		})
+	}
+}

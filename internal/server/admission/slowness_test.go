@@ -113,10 +113,10 @@ func TestSuddenSlownessDelaysNothing(t *testing.T) {
 
 func TestSmallSlowdownDelaysNothing(t *testing.T) {
 	runWorld(t, 0, func(t *testing.T, w *world) {
-		w.offer(query.slowerBy(200*ms), 1, 1)
+		w.offerInBackground(query.slowerBy(200*ms), 25, 1)
 		w.offer(cheapPut, 25, 1)
 		w.offerInBackground(cheapPut.slowerBy(200*ms), 250, 4)
-		w.startCrowd(query.slowerBy(450*ms), 50, 0, 4*time.Second)
+		w.startCrowd(query.slowerBy(480*ms), 100, 0, 4*time.Second)
 
 		w.wantNoWaits(t)
 	})
@@ -134,8 +134,8 @@ func TestWorkGivesWayOnlyIfItAndTheKeysAreSlow(t *testing.T) {
 			runWorld(t, c.roundTrip, func(t *testing.T, w *world) {
 				w.setLatency(0)
 				w.offerInBackground(cheapPut, 25, 1)
-				w.offer(query.slowerBy(c.firstQuery), 1, 1)
-				time.Sleep(2 * time.Second)
+				w.offer(query.slowerBy(c.firstQuery), 20, 1)
+				time.Sleep(time.Second)
 				w.offerInBackground(cheapPut.slowerBy(c.puts), 250, 4)
 				w.startCrowd(query.slowerBy(300*ms), 50, 0, 4*time.Second)
 
@@ -159,7 +159,9 @@ func TestBatchesAreCurbedOnlyWhileKeysAreSlow(t *testing.T) {
 		want(false, "after one slow put")
 		w.offer(cheapPut.slowerBy(200*ms), 250, 1)
 		want(true, "beside slow puts")
-		time.Sleep(3 * time.Second)
+		w.offer(cheapPut.slowerBy(4*time.Second), 1, 2)
+		want(true, "while no put finishes")
+		time.Sleep(5 * time.Second)
 		want(false, "after the last put")
 	})
 }
@@ -227,7 +229,7 @@ func TestChangingMixOfRequestsDelaysNothing(t *testing.T) {
 		w.offerInBackground(query.slowerBy(300*ms), 10, 6)
 		time.Sleep(time.Second)
 		w.offer(query, 20, 2)
-		w.startCrowd(query.slowerBy(300*ms), 50, 0, 2*time.Second)
+		w.startCrowd(query.slowerBy(300*ms), 100, 0, 2*time.Second)
 
 		w.wantNoWaits(t)
 	})
