@@ -242,7 +242,7 @@ func TestLongScansKeepTheirLimit(t *testing.T) {
 
 func TestTrialKeepsItsLimitWhileAllRequestsExpire(t *testing.T) {
 	runWorld(t, 0, func(t *testing.T, w *world) {
-		j := put.expiringAfter(500 * ms)
+		j := put.expiringAfter(300 * ms)
 		w.offer(j, capacity/2, 2)
 		w.offer(j, 2*capacity, 10)
 		during := w.offer(j, 2*capacity, 3)
