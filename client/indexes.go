@@ -73,6 +73,9 @@ type IndexStatus struct {
 	Done float64 `json:"done"`
 	// Inherited means that a bucket has the index from its bucket type.
 	Inherited bool `json:"inherited,omitempty"`
+	// AlsoOwn means that the bucket declares an inherited index too, and keeps the index if the type
+	// drops it. Nodes older than 0.13.0 do not report this.
+	AlsoOwn bool `json:"also_own,omitempty"`
 	// Unreachable names the members that did not respond. Ready and Done do not account for those members.
 	Unreachable []string `json:"unreachable,omitempty"`
 	// Paused names the members whose build waits for disk space.
@@ -134,6 +137,7 @@ func (c *Client) fetchIndexes(ctx context.Context, scope IndexScope, query url.V
 			State       string      `json:"state"`
 			Done        float64     `json:"done"`
 			Inherited   bool        `json:"inherited"`
+			AlsoOwn     bool        `json:"also_own"`
 			Unreachable []string    `json:"unreachable"`
 			Paused      []string    `json:"paused"`
 			Count       *IndexCount `json:"count"`
@@ -151,6 +155,7 @@ func (c *Client) fetchIndexes(ctx context.Context, scope IndexScope, query url.V
 		status := IndexStatus{
 			Name: name, Pointers: index.From, Ready: index.State == "ready", Unknown: index.State == "unknown", Done: index.Done,
 			Inherited: index.Inherited && !scope.wholeType, Unreachable: index.Unreachable, Paused: index.Paused, Count: index.Count,
+			AlsoOwn: index.AlsoOwn,
 		}
 		if status.Ready {
 			status.Done = 1
@@ -168,6 +173,8 @@ func (c *Client) fetchIndexes(ctx context.Context, scope IndexScope, query url.V
 // see [Client.AwaitIndex]. DeclareIndex and DropIndex read and rewrite the property "indexes", so
 // one of two concurrent changes to the same scope can be lost. For the same reason, they fail with a
 // [*QuorumError] unless an endpoint reaches a majority of the members.
+//
+// A bucket gets no copy of a declaration that it inherits, and [Config.OnWarning] is told so.
 func (c *Client) DeclareIndex(ctx context.Context, scope IndexScope, name string, pointers ...string) error {
 	if len(pointers) == 0 {
 		return fmt.Errorf("client: the index %q needs at least one JSON Pointer: %w", name, ErrBadRequest)
@@ -184,10 +191,18 @@ func (c *Client) DeclareIndex(ctx context.Context, scope IndexScope, name string
 		return err
 	}
 	name = strings.ToLower(name)
-	if own[name] = pointers; slices.Equal(inherited[name], pointers) {
+	onlyInherits := slices.Equal(inherited[name], pointers) && !slices.Equal(own[name], pointers)
+	own[name] = pointers
+	if onlyInherits {
 		delete(own, name)
 	}
-	return c.writeDeclarations(ctx, scope, own)
+
+	err = c.writeDeclarations(ctx, scope, own)
+	if err == nil && onlyInherits {
+		c.warn(fmt.Sprintf(`The bucket still inherits the index %s, and loses it if its type drops it. `+
+			`To keep the index, add it to the bucket's property "indexes".`, name))
+	}
+	return err
 }
 
 // DropIndex removes the declaration of an index, and leaves the values unchanged. If the scope
@@ -202,8 +217,14 @@ func (c *Client) DropIndex(ctx context.Context, scope IndexScope, name string) e
 	case own[name] == nil:
 		return fmt.Errorf("client: drop %q: %w by the %s", name, ErrUndeclaredIndex, scope)
 	}
+	isCopy := slices.Equal(own[name], inherited[name])
 	delete(own, name)
-	return c.writeDeclarations(ctx, scope, own)
+
+	err = c.writeDeclarations(ctx, scope, own)
+	if err == nil && isCopy {
+		c.warn(fmt.Sprintf("The bucket's own declaration was removed, but the bucket still inherits the index %s from its type.", name))
+	}
+	return err
 }
 
 // AwaitIndex blocks until an index is ready, or until ctx is done. It passes each status that it
@@ -245,14 +266,15 @@ func (c *Client) readDeclarations(ctx context.Context, scope IndexScope, name st
 	if name == "" {
 		return nil, nil, errNoIndex
 	}
-	if own, err = c.activeDeclarations(ctx, scope); err != nil {
+	own, alsoOwn, err := c.activeDeclarations(ctx, scope)
+	if err != nil {
 		return nil, nil, err
 	}
 	var props map[string]any
 	if scope.wholeType {
 		props, err = c.TypeProperties(ctx, scope.bucket.Type)
 	} else if props, err = c.Properties(ctx, scope.bucket); err == nil {
-		inherited, err = c.activeDeclarations(ctx, TypeScope(scope.bucket.Type))
+		inherited, _, err = c.activeDeclarations(ctx, TypeScope(scope.bucket.Type))
 	}
 	if err != nil {
 		return nil, nil, err
@@ -262,17 +284,22 @@ func (c *Client) readDeclarations(ctx context.Context, scope IndexScope, name st
 			`set that property to null before you change indexes: %w`, scope, ErrBadRequest)
 	}
 	maps.DeleteFunc(own, func(name string, pointers []string) bool { return slices.Equal(inherited[name], pointers) })
+	maps.Copy(own, alsoOwn)
 	return own, inherited, nil
 }
 
-// activeDeclarations returns the declarations that are in effect in a scope.
-func (c *Client) activeDeclarations(ctx context.Context, scope IndexScope) (declarations, error) {
+// activeDeclarations returns the declarations that are in effect in a scope, and those of them that
+// both the bucket and its type have.
+func (c *Client) activeDeclarations(ctx context.Context, scope IndexScope) (active, alsoOwn declarations, err error) {
 	list, err := c.fetchIndexes(ctx, scope, nil, true)
-	active := declarations{}
+	active, alsoOwn = declarations{}, declarations{}
 	for _, status := range list {
 		active[status.Name] = status.Pointers
+		if status.AlsoOwn {
+			alsoOwn[status.Name] = status.Pointers
+		}
 	}
-	return active, err
+	return active, alsoOwn, err
 }
 
 // explains reports whether the value of the property "indexes" contains nothing but active

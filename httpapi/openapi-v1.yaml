@@ -5721,6 +5721,9 @@ components:
           additionalProperties:
             additionalProperties: false
             properties:
+              also_own:
+                description: True if the bucket declares an inherited index too.
+                type: boolean
               count:
                 additionalProperties: false
                 description: Only with `count_terms=true`.

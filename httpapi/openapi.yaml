@@ -1873,6 +1873,7 @@ components:
               done: {type: number, minimum: 0, maximum: 1, description: The mean progress of the members that responded.}
               unreachable: {type: array, items: {type: string}, description: The members that did not respond.}
               inherited: {type: boolean, description: True if the bucket's type declares the index.}
+              also_own: {type: boolean, description: True if the bucket declares an inherited index too.}
               paused: {type: array, items: {type: string}, description: The members whose build waits for disk space.}
               count:
                 type: object

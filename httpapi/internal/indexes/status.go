@@ -17,6 +17,7 @@ type indexState struct {
 	Unreachable []string    `json:"unreachable,omitempty"`
 	Paused      []string    `json:"paused,omitempty"`
 	Inherited   bool        `json:"inherited,omitempty"` // the bucket's type declares the index
+	AlsoOwn     bool        `json:"also_own,omitempty"`  // the bucket declares the inherited index too
 	Count       *indexCount `json:"count,omitempty"`
 }
 
@@ -53,7 +54,7 @@ func (g *Group) getStatus(c *web.Context, r *http.Request) *web.Error {
 	states := make(map[string]indexState, len(list))
 	for _, s := range list {
 		state := indexState{From: s.From(), State: "ready", Done: 1, Unreachable: s.Unreachable, Paused: s.Paused, Inherited: s.OfType,
-			Count: (*indexCount)(s.Count)}
+			AlsoOwn: s.AlsoOwn, Count: (*indexCount)(s.Count)}
 		if !s.Ready {
 			state.State, state.Done = "building", math.Round(1000*s.Done)/1000
 		}

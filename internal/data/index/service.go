@@ -225,7 +225,8 @@ func (s *Service) Query(ctx context.Context, q Query, visit func([]Hit) error) e
 // Status is the state of a declared index in the cluster.
 type Status struct {
 	terms.Declaration
-	OfType bool // the bucket's type declares the index
+	OfType  bool // the bucket's type declares the index
+	AlsoOwn bool // OfType is true, and the bucket has the same declaration itself
 	// Unknown says that no majority of the members responded. Ready says that a majority did, and that every member that
 	// responded has built the index. Done is the mean of their progress.
 	Unknown bool
@@ -263,6 +264,7 @@ func (s *Service) Status(ctx context.Context, typ, bucket string, withCounts boo
 	for i, d := range indexes {
 		members := states[i]
 		list[i] = Status{Declaration: d.Declaration, OfType: d.scope.Bucket == "", Paused: pausedMembers(v.Ring, members)}
+		list[i].AlsoOwn = list[i].OfType && set.HasOwnIndex(typ, bucket, d.Field)
 		list[i].Ready, list[i].Done = buildProgress(members)
 		if !hasMajority(v.Ring, members) {
 			list[i].Ready, list[i].Unknown = false, true

@@ -19,6 +19,14 @@ import (
 //   - Space for properties is scarce. A program may send the same value for any number of buckets,
 //     and the copies must not make its requests, or those of others, fail with [ErrFull].
 func (c Change) AdoptingInherited(s *Set) (_ Change, warning string) {
+	if c.key.isType() {
+		return c, ""
+	}
+
+	// A new value must be stored even if the type gets the same value before c is applied.
+	newNames := slices.Collect(maps.Keys(c.withoutRepeatedTwins(s).deferred))
+	c = c.withoutDeferring(newNames)
+
 	var inherited []string
 	for _, name := range slices.Sorted(maps.Keys(c.deferred)) {
 		if c.repeatsInherited(s, name) {
@@ -72,6 +80,14 @@ func (c Change) withoutDeferring(names []string) Change {
 		return problem == "" && slices.Contains(names, name)
 	})
 	return c
+}
+
+// HasOwnIndex reports whether a bucket declares an index itself, whether or not its type does too.
+func (s *Set) HasOwnIndex(typ, bucket, field string) bool {
+	var fields map[string]json.RawMessage
+	own := s.ownValue(newKey(typ, bucket), indexesInForce)
+	hasDeclarations := json.Unmarshal(own, &fields) == nil
+	return hasDeclarations && fields[field] != nil
 }
 
 // ownValue returns the effective value that a bucket or type has set itself, or nil.

@@ -83,3 +83,20 @@ func TestRestoreKeepsSettingsThatEqualThoseOfTheType(t *testing.T) {
 		t.Errorf("the restored bucket has %+v, want %+v", got, want)
 	}
 }
+
+func TestBucketKeepsSettingsThatItsTypeGetsConcurrently(t *testing.T) {
+	table, _ := newTable(t, "n1")
+	applyType(t, table, "t", `{"props":{}}`)
+	c, _ := repeatSettings(t, table.Set())
+
+	applyType(t, table, "t", deferredSettings)
+	if _, err := table.Apply(c); err != nil {
+		t.Fatal(err)
+	}
+	want := table.Set().Bucket("t", "b")
+
+	applyType(t, table, "t", `{"props":{"indexes":null,"changes":0,"max_value_bytes":null}}`)
+	if got := table.Set().Bucket("t", "b"); got != want {
+		t.Errorf("the bucket has %+v, want %+v", got, want)
+	}
+}

@@ -69,6 +69,31 @@ func TestWarningIsShownUntilAResponseHasNone(t *testing.T) {
 	b.WaitUntil("the warning to disappear", `!document.querySelector("#warnings p")`, waitTimeout)
 }
 
+func TestAddedIndexKeepsAnIndexThatTheTypeDeclaresToo(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodPut: // The console displays the body of a rejection.
+			w.WriteHeader(http.StatusBadRequest)
+			_, _ = io.Copy(w, r.Body)
+		case r.URL.Path == "/v1/buckets/b/index":
+			_, _ = io.WriteString(w, `{"indexes":{"both_bin":{"from":"/b","inherited":true,"also_own":true}}}`)
+		default:
+			(&fakeNode{nVal: 3}).ServeHTTP(w, r)
+		}
+	}))
+	defer s.Close()
+
+	b := browser.Open(t)
+	b.Navigate(s.URL+"/ui/#/data/b", ".declared")
+	browser.Eval[bool](b, `document.querySelector(".indexes details").open = true`)
+
+	enter(b, ".indexes [name=field]", "new_int")
+	enter(b, ".indexes [name=pointer]", "/n")
+	press(t, b, "Add index…")
+	press(t, b, "Add")
+	expectText(b, ".indexes .error", `{"indexes":{"both_bin":"/b","new_int":"/n"}}`)
+}
+
 // A new index joins the bucket's own declarations. It replaces none of them, and copies none from the bucket type.
 func TestAddedIndexKeepsOtherIndexes(t *testing.T) {
 	var isIsolated atomic.Bool

@@ -81,7 +81,7 @@ async function declareIndex({ type, bucket }, name, pointer) {
     return "Nothing was changed, because the property “indexes” has a value that is not in effect. If an older version stored that value, set it to null first.";
   }
   // A copy of an inherited declaration would outlive the declaration of the bucket type.
-  const own = Object.entries(indexes).filter(([, index]) => !index.inherited).map(([other, index]) => [other, index.from]);
+  const own = Object.entries(indexes).filter(([, index]) => !index.inherited || index.also_own).map(([other, index]) => [other, index.from]);
   const body = JSON.stringify({ indexes: Object.fromEntries([...own, [name, pointer]]) });
   const response = await sendRequest("PUT", path, { headers: { "Content-Type": "application/json" }, body });
   return response.status === 204 ? "" : describeFailure(response);

@@ -1,0 +1,55 @@
+package clustertest
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"cartwheel/client"
+	"cartwheel/internal/testkit/nodetest"
+)
+
+func TestClientKeepsAnIndexThatTheTypeDeclaresToo(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1, nodetest.TwoPartitions)[0]
+		var warning string
+		c, err := client.New(client.Config{
+			Endpoints:  []string{"http://" + m.Config.HTTP},
+			HTTPClient: env.HTTP,
+			OnWarning:  func(text string) { warning = text },
+		})
+		nodetest.Must(t, err)
+		defer c.Close()
+
+		ctx := t.Context()
+		bucket := client.Bucket{Type: "t", Name: "b"}
+		scope := client.BucketScope(bucket)
+		settings := map[string]any{"indexes": map[string]string{"kept_bin": "/k", "dropped_bin": "/d"}}
+		nodetest.Must(t, c.SetTypeProperties(ctx, "t", settings))
+
+		nodetest.Must(t, c.DeclareIndex(ctx, scope, "kept_bin", "/k"))
+		if !strings.Contains(warning, "still inherits the index kept_bin") {
+			t.Errorf("the warning is %q", warning)
+		}
+
+		nodetest.Must(t, c.SetProperties(ctx, bucket, settings))
+		nodetest.Must(t, c.DeclareIndex(ctx, scope, "kept_bin", "/k"))
+		nodetest.Must(t, c.DeclareIndex(ctx, scope, "new_bin", "/n"))
+		nodetest.Must(t, c.DropIndex(ctx, scope, "dropped_bin"))
+		if !strings.Contains(warning, "still inherits the index dropped_bin") {
+			t.Errorf("the warning is %q", warning)
+		}
+
+		nodetest.Must(t, c.SetTypeProperties(ctx, "t", map[string]any{"indexes": nil}))
+		list, err := c.Indexes(ctx, scope)
+		nodetest.Must(t, err)
+
+		var names []string
+		for _, index := range list {
+			names = append(names, index.Name)
+		}
+		if want := []string{"kept_bin", "new_bin"}; !slices.Equal(names, want) {
+			t.Errorf("the bucket has the indexes %v, want %v", names, want)
+		}
+	})
+}
