@@ -25,42 +25,21 @@ func BenchmarkCluster(b *testing.B) {
 	compareVariants(b, variant{"cpu", target{Addrs: addrs}})
 }
 
-// awaitIdle waits up to a minute until this process uses less than a fifth of a core.
-func awaitIdle(b *testing.B) {
-	const pause = 50 * time.Millisecond
-	tick := time.NewTicker(pause)
-	defer tick.Stop()
-	for range time.Minute / pause {
-		before := cpuTime(b)
-		if <-tick.C; cpuTime(b)-before < pause/5 {
-			return
-		}
-	}
-}
-
 func microseconds(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1000 }
 
 // cpuTime returns the CPU time that this process has used so far.
 func cpuTime(b *testing.B) time.Duration {
-	user, kernel := cpuTimes(b)
-	return user + kernel
-}
-
-func cpuTimes(b *testing.B) (user, kernel time.Duration) {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
 		b.Fatal(err)
 	}
-	return time.Duration(u.Utime.Nano()), time.Duration(u.Stime.Nano())
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // startBenchCluster starts three nodes, waits until they are ready, and returns them with their
 // HTTP addresses.
 func startBenchCluster(b *testing.B, change ...func(*node.Config)) ([]*node.Node, []string) {
-	return startBenchNodes(b, 3, change...)
-}
-
-func startBenchNodes(b *testing.B, count int, change ...func(*node.Config)) ([]*node.Node, []string) {
+	const count = 3
 	dir := b.TempDir() // created first, so that it is removed last
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

@@ -29,8 +29,7 @@ const (
 type target struct {
 	Addrs         []string
 	Bucket, Query string // The default bucket is "bench".
-	Clients       int    // concurrent requests; 0 means benchClients
-	V1, TLS       bool
+	TLS           bool
 }
 
 // job describes a number of requests, which the clients of "cartwheel bench" share.
@@ -38,7 +37,6 @@ type job struct {
 	Target      target
 	Put         bool
 	WithContext bool // whether a PUT sends the context from the last GET of its key
-	Bytes       int  // the size of each value; 0 means benchBytes
 	// Values, if not 0, is the number of values that a GET must return. The Go client then sends the GET, because a
 	// load.Client does not ask for siblings as multipart/mixed.
 	Values   int
@@ -62,8 +60,8 @@ type clientGroup struct {
 }
 
 func newJobRunner() *jobRunner {
-	largest := workload.Sizes{Min: workload.MaxValueBytes, Max: workload.MaxValueBytes}
-	value := largest.Values(0).Next(workload.Rand(0, 0))
+	sizes := workload.Sizes{Min: benchBytes, Max: benchBytes}
+	value := sizes.Values(0).Next(workload.Rand(0, 0))
 	return &jobRunner{groups: map[string]*clientGroup{}, value: slices.Concat(value, value[:benchSiblings])}
 }
 
@@ -73,12 +71,12 @@ func newClientGroup(to target) (*clientGroup, error) {
 		return nil, err
 	}
 	access := load.Access{Targets: to.Addrs, Bucket: cmp.Or(to.Bucket, "bench"), GetQuery: to.Query, PutQuery: to.Query,
-		V1: to.V1, N: 3, Timeout: time.Minute}
+		N: 3, Timeout: time.Minute}
 	if to.TLS {
 		access.TLS = &tls.Config{InsecureSkipVerify: true} // These are the benchmark's own nodes.
 	}
 	g := &clientGroup{api: api}
-	for i := range cmp.Or(to.Clients, benchClients) {
+	for i := range benchClients {
 		g.clients = append(g.clients, access.Client(i))
 	}
 	return g, nil
@@ -105,7 +103,7 @@ func (r *jobRunner) run(j job) (latency time.Duration, err error) {
 		for i := next.Add(1) - 1; i < int64(j.Requests); i = next.Add(1) - 1 {
 			key, start := i%keys, time.Now()
 			// Successive values of a key differ, because the Go client shows identical siblings as one value.
-			value := r.value[i/keys%benchSiblings:][:cmp.Or(j.Bytes, benchBytes)]
+			value := r.value[i/keys%benchSiblings:][:benchBytes]
 			if err := r.send(&j, g.api, g.clients[c], load.KeyName(int64(j.First)+key), value); err != nil {
 				return err
 			}

@@ -21,11 +21,6 @@
 //	CARTWHEEL_BENCH_KEYS=20000 go test -v -bench ListPages -benchtime 1x
 //	CARTWHEEL_BENCH_KEYS=100000 go test -v -bench ShortList -benchtime 1x
 //
-// Three more benchmarks measure values of 8 MB with slow clients, and between nodes:
-//
-//	CARTWHEEL_BENCH_MILLIS=145000 go test -v -bench SlowSenders -benchtime 1x
-//	CARTWHEEL_BENCH_MILLIS=1000 CARTWHEEL_BENCH_ROUNDS=9 go test -v -bench 'StalledDownloads|CopiesPerRead' -benchtime 1x
-//
 // BenchmarkCloudDisk runs the BINARY, and the BASELINE if it is set, on imitated network volumes. It
 // needs fio. DATA is a directory that keeps the loaded stores for later runs. With the disks'
 // images in /dev/shm, a stall of the machine's own disk cannot stop all three nodes at once.
