@@ -21,7 +21,8 @@ const (
 
 // Cache keeps host names usable while name servers are slow or down. Every use of a name asks the
 // resolver again, so a name that has moved is followed. The previous result applies only if that
-// lookup is slow or fails.
+// lookup is slow or fails. If it fails for only IPv4 or only IPv6, the previous addresses of that
+// family apply.
 //
 // Lookups belong to the Cache, and outlive their callers. Go's resolver starts each lookup at the
 // first name server, so a lookup that ended with a dial's timeout would never reach the second.
@@ -179,6 +180,14 @@ func (c *Cache) resolve(host string, entry *cacheEntry) {
 	defer cancel()
 	ips, err := c.resolver.lookupIPs(ctx, host)
 	replaces := c.replacesAddresses(err)
+
+	if replaces && c.resolver == nil {
+		kept := addressesOfFailedQueries(ctx, host, c.read(entry).ips, ips)
+		if len(kept) > 0 {
+			ips = append(ips, kept...)
+			err = nil
+		}
+	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,0 +1,120 @@
+package hostaddr
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/net/dns/dnsmessage"
+)
+
+// scriptedDNS responds to Go's real resolver, without a socket. For each type of query, it has a
+// list of responses, and repeats the last one.
+type scriptedDNS struct {
+	mu        sync.Mutex
+	responses map[dnsmessage.Type][]string
+}
+
+func (s *scriptedDNS) dial(context.Context, string, string) (net.Conn, error) {
+	return &dnsConn{server: s}, nil
+}
+
+func (s *scriptedDNS) next(kind dnsmessage.Type) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	responses := s.responses[kind]
+	if len(responses) > 1 {
+		s.responses[kind] = responses[1:]
+	}
+	return responses[0]
+}
+
+// dnsConn speaks DNS over TCP, where each message starts with two bytes of length.
+type dnsConn struct {
+	net.Conn
+	server   *scriptedDNS
+	response bytes.Buffer
+}
+
+func (c *dnsConn) Read(p []byte) (int, error)  { return c.response.Read(p) }
+func (c *dnsConn) SetDeadline(time.Time) error { return nil }
+func (c *dnsConn) Close() error                { return nil }
+
+func (c *dnsConn) Write(query []byte) (int, error) {
+	var message dnsmessage.Message
+	if err := message.Unpack(query[2:]); err != nil {
+		return 0, err
+	}
+	message.Response = true
+	message.RecursionAvailable = true
+
+	question := message.Questions[0]
+	switch response := c.server.next(question.Type); response {
+	case "timeout":
+		return 0, os.ErrDeadlineExceeded
+	case "SERVFAIL":
+		message.RCode = dnsmessage.RCodeServerFailure
+	case "REFUSED":
+		message.RCode = dnsmessage.RCodeRefused
+	case "NXDOMAIN":
+		message.RCode = dnsmessage.RCodeNameError
+	case "empty":
+	default:
+		message.Answers = []dnsmessage.Resource{{
+			Header: dnsmessage.ResourceHeader{Name: question.Name, Class: question.Class},
+			Body:   &dnsmessage.UnknownResource{Type: question.Type, Data: netip.MustParseAddr(response).AsSlice()},
+		}}
+	}
+
+	packed, err := message.Pack()
+	c.response.Write(binary.BigEndian.AppendUint16(nil, uint16(len(packed))))
+	c.response.Write(packed)
+	return len(query), err
+}
+
+func TestCacheKeepsTheFamilyWhoseQueryFails(t *testing.T) {
+	server := new(scriptedDNS)
+	original := net.DefaultResolver
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: server.dial}
+	defer func() { net.DefaultResolver = original }()
+
+	const host = "db.test."
+	c := NewCache(nil, nil)
+	defer c.Close()
+
+	for _, step := range []struct{ name, a, aaaa, want string }{
+		{"the first lookup is partial", "127.0.0.1", "SERVFAIL", "[127.0.0.1]"},
+		{"the only family fails", "SERVFAIL", "empty", "[127.0.0.1]"},
+		{"the name gains a family", "127.0.0.1", "::1", "[127.0.0.1 ::1]"},
+		{"IPv4 fails", "SERVFAIL", "::1", "[127.0.0.1 ::1]"},
+		{"IPv4 is refused", "REFUSED", "::1", "[127.0.0.1 ::1]"},
+		{"IPv4 times out", "timeout", "::1", "[127.0.0.1 ::1]"},
+		{"IPv4 is missing once", "empty 127.0.0.1", "::1", "[127.0.0.1 ::1]"},
+		{"IPv4 moves while IPv6 fails", "127.0.0.2", "SERVFAIL", "[127.0.0.2 ::1]"},
+		{"IPv6 is removed", "127.0.0.2", "empty", "[127.0.0.2]"},
+		{"the second query finds another host", "empty 127.0.0.9", "::1", "[::1]"},
+		{"the name is deleted", "NXDOMAIN", "NXDOMAIN", "[]"},
+	} {
+		server.responses = map[dnsmessage.Type][]string{
+			dnsmessage.TypeA:    strings.Fields(step.a),
+			dnsmessage.TypeAAAA: strings.Fields(step.aaaa),
+		}
+		entry := c.refresh(host) // Lookup would stop waiting after slowLookup.
+		c.lookups.Wait()
+
+		got := slices.SortedFunc(slices.Values(entry.ips), netip.Addr.Compare)
+		if fmt.Sprint(got) != step.want || (entry.err != nil) != (len(got) == 0) {
+			t.Errorf("%s: got %v and %v, want %s", step.name, got, entry.err, step.want)
+		}
+	}
+}
