@@ -3,6 +3,7 @@ package compat
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
@@ -12,12 +13,14 @@ import (
 func TestReleasedSurface(t *testing.T) {
 	t.Parallel()
 	e2e.RequireTools(t, "python3")
+
+	names := lab.ReadFile(t, "internal/testkit/e2e/testdata/released/surface.txt")
 	for _, release := range releases(t) {
-		// The script would silently skip a release whose surface.txt is empty or missing.
-		if lab.ReadFile(t, filepath.Join("internal/testkit/e2e/testdata/released", release, "surface.txt")) == "" {
-			t.Errorf("the surface.txt of release %s is empty", release)
+		if !strings.Contains(names, "# "+release+"\n") {
+			t.Errorf("surface.txt lacks a release: append the line \"# %s\" and the output of surface.py --print", release)
 		}
 	}
+
 	port := fmt.Sprint("PORT=", lab.AllocateDevPorts(t, 3))
 	t.Attr("names_found", runChecks(t, []string{port}, filepath.Join(releasedDir, "surface.py"), lab.Binary))
 }
