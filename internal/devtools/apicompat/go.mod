@@ -2,6 +2,6 @@ module cartwheel/internal/devtools/apicompat
 
 go 1.26.0
 
-require golang.org/x/exp v0.0.0-20261121134650-e1094eeca1b5
+require golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f
 
-require golang.org/x/tools v0.53.0 // indirect
+require golang.org/x/tools v0.54.0 // indirect
