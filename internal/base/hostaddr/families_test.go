@@ -13,22 +13,25 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"golang.org/x/net/dns/dnsmessage"
 )
+
+// These are the types of query and the response codes of DNS.
+const typeA, typeAAAA = 1, 28
+
+var responseCodes = map[string]byte{"empty": 0, "SERVFAIL": 2, "NXDOMAIN": 3, "REFUSED": 5}
 
 // scriptedDNS responds to Go's real resolver, without a socket. For each type of query, it has a
 // list of responses, and repeats the last one.
 type scriptedDNS struct {
 	mu        sync.Mutex
-	responses map[dnsmessage.Type][]string
+	responses map[uint16][]string
 }
 
 func (s *scriptedDNS) dial(context.Context, string, string) (net.Conn, error) {
 	return &dnsConn{server: s}, nil
 }
 
-func (s *scriptedDNS) next(kind dnsmessage.Type) string {
+func (s *scriptedDNS) next(kind uint16) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -51,35 +54,32 @@ func (c *dnsConn) SetDeadline(time.Time) error { return nil }
 func (c *dnsConn) Close() error                { return nil }
 
 func (c *dnsConn) Write(query []byte) (int, error) {
-	var message dnsmessage.Message
-	if err := message.Unpack(query[2:]); err != nil {
-		return 0, err
-	}
-	message.Response = true
-	message.RecursionAvailable = true
+	const headerBytes = 12
+	message := query[2:]
+	nameEnd := headerBytes + bytes.IndexByte(message[headerBytes:], 0) + 1
+	question := message[headerBytes : nameEnd+4] // the name, the type and the class
 
-	question := message.Questions[0]
-	switch response := c.server.next(question.Type); response {
-	case "timeout":
+	response := c.server.next(binary.BigEndian.Uint16(message[nameEnd:]))
+	if response == "timeout" {
 		return 0, os.ErrDeadlineExceeded
-	case "SERVFAIL":
-		message.RCode = dnsmessage.RCodeServerFailure
-	case "REFUSED":
-		message.RCode = dnsmessage.RCodeRefused
-	case "NXDOMAIN":
-		message.RCode = dnsmessage.RCodeNameError
-	case "empty":
-	default:
-		message.Answers = []dnsmessage.Resource{{
-			Header: dnsmessage.ResourceHeader{Name: question.Name, Class: question.Class},
-			Body:   &dnsmessage.UnknownResource{Type: question.Type, Data: netip.MustParseAddr(response).AsSlice()},
-		}}
 	}
 
-	packed, err := message.Pack()
+	var record []byte
+	var records byte
+	code, isCode := responseCodes[response]
+	if !isCode {
+		ip := netip.MustParseAddr(response).AsSlice()
+		ttlAndLength := []byte{0, 0, 0, 0, 0, byte(len(ip))}
+		record = slices.Concat(question, ttlAndLength, ip)
+		records = 1
+	}
+
+	const authoritativeResponse = 0x84
+	header := []byte{message[0], message[1], authoritativeResponse, code, 0, 1, 0, records, 0, 0, 0, 0}
+	packed := slices.Concat(header, question, record)
 	c.response.Write(binary.BigEndian.AppendUint16(nil, uint16(len(packed))))
 	c.response.Write(packed)
-	return len(query), err
+	return len(query), nil
 }
 
 func TestCacheKeepsTheFamilyWhoseQueryFails(t *testing.T) {
@@ -105,9 +105,9 @@ func TestCacheKeepsTheFamilyWhoseQueryFails(t *testing.T) {
 		{"the second query finds another host", "empty 127.0.0.9", "::1", "[::1]"},
 		{"the name is deleted", "NXDOMAIN", "NXDOMAIN", "[]"},
 	} {
-		server.responses = map[dnsmessage.Type][]string{
-			dnsmessage.TypeA:    strings.Fields(step.a),
-			dnsmessage.TypeAAAA: strings.Fields(step.aaaa),
+		server.responses = map[uint16][]string{
+			typeA:    strings.Fields(step.a),
+			typeAAAA: strings.Fields(step.aaaa),
 		}
 		entry := c.refresh(host) // Lookup would stop waiting after slowLookup.
 		c.lookups.Wait()
