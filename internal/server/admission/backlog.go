@@ -47,6 +47,7 @@ func (c *Controller) RefusesOldConn(age time.Duration, isAbandoned bool) bool {
 	now := c.lock()
 	defer c.mu.Unlock()
 
+	c.behindUntil = now + minRefusalPeriod
 	if isAbandoned {
 		c.backlog = c.backlog.withAbandoned(age, now, c.isOverloaded)
 	}

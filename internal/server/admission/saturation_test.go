@@ -290,3 +290,20 @@ func TestProbeEndsAlthoughTheMachineGetsSlower(t *testing.T) {
 		})
 	}
 }
+
+func TestNodeThatAcceptsLateToleratesNoJump(t *testing.T) {
+	runWorld(t, 0, func(t *testing.T, w *world) {
+		w.offer(cheapPut, 1000, 1)
+		w.setLatency(500 * ms)
+		w.control.RefusesOldConn(time.Second, false)
+		w.offer(cheapPut, 1000, 6)
+		waits := w.countWaits()
+		after := w.offer(cheapPut, 1000, 1)
+		w.requests.Wait()
+
+		if waits == 0 {
+			t.Error("no limit was tried")
+		}
+		after.wantAllServed(t, "after the trial", 500*ms)
+	})
+}
