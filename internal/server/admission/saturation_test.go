@@ -307,3 +307,19 @@ func TestNodeThatAcceptsLateToleratesNoJump(t *testing.T) {
 		after.wantAllServed(t, "after the trial", 500*ms)
 	})
 }
+
+func TestSlowMomentDoesNotCloseTheGate(t *testing.T) {
+	runWorld(t, 0, func(t *testing.T, w *world) {
+		w.offerInBackground(put, 2*capacity, 6)
+		time.Sleep(4 * time.Second)
+		before := w.control.Stats()[admission.Write].Limit
+		w.schedule(150 * ms)
+
+		for range 10 {
+			time.Sleep(100 * ms)
+			if limit := w.control.Stats()[admission.Write].Limit; limit < before*2/3 {
+				t.Errorf("the limit has fallen from %d to %d", before, limit)
+			}
+		}
+	})
+}
