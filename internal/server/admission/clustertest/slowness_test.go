@@ -42,6 +42,12 @@ func TestSlownessIsNoOverload(t *testing.T) {
 	}
 }
 
+// Two pauses start a trial, and a link becomes slower a second after their end.
+func TestTrialEndsWithItsCause(t *testing.T) {
+	longtest.Heavy(t)
+	wantNoHarm(t, drawLightLoad(rand.New(rand.NewPCG(772406485144269390, 181))))
+}
+
 func wantNoHarm(t *testing.T, load lightLoad) {
 	with := runLightLoad(t, load, true)
 	if !slices.ContainsFunc(slices.Concat(with...), result.mayBeLostToControl) {
