@@ -210,7 +210,7 @@ func TestSlownessThatEndsDuringATrialRefusesNothing(t *testing.T) {
 		w.offer(cheapPut, 100, 1)
 		w.setLatency(900 * ms)
 		w.offerInBackground(cheapPut.withTimeout(800*ms), 200, 5)
-		time.AfterFunc(2000*ms, func() { w.setLatency(50 * ms) })
+		time.AfterFunc(2500*ms, func() { w.setLatency(50 * ms) })
 		patient := w.offer(cheapPut, 20, 5)
 		w.requests.Wait()
 

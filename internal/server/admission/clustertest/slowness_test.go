@@ -42,10 +42,12 @@ func TestSlownessIsNoOverload(t *testing.T) {
 	}
 }
 
-// Two pauses start a trial, and a link becomes slower a second after their end.
-func TestTrialEndsWithItsCause(t *testing.T) {
+// The queries time out while a peer is paused, and then avoid that peer.
+func TestPausedPeerStartsNoTrial(t *testing.T) {
 	longtest.Heavy(t)
-	wantNoHarm(t, drawLightLoad(rand.New(rand.NewPCG(772406485144269390, 181))))
+	for _, number := range []uint64{94, 241} {
+		wantNoHarm(t, drawLightLoad(rand.New(rand.NewPCG(6670671830202632353, number))))
+	}
 }
 
 func wantNoHarm(t *testing.T, load lightLoad) {
