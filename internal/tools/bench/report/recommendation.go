@@ -83,7 +83,7 @@ func allAlternatives(r *result.Recommendation) []result.Alternative {
 }
 
 // describeGain returns a sentence that says how much faster c was than best.
-// The chart beside it shows the writes with a context, so each kind of write gets its own figure.
+// The adjacent chart shows the writes with a context, so each kind of write gets its own figure.
 func describeGain(c, best *result.Cell) string {
 	if c.WithoutContext != nil && best.WithoutContext != nil {
 		with := meanLatency(best) / meanLatency(c)
