@@ -206,7 +206,8 @@ func (c *Client) DeclareIndex(ctx context.Context, scope IndexScope, name string
 }
 
 // DropIndex removes the declaration of an index, and leaves the values unchanged. If the scope
-// itself does not declare the index, the error matches [ErrUndeclaredIndex].
+// itself does not declare the index, or only repeats its type's declaration, the error matches
+// [ErrUndeclaredIndex].
 func (c *Client) DropIndex(ctx context.Context, scope IndexScope, name string) error {
 	own, inherited, err := c.readDeclarations(ctx, scope, name)
 	switch name = strings.ToLower(name); {
@@ -216,15 +217,12 @@ func (c *Client) DropIndex(ctx context.Context, scope IndexScope, name string) e
 		return fmt.Errorf("client: drop %q: %w by the %s, but by its bucket type", name, ErrUndeclaredIndex, scope)
 	case own[name] == nil:
 		return fmt.Errorf("client: drop %q: %w by the %s", name, ErrUndeclaredIndex, scope)
+	case slices.Equal(own[name], inherited[name]):
+		return fmt.Errorf(`client: drop %q: %w by the %s alone, but also by its bucket type; `+
+			`to remove only the bucket's copy, change its property "indexes"`, name, ErrUndeclaredIndex, scope)
 	}
-	isCopy := slices.Equal(own[name], inherited[name])
 	delete(own, name)
-
-	err = c.writeDeclarations(ctx, scope, own)
-	if err == nil && isCopy {
-		c.warn(fmt.Sprintf("The bucket's own declaration was removed, but the bucket still inherits the index %s from its type.", name))
-	}
-	return err
+	return c.writeDeclarations(ctx, scope, own)
 }
 
 // AwaitIndex blocks until an index is ready, or until ctx is done. It passes each status that it

@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -24,7 +25,7 @@ func TestClientKeepsAnIndexThatTheTypeDeclaresToo(t *testing.T) {
 		ctx := t.Context()
 		bucket := client.Bucket{Type: "t", Name: "b"}
 		scope := client.BucketScope(bucket)
-		settings := map[string]any{"indexes": map[string]string{"kept_bin": "/k", "dropped_bin": "/d"}}
+		settings := map[string]any{"indexes": map[string]string{"kept_bin": "/k", "other_bin": "/o"}}
 		nodetest.Must(t, c.SetTypeProperties(ctx, "t", settings))
 
 		nodetest.Must(t, c.DeclareIndex(ctx, scope, "kept_bin", "/k"))
@@ -35,9 +36,11 @@ func TestClientKeepsAnIndexThatTheTypeDeclaresToo(t *testing.T) {
 		nodetest.Must(t, c.SetProperties(ctx, bucket, settings))
 		nodetest.Must(t, c.DeclareIndex(ctx, scope, "kept_bin", "/k"))
 		nodetest.Must(t, c.DeclareIndex(ctx, scope, "new_bin", "/n"))
-		nodetest.Must(t, c.DropIndex(ctx, scope, "dropped_bin"))
-		if !strings.Contains(warning, "still inherits the index dropped_bin") {
-			t.Errorf("the warning is %q", warning)
+
+		// The index would stay in effect, and released programs expect this error.
+		err = c.DropIndex(ctx, scope, "other_bin")
+		if !errors.Is(err, client.ErrUndeclaredIndex) {
+			t.Errorf("dropping the copy returned %v", err)
 		}
 
 		nodetest.Must(t, c.SetTypeProperties(ctx, "t", map[string]any{"indexes": nil}))
@@ -48,7 +51,7 @@ func TestClientKeepsAnIndexThatTheTypeDeclaresToo(t *testing.T) {
 		for _, index := range list {
 			names = append(names, index.Name)
 		}
-		if want := []string{"kept_bin", "new_bin"}; !slices.Equal(names, want) {
+		if want := []string{"kept_bin", "new_bin", "other_bin"}; !slices.Equal(names, want) {
 			t.Errorf("the bucket has the indexes %v, want %v", names, want)
 		}
 	})
