@@ -155,6 +155,8 @@ func TestProbeCountsServedAndStaleRequests(t *testing.T) {
 				if !attemptsEqual(got.Reads, tc.reads) || !attemptsEqual(got.Writes, tc.writes) || got.StaleReads != result.NewStaleReads(tc.stale, tc.checked) || got.Deadline != 1_000_000 {
 					t.Errorf("got %+v", got)
 				}
+
+				c.wg.Wait() // A node that hangs sends no response that would order its writes before this read.
 				if want := map[string]bool{"PUT w=all": true, "PUT w=2": true, "GET r=2": true}; !maps.Equal(c.queries, want) {
 					t.Errorf("the requests were %v", c.queries)
 				}
