@@ -7,7 +7,7 @@ const { CartwheelError, UnavailableError } = require("./errors.js");
 const { Exchange } = require("./exchange.js");
 const { Health } = require("./health.js");
 const { Refusals, isOverloaded } = require("./overload.js");
-const { sendProbe } = require("./probe.js");
+const { isAddressTimeout, sendProbe } = require("./probe.js");
 const { Queue } = require("./queue.js");
 const { MAX_DELAY, backoff, sleep } = require("./timing.js");
 const MAX_CONCURRENT_CALLS = 128;
@@ -132,6 +132,8 @@ class Cluster {
         attempt.endpoint.suspect();
         attempt.endpoint.recordLostRequest(!failure.neverSent);
         this.transport.closeIdle?.(attempt.endpoint.url);
+        const needsProbe = isAddressTimeout(error) && this.health.endpoints.length > 1;
+        if (needsProbe) void this.health.probe(attempt.endpoint);
       }
       return calls.map((_, i) => results[i] ?? failure);
     } finally {

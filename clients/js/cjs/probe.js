@@ -9,8 +9,7 @@ async function sendProbe({ transport, token, closed }, url) {
     timer = setBackgroundTimeout(() => scope.abort(), PROBE_GRACE);
   }, PROBE_TIMEOUT - PROBE_GRACE);
   try {
-    scope.throwIfAborted();
-    const response = await transport.send(url, {
+    const response = await sendUntilConnected(transport, url, {
       method: "GET",
       target: `${url.pathname.replace(/\/$/, "")}/ping`,
       headers: token ? { Authorization: `Bearer ${token}` } : {},
@@ -28,4 +27,17 @@ async function sendProbe({ transport, token, closed }, url) {
     scope.detach();
   }
 }
-module.exports = { sendProbe };
+function isAddressTimeout(error) {
+  return error instanceof AggregateError && error.errors.some((cause) => cause?.code === "ETIMEDOUT");
+}
+async function sendUntilConnected(transport, url, request) {
+  for (;;) {
+    request.scope.throwIfAborted();
+    try {
+      return await transport.send(url, request);
+    } catch (error) {
+      if (!isAddressTimeout(error)) throw error;
+    }
+  }
+}
+module.exports = { sendProbe, isAddressTimeout };

@@ -1,6 +1,7 @@
 import { Scope, setBackgroundTimeout } from "./timing.js";
 
 /** @import { Cluster } from "./cluster.js" */
+/** @import { Transport, WireRequest, WireResponse } from "./internal.js" */
 /** @typedef {{responded: boolean, succeeded: boolean, timedOut: boolean}} Probe */
 
 const PROBE_TIMEOUT = 1500;
@@ -20,8 +21,7 @@ export async function sendProbe({ transport, token, closed }, url) {
     timer = setBackgroundTimeout(() => scope.abort(), PROBE_GRACE);
   }, PROBE_TIMEOUT - PROBE_GRACE);
   try {
-    scope.throwIfAborted();
-    const response = await transport.send(url, {
+    const response = await sendUntilConnected(transport, url, {
       method: "GET",
       target: `${url.pathname.replace(/\/$/, "")}/ping`,
       headers: token ? { Authorization: `Bearer ${token}` } : {},
@@ -37,5 +37,33 @@ export async function sendProbe({ transport, token, closed }, url) {
   } finally {
     clearTimeout(timer);
     scope.detach();
+  }
+}
+
+/**
+ * Reports whether connecting has failed after a timeout at one of a host's addresses. Node.js gives
+ * each address but the last only a fraction of a second, even if the last one then fails at once.
+ * @param {unknown} error
+ * @returns {boolean}
+ */
+export function isAddressTimeout(error) {
+  return error instanceof AggregateError && error.errors.some((cause) => cause?.code === "ETIMEDOUT");
+}
+
+/**
+ * Starts again after the timeout of an address, until the request is aborted.
+ * @param {Transport} transport
+ * @param {URL} url
+ * @param {WireRequest} request
+ * @returns {Promise<WireResponse>}
+ */
+async function sendUntilConnected(transport, url, request) {
+  for (;;) {
+    request.scope.throwIfAborted();
+    try {
+      return await transport.send(url, request);
+    } catch (error) {
+      if (!isAddressTimeout(error)) throw error;
+    }
   }
 }

@@ -27,6 +27,7 @@ function setUp(t, { receipt = "n=3", ...options } = {}) {
     async send({ host }, { target, scope: { signal }, onSent }) {
       const isProbe = target === "/ping";
       if (!isProbe) world.requests.push(host);
+      if (world.connect) await world.connect(host, (delay) => wait(delay, signal));
       onSent();
       await wait(2 + world.delay(host, isProbe), signal);
       const consume = async (onChunk) => {
@@ -134,6 +135,22 @@ test("a pause of the client during a probe does not make a call leave its node",
   };
   await run(1);
   assert.deepEqual(world.requests, ["a"]);
+});
+
+test("retries skip a node whose first address is dead, although its next address refuses", async (t) => {
+  const { world, run } = setUp(t);
+  world.status = () => 503;
+  world.connect = async (host, wait) => {
+    if (host !== "a") return;
+    await wait(250);
+    throw new AggregateError([{ code: "ETIMEDOUT" }, { code: "ECONNREFUSED" }]);
+  };
+
+  await assert.rejects(run(100), /503/);
+  assert.ok(world.requests.includes("a"));
+
+  await assert.rejects(run(1), /503/);
+  assert.deepEqual(new Set(world.requests), new Set(["b", "c"]));
 });
 
 test("the timeout limits a trickled response", async (t) => {

@@ -185,6 +185,20 @@ class FailoverTest(ScriptedTest):
         with socket.create_server(("127.0.0.1", 0)) as listener:
             self.assertTrue(self.probe_fails(cartwheel.Client(f"http://127.0.0.1:{listener.getsockname()[1]}")))
 
+    def test_a_dead_address_fails_a_probe_although_the_next_address_refuses(self) -> None:
+        def time_out_or_refuse(sock: socket.socket, _address: tuple[str, int]) -> None:
+            if next(is_first_address):
+                self.clock.return_value += sock.gettimeout()
+                raise TimeoutError("timed out")
+            raise ConnectionRefusedError
+
+        is_first_address = itertools.cycle([True, False])
+        resolve = socket.getaddrinfo
+        mock.patch("socket.getaddrinfo", lambda *arguments: 2 * resolve(*arguments)).start()
+        mock.patch("socket.socket.connect", time_out_or_refuse).start()
+
+        self.assertTrue(self.probe_fails(self.db))
+
     def test_a_forked_child_does_not_wait_for_the_probes_of_its_parent(self) -> None:
         prober = cartwheel.Client(self.urls)._transport.prober
         prober.health.endpoints[0].probe_start = time.monotonic()

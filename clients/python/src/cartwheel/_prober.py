@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from ._endpoint import Endpoint
+from ._endpoint import Endpoint, Response
 from ._health import PROBE_TIMEOUT, RECOVERY_INTERVAL, RECOVERY_PROBES, EndpointState, Health
 from ._protocol import NoReplyError, Request
 from ._runtime import Join, Runtime, Work
@@ -115,7 +115,7 @@ class _Probes:
         endpoint = self._endpoints[state.index]
         sent_at = time.monotonic()
         try:
-            with await endpoint.open(self._ping, _ProbeLimits()) as response:
+            with await self._open(endpoint, sent_at + PROBE_TIMEOUT) as response:
                 await response.read_body()
                 state.record_probe_response()
                 return response.status < 500
@@ -123,6 +123,18 @@ class _Probes:
             endpoint.close()  # The next probe must not take another dead connection.
             state.record_probe_failure(sent_at, time.monotonic())
             return False
+
+    async def _open(self, endpoint: Endpoint, deadline: float) -> Response:
+        """Start again after an early timeout. A dead address gets only its share of the time, even if
+        the other addresses of its host fail at once.
+        """
+        while True:
+            try:
+                return await endpoint.open(self._ping, _ProbeLimits())
+            except NoReplyError as error:
+                is_early_timeout = isinstance(error.__cause__, TimeoutError) and time.monotonic() < deadline
+                if not is_early_timeout or self._is_closing:
+                    raise
 
     def _spawn(self, work: Work, finish: Callable[[], None]) -> bool:
         """Return False if the process cannot start a thread, as during its exit."""
