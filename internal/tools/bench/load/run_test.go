@@ -34,9 +34,11 @@ func TestClosedLoop(t *testing.T) {
 		f := newFakeNodes(respondAfter10ms)
 		c := f.loadConfig(t, "ycsb-a", 6, 3500*time.Millisecond)
 		c.WarmUp = 1200 * time.Millisecond
-		start, measuredFrom := time.Now(), time.Duration(0)
-		c.OnMeasurementStart = func() { measuredFrom = time.Since(start) }
+		start := time.Now()
+		warmUpTime := make(chan time.Duration, 1) // The callback runs in a timer's goroutine.
+		c.OnMeasurementStart = func() { warmUpTime <- time.Since(start) }
 		o := f.run(t, c)
+		measuredFrom := <-warmUpTime
 		if took := time.Since(start); took != c.WarmUp+c.For || measuredFrom != c.WarmUp {
 			t.Errorf("took %v, measuring after %v", took, measuredFrom)
 		}

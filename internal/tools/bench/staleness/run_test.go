@@ -123,8 +123,13 @@ func (c *fakeCluster) measure(t *testing.T, length time.Duration, change func(*r
 		}
 		r := newRun(Config{Access: load.Access{Targets: []string{"0", "1", "2"}, Bucket: "b", Timeout: 2 * time.Second, Dial: c.dial}, N: 3, R: 1, W: 1, Members: 3, For: length, Seed: 1})
 		change(r)
-		check(r.runPhases(t.Context()))
-		c.wg.Wait()
+		measured, err := r.runPhases(t.Context())
+		defer c.wg.Wait()
+
+		// The nodes may still serve requests that the end of a phase has canceled.
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		check(measured, err)
 	})
 }
 
