@@ -9,37 +9,37 @@ import "time"
 // MaxConnAge is how long a connection may have waited in the kernel without a call of RefusesOldConn.
 const MaxConnAge = shortWait
 
-// minAbandonedConns is the number of abandoned connections that prove an overload.
-const minAbandonedConns = 32
+// minOldConns is the number of connections that prove a backlog.
+const minOldConns = 32
 
-// backlog holds what the node has seen of connections that were closed before it accepted them.
+// backlog holds what the node has seen of one kind of old connection.
 type backlog struct {
 	noticedAt time.Duration // when the first such connection was accepted
 	latestAt  time.Duration // when the latest one was accepted, or 0
-	abandoned int           // those that count as evidence
-	until     time.Duration // when the refusals end
+	count     int           // those that count as evidence
+	until     time.Duration // when the proof expires
 }
 
-// withAbandoned returns the backlog after one more such connection. A burst or a pause of the node
+// withConn returns the backlog after one more such connection. A burst or a pause of the node
 // also leaves many of them, but those were all opened before the first one was noticed. A node
 // that is already overloaded needs no such proof, which would take as long as the whole queue.
-func (b backlog) withAbandoned(age, now time.Duration, isOverloaded bool) backlog {
+func (b backlog) withConn(age, now time.Duration, isOverloaded bool) backlog {
 	if b.latestAt == 0 || now-b.latestAt > quietPeriod {
 		b.noticedAt = now
-		b.abandoned = 0
+		b.count = 0
 	}
 	b.latestAt = now
 
 	if openedAt := now - age; openedAt > b.noticedAt || isOverloaded {
-		b.abandoned++
+		b.count++
 	}
-	if b.abandoned >= minAbandonedConns {
+	if b.count >= minOldConns {
 		b.until = now + minRefusalPeriod
 	}
 	return b
 }
 
-func (b backlog) isRefusing(now time.Duration) bool { return now < b.until }
+func (b backlog) isProven(now time.Duration) bool { return now < b.until }
 
 // RefusesOldConn reports whether a connection that has waited in the kernel for more than MaxConnAge
 // must be closed without reading its request.
@@ -47,11 +47,11 @@ func (c *Controller) RefusesOldConn(age time.Duration, isAbandoned bool) bool {
 	now := c.lock()
 	defer c.mu.Unlock()
 
-	c.behindUntil = now + minRefusalPeriod
+	c.lateConns = c.lateConns.withConn(age, now, c.isOverloaded)
 	if isAbandoned {
-		c.backlog = c.backlog.withAbandoned(age, now, c.isOverloaded)
+		c.abandonedConns = c.abandonedConns.withConn(age, now, c.isOverloaded)
 	}
-	if !c.backlog.isRefusing(now) {
+	if !c.abandonedConns.isProven(now) {
 		return false
 	}
 	l := c.lanes[Connection]
@@ -64,7 +64,7 @@ func (c *Controller) RefusesOldConn(age time.Duration, isAbandoned bool) bool {
 func (c *Controller) HasTooManyNewConns() bool {
 	now := c.lock()
 	defer c.mu.Unlock()
-	return c.backlog.isRefusing(now)
+	return c.abandonedConns.isProven(now)
 }
 
 // HasRefusedConns reports whether a connection or a handshake has been refused within the given

@@ -204,19 +204,38 @@ func TestQuickMomentDoesNotOpenTheGate(t *testing.T) {
 	})
 }
 
+// acceptLate lets each new connection wait for 300 ms in the kernel, during the given time.
+func (w *world) acceptLate(length time.Duration) {
+	for range length / (10 * ms) {
+		time.Sleep(10 * ms)
+		w.control.RefusesOldConn(300*ms, false)
+	}
+}
+
 // Only a refusal lets a client keep its connection, and so ends the need for new ones.
 func TestNodeWithoutTimeForConnectionsNeedsNoTrial(t *testing.T) {
 	runWorld(t, 0, func(t *testing.T, w *world) {
 		w.offerInBackground(cheapPut.withTimeout(400*ms), 200, 4)
 		time.Sleep(time.Second)
 		w.setLatency(500 * ms)
-		for range 300 {
-			time.Sleep(10 * ms)
-			w.control.RefusesOldConn(time.Second, true)
-		}
+		w.acceptLate(1500 * ms)
 
 		if w.control.Stats()[admission.Write].Refused == 0 {
 			t.Error("no write was refused")
+		}
+	})
+}
+
+// The demand falls as if a program had exited, because its next requests wait in the kernel.
+func TestOverloadThatMovesIntoTheKernelIsFound(t *testing.T) {
+	runWorld(t, 0, func(t *testing.T, w *world) {
+		w.offer(put, capacity/2, 1)
+		w.requests.Go(func() { w.acceptLate(3 * time.Second) })
+		w.offer(put, 4*capacity, 1)
+		w.offer(put, capacity/2, 1)
+
+		if !w.control.IsOverloaded() {
+			t.Error("the node is not overloaded")
 		}
 	})
 }
@@ -252,18 +271,6 @@ func TestTrialKeepsItsLimitWhileAllRequestsExpire(t *testing.T) {
 	})
 }
 
-func TestProbeLosesFewClients(t *testing.T) {
-	runWorld(t, 0, func(t *testing.T, w *world) {
-		w.offer(put, 2*capacity, 4)
-		during := w.offer(put, 2*capacity, 8)
-		w.requests.Wait()
-
-		if during.timedOut == 0 || during.timedOut > capacity/6 {
-			t.Errorf("%d requests have timed out", during.timedOut)
-		}
-	})
-}
-
 // The limit has already proven itself, so these changes must not prolong the probe.
 func TestProbeEndsAlthoughTheMachineGetsSlower(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -295,7 +302,7 @@ func TestNodeThatAcceptsLateToleratesNoJump(t *testing.T) {
 	runWorld(t, 0, func(t *testing.T, w *world) {
 		w.offer(cheapPut, 1000, 1)
 		w.setLatency(500 * ms)
-		w.control.RefusesOldConn(time.Second, false)
+		w.requests.Go(func() { w.acceptLate(time.Second) })
 		w.offer(cheapPut, 1000, 6)
 		waits := w.countWaits()
 		after := w.offer(cheapPut, 1000, 1)

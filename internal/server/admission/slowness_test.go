@@ -265,3 +265,21 @@ func TestLoadThatResumesOnASlowerLinkIsNoBurst(t *testing.T) {
 		w.wantNoWaits(t)
 	})
 }
+
+// The queries that have survived a pause fill the reading, although the latest ones were quick.
+func TestSlownessThatHasEndedStartsNoLimit(t *testing.T) {
+	runWorld(t, 0, func(t *testing.T, w *world) {
+		w.offerInBackground(cheapPut, 25, 1)
+		w.offer(query, 20, 1)
+		w.offerInBackground(cheapPut.slowerBy(200*ms), 250, 4)
+		w.schedule(2 * time.Second)
+		w.offer(query.expiringAfter(time.Second), 40, 2)
+		time.AfterFunc(260*ms, func() { w.setLatency(400 * ms) })
+		w.offer(query, 25, 2)
+
+		w.requests.Wait()
+		if waits := w.control.Stats()[admission.Scan].Waits; waits > 0 {
+			t.Errorf("%d queries have waited", waits)
+		}
+	})
+}
