@@ -24,13 +24,15 @@ type backlog struct {
 // also leaves many of them, but those were all opened before the first one was noticed. A node
 // that is already overloaded needs no such proof, which would take as long as the whole queue.
 func (b backlog) withConn(age, now time.Duration, isOverloaded bool) backlog {
-	if b.latestAt == 0 || now-b.latestAt > quietPeriod {
+	openedAt := now - age
+	hadCaughtUp := openedAt-b.latestAt > MaxConnAge
+	if b.latestAt == 0 || hadCaughtUp {
 		b.noticedAt = now
 		b.count = 0
 	}
 	b.latestAt = now
 
-	if openedAt := now - age; openedAt > b.noticedAt || isOverloaded {
+	if openedAt > b.noticedAt || isOverloaded {
 		b.count++
 	}
 	if b.count >= minOldConns {
@@ -47,7 +49,7 @@ func (c *Controller) RefusesOldConn(age time.Duration, isAbandoned bool) bool {
 	now := c.lock()
 	defer c.mu.Unlock()
 
-	c.lateConns = c.lateConns.withConn(age, now, c.isOverloaded)
+	c.lateConns = c.lateConns.withConn(age, now, false)
 	if isAbandoned {
 		c.abandonedConns = c.abandonedConns.withConn(age, now, c.isOverloaded)
 	}

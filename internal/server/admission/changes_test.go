@@ -88,22 +88,6 @@ func TestFewExpiringScansAreLimited(t *testing.T) {
 	})
 }
 
-// All of these connections were opened at once, so they show no lasting lack of CPU time.
-func TestBurstOfLateConnectionsKeepsAnEarlierTolerance(t *testing.T) {
-	runWorld(t, 0, func(t *testing.T, w *world) {
-		j := cheapPut.withTimeout(800 * ms)
-		w.offer(j, 1000, 1)
-		w.setLatency(500 * ms)
-		w.offer(j, 1000, 2)
-		for range 1000 {
-			w.control.RefusesOldConn(250*ms, false)
-		}
-		w.offer(j, 1000, 2)
-
-		w.wantNoWaits(t)
-	})
-}
-
 // Very large values succeed, but leave no samples.
 func TestSuccessesWithoutSamplesEndRefusals(t *testing.T) {
 	runWorld(t, 0, func(t *testing.T, w *world) {

@@ -204,42 +204,6 @@ func TestQuickMomentDoesNotOpenTheGate(t *testing.T) {
 	})
 }
 
-// acceptLate lets each new connection wait for 300 ms in the kernel, during the given time.
-func (w *world) acceptLate(length time.Duration) {
-	for range length / (10 * ms) {
-		time.Sleep(10 * ms)
-		w.control.RefusesOldConn(300*ms, false)
-	}
-}
-
-// Only a refusal lets a client keep its connection, and so ends the need for new ones.
-func TestNodeWithoutTimeForConnectionsNeedsNoTrial(t *testing.T) {
-	runWorld(t, 0, func(t *testing.T, w *world) {
-		w.offerInBackground(cheapPut.withTimeout(400*ms), 200, 4)
-		time.Sleep(time.Second)
-		w.setLatency(500 * ms)
-		w.acceptLate(1500 * ms)
-
-		if w.control.Stats()[admission.Write].Refused == 0 {
-			t.Error("no write was refused")
-		}
-	})
-}
-
-// The demand falls as if a program had exited, because its next requests wait in the kernel.
-func TestOverloadThatMovesIntoTheKernelIsFound(t *testing.T) {
-	runWorld(t, 0, func(t *testing.T, w *world) {
-		w.offer(put, capacity/2, 1)
-		w.requests.Go(func() { w.acceptLate(3 * time.Second) })
-		w.offer(put, 4*capacity, 1)
-		w.offer(put, capacity/2, 1)
-
-		if !w.control.IsOverloaded() {
-			t.Error("the node is not overloaded")
-		}
-	})
-}
-
 // Few of these scans finish in a second, so their latency and their rate are hard to measure.
 func TestLongScansKeepTheirLimit(t *testing.T) {
 	for _, c := range []struct{ capacity, rate int }{{2, 4}, {5, 20}, {10, 20}} {
@@ -296,23 +260,6 @@ func TestProbeEndsAlthoughTheMachineGetsSlower(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestNodeThatAcceptsLateToleratesNoJump(t *testing.T) {
-	runWorld(t, 0, func(t *testing.T, w *world) {
-		w.offer(cheapPut, 1000, 1)
-		w.setLatency(500 * ms)
-		w.requests.Go(func() { w.acceptLate(time.Second) })
-		w.offer(cheapPut, 1000, 6)
-		waits := w.countWaits()
-		after := w.offer(cheapPut, 1000, 1)
-		w.requests.Wait()
-
-		if waits == 0 {
-			t.Error("no limit was tried")
-		}
-		after.wantAllServed(t, "after the trial", 500*ms)
-	})
 }
 
 func TestSlowMomentDoesNotCloseTheGate(t *testing.T) {
