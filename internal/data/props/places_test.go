@@ -39,7 +39,21 @@ var places = []place{
 	{
 		file:         "internal/server/ui/page/props.js",
 		pattern:      `function valueOf.*\n(  .*\n)*  .*"NAME"`,
-		advice:       "give it a default in valueOf and resetProps, because a node omits an unset value",
+		advice:       "give it a default in valueOf, because a node omits an unset value",
+		onlyDeferred: true,
+		exempt:       []string{indexesName, changesName},
+	},
+	{
+		file:         "internal/server/ui/page/props.js",
+		pattern:      `function resetProps.*\n(  .*\n|\n)*  .*\bNAME: `,
+		advice:       "give it a default in resetProps, because a node omits an unset value",
+		onlyDeferred: true,
+		exempt:       []string{indexesName, changesName},
+	},
+	{
+		file:         "internal/server/ui/page/props.js",
+		pattern:      `const ACCEPT_DEFAULT = .*"NAME"`,
+		advice:       "add it to ACCEPT_DEFAULT, so that a reset can unset it",
 		onlyDeferred: true,
 		exempt:       []string{indexesName, changesName},
 	},
@@ -90,7 +104,7 @@ func TestEveryPlaceHandlesEveryProperty(t *testing.T) {
 
 		for _, name := range slices.Sorted(maps.Keys(schema)) {
 			if p.needs(name) && !p.patternFor(name).Match(text) {
-				t.Errorf("%s lacks the property %s: %s; otherwise exempt it in places", p.file, name, p.advice)
+				t.Errorf("%s lacks the property %s: %s; otherwise exempt it in places_test.go", p.file, name, p.advice)
 			}
 		}
 	}
