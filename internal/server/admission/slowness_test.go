@@ -283,3 +283,16 @@ func TestSlownessThatHasEndedStartsNoLimit(t *testing.T) {
 		}
 	})
 }
+
+// A few requests have timed out for a while, and the new program's requests have not finished yet.
+func TestNewProgramStartsNoTrial(t *testing.T) {
+	runWorld(t, 0, func(t *testing.T, w *world) {
+		w.offer(cheapPut, 100, 1)
+		w.offer(cheapPut.slowerBy(300*ms), 40, 1)
+		w.offerInBackground(cheapPut.slowerBy(time.Second).expiringAfter(400*ms), 40, 3)
+		time.Sleep(time.Second)
+		w.offer(cheapPut.slowerBy(1500*ms), 100, 3)
+
+		w.wantNoWaits(t)
+	})
+}

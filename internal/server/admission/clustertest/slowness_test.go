@@ -50,12 +50,6 @@ func TestPausedPeerStartsNoTrial(t *testing.T) {
 	}
 }
 
-// Most writes time out on slow disks, and another program has only just raised the demand.
-func TestNewProgramStartsNoTrial(t *testing.T) {
-	longtest.Heavy(t)
-	wantNoHarm(t, drawLightLoad(rand.New(rand.NewPCG(556725648462664512, 17))))
-}
-
 func wantNoHarm(t *testing.T, load lightLoad) {
 	with := runLightLoad(t, load, true)
 	if !slices.ContainsFunc(slices.Concat(with...), result.mayBeLostToControl) {
