@@ -11,7 +11,7 @@ VERSION ?= $(shell cat cmd/cartwheel/version.txt)$(addprefix +,$(COMMIT))
 # HTTP/2 is left out because it would let requests bypass the connection limit. Debug symbols would be a quarter of the binary.
 export RELEASE_FLAGS := -trimpath -tags=nethttpomithttp2 -gcflags=all=-dwarf=false
 GOBUILD = CGO_ENABLED=0 go build $(RELEASE_FLAGS) -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION)'
-# The time after which the tests of a package are considered to hang. .ci/test describes more variables.
+# The time after which the tests of a package are considered to hang.
 export TEST_TIMEOUT ?= 40m
 
 ifeq ($(MAKECMDGOALS),test)
@@ -38,26 +38,24 @@ deps: ## install the programs that some tests need (only as root, with apt-get)
 	@.ci/packages
 quick: ## run the short tests that your change can affect, in about a minute
 	@.ci/test quick
-lint: ## check formatting, modules and other platforms, and run vet and staticcheck
+lint: ## check formatting and modules, and run vet and staticcheck
 	@.ci/lint
 test: ## run the tests that cannot depend on real time; this needs only Go, and installs nothing
 	@.ci/test all
 unit: test
-e2e: ## run only the end-to-end tests
-	@.ci/check e2e
-check: ## run the end-to-end tests, lint, the race detector, new seeds and the other slow checks (ONLY='lint race')
+e2e: ## run all end-to-end tests, in their short form
+	@.ci/test e2e
+check: ## run lint, the race detector, all cases of the tests, and the main end-to-end tests (ONLY='lint race')
 	@.ci/check $(ONLY)
-test-long: check test-plain ## also fuzz (FUZZ_FOR=60s), run heavy tests with the race detector, and simulate (HISTORIES=4000)
-	@.ci/test long
-	@CARTWHEEL_SIM_TWICE=1 $(MAKE) --no-print-directory sim HISTORIES=100
-	@$(MAKE) --no-print-directory -j1 sim test-patches test-install HISTORIES=$(or $(HISTORIES),4000) SCHEDULER=go
+test-long: $(if $(ONLY),,check) ## run every check that a release must pass, for hours (ONLY='fuzz histories' FUZZ_FOR=60s HISTORIES=4000)
+	@.ci/long $(ONLY)
 test-plain: ## run a plain "go test ./..." without the Badger patches (PLAIN_TIMEOUT=5m for each package)
-	@.ci/test plain
+	@.ci/long plain
 mutate: ## list the small bugs in FILES='vclock/*.go' that no test notices; docs/internals/mutants.md has the options
 	@CGO_ENABLED=0 GOGC=400 go run $(RELEASE_FLAGS) ./internal/devtools/mutate -tests '$(TESTS)' -run '$(or $(value RUN),.)' \
 		$(if $(BUDGET),-budget $(BUDGET)) $(if $(LONG),-long) $(if $(AGAIN),-again) $(FILES)
 test-patches: ## check that the test of each Badger patch fails without that patch
-	@.ci/test patches
+	@.ci/long patches
 sim: ## replay one simulated history (SEED=n), or run new ones (HISTORIES=n); WORKLOAD=linearizable runs only those keys
 	@.ci/test sim
 

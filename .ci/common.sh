@@ -1,4 +1,4 @@
-# Settings and functions that .ci/lint, .ci/test and .ci/check share.
+# Settings and functions that the scripts in this directory share.
 
 : "${RELEASE_FLAGS:?run this script through make, which also applies the Badger patches}"
 
@@ -12,10 +12,10 @@ export GOGC=400
 compare_module=internal/devtools/compare
 apicompat_module=internal/devtools/apicompat
 
-# The tests below this directory start the binary, Node.js or Python, and depend on real time. "make check" runs them.
+# The tests below this directory start the binary, Node.js or Python, and depend on real time.
 e2e=internal/testkit/e2e
 
-# "make test" leaves these directories to "make check" too. Some of the tools start, pause and kill child processes in real
+# "make test" leaves these directories to "make check". Some of the tools start, pause and kill child processes in real
 # time. The others test only development tools, or take long to compile or to run.
 only_in_check='internal/tools/(bulk|chaos|check|devcluster|recordfile)|internal/cli/([a-z]+cmd|connect)$'
 only_in_check+='|devtools/|testkit/(formattest|memnet|nodebench|sizebench|scale|slowlinks)'
@@ -39,7 +39,25 @@ go_test() {
 
 # race_test NAME ARG...: is go_test with the race detector, which needs a C compiler. Go 1.26's detector crashes if two
 # processors run the timers of one synctest bubble at once. With one processor, it still finds unsynchronized accesses.
-race_test() { CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go_test "$1" -race -trimpath=false -tags=browser -cpu 1 -shuffle=on "${@:2}"; }
+race_test() { CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go_test "$1" -race -trimpath=false -tags=browser -cpu 1 "${@:2}"; }
 
 # packages_except PATTERN: prints the packages whose paths do not match the regular expression.
 packages_except() { go list ./... | grep -vE "$1"; }
+
+# run_checks ALL [NAME...]: calls the function check_NAME for each name, or for each word of ALL, and
+# prints its duration. The first failure ends the script.
+run_checks() {
+	local all=$1 name start
+	shift
+
+	for name in "$@"; do
+		[[ " $all " == *" $name "* ]] || { echo "there is no check $name; the checks are: $all" >&2; exit 2; }
+	done
+
+	for name in ${@:-$all}; do
+		echo "== check $name"
+		start=$SECONDS
+		"check_$name"
+		echo "   check $name: $((SECONDS - start)) s"
+	done
+}

@@ -45,7 +45,7 @@
 //
 // CARTWHEEL_E2E_RECORDS sets how many records TestLoadWhileNodeIsKilled loads. If
 // CARTWHEEL_E2E_LONG is not empty, the slow tests run too, and some other tests use much more data.
-// With -short, no test runs.
+// A test installs programs only if CARTWHEEL_TEST_INSTALL is not empty. With -short, no test runs.
 //
 // # Concurrency
 //

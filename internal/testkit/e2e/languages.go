@@ -42,10 +42,19 @@ func UserProxies() []string {
 	return []string{"NO_PROXY=" + os.Getenv("NO_PROXY"), "no_proxy=" + os.Getenv("no_proxy")}
 }
 
+// RequireInstalling skips a test that downloads and installs programs, unless the user has allowed that.
+func RequireInstalling(t *testing.T) {
+	t.Helper()
+	if os.Getenv("CARTWHEEL_TEST_INSTALL") == "" {
+		t.Skip("this test installs programs into the user's cache directory; CARTWHEEL_TEST_INSTALL=1 allows that")
+	}
+}
+
 // InstallFrameworks runs .ci/frameworks of the source tree at root for "python" or "js", and returns the directory of the
-// frameworks. It skips the test if they cannot be installed.
+// frameworks. It skips the test if they may not or cannot be installed.
 func (l *Lab) InstallFrameworks(t *testing.T, root, language string) string {
 	t.Helper()
+	RequireInstalling(t)
 	RequireTools(t, map[string][]string{"python": {"bash", "micromamba"}, "js": {"bash", "node", "npm"}}[language]...)
 
 	// Test packages run at the same time, and one would delete the unfinished installation of another.

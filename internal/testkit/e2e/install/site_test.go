@@ -18,8 +18,9 @@ import (
 
 func TestSite(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("micromamba"); err != nil {
-		e2e.RequireTools(t, "mdbook")
+	if _, err := exec.LookPath("mdbook"); err != nil {
+		e2e.RequireInstalling(t)
+		e2e.RequireTools(t, "micromamba")
 	}
 	tree := newBuiltTree(t)
 	runBash(t, tree, `make docs`)

@@ -73,6 +73,7 @@ func runGoTests(t *testing.T, dir string, e exceptions) (results []result) {
 	cmd := e2e.GoCommand(t.Context(), "test", "-json", "-vet=off", "-count=1", "-timeout=30m", "-run", pattern)
 	cmd.Dir = dir
 	cmd.Env = append(lab.Environment(), e2e.UserProxies()...)
+	cmd.Env = append(cmd.Env, "CARTWHEEL_TEST_INSTALL="+os.Getenv("CARTWHEEL_TEST_INSTALL"))
 	cmd.Stderr = t.Output()
 	output, err := cmd.Output()
 

@@ -38,7 +38,7 @@ type plantedBug struct {
 // hits, so one detection is enough. The correct binary runs with only one seed.
 const maxSeeds = 6
 
-// alwaysPlanted is the only bug that "make check" builds and searches for. It needs no faults, so it is the cheapest.
+// alwaysPlanted is the only bug that "make e2e" builds and searches for. It needs no faults, so it is the cheapest.
 const alwaysPlanted = "dropped-siblings"
 
 // TestCheckFindsPlantedBugs proves that "cartwheel check" can fail. The checker must report a
