@@ -8,7 +8,7 @@ import (
 )
 
 // LatestRelease is the commit from which the tests upgrade a cluster, and whose tests the current clients must pass.
-const LatestRelease = "405bdf99" // version 0.12.0
+const LatestRelease = "ab580391" // version 0.13.0
 
 // RequireCommit skips the test unless the commit can be extracted from the git history.
 func (l *Lab) RequireCommit(tb testing.TB, commit string) {
