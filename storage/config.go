@@ -85,6 +85,10 @@ type Config struct {
 	// LargeReads limits how many chunked or equally large records Get reads concurrently. Further reads wait.
 	// The default is 8.
 	LargeReads int
+	// DiskThreads limits the threads in which reads wait for the disk, but not below 6. Further reads
+	// wait without a thread. Each store in a process needs its own share. By default, only the number
+	// of cores limits the reads.
+	DiskThreads int
 	// MinFreeBytes raises the free-space reserve (Stats.FloorBytes), below which the store is in
 	// read-only mode. It does not limit deletes and compactions.
 	MinFreeBytes int64
@@ -246,6 +250,7 @@ func (c Config) Validate() error {
 	check(c.StubBytes > 0, "the stub cache size must be positive, got %d", c.StubBytes)
 	check(c.DigestBytes > 0, "the digest cache size must be positive, got %d", c.DigestBytes)
 	check(c.LargeReads > 0, "the limit of concurrent large reads must be positive, got %d", c.LargeReads)
+	check(c.DiskThreads >= 0, "the limit of disk threads must not be negative, got %d", c.DiskThreads)
 	check(c.MinFreeBytes >= 0, "the free-space reserve must not be negative, got %d", c.MinFreeBytes)
 	check(c.MinBlobBytes >= 0, "the minimum size of a blob file must not be negative, got %d", c.MinBlobBytes)
 	check(c.MaxValueBytes > 0, "the value limit must be positive, got %d", c.MaxValueBytes)

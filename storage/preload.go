@@ -98,9 +98,10 @@ func (p *Preloader) load(steps int, try func(i int)) {
 
 // reservePreloaders returns how many of the wanted goroutines the caller may start.
 func (s *Store) reservePreloaders(wanted int) int {
+	limit := min(maxPreloaders, s.db.Threads.Reads/2)
 	for {
 		used := s.preloaders.Load()
-		granted := min(wanted, maxPreloaders-int(used))
+		granted := min(wanted, limit-int(used))
 		if s.preloaders.CompareAndSwap(used, used+int32(granted)) {
 			return granted
 		}

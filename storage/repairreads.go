@@ -17,8 +17,10 @@ type repairReads struct {
 	released map[Key]chan struct{}
 }
 
-func newRepairReads() repairReads {
-	return repairReads{slots: make(chan struct{}, maxRepairReads), released: map[Key]chan struct{}{}}
+// newRepairReads gives repairs at most a quarter of the reads that the store keeps in flight.
+func newRepairReads(storeReads int) repairReads {
+	limit := min(maxRepairReads, storeReads/4)
+	return repairReads{slots: make(chan struct{}, limit), released: map[Key]chan struct{}{}}
 }
 
 // limit returns a form of read that first waits for its turn. The caller must release k later.

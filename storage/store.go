@@ -185,7 +185,7 @@ func newStore(cfg Config, h hooks) *Store {
 	}
 	s.db = engine.New(engine.Config{
 		Dir: cfg.Dir, Owner: cfg.Owner, MemTableBytes: cfg.MemTableBytes, LargeMemTableBytes: cfg.LargeMemTableBytes, MinFreeBytes: cfg.MinFreeBytes,
-		Fsync: cfg.Durability == Fsync, CompactsEarly: cfg.CompactsEarly, MayHaveBlobs: cfg.MinBlobBytes > 0,
+		Fsync: cfg.Durability == Fsync, CompactsEarly: cfg.CompactsEarly, MayHaveBlobs: cfg.MinBlobBytes > 0, DiskThreads: cfg.DiskThreads,
 		CommitTimeout: cfg.CommitTimeout, FreeBytes: h.free, ReleaseSpace: cfg.ReleaseSpace, Log: s.log, Probe: &s.hooks.Probe,
 		Stop: s.stopMonitors, Failed: s.Failed, LowOnSpace: s.LowOnSpace, BetweenBatches: s.commitBetweenBatches, CompactionRate: cfg.CompactionRate,
 		Operations: func() int64 { return s.stats.gets.Load() + s.stats.batches.Load() },
@@ -224,7 +224,7 @@ func (s *Store) start() {
 		newBatch: s.newBatch, prefetch: s.prefetch, applyOp: s.applyOp, runBatchWriter: s.runBatchWriter,
 		staging: s.staging, runBlobWriter: s.runBlobWriter,
 	}}
-	c.cold = newColdWrites(s.mayBeCold, s.warmRecord, &s.readingParked)
+	c.cold = newColdWrites(s.mayBeCold, s.warmRecord, &s.readingParked, s.db.Threads.Reads)
 	// This goroutine is not in s.monitors, because Close must be able to abandon it when the disk
 	// hangs.
 	go func() {

@@ -6,12 +6,14 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
 	"cartwheel/internal/base/humanize"
 	"cartwheel/internal/base/memlimit"
+	"cartwheel/internal/base/threadlimit"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/config"
 	"cartwheel/internal/cli/exit"
@@ -68,6 +70,9 @@ See docs/operate/deploy.md and docs/reference/configuration.md.`,
 		}
 		cfg.Memory = effectiveMemoryLimit(cfg.Memory, memlimit.Detect(), cfg.Logger)
 		defer limitHeap(cfg.Memory)()
+		if limit, isLimited := threadlimit.Detect(); isLimited {
+			cfg.Storage.DiskThreads = fitDiskThreads(limit, runtime.GOMAXPROCS(0), cfg.Logger)
+		}
 		var running atomic.Pointer[node.Node]
 		defer handleHangups(cfg.Logger, func() {
 			if n := running.Load(); n != nil {

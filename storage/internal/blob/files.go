@@ -72,6 +72,7 @@ func (b *Files) Load(txn engine.Snapshot) error {
 	b.Dir = NewDir(path, err == nil || bytes > 0, codec.RandomRunID())
 	b.Dir.sectors = b.DB.Sectors
 	b.Dir.disk = b.DB.Disk
+	b.Dir.threads = b.DB.OtherThreads
 	switch {
 	case err == nil:
 	case !errors.Is(err, fs.ErrNotExist):

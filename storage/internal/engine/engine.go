@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/internal/base/threadlimit"
 	"cartwheel/storage/internal/disk"
 	"cartwheel/storage/internal/guard"
 	"cartwheel/storage/internal/lsm"
@@ -36,6 +37,7 @@ type Config struct {
 	MemTableBytes, MinFreeBytes        int64
 	LargeMemTableBytes                 int64
 	Fsync, CompactsEarly, MayHaveBlobs bool
+	DiskThreads                        int
 	CommitTimeout                      time.Duration
 	FreeBytes                          func(dir string) (int64, error) // nil measures the real disk
 	ReleaseSpace                       func(bytes int64) error
@@ -65,6 +67,9 @@ type Engine struct {
 
 	inodeFilter inodeFilter
 	start       startState
+
+	Threads      threadlimit.Budget
+	OtherThreads threadlimit.Gate // enforces Threads.Others
 
 	Disk         *paging.Disk
 	Limits       lsm.Limits
@@ -106,7 +111,9 @@ type Engine struct {
 // New returns an engine that is not open yet.
 func New(cfg Config) *Engine {
 	e := &Engine{Config: cfg, Limits: lsm.NewLimits(cfg.MemTableBytes), Failures: make(chan error, 1), compactionSem: make(chan struct{}, 1)}
-	e.Disk = paging.NewDisk(paging.MaxReads(runtime.GOMAXPROCS(0)))
+	e.Threads = threadlimit.Divide(cfg.DiskThreads, runtime.GOMAXPROCS(0))
+	e.OtherThreads = threadlimit.NewGate(e.Threads.Others)
+	e.Disk = paging.NewDisk(e.Threads.Reads, e.Threads.Opens)
 	return e
 }
 

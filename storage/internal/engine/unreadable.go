@@ -98,6 +98,7 @@ type startState struct {
 // is committed, because many steps of a start take an error for a missing entry.
 func (e *Engine) WaitingForDisk(start func() error) error {
 	e.Sectors = sector.NewTracker(e.Log, e.Probe.ReadFile)
+	e.Sectors.Threads = e.OtherThreads
 	e.Sectors.SetWaiting(func() bool {
 		if e.Progress == nil {
 			return true

@@ -13,10 +13,6 @@ const (
 	recentPeriod = 5 * time.Second
 )
 
-// MaxReads returns how many reads a machine keeps in flight. With a latency of 1 ms, 32 reads use
-// 32,000 IOPS. More reads would only lengthen the disk's queue, in which commits wait too.
-func MaxReads(cores int) int { return min(max(32, 8*cores), 256) }
-
 // Disk limits the reads that wait for one disk, each of which occupies a thread. It is safe for
 // concurrent use.
 type Disk struct {
@@ -31,9 +27,9 @@ type Disk struct {
 	isEpochUsed atomic.Bool
 }
 
-// NewDisk returns a Disk that has at most maxReads reads in flight.
-func NewDisk(maxReads int) *Disk {
-	d := &Disk{slots: make(chan struct{}, maxReads), opens: make(chan struct{}, maxReads)}
+// NewDisk returns a Disk that has at most maxReads reads and maxOpens opens in flight.
+func NewDisk(maxReads, maxOpens int) *Disk {
+	d := &Disk{slots: make(chan struct{}, maxReads), opens: make(chan struct{}, maxOpens)}
 	d.epoch.Store(1)
 	return d
 }

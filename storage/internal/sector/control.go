@@ -61,6 +61,9 @@ func (t *Tracker) restOfDiskWorks(path string) bool {
 // chooseOtherPages returns up to controlReads random pages of the other files in the
 // directory of path.
 func (t *Tracker) chooseOtherPages(path string) (pages []page, err error) {
+	t.Threads.Enter()
+	defer t.Threads.Leave()
+
 	files, err := listOtherFiles(path)
 	if err != nil || len(files) == 0 {
 		return nil, err
@@ -127,6 +130,9 @@ func listOtherFiles(path string) ([]fs.DirEntry, error) {
 
 // writeAndReadProbe writes a temporary file to the disk, and reads a page of it back.
 func (t *Tracker) writeAndReadProbe(dir string) (err error) {
+	t.Threads.Enter()
+	defer t.Threads.Leave()
+
 	f, err := os.CreateTemp(dir, probePattern)
 	if err != nil {
 		return err
@@ -144,6 +150,6 @@ func (t *Tracker) writeAndReadProbe(dir string) (err error) {
 		return err
 	}
 
-	_, err = t.readPage(page{path: f.Name()})
+	_, err = t.readPageInGate(page{path: f.Name()})
 	return err
 }

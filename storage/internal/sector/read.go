@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"cartwheel/internal/base/threadlimit"
 	"cartwheel/storage/internal/disk"
 )
 
@@ -36,9 +37,12 @@ func pageAt(path string, offset int64) page { return page{path, offset - offset%
 
 // ReadAt is like f.ReadAt, but continues with Reread after an I/O error.
 func (t *Tracker) ReadAt(f *os.File, data []byte, offset int64) (n int, err error) {
+	t.threads().Enter()
 	if err = t.injectedFault(f.Name(), offset, len(data)); err == nil {
 		n, err = f.ReadAt(data, offset)
 	}
+	t.threads().Leave()
+
 	if !disk.IsIOError(err) {
 		return n, err
 	}
@@ -97,7 +101,7 @@ func (t *Tracker) Reread(path string, data []byte, offset int64) (n int, err err
 func (t *Tracker) ExamineFault(path string, offset int64) error {
 	_, err := t.Reread(path, make([]byte, 1), offset)
 	if err == nil {
-		err = evict(path) // The page cache may hold the page in one unit with a bad neighbour.
+		err = t.evict(path) // The page cache may hold the page in one unit with a bad neighbour.
 	}
 
 	switch {
@@ -110,7 +114,10 @@ func (t *Tracker) ExamineFault(path string, offset int64) error {
 	}
 }
 
-func evict(path string) error {
+func (t *Tracker) evict(path string) error {
+	t.threads().Enter()
+	defer t.threads().Leave()
+
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -144,6 +151,14 @@ func (t *Tracker) readOrClassify(p page) ([]byte, error) {
 // readPage reads from the disk itself where the file system allows that. The last page of a file is
 // shorter than pageBytes.
 func (t *Tracker) readPage(p page) ([]byte, error) {
+	t.threads().Enter()
+	defer t.threads().Leave()
+
+	return t.readPageInGate(p)
+}
+
+// readPageInGate is like readPage for a caller that has entered Threads.
+func (t *Tracker) readPageInGate(p page) ([]byte, error) {
 	if err := t.injectedFault(p.path, p.offset, int(pageBytes)); err != nil {
 		return nil, err
 	}
@@ -172,6 +187,13 @@ func readWithFlags(p page, flags int) ([]byte, error) {
 		return nil, &fs.PathError{Op: "read", Path: p.path, Err: err}
 	}
 	return content[:n], nil
+}
+
+func (t *Tracker) threads() threadlimit.Gate {
+	if t == nil {
+		return threadlimit.Gate{}
+	}
+	return t.Threads
 }
 
 func (t *Tracker) injectedFault(path string, offset int64, length int) error {

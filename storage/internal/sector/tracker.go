@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/internal/base/threadlimit"
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/storage/internal/disk"
 )
@@ -34,6 +35,9 @@ type InjectFault func(path string, offset int64, length int) error
 // Tracker remembers the pages that have failed, and tries them again in the background. It is safe
 // for concurrent use. A nil Tracker can read, but never waits and never calls a sector bad.
 type Tracker struct {
+	// Threads limits the concurrent disk accesses. It must not change after the first read.
+	Threads threadlimit.Gate
+
 	log    *slog.Logger
 	inject InjectFault
 

@@ -1,6 +1,7 @@
 package coldreads
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -26,6 +27,7 @@ const (
 // no read.
 type coldNode struct {
 	valueBytes, stride int
+	cores              int // 2 by default
 
 	node   *e2e.Node
 	disk   *testdisk.Disk
@@ -37,10 +39,19 @@ func TestColdBlobFiles(t *testing.T) { testColdReads(t, &coldNode{valueBytes: 10
 
 func testColdReads(t *testing.T, n *coldNode) {
 	t.Parallel()
+	n.create(t)
+
+	n.checkReadsPerGet(t)
+	n.checkReadsInFlight(t, http.MethodGet)
+	n.checkReadsInFlight(t, http.MethodPut)
+}
+
+// create starts the node on a new disk, and writes its keys.
+func (n *coldNode) create(t *testing.T) {
 	n.disk = testdisk.New(t, testdisk.Config{})
 	n.node = lab.NewNode(t, "n1", filepath.Join(n.disk.Dir, "data"), "--expect", "1")
 	n.client = &http.Client{Timeout: time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: samples}}
-	defer n.client.CloseIdleConnections()
+	t.Cleanup(n.client.CloseIdleConnections)
 
 	n.start(t)
 	if strings.Contains(n.node.Stderr.String(), "built without the Badger patches") {
@@ -53,15 +64,11 @@ func testColdReads(t *testing.T, n *coldNode) {
 		}
 		writes.Wait()
 	}
-
-	n.checkReadsPerGet(t)
-	n.checkReadsInFlight(t, http.MethodGet)
-	n.checkReadsInFlight(t, http.MethodPut)
 }
 
 func (n *coldNode) start(t *testing.T) {
 	n.client.CloseIdleConnections()
-	n.node.Process = lab.Start(t, e2e.Command{Args: n.node.Args, Env: []string{"GOMAXPROCS=2"}})
+	n.node.Process = lab.Start(t, e2e.Command{Args: n.node.Args, Env: []string{fmt.Sprint("GOMAXPROCS=", cmp.Or(n.cores, 2))}, Cgroup: n.node.Cgroup})
 	n.node.AwaitReady(t)
 	n.disk.ResetCounts(t)
 }
