@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -26,6 +27,8 @@ type Command struct {
 
 	Namespace string // the network namespace to run in, or "" for the lab's namespace
 	Cgroup    string // the directory of the cgroup to run in, or "" for the test's cgroup
+
+	Wrapper []string // the start of a command line that execs its remaining arguments, or nil
 }
 
 // Process is a running or exited process of the binary, with its captured output. It is safe for
@@ -53,6 +56,9 @@ func (l *Lab) Start(tb testing.TB, c Command) *Process {
 	}
 	if c.Cgroup != "" { // The shell also execs the binary.
 		cmd = exec.Command("sh", append([]string{"-c", `echo $$ > "$0/cgroup.procs" && exec "$@"`, c.Cgroup}, cmd.Args...)...)
+	}
+	if len(c.Wrapper) > 0 {
+		cmd = exec.Command(c.Wrapper[0], slices.Concat(c.Wrapper[1:], cmd.Args)...)
 	}
 	cmd.Env = append(l.Environment(), c.Env...)
 	cmd.Dir, cmd.Stdin = c.Dir, c.Stdin
