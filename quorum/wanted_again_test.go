@@ -43,6 +43,27 @@ func TestOwnersThatGossipWronglyReportsAsDownAreNotOutvoted(t *testing.T) {
 	}
 }
 
+// A node's circuit breakers open while the node itself is isolated, so they prove nothing afterwards.
+func TestOwnersWithOpenBreakersAreAwaitedOnlyWhileReconnecting(t *testing.T) {
+	for name, isReconnecting := range map[string]bool{"reconnecting": true, "connected": false} {
+		runWithOwners(t, name, func(t *testing.T, c *testCluster, nodes []*testNode) {
+			nodes[0].suspect(nodes[1], nodes[2])
+			nodes[0].editViews(func(v *View) { v.IsReconnecting = func() bool { return isReconnecting } })
+			c.delayCallsTo(overdueReply, nodes[1], nodes[2])
+
+			written, err := nodes[0].put("v", sloppyOptions(3))
+			if err != nil || written.Receipt.HasOwnerMajority() != isReconnecting {
+				t.Errorf("the put has returned %+v, %v", written.Receipt, err)
+			}
+
+			read, err := nodes[0].get(sloppyOptions(3))
+			if err != nil || read.Receipt.HasOwnerMajority() != isReconnecting {
+				t.Errorf("the read has returned %+v, %v", read.Receipt, err)
+			}
+		})
+	}
+}
+
 func TestEndlessReconnectingDelaysRequestsButFailsNone(t *testing.T) {
 	runWithOwners(t, "two owners are down", func(t *testing.T, c *testCluster, nodes []*testNode) {
 		c.takeDown(nodes[1], nodes[2])

@@ -68,6 +68,30 @@ func TestOnlyOtherKeysOvertakeAColdWrite(t *testing.T) {
 	})
 }
 
+func TestOperationWithoutAKeyWaitsForAColdWrite(t *testing.T) {
+	for name, raise := range map[string]func(*Store, uint64) error{
+		"RaiseReapNumber": (*Store).RaiseReapNumber,
+		"RaiseFloor":      (*Store).RaiseFloor,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := openColdStore(t)
+			written := s.startPut("cold", nil)
+
+			raised := make(chan error, 1)
+			go func() { raised <- raise(s.Store, 1) }()
+			time.Sleep(s.cfg.CommitTimeout / 2) // The operation has time to complete, but must not.
+			if len(raised) > 0 {
+				t.Errorf("%s has overtaken the write", name)
+			}
+
+			close(s.disk)
+			if err := errors.Join(<-written, <-raised); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}
+
 func TestColdWritesAreBoundedAndSurviveClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openColdStore(t)
