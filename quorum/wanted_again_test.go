@@ -1,6 +1,8 @@
 package quorum
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -62,6 +64,68 @@ func TestOwnersWithOpenBreakersAreAwaitedOnlyWhileReconnecting(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOwnersThatCannotReplyAreNotAwaited(t *testing.T) {
+	for name, ruleOut := range map[string]func(*testCluster, []*testNode){
+		"force-removed while reconnecting": func(c *testCluster, nodes []*testNode) {
+			c.forceRemove(nodes[1])
+			c.forceRemove(nodes[2])
+			nodes[0].editViews(func(v *View) { v.IsReconnecting = func() bool { return true } })
+		},
+		"down for gossip and the transport": func(_ *testCluster, nodes []*testNode) {
+			nodes[0].alive[nodes[1].index] = false
+			nodes[0].alive[nodes[2].index] = false
+			nodes[0].editViews(func(v *View) { v.MayBeReachable = func(int) bool { return false } })
+		},
+	} {
+		runWithOwners(t, name, func(t *testing.T, c *testCluster, nodes []*testNode) {
+			c.makeUnresponsive(nodes[1], nodes[2])
+			ruleOut(c, nodes)
+
+			start := time.Now()
+			_, err := nodes[0].put("v", sloppyOptions(3))
+			mustSucceed(t, err)
+			_, err = nodes[0].get(sloppyOptions(3))
+			mustSucceed(t, err)
+
+			if waited := time.Since(start); waited != 0 {
+				t.Errorf("a put and a read have waited for %v", waited)
+			}
+		})
+	}
+}
+
+func TestReconnectingNodeWritesToAnOwnerThatReturnsDuringThePut(t *testing.T) {
+	runWithOwners(t, "two owners are down", func(t *testing.T, c *testCluster, nodes []*testNode) {
+		c.takeDown(nodes[1], nodes[2])
+		nodes[0].editViews(func(v *View) { v.IsReconnecting = func() bool { return true } })
+
+		toOwner := nodes[0].links[nodes[1].index]
+		heal := time.AfterFunc(3*askAgainInterval/2, func() { toOwner.set(func(l *link) { l.cut = false }) })
+		defer heal.Stop()
+
+		written, err := nodes[0].put("v", sloppyOptions(3))
+		if err != nil || !written.Receipt.HasOwnerMajority() {
+			t.Errorf("the put has returned %+v, %v", written.Receipt, err)
+		}
+	})
+}
+
+func TestReadThatIsCanceledBetweenTwoRoundsFails(t *testing.T) {
+	runWithOwners(t, "two owners are down", func(t *testing.T, c *testCluster, nodes []*testNode) {
+		nodes[0].seed(testKey, newObject(9, "v"))
+		c.takeDown(nodes[1], nodes[2])
+		nodes[0].editViews(func(v *View) { v.IsReconnecting = func() bool { return true } })
+
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(askAgainInterval/2, cancel)
+
+		got, err := nodes[0].coordinator.Get(ctx, GetRequest{Key: testKey, Options: sloppyOptions(3)})
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("the read has returned %q, %v", joinValues(got.Object), err)
+		}
+	})
 }
 
 func TestEndlessReconnectingDelaysRequestsButFailsNone(t *testing.T) {

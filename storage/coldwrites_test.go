@@ -178,6 +178,21 @@ func TestLongQueueOfColdWritesIsNotAHang(t *testing.T) {
 	})
 }
 
+func TestIdleTimeAfterAColdWriteIsNotAHang(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openColdStore(t)
+		close(s.disk)
+
+		firstErr := <-s.startPut("first", nil)
+		time.Sleep(2 * s.cfg.CommitTimeout)
+		secondErr := <-s.startPut("second", nil)
+
+		if err := errors.Join(firstErr, secondErr); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestColdWriteGetsNoDotAfterTheStoreHasFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openColdStore(t)
