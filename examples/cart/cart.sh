@@ -70,11 +70,15 @@ request() {
 
 # may_read_one_replica succeeds if a read has missed the default quorum, and a stale read would do
 # no harm. That holds for an addition if the items that its read misses survive as siblings.
+# The nodes that have replied must also be enough for W, or the write's outcome would be unknown.
 may_read_one_replica() {
 	[[ $action == add ]] || return 1
 	response_has '.code == "quorum_not_reached"' || return 1
+	[[ $(jq -r .receipt "$work/response") =~ replicas=([0-9]+).*\ n=([0-9]+) ]] || return 1
+	local replies=${BASH_REMATCH[1]} n=${BASH_REMATCH[2]}
 
 	request GET "$bucket/props"
+	response_has ".props.w | (numbers // {quorum: $((n / 2 + 1)), all: $n}[.] // 1) <= $replies" || return 1
 	response_has '.props | .r == "quorum" and .allow_mult and (.last_write_wins | not) and .resolve == "siblings"'
 }
 

@@ -6,7 +6,7 @@ const { escapeName, isDotSegment, toUtf8 } = require("./encoding.js");
 const { KeyCall, attemptNumber, getOperation, quorumParams } = require("./operations.js");
 const { readKeyResponse } = require("./response.js");
 const { MAX_TOKENS_PER_REQUEST } = require("./session.js");
-const { missedDefaultQuorum, toleratesStaleReads } = require("./stale-reads.js");
+const { couldWrite, missedDefaultQuorum, toleratesStaleReads } = require("./stale-reads.js");
 function typePath(type) {
   checkName("bucket type", type);
   return type === "default" ? "" : `/types/${escapeName(type)}`;
@@ -34,16 +34,19 @@ class RemoteBucket {
     return this.#runCall(call, options);
   }
   async readForUpdate(key, options) {
+    const read = new KeyCall(this, getOperation(key));
+    read.form = "raw";
     try {
-      return await this.read(key, options);
+      return await this.#runCall(read, options);
     } catch (error) {
-      const params = this.#params([new KeyCall(this, getOperation(key))], options);
+      const params = this.#params([read, new KeyCall(this, { op: "put", key })], options);
       if (!missedDefaultQuorum(error, params)) throw error;
       const properties = await this.#readProperties(options.signal).catch((cause) => {
         this.cluster.throwIfAborted(options.signal);
         throw Object.assign(error, { cause });
       });
       if (!toleratesStaleReads(properties, params)) throw error;
+      if (!couldWrite(read.result, properties, params)) throw error;
     }
     return this.read(key, { ...options, r: 1 });
   }

@@ -155,6 +155,7 @@ export interface Bucket<T> {
    *
    * If the read misses the default quorum in a bucket that shows siblings, the update reads one replica. `change` may then get an
    * old value or `undefined`, and the missed values stay as siblings. `r: "quorum"` prevents that.
+   * If too few nodes have replied for the write as well, the update throws an `UnavailableError` and writes nothing.
    */
   update(key: string, change: (current: T | undefined) => T | Promise<T>, options?: CallOptions & Expiry): Promise<T>;
   keys(options?: ListOptions): AsyncGenerator<string, void>;

@@ -4,7 +4,7 @@ import { escapeName, isDotSegment, toUtf8 } from "./encoding.js";
 import { KeyCall, attemptNumber, getOperation, quorumParams } from "./operations.js";
 import { readKeyResponse } from "./response.js";
 import { MAX_TOKENS_PER_REQUEST } from "./session.js";
-import { missedDefaultQuorum, toleratesStaleReads } from "./stale-reads.js";
+import { couldWrite, missedDefaultQuorum, toleratesStaleReads } from "./stale-reads.js";
 
 /** @import * as api from "./api.js" */
 /** @import { Cluster, Codec } from "./cluster.js" */
@@ -70,10 +70,12 @@ export class RemoteBucket {
    * @param {api.CallOptions} options
    */
   async readForUpdate(key, options) {
+    const read = new KeyCall(this, getOperation(key));
+    read.form = "raw";
     try {
-      return await this.read(key, options);
+      return await this.#runCall(read, options);
     } catch (error) {
-      const params = this.#params([new KeyCall(this, getOperation(key))], options);
+      const params = this.#params([read, new KeyCall(this, { op: "put", key })], options);
       if (!missedDefaultQuorum(error, params)) throw error;
 
       const properties = await this.#readProperties(options.signal).catch((cause) => {
@@ -81,6 +83,7 @@ export class RemoteBucket {
         throw Object.assign(error, { cause });
       });
       if (!toleratesStaleReads(properties, params)) throw error;
+      if (!couldWrite(read.result, properties, params)) throw error;
     }
 
     return this.read(key, { ...options, r: 1 });

@@ -28,7 +28,7 @@ async function execute(request) {
       await bucket.put(key, request.value);
       return {};
     case "update":
-      await bucket.update(key, (old = "") => old + request.value, { r: request.r, consistency: request.consistency });
+      await bucket.update(key, (old = "") => old + request.value, { r: request.r, w: request.w, consistency: request.consistency });
       return {};
     case "delete":
       await bucket.delete(key);

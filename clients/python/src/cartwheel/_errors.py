@@ -20,6 +20,7 @@ class UnavailableError(CartwheelError):
 
     def __init__(self, message: str, status: int = 0, code: str = "", refused: bool = False) -> None:
         super().__init__(message)
+        self._receipt = ""  # An update needs the receipt of its failed read.
         self.refused = refused
         self.status = status
         self.code = code

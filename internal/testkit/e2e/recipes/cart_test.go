@@ -54,6 +54,7 @@ func TestCartReadsOneReplicaOnlyIfNoItemCanBeLost(t *testing.T) {
 	t.Parallel()
 	node := startCluster(t)
 	overloaded := fault{name: "overload", status: 503, body: `{"status":503,"code":"overloaded"}`}
+	oneNodeLeft := missedQuorumWith("replicas=1 primaries=1 fallbacks=0 durable=0 n=3")
 	const siblings = `{"allow_mult":true}`
 
 	for _, c := range []struct {
@@ -63,6 +64,8 @@ func TestCartReadsOneReplicaOnlyIfNoItemCanBeLost(t *testing.T) {
 	}{
 		{"add dora tea", siblings, missedQuorum, true},
 		{"add dora tea", siblings, overloaded, false},
+		{"add dora tea", siblings, oneNodeLeft, false},
+		{"add dora tea", `{"w":1}`, oneNodeLeft, true},
 		{"show dora", siblings, missedQuorum, false},
 		{"delete dora", siblings, missedQuorum, false},
 		{"add dora tea", `{"allow_mult":false}`, missedQuorum, false},

@@ -23,7 +23,12 @@ type fault struct {
 	reachesNode bool
 }
 
-var missedQuorum = fault{name: "503", status: 503, body: `{"status":503,"code":"quorum_not_reached","error":"too few replicas"}`}
+var missedQuorum = missedQuorumWith("replicas=3 primaries=1 fallbacks=2 durable=0 n=3")
+
+func missedQuorumWith(receipt string) fault {
+	body := fmt.Sprintf(`{"status":503,"code":"quorum_not_reached","error":"too few replicas","receipt":%q}`, receipt)
+	return fault{name: "503", status: 503, body: body}
+}
 
 var faults = []fault{
 	{name: "closed connection"},
