@@ -197,6 +197,7 @@ func TestReapEpochFallsOnlyByAReset(t *testing.T) {
 
 // Each entry of a batch gets a transaction of its own, and one of these transactions fails.
 func TestNoFailedTransactionIsIgnored(t *testing.T) {
+	t.Parallel()
 	for name, prepare := range map[string]func(*testing.T, *Store) []storeCall{
 		"the first record": func(*testing.T, *Store) []storeCall {
 			mergeWithRules := func(s *Store) error {

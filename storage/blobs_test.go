@@ -196,6 +196,7 @@ func TestReplacedBlobFileOutlivesScan(t *testing.T) {
 }
 
 func TestCorruptBlobFileIsReportedAndKept(t *testing.T) {
+	t.Parallel()
 	edit := func(change func([]byte) []byte) func(path, older string) error {
 		return func(path, _ string) error {
 			data, err := os.ReadFile(path)

@@ -228,7 +228,8 @@ func TestCacheReadsAreMonotonic(t *testing.T) {
 // A store behaves the same whether its cache holds everything or nothing.
 func TestCacheMakesNoDifference(t *testing.T) {
 	longtest.Heavy(t)
-	cached, bare := smallConfig(t.TempDir()), smallConfig(t.TempDir())
+	t.Parallel()
+	cached, bare := quickConfig(t.TempDir()), quickConfig(t.TempDir())
 	bare.CacheBytes, cached.Run, bare.Run = 1, 7, 7
 	stores := []*Store{mustOpen(t, cached), mustOpen(t, bare)}
 	random := rand.New(rand.NewPCG(5, 5))

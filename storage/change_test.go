@@ -157,6 +157,7 @@ type follower struct {
 // state. Many records are large, so that batches need several transactions, and a snapshot between
 // two of them would be detected.
 func TestSnapshotPlusChangesEqualsCurrentState(t *testing.T) {
+	t.Parallel()
 	seed := longtest.Seed(t)
 	const writers, scans, rounds = 8, 12, 40
 	var log []Change // only the batch writer appends; the committer reads its length in Began

@@ -91,7 +91,7 @@ func TestLargeObjects(t *testing.T) {
 
 			// Merge an object that is larger than several transactions.
 			var whole vclock.Object
-			for i := range 20 {
+			for i := range longtest.Sample(8, 20) {
 				o := vclock.Record{}.Put(blindWrite(repeated(1*mib, fmt.Sprint(i%10))), vclock.NewActors(uint64(i+1))).Object
 				whole, _ = vclock.Merge(whole, o)
 			}
@@ -118,7 +118,7 @@ func TestCrashBetweenChunkTransactions(t *testing.T) {
 	const size = 600_000 // about 15 chunks, 3 in a transaction
 	old, replacement := repeated(size, "o"), repeated(size+1, "n")
 	sawOld, sawNew := false, false
-	for _, first := range []string{"", "small", old} {
+	for _, first := range longtest.SampleOf([]string{"small", old}, "") {
 		for crashAt := 1; ; crashAt++ {
 			dir := t.TempDir()
 			h := defaultHooks()
@@ -218,7 +218,7 @@ func TestReadersSeeOneVersionOfALargeObject(t *testing.T) {
 
 // A reader still sees its snapshot after a compaction.
 func TestSnapshotsOutliveCompaction(t *testing.T) {
-	s := mustOpen(t, smallConfig(t.TempDir()))
+	s := mustOpen(t, quickConfig(t.TempDir()))
 	mustPut(t, s, key("k"), blindWrite("first"))
 	at, _ := s.db.Snapshots.Acquire()
 	for i := range 60 {

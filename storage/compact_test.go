@@ -32,6 +32,7 @@ func (c recordSet) write(s *Store) {
 func TestOverwrittenSpaceIsReclaimed(t *testing.T) {
 	longtest.Heavy(t)
 	skipUnlessPatched(t, "compaction-on-request")
+	t.Parallel()
 	for _, name := range longtest.SampleOf([]string{"an hour", "crash"}, "chunks", "smaller", "reaped", "restart", "earlier version", "kept for a reader") {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -119,6 +119,7 @@ func countMissing(s *Store, writes int) (n int) {
 func TestFailedCompactionKeepsItsInput(t *testing.T) {
 	longtest.Heavy(t)
 	skipUnlessPatched(t, "compaction-write-error")
+	t.Parallel()
 	full := smallConfig(t.TempDir())
 	writes := fillLevel0(t, full)
 	for _, every := range longtest.SampleOf([]uint64{2}, 1, 3) {
@@ -163,6 +164,7 @@ func TestFailedCompactionKeepsItsInput(t *testing.T) {
 func TestCorruptBlockDoesNotAffectOthers(t *testing.T) {
 	longtest.Heavy(t)
 	skipUnlessPatched(t, "corrupt-block")
+	t.Parallel()
 	// A block with one entry ends with the entry's offset 0, the count 1, the checksum and the
 	// checksum's length.
 	frame := []byte{0, 0, 0, 0, 0, 0, 0, 1}

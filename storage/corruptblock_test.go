@@ -91,7 +91,7 @@ func TestFalseValuePointerDoesNotInflateHints(t *testing.T) {
 // valid records in place.
 func TestWorseningBlockIsReportedAgain(t *testing.T) {
 	skipUnlessPatched(t, "corrupt-block")
-	cfg := smallConfig(t.TempDir())
+	cfg := quickConfig(t.TempDir())
 	s := mustOpen(t, cfg)
 	const writes = 100
 	for i := range writes {
@@ -131,7 +131,8 @@ func mustCompact(t *testing.T, s *Store, level int) {
 // compaction later cannot read the block, it must be reported again.
 func TestFlakyBlockIsReportedAgain(t *testing.T) {
 	skipUnlessPatched(t, "corrupt-block")
-	cfg := smallConfig(t.TempDir())
+	t.Parallel()
+	cfg := quickConfig(t.TempDir())
 	s := mustOpen(t, cfg)
 	const writes = 100
 	for i := range writes {
@@ -159,6 +160,7 @@ func TestFlakyBlockIsReportedAgain(t *testing.T) {
 func TestFlakyLastBlockHidesNoOtherTable(t *testing.T) {
 	longtest.Heavy(t)
 	skipUnlessPatched(t, "corrupt-block")
+	t.Parallel()
 	cfg := smallConfig(t.TempDir())
 	cfg.Durability = OS
 	const writes = 1200
@@ -197,6 +199,7 @@ func TestFlakyLastBlockHidesNoOtherTable(t *testing.T) {
 // The MANIFEST is untrusted, and an old, unlisted table has a record that was dropped later. The
 // record must not reappear.
 func TestSalvagedTableResurrectsNothing(t *testing.T) {
+	t.Parallel()
 	cfg, k := smallConfig(t.TempDir()), key("k")
 	s := mustOpen(t, cfg)
 	o := mustPut(t, s, k, blindWrite("dropped"))
@@ -226,6 +229,7 @@ func TestSalvagedTableResurrectsNothing(t *testing.T) {
 // index is corrupt. Both tables remain until a restart.
 func TestVerifyLeavesMissingTableAndCorruptIndex(t *testing.T) {
 	longtest.Heavy(t)
+	t.Parallel()
 	for _, removed := range []bool{false, true} {
 		cfg, reported := smallConfig(t.TempDir()), false
 		s := mustOpen(t, cfg)

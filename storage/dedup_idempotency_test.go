@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -15,6 +16,7 @@ import (
 // of which node coordinated them and of the order in which they arrived. A retry of such a write
 // gets no new dot.
 func TestReplacedWritesAreRemembered(t *testing.T) {
+	t.Parallel()
 	minter := mustOpen(t, smallConfig(t.TempDir()))
 	k, id := key("k"), vclock.RequestID{2: 7}.Lasting()
 	w := vclock.Write{RequestID: id, Value: []byte("one")}
@@ -140,7 +142,7 @@ func TestDidAfterFailedCommit(t *testing.T) {
 }
 
 func TestDidWhileWritten(t *testing.T) {
-	s := mustOpen(t, smallConfig(t.TempDir()))
+	s := mustOpen(t, quickConfig(t.TempDir()))
 	k := key("k")
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -153,6 +155,7 @@ func TestDidWhileWritten(t *testing.T) {
 					return
 				default:
 					s.Applied(k, vclock.RequestID{15: i}.Lasting(), vclock.Object{})
+					runtime.Gosched() // With one processor, the writer would otherwise wait for a preemption.
 				}
 			}
 		})

@@ -149,6 +149,7 @@ func TestNoDotTwiceAfterRestoringABackup(t *testing.T) {
 // value. The next blind write must not supersede that value, so both end up as siblings.
 func TestWriteAfterDataLossKeepsSurvivingValues(t *testing.T) {
 	longtest.Heavy(t)
+	t.Parallel()
 	lose := map[string]func(t *testing.T, s *Store){
 		"record deleted": func(t *testing.T, s *Store) {
 			w := writer{s.db.NewBatch(0), s}
@@ -162,7 +163,7 @@ func TestWriteAfterDataLossKeepsSurvivingValues(t *testing.T) {
 		for _, restart := range []bool{false, true} {
 			t.Run(name, func(t *testing.T) {
 				dir := t.TempDir()
-				s := mustOpen(t, smallConfig(dir))
+				s := mustOpen(t, quickConfig(dir))
 				for range 499 {
 					mustPut(t, s, key("k"), vclock.Write{TakeLocal: true, Value: []byte("old")})
 				}
@@ -172,7 +173,7 @@ func TestWriteAfterDataLossKeepsSurvivingValues(t *testing.T) {
 				}
 				if restart {
 					mustClose(t, s)
-					s = mustOpen(t, smallConfig(dir))
+					s = mustOpen(t, quickConfig(dir))
 				}
 				lose(t, s)
 				mustPut(t, s, key("k"), vclock.Write{TakeLocal: true, Value: []byte("new")})

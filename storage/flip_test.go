@@ -58,6 +58,7 @@ func (d *corruptionReports) has(partition uint16) bool {
 // compaction.
 func TestFlippedBitIsNoticed(t *testing.T) {
 	longtest.Heavy(t)
+	t.Parallel()
 	const partitions = 8
 	want := map[Key]string{}
 	cfg := smallConfig(t.TempDir())

@@ -158,6 +158,7 @@ func TestPowerCutKeepsHintsAndDrops(t *testing.T) {
 // This shows that TestPowerCutKeepsHintsAndDrops can fail.
 func TestPowerCutLosesHintsWithoutSync(t *testing.T) {
 	longtest.Heavy(t)
+	longtest.LeaveToCheck(t, "TestPowerCutLosesWritesWithoutSync also shows that a power cut loses unsynced data")
 	if _, wrong := hintPowerCuts(t, OS, 4); wrong == 0 {
 		t.Error("nothing was lost without syncs")
 	}

@@ -29,6 +29,7 @@ func useAllInodes(t *testing.T, dir string) {
 
 func TestStoreIsReadOnlyWhileNoInodeIsFree(t *testing.T) {
 	longtest.Heavy(t)
+	t.Parallel()
 	mount := mountSmallDisk(t)
 	if err := unix.Mount("tmpfs", mount, "tmpfs", unix.MS_REMOUNT, "nr_inodes=400"); err != nil {
 		t.Fatal(err)

@@ -243,6 +243,7 @@ func playCopies(seed uint64, faults copyFaults, rule dropRule) *copyModel {
 }
 
 func TestLateCopyModel(t *testing.T) {
+	t.Parallel()
 	histories := longtest.Sample[uint64](3000, 20_000)
 	if testing.Short() {
 		histories = 3000

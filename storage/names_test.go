@@ -39,6 +39,7 @@ func walkNames(s *Store, partition uint16, from string) (all, live, damaged []st
 // From any start position, Names finds the same records as Scan, and no hints or chunks.
 func TestNamesEqualScan(t *testing.T) {
 	longtest.Heavy(t)
+	t.Parallel()
 	dir := t.TempDir()
 	s := mustOpen(t, smallConfig(dir))
 	rnd := rand.New(rand.NewPCG(1, 1))

@@ -106,6 +106,7 @@ func (c recordSet) checkShrinks(s *Store, full int64) {
 func TestDeletedSpaceIsReclaimed(t *testing.T) {
 	longtest.Heavy(t)
 	skipUnlessPatched(t, "compaction-on-request")
+	t.Parallel()
 	for _, name := range longtest.SampleOf([]string{"level 0", "tombstones"}, "several levels", "chunks", "restart", "old reader", "no room") {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 // yet nor from tables that a compaction has since replaced.
 func TestOlderManifest(t *testing.T) {
 	longtest.Heavy(t)
+	t.Parallel()
 	for _, compacted := range []bool{false, true} {
 		t.Run(fmt.Sprint("compacted since=", compacted), func(t *testing.T) {
 			cfg := smallConfig(t.TempDir())

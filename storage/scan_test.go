@@ -43,8 +43,9 @@ func scanKeys(items []Item) []Key {
 
 func TestScanRanges(t *testing.T) {
 	longtest.Heavy(t)
+	t.Parallel()
 	dir := t.TempDir()
-	s := mustOpen(t, smallConfig(dir))
+	s := mustOpen(t, quickConfig(dir))
 	// Use owners that are prefixes of each other, and partitions whose bytes look like names.
 	owners := []string{"", "a", "aa", "b", strings.Repeat("o", codec.MaxHintOwnerBytes)}
 	partitions := []uint16{0, 1, 7, 0x0161, 65535}
@@ -101,7 +102,7 @@ func TestScanRanges(t *testing.T) {
 		}
 		check(Scan{Hint: "nobody", AllPartitions: true}, nil)
 		mustClose(t, s)
-		s = mustOpen(t, smallConfig(dir)) // The second round reads from tables.
+		s = mustOpen(t, quickConfig(dir)) // The second round reads from tables.
 	}
 	for prefix, want := range map[string]bool{"a": true, "zz": false} {
 		if got, err := s.HasPrefix(prefix); err != nil || got != want {
@@ -201,7 +202,7 @@ func TestScanSurvivesCorruptBlocks(t *testing.T) {
 	longtest.Heavy(t)
 	skipUnlessPatched(t, "corrupt-block")
 	dir := t.TempDir()
-	s := mustOpen(t, smallConfig(dir))
+	s := mustOpen(t, quickConfig(dir))
 	for i := range 200 {
 		for _, owner := range []string{"", "owner"} {
 			mustPut(t, s, hint(owner, fmt.Sprintf("%s%03d", strings.Repeat("k", i%7), i)), blindWrite(repeated(200, "v")))
@@ -214,7 +215,7 @@ func TestScanSurvivesCorruptBlocks(t *testing.T) {
 		damaged := copyDir(t, dir)
 		corruptTables(t, damaged, random)
 		var told atomic.Int64
-		cfg := smallConfig(damaged)
+		cfg := quickConfig(damaged)
 		observerOf(&cfg).RecordCorrupt = func(k Key) { told.Add(1) }
 		s, err := Open(cfg)
 		if err != nil {

@@ -19,8 +19,9 @@ import (
 // must still see its original values.
 func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 	skipUnlessPatched(t, "compaction-on-request")
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := openLayoutStore(t, smallConfig(t.TempDir()))
+		s := openLayoutStore(t, quickConfig(t.TempDir()))
 		type view struct {
 			at     uint64
 			values [8]string

@@ -19,6 +19,7 @@ import (
 // While compactions are behind, writes are rejected before any of them has to block, and the store
 // does not fail. This test disables compactions completely.
 func TestWritesAreRefusedBeforeAStall(t *testing.T) {
+	t.Parallel()
 	cfg := smallConfig(t.TempDir())
 	h := defaultHooks()
 	h.Options = func(o *badger.Options) { o.NumCompactors = 0 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/vclock"
 )
@@ -25,6 +26,14 @@ import (
 // smallConfig returns a configuration with memtables of 1 MiB.
 func smallConfig(dir string) Config {
 	return Config{Dir: dir, MemTableBytes: 1 * mib}
+}
+
+// quickConfig is like smallConfig, but in "make test" the store does not sync its commits. It suits
+// a test with many writes that needs neither durability nor blob files.
+func quickConfig(dir string) Config {
+	cfg := smallConfig(dir)
+	cfg.Durability = longtest.Sample(OS, Fsync)
+	return cfg
 }
 
 func mustOpen(t testing.TB, cfg Config) *Store {

@@ -164,6 +164,7 @@ func applyTogether(s *Store, operations []func(*Store, func(string))) []string {
 // Two stores get the same random operations. One has no cache, and the other has a few stubs.
 func TestStubsMakeNoDifference(t *testing.T) {
 	longtest.Heavy(t)
+	t.Parallel()
 	var stores [2]*Store
 	var changes [2][]string
 	now := time.UnixMilli(1_800_000_000_000)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cartwheel/internal/data/crdt"
@@ -236,21 +237,23 @@ func TestDataTypeLimitIsSeparate(t *testing.T) {
 }
 
 func TestFullDiskAcceptsOnlyTypedDeletesAndRetries(t *testing.T) {
-	disk, k := newFakeDisk(t, 1<<30), key("k")
-	s := disk.open(disk.config())
-	mustUpdate(t, s, k, increment(5, 1))
-	mustClose(t, s)
-	disk.size.Store(16 * mib)
-	s = disk.open(disk.config())
-	fillUp(t, s, 0, blindWrite(strings.Repeat("v", 20_000)))
-	_, err := submitUpdate(t, s, k, increment(1, 2), nil)
-	wantNoSpace(t, "an increment", err)
-	mustUpdate(t, s, k, increment(5, 1))
-	wantTypedValue(t, s, k, "5")
-	wantUpdateError(t, s, k, &crdt.Update{Operation: crdt.Delete(crdt.Counter)}, &vclock.Object{}, nil)
-	if mustGet(t, s, k).Lives(time.Now(), false) {
-		t.Error("the counter was not deleted")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		disk, k := newFakeDisk(t, 1<<30), key("k")
+		s := disk.open(disk.config())
+		mustUpdate(t, s, k, increment(5, 1))
+		mustClose(t, s)
+		disk.size.Store(16 * mib)
+		s = disk.open(disk.config())
+		fillUp(t, s, 0, blindWrite(strings.Repeat("v", 20_000)))
+		_, err := submitUpdate(t, s, k, increment(1, 2), nil)
+		wantNoSpace(t, "an increment", err)
+		mustUpdate(t, s, k, increment(5, 1))
+		wantTypedValue(t, s, k, "5")
+		wantUpdateError(t, s, k, &crdt.Update{Operation: crdt.Delete(crdt.Counter)}, &vclock.Object{}, nil)
+		if mustGet(t, s, k).Lives(time.Now(), false) {
+			t.Error("the counter was not deleted")
+		}
+	})
 }
 
 // The store has lost its share, so it must start a new one. Continuing the old one from 0 would lose increments.

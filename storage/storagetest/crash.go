@@ -127,13 +127,23 @@ func copyFiles(src, dst string, edit func(path string, log []byte) []byte) error
 		if strings.HasSuffix(e.Name(), logSuffix) {
 			data = edit(path, data)
 		}
-		data = bytes.TrimRight(data, "\x00") // Logs are sparse files, so keep their copies sparse.
+		data = trimZeros(data) // Logs are sparse files, so keep their copies sparse.
 		to := filepath.Join(dst, e.Name())
 		if err := errors.Join(os.WriteFile(to, data, 0o644), os.Truncate(to, int64(size))); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// trimZeros returns data without its trailing zeros. It compares whole pages first, because a log
+// may end with megabytes of zeros.
+func trimZeros(data []byte) []byte {
+	var emptyPage [pageBytes]byte
+	for bytes.HasSuffix(data, emptyPage[:]) {
+		data = data[:len(data)-pageBytes]
+	}
+	return bytes.TrimRight(data, "\x00")
 }
 
 // isUnsyncedBlob reports whether the store that has dir open has written the blob file at path without syncing it. An older
