@@ -39,6 +39,7 @@ type request struct {
 	RequestID   string   `json:"request_id,omitempty"`
 	Consistency string   `json:"consistency,omitempty"`
 	R           string   `json:"r,omitempty"`
+	W           string   `json:"w,omitempty"`
 	Since       string   `json:"since,omitempty"`
 	TTLMillis   int      `json:"ttl_ms,omitempty"`
 }

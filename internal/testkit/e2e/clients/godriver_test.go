@@ -45,7 +45,7 @@ func (g *goDriver) execute(req request) (r reply, err error) {
 		appendValue := func(old client.Value, _ bool) (client.Value, error) {
 			return textValue(string(old.Body) + req.Value), nil
 		}
-		_, err = g.client.Update(g.ctx, key, appendValue, client.UpdateOptions{Quorum: client.Quorum{R: req.R, Consistency: req.Consistency}})
+		_, err = g.client.Update(g.ctx, key, appendValue, client.UpdateOptions{Quorum: client.Quorum{R: req.R, W: req.W, Consistency: req.Consistency}})
 	case "delete":
 		_, err = g.client.Delete(g.ctx, key, client.DeleteOptions{})
 	case "batch_get":

@@ -22,6 +22,8 @@ var strictBuckets = map[string]map[string]any{
 	"no-siblings":     {"allow_mult": false},
 	"hidden-siblings": {"resolve": "lww"},
 	"own-quorum":      {"r": 2},
+	"two-owners":      {"pw": 2},
+	"no-fallbacks":    {"sloppy_quorum": false},
 }
 
 // TestLastingOutage runs every client while two of five nodes are down, and no connection is reset.
@@ -56,6 +58,38 @@ func TestLastingOutage(t *testing.T) {
 		group.Go(func() { t.Run(name, func(t *testing.T) { c.forEachLanguage(t, run) }) })
 	}
 	group.Wait()
+}
+
+// With two of three nodes down, an update that needs a second replica fails and changes nothing.
+func TestUpdateWithOneNodeLeft(t *testing.T) {
+	t.Parallel()
+	nodes := lab.StartCluster(t, 3, "--partitions", "8", "--durability", "os")
+	c := &cluster{urls: []string{"http://" + nodes[0].HTTP}}
+	c.admin = newGoClient(t, c.urls)
+
+	for name, props := range map[string]map[string]any{"w1": {"w": 1}, "dw2": {"w": 1, "dw": 2}} {
+		must(t, c.admin.SetProperties(t.Context(), client.Bucket{Name: name}, props))
+	}
+	for _, node := range nodes[1:] {
+		node.Kill()
+	}
+	nodes[0].AwaitAlive(t, 1)
+
+	c.forEachLanguage(t, func(s *scenario) {
+		d := s.connect(s.urls...)
+		key := client.NewRequestID() // The languages share the buckets.
+
+		for _, refused := range []struct{ bucket, w string }{{"plain", ""}, {"w1", "all"}, {"dw2", ""}} {
+			d.bucket = refused.bucket
+			d.expectError("unavailable", request{Op: "update", Key: key, Value: "milk", W: refused.w})
+		}
+
+		for bucket, w := range map[string]string{"plain": "1", "w1": ""} {
+			d.bucket = bucket
+			d.do(request{Op: "update", Key: key, Value: "tea", W: w})
+			s.expectStrings(d.do(request{Op: "get", Key: key, Consistency: "eventual"}).Values, "tea")
+		}
+	})
 }
 
 // outageEndpoint is a proxy whose fault also applies to probes.
