@@ -32,7 +32,12 @@ func TestPatternsExpandWithinTheLimit(t *testing.T) {
 		"repeated dots":    {"(?:" + strings.Repeat(".", 1000) + "){1000}", errTooLarge},
 		"open count":       {"(?:" + strings.Repeat("a", 100) + "){1000,}", errTooLarge},
 		"nested counts":    {"(?:(?:" + strings.Repeat("a", 100) + "){30}){30}", errTooLarge},
-		"groups and count": {strings.Repeat("()", 490) + "(?:a?b?c?){1000}z", errTooLarge},
+		"groups and count": {strings.Repeat("()", 490) + "(?:a?b?c?){1000}z", nil},
+		"named groups":     {strings.Repeat("(?<a>)", 160) + "(?:a?b?c?){1000}z", nil},
+		"list of names":    {strings.Repeat("(anna)|(bert)|", 70) + "(carl)", nil},
+		"ten fields":       {strings.Repeat(`([^|]{0,255})\|`, 10), nil},
+		"group at limit":   {`(abcdefghij){1000}`, nil},
+		"group too large":  {`(abcdefghij){1000}k`, errTooLarge},
 		"many classes":     {strings.Repeat(`\pL`, 150), errTooLarge},
 	} {
 		for _, compile := range []func(string) (*Pattern, error){CompilePattern, DecodePattern} {

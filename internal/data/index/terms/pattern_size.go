@@ -14,8 +14,6 @@ const (
 
 	// A class such as \pL is a table of hundreds of ranges, which its repetitions share.
 	rangesPerElement = 8
-	// While it matches, each instruction may need room for the positions of all groups.
-	groupsPerCopy = 8
 )
 
 var errTooLarge = errors.New("it expands to more than the limit of 10,000 elements; " +
@@ -28,8 +26,16 @@ func compileBounded(expression string) (*regexp.Regexp, error) {
 		return nil, err
 	}
 
-	copies := 1 + tree.MaxCap()/groupsPerCopy
-	elements := copies*countInstructions(tree) + countRanges(tree)/rangesPerElement
+	// A query uses no captures, but each instruction would reserve room for all of them.
+	if tree.MaxCap() > 0 {
+		expression = withoutCaptures(expression)
+		tree, err = syntax.Parse(expression, syntax.Perl)
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	elements := countInstructions(tree) + countRanges(tree)/rangesPerElement
 	if elements > maxElements {
 		return nil, errTooLarge
 	}
@@ -59,8 +65,6 @@ func countInstructions(node *syntax.Regexp) int {
 		return inner
 	case syntax.OpAlternate:
 		return inner + len(node.Sub) - 1
-	case syntax.OpCapture:
-		return inner + 2
 	case syntax.OpRepeat:
 		repetitions := max(node.Min, node.Max, 1)
 		optional := repetitions - node.Min
