@@ -64,8 +64,8 @@ func TestChoice(t *testing.T) {
 		"1% may fail":                       {classicWith(withFault("kill", 594, 600, 0)), []string{majority, one}, "kept serving"},
 		"more than 1% may not":              {classicWith(withFault("kill", 593, 600, 0)), nil, "failed during the kill"},
 		"speed decides among equals":        {strictIsFaster(), []string{majority + " strict"}, "No equally safe configuration"},
-		"the slower kind of write decides":  {bothWritesRun(), []string{majority, "N=3 R=1 W=3"}, "(91.0 ms without a context)"},
-		"noise does not decide":             {runOf(cellWith(3, 1, 2, 2, 0), cellWith(1, 3, 2.2, 2.2, 0)), []string{majority, "N=3 R=1 W=3"}, "every replica"},
+		"the slower kind of write decides":  {bothWritesRun(), []string{"N=3 R=1 W=3"}, "(91.0 ms without a context)"},
+		"noise does not decide":             {runOf(cellWith(3, 1, 2, 2, 0), cellWith(1, 3, 2.2, 2.2, 0)), []string{"N=3 R=1 W=3"}, "every replica"},
 		"one configuration":                 {runOf(cellWith(1, 1, 1, 1, 0)), nil, "measured only one"},
 		"local quorums survive a partition": {zonesRun(), []string{"local"}, "both sides of a network partition"},
 		"without faults, a spare replica comes first": {runOf(cellWith(1, 1, 1, 1, 9), cellWith(1, 2, 1, 2, 9), cellWith(1, 3, 1, 9, 0),
@@ -175,9 +175,6 @@ func TestOnlySurvivorsAreRecommendedOrHighlighted(t *testing.T) {
 
 		r := Conclude(run).Recommendation
 		names := recommendedNames(r)
-		if r.BestMeasured != nil {
-			names = names[1:] // The default was not measured.
-		}
 		if len(names) > 3 || slices.ContainsFunc(names, func(name string) bool { return !survivors[name] }) {
 			t.Fatalf("run %d recommends %q, and the survivors of %q are %v", i, names, faults, survivors)
 		}

@@ -88,7 +88,6 @@ func recommendDefault(run *result.Run, ch choice) *result.Recommendation {
 	offer = append(offer, priceOf(c, standard, cluster)...)
 
 	return &result.Recommendation{
-		Name:         standard.Name,
 		Summary:      "Keep the default, " + standard.Name + ". Every measured configuration is less safe.",
 		Reason:       strings.Join(reasons, " "),
 		Command:      curlCommand(standard.Levels, cluster, run.Load.DataType),

@@ -82,6 +82,9 @@ func TestNoFormatRecommendsLessThanTheDefault(t *testing.T) {
 		}
 	}
 
+	if advice.Name != "" {
+		t.Errorf("the recommendation has the name %q, although no cell is recommended", advice.Name)
+	}
 	if !strings.Contains(advice.Command, `{"n_val":3,"r":"quorum","w":"quorum",`) {
 		t.Errorf("the command is %s", advice.Command)
 	}

@@ -97,7 +97,7 @@ func TestAdviceHasOverlappingQuorumsIfTheRunHasAny(t *testing.T) {
 
 func TestUnfinishedRunRecommendsNothing(t *testing.T) {
 	forRandomRuns(t, func(g *randomRun) bool {
-		hadAdvice := Conclude(g.run).Recommendation.Name != ""
+		hadAdvice := Conclude(g.run).Recommendation.Command != ""
 		g.run.Unfinished = "it was interrupted"
 
 		r := Conclude(g.run).Recommendation

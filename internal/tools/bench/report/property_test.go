@@ -206,7 +206,7 @@ func TestRandomRunsFollowTheManual(t *testing.T) {
 		}
 
 		got, allowed := Conclude(g.run).Recommendation, g.allowedChoices()
-		if got.Name == "" && len(allowed) == 0 {
+		if bestMeasured(got) == "" && len(allowed) == 0 {
 			continue
 		}
 		best, isAllowed := allowed[bestMeasured(got)]
@@ -215,7 +215,8 @@ func TestRandomRunsFollowTheManual(t *testing.T) {
 		}
 
 		isWeak := best.safety() < truth{n: 3, r: 2, w: 2}.safety()
-		if isWeak != (got.BestMeasured != nil) || isWeak && got.Name != "N=3 R=2 W=2" {
+		keepsDefault := got.Name == "" && strings.HasPrefix(got.Summary, "Keep the default, N=3 R=2 W=2.")
+		if isWeak != (got.BestMeasured != nil) || isWeak != keepsDefault {
 			t.Fatalf("run %d recommends %q, and its best configuration is %+v", i, got.Name, best)
 		}
 

@@ -117,6 +117,9 @@ func (t *terminal) writeConclusion(run *result.Run) {
 		alternatives = append(alternatives, result.Finding{Text: a.Reason})
 	}
 	safer := cmp.Or(truncate(c.Recommendation.Name, 80), "fresh reads")
+	if c.Recommendation.BestMeasured != nil {
+		safer = "the default"
+	}
 	t.writeFindings("Alternatives to "+safer, alternatives)
 
 	t.writeWarnings(c.Warnings)

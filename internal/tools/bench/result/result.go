@@ -78,7 +78,7 @@ type Recommendation struct {
 	Command      string        `json:"command,omitempty"`      // sets the configuration on the bucket BUCKET
 	Alternatives []Alternative `json:"alternatives,omitempty"` // faster than the recommended configuration
 	// BestMeasured is set if every measured configuration is less safe than the default. The default
-	// is then recommended, so no cell has the recommendation's Name.
+	// is then recommended, with a Command but without a Name, because a Name is always a cell's.
 	BestMeasured *Alternative `json:"best_measured,omitempty"`
 	// BothSides served both sides of a network partition, which no safe configuration did.
 	BothSides *Alternative `json:"both_sides,omitempty"`
