@@ -121,7 +121,7 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 	if key.Bucket != "" {
 		set = set.WithAutomaticType(key.Type)
 	}
-	change, stillInherited := change.AdoptingInherited(set)
+	change, inheritanceWarning := change.AdoptingInherited(set)
 	change, ignored := change.WithStoredNVal(set)
 	// Apply repeats this check, but an invalid change must be reported before a bucket that is not empty.
 	if err := change.Check(set); err != nil {
@@ -157,8 +157,8 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 	if change.RepeatsIgnoredValueLimit(set) {
 		c.Warn(props.IgnoredValueLimit + ".")
 	}
-	if stillInherited != "" {
-		c.Warn(stillInherited)
+	if inheritanceWarning != "" {
+		c.Warn(inheritanceWarning)
 	}
 	if ignored != "" {
 		c.Warn(ignored)

@@ -36,9 +36,13 @@ func TestSettingsThatEqualThoseOfTheType(t *testing.T) {
 				test.body = ReadText(t, Do(a, "GET", path, ""))
 			}
 			warning := put(path, test.body)
-			hasWarned := strings.Contains(warning, "still inherits changes and indexes and max_value_bytes")
-			if hasWarned == test.isKept {
+			hasInherited := strings.Contains(warning, "still inherits changes, indexes and max_value_bytes")
+			hasCopied := strings.Contains(warning, "own copy of changes, indexes and max_value_bytes")
+			if hasInherited == test.isKept || hasCopied != test.isKept {
 				t.Errorf("the warning is %q", warning)
+			}
+			if warning := put(path, test.body); test.isKept && warning != "" {
+				t.Errorf("the repeated request makes no copy, but has the warning %q", warning)
 			}
 
 			put("/v1/types/t/props", `{"indexes":null,"changes":0,"max_value_bytes":null}`)
@@ -49,6 +53,13 @@ func TestSettingsThatEqualThoseOfTheType(t *testing.T) {
 				if isKept != test.isKept {
 					t.Errorf("the bucket has kept its %s: %t, want %t", name, isKept, test.isKept)
 				}
+			}
+
+			// This is the manual's way to remove the copies.
+			WantResponse(t, Do(a, "DELETE", path, ""), 204, "")
+			p = c.Table.Set().Bucket("t", "b")
+			if props.Indexes.Get(p) != "" || props.Changes.Get(p) > 0 || p.MaxValueBytes > 0 {
+				t.Errorf("the bucket does not follow its type again: %+v", p)
 			}
 		})
 	}

@@ -11,8 +11,8 @@ import (
 
 // AdoptingInherited decides what a client means by giving a bucket the value of a deferred property
 // that the bucket inherits from its type. The bucket usually adopts the value as its own, so that the
-// value outlasts a change of the type. In two cases, released programs rely on the value being
-// ignored, and the client gets a warning instead:
+// value outlasts a change of the type. The warning says whether the bucket does so, because the client
+// may expect either result. In two cases, released programs rely on the value being ignored:
 //
 //   - The request also repeats an ordinary property, as when a program sends back all that it has
 //     read. An index that is later dropped from the type must not stay on such a bucket.
@@ -44,9 +44,20 @@ func (c Change) AdoptingInherited(s *Set) (_ Change, warning string) {
 	case c.repeatsOrdinaryProperty(s):
 		reason = "the request also repeats other properties; omit those to give the bucket its own setting"
 	default:
-		return c.withoutDeferring(inherited), ""
+		warning = fmt.Sprintf("The bucket now has its own copy of %s, which stays if its type changes; "+
+			"make later changes on the bucket too.", joinNames(inherited))
+		return c.withoutDeferring(inherited), warning
 	}
-	return c, fmt.Sprintf("The bucket still inherits %s from its type, because %s.", strings.Join(inherited, " and "), reason)
+	return c, fmt.Sprintf("The bucket still inherits %s from its type, because %s.", joinNames(inherited), reason)
+}
+
+// joinNames lists one or more names as in "a, b and c".
+func joinNames(names []string) string {
+	last := len(names) - 1
+	if last == 0 {
+		return names[0]
+	}
+	return strings.Join(names[:last], ", ") + " and " + names[last]
 }
 
 // repeatsInherited reports whether c repeats the visible value of a deferred property, and the
