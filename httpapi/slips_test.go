@@ -68,19 +68,29 @@ func TestV1WarnsOfAPlusSignThatSelectsKeys(t *testing.T) {
 	}
 }
 
-func TestTTLWithoutABodyCausesAWarning(t *testing.T) {
-	a := NewCluster(t).NewAPI(t)
-	const warning = "has stored an empty value"
-	for _, tc := range []struct{ target, body, want string }{
-		{v1Key + "?ttl=60", "", warning},
-		{KeyPath + "?ttl=60", "", warning}, // This path ignores ttl, but stores the empty value too.
-		{v1Key + "?ttl=60", "v", ""},
-		{v1Key, "", ""},
-	} {
-		for _, method := range []string{"PUT", "POST"} {
-			r := Do(a, method, tc.target, tc.body, "Content-Type", "text/plain")
+func TestTTLWithoutABodyCausesAWarningIfItErasesAValue(t *testing.T) {
+	for _, method := range []string{"PUT", "POST"} {
+		a := NewCluster(t).NewAPI(t)
+		for _, step := range []struct {
+			name, target, body string
+			warns              bool
+		}{
+			{"a new marker", v1Key + "?ttl=60", "", false},
+			{"a renewed marker", v1Key + "?ttl=60", "", false},
+			{"a value", v1Key + "?ttl=60", "v", false},
+			{"no ttl", v1Key, "", false},
+			{"a second value", v1Key, "v", false},
+			{"a renewed value", v1Key + "?ttl=60", "v", false},
+			{"a path that ignores ttl", KeyPath + "?ttl=60", "", false},
+			{"an erased value", v1Key + "?ttl=60", "", true},
+		} {
+			r := Do(a, method, step.target, step.body, "Content-Type", "text/plain")
 			WantResponse(t, r, 204, "")
-			wantWarningWith(t, method+" "+tc.target, r, tc.want)
+
+			warnings := strings.Join(r.Header.Values("X-Cartwheel-Warning"), " ")
+			if strings.Contains(warnings, "has stored an empty value") != step.warns {
+				t.Errorf("%s of %s: the warnings are %q", method, step.name, warnings)
+			}
 		}
 	}
 }

@@ -3,6 +3,7 @@ package keyops
 import (
 	"context"
 	"encoding/hex"
+	"slices"
 
 	"cartwheel/internal/base/attempt"
 	"cartwheel/quorum"
@@ -76,7 +77,14 @@ func (op *Op) findValuesToReplace(ctx context.Context, read *quorum.ReadPlan, go
 	if !decision.replace {
 		return got, nil, err
 	}
+
+	op.Result.ReplacesContent = hasContent(got.Object)
 	return got, seen, err
+}
+
+// hasContent reports whether any value of an object is not empty. A stub stands for a large value.
+func hasContent(o vclock.Object) bool {
+	return o.IsStub() || slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return len(s.Value) > 0 })
 }
 
 // replacement holds the facts about a put without a context, and about the result of its precheck.
