@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/base/pinned"
 )
 
@@ -99,7 +100,8 @@ func (n *Node) joinAndRunWorkers(ctx context.Context) error {
 		if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 			return nil
 		}
-		return err
+		// Some files, such as the roster, are read only while the node joins.
+		return datadir.ExplainOwnership(n.cfg.DataDir, err)
 	}
 	n.monitor.RecordEvent(n.self.Name, "start", "started")
 	if n.Ready() == nil {
