@@ -64,7 +64,7 @@ func TestBalanceAndMovement(t *testing.T) {
 		}
 	})
 	t.Run("1000 members", func(t *testing.T) {
-		d := testDocument("figures", 4096, 3, 1000)
+		d := testDocument("figures", longtest.Sample(1024, 4096), 3, 1000)
 		for i := range d.Members {
 			m, host := &d.Members[i], fmt.Sprintf("10.120.%d.%d", 100+i/100, 100+i%100)
 			m.HTTP, m.Peer, m.Zone = host+":8098", host+":8099", fmt.Sprint("zone-", i%3)

@@ -46,12 +46,8 @@ func needsOf(perZone bool, levels ...quorum.Level) zoneNeeds {
 }
 
 // requestNeeds returns the needs of a get's read, or of the write of a put or delete, and whether they include each_quorum.
-func requestNeeds(t *testing.T, action keyops.Action, b props.Properties, query string) (needs zoneNeeds, isEach bool) {
-	q := &Request{group: &Group{}}
-	var problems []string
-	if q.params, problems = parseParams(query); problems != nil {
-		t.Fatalf("%s: %v", query, problems)
-	}
+func requestNeeds(action keyops.Action, b props.Properties, query params) (needs zoneNeeds, isEach bool) {
+	q := &Request{group: &Group{}, params: query}
 	q.Action, q.Bucket = action, b
 	q.applyParams()
 	levels := []quorum.Level{q.Options.W, q.Options.DW, q.Options.PW}
@@ -59,6 +55,24 @@ func requestNeeds(t *testing.T, action keyops.Action, b props.Properties, query 
 		levels = []quorum.Level{q.Options.R, q.Options.PR}
 	}
 	return needsOf(b.PerZone, levels...), slices.Contains(levels, quorum.LevelEachQuorum)
+}
+
+// parseWithEachLevel parses the query with each consistency level. The entry "" has no level.
+func parseWithEachLevel(t *testing.T, query string) map[string]params {
+	byLevel := map[string]params{}
+	for _, level := range []string{"", "eventual", "session", "safe", "quorum"} {
+		text := query
+		if level != "" {
+			text = "consistency=" + level + "&" + query
+		}
+
+		parsed, problems := parseParams(text)
+		if problems != nil {
+			t.Fatalf("%s: %v", text, problems)
+		}
+		byLevel[level] = parsed
+	}
+	return byLevel
 }
 
 // allBuckets returns every combination of the quorum properties, for both ways of counting N.
@@ -82,14 +96,16 @@ func TestStrongerLevelIsNeverWeaker(t *testing.T) {
 		}
 	}
 	majorityOfAZone := zoneNeeds{total: 2}
-	for _, b := range allBuckets() {
+	buckets := allBuckets()
+	for i, query := range queries {
+		byLevel := parseWithEachLevel(t, query)
 		for _, action := range []keyops.Action{keyops.Get, keyops.Put, keyops.Delete} {
-			for i, query := range queries {
+			for _, b := range buckets {
 				needs := func(level string) zoneNeeds {
-					n, _ := requestNeeds(t, action, b, "consistency="+level+"&"+query)
+					n, _ := requestNeeds(action, b, byLevel[level])
 					return n
 				}
-				plain, isEach := requestNeeds(t, action, b, query)
+				plain, isEach := requestNeeds(action, b, byLevel[""])
 				eventual, safe, strict := needs("eventual"), needs("safe"), needs("quorum")
 				var broken string
 				switch {

@@ -39,6 +39,7 @@ type keyHistory struct {
 	keyState
 	snapshot keyState // an earlier state of the data directory
 	clock    uint64   // source of reap epochs, which increase even after a rollback
+	trace    string   // the names of the steps so far
 }
 
 // historySteps are the operations of a history.
@@ -86,37 +87,44 @@ func (h *keyHistory) reap() {
 // TestRestoreFollowsModel tries every history of three steps before a backup and three after it.
 func TestRestoreFollowsModel(t *testing.T) {
 	longtest.Heavy(t)
-	const steps, backupAfter = 6, 3
-	total := 1
-	for range steps {
-		total *= len(historySteps)
-	}
+	const stepsBefore, stepsAfter = 3, 3
+	empty := keyState{current: map[string]bool{}, replaced: map[string]bool{}}
+	start := keyHistory{keyState: empty, snapshot: empty}
+
 	outcomes := map[Outcome]int{}
-	for code := range total {
-		empty := keyState{current: map[string]bool{}, replaced: map[string]bool{}}
-		h := keyHistory{keyState: empty.clone(), snapshot: empty}
-		var saved keyState
-		var names []string
-		for i, rest := 0, code; i < steps; i, rest = i+1, rest/len(historySteps) {
-			if i == backupAfter {
-				saved, names = h.clone(), append(names, "BACKUP")
-			}
-			step := historySteps[rest%len(historySteps)]
-			step.apply(&h)
-			names = append(names, step.name)
-		}
+	start.forEachContinuation(stepsBefore, func(saved keyHistory) {
 		if saved.object.Missing() {
-			continue // the backup does not contain the key
+			return // the backup does not contain the key
 		}
-		for _, revive := range []bool{false, true} {
-			outcome, problem := checkRestore(saved, h.keyState, revive)
-			if outcomes[outcome]++; problem != "" {
-				t.Fatalf("%s; restore with revive=%v reports %q: %s", strings.Join(names, ", "), revive, outcome, problem)
+
+		saved.trace += "BACKUP, "
+		saved.forEachContinuation(stepsAfter, func(h keyHistory) {
+			for _, revive := range []bool{false, true} {
+				outcome, problem := checkRestore(saved.keyState, h.keyState, revive)
+				if outcomes[outcome]++; problem != "" {
+					t.Fatalf("%srestore with revive=%v reports %q: %s", h.trace, revive, outcome, problem)
+				}
 			}
-		}
-	}
+		})
+	})
 	if len(outcomes) != 6 {
 		t.Errorf("the histories do not reach all six outcomes: %v", outcomes)
+	}
+}
+
+// forEachContinuation visits every history that adds the given number of steps to h.
+func (h *keyHistory) forEachContinuation(steps int, visit func(keyHistory)) {
+	if steps == 0 {
+		visit(*h)
+		return
+	}
+
+	for _, step := range historySteps {
+		next := *h
+		next.keyState = h.clone()
+		next.trace += step.name + ", "
+		step.apply(&next)
+		next.forEachContinuation(steps-1, visit)
 	}
 }
 

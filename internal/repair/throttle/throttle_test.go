@@ -140,8 +140,8 @@ func TestFallsWithinASecond(t *testing.T) {
 // After a lasting change of the latency, in either direction, the throttle learns the new baseline.
 func TestBaselineFollowsLastingChange(t *testing.T) {
 	longtest.Heavy(t)
-	for _, baseline := range []time.Duration{300 * time.Microsecond, 3 * time.Millisecond, 40 * time.Millisecond,
-		600 * time.Millisecond} {
+	extremes := []time.Duration{300 * time.Microsecond, 600 * time.Millisecond}
+	for _, baseline := range longtest.SampleOf(extremes, 3*time.Millisecond, 40*time.Millisecond) {
 		withBackgroundLoad(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
 			simulateClients(th, 1, 15*time.Second, constantLatency(2*time.Millisecond))
 			simulateClients(th, 1, 15*time.Second, constantLatency(baseline))

@@ -248,7 +248,7 @@ func (a *fakeThrottle) Pause(n int) time.Duration {
 // and no node is starved.
 func TestPauseAppliesToAllSenders(t *testing.T) {
 	longtest.Heavy(t)
-	for _, nodes := range []int{1, 3, 12} {
+	for _, nodes := range longtest.SampleOf([]int{1, 12}, 3) {
 		synctest.Test(t, func(t *testing.T) {
 			m := &memStore{delay: 5 * time.Millisecond}
 			limiter := &fakeThrottle{rate: 2000}

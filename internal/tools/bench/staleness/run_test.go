@@ -222,7 +222,7 @@ func TestWithoutSamples(t *testing.T) {
 		c := &fakeCluster{status: func(_ int, r *http.Request) int {
 			return map[bool]int{true: http.StatusNotFound}[strings.HasSuffix(r.URL.Path, "latencies")]
 		}}
-		c.measure(t, 500*ms, func(run *run) { run.R = r }, func(s *result.Staleness, err error) {
+		c.measure(t, longtest.Sample(100*ms, 500*ms), func(run *run) { run.R = r }, func(s *result.Staleness, err error) {
 			if err != nil || s.Times[0].Predicted != want || s.Versions[0].Predicted != want || s.Samples != 0 {
 				t.Errorf("R=%d: %+v, %v, want %v", r, s, err, want)
 			}
