@@ -3,7 +3,6 @@ package nodecmd_test
 import (
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -16,11 +15,10 @@ import (
 func TestProbeCausesNoDrain(t *testing.T) {
 	t.Setenv(config.ProbeVariable, "")
 	drainer := httpserver.NewDrainer(0, func() error { return nil }, slog.New(slog.DiscardHandler))
-	server := httptest.NewServer(drainer.Wrap(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})))
-	defer server.Close()
+	server := clitest.StartServer(t, drainer.Wrap(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})))
 
 	for range 3 {
-		clitest.RunContext(t.Context(), "", "probe", server.URL).Expect(t, "probe", 0, server.URL+" is ready\n")
+		clitest.Run(t, "", "probe", server.URL).Expect(t, "probe", 0, server.URL+" is ready\n")
 	}
 	if !drainer.Retire(time.Now()) {
 		t.Error("the node mistakes the probe for a load balancer")
@@ -28,15 +26,14 @@ func TestProbeCausesNoDrain(t *testing.T) {
 }
 
 func TestLiveProbeFailsOnlyForAnUnresponsiveNode(t *testing.T) {
-	joining := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	joining := clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/livez" {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	}))
-	defer joining.Close()
 	probe := func(state string, args ...string) clitest.Result {
 		t.Setenv(config.ProbeVariable, state)
-		return clitest.RunContext(t.Context(), "", append([]string{"probe"}, args...)...)
+		return clitest.Run(t, "", append([]string{"probe"}, args...)...)
 	}
 
 	probe("live", joining.URL).Expect(t, "a joining node", 0, joining.URL+" is live\n")

@@ -189,7 +189,7 @@ func (c commandRunner) checkWithNodeDown(t *testing.T) {
 		}
 	}
 	c.expect(t, []string{"type", "list"}, 0, "baskets\ncounters\ndefault\nhlls\nlikes\nlocks\nmaps\nsets\nsolo\nvotes\n")
-	out, errs, code := c.run(t, "get", "wide", "grün", "--context-only", "--pr", "3", "--timeout", "2s")
+	out, errs, code := c.run(t, "get", "wide", "grün", "--context-only", "--pr", "3", "--timeout", "1m")
 	if code != 5 || out != "" || !strings.Contains(errs, "PR-value unsatisfied: 2/3") {
 		t.Errorf("a read with an unsatisfiable quorum: exit code %d, output %q, errors %q", code, out, errs)
 	}

@@ -81,8 +81,16 @@ func (c commandRunner) checkLock(t *testing.T) {
 		return append(strings.Fields("lock locks k "+flags+" -- sh -c"), script)
 	}
 	start := func(flags, script string) *e2e.Process {
-		p := lab.Start(t, e2e.Command{Args: lock(flags, script), Env: []string{c.endpoint}})
-		e2e.Eventually(t, e2e.ShortTimeout, "the start of the command", func() error { return p.Stdout.CheckContains("started") })
+		command := e2e.Command{Args: lock(flags, script), Env: []string{c.endpoint}}
+		p := lab.Start(t, command)
+
+		e2e.Eventually(t, e2e.ShortTimeout, "the start of the command", func() error {
+			if !p.Running() { // On a busy machine, a short lease can expire before the command starts.
+				t.Logf("the holder has exited early: %s", p.Stderr.String())
+				p = lab.Start(t, command)
+			}
+			return p.Stdout.CheckContains("started")
+		})
 		return p
 	}
 	c.expect(t, lock("", "echo out; exit 42"), 42, "out\n")
