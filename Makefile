@@ -47,6 +47,7 @@ e2e: ## run all end-to-end tests, in their short form
 	@.ci/test e2e
 check: ## run lint, the race detector, all cases of the tests, and the main end-to-end tests (ONLY='lint race')
 	@.ci/check $(ONLY)
+test-long: TEST_TIMEOUT = 90m
 test-long: $(if $(ONLY),,check) ## run every check that a release must pass, for hours (ONLY='fuzz histories' FUZZ_FOR=60s HISTORIES=4000)
 	@.ci/long $(ONLY)
 test-plain: ## run a plain "go test ./..." without the Badger patches (PLAIN_TIMEOUT=5m for each package)
