@@ -95,6 +95,31 @@ func TestTTLWithoutABodyCausesAWarningIfItErasesAValue(t *testing.T) {
 	}
 }
 
+func TestTTLWithoutABodyCausesAWarningIfItMayEraseALinearizableValue(t *testing.T) {
+	const path = "/types/consistent/buckets/b/keys/k?ttl=60"
+	a := NewRegisterAPI(t)
+	for _, step := range []struct {
+		name, target, body string
+		condition          []string
+		warns              bool
+	}{
+		{"a new marker", "/v1" + path, "", []string{"If-None-Match", "*"}, false},
+		{"a value", "/v1" + path, "holder", nil, false},
+		{"a renewal without the value", "/v1" + path, "", []string{"If-Match", "*"}, true},
+		{"a second value", "/v1" + path, "holder", nil, false},
+		{"an erased value", "/v1" + path, "", nil, true},
+		{"a path that ignores ttl", path, "", nil, false},
+	} {
+		r := Do(a, "PUT", step.target, step.body, append(step.condition, "Content-Type", "text/plain")...)
+		WantResponse(t, r, 204, "")
+
+		warnings := strings.Join(r.Header.Values("X-Cartwheel-Warning"), " ")
+		if strings.Contains(warnings, "has stored an empty value") != step.warns {
+			t.Errorf("%s: the warnings are %q", step.name, warnings)
+		}
+	}
+}
+
 func TestV1RefusesTheCopyRequestOfS3(t *testing.T) {
 	a := NewCluster(t).NewAPI(t)
 	Put(t, a, v1Key, "kept")

@@ -78,12 +78,13 @@ func (op *Op) findValuesToReplace(ctx context.Context, read *quorum.ReadPlan, go
 		return got, nil, err
 	}
 
-	op.Result.ReplacesContent = hasContent(got.Object)
+	op.Result.MayReplaceContent = mayHaveContent(got.Object)
 	return got, seen, err
 }
 
-// hasContent reports whether any value of an object is not empty. A stub stands for a large value.
-func hasContent(o vclock.Object) bool {
+// mayHaveContent reports whether an object has a value that is not empty, or is a stub, which does
+// not show the size of its value.
+func mayHaveContent(o vclock.Object) bool {
 	return o.IsStub() || slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return len(s.Value) > 0 })
 }
 
