@@ -10,6 +10,7 @@ func (n *Node) openAdmission() error {
 
 	cfg := n.cfg.Admission
 	cfg.RoundTrip = n.longestRoundTrip
+	cfg.Logger = n.log
 	n.admission = admission.New(wire(n, cfg))
 	n.listener.Admission.Store(n.admission)
 	n.repair.throttle.SetOverloadCheck(n.admission.IsOverloaded)

@@ -47,7 +47,7 @@ func (b backlog) isProven(now time.Duration) bool { return now < b.until }
 // must be closed without reading its request.
 func (c *Controller) RefusesOldConn(age time.Duration, isAbandoned bool) bool {
 	now := c.lock()
-	defer c.mu.Unlock()
+	defer c.unlock()
 
 	c.lateConns = c.lateConns.withConn(age, now, false)
 	if isAbandoned {
@@ -65,7 +65,7 @@ func (c *Controller) RefusesOldConn(age time.Duration, isAbandoned bool) bool {
 // HasTooManyNewConns reports whether old connections are being refused.
 func (c *Controller) HasTooManyNewConns() bool {
 	now := c.lock()
-	defer c.mu.Unlock()
+	defer c.unlock()
 	return c.abandonedConns.isProven(now)
 }
 
@@ -77,7 +77,7 @@ func (c *Controller) HasRefusedConns(within time.Duration) bool {
 	}
 
 	now := c.lock()
-	defer c.mu.Unlock()
+	defer c.unlock()
 	l := c.lanes[Connection]
 	return l.totals.Refused > 0 && now-l.lastRefusal < within
 }

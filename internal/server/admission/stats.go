@@ -27,7 +27,7 @@ type Stats struct {
 // Stats returns the figures of all kinds, indexed by Kind.
 func (c *Controller) Stats() []Stats {
 	c.lock()
-	defer c.mu.Unlock()
+	defer c.unlock()
 
 	all := make([]Stats, numKinds)
 	for kind, l := range c.lanes {
