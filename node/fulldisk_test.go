@@ -295,7 +295,7 @@ func TestFullMemberRecoversAPartitionFromItsReserve(t *testing.T) {
 
 func TestNodeKeepsABallastFile(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		m := env.StartCluster(1)[0]
+		m := env.StartCluster(1, nodetest.RealDisk)[0]
 		filled := func() bool {
 			info, err := os.Stat(filepath.Join(m.Config.DataDir, "ballast"))
 			return err == nil && info.Size() == m.Config.Storage.BallastBytes()

@@ -103,7 +103,7 @@ func TestLateNodeIsRefused(t *testing.T) {
 // another member, it can rejoin on an empty disk.
 func TestLostDirectory(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := env.StartCluster(3)
+		nodes := env.StartCluster(3, nodetest.RealDisk)
 		nodes[0].Put("k", "v")
 		env.AwaitReplicasEqual(nodes, []string{"k"})
 		dir, uuid := nodes[2].Config.DataDir, nodes[2].Self().UUID

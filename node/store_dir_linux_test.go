@@ -20,7 +20,7 @@ func TestNodeWritesOnlyIntoItsOpenDirectory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 				startIn := func(parent string) *nodetest.Node {
-					return env.StartCluster(1, nodetest.TwoPartitions, func(c *node.Config) {
+					return env.StartCluster(1, nodetest.TwoPartitions, nodetest.RealDisk, func(c *node.Config) {
 						c.DataDir = filepath.Join(env.Dir, parent, "data")
 					})[0]
 				}

@@ -28,7 +28,7 @@ import (
 // A component that lacks its limit silently uses a large default.
 func TestWiringGivesEachComponentItsLimit(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		m := env.StartCluster(1, nodetest.TwoPartitions, func(c *node.Config) {
+		m := env.StartCluster(1, nodetest.TwoPartitions, nodetest.RealDisk, func(c *node.Config) {
 			c.Memory = 777 << 20
 			c.ChangesSpace = 99 << 20
 			c.Storage.MaxDataTypeBytes = 55 << 10

@@ -84,6 +84,10 @@ func Run(t *testing.T, test func(t *testing.T, env *Env)) {
 	})
 }
 
+// ampleFreeBytes is the free space that a node sees by default. Measuring the real disk and checking
+// a ballast file in every simulated second would take about a tenth of a test's CPU time.
+const ampleFreeBytes = 16 << 30
+
 // Config returns the configuration of a node at the address 10.0.0.host. If expect is more than 1,
 // the node bootstraps a cluster with the nodes at 10.0.0.1 to 10.0.0.expect.
 func (env *Env) Config(name string, host, expect int) node.Config {
@@ -91,7 +95,7 @@ func (env *Env) Config(name string, host, expect int) node.Config {
 	cfg := node.Config{
 		Name: name, DataDir: filepath.Join(env.Dir, name), HTTP: addr + ":80", Peer: addr + ":7000", Insecure: true,
 		Expect: expect, Partitions: 16, Network: env.Net.Host(addr),
-		Storage: storage.Config{MemTableBytes: 1 << 20},
+		Storage: storage.Config{MemTableBytes: 1 << 20, FreeBytes: func() int64 { return ampleFreeBytes }},
 		Logger:  slog.New(slog.NewTextHandler(env.Logs, &slog.HandlerOptions{Level: slog.LevelInfo})),
 	}
 	if expect > 1 {
@@ -154,6 +158,9 @@ func (env *Env) Restart(nodes []*Node, i int) {
 	env.started = slices.DeleteFunc(env.started, func(m *Node) bool { return m == nodes[i] })
 	nodes[i] = env.Start(cfg)
 }
+
+// RealDisk is a configuration option with which a node measures its disk and keeps a ballast file.
+func RealDisk(c *node.Config) { c.Storage.FreeBytes = nil }
 
 // TwoPartitions is a configuration option for a ring of two partitions.
 func TwoPartitions(c *node.Config) { c.Partitions = 2 }
