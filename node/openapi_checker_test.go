@@ -26,13 +26,18 @@ type specChecker struct {
 	seenResponses, seenHeaders map[string]bool
 }
 
+// parsedSpecs holds each specification by its text, because parsing takes longer than most tests.
+// It needs no lock, because tests with nodes never run in parallel.
+var parsedSpecs = map[string]*openapi3.T{}
+
 func newSpecChecker(t *testing.T, text string) *specChecker {
 	t.Helper()
-	doc, err := openapi3.NewLoader().LoadFromData([]byte(text))
-	if err != nil {
-		t.Fatal(err)
+	if parsedSpecs[text] == nil {
+		doc, err := openapi3.NewLoader().LoadFromData([]byte(text))
+		nodetest.Must(t, err)
+		parsedSpecs[text] = doc
 	}
-	return &specChecker{t: t, doc: doc, seenResponses: map[string]bool{}, seenHeaders: map[string]bool{}}
+	return &specChecker{t: t, doc: parsedSpecs[text], seenResponses: map[string]bool{}, seenHeaders: map[string]bool{}}
 }
 
 // findTemplate returns the path template that matches a request's path. If several match, it
@@ -112,6 +117,15 @@ func headerNamed(spec *openapi3.Response, name string) *openapi3.HeaderRef {
 	return nil
 }
 
+// schemaAndBody identifies one validation of a response's body.
+type schemaAndBody struct {
+	schema *openapi3.Schema
+	body   string
+}
+
+// validBodies holds the validations that have passed. Many routes return the same error.
+var validBodies = map[schemaAndBody]bool{}
+
 // checkContent checks the media type of a response against the specification, and a JSON body
 // against its schema.
 func checkContent(spec *openapi3.Response, method string, resp nodetest.Response) error {
@@ -124,6 +138,10 @@ func checkContent(spec *openapi3.Response, method string, resp nodetest.Response
 		return fmt.Errorf("the document does not have the content type %q", kind)
 	}
 	if media.Schema == nil || method == http.MethodHead {
+		return nil
+	}
+	validation := schemaAndBody{media.Schema.Value, resp.Body}
+	if validBodies[validation] {
 		return nil
 	}
 	var values []any
@@ -144,6 +162,7 @@ func checkContent(spec *openapi3.Response, method string, resp nodetest.Response
 	if err := array.VisitJSON(values, openapi3.EnableJSONSchema2020()); err != nil {
 		return fmt.Errorf("%.200q: %w", resp.Body, err)
 	}
+	validBodies[validation] = true
 	return nil
 }
 
