@@ -4,7 +4,6 @@ package clustertest
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -22,7 +21,7 @@ func TestEveryReadSeesEveryWrite(t *testing.T) {
 	pairwise := coverPairs(product)
 
 	groups := map[string][]choice{"pairs": pairwise}
-	if os.Getenv("CARTWHEEL_TEST_PRODUCT") != "" { // "make check" asks for the full product.
+	if longtest.Enabled() && !hasRaceDetector { // The race detector is too slow for the full product.
 		groups = groupBySettings(product)
 	}
 
@@ -110,7 +109,12 @@ func readAfterFailure(t *testing.T, env *nodetest.Env, trials []*trial) {
 		x.wantFresh(t)
 	}
 
-	env.CutApart([]*nodetest.Node{s.secondVictim()}, s.allBut(s.secondVictim()))
+	// The second victim receives no requests, so it need not notice the partition, which takes a minute.
+	survivors := s.allBut(s.secondVictim())
+	for _, m := range survivors {
+		env.Net.Partition([]string{m.Host()}, []string{s.secondVictim().Host()})
+	}
+	env.AwaitDown(survivors, s.secondVictim())
 	inWaves(whileDown, (*trial).runRead)
 
 	served := 0
