@@ -11,10 +11,11 @@ import (
 	"cartwheel/internal/testkit/longtest"
 )
 
-// TestCorrectedClock runs four clock histories, or as many as CARTWHEEL_SIM_CLOCKS says.
+// TestCorrectedClock runs four clock histories, or as many as CARTWHEEL_SIM_CLOCKS says. The two
+// histories of "make test" have one clock that is ahead and one that is behind.
 func TestCorrectedClock(t *testing.T) {
 	longtest.Heavy(t)
-	histories, err := strconv.ParseUint(cmp.Or(os.Getenv("CARTWHEEL_SIM_CLOCKS"), "4"), 10, 64)
+	histories, err := strconv.ParseUint(cmp.Or(os.Getenv("CARTWHEEL_SIM_CLOCKS"), longtest.Sample("2", "4")), 10, 64)
 	if err != nil {
 		t.Fatalf("CARTWHEEL_SIM_CLOCKS is not a number: %v", err)
 	}

@@ -21,6 +21,7 @@ func TestRetryThatIsReplacedAfterAMinuteDoesNotReturn(t *testing.T) {
 
 // Only fallback nodes have seen the retry being replaced, and they never receive the first attempt.
 func TestRetryThatIsReplacedInHintsReturns(t *testing.T) {
+	longtest.LeaveToCheck(t, "it only stages a documented exception")
 	longtest.Heavy(t)
 	runOnFiveNodes(t, "no owner on the client's side", func(_ *testing.T, c *stagedCluster) {
 		c.owners[0].Want(204, "PUT", plainKey, "1", numberedAttempt(1, 0)...) // The client misses this response.

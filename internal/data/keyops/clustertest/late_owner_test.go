@@ -46,7 +46,7 @@ func TestWriteActsOnALateOwnersValueOrWarns(t *testing.T) {
 	const ampleTimeout = 10_000
 
 	for name, test := range lateOwnerCases() {
-		for _, timeout := range []int{300, 700, ampleTimeout} {
+		for _, timeout := range longtest.SampleOf([]int{300, ampleTimeout}, 700) {
 			runOnFiveNodes(t, fmt.Sprint(name, " within ", timeout), func(t *testing.T, c *stagedCluster) {
 				stale := c.owners[0]
 				write := test.write.withQuery(fmt.Sprint("timeout=", timeout))

@@ -47,7 +47,7 @@ func TestRetriedPostKeepsLaterWrites(t *testing.T) {
 func TestPostWithRequestIDNeedsNoOwner(t *testing.T) {
 	longtest.Heavy(t)
 	for _, props := range []string{`{"allow_mult":true}`, `{"allow_mult":false}`} {
-		for _, sinceCut := range []time.Duration{3 * time.Second, time.Minute} {
+		for _, sinceCut := range longtest.SampleOf([]time.Duration{3 * time.Second}, time.Minute) {
 			for attempt, headers := range map[string][]string{"unnumbered": unnumberedAttempt(1), "second": numberedAttempt(1, 2)} {
 				t.Run(fmt.Sprint(props, sinceCut, attempt), func(t *testing.T) {
 					nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
@@ -117,7 +117,7 @@ func TestPostWithTightTimeoutReachesDistantOwners(t *testing.T) {
 func TestPostWarnsOnlyWhileMostOwnersAreMissing(t *testing.T) {
 	longtest.Heavy(t)
 
-	for _, quorums := range []string{"r=2&w=2", "r=1&w=3", "r=3&w=1"} {
+	for _, quorums := range longtest.SampleOf([]string{"r=1&w=3", "r=3&w=1"}, "r=2&w=2") {
 		runOnFiveNodes(t, quorums, func(t *testing.T, c *stagedCluster) {
 			wantWarning := func(id int, isWanted bool) {
 				t.Helper()

@@ -75,9 +75,10 @@ func TestLargeReadWaitsForNewerValueOfOtherZone(t *testing.T) {
 	nodetest.Run(t, func(_ *testing.T, env *nodetest.Env) {
 		z := startDistantZones(env)
 		older, newer := strings.Repeat("a", largeZoneBytes), strings.Repeat("b", largeZoneBytes)
+		readers := env.InPreferenceOrder(z.east, "b", "k") // Only the last reader is no owner.
 
 		for _, level := range []string{"each_quorum", "all"} {
-			for _, m := range z.east {
+			for _, m := range longtest.Sample(readers[2:], readers) {
 				z.west[0].Want(204, "PUT", largeZoneKey+"?w=all", older)
 				z.west[0].Want(204, "PUT", largeZoneKey+"?w=local_quorum", newer)
 

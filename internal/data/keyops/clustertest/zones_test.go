@@ -81,7 +81,7 @@ func sendEveryLocalRequest(t *testing.T, zone []*nodetest.Node, prefix string) {
 
 func TestLocalRequestsNeverWaitForAnotherZone(t *testing.T) {
 	longtest.Heavy(t)
-	for _, size := range []int{3, 4} {
+	for _, size := range longtest.SampleOf([]int{4}, 3) {
 		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 			east, west := startZones(env, size)
 			forEachLink(east, west, func(from, to string) { env.Net.SetLink(from, to, memnet.Link{Delay: 30 * time.Millisecond}) })
@@ -109,7 +109,7 @@ func TestLocalRequestsNeverWaitForAnotherZone(t *testing.T) {
 
 func TestCutZonesServeAndConverge(t *testing.T) {
 	longtest.Heavy(t)
-	for _, size := range []int{3, 4} {
+	for _, size := range longtest.SampleOf([]int{4}, 3) {
 		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 			east, west := startZones(env, size)
 			nodes := slices.Concat(east, west)

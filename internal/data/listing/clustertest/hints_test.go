@@ -71,7 +71,7 @@ func TestListsAndBackupsWithABrokenLink(t *testing.T) {
 			}
 		}
 		hinted := 0
-		for round := range 4 {
+		for round := range longtest.Sample(2, 4) {
 			time.Sleep(4 * time.Second)
 			for _, m := range nodes {
 				hinted += len(m.Store.Hints())

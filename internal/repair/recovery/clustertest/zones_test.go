@@ -131,7 +131,7 @@ func TestLocalWriteOutlivesItsLeavingOwners(t *testing.T) {
 // The lost zone keeps running behind a network partition, so that it can come back after its removal.
 func TestLostZoneIsRemovedAndRebuilt(t *testing.T) {
 	longtest.Heavy(t)
-	for _, zones := range [][]string{eastAndWest, {"east", "west", "north"}} {
+	for _, zones := range longtest.SampleOf([][]string{eastAndWest}, []string{"east", "west", "north"}) {
 		t.Run(fmt.Sprint(len(zones), " zones"), func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 				nodes := env.StartDataCentres(zones)
