@@ -173,8 +173,9 @@ func (w *world) offer(j job, perSecond, seconds int) *tally {
 func (w *world) startCrowd(j job, clients int, from, until time.Duration) *tally {
 	r := new(tally)
 	start := time.Now()
-	for range clients {
+	for i := range clients {
 		w.requests.Go(func() {
+			time.Sleep(time.Duration(i)) // Otherwise the first request to start could be the last to work.
 			for ; time.Since(start) < from; time.Sleep(100 * ms) {
 				_ = w.send(j)
 			}

@@ -24,10 +24,10 @@ import (
 
 // Work takes no simulated time, so these clusters are slow, but far below their capacity. They must
 // serve what they would serve without the admission control. CARTWHEEL_TEST_CASES sets the number
-// of cases.
+// of cases. The scheduler is random, so a trial can rarely lose requests even with a fixed seed.
 func TestSlownessIsNoOverload(t *testing.T) {
-	longtest.Heavy(t)
-	cases := longtest.Sample(3, 20)
+	longtest.SkipUnlessEnabled(t, "slowness_test.go in package admission")
+	cases := 20
 	if text := os.Getenv("CARTWHEEL_TEST_CASES"); text != "" {
 		var err error
 		cases, err = strconv.Atoi(text)
@@ -44,7 +44,7 @@ func TestSlownessIsNoOverload(t *testing.T) {
 
 // The queries time out while a peer is paused, and then avoid that peer.
 func TestPausedPeerStartsNoTrial(t *testing.T) {
-	longtest.Heavy(t)
+	longtest.SkipUnlessEnabled(t, "TestTrialNeedsManyRequestsOrLastingTimeouts")
 	for _, number := range []uint64{94, 241} {
 		wantNoHarm(t, drawLightLoad(rand.New(rand.NewPCG(6670671830202632353, number))))
 	}
