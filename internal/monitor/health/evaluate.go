@@ -176,7 +176,8 @@ func (e *evaluator) checkMember(m Member) {
 		e.blockedUntil[m.Name] = "when its disk works again"
 		e.add(Finding{State: Degraded, Kind: KindLowDiskSpace, Member: m.Name,
 			What: "the disk of " + m.Name + " fails its reads (" + r.ReadFault + ")",
-			Do:   "check the disk or the storage system; the node resumes without a restart when the disk works again"})
+			Do: "check the disk or the storage system; the node resumes without a restart when the disk works again; " +
+				"if the fault persists, replace the disk as docs/operate/disk-failures.md describes"})
 	}
 	if r.Recovering > 0 && !m.Joining { // A joining member has not lost any data.
 		advice := e.unlessPaused("no action is needed, because anti-entropy restores any missing writes from the other replicas")

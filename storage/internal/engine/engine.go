@@ -67,6 +67,7 @@ type Engine struct {
 
 	inodeFilter inodeFilter
 	start       startState
+	copies      tableCopies
 
 	Threads      threadlimit.Budget
 	OtherThreads threadlimit.Gate // enforces Threads.Others
@@ -111,6 +112,7 @@ type Engine struct {
 // New returns an engine that is not open yet.
 func New(cfg Config) *Engine {
 	e := &Engine{Config: cfg, Limits: lsm.NewLimits(cfg.MemTableBytes), Failures: make(chan error, 1), compactionSem: make(chan struct{}, 1)}
+	e.copies = newTableCopies()
 	e.Threads = threadlimit.Divide(cfg.DiskThreads, runtime.GOMAXPROCS(0))
 	e.OtherThreads = threadlimit.NewGate(e.Threads.Others)
 	e.Disk = paging.NewDisk(e.Threads.Reads, e.Threads.Opens)

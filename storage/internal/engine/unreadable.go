@@ -67,7 +67,7 @@ func PanicError(cause any) error {
 // UnreadableBlock tells the patched Badger how to continue after a fault in a block.
 func (b badgerEvents) UnreadableBlock(id uint64, offset int64) (isReadable, isLost bool) {
 	err := b.e.Sectors.ExamineFault(table.NewFilename(id, b.e.Dir), offset)
-	return err == nil, errors.Is(err, sector.ErrBad)
+	return err == nil, b.e.mayGiveUpBlock(id, err)
 }
 
 // UnreadableIndex examines a fault in the index of a table. No read and no compaction can skip an

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"math"
 	"os"
-	"path/filepath"
 	"slices"
 	"syscall"
 
@@ -110,10 +109,7 @@ func (e *Engine) findCorruptNeighbors(t badger.TableInfo, wait func(int) error) 
 func (e *Engine) quarantineTables(ids []uint64) bool {
 	for _, id := range ids {
 		path := table.NewFilename(id, e.Dir)
-		err := e.LowOnSpace()
-		if err == nil {
-			err = e.newSalvager().CopyToQuarantine(filepath.Base(path))
-		}
+		err := e.copyTableOnce(id)
 		if err != nil && e.HasTable(id) {
 			e.Log.Error("cannot replace a corrupt table, because saving a quarantine copy of it failed", "file", path, "err", err)
 			return false

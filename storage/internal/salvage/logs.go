@@ -131,10 +131,8 @@ func (v Salvager) repairLog(name string) (valid []byte, err error) {
 	if !corrupt && !hasKeyID {
 		return data[:end], nil
 	}
-	original := data
 	if hasKeyID {
 		// Reset the id to 0, or Badger would look for that key.
-		data = slices.Clone(data)
 		clear(data[:8])
 	}
 	if corrupt {
@@ -144,5 +142,5 @@ func (v Salvager) repairLog(name string) (valid []byte, err error) {
 		// No transaction is left. Badger creates a new log.
 		return nil, v.MoveToQuarantine(name)
 	}
-	return data[:end], v.replaceFile(name, original, data[:end])
+	return data[:end], v.replaceFile(name, data[:end])
 }

@@ -114,11 +114,7 @@ func (v Salvager) dropCorruptBlocks(name string) (isGone bool, err error) {
 	if b.Empty() {
 		return true, v.MoveToQuarantine(name)
 	}
-	original, err := v.Sectors.ReadFile(path)
-	if err != nil && !errors.Is(err, sector.ErrBad) {
-		return false, err
-	}
-	return false, v.replaceFile(name, original, b.Finish())
+	return false, v.replaceFile(name, b.Finish())
 }
 
 // copyEntries adds the entries of a valid block to b. Each key shares a prefix with the block's first key.

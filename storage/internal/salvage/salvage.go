@@ -67,10 +67,10 @@ func (v Salvager) MoveToQuarantine(name string) error {
 	return nil
 }
 
-// CopyToQuarantine copies the named file to QuarantineDir, up to its first bad sector.
+// CopyToQuarantine copies the named file to QuarantineDir, with zeros in place of its bad sectors.
 func (v Salvager) CopyToQuarantine(name string) error {
-	data, err := v.Sectors.ReadFile(filepath.Join(v.Dir, name))
-	if err != nil && !errors.Is(err, sector.ErrBad) {
+	data, err := v.Sectors.ReadAroundBadSectors(filepath.Join(v.Dir, name))
+	if err != nil {
 		return err
 	}
 	to, err := v.quarantinePath(name)
@@ -101,16 +101,16 @@ func (v Salvager) quarantinePath(name string) (string, error) {
 	}
 }
 
-// replaceFile atomically replaces the named file with data, and quarantines its previous content
-// old, which is nil if the file is missing. The directory always contains the old or the new file,
+// replaceFile atomically replaces the named file with data, and quarantines its previous content,
+// unless the file is missing. The directory always contains the old or the new file,
 // because without a MANIFEST Badger would delete all tables.
-func (v Salvager) replaceFile(name string, old, data []byte) error {
+func (v Salvager) replaceFile(name string, data []byte) error {
 	kept, err := v.quarantinePath(name)
 	// A hard link takes no space, and leaves the original name in place.
-	if err == nil && old != nil && os.Link(filepath.Join(v.Dir, name), kept) != nil {
-		err = os.WriteFile(kept, old, 0o600) // This file system has no hard links.
+	if err == nil && os.Link(filepath.Join(v.Dir, name), kept) != nil {
+		err = v.CopyToQuarantine(name) // This file system may have no hard links.
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("quarantine %s: %w", name, err)
 	}
 	return v.writeAtomically(name, data)

@@ -26,7 +26,10 @@ func TestQuarantineNeverOverwritesAFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := v.replaceFile("1.mem", []byte("c"), []byte("sound")); err != nil {
+	if err := os.WriteFile(path, []byte("c"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := v.replaceFile("1.mem", []byte("sound")); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{"1.mem": "sound", "damaged/1.mem": "a", "damaged/1.mem.2": "b",

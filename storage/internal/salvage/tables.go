@@ -74,7 +74,7 @@ func (v Salvager) repairTables(logs []logFile) (flushed uint64, err error) {
 		return 0, err
 	}
 	if !intact || !maps.Equal(levels, listed) {
-		err = v.replaceFile(badger.ManifestFilename, data, NewManifest(levels))
+		err = v.replaceFile(badger.ManifestFilename, NewManifest(levels))
 	}
 	return newestCommit(levels, found), err
 }
@@ -103,7 +103,7 @@ func (v Salvager) MoveAllToLevel0() error {
 		levels[id] = 0
 	}
 	v.ReportLoss(badger.ManifestFilename, errors.New("tables in the same level overlap"))
-	return v.replaceFile(badger.ManifestFilename, data, NewManifest(levels))
+	return v.replaceFile(badger.ManifestFilename, NewManifest(levels))
 }
 
 // chooseTables returns the ids and levels of the tables that the MANIFEST must list, and

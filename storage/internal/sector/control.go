@@ -150,6 +150,6 @@ func (t *Tracker) writeAndReadProbe(dir string) (err error) {
 		return err
 	}
 
-	_, err = t.readPageInGate(page{path: f.Name()})
+	_, err = t.readInGate(page{path: f.Name()}, pageBytes)
 	return err
 }

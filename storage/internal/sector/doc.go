@@ -11,11 +11,13 @@
 //	ErrUnreadable   The reader must fail, and must neither change nor conclude anything.
 //	ErrBad          The reader may treat the page as corrupt.
 //
-// A trial is a failed read of the page, together with successful reads of other files. The first
-// bad page of a file needs consecutive trials for two minutes. Its further pages need two trials
-// without a delay, because they would otherwise take two minutes each.
+// A trial is a failed read of the page, together with successful reads of other files. After
+// consecutive trials for at least two minutes, a survey reads the whole file. If at most MaxBadPages
+// fail, those pages are bad, and each reader confirms that with two trials without a delay. If more
+// pages fail, none is bad, and the trials start again. A page that fails later needs its own trials.
 //
 //	read.go      the functions for readers
 //	tracker.go   the pages that have failed, and their trials
 //	control.go   the test of the rest of the disk
+//	survey.go    the test of the rest of the file
 package sector

@@ -76,6 +76,35 @@ func (t *Tracker) ReadFile(path string) ([]byte, error) {
 	}
 }
 
+// ReadAroundBadSectors returns the content of a file, with zeros in place of its bad pages. It
+// returns ErrUnreadable if any other page fails.
+func (t *Tracker) ReadAroundBadSectors(path string) ([]byte, error) {
+	size, err := t.sizeOf(path)
+	if err != nil {
+		return nil, err
+	}
+
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+
+	data := make([]byte, size)
+	for offset := int64(0); offset < size; {
+		end := min(offset+pagesPerStep*pageBytes, size)
+		n, err := t.ReadAt(f, data[offset:end], offset)
+		offset += int64(n)
+
+		if errors.Is(err, ErrBad) {
+			offset = pageAt(path, offset).offset + pageBytes
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return data, nil
+}
+
 // Reread fills data from a file after an I/O error, with the results of an [io.ReaderAt]. It reads
 // single pages without the page cache, in which one bad sector can spoil megabytes.
 func (t *Tracker) Reread(path string, data []byte, offset int64) (n int, err error) {
@@ -154,23 +183,23 @@ func (t *Tracker) readPage(p page) ([]byte, error) {
 	t.threads().Enter()
 	defer t.threads().Leave()
 
-	return t.readPageInGate(p)
+	return t.readInGate(p, pageBytes)
 }
 
-// readPageInGate is like readPage for a caller that has entered Threads.
-func (t *Tracker) readPageInGate(p page) ([]byte, error) {
-	if err := t.injectedFault(p.path, p.offset, int(pageBytes)); err != nil {
+// readInGate is like readPage for a caller that has entered Threads. length is a multiple of pageBytes.
+func (t *Tracker) readInGate(p page, length int64) ([]byte, error) {
+	if err := t.injectedFault(p.path, p.offset, int(length)); err != nil {
 		return nil, err
 	}
 
-	content, err := readWithFlags(p, disk.OpenDirect)
+	content, err := readWithFlags(p, length, disk.OpenDirect)
 	if errors.Is(err, syscall.EINVAL) { // This file system does not support direct I/O.
-		return readWithFlags(p, 0)
+		return readWithFlags(p, length, 0)
 	}
 	return content, err
 }
 
-func readWithFlags(p page, flags int) ([]byte, error) {
+func readWithFlags(p page, length int64, flags int) ([]byte, error) {
 	f, err := os.OpenFile(p.path, os.O_RDONLY|flags, 0)
 	if err != nil {
 		return nil, err
@@ -178,7 +207,7 @@ func readWithFlags(p page, flags int) ([]byte, error) {
 	defer f.Close()
 
 	// After a short read, f.ReadAt would continue at an offset that direct I/O rejects.
-	content := make([]byte, pageBytes)
+	content := make([]byte, length)
 	n, err := syscall.Pread(int(f.Fd()), content, p.offset)
 	for err == syscall.EINTR {
 		n, err = syscall.Pread(int(f.Fd()), content, p.offset)

@@ -2,6 +2,7 @@ package sector
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -47,7 +48,7 @@ type Tracker struct {
 
 	mu        sync.Mutex
 	suspects  map[string]suspect // by path
-	badFiles  map[string]page    // the first bad page, by path
+	badFiles  map[string][]page  // the result of the last survey, by path
 	isRunning bool               // whether runTrials is running
 
 	waitMu       sync.Mutex
@@ -58,12 +59,13 @@ type Tracker struct {
 type suspect struct {
 	page
 	cause  error
-	trials int // consecutive failures while the rest of the disk has worked
+	trials int  // consecutive failures while the rest of the disk has worked
+	isWide bool // whether the last survey has found too many failing pages
 }
 
 // NewTracker returns a tracker, which has a goroutine only while reads fail. inject may be nil.
 func NewTracker(log *slog.Logger, inject InjectFault) *Tracker {
-	t := &Tracker{log: log, inject: inject, suspects: map[string]suspect{}, badFiles: map[string]page{}}
+	t := &Tracker{log: log, inject: inject, suspects: map[string]suspect{}, badFiles: map[string][]page{}}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
 }
@@ -98,16 +100,22 @@ func (t *Tracker) Fault() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
+	var fault error
 	for _, s := range t.suspects {
-		return fmt.Errorf("%w: %w", ErrUnreadable, s.cause)
+		if s.isWide {
+			return fmt.Errorf("%w: %w: %w", ErrUnreadable, errWideFault, s.cause)
+		}
+		if fault == nil {
+			fault = fmt.Errorf("%w: %w", ErrUnreadable, s.cause)
+		}
 	}
-	return nil
+	return fault
 }
 
 // isBad reports whether a page that has just failed is lost. Otherwise the page comes under trial.
 func (t *Tracker) isBad(p page, cause error) bool {
 	// The whole disk can fail after a sector of this file has been declared bad.
-	if t.stillHasBadSector(p.path) && t.restOfDiskWorks(p.path) {
+	if t.wasDeclaredBad(p) && t.stillHasBadSector(p.path) && t.restOfDiskWorks(p.path) {
 		_, err := t.readPage(p)
 		if disk.IsIOError(err) && t.restOfDiskWorks(p.path) {
 			return true
@@ -118,17 +126,28 @@ func (t *Tracker) isBad(p page, cause error) bool {
 	return false
 }
 
+// wasDeclaredBad reports whether a survey has found p, and the fault has not spread since.
+func (t *Tracker) wasDeclaredBad(p page) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	bad := t.badFiles[p.path]
+	s, isSuspect := t.suspects[p.path]
+	hasSpread := isSuspect && (s.isWide || !slices.Contains(bad, s.page))
+	return slices.Contains(bad, p) && !hasSpread
+}
+
 // stillHasBadSector reports whether the first bad page of a file still fails. It forgets a page that
 // has recovered, or whose file a repair has replaced.
 func (t *Tracker) stillHasBadSector(path string) bool {
 	t.mu.Lock()
-	first, isKnown := t.badFiles[path]
+	bad, isKnown := t.badFiles[path]
 	t.mu.Unlock()
 	if !isKnown {
 		return false
 	}
 
-	_, err := t.readPage(first)
+	_, err := t.readPage(bad[0])
 	if err == nil {
 		t.mu.Lock()
 		delete(t.badFiles, path)
@@ -158,7 +177,7 @@ func (t *Tracker) hasFailed(p page) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	return t.suspects[p.path].page == p || t.badFiles[p.path] == p
+	return t.suspects[p.path].page == p || slices.Contains(t.badFiles[p.path], p)
 }
 
 // hasFailedPage reports whether any page of a file is known to fail.
@@ -216,10 +235,10 @@ func (t *Tracker) try(s suspect) {
 		s.trials = 0
 	}
 
-	isBad := s.trials >= requiredTrials
-	if isBad {
-		t.log.Error("a sector has stayed unreadable while the rest of the disk has worked, so the node treats its data as corrupt; "+
-			"check the disk, and run \"cartwheel scrub --now\"", "file", s.path, "offset", s.offset, "err", err)
+	var bad []page
+	if s.trials >= requiredTrials {
+		bad, s.isWide = t.judge(s)
+		s.trials = 0
 	}
 
 	t.mu.Lock()
@@ -227,19 +246,37 @@ func (t *Tracker) try(s suspect) {
 
 	delete(t.suspects, s.path)
 	switch {
-	case isBad:
-		t.rememberBadLocked(s.page)
+	case len(bad) > 0:
+		t.rememberBadLocked(bad)
 	case stillFails:
 		t.suspects[s.path] = s
 	}
 }
 
-func (t *Tracker) rememberBadLocked(p page) {
+// judge surveys the file of a suspect that has failed all its trials, and logs the verdict.
+func (t *Tracker) judge(s suspect) (bad []page, isWide bool) {
+	bad, err := t.survey(s.page)
+	isWide = errors.Is(err, errWideFault)
+
+	switch {
+	case isWide:
+		t.log.Error("many pages of a file are unreadable, so the node keeps the file and waits for the disk; "+
+			"fix the storage system, or replace the disk (docs/operate/disk-failures.md)", "file", s.path, "err", s.cause)
+	case err != nil:
+		t.log.Info("could not count the unreadable pages of a file, so the node keeps all its data", "file", s.path, "err", err)
+	default:
+		t.log.Error("a sector has stayed unreadable while the rest of the disk has worked, so the node treats its data as corrupt; "+
+			"check the disk, and run \"cartwheel scrub --now\"", "file", s.path, "offset", s.offset, "pages", len(bad), "err", s.cause)
+	}
+	return bad, isWide
+}
+
+func (t *Tracker) rememberBadLocked(bad []page) {
 	for path := range t.badFiles {
 		if len(t.badFiles) < maxBadFiles {
 			break
 		}
 		delete(t.badFiles, path)
 	}
-	t.badFiles[p.path] = p
+	t.badFiles[bad[0].path] = bad
 }

@@ -16,7 +16,7 @@ import (
 
 var content = bytes.Repeat([]byte("0123456789"), int(pageBytes)+1)
 
-// newDisk returns a tracker for the files a, b and c. A read fails if fails selects its first page.
+// newDisk returns a tracker for the files a, b and c. A read fails if fails selects one of its pages.
 func newDisk(t *testing.T, fails func(name string, page int64) bool) (tracker *Tracker, dir string) {
 	dir = t.TempDir()
 	for _, name := range []string{"a", "b", "c"} {
@@ -25,9 +25,11 @@ func newDisk(t *testing.T, fails func(name string, page int64) bool) (tracker *T
 		}
 	}
 
-	tracker = NewTracker(slog.New(slog.DiscardHandler), func(path string, offset int64, _ int) error {
-		if fails(filepath.Base(path), offset/pageBytes) {
-			return syscall.EIO
+	tracker = NewTracker(slog.New(slog.DiscardHandler), func(path string, offset int64, length int) error {
+		for page := offset / pageBytes; page*pageBytes < offset+int64(length); page++ {
+			if fails(filepath.Base(path), page) {
+				return syscall.EIO
+			}
 		}
 		return nil
 	})
@@ -170,8 +172,9 @@ func TestManyFailedFilesAreAnOutage(t *testing.T) {
 func TestOutageBetweenTwoQuickTrials(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var reads atomic.Int64
+		surveyed := time.Now().Add(Patience)
 		tracker, dir := newDisk(t, func(name string, page int64) bool {
-			if name == "a" && page == 1 {
+			if name == "a" && page == 1 && time.Now().After(surveyed) {
 				reads.Add(1)
 			}
 			return name == "a" || reads.Load() >= 2
