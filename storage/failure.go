@@ -173,7 +173,7 @@ func (s *Store) stallAfterTick(previous time.Duration) time.Duration {
 // busy with its current work, counting only the time since compactions last made progress during a
 // stall. It returns 0 if all are idle.
 func (s *Store) timeWithoutProgress() time.Duration {
-	took := max(s.applying.elapsed(), s.committing.elapsed(), s.writingBlobs.elapsed(), s.readingParked.elapsed())
+	_, took := s.slowestStep()
 	if s.sinceCompactionProgress.since.Load() == 0 {
 		return took
 	}

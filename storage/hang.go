@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"sync/atomic"
+	"time"
 )
 
 // A slow sync that succeeds has lost nothing, so a hang lasts only as long as its cause. During a
@@ -16,23 +17,58 @@ import (
 //   - The hang ends only after the last of those commits. Unless the store hangs or has failed, a
 //     write that has returned can therefore no longer change the store.
 
+// drainPollInterval is how often AwaitWrites looks at a failed store that has operations in flight.
+const drainPollInterval = 10 * time.Millisecond
+
 // Hung returns an error that wraps ErrHung and ErrFenced while the disk hangs. Writes that have
-// returned that error may still be committed until Hung returns nil. Hung also returns nil if the
-// store has failed: see Failed.
+// returned that error may still be committed until Hung returns nil. That also holds if the store
+// has failed meanwhile.
 func (s *Store) Hung() error { return s.queue.hangErr() }
 
 // AwaitWrites waits until the writes that were submitted before the call have been committed or
-// discarded, or until the store has failed. Unlike Names, it returns an error if the disk hangs.
+// discarded, even if the store has failed. Unlike Names, it returns an error if the disk hangs.
 func (s *Store) AwaitWrites() error {
 	if err := s.awaitQueuedWrites(); err != nil {
 		return err
 	}
-	return s.Hung()
+
+	// A failed store refuses the wait above, but its last commit may still succeed.
+	for {
+		isDraining, hang := s.queue.unsettled()
+		if hang != nil || !isDraining {
+			return hang
+		}
+		time.Sleep(drainPollInterval)
+	}
+}
+
+// slowestStep returns the step of a write that has been running for the longest time. The other
+// steps may only be waiting for that step.
+func (s *Store) slowestStep() (name string, took time.Duration) {
+	steps := [...]struct {
+		name  string
+		watch *stopwatch
+	}{
+		{"a commit", &s.committing},
+		{"the write of a blob file", &s.writingBlobs},
+		{"the deletion of unused blob files", &s.deletingBlobs},
+		{"the read of a record", &s.readingParked},
+		{"the read of a record or of the free space", &s.applying},
+	}
+
+	name = "a write" // All steps may just have ended.
+	for _, step := range steps {
+		if elapsed := step.watch.elapsed(); elapsed > took {
+			name, took = step.name, elapsed
+		}
+	}
+	return name, took
 }
 
 // markHung starts or continues a hang, and releases the waiting callers.
 func (s *Store) markHung() {
-	cause := fmt.Sprintf("a write to the disk of %s has not completed after %v", s.cfg.Dir, s.cfg.CommitTimeout)
+	step, _ := s.slowestStep()
+	cause := fmt.Sprintf("%s in %s has not completed after %v", step, s.cfg.Dir, s.cfg.CommitTimeout)
 	err := fmt.Errorf("%w: %w: %s; writes resume when the disk responds", ErrFenced, ErrHung, cause)
 
 	released, reason, isNew := s.queue.startHang(&ReadOnlyError{Cause: cause, err: err})
@@ -40,14 +76,15 @@ func (s *Store) markHung() {
 		o.fail(reason)
 	}
 
-	if isNew { // The log comes last, because it may be on the same disk.
+	if isNew && s.Failed() == nil { // The log comes last, because it may be on the same disk.
 		s.log.Error("the disk hangs; the node is read-only until the disk responds", "err", cause)
 	}
 }
 
 // resumeAfterHang ends a hang, if there is one and its late commits have finished.
 func (s *Store) resumeAfterHang() {
-	if s.queue.endHang() {
+	hasEnded := s.queue.endHang()
+	if hasEnded && s.Failed() == nil {
 		s.log.Info("the disk responds again: the node accepts writes", "dir", s.cfg.Dir)
 	}
 }

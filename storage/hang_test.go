@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/storage/internal/blob"
 	"cartwheel/storage/internal/engine"
 	"cartwheel/vclock"
 )
@@ -202,4 +203,34 @@ func TestCloseAbandonsAHungMonitor(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestHangNamesItsStep(t *testing.T) {
+	for _, step := range []string{"a commit", "the read of a record", "the write of a blob file"} {
+		synctest.Test(t, func(t *testing.T) {
+			var isArmed atomic.Bool
+			run := func(name string) {
+				if name == step && isArmed.CompareAndSwap(true, false) {
+					time.Sleep(time.Minute)
+				}
+			}
+
+			h := defaultHooks()
+			h.synced = func() { run("a commit") }
+			h.lookup = func(Key) { run("the read of a record") }
+			h.writeBlob = func(g *blob.Group, id blob.ID, pieces ...[]byte) error {
+				run("the write of a blob file")
+				return g.Write(id, pieces...)
+			}
+			s := mustOpenHooked(t, blobConfig(t.TempDir()), h)
+			mustPut(t, s, key("first"), blindWrite(largeValue(""))) // The first blob file is part of a commit.
+			isArmed.Store(true)
+
+			_, err := put(s, key("k"), blindWrite(stagedValue("")))
+			if !errors.Is(err, ErrHung) || !strings.Contains(err.Error(), step) {
+				t.Errorf("the put returns %v, want a hang of %s", err, step)
+			}
+			time.Sleep(time.Minute)
+		})
+	}
 }

@@ -376,7 +376,7 @@ func (q *queue) fail(err error) (orphans []*op, reason error, first bool) {
 	defer q.mu.Unlock()
 
 	if first = q.failure == nil; first {
-		q.failure, q.hang = err, nil
+		q.failure = err
 	}
 	return q.removePendingLocked(), q.failure, first
 }
@@ -389,14 +389,16 @@ func (q *queue) removePendingLocked() []*op {
 	return ops
 }
 
-// startHang makes the queue reject operations with err until endHang, unless the queue has failed.
-// In both cases it returns the waiting operations, which the caller must fail with reason. An
-// operation that is being applied is left for the next call.
+// startHang makes the queue reject operations with err until endHang. A queue that has failed keeps
+// its error, and starts a hang only if an operation is in flight. startHang returns the waiting
+// operations, which the caller must fail with reason. An operation that is being applied is left for
+// the next call.
 func (q *queue) startHang(err error) (released []*op, reason error, isNew bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
-	isNew = q.hang == nil && q.failure == nil
+	mayCommit := q.failure == nil || len(q.inflight) > 0
+	isNew = q.hang == nil && mayCommit
 	if isNew {
 		q.hang = err
 	}
@@ -420,6 +422,14 @@ func (q *queue) endHang() bool {
 	}
 	q.hang = nil
 	return true
+}
+
+// unsettled returns the error of the current hang, or nil. isDraining reports whether the queue has
+// failed, but still has operations in flight.
+func (q *queue) unsettled() (isDraining bool, hang error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.failure != nil && len(q.inflight) > 0, q.hang
 }
 
 // hangErr returns the error of the current hang, or nil.

@@ -77,6 +77,7 @@ type Store struct {
 	applying                stopwatch // runs while the committer works
 	committing              stopwatch // runs while the batch writer works
 	writingBlobs            stopwatch // runs while the blob writer works
+	deletingBlobs           stopwatch // runs while the batch writer waits for the deletion of blob files
 	readingParked           stopwatch // see coldWrites.oldestRead
 	sinceCompactionProgress stopwatch // restarted whenever a compaction makes progress during a stall
 	stats                   counters
@@ -199,11 +200,12 @@ func newStore(cfg Config, h hooks) *Store {
 	s.space = spaceGate{db: s.db}
 	s.hints = hintSpace{limit: cfg.MaxHintBytes, maxInline: s.db.Limits.Inline}
 	s.derived = derived.Data{DB: s.db, Now: cfg.Now}
-	s.blobs = blob.Files{DB: s.db, FoundCorruptBlock: &s.corruptBlocks.found, Fail: s.markFailed, Watch: s.committing.measure}
+	s.blobs = blob.Files{DB: s.db, FoundCorruptBlock: &s.corruptBlocks.found, Fail: s.markFailed, Watch: s.deletingBlobs.measure}
 	now := time.Now()
 	s.applying.zero, s.committing.zero, s.sinceCompactionProgress.zero = now, now, now
 	s.readingParked.zero = now
 	s.writingBlobs.zero = now
+	s.deletingBlobs.zero = now
 	return s
 }
 

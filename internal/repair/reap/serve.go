@@ -249,11 +249,13 @@ func (r *Reaper) serveClocks(ctx context.Context, p pageRequest) ([]byte, error)
 	r.dropMu.Lock()
 	r.cancelledEpoch = r.cfg.Store.ReapNumber()
 	r.dropMu.Unlock()
-	// Wait for the drops that are already queued. A failed store performs none, but a hung store
-	// performs them when its disk responds.
+	// Wait for the drops that are already queued. A read-only store refuses this operation, but may
+	// still commit the drops that are in flight.
 	err := r.raiseStoreEpoch(0)
-	hasFailed := errors.Is(err, storage.ErrFenced) && !errors.Is(err, storage.ErrHung)
-	if err != nil && !hasFailed {
+	if errors.Is(err, storage.ErrFenced) {
+		err = r.cfg.Store.AwaitWrites()
+	}
+	if err != nil {
 		return nil, err
 	}
 	current, inSync := r.cfg.Local.CheckPartition(p.partition) == nil, !r.cfg.Local.IsRecovering(p.partition)
