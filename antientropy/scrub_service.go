@@ -44,6 +44,7 @@ var (
 type ScrubService struct {
 	*Scrubber
 	countDataLoss func() int
+	hung          func() error // see storage.Store.Hung
 }
 
 // NewScrubService returns a service that resumes the scrub that is saved in files. countDataLoss
@@ -53,7 +54,7 @@ func NewScrubService(m *Manager, store *storage.Store, files datadir.Files, coun
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		m.log.Warn("could not read the saved progress of the scrub; starting a new scrub", "err", err)
 	}
-	return &ScrubService{NewScrubber(m, storeScrubDisk{store, files, m.cfg.View}, state), countDataLoss}
+	return &ScrubService{NewScrubber(m, storeScrubDisk{store, files, m.cfg.View}, state), countDataLoss, store.Hung}
 }
 
 // Register registers the endpoints that report and start this node's scrub.
@@ -62,6 +63,9 @@ func (s *ScrubService) Register(server *rpc.Server) {
 		return s.localReport(), nil
 	})
 	scrubNowEndpoint.Handle(server, func(context.Context, string, rpc.None) (ScrubReport, error) {
+		if err := s.hung(); err != nil { // Force would wait for the disk.
+			return ScrubReport{}, err
+		}
 		if err := s.Force(); err != nil {
 			return ScrubReport{}, err
 		}

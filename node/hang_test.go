@@ -35,6 +35,7 @@ func TestClusterReportsAHangAndResumes(t *testing.T) {
 			wantSeries(m, "cartwheel_storage_hung", 1)
 			wantSeries(m, "cartwheel_storage_fenced", 1)
 		}
+		wantMetadataChangesRefused(t, nodes[0])
 
 		isPaused.Store(false)
 		time.Sleep(5 * time.Second)
@@ -42,6 +43,7 @@ func TestClusterReportsAHangAndResumes(t *testing.T) {
 			m.Want(200, "GET", "/readyz?quorum=true", "")
 			m.Want(200, "GET", "/v1/buckets/b/keys/late", "")
 			m.Put("after", "v")
+			m.Want(204, "PUT", "/v1/buckets/b/props", `{"props":{"r":1}}`)
 			wantSeries(m, "cartwheel_storage_hung", 0)
 			wantSeries(m, "cartwheel_storage_fenced", 0)
 			if health := m.Want(200, "GET", "/v1/cluster", "").Body; strings.Contains(health, "read-only") {
@@ -49,4 +51,26 @@ func TestClusterReportsAHangAndResumes(t *testing.T) {
 			}
 		}
 	})
+}
+
+// wantMetadataChangesRefused sends the requests that write metadata files to a node whose disk hangs.
+func wantMetadataChangesRefused(t *testing.T, m *nodetest.Node) {
+	t.Helper()
+	for _, r := range []struct{ method, path, body string }{
+		{"PUT", "/v1/buckets/b/props", `{"props":{"r":1}}`},
+		{"DELETE", "/v1/buckets/b/props", ""},
+		{"PUT", "/v1/types/new/props", `{"props":{"datatype":"set"}}`},
+		{"POST", "/v1/buckets/b/changes", ""},
+		{"POST", "/types/counters/buckets/b/datatypes/k", `{"increment":1}`},
+		{"POST", "/v1/cluster/change", `{"leave":["n3"],"force":true}`},
+		{"POST", "/v1/cluster/change/pause", ""},
+		{"POST", "/v1/cluster/data-loss/acknowledge", `{"ids":["3f2a9c01b7de"]}`},
+	} {
+		nodetest.WantContains(t, m.Want(503, r.method, r.path, r.body, "Content-Type", "application/json"), "the disk hangs")
+	}
+
+	nodetest.WantContains(t, m.Want(200, "POST", "/v1/cluster/scrub", ""), "the disk hangs")
+	if m.Props.Set().HasType("counters") {
+		t.Error("the node has saved a built-in type")
+	}
 }

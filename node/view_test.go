@@ -47,6 +47,8 @@ type prefixFunc func(prefix string) (bool, error)
 
 func (f prefixFunc) HasPrefix(prefix string) (bool, error) { return f(prefix) }
 
+func (prefixFunc) Hung() error { return nil }
+
 // A new view may mark a member as down, so it must not wait while the store checks whether buckets
 // are empty.
 func TestViewUpdateDoesNotWaitForDisk(t *testing.T) {

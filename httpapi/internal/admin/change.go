@@ -241,6 +241,9 @@ func (g *Group) postChange(c *web.Context, r *http.Request) *web.Error {
 	if len(preview.Blockers) > 0 && !req.Force {
 		return web.NewError(http.StatusConflict, web.Unavailable, strings.Join(preview.Blockers, "; ")+`; set "force": true to start the change anyway`)
 	}
+	if e := g.checkDisk(); e != nil {
+		return e
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), consensusTimeout)
 	defer cancel()
 	if err := g.cfg.Changes.Begin(ctx, change, req.Force); err != nil {
@@ -261,6 +264,9 @@ func (g *Group) cancelChange(c *web.Context, r *http.Request) *web.Error {
 	}
 	if _, possible := current.Document().Cancel(); !possible {
 		return web.NewError(http.StatusConflict, web.Unavailable, ErrTooLate.Error())
+	}
+	if e := g.checkDisk(); e != nil {
+		return e
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), consensusTimeout)
 	defer cancel()

@@ -94,6 +94,9 @@ func (g *Group) acknowledgeDataLoss(c *web.Context, r *http.Request) *web.Error 
 	if e := g.checkDataLossSupport(); e != nil {
 		return e
 	}
+	if e := g.checkDisk(); e != nil {
+		return e
+	}
 	err := g.cfg.DataLoss.Acknowledge(r.Context(), request.IDs)
 	if _, unknown := errors.AsType[dataloss.UnknownIDError](err); unknown {
 		return web.BadRequest(web.BadBody, err.Error())

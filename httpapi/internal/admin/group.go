@@ -35,6 +35,7 @@ type Config struct {
 	Scrub       func(ctx context.Context, now bool) []MemberScrub
 	Collector   *status.Collector
 	CheckQuorum func() error
+	CheckDisk   func() error
 
 	OpenAPI    []byte // the document that /openapi.yaml serves
 	ChaosURL   string
@@ -69,4 +70,16 @@ func (g *Group) RegisterRoutes(rt *web.Router) {
 	g.addDataLossRoutes(rt)
 	g.addServiceRoutes(rt)
 	g.addProfileRoutes(rt)
+}
+
+// checkDisk refuses a request that is about to write a metadata file while the disk hangs. No timeout
+// could interrupt that write.
+func (g *Group) checkDisk() *web.Error {
+	if g.cfg.CheckDisk == nil {
+		return nil
+	}
+	if err := g.cfg.CheckDisk(); err != nil {
+		return web.TryLater(web.Unavailable, err.Error())
+	}
+	return nil
 }

@@ -66,6 +66,9 @@ func (g *Group) updateThrottle(ctx context.Context, c *web.Context, change func(
 	if _, e := g.ringForChange(); e != nil {
 		return e
 	}
+	if e := g.checkDisk(); e != nil {
+		return e
+	}
 	ctx, cancel := context.WithTimeout(ctx, consensusTimeout)
 	defer cancel()
 	if err := g.cfg.Changes.Steer(ctx, change); err != nil {

@@ -31,6 +31,12 @@ func (unwritableFiles) Load(string) ([]byte, error) { return nil, fs.ErrNotExist
 func (unwritableFiles) Save(string, []byte) error   { return errAccepted }
 func (unwritableFiles) Append(string, []byte) error { return errAccepted }
 
+// emptyStore has no objects, and a disk that works.
+type emptyStore struct{}
+
+func (emptyStore) HasPrefix(string) (bool, error) { return false, nil }
+func (emptyStore) Hung() error                    { return nil }
+
 // setProperty sets a property in a cluster whose members lack some capabilities.
 func setProperty(t *testing.T, name, value string, lacking cluster.Capabilities) error {
 	t.Helper()
@@ -44,9 +50,10 @@ func setProperty(t *testing.T, name, value string, lacking cluster.Capabilities)
 	}
 
 	service := propsync.Service{
-		Props:  store,
-		View:   func() *cluster.View { return &cluster.View{Unsupported: lacking} },
-		Gossip: func() *gossip.Gossip { return new(gossip.Gossip) },
+		Props:   store,
+		Objects: emptyStore{},
+		View:    func() *cluster.View { return &cluster.View{Unsupported: lacking} },
+		Gossip:  func() *gossip.Gossip { return new(gossip.Gossip) },
 	}
 	return service.Apply(t.Context(), change)
 }

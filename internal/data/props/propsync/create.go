@@ -138,6 +138,9 @@ func (s *Service) CreateBuiltInType(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	if err := s.Objects.Hung(); err != nil && !s.Set().HasType(name) {
+		return err
+	}
 	b := &s.builtIn
 	b.mu.Lock()
 	creation, isShared := b.inFlight[name]

@@ -63,6 +63,9 @@ func (p BackupProperties) AllowLifetime(ctx context.Context, name string, lifeti
 	if g == nil {
 		return rpc.ErrNoRing
 	}
+	if err := p.Objects.Hung(); err != nil {
+		return err
+	}
 
 	// The other members come first, because this node may fail right after the restore, and because
 	// a retry would not push a delta that this node already has. A majority of the members that are

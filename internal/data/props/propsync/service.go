@@ -64,6 +64,9 @@ const pushTimeout = 3 * time.Second
 type ObjectStore interface {
 	// HasPrefix reports whether the name of any stored object starts with prefix.
 	HasPrefix(prefix string) (bool, error)
+	// Hung returns an error while the disk hangs. A client's change is then refused before it takes any
+	// lock, because nothing can interrupt the write of a file.
+	Hung() error
 }
 
 // Service gives clients access to the bucket properties. It implements httpapi.Properties, and is
@@ -127,6 +130,9 @@ func (s *Service) ApplyAll(ctx context.Context, changes []props.Change) error {
 	g := s.Gossip()
 	if g == nil {
 		return rpc.ErrNoRing
+	}
+	if err := s.Objects.Hung(); err != nil && len(changes) > 0 {
+		return err
 	}
 	for _, c := range changes {
 		if c.CreatesType(s.Props.Set()) && len(changes) > 1 {
