@@ -68,9 +68,7 @@ func (u *unreadableStore) faultyHooks() hooks {
 
 func (u *unreadableStore) open() { u.Store = mustOpenHooked(u.t, u.cfg, u.faultyHooks()) }
 
-func (u *unreadableStore) fail(fails pageFilter) { u.failMapped(disk.TableSuffix, fails) }
-
-func (u *unreadableStore) failMapped(suffix string, fails pageFilter) {
+func (u *unreadableStore) fail(fails pageFilter) {
 	defer u.fails.Store(&fails)
 	maps, err := os.ReadFile("/proc/self/maps")
 	if err != nil {
@@ -80,7 +78,7 @@ func (u *unreadableStore) failMapped(suffix string, fails pageFilter) {
 	size := uintptr(os.Getpagesize())
 	for line := range strings.Lines(string(maps)) {
 		_, name, _ := strings.Cut(strings.TrimSpace(line), u.cfg.Dir)
-		if !strings.HasSuffix(name, suffix) {
+		if !strings.HasSuffix(name, disk.TableSuffix) {
 			continue
 		}
 
@@ -90,9 +88,6 @@ func (u *unreadableStore) failMapped(suffix string, fails pageFilter) {
 		}
 		for at := begin; at < end; at += size {
 			access := uintptr(unix.PROT_READ)
-			if suffix == disk.LogSuffix {
-				access |= unix.PROT_WRITE
-			}
 			if fails(u.cfg.Dir+name, int((offset+at-begin)/size)) {
 				access = unix.PROT_NONE
 			}
@@ -316,25 +311,4 @@ func TestStartWaitsForUnreadableFiles(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestCommitWaitsForUnreadableLog(t *testing.T) {
-	skipUnlessPatched(t, "unreadable-log")
-	synctest.Test(t, func(t *testing.T) {
-		u := newUnreadableStore(t)
-		u.failMapped(disk.LogSuffix, wholeDisk)
-		if _, err := put(u.Store, key("late"), blindWrite("v")); !errors.Is(err, ErrHung) {
-			t.Errorf("the write returned %v", err)
-		}
-
-		u.failMapped(disk.LogSuffix, nothing)
-		time.Sleep(3 * time.Second)
-		mustPut(t, u.Store, key("next"), blindWrite("v"))
-
-		u.cfg.Dir = copyDir(t, u.cfg.Dir) // The process is killed.
-		u.open()
-		u.expectIntact()
-		mustHaveValue(t, u.Store, key("late"), "v")
-		mustHaveValue(t, u.Store, key("next"), "v")
-	})
 }

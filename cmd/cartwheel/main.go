@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 
 	"cartwheel/internal/base/timerslack"
@@ -19,6 +20,7 @@ func main() {
 	logs := output.NewLogWriter(os.Stderr)
 	if len(os.Args) > 1 && os.Args[1] == "serve" {
 		timerslack.Relax()
+		letPageFaultsEnd()
 		stderr = logs
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -28,4 +30,13 @@ func main() {
 	code := cli.Run(ctx, version, os.Args[1:], os.Stdin, os.Stdout, stderr)
 	logs.Flush()
 	os.Exit(code)
+}
+
+// letPageFaultsEnd turns off the signal by which Go preempts a goroutine between function calls.
+// Linux restarts a page fault whenever a signal is pending, and Go signals a waiting thread every few
+// milliseconds, so a fault whose read fails slowly would repeat forever (docs/decisions/0062).
+func letPageFaultsEnd() {
+	if runtime.GOOS == "linux" {
+		signal.Ignore(syscall.SIGURG)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -26,6 +27,9 @@ func dirtyPages(dir string) (map[string]int, error) {
 	real, err := filepath.EvalSymlinks(dir)
 	if err != nil {
 		return nil, err
+	}
+	if err := populateLogs(real); err != nil {
+		return nil, fmt.Errorf("map the pages of the logs: %w: %w", errors.ErrUnsupported, err)
 	}
 	smaps, err := os.ReadFile("/proc/self/smaps")
 	if err != nil {
@@ -50,6 +54,54 @@ func dirtyPages(dir string) (map[string]int, error) {
 		}
 	}
 	return dirty, nil
+}
+
+// populateLogs enters the cached pages of the logs in dir into their mappings. The patched Badger
+// writes with system calls, and smaps counts only the pages that a mapping has used.
+func populateLogs(dir string) error {
+	maps, err := os.ReadFile("/proc/self/maps")
+	if err != nil {
+		return err
+	}
+
+	for line := range strings.Lines(string(maps)) {
+		isLog := strings.Contains(line, " "+dir+"/") && strings.HasSuffix(line, logSuffix+"\n")
+		if !isLog {
+			continue
+		}
+
+		var start, end uintptr
+		if _, err := fmt.Sscanf(line, "%x-%x", &start, &end); err != nil {
+			return err
+		}
+		if errno := populateCachedPages(start, end); errno != 0 && isStillMapped(line) {
+			return errno
+		}
+	}
+	return nil
+}
+
+// isStillMapped reports whether /proc/self/maps may still have a line. Badger deletes logs at any time.
+func isStillMapped(line string) bool {
+	maps, err := os.ReadFile("/proc/self/maps")
+	return err != nil || bytes.Contains(maps, []byte(line))
+}
+
+// populateCachedPages populates a mapping up to its last cached page. It needs Linux 5.14.
+func populateCachedPages(start, end uintptr) unix.Errno {
+	pageSize := uintptr(os.Getpagesize())
+	states := make([]byte, (end-start)/pageSize)
+	_, _, errno := unix.Syscall(unix.SYS_MINCORE, start, end-start, uintptr(unsafe.Pointer(&states[0])))
+	if errno != 0 {
+		return errno
+	}
+
+	pages := uintptr(len(trimZeros(states)))
+	_, _, errno = unix.Syscall(unix.SYS_MADVISE, start, pages*pageSize, unix.MADV_POPULATE_READ)
+	if errno == unix.EFAULT {
+		return 0 // A replay has truncated the log, and all pages before its end have been populated.
+	}
+	return errno
 }
 
 // hasDirtyPages reports whether a file has content that has not been written to disk. It needs Linux 6.5.

@@ -4,7 +4,7 @@
 //
 // # Simulating a power failure
 //
-// Badger writes its logs through shared memory mappings, so reading a log shows all writes, synced
+// Badger writes its mapped logs to the page cache, so reading a log shows all writes, synced
 // or not. A plain copy therefore simulates a killed process but not a power failure, and a store
 // that never syncs would pass every test. The kernel knows the difference: a page is dirty from its
 // modification until it is written to disk, and /proc/self/smaps counts the dirty pages of every
@@ -35,7 +35,7 @@
 //	err := storagetest.CrashCopy(dir, crashed, seed)
 //	s, err := storage.Open(storage.Config{Dir: crashed})
 //
-// CrashCopy needs Linux and a disk-backed file system, because the pages of a tmpfs are always
+// CrashCopy needs Linux 5.14 and a disk-backed file system, because the pages of a tmpfs are always
 // dirty. Elsewhere its error wraps errors.ErrUnsupported. [MainOnDisk] finds a suitable directory. CrashCopy may
 // run inside a synctest bubble.
 package storagetest

@@ -67,7 +67,7 @@ func (s *Arena) allocate(end *atomic.Uint32, l uint32) uint32 {
 func (t *Table) readAhead(idx int) {
 	const chunk = 128 << 10 // Linux may truncate a larger request.
 	const window = 32 << 10 // On a network volume, this costs no more than one block.
-	defer func() { _ = recover() }() // A corrupt index is reported when the block is read.
+	defer func() { _ = recover() }() // A corrupt or unreadable index is reported when the block is read.
 	var b fb.BlockOffset
 	if idx >= t.offsetsLength() || !t.offsets(&b, idx) {
 		return
@@ -94,24 +94,27 @@ func (itr *Iterator) next() {
 			{"table/iterator.go", "\t\titr.bpos++\n\t\titr.bi.data = nil\n", "\t\titr.bpos++\n\t\titr.bi.data = nil\n\t\titr.t.readAhead(itr.bpos)\n"},
 
 			// An export scans the other replicas with gets in key order.
-			{"table/table.go", "\t\tt.pager.Load(off, sz)\n", "\t\tt.loadWithReadAhead(off, sz)\n"},
+			{"table/table.go", "t.pager.Load(off, sz)", "t.loadWithReadAhead(off, sz)"},
 			{"table/table.go", "t.pager.Load(int(first.Offset()),", "t.loadWithReadAhead(int(first.Offset()),"},
 			{"table/table.go", "func (t *Table) read(", `// loadWithReadAhead loads a block. It also loads the following blocks if the pages in memory end
-// exactly at this block, which is rare after random reads.
-func (t *Table) loadWithReadAhead(offset, size int) {
+// exactly at this block, which is rare after random reads. Only a failure in the block itself counts.
+func (t *Table) loadWithReadAhead(offset, size int) (failedAt int, ok bool) {
 	const history, window, probeStep = 16 << 10, 48 << 10, 8 << 10
 	if t.pager.IsInMemory(offset, size) {
-		return
+		return 0, true
 	}
 
 	isSequential := offset >= history && t.pager.IsInMemory(offset-history, history)
 	for ahead := probeStep; isSequential && ahead <= window; ahead += probeStep {
 		isSequential = !t.pager.IsInMemory(offset+size+ahead, 1)
 	}
+
+	blockEnd := offset + size
 	if isSequential {
 		size += window
 	}
-	t.pager.Load(offset, size)
+	failedAt, ok = t.pager.Load(offset, size)
+	return failedAt, ok || failedAt >= blockEnd
 }
 
 func (t *Table) read(`},

@@ -1,7 +1,7 @@
 package main
 
-// unreadablePatches handle mapped files that the disk cannot read. Such a read is a memory fault.
-// In a table, it travels as a panic to the caller of Badger or to the top of a compaction.
+// unreadablePatches handle tables that the disk cannot read. A memory fault or a failed load (see
+// pagingPatches) travels as a panic to the caller of Badger or to the top of a compaction.
 var unreadablePatches = []patch{
 	{
 		name: "unreadable-block",
@@ -183,53 +183,6 @@ func fillOrClose(builder *table.Builder, fill func(*table.Builder)) {
 }
 
 func buildChangeSet(`},
-		},
-	},
-	{
-		name:   "unreadable-log",
-		reason: "Appending to a log reads its last page if that page was evicted, and an I/O error then crashes the process.",
-		tests:  []string{"TestCommitWaitsForUnreadableLog"},
-		edits: []edit{
-			{"memtable.go", "\t\"path/filepath\"\n", "\t\"path/filepath\"\n\t\"runtime/debug\"\n"},
-			{"memtable.go", "\t\"sync/atomic\"\n", "\t\"sync/atomic\"\n\t\"unsafe\"\n"},
-			{"memtable.go", `	y.AssertTrue(plen == copy(lf.Data[lf.writeAt:], buf.Bytes()))
-	lf.writeAt += uint32(plen)
-
-	lf.zeroNextEntry()
-	return nil
-}
-`, `	// A page that is readable but keeps failing means a full disk, which ends the process as usual.
-	const maxAttempts = 3
-	for attempt := 1; !lf.tryAppend(buf.Bytes()[:plen], attempt < maxAttempts); attempt++ {
-	}
-	lf.writeAt += uint32(plen)
-	return nil
-}
-
-// tryAppend writes an entry at lf.writeAt, and clears the header of the next entry. If survivesFault
-// is set, a memory fault makes it wait for the disk and return false.
-func (lf *logFile) tryAppend(entry []byte, survivesFault bool) (ok bool) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(survivesFault))
-	defer func() {
-		if ok {
-			return
-		}
-
-		cause := recover()
-		fault, isFault := cause.(interface{ Addr() uintptr })
-		handler, hasHandler := lf.opt.Logger.(interface{ AwaitLog(path string, offset int64) })
-		if !isFault || !hasHandler {
-			panic(cause)
-		}
-		handler.AwaitLog(lf.path, int64(fault.Addr()-uintptr(unsafe.Pointer(&lf.Data[0]))))
-	}()
-
-	y.AssertTrue(len(entry) == copy(lf.Data[lf.writeAt:], entry))
-	end := int(lf.writeAt) + len(entry)
-	z.ZeroOut(lf.Data, end, end+maxHeaderSize)
-	return true
-}
-`},
 		},
 	},
 }

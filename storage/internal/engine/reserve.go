@@ -8,8 +8,8 @@ import (
 // This file has the rules of the free-space reserve as pure functions. The store applies them, and
 // docs/decisions/0007 explains them.
 //
-// Badger writes its logs through sparse memory-mapped files. On a full disk such a write does not
-// return an error, but raises SIGBUS, which kills the process. Deleting also needs space, first for
+// On a full disk, a write to a log fails the store. An unpatched Badger writes through a mapping
+// instead, and gets SIGBUS, which kills the process. Deleting also needs space, first for
 // the tombstones and then for the compaction that removes the old values. The store therefore keeps
 // a reserve, and divides it so that no class of operations can use up the space that a more urgent
 // class needs:

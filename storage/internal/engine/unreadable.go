@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"runtime/debug"
 	"sync/atomic"
-	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
@@ -26,7 +26,7 @@ import (
 // ErrUnreadable is storage.ErrUnreadable.
 var ErrUnreadable = sector.ErrUnreadable
 
-// memoryFault is the value of a panic after debug.SetPanicOnFault.
+// memoryFault is the value of a panic after debug.SetPanicOnFault, or after a failed load.
 type memoryFault interface{ Addr() uintptr }
 
 // beginRead precedes each call of Badger that may touch a table. Its result must be passed to a
@@ -66,24 +66,45 @@ func PanicError(cause any) error {
 
 // UnreadableBlock tells the patched Badger how to continue after a fault in a block.
 func (b badgerEvents) UnreadableBlock(id uint64, offset int64) (isReadable, isLost bool) {
-	err := b.e.Sectors.ExamineFault(table.NewFilename(id, b.e.Dir), offset)
+	err := b.e.examineTable(id, offset)
 	return err == nil, b.e.mayGiveUpBlock(id, err)
 }
 
 // UnreadableIndex examines a fault in the index of a table. No read and no compaction can skip an
 // index, so a bad sector there fails the store, and the next start quarantines the table.
 func (b badgerEvents) UnreadableIndex(id uint64, offset int64) {
-	err := b.e.Sectors.ExamineFault(table.NewFilename(id, b.e.Dir), offset)
+	err := b.e.examineTable(id, offset)
 	if errors.Is(err, sector.ErrBad) {
 		b.e.ReportFailure(fmt.Errorf("read the index of table %d: %w", id, err))
 	}
 }
 
-// AwaitLog blocks a commit until a page of its write-ahead log is readable or lost. A commit cannot
-// be undone halfway, so the wait has no limit, and the store treats a long wait as a hang.
-func (b badgerEvents) AwaitLog(path string, offset int64) {
-	for errors.Is(b.e.Sectors.ExamineFault(path, offset), ErrUnreadable) && b.e.StartError() == nil {
-		time.Sleep(MonitorInterval)
+// examineTable explains a fault at an offset of a table.
+func (e *Engine) examineTable(id uint64, offset int64) error {
+	e.Disk.ForgetPages()       // A page that was evicted after its check is rarely the only one.
+	defer e.Disk.ForgetPages() // The examination may evict the table.
+
+	return e.Sectors.ExamineFault(table.NewFilename(id, e.Dir), offset)
+}
+
+// WriteLog writes whole pages of a log to the page cache for the patched Badger. The file system may
+// have to read its metadata for that, so an I/O error is retried. The store treats a long wait as a hang.
+func (b badgerEvents) WriteLog(file *os.File, data []byte, offset int64) error {
+	write := (*os.File).WriteAt
+	if b.e.Probe.WriteLog != nil {
+		write = b.e.Probe.WriteLog
+	}
+
+	for {
+		_, err := write(file, data, offset)
+		if !b.e.sleepToRetry(err) {
+			return err
+		}
+
+		// Only a sync tells a file system that has shut down from a fault that passes.
+		if err := file.Sync(); err != nil {
+			return err
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ package lsm
 import (
 	"bytes"
 	"hash/fnv"
+	"os"
 	"slices"
 
 	"github.com/dgraph-io/badger/v4"
@@ -182,6 +183,8 @@ type Probe struct {
 	Options  func(*badger.Options)                  // if not nil, changes the options before the database is opened
 	Read     func() error                           // if not nil, can fail any read of the database, even from memory
 	ReadFile sector.InjectFault                     // if not nil, can fail the reads of files that are not mapped
+	// WriteLog, if not nil, replaces File.WriteAt for the logs of the patched Badger.
+	WriteLog func(file *os.File, data []byte, offset int64) (int, error)
 	// The engine sets these fields when it opens the database.
 	DB    *badger.DB
 	Audit *guard.Audit

@@ -4,6 +4,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"cartwheel/storage/internal/disk"
 )
 
 const (
@@ -51,6 +53,9 @@ func (d *Disk) WasReadRecently() bool {
 // Loads returns how often a reader has had to wait for the pages of a table.
 func (d *Disk) Loads() uint64 { return d.loads.Load() }
 
+// ForgetPages discards all knowledge about which pages are in memory.
+func (d *Disk) ForgetPages() { d.epoch.Add(1) }
+
 // useEpoch returns the current epoch, and makes sure that it ends. An idle Disk has no timer.
 func (d *Disk) useEpoch() uint32 {
 	epoch := d.epoch.Load()
@@ -68,24 +73,30 @@ func (d *Disk) endEpoch() {
 // discarded receives the bytes of all loads. Nothing reads it.
 var discarded [256 << 10]byte
 
-// load reads a range of a file into the page cache. It stops at the first error.
-func (d *Disk) load(file *os.File, offset, end int) {
+// load reads a range of a file into the page cache, with the results of [Mapping.Load].
+func (d *Disk) load(file *os.File, offset, end int) (failedAt int, ok bool) {
 	d.loads.Add(1)
 	d.slots <- struct{}{}
 	defer func() { <-d.slots }()
 
-	d.read(file.Fd(), offset, end)
+	return d.read(file.Fd(), offset, end)
 }
 
 // read is like load for a caller that has a slot.
-func (d *Disk) read(fd uintptr, offset, end int) {
+func (d *Disk) read(fd uintptr, offset, end int) (failedAt int, ok bool) {
 	d.lastRead.Store(new(time.Now()))
 
 	for offset < end {
 		size := min(end-offset, len(discarded))
-		if readBlocking(fd, discarded[:size], int64(offset)) < size {
-			return
+		n, err := readBlocking(fd, discarded[:size], int64(offset))
+		if err != nil && !disk.IsIOError(err) {
+			return 0, true // For example, a sandbox forbids the call. A page fault can still succeed.
 		}
-		offset += size
+
+		offset += n
+		if n < size {
+			return offset, false
+		}
 	}
+	return 0, true
 }

@@ -9,8 +9,9 @@
 //  3. Otherwise, Load waits for one of the [Disk]'s slots, gives up its processor, and reads the
 //     range into the page cache in one operation.
 //
-// Load affects only the speed. If its read fails, or if a page is evicted again, the reader has an
-// ordinary page fault, which reports any I/O error (see package sector). On systems other than
+// The garbage collector also waits for a thread in a page fault, and stops all goroutines meanwhile.
+// A reader must therefore not touch a page whose load has failed, and asks package sector instead.
+// Only a page that is evicted just after its check still causes a page fault. On systems other than
 // Linux, all pages count as being in memory. Decision 0062 compares the alternatives.
 //
 //	disk.go          the limit on the reads in flight

@@ -5,6 +5,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"cartwheel/internal/base/pinned"
 )
 
 const (
@@ -15,7 +17,7 @@ const (
 )
 
 // LoadFile is like [Mapping.Load] for the first size bytes of a file that is not open. A nil Disk
-// does nothing.
+// does nothing. Errors are left to the read that follows.
 func (d *Disk) LoadFile(path string, size int) {
 	name, err := unix.BytePtrFromString(path)
 	if d == nil || err != nil || size <= 0 || !d.isCold(path, name, size) {
@@ -37,7 +39,7 @@ func (d *Disk) LoadFile(path string, size int) {
 // isCold reports whether reading a file would wait for the disk. It leaves the file closed, so that
 // the readers that wait for a slot hold no descriptors.
 func (d *Disk) isCold(path string, name *byte, size int) bool {
-	fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: openFlags, Resolve: resolveCached})
+	fd, err := openCached(path)
 	if err != nil { // This can also happen for a file in memory, and always happens before Linux 5.12.
 		d.opens <- struct{}{}
 		fd = openBlocking(unix.AT_FDCWD, name)
@@ -49,6 +51,16 @@ func (d *Disk) isCold(path string, name *byte, size int) bool {
 	defer unix.Close(fd)
 
 	return isLastPageMissing(fd, size)
+}
+
+// openCached opens a file if that needs no disk. The kernel refuses to follow the link of a pinned
+// directory in this mode, so the search starts at the directory's descriptor.
+func openCached(path string) (fd int, err error) {
+	how := &unix.OpenHow{Flags: openFlags, Resolve: resolveCached}
+	if dir, relative, isPinned := pinned.Split(path); isPinned {
+		return unix.Openat2(dir, relative, how)
+	}
+	return unix.Openat2(unix.AT_FDCWD, path, how)
 }
 
 // isLastPageMissing examines only one page, because the pages of a file are read together, and are

@@ -24,31 +24,35 @@ func (o *observation) get(epoch uint32) (value uint32, isValid bool) {
 // Mapping loads the pages of a mapped table. It needs 4 KiB for a table of 64 MiB, and is safe for
 // concurrent use.
 type Mapping struct {
-	disk       *Disk
-	file       *os.File
-	data       []byte
-	indexStart int
+	disk *Disk
+	file *os.File
+	data []byte
 
 	groups []observation // a bit for each page that is in memory
 	index  observation   // 1 if the whole index is in memory
 }
 
-// NewMapping returns the Mapping for data, which maps the whole file. The table's index extends from
-// indexStart to the end. The caller remains the owner of file and data.
-func (d *Disk) NewMapping(file *os.File, data []byte, indexStart int) *Mapping {
+// NewMapping returns the Mapping for data, which maps the whole file. The caller remains the owner
+// of file and data.
+func (d *Disk) NewMapping(file *os.File, data []byte) *Mapping {
 	disableReadAhead(file)
 
 	groups := make([]observation, len(data)>>pageShift/groupPages+1)
-	return &Mapping{disk: d, file: file, data: data, indexStart: indexStart, groups: groups}
+	return &Mapping{disk: d, file: file, data: data, groups: groups}
 }
 
-// Load waits until a range is in memory, or until its read has failed. It ignores any part of the
-// range that is outside the file, because the range may come from a corrupt index.
-func (m *Mapping) Load(offset, size int) {
-	if !m.IsInMemory(offset, size) {
-		m.disk.load(m.file, offset, min(offset+size, len(m.data)))
+// Load waits until a range is in memory. If the disk fails, or if the file has been truncated, Load
+// returns the offset from which the caller must not touch the range. It ignores any part of the
+// range that is outside the mapping, because the range may come from a corrupt index.
+func (m *Mapping) Load(offset, size int) (failedAt int, ok bool) {
+	if m.IsInMemory(offset, size) {
+		return 0, true
 	}
+	return m.disk.load(m.file, offset, min(offset+size, len(m.data)))
 }
+
+// Epoch returns a number that changes when a reader must load its range again.
+func (m *Mapping) Epoch() uint32 { return m.disk.epoch.Load() }
 
 // IsInMemory reports whether Load would return without reading.
 func (m *Mapping) IsInMemory(offset, size int) bool {
@@ -72,15 +76,15 @@ func (m *Mapping) IsInMemory(offset, size int) bool {
 }
 
 // IsIndexInMemory reports whether a search may skip the Load before each of its many small accesses
-// to the index.
-func (m *Mapping) IsIndexInMemory() bool {
+// to the index, which extends to the end of the file. All calls must pass the same indexStart.
+func (m *Mapping) IsIndexInMemory(indexStart int) bool {
 	if value, isValid := m.index.get(m.disk.epoch.Load()); isValid {
 		return value == 1
 	}
 
 	epoch := m.disk.useEpoch()
 	var value uint32
-	if m.IsInMemory(m.indexStart, len(m.data)-m.indexStart) {
+	if m.IsInMemory(indexStart, len(m.data)-indexStart) {
 		value = 1
 	}
 	m.index.set(epoch, value)

@@ -32,10 +32,18 @@ func disableReadAhead(file *os.File) {
 
 // readBlocking reads from a file while another thread uses the goroutine's processor. It returns the
 // number of bytes, which is 0 after an error. The caller must keep the file open.
-func readBlocking(fd uintptr, buffer []byte, offset int64) int {
+func readBlocking(fd uintptr, buffer []byte, offset int64) (int, error) {
 	vector := unix.Iovec{Base: unsafe.SliceData(buffer)}
 	vector.SetLen(len(buffer))
-	return max(0, preadvBlocking(fd, &vector, offset))
+
+	n, errno := preadvBlocking(fd, &vector, offset)
+	for errno == unix.EINTR {
+		n, errno = preadvBlocking(fd, &vector, offset)
+	}
+	if errno != 0 {
+		return 0, errno
+	}
+	return n, nil
 }
 
 // preadvBlocking uses preadv, because the arguments of pread differ between architectures. The stack
@@ -44,11 +52,11 @@ func readBlocking(fd uintptr, buffer []byte, offset int64) int {
 //go:nosplit
 //go:norace
 //go:noinline
-func preadvBlocking(fd uintptr, vector *unix.Iovec, offset int64) int {
+func preadvBlocking(fd uintptr, vector *unix.Iovec, offset int64) (int, syscall.Errno) {
 	entersyscallblock()
-	n, _, _ := syscall.RawSyscall6(unix.SYS_PREADV, fd, uintptr(unsafe.Pointer(vector)), 1, uintptr(offset), uintptr(offset>>32), 0)
+	n, _, errno := syscall.RawSyscall6(unix.SYS_PREADV, fd, uintptr(unsafe.Pointer(vector)), 1, uintptr(offset), uintptr(offset>>32), 0)
 	exitsyscall()
-	return int(n)
+	return int(n), errno
 }
 
 // The runtime keeps these two private functions available for other modules (go.dev/issue/67401).

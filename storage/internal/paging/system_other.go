@@ -3,6 +3,7 @@
 package paging
 
 import (
+	"errors"
 	"math"
 	"os"
 )
@@ -16,4 +17,4 @@ func disableReadAhead(*os.File) {}
 // LoadFile does nothing.
 func (*Disk) LoadFile(string, int) {}
 
-func readBlocking(uintptr, []byte, int64) int { return 0 }
+func readBlocking(uintptr, []byte, int64) (int, error) { return 0, errors.ErrUnsupported }
