@@ -1,5 +1,7 @@
 package testdisk
 
+import "time"
+
 // state says which operations a disk completes.
 type state int
 
@@ -16,6 +18,7 @@ const (
 type command struct {
 	State            *state
 	Speed            *Speed
+	ErrorLatency     time.Duration
 	BadSectors       []int64
 	EnableWriteCache bool
 	ResetCounts      bool

@@ -68,7 +68,7 @@ func (d *device) setUp(cfg Config) error {
 	if err := unix.IoctlSetInt(int(d.loop.Fd()), unix.BLKRASET, readAhead); err != nil {
 		return fmt.Errorf("set the read-ahead: %w", err)
 	}
-	if _, err := d.send(command{EnableWriteCache: cfg.WriteCache}); err != nil {
+	if _, err := d.send(command{EnableWriteCache: cfg.WriteCache, ErrorLatency: cfg.ErrorLatency}); err != nil {
 		return err
 	}
 	return d.mount()
@@ -179,6 +179,19 @@ func (d *device) unmount() error {
 
 	d.isMounted = false
 	return nil
+}
+
+func (d *device) setFrozen(isFrozen bool) error {
+	const freeze, thaw = 0xc0045877, 0xc0045878 // FIFREEZE and FITHAW
+	if !d.isMounted {
+		return errors.New("the disk is not mounted") // The request would reach the machine's file system.
+	}
+
+	request := uint(thaw)
+	if isFrozen {
+		request = freeze
+	}
+	return withFile(d.dir, func(fd int) error { return unix.IoctlSetInt(fd, request, 0) })
 }
 
 // close releases as much as setUp has acquired.

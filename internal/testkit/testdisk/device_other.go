@@ -16,6 +16,7 @@ func openDevice(string, Config) (*device, error)        { return nil, errNotLinu
 func (*device) send(command) (Counts, error)            { return Counts{}, errNotLinux }
 func (*device) mount() error                            { return errNotLinux }
 func (*device) unmount() error                          { return errNotLinux }
+func (*device) setFrozen(bool) error                    { return errNotLinux }
 func (*device) close() error                            { return errNotLinux }
 func findSectors(string, int64, int64) ([]int64, error) { return nil, errNotLinux }
 func evict(string, []int) error                         { return errNotLinux }

@@ -3,6 +3,7 @@ package testdisk
 import (
 	"cmp"
 	"errors"
+	"sync"
 	"testing"
 	"time"
 )
@@ -24,6 +25,10 @@ type Config struct {
 	// WriteCache gives the disk a volatile cache, which costs some CPU time. A power cut then loses
 	// a random half of the sectors that were written since the last flush.
 	WriteCache bool
+
+	// ErrorLatency is the additional time that a failing operation takes. A real disk retries or
+	// times out before it reports an error.
+	ErrorLatency time.Duration
 }
 
 // Speed limits a disk's reads and writes together. A field that is zero sets no limit. An operation
@@ -96,6 +101,17 @@ func New(tb testing.TB, cfg Config) *Disk {
 func (d *Disk) Pause(tb testing.TB) {
 	tb.Helper()
 	d.send(tb, command{State: new(paused)})
+}
+
+// Freeze blocks all changes to the file system, as a snapshot tool does, until thaw is called or the
+// test ends. If the test's process is killed meanwhile, the file system stays frozen.
+func (d *Disk) Freeze(tb testing.TB) (thaw func()) {
+	tb.Helper()
+	must(tb, d.device.setFrozen(true))
+
+	thaw = sync.OnceFunc(func() { must(tb, d.device.setFrozen(false)) })
+	tb.Cleanup(thaw)
+	return thaw
 }
 
 // Fail makes every operation return an I/O error. The file system may then need a [Disk.Remount].

@@ -38,6 +38,7 @@ type drive struct {
 
 	speed           Speed
 	iops, bandwidth budget
+	errorLatency    time.Duration
 
 	badSectors map[int64]bool
 	unflushed  map[int64][]byte // each cached sector's durable contents, or nil without a write cache
@@ -65,6 +66,9 @@ func (d *drive) apply(c command) error {
 	if c.State != nil {
 		d.state = *c.State
 	}
+	if c.ErrorLatency != 0 {
+		d.errorLatency = c.ErrorLatency
+	}
 	if c.EnableWriteCache {
 		d.unflushed = map[int64][]byte{}
 	}
@@ -84,10 +88,15 @@ func (d *drive) apply(c command) error {
 
 // admit counts a new operation, and returns how long the operation takes.
 func (d *drive) admit(op operation, now time.Time) time.Duration {
+	var errorWait time.Duration
+	if d.mustFail(op) {
+		errorWait = d.errorLatency
+	}
+
 	switch op.opcode {
 	case opFsync:
 		d.counts.Flushes++
-		return 0
+		return errorWait
 	case opWrite:
 		d.counts.Writes++
 		d.counts.WrittenBytes += op.size
@@ -100,7 +109,7 @@ func (d *drive) admit(op operation, now time.Time) time.Duration {
 
 	iopsWait := d.iops.spend(now, 1, int64(d.speed.IOPS))
 	bandwidthWait := d.bandwidth.spend(now, op.size, int64(d.speed.MBPerSecond)*1e6)
-	return max(iopsWait, bandwidthWait) + d.speed.Latency
+	return max(iopsWait, bandwidthWait) + d.speed.Latency + errorWait
 }
 
 // perform completes an admitted operation. Any error but errInjected comes from the image file.

@@ -49,6 +49,13 @@ func (c *cluster) start(t *testing.T) {
 	e2e.Restart(t, c.nodes, c.nodes...)
 }
 
+func (c *cluster) skipUnlessPatched(t *testing.T) {
+	t.Helper()
+	if c.nodes[0].Metric(t, "cartwheel_storage_unpatched") != 0 {
+		t.Skip("this test needs the Badger patches; make e2e runs it with the patches")
+	}
+}
+
 // stop shuts the nodes down, which moves their recent writes into a new table.
 func (c *cluster) stop(t *testing.T) {
 	t.Helper()

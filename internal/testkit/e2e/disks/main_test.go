@@ -4,6 +4,7 @@ package disks
 import (
 	"os"
 	"testing"
+	"time"
 
 	"cartwheel/internal/testkit/e2e"
 	"cartwheel/internal/testkit/testdisk"
@@ -11,6 +12,9 @@ import (
 
 // victimEnv marks the child process of TestKilledTestLeavesNoDisk, which needs no binary.
 const victimEnv = "DISKS_TEST_VICTIM"
+
+// errorLatency is longer than Go lets a thread run before it sends a signal to preempt the thread.
+const errorLatency = 100 * time.Millisecond
 
 var lab *e2e.Lab
 
@@ -28,7 +32,7 @@ func onEachFileSystem(t *testing.T, test func(*testing.T, testdisk.Config)) {
 	for _, fileSystem := range []testdisk.FileSystem{testdisk.Ext4, testdisk.XFS} {
 		t.Run(string(fileSystem), func(t *testing.T) {
 			t.Parallel()
-			test(t, testdisk.Config{FileSystem: fileSystem})
+			test(t, testdisk.Config{FileSystem: fileSystem, ErrorLatency: errorLatency})
 		})
 	}
 }

@@ -91,6 +91,18 @@ func TestDiskFails(t *testing.T) {
 	})
 }
 
+func TestDiskDelaysItsErrors(t *testing.T) {
+	t.Parallel()
+	disk, path := newDiskWithFile(t, testdisk.Config{ErrorLatency: errorLatency})
+	disk.FailReads(t)
+
+	start := time.Now()
+	expectIOError(t, readSector(path, 0))
+	if took := time.Since(start); took < errorLatency { // A slow machine cannot fail a lower bound.
+		t.Errorf("the error took only %v", took)
+	}
+}
+
 func TestDiskKeepsBadSectorUntilOverwritten(t *testing.T) {
 	onEachFileSystem(t, func(t *testing.T, cfg testdisk.Config) {
 		disk, path := newDiskWithFile(t, cfg)

@@ -10,7 +10,7 @@ import (
 	"cartwheel/internal/testkit/testdisk"
 )
 
-// An append must read the last page of the write-ahead log, if that page is cold.
+// Writes meet a cold write-ahead log, which they need not read, while a scrub meets cold blob files.
 func TestReadsFailDuringWrites(t *testing.T) {
 	onEachFileSystem(t, func(t *testing.T, cfg testdisk.Config) {
 		c := startCluster(t, cfg)
@@ -18,6 +18,8 @@ func TestReadsFailDuringWrites(t *testing.T) {
 		c.evict(t)
 		c.warmFilesExcept(t, regexp.MustCompile(`\.mem$|/blobs/`))
 
+		c.failReads(t)
+		c.startScrub(t)
 		c.writeWhileReadsFail(t)
 	})
 }
@@ -32,12 +34,12 @@ func TestReadsFailDuringWritesAfterReboot(t *testing.T) {
 		c.start(t)
 		c.awaitWrites(t)
 
+		c.failReads(t)
 		c.writeWhileReadsFail(t)
 	})
 }
 
 func (c *cluster) writeWhileReadsFail(t *testing.T) {
-	c.failReads(t)
 	writers := c.startWriters(t, 100*time.Millisecond)
 	c.probe(t, outage)
 	c.awaitFailedReads(t, clusterSize)
