@@ -21,7 +21,7 @@ func TestEveryReadSeesEveryWrite(t *testing.T) {
 	pairwise := coverPairs(product)
 
 	groups := map[string][]choice{"pairs": pairwise}
-	if longtest.Enabled() && !hasRaceDetector { // The race detector is too slow for the full product.
+	if longtest.Enabled() && !longtest.HasRaceDetector() { // The race detector is too slow for the full product.
 		groups = groupBySettings(product)
 	}
 

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 func allocatedBy(work func()) uint64 {
@@ -48,7 +50,7 @@ func TestPatternsExpandWithinTheLimit(t *testing.T) {
 				}
 				pattern.Matches(term)
 			})
-			if allocated > maxBytes {
+			if allocated > maxBytes && !longtest.HasRaceDetector() {
 				t.Errorf("%s: the pattern has allocated %d bytes", name, allocated)
 			}
 		}
