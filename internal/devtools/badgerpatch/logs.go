@@ -89,9 +89,9 @@ func (lf *logFile) writeTail() (err error) {
 		tests:  []string{"TestReadsContinueWhileLogCreationHangs"},
 		needs:  "log-creation",
 		edits: []edit{
+			{"db.go", "\t\t\tmt.DecrRef() // Return memory.\n\t\t\t// unlock\n\t\t\tdb.lock.Unlock()\n", "\t\t\tdb.lock.Unlock()\n\t\t\tmt.DecrRef()\n"},
 			// Only the calling goroutine replaces db.mt, and Close waits for that goroutine.
 			{"db.go", "\tnext, err := db.newMemTable()\n", "\tdb.lock.Unlock()\n\tnext, err := db.newMemTable()\n\tdb.lock.Lock()\n"},
-			{"db.go", "\t\t\tmt.DecrRef() // Return memory.\n\t\t\t// unlock\n\t\t\tdb.lock.Unlock()\n", "\t\t\tdb.lock.Unlock()\n\t\t\tmt.DecrRef()\n"},
 		},
 	},
 	{
