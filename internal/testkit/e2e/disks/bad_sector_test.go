@@ -15,6 +15,7 @@ func TestBadSectorIsRepairedFromOtherNodes(t *testing.T) {
 
 	onEachFileSystem(t, func(t *testing.T, cfg testdisk.Config) {
 		c := startCluster(t, cfg)
+		c.skipUnlessPatched(t)
 		c.fill(t, 50, "all")
 		c.stop(t)
 		c.start(t)

@@ -65,6 +65,7 @@ func TestReadsFailDuringCompaction(t *testing.T) {
 
 	onEachFileSystem(t, func(t *testing.T, cfg testdisk.Config) {
 		c := startCluster(t, cfg)
+		c.skipUnlessPatched(t)
 		for range level0Tables - 1 {
 			c.fill(t, 30, "all")
 			c.stop(t)
@@ -126,6 +127,7 @@ func TestReadsFailDuringScrub(t *testing.T) {
 
 	onEachFileSystem(t, func(t *testing.T, cfg testdisk.Config) {
 		c := startCluster(t, cfg)
+		c.skipUnlessPatched(t)
 		c.fill(t, 50, "all")
 		c.stop(t)
 		c.start(t)
@@ -154,6 +156,7 @@ func TestReadsFailDuringScrub(t *testing.T) {
 func TestReadsFailDuringRepair(t *testing.T) {
 	onEachFileSystem(t, func(t *testing.T, cfg testdisk.Config) {
 		c := startCluster(t, cfg)
+		c.skipUnlessPatched(t)
 		c.fill(t, 20, "all")
 		c.nodes[2].Stop(t, syscall.SIGTERM)
 		c.fill(t, 40, "quorum")

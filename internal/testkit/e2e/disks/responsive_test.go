@@ -166,11 +166,17 @@ func TestFailingPageFaultEnds(t *testing.T) {
 		must(t, checkGet(n.node, n.cold[0]))
 		n.evictAndFailReads(t)
 
-		gets := startLoad(t, func() error { return checkGet(n.node, n.cold[1]) })
+		// A fault that signals keep restarting can end by chance, but only after hundreds of reads.
+		const maxFailedReads = 50
+		if err := checkGet(n.node, n.cold[1]); err == nil || errors.Is(err, errWrongResponse) {
+			t.Fatalf("the read of a cold key returned %v", err)
+		}
+		if failed := n.disk.Counts(t).Failed; failed > maxFailedReads {
+			t.Fatalf("one request has caused %d failed reads", failed)
+		}
 		n.expectResponsive(t, n.hasLoggedFailedRead)
 
 		n.disk.Resume(t)
-		gets.Stop()
 		n.expectAllKeys(t)
 	})
 }

@@ -14,6 +14,7 @@ import (
 func TestReadsFailDuringWrites(t *testing.T) {
 	onEachFileSystem(t, func(t *testing.T, cfg testdisk.Config) {
 		c := startCluster(t, cfg)
+		c.skipUnlessPatched(t)
 		c.fill(t, 30, "all")
 		c.evict(t)
 		c.warmFilesExcept(t, regexp.MustCompile(`\.mem$|/blobs/`))
@@ -28,6 +29,7 @@ func TestReadsFailDuringWrites(t *testing.T) {
 func TestReadsFailDuringWritesAfterReboot(t *testing.T) {
 	onEachFileSystem(t, func(t *testing.T, cfg testdisk.Config) {
 		c := startCluster(t, cfg)
+		c.skipUnlessPatched(t)
 		c.fill(t, 30, "all")
 		c.stop(t)
 		c.onAllDisks(t, (*testdisk.Disk).Remount)
