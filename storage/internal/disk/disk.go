@@ -42,20 +42,20 @@ func isAny(err error, codes ...syscall.Errno) bool {
 // Inodes counts the inodes of a file system. Total is 0 if their number is not fixed, as in Btrfs.
 type Inodes struct{ Free, Total uint64 }
 
-// CountInodes returns the inodes of the file system of dir.
-func CountInodes(dir string) (Inodes, error) {
-	st, err := statFileSystem(dir)
-	return Inodes{Free: uint64(st.Ffree), Total: st.Files}, err
-}
-
-// FreeBytes returns how many bytes an unprivileged process can still write to the file system of
-// dir.
-func FreeBytes(dir string) (int64, error) {
+// FreeSpace returns how many bytes an unprivileged process can still write to the file system of
+// dir, and the inodes of that file system. It makes one system call, because every commit needs it.
+func FreeSpace(dir string) (bytes int64, inodes Inodes, err error) {
 	st, err := statFileSystem(dir)
 	if err != nil {
-		return 0, err
+		return 0, Inodes{}, err
 	}
-	return int64(st.Bavail) * blockBytes(&st), nil
+	return int64(st.Bavail) * blockBytes(&st), Inodes{Free: uint64(st.Ffree), Total: st.Files}, nil
+}
+
+// FreeBytes returns the bytes of FreeSpace.
+func FreeBytes(dir string) (int64, error) {
+	bytes, _, err := FreeSpace(dir)
+	return bytes, err
 }
 
 func statFileSystem(dir string) (unix.Statfs_t, error) {

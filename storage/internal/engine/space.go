@@ -70,11 +70,10 @@ func (e *Engine) freeSpace() (free int64, inodes disk.Inodes, err error) {
 		return free, inodes, err
 	}
 
-	if free, err = disk.FreeBytes(e.Dir); err != nil {
+	if free, inodes, err = disk.FreeSpace(e.Dir); err != nil {
 		return 0, inodes, err
 	}
-	inodes, err = disk.CountInodes(e.Dir)
-	return free, e.inodeFilter.credible(inodes), err
+	return free, e.inodeFilter.credible(inodes), nil
 }
 
 // MeasureTables updates the store's cached sizes of Badger's memtables and tables. This costs more than a
