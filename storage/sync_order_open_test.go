@@ -210,5 +210,7 @@ func TestSyncOrderOfCopyingACorruptTable(t *testing.T) {
 		mkdir damaged
 		write damaged/000001.sst
 		sync damaged/000001.sst
+		sync damaged
+		sync .
 		return`)
 }

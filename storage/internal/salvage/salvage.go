@@ -67,7 +67,7 @@ func (v Salvager) MoveToQuarantine(name string) error {
 	return nil
 }
 
-// CopyToQuarantine copies the named file to QuarantineDir, with zeros in place of its bad sectors.
+// CopyToQuarantine durably copies the named file to QuarantineDir, with zeros in place of its bad sectors.
 func (v Salvager) CopyToQuarantine(name string) error {
 	data, err := v.Sectors.ReadAroundBadSectors(filepath.Join(v.Dir, name))
 	if err != nil {
@@ -77,10 +77,18 @@ func (v Salvager) CopyToQuarantine(name string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(to, data, 0o600); err != nil {
-		return errors.Join(err, os.Remove(to))
+
+	err = writeSynced(to, data)
+	if err == nil {
+		err = fsync.Path(filepath.Dir(to))
 	}
-	return fsync.Path(to)
+	if err == nil {
+		err = fsync.Path(v.Dir) // QuarantineDir may be new.
+	}
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(to)) // ErrNotExist would mean that the original is missing.
+	}
+	return nil
 }
 
 // quarantinePath creates QuarantineDir and returns an unused path in it for the named file. Badger

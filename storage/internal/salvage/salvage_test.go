@@ -2,6 +2,7 @@ package salvage
 
 import (
 	"bytes"
+	"errors"
 	"hash/crc32"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/internal/base/fsync"
 	"cartwheel/internal/testkit/longtest"
 )
 
@@ -37,6 +39,25 @@ func TestQuarantineNeverOverwritesAFile(t *testing.T) {
 		if data, err := os.ReadFile(filepath.Join(v.Dir, name)); err != nil || string(data) != want {
 			t.Errorf("%s has %q, want %q: %v", name, data, want, err)
 		}
+	}
+}
+
+// Each read of a bad sector repeats a failed copy, so leftover files would fill the disk.
+func TestFailedCopyLeavesNoFile(t *testing.T) {
+	v := Salvager{Dir: t.TempDir()}
+	if err := os.WriteFile(filepath.Join(v.Dir, "1.sst"), []byte("a"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	syncErr := errors.New("the sync has failed")
+	stop := fsync.Observe(func(*os.File) error { return syncErr })
+	defer stop()
+
+	if err := v.CopyToQuarantine("1.sst"); !errors.Is(err, syncErr) {
+		t.Errorf("the copy returned %v", err)
+	}
+	if left, err := os.ReadDir(filepath.Join(v.Dir, QuarantineDir)); err != nil || len(left) > 0 {
+		t.Errorf("the quarantine has the files %v: %v", left, err)
 	}
 }
 
