@@ -144,6 +144,42 @@ func TestFailedLogWriteFailsTheStore(t *testing.T) {
 	})
 }
 
+// A commit rewrites the page that has the end of the previous commit.
+func TestShortLogWriteKeepsEarlierCommits(t *testing.T) {
+	skipUnlessPatched(t, "log-write")
+	synctest.Test(t, func(t *testing.T) {
+		var isFull atomic.Bool
+		h := defaultHooks()
+		h.WriteLog = func(file *os.File, data []byte, offset int64) (int, error) {
+			if !isFull.Load() {
+				return file.WriteAt(data, offset)
+			}
+			n, err := file.WriteAt(data[:os.Getpagesize()], offset)
+			return n, errors.Join(err, syscall.ENOSPC)
+		}
+		s := mustOpenHooked(t, smallConfig(t.TempDir()), h)
+		mustPut(t, s, key("k"), blindWrite("v"))
+
+		isFull.Store(true)
+		_, tornErr := put(s, key("torn"), blindWrite(strings.Repeat("v", 12<<10)))
+		isFull.Store(false)
+		_, nextErr := put(s, key("next"), blindWrite("v"))
+		if tornErr == nil || nextErr == nil {
+			t.Errorf("the torn write returned %v, and the next write returned %v", tornErr, nextErr)
+		}
+
+		afterKill := openAsIfKilled(t, s)
+		mustClose(t, s)
+		afterClose := mustOpen(t, smallConfig(s.cfg.Dir))
+		for _, restarted := range []*Store{afterKill, afterClose} {
+			mustHaveValue(t, restarted, key("k"), "v")
+			if restarted.stats.corrupt.Load() > 0 {
+				t.Error("the store has reported a loss")
+			}
+		}
+	})
+}
+
 // This test uses real time, because virtual time stands still while a goroutine waits for a mutex.
 func TestReadsContinueWhileLogCreationHangs(t *testing.T) {
 	skipUnlessPatched(t, "log-lock")
