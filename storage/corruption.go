@@ -185,7 +185,7 @@ type Verify struct {
 	Part, Parts int
 	// Keep copies each corrupt table to the directory "damaged" before the table is replaced. It is
 	// for records of which no other member has a replica. A table that cannot be copied is not
-	// replaced.
+	// replaced. Without Keep, only a table that loses a block is copied, and that copy may fail.
 	Keep bool
 	// Wait is called with the size of each read before the read, and may throttle it. An error from
 	// Wait stops the verification.

@@ -6,7 +6,8 @@ var corruptionPatches = []patch{
 		name: "corrupt-block",
 		reason: "A corrupt block crashes the process, or silently ends its table, so that a compaction drops all " +
 			"later records.",
-		tests: []string{"TestCorruptBlockDoesNotAffectOthers", "TestUnreadableTableDoesNotAffectOthers", "TestFlakyBlockIsReportedAgain"},
+		tests: []string{"TestCorruptBlockDoesNotAffectOthers", "TestUnreadableTableDoesNotAffectOthers", "TestFlakyBlockIsReportedAgain",
+			"TestDroppedBlockIsQuarantined"},
 		edits: []edit{
 			{"db.go", "// Open returns a new DB object.\n", `// corruptBlockHandler returns the logger's CorruptBlock method, or nil if the logger has none.
 func (db *DB) corruptBlockHandler() func(id uint64, block int, from, to []byte, cause error) {
@@ -62,6 +63,7 @@ func (db *DB) corruptBlockHandler() func(id uint64, block int, from, to []byte, 
 		t.opt.OnCorruptBlock(t.id, idx, from, to, cause)
 	}
 	if err != nil {
+		t.HasSkippedBlock.Store(true)
 		return nil, err
 	}
 	return b, nil
@@ -140,6 +142,17 @@ func (t *Table) readBlock(idx int, useCache bool) (*Block, error) {
 			{"table/table.go", "\t\"fmt\"\n", "\t\"fmt\"\n\t\"hash/crc32\"\n"},
 			{"table/table.go", "\t\"path/filepath\"\n", "\t\"path/filepath\"\n\t\"runtime/debug\"\n"},
 			{"table/table.go", "type Table struct {\n", "type Table struct {\n\thadCorruption atomic.Bool // set by the first corrupt block\n\n"},
+			// The store can save a table before a compaction erases the blocks that it has skipped.
+			{"table/table.go", "type Table struct {\n", "type Table struct {\n\tHasSkippedBlock atomic.Bool\n"},
+			{"levels.go", "\tchangeSet := buildChangeSet(&cd, newTables)\n", `	if store, ok := s.kv.opt.Logger.(interface{ QuarantineTable(id uint64) }); ok {
+		for _, t := range cd.allTables() {
+			if t.HasSkippedBlock.Load() {
+				store.QuarantineTable(t.ID())
+			}
+		}
+	}
+	changeSet := buildChangeSet(&cd, newTables)
+`},
 			// A block also counts as corrupt if its position in the index is wrong.
 			{"table/table.go", "// block function return ", `// hasValidOffset reports whether the index has a plausible position for block idx. The first
 // block must start the table, and the last block must end where the index starts. Any other block must be

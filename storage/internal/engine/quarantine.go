@@ -37,6 +37,15 @@ func (e *Engine) mayGiveUpBlock(id uint64, readErr error) bool {
 	return err == nil
 }
 
+// QuarantineTable is called by the patched Badger before a compaction erases a block that cannot be
+// decoded. The compaction continues after a failed copy, because a full disk needs its compactions.
+func (b badgerEvents) QuarantineTable(id uint64) {
+	if err := b.e.copyTableOnce(id); err != nil {
+		b.e.Log.Error("could not save a quarantine copy of a corrupt table; a compaction drops its corrupt blocks",
+			"file", table.NewFilename(id, b.e.Dir), "err", err)
+	}
+}
+
 // copyTableOnce blocks until the readable bytes of a table are in the quarantine. It makes no copy,
 // and fails, while the store is low on space.
 func (e *Engine) copyTableOnce(id uint64) error {
