@@ -278,6 +278,10 @@ func (x *testNode) write(key storage.Key, w vclock.Write) vclock.Object {
 
 // writeCorrupt stores an expired value, damages it on disk, and reopens the store.
 func (x *testNode) writeCorrupt(key storage.Key) {
+	if !storage.Patched() {
+		x.t.Skip("this test needs the Badger patches, because a plain build removes a corrupt block at its start")
+	}
+
 	const marker = "the bytes that the disk damages"
 	w := valueAt(longAgo)
 	w.Expiry = longAgo
