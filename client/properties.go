@@ -3,9 +3,14 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 )
+
+// ErrChangeUnconfirmed is matched, in addition to the cause of the failure, by the error of a change of
+// properties that a node may still apply. Repeating the change is safe.
+var ErrChangeUnconfirmed = errors.New("an attempt got no response, so the change may still take effect")
 
 // SetProperties sets the given properties of a bucket, such as "n_val" or "allow_mult", and leaves
 // its other properties unchanged. When it returns, the responding node has stored the change, but
@@ -92,10 +97,23 @@ func (c *Client) putProperties(ctx context.Context, path, subject string, props 
 // Config.Warned. Such a request is idempotent, so it is not marked as a write, and never fails with
 // an IndeterminateError.
 func (c *Client) sendPropertyChange(ctx context.Context, cl call) error {
+	hasLostResponse := false
+	cl.onLostResponse = func() { hasLostResponse = true }
+
 	resp, err := c.do(ctx, cl)
-	if err != nil {
+	switch {
+	case err != nil && hasLostResponse:
+		return fmt.Errorf("%w; %w", err, ErrChangeUnconfirmed)
+	case err != nil:
 		return err
+	case resp.status == http.StatusServiceUnavailable && hasLostResponse:
+		refusal := resp.quorumError()
+		refusal.Message += "; " + ErrChangeUnconfirmed.Error()
+		refusal.NotApplied = false
+		refusal.isChangeUnconfirmed = true
+		return refusal
 	}
+
 	if resp.status != http.StatusNoContent {
 		return resp.statusError()
 	}

@@ -79,7 +79,7 @@ func (g *Group) checkDisk() *web.Error {
 		return nil
 	}
 	if err := g.cfg.CheckDisk(); err != nil {
-		return web.TryLater(web.Unavailable, err.Error())
+		return web.TryLater(web.Unavailable, err.Error()+"; send the request to another node")
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"cartwheel/internal/cli/exit"
@@ -88,4 +89,23 @@ func TestPropertiesThatAreShownOnlyOnceSet(t *testing.T) {
 		return true
 	}
 	clitest.Run(t, "", "props", "b", "changes=7d").Expect(t, "an older node", exit.Usage, "", "unknown property changes")
+}
+
+func TestPropsReportsAnAttemptWithoutAResponse(t *testing.T) {
+	for _, lostResponses := range []int64{0, 1, 100} {
+		var attempts atomic.Int64
+		server := clitest.StartServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodDelete && attempts.Add(1) <= lostResponses {
+				panic(http.ErrAbortHandler)
+			}
+			http.Error(w, "the disk hangs", http.StatusServiceUnavailable)
+		}))
+
+		got := clitest.Run(t, "", "props", "b", "--reset", "--endpoint", server.URL)
+		notes := int64(strings.Count(got.Stderr, "the change may still take effect"))
+		wasRefused := attempts.Load() > lostResponses
+		if notes != min(lostResponses, 1) || got.Code == 0 || wasRefused && got.Code != 5 {
+			t.Errorf("with %d lost responses: %+v", lostResponses, got)
+		}
+	}
 }

@@ -66,8 +66,19 @@ func Full(err error) string { return output.EscapeControls(describe(err).String(
 // Brief returns what went wrong, without details or advice.
 func Brief(err error) string { return output.EscapeControls(describe(err).Problem) }
 
-// describe chooses the message for an error by its type.
+// describe returns the message for an error. The message always mentions a change that may still take effect.
 func describe(err error) Message {
+	m := describeByType(err)
+
+	note := client.ErrChangeUnconfirmed.Error()
+	if errors.Is(err, client.ErrChangeUnconfirmed) && !strings.Contains(m.String(), note) {
+		m.Problem += "; " + note
+	}
+	return m
+}
+
+// describeByType chooses the message for an error by its type.
+func describeByType(err error) Message {
 	if e, ok := errors.AsType[*client.NotFoundError](err); ok {
 		if e.Receipt.Expired > 0 {
 			return Message{Problem: e.Key.String() + " has expired"}

@@ -139,7 +139,7 @@ func (s *Service) CreateBuiltInType(ctx context.Context, name string) error {
 		return err
 	}
 	if err := s.Objects.Hung(); err != nil && !s.Set().HasType(name) {
-		return err
+		return fmt.Errorf("%w; send the request to another node", err)
 	}
 	b := &s.builtIn
 	b.mu.Lock()

@@ -132,7 +132,7 @@ func (s *Service) ApplyAll(ctx context.Context, changes []props.Change) error {
 		return rpc.ErrNoRing
 	}
 	if err := s.Objects.Hung(); err != nil && len(changes) > 0 {
-		return err
+		return fmt.Errorf("%w; send the request to another node", err)
 	}
 	for _, c := range changes {
 		if c.CreatesType(s.Props.Set()) && len(changes) > 1 {
