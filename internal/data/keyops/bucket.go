@@ -41,10 +41,30 @@ func (c *Config) KindOfType(k ring.Key) TypeKind {
 func (op *Op) LoadBucket() {
 	set := op.Config.Properties.Set()
 	op.Bucket = set.Bucket(op.Key.Type, op.Key.Bucket)
+	op.useUnsavedProperties(set)
 	t, builtIn := props.BuiltInDataType(op.Key.Type)
 	op.dataTypeMissing = builtIn && !set.HasType(op.Key.Type)
 	if op.dataTypeMissing {
 		op.Bucket.DataType = t
+	}
+}
+
+// useUnsavedProperties updates op.Bucket with the changes that this node has received but not saved. A
+// node with a faulty disk still coordinates writes, and an outdated ttl or sibling policy would lose them.
+func (op *Op) useUnsavedProperties(saved *props.Set) {
+	if op.Config.LatestProperties == nil {
+		return
+	}
+	latest := op.Config.LatestProperties()
+	if latest == saved {
+		return
+	}
+
+	// The saved properties have already decided how the key is served.
+	bucket := latest.Bucket(op.Key.Type, op.Key.Bucket)
+	isSameKind := bucket.Consistent == op.Bucket.Consistent && bucket.DataType == op.Bucket.DataType
+	if isSameKind {
+		op.Bucket = bucket
 	}
 }
 

@@ -47,6 +47,8 @@ type Config struct {
 	Coordinator  Coordinator
 	Linearizable Linearizable // nil if the node does not serve consistent types
 	Properties   interface{ Set() *props.Set }
+	// LatestProperties is props.Store.Latest, or nil.
+	LatestProperties func() *props.Set
 	// PlainContexts reports whether a member runs version 0.1.0, which accepts only the original form of contexts. It is called
 	// after the replicas have replied, because a node that has just started learns the versions while the request waits.
 	PlainContexts    func() bool

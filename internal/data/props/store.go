@@ -130,6 +130,9 @@ func (s *Store) SetRing(r *ring.Ring) {
 // Set returns the current properties.
 func (s *Store) Set() *Set { return s.Table().Set() }
 
+// Latest returns the properties including the received changes that are not saved; see [Table.Latest].
+func (s *Store) Latest() *Set { return s.Table().Latest() }
+
 // Digest returns a hash that is equal on nodes with the same properties.
 func (s *Store) Digest() uint64 { return s.Set().Digest() }
 

@@ -44,6 +44,7 @@ type Table struct {
 	cfg     Config
 	limits  limits
 	current atomic.Pointer[Set]
+	unsaved unsavedChanges
 	// writeMu serializes changes. It is held while Save runs, because the next change must not
 	// build on a Set that might not become durable. Readers never take it.
 	writeMu sync.Mutex
@@ -159,12 +160,13 @@ func (t *Table) Apply(changes ...Change) (delta []byte, err error) {
 
 // Merge durably merges a delta or a whole document from another node, and reports whether it
 // contained anything new. It returns an error if the data is corrupt (ErrCorrupt) or has a newer
-// format, or if Save or Append fails. After an error, nothing has been merged.
+// format, or if Save or Append fails. After a failed save, only [Table.Latest] has the changes.
 func (t *Table) Merge(document []byte) (merged bool, err error) {
 	states, err := decodeDocument(document)
 	if err != nil {
 		return false, err
 	}
+	t.unsaved.add(t.Set(), states) // This precedes the lock, whose holder may be waiting for the disk.
 	t.writeMu.Lock()
 	defer t.writeMu.Unlock()
 	next, changed := t.Set().merge(states)
