@@ -1,11 +1,14 @@
 package node_test
 
 import (
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"cartwheel/antientropy"
+	"cartwheel/internal/base/fsync"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -66,11 +69,42 @@ func wantMetadataChangesRefused(t *testing.T, m *nodetest.Node) {
 		{"POST", "/v1/cluster/change/pause", ""},
 		{"POST", "/v1/cluster/data-loss/acknowledge", `{"ids":["3f2a9c01b7de"]}`},
 	} {
-		nodetest.WantContains(t, m.Want(503, r.method, r.path, r.body, "Content-Type", "application/json"), "the disk hangs")
+		refusal := m.Want(503, r.method, r.path, r.body, "Content-Type", "application/json")
+		nodetest.WantContains(t, refusal, "the disk hangs")
+		nodetest.WantContains(t, refusal, "another node")
 	}
 
 	nodetest.WantContains(t, m.Want(200, "POST", "/v1/cluster/scrub", ""), "the disk hangs")
 	if m.Props.Set().HasType("counters") {
 		t.Error("the node has saved a built-in type")
 	}
+}
+
+func TestShutdownStopsServingWhileAWorkerWaitsForTheDisk(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		thaw := make(chan struct{})
+		defer close(thaw)
+		stopObserving := fsync.Observe(func(f *os.File) error {
+			if strings.Contains(f.Name(), antientropy.ScrubFile) {
+				<-thaw
+			}
+			return nil
+		})
+		defer stopObserving()
+		m := env.StartCluster(1, nodetest.TwoPartitions)[0]
+
+		m.Cancel()
+		time.Sleep(time.Millisecond)
+		if !strings.Contains(env.Logs.String(), "a shutdown was requested") {
+			t.Error("the log does not confirm the request")
+		}
+
+		time.Sleep(20 * time.Second)
+		if !strings.Contains(env.Logs.String(), "jobs=[scrub]") {
+			t.Error("the log does not name the job that waits")
+		}
+		if resp, err := m.Request("GET", "/readyz", ""); err == nil {
+			t.Errorf("the node still serves clients: %v", resp)
+		}
+	})
 }

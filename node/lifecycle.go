@@ -42,6 +42,7 @@ func (n *Node) Run(ctx context.Context) error {
 		defer cancel()
 		select {
 		case <-callerCtx.Done():
+			n.logShutdownRequest()
 			n.drainer.Drain(ctx)
 		case <-ctx.Done():
 		}
@@ -57,10 +58,19 @@ func (n *Node) Run(ctx context.Context) error {
 	// This is not a worker, because workers start after joining, and a node may need new
 	// certificates in order to join.
 	wg.Go(func() { n.pollFiles(ctx) })
+	stopServing := sync.OnceValue(func() error {
+		n.log.Info("node is shutting down")
+		return n.stopServing()
+	})
+	// Nothing interrupts a worker that waits for the disk, and the node must not go on serving
+	// without its other workers.
+	n.workers.OnSlowStop = func(names []string) {
+		n.log.Warn("the shutdown waits for background jobs; if this lasts, check the disk", "jobs", names)
+		_ = stopServing() // The call below returns the same error.
+	}
 	// Joining and stopping run on the same goroutine, so that they never overlap.
 	err := n.joinAndRunWorkers(ctx)
-	n.log.Info("node is shutting down")
-	stopErr := n.stopServing()
+	stopErr := stopServing()
 	n.actors.RequestToken()
 	cancel()
 	wg.Wait()
@@ -68,6 +78,15 @@ func (n *Node) Run(ctx context.Context) error {
 	n.logDedup.Flush(time.Now())
 	n.log.Info("node stopped", "clean", err == nil)
 	return err
+}
+
+// logShutdownRequest confirms the request before any step that can wait for the disk.
+func (n *Node) logShutdownRequest() {
+	if err := n.store.Hung(); err != nil {
+		n.log.Warn("a shutdown was requested, but the node cannot exit until its disk responds", "err", err)
+		return
+	}
+	n.log.Info("a shutdown was requested")
 }
 
 // startHTTP runs serveHTTP in the background, unless a slow start has already done so.

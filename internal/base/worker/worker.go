@@ -5,6 +5,7 @@ package worker
 import (
 	"context"
 	"runtime/pprof"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -52,8 +53,15 @@ func Every(interval time.Duration, step func(ctx context.Context)) func(context.
 	}
 }
 
+// slowStopTime is how long canceled workers may run before Group.OnSlowStop is called.
+const slowStopTime = 5 * time.Second
+
 // Group is a set of workers that start and stop together. The zero value is an empty group.
 type Group struct {
+	// OnSlowStop, if set, receives the names of the workers that still run a few seconds after their
+	// cancellation. Run calls it at most once, on Run's goroutine, and then continues to wait.
+	OnSlowStop func(names []string)
+
 	workers []Worker
 }
 
@@ -67,8 +75,10 @@ func (g *Group) Add(workers ...Worker) { g.workers = append(g.workers, workers..
 // cancellation, because the cancellation has usually caused them.
 func (g *Group) Run(ctx context.Context) error {
 	running, ctx := errgroup.WithContext(ctx)
-	for _, w := range g.workers {
+	hasStopped := make([]atomic.Bool, len(g.workers))
+	for i, w := range g.workers {
 		running.Go(func() error {
+			defer hasStopped[i].Store(true)
 			pprof.SetGoroutineLabels(pprof.WithLabels(ctx, pprof.Labels("worker", w.Name)))
 			if err := w.Run(ctx); ctx.Err() == nil {
 				return err
@@ -77,7 +87,29 @@ func (g *Group) Run(ctx context.Context) error {
 		})
 	}
 	<-ctx.Done()
-	return running.Wait()
+
+	result := make(chan error, 1)
+	go func() { result <- running.Wait() }()
+	select {
+	case err := <-result:
+		return err
+	case <-time.After(slowStopTime):
+		g.reportSlowStop(hasStopped)
+		return <-result
+	}
+}
+
+func (g *Group) reportSlowStop(hasStopped []atomic.Bool) {
+	var names []string
+	for i, w := range g.workers {
+		if !hasStopped[i].Load() {
+			names = append(names, w.Name)
+		}
+	}
+
+	if g.OnSlowStop != nil && len(names) > 0 {
+		g.OnSlowStop(names)
+	}
 }
 
 // Metrics returns the samples of all workers.
