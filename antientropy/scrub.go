@@ -17,6 +17,8 @@ import (
 const (
 	// scrubRetryDelay is the delay after a failed step.
 	scrubRetryDelay = time.Minute
+	// scrubResumeInterval is how often an interrupted scrub checks whether the store is still read-only.
+	scrubResumeInterval = time.Second
 	// scrubSaveInterval is the minimum time between two saves that only record progress, because
 	// each save costs two syncs.
 	scrubSaveInterval = time.Second
@@ -174,6 +176,10 @@ func (s *Scrubber) stepIfDue(ctx context.Context) time.Duration {
 			s.lastErr.Store(&err)
 			s.log.Warn("the scrub was interrupted by an error; will retry", "partition", r.Done, "err", err)
 		}
+		if s.cfg.Fenced() != nil {
+			s.awaitWritableStore(ctx)
+			return 0
+		}
 		if cluster.IsUnreadable(err) {
 			return cluster.UnreadableRetryDelay // The disk may return, or the store may give up the sector.
 		}
@@ -189,6 +195,21 @@ func (s *Scrubber) stepIfDue(ctx context.Context) time.Duration {
 	s.log.Info("the scrub has finished checking all records", "records", r.Records,
 		"damaged_records", r.DamagedRecords, "damaged_tables", r.DamagedTables)
 	return 0
+}
+
+// awaitWritableStore waits until the store accepts writes again, and then clears the scrub's error,
+// which no longer applies. It returns early if ctx is done or an operator starts a round.
+func (s *Scrubber) awaitWritableStore(ctx context.Context) {
+	for s.cfg.Fenced() != nil {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.forced:
+			return
+		case <-time.After(scrubResumeInterval):
+		}
+	}
+	s.lastErr.Store(nil)
 }
 
 // updateState replaces the state with next, unless Force has replaced old in the meantime. It saves

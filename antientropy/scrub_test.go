@@ -80,3 +80,36 @@ func TestScrub(t *testing.T) {
 		}
 	})
 }
+
+func TestScrubResumesWhenTheStoreAcceptsWritesAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 8)
+		c.buildTrees()
+		m := c.nodes[0].manager()
+		thaw := time.Now().Add(10 * time.Second)
+		m.cfg.Fenced = func() error {
+			if time.Now().Before(thaw) {
+				return errors.New("the disk hangs")
+			}
+			return nil
+		}
+		c.start()
+		defer c.shutdown()
+
+		s := NewScrubber(m, new(fakeDisk), ScrubState{Round: Round{Forced: true}})
+		ctx, cancel := context.WithDeadline(t.Context(), thaw.Add(3*time.Second))
+		defer cancel()
+		var running sync.WaitGroup
+		running.Go(func() { s.Run(ctx) })
+
+		synctest.Wait()
+		if s.Status().Err == nil {
+			t.Error("the scrub does not report the hang")
+		}
+
+		running.Wait()
+		if st := s.Status(); st.Err != nil || !st.Last.Forced {
+			t.Errorf("the round has not finished after the hang: %+v", st)
+		}
+	})
+}

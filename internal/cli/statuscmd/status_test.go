@@ -131,6 +131,20 @@ anti-entropy between n1 and n3: 13 of 16 partitions verified since a node went d
 	clitest.Run(t, "", "status").Expect(t, "repair", 0, want)
 }
 
+func TestStatusTableShowsReadErrors(t *testing.T) {
+	clitest.ServeJSON(t, "/cluster", `{"ring_version":1,"settled":true,"members":[
+		{"name":"n1","status":"member","alive":true,"storage":"ok","zone":"a"},
+		{"name":"n2","status":"member","alive":true,"storage":"ok","zone":"b"}],
+		"verdict":{"state":"trouble","findings":[
+		{"state":"trouble","kind":"disk","member":"n1","what":"the disk of n1 fails its reads (input/output error)"},
+		{"state":"trouble","kind":"disk","member":"n2","what":"n2 has only 1 GiB of free disk space"}]}}`)
+
+	got := clitest.Run(t, "", "status")
+	if !strings.Contains(got.Stdout, "read-errors  a") || !strings.Contains(got.Stdout, "ok           b") {
+		t.Errorf("want read errors only on n1, got %+v", got)
+	}
+}
+
 func TestStatus(t *testing.T) {
 	clitest.ServeJSON(t, "/cluster", `{"ring_version":17,"settled":true,"cluster":"c","node":"n1","fenced":"the disk is full","members":[
 		{"name":"node-\u001b[31m2","uuid":"77","status":"leaving","alive":false,"storage":"ok","zone":"","partitions":0,"share":0},

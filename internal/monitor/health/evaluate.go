@@ -175,7 +175,7 @@ func (e *evaluator) checkMember(m Member) {
 	if r.ReadFault != "" {
 		e.blockedUntil[m.Name] = "when its disk works again"
 		e.add(Finding{State: Degraded, Kind: KindLowDiskSpace, Member: m.Name,
-			What: "the disk of " + m.Name + " fails its reads (" + r.ReadFault + ")",
+			What: "the disk of " + m.Name + readFaultText + r.ReadFault + ")",
 			Do: "check the disk or the storage system; the node resumes without a restart when the disk works again; " +
 				"if the fault persists, replace the disk as docs/operate/disk-failures.md describes"})
 	}
