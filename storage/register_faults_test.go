@@ -109,6 +109,7 @@ func TestFullDiskStoresRecoveredRecordsButNoProposals(t *testing.T) {
 			t.Error(err)
 		}
 		d.setFree(0)
+		defer d.setFree(1 << 30) // A plain build leaves Badger running if it has no space to close.
 		wantNoSpace(t, "a floor at 0 bytes", s.RaiseFloor(6))
 		if err := s.RaiseFloor(0); err != nil || s.Acceptor().Floor != 5 {
 			t.Errorf("waiting for the queue at 0 bytes: %v, and the floor is %d", err, s.Acceptor().Floor)
