@@ -159,14 +159,17 @@ func (t *Table) readBlock(idx int, useCache bool) (*Block, error) {
 // adjacent to one of its neighbours. One is enough, because the other neighbour's entry may be corrupt.
 func (t *Table) hasValidOffset(idx int) bool {
 	var b, other fb.BlockOffset
-	switch t.offsets(&b, idx); idx {
+	t.offsets(&b, idx)
+	start, end := b.Offset(), b.Offset()+b.Len() // The entry can be evicted while a neighbour is loaded.
+
+	switch idx {
 	case 0:
-		return b.Offset() == 0
+		return start == 0
 	case t.offsetsLength() - 1:
-		return int(b.Offset()+b.Len()) == t.indexStart
+		return int(end) == t.indexStart
 	}
-	return t.offsets(&other, idx-1) && other.Offset()+other.Len() == b.Offset() ||
-		t.offsets(&other, idx+1) && b.Offset()+b.Len() == other.Offset()
+	return t.offsets(&other, idx-1) && other.Offset()+other.Len() == start ||
+		t.offsets(&other, idx+1) && end == other.Offset()
 }
 
 // block function return `},

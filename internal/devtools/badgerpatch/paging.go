@@ -6,7 +6,7 @@ var pagingPatches = []patch{
 		name: "load-pages",
 		reason: "A page fault holds one of Go's processors until the disk responds, so a few cold reads stop the whole " +
 			"process. Each page of a block also takes a disk operation of its own. A page fault whose read fails slowly may never end.",
-		tests: []string{"TestColdReadsCauseNoMajorFaults", "TestFailedLoadIsNotTouched"},
+		tests: []string{"TestColdReadsCauseNoMajorFaults", "TestFailedLoadIsNotTouched", "TestEvictionDuringALoadCausesNoFault"},
 		edits: []edit{
 			{"options.go", "\t\tDataKey:              dk,\n", "\t\tDataKey:              dk,\n\t\tPagers:               db.pagerSource(),\n"},
 			{"options.go", "func buildTableOptions(", `func (db *DB) pagerSource() table.PagerSource {
@@ -30,9 +30,9 @@ func buildTableOptions(`},
 			{"table/iterator.go", "\t\treturn y.CompareKeys(ko.KeyBytes(), key) > 0\n\t})\n",
 				"\t\treturn y.CompareKeys(ko.KeyBytes(), key) > 0\n\t})\n\titr.t.loadBlockPair(idx, key)\n"},
 			{"table/table.go", "offsets(ko *fb.BlockOffset, i int) bool {\n",
-				"offsets(ko *fb.BlockOffset, i int) bool {\n\tif t.pager != nil && !t.pager.IsIndexInMemory(t.indexStart) {\n\t\tt.loadIndexEntry(i)\n\t}\n"},
+				"offsets(ko *fb.BlockOffset, i int) bool {\n\tif t.pager != nil && !t.pager.IsIndexInMemory(t.indexStart) {\n\t\tt.loadTogether(func() { t.loadIndexEntry(i) })\n\t}\n"},
 			{"table/table.go", "\"DoesNotHave_ALL\", 1)\n",
-				"\"DoesNotHave_ALL\", 1)\n\tif t.pager != nil && !t.pager.IsIndexInMemory(t.indexStart) {\n\t\tt.loadFilterBits(hash)\n\t}\n"},
+				"\"DoesNotHave_ALL\", 1)\n\tif t.pager != nil && !t.pager.IsIndexInMemory(t.indexStart) {\n\t\tt.loadTogether(func() { t.loadFilterBits(hash) })\n\t}\n"},
 
 			// An iterator can stay in one block for minutes.
 			{"table/iterator.go", "\tbpos int\n", "\tbpos int\n\tepoch uint32 // in which the current block was last known to be in memory\n"},
@@ -82,6 +82,19 @@ func (t *Table) mustSucceed(failedAt int, ok bool) {
 }
 
 func (t *Table) mustLoad(offset, size int) { t.mustSucceed(t.pager.Load(offset, size)) }
+
+// loadTogether runs a series of loads. It repeats a series that has outlasted its epoch, because the
+// earlier pages can be evicted while a later load waits.
+func (t *Table) loadTogether(loadAll func()) {
+	const maxPasses = 3
+	for range maxPasses {
+		epoch := t.pager.Epoch()
+		loadAll()
+		if t.pager.Epoch() == epoch {
+			return
+		}
+	}
+}
 
 // indexLayout locates the parts of the index, which is a FlatBuffer, in the file.
 type indexLayout struct {
@@ -156,8 +169,13 @@ func (t *Table) loadBlockPair(idx int, key []byte) {
 		return
 	}
 	var first, second fb.BlockOffset
-	if t.offsets(&second, idx) && y.SameKey(second.KeyBytes(), key) && t.offsets(&first, idx-1) {
-		t.pager.Load(int(first.Offset()), int(first.Len()+second.Len()))
+	if !t.offsets(&second, idx) || !y.SameKey(second.KeyBytes(), key) {
+		return
+	}
+
+	secondLen := second.Len() // The entry can be evicted while the other entry is loaded.
+	if t.offsets(&first, idx-1) {
+		t.pager.Load(int(first.Offset()), int(first.Len()+secondLen))
 	}
 }
 

@@ -5,6 +5,7 @@
 // mapped file therefore calls [Mapping.Load] before it touches a range:
 //
 //  1. If the pages were in memory during the last second, Load returns without a system call.
+//     Load skips this step while the disk is slow.
 //  2. If the kernel says that the pages are in memory, Load remembers that, and returns.
 //  3. Otherwise, Load waits for one of the [Disk]'s slots, gives up its processor, and reads the
 //     range into the page cache in one operation.

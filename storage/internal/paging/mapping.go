@@ -67,7 +67,7 @@ func (m *Mapping) IsInMemory(offset, size int) bool {
 		bit := uint32(1) << (page % groupPages)
 
 		pages, isValid := m.groups[group].get(epoch)
-		isKnown := isValid && pages&bit != 0
+		isKnown := isValid && pages&bit != 0 && !m.disk.isSlow()
 		if !isKnown && m.examine(group)&bit == 0 {
 			return false
 		}
@@ -78,6 +78,9 @@ func (m *Mapping) IsInMemory(offset, size int) bool {
 // IsIndexInMemory reports whether a search may skip the Load before each of its many small accesses
 // to the index, which extends to the end of the file. All calls must pass the same indexStart.
 func (m *Mapping) IsIndexInMemory(indexStart int) bool {
+	if m.disk.isSlow() {
+		return false
+	}
 	if value, isValid := m.index.get(m.disk.epoch.Load()); isValid {
 		return value == 1
 	}

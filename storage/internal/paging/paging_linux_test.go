@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -47,6 +49,72 @@ func TestLoadReturnsTheFailedOffset(t *testing.T) {
 			t.Errorf("the load from %d returned %d, %v", offset, failedAt, ok)
 		}
 	}
+}
+
+// mapCachedFile returns the Mapping of a new file whose pages are in memory.
+func mapCachedFile(t *testing.T, size int) *Mapping {
+	file := createFile(t)
+	_, err := file.Write(make([]byte, size))
+	must(t, err)
+
+	data, err := unix.Mmap(int(file.Fd()), 0, size, unix.PROT_READ, unix.MAP_SHARED)
+	must(t, err)
+	t.Cleanup(func() { must(t, unix.Munmap(data)) })
+
+	return NewDisk(1, 1).NewMapping(file, data)
+}
+
+// In this test and the next, a truncation takes the place of an eviction.
+func TestSlowLoadNoticesTheLossOfItsEarlierPages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size, readable, kept = 192 << 10, 128 << 10, 64 << 10
+		m := mapCachedFile(t, size)
+		must(t, m.file.Truncate(readable))
+
+		m.disk.readAt = func(fd uintptr, buffer []byte, offset int64) (int, error) {
+			n, err := readBlocking(fd, buffer, offset)
+			time.Sleep(2 * slowRead)
+			must(t, m.file.Truncate(kept))
+			return n, err
+		}
+
+		if failedAt, ok := m.Load(0, size); ok || failedAt != kept {
+			t.Errorf("the load returned %d, %v, want a failure at %d", failedAt, ok, kept)
+		}
+	})
+}
+
+func TestSlowDiskReliesOnNoEarlierCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 64 << 10
+		m := mapCachedFile(t, size)
+
+		resume := make(chan struct{})
+		m.disk.readAt = func(uintptr, []byte, int64) (int, error) {
+			<-resume
+			return 0, unix.EIO
+		}
+		go m.disk.load(m.file, 0, size)
+		time.Sleep(2 * slowRead)
+
+		m.IsInMemory(0, size)
+		m.IsIndexInMemory(0)
+		must(t, m.file.Truncate(0))
+		if m.IsInMemory(0, size) || m.IsIndexInMemory(0) {
+			t.Error("evicted pages count as being in memory while a read hangs")
+		}
+
+		close(resume)
+		time.Sleep(slowPeriod / 2)
+		if !m.disk.isSlow() {
+			t.Error("the disk counts as fast just after a slow read")
+		}
+
+		time.Sleep(slowPeriod)
+		if m.disk.isSlow() {
+			t.Error("the disk still counts as slow")
+		}
+	})
 }
 
 func TestRefusedReadIsNoDiskFault(t *testing.T) {
