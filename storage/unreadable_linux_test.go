@@ -167,7 +167,7 @@ func TestUnreadableTablesAreNotLost(t *testing.T) {
 		for _, fails := range []pageFilter{wholeDisk, u.allButIndex()} {
 			u.fail(fails)
 			u.expectUnreadable(scatteredKey(0))
-			time.Sleep(2 * sector.Patience)
+			sleepThroughTrials(2 * sector.Patience)
 			u.expectUnreadable(scatteredKey(0))
 			if _, err := u.scrub(); !errors.Is(err, ErrUnreadable) {
 				t.Errorf("the scrub returned %v", err)
@@ -200,7 +200,7 @@ func TestCompactionKeepsUnreadableInput(t *testing.T) {
 			if u.db.RunCompaction(t.Context(), 0, 0) {
 				t.Fatal("a compaction has replaced a table that it could not read")
 			}
-			time.Sleep(sector.Patience + time.Minute)
+			sleepThroughTrials(sector.Patience + time.Minute)
 		}
 
 		u.fail(nothing)
@@ -221,7 +221,7 @@ func TestUnreadableSector(t *testing.T) {
 			if n := countMissing(u.Store, unreadableRecords); n > 0 || u.hasReportedLoss() {
 				t.Fatalf("%d records were given up too early", n)
 			}
-			time.Sleep(sector.Patience * 2 / 3)
+			sleepThroughTrials(sector.Patience * 2 / 3)
 		}
 
 		if corrupt, err := u.scrub(); corrupt != 1 || err != nil || u.db.HasTable(1) {
@@ -245,7 +245,7 @@ func TestBadSectorInAnIndexFailsTheStore(t *testing.T) {
 			if _, err := u.Get(scatteredKey(0)); !errors.Is(err, ErrUnreadable) {
 				t.Errorf("the read returned %v", err)
 			}
-			time.Sleep(sector.Patience + time.Minute)
+			sleepThroughTrials(sector.Patience + time.Minute)
 		}
 		if !errors.Is(u.Failed(), sector.ErrBad) {
 			t.Errorf("the store's failure is %v", u.Failed())
@@ -264,7 +264,7 @@ func TestUnreadableBlobFile(t *testing.T) {
 		u := newUnreadableStore(t)
 		u.fail(func(path string, _ int) bool { return !strings.HasSuffix(path, disk.TableSuffix) })
 		u.expectUnreadable(key("large"))
-		time.Sleep(2 * sector.Patience)
+		sleepThroughTrials(2 * sector.Patience)
 		u.expectUnreadable(key("large"))
 
 		u.fail(nothing)
@@ -274,7 +274,7 @@ func TestUnreadableBlobFile(t *testing.T) {
 		u.cache.clear()
 		u.fail(func(path string, _ int) bool { return path == file })
 		u.expectUnreadable(key("large"))
-		time.Sleep(2 * sector.Patience)
+		sleepThroughTrials(2 * sector.Patience)
 		if _, err := u.Get(key("large")); !errors.Is(err, ErrCorrupt) || !u.hasReportedLoss() {
 			t.Errorf("a bad sector in a blob file returned %v", err)
 		}
@@ -311,4 +311,11 @@ func TestStartWaitsForUnreadableFiles(t *testing.T) {
 			}
 		})
 	}
+}
+
+// sleepThroughTrials also waits for a trial that is due at the end of the sleep, which would race with
+// the next step of the test.
+func sleepThroughTrials(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
 }

@@ -53,14 +53,14 @@ func TestOnlyAFewPagesOfAFileCanBeBad(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newScratchedFile(t, failing)
 			f.expect(t, 1, ErrUnreadable)
-			time.Sleep(3 * Patience) // This is too short to try each of 150 pages.
+			sleepThroughTrials(3 * Patience) // This is too short to try each of 150 pages.
 			f.expect(t, 1, ErrUnreadable)
 			if err := f.Fault(); !errors.Is(err, errWideFault) {
 				t.Errorf("the fault is %v", err)
 			}
 
 			f.failing.Store(MaxBadPages)
-			time.Sleep(3 * Patience)
+			sleepThroughTrials(3 * Patience)
 			f.expect(t, 1, ErrBad)
 			if err := f.Fault(); err != nil {
 				t.Errorf("the fault outlasts the verdict: %v", err)
@@ -73,12 +73,12 @@ func TestBadSectorDoesNotCondemnALaterWideFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newScratchedFile(t, 1)
 		f.expect(t, 1, ErrUnreadable)
-		time.Sleep(3 * Patience)
+		sleepThroughTrials(3 * Patience)
 		f.expect(t, 1, ErrBad)
 
 		f.failing.Store(150)
 		f.expect(t, 3, ErrUnreadable)
-		time.Sleep(3 * Patience)
+		sleepThroughTrials(3 * Patience)
 		f.expect(t, 3, ErrUnreadable)
 		f.expect(t, 1, ErrUnreadable)
 	})
@@ -91,7 +91,7 @@ func TestReadAroundBadSectorsReturnsAllOtherBytes(t *testing.T) {
 			t.Errorf("before the trials, the result is %v", err)
 		}
 
-		time.Sleep(3 * Patience)
+		sleepThroughTrials(3 * Patience)
 		clear(f.content[pageBytes:][:pageBytes])
 		clear(f.content[3*pageBytes:][:pageBytes])
 		if got, err := f.ReadAroundBadSectors(f.path); err != nil || !bytes.Equal(got, f.content) {

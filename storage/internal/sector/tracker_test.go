@@ -63,7 +63,7 @@ func TestOnlyALastingAndLocalFaultIsABadSector(t *testing.T) {
 					}
 				}
 
-				time.Sleep(Patience)
+				sleepThroughTrials(Patience)
 				if err := tracker.ExamineFault(filepath.Join(dir, "a"), pageBytes); !errors.Is(err, c.want) {
 					t.Errorf("the result is %v, want %v", err, c.want)
 				}
@@ -84,7 +84,7 @@ func TestOutageAfterABadSectorLosesNothingMore(t *testing.T) {
 		}
 
 		expect(1, ErrUnreadable)
-		time.Sleep(Patience + time.Second)
+		sleepThroughTrials(Patience + time.Second)
 		expect(3, ErrBad)
 		expect(2, nil)
 
@@ -125,7 +125,7 @@ func TestTwoSmallFilesCanBothBeBad(t *testing.T) {
 					t.Errorf("%s: the result is %v, want %v", name, err, want)
 				}
 			}
-			time.Sleep(2 * Patience)
+			sleepThroughTrials(2 * Patience)
 		}
 	})
 }
@@ -141,7 +141,7 @@ func TestFileWithoutItsBadSectorNeedsNewTrials(t *testing.T) {
 			if err := tracker.ExamineFault(filepath.Join(dir, "a"), page*pageBytes); !errors.Is(err, ErrUnreadable) {
 				t.Errorf("the first failure of page %d returned %v", page, err)
 			}
-			time.Sleep(Patience + time.Second)
+			sleepThroughTrials(Patience + time.Second)
 		}
 	})
 }
@@ -163,7 +163,7 @@ func TestManyFailedFilesAreAnOutage(t *testing.T) {
 			if err := tracker.ExamineFault(filepath.Join(dir, "a"), 0); !errors.Is(err, ErrUnreadable) {
 				t.Errorf("the result is %v", err)
 			}
-			time.Sleep(2 * Patience)
+			sleepThroughTrials(2 * Patience)
 		}
 	})
 }
@@ -184,7 +184,14 @@ func TestOutageBetweenTwoQuickTrials(t *testing.T) {
 			if err := tracker.ExamineFault(filepath.Join(dir, "a"), page*pageBytes); !errors.Is(err, ErrUnreadable) {
 				t.Errorf("page %d: the result is %v", page, err)
 			}
-			time.Sleep(Patience + time.Second)
+			sleepThroughTrials(Patience + time.Second)
 		}
 	})
+}
+
+// sleepThroughTrials also waits for a trial that is due at the end of the sleep, which would race with
+// the next step of the test.
+func sleepThroughTrials(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
 }
