@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -94,7 +95,8 @@ func TestSlowDiskReliesOnNoEarlierCheck(t *testing.T) {
 			<-resume
 			return 0, unix.EIO
 		}
-		go m.disk.load(m.file, 0, size)
+		var loader sync.WaitGroup
+		loader.Go(func() { m.disk.load(m.file, 0, size) })
 		time.Sleep(2 * slowRead)
 
 		m.IsInMemory(0, size)
@@ -105,6 +107,7 @@ func TestSlowDiskReliesOnNoEarlierCheck(t *testing.T) {
 		}
 
 		close(resume)
+		loader.Wait()
 		time.Sleep(slowPeriod / 2)
 		if !m.disk.isSlow() {
 			t.Error("the disk counts as fast just after a slow read")
