@@ -253,7 +253,7 @@ func (t *Tracker) try(s suspect) {
 	}
 }
 
-// judge surveys the file of a suspect that has failed all its trials, and logs the verdict.
+// judge surveys the file of a suspect that has failed all its trials, and logs the result.
 func (t *Tracker) judge(s suspect) (bad []page, isWide bool) {
 	bad, err := t.survey(s.page)
 	isWide = errors.Is(err, errWideFault)
