@@ -34,6 +34,9 @@ func (s *Store) applyOp(b *batch, o *op) {
 	case opFloor:
 		s.applyFloor(b, o)
 		return
+	case opIngest:
+		s.applyIngest(b, o)
+		return
 	}
 	r := b.records[o.key]
 	if r == nil {

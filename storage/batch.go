@@ -62,6 +62,7 @@ type batch struct {
 	indexer     Indexer          // set only if the disk is so full that index entries must be counted
 
 	reapEpoch uint64 // written after the records, if it exceeds the stored epoch
+	ingestion *op    // if set, this is the only operation of the batch
 
 	acceptor          *register.Acceptor // written before the records, if the batch changes it
 	syncBeforeVisible bool               // the batch changes a linearizable key

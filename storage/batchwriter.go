@@ -91,6 +91,9 @@ func (s *Store) writeBatch(b *batch) error {
 	if err := s.derived.ApplyRules(&w.Batch); err != nil {
 		return err
 	}
+	if b.isIngestion() {
+		return s.writeIngestion(&w, b.ingestion)
+	}
 	if err := s.encodeRecords(b.dirty, s.derived.Indexer); err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ func TestOnlyOtherKeysOvertakeAColdWrite(t *testing.T) {
 		warmErr := <-put("warm", "warm")
 		s.submit(&op{
 			kind:         opSnapshot,
-			onSnapshot:   func() { order = append(order, "snapshot") },
+			onSnapshot:   func(uint64) { order = append(order, "snapshot") },
 			doneSnapshot: func(at uint64, _ error) { s.db.Snapshots.Release(at) },
 		})
 		third := put("cold", "third")

@@ -95,7 +95,7 @@ func TestCommitterTakesSnapshotsBetweenBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakePipeline(t)
 		f.merge("a")
-		f.push(&op{kind: opSnapshot, onSnapshot: func() { f.note("began") }, doneSnapshot: func(_ uint64, err error) { f.note(fmt.Sprint("scan: ", err)) }})
+		f.push(&op{kind: opSnapshot, onSnapshot: func(uint64) { f.note("began") }, doneSnapshot: func(_ uint64, err error) { f.note(fmt.Sprint("scan: ", err)) }})
 		f.merge("b")
 		f.expect(1, "apply a")
 		f.finish(nil, true)

@@ -112,6 +112,10 @@ type Config struct {
 	// store then writes no blob files.
 	RemoveBlobFiles bool
 
+	// MinIngestBytes is the size of the smallest table that [Store.Ingest] writes. Each table costs three
+	// syncs and an open file. The default is 128 KiB.
+	MinIngestBytes int64
+
 	// MaxValueBytes, MaxObjectBytes and MaxSiblings limit puts. MaxObjectBytes applies to the
 	// encoded object with all its siblings. The defaults are 1 MiB, 16 MiB and 100. Merges are
 	// never rejected for their size.
@@ -201,6 +205,7 @@ func (c Config) WithDefaults() Config {
 	c.StubBytes = cmp.Or(c.StubBytes, c.CacheBytes-c.CacheBytes/4)
 	c.DigestBytes = cmp.Or(c.DigestBytes, 16*mib)
 	c.LargeReads = cmp.Or(c.LargeReads, defaultLargeReads)
+	c.MinIngestBytes = cmp.Or(c.MinIngestBytes, 128<<10)
 	c.MaxValueBytes = cmp.Or(c.MaxValueBytes, 1*mib)
 	c.MaxObjectBytes = cmp.Or(c.MaxObjectBytes, 16*mib)
 	c.MaxSiblings = cmp.Or(c.MaxSiblings, 100)
@@ -253,6 +258,7 @@ func (c Config) Validate() error {
 	check(c.DiskThreads >= 0, "the limit of disk threads must not be negative, got %d", c.DiskThreads)
 	check(c.MinFreeBytes >= 0, "the free-space reserve must not be negative, got %d", c.MinFreeBytes)
 	check(c.MinBlobBytes >= 0, "the minimum size of a blob file must not be negative, got %d", c.MinBlobBytes)
+	check(c.MinIngestBytes > 0, "the minimum size of an ingested table must be positive, got %d", c.MinIngestBytes)
 	check(c.MaxValueBytes > 0, "the value limit must be positive, got %d", c.MaxValueBytes)
 	check(c.MaxDataTypeBytes >= 0, "the data type limit must not be negative, got %d", c.MaxDataTypeBytes)
 	check(c.MaxObjectBytes > 0, "the object limit must be positive, got %d", c.MaxObjectBytes)

@@ -74,7 +74,7 @@ func mixColdWritesAndHangs(t *testing.T, seed uint64) {
 		pending.Add(1)
 		switch n := random.IntN(100); {
 		case n < 3:
-			s.submit(&op{kind: opSnapshot, onSnapshot: func() { checkStored("a snapshot", earlier) }, doneSnapshot: func(at uint64, err error) {
+			s.submit(&op{kind: opSnapshot, onSnapshot: func(uint64) { checkStored("a snapshot", earlier) }, doneSnapshot: func(at uint64, err error) {
 				if err == nil {
 					s.db.Snapshots.Release(at)
 				}

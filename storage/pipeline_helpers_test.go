@@ -173,7 +173,7 @@ func (f *pipelineDriver) drop(name string, k Key, digest uint64) {
 // snapshot queues an opSnapshot, and calls see with a transaction at that snapshot.
 func (f *pipelineDriver) snapshot(name string, see func(txn engine.Snapshot)) {
 	answer := f.startOp(name)
-	f.s.submit(&op{kind: opSnapshot, size: opOverheadBytes, onSnapshot: func() { f.recordEvent("began", nil) },
+	f.s.submit(&op{kind: opSnapshot, size: opOverheadBytes, onSnapshot: func(uint64) { f.recordEvent("began", nil) },
 		doneSnapshot: func(at uint64, err error) {
 			if err == nil {
 				txn := f.s.db.At(at)

@@ -88,7 +88,8 @@ const (
 	opReapEpoch
 	opVote
 	opFloor
-	opAwait // completes after all earlier operations, and delays no later one
+	opAwait  // completes after all earlier operations, and delays no later one
+	opIngest // installs tables in a batch of its own
 )
 
 // op is an operation in the write queue. The fields after the callbacks belong to the committer's
@@ -107,6 +108,7 @@ type op struct {
 	reapEpoch uint64         // for opReapEpoch
 	vote      *voteOp        // for opVote
 	floor     uint64         // for opFloor
+	ingestion *ingestion     // for opIngest
 	sync      bool           // for opMerge
 	cold      bool           // for opMerge
 	recovery  bool           // for opMerge
@@ -118,7 +120,7 @@ type op struct {
 	donePut      func(vclock.Object, error)
 	doneMerge    func(error)
 	doneDrop     func(bool, error)
-	onSnapshot   func()              // for opSnapshot
+	onSnapshot   func(at uint64)     // for opSnapshot
 	doneSnapshot func(uint64, error) // receives the snapshot, and must release it
 
 	result     vclock.Object // for opPut
@@ -133,7 +135,7 @@ type op struct {
 // hasRecord reports whether o reads or changes the record of its key.
 func (o *op) hasRecord() bool {
 	switch o.kind {
-	case opSnapshot, opReapEpoch, opFloor, opAwait:
+	case opSnapshot, opReapEpoch, opFloor, opAwait, opIngest:
 		return false
 	}
 	return true
@@ -157,7 +159,7 @@ func (o *op) complete() {
 	switch o.kind {
 	case opPut:
 		o.donePut(o.result, nil)
-	case opMerge, opReapEpoch, opFloor, opAwait:
+	case opMerge, opReapEpoch, opFloor, opAwait, opIngest:
 		o.doneMerge(nil)
 	case opVote:
 		o.vote.Done(o.vote.result, nil)
@@ -173,7 +175,7 @@ func (o *op) fail(err error) {
 	switch o.kind {
 	case opPut:
 		o.donePut(vclock.Object{}, err)
-	case opMerge, opReapEpoch, opFloor, opAwait:
+	case opMerge, opReapEpoch, opFloor, opAwait, opIngest:
 		o.doneMerge(err)
 	case opVote:
 		o.vote.Done(VoteResult{}, err)

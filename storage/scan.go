@@ -62,13 +62,28 @@ func (s *Store) Scan(r Scan) error {
 	if err := r.validate(); err != nil {
 		return err
 	}
-	at, err := s.acquireSnapshot(r.Began)
+	c := cursor{s: s, scan: r}
+	var onSnapshot func(uint64)
+	if r.Began != nil {
+		// Ingested records can appear in an older snapshot, but not in an iterator that is already open.
+		onSnapshot = func(at uint64) {
+			c.open(at)
+			r.Began()
+		}
+	}
+
+	at, err := s.acquireSnapshot(onSnapshot)
 	if err != nil {
+		c.it.Close()
 		return err
 	}
 	defer s.db.Snapshots.Release(at)
-	c := cursor{s: s, txn: s.db.At(at), scan: r}
-	defer func() { c.it.Close() }()
+
+	if r.Began == nil {
+		c.open(at)
+	}
+	defer c.it.Close()
+
 	// Close waits for this reader, so a long scan must check for it.
 	for !s.db.Snapshots.IsClosed() {
 		k, st, ok := c.next()
@@ -112,7 +127,7 @@ func (r *Scan) keyPrefix() []byte {
 // acquireSnapshot returns a snapshot timestamp, which the caller must release. If onSnapshot is not
 // nil, acquireSnapshot waits until all previously queued writes are durable. The committer then
 // takes the snapshot and calls onSnapshot before it applies further writes.
-func (s *Store) acquireSnapshot(onSnapshot func()) (uint64, error) {
+func (s *Store) acquireSnapshot(onSnapshot func(at uint64)) (uint64, error) {
 	if onSnapshot == nil {
 		return s.db.Snapshots.Acquire()
 	}
@@ -137,6 +152,16 @@ type cursor struct {
 	txn  engine.Snapshot
 	scan Scan
 	it   *engine.Iterator
+
+	openErr    error // why there is no iterator
+	hasStarted bool
+}
+
+// open creates the iterator for a snapshot. It reads nothing from the disk.
+func (c *cursor) open(at uint64) {
+	defer engine.RecoverRead(&c.openErr)
+	c.txn = c.s.db.At(at)
+	c.it, c.openErr = c.txn.NewIterator(c.scan.keyPrefix())
 }
 
 // next returns the next record. ok is false at the end of the range. If corruption has stopped the
@@ -149,10 +174,11 @@ func (c *cursor) next() (k Key, st storedRecord, ok bool) {
 			st, ok = storedRecord{err: err}, false
 		}
 	}()
-	if c.it == nil {
-		if c.it, st.err = c.txn.NewIterator(c.scan.keyPrefix()); st.err != nil {
-			return k, st, false
-		}
+	if c.openErr != nil {
+		return k, storedRecord{err: c.openErr}, false
+	}
+	if !c.hasStarted {
+		c.hasStarted = true
 		if after := c.scan.After; after != (Key{}) {
 			// Appending a zero byte gives the smallest key that is greater than after.
 			c.it.Seek(append(codec.RecordKey(after), 0))

@@ -391,7 +391,7 @@ func TestSnapshotOfAnAbandonedScanIsReleased(t *testing.T) {
 	s := &Store{queue: newQueue(1, 1, 1), db: &engine.Engine{}}
 	s.db.Snapshots = engine.NewSnapshots(5)
 	c := committer{commitEnv: commitEnv{queue: s.queue, snapshots: s.db.Snapshots}}
-	o := &op{kind: opSnapshot, onSnapshot: func() {}, doneSnapshot: func(uint64, error) { t.Error("completed twice") }}
+	o := &op{kind: opSnapshot, onSnapshot: func(uint64) {}, doneSnapshot: func(uint64, error) { t.Error("completed twice") }}
 	if err := c.takeSnapshot(o); err != nil || o.snapshotTS != 5 {
 		t.Fatalf("snapshot %d, %v", o.snapshotTS, err)
 	}
@@ -410,7 +410,7 @@ func TestScanReadsTheSnapshotOfBegan(t *testing.T) {
 	c := committer{commitEnv: commitEnv{queue: s.queue, snapshots: s.db.Snapshots}}
 	got := make(chan uint64, 1)
 	go func() {
-		at, err := s.acquireSnapshot(func() {})
+		at, err := s.acquireSnapshot(func(uint64) {})
 		if err != nil {
 			t.Error(err)
 		}

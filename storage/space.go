@@ -164,12 +164,17 @@ func hasValueNotIn(a, b vclock.Object) bool {
 
 // indexBytes estimates the index entries and their delete markers for changing the object of r to after. It returns 0 if
 // the batch does not count them.
-func (b *batch) indexBytes(r *batchRecord, after vclock.Object) (n int64) {
+func (b *batch) indexBytes(r *batchRecord, after vclock.Object) int64 {
 	if b.indexer == nil || r.key.Hint != "" {
 		return 0
 	}
 	added, removed := derived.DiffEntries(b.indexer.Entries(r.key.Name, r.record.Object), b.indexer.Entries(r.key.Name, after))
-	for _, e := range slices.Concat(added, removed) {
+	return indexEntryBytes(added) + indexEntryBytes(removed)
+}
+
+// indexEntryBytes estimates the space of index entries, or of their delete markers.
+func indexEntryBytes(entries []IndexEntry) (n int64) {
+	for _, e := range entries {
 		n += int64(1 + derived.IDBytes + len(e.Key) + lsm.EntryOverheadBytes)
 	}
 	return n

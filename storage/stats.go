@@ -10,6 +10,7 @@ import (
 // Stats holds the store's counters since Open, and its current state.
 type Stats struct {
 	Gets, Puts, Merges, Drops int64 // operations that the store has processed
+	Ingested                  int64 // the merges that Ingest stored as tables
 
 	Replays         int64 // retried puts whose request id was known, which got no new dot
 	UnchangedMerges int64 // merges that changed nothing and needed no write
@@ -56,7 +57,7 @@ type Stats struct {
 }
 
 type counters struct {
-	gets, puts, merges, drops                             atomic.Int64
+	gets, puts, merges, drops, ingested                   atomic.Int64
 	replays, unchanged, refused, busy, corrupt, conflicts atomic.Int64
 	batches, lookups, stubWrites, maxClockEntries         atomic.Int64
 	lookupTime, slowLookupTime                            atomic.Int64 // nanoseconds
@@ -79,7 +80,7 @@ func (c *counters) recordLookup(start time.Time, bytes int) time.Duration {
 func (s *Store) Stats() Stats {
 	st := Stats{
 		Gets: s.stats.gets.Load(), Puts: s.stats.puts.Load(),
-		Merges: s.stats.merges.Load(), Drops: s.stats.drops.Load(),
+		Merges: s.stats.merges.Load(), Drops: s.stats.drops.Load(), Ingested: s.stats.ingested.Load(),
 		Replays: s.stats.replays.Load(), UnchangedMerges: s.stats.unchanged.Load(), Refused: s.stats.refused.Load(),
 		Busy: s.stats.busy.Load(), Corrupt: s.stats.corrupt.Load(), Conflicts: s.stats.conflicts.Load(),
 		Batches: s.stats.batches.Load(), Transactions: s.db.Transactions.Load(),

@@ -69,6 +69,7 @@ type Store struct {
 	tasks          chan func() // functions that the batch writer runs between two batches
 
 	largeReadSem  chan struct{} // limits the very large records that Get reads concurrently
+	ingestSem     chan struct{} // limits the concurrent calls of Ingest
 	cache         *cache
 	preloaders    atomic.Int32 // see maxPreloaders
 	corruptBlocks corruptBlockSet
@@ -180,6 +181,7 @@ func newStore(cfg Config, h hooks) *Store {
 		updateHistory:   crdt.NewHistory(updatesPerGeneration),
 		cache:           newCache(cfg.CacheBytes, cfg.DigestBytes, cfg.StubBytes),
 		largeReadSem:    make(chan struct{}, cfg.LargeReads),
+		ingestSem:       make(chan struct{}, maxIngestions),
 		tasks:           make(chan func()),
 		done:            make(chan struct{}),
 		stopMonitors:    make(chan struct{}),

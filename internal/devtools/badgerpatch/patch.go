@@ -22,7 +22,7 @@ type edit struct {
 }
 
 // patches are applied in this order.
-var patches = slices.Concat(failurePatches, logPatches, corruptionPatches, unreadablePatches, deletePatches, resourcePatches, pagingPatches, speedups)
+var patches = slices.Concat(failurePatches, logPatches, corruptionPatches, unreadablePatches, deletePatches, resourcePatches, pagingPatches, speedups, ingestPatches)
 
 // marker adds the method by which storage.Patched recognizes the patched copy.
 var marker = patch{name: "marker", edits: []edit{{"db.go", "func (db *DB) IsClosed() bool {\n", `func (db *DB) Patched() {}

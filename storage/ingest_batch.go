@@ -1,0 +1,173 @@
+package storage
+
+import (
+	"errors"
+
+	"cartwheel/storage/internal/derived"
+	"cartwheel/storage/internal/engine"
+	"cartwheel/vclock"
+)
+
+// An ingestion is installed by a batch of its own, and no other batch is open or being written
+// meanwhile. Such a batch might have found a key missing, and would then overwrite the ingested
+// record without merging it. The cache needs no update, because it holds nothing for a missing key.
+
+// canStartIngestion reports whether every applied operation is durable. Parked operations have not
+// read their records yet, so an ingestion may overtake them.
+func (c *committer) canStartIngestion() bool {
+	return c.open == nil && c.writing == nil && c.staging.isEmpty()
+}
+
+// isIngestion reports whether b installs an ingestion. b may be nil.
+func (b *batch) isIngestion() bool { return b != nil && b.ingestion != nil }
+
+// applyIngest makes the empty batch b install the ingestion of o, or sets o.err to an error that wraps
+// engine.ErrNotIngested.
+func (s *Store) applyIngest(b *batch, o *op) {
+	in := o.ingestion
+	hidden, err := in.tables.HiddenKeys()
+
+	// The disk may have hung during that read.
+	if !o.claim.startApplying() {
+		return
+	}
+	defer o.claim.finishApplying()
+
+	if o.err = err; err != nil {
+		return
+	}
+
+	hasSpace := !b.readOnly && in.tables.Bytes()+in.indexBytes() <= b.valueBudget
+	if !hasSpace || s.corruptBlocks.found.Load() || s.provesRollback(in) {
+		o.err = engine.ErrNotIngested // Merges have the rules for these cases.
+		return
+	}
+
+	for _, i := range hidden {
+		in.records[i].isSkipped = true
+	}
+	b.ingestion = o
+}
+
+func (in *ingestion) indexBytes() (n int64) {
+	for i := range in.records {
+		n += indexEntryBytes(in.records[i].indexEntries)
+	}
+	return n
+}
+
+// provesRollback reports whether detectRollback would be true for any record of in.
+func (s *Store) provesRollback(in *ingestion) bool {
+	for i := range in.records {
+		if isSetBack, _ := (vclock.Record{}).SetBack(in.records[i].Object, s.actors); isSetBack {
+			return true
+		}
+	}
+	return false
+}
+
+// writeIngestion is like writeBatch for the batch of an ingestion. The derived entries become durable
+// before the records, because surplus entries are harmless and missing ones are not.
+func (s *Store) writeIngestion(w *writer, o *op) error {
+	in := o.ingestion
+	logs, err := s.derived.LogChanges(&w.Batch, len(in.records), in.nameToLog, in.versionToLog)
+	if err != nil {
+		return err
+	}
+	if err := s.derived.ClearPristine(&w.Batch); err != nil {
+		return err
+	}
+	if err := s.addIndexEntries(w, in); err != nil {
+		return err
+	}
+	if err := w.Commit(); err != nil {
+		return err
+	}
+
+	err = in.tables.Install()
+	if errors.Is(err, engine.ErrNotIngested) {
+		s.derived.PublishLogs(logs)
+		o.err = err // The caller has given up during a hang.
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	// Files such as the saved Merkle trees identify the store's content by its last commit.
+	if err := w.AddDeletedBytes(0); err != nil {
+		return err
+	}
+	if err := w.Commit(); err != nil {
+		return err
+	}
+
+	s.reportIngested(in)
+	s.derived.PublishLogs(logs)
+	s.hooks.synced()
+	return nil
+}
+
+func (in *ingestion) nameToLog(i int) string {
+	if r := &in.records[i]; !r.isSkipped && !r.Unlogged {
+		return r.Name
+	}
+	return ""
+}
+
+func (in *ingestion) versionToLog(i int) (version uint64, ok bool) {
+	version = LoggedVersion(in.records[i].Object)
+	return version, version != LoggedVersion(vclock.Object{})
+}
+
+// addIndexEntries adds the entries that the active indexer gives the records of in.
+func (s *Store) addIndexEntries(w *writer, in *ingestion) error {
+	indexer := s.derived.Indexer
+	if indexer == nil {
+		return nil
+	}
+
+	for i := range in.records {
+		r := &in.records[i]
+		if r.isSkipped {
+			continue
+		}
+
+		entries := r.indexEntries
+		if indexer != in.indexer {
+			entries = indexer.Entries(r.Name, r.Object)
+		}
+		if len(entries) > 0 {
+			s.committing.start() // See writeIndexedRecord.
+		}
+
+		for _, e := range entries {
+			if err := derived.AddIndexEntry(&w.Batch, e); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// reportIngested counts the installed records of in, and reports them to the observers.
+func (s *Store) reportIngested(in *ingestion) {
+	var count, clockEntries int64
+	for i := range in.records {
+		r := &in.records[i]
+		if r.isSkipped {
+			continue
+		}
+
+		change := Change{Key: Key{Partition: in.partition, Name: r.Name}, New: r.digest}
+		s.observers.notifyCommitted(change, vclock.Object{}, r.Object)
+		clockEntries = max(clockEntries, int64(len(r.Object.Clock)))
+		count++
+	}
+
+	// The committer, which also raises this maximum, applies nothing during an ingestion.
+	s.stats.maxClockEntries.Store(max(clockEntries, s.stats.maxClockEntries.Load()))
+	s.stats.merges.Add(count)
+	s.stats.ingested.Add(count)
+	s.stats.batches.Add(1)
+}

@@ -1,0 +1,245 @@
+package engine
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/guard"
+	"cartwheel/storage/internal/lsm"
+)
+
+// An ingestion writes entries straight into the last level (docs/decisions/0064). The entries get the
+// highest version that is already in a table:
+//
+//   - With a higher version, the next start would take the logs for flushed, and delete them.
+//   - With a lower version, the delete markers of an earlier ownership would hide the entries.
+//
+// A key is left out if it has a value, or a delete marker with at least that version. A key that is
+// written while the tables are being built hides its entry, so the writer must ask for HiddenKeys.
+//
+// An ingested value can lie below an older delete marker, which is harmless: reads and compactions
+// choose by version, and only a marker must never lie below an older value.
+
+const (
+	// maxRewriteFactor limits the existing tables that an ingestion rewrites, as a multiple of its own
+	// size. Beyond it, ordinary writes cost less.
+	maxRewriteFactor = 8
+	// maxCompactionWait is enough for a compaction of level 0 on a cloud disk.
+	maxCompactionWait      = 10 * time.Second
+	compactionPollInterval = 10 * time.Millisecond
+)
+
+// ErrNotIngested means that an ingestion has changed nothing, and that ordinary writes may still succeed.
+var ErrNotIngested = errors.New("storage: the records cannot be stored as a table")
+
+// An Ingestion holds tables that are durable, but not part of the database until Install.
+type Ingestion struct {
+	e *Engine
+
+	prefix   []byte
+	keys     [][]byte
+	snapshot uint64 // held until Close, so that compactions keep the markers that hide entries
+	bytes    int64
+
+	// IsLeftOut says for each key whether the tables lack it.
+	IsLeftOut []bool
+
+	mu           sync.Mutex    // a caller that has given up on a hung disk may call Close during Install
+	tables       lsm.Ingestion // nil after Close
+	releaseSpace func()
+}
+
+// CanIngest reports whether this build supports Ingest.
+func (e *Engine) CanIngest() bool {
+	_, ok := any(e.db).(lsm.IngestingDB)
+	return ok
+}
+
+// Ingest writes entries into new tables. The keys must be sorted, and start with prefix. Ingest may
+// be called concurrently with the writer. The caller must close the result.
+//
+// Any error other than ErrNotIngested and ErrClosed means that the disk has failed a write.
+func (e *Engine) Ingest(ctx context.Context, prefix []byte, keys, values [][]byte) (*Ingestion, error) {
+	db, ok := any(e.db).(lsm.IngestingDB)
+	if !ok {
+		return nil, ErrNotIngested
+	}
+
+	in := &Ingestion{e: e, prefix: prefix, keys: keys, IsLeftOut: make([]bool, len(keys)), releaseSpace: func() {}}
+	for i := range keys {
+		in.bytes += int64(len(keys[i]) + len(values[i]) + lsm.EntryOverheadBytes)
+	}
+
+	var err error
+	if in.snapshot, err = e.Snapshots.Acquire(); err != nil {
+		return nil, err
+	}
+
+	if err := in.writeTables(ctx, db, values); err != nil {
+		if closeErr := in.Close(); closeErr != nil {
+			return nil, closeErr
+		}
+		return nil, err
+	}
+	return in, nil
+}
+
+func (in *Ingestion) writeTables(ctx context.Context, db lsm.IngestingDB, values [][]byte) error {
+	e := in.e
+
+	// A new database has no table, and Badger cannot store the version 0.
+	if db.FlushedVersion() == 0 && !e.FlushMemTable() {
+		return ErrNotIngested
+	}
+	version := min(db.FlushedVersion(), in.snapshot)
+
+	if in.tables = in.reserveKeys(ctx, db); in.tables == nil {
+		return ErrNotIngested
+	}
+	overlap := in.tables.OverlapBytes()
+	if overlap > max(maxRewriteFactor*in.bytes, lsm.TableBytes(e.MemTableBytes)) {
+		return ErrNotIngested
+	}
+
+	err := in.visitNewestEntries(0, in.snapshot, func(i int, item *badger.Item) {
+		in.IsLeftOut[i] = !item.IsDeletedOrExpired() || item.Version() >= version
+	})
+	if err != nil {
+		return err
+	}
+
+	var newKeys, newValues [][]byte
+	for i, isLeftOut := range in.IsLeftOut {
+		if !isLeftOut {
+			newKeys = append(newKeys, in.keys[i])
+			newValues = append(newValues, values[i])
+		}
+	}
+	if len(newKeys) == 0 {
+		return ErrNotIngested
+	}
+
+	events := badgerEvents{e: e}
+	grew, releaseSpace, hasSpace := events.StartCompaction(overlap + in.bytes)
+	if !hasSpace {
+		return ErrNotIngested
+	}
+	in.releaseSpace = releaseSpace
+
+	isReadable, err := in.tables.Write(newKeys, newValues, version, grew)
+	switch {
+	case !isReadable, err != nil && events.DiskFull(err):
+		return ErrNotIngested
+	case err != nil:
+		return fmt.Errorf("write a table of copied records: %w", err)
+	}
+	return nil
+}
+
+// reserveKeys waits until no compaction is using the range of the keys, and reserves that range. It
+// returns nil if the wait is too long, or if ctx is done.
+func (in *Ingestion) reserveKeys(ctx context.Context, db lsm.IngestingDB) lsm.Ingestion {
+	ctx, cancel := context.WithTimeout(ctx, maxCompactionWait)
+	defer cancel()
+
+	first, last := in.keys[0], in.keys[len(in.keys)-1]
+	for {
+		if tables := db.StartIngestion(first, last); tables != nil {
+			return tables
+		}
+		if ctx.Err() != nil || !in.e.Sleep(compactionPollInterval) {
+			return nil
+		}
+	}
+}
+
+// visitNewestEntries calls visit for each key that has a value or a delete marker with a version above
+// since and at most upto. visit receives the key's position and its newest such entry. An error wraps
+// ErrNotIngested.
+func (in *Ingestion) visitNewestEntries(since, upto uint64, visit func(i int, item *badger.Item)) (err error) {
+	defer func() {
+		if p := recover(); p != nil { // See RecoverRead.
+			err = fmt.Errorf("%w: %w", ErrNotIngested, PanicError(p))
+		}
+	}()
+
+	options := badger.IteratorOptions{Prefix: in.prefix, AllVersions: true, SinceTs: since}
+	it := &Iterator{in.e, guard.Iterator{Iterator: in.e.At(upto).txn.NewIterator(options)}}
+	defer it.Close()
+
+	i := 0
+	for it.Seek(in.keys[0]); it.Valid() && i < len(in.keys); {
+		switch order := bytes.Compare(it.Item().Key(), in.keys[i]); {
+		case order < 0:
+			it.Next()
+		case order > 0:
+			i++
+		default:
+			visit(i, it.Item().item)
+			i++
+		}
+	}
+	return nil
+}
+
+// Bytes returns an upper bound on the space that the new entries take.
+func (in *Ingestion) Bytes() int64 { return in.bytes }
+
+// HiddenKeys returns the positions of the keys that have been written or deleted since Ingest began.
+// The result holds until the next commit of a record. An error wraps ErrNotIngested.
+func (in *Ingestion) HiddenKeys() (hidden []int, err error) {
+	err = in.e.View(func(latest Snapshot) error {
+		return in.visitNewestEntries(in.snapshot, latest.txn.ReadTs(), func(i int, _ *badger.Item) {
+			hidden = append(hidden, i)
+		})
+	})
+	return hidden, err
+}
+
+// Install makes the tables a durable part of the database. Only the writer may call it. It returns
+// ErrNotIngested after Close. After any other error, the next start may or may not find the tables.
+//
+// The entries appear in every snapshot that has not created its iterator yet, even in an older one.
+func (in *Ingestion) Install() error {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+
+	if in.tables == nil {
+		return ErrNotIngested
+	}
+
+	// A power failure must not keep the tables and lose an earlier commit, such as their index entries.
+	if err := in.e.SyncAll(); err != nil {
+		return err
+	}
+
+	in.e.dataBytes.Add(in.bytes)
+	if err := in.tables.Install(); err != nil {
+		return fmt.Errorf("install a table of copied records: %w", err)
+	}
+	return nil
+}
+
+// Close deletes the tables unless they have been installed. It must be called exactly once. An error
+// means that the disk has failed.
+func (in *Ingestion) Close() error {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	defer in.e.Snapshots.Release(in.snapshot)
+	defer in.releaseSpace()
+
+	tables := in.tables
+	if in.tables = nil; tables == nil {
+		return nil
+	}
+	if err := tables.Close(); err != nil {
+		return fmt.Errorf("delete unused tables: %w", err)
+	}
+	return nil
+}
