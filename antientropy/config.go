@@ -83,6 +83,7 @@ type Config struct {
 	MaxExchanges int           // limit on concurrent sessions, in each direction; default 2
 	Parallel     int           // partitions that one session repairs concurrently; default 4
 	HistoryBytes int64         // memory for the names of recently changed keys; default 16 MiB
+	IngestBytes  int64         // memory in which the repair of one partition gathers objects; default 16 MiB
 }
 
 // WithDefaults returns a copy of c in which zero fields have their default values.
@@ -94,6 +95,7 @@ func (c Config) WithDefaults() Config {
 	c.MaxExchanges = cmp.Or(c.MaxExchanges, 2)
 	c.Parallel = cmp.Or(c.Parallel, 4)
 	c.HistoryBytes = cmp.Or(c.HistoryBytes, 16<<20)
+	c.IngestBytes = cmp.Or(c.IngestBytes, 16<<20)
 	if c.Fenced == nil {
 		c.Fenced = func() error { return nil }
 	}
@@ -135,5 +137,6 @@ func (c Config) Validate() error {
 	check(c.MaxExchanges > 0, "MaxExchanges must be positive, got %d", c.MaxExchanges)
 	check(c.Parallel > 0, "Parallel must be positive, got %d", c.Parallel)
 	check(c.HistoryBytes > 0, "HistoryBytes must be positive, got %d", c.HistoryBytes)
+	check(c.IngestBytes > 0, "IngestBytes must be positive, got %d", c.IngestBytes)
 	return errors.Join(errs...)
 }

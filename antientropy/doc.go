@@ -57,6 +57,7 @@
 //	tree.go, partition.go, build.go  the trees, and the treeSet that builds them
 //	session.go, compare.go           a session, and how it finds differences
 //	repair.go, repair_tree.go        how a session repairs differences
+//	ingest.go, link.go               how it copies a whole partition, and spares a link between zones
 //	history.go, history_repair.go    how it finds recently missed writes without a scan
 //	serve.go, responder.go, page.go  the peer's side of a session, and pages of keys
 //	ledger.go, dirty.go              what sessions have proved, and the replicas that need repair

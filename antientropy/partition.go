@@ -1,6 +1,9 @@
 package antientropy
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+)
 
 // maxKnownCorrupt limits how many corrupt records of a partition are remembered by name. Further
 // ones are also found and listed, but replacing each of them costs a scan of the partition.
@@ -43,6 +46,10 @@ type partitionState struct {
 	newlyCorrupt map[string]bool // records found unreadable since the trees were built
 	isSuspect    bool            // no trees were built since a record was reported corrupt, or since the previous process saved none
 	claimedBy    string          // the member with which this node is repairing the partition, or ""
+
+	// These counters need no lock (see ingest.go).
+	plannedPulls atomic.Int32 // the trees that running sessions are going to pull
+	gatheredKeys atomic.Int64 // the keys that have arrived, but are not in the store yet
 }
 
 // A commit is a durable change of one record, as the store reports it.
@@ -275,6 +282,9 @@ func (p *partitionState) keyCount() (n int64) {
 	p.forEachTree(func(t *tree) { n += t.root.count })
 	return n
 }
+
+// receivedKeys is like keyCount, but includes the keys that a repair has gathered.
+func (p *partitionState) receivedKeys() int64 { return p.keyCount() + p.gatheredKeys.Load() }
 
 // claimRepair reserves the partition for a repair with one member, and returns false if it is
 // already reserved. Without the claim, a node that has lost its data would receive all of it from

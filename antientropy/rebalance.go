@@ -116,7 +116,7 @@ func (r *rebalancer) copyProgressLocked(p *placement) (c Copying) {
 			if key := (replicaID{uuid, partition}); r.needsCopyFromLocked(key) {
 				complete, from[uuid] = false, true
 				// Use the maximum and not the sum, because the owners mostly have the same keys.
-				missingKeys = max(missingKeys, r.copyState.expectedKeys[key]-r.trees.localPartition(partition).keyCount())
+				missingKeys = max(missingKeys, r.copyState.expectedKeys[key]-r.trees.localPartition(partition).receivedKeys())
 			}
 		}
 		if !complete {

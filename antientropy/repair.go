@@ -1,6 +1,7 @@
 package antientropy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,15 +85,8 @@ func (s *session) repairPartition(ctx context.Context, group []*comparison) erro
 	return nil
 }
 
-// repairTree compares the keys in the marked leaves page by page, and repairs both nodes. It first
-// calls recheckTree and repairFromHistories, and scans the partition only if they leave some leaves marked.
-//
-// The peer's pages and the local pages end at different names, so they have to be aligned:
-//
-//	peer's page      a  b     d  f  h    covers all names up to h
-//	local page       a  b  c             ended early, and covers all names up to c
-//	compared now     a  b  c             the peer lacks c
-//	next iteration            d  f  h    compared with the local keys after c
+// repairTree repairs the marked leaves of a tree on both nodes. It first calls recheckTree and
+// repairFromHistories, and scans the partition only if they leave some leaves marked.
 func (s *session) repairTree(ctx context.Context, c *comparison) (treeResult, error) {
 	if done, err := s.recheckTree(ctx, c); done || err != nil {
 		return c.result, err
@@ -101,13 +95,34 @@ func (s *session) repairTree(ctx context.Context, c *comparison) (treeResult, er
 	if err := repair.repairFromHistories(ctx); err != nil {
 		return resultPending, err
 	}
+
+	// What has arrived is stored even after an error, so that a link that keeps failing still makes progress.
+	repair.startGathering()
+	pagesErr := repair.repairFromPages(ctx)
+	storeErr := repair.storeGathered(ctx)
+	if err := cmp.Or(storeErr, pagesErr); err != nil {
+		return resultPending, err
+	}
+	return repair.finishRepair(), nil
+}
+
+// repairFromPages compares the keys in the marked leaves page by page, and repairs both nodes.
+//
+// The peer's pages and the local pages end at different names, so they have to be aligned:
+//
+//	peer's page      a  b     d  f  h    covers all names up to h
+//	local page       a  b  c             ended early, and covers all names up to c
+//	compared now     a  b  c             the peer lacks c
+//	next iteration            d  f  h    compared with the local keys after c
+func (r *treeRepair) repairFromPages(ctx context.Context) error {
+	s, c := r.session, r.c
 	var remote page
 	for after, done := "", c.leaves.isEmpty(); !done; {
 		// The peer's page has been consumed.
 		if !remote.done && remote.upto <= after {
 			var err error
 			if remote, err = s.requestKeys(ctx, c, after); err != nil {
-				return resultPending, err
+				return err
 			}
 		}
 		// Read the local objects with the page, because most of them will be merged or sent to the
@@ -116,7 +131,7 @@ func (s *session) repairTree(ctx context.Context, c *comparison) (treeResult, er
 			id: c.treeID, leaves: &c.leaves, after: after, upto: remote.upto, withObjects: true, peerEntries: remote.entries,
 		})
 		if err != nil {
-			return resultPending, err
+			return err
 		}
 		// Only names that both pages cover can be compared, and the others wait for the next local
 		// page. The last local page covers all names.
@@ -125,13 +140,13 @@ func (s *session) repairTree(ctx context.Context, c *comparison) (treeResult, er
 			for n = 0; n < len(remote.entries) && remote.entries[n].name <= local.upto; n++ {
 			}
 		}
-		if err := repair.repairKeys(ctx, diffEntries(local.entries, remote.entries[:n])); err != nil {
-			return resultPending, err
+		if err := r.repairKeys(ctx, diffEntries(local.entries, remote.entries[:n])); err != nil {
+			return err
 		}
 		remote.entries = remote.entries[n:]
 		after, done = local.upto, local.done
 	}
-	return repair.finishRepair(), nil
+	return nil
 }
 
 // recheckTree compares a tree again just before its repair, and reports whether the repair can be
@@ -201,6 +216,9 @@ type difference struct {
 // diffEntries returns the keys that are in only one of two lists, or that have different digests.
 // Both lists must be sorted by name.
 func diffEntries(local, remote []entry) (list []difference) {
+	if surplus := len(remote) - len(local); surplus > 0 {
+		list = make([]difference, 0, surplus)
+	}
 	for len(local) > 0 || len(remote) > 0 {
 		switch {
 		case len(remote) == 0 || len(local) > 0 && local[0].name < remote[0].name:

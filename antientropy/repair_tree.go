@@ -25,6 +25,7 @@ type treeRepair struct {
 	differingLeaves leafSet     // the leaves in which a differing key was found
 	failed          bool        // a difference could not be repaired locally
 	peerRefused     bool        // the peer did not store some object
+	gathered        gathered
 }
 
 // repairKeys repairs the differing keys of one page. It returns an error if a call fails, the local
@@ -66,11 +67,16 @@ func (r *treeRepair) repairKeys(ctx context.Context, list []difference) error {
 // mergeBothWays merges the peer's objects into the local store, and then sends the peer the objects
 // that it lacks.
 func (r *treeRepair) mergeBothWays(ctx context.Context, list []difference) error {
-	var merges, sends []cluster.Item
+	var missing, merges, sends []cluster.Item
 	for i := range list {
 		forLocal, forPeer := list[i].objectsToMerge()
-		if !forLocal.Missing() {
-			merges = append(merges, cluster.Item{Partition: r.c.partition, N: r.c.n, Name: list[i].name, Object: forLocal})
+		item := cluster.Item{Partition: r.c.partition, N: r.c.n, Name: list[i].name, Object: forLocal}
+		switch {
+		case forLocal.Missing():
+		case list[i].local.digest == 0 && r.gathered.store != nil:
+			missing = append(missing, item)
+		default:
+			merges = append(merges, item)
 		}
 		if !forPeer.Missing() {
 			sends = append(sends, cluster.Item{Partition: r.c.partition, N: r.c.n, Name: list[i].name, Object: forPeer})
@@ -78,7 +84,10 @@ func (r *treeRepair) mergeBothWays(ctx context.Context, list []difference) error
 	}
 	// Repair this node first. If it is the one that lost data, it serves no reads until it has all
 	// objects.
-	if err := r.mergeLocally(ctx, merges); err != nil {
+	if err := r.gather(ctx, missing); err != nil {
+		return err
+	}
+	if err := r.mergeLocally(ctx, merges, r.session.manager.cfg.Throttle.Move); err != nil {
 		return err
 	}
 	return r.sendToPeer(ctx, sends)
@@ -142,15 +151,11 @@ const maxQueuedMerges = 512
 // mergeLocally merges objects into the local store, and waits until they are durable. It returns an
 // error if the store refuses a whole batch, because the store would refuse the next objects too. A
 // store that is low on space is exempt from that rule. Any other refusal only sets r.failed. It
-// waits for the throttle before each batch.
-func (r *treeRepair) mergeLocally(ctx context.Context, items []cluster.Item) error {
+// calls wait with the cost of each batch.
+func (r *treeRepair) mergeLocally(ctx context.Context, items []cluster.Item, wait func(context.Context, int) error) error {
 	m := r.session.manager
 	for chunk := range slices.Chunk(items, maxQueuedMerges) {
-		size := 0
-		for _, it := range chunk {
-			size += it.Object.Size()
-		}
-		if err := m.cfg.Throttle.Move(ctx, throttle.Cost(len(chunk), size)); err != nil {
+		if err := wait(ctx, throttle.Cost(len(chunk), objectBytes(chunk))); err != nil {
 			return err
 		}
 		// The channel is buffered because the callbacks run on the store's committer, which must

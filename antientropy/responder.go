@@ -141,8 +141,9 @@ func setBits(set uint32) []int {
 //
 // During a membership change, a new owner pulls the partition from the current owners. It refuses
 // their repairs, which would push the same objects. A replica that is being rebuilt from its own
-// zone refuses the other zones for the same reason.
-func (rs *responder) shouldRefuseRepair(partition uint16) bool {
+// zone refuses the other zones for the same reason, and so does any replica that is about to pull the
+// partition, unless the peer is pulling too.
+func (rs *responder) shouldRefuseRepair(partition uint16, isPull bool) bool {
 	if rs.manager.scheduler.waitsForOwnZone(rs.placement, replicaID{rs.from, partition}) {
 		return true
 	}
@@ -153,6 +154,9 @@ func (rs *responder) shouldRefuseRepair(partition uint16) bool {
 	p := rs.manager.trees.localPartition(partition)
 	if p == nil {
 		return false
+	}
+	if !isPull && p.plannedPulls.Load() > 0 {
+		return true
 	}
 	claimedBy := p.repairPeer()
 	// Every other member is refused until the repair has finished, and finds any remaining
@@ -170,7 +174,7 @@ func (rs *responder) serveHistory(r *reader) ([]byte, error) {
 	if err := rs.checkShared(id); err != nil {
 		return nil, err
 	}
-	if rs.shouldRefuseRepair(id.partition) {
+	if rs.shouldRefuseRepair(id.partition, false) {
 		return nil, errClaimed
 	}
 	list := rs.manager.trees.readHistories(id, &leaves)
@@ -190,7 +194,7 @@ func (rs *responder) serveKeys(r *reader) ([]byte, error) {
 	if err := rs.checkShared(req.id); err != nil {
 		return nil, err
 	}
-	if rs.shouldRefuseRepair(req.id.partition) {
+	if rs.shouldRefuseRepair(req.id.partition, req.withObjects) {
 		return nil, errClaimed
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), serveTimeout)

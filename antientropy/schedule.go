@@ -2,6 +2,7 @@ package antientropy
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -20,6 +21,9 @@ const (
 	// backoffMin and backoffMax limit the delay after a session that failed or left differences.
 	backoffMin = time.Second
 	backoffMax = 30 * time.Second
+	// backoffPostponed replaces backoffMax after a session that only had to wait for a copy or for a
+	// tree. Those end without a signal, and a recovery or a membership change is waiting.
+	backoffPostponed = 4 * time.Second
 )
 
 // A scheduler chooses the next job from what the other parts are waiting for.
@@ -58,6 +62,8 @@ func (s *jobState) finishJob(err error, minWait time.Duration) time.Duration {
 	limit := backoffMax
 	if cluster.IsUnreadable(err) {
 		limit = cluster.UnreadableRetryDelay
+	} else if errors.Is(err, errPostponed) {
+		limit = backoffPostponed
 	}
 	wait := max(minWait, min(backoffMin<<min(s.failures, 10), limit))
 	s.failures, s.retryAt = s.failures+1, time.Now().Add(timeutil.Jitter(wait, wait/2))

@@ -72,9 +72,13 @@ type session struct {
 	toRescan           []uint16 // partitions with a repeated false mismatch; guarded by ledger.mu
 	peerRefusesObjects atomic.Bool
 	peerLacksHistory   atomic.Bool // the peer's release does not serve cluster.KindHistory
+	link               *linkWindow // nil if the peer is in this node's zone
 }
 
-var errSessionActive = errors.New("antientropy: a session with this member is already in progress")
+var (
+	errSessionActive = errors.New("antientropy: a session with this member is already in progress")
+	errPostponed     = errors.New("another repair or a scan must finish first")
+)
 
 // Exchange runs one session with the member that has the given UUID. It compares all shared
 // partitions and repairs both nodes, so it may block for two pauses and the repair. It returns nil
@@ -98,6 +102,9 @@ func (m *Manager) runSession(ctx context.Context, member string, only []uint16) 
 		return errors.New("antientropy: there is no ring yet")
 	}
 	s := &session{manager: m, placement: p, peer: member, ringVersion: p.view.Ring.Version()}
+	if p.isInOtherZone(member) {
+		s.link = newLinkWindow(m.cfg.Parallel)
+	}
 	for _, id := range p.shared[member] {
 		if only != nil {
 			if _, wanted := slices.BinarySearch(only, id.partition); !wanted {
@@ -127,10 +134,18 @@ func (m *Manager) runSession(ctx context.Context, member string, only []uint16) 
 	switch {
 	case err != nil:
 		return fmt.Errorf("anti-entropy session with %s: %w", member, err)
+	case unverified > 0 && s.hasOnlySkipped():
+		return fmt.Errorf("anti-entropy session with %s: could not verify %d of the partitions: %w", member, unverified, errPostponed)
 	case unverified > 0:
 		return fmt.Errorf("anti-entropy session with %s: could not verify %d of the partitions", member, unverified)
 	}
 	return nil
+}
+
+// hasOnlySkipped reports whether the session has verified every tree that it did not have to skip.
+func (s *session) hasOnlySkipped() bool {
+	hasFailed := func(c *comparison) bool { return c.result != resultEqual && c.result != resultSkipped }
+	return !slices.ContainsFunc(s.comparisons, hasFailed)
 }
 
 // run compares the trees level by level, and repairs those that differ. An error aborts the
@@ -157,6 +172,8 @@ func (s *session) run(ctx context.Context) error {
 	defer s.sendEnd(ctx)
 	if len(remaining) > 0 {
 		s.manager.rebalancer.estimateKeysToCopy(s.peer, remaining)
+		releasePulls := reservePulls(remaining)
+		defer releasePulls()
 		// Writes that were in flight arrive during the pause. A busy partition may then differ
 		// because of another write, which the comparison of its leaves dismisses.
 		_ = timeutil.Sleep(ctx, s.manager.cfg.Pause)
@@ -181,7 +198,7 @@ func (s *session) run(ctx context.Context) error {
 // objects, instead of listing the keys and then fetching the objects.
 func splitBySize(remaining []*comparison) (similar, lacking []*comparison) {
 	for _, c := range remaining {
-		c.pull = c.localCount*4 < c.peerCount
+		c.pull = c.lacksMostKeys()
 		c.fullSync = c.pull || c.peerCount*4 < c.localCount
 		if c.fullSync {
 			c.leaves = allLeaves()
@@ -192,6 +209,8 @@ func splitBySize(remaining []*comparison) (similar, lacking []*comparison) {
 	}
 	return similar, lacking
 }
+
+func (c *comparison) lacksMostKeys() bool { return c.localCount*4 < c.peerCount }
 
 // sendEnd notifies the peer that the session is over, and which partitions it should rescan. Errors
 // are only logged, because the peer expires an idle session, and finds a wrong tree in its own
@@ -213,7 +232,8 @@ func (s *session) sendEnd(ctx context.Context) {
 
 // callPeer sends a request to the peer of this session. See Manager.callMember.
 func (s *session) callPeer(ctx context.Context, kind cluster.Kind, payload []byte) ([]byte, error) {
-	return s.manager.callMember(ctx, s.peer, kind, payload)
+	isPage := kind == cluster.KindKeys || kind == cluster.KindFetch
+	return s.link.call(ctx, isPage, func() ([]byte, error) { return s.manager.callMember(ctx, s.peer, kind, payload) })
 }
 
 // callMember sends a request with Config.CallTimeout, and returns the response without its outcome

@@ -33,17 +33,29 @@ func (p *placement) breaksZoneMajority(partition uint16, n int) bool {
 // zone. The backoffs between those sessions add up to about 15 seconds.
 const maxNeighbourFailures = 5
 
+// zoneOf returns the zone that a member has, or is moving to.
+func (p *placement) zoneOf(member int) string {
+	m := &p.view.Ring.Members()[member]
+	return cmp.Or(m.Next.Zone, m.Zone)
+}
+
+// isInOtherZone reports whether this node has a zone, and the member with the given UUID is outside it.
+func (p *placement) isInOtherZone(uuid string) bool {
+	zone := p.zoneOf(p.view.Self)
+	member, isMember := p.view.Ring.Index(uuid)
+	return isMember && zone != "" && p.zoneOf(member) != zone
+}
+
 // nearerSources returns the UUIDs of the owners that can supply a partition more cheaply than peer: those in this node's zone
 // that are up and are not new owners. There are none if peer is in that zone too.
 func (p *placement) nearerSources(peer string, partition uint16) (uuids []string) {
 	members := p.view.Ring.Members()
-	zoneOf := func(m int) string { return cmp.Or(members[m].Next.Zone, members[m].Zone) }
-	zone := zoneOf(p.view.Self)
-	if i, ok := p.view.Ring.Index(peer); !ok || zone == "" || zoneOf(i) == zone {
+	if !p.isInOtherZone(peer) {
 		return nil
 	}
+	zone := p.zoneOf(p.view.Self)
 	for _, m := range p.ownerIndices(partition) {
-		if m != p.view.Self && zoneOf(m) == zone && p.isUp(members[m].UUID) && !p.isNewOwner(m, partition) {
+		if m != p.view.Self && p.zoneOf(m) == zone && p.isUp(members[m].UUID) && !p.isNewOwner(m, partition) {
 			uuids = append(uuids, members[m].UUID)
 		}
 	}

@@ -32,6 +32,7 @@ func (c Config) withMemoryBudgets() Config {
 	setDefault(&c.Quorum.MaxFollowUpBytes, b.Repairs)
 	setDefault(&c.Quorum.MaxLargeWriteBytes, cmp.Or(b.LargeWrites, memlimit.MaxLargeWrites))
 	setDefault(&c.AntiEntropy.HistoryBytes, b.History)
+	setDefault(&c.AntiEntropy.IngestBytes, b.Ingest)
 	// The repair of a partition holds several copies of its current object, whose size is unknown beforehand.
 	if c.Memory > 0 && c.Memory < minParallelRepairMemory {
 		setDefault(&c.AntiEntropy.Parallel, 1)

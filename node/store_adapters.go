@@ -1,10 +1,12 @@
 package node
 
 import (
+	"context"
 	"sync/atomic"
 
 	"cartwheel/antientropy"
 	"cartwheel/hintedhandoff"
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/repair/cleanup"
 	"cartwheel/storage"
 	"cartwheel/vclock"
@@ -50,6 +52,28 @@ func (c *replicaStore) merge(partition uint16, name string, o vclock.Object, unl
 		Key: storage.Key{Partition: partition, Name: name}, Object: o, Sync: true, Cold: true, Unlogged: unlogged, Done: done,
 		Recovery: c.isLowOnSpace() && c.repair.antiEntropy.Awaits(partition),
 	})
+}
+
+var _ antientropy.IngestStore = (*replicaStore)(nil)
+
+func (c *replicaStore) CanIngest() bool { return c.store.CanIngest() }
+
+// Ingest is like Merge for many items of one partition, in ascending order of name. It returns the
+// items that it has not stored.
+func (c *replicaStore) Ingest(ctx context.Context, items []cluster.Item) (rest []cluster.Item, err error) {
+	partition := items[0].Partition
+	copies := make([]storage.Copy, 0, len(items))
+	for _, it := range items {
+		if !c.repair.reaper.CanDropByTTL(it.Name, it.Object) {
+			copies = append(copies, storage.Copy{Name: it.Name, Object: it.Object, Unlogged: c.isCopy(partition, it.Name)})
+		}
+	}
+
+	copies, err = c.store.Ingest(ctx, partition, copies)
+	for _, left := range copies {
+		rest = append(rest, cluster.Item{Partition: partition, Name: left.Name, Object: left.Object})
+	}
+	return rest, err
 }
 
 // Scan visits the records of a partition, starting after the given name. A scan from the start with

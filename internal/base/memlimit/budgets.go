@@ -38,6 +38,7 @@ type Budgets struct {
 	LargeWrites              int64 // large values whose writes this node coordinates at one time
 	Repairs                  int64 // objects that reads retain for read repair after they have responded
 	Transfers                int64 // objects that peers have sent for repair
+	Ingest                   int64 // objects that the copy of one partition gathers; up to eight copies run at once
 	History                  int64 // names of recently written keys, from which other owners catch up
 }
 
@@ -77,6 +78,7 @@ func Divide(total int64) Budgets {
 		LargeWrites:   scale(8, MaxLargeWrites/mib) * mib,
 		Repairs:       scale(4, 256) * mib,
 		Transfers:     scale(8, 64) * mib,
+		Ingest:        min(total/64, 64*mib),
 		History:       min(total/64, 256*mib),
 	}
 	if total < gib {
