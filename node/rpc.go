@@ -24,7 +24,7 @@ func (n *Node) registerEndpoints() error {
 	s, r := n.endpoints, &n.repair
 	membership.RegisterReconfigurer(s, n.reconfigurer.Load)
 	gossip.Register(s, n.gossip.Load, n.documentBeforeGossip)
-	n.replicaServer.Register(s, n.tracer, r.throttle.RecordLatency)
+	n.replicaServer.Register(s, n.tracer, r.throttle.RecordLatency, r.throttle.RecordReplicaWrite)
 	r.receiver.Register(s, cluster.KindTransfer)
 	r.receiver.RegisterWith(s, cluster.KindHintTransfer, n.replicaStore.mergeHint)
 	n.backups.unthrottledReceiver.Register(s, cluster.KindRestoreTransfer)

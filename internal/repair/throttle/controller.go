@@ -6,153 +6,160 @@ import (
 )
 
 const (
-	// window is the period over which latencies are averaged. It is long enough to contain some
-	// operations at any load that background work could disturb, and short enough to back off
-	// within a second.
-	window = 100 * time.Millisecond
-	// A window with fewer than minOperations is extended, up to maxWindow.
+	// window is the period after which the rate changes. A window with fewer than minOperations is
+	// extended, up to referenceTime.
+	window        = 100 * time.Millisecond
 	minOperations = 8
-	maxWindow     = time.Second
 
-	// A window is slow if its mean latency exceeds the baseline both by the factor slowFactor and
-	// by slowMargin. Smaller differences are scheduler noise.
-	slowFactor = 1.5
-	slowMargin = 200 * time.Microsecond
-	// busyRate is the number of client operations per second from which the node counts as busy.
-	// Low latency alone then does not raise the rate above Config.Busy. Without spare CPUs,
-	// background work reduces client throughput before it affects their latency.
-	busyRate = 100
-
-	// After a slow window, the rate is multiplied by decreaseFactor. After any other window, it
-	// rises by 1/increaseSteps of its range. It therefore takes one second to fall from the default
-	// cap to the minimum, and five seconds to recover.
+	// The rate changes in steps of these factors. An extended window counts for up to maxSteps.
 	decreaseFactor = 0.7
-	increaseSteps  = 50
-	// baselineWeight is the weight of a new window in the baseline, after the first few windows. A
-	// lasting change in the load, such as larger values, first looks slow. The rate then falls to
-	// the minimum, where the new latency becomes the baseline within seconds.
-	baselineWeight = 1.0 / 32
+	increaseFactor = 1.2
+	maxSteps       = 3
 
-	// After calibrateAfter of background work above the minimum rate, the rate drops to the minimum
-	// for calibrationTime, so that the baseline can be measured again.
-	calibrateAfter  = 10 * time.Second
-	calibrationTime = time.Second
+	// Above the resting rate, the limit stays within unusedFactor times the rate that is really used.
+	// The factor leaves room for a job that alternates between waiting and working.
+	unusedFactor = 8
+	// highestRate is 4 GiB per second.
+	highestRate = 4 << 30 / ObjectBytes
+
+	// referenceTime is how long clients are measured without background work.
+	referenceTime = time.Second
+	// Background work leaves compactions and cold caches behind, so a measurement counts only after
+	// settleTime without such work. Otherwise each reference would permit more harm than the last.
+	settleTime = 10 * time.Second
+	// Beside clients, long work pauses for a new measurement after referenceLifetime.
+	referenceLifetime = 4 * time.Minute
 )
 
-// sample holds the measurements of one window, or of several.
-type sample struct {
-	operations int64
-	mean       time.Duration // the mean latency of an operation
-	duration   time.Duration // the length of the window
-	objects    int64         // the background work in the busiest direction
-}
-
-func (s *sample) add(w sample) {
-	if s.operations += w.operations; w.operations > 0 {
-		s.mean += (w.mean - s.mean) * time.Duration(w.operations) / time.Duration(s.operations)
-	}
-	s.duration += w.duration
-	s.objects += w.objects
-}
-
-func (s *sample) throughput() float64 { return float64(s.operations) / s.duration.Seconds() }
-
-func (s *sample) isBusy() bool { return s.throughput() >= busyRate }
-
-func isSlow(mean, baseline time.Duration) bool {
-	return mean > time.Duration(slowFactor*float64(baseline)) && mean > baseline+slowMargin
-}
-
-// controller computes the rate from samples, by additive increase and multiplicative decrease. It
-// does no I/O, and is not safe for concurrent use. The rate is at least minRate. Its cap is maxRate,
-// or busyLimit after a window with busy clients, unless the headroom allows more.
+// controller computes the rate from samples. It does no I/O, and is not safe for concurrent use.
+//
+//	the clients                           the rate
+//	are slow                              falls after each window
+//	are busy, and have lost throughput    falls once a second, because a window is too noisy
+//	are busy, and have lost none          rises once a second
+//	are few, or there are none            rises after each window
+//
+// A lasting change of the load either looks like harm or outgrows the reference. Both bring the rate
+// to its minimum, where the reference is measured again.
 type controller struct {
-	minRate, busyLimit, maxRate float64
-	hasFixedCaps                bool // the headroom is not used
-	headroom                    headroom
+	caps         Config  // with defaults, and with the operator's minimum
+	hasFixedCaps bool    // otherwise caps.Ceiling is only the resting rate
+	rate         float64 // objects per second
+	used         float64 // the rate of the work, averaged over about referenceTime
+	throughput   float64 // the clients' operations per second, averaged likewise
+	isBackingOff bool    // the last step was a fall
+	recent       sample  // what busy clients have got since the last step
 
-	rate             float64       // the rate outside of calibration
-	baseline         time.Duration // the mean latency without background work, or 0 if unknown
-	samples          int           // the number of windows in the baseline, up to 1/baselineWeight
-	sinceCalibration time.Duration // how long background work has been running above minRate
-	calibrationLeft  time.Duration // how much longer the rate stays at minRate, or 0
-	slow             bool          // the last window was slow
+	reference    service // what clients get with little background work
+	referenceAge time.Duration
+	quiet        sample        // the unfinished measurement of the next reference
+	settleLeft   time.Duration // what remains of settleTime
+	pausedRate   float64       // the rate to which the work returns after a routine measurement, or 0
 }
 
-// newController returns a controller that starts with a calibration. minimum, in objects per second,
+// newController returns a controller that starts at the minimum rate. minimum, in objects per second,
 // raises each limit of cfg that is lower.
 func newController(cfg Config, minimum float64) controller {
-	c := controller{hasFixedCaps: cfg.Busy > 0 || cfg.Ceiling > 0, calibrationLeft: calibrationTime}
-	cfg = cfg.WithDefaults()
-	c.minRate, c.busyLimit, c.maxRate = max(cfg.Floor, minimum), max(cfg.Busy, minimum), max(cfg.Ceiling, minimum)
-	c.rate = c.minRate
-	return c
+	caps := cfg.WithDefaults()
+	caps = Config{Floor: max(caps.Floor, minimum), Busy: max(caps.Busy, minimum), Ceiling: max(caps.Ceiling, minimum)}
+
+	return controller{caps: caps, hasFixedCaps: cfg.Busy > 0 || cfg.Ceiling > 0, rate: caps.Floor}
 }
 
-// effectiveRate returns the rate that applies now, which is minRate during calibration.
-func (c *controller) effectiveRate() float64 {
-	if c.calibrationLeft > 0 {
-		return c.minRate
-	}
-	return c.rate
-}
-
-// adjustRate adapts the rate to the window that has just ended. It lowers the rate if clients were
-// slower than the baseline, raises it otherwise, and sets it to the maximum if there were no
-// clients. It also updates the baseline and the calibration.
+// adjustRate adapts the rate to the window that has just ended.
 func (c *controller) adjustRate(w sample) {
-	// Update the baseline only without background work, or at the minimum rate. Otherwise the
-	// interference of a long transfer would become part of the baseline.
-	atMinimum := c.effectiveRate() <= c.minRate
-	quiet := atMinimum || w.objects == 0
-	limit := c.maxRate
-	if w.isBusy() {
-		limit = c.busyLimit
-	}
-	if !c.hasFixedCaps {
-		c.headroom.observe(w, limit, quiet, c.calibrationLeft > 0)
-		limit = max(limit, c.headroom.limit)
-	}
-	if w.operations == 0 { // There are no clients to protect.
-		c.rate, c.sinceCalibration, c.calibrationLeft, c.slow = limit, 0, 0, false
+	weight := min(1, float64(w.duration)/float64(referenceTime))
+	c.used += weight * (w.workRate() - c.used)
+	c.throughput += weight * (w.service().throughput - c.throughput)
+	c.recent.add(w)
+
+	isAtMinimum := c.rate <= c.caps.Floor
+	isWorking := !isAtMinimum && w.workRate() > c.caps.Floor
+	hasMeasured := c.updateReference(w, isWorking)
+	isExpired := c.referenceAge >= referenceLifetime
+	steps := min(maxSteps, float64(w.duration)/float64(window))
+
+	switch {
+	case isAtMinimum && !hasMeasured:
+		c.isBackingOff = c.isBackingOff || c.reference.isSlow(w)
 		return
-	}
-	c.slow = c.baseline > 0 && isSlow(w.mean, c.baseline)
-	if quiet {
-		c.updateBaseline(w.mean)
-	}
-	c.updateCalibration(quiet, w.duration)
-	switch {
-	case c.slow:
-		c.rate = max(c.minRate, min(limit, c.rate*decreaseFactor))
-	case c.calibrationLeft == 0:
-		c.rate = min(limit, c.rate+(max(limit, c.maxRate)-c.minRate)/increaseSteps)
+	case c.pausedRate > 0 && isExpired:
+	case c.pausedRate > 0:
+		c.rate, c.pausedRate = c.pausedRate, 0
+	case c.reference.isSlow(w):
+		c.lowerRate(w, steps)
+	case isWorking && c.reference.isOutgrownBy(c.throughput):
+		c.rate = c.caps.Floor
+	case isExpired && w.operations > 0:
+		c.rate, c.pausedRate = c.caps.Floor, c.rate
+	case !c.reference.isBusy():
+		c.raiseRate(w, steps)
+	case c.recent.duration < referenceTime:
+		return
+	case c.reference.hasLostThroughput(c.recent):
+		c.lowerRate(w, 1)
 	default:
-		c.rate = min(limit, c.rate)
+		c.raiseRate(w, 1)
 	}
+	c.recent = sample{}
 }
 
-// updateBaseline moves the baseline towards the mean latency m. The first samples all have the same
-// weight.
-func (c *controller) updateBaseline(m time.Duration) {
-	c.samples = min(c.samples+1, int(math.Round(1/baselineWeight)))
-	c.baseline += time.Duration(float64(m-c.baseline) / float64(c.samples))
+// updateReference adds a window with little background work to the measurement of the reference, and
+// reports whether that has completed the measurement.
+func (c *controller) updateReference(w sample, isWorking bool) bool {
+	c.referenceAge += w.duration
+
+	if isWorking {
+		c.quiet, c.settleLeft = sample{}, settleTime
+		return false
+	}
+
+	c.settleLeft -= min(c.settleLeft, w.duration)
+	c.quiet.add(w)
+	if c.quiet.duration < referenceTime {
+		return false
+	}
+
+	measured := c.quiet.service()
+	c.quiet = sample{}
+
+	isUseless := c.reference.throughput == 0 || c.reference.isOutgrownBy(measured.throughput)
+	if c.settleLeft == 0 || isUseless {
+		c.reference, c.referenceAge = measured, 0
+	}
+	return true
 }
 
-// updateCalibration advances the calibration timers by one window of the given duration. A
-// calibration is a period at the minimum rate, in which the baseline latency is measured. A new one
-// starts after calibrateAfter of background work, or immediately if no baseline is known yet. quiet
-// means that the window had little or no background work.
-func (c *controller) updateCalibration(quiet bool, duration time.Duration) {
-	switch {
-	case c.calibrationLeft > 0:
-		c.calibrationLeft, c.sinceCalibration = max(0, c.calibrationLeft-duration), 0
-	case quiet:
-		c.sinceCalibration = 0
-	default:
-		c.sinceCalibration += duration
-		if c.sinceCalibration >= calibrateAfter || c.baseline == 0 {
-			c.calibrationLeft = calibrationTime
-		}
+func (c *controller) lowerRate(w sample, steps float64) {
+	// Lowering a limit that the work does not reach would not help the clients.
+	reached := min(c.rate, max(c.used, w.workRate()))
+
+	c.rate = max(c.caps.Floor, math.Pow(decreaseFactor, steps)*reached)
+	c.isBackingOff = true
+}
+
+func (c *controller) raiseRate(w sample, steps float64) {
+	raised := math.Pow(increaseFactor, steps) * c.rate
+	if w.operations == 0 && c.reference.throughput == 0 {
+		raised = max(2*raised, c.caps.Ceiling)
 	}
+
+	limit := max(c.caps.Ceiling, min(unusedFactor*c.used, highestRate))
+	if c.hasFixedCaps {
+		limit = c.caps.limitFor(w.service())
+	}
+
+	c.rate = min(raised, limit)
+	c.isBackingOff = false
+}
+
+// expectedRate implements [Throttle.ExpectedRate]. Busy clients usually leave about Config.Busy.
+func (c *controller) expectedRate() float64 {
+	switch {
+	case c.hasFixedCaps:
+		return c.caps.limitFor(c.reference)
+	case c.reference.isBusy():
+		return c.caps.Busy
+	}
+	return highestRate
 }

@@ -2,10 +2,9 @@
 // rebalancing, cleanup and the reclaiming of space. All of that work shares one [Throttle] per node.
 //
 // The limit counts bytes in units of 4 KiB. A unit is called an object, because it is also the
-// minimum cost of an object (cost.go). The limit falls when client requests take longer than their
-// baseline latency, and otherwise rises to a cap (controller.go). The cap starts at a value that
-// suits a small machine. It rises while the work uses it, and while clients keep their throughput
-// and latency (headroom.go).
+// minimum cost of an object (cost.go). The work takes the capacity that clients leave: the limit rises
+// while the work uses it, and falls when clients would notice (controller.go). Clients notice 20 ms of
+// additional latency, and, if they keep the node busy, the loss of a tenth of their throughput (sample.go).
 //
 // # Guarantees
 //
@@ -29,9 +28,9 @@
 //
 // DeCandia et al., "Dynamo", SOSP 2007, §6.5, give time slices to background tasks depending on
 // the latency of foreground operations. They compare the 99th percentile of a minute with a
-// configured threshold. This package learns the threshold, because a new user cannot know it. It
-// compares the mean of a short window, which costs one addition per operation and reacts within a
-// second.
+// configured threshold. This package adds a fixed margin to the latency that it has measured, because
+// a new user cannot know the threshold. It compares the mean of a short window, which costs one
+// addition per operation and reacts within a second.
 //
 // # Usage
 //

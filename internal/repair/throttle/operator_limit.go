@@ -32,14 +32,14 @@ func (t *Throttle) SetOperatorLimit(paused bool, maxRate float64) {
 }
 
 // SetOperatorMinimum keeps the rate at or above bytesPerSecond, even if clients suffer. 0 removes
-// the minimum. A change discards the baselines, because they were measured at the old minimum.
+// the minimum. A change discards the reference, because that was measured at the old minimum.
 func (t *Throttle) SetOperatorMinimum(bytesPerSecond int64) {
 	c := newController(t.cfg, float64(bytesPerSecond)/ObjectBytes)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if c.minRate != t.mu.minRate {
+	if c.caps.Floor != t.mu.caps.Floor {
 		t.mu.controller = c
-		t.setRate(c.minRate)
+		t.setRate(c.rate)
 	}
 }
 

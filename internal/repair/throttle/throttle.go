@@ -20,14 +20,25 @@ const (
 	// maxLatency caps the latency that is recorded for one operation. A timeout means that a peer
 	// is down, and not that this node is overloaded.
 	maxLatency = time.Second
+	// replicaWriteDivisor scales down the latency of a write that another node coordinates.
+	replicaWriteDivisor = 8
 )
 
 // Config limits the rate, in objects per second. A zero field selects the default. If both Busy and
-// Ceiling are zero, the rate may exceed their defaults on a machine that has capacity to spare.
+// Ceiling are zero, neither is a maximum, and the default Ceiling is the rate while no work needs more.
 type Config struct {
 	Floor   float64 // the minimum rate; default 1500
 	Busy    float64 // the maximum while clients send at least 100 operations per second; default 6000
 	Ceiling float64 // the maximum rate; default 20000
+}
+
+// limitFor returns the maximum that applies beside the given clients.
+func (c Config) limitFor(clients service) float64 {
+	const busyThroughput = 100
+	if clients.throughput >= busyThroughput {
+		return c.Busy
+	}
+	return c.Ceiling
 }
 
 // WithDefaults returns a copy of c in which zero fields have their default values.
@@ -65,7 +76,7 @@ type Throttle struct {
 const countBits = 24
 
 // New returns a Throttle for a valid configuration. The throttle starts at the minimum rate, in
-// order to measure the baseline latency.
+// order to measure what clients get without background work.
 func New(cfg Config) *Throttle {
 	c := newController(cfg, 0)
 	t := &Throttle{
@@ -73,8 +84,8 @@ func New(cfg Config) *Throttle {
 		started:      time.Now(),
 		isOverloaded: func() bool { return false },
 		checkAbort:   func() error { return nil },
-		sent:         rate.NewLimiter(rate.Limit(c.minRate), burst),
-		received:     rate.NewLimiter(rate.Limit(c.minRate), burst),
+		sent:         rate.NewLimiter(rate.Limit(c.rate), burst),
+		received:     rate.NewLimiter(rate.Limit(c.rate), burst),
 	}
 	t.mu.controller = c
 	t.windowEnd.Store(int64(window))
@@ -94,9 +105,16 @@ func (t *Throttle) RecordLatency(took time.Duration) {
 	t.closeWindow()
 }
 
+// RecordReplicaWrite is like RecordLatency for a write that another node coordinates. A quorum rarely
+// waits for its slowest replica, and if it does, its coordinator notices. Such a write therefore counts
+// as slow only when it is several times slower, which still keeps this node's queue from filling up.
+func (t *Throttle) RecordReplicaWrite(took time.Duration) {
+	t.RecordLatency(took / replicaWriteDivisor)
+}
+
 // closeWindow ends the current window of latency measurements if it has lasted long enough, and
 // adjusts the rate to its mean latency. A window with too few operations stays open for up to
-// maxWindow. closeWindow never blocks, and returns immediately if another goroutine holds the lock.
+// referenceTime. closeWindow never blocks, and returns immediately if another goroutine holds the lock.
 func (t *Throttle) closeWindow() {
 	now := time.Since(t.started)
 	if int64(now) < t.windowEnd.Load() || !t.mu.TryLock() {
@@ -107,7 +125,7 @@ func (t *Throttle) closeWindow() {
 	if duration < window {
 		return // Another goroutine has just closed the window.
 	}
-	if n := t.latencies.Load() & (1<<countBits - 1); n < minOperations && duration < maxWindow {
+	if n := t.latencies.Load() & (1<<countBits - 1); n < minOperations && duration < referenceTime {
 		return
 	}
 	g := t.latencies.Swap(0)
@@ -116,12 +134,12 @@ func (t *Throttle) closeWindow() {
 	if w.operations > 0 {
 		w.mean = time.Duration(g>>countBits) * time.Microsecond / time.Duration(w.operations)
 	}
-	before := t.mu.effectiveRate()
+	before := t.mu.rate
 	t.mu.adjustRate(w)
 	if t.isOverloaded() {
-		t.mu.rate = t.mu.minRate
+		t.mu.rate, t.mu.pausedRate = t.mu.caps.Floor, 0
 	}
-	if after := t.mu.effectiveRate(); after != before {
+	if after := t.mu.rate; after != before {
 		t.setRate(after)
 	}
 	t.mu.windowStart = now
@@ -193,14 +211,22 @@ func (t *Throttle) Rate() float64 {
 	t.closeWindow()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.mu.effectiveRate()
+	return t.mu.rate
 }
 
-// IsBackingOff reports whether client operations were slower than their baseline in the last
-// window, which lowers the rate.
+// ExpectedRate returns the limit that a long job would probably reach beside the present clients.
+func (t *Throttle) ExpectedRate() float64 {
+	t.closeWindow()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.mu.expectedRate()
+}
+
+// IsBackingOff reports whether clients were noticeably slower in the last window than without
+// background work, which lowers the rate.
 func (t *Throttle) IsBackingOff() bool {
 	t.closeWindow()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.mu.slow
+	return t.mu.isBackingOff
 }

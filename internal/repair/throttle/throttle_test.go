@@ -92,7 +92,7 @@ func TestBacksOffButKeepsMinimumRate(t *testing.T) {
 		// Client latency now grows with the background rate, and is normal at the minimum rate. The
 		// rate must settle in between, and stay there for minutes.
 		caused := func() time.Duration {
-			return 2*time.Millisecond + time.Duration((th.Rate()-1500)/18500*float64(10*time.Millisecond))
+			return 2*time.Millisecond + time.Duration((th.Rate()-1500)/18500*float64(200*time.Millisecond))
 		}
 		simulateClients(th, 1, 2*time.Second, caused)
 		low, high := math.Inf(1), 0.0
@@ -103,10 +103,9 @@ func TestBacksOffButKeepsMinimumRate(t *testing.T) {
 		if low < 1500 {
 			t.Errorf("the rate fell to %v, below the minimum", low)
 		}
-		// At 3350 objects/s the mean is 3 ms, which is 50% above the baseline. One increase adds
-		// 370.
+		// At 3370 objects/s, the latency has grown by the margin. One increase adds 15%.
 		if high > 5500 {
-			t.Errorf("the rate rose to %v, with a baseline of %v", high, th.mu.baseline)
+			t.Errorf("the rate rose to %v, with a reference of %+v", high, th.mu.reference)
 		}
 		// Clients now get ever slower regardless of the background work, which must still get the
 		// minimum rate.
@@ -144,18 +143,43 @@ func TestBaselineFollowsLastingChange(t *testing.T) {
 	for _, baseline := range longtest.SampleOf(extremes, 3*time.Millisecond, 40*time.Millisecond) {
 		withBackgroundLoad(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
 			simulateClients(th, 1, 15*time.Second, constantLatency(2*time.Millisecond))
-			simulateClients(th, 1, 15*time.Second, constantLatency(baseline))
+			simulateClients(th, 1, 20*time.Second, constantLatency(baseline))
 			if r := th.Rate(); r < 6000 || th.IsBackingOff() {
-				t.Errorf("15 s after the latency went from 2 ms to %v: %v objects/s, baseline %v", baseline, r, th.mu.baseline)
+				t.Errorf("20 s after the latency went from 2 ms to %v: %v objects/s, with a reference of %+v", baseline, r, th.mu.reference)
 			}
+
 			simulateClients(th, 1, 3*time.Minute, constantLatency(baseline))
-			if d := th.mu.baseline - baseline; d.Abs() > baseline/20+2*time.Microsecond {
-				t.Errorf("3 min later the baseline is %v, want %v", th.mu.baseline, baseline)
+			simulateClients(th, 1, time.Second, constantLatency(baseline+baseline/4+30*time.Millisecond))
+			if !th.IsBackingOff() {
+				t.Errorf("a quarter and 30 ms more than %v is not slow", baseline)
 			}
-			// The new baseline is in effect, so twice that latency counts as slow.
-			simulateClients(th, 1, time.Second, constantLatency(2*baseline+time.Millisecond))
-			if !th.IsBackingOff() && th.mu.calibrationLeft == 0 && 2*baseline < maxLatency {
-				t.Errorf("twice the baseline of %v is not slow", baseline)
+		})
+	}
+}
+
+func TestLatenciesThatNoClientNotices(t *testing.T) {
+	for name, tc := range map[string]struct {
+		record    func(*Throttle, time.Duration)
+		latency   time.Duration
+		isNoticed bool
+	}{
+		"a request of 15 ms":        {(*Throttle).RecordLatency, 15 * time.Millisecond, false},
+		"a request of 100 ms":       {(*Throttle).RecordLatency, 100 * time.Millisecond, true},
+		"a replica write of 100 ms": {(*Throttle).RecordReplicaWrite, 100 * time.Millisecond, false},
+		"a replica write of 500 ms": {(*Throttle).RecordReplicaWrite, 500 * time.Millisecond, true},
+	} {
+		withBackgroundLoad(t, func(t *testing.T, th *Throttle, _ *atomic.Int64) {
+			for i := range 1600 {
+				latency := 2 * time.Millisecond
+				if i >= 1000 {
+					latency = tc.latency
+				}
+				tc.record(th, latency)
+				time.Sleep(5 * time.Millisecond)
+			}
+
+			if isLowered := th.Rate() < 6000; isLowered != tc.isNoticed {
+				t.Errorf("%s: %v objects/s", name, th.Rate())
 			}
 		})
 	}
@@ -181,11 +205,11 @@ func TestWindowIsExtendedForFewOperations(t *testing.T) {
 		th.RecordLatency(time.Millisecond)
 		time.Sleep(window)
 		th.RecordLatency(time.Millisecond)
-		if th.Rate(); th.mu.samples != 0 {
+		if th.Rate(); th.mu.windowStart != 0 {
 			t.Error("the window was closed after two operations in 100 ms")
 		}
-		time.Sleep(maxWindow)
-		if th.Rate(); th.mu.samples != 1 {
+		time.Sleep(referenceTime)
+		if th.Rate(); th.mu.windowStart == 0 {
 			t.Error("the window was not closed after a second")
 		}
 	})
