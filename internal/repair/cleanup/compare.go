@@ -50,8 +50,12 @@ func NewHasVersions(call cluster.Call) func(ctx context.Context, owner string, i
 type Replicas interface {
 	// Get returns an object, or the zero object if the key is missing.
 	Get(partition uint16, name string) (vclock.Object, error)
-	// Merge merges an object into the store. It calls done when the object, and everything that Get
-	// has returned, is on disk.
+	// ScanOutlines visits the records of a partition that follow the name after, until visit returns
+	// false. An object may lack its values unless needsValues selects it. onSnapshot may be nil.
+	ScanOutlines(partition uint16, after string, onSnapshot func(), needsValues func(string, vclock.Object) bool,
+		visit func(name string, o vclock.Object, err error) bool) error
+	// Merge merges an object into the store. It calls done when the object, and everything that has
+	// been read, is on disk.
 	Merge(partition uint16, name string, o vclock.Object, done func(error))
 }
 
@@ -67,11 +71,9 @@ func ServeHasVersions(v *cluster.View, replicas Replicas, request []byte) (respo
 		return nil, err
 	}
 	var last cluster.Item
-	for _, misplaced := range items {
-		local := cluster.Item{Partition: v.Ring.Partition(misplaced.Name), Name: misplaced.Name}
-		// An unreadable record counts as missing, so the misplaced record replaces it.
-		local.Object, err = replicas.Get(local.Partition, local.Name)
-		has := err == nil && v.Ring.Owns(v.Self, local.Partition, v.N(local.Name)) && coversClock(local.Object, misplaced.Object.Clock)
+	for i, local := range readReplicas(v, replicas, items) {
+		isOwner := v.Ring.Owns(v.Self, local.Partition, v.N(local.Name))
+		has := isOwner && coversClock(local.Object, items[i].Object.Clock)
 		if response = wire.AppendBool(response, has); has {
 			last = local
 		}
@@ -87,6 +89,56 @@ func ServeHasVersions(v *cluster.View, replicas Replicas, request []byte) (respo
 		return nil, fmt.Errorf("sync the replicas to disk: %w", err)
 	}
 	return response, nil
+}
+
+// maxSkippedRecords is how many consecutive records a scan may pass before a lookup is cheaper.
+const maxSkippedRecords = 8
+
+// readReplicas returns the local record of each item's key. An unreadable record counts as missing, so
+// the misplaced record replaces it.
+//
+// A former owner usually asks for consecutive keys. A scan reads those at a fraction of the cost of
+// lookups, and leaves the clients' records in the cache.
+func readReplicas(v *cluster.View, replicas Replicas, items []cluster.Item) []cluster.Item {
+	locals := make([]cluster.Item, len(items))
+	for i, it := range items {
+		locals[i] = cluster.Item{Partition: v.Ring.Partition(it.Name), Name: it.Name}
+	}
+
+	for unread := locals; len(unread) > 0; {
+		first := &unread[0]
+		if object, err := replicas.Get(first.Partition, first.Name); err == nil {
+			first.Object = object
+		}
+
+		unread = scanFollowing(replicas, *first, unread[1:])
+	}
+	return locals
+}
+
+// scanFollowing reads the objects of the leading items of unread, for as long as their records closely
+// follow that of start. It returns the other items.
+func scanFollowing(replicas Replicas, start cluster.Item, unread []cluster.Item) []cluster.Item {
+	mayFollow := func(name string) bool {
+		return len(unread) > 0 && unread[0].Partition == start.Partition && unread[0].Name > name
+	}
+	if !mayFollow(start.Name) {
+		return unread
+	}
+
+	isWanted := func(name string, _ vclock.Object) bool { return name == unread[0].Name }
+	skipped := 0
+
+	// If the scan fails, lookups read the remaining items, and meet the same problem.
+	_ = replicas.ScanOutlines(start.Partition, start.Name, nil, isWanted, func(name string, o vclock.Object, err error) bool {
+		skipped++
+		if err == nil && isWanted(name, o) {
+			unread[0].Object = o
+			unread, skipped = unread[1:], 0
+		}
+		return skipped <= maxSkippedRecords && mayFollow(name)
+	})
+	return unread
 }
 
 // coversClock reports whether o's clock includes every write and every request marker of c. o then

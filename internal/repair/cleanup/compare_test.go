@@ -3,10 +3,15 @@ package cleanup
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -18,6 +23,10 @@ type fixedReplicas struct {
 }
 
 func (c fixedReplicas) Get(uint16, string) (vclock.Object, error) { return c.object, c.readErr }
+
+func (fixedReplicas) ScanOutlines(uint16, string, func(), func(string, vclock.Object) bool, func(string, vclock.Object, error) bool) error {
+	return errUnreadable
+}
 
 func (c fixedReplicas) Merge(_ uint16, _ string, _ vclock.Object, done func(error)) { done(c.syncErr) }
 
@@ -48,6 +57,85 @@ func TestServeHasVersions(t *testing.T) {
 		has, err := ask(t.Context(), "owner", []cluster.Item{{Name: name, Object: misplaced.Object}})
 		if !errors.Is(err, c.syncErr) || slices.Contains(has, true) != c.want {
 			t.Errorf("the member has %s, and responds %v, %v", what, has, err)
+		}
+	}
+}
+
+// sortedReplicas is a store of one partition, which counts its reads. Its scans strip the values that are not needed.
+type sortedReplicas struct {
+	fixedReplicas
+	objects       map[string]vclock.Object // a missing object stands for a corrupt record
+	gets, scanned int
+}
+
+func (s *sortedReplicas) read(name string) (vclock.Object, error) {
+	o, exists := s.objects[name]
+	if exists && o.Missing() {
+		return o, errUnreadable
+	}
+	return o, nil
+}
+
+func (s *sortedReplicas) Get(_ uint16, name string) (vclock.Object, error) {
+	s.gets++
+	return s.read(name)
+}
+
+func (s *sortedReplicas) ScanOutlines(_ uint16, after string, _ func(), needsValues func(string, vclock.Object) bool,
+	visit func(string, vclock.Object, error) bool) error {
+	for _, name := range slices.Sorted(maps.Keys(s.objects)) {
+		if name <= after {
+			continue
+		}
+
+		s.scanned++
+		o, err := s.read(name)
+		if !needsValues(name, o) {
+			o.Siblings = nil
+		}
+		if !visit(name, o, err) {
+			break
+		}
+	}
+	return nil
+}
+
+// The law: readReplicas equals a lookup of each key, and costs no more than a few records for each.
+func TestReadReplicasEqualsLookups(t *testing.T) {
+	view := &cluster.View{Ring: newCluster(t).ring}
+	var names []string
+	for i := 0; len(names) < 200; i++ {
+		if name := (ring.Key{Bucket: "b", Key: fmt.Sprint(i)}).Name(); view.Ring.Partition(name) == 0 {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+
+	r, actors := rand.New(rand.NewPCG(longtest.Seed(t), 0)), vclock.NewActors(7)
+	for _, share := range []struct{ stored, corrupt, asked float64 }{{1, 0, 1}, {0.7, 0.1, 0.7}, {1, 0, 0.03}, {0.05, 0, 1}, {0, 0, 1}} {
+		store := &sortedReplicas{objects: map[string]vclock.Object{}}
+		var items []cluster.Item
+		for _, name := range names {
+			if r.Float64() < share.stored {
+				store.objects[name] = vclock.Record{}.Put(vclock.Write{Value: []byte(name)}, actors).Object
+			}
+			if r.Float64() < share.corrupt {
+				store.objects[name] = vclock.Object{}
+			}
+			if r.Float64() < share.asked {
+				items = append(items, cluster.Item{Name: name})
+			}
+		}
+
+		for i, got := range readReplicas(view, store, items) {
+			if want := store.objects[items[i].Name]; got.Name != items[i].Name || !reflect.DeepEqual(got.Object, want) {
+				t.Errorf("%+v: %q has %v, want %v", share, items[i].Name, got.Object, want)
+			}
+		}
+
+		isDense := share.stored == 1 && share.asked == 1
+		if isDense && store.gets != 1 || store.scanned > len(items)*(maxSkippedRecords+1) {
+			t.Errorf("%+v: %d lookups and %d scanned records for %d keys", share, store.gets, store.scanned, len(items))
 		}
 	}
 }

@@ -14,7 +14,7 @@ const (
 	// pageRecords and pageBytes limit a page, which is sent as one batch. A page has few records,
 	// because client writes queue behind its deletions. pageOverhead is an upper bound on the size
 	// of an item without its name and object.
-	pageRecords  = 64
+	pageRecords  = maxRecordsPerRequest
 	pageBytes    = 256 << 10
 	pageOverhead = 64
 	// readStep and readStepBytes limit the records that are read between two calls of Config.WaitToRead.
