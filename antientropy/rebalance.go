@@ -3,6 +3,7 @@ package antientropy
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"cartwheel/internal/base/concurrent"
 )
@@ -27,6 +28,9 @@ type copyState struct {
 	// expectedKeys estimates how many keys a partition will have after it has been copied from a
 	// replica.
 	expectedKeys map[replicaID]int64
+	// began is the time of the first estimate, and repairedBefore the number of repaired keys at that time.
+	began          time.Time
+	repairedBefore uint64
 }
 
 // Copying describes the data that a node must still receive in a membership change.
@@ -34,6 +38,9 @@ type Copying struct {
 	Partitions int
 	Keys       int64    // a rough estimate of the missing keys in those partitions
 	From       []string // sorted UUIDs of the members that it must still copy from
+	// Remaining is how long Keys will take at the average rate so far. It is 0 if no key is missing, or
+	// if none has arrived yet.
+	Remaining time.Duration
 }
 
 // PartitionsToCopy returns the number of partitions that this node must still copy or verify before
@@ -78,7 +85,24 @@ func (m *Manager) Copying() Copying {
 	}
 	m.ledger.mu.Lock()
 	defer m.ledger.mu.Unlock()
-	return m.rebalancer.copyProgressLocked(p)
+
+	c := m.rebalancer.copyProgressLocked(p)
+	c.Remaining = m.rebalancer.estimateTimeLocked(c.Keys)
+	return c
+}
+
+// estimateTimeLocked returns how long the missing keys will take to arrive, or 0 if that is unknown.
+func (r *rebalancer) estimateTimeLocked(missingKeys int64) time.Duration {
+	c := &r.copyState
+	received := int64(r.stats.repairedLocal.Load() - c.repairedBefore)
+	for _, partition := range c.moving {
+		received += r.trees.localPartition(partition).gatheredKeys.Load()
+	}
+
+	if c.began.IsZero() || received == 0 {
+		return 0
+	}
+	return time.Duration(float64(time.Since(c.began)) * float64(missingKeys) / float64(received))
 }
 
 // startCopyLocked resets the copy progress for the partitions that a new ring assigns to this node,
@@ -110,22 +134,48 @@ func (r *rebalancer) needsCopyFromLocked(key replicaID) bool {
 func (r *rebalancer) copyProgressLocked(p *placement) (c Copying) {
 	from := map[string]bool{}
 	for _, partition := range r.copyState.moving {
-		var missingKeys int64
 		complete := true
 		for _, uuid := range p.otherOwners(partition) {
-			if key := (replicaID{uuid, partition}); r.needsCopyFromLocked(key) {
+			if r.needsCopyFromLocked(replicaID{uuid, partition}) {
 				complete, from[uuid] = false, true
-				// Use the maximum and not the sum, because the owners mostly have the same keys.
-				missingKeys = max(missingKeys, r.copyState.expectedKeys[key]-r.trees.localPartition(partition).receivedKeys())
 			}
 		}
 		if !complete {
 			c.Partitions++
-			c.Keys += missingKeys
 		}
 	}
+	c.Keys = r.countMissingKeysLocked(p)
 	c.From = slices.Sorted(maps.Keys(from))
 	return c
+}
+
+// countMissingKeysLocked estimates how many keys this node has yet to copy. A new partition that no
+// session has compared yet is assumed to be as large as the others, because keys are hashed.
+func (r *rebalancer) countMissingKeysLocked(p *placement) (missing int64) {
+	var known, knownKeys, unknown int64
+	for _, partition := range r.copyState.moving {
+		var expected int64
+		isAwaited := false
+		for _, uuid := range p.otherOwners(partition) {
+			key := replicaID{uuid, partition}
+			isAwaited = isAwaited || r.needsCopyFromLocked(key)
+			// Use the maximum and not the sum, because the owners mostly have the same keys.
+			expected = max(expected, r.copyState.expectedKeys[key])
+		}
+
+		received := r.trees.localPartition(partition).receivedKeys()
+		if isAwaited {
+			missing += max(0, expected-received)
+		}
+
+		switch {
+		case expected > 0:
+			known, knownKeys = known+1, knownKeys+expected
+		case isAwaited && r.recovery.recovering.has(partition):
+			unknown++
+		}
+	}
+	return missing + unknown*knownKeys/max(1, known)
 }
 
 // estimateKeysToCopy records how many keys each moving partition will have once the peer's
@@ -144,7 +194,12 @@ func (r *rebalancer) estimateKeysToCopy(peer string, differ []*comparison) {
 		}
 		estimates[key] += max(0, int64(c.peerCount)-int64(c.localCount))
 	}
-	maps.Copy(r.copyState.expectedKeys, estimates)
+
+	c := &r.copyState
+	maps.Copy(c.expectedKeys, estimates)
+	if c.began.IsZero() && len(estimates) > 0 {
+		c.began, c.repairedBefore = time.Now(), r.stats.repairedLocal.Load()
+	}
 }
 
 // recordFloor records that a job which started at startSeq has raised this node's floor.

@@ -185,7 +185,8 @@ func (rs *responder) serveHistory(r *reader) ([]byte, error) {
 }
 
 // serveKeys responds with a page of keys, each with its digest or its object. It returns errClaimed
-// if shouldRefuseRepair is true, and errBusy if the throttle allows no read within serveTimeout.
+// if shouldRefuseRepair is true, unless a pull has already begun. It returns errBusy if the throttle
+// allows no read within serveTimeout.
 func (rs *responder) serveKeys(r *reader) ([]byte, error) {
 	req, err := r.readKeysRequest()
 	if err != nil {
@@ -194,7 +195,10 @@ func (rs *responder) serveKeys(r *reader) ([]byte, error) {
 	if err := rs.checkShared(req.id); err != nil {
 		return nil, err
 	}
-	if rs.shouldRefuseRepair(req.id.partition, req.withObjects) {
+
+	// The rest of an interrupted pull would cost both nodes another scan, and a lookup for each key.
+	isRunningPull := req.withObjects && req.after != ""
+	if !isRunningPull && rs.shouldRefuseRepair(req.id.partition, req.withObjects) {
 		return nil, errClaimed
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), serveTimeout)

@@ -5096,8 +5096,8 @@ components:
       additionalProperties: false
       description: |
         The state of a membership change. `copies_per_second` is the average rate since copying started, and
-        `seconds_left` is the remaining time at that rate. Both are null if they are unknown, or while copying is
-        paused.
+        `seconds_left` is the estimated time until copying ends. Both are null if they are unknown, or while copying
+        is paused.
       properties:
         copies:
           description: The number of partition replicas that the new owners must synchronise with the current owners.

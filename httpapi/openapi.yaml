@@ -2479,8 +2479,8 @@ components:
       type: object
       description: |
         The state of a membership change. `copies_per_second` is the average rate since copying started, and
-        `seconds_left` is the remaining time at that rate. Both are null if they are unknown, or while copying is
-        paused.
+        `seconds_left` is the estimated time until copying ends. Both are null if they are unknown, or while copying
+        is paused.
       required: [ring_version, open, stage, waits, paused, limit, joining, leaving, copies, left, copies_per_second, seconds_left, waiting]
       additionalProperties: false
       properties:

@@ -220,10 +220,10 @@ func (c *membershipAPI) Progress() httpapi.Progress {
 	if reconfigurer == nil || rings == nil {
 		return httpapi.Progress{Left: -1, CanReplace: true}
 	}
-	s := reconfigurer.Status()
+	s, copying := reconfigurer.Status(), c.repair.antiEntropy.Copying()
 	return httpapi.Progress{
 		Waits: s.WaitReason, Waiting: s.Joining, Room: s.AvailableBytes, Pace: s.Throttle, Since: rings.installedAt,
-		Left: c.repair.antiEntropy.Copying().Partitions, Staged: s.Staged, NameTaken: s.NameTaken, CanReplace: true,
+		Left: copying.Partitions, CopySeconds: copying.Remaining.Seconds(), Staged: s.Staged, NameTaken: s.NameTaken, CanReplace: true,
 	}
 }
 

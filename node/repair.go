@@ -136,7 +136,7 @@ func (n *Node) Repair() httpapi.Repair {
 	st := n.repair.antiEntropy.Status()
 	r := httpapi.Repair{
 		Rebuilding: st.Rebuilding, Exchanges: len(st.Active),
-		Rate: n.repair.throttle.Rate(), Yielding: n.repair.throttle.IsBackingOff(),
+		Rate: n.repair.throttle.Rate(), ExpectedRate: n.repair.throttle.ExpectedRate(), Yielding: n.repair.throttle.IsBackingOff(),
 	}
 	r.Unsure = n.unavailablePartitions()
 	stats := n.repair.antiEntropy.Stats()

@@ -11,7 +11,6 @@ import (
 
 	"cartwheel/internal/cluster/plan"
 	"cartwheel/internal/monitor/status"
-	"cartwheel/internal/repair/throttle"
 	"cartwheel/internal/server/web"
 	"cartwheel/ring"
 )
@@ -92,7 +91,7 @@ type ChangeResponse struct {
 	Copies  int           `json:"copies"`            // the partition replicas to transfer in the stage "copying"
 	Left    *int          `json:"left"`              // how many of Copies remain; null if unknown
 	Rate    *float64      `json:"copies_per_second"` // the average since the stage started; null if unknown
-	Seconds *float64      `json:"seconds_left"`      // the estimate at that rate; null if unknown
+	Seconds *float64      `json:"seconds_left"`      // the estimated rest of the stage; null if unknown
 	Waiting []waitingNode `json:"waiting"`           // the nodes that are waiting to join
 
 	Replacing []replacement `json:"replacing,omitempty"`
@@ -165,10 +164,18 @@ func (v *ChangeResponse) setProgress(total int, p status.Progress, now time.Time
 	}
 	left := min(p.Left, total)
 	v.Left = &left
-	if took := now.Sub(p.Since).Seconds(); !p.Since.IsZero() && took > 0 && left < total && !p.Pace.Paused {
+	if p.Pace.Paused {
+		return
+	}
+
+	if took := now.Sub(p.Since).Seconds(); !p.Since.IsZero() && took > 0 && left < total {
 		rate := float64(total-left) / took
-		seconds := math.Ceil(float64(left) / rate)
-		v.Rate, v.Seconds = &rate, &seconds
+		v.Rate, v.Seconds = &rate, new(math.Ceil(float64(left)/rate))
+	}
+
+	// Partitions are verified in bursts, when sessions end, so the keys give a better estimate.
+	if p.CopySeconds > 0 {
+		v.Seconds = new(math.Ceil(p.CopySeconds + verificationSeconds))
 	}
 }
 
@@ -306,8 +313,8 @@ func (g *Group) planInputs(ctx context.Context, current *ring.Ring, p status.Pro
 		}
 		known.Disks[current.Members()[i].UUID] = d
 	}
-	rate := applyThrottle(p.Pace, g.cfg.Node.Repair().Rate)
 	object, partition := estimateSizes(g.cfg.Changes, current.DefaultNVal())
-	known.Rate, known.PartitionBytes = min(object, throttle.ObjectBytes)*rate, partition
+	known.Rate, known.PartitionBytes = expectedCopyRate(g.cfg.Node.Repair(), p.Pace, object), partition
+	known.FixedSeconds = agreementSeconds + verificationSeconds
 	return known
 }

@@ -103,7 +103,7 @@ func formatTransfer(f plan.Plan) string {
 		text += fmt.Sprintf(", %d MiB", f.Bytes>>20)
 	}
 	if f.Seconds > 0 {
-		text += ", at least " + formatSeconds(max(1, f.Seconds)) + " at the current rate"
+		text += ", about " + formatSeconds(max(1, f.Seconds))
 	}
 	return text + "\n"
 }

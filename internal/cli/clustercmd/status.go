@@ -71,8 +71,11 @@ func renderChange(s *client.Change) string {
 	}
 	if s.Left != nil {
 		fmt.Fprintf(&b, "%d of %d partition replicas remain to be transferred or verified", *s.Left, s.Copies)
+		if s.Seconds != nil {
+			fmt.Fprintf(&b, ", about %s", formatSeconds(*s.Seconds))
+		}
 		if s.Seconds != nil && s.Rate != nil {
-			fmt.Fprintf(&b, ", about %s at %s", formatSeconds(*s.Seconds), formatRate(*s.Rate))
+			fmt.Fprintf(&b, " at %s", formatRate(*s.Rate))
 		}
 		b.WriteByte('\n')
 	}

@@ -25,6 +25,7 @@ type Measurements struct {
 	PartitionBytes map[int]float64 // mean size of the objects of one partition, by n_val; empty or 0 if unknown
 	PartitionKeys  map[int]float64 // mean number of keys in one partition, by n_val; used only if the sizes are unknown
 	Rate           float64         // transfer rate of one member in bytes per second, or 0 if unknown
+	FixedSeconds   float64         // what a change that moves data takes in addition
 	LocalNVals     []int           // the n_vals of the buckets with local writes
 }
 
@@ -34,7 +35,7 @@ type Plan struct {
 	Transfers    int      `json:"copies"`  // partition replicas that must be copied to a new owner
 	MinTransfers int      `json:"least"`   // the fewest transfers with which any assignment reaches the same shares
 	Bytes        int64    `json:"bytes"`   // total size of the transfers, or 0 if unknown
-	Seconds      float64  `json:"seconds"` // duration at the current rate, or 0 if unknown
+	Seconds      float64  `json:"seconds"` // estimated duration, or 0 if unknown
 	Zones        []int    `json:"zones"`   // Zones[i] partitions will have replicas in i+1 zones
 	Risks        []string `json:"risks"`   // warnings for the operator
 	Blockers     []string `json:"refused"` // reasons why the change starts only if it is forced
@@ -83,8 +84,8 @@ func Compute(current ring.Document, c ring.Change, measured Measurements) (Plan,
 		f.Transfers += m.In
 		f.MinTransfers += max(0, m.After-m.Before)
 		f.Bytes += m.BytesIn
-		if measured.Rate > 0 {
-			f.Seconds = max(f.Seconds, float64(m.BytesIn)/measured.Rate)
+		if measured.Rate > 0 && m.BytesIn > 0 {
+			f.Seconds = max(f.Seconds, measured.FixedSeconds+float64(m.BytesIn)/measured.Rate)
 		}
 	}
 	next := computeZoneSpread(r, f.Members)

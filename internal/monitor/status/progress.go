@@ -19,6 +19,8 @@ type Progress struct {
 	Waits string `json:"waits"`
 	// Left is the number of partitions that remain to be copied, or -1 if it is unknown.
 	Left int `json:"left"`
+	// CopySeconds is how long the slowest member expects to wait for its missing keys, or 0 if none knows.
+	CopySeconds float64 `json:"copy_seconds,omitzero"`
 	// Waiting lists the nodes that have asked to join and are not members yet. A node whose Tokens field
 	// is set will replace the member with that UUID.
 	Waiting []ring.Member `json:"waiting"`
@@ -58,6 +60,7 @@ func (c *Collector) ClusterProgress(ctx context.Context, r *ring.Ring) Progress 
 // add merges the progress that one member has reported into p.
 func (p *Progress) add(other Progress) {
 	p.Waits = cmp.Or(p.Waits, other.Waits)
+	p.CopySeconds = max(p.CopySeconds, other.CopySeconds)
 	if p.Left >= 0 && other.Left >= 0 {
 		p.Left += other.Left
 	} else {

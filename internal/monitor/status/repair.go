@@ -19,6 +19,7 @@ type Repair struct {
 	Strays       MisplacedRecords   `json:"strays"`          // records on this node that belong to other members
 	Exchanges    int                `json:"exchanges"`       // running anti-entropy sessions that this node started
 	Rate         float64            `json:"rate_per_second"` // the current rate limit for repair, in objects per second
+	ExpectedRate float64            `json:"-"`               // the limit that a long job would reach, or 0 if unknown
 	Yielding     bool               `json:"yielding"`        // true if the rate is reduced in favour of client requests
 	Mended       int64              `json:"-"`               // replicas repaired by hints and anti-entropy since the start
 	Verified     []VerifiedReplicas `json:"verified"`        // one entry for each peer that shares partitions with this node

@@ -1,0 +1,29 @@
+package admin
+
+import (
+	"cmp"
+
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/monitor/status"
+	"cartwheel/internal/repair/throttle"
+)
+
+// A plan cannot measure a copy that has not begun, so it assumes a small machine with a standard cloud
+// disk. docs/measure/scale.md has the measurements behind these figures.
+const (
+	typicalBytesPerSecond   = 60 << 20
+	typicalObjectsPerSecond = 130_000
+
+	// Before and after the copy, a change waits for the members' agreement and for anti-entropy sessions.
+	agreementSeconds    = 10
+	verificationSeconds = 5
+)
+
+// expectedCopyRate returns the bytes per second at which a member will probably receive objects of
+// the given mean size.
+func expectedCopyRate(repair status.Repair, pace membership.Throttle, objectBytes float64) float64 {
+	limit := applyThrottle(pace, cmp.Or(repair.ExpectedRate, repair.Rate))
+	throttled := limit * min(objectBytes, throttle.ObjectBytes)
+
+	return min(throttled, typicalObjectsPerSecond*objectBytes, typicalBytesPerSecond)
+}
