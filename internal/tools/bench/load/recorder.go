@@ -154,7 +154,7 @@ type Outcome struct {
 func (l *recorder) buildOutcome() *Outcome {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.measured.length = l.length // Config.MaxOps may have ended the run early.
+	l.measured.length = l.length // Config.MaxOps or Run.Stop may have ended the run early.
 	out := &Outcome{Ops: l.measured.summarize(), Timeline: l.buildTimeline()}
 	if l.baseline != nil {
 		out.Baseline = l.baseline.summarize()

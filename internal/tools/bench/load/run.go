@@ -61,6 +61,8 @@ type Run struct {
 	recorder *recorder
 	schedule schedule
 
+	stoppedAt atomic.Pointer[time.Duration] // since the start; nil unless Stop was called
+
 	sentByKind [workload.NumKinds]atomic.Int64 // counted only in an open loop
 
 	inBaseline   atomic.Int64  // the clients that may still execute an operation of the baseline
@@ -78,6 +80,20 @@ func New(c Config) *Run {
 // BaselineDone returns a channel that is closed once all operations of the baseline have finished. A
 // fault that starts later cannot affect the baseline.
 func (r *Run) BaselineDone() <-chan struct{} { return r.baselineDone }
+
+// Stop ends the measurement now, for a load that must last as long as some other work. It does not
+// block: Do returns the outcome once the operations in flight have finished. Call Stop only after
+// the warm-up and the baseline have ended.
+func (r *Run) Stop() { r.stoppedAt.CompareAndSwap(nil, new(r.elapsed())) }
+
+// end returns the time since the start at which the measurement ends.
+func (r *Run) end() time.Duration {
+	planned := r.WarmUp + r.For
+	if stoppedAt := r.stoppedAt.Load(); stoppedAt != nil {
+		return min(planned, *stoppedAt)
+	}
+	return planned
+}
 
 // Do generates the load and blocks until the run has finished. It fails if ctx is canceled, or if a
 // client cannot connect to any target. A timeout is no failure if another client has connected.
@@ -109,8 +125,9 @@ func (r *Run) Do(ctx context.Context) (*Outcome, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
+	r.recorder.length = r.end() - r.WarmUp
 	if r.started.Load() > r.MaxOps {
-		r.recorder.length = min(r.For, r.elapsed()-r.WarmUp)
+		r.recorder.length = min(r.recorder.length, r.elapsed()-r.WarmUp)
 	}
 	return r.recorder.buildOutcome(), nil
 }
@@ -275,7 +292,7 @@ func (c *worker) runOperations(ctx context.Context) {
 // operation's latency counts. It returns false at the end of the run.
 func (c *worker) awaitNextOp() (due time.Duration, ok bool) {
 	r := c.run
-	now, end := r.elapsed(), r.WarmUp+r.For
+	now, end := r.elapsed(), r.end()
 	if r.MaxOps > 0 && now >= r.WarmUp && r.started.Add(1) > r.MaxOps {
 		return 0, false
 	}
@@ -291,7 +308,9 @@ func (c *worker) awaitNextOp() (due time.Duration, ok bool) {
 	if max(now, due) >= end {
 		return 0, false
 	}
-	return due, due <= now || c.wait(due-now)
+
+	isDue := due <= now || c.wait(due-now)
+	return due, isDue && due < r.end() // Stop may have moved the end during the wait.
 }
 
 // startOfPart returns the start of the warm-up, of the baseline or of the rest of the run, whichever

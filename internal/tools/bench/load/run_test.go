@@ -27,6 +27,32 @@ func TestMaxOpsEndsRunEarly(t *testing.T) {
 	})
 }
 
+// The operations that an open loop has scheduled for the time after Stop are neither sent nor missed.
+func TestStopEndsRunEarly(t *testing.T) {
+	for _, rate := range []float64{0, 600} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newFakeNodes(respondAfter10ms).loadConfig(t, "put", 6, time.Hour)
+			c.WarmUp, c.Rate = time.Second, rate
+			if rate > 0 {
+				c.Clients = 100
+			}
+
+			run := New(c)
+			time.AfterFunc(3*time.Second, run.Stop)
+			outcome, err := run.Do(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			all := outcome.Ops[0]
+			isComplete := all.Failed() == 0 && math.Abs(float64(all.Count)-1200) <= 6
+			if !isComplete || math.Abs(all.Rate-600) > 5 || len(outcome.Timeline) != 2 {
+				t.Errorf("rate %v: got %+v in %d intervals, want 1200 operations in 2", rate, all, len(outcome.Timeline))
+			}
+		})
+	}
+}
+
 // In a closed loop, each client executes one operation after the other. Only the operations of the
 // measured time are counted.
 func TestClosedLoop(t *testing.T) {
