@@ -30,4 +30,14 @@
 //	CARTWHEEL_BENCH_MILLIS=5000 go test -v -bench 'CloudDisk/(reads|reboot|list|export|costs|jobs)' -benchtime 1x -timeout 0
 //	TMPDIR=/dev/shm CARTWHEEL_BENCH_MILLIS=600000 go test -v -bench CloudDisk/service -benchtime 1x -timeout 0
 //	CARTWHEEL_BENCH_MILLIS=1000 CARTWHEEL_BENCH_ROUNDS=6 go test -v -bench FastDisk -benchtime 1x
+//
+// BenchmarkReplacement, BenchmarkRestart and BenchmarkJoin run the BINARY on three nodes with values
+// of VALUE_BYTES. DISK is "standard" for imitated network volumes, which is the default, or "local"
+// for TMPDIR itself. DATA keeps the nodes' data directories. The copies of those directories belong
+// to one cluster, so two runs must not use them at the same time. The clients warm up for MILLIS.
+// After LIMIT_SECONDS, a benchmark stops waiting for a healthy cluster, and reports its progress:
+//
+//	export CARTWHEEL_BENCH_KEYS=1000000 CARTWHEEL_BENCH_MILLIS=10000 CARTWHEEL_BENCH_DATA=/var/tmp/stores
+//	TMPDIR=/dev/shm CARTWHEEL_BENCH_LIMIT_SECONDS=300 go test -v -bench Replacement/light -benchtime 1x -timeout 0
+//	CARTWHEEL_BENCH_DISK=local CARTWHEEL_BENCH_VALUE_BYTES=100 go test -v -bench 'Restart|Join' -benchtime 1x -timeout 0
 package sizebench
