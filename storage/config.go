@@ -180,6 +180,9 @@ type Config struct {
 	// Read, if not nil, is called concurrently before the reads of the database and of its files. A
 	// simulation returns syscall.EIO to make them fail.
 	Read func() error
+	// BeforeInstall, if not nil, is called concurrently by [Store.Ingest] between writing a table and
+	// installing it. A simulation sleeps there, so that writes and faults can fall between the two steps.
+	BeforeInstall func()
 	// CompactsEarly makes Badger compact every flushed table, so that a simulation with little data has compactions.
 	CompactsEarly bool
 

@@ -162,6 +162,10 @@ func (s *Store) ingestRecords(ctx context.Context, in *ingestion) (isInstalled b
 		in.records[i].isSkipped = in.tables.IsLeftOut[i]
 	}
 
+	if s.cfg.BeforeInstall != nil {
+		s.cfg.BeforeInstall()
+	}
+
 	done := make(chan error, 1)
 	s.submit(&op{kind: opIngest, ingestion: in, size: opOverheadBytes, doneMerge: func(err error) { done <- err }})
 	err = <-done
