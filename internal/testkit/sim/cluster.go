@@ -32,7 +32,8 @@ type machine struct {
 	dir         string // the data directory, which changes with each power cut
 	disk        disk
 	clock       clock
-	operatorSem chan struct{} // serializes operator requests; see requestChange
+	commits     atomic.Pointer[commitLog] // of the latest process
+	operatorSem chan struct{}             // serializes operator requests; see requestChange
 
 	mu sync.Mutex
 	// incarnation increases whenever a node starts or stops. A response is valid only if the
@@ -132,7 +133,9 @@ func (c *Cluster) nodeConfig(i int, m *machine) node.Config {
 		Gossip: gossip.Config{RejoinEvery: 2 * time.Second},
 		Quorum: quorum.Config{FollowUpTimeout: 3 * time.Second, Trace: c.loggedView},
 	}
-	cfg.Storage.Observers = []storage.Observer{c.dots.observer()}
+	commits := newCommitLog(m.name, !hasStore(m.dir), c.t.Errorf)
+	m.commits.Store(commits)
+	cfg.Storage.Observers = []storage.Observer{c.dots.observer(), commits.observer()}
 	if c.overload != nil {
 		cfg.Admission = smallGates(i)
 		cfg.Storage.Observers = append(cfg.Storage.Observers, c.overload.observer())
@@ -145,6 +148,7 @@ func (c *Cluster) nodeConfig(i int, m *machine) node.Config {
 		cfg.Storage.MinBlobBytes = 200 // Records grow beyond this size and shrink below it.
 	}
 	configureRepair(&cfg, c.plan)
+	configureIngestion(&cfg, c.plan, &m.disk)
 	if c.plan.zones > 0 && (m.joinsExisting || !c.plan.startsWithoutZones()) {
 		cfg.Zone = c.plan.zoneOf(i)
 	}

@@ -18,8 +18,9 @@ type RepairStats struct {
 	ReadRepairs         uint64 // objects that reads sent to stale replicas
 	Reaped, Quarantined uint64 // numbers of records
 	RefusedRounds       uint64 // rounds for linearizable keys that have lost against a later round
+	Drift               uint64 // as in antientropy.Stats
 
-	StubWrites, StubEvictions int64 // as in storage.Stats
+	StubWrites, StubEvictions, Ingested int64 // as in storage.Stats
 }
 
 func (w *RepairStats) add(v RepairStats) {
@@ -30,6 +31,8 @@ func (w *RepairStats) add(v RepairStats) {
 	w.Quarantined += v.Quarantined
 	w.StubWrites += v.StubWrites
 	w.StubEvictions += v.StubEvictions
+	w.Drift += v.Drift
+	w.Ingested += v.Ingested
 }
 
 // allRecovered reports whether every active machine has a running node without recovering

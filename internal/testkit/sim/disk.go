@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -32,6 +33,9 @@ type disk struct {
 	pausedUntil  time.Time     // no commit completes before this time
 	full         bool
 	freeWhenFull int64 // free bytes while full is set
+
+	onTable      func()      // if not nil, learns of each table that waits to be installed; must not block
+	isUnreadable atomic.Bool // makes all reads fail in the copy phase
 
 	isFast atomic.Bool   // turns the random slow commits off
 	freeze processFreeze // blocks commits while the node's process is frozen
@@ -71,6 +75,39 @@ func (d *disk) commit(store func() error) error {
 	}
 	if fail == syncFailure {
 		return errDisk
+	}
+	return nil
+}
+
+// maxTableDelay is the longest time that the store needs to write a table of copied records.
+const maxTableDelay = 200 * time.Millisecond
+
+// delayTable is the store's hook between writing a table of copied records and installing it.
+func (d *disk) delayTable() {
+	d.mu.Lock()
+	duration := time.Duration(d.rng.Int64N(int64(maxTableDelay)))
+	onTable := d.onTable
+	d.mu.Unlock()
+
+	if onTable != nil {
+		onTable()
+	}
+	time.Sleep(duration)
+	time.Sleep(d.remainingPause())
+	d.freeze.waitForThaw()
+}
+
+// watchTables sets d.onTable.
+func (d *disk) watchTables(onTable func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.onTable = onTable
+}
+
+// read is the store's hook before a read.
+func (d *disk) read() error {
+	if d.isUnreadable.Load() {
+		return syscall.EIO
 	}
 	return nil
 }
@@ -154,6 +191,12 @@ func replugDisk(dir string) error {
 		return nil
 	}
 	return err
+}
+
+// hasStore reports whether a data directory may contain a store.
+func hasStore(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, objectsDir))
+	return !errors.Is(err, os.ErrNotExist)
 }
 
 // wipeObjects deletes the store of a stopped node, and keeps its metadata files.

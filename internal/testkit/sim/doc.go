@@ -18,6 +18,7 @@
 //	history*.go   the record of all requests; check*.go verify it
 //	recovery*.go  recovery histories
 //	busy*.go      busy keys, and outages of their forwarding node
+//	copies*.go    the copy phase
 //	freshness.go  a bucket's quorums, at the distances of distances.go
 //	pairs*.go     pair histories
 //	zones.go      zone histories
@@ -117,6 +118,21 @@
 //   - A node stores a repeat of a forwarded write only after it has read a majority of the owners, none of which knew the write.
 //   - The replaced write does not return, and the last write stays. The exceptions in docs/concepts/guarantees.md are counted,
 //     but only if a write has two dots, the first invariant holds for that write, and the calls show the exception's cause.
+//
+// # Copied partitions
+//
+// In three of four histories, the stores ingest copied records as tables, however few they are
+// (repair.go). In all histories, each change that a store reports must start from the record that
+// the key's previous change has left, until the store finds corruption (check_commits.go).
+//
+// With the [Mixed] workload, every fourth history ends with the copy phase in a new cluster
+// (copies.go). A member is wiped, a node joins and leaves, and a member is wiped again. While a
+// table waits to be installed, clients write, delete and expire the copied keys, and the node may
+// lose power or have a disk fault (copies_races.go). The usual invariants apply, and also these:
+//
+//   - After a power cut, a store still has the values that it had reported.
+//   - After each step, a store has exactly the records that it has reported.
+//   - No Merkle tree ever differs from the records of its store (check_copies.go).
 //
 // # Data types
 //

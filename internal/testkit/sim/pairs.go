@@ -82,7 +82,7 @@ func runPairs(t testing.TB, seed uint64) Outcome {
 	p.checkHistory()
 	t.Logf("seed %d, pairs, %d initial nodes, ttl %v, resolve %s, reaping %v: %s",
 		seed, clusterPlan.nodes, p.ttl, p.resolve, clusterPlan.reaps, formatCounts(r.out.Faults))
-	return Outcome{Pairs: p.stats}
+	return Outcome{Pairs: p.stats, RepairStats: RepairStats{Ingested: r.c.totalStats().Ingested}}
 }
 
 // connect creates the clients of a new cluster, in which earlier session tokens and cursors are not valid.

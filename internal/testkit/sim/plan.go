@@ -46,6 +46,7 @@ type plan struct {
 	reaps            bool          // reap deleted and expired keys immediately, instead of never
 	zones            int           // the number of zones, assigned round-robin; 0 means no zones
 	zoneDelay        time.Duration // the one-way delay between zones, in zone and replication histories
+	isCopyPhase      bool          // the cluster belongs to runCopies
 	blobFiles        bool          // stores even small records in blob files
 	osDurabilityMask uint          // bit i gives machine i durability=os instead of fsync
 
@@ -211,6 +212,9 @@ func (p plan) String() string {
 	}
 	if p.blobFiles {
 		text += ", blob files"
+	}
+	if p.ingestBytes() > 0 {
+		text += ", ingested tables"
 	}
 	if p.spare > 0 {
 		text += fmt.Sprintf(", %d spare machines", p.spare)

@@ -16,6 +16,7 @@ import (
 const (
 	reapAfter       = time.Millisecond
 	reapingKeyCount = 20
+	shortTTL        = time.Second
 	// longTTL expires within a history only if the clocks are far ahead.
 	longTTL = 12 * time.Hour
 )
@@ -39,7 +40,7 @@ func (s *kvClient) randomTTL() time.Duration {
 	if !s.c.plan.reaps {
 		return 0
 	}
-	return []time.Duration{0, 0, 0, 0, time.Second, longTTL}[s.rng.IntN(6)]
+	return []time.Duration{0, 0, 0, 0, shortTTL, longTTL}[s.rng.IntN(6)]
 }
 
 // reapingFaults is the table of additional faults for reaping histories.

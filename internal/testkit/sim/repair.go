@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"time"
 
@@ -20,6 +21,33 @@ func configureRepair(cfg *node.Config, p plan) {
 		cfg.ReapAfter = reapAfter
 	}
 	cfg.AntiEntropy = antientropy.Config{Interval: 2 * time.Second, Pause: 300 * time.Millisecond, CallTimeout: 3 * time.Second}
+}
+
+// ingestBytes returns how much a repair gathers for one table. It returns 0 if the nodes keep their
+// defaults, with which they merge their few records. The early regression seeds always do.
+func (p plan) ingestBytes() int64 {
+	rng := rand.New(rand.NewPCG(p.seed, 81))
+	keepsMerging := p.seed < firstReapingSeed || rng.IntN(4) == 0
+	if keepsMerging && !p.isCopyPhase {
+		return 0
+	}
+
+	sizes := []int64{1, 2 << 10, 1 << 20}
+	return sizes[rng.IntN(len(sizes))]
+}
+
+// configureIngestion makes a node store even a single copied record as a table, if the plan says so.
+func configureIngestion(cfg *node.Config, p plan, d *disk) {
+	if p.ingestBytes() == 0 {
+		return
+	}
+
+	cfg.AntiEntropy.IngestBytes = p.ingestBytes()
+	cfg.Storage.MinIngestBytes = 1
+	cfg.Storage.BeforeInstall = d.delayTable
+	if p.isCopyPhase {
+		cfg.Storage.Read = d.read
+	}
 }
 
 // pendingRepairs describes why the node's replicas are not in sync yet. It returns "" if they are
@@ -54,6 +82,8 @@ func repairStatsOf(n *node.Node) RepairStats {
 	stats := RepairStats{Hints: s.HintsSent, ReadRepairs: s.ReadRepairs, Reaped: r.Reaped, Quarantined: r.SetAside}
 	store := nodeparts.Of(n).Store.Stats()
 	stats.StubWrites, stats.StubEvictions = store.StubWrites, store.StubEvictions
+	stats.Ingested = store.Ingested
+	stats.Drift = nodeparts.Of(n).AntiEntropy.Stats().Drift
 	for _, sample := range n.Linearizable().Metrics() {
 		if strings.HasSuffix(sample.Name, "linearizable_refusals_total") {
 			stats.RefusedRounds = uint64(sample.Value)

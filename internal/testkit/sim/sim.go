@@ -36,6 +36,7 @@ type Outcome struct {
 	Faults         map[string]int
 	Abandoned      map[string]int // writes that followed an abandoned attempt, by their fate
 	Busy           map[string]int // what has happened to the busy keys
+	Copies         map[string]int // the steps, faults and records of the copy phase
 	Freshness      map[string]int // the trials of a bucket's quorums, by category
 	Overload       map[string]int // the waits and refusals of overload histories
 	Starts         map[string]int // by their decision about the actors; see startCounter
@@ -74,12 +75,14 @@ func (o *Outcome) add(p Outcome) {
 	if o.Faults == nil {
 		o.Faults, o.Abandoned = map[string]int{}, map[string]int{}
 		o.Busy = map[string]int{}
+		o.Copies = map[string]int{}
 		o.Overload = map[string]int{}
 		o.Starts = map[string]int{}
 		o.Freshness = map[string]int{}
 	}
 	addCounts(o.Freshness, p.Freshness)
 	addCounts(o.Busy, p.Busy)
+	addCounts(o.Copies, p.Copies)
 	addCounts(o.Overload, p.Overload)
 	addCounts(o.Starts, p.Starts)
 	addCounts(o.Faults, p.Faults)
@@ -98,11 +101,11 @@ func formatCounts(counts map[string]int) string {
 func (o Outcome) String() string {
 	return fmt.Sprintf("%d operations, %d acknowledged writes, %d pairs compared, %d listings (%d more failed), "+
 		"%d writes resent (%d after they were replaced), %d keys with late attempts, %d more at a paused node (%d forwarded), "+
-		"%d hints, %d read repairs, %d records reaped, %d quarantined, %d ring changes, %v, "+
+		"%d hints, %d read repairs, %d records reaped, %d quarantined, %d ingested, %d ring changes, %v, "+
 		"%v, %d refused rounds, %v, %v; writes after abandoned attempts: %s; faults: %s",
 		o.Operations, o.Acknowledged, o.Compared, o.Listings, o.FailedListings, o.Resent, o.ResentChecked, o.Replaced, o.Woken,
 		o.ForwardedLate, o.RepairStats.Hints,
-		o.RepairStats.ReadRepairs, o.RepairStats.Reaped, o.RepairStats.Quarantined, o.Rings, o.Typed,
+		o.RepairStats.ReadRepairs, o.RepairStats.Reaped, o.RepairStats.Quarantined, o.RepairStats.Ingested, o.Rings, o.Typed,
 		o.Linearizable, o.RepairStats.RefusedRounds, o.Index, o.Feed, formatCounts(o.Abandoned), formatCounts(o.Faults))
 }
 
@@ -119,6 +122,9 @@ func Run(test testing.TB, seed uint64, workload Workload) (out Outcome) {
 	out = runFaults(t, seed, workload)
 	if workload == Mixed && seed%busySeedStep == 0 && !t.Failed() {
 		out.Busy = runBusyKeys(t, seed)
+	}
+	if workload == Mixed && seed%copySeedStep == 0 && !t.Failed() {
+		out.Copies = runCopies(t, seed)
 	}
 	return out
 }

@@ -184,6 +184,8 @@ func TestHistories(t *testing.T) {
 	t.Logf("%d from seed %d: %v", histories, first, total)
 	reportPairs(t, total.Pairs)
 	reportBusyKeys(t, total.Busy)
+	reportIngested(t, total.RepairStats.Ingested, histories, workload)
+	reportCopies(t, total.Copies)
 	reportFreshness(t, total.Freshness, histories)
 	reportOverload(t, total.Overload)
 	reportZones(t, total.Zones)
