@@ -32,7 +32,7 @@ var jsonFormats = []formattest.Case{
 				Keys: new(int64(19)), DataBytes: new(int64(20)), Tombstones: new(int64(21)),
 			},
 			Change: &Progress{
-				Waits: "n2", Left: 22,
+				Waits: "n2", Left: 22, CopySeconds: 36,
 				Waiting: []ring.Member{{
 					UUID: "u6", Name: "n6", HTTP: "h:1", Peer: "h:2", Zone: "z", Weight: 23, Status: ring.StatusJoining,
 					Tokens: "u1", Next: ring.Place{Weight: 35, Zone: "y"}, Dead: true,
@@ -59,7 +59,7 @@ var jsonFormats = []formattest.Case{
 				"runs": ["2a"], "keys": 19, "data_bytes": 20, "tombstones": 21
 			},
 			"change": {
-				"waits": "n2", "left": 22,
+				"waits": "n2", "left": 22, "copy_seconds": 36,
 				"waiting": [{
 					"uuid": "u6", "name": "n6", "http": "h:1", "peer": "h:2", "zone": "z", "weight": 23, "status": "joining",
 					"tokens": "u1", "next": {"weight": 35, "zone": "y"}, "dead": true
