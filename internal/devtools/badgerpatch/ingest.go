@@ -104,7 +104,7 @@ func (in *ingestion) Write(keys, values [][]byte, version uint64, grew func(int6
 		}
 		grew(t.Size())
 		in.built = append(in.built, t)
-		return true, db.syncDir(db.opt.Dir)
+		return true, nil
 	}
 
 	top, err := table.OpenInMemoryTable(builder.Finish(), in.s.reserveFileID(), &opts)

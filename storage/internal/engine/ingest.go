@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/internal/base/fsync"
 	"cartwheel/storage/internal/guard"
 	"cartwheel/storage/internal/lsm"
 )
@@ -133,6 +134,10 @@ func (in *Ingestion) writeTables(ctx context.Context, db lsm.IngestingDB, values
 	in.releaseSpace = releaseSpace
 
 	isReadable, err := in.tables.Write(newKeys, newValues, version, grew)
+	if isReadable && err == nil {
+		err = fsync.Path(e.Dir)
+	}
+
 	switch {
 	case !isReadable, err != nil && events.DiskFull(err):
 		return ErrNotIngested

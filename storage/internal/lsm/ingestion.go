@@ -14,8 +14,9 @@ type IngestingDB interface {
 type Ingestion = interface {
 	// OverlapBytes returns the size of the existing tables that Write has to rewrite.
 	OverlapBytes() int64
-	// Write makes durable tables, which no reader sees yet. The keys must be sorted and reserved. It
+	// Write makes synced tables, which no reader sees yet. The keys must be sorted and reserved. It
 	// calls grew as a compaction does. If an existing table is not readable, it writes nothing.
+	// The caller must sync the directory before Install.
 	Write(keys, values [][]byte, version uint64, grew func(int64)) (isReadable bool, err error)
 	// Install adds the tables to the MANIFEST, and then shows them to readers.
 	Install() error
