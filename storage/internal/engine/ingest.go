@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
@@ -51,7 +50,9 @@ type Ingestion struct {
 	// IsLeftOut says for each key whether the tables lack it.
 	IsLeftOut []bool
 
-	mu           sync.Mutex    // a caller that has given up on a hung disk may call Close during Install
+	// turn is held during Install and Close, because a caller that has given up on a hung disk may
+	// call Close at any time. A wait for a mutex would stop the clock of a test in virtual time.
+	turn         chan struct{}
 	tables       lsm.Ingestion // nil after Close
 	releaseSpace func()
 }
@@ -72,7 +73,10 @@ func (e *Engine) Ingest(ctx context.Context, prefix []byte, keys, values [][]byt
 		return nil, ErrNotIngested
 	}
 
-	in := &Ingestion{e: e, prefix: prefix, keys: keys, IsLeftOut: make([]bool, len(keys)), releaseSpace: func() {}}
+	in := &Ingestion{
+		e: e, prefix: prefix, keys: keys, IsLeftOut: make([]bool, len(keys)),
+		turn: make(chan struct{}, 1), releaseSpace: func() {},
+	}
 	for i := range keys {
 		in.bytes += int64(len(keys[i]) + len(values[i]) + lsm.EntryOverheadBytes)
 	}
@@ -212,8 +216,8 @@ func (in *Ingestion) HiddenKeys() (hidden []int, err error) {
 //
 // The entries appear in every snapshot that has not created its iterator yet, even in an older one.
 func (in *Ingestion) Install() error {
-	in.mu.Lock()
-	defer in.mu.Unlock()
+	in.turn <- struct{}{}
+	defer func() { <-in.turn }()
 
 	if in.tables == nil {
 		return ErrNotIngested
@@ -234,8 +238,8 @@ func (in *Ingestion) Install() error {
 // Close deletes the tables unless they have been installed. It must be called exactly once. An error
 // means that the disk has failed.
 func (in *Ingestion) Close() error {
-	in.mu.Lock()
-	defer in.mu.Unlock()
+	in.turn <- struct{}{}
+	defer func() { <-in.turn }()
 	defer in.e.Snapshots.Release(in.snapshot)
 	defer in.releaseSpace()
 
