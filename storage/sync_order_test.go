@@ -116,6 +116,44 @@ func TestSyncOrderOfANewBlobFile(t *testing.T) {
 		return`)
 }
 
+// The table and its index entries must be durable before the MANIFEST lists the table. Badger syncs
+// the table itself, so that sync is not in the trace.
+func TestSyncOrderOfAnIngestion(t *testing.T) {
+	skipUnlessPatched(t, "ingest")
+	defer func(sync func(*os.File) error) { syncManifest = sync }(syncManifest)
+	syncManifest = fsync.File
+
+	setup := func(durability Durability) synctrace.Setup {
+		return func(t *testing.T, dir string) func() error {
+			cfg := tracedConfig(dir, durability)
+			cfg.MinIngestBytes = 1
+			s, err := openTraced(t, cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			compactEverything(t, maintainDerived(t, s))
+			mustIngest(t, s, numberedCopies(1, 1, "old"))
+
+			// These copies surround the first one, and therefore replace its table.
+			return func() error {
+				_, err := s.Ingest(t.Context(), copiedPartition, numberedCopies(0, 2, "new"))
+				return err
+			}
+		}
+	}
+
+	const (
+		traceTable    = "write db/*.sst\n sync db\n"
+		traceManifest = "sync .db/MANIFEST\n" // Badger uses the link to the directory.
+		traceLogSync  = "sync db/*.mem\n"
+		traceRemoval  = "remove db/*.sst\n"
+	)
+	synctrace.Check(t, setup(Fsync),
+		traceTable+traceCommit+traceLogSync+traceManifest+traceCommit+traceLogSync+traceRemoval+"return", untracedFiles...)
+	synctrace.Check(t, setup(OS),
+		traceTable+traceCommit+traceSyncAll+traceManifest+traceRemoval+traceCommit+"return", untracedFiles...)
+}
+
 func TestSyncOrderOfAResetOfDerivedData(t *testing.T) {
 	checkStoreTrace(t, OS, func(s *Store) error {
 		s.ResetDerived()

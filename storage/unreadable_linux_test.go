@@ -319,3 +319,26 @@ func sleepThroughTrials(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
+
+// The fault spares the blocks that the ingestion searches for its own keys.
+func TestIngestionKeepsAnUnreadableTable(t *testing.T) {
+	ingestTest(t, func(t *testing.T) {
+		u := newUnreadableStore(t)
+		compactEverything(t, u.Store)
+		copies := numberedCopies(0, 39, repeated(4<<10, "v"))
+		for i := range copies {
+			copies[i].Name = "a" + copies[i].Name
+		}
+
+		const searchedPages = 8
+		isOutsideIndex := u.allButIndex()
+		u.fail(func(path string, page int) bool { return page >= searchedPages && isOutsideIndex(path, page) })
+		mustIngest(t, u.Store, copies, namesOf(copies)...)
+		expectNothingHeld(t, u.Store)
+
+		u.fail(nothing)
+		time.Sleep(time.Minute)
+		mustIngest(t, u.Store, copies)
+		u.expectIntact()
+	})
+}
