@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -388,4 +389,77 @@ func TestCompactionKeepsTheMarkerOfARecordThatIsBeingIngested(t *testing.T) {
 	if _, err := getBare(db.NewTransactionAt(markerVersion, false), deleted); !errors.Is(err, badger.ErrKeyNotFound) {
 		t.Errorf("the deleted record is back; error: %v", err)
 	}
+}
+
+// The wait for the first flush ends early if the disk is full for a moment. Reads would not find a
+// record with the version 0.
+func TestIngestNeedsAFlushedTable(t *testing.T) {
+	ingestTest(t, func(t *testing.T) {
+		var isFull atomic.Bool
+		h := defaultHooks()
+		h.Options = onTableWrite(func(*os.File) error {
+			time.Sleep(time.Second / 2)
+			return nil
+		})
+		h.free = func(string) (int64, error) {
+			if isFull.Swap(false) {
+				return 0, nil
+			}
+			return 1 << 40, nil
+		}
+
+		var committed trigger
+		commit := h.Commit
+		h.Commit = func(txn *badger.Txn, at uint64) error { return errors.Join(commit(txn, at), committed.fire()) }
+		s := mustOpenHooked(t, ingestConfig(t.TempDir()), h)
+
+		committed.set(func() { isFull.Store(true) })
+		copies := numberedCopies(0, 9, "v")
+		mustIngest(t, s, copies, namesOf(copies)...)
+	})
+}
+
+// compactionVeto refuses Badger's own compactions while isVetoed is set.
+type compactionVeto struct {
+	badgerEvents
+	isVetoed *atomic.Bool
+}
+
+func (v compactionVeto) StartCompaction(input int64) (func(int64), func(), bool) {
+	if v.isVetoed.Load() {
+		return nil, nil, false
+	}
+	return v.badgerEvents.StartCompaction(input)
+}
+
+// Index queries cache records by their version (see IndexReader.Version). Here a compaction removes
+// the earlier record and its delete marker while the ingestion waits.
+func TestIngestedRecordHasANewVersion(t *testing.T) {
+	ingestTest(t, func(t *testing.T) {
+		var isVetoed atomic.Bool
+		isVetoed.Store(true)
+		h := defaultHooks()
+		h.Options = func(o *badger.Options) {
+			compactAll(o)
+			o.Logger = compactionVeto{o.Logger.(badgerEvents), &isVetoed}
+		}
+		s := mustOpenHooked(t, ingestConfig(t.TempDir()), h)
+
+		k := key(copyName(0))
+		version := func() uint64 { return IndexReader{s, readTxn(s)}.Version(k) }
+		mustPut(t, s, k, blindWrite("old"))
+		before := version()
+		s.db.FlushMemTable()
+		dropIfPresent(t, s, k)
+
+		time.AfterFunc(time.Second, func() {
+			s.db.FlushMemTable()
+			isVetoed.Store(false)
+		})
+		mustIngest(t, s, numberedCopies(0, 0, "new"))
+
+		if after := version(); after <= before {
+			t.Errorf("the version has changed from %d to %d", before, after)
+		}
+	})
 }

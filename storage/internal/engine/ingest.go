@@ -102,7 +102,6 @@ func (in *Ingestion) writeTables(ctx context.Context, db lsm.IngestingDB, values
 	if db.FlushedVersion() == 0 && !e.FlushMemTable() {
 		return ErrNotIngested
 	}
-	version := min(db.FlushedVersion(), in.snapshot)
 
 	if in.tables = in.reserveKeys(ctx, db); in.tables == nil {
 		return ErrNotIngested
@@ -112,9 +111,7 @@ func (in *Ingestion) writeTables(ctx context.Context, db lsm.IngestingDB, values
 		return ErrNotIngested
 	}
 
-	err := in.visitNewestEntries(0, in.snapshot, func(i int, item *badger.Item) {
-		in.IsLeftOut[i] = !item.IsDeletedOrExpired() || item.Version() >= version
-	})
+	version, err := in.chooseVersion(db)
 	if err != nil {
 		return err
 	}
@@ -149,6 +146,36 @@ func (in *Ingestion) writeTables(ctx context.Context, db lsm.IngestingDB, values
 		return fmt.Errorf("write a table of copied records: %w", err)
 	}
 	return nil
+}
+
+// chooseVersion returns the version of the new entries, and sets IsLeftOut. An error wraps
+// ErrNotIngested.
+func (in *Ingestion) chooseVersion(db lsm.IngestingDB) (uint64, error) {
+	markerVersions := make([]uint64, len(in.keys))
+	err := in.visitNewestEntries(0, in.snapshot, func(i int, item *badger.Item) {
+		if item.IsDeletedOrExpired() {
+			markerVersions[i] = item.Version()
+		} else {
+			in.IsLeftOut[i] = true
+		}
+	})
+	if err != nil {
+		return 0, err
+	}
+
+	// A marker that a compaction has dropped before the search was flushed by then. The version
+	// therefore exceeds that of the deleted value, which a cache may still have.
+	version := min(db.FlushedVersion(), in.snapshot)
+	if version == 0 {
+		return 0, ErrNotIngested // The wait for the first flush has ended early.
+	}
+
+	for i, marker := range markerVersions {
+		if marker >= version {
+			in.IsLeftOut[i] = true
+		}
+	}
+	return version, nil
 }
 
 // reserveKeys waits until no compaction is using the range of the keys, and reserves that range. It
