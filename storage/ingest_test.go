@@ -463,3 +463,25 @@ func TestIngestedRecordHasANewVersion(t *testing.T) {
 		}
 	})
 }
+
+// The next batch may open before the ingestion is closed, and must not spend the same space again.
+func TestInstalledTableCountsAsUsedSpace(t *testing.T) {
+	ingestTest(t, func(t *testing.T) {
+		var installed trigger
+		d := newFakeDisk(t, 1<<40)
+		h := defaultHooks()
+		h.free = func(string) (int64, error) { return d.free(), nil }
+		h.synced = func() { _ = installed.fire() }
+		s := openFlushed(t, ingestConfig(d.dir), h)
+
+		expectExactFigure := func() {
+			state, err := s.db.MeasureDisk()
+			if excess := state.FreeAfterCompactions() - d.free(); err != nil || max(excess, -excess) > 50_000 {
+				t.Errorf("the free space is wrong by %d bytes; error: %v", excess, err)
+			}
+		}
+		installed.set(expectExactFigure)
+		mustIngest(t, s, numberedCopies(0, 99, repeated(10_000, "v")))
+		expectExactFigure()
+	})
+}

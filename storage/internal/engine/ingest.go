@@ -54,6 +54,7 @@ type Ingestion struct {
 	// call Close at any time. A wait for a mutex would stop the clock of a test in virtual time.
 	turn         chan struct{}
 	tables       lsm.Ingestion // nil after Close
+	grew         func(int64)   // see StartCompaction
 	releaseSpace func()
 }
 
@@ -132,7 +133,7 @@ func (in *Ingestion) writeTables(ctx context.Context, db lsm.IngestingDB, values
 	if !hasSpace {
 		return ErrNotIngested
 	}
-	in.releaseSpace = releaseSpace
+	in.grew, in.releaseSpace = grew, releaseSpace
 
 	isReadable, err := in.tables.Write(newKeys, newValues, version, grew)
 	if isReadable && err == nil {
@@ -255,7 +256,10 @@ func (in *Ingestion) Install() error {
 		return err
 	}
 
+	// Unlike the output of a compaction, the new entries replace nothing that will be deleted.
+	in.grew(-in.bytes)
 	in.e.dataBytes.Add(in.bytes)
+
 	if err := in.tables.Install(); err != nil {
 		return fmt.Errorf("install a table of copied records: %w", err)
 	}
