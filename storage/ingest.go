@@ -105,9 +105,13 @@ type ingestedRecord struct {
 func (s *Store) takeCopies(in *ingestion, copies []Copy) (unfit, remaining []Copy) {
 	in.records = make([]ingestedRecord, 0, min(len(copies), maxIngestedRecords))
 	indexEntries := 0
+	var derivedBytes int64
 
 	for i, c := range copies {
-		if len(in.records) == maxIngestedRecords || indexEntries >= maxIngestedIndexEntries {
+		// Level 0 may be unable to compact until the ingestion ends, so the index entries and log
+		// entries must not fill that level.
+		fillsMemTable := derivedBytes >= s.cfg.MemTableBytes
+		if len(in.records) == maxIngestedRecords || indexEntries >= maxIngestedIndexEntries || fillsMemTable {
 			return unfit, copies[i:]
 		}
 
@@ -125,6 +129,10 @@ func (s *Store) takeCopies(in *ingestion, copies []Copy) (unfit, remaining []Cop
 		in.records = append(in.records, r)
 		in.bytes += size
 		indexEntries += len(r.indexEntries)
+		derivedBytes += indexEntryBytes(r.indexEntries)
+		if !c.Unlogged {
+			derivedBytes += int64(len(c.Name))
+		}
 	}
 	return unfit, nil
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/lsm"
 	"cartwheel/vclock"
@@ -483,5 +484,24 @@ func TestInstalledTableCountsAsUsedSpace(t *testing.T) {
 		installed.set(expectExactFigure)
 		mustIngest(t, s, numberedCopies(0, 99, repeated(10_000, "v")))
 		expectExactFigure()
+	})
+}
+
+// The compaction of level 0 waits for the ingestion, so the ingestion's commits must not fill level 0.
+func TestIndexEntriesOfAnIngestionDoNotStallWrites(t *testing.T) {
+	longtest.Heavy(t)
+	ingestTest(t, func(t *testing.T) {
+		h := defaultHooks()
+		h.Options = func(o *badger.Options) { o.NumLevelZeroTables, o.NumLevelZeroTablesStall = 2, 4 }
+		s := maintainDerived(t, mustOpenHooked(t, ingestConfig(t.TempDir()), h))
+
+		// Each record has 40 KB of index entries.
+		copies := numberedCopies(0, 299, "0 1 2 3 4 5 6 7 8 9")
+		for i := range copies {
+			copies[i].Name += repeated(4000, "n")
+		}
+
+		mustIngest(t, s, copies)
+		wantEntries(t, s, copies[0].Name, copies[299].Name)
 	})
 }
