@@ -318,3 +318,54 @@ func (c *faultyCopy) check(s *Store, stored []Copy, mayLoseWrites bool) {
 		t.Error("the change log lacks an ingested record")
 	}
 }
+
+// An ingested table is not newer than the listed tables, like the leftover input of a compaction.
+func TestDamagedManifestLosesNoIngestedTable(t *testing.T) {
+	for name, damage := range map[string]func(manifest []byte, at int) []byte{
+		"truncated": func(manifest []byte, at int) []byte { return manifest[:at] },
+		"corrupt": func(manifest []byte, at int) []byte {
+			manifest[at+4] ^= 1
+			return manifest
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ingestTest(t, func(t *testing.T) {
+				cfg := ingestConfig(t.TempDir())
+				path := filepath.Join(cfg.Dir, badger.ManifestFilename)
+				s := openFlushed(t, cfg, defaultHooks())
+
+				// The input of this compaction is left over, and must not come back.
+				mustIngest(t, s, numberedCopies(10, 10, "deleted"))
+				input := tablePath(cfg.Dir, tableIDs(t, cfg.Dir)[1])
+				leftover, inputErr := os.ReadFile(input)
+				dropIfPresent(t, s, key(copyName(10)))
+				compactEverything(t, s)
+				before, beforeErr := os.ReadFile(path)
+
+				copies := numberedCopies(0, 9, "v")
+				mustIngest(t, s, copies)
+				dropIfPresent(t, s, key(copyName(0)))
+				mustClose(t, s)
+
+				manifest, err := os.ReadFile(path)
+				if err := errors.Join(inputErr, beforeErr, err); err != nil {
+					t.Fatal(err)
+				}
+				writeTracedFile(t, cfg.Dir, badger.ManifestFilename, damage(manifest, len(before)))
+				writeTracedFile(t, cfg.Dir, filepath.Base(input), leftover)
+
+				var told corruptionReports
+				told.observe(&cfg)
+				repaired := openLayoutStore(t, cfg)
+				compactEverything(t, repaired.Store)
+
+				expectCopies(t, repaired.Store, copies[1:])
+				repaired.expect(copyName(0), false)
+				repaired.expect(copyName(10), false)
+				if !told.has(copiedPartition) {
+					t.Error("the store has reported no loss")
+				}
+			})
+		})
+	}
+}

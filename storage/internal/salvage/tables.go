@@ -127,6 +127,10 @@ func (v Salvager) MoveAllToLevel0() error {
 // level 0 its values would outlive their delete markers.
 //
 // Newer tables are not added if the logs have all their commits, because a crash may have torn such a table.
+//
+// An ingested table is never newer than the tables before it, so only its id tells it from leftover input. It
+// is added if the MANIFEST is untrusted or lacks a newer table. That counts as a loss, because a crash may
+// have interrupted the ingestion before it had committed the table's index entries.
 func (v Salvager) chooseTables(
 	listed map[uint64]uint8, intact bool, found map[uint64]tableFile, logs []logFile,
 ) (levels map[uint64]uint8, err error) {
@@ -147,10 +151,16 @@ func (v Salvager) chooseTables(
 		}
 	}
 	incomplete := !trusted && len(levels) < len(listed)
-	if !trusted {
+	needsNewer := newestCommit(found, found) > lastCommitAfter(logs, newest) // A table has commits that the logs lack.
+
+	var ingested []uint64
+	if !trusted || needsNewer {
+		ingested = ingestedAfter(listed, found)
+	}
+	if !trusted || len(ingested) > 0 {
 		v.ReportLoss(badger.ManifestFilename, why)
 	}
-	needsNewer := newestCommit(found, found) > lastCommitAfter(logs, newest) // A table has commits that the logs lack.
+
 	older := false
 	for id, t := range found {
 		_, isListed := listed[id]
@@ -160,7 +170,7 @@ func (v Salvager) chooseTables(
 			if err := v.MoveToQuarantine(t.name); err != nil {
 				return nil, err
 			}
-		case t.err == nil && !isListed && (incomplete || needsNewer && t.newest > newest):
+		case t.err == nil && !isListed && (incomplete || needsNewer && t.newest > newest || slices.Contains(ingested, id)):
 			levels[id] = 0
 			older = older || t.newest <= newest
 		}
@@ -173,6 +183,21 @@ func (v Salvager) chooseTables(
 		}
 	}
 	return levels, nil
+}
+
+// ingestedAfter returns the ids of the ingested tables that were created after all listed tables.
+func ingestedAfter(listed map[uint64]uint8, found map[uint64]tableFile) (ids []uint64) {
+	var lastListed uint64
+	for id := range listed {
+		lastListed = max(lastListed, id)
+	}
+
+	for id, t := range found {
+		if t.looksIngested && id > lastListed {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // HasDatabaseFiles reports whether dir contains a MANIFEST, a table or a write-ahead log, which
@@ -253,6 +278,9 @@ type tableFile struct {
 	newest uint64 // highest timestamp in the table
 	anchor uint64 // highest timestamp of the anchor, or 0 if the table has none
 	err    error  // why the table cannot be used
+
+	// looksIngested says that the table has no anchor, and that all its blocks start with the same timestamp.
+	looksIngested bool
 }
 
 // inspectTables verifies the footer and the index of each table in the directory, and returns the
@@ -293,7 +321,20 @@ func (v Salvager) inspectTable(path string) (tableFile, error) {
 	if index.Offsets(&first, 0) && guard.IsAnchor(first.KeyBytes()) {
 		t.anchor = y.ParseTs(first.KeyBytes())
 	}
+	t.looksIngested = t.anchor == 0 && allBlocksStartAt(index, t.newest)
 	return t, nil
+}
+
+// allBlocksStartAt reports whether the first entry of each block has the timestamp.
+func allBlocksStartAt(index *fb.TableIndex, timestamp uint64) bool {
+	var block fb.BlockOffset
+	for i := range index.OffsetsLength() {
+		index.Offsets(&block, i)
+		if y.ParseTs(block.KeyBytes()) != timestamp {
+			return false
+		}
+	}
+	return true
 }
 
 // readTableIndex returns the verified index of a table. corruption is set if the footer or the index is corrupt or
