@@ -212,7 +212,7 @@ func (itr *Iterator) skipUnreadableBlocks() {
 		reason: "An index is verified only when its table is opened. If a bit flips later, a get silently returns an older " +
 			"version, and the store assigns a dot twice.",
 		tests: []string{"TestCorruptIndexHidesNoRecordSilently"},
-		needs: "corrupt-block",
+		needs: []string{"corrupt-block"},
 		edits: []edit{
 			// Reads recover from this panic. In a compaction, the panic stops the process before any record is dropped.
 			{"table/table.go", "\treturn t.fetchIndex().Offsets(ko, i)\n", `	if !t.fetchIndex().Offsets(ko, i) {

@@ -96,7 +96,7 @@ func arenaSize(`},
 		reason: "Badger checks only at every 5,000th key whether a new table overlaps too many tables below. A table of delete " +
 			"markers can then span more data than the disk has room to compact.",
 		tests: []string{"TestScatteredDeletesAreCompactedInParts"},
-		needs: "compaction-on-request",
+		needs: []string{"compaction-on-request"},
 		edits: []edit{
 			{"levels.go", "if rangeCheck%5000 == 0 {", "if rangeCheck%5000 == 0 || it.Value().Meta&bitDelete != 0 || cd.p.throttle != nil {"},
 		},

@@ -113,7 +113,7 @@ func tablesToString(`},
 		reason: "A manifest change whose sync failed may be on the disk anyway. Badger deletes its tables or repeats the change, " +
 			"and the database no longer opens.",
 		tests: []string{"TestFailedManifestKeepsTheFlushedTable", "TestNoCompactionFollowsAFailedManifest"},
-		needs: "compaction-retry",
+		needs: []string{"compaction-retry"},
 		edits: []edit{
 			{"levels.go", "\tif err := s.kv.manifest.addChanges(changeSet.Changes, s.kv.opt); err != nil {\n\t\treturn err\n",
 				"\tif err := s.kv.manifest.addChanges(changeSet.Changes, s.kv.opt); err != nil {\n" +

@@ -7,7 +7,7 @@ var ingestPatches = []patch{{
 	reason: "An open database has no way to add a table, so each record of a copied partition is written to the log, to " +
 		"level 0, and again to every further level.",
 	tests: []string{"TestIngestWritesRecordsOnce"},
-	needs: "compaction-space",
+	needs: []string{"corrupt-block", "unreadable-block", "compaction-space"},
 	edits: []edit{
 		{"levels.go", "func (s *levelsController) runCompactDef(", ingestionSource + "func (s *levelsController) runCompactDef("},
 

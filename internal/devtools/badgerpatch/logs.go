@@ -87,7 +87,7 @@ func (lf *logFile) writeTail() (err error) {
 		name:   "log-lock",
 		reason: "Logs are created and deleted under a lock that every read needs, so a hung disk blocks reads from memory.",
 		tests:  []string{"TestReadsContinueWhileLogCreationHangs"},
-		needs:  "log-creation",
+		needs:  []string{"log-creation"},
 		edits: []edit{
 			{"db.go", "\t\t\tmt.DecrRef() // Return memory.\n\t\t\t// unlock\n\t\t\tdb.lock.Unlock()\n", "\t\t\tdb.lock.Unlock()\n\t\t\tmt.DecrRef()\n"},
 			// Only the calling goroutine replaces db.mt, and Close waits for that goroutine.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -39,7 +40,8 @@ func TestEachPatchHasAReasonATestAndDocumentation(t *testing.T) {
 	}
 	manual, names := readFile(t, "../../../docs/internals/badger-patches.md"), map[string]bool{}
 	for _, p := range patches {
-		if p.name == "" || names[p.name] || p.reason == "" || len(p.tests) == 0 || p.needs != "" && !names[p.needs] {
+		needsLater := slices.ContainsFunc(p.needs, func(name string) bool { return !names[name] })
+		if p.name == "" || names[p.name] || p.reason == "" || len(p.tests) == 0 || needsLater {
 			t.Errorf("the patch %q must have a unique name, a reason and a test, and may only need an earlier patch", p.name)
 		}
 		names[p.name] = true

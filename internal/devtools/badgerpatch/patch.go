@@ -11,7 +11,7 @@ type patch struct {
 	name   string
 	reason string   // what goes wrong without the patch
 	tests  []string // tests of package storage; the first one fails without the patch
-	needs  string   // an earlier patch without which this patch does not compile
+	needs  []string // all earlier patches without which this patch does not compile
 	edits  []edit
 }
 
@@ -32,7 +32,7 @@ func (db *DB) IsClosed() bool {
 
 // patchesWithout returns all patches except the named one and those that need it.
 func patchesWithout(name string) ([]patch, error) {
-	kept := slices.DeleteFunc(slices.Clone(patches), func(p patch) bool { return p.name == name || p.needs == name })
+	kept := slices.DeleteFunc(slices.Clone(patches), func(p patch) bool { return p.name == name || slices.Contains(p.needs, name) })
 	if len(kept) == len(patches) {
 		return nil, fmt.Errorf("there is no patch named %q; docs/internals/badger-patches.md lists the names", name)
 	}

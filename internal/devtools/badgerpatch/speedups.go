@@ -59,7 +59,7 @@ func (s *Arena) allocate(end *atomic.Uint32, l uint32) uint32 {
 		name:   "scan-read-ahead",
 		reason: "The store turns off the kernel's read-ahead for tables, so a scan would wait for each page separately.",
 		tests:  []string{"TestScansReadAhead"},
-		needs:  "load-pages",
+		needs:  []string{"load-pages"},
 		edits: []edit{
 			{"table/iterator.go", "\t\"sort\"\n", "\t\"sort\"\n\n\t\"golang.org/x/sys/unix\"\n"},
 			{"table/iterator.go", "func (itr *Iterator) next() {\n", `// readAhead is called when a scan enters block idx. A sorted list returns to each

@@ -8,7 +8,7 @@ var unreadablePatches = []patch{
 		reason: "An I/O error in a table crashes the process, or counts as corruption, so that a compaction drops " +
 			"records that are intact.",
 		tests: []string{"TestCompactionKeepsUnreadableInput", "TestUnreadableTablesAreNotLost", "TestUnreadableSector"},
-		needs: "corrupt-block",
+		needs: []string{"corrupt-block"},
 		edits: []edit{
 			// The store decides whether a block is lost.
 			{"table/table.go", "\t// OnCorruptBlock, if not nil,", `	// Faults, if not nil, examines the memory faults of this table.
