@@ -6,7 +6,8 @@ var ingestPatches = []patch{{
 	name: "ingest",
 	reason: "An open database has no way to add a table, so each record of a copied partition is written to the log, to " +
 		"level 0, and again to every further level.",
-	tests: []string{"TestIngestWritesRecordsOnce"},
+	tests: []string{"TestIngestWritesRecordsOnce", "TestIngestWaitsForACompactionIntoItsGap",
+		"TestCompactionKeepsTheMarkerOfARecordThatIsBeingIngested"},
 	needs: []string{"corrupt-block", "unreadable-block", "compaction-space"},
 	edits: []edit{
 		{"levels.go", "func (s *levelsController) runCompactDef(", ingestionSource + "func (s *levelsController) runCompactDef("},
