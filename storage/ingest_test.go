@@ -16,6 +16,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/internal/base/fsync"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/lsm"
@@ -132,6 +133,56 @@ func TestIngestAfterAnEarlierOwnership(t *testing.T) {
 		expectCopies(t, s, copies[:1])
 		compactEverything(t, s)
 		expectCopies(t, s, copies[:1])
+	})
+}
+
+// A start deletes the logs that have no commit above the highest version in the tables.
+func TestCrashAfterAnInstallationKeepsTheLog(t *testing.T) {
+	ingestTest(t, func(t *testing.T) {
+		f := newPipelineDriver(t, ingestConfig(t.TempDir()))
+		f.s.db.FlushMemTable()
+		mustPut(t, f.s, key("unflushed"), blindWrite("v"))
+		copies := numberedCopies(0, 9, "v")
+
+		lastCommit := setBreakpoint(f.before)
+		f.inFlight.Go(func() { mustIngest(t, f.s, copies) })
+		<-lastCommit.reached
+		killed := copyDir(t, f.s.cfg.Dir)
+		lastCommit.resume <- nil
+		f.inFlight.Wait()
+
+		s := mustOpen(t, ingestConfig(killed))
+		expectCopies(t, s, copies)
+		mustHaveValue(t, s, key("unflushed"), "v")
+	})
+}
+
+// Until the table is installed, only the ingestion's snapshot makes a compaction keep the marker.
+func TestRecordThatIsDroppedDuringAnIngestionStaysDropped(t *testing.T) {
+	ingestTest(t, func(t *testing.T) {
+		h := defaultHooks()
+		h.Options = func(o *badger.Options) { o.BaseLevelSize = 10_000 }
+		s := newLayoutStore(t, mustOpenHooked(t, ingestConfig(t.TempDir()), h))
+
+		// With this table, level 0 is compacted into the level above, and overlaps nothing below.
+		mustIngest(t, s.Store, []Copy{{Name: "z", Object: writtenBy(99, repeated(20_000, "v"))}})
+
+		// The first sync follows the table's write, and the second one starts its installation.
+		var synced trigger
+		defer fsync.Observe(func(*os.File) error { return synced.fire() })()
+		var hasCompacted bool
+		synced.set(func() {
+			s.write(copyName(0))
+			s.remove(copyName(0))
+			s.db.FlushMemTable()
+			synced.set(func() { hasCompacted = s.db.RunCompaction(t.Context(), 0, 0) })
+		})
+		mustIngest(t, s.Store, numberedCopies(0, 1, "v"), copyName(0))
+
+		if !hasCompacted {
+			t.Error("no compaction")
+		}
+		s.expect(copyName(0), false)
 	})
 }
 
