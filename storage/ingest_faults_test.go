@@ -141,7 +141,9 @@ func (c *faultyCopy) prepare(isNew bool) {
 		compactEverything(c.t, c.s)
 	}
 
+	// The second commit makes the marker older than the copy, which can then replace the dropped record.
 	dropIfPresent(c.t, c.s, droppedKey)
+	mustPut(c.t, c.s, key("other"), blindWrite("v"))
 	if !isNew {
 		c.s.db.FlushMemTable()
 	}
@@ -307,6 +309,7 @@ func (c *faultyCopy) check(s *Store, stored []Copy, mayLoseWrites bool) {
 		return
 	}
 
+	expect(droppedKey, "copy")
 	expectCopies(t, s, c.copies[5:])
 	wantEntries(t, s, namesOf(c.copies)...)
 	if s.Failed() != nil {
