@@ -229,8 +229,13 @@ func TestCopyingEstimatesAllPartitions(t *testing.T) {
 			t.Errorf("before the first key: %+v", got)
 		}
 
-		time.Sleep(10 * time.Second)
+		time.Sleep(time.Second)
 		m.trees.localPartition(0).gatheredKeys.Add(800)
+		if got := m.Copying(); got.Remaining != 0 {
+			t.Errorf("after one second: %+v", got)
+		}
+
+		time.Sleep(9 * time.Second)
 		if got := m.Copying(); got.Keys != 3200 || got.Remaining != 40*time.Second {
 			t.Errorf("after 800 keys in 10 s: %+v", got)
 		}

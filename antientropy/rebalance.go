@@ -39,7 +39,7 @@ type Copying struct {
 	Keys       int64    // a rough estimate of the missing keys in those partitions
 	From       []string // sorted UUIDs of the members that it must still copy from
 	// Remaining is how long Keys will take at the average rate so far. It is 0 if no key is missing, or
-	// if none has arrived yet.
+	// if too few have arrived.
 	Remaining time.Duration
 }
 
@@ -91,6 +91,9 @@ func (m *Manager) Copying() Copying {
 	return c
 }
 
+// minEstimateTime is how long a long copy runs before its rate predicts the rest.
+const minEstimateTime = 10 * time.Second
+
 // estimateTimeLocked returns how long the missing keys will take to arrive, or 0 if that is unknown.
 func (r *rebalancer) estimateTimeLocked(missingKeys int64) time.Duration {
 	c := &r.copyState
@@ -99,10 +102,13 @@ func (r *rebalancer) estimateTimeLocked(missingKeys int64) time.Duration {
 		received += r.trees.localPartition(partition).gatheredKeys.Load()
 	}
 
-	if c.began.IsZero() || received == 0 {
+	// The first seconds are not typical, because the session pauses and the throttle has yet to rise.
+	elapsed := time.Since(c.began)
+	isTooEarly := elapsed < minEstimateTime && received < missingKeys/2
+	if c.began.IsZero() || received == 0 || isTooEarly {
 		return 0
 	}
-	return time.Duration(float64(time.Since(c.began)) * float64(missingKeys) / float64(received))
+	return time.Duration(float64(elapsed) * float64(missingKeys) / float64(received))
 }
 
 // startCopyLocked resets the copy progress for the partitions that a new ring assigns to this node,

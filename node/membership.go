@@ -221,6 +221,10 @@ func (c *membershipAPI) Progress() httpapi.Progress {
 		return httpapi.Progress{Left: -1, CanReplace: true}
 	}
 	s, copying := reconfigurer.Status(), c.repair.antiEntropy.Copying()
+	if rings.current.Stage() != ring.StageCopying {
+		copying.Partitions = -1 // The member that asks may already be copying, and must not count this node as finished.
+	}
+
 	return httpapi.Progress{
 		Waits: s.WaitReason, Waiting: s.Joining, Room: s.AvailableBytes, Pace: s.Throttle, Since: rings.installedAt,
 		Left: copying.Partitions, CopySeconds: copying.Remaining.Seconds(), Staged: s.Staged, NameTaken: s.NameTaken, CanReplace: true,

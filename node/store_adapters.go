@@ -168,5 +168,7 @@ func (s cleanupStore) Scan(partition uint16, after string, visit func(cleanup.Re
 // deletes the record only if it still has the given digest, and tells done whether it did.
 func (s cleanupStore) Drop(partition uint16, name string, digest uint64, done func(bool, error)) {
 	s.drops.Add(1)
-	s.store.Drop(storage.Drop{Key: storage.Key{Partition: partition, Name: name}, Digest: digest, Unlogged: true, Done: done})
+	s.store.Drop(storage.Drop{
+		Key: storage.Key{Partition: partition, Name: name}, Digest: digest, Unlogged: true, WasJustRead: true, Done: done,
+	})
 }

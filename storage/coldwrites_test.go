@@ -40,6 +40,19 @@ func (s *coldStore) startPut(name string, minted func(vclock.Object)) <-chan err
 	return done
 }
 
+func TestRecordThatWasJustReadIsNotLoadedForItsDrop(t *testing.T) {
+	for wasJustRead, wantReads := range map[bool]int64{false: 2, true: 1} {
+		s := openColdStore(t)
+		close(s.disk)
+
+		done := make(chan error)
+		s.Drop(Drop{Key: key("k"), Digest: 1, WasJustRead: wasJustRead, Done: func(_ bool, err error) { done <- err }})
+		if err := <-done; err != nil || s.reads.Load() != wantReads {
+			t.Errorf("WasJustRead is %v: %d reads, %v", wasJustRead, s.reads.Load(), err)
+		}
+	}
+}
+
 func TestOnlyOtherKeysOvertakeAColdWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openColdStore(t)

@@ -71,6 +71,8 @@ type Drop struct {
 	Digest uint64
 	// Unlogged keeps the drop out of the change log. It is for a record that has moved to other nodes.
 	Unlogged bool
+	// WasJustRead says that the record's pages are in memory, so the store need not load them in advance.
+	WasJustRead bool
 	// Done is called exactly once. dropped is true when the deletion is durable, or if there was no
 	// record. It is false if the object has a different digest and was kept, and on an error. The
 	// error wraps ErrCorrupt if the record is corrupt and Digest is not 0. Other errors are those
@@ -126,7 +128,7 @@ type op struct {
 	result     vclock.Object // for opPut
 	dropped    bool
 	isFinished bool // marks the operation for queue.removeInflight
-	wasParked  bool // see coldwrites.go
+	isWarm     bool // the record has been read recently (see coldwrites.go)
 	prefetched prefetched
 	snapshotTS uint64 // for opSnapshot: the snapshot that it holds, or 0
 	err        error

@@ -336,7 +336,7 @@ func (s *Store) Merge(m Merge) {
 // digest comparison and the deletion.
 func (s *Store) Drop(d Drop) {
 	s.submit(&op{
-		kind: opDrop, key: d.Key, digest: d.Digest, unlogged: d.Unlogged, doneDrop: d.Done,
+		kind: opDrop, key: d.Key, digest: d.Digest, unlogged: d.Unlogged, isWarm: d.WasJustRead, doneDrop: d.Done,
 		size: int64(codec.KeyBytes(d.Key)) + opOverheadBytes,
 	})
 }

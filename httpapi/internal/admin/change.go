@@ -168,14 +168,17 @@ func (v *ChangeResponse) setProgress(total int, p status.Progress, now time.Time
 		return
 	}
 
-	if took := now.Sub(p.Since).Seconds(); !p.Since.IsZero() && took > 0 && left < total {
-		rate := float64(total-left) / took
-		v.Rate, v.Seconds = &rate, new(math.Ceil(float64(left)/rate))
+	done := total - left
+	if took := now.Sub(p.Since).Seconds(); !p.Since.IsZero() && took > 0 && done > 0 {
+		v.Rate = new(float64(done) / took)
 	}
 
 	// Partitions are verified in bursts, when sessions end, so the keys give a better estimate.
-	if p.CopySeconds > 0 {
+	switch {
+	case p.CopySeconds > 0:
 		v.Seconds = new(math.Ceil(p.CopySeconds + verificationSeconds))
+	case v.Rate != nil && done >= total/4:
+		v.Seconds = new(math.Ceil(float64(left) / *v.Rate))
 	}
 }
 

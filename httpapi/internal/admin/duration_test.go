@@ -36,3 +36,14 @@ func TestKeysGiveAnEstimateBeforeAnyPartitionIsVerified(t *testing.T) {
 		t.Errorf("%+v", v)
 	}
 }
+
+func TestFewVerifiedPartitionsGiveNoEstimate(t *testing.T) {
+	for left, hasEstimate := range map[int]bool{99: false, 50: true} {
+		var v ChangeResponse
+		v.setProgress(100, status.Progress{Left: left, Since: time.Unix(1, 0)}, time.Unix(9, 0))
+
+		if (v.Seconds != nil) != hasEstimate || v.Rate == nil {
+			t.Errorf("%d left: %+v", left, v)
+		}
+	}
+}
