@@ -340,6 +340,11 @@ func TestIngestDoesNotUseTheReserve(t *testing.T) {
 		mustIngest(t, s, copies, namesOf(copies)...)
 		expectNothingHeld(t, s)
 		mustIngest(t, s, copies[:10])
+
+		// The space can also run out while the table is being written.
+		s.cfg.BeforeInstall = func() { d.setFree(state.Reserve() + mib/8) }
+		mustIngest(t, s, copies[10:20], namesOf(copies[10:20])...)
+		expectNothingHeld(t, s)
 	})
 }
 

@@ -99,6 +99,11 @@ func (e *Engine) Ingest(ctx context.Context, prefix []byte, keys, values [][]byt
 func (in *Ingestion) writeTables(ctx context.Context, db lsm.IngestingDB, values [][]byte) error {
 	e := in.e
 
+	// A table that reached into the reserve would make the store read-only, even if it were never installed.
+	if space, isKnown := e.MeasureOrFail(); !isKnown || in.bytes > space.BudgetFor(ClassValue) {
+		return ErrNotIngested
+	}
+
 	// A new database has no table, and Badger cannot store the version 0.
 	if db.FlushedVersion() == 0 && !e.FlushMemTable() {
 		return ErrNotIngested
