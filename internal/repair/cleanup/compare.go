@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"cartwheel/internal/base/wire"
 	"cartwheel/internal/cluster"
@@ -71,13 +72,13 @@ func ServeHasVersions(v *cluster.View, replicas Replicas, request []byte) (respo
 		return nil, err
 	}
 	var last cluster.Item
-	for i, local := range readReplicas(v, replicas, items) {
+	readReplicas(v, replicas, items, func(misplaced, local cluster.Item) {
 		isOwner := v.Ring.Owns(v.Self, local.Partition, v.N(local.Name))
-		has := isOwner && coversClock(local.Object, items[i].Object.Clock)
+		has := isOwner && coversClock(local.Object, misplaced.Object.Clock)
 		if response = wire.AppendBool(response, has); has {
 			last = local
 		}
-	}
+	})
 	if last.Name == "" {
 		return response, nil
 	}
@@ -94,31 +95,33 @@ func ServeHasVersions(v *cluster.View, replicas Replicas, request []byte) (respo
 // maxSkippedRecords is how many consecutive records a scan may pass before a lookup is cheaper.
 const maxSkippedRecords = 8
 
-// readReplicas returns the local record of each item's key. An unreadable record counts as missing, so
-// the misplaced record replaces it.
+// readReplicas calls visit with each item and the local record of its key, in the order of items. It
+// keeps no record, because their values can be large. An unreadable record counts as missing, so the
+// misplaced record replaces it.
 //
 // A former owner usually asks for consecutive keys. A scan reads those at a fraction of the cost of
 // lookups, and leaves the clients' records in the cache.
-func readReplicas(v *cluster.View, replicas Replicas, items []cluster.Item) []cluster.Item {
-	locals := make([]cluster.Item, len(items))
-	for i, it := range items {
-		locals[i] = cluster.Item{Partition: v.Ring.Partition(it.Name), Name: it.Name}
+func readReplicas(v *cluster.View, replicas Replicas, items []cluster.Item, visit func(item, local cluster.Item)) {
+	unread := slices.Clone(items)
+	for i := range unread {
+		unread[i].Partition = v.Ring.Partition(unread[i].Name)
 	}
 
-	for unread := locals; len(unread) > 0; {
-		first := &unread[0]
+	for len(unread) > 0 {
+		first := unread[0]
+		local := cluster.Item{Partition: first.Partition, Name: first.Name}
 		if object, err := replicas.Get(first.Partition, first.Name); err == nil {
-			first.Object = object
+			local.Object = object
 		}
+		visit(first, local)
 
-		unread = scanFollowing(replicas, *first, unread[1:])
+		unread = scanFollowing(replicas, first, unread[1:], visit)
 	}
-	return locals
 }
 
-// scanFollowing reads the objects of the leading items of unread, for as long as their records closely
-// follow that of start. It returns the other items.
-func scanFollowing(replicas Replicas, start cluster.Item, unread []cluster.Item) []cluster.Item {
+// scanFollowing visits the leading items of unread, for as long as their records closely follow that
+// of start. It returns the other items.
+func scanFollowing(replicas Replicas, start cluster.Item, unread []cluster.Item, visit func(item, local cluster.Item)) []cluster.Item {
 	mayFollow := func(name string) bool {
 		return len(unread) > 0 && unread[0].Partition == start.Partition && unread[0].Name > name
 	}
@@ -133,7 +136,7 @@ func scanFollowing(replicas Replicas, start cluster.Item, unread []cluster.Item)
 	_ = replicas.ScanOutlines(start.Partition, start.Name, nil, isWanted, func(name string, o vclock.Object, err error) bool {
 		skipped++
 		if err == nil && isWanted(name, o) {
-			unread[0].Object = o
+			visit(unread[0], cluster.Item{Partition: start.Partition, Name: name, Object: o})
 			unread, skipped = unread[1:], 0
 		}
 		return skipped <= maxSkippedRecords && mayFollow(name)

@@ -7,8 +7,10 @@ import (
 	"maps"
 	"math/rand/v2"
 	"reflect"
+	"runtime"
 	"slices"
 	"testing"
+	"weak"
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/testkit/longtest"
@@ -127,7 +129,13 @@ func TestReadReplicasEqualsLookups(t *testing.T) {
 			}
 		}
 
-		for i, got := range readReplicas(view, store, items) {
+		var locals []cluster.Item
+		readReplicas(view, store, items, func(_, local cluster.Item) { locals = append(locals, local) })
+		if len(locals) != len(items) {
+			t.Fatalf("%+v: %d records for %d keys", share, len(locals), len(items))
+		}
+
+		for i, got := range locals {
 			if want := store.objects[items[i].Name]; got.Name != items[i].Name || !reflect.DeepEqual(got.Object, want) {
 				t.Errorf("%+v: %q has %v, want %v", share, items[i].Name, got.Object, want)
 			}
@@ -137,6 +145,37 @@ func TestReadReplicasEqualsLookups(t *testing.T) {
 		if isDense && store.gets != 1 || store.scanned > len(items)*(maxSkippedRecords+1) {
 			t.Errorf("%+v: %d lookups and %d scanned records for %d keys", share, store.gets, store.scanned, len(items))
 		}
+	}
+}
+
+// freshReplicas allocates a value for each read, and counts how many of them are in memory at once.
+type freshReplicas struct {
+	fixedReplicas
+	values   []weak.Pointer[byte]
+	mostLive int
+}
+
+func (f *freshReplicas) Get(uint16, string) (vclock.Object, error) {
+	runtime.GC()
+	f.values = slices.DeleteFunc(f.values, func(p weak.Pointer[byte]) bool { return p.Value() == nil })
+	f.mostLive = max(f.mostLive, len(f.values))
+
+	o := vclock.Record{}.Put(vclock.Write{Value: make([]byte, 1024)}, vclock.NewActors(7)).Object
+	f.values = append(f.values, weak.Make(&o.Siblings[0].Value[0]))
+	return o, nil
+}
+
+// The sender limits the size of its own records, but the owner's newer values can have any size.
+func TestServeHasVersionsKeepsFewValues(t *testing.T) {
+	view := &cluster.View{Ring: newCluster(t).ring, N: func(string) int { return 3 }}
+	var items []cluster.Item
+	for i := range 20 {
+		items = append(items, cluster.Item{Name: ring.Key{Bucket: "b", Key: fmt.Sprint(i)}.Name()})
+	}
+
+	store := &freshReplicas{}
+	if _, err := ServeHasVersions(view, store, encodeHasRequest(items)); err != nil || store.mostLive > 3 {
+		t.Errorf("%d of %d values were in memory at once, and the error is %v", store.mostLive, len(items), err)
 	}
 }
 
