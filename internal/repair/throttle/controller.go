@@ -29,6 +29,8 @@ const (
 	settleTime = 10 * time.Second
 	// Beside clients, long work pauses for a new measurement after referenceLifetime.
 	referenceLifetime = 4 * time.Minute
+	// Fewer operations than this could miss the rare slow ones, and must not correct the reference.
+	minCorrectionOperations = 200
 )
 
 // controller computes the rate from samples. It does no I/O, and is not safe for concurrent use.
@@ -53,6 +55,7 @@ type controller struct {
 	reference    service // what clients get with little background work
 	referenceAge time.Duration
 	quiet        sample        // the unfinished measurement of the next reference
+	working      sample        // the unfinished measurement for correctReference
 	settleLeft   time.Duration // what remains of settleTime
 	pausedRate   float64       // the rate to which the work returns after a routine measurement, or 0
 }
@@ -111,6 +114,7 @@ func (c *controller) updateReference(w sample, isWorking bool) bool {
 
 	if isWorking {
 		c.quiet, c.settleLeft = sample{}, settleTime
+		c.correctReference(w)
 		return false
 	}
 
@@ -125,9 +129,28 @@ func (c *controller) updateReference(w sample, isWorking bool) bool {
 
 	isUseless := c.reference.throughput == 0 || c.reference.isOutgrownBy(measured.throughput)
 	if c.settleLeft == 0 || isUseless {
-		c.reference, c.referenceAge = measured, 0
+		c.reference, c.referenceAge, c.working = measured, 0, sample{}
 	}
 	return true
+}
+
+// correctReference lowers the latency of the reference if clients are far faster beside the work. The
+// reference was then measured during a disturbance, such as a cold cache or the failure of a member,
+// and would let the work slow the clients down as much until it expires.
+func (c *controller) correctReference(w sample) {
+	c.working.add(w)
+	isComplete := c.working.duration >= referenceTime && c.working.operations >= minCorrectionOperations
+	if !isComplete {
+		return
+	}
+
+	latency := c.working.mean
+	c.working = sample{}
+
+	wasDisturbed := c.reference.latency > 2*latency+latencyMargin
+	if wasDisturbed {
+		c.reference.latency = latency
+	}
 }
 
 func (c *controller) lowerRate(w sample, steps float64) {

@@ -183,6 +183,19 @@ func TestLastingEffectsDoNotRaiseTheReference(t *testing.T) {
 	}
 }
 
+// The work starts while a cold cache or a failed member makes the clients slow, as repair often does.
+func TestSlowStartDoesNotExcuseSlowClients(t *testing.T) {
+	usual := clients{rate: 300, latency: 6 * time.Millisecond, queueing: 5 * time.Millisecond}
+	m, c := newMachine(200_000, clients{rate: 300, latency: 300 * time.Millisecond}), newController(Config{}, 0)
+	m.run(t, &c, 2*time.Second)
+
+	m.clients = usual
+	m.run(t, &c, time.Minute)
+	if got := m.run(t, &c, 2*time.Minute); got.latency > usual.latency*5/4+60*time.Millisecond || got.work < 100_000 {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestOneWaitingClientIsALightLoad(t *testing.T) {
 	one := clients{rate: 500, latency: 2 * time.Millisecond, areSaturating: true}
 	m, c := newMachine(200_000, one), newController(Config{}, 0)
