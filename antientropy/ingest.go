@@ -75,11 +75,12 @@ func (r *treeRepair) gather(ctx context.Context, items []cluster.Item) error {
 	if g.bytes < cfg.IngestBytes {
 		return nil
 	}
-	return r.storeGathered(ctx)
+	return r.storeGathered()
 }
 
-// storeGathered makes the gathered objects durable. Its errors are those of mergeLocally.
-func (r *treeRepair) storeGathered(ctx context.Context) error {
+// storeGathered makes the gathered objects durable, even if the repair of another partition has
+// failed. It discards them if the node is shutting down. Its errors are those of mergeLocally.
+func (r *treeRepair) storeGathered() error {
 	g := &r.gathered
 	items := g.items
 	if len(items) == 0 {
@@ -87,6 +88,11 @@ func (r *treeRepair) storeGathered(ctx context.Context) error {
 	}
 	g.items, g.bytes = nil, 0
 	defer r.c.local.gatheredKeys.Add(-int64(len(items)))
+
+	ctx := r.session.lifetime
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 
 	m := r.session.manager
 	rest, err := g.store.Ingest(ctx, items)

@@ -99,7 +99,7 @@ func (s *session) repairTree(ctx context.Context, c *comparison) (treeResult, er
 	// What has arrived is stored even after an error, so that a link that keeps failing still makes progress.
 	repair.startGathering()
 	pagesErr := repair.repairFromPages(ctx)
-	storeErr := repair.storeGathered(ctx)
+	storeErr := repair.storeGathered()
 	if err := cmp.Or(storeErr, pagesErr); err != nil {
 		return resultPending, err
 	}

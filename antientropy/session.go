@@ -63,6 +63,7 @@ type comparison struct {
 // If nothing differs, only the first and the last request are sent.
 type session struct {
 	manager            *Manager
+	lifetime           context.Context // unlike the context of a repair, it outlasts the error of another repair
 	placement          *placement
 	peer               string
 	ringVersion        uint64
@@ -101,7 +102,7 @@ func (m *Manager) runSession(ctx context.Context, member string, only []uint16) 
 	if p == nil {
 		return errors.New("antientropy: there is no ring yet")
 	}
-	s := &session{manager: m, placement: p, peer: member, ringVersion: p.view.Ring.Version()}
+	s := &session{manager: m, lifetime: ctx, placement: p, peer: member, ringVersion: p.view.Ring.Version()}
 	if p.isInOtherZone(member) {
 		s.link = newLinkWindow(m.cfg.Parallel)
 	}
