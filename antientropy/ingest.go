@@ -113,20 +113,23 @@ func objectBytes(items []cluster.Item) (n int) {
 }
 
 // reservePulls keeps other members from pushing the partitions that this session is going to pull,
-// because pushed objects arrive in small batches and cannot be ingested. The caller must call release
-// when the session ends. A pull is never refused for this reason, so two sessions cannot block each other.
-func reservePulls(differ []*comparison) (release func()) {
-	var reserved []*partitionState
+// because pushed objects arrive in small batches and cannot be ingested. The caller must release each
+// reservation. A pull is never refused for this reason, so two sessions cannot block each other.
+func reservePulls(differ []*comparison) {
 	for _, c := range differ {
 		if c.lacksMostKeys() {
 			c.local.plannedPulls.Add(1)
-			reserved = append(reserved, c.local)
+			c.isReserved = true
 		}
 	}
+}
 
-	return func() {
-		for _, p := range reserved {
-			p.plannedPulls.Add(-1)
+// releasePulls ends the reservations that the comparisons still have.
+func releasePulls(comparisons ...*comparison) {
+	for _, c := range comparisons {
+		if c.isReserved {
+			c.local.plannedPulls.Add(-1)
+			c.isReserved = false
 		}
 	}
 }

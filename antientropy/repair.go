@@ -59,6 +59,8 @@ func (s *session) repairAll(ctx context.Context, remaining []*comparison) error 
 // holds Config.Grace meanwhile, so that no tombstones are reaped. If another session is repairing
 // the partition or must come first, or if the peer is busy, it sets resultSkipped and returns nil.
 func (s *session) repairPartition(ctx context.Context, group []*comparison) error {
+	defer releasePulls(group...)
+
 	p := group[0].local
 	if s.manager.scheduler.waitsForOwnZone(s.placement, replicaID{s.peer, group[0].partition}) || !p.claimRepair(s.peer) {
 		// Another session transfers the objects, and this one leaves the partition unverified.

@@ -39,6 +39,7 @@ type comparison struct {
 	leaves     leafSet // the marked leaves, which may differ
 	fullSync   bool    // one node lacks most keys, so all leaves are marked
 	pull       bool    // this node lacks most keys, so the peer sends objects instead of digests
+	isReserved bool    // the tree counts in local.plannedPulls
 }
 
 // A session compares the trees that this node shares with one peer, and repairs the differences.
@@ -173,8 +174,8 @@ func (s *session) run(ctx context.Context) error {
 	defer s.sendEnd(ctx)
 	if len(remaining) > 0 {
 		s.manager.rebalancer.estimateKeysToCopy(s.peer, remaining)
-		releasePulls := reservePulls(remaining)
-		defer releasePulls()
+		reservePulls(remaining)
+		defer releasePulls(s.comparisons...)
 		// Writes that were in flight arrive during the pause. A busy partition may then differ
 		// because of another write, which the comparison of its leaves dismisses.
 		_ = timeutil.Sleep(ctx, s.manager.cfg.Pause)
@@ -184,6 +185,11 @@ func (s *session) run(ctx context.Context) error {
 	}
 	// Trees in which one node lacks most keys are repaired without comparing their leaves.
 	similar, lacking := splitBySize(remaining)
+	for _, c := range s.comparisons {
+		if !c.pull {
+			releasePulls(c)
+		}
+	}
 	if similar, err = s.compareLeaves(ctx, similar); err != nil {
 		return err
 	}
