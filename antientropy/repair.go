@@ -71,13 +71,15 @@ func (s *session) repairPartition(ctx context.Context, group []*comparison) erro
 	}
 	defer p.releaseRepair()
 	defer s.manager.cfg.Grace.Hold().Release()
-	for _, c := range group {
+	for i, c := range group {
 		var err error
 		c.result, err = s.repairTree(ctx, c)
 		// The peer is busy, or is repairing the partition with another member. The session
 		// continues with the other partitions.
 		if r, ok := errors.AsType[*refusal](err); ok && r.outcome != outcomeRefused {
-			c.result = resultSkipped
+			for _, skipped := range group[i:] {
+				skipped.result = resultSkipped
+			}
 			return nil
 		}
 		if err != nil {
