@@ -35,6 +35,9 @@ type gathered struct {
 	store IngestStore // nil if the repair merges every object
 	items []cluster.Item
 	bytes int64
+	// responseBytes is the size of the latest response with objects, until bytes includes it. A decoded
+	// value keeps its whole response in memory.
+	responseBytes int
 }
 
 // lacksManyKeys reports whether this node had far fewer keys than the peer when the roots were compared.
@@ -48,6 +51,14 @@ func (r *treeRepair) startGathering() {
 	store, ok := r.session.manager.cfg.Store.(IngestStore)
 	if ok && r.c.lacksManyKeys() && store.CanIngest() {
 		r.gathered.store = store
+	}
+}
+
+// notePage records the size of the objects in the peer's latest page.
+func (g *gathered) notePage(p page) {
+	g.responseBytes = 0
+	for i := range p.entries {
+		g.responseBytes += p.entries[i].object.Size()
 	}
 }
 
@@ -66,7 +77,8 @@ func (r *treeRepair) gather(ctx context.Context, items []cluster.Item) error {
 
 	g := &r.gathered
 	g.items = append(g.items, items...)
-	g.bytes += int64(size)
+	g.bytes += int64(max(size, g.responseBytes))
+	g.responseBytes = 0
 	for i := range items {
 		g.bytes += int64(len(items[i].Name) + gatheredItemBytes)
 	}

@@ -128,6 +128,7 @@ func (r *treeRepair) repairFromPages(ctx context.Context) error {
 			if remote, err = s.requestKeys(ctx, c, after); err != nil {
 				return err
 			}
+			r.gathered.notePage(remote)
 		}
 		// Read the local objects with the page, because most of them will be merged or sent to the
 		// peer.

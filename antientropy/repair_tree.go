@@ -142,6 +142,7 @@ func (r *treeRepair) requestObjects(ctx context.Context, names []string) ([]fetc
 	if err != nil {
 		return nil, err
 	}
+	r.gathered.responseBytes = len(response)
 	return decodeFetchResults(response, n)
 }
 
