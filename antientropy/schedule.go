@@ -58,7 +58,7 @@ func (s *jobState) finishJob(err error, minWait time.Duration) time.Duration {
 		s.resetBackoff()
 		return 0
 	}
-	// The backoff doubles from 1 s up to 30 s, with 50% jitter.
+	// The backoff doubles from 1 s up to its limit, with 50% jitter.
 	limit := backoffMax
 	if cluster.IsUnreadable(err) {
 		limit = cluster.UnreadableRetryDelay

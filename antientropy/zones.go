@@ -30,7 +30,7 @@ func (p *placement) breaksZoneMajority(partition uint16, n int) bool {
 }
 
 // maxNeighbourFailures is the number of consecutive failed sessions after which a replica stops waiting for an owner in its
-// zone. The backoffs between those sessions add up to about 15 seconds.
+// zone. The backoffs between those sessions add up to between 11 and 15 seconds.
 const maxNeighbourFailures = 5
 
 // zoneOf returns the zone that a member has, or is moving to.

@@ -5592,7 +5592,7 @@ components:
             type: string
           type: array
         seconds:
-          description: A lower bound for the time that copying takes.
+          description: The estimated duration of the change.
           type: number
         zones:
           description: The number of partitions whose replicas will be spread across 1, 2, ... zones.

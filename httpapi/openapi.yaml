@@ -2570,7 +2570,7 @@ components:
         copies: {type: integer, description: The number of partition replicas that must be copied to a new owner.}
         least: {type: integer, description: The minimum number of copies that any assignment with the same shares would need.}
         bytes: {type: integer}
-        seconds: {type: number, description: A lower bound for the time that copying takes.}
+        seconds: {type: number, description: The estimated duration of the change.}
         zones: {type: array, items: {type: integer}, description: "The number of partitions whose replicas will be spread across 1, 2, ... zones."}
         risks: {type: array, items: {type: string}, description: Human-readable warnings about the change.}
         refused: {type: array, items: {type: string}, description: The reasons why the change is refused unless `force` is set.}

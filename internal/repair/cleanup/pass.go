@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// pageRecords and pageBytes limit a page, which is sent as one batch. A page has few records,
-	// because client writes queue behind its deletions. pageOverhead is an upper bound on the size
-	// of an item without its name and object.
+	// pageRecords and pageBytes limit a page, which is sent as one batch. One request compares a
+	// whole page, and client writes queue behind its deletions. pageOverhead is an upper bound on the
+	// size of an item without its name and object.
 	pageRecords  = maxRecordsPerRequest
 	pageBytes    = 256 << 10
 	pageOverhead = 64

@@ -21,8 +21,8 @@
 // A throttle measures only its own node. If received objects slow down a peer, the peer's throttle
 // asks the sender to pause.
 //
-// All methods except SetAbortCheck are safe for concurrent use, and the package starts no
-// goroutines.
+// All methods except SetAbortCheck and SetOverloadCheck are safe for concurrent use, and the package
+// starts no goroutines.
 //
 // # Differences from the paper
 //
