@@ -26,6 +26,8 @@ const (
 	// A repair gathers objects if this node lacks at least one in minMissingDivisor of the peer's keys.
 	// For fewer keys, the store would rewrite more of its own tables than merges do.
 	minMissingDivisor = 5
+	// A store keeps larger objects in files of their own, so they are merged as they arrive.
+	maxGatheredObjectBytes = 64 << 10
 	// gatheredItemBytes is the memory of a decoded item, apart from its name and its encoded object.
 	gatheredItemBytes = 256
 )
@@ -52,6 +54,12 @@ func (r *treeRepair) startGathering() {
 	if ok && r.c.lacksManyKeys() && store.CanIngest() {
 		r.gathered.store = store
 	}
+}
+
+// wants reports whether the peer's object of a difference should be gathered instead of merged.
+func (g *gathered) wants(d *difference) bool {
+	isMissing := d.local.digest == 0
+	return g.store != nil && isMissing && d.remote.object.Size() < maxGatheredObjectBytes
 }
 
 // notePage records the size of the objects in the peer's latest page.

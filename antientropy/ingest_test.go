@@ -5,12 +5,14 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"cartwheel/internal/cluster"
 	"cartwheel/ring"
+	"cartwheel/vclock"
 )
 
 // ingestingStore ingests all items except every tenth, which it leaves to merges.
@@ -106,6 +108,39 @@ func TestManyMissingKeysAreIngested(t *testing.T) {
 			}
 		})
 	}
+}
+
+// meteredStore ingests nothing, and measures the merges that wait at one time.
+type meteredStore struct {
+	*ingestingStore
+	queued, maxQueued atomic.Int64
+}
+
+func (s *meteredStore) Ingest(_ context.Context, items []cluster.Item) ([]cluster.Item, error) {
+	s.sizes = append(s.sizes, len(items))
+	return items, nil
+}
+
+func (s *meteredStore) Merge(partition uint16, name string, o vclock.Object, done func(error)) {
+	s.maxQueued.Store(max(s.maxQueued.Load(), s.queued.Add(int64(o.Size()))))
+	s.fakeStore.Merge(partition, name, o, func(err error) {
+		s.queued.Add(-int64(o.Size()))
+		done(err)
+	})
+}
+
+func TestDeclinedObjectsDoNotFillTheStoresQueue(t *testing.T) {
+	withCopyPair(t, 0, func(t *testing.T, p copyPair) {
+		p.full.store.put(nameOf("large", 0), strings.Repeat("v", maxGatheredObjectBytes))
+		store := &meteredStore{ingestingStore: p.store}
+		store.mergeDelay = time.Millisecond
+		p.lacking.manager().cfg.Store = store
+
+		p.lacking.mustExchange(p.full)
+		if queued := store.maxQueued.Load(); queued > maxPageBytes || !slices.Equal(store.sizes, []int{copiedKeys}) {
+			t.Errorf("%d bytes were queued at once, and the store was offered groups of %v", queued, store.sizes)
+		}
+	})
 }
 
 func TestFailedIngestProvesNothing(t *testing.T) {
@@ -238,6 +273,14 @@ func TestCopyingEstimatesAllPartitions(t *testing.T) {
 		time.Sleep(9 * time.Second)
 		if got := m.Copying(); got.Keys != 3200 || got.Remaining != 40*time.Second {
 			t.Errorf("after 800 keys in 10 s: %+v", got)
+		}
+
+		time.Sleep(time.Hour)
+		m.RestartEstimate()
+		time.Sleep(10 * time.Second)
+		m.trees.localPartition(1).gatheredKeys.Add(200)
+		if got := m.Copying(); got.Remaining != 150*time.Second {
+			t.Errorf("after a pause, and 200 keys in 10 s: %+v", got)
 		}
 	})
 }

@@ -28,9 +28,9 @@ type copyState struct {
 	// expectedKeys estimates how many keys a partition will have after it has been copied from a
 	// replica.
 	expectedKeys map[replicaID]int64
-	// began is the time of the first estimate, and repairedBefore the number of repaired keys at that time.
+	// The rate is measured since began, when countReceivedLocked returned receivedBefore.
 	began          time.Time
-	repairedBefore uint64
+	receivedBefore int64
 }
 
 // Copying describes the data that a node must still receive in a membership change.
@@ -94,18 +94,35 @@ func (m *Manager) Copying() Copying {
 // minEstimateTime is how long a long copy runs before its rate predicts the rest.
 const minEstimateTime = 10 * time.Second
 
+// RestartEstimate makes [Copying.Remaining] forget the rate so far. Call it when an operator has
+// changed the throttle.
+func (m *Manager) RestartEstimate() {
+	m.ledger.mu.Lock()
+	defer m.ledger.mu.Unlock()
+
+	if c := &m.rebalancer.copyState; !c.began.IsZero() {
+		c.began, c.receivedBefore = time.Now(), m.rebalancer.countReceivedLocked()
+	}
+}
+
+// countReceivedLocked returns how many objects sessions have brought to this process.
+func (r *rebalancer) countReceivedLocked() int64 {
+	received := int64(r.stats.repairedLocal.Load())
+	for _, partition := range r.copyState.moving {
+		received += r.trees.localPartition(partition).gatheredKeys.Load()
+	}
+	return received
+}
+
 // estimateTimeLocked returns how long the missing keys will take to arrive, or 0 if that is unknown.
 func (r *rebalancer) estimateTimeLocked(missingKeys int64) time.Duration {
 	c := &r.copyState
-	received := int64(r.stats.repairedLocal.Load() - c.repairedBefore)
-	for _, partition := range c.moving {
-		received += r.trees.localPartition(partition).gatheredKeys.Load()
-	}
+	received := r.countReceivedLocked() - c.receivedBefore
 
 	// The first seconds are not typical, because the session pauses and the throttle has yet to rise.
 	elapsed := time.Since(c.began)
 	isTooEarly := elapsed < minEstimateTime && received < missingKeys/2
-	if c.began.IsZero() || received == 0 || isTooEarly {
+	if c.began.IsZero() || received <= 0 || isTooEarly {
 		return 0
 	}
 	return time.Duration(float64(elapsed) * float64(missingKeys) / float64(received))
@@ -204,7 +221,7 @@ func (r *rebalancer) estimateKeysToCopy(peer string, differ []*comparison) {
 	c := &r.copyState
 	maps.Copy(c.expectedKeys, estimates)
 	if c.began.IsZero() && len(estimates) > 0 {
-		c.began, c.repairedBefore = time.Now(), r.stats.repairedLocal.Load()
+		c.began, c.receivedBefore = time.Now(), r.countReceivedLocked()
 	}
 }
 

@@ -73,7 +73,7 @@ func (r *treeRepair) mergeBothWays(ctx context.Context, list []difference) error
 		item := cluster.Item{Partition: r.c.partition, N: r.c.n, Name: list[i].name, Object: forLocal}
 		switch {
 		case forLocal.Missing():
-		case list[i].local.digest == 0 && r.gathered.store != nil:
+		case r.gathered.wants(&list[i]):
 			missing = append(missing, item)
 		default:
 			merges = append(merges, item)
@@ -149,13 +149,28 @@ func (r *treeRepair) requestObjects(ctx context.Context, names []string) ([]fetc
 // maxQueuedMerges limits the merges of one partition that wait in the store's queue.
 const maxQueuedMerges = 512
 
+// countFitting returns how many of the leading items may wait in the store's queue together. The
+// clients' writes share that queue, and are refused when it is full.
+func countFitting(items []cluster.Item) int {
+	n, size := 1, items[0].Object.Size()
+	for ; n < min(len(items), maxQueuedMerges); n++ {
+		if size += items[n].Object.Size(); size > maxPageBytes {
+			break
+		}
+	}
+	return n
+}
+
 // mergeLocally merges objects into the local store, and waits until they are durable. It returns an
 // error if the store refuses a whole batch, because the store would refuse the next objects too. A
 // store that is low on space is exempt from that rule. Any other refusal only sets r.failed. It
 // calls wait with the cost of each batch.
 func (r *treeRepair) mergeLocally(ctx context.Context, items []cluster.Item, wait func(context.Context, int) error) error {
 	m := r.session.manager
-	for chunk := range slices.Chunk(items, maxQueuedMerges) {
+	for len(items) > 0 {
+		chunk := items[:countFitting(items)]
+		items = items[len(chunk):]
+
 		if err := wait(ctx, throttle.Cost(len(chunk), objectBytes(chunk))); err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/concurrent"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/repair/throttle"
 	"cartwheel/vclock"
@@ -226,6 +227,9 @@ func (s *Scrubber) updateState(old *ScrubState, next ScrubState, saveNow bool) {
 	s.lastSave = time.Now()
 }
 
+// routineScrubBytesPerSecond limits a routine scrub, which is in no hurry, however much the throttle allows.
+const routineScrubBytesPerSecond = 96 << 20
+
 // scrubPartition runs the next step of a round, which verifies a share of the tables, and the hints
 // and records of one partition. It adds its findings to r. scrubPartition also rewrites corrupt
 // tables, rebuilds the partition's trees, and marks the owner of a corrupt hint as dirty. It fails
@@ -240,7 +244,12 @@ func (s *Scrubber) scrubPartition(ctx context.Context, r *Round, steps int) erro
 			return nil
 		}
 		cost := throttle.ScanCost(0, unchargedBytes)
+		pause := time.Duration(unchargedBytes) * time.Second / routineScrubBytesPerSecond
 		unchargedBytes = 0
+
+		if !r.Forced {
+			_ = timeutil.Sleep(ctx, pause) // Wait reports the end of ctx.
+		}
 		return s.cfg.Throttle.Wait(ctx, cost)
 	}
 	count := func(o vclock.Object, readErr error) error {

@@ -33,6 +33,33 @@ func (d *fakeDisk) Hints(partition uint16, visit func(string, vclock.Object, err
 
 func (d *fakeDisk) Save(st ScrubState) error { d.saved = st; return nil }
 
+// largeDisk is a ScrubDisk whose tables have 960 MiB in each step.
+type largeDisk struct{ fakeDisk }
+
+func (*largeDisk) Tables(_ context.Context, _, _ int, wait func(int) error) (_, _ int, err error) {
+	for i := 0; i < 960 && err == nil; i++ {
+		err = wait(1 << 20)
+	}
+	return 0, 0, err
+}
+
+func TestRoutineScrubIsSlowWhateverTheThrottleAllows(t *testing.T) {
+	for isForced, want := range map[bool]time.Duration{false: 10 * time.Second, true: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 1, 1)
+			c.buildTrees()
+			c.start()
+			defer c.shutdown()
+
+			s, start := NewScrubber(c.nodes[0].manager(), new(largeDisk), ScrubState{}), time.Now()
+			err := s.scrubPartition(t.Context(), &Round{Forced: isForced}, 1)
+			if took := time.Since(start).Round(time.Second); err != nil || took != want {
+				t.Errorf("Forced is %v: the step took %v, with the error %v", isForced, took, err)
+			}
+		})
+	}
+}
+
 // A scrub reads every record once per ScrubEvery, even if the node restarts between all of its
 // steps.
 func TestScrub(t *testing.T) {

@@ -203,6 +203,7 @@ func (c *membershipAPI) Replace(ctx context.Context, node ring.Member, member st
 func (n *Node) applyThrottle(p membership.Throttle) {
 	n.repair.throttle.SetOperatorLimit(p.Paused, p.Rate)
 	n.repair.throttle.SetOperatorMinimum(p.MinBytes)
+	n.repair.antiEntropy.RestartEstimate()
 }
 
 // Steer changes the throttle settings of rebalancing, to pause it or limit its rate.
