@@ -282,5 +282,12 @@ func TestCopyingEstimatesAllPartitions(t *testing.T) {
 		if got := m.Copying(); got.Remaining != 150*time.Second {
 			t.Errorf("after a pause, and 200 keys in 10 s: %+v", got)
 		}
+
+		for partition, keys := range []int64{200, 800, 1000, 1000} {
+			m.trees.localPartition(uint16(partition)).gatheredKeys.Add(keys)
+		}
+		if got := m.Copying(); got.Keys != 0 || got.Remaining != time.Second {
+			t.Errorf("after all keys: %+v", got)
+		}
 	})
 }

@@ -38,8 +38,8 @@ type Copying struct {
 	Partitions int
 	Keys       int64    // a rough estimate of the missing keys in those partitions
 	From       []string // sorted UUIDs of the members that it must still copy from
-	// Remaining is how long Keys will take at the average rate so far. It is 0 if no key is missing, or
-	// if too few have arrived.
+	// Remaining is how long Keys will take at the average rate so far, and at least a second. It is 0
+	// if this node gains no partition, or if too few keys have arrived.
 	Remaining time.Duration
 }
 
@@ -87,7 +87,12 @@ func (m *Manager) Copying() Copying {
 	defer m.ledger.mu.Unlock()
 
 	c := m.rebalancer.copyProgressLocked(p)
-	c.Remaining = m.rebalancer.estimateTimeLocked(c.Keys)
+
+	// A remaining owner lacks only a few keys of writes in flight, which predict nothing.
+	isGained := func(partition uint16) bool { return p.isNewOwner(p.view.Self, partition) }
+	if slices.ContainsFunc(m.rebalancer.copyState.moving, isGained) {
+		c.Remaining = m.rebalancer.estimateTimeLocked(c.Keys)
+	}
 	return c
 }
 
@@ -125,7 +130,7 @@ func (r *rebalancer) estimateTimeLocked(missingKeys int64) time.Duration {
 	if c.began.IsZero() || received <= 0 || isTooEarly {
 		return 0
 	}
-	return time.Duration(float64(elapsed) * float64(missingKeys) / float64(received))
+	return max(time.Second, time.Duration(float64(elapsed)*float64(missingKeys)/float64(received)))
 }
 
 // startCopyLocked resets the copy progress for the partitions that a new ring assigns to this node,
@@ -175,7 +180,7 @@ func (r *rebalancer) copyProgressLocked(p *placement) (c Copying) {
 // countMissingKeysLocked estimates how many keys this node has yet to copy. A new partition that no
 // session has compared yet is assumed to be as large as the others, because keys are hashed.
 func (r *rebalancer) countMissingKeysLocked(p *placement) (missing int64) {
-	var known, knownKeys, unknown int64
+	var known, knownKeys, unknown, unknownReceived int64
 	for _, partition := range r.copyState.moving {
 		var expected int64
 		isAwaited := false
@@ -195,10 +200,10 @@ func (r *rebalancer) countMissingKeysLocked(p *placement) (missing int64) {
 		case expected > 0:
 			known, knownKeys = known+1, knownKeys+expected
 		case isAwaited && r.recovery.recovering.has(partition):
-			unknown++
+			unknown, unknownReceived = unknown+1, unknownReceived+received
 		}
 	}
-	return missing + unknown*knownKeys/max(1, known)
+	return missing + max(0, unknown*knownKeys/max(1, known)-unknownReceived)
 }
 
 // estimateKeysToCopy records how many keys each moving partition will have once the peer's

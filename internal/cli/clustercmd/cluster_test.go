@@ -109,6 +109,8 @@ func TestClusterStatus(t *testing.T) {
 		`{"open":true,"stage":"later","joining":["n3"],"leaving":["u"],"replacing":[{"node":"n3","replaces":"n3","replaces_uuid":"u"}]}`: "later\nn3 is replacing the old n3\n",
 		`{"open":true,"stage":"copying","joining":["n4"],"leaving":["n1","n2"],"copies":9,"left":4,"copies_per_second":0.05,"seconds_left":80,"waits":"member n4: it copies"}`: "copying: the new owners are receiving their partitions\njoining: n4\nleaving: n1, n2\n" +
 			"4 of 9 partition replicas remain to be transferred or verified, about 1m20s at 180 per hour\nwaiting: member n4: it copies\n",
+		`{"open":true,"stage":"copying","copies":9,"left":8,"copies_per_second":0.01,"seconds_left":80}`: "copying: the new owners are receiving their partitions\n" +
+			"8 of 9 partition replicas remain to be transferred or verified, about 1m20s\n",
 		`{"open":true,"stage":"later","paused":true,"limit":500}`: "later\nthrottle: each member transfers at most 500 objects per second\n" +
 			"rebalancing and repair are paused; run \"cartwheel cluster resume\" to continue\n",
 	} {

@@ -3,6 +3,7 @@ package clustercmd
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -74,7 +75,7 @@ func renderChange(s *client.Change) string {
 		if s.Seconds != nil {
 			fmt.Fprintf(&b, ", about %s", formatSeconds(*s.Seconds))
 		}
-		if s.Seconds != nil && s.Rate != nil {
+		if rateExplainsTime(s) {
 			fmt.Fprintf(&b, " at %s", formatRate(*s.Rate))
 		}
 		b.WriteByte('\n')
@@ -87,6 +88,17 @@ func renderChange(s *client.Change) string {
 		b.WriteString(describeWaitingNode(w) + "\n")
 	}
 	return b.String()
+}
+
+// rateExplainsTime reports whether the remaining replicas take about the remaining time at the average
+// rate. Otherwise that time comes from the keys, and the rate would contradict it.
+func rateExplainsTime(s *client.Change) bool {
+	if s.Seconds == nil || s.Rate == nil {
+		return false
+	}
+
+	replicas := *s.Rate * *s.Seconds
+	return math.Abs(replicas-float64(*s.Left)) <= replicas/4
 }
 
 // describeWaitingNode describes a node that is waiting to join, and what the operator must do for it.
