@@ -11,7 +11,7 @@ import (
 // A plan cannot measure a copy that has not begun, so it assumes a small machine with a standard cloud
 // disk. docs/measure/scale.md has the measurements behind these figures.
 const (
-	typicalBytesPerSecond   = 60 << 20
+	typicalBytesPerSecond   = 50 << 20
 	typicalObjectsPerSecond = 130_000
 
 	// Before and after the copy, a change waits for the members' agreement and for anti-entropy sessions.
