@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
-	"cartwheel/storage"
 )
 
 // This version copies the data of the latest release as tables, and that release copies it back. The
@@ -41,8 +40,9 @@ func TestCopiesWithLatestRelease(t *testing.T) {
 	awaitCopy(newer, count)
 
 	// Merged records would still be in the memtable.
+	canIngest := newer.Metric(t, "cartwheel_storage_unpatched") == 0
 	e2e.Eventually(t, e2e.ShortTimeout, "the copy is in tables", func() error {
-		if size := newer.Metric(t, "cartwheel_storage_table_bytes"); storage.Patched() && size < count*e2e.ValueBytes/2 {
+		if size := newer.Metric(t, "cartwheel_storage_table_bytes"); canIngest && size < count*e2e.ValueBytes/2 {
 			return fmt.Errorf("the tables have %v bytes", size)
 		}
 		return nil
