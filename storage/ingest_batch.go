@@ -87,7 +87,7 @@ func (s *Store) writeIngestion(w *writer, o *op) error {
 	err = in.tables.Install()
 	if errors.Is(err, engine.ErrNotIngested) {
 		s.derived.PublishLogs(logs)
-		o.err = err // The caller has given up during a hang.
+		o.err = err // The caller has stopped waiting during a hang.
 		return nil
 	}
 	if err != nil {

@@ -27,7 +27,7 @@ const (
 	// Background work leaves compactions and cold caches behind, so a measurement counts only after
 	// settleTime without such work. Otherwise each reference would permit more harm than the last.
 	settleTime = 10 * time.Second
-	// Beside clients, long work pauses for a new measurement after referenceLifetime.
+	// Under client load, long work pauses for a new measurement after referenceLifetime.
 	referenceLifetime = 4 * time.Minute
 	// Fewer operations than this could miss the rare slow ones, and must not correct the reference.
 	minCorrectionOperations = 200
@@ -134,7 +134,7 @@ func (c *controller) updateReference(w sample, isWorking bool) bool {
 	return true
 }
 
-// correctReference lowers the latency of the reference if clients are far faster beside the work. The
+// correctReference lowers the latency of the reference if clients are far faster during the work. The
 // reference was then measured during a disturbance, such as a cold cache or the failure of a member,
 // and would let the work slow the clients down as much until it expires.
 func (c *controller) correctReference(w sample) {

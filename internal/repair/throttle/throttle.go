@@ -32,7 +32,7 @@ type Config struct {
 	Ceiling float64 // the maximum rate; default 20000
 }
 
-// limitFor returns the maximum that applies beside the given clients.
+// limitFor returns the maximum that applies under the given client load.
 func (c Config) limitFor(clients service) float64 {
 	const busyThroughput = 100
 	if clients.throughput >= busyThroughput {
@@ -214,7 +214,7 @@ func (t *Throttle) Rate() float64 {
 	return t.mu.rate
 }
 
-// ExpectedRate returns the limit that a long job would probably reach beside the present clients.
+// ExpectedRate returns the limit that a long job would probably reach under the present client load.
 func (t *Throttle) ExpectedRate() float64 {
 	t.closeWindow()
 	t.mu.Lock()

@@ -50,7 +50,7 @@ type Ingestion struct {
 	// IsLeftOut says for each key whether the tables lack it.
 	IsLeftOut []bool
 
-	// turn is held during Install and Close, because a caller that has given up on a hung disk may
+	// turn is held during Install and Close, because a caller that stops waiting for a hung disk may
 	// call Close at any time. A wait for a mutex would stop the clock of a test in virtual time.
 	turn         chan struct{}
 	tables       lsm.Ingestion // nil after Close
