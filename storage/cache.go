@@ -2,11 +2,13 @@ package storage
 
 import (
 	"hash/maphash"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/engine"
+	"cartwheel/vclock"
 )
 
 const (
@@ -179,9 +181,31 @@ func (s *cacheShard) update(hash uint64, e engine.Entry, limit int64) {
 	if s.younger == nil {
 		return
 	}
+	if e.IsTombstone {
+		e = s.keepCachedParts(hash, e)
+	}
 	s.digests.set(hash, e.Digest)
 	s.stubs.set(hash, e.Stub)
 	s.set(hash, cacheableValue(e), limit)
+}
+
+// keepCachedParts returns e without the parts of which the shard has no earlier version. The caller
+// must hold s.mu.
+func (s *cacheShard) keepCachedParts(hash uint64, e engine.Entry) engine.Entry {
+	if s.digests.get(hash) == 0 {
+		e.Digest = 0
+	}
+	if s.stubs.get(hash) == nil {
+		e.Stub = nil
+	}
+	if s.younger[hash] == nil && s.older[hash] == nil {
+		e.Value = nil
+	}
+	return e
+}
+
+func hasOnlyTombstones(o vclock.Object) bool {
+	return !slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return !s.Deleted })
 }
 
 // set stores value under hash in the younger generation, which may hold limit bytes less half the size of the stubs. If value is

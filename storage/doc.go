@@ -17,7 +17,7 @@
 //	queue.go, committer.go    the write path; then apply.go, batch.go, batchwriter.go, writer.go
 //	staging.go, blobwriter.go the files of very large records, for which other writes do not wait
 //	ingest.go                 copied partitions, which are written as tables; ingest_batch.go installs those
-//	read.go, cache.go         the read path; scan.go, names.go: range reads
+//	read.go, cache.go         the read path; scan.go, names.go, getmany.go: range reads
 //	stubs.go, stubtable.go    the clocks with which an overwrite reads no value
 //	observer.go               notifications of commits and of corruption (corruption.go)
 //	hints.go, dedup.go        the space limit for hints; the detection of retried writes

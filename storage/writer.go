@@ -149,6 +149,7 @@ func (w *writer) writeRecord(r *batchRecord) error {
 	var buf [3]engine.Entry
 	entries := append(buf[:0], w.retireRecord(r.key, r.before)...)
 	e := engine.Entry{Key: r.encoded.key, Value: r.encoded.value, Digest: r.digest, Stub: r.encoded.stub}
+	e.IsTombstone = hasOnlyTombstones(r.record.Object)
 	if !r.cold {
 		e.Cached = r.encoded.cached
 	}

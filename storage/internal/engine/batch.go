@@ -22,6 +22,8 @@ type Entry struct {
 	// For a local record, the cache gets the digest of the object, its stub, and Cached in place of the value.
 	Digest       uint64
 	Cached, Stub []byte
+	// IsTombstone makes the cache only replace what it has for the key, so that deletes evict nothing.
+	IsTombstone bool
 }
 
 // Batch collects entries into Badger transactions and commits them in order. After Open, only the
@@ -82,7 +84,7 @@ func (w *Batch) Add(entries ...Entry) error {
 		}
 		// Only local records are cached, not hints, chunks or metadata.
 		if e.Key[0] == codec.RecordKeyspace.Prefix {
-			w.cacheUpdates = append(w.cacheUpdates, Entry{Key: e.Key, Value: e.Cached, Digest: e.Digest, Stub: e.Stub})
+			w.cacheUpdates = append(w.cacheUpdates, Entry{Key: e.Key, Value: e.Cached, Digest: e.Digest, Stub: e.Stub, IsTombstone: e.IsTombstone})
 		}
 	}
 	w.size += size
