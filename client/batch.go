@@ -90,6 +90,9 @@ type BatchOptions struct {
 	// ReadLimit bounds the memory for a batch that has only gets. Once the values of its results exceed this many
 	// bytes, the batch ends with [ErrReadLimit]. The first get always has a result. Zero means no limit.
 	ReadLimit int
+	// Scan says that the gets at the start of the batch belong to a pass over many keys, which are read only once.
+	// The nodes then read those keys together and do not cache them. Sorted keys are the cheapest.
+	Scan bool
 }
 
 // ErrReadLimit means that a get has no result because of [BatchOptions.ReadLimit]. Send the get again in another batch.
@@ -260,6 +263,9 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 	header := http.Header{"Content-Type": {ndjson}}
 	if tokens != nil {
 		header.Set(headerSession, newSession)
+	}
+	if b.opts.Scan {
+		header.Set(headerScan, "true")
 	}
 	switch {
 	case isRetry, slices.ContainsFunc(b.ops[from:end], func(op BatchOp) bool { return op.Kind == BatchUpdate && op.RequestID != "" }):

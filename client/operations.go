@@ -16,6 +16,7 @@ const (
 	headerDeleted     = "X-Riak-Deleted"
 	headerRequestID   = "X-Cartwheel-Request-Id"
 	headerExpires     = "X-Cartwheel-Expires"
+	headerScan        = "X-Cartwheel-Scan"
 	headerAttempt     = "X-Cartwheel-Attempt"
 	headerIdempotency = "Idempotency-Key"
 	metaPrefix        = "X-Riak-Meta-"

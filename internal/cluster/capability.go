@@ -34,6 +34,7 @@ const (
 	CapFreedValues    // frees expired values, and finds the requests of a data type in the resulting tombstones
 
 	CapWithheldObjects // accepts reads that allow a digest in place of a large object
+	CapBulkJobs        // serves KindScanRead and KindSortedTransfer
 	capabilityCount
 )
 

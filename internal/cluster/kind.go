@@ -34,6 +34,8 @@ const (
 	KindUpdate  Kind = 19 // forwards an operation on a data type for the receiver to coordinate
 	KindDigests Kind = 22 // reads the digests of many objects from a replica's memory
 
+	KindScanRead Kind = 29 // reads many objects or digests in one pass over a replica's store
+
 	KindRenewLease Kind = 23 // asks whether the client of a forwarded write still waits
 )
 
@@ -113,6 +115,8 @@ const (
 	KindBackupScan      Kind = 65 // fetches the next objects of a partition
 	KindBackupFetch     Kind = 66 // fetches objects by name
 	KindRestoreTransfer Kind = 67 // delivers a batch like KindTransfer, but without throttling
+	KindSortedTransfer  Kind = 70 // delivers a large batch of sorted objects; served by package transfer
+	KindCharge          Kind = 71 // charges a member's throttle for a restore or a drop; served by package charge
 )
 
 // Requests that replace expired values with tombstones, served by package reap.

@@ -36,6 +36,11 @@ type Coordinator interface {
 	Delete(context.Context, quorum.DeleteRequest) (quorum.DeleteResult, error)
 }
 
+// Scanner is a [Coordinator] that can read many keys for a job that passes over a bucket.
+type Scanner interface {
+	GetScanned(context.Context, []ring.Key, quorum.Options) []*quorum.GetResult
+}
+
 // Linearizable serves the keys of consistent bucket types. *cas.Service implements it.
 type Linearizable interface {
 	// Do runs a request. Every error is a *cas.UnavailableError.

@@ -21,6 +21,8 @@ import (
 
 // memStore is an in-memory store that takes a millisecond per write.
 type memStore struct {
+	Store // nil, so that any other method panics
+
 	mu      sync.Mutex
 	actors  *vclock.Actors
 	records map[storage.Key]vclock.Record

@@ -18,6 +18,8 @@ import (
 
 // fakeStore implements Store with the functions in its fields.
 type fakeStore struct {
+	Store // nil, so that any other method panics
+
 	get     func(storage.Key) (vclock.Object, error)
 	cached  func(storage.Key) (vclock.Object, bool) // nil means that nothing is cached
 	digest  uint64                                  // the cached digest of every key

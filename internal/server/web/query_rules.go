@@ -8,6 +8,9 @@ const SessionHeader = "X-Cartwheel-Session"
 // ExpiresHeader is the header that sets and reports the expiry time of a value.
 const ExpiresHeader = "X-Cartwheel-Expires"
 
+// ScanHeader is the header with which a batch says that its gets are part of a pass over many keys.
+const ScanHeader = "X-Cartwheel-Scan"
+
 // QueryRules declares the query parameters of a route. The router adds a warning header for any other
 // parameter, and leaves the parsing of values to the handler. The rules must not be modified after
 // a route has been added with them.

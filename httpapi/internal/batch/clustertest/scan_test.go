@@ -1,0 +1,121 @@
+package clustertest
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/ring"
+	"cartwheel/vclock"
+)
+
+// scannedResult holds the fields of a result that do not depend on which owners were read.
+type scannedResult struct {
+	Key, Value, Context string
+	Status              int
+	Siblings            []struct{ Value string }
+}
+
+func readBatch(m *nodetest.Node, query string, keys []string, headers ...string) (results []scannedResult) {
+	m.Env.T.Helper()
+	body := strings.Join(linesFor("get", keys, ""), "\n")
+	response := m.Want(200, "POST", batchPath+query, body, nodetest.WithHeaders(nodetest.AsBatch, headers...)...)
+
+	for line := range strings.Lines(response.Body) {
+		var r scannedResult
+		nodetest.Must(m.Env.T, json.Unmarshal([]byte(line), &r))
+		results = append(results, r)
+	}
+	return results
+}
+
+func scan(m *nodetest.Node, query string, keys []string) []scannedResult {
+	m.Env.T.Helper()
+	return readBatch(m, query, keys, "X-Cartwheel-Scan", "true")
+}
+
+func versionOf(value string, run uint64) vclock.Object {
+	return vclock.Record{}.Put(vclock.Write{Value: []byte(value), Time: 1}, vclock.NewActors(run)).Object
+}
+
+// Each key has a value that exactly N-R+1 owners have stored, so every read of R owners must see it.
+func TestScanKeepsTheReadQuorum(t *testing.T) {
+	for _, r := range []int{1, 2, 3} {
+		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+			nodes := env.StartCluster(5)
+			env.AwaitSettled(nodes...)
+			nodetest.PauseRepair(nodes, true)
+
+			random := rand.New(rand.NewPCG(uint64(r), 0))
+			keys := nodetest.NumberedKeys("k", 60)
+			for _, key := range keys {
+				k := ring.Key{Bucket: "b", Key: key}
+				owners := env.InPreferenceOrder(nodes, "b", key)[:3]
+				env.StoreObject(k, versionOf("common", 1), owners...)
+
+				random.Shuffle(len(owners), func(a, b int) { owners[a], owners[b] = owners[b], owners[a] })
+				env.StoreObject(k, versionOf("rare", 2), owners[:3-r+1]...)
+			}
+
+			for _, got := range scan(nodes[0], fmt.Sprint("?r=", r), keys) {
+				if len(got.Siblings) != 2 {
+					t.Fatalf("r=%d: got %+v", r, got)
+				}
+			}
+		})
+	}
+}
+
+func TestScanEqualsOtherGetsWithFewerMessagesAndNoCaching(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(5)
+		env.AwaitSettled(nodes...)
+		keys := nodetest.NumberedKeys("k", 200)
+		for _, key := range keys[50:] {
+			for _, owner := range env.InPreferenceOrder(nodes, "b", key)[:3] {
+				stored, k := make(chan error, 1), owner.StorageKey(key)
+				owner.ReplicaStore.Merge(k.Partition, k.Name, versionOf(key, 1), func(err error) { stored <- err }) // This bypasses the cache.
+				nodetest.Must(t, <-stored)
+			}
+		}
+
+		callsBefore := nodes[0].Transport.Stats().Calls
+		got := scan(nodes[0], "", keys)
+		if calls := nodes[0].Transport.Stats().Calls - callsBefore; calls > 20 {
+			t.Errorf("the scan of %d keys took %d messages", len(keys), calls)
+		}
+
+		for _, m := range nodes {
+			for _, key := range keys {
+				if _, isCached := m.Store.GetCached(m.StorageKey(key)); isCached {
+					t.Fatalf("%s has cached %s", m.Config.Name, key)
+				}
+			}
+		}
+
+		if want := readBatch(nodes[0], "", keys); fmt.Sprint(got) != fmt.Sprint(want) {
+			t.Errorf("got  %v\nwant %v", got, want)
+		}
+	})
+}
+
+func TestScanFailsLikeOtherGetsWhileAnOwnerIsDown(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		keys := nodetest.NumberedKeys("k", 10)
+		send(nodes[0], batchPath+"?w=all", linesFor("put", keys, `,"value":"v"`))
+		nodes[2].Stop()
+		env.AwaitDown(nodes[:2], nodes[2])
+
+		for query, want := range map[string]int{"": 200, "?r=all": 503, "?pr=3": 503} {
+			for _, got := range scan(nodes[0], query, keys) {
+				if got.Status != want {
+					t.Errorf("%q: got %+v", query, got)
+				}
+			}
+		}
+	})
+}
