@@ -268,6 +268,11 @@ paths:
         of these headers returns 400.
       operationId: batch
       parameters:
+        - description: Read the leading gets together, and do not cache their records.
+          in: header
+          name: X-Cartwheel-Scan
+          schema:
+            type: boolean
         - $ref: '#/components/parameters/include_sketch'
         - $ref: '#/components/parameters/inline_json'
         - $ref: '#/components/parameters/r'
@@ -2124,7 +2129,7 @@ paths:
       requestBody:
         content:
           application/octet-stream: {}
-        description: A backup archive with at most one block.
+        description: A backup archive with at most one block, or with up to 16 blocks of one reap epoch that unpack to at most 5 MiB.
         required: true
       responses:
         "200":
@@ -2133,6 +2138,9 @@ paths:
               schema:
                 additionalProperties: false
                 properties:
+                  cluster:
+                    description: The id of the cluster that has restored the page.
+                    type: string
                   counts:
                     additionalProperties:
                       type: integer
@@ -2143,6 +2151,9 @@ paths:
                         type: string
                       type: array
                     type: object
+                  max_page_bytes:
+                    description: The unpacked size up to which this node wants several blocks in one request.
+                    type: integer
                   misses_deletes:
                     description: The backup has reaped tombstones that the cluster may never have had, so those keys stay.
                     type: boolean
@@ -2329,6 +2340,11 @@ paths:
       description: A batch with a valid update line creates a built-in bucket type that does not exist yet.
       operationId: batchTyped
       parameters:
+        - description: Read the leading gets together, and do not cache their records.
+          in: header
+          name: X-Cartwheel-Scan
+          schema:
+            type: boolean
         - $ref: '#/components/parameters/include_sketch'
         - $ref: '#/components/parameters/inline_json'
         - $ref: '#/components/parameters/r'

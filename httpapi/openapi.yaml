@@ -789,6 +789,7 @@ paths:
         Conditional headers, `X-Riak-Vclock` and `X-Cartwheel-Request-Id` apply to a single object, so a batch with any
         of these headers returns 400.
       parameters: &batch
+        - {name: X-Cartwheel-Scan, in: header, description: "Read the leading gets together, and do not cache their records.", schema: {type: boolean}}
         - {$ref: "#/components/parameters/include_sketch"}
         - {$ref: "#/components/parameters/inline_json"}
         - {$ref: "#/components/parameters/r"}
@@ -1216,7 +1217,7 @@ paths:
         - {name: fast, in: query, description: Ignore the repair throttle., schema: {type: boolean}}
         - *onlyBucket
         - *onlyType
-      requestBody: {required: true, description: A backup archive with at most one block., content: {application/octet-stream: {}}}
+      requestBody: {required: true, description: "A backup archive with at most one block, or with up to 16 blocks of one reap epoch that unpack to at most 5 MiB.", content: {application/octet-stream: {}}}
       responses:
         "200":
           description: The keys of the page, grouped by outcome.
@@ -1233,6 +1234,8 @@ paths:
                   counts: {type: object, additionalProperties: {type: integer}}
                   keys: {type: object, additionalProperties: {type: array, items: {type: string}}}
                   properties: {type: array, items: {type: string}}
+                  max_page_bytes: {type: integer, description: The unpacked size up to which this node wants several blocks in one request.}
+                  cluster: {type: string, description: The id of the cluster that has restored the page.}
         "400": {$ref: "#/components/responses/Error"}
         "408": {$ref: "#/components/responses/Error"}
         "413": {$ref: "#/components/responses/Error"}

@@ -28,6 +28,8 @@ func (n *Node) registerEndpoints() error {
 	r.receiver.Register(s, cluster.KindTransfer)
 	r.receiver.RegisterWith(s, cluster.KindHintTransfer, n.replicaStore.mergeHint)
 	n.backups.unthrottledReceiver.Register(s, cluster.KindRestoreTransfer)
+	n.backups.unthrottledReceiver.RegisterSorted(s, n.replicaStore.Ingest)
+	n.newCharger().Register(s)
 	return nil
 }
 

@@ -83,7 +83,7 @@ func TestStaleStorePassesOnNoObjects(t *testing.T) {
 	kinds := declaredKinds(t)
 	// These kinds are checked whatever they declare, so that a changed declaration fails the test.
 	serving := []cluster.Kind{cluster.KindKeys, cluster.KindFetch, cluster.KindHasVersions}
-	sending := []cluster.Kind{cluster.KindTransfer, cluster.KindRestoreTransfer, cluster.KindMerge}
+	sending := []cluster.Kind{cluster.KindTransfer, cluster.KindRestoreTransfer, cluster.KindSortedTransfer, cluster.KindMerge}
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3, func(c *node.Config) { c.Partitions = 1 })
 		nodes[0].Put("k", "v")

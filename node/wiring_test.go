@@ -241,7 +241,7 @@ func TestWiringPausesOnlyTransfers(t *testing.T) {
 		waits := fieldsOfType[func(context.Context, int) error](m)
 		waits["cleanup"] = func(ctx context.Context, n int) error { return given[cleanup.Config](m).WaitToRead(ctx, n, n) }
 		for name, wait := range waits {
-			isTransfer := name == "backup.Config.Wait" || name == "transfer.SenderConfig.Wait"
+			isTransfer := name == "backup.Config.Wait" || name == "backup.Config.Relay" || name == "transfer.SenderConfig.Wait"
 			wantSame(t, name+" is paused", blocks(t, func(ctx context.Context) error { return wait(ctx, 1) }), isTransfer)
 		}
 		for name, sender := range fieldsOfType[cluster.Sender](m) {

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,7 +19,6 @@ import (
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/listing"
-	"cartwheel/internal/repair/throttle"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -28,14 +26,8 @@ import (
 )
 
 const (
-	// dropWorkers is how many keys a drop deletes concurrently. It is large enough for the deletes
-	// to share disk syncs.
-	dropWorkers = 64
 	// dropReportInterval is the time between two progress lines.
 	dropReportInterval = 500 * time.Millisecond
-	// dropCost is what one key costs at the repair throttle, in transferred replicas. It covers the
-	// read and the write on the key's owners.
-	dropCost = 3
 	// A key gets dropAttempts attempts, dropRetryDelay apart, which is long enough to survive the
 	// failure of an owner.
 	dropAttempts   = 3
@@ -53,6 +45,9 @@ type Background struct {
 	Coordinator  keyops.Coordinator                     // its requests are not counted as client requests
 	Linearizable keyops.Linearizable                    // serves consistent types; may be nil
 	Wait         func(ctx context.Context, n int) error // blocks until the repair throttle allows n more replicas
+
+	// ChargeOwners blocks until the throttles of the keys' owners allow their deletes. It may be nil.
+	ChargeOwners func(ctx context.Context, keys []ring.Key) error
 
 	// FreeExpired frees the expired values that were written up to the time before, under the keys that
 	// start with prefix.Key. It calls read for each such linearizable key. It may be nil.
@@ -276,8 +271,8 @@ func (d *drop) run(ctx context.Context, stop func(error)) {
 		return
 	}
 	d.total.Store(total)
-	d.forEachKey(ctx, stop, func(ctx context.Context, key string) error {
-		kept, err := d.deleteWithRetries(ctx, key)
+	d.forEachKey(ctx, stop, func(ctx context.Context, key string, read *quorum.GetResult) error {
+		kept, err := d.deleteWithRetries(ctx, key, read)
 		if kept {
 			d.kept.Add(1)
 		}
@@ -316,39 +311,19 @@ func (d *drop) OnMissingOwners(readable int) {
 	}
 }
 
-// forEachKey calls do for every key of listQuery, on dropWorkers goroutines and at the rate of the
-// repair throttle, and waits for the calls. It passes errors to stop.
-func (d *drop) forEachKey(ctx context.Context, stop func(error), do func(ctx context.Context, key string) error) {
-	keys := make(chan string)
-	var workers sync.WaitGroup
-	for range dropWorkers {
-		workers.Go(func() {
-			for key := range keys {
-				if err := do(ctx, key); err != nil {
-					stop(fmt.Errorf("delete the key %q: %s", key, dropCause(err)))
-				}
-			}
-		})
-	}
-	if err := d.produceKeys(ctx, keys); err != nil {
-		stop(err)
-	}
-	close(keys)
-	workers.Wait()
-}
-
 var errStillListed = errors.New("the key's latest write has not reached a majority of its owners yet; " +
 	"repeat the drop when hinted handoff has finished")
 
 // deleteUntilUnlisted deletes a key repeatedly until lists no longer show it, and gives up after
 // dropRechecks tries. It keeps a key that was written after the cutoff.
-func (d *drop) deleteUntilUnlisted(ctx context.Context, key string) error {
+func (d *drop) deleteUntilUnlisted(ctx context.Context, key string, read *quorum.GetResult) error {
 	q := d.listQuery()
 	q.Prefix, q.Limit = key, 1
 	for range dropRechecks {
-		if kept, err := d.deleteWithRetries(ctx, key); kept || err != nil {
+		if kept, err := d.deleteWithRetries(ctx, key, read); kept || err != nil {
 			return err
 		}
+		read = nil
 		listed := false
 		err := d.group.listNames(ctx, q, func(names []string) error { listed = names[0] == key; return nil })
 		if err != nil || !listed {
@@ -378,31 +353,16 @@ func dropCause(err error) string {
 	return line
 }
 
-// produceKeys sends all keys of listQuery to the channel, at the rate that the repair throttle
-// allows.
-func (d *drop) produceKeys(ctx context.Context, keys chan<- string) error {
-	return d.group.listNames(ctx, d.listQuery(), func(names []string) error {
-		for chunk := range slices.Chunk(names, dropWorkers) {
-			cost := max(dropCost*len(chunk), throttle.ScanCost(0, int(d.unchargedBytes.Swap(0))))
-			if err := d.group.cfg.Background.Wait(ctx, cost); err != nil {
-				return err
-			}
-			for _, key := range chunk {
-				keys <- key
-			}
-		}
-		return nil
-	})
-}
-
 // deleteWithRetries deletes a key, and gives up after dropAttempts failures. An exhausted memory
 // budget does not count as a failure, nor does a busy owner within dropBusyTimeout. kept is true if
-// the key was written after the cutoff and was therefore not deleted.
-func (d *drop) deleteWithRetries(ctx context.Context, name string) (kept bool, err error) {
+// the key was written after the cutoff and was therefore not deleted. read, if not nil, serves the
+// first attempt.
+func (d *drop) deleteWithRetries(ctx context.Context, name string, read *quorum.GetResult) (kept bool, err error) {
 	key := d.bucket
 	key.Key = name
 	for start, failures, isRetry := time.Now(), 0, false; ; {
-		kept, err := d.deleteIfOld(ctx, key, isRetry)
+		kept, err := d.deleteIfOld(ctx, key, read, isRetry)
+		read = nil
 		// An exhausted memory budget is no failure, because the other workers will release their
 		// memory.
 		if !errors.Is(err, quorum.ErrQuotaExceeded) {
@@ -430,15 +390,16 @@ func ownerIsBusy(err error) bool {
 	})
 }
 
-// deleteIfOld reads a key, replaces its values by a tombstone and counts the key as dropped. If a
-// value was written after the cutoff, it deletes nothing and returns true. If isRetry is true, it
-// also rewrites an existing tombstone, which the earlier attempt may have left on too few owners.
-func (d *drop) deleteIfOld(ctx context.Context, key ring.Key, isRetry bool) (kept bool, err error) {
+// deleteIfOld reads a key unless read has its result, replaces its values by a tombstone and counts
+// the key as dropped. If a value was written after the cutoff, it deletes nothing and returns true.
+// If isRetry is true, it also rewrites an existing tombstone, which the earlier attempt may have
+// left on too few owners.
+func (d *drop) deleteIfOld(ctx context.Context, key ring.Key, read *quorum.GetResult, isRetry bool) (kept bool, err error) {
 	if d.consistent {
 		return d.deleteVersionIfOld(ctx, key)
 	}
 	c := d.group.cfg.Background.Coordinator
-	got, err := c.Get(ctx, quorum.GetRequest{Key: key, Room: &d.group.router.ResponseBudget, Options: d.options})
+	got, err := d.readKey(ctx, key, read)
 	if err == nil && got.Receipt.FellShort {
 		d.fellShort.Store(true)
 	}

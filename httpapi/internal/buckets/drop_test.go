@@ -33,7 +33,7 @@ func TestDropWaitsForMemory(t *testing.T) {
 		c := &outOfMemoryCoordinator{}
 		g := New(Config{Background: &Background{Coordinator: c}})
 		g.RegisterRoutes(web.NewRouter(web.Config{}))
-		if _, err := (&drop{group: g}).deleteWithRetries(t.Context(), "k"); err != nil {
+		if _, err := (&drop{group: g}).deleteWithRetries(t.Context(), "k", nil); err != nil {
 			t.Errorf("after %d reads: %v", c.reads, err)
 		}
 	})

@@ -186,8 +186,13 @@ func (s *Server) dispatch(from transport.Peer, req transport.Request, reply func
 	case r.async != nil:
 		r.async(from, req, reply)
 	default:
+		release := func() {}
+		if r.holdGrace { // The handler's own hold would begin only when its goroutine runs.
+			release = s.cfg.Grace.Hold().Release
+		}
 		s.handlers.Go(func() {
 			payload, err := s.runRemote(r, from.Node, req)
+			release()
 			Reply(reply, payload, err)
 		})
 	}

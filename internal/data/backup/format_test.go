@@ -32,4 +32,9 @@ var jsonFormats = []formattest.Case{
 				"keys": {"deleted": ["keys"]}, "properties": ["properties"]
 			}`,
 	},
+	{
+		Name:  "restore report of a node that accepts several blocks",
+		Value: Report{Counts: map[Outcome]int64{}, MaxPageBytes: 1, Cluster: "cluster"},
+		JSON:  `{"other_cluster": false, "counts": {}, "max_page_bytes": 1, "cluster": "cluster"}`,
+	},
 }

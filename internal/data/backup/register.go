@@ -208,7 +208,7 @@ func limitRegisters(entries []archive.Entry) []archive.Entry {
 	return entries
 }
 
-// restoreRegisters restores linearizable keys concurrently, and adds their outcomes to the report. cost is as for restoreStep.
+// restoreRegisters restores linearizable keys concurrently, and adds their outcomes to the report. cost is in units of the repair throttle.
 func (r *pageRestore) restoreRegisters(ctx context.Context, policy *restorePolicy, keys []savedRegister) (cost int, err error) {
 	outcomes, errs := make([]Outcome, len(keys)), make([]error, len(keys))
 	var writing sync.WaitGroup

@@ -4,19 +4,17 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/backup/archive"
-	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/register"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -38,6 +36,11 @@ type Report struct {
 	Counts        map[Outcome]int64    `json:"counts"`
 	Keys          map[Outcome][]string `json:"keys,omitempty"` // keys as paths of the HTTP API
 	Properties    []string             `json:"properties,omitempty"`
+	// MaxPageBytes is the unpacked size up to which this node accepts several blocks in one page.
+	// Releases before 0.14.0 accept only one block, and omit the field.
+	MaxPageBytes uint64 `json:"max_page_bytes,omitempty"`
+	// Cluster identifies the cluster that has restored the page. Releases before 0.14.0 omit it.
+	Cluster string `json:"cluster,omitempty"`
 }
 
 // addOutcome counts the outcome of restoring one key. Unless the outcome is Restored or Unchanged,
@@ -74,7 +77,7 @@ type pageRestore struct {
 	report       Report
 }
 
-// Restore restores an archive with at most one block: first its bucket properties, and then its
+// Restore restores a page (see [archive.ReadRestorePage]): first its bucket properties, and then its
 // objects. Unless o.Fast or o.DryRun is set, it waits for the repair throttle, so it blocks while
 // repair is paused. After an error, some objects may already be stored, and the call can safely be
 // retried.
@@ -87,20 +90,22 @@ func (s *Service) Restore(ctx context.Context, page []byte, o Options) (Report, 
 		return Report{}, err
 	}
 	defer s.restoreSem.release()
-	h, blocks, err := archive.ReadPage(bytes.NewReader(page))
+	h, blocks, err := archive.ReadRestorePage(bytes.NewReader(page))
 	if err != nil {
 		return Report{}, fmt.Errorf("%w: %w", ErrRequest, err)
 	}
 	var entries []archive.Entry
-	if len(blocks) > 0 {
-		release, err := s.admitBlock(ctx, blocks[0])
+	for _, b := range blocks.Blocks {
+		release, err := s.admitBlock(ctx, b)
 		if err != nil {
 			return Report{}, err
 		}
 		defer release()
-		if entries, err = s.codec.Unpack(blocks[0]); err != nil {
+		unpacked, err := s.codec.Unpack(b)
+		if err != nil {
 			return Report{}, fmt.Errorf("%w: %w", ErrRequest, err)
 		}
+		entries = append(entries, unpacked...)
 	}
 	if o.Bucket = cmp.Or(o.Bucket, string(h.Bucket)); len(h.Bucket) > 0 && o.Bucket != string(h.Bucket) {
 		return Report{}, fmt.Errorf("%w: the backup contains a different bucket", ErrRequest)
@@ -120,28 +125,52 @@ func (s *Service) Restore(ctx context.Context, page []byte, o Options) (Report, 
 	if err := r.prepareRegisters(ctx, s.cfg.View(), entries); err != nil {
 		return Report{}, err
 	}
-	// This cluster may have a different number of partitions than the backup.
-	slices.SortStableFunc(entries, func(a, b archive.Entry) int {
-		return cmp.Compare(v.Ring.Partition(a.Name), v.Ring.Partition(b.Name))
-	})
-	// Throttle between the steps, where waiting does not delay reaping. The wait before the first
-	// step blocks a restore while repair is paused.
-	for owed := min(1, len(entries)); owed > 0; {
-		if !o.Fast && !o.DryRun {
-			if err := s.cfg.Wait(ctx, owed); err != nil {
-				return Report{}, fmt.Errorf("wait for the repair throttle (repair may be paused or rate-limited): %w", err)
-			}
-		}
-		if len(entries) == 0 {
-			break
-		}
-		done, cost, err := r.restoreStep(ctx, entries, blocks[0].ReapEpoch)
-		if err != nil {
-			return Report{}, err
-		}
-		entries, owed = entries[done:], max(done, cost)
+	r.report.MaxPageBytes, r.report.Cluster = s.cfg.MaxPageBytes, v.Ring.Realm()
+	if len(entries) > 0 {
+		err = r.restoreEntries(ctx, inStorageOrder(v.Ring, entries), blocks.Blocks[0].ReapEpoch)
+	}
+	if err != nil {
+		return Report{}, err
 	}
 	return r.report, nil
+}
+
+// inStorageOrder returns the entries sorted by partition and name. The cluster may have a different
+// number of partitions than the backup.
+func inStorageOrder(r *ring.Ring, entries []archive.Entry) []archive.Entry {
+	byPartition := map[uint16][]archive.Entry{}
+	for _, e := range entries {
+		p := r.Partition(e.Name)
+		byPartition[p] = append(byPartition[p], e)
+	}
+
+	sorted := entries[:0]
+	for _, p := range slices.Sorted(maps.Keys(byPartition)) {
+		slices.SortStableFunc(byPartition[p], func(a, b archive.Entry) int { return strings.Compare(a.Name, b.Name) })
+		sorted = append(sorted, byPartition[p]...)
+	}
+	return sorted
+}
+
+// restoreEntries restores entries that are in storage order, step by step.
+func (r *pageRestore) restoreEntries(ctx context.Context, entries []archive.Entry, backupEpoch uint64) error {
+	// This first payment blocks a restore while repair is paused.
+	if err := r.pay(ctx, stepCost{relayed: 1}); err != nil {
+		return err
+	}
+
+	for len(entries) > 0 {
+		done, cost, err := r.restoreStep(ctx, entries, backupEpoch)
+		if err != nil {
+			return err
+		}
+		entries = entries[done:]
+
+		if err := r.pay(ctx, cost); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // admitBlock rejects a block that is too large for this node, and admits only one large block at a
@@ -161,9 +190,8 @@ func (s *Service) admitBlock(ctx context.Context, b archive.Block) (release func
 // restoreStep restores some leading entries that have the same partition and n_val. It reads their
 // replicas, adds each key's outcome to the report, and sends the results to the owners unless this
 // is a dry run. It holds back the reaping of new tombstones meanwhile. done is the number of
-// entries that it has handled, at least one. cost is the amount of data sent, in the units of the
-// repair throttle.
-func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, backupEpoch uint64) (done, cost int, err error) {
+// entries that it has handled, at least one.
+func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, backupEpoch uint64) (done int, cost stepCost, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	release := r.cfg.HoldReaping()
@@ -184,16 +212,18 @@ func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, 
 	if !r.Revive {
 		clear(sv.unreadHints)
 	}
-	replicas, done, err := r.fetchReplicas(ctx, sv, n, entries)
+	replicas, done, isEmpty, err := r.fetchRange(ctx, sv, n, entries)
 	if err != nil {
-		return 0, 0, err
+		return 0, stepCost{}, err
 	}
 	// Read the reap epoch after the replicas. If a tombstone was missing from them because it was
 	// reaped, the epoch has increased by now.
 	policy.currentEpoch = r.cfg.ReapEpoch(p)
 	policy.diverged = !policy.foreign && hasDiverged(r.savedRemoved, removedMembers(v.Ring), backupEpoch, policy.currentEpoch)
 	r.report.MissesDeletes = !policy.foreign && backupEpoch > policy.currentEpoch
-	items, holders := make([][]cluster.Item, len(replicas)), v.Ring.Holders(p, n)
+	d := &delivery{items: make([][]cluster.Item, len(replicas)), wasSorted: make([]bool, len(replicas))}
+	d.isSorted = isEmpty && v.Supports(cluster.CapBulkJobs)
+	holders, hasItems := v.Ring.Holders(p, n), false
 	var registers []savedRegister
 	for i, e := range entries[:done] {
 		var current vclock.Object
@@ -214,124 +244,17 @@ func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, 
 		// only one owner.
 		for _, m := range holders {
 			if replicas[m] == nil || !replicas[m][i].Equal(o) {
-				items[m] = append(items[m], cluster.Item{Partition: p, N: n, Name: e.Name, Object: o})
-				cost += max(1, o.Size()>>12)
+				d.items[m] = append(d.items[m], cluster.Item{Partition: p, N: n, Name: e.Name, Object: o})
+				hasItems = true
 			}
 		}
 	}
-	if cost > 0 {
-		if err := r.storeItems(ctx, sv, n, items); err != nil {
-			return 0, 0, err
+	if hasItems {
+		if err := r.storeItems(ctx, sv, n, d); err != nil {
+			return 0, stepCost{}, err
 		}
 	}
-	registerCost, err := r.restoreRegisters(ctx, &policy, registers)
-	return done, cost + registerCost, err
-}
-
-// fetchReplicas fetches the entries' current objects from all readable owners. It excludes owners
-// that fail from sv, and returns an error if too few remain. replicas is indexed by member, and is
-// nil for members that were not read. Responses are limited in size, so only the first count
-// entries have been fetched from every owner.
-func (r *pageRestore) fetchReplicas(
-	ctx context.Context, sv *survey, n int, entries []archive.Entry,
-) (replicas [][]vclock.Object, count int, err error) {
-	q := peerRequest{partition: sv.partition}
-	for _, e := range entries {
-		version := objectVersion{e.Name, e.Object.Digest()}
-		if register.Is(e.Object) { // Two histories can use one ballot, and so one digest, for different states.
-			version.digest = 0
-		}
-		q.versions = append(q.versions, version)
-	}
-	decode := func(b []byte) ([]vclock.Object, error) { return decodeFetchResponse(b, entries) }
-	for { // Each retry excludes at least one member.
-		owners, shortfall := sv.readableOwners(n)
-		if shortfall != "" {
-			return nil, 0, sv.tooFewOwnersError(shortfall)
-		}
-		replicas, errs := callMembers(ctx, r.Service, sv.view, owners, fetchEndpoint, q, decode)
-		if sv.excludeFailed(errs) {
-			continue
-		}
-		count = len(entries)
-		for _, m := range owners {
-			count = min(count, len(replicas[m]))
-		}
-		return replicas, count, nil
-	}
-}
-
-// storeItems prepares the items' buckets, and sends each member its items.
-func (r *pageRestore) storeItems(ctx context.Context, sv *survey, n int, items [][]cluster.Item) error {
-	if err := r.allowLifetimes(ctx, items); err != nil {
-		return err
-	}
-
-	sendErr := r.sendToOwners(ctx, sv, n, items)
-
-	// A bucket may have got a ttl while it was still empty and the items were in flight.
-	return errors.Join(sendErr, r.allowLifetimes(ctx, items))
-}
-
-// sendToOwners sends each member its items, and marks each member that misses them for repair by
-// anti-entropy. It fails unless a majority of each of the quorumGroups has stored them. It also fails
-// if the ring or an n_val has changed meanwhile.
-func (r *pageRestore) sendToOwners(ctx context.Context, sv *survey, n int, items [][]cluster.Item) error {
-	v, p, sender := sv.view, sv.partition, r.cfg.Throttled
-	if r.Fast {
-		sender = r.cfg.Unthrottled
-	}
-	errs := make([]error, len(items))
-	var sending sync.WaitGroup
-	for m, list := range items {
-		if !v.Usable(m) {
-			errs[m] = errDown
-		}
-		if len(list) == 0 {
-			continue
-		}
-		sending.Go(func() {
-			if errs[m] == nil {
-				_, errs[m] = sender.Send(ctx, v.UUID(m), list)
-			}
-			if errs[m] != nil {
-				r.cfg.Missed(v.UUID(m), p)
-			}
-		})
-	}
-	sending.Wait()
-	for _, owners := range quorumGroups(v.Ring, p, n) {
-		var failures []string
-		for _, m := range owners {
-			if errs[m] != nil {
-				failures = append(failures, fmt.Sprintf("member %s: %v", v.Ring.Members()[m].Name, errs[m]))
-			}
-		}
-		if 2*len(failures) >= len(owners) {
-			return fmt.Errorf("too few owners of partition %d have stored the objects: %s", p, strings.Join(failures, "; "))
-		}
-	}
-	// New owners may have copied the partition before the items arrived.
-	if now := r.cfg.View(); now.Ring.Version() != v.Ring.Version() || now.Placement != v.Placement {
-		return errors.New("the owners changed while objects were being restored")
-	}
-	return nil
-}
-
-// quorumGroups returns the owners of a partition in each placement. Where N counts per zone, it also returns the owners in
-// each zone that is not force-removed, because a read there counts no other zone.
-func quorumGroups(r *ring.Ring, partition uint16, n int) (groups [][]int) {
-	add := func(owners []int, replication ring.Replication, isNext bool) {
-		groups = append(groups, owners)
-		for _, inZone := range coverage.ByZone(r, owners, isNext) {
-			if replication.PerZone && slices.ContainsFunc(inZone, func(m int) bool { return !r.Members()[m].Dead }) {
-				groups = append(groups, inZone)
-			}
-		}
-	}
-	add(r.ReadOwners(partition, n), r.Replication(), r.Stage() == ring.StageSwitching)
-	if also := r.Also(); also != nil {
-		add(also.Owners(partition, n), also.Replication(), r.Stage() == ring.StageCopying)
-	}
-	return groups
+	cost = costOf(v, done, replicas, d)
+	cost.registers, err = r.restoreRegisters(ctx, &policy, registers)
+	return done, cost, err
 }

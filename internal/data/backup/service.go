@@ -53,7 +53,8 @@ type Properties interface {
 
 // Config holds the dependencies of a Service. All fields are required.
 type Config struct {
-	MaxBlockBytes int64 // the largest unpacked block that this node restores; see [BlockLimit]
+	MaxBlockBytes int64  // the largest unpacked block that this node restores; see [BlockLimit]
+	MaxPageBytes  uint64 // see Report.MaxPageBytes and [PageLimit]
 
 	ErrCorrupt error // wrapped by the errors of Store for a corrupt record
 
@@ -77,8 +78,14 @@ type Config struct {
 	// Throttled and Unthrottled send objects to any member, including this node. Only Throttled
 	// lets the receiver slow the sender down.
 	Throttled, Unthrottled cluster.Sender
-	// Wait blocks until the repair throttle allows n more objects to be sent.
-	Wait func(ctx context.Context, n int) error
+	// SendSorted sends objects of one partition to a member in one batch, without charging any
+	// throttle. If it returns false and no error, the objects must be sent in ordinary batches.
+	SendSorted func(ctx context.Context, member string, ringVersion uint64, items []cluster.Item) (isStored bool, err error)
+	// Wait blocks until the repair throttle allows n more objects to be written. Relay does the same
+	// for objects that this node only passes on.
+	Wait, Relay func(ctx context.Context, n int) error
+	// Charge charges the throttles of members, by UUID, and blocks until those allow more work.
+	Charge func(ctx context.Context, units map[string]int) error
 	// Missed records that a member has missed writes to a partition, so that anti-entropy repairs
 	// it.
 	Missed func(member string, partition uint16)
@@ -134,6 +141,15 @@ func BlockLimit(memory int64) int64 {
 		return archive.MaxBytes
 	}
 	return min(max(memory/8, 32<<20), archive.MaxBytes)
+}
+
+// PageLimit returns the size up to which a node asks for several blocks in one page, given its memory
+// for the batches that it receives. A restore has four such pages in flight, and they must fit.
+func PageLimit(transferBytes int64) uint64 {
+	if transferBytes == 0 { // No limit is configured.
+		return archive.MaxPageBytes
+	}
+	return uint64(min(transferBytes/5, archive.MaxPageBytes))
 }
 
 type semaphore chan struct{}

@@ -50,6 +50,22 @@ func (t *Throttle) SetAbortCheck(f func() error) { t.checkAbort = f }
 // Move is like [Throttle.Wait] for objects that are copied between nodes. It also obeys
 // [Throttle.SetOperatorLimit].
 func (t *Throttle) Move(ctx context.Context, n int) error {
+	if err := t.waitForOperatorLimit(ctx, n); err != nil {
+		return err
+	}
+	return t.Wait(ctx, n)
+}
+
+// Relay is like Move for objects that this node only passes on, and whose receivers pay for storing
+// them. They count in full against the operator's limit, but otherwise cost as little as a scan.
+func (t *Throttle) Relay(ctx context.Context, n int) error {
+	if err := t.waitForOperatorLimit(ctx, n); err != nil {
+		return err
+	}
+	return t.Wait(ctx, ScanCost(n, 0))
+}
+
+func (t *Throttle) waitForOperatorLimit(ctx context.Context, n int) error {
 	for left := n; left > 0; left -= burst {
 		for retry := true; retry; {
 			limit := t.limit.Load()
@@ -62,7 +78,7 @@ func (t *Throttle) Move(ctx context.Context, n int) error {
 			}
 		}
 	}
-	return t.Wait(ctx, n)
+	return nil
 }
 
 // waitToMove blocks until the limit allows n objects to be moved. It calls checkAbort every second,

@@ -194,16 +194,22 @@ func (t *Throttle) ChargeCompacted(bytes int) (bytesPerSecond float64) {
 // seconds, nothing more is counted, and the caller should refuse batches. ChargeReceived(0) only
 // returns the current pause.
 func (t *Throttle) ChargeReceived(n int) time.Duration {
+	_, pause := t.CountReceived(n)
+	return pause
+}
+
+// CountReceived is like ChargeReceived, but also returns how many of the objects it has counted.
+func (t *Throttle) CountReceived(n int) (counted int, pause time.Duration) {
 	t.closeWindow()
 	now := time.Now()
 	delay := t.received.ReserveN(now, 0).DelayFrom(now)
-	for n > 0 && delay < maxPause {
-		part := min(n, burst)
+	for counted < n && delay < maxPause {
+		part := min(n-counted, burst)
 		delay = t.received.ReserveN(now, part).DelayFrom(now)
 		t.used.received.Add(int64(part))
-		n -= part
+		counted += part
 	}
-	return min(delay, maxPause)
+	return counted, min(delay, maxPause)
 }
 
 // Rate returns the current limit in objects per second, which applies to each direction.

@@ -5,7 +5,7 @@
 // [cluster.KindTransfer]. A [Receiver] merges the items into its store. When the last merge has
 // finished, it responds with the outcome of each item, and with the time that the sender must pause
 // before its next batch. The protocol has no sessions, so a receiver has nothing to clean up when a
-// sender disappears.
+// sender disappears. A restore can also send much larger batches, with [SendSorted].
 //
 // # Guarantees
 //

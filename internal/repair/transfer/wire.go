@@ -68,12 +68,17 @@ func encodeBatch(version uint64, items []cluster.Item, size int) []byte {
 // decodeBatch decodes a batch. It accepts only what encodeBatch writes. The objects' values alias
 // b. The error wraps [ErrMalformed].
 func decodeBatch(b []byte) (version uint64, items []cluster.Item, err error) {
+	return decodeBatchOf(b, MaxBatchItems)
+}
+
+// decodeBatchOf is like decodeBatch for a batch of at most maxItems items.
+func decodeBatchOf(b []byte, maxItems uint64) (version uint64, items []cluster.Item, err error) {
 	d := wire.Read(b, ErrMalformed)
 	if d.Uint(formatVersion) != formatVersion {
 		d.Fail("unknown format")
 	}
 	version = d.Uint(1<<64 - 1)
-	count := d.Uint(MaxBatchItems)
+	count := d.Uint(maxItems)
 	if d.Err() == nil && (count == 0 || count > uint64(d.Len()/minItemBytes)) {
 		d.Fail("%d items in %d bytes", count, d.Len())
 	}

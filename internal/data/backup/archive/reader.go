@@ -261,3 +261,21 @@ func ReadPage(from io.Reader) (h Header, blocks []Block, err error) {
 	})
 	return r.Header, blocks, err
 }
+
+// ReadRestorePage is like ReadPage, but also accepts up to MaxPageBlocks blocks that have the same
+// reap epoch and together unpack to at most MaxPageBytes.
+func ReadRestorePage(from io.Reader) (h Header, page Page, err error) {
+	r, err := NewReader(from)
+	if err != nil {
+		return Header{}, Page{}, err
+	}
+
+	err = r.Blocks(func(b Block) error {
+		if !page.Add(b, MaxPageBytes) {
+			return fmt.Errorf("a backup page may contain more than one block only if the blocks have the same reap epoch, "+
+				"number at most %d, and unpack to at most %d MiB", MaxPageBlocks, MaxPageBytes>>20)
+		}
+		return nil
+	})
+	return r.Header, page, err
+}

@@ -1,0 +1,123 @@
+package clustertest
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"cartwheel/internal/data/backup"
+	"cartwheel/internal/data/backup/archive"
+	"cartwheel/internal/repair/throttle"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
+	"cartwheel/ring"
+	"cartwheel/storage"
+	"cartwheel/vclock"
+)
+
+func numberedName(i int) string { return fmt.Sprintf("k%06d", i) }
+
+// backupOf returns a backup of another cluster with the given number of JSON values in the bucket b.
+func backupOf(t *testing.T, keys int) *bytes.Buffer {
+	var file bytes.Buffer
+	w, err := archive.NewWriter(&file, archive.Header{Cluster: "other"})
+	nodetest.Must(t, err)
+
+	for i := range keys {
+		value := fmt.Appendf(nil, `{"n":%d,"text":%q}`, i, strings.Repeat("x", 150))
+		o := vclock.Record{}.Put(vclock.Write{Value: value, ContentType: "application/json", Time: 1}, vclock.NewActors(1)).Object
+		nodetest.Must(t, w.Add(ring.Key{Bucket: "b", Key: numberedName(i)}.Name(), o))
+	}
+	nodetest.Must(t, w.Close())
+	return &file
+}
+
+type countingTransport struct {
+	http.RoundTripper
+	requests atomic.Int64
+}
+
+func (c *countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	c.requests.Add(1)
+	return c.RoundTripper.RoundTrip(r)
+}
+
+// One key was deleted and one was written in the target, in the middle of ranges that are otherwise empty.
+func TestRestoreIntoEmptyRangesKeepsEveryRule(t *testing.T) {
+	const keys = 20 * archive.MaxEntries
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3, func(c *node.Config) { c.Partitions = 1 })
+		m := nodes[0]
+		m.SetProps(204, "b", `{"indexes":{"n_int":"/n"}}`)
+
+		deleted, written := numberedName(9000), numberedName(15000)
+		saved := vclock.Record{}.Put(vclock.Write{}, vclock.NewActors(1))
+		tombstone := saved.Put(vclock.Write{Context: saved.Object.Context(), Deleted: true, Time: 2}, vclock.NewActors(2)).Object
+		env.StoreObject(ring.Key{Bucket: "b", Key: deleted}, tombstone, nodes...)
+		m.Put(written, "new")
+
+		j := m.BackupJob()
+		counter := &countingTransport{RoundTripper: j.HTTP.Transport}
+		j.HTTP = &http.Client{Transport: counter}
+		nodetest.Must(t, j.RestoreStream(t.Context(), backupOf(t, keys)))
+
+		if p := j.Progress(); p.Done != keys || p.Counts[backup.Restored] != keys-1 || p.Counts[backup.Deleted] != 1 {
+			t.Errorf("the progress is %+v", p)
+		}
+		if n := counter.requests.Load(); n > 15 {
+			t.Errorf("20 blocks took %d requests", n)
+		}
+		for _, owner := range nodes {
+			if n := owner.Store.Stats().Ingested; storage.Patched() && n < keys/2 {
+				t.Errorf("%s has ingested only %d records", owner.Config.Name, n)
+			}
+			if n := len(nodetest.MergedObjects(owner)); n != keys {
+				t.Errorf("%s has %d records", owner.Config.Name, n)
+			}
+		}
+
+		m.Want(404, "GET", "/buckets/b/keys/"+deleted, "")
+		m.Want(300, "GET", "/buckets/b/keys/"+written, "")
+		m.WantKeys("/buckets/b/index/n_int/20000/20001", "k020000 k020001")
+	})
+}
+
+// With a fixed rate on every node, a job takes as long as its busiest owner needs for its own keys.
+func TestEachOwnerPaysForItsPartOfRestoresAndDrops(t *testing.T) {
+	const keys, rate = 3000, 100
+	for _, size := range []int{3, 6} {
+		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+			nodes := env.StartCluster(size, func(c *node.Config) {
+				c.Partitions, c.Pace = 64, throttle.Config{Floor: rate, Ceiling: rate}
+			})
+			env.AwaitSettled(nodes...)
+
+			ideal := time.Duration(keys*3/size) * time.Second / rate
+			wantIdealTime := func(job string, run func()) {
+				start := time.Now()
+				run()
+				if took := time.Since(start); took < ideal*3/4 || took > ideal*3/2 {
+					t.Errorf("the %s took %v on %d nodes, want about %v", job, took, size, ideal)
+				}
+			}
+
+			wantIdealTime("restore", func() { nodetest.Must(t, nodes[0].BackupJob().RestoreStream(t.Context(), backupOf(t, keys))) })
+			time.Sleep(time.Minute)
+			wantIdealTime("drop", func() {
+				nodetest.WantContains(t, nodes[0].Want(200, "DELETE", "/buckets/b?confirm=b", ""), `"dropped":3000,"kept":0,"done":true`)
+			})
+
+			for _, m := range nodes {
+				for i := range keys {
+					if _, isCached := m.Store.GetCached(m.StorageKey(numberedName(i))); isCached {
+						t.Fatalf("%s has cached %s", m.Config.Name, numberedName(i))
+					}
+				}
+			}
+		})
+	}
+}
