@@ -20,6 +20,9 @@ type DropOptions struct {
 	// are kept. The default is the time at which the drop starts. To resume a drop that failed,
 	// pass the [Dropped.Before] that it returned.
 	Before time.Time
+	// RetryFor is how long a drop that has started keeps trying to resume without making progress,
+	// for example while its only endpoint restarts. With 0, it tries only Config.Retries times.
+	RetryFor time.Duration
 	// Progress, if not nil, is called about twice a second on the caller's goroutine.
 	Progress func(Dropped)
 }
@@ -39,19 +42,56 @@ type Dropped struct {
 // interrupted, the client resumes the drop, on another endpoint if possible. The result is valid
 // even if there is an error. A [*QuorumError] means that too few nodes responded.
 func (c *Client) DropBucket(ctx context.Context, bucket Bucket, opts DropOptions) (Dropped, error) {
-	return c.drop(ctx, bucket, url.Values{}, opts)
+	return c.dropPatiently(ctx, bucket, url.Values{}, opts)
 }
 
 // DropPrefix is like [Client.DropBucket], but deletes only the keys that start with prefix. An empty
 // prefix is an error. Nodes of release 0.8.0 and older refuse the request, and delete nothing.
 func (c *Client) DropPrefix(ctx context.Context, bucket Bucket, prefix string, opts DropOptions) (Dropped, error) {
-	return c.drop(ctx, bucket, url.Values{"prefix": {prefix}}, opts)
+	return c.dropPatiently(ctx, bucket, url.Values{"prefix": {prefix}}, opts)
 }
 
-// drop runs a drop, and resumes it after interruptions. Every attempt has the parameters in query.
-func (c *Client) drop(ctx context.Context, bucket Bucket, query url.Values, opts DropOptions) (Dropped, error) {
-	query.Set("confirm", bucket.Name)
+// dropRetryPause is the time between the calls of drop while DropOptions.RetryFor lasts.
+const dropRetryPause = time.Second
+
+// dropPatiently calls drop again after a temporary failure, as DropOptions.RetryFor describes.
+func (c *Client) dropPatiently(ctx context.Context, bucket Bucket, query url.Values, opts DropOptions) (Dropped, error) {
+	hasStarted := false
+	reportProgress := opts.Progress
+	opts.Progress = func(d Dropped) {
+		hasStarted = true
+		if reportProgress != nil {
+			reportProgress(d)
+		}
+	}
+
 	progress := Dropped{Before: opts.Before}
+	var failingSince time.Time
+	for {
+		droppedBefore := progress.Dropped
+		var err error
+		progress, err = c.drop(ctx, bucket, query, progress, opts)
+		if failingSince.IsZero() || progress.Dropped > droppedBefore {
+			failingSince = time.Now()
+		}
+
+		refusal, isRefused := errors.AsType[*StatusError](err)
+		isPermanent := Denied(err) || isRefused && refusal.Status < 500 && !errors.Is(err, ErrRateLimited)
+		if err == nil || !hasStarted || isPermanent || time.Since(failingSince) >= opts.RetryFor {
+			return progress, err
+		}
+
+		select {
+		case <-time.After(dropRetryPause):
+		case <-ctx.Done():
+			return progress, fmt.Errorf("client: drop %v: %w", bucket, ctx.Err())
+		}
+	}
+}
+
+// drop continues a drop from the given progress, and resumes it after interruptions. Every attempt has the parameters in query.
+func (c *Client) drop(ctx context.Context, bucket Bucket, query url.Values, progress Dropped, opts DropOptions) (Dropped, error) {
+	query.Set("confirm", bucket.Name)
 	path, err := bucket.urlPath()
 	if err != nil {
 		return progress, err

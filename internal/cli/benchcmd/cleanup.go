@@ -25,7 +25,7 @@ func dropTestBuckets(cmd *cobra.Command, remote *connect.Remote, buckets []clien
 			bucket := buckets[0]
 			// Use a cutoff in the future, so that all keys are dropped even if the nodes' clocks
 			// are ahead.
-			if _, err := datacmd.DropWithProgress(cmd, c, bucket, "", time.Now().AddDate(1, 0, 0)); err != nil {
+			if _, err := datacmd.DropWithProgress(cmd, c, bucket, "", client.DropOptions{Before: time.Now().AddDate(1, 0, 0)}); err != nil {
 				return err
 			}
 			if err := resetProperties(cmd.Context(), c, bucket); err != nil {

@@ -1,11 +1,11 @@
 package bulkcmd
 
 import (
-	"bufio"
-	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
@@ -88,7 +88,8 @@ func newRestoreCmd(remote *connect.Remote) *cobra.Command {
 		Short: "Merge a backup into a running cluster",
 		Long: `Merge a backup into a running cluster, which can be the original cluster or another one. A restore
 never overwrites newer writes, and is safe to repeat. Buckets and bucket types that have no
-properties get those from the backup.
+properties get those from the backup. If a restore from files is interrupted, run the same command
+again to continue it.
 
 Keys that were deleted after the backup stay deleted, and are listed on standard output. Use
 --revive to bring them back. To undo one drop, add its --bucket and --prefix.
@@ -112,16 +113,19 @@ See docs/operate/backup.md.`,
 				return exit.Usagef("--prefix needs --bucket; specify the bucket whose keys you want to restore")
 			}
 
-			out := bufio.NewWriter(cmd.OutOrStdout())
+			// The keys are not buffered, because a repeat of a killed restore would not list them again.
 			j.OnKey = func(outcome backup.Outcome, path string) error {
-				_, err := fmt.Fprintln(out, output.Printable(string(outcome)+" "+path))
+				_, err := fmt.Fprintln(cmd.OutOrStdout(), output.Printable(string(outcome)+" "+path))
 				return err
+			}
+			if cache, err := os.UserCacheDir(); err == nil { // Without a home directory, a repeat starts from the beginning.
+				j.StateDir = filepath.Join(cache, "cartwheel")
 			}
 			err := runBackupJob(cmd, remote, &j, func(p backupjob.Progress) string { return formatRestoreProgress(p, j.DryRun) }, func() error {
 				if args[0] == "-" {
-					return firstFailure(j.RestoreStream(cmd.Context(), cmd.InOrStdin()), out.Flush())
+					return j.RestoreStream(cmd.Context(), cmd.InOrStdin())
 				}
-				return firstFailure(j.Restore(cmd.Context(), args[0]), out.Flush())
+				return j.Restore(cmd.Context(), args[0])
 			})
 			finished := err == nil || errors.Is(err, exit.Code(exit.Partial))
 			if c := j.Progress().Counts; finished && c[backup.Deleted]+c[backup.Reaped] > 0 {
@@ -139,15 +143,6 @@ See docs/operate/backup.md.`,
 	f.BoolVar(&j.SkipDamaged, "skip-damaged", false, "restore the intact files even if others are corrupt or missing; the command still fails")
 	addBackupFlags(cmd, &j)
 	return cmd
-}
-
-// firstFailure chooses between the error of a job and the error of writing its output. The job's
-// error wins, unless it only reports a partial backup, which must not hide a real failure.
-func firstFailure(jobErr, outputErr error) error {
-	if _, partial := errors.AsType[*backupjob.PartialError](jobErr); partial {
-		return cmp.Or(outputErr, jobErr)
-	}
-	return cmp.Or(jobErr, outputErr)
 }
 
 // addBackupFlags adds the flags that "backup" and "restore" have in common.
@@ -189,11 +184,18 @@ func runBackupJob(cmd *cobra.Command, remote *connect.Remote, j *backupjob.Job, 
 	}
 	j.Notify = func(text string) { output.Warn(stderr, "%s", output.Printable(text)) }
 	retrySuffix := func(p backupjob.Progress) string { return loadProgress{Retrying: p.Retrying}.retrySuffix() }
-	line := func(p backupjob.Progress) string { return format(p) + retrySuffix(p) }
+	var estimator output.Estimator
+	describe := func(p backupjob.Progress, counts string) string {
+		if p.Total == 0 && p.Verified > 0 {
+			return "verified " + output.Plural(p.Verified, "file")
+		}
+		return counts + estimator.Suffix(p.Done, p.Total)
+	}
+	line := func(p backupjob.Progress) string { return describe(p, format(p)) + retrySuffix(p) }
 	stop := output.ShowProgress(stderr, line, func() (func(backupjob.Progress), func()) {
-		bar := output.NewBar(stderr, 100, progressbar.OptionSetWidth(20))
+		bar := output.NewBar(stderr, 100, progressbar.OptionSetWidth(20), progressbar.OptionSetPredictTime(false))
 		return func(p backupjob.Progress) {
-			bar.Describe(fmt.Sprintf("%s%.*s", output.Plural(p.Objects, "object"), len(retryPrefix)+maxRetryErrorLen, retrySuffix(p)))
+			bar.Describe(fmt.Sprintf("%s%.*s", describe(p, output.Plural(p.Objects, "object")), len(retryPrefix)+maxRetryErrorLen, retrySuffix(p)))
 			if p.Total > 0 {
 				_ = bar.Set64(100 * p.Done / p.Total) // a drawing error must not stop the job
 			}

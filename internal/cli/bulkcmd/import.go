@@ -191,9 +191,11 @@ func (o *importOptions) importBuckets(cmd *cobra.Command) (mismatched int, err e
 	}
 	for _, bucket := range o.buckets {
 		name := output.Printable(client.Bucket{Type: o.Type, Name: bucket}.String())
+		var estimator output.Estimator
 		stop := output.ShowTextProgress(stderr, func() string {
 			p := o.Progress()
-			return fmt.Sprintf("%s: %d of %d listed keys%.*s", name, p.InRiak()+p.Deleted, p.Listed,
+			done := p.InRiak() + p.Deleted
+			return fmt.Sprintf("%s: %d of %d listed keys%s%.*s", name, done, p.Listed, estimator.Suffix(done, p.Listed),
 				len(retryPrefix)+maxRetryErrorLen, loadProgress{Retrying: p.Retrying}.retrySuffix())
 		})
 		p, err := o.Run(cmd.Context(), bucket)

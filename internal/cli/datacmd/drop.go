@@ -39,6 +39,7 @@ func newDropCmd(remote *connect.Remote) *cobra.Command {
 		bucket         client.Bucket
 		prefix, before string
 		yes, asJSON    bool
+		retryFor       time.Duration
 	)
 	cmd := &cobra.Command{
 		Use:   "drop BUCKET",
@@ -52,7 +53,8 @@ A drop also frees the disk space of expired values, but does not count their key
 In a consistent bucket type, a drop also deletes locks that are held. Stop their holders first.
 
 Ctrl-C stops the drop, but does not bring back deleted keys. An interrupted drop prints the --before
-value with which you can resume it. If a node fails, the drop continues on another endpoint.`,
+value with which you can resume it. If a node fails, the drop continues on another endpoint, or
+when that node is back within --retry-for.`,
 		Example: `  cartwheel bucket drop fruit
   cartwheel bucket drop config --prefix app/db/
   cartwheel bucket drop fruit --type shop --yes --before 2026-01-31T12:00:00Z`,
@@ -65,6 +67,9 @@ value with which you can resume it. If a node fails, the drop continues on anoth
 			instant, err := time.Parse(time.RFC3339, before)
 			if cmd.Flags().Changed("before") && (err != nil || instant.Unix() < 0) {
 				return exit.Usagef("--before %q is not a valid time; use a time such as 2026-01-31T12:00:00Z", before)
+			}
+			if retryFor < 0 {
+				return exit.Usagef("--retry-for %v must not be negative", retryFor)
 			}
 			if !yes && !output.IsTerminal(cmd.InOrStdin()) {
 				selection := describeDrop(bucket, prefix)
@@ -79,7 +84,7 @@ value with which you can resume it. If a node fails, the drop continues on anoth
 						return err
 					}
 				}
-				return runDrop(cmd, c, bucket, prefix, instant, asJSON)
+				return runDrop(cmd, c, bucket, prefix, client.DropOptions{Before: instant, RetryFor: retryFor}, asJSON)
 			})
 		},
 	}
@@ -87,6 +92,7 @@ value with which you can resume it. If a node fails, the drop continues on anoth
 	f.StringVar(&bucket.Type, "type", "", `bucket type (default: the type "default")`)
 	cmdutil.AddPrefixFlag(f, &prefix, "delete only keys that start with this `text`")
 	f.StringVar(&before, "before", "", "delete only keys that were written before this `time` (default: now)")
+	f.DurationVar(&retryFor, "retry-for", time.Minute, "how long to keep retrying temporary failures before giving up")
 	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	return cmd
@@ -120,10 +126,10 @@ func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, pre
 	return nil
 }
 
-// runDrop drops the keys that were written before the given time, where a zero time means now, and
-// prints the result. If the drop fails after it has started, runDrop prints how to resume.
-func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, prefix string, before time.Time, asJSON bool) error {
-	done, err := DropWithProgress(cmd, c, bucket, prefix, before)
+// runDrop drops the keys that options selects, and prints the result.
+// If the drop fails after it has started, runDrop prints how to resume.
+func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, prefix string, options client.DropOptions, asJSON bool) error {
+	done, err := DropWithProgress(cmd, c, bucket, prefix, options)
 	switch {
 	case err != nil && !done.Before.IsZero():
 		output.Warn(cmd.ErrOrStderr(), "dropped at least %s so far; to resume, repeat the command with all of its flags and --before %s",
@@ -139,17 +145,33 @@ func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, prefix 
 	return cmdutil.PrintResult(cmd, asJSON, done, text+"\n")
 }
 
-// DropWithProgress deletes the bucket's keys that have the prefix and were written before the given time, and
-// displays the progress on standard error. An empty prefix selects all keys, and a zero time means now.
-func DropWithProgress(cmd *cobra.Command, c *client.Client, bucket client.Bucket, prefix string, before time.Time) (done client.Dropped, err error) {
+// longDropKeys is the size from which a drop says in advance how to resume it, because a killed
+// process cannot.
+const longDropKeys = 1000
+
+// DropWithProgress deletes the bucket's keys that have the prefix, and displays the progress on standard error. An empty
+// prefix selects all keys. It ignores options.Progress.
+func DropWithProgress(cmd *cobra.Command, c *client.Client, bucket client.Bucket, prefix string, options client.DropOptions) (done client.Dropped, err error) {
 	var progress atomic.Pointer[client.Dropped]
 	progress.Store(new(client.Dropped))
+	var estimator output.Estimator
 	stop := output.ShowTextProgress(cmd.ErrOrStderr(), func() string {
-		d := progress.Load()
-		return fmt.Sprintf("dropping %s: %d of %s", describeDrop(bucket, prefix), d.Dropped, output.Plural(d.Total, "key"))
+		d, name := progress.Load(), describeDrop(bucket, prefix)
+		if d.Total == 0 {
+			return "dropping " + name + ": counting the keys"
+		}
+		return fmt.Sprintf("dropping %s: %d of %s%s", name, d.Dropped, output.Plural(d.Total, "key"), estimator.Suffix(d.Dropped+d.Kept, d.Total))
 	})
 	defer stop()
-	options := client.DropOptions{Before: before, Progress: func(d client.Dropped) { progress.Store(&d) }}
+
+	knowsCutoff := !options.Before.IsZero()
+	options.Progress = func(d client.Dropped) {
+		progress.Store(&d)
+		if !knowsCutoff && d.Total >= longDropKeys && d.Dropped+d.Kept < d.Total {
+			knowsCutoff = true
+			output.Warn(cmd.ErrOrStderr(), "if this drop is killed, repeat the command with --before %s", d.Before.Format(time.RFC3339Nano))
+		}
+	}
 	if prefix == "" {
 		done, err = c.DropBucket(cmd.Context(), bucket, options)
 	} else {

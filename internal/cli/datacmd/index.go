@@ -115,9 +115,11 @@ After Ctrl-C, the cluster continues the build.`,
 		if err := c.DeclareIndex(cmd.Context(), scope, args[0], args[1:]...); err != nil || *noWait {
 			return err
 		}
-		var percent atomic.Int64
+		const whole = 1_000_000
+		var built atomic.Int64 // out of whole
+		var estimator output.Estimator
 		stop := output.ShowTextProgress(cmd.ErrOrStderr(), func() string {
-			return fmt.Sprintf("building the index %s: %d%%", output.Printable(args[0]), percent.Load())
+			return "building the index " + output.Printable(args[0]) + estimator.Suffix(built.Load(), whole)
 		})
 		var last client.IndexStatus
 		err := c.AwaitIndex(cmd.Context(), scope, args[0], func(s client.IndexStatus) {
@@ -125,7 +127,7 @@ After Ctrl-C, the cluster continues the build.`,
 				output.Warn(cmd.ErrOrStderr(), `cartwheel: waiting until a majority of the members has the index; check "cartwheel status"`)
 			}
 			last = s
-			percent.Store(int64(100 * s.Done))
+			built.Store(int64(whole * s.Done))
 		})
 		if stop(); err != nil {
 			output.Warn(cmd.ErrOrStderr(), `the index was declared; "cartwheel index list" shows the progress of its build`)

@@ -1,26 +1,36 @@
 package backupjob
 
 import (
-	"context"
 	"fmt"
 	"strings"
 
 	"cartwheel/internal/data/backup/archive"
 )
 
-// filterByPrefix returns a function that removes the keys without j.Prefix from a block, counts them as done, and submits
-// the rest. Nodes never receive the other keys, so a node of any release restores only the prefix.
-func (j *Job) filterByPrefix(ctx context.Context, submit func(archive.Block) error) func(archive.Block) error {
+// A blockFilter returns a block without its unwanted keys. The result's Count is 0 if none remain.
+type blockFilter func(archive.Block) (archive.Block, error)
+
+// newPrefixFilter returns the filter for j.Prefix. Nodes never receive the other keys, so a node of
+// any release restores only the prefix.
+func (j *Job) newPrefixFilter() blockFilter {
 	if j.Prefix == "" {
-		return submit
+		return keepAll
+	}
+	return j.newSelectionFilter()
+}
+
+// newSelectionFilter is like newPrefixFilter, but also applies j.Bucket if there is no prefix.
+func (j *Job) newSelectionFilter() blockFilter {
+	if j.Bucket == "" {
+		return keepAll
 	}
 
 	var codec archive.Codec
 	namePrefix := archive.NamePrefix(j.Type, j.Bucket, j.Prefix)
-	return func(b archive.Block) error {
+	return func(b archive.Block) (archive.Block, error) {
 		entries, err := codec.Unpack(b)
 		if err != nil {
-			return fmt.Errorf("unpack a block: %w", err)
+			return archive.Block{}, fmt.Errorf("unpack a block: %w", err)
 		}
 
 		var selected archive.Batch
@@ -29,15 +39,16 @@ func (j *Job) filterByPrefix(ctx context.Context, submit func(archive.Block) err
 				selected.Add(e)
 			}
 		}
-		j.updateProgress(func(p *Progress) { p.Done += int64(len(entries) - len(selected.Entries)) })
 		if len(selected.Entries) == 0 {
-			return ctx.Err()
+			return archive.Block{}, nil
 		}
 
 		filtered, err := codec.Pack(&selected, b.ReapEpoch)
 		if err != nil {
-			return fmt.Errorf("pack the keys with the prefix: %w", err)
+			return archive.Block{}, fmt.Errorf("pack the keys with the prefix: %w", err)
 		}
-		return submit(filtered)
+		return filtered, nil
 	}
 }
+
+func keepAll(b archive.Block) (archive.Block, error) { return b, nil }

@@ -13,10 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/backup/archive"
@@ -50,14 +47,7 @@ func (j *Job) Restore(ctx context.Context, path string) error {
 	for _, err := range corrupt {
 		j.Notify(fmt.Sprintf("skipped: %v", err))
 	}
-	err = j.restoreBlocks(ctx, h, func(submit func(archive.Block) error) error {
-		for _, file := range files {
-			if err := readArchive(file, func(r *archive.Reader) error { return r.Blocks(submit) }); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	err = j.restoreBlocks(ctx, h, files, func(s *pageSender) error { return sendFiles(s, files) })
 	if err == nil && len(corrupt) > 0 {
 		return fmt.Errorf("skipped %d of %d partitions, whose objects were not restored", len(corrupt), len(h.Files))
 	}
@@ -74,10 +64,10 @@ func joinFirstErrors(corrupt []error) error {
 }
 
 // verifyAll verifies the archive at path and, if it is a manifest, the partition files that it
-// lists. It returns the archive's header, the paths of the intact files, and an error for each
+// lists. It returns the archive's header, the intact files, and an error for each
 // corrupt or missing partition file. err is set if the archive at path is itself unusable.
 // verifyAll also sets Progress.Total to the number of objects in the intact files.
-func (j *Job) verifyAll(ctx context.Context, path string) (h archive.Header, files []string, corrupt []error, err error) {
+func (j *Job) verifyAll(ctx context.Context, path string) (h archive.Header, files []verifiedFile, corrupt []error, err error) {
 	first, err := verifyArchive(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%s is missing, so this directory is not a backup, or the backup is unfinished", path)
@@ -85,7 +75,7 @@ func (j *Job) verifyAll(ctx context.Context, path string) (h archive.Header, fil
 	if err != nil {
 		return h, nil, nil, err
 	}
-	files, total := []string{path}, first.objects
+	files, total := []verifiedFile{{path, first.objects, first.checksum}}, first.objects
 	for p, checksum := range first.Files {
 		if ctx.Err() != nil {
 			return h, nil, nil, ctx.Err()
@@ -99,7 +89,8 @@ func (j *Job) verifyAll(ctx context.Context, path string) (h archive.Header, fil
 			corrupt = append(corrupt, err)
 			continue
 		}
-		files, total = append(files, file), total+c.objects
+		files, total = append(files, verifiedFile{file, c.objects, c.checksum}), total+c.objects
+		j.updateProgress(func(p *Progress) { p.Verified++ })
 	}
 	j.updateProgress(func(p *Progress) { p.Total = total })
 	return first.Header, files, corrupt, nil
@@ -122,17 +113,17 @@ func (j *Job) restoreUnverified(ctx context.Context, r *archive.Reader) error {
 	if len(r.Header.Files) > 0 {
 		return errors.New("this file is only the manifest of a backup; pass the backup directory instead")
 	}
-	err := j.restoreBlocks(ctx, r.Header, r.Blocks)
+	err := j.restoreBlocks(ctx, r.Header, nil, func(s *pageSender) error { return r.Blocks(s.add) })
 	j.reportGaps(r.Header.Gaps) // The gaps of a stream are known only at its end.
 	j.reportMissedWrites(r.Header.MayMissWrites)
 	return cmp.Or(err, errorForGaps(r.Header.Gaps))
 }
 
 // restoreBlocks first restores the bucket properties in h, and tells the operator about them and
-// about the backup's origin. It then calls feed, and concurrently restores the blocks that feed
-// submits. It fails if the job is limited to one bucket and the backup has no objects from that
-// bucket.
-func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, feed func(submit func(archive.Block) error) error) error {
+// about the backup's origin. It then calls feed, and concurrently restores the blocks that feed adds
+// to the sender. If those come from files, an interrupted restore is continued. restoreBlocks fails
+// if the job is limited to one bucket and the backup has no objects from that bucket.
+func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, files []verifiedFile, feed func(*pageSender) error) error {
 	h.Gaps = nil // With gaps the request would be in format 2, which nodes of an earlier version reject.
 	// Restore the properties first, because n_val can be set only while a bucket is empty.
 	first, err := j.postRestore(ctx, h)
@@ -153,33 +144,22 @@ func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, feed func(sub
 	for _, text := range first.Properties {
 		j.Notify(text)
 	}
-	j.updateProgress(func(p *Progress) { p.Counts = map[backup.Outcome]int64{} })
-	requests, requestCtx := errgroup.WithContext(ctx)
-	requests.SetLimit(4)
-	if j.Fast {
-		requests.SetLimit(8)
+
+	positionPath := j.positionPath(files, first)
+	start, hasSkippedSelection, err := j.findStart(ctx, positionPath, h, files)
+	if err != nil {
+		return err
 	}
-	warnOfDeletes := sync.OnceFunc(func() {
-		j.Notify("the backup lacks the tombstones of some deletes that this cluster has not seen, so those keys stay, and a counter that " +
-			"was created again also keeps its old value; for the exact state of the backup, restore into a new cluster")
-	})
-	// If feed fails, the blocks that it has already submitted are still restored.
-	feedErr := feed(j.filterByPrefix(requestCtx, func(b archive.Block) error {
-		requests.Go(func() error {
-			report, err := j.postRestore(requestCtx, archive.Header{Cluster: h.Cluster, Removed: h.Removed}, b)
-			if err != nil {
-				return err
-			}
-			if report.MissesDeletes {
-				warnOfDeletes()
-			}
-			return j.recordReport(b, report)
-		})
-		return requestCtx.Err()
-	}))
-	requestErr := requests.Wait()
+	j.updateProgress(func(p *Progress) { p.Done, p.Counts = start, map[backup.Outcome]int64{} })
+
+	sender := j.newPageSender(ctx, h, first, start)
+	finishPosition := j.keepPosition(positionPath, sender)
+	feedErr := feed(sender)
+	requestErr := sender.wait() // If feed has failed, the blocks that it has added are still restored.
+	finishPosition(feedErr == nil && requestErr == nil)
+
 	err = cmp.Or(context.Cause(ctx), requestErr, feedErr)
-	if err == nil && j.Bucket != "" && j.Progress().Objects == 0 {
+	if err == nil && j.Bucket != "" && j.Progress().Objects == 0 && !hasSkippedSelection {
 		if j.Prefix != "" {
 			return fmt.Errorf("the backup contains no keys with the prefix %q in the bucket %q", j.Prefix, j.Bucket)
 		}
@@ -190,7 +170,17 @@ func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, feed func(sub
 
 // postRestore sends a header and blocks to POST /restore, with retries, and returns the node's
 // report.
-func (j *Job) postRestore(ctx context.Context, h archive.Header, blocks ...archive.Block) (report backup.Report, err error) {
+func (j *Job) postRestore(ctx context.Context, h archive.Header, blocks ...archive.Block) (backup.Report, error) {
+	return j.postRestoreWith(ctx, restoreMode{}, h, blocks...)
+}
+
+// restoreMode holds what distinguishes one request from the others of its restore.
+type restoreMode struct {
+	isDryRun  bool
+	triesOnce bool // see request
+}
+
+func (j *Job) postRestoreWith(ctx context.Context, mode restoreMode, h archive.Header, blocks ...archive.Block) (report backup.Report, err error) {
 	body, err := archive.Encode(h, blocks...)
 	if err != nil {
 		return report, err
@@ -198,24 +188,25 @@ func (j *Job) postRestore(ctx context.Context, h archive.Header, blocks ...archi
 	// Properties affect the keys outside the prefix too, so properties that were reset must stay reset.
 	keepsResets := j.Prefix != "" && len(h.Properties) > 0
 	revive := j.Revive && !keepsResets
-	query := url.Values{"revive": {strconv.FormatBool(revive)}, "dry_run": {strconv.FormatBool(j.DryRun)}, "fast": {strconv.FormatBool(j.Fast)}}
+	query := url.Values{"revive": {strconv.FormatBool(revive)}, "dry_run": {strconv.FormatBool(j.DryRun || mode.isDryRun)}, "fast": {strconv.FormatBool(j.Fast)}}
 	// The timeout exceeds the node's own limit of five minutes, so that the node can report the
 	// cause.
-	err = j.sendWithRetries(ctx, request{method: http.MethodPost, path: "/restore", query: query, body: body, timeout: 6 * time.Minute, read: func(r io.Reader) error {
+	post := request{method: http.MethodPost, path: "/restore", query: query, body: body, timeout: 6 * time.Minute, triesOnce: mode.triesOnce}
+	post.read = func(r io.Reader) error {
 		report = backup.Report{}
 		if err := json.NewDecoder(io.LimitReader(r, archive.MaxBytes)).Decode(&report); err != nil || report.Counts != nil {
 			return err
 		}
 		return errors.New("the response is not a restore report")
-	}})
+	}
+	err = j.sendWithRetries(ctx, post)
 	return report, err
 }
 
-// recordReport adds the report for a restored block to the progress, and passes its keys to OnKey.
-func (j *Job) recordReport(b archive.Block, report backup.Report) error {
+// recordReport adds the report for a restored page to the progress, and passes its keys to OnKey.
+func (j *Job) recordReport(report backup.Report) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.progress.Done += int64(b.Count)
 	for outcome, n := range report.Counts {
 		j.progress.Objects += n
 		j.progress.Counts[outcome] += n

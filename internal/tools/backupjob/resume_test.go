@@ -1,0 +1,119 @@
+package backupjob
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"cartwheel/internal/data/backup"
+	"cartwheel/internal/data/backup/archive"
+)
+
+const savedBlocks = 40
+
+// writeLongBackup writes a backup with one key in each block.
+func writeLongBackup(t *testing.T) (path string) {
+	const zstdHeaderFor1000Bytes = "\x28\xb5\x2f\xfd\xa0\xe8\x03\x00\x00"
+	var blocks []archive.Block
+	for i := range savedBlocks {
+		blocks = append(blocks, archive.Block{Count: 1, Packed: fmt.Append([]byte(zstdHeaderFor1000Bytes), "block ", i)})
+	}
+
+	path = filepath.Join(t.TempDir(), "backup.cwb")
+	file, err := archive.Encode(archive.Header{Cluster: "source"}, blocks...)
+	if err != nil || os.WriteFile(path, file, 0o600) != nil {
+		t.Fatal("cannot write the backup: ", err)
+	}
+	return path
+}
+
+// fakeTarget remembers the blocks that it has restored.
+type fakeTarget struct {
+	cluster    string
+	isOld      bool // the node accepts only one block in a page
+	failAfter  int  // if positive, the node rejects every page once it has this many blocks
+	mu         sync.Mutex
+	has        map[string]bool
+	sentBlocks int // without dry runs
+}
+
+func (n *fakeTarget) RoundTrip(r *http.Request) (*http.Response, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	_, page, err := archive.ReadRestorePage(r.Body)
+	if err != nil || n.failAfter > 0 && len(n.has) >= n.failAfter || n.isOld && len(page.Blocks) > 1 {
+		return &http.Response{StatusCode: http.StatusBadRequest, Body: http.NoBody}, err
+	}
+
+	report := backup.Report{Counts: map[backup.Outcome]int64{}, Cluster: n.cluster, MaxPageBytes: archive.MaxPageBytes}
+	for _, b := range page.Blocks {
+		outcome := backup.Restored
+		if n.has[string(b.Packed)] {
+			outcome = backup.Unchanged
+		}
+		report.Counts[outcome]++
+
+		if r.URL.Query().Get("dry_run") != "true" {
+			n.has[string(b.Packed)] = true
+			n.sentBlocks++
+		}
+	}
+
+	body, err := json.Marshal(report)
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(body))}, err
+}
+
+func TestRepeatedRestoreSkipsOnlyWhatThisClusterHasFinished(t *testing.T) {
+	path := writeLongBackup(t)
+	for name, c := range map[string]struct {
+		change    func(*fakeTarget, *Job)
+		wantsSkip bool
+	}{
+		"same command":    {func(*fakeTarget, *Job) {}, true},
+		"other endpoint":  {func(_ *fakeTarget, j *Job) { j.Endpoints, j.Fast = []string{"b"}, true }, true},
+		"other cluster":   {func(n *fakeTarget, _ *Job) { n.cluster = "other" }, false},
+		"data has gone":   {func(n *fakeTarget, _ *Job) { clear(n.has) }, false},
+		"other selection": {func(_ *fakeTarget, j *Job) { j.Bucket = "b" }, false},
+		"with revive":     {func(_ *fakeTarget, j *Job) { j.Revive = true }, false},
+	} {
+		skips := 0
+		for seed := range uint64(10) {
+			stateDir := t.TempDir()
+			random := rand.New(rand.NewPCG(seed, 0))
+			target := &fakeTarget{cluster: "c", isOld: seed%2 == 0, failAfter: 10 + random.IntN(10), has: map[string]bool{}}
+			restore := func(change func(*fakeTarget, *Job)) (*Job, error) {
+				j := newJob(target)
+				j.StateDir, target.sentBlocks = stateDir, 0
+				change(target, j)
+				return j, j.Restore(t.Context(), path)
+			}
+
+			if _, err := restore(func(*fakeTarget, *Job) {}); err == nil {
+				continue // A few large pages have carried the whole backup.
+			}
+			target.failAfter = 0
+			j, err := restore(c.change)
+			if err != nil || len(target.has) != savedBlocks || j.Progress().Done != savedBlocks {
+				t.Fatalf("%s, seed %d: the cluster has %d blocks after %+v: %v", name, seed, len(target.has), j.Progress(), err)
+			}
+			if target.sentBlocks < savedBlocks {
+				skips++
+			}
+
+			if _, err := restore(c.change); err != nil || target.sentBlocks != savedBlocks {
+				t.Errorf("%s, seed %d: after a complete restore, the next sent %d blocks: %v", name, seed, target.sentBlocks, err)
+			}
+		}
+
+		if skips > 0 != c.wantsSkip {
+			t.Errorf("%s: %d of the repeats skipped blocks", name, skips)
+		}
+	}
+}
