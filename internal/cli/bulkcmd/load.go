@@ -25,10 +25,15 @@ import (
 
 const (
 	defaultClients = 8  // a node processes 4 to 32 batches at a time, depending on its memory
-	replaceClients = 32 // the default with --replace, which does not use batches
+	replaceClients = 32 // the default with --replace; only defaultClients of the requests may be batches
 	maxClients     = 1024
 	defaultBatch   = 100
 	maxBatch       = 1000 // the limit that nodes enforce
+
+	// From the size of such a file, or after this many records of a stream, a load says in advance
+	// how to continue it, because a killed process cannot.
+	longFileBytes     = 1 << 20
+	longStreamRecords = 1000
 
 	siblingCountTimeout = 5 * time.Second // limits the search for siblings after a load
 )
@@ -62,7 +67,7 @@ merged, and a counter that has another value is reported as a failure unless you
 
 Temporary failures are retried without creating duplicates. Records that cannot be stored are listed
 at the end, and the exit code is then 1. The load stops if no record could be stored for the
-duration of --retry-for.
+duration of --retry-for. A load that stops early prints the command that continues it.
 
 See docs/develop/import-export.md.`
 
@@ -72,6 +77,7 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 	var (
 		target client.Key
 		format recordfile.Options
+		resume string
 		l      = bulk.Loader{Explain: errmsg.Full}
 	)
 	cmd := &cobra.Command{
@@ -98,6 +104,12 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 			if err := checkFormat(cmd, format); err != nil {
 				return err
 			}
+			if cmd.Flags().Changed("resume") {
+				var err error
+				if l.Resume, err = bulk.ParseResumePoint(resume); err != nil {
+					return exit.Usagef("--resume %q: %v", resume, err)
+				}
+			}
 			file, size, err := openInput(cmd, args[1])
 			if _, other := os.Stat(args[0]); errors.Is(err, fs.ErrNotExist) && other == nil {
 				return exit.Usagef("the file %s does not exist, but %s does, so the arguments may be swapped; usage: %s",
@@ -117,7 +129,7 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 			}
 			l.Client, l.Bucket, l.FromFile = c, client.Bucket{Type: target.Type, Name: args[0]}, size >= 0
 			if l.Replace && !cmd.Flags().Changed("clients") {
-				l.Clients = replaceClients
+				l.Clients, l.MaxBatches = replaceClients, defaultClients
 			}
 			// Larger batches could exceed a short timeout, and would store more records after an error.
 			l.GrowBatches = !cmd.Flags().Changed("batch") && l.Put.Timeout == 0 && !l.StopOnError
@@ -148,7 +160,8 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 	f.BoolVar(&format.LiteralQuotes, "literal-quotes", false, "keep the quotation marks of a table as text, for a TSV file that does not quote its fields")
 	f.StringVar((*string)(&format.From), "from", "", "`database` that exported the file: mongodb, dynamodb, couchdb, consul or etcd")
 	f.StringVar(&format.Encoding, "encoding", "", "character encoding of a file that is not UTF-8 or UTF-16, such as windows-1252")
-	f.BoolVar(&l.Replace, "replace", false, "replace existing values instead of adding siblings; needs two requests per record")
+	f.BoolVar(&l.Replace, "replace", false, "replace existing values instead of adding siblings")
+	f.StringVar(&resume, "resume", "", "continue an interrupted load from the `point` that it has printed")
 	f.BoolVar(&l.StopOnError, "stop-on-error", false, "stop at the first record that cannot be stored, after finishing the requests in flight")
 	f.DurationVar(&l.RetryFor, "retry-for", time.Minute, "how long to keep retrying temporary failures before giving up")
 	connect.AddRingAwareFlag(f)
@@ -203,12 +216,32 @@ func inputName(file string) string {
 // record failed. name and size describe the input; size is in bytes, or -1 if it is unknown.
 func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name string, size int64) error {
 	stderr := cmd.ErrOrStderr()
-	stop := showLoadProgress(stderr, size, func() loadProgress { return loadProgress(l.Progress()) })
+	l.OnChunk = func() {
+		if size >= longFileBytes || size < 0 && l.Progress().Read > longStreamRecords {
+			point, _, _ := l.ResumePoint()
+			output.Warn(stderr, "if this load is killed, %s", formatResumeCommand(cmd, point))
+			l.OnChunk = nil
+		}
+	}
+
+	stop := showLoadProgress(stderr, size, func() loadProgress { return loadProgress(l.Progress()) }, func() string {
+		if point, _, ok := l.ResumePoint(); ok {
+			return " (--resume " + point.String() + ")"
+		}
+		return ""
+	})
 	err := l.Run(cmd.Context(), in)
 	stop()
+	if errors.Is(err, bulk.ErrOtherLoad) {
+		return err
+	}
+
 	s := loadProgress(l.Progress())
 	if _, printErr := fmt.Fprintf(cmd.OutOrStdout(), "stored %d, failed %d (%s)\n", s.Stored, s.Failed, s.formatSpeed()); printErr != nil {
 		return printErr
+	}
+	if s.Skipped > 0 {
+		output.Warn(stderr, "skipped %s that the interrupted load had finished", output.Plural(s.Skipped, "record"))
 	}
 	failures, more := l.Failures()
 	for _, f := range failures {
@@ -226,16 +259,26 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name str
 	if count := formatSiblingCount(cmd.Context(), l); count != "" {
 		output.Warn(stderr, "%s", s.siblingAdvice(count, err == nil && s.Failed == 0))
 	}
+
+	point, hasGaps, hasStarted := l.ResumePoint()
+	if !hasStarted {
+		point = l.Resume
+	}
+	advice := s.reloadAdvice()
+	if hasGaps || cmd.Context().Err() != nil {
+		output.Warn(stderr, "to continue the load, %s", formatResumeCommand(cmd, point))
+		advice = ""
+	}
+
 	switch {
 	case cmd.Context().Err() != nil:
-		return fmt.Errorf("interrupted after %v; earlier records may be missing too, so load the whole input again "+
-			"with --replace, which overwrites existing values", s.Last)
+		return fmt.Errorf("interrupted after %v, and earlier records may be missing too", s.Last)
 	case err != nil && s.Last == recordfile.Position{}:
 		return fmt.Errorf("%s: %w", name, err)
 	case err != nil:
-		return fmt.Errorf("%s, after %v: %w%s", name, s.Last, err, s.reloadAdvice())
+		return fmt.Errorf("%s, after %v: %w%s", name, s.Last, err, advice)
 	case s.Failed > 0:
-		return fmt.Errorf("%s: %d of %s could not be stored%s", name, s.Failed, output.Plural(s.Stored+s.Failed, "record"), s.reloadAdvice())
+		return fmt.Errorf("%s: %d of %s could not be stored%s", name, s.Failed, output.Plural(max(s.Stored+s.Failed, s.Read), "record"), advice)
 	}
 	return nil
 }

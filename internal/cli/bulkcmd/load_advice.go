@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/cli/output"
@@ -58,18 +57,8 @@ func formatSuggestion(cmd *cobra.Command, name string, s *recordfile.Suggestion)
 func recommendCommand(cmd *cobra.Command, from recordfile.Database, key string) string {
 	flags := cmd.Flags()
 	words := []string{cmd.CommandPath(), output.ShellQuote(flags.Arg(0)), output.ShellQuote(flags.Arg(1)), "--from", string(from)}
-	flags.Visit(func(f *pflag.Flag) {
-		value := f.Value.String()
-		if list, ok := f.Value.(pflag.SliceValue); ok {
-			value = strings.Join(list.GetSlice(), ",")
-		}
-		switch f.Name {
-		case "from", "key", "value", "columns", "numbers", "decimal", "literal-quotes":
-		case "replace": // With a key that is not unique, this flag would discard records.
-		default:
-			words = append(words, "--"+f.Name+"="+output.ShellQuote(value))
-		}
-	})
+	// With a key that is not unique, --replace would discard records.
+	words = append(words, givenFlags(cmd, "from", "key", "value", "columns", "numbers", "decimal", "literal-quotes", "replace", "resume")...)
 	switch {
 	case key != "":
 		words = append(words, "--key", output.ShellQuote(key))

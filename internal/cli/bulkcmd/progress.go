@@ -20,9 +20,9 @@ type loadProgress bulk.LoadProgress
 const maxRetryErrorLen = 40
 
 // showLoadProgress displays the progress of a load on w until stop is called. size is the size of
-// the input in bytes, or -1 if it is unknown.
-func showLoadProgress(w io.Writer, size int64, progress func() loadProgress) (stop func()) {
-	line := func(c loadProgress) string { return c.formatLine(size) }
+// the input in bytes, or -1 if it is unknown. Each line of a log ends with lineSuffix.
+func showLoadProgress(w io.Writer, size int64, progress func() loadProgress, lineSuffix func() string) (stop func()) {
+	line := func(c loadProgress) string { return c.formatLine(size) + lineSuffix() }
 	return output.ShowProgress(w, line, func() (func(loadProgress), func()) { return newLoadBar(w, size) }, progress)
 }
 
@@ -39,7 +39,10 @@ func newLoadBar(w io.Writer, size int64) (show func(loadProgress), finish func()
 		// Until a record is stored, the bytes read are only queued, and would give a wrong estimate
 		// of the remaining time.
 		if c.Stored > 0 {
-			_ = bar.Set64(c.Bytes)
+			if remaining := size - c.SkippedBytes; size > 0 && remaining > 0 && bar.GetMax64() != remaining {
+				bar.ChangeMax64(remaining)
+			}
+			_ = bar.Set64(c.Bytes - c.SkippedBytes)
 		}
 	}
 	return show, func() { _ = bar.Clear() }
@@ -60,6 +63,10 @@ func (c loadProgress) formatSpeed() string {
 // summary returns the numbers of stored and failed records, and the rate once a record has been
 // stored.
 func (c loadProgress) summary() string {
+	if c.Skipping {
+		return fmt.Sprintf("%d records skipped so far", c.Read)
+	}
+
 	s := fmt.Sprintf("%d stored, %d failed", c.Stored, c.Failed)
 	if c.Stored == 0 {
 		return s
@@ -81,9 +88,9 @@ func (c loadProgress) retrySuffix() string {
 // formatLine describes the progress in one line. It estimates the remaining time if the input's
 // size is known and a record has been stored; before that, the bytes read are only queued.
 func (c loadProgress) formatLine(size int64) string {
-	if size <= 0 || c.Bytes <= 0 || c.Stored == 0 {
+	if size <= 0 || c.Bytes <= c.SkippedBytes || c.Stored == 0 {
 		return c.summary() + c.retrySuffix()
 	}
-	left := time.Duration(float64(c.Elapsed) * float64(size-c.Bytes) / float64(c.Bytes))
+	left := time.Duration(float64(c.Elapsed) * float64(size-c.Bytes) / float64(c.Bytes-c.SkippedBytes))
 	return fmt.Sprintf("%s, %d%%, about %v left%s", c.summary(), 100*c.Bytes/size, left.Round(time.Second), c.retrySuffix())
 }

@@ -39,7 +39,7 @@ func TestProgressLines(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		var b bytes.Buffer
-		stop := showLoadProgress(&b, 10000, func() loadProgress { return c })
+		stop := showLoadProgress(&b, 10000, func() loadProgress { return c }, func() string { return "" })
 		time.Sleep(2*output.LineInterval + time.Second)
 		stop()
 		if got := strings.Count(b.String(), "about 30s left\n"); got != 2 {

@@ -75,13 +75,13 @@ func (f *FakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.serveObject(w, r, body)
 }
 
-// serveBatchLine handles one line of a batch as if it were a single PUT. f.Mu must be held.
+// serveBatchLine handles one line of a batch as if it were a single PUT, or a HEAD for a get. f.Mu must be held.
 func (f *FakeNode) serveBatchLine(w http.ResponseWriter, r *http.Request, root string, line []byte) {
 	var l struct {
-		Key, Value, Base64, Context string
-		ContentType                 string `json:"content_type"`
-		RequestID                   string `json:"request_id"`
-		Meta                        map[string]string
+		Op, Key, Value, Base64, Context string
+		ContentType                     string `json:"content_type"`
+		RequestID                       string `json:"request_id"`
+		Meta                            map[string]string
 	}
 	if err := json.Unmarshal(line, &l); err != nil {
 		panic(err)
@@ -95,10 +95,13 @@ func (f *FakeNode) serveBatchLine(w http.ResponseWriter, r *http.Request, root s
 	for name, value := range l.Meta {
 		one.Header.Set("X-Riak-Meta-"+name, value)
 	}
+	if l.Op == "get" {
+		one.Method = http.MethodHead
+	}
 	response := httptest.NewRecorder()
 	f.serveObject(response, one, body)
 	out := map[string]any{"key": l.Key, "status": response.Code, "error": response.Body.String(), "receipt": FakeReceipt}
-	if o := f.Objects[one.URL.EscapedPath()]; o != nil && len(o.values) == 1 && !f.OmitContexts {
+	if o := f.Objects[one.URL.EscapedPath()]; o != nil && (l.Op == "get" || len(o.values) == 1 && !f.OmitContexts) {
 		out["context"] = o.Context
 	}
 	err := json.NewEncoder(w).Encode(out)

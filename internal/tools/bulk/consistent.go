@@ -63,8 +63,11 @@ func (s *storer) storeConsistent(ctx context.Context, items []*loadItem, replace
 	if replace {
 		for _, i := range items {
 			i.context = ""
-			s.putItem(ctx, i)
+			if !i.contextFetched { // A resumed load must write again, because it also repeats the key's earlier records.
+				i.values[0].requestID, i.contextFetched = client.NewRequestID(), true
+			}
 		}
+		s.overwrite(ctx, items)
 		return
 	}
 	s.putConditionally(ctx, items)

@@ -15,7 +15,8 @@
 // Every record is either stored, or counted as failed with its position in the file and the reason.
 // A write that fails with a transient error is retried with the same request id, so it is stored
 // only once. A value that has the context of an export replaces the exported version, but no newer
-// version. An export that stops early reports the last key that it wrote.
+// version. An export that stops early reports the last key that it wrote, and a load can be continued
+// without siblings (resume.go).
 //
 // A value of a data type is compared with the key's current value, and only the difference is written
 // (typedplan.go). A load or import that is repeated therefore counts nothing twice.

@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -25,7 +26,7 @@ func (l *Loader) batchSize(p LoadProgress) int {
 		p.Elapsed -= since.Elapsed
 	}
 	perSecond := int(float64(p.Stored) / max(p.Elapsed.Seconds(), 1))
-	return max(size, min(perSecond/l.Clients, maxGrownBatch))
+	return max(size, min(perSecond/cmp.Or(l.MaxBatches, l.Clients), maxGrownBatch))
 }
 
 // splitChunk divides items into chunks of at most batch items, in which all keys have the same coordinator. A node would
@@ -68,7 +69,7 @@ func appendChunks(chunks [][]*loadItem, items []*loadItem, batch int) [][]*loadI
 // dispatchBeforeFailure is called with the unsent chunks of a load that has stopped. If StopOnError has stopped the load, it
 // sends the records that precede the failed record in the file, which grouping may have put into later chunks. None of those
 // records is large, because a large record is the last that nextRecords returns.
-func (l *Loader) dispatchBeforeFailure(ctx context.Context, unsent [][]*loadItem, chunks chan<- []*loadItem) error {
+func (l *Loader) dispatchBeforeFailure(ctx context.Context, unsent [][]*loadItem, chunks chan<- []*loadItem, batches chan<- struct{}) error {
 	l.mu.Lock()
 	failedAt := l.failedAt
 	l.mu.Unlock()
@@ -76,6 +77,9 @@ func (l *Loader) dispatchBeforeFailure(ctx context.Context, unsent [][]*loadItem
 		chunk = slices.DeleteFunc(chunk, func(i *loadItem) bool { return i.position.Compare(failedAt) >= 0 })
 		if len(chunk) == 0 {
 			continue
+		}
+		if len(chunk) > 1 {
+			batches <- struct{}{}
 		}
 		select {
 		case chunks <- chunk:

@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/watermark"
 	"cartwheel/internal/tools/recordfile"
 )
 
@@ -21,6 +23,8 @@ const maxSiblingChecks = 1000
 // loadItem is a record together with the state of its attempts.
 type loadItem struct {
 	position        recordfile.Position
+	end             ResumePoint // the point that follows the record
+	span            *span
 	key             string
 	context         string // context that the writes send, if any
 	values          []itemValue
@@ -28,7 +32,7 @@ type loadItem struct {
 	typedWrite      *typedWrite        // nil until typed has been compared with the key
 	ticket          ticket
 	err             error // error of the last attempt
-	contextFetched  bool  // context comes from a read of the key and not from the file
+	contextFetched  bool  // the item is ready to replace its key, so context is not from the file
 	mayHaveSiblings bool  // the node did not confirm that the stored value is the only one
 }
 
@@ -39,12 +43,12 @@ type itemValue struct {
 	stored    bool
 }
 
-// newLoadItem converts a record to an item, and gives each value a new request id, which its
-// retries reuse.
-func newLoadItem(r recordfile.Record) *loadItem {
-	i := &loadItem{position: r.Position, key: r.Key, context: r.Context, typed: r.Typed, values: make([]itemValue, len(r.Values))}
+// newLoadItem converts the record that ends at the given point to an item. It gives each value a
+// request id, which its retries reuse.
+func newLoadItem(r recordfile.Record, end ResumePoint) *loadItem {
+	i := &loadItem{position: r.Position, end: end, key: r.Key, context: r.Context, typed: r.Typed, values: make([]itemValue, len(r.Values))}
 	for n, v := range r.Values {
-		i.values[n] = itemValue{Value: v, requestID: client.NewRequestID()}
+		i.values[n] = itemValue{Value: v, requestID: end.requestID(n, "")}
 	}
 	if i.hasLargeValue() {
 		i.putLargestFirst()
@@ -92,22 +96,29 @@ type Loader struct {
 	Client *client.Client
 	Bucket client.Bucket
 	Put    client.PutOptions // options for every write, except the context and the request id
-	// Replace overwrites the existing values of each key. The last record of a key wins, and
-	// records are not batched.
+	// Replace overwrites the existing values of each key. The last record of a key wins.
 	Replace     bool
 	Clients     int                // number of concurrent requests, at least 1
+	MaxBatches  int                // if not 0, limits those of the requests that have several records
 	Batch       int                // records per request; less than 1 means 1
 	GrowBatches bool               // send more than Batch records per request if the load is fast
 	RetryFor    time.Duration      // how long to retry transient errors; 0 disables retries
 	FromFile    bool               // the source is a regular file, so reading it never waits for a writer
 	StopOnError bool               // stop reading after the first failed record
 	Explain     func(error) string // formats the error of a record for the user
+	// Resume, unless it is the zero value, is the point from which the load continues an earlier one.
+	Resume ResumePoint
+	// OnChunk, if not nil, is called on Run's goroutine before records are sent.
+	OnChunk func()
+
+	read ResumePoint // follows the last record that was read; belongs to Run's goroutine
+	held *loadItem   // a record that was read, but belongs to the next chunk; likewise
 
 	coordinator func(key string) string // clientCoordinator, unless a test has set it
 	store       storeFunc
 	storer      *storer // used to check for siblings; nil if a test has set store
 	// keyQueue orders the records of each key if Replace is set or if they have a data type. A chunk
-	// has at most one such record. Other records are stored in any order.
+	// has each such key once, and at most one record with a data type. Other records are stored in any order.
 	keyQueue *keyQueue
 	// lastSlowdown is the progress after the last chunk that took more than slowChunkTime, or nil.
 	lastSlowdown atomic.Pointer[LoadProgress]
@@ -116,10 +127,13 @@ type Loader struct {
 	started    time.Time
 	lastStored time.Time // zero until a record is stored
 	progress   LoadProgress
-	keys       keyTracker
-	retrying   int           // number of chunks that are being retried
-	lastError  error         // the last transient error; valid while retrying > 0
-	failures   failureGroups // read without the lock after Run
+	finished   *watermark.Tracker[ResumePoint] // nil until the skipped records have been read
+	// firstRejected is the number of the first record that the cluster has rejected, from 1, or 0.
+	firstRejected int64
+	keys          keyTracker
+	retrying      int           // number of chunks that are being retried
+	lastError     error         // the last transient error; valid while retrying > 0
+	failures      failureGroups // read without the lock after Run
 	// siblingCandidates holds up to maxSiblingChecks keys that may have siblings. It is read
 	// without the lock after Run.
 	siblingCandidates []string
@@ -130,14 +144,17 @@ type Loader struct {
 
 // LoadProgress is the progress of a load.
 type LoadProgress struct {
-	Stored, Failed int64
-	Typed          int64               // the stored records that have a data type
-	Consistent     bool                // whether the bucket type is known to be consistent
-	Repeats        Repeats             // the records that have the key of an earlier record
-	Last           recordfile.Position // position of the last record read
-	Bytes          int64               // bytes read from the file
-	Elapsed        time.Duration       // time since the start
-	Retrying       error               // the last error of a record that is being retried, or nil
+	Stored, Failed        int64
+	Read                  int64               // the valid and invalid records that were read, including skipped ones
+	Typed                 int64               // the stored records that have a data type
+	Consistent            bool                // whether the bucket type is known to be consistent
+	Repeats               Repeats             // the records that have the key of an earlier record
+	Last                  recordfile.Position // position of the last record read
+	Bytes                 int64               // bytes read from the file
+	Skipping              bool                // a resumed load is still reading the records that it skips
+	Skipped, SkippedBytes int64               // those records, and their size
+	Elapsed               time.Duration       // time since the start, without skipping
+	Retrying              error               // the last error of a record that is being retried, or nil
 }
 
 // Run stores every record of in, and returns after its workers have exited. An error means that the
@@ -153,9 +170,22 @@ func (l *Loader) Run(ctx context.Context, in Source) error {
 	l.keyQueue = newKeyQueue()
 	l.mu.Lock()
 	l.started, l.stopped = time.Now(), make(chan struct{})
+	l.progress.Skipping = l.Resume.records > 0
 	l.mu.Unlock()
+
+	l.read = l.firstPoint()
+	if l.Resume != (ResumePoint{}) {
+		if err := l.skipLoaded(ctx, in); err != nil {
+			return err
+		}
+	}
+	l.mu.Lock()
+	l.finished, l.firstRejected = watermark.New(l.read), l.Resume.firstRejected
+	l.mu.Unlock()
+
 	chunks := make(chan []*loadItem)
 	large := make(chan struct{}, 1) // full while a worker has a large chunk; the next large chunk waits
+	batches := make(chan struct{}, cmp.Or(l.MaxBatches, l.Clients+1))
 	var wg sync.WaitGroup
 	for range l.Clients {
 		wg.Go(func() {
@@ -165,10 +195,13 @@ func (l *Loader) Run(ctx context.Context, in Source) error {
 				if wasLarge {
 					<-large
 				}
+				if len(chunk) > 1 {
+					<-batches
+				}
 			}
 		})
 	}
-	err := l.dispatchChunks(ctx, in, chunks, large)
+	err := l.dispatchChunks(ctx, in, chunks, large, batches)
 	close(chunks)
 	wg.Wait()
 	if err != nil {
@@ -181,12 +214,16 @@ func (l *Loader) Run(ctx context.Context, in Source) error {
 
 // dispatchChunks reads chunks and sends them to the workers, until the input ends or the load
 // stops. Before it sends a large chunk, it acquires the semaphore large, which the worker releases.
-func (l *Loader) dispatchChunks(ctx context.Context, in Source, chunks chan<- []*loadItem, large chan<- struct{}) error {
+// The same applies to the semaphore batches and a chunk with several records.
+func (l *Loader) dispatchChunks(ctx context.Context, in Source, chunks chan<- []*loadItem, large, batches chan struct{}) error {
 	coordinators := 1
 	for {
 		batch := l.batchSize(l.Progress())
 		// Read about one batch for each coordinator.
 		items, full, err := l.nextRecords(ctx, in, batch*coordinators, chunkBytes*min(coordinators, maxChunksPerRead))
+		if l.OnChunk != nil {
+			l.OnChunk()
+		}
 		split, found := splitChunk(items, batch, l.coordinator)
 		coordinators = max(coordinators, found)
 		if !full {
@@ -197,10 +234,16 @@ func (l *Loader) dispatchChunks(ctx context.Context, in Source, chunks chan<- []
 			if isLarge(chunk) {
 				large <- struct{}{} // If the load stops, the worker still finishes its chunk.
 			}
+			if len(chunk) > 1 {
+				batches <- struct{}{}
+			}
 			select {
 			case chunks <- chunk:
 			case <-l.stopped:
-				return l.dispatchBeforeFailure(ctx, split[n:], chunks)
+				if len(chunk) > 1 {
+					<-batches
+				}
+				return l.dispatchBeforeFailure(ctx, split[n:], chunks, batches)
 			case <-ctx.Done():
 				return ctx.Err()
 			}
@@ -227,41 +270,68 @@ func isLarge(chunk []*loadItem) bool {
 }
 
 // nextRecords reads the records for one or more requests. It counts invalid records as failed and skips them.
-// A record that needs requests of its own gets a ticket in l.keyQueue, and ends the chunk. That applies
-// to all records with Replace, and to those with a data type.
+// A record gets a ticket in l.keyQueue if Replace is set or if it has a data type. A record with a data
+// type ends the chunk, and a key with a ticket is not repeated in a chunk.
 //
 // The chunk is full if it has reached maxRecords or maxBytes. It also ends after a large record, or
 // if reading more would block. The caller must store the chunk even if there is an error.
 // The error is io.EOF at the end of the input, or if the load has stopped.
 func (l *Loader) nextRecords(ctx context.Context, in Source, maxRecords, maxBytes int) (chunk []*loadItem, full bool, err error) {
+	end, hasGap := l.read, false
+	defer func() { l.startSpan(chunk, end, hasGap) }()
+	ticketed := map[string]bool{}
+
 	for size := 0; !full && (len(chunk) == 0 || !isLarge(chunk) && (l.FromFile || in.Ready())); {
 		select { // otherwise an endless stream of invalid records would never stop
 		case <-l.stopped:
+			hasGap = hasGap || l.held != nil
 			return chunk, false, io.EOF
 		case <-ctx.Done():
+			hasGap = hasGap || l.held != nil
 			return chunk, false, ctx.Err()
 		default:
 		}
-		record, err := in.Next()
-		if recordErr, ok := errors.AsType[*recordfile.Error](err); ok {
-			l.updateReadPosition(in, recordErr.Position, recordErr.Key)
-			l.recordFailure(recordErr.Position, recordErr.Key, errors.New(recordErr.Reason))
+
+		i, err := l.nextItem(in)
+		if invalid, ok := errors.AsType[*recordfile.Error](err); ok {
+			l.recordFailure(invalid.Position, invalid.Key, errors.New(invalid.Reason))
+			end, hasGap = l.read, hasGap || l.StopOnError // The user may correct the record, and resume.
 			continue
 		}
 		if err != nil {
 			return chunk, false, err
 		}
-		l.updateReadPosition(in, record.Position, record.Key)
-		i := newLoadItem(record)
-		chunk = append(chunk, i)
+
+		if ticketed[i.key] {
+			l.held = i
+			break
+		}
+		chunk, end = append(chunk, i), i.end
+
 		if l.Replace || i.typed != nil {
-			i.ticket = l.keyQueue.enqueue(i.key)
+			i.ticket, ticketed[i.key] = l.keyQueue.enqueue(i.key), true
+		}
+		if i.typed != nil {
 			break
 		}
 		size += i.size()
 		full = len(chunk) >= maxRecords || size >= maxBytes
 	}
 	return chunk, full, nil
+}
+
+// nextItem returns the held item if there is one, and otherwise reads the next record.
+func (l *Loader) nextItem(in Source) (*loadItem, error) {
+	if i := l.held; i != nil {
+		l.held = nil
+		return i, nil
+	}
+
+	record, err := l.readRecord(in)
+	if err != nil {
+		return nil, err
+	}
+	return newLoadItem(record, l.read), nil
 }
 
 // storeChunk stores items with retries, and counts those that exhaust their retries as failed. It
@@ -282,9 +352,26 @@ func (l *Loader) storeChunk(ctx context.Context, items []*loadItem) {
 			l.stopIfStalled(lastRound, i.err)
 		}
 	}
+	for _, i := range items {
+		l.settle(ctx, i)
+	}
 	if time.Since(start) > slowChunkTime {
 		l.lastSlowdown.Store(new(l.Progress()))
 	}
+}
+
+// settle records whether a resumed load must send an item again. It need not repeat a record that
+// the cluster has rejected for its content.
+func (l *Loader) settle(ctx context.Context, i *loadItem) {
+	mayPassLater := ctx.Err() != nil || isTransient(i.err) || client.Denied(i.err) || l.StopOnError
+	isRejected := i.err != nil && !mayPassLater
+
+	if isRejected {
+		l.mu.Lock()
+		l.firstRejected = min(cmp.Or(l.firstRejected, i.end.records), i.end.records)
+		l.mu.Unlock()
+	}
+	i.span.settle(i.err == nil || isRejected)
 }
 
 // countAttempt counts the items that an attempt has stored or that have failed permanently, and
@@ -323,10 +410,10 @@ func (l *Loader) countAttempt(items []*loadItem) (pending []*loadItem) {
 // recordFailure counts a record that could not be stored. It stops the load if access was denied or
 // StopOnError is set.
 func (l *Loader) recordFailure(at recordfile.Position, key string, err error) {
+	l.countFailure(at, key, err)
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.progress.Failed++
-	l.failures.add(at, key, l.Explain(l.keys.explainConflict(key, err)))
 	if client.Denied(err) { // all further records would be denied too
 		l.stopLocked("stopped at %v: %w", at, err)
 	}
@@ -334,6 +421,13 @@ func (l *Loader) recordFailure(at recordfile.Position, key string, err error) {
 		l.failedAt = at
 		l.stopLocked("stopped at %v, which could not be stored", at)
 	}
+}
+
+func (l *Loader) countFailure(at recordfile.Position, key string, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.progress.Failed++
+	l.failures.add(at, key, l.Explain(l.keys.explainConflict(key, err)))
 }
 
 // stopIfStalled is called when a record has exhausted its retries. It stops the load if no other
@@ -369,6 +463,7 @@ func (l *Loader) updateReadPosition(in Source, at recordfile.Position, key strin
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.progress.Last, l.progress.Bytes = at, in.Bytes()
+	l.progress.Read++
 	if key != "" {
 		l.keys.add(key, at)
 	}

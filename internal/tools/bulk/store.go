@@ -89,38 +89,6 @@ func (s *storer) storeItems(ctx context.Context, items []*loadItem) {
 	}
 }
 
-// replaceItems makes one attempt to overwrite the key of each item, with a context that it reads
-// first. Retries reuse that context, so that they do not replace values that an earlier attempt has
-// stored. PutOptions.Replace would fail with require_context, and would add a sibling while most owners are down.
-func (s *storer) replaceItems(ctx context.Context, items []*loadItem) {
-	for _, i := range s.filterStorable(ctx, items) {
-		if !i.contextFetched {
-			if i.context, i.err = s.fetchContext(ctx, i.key); i.err != nil {
-				continue
-			}
-			i.contextFetched = true
-		}
-		s.putItem(ctx, i)
-	}
-}
-
-// fetchContext returns the current context of a key, which for a deleted key is the context of its
-// tombstone.
-func (s *storer) fetchContext(ctx context.Context, key string) (string, error) {
-	q := s.opts.Quorum
-	obj, err := s.client.Head(ctx, s.bucket.Key(key), client.GetOptions{
-		// the options that apply to a read
-		Quorum: client.Quorum{Consistency: q.Consistency, NodeConfirms: q.NodeConfirms, Timeout: q.Timeout},
-	})
-	if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
-		return missing.Context, nil
-	}
-	if err != nil {
-		return "", err
-	}
-	return obj.Context, nil
-}
-
 // countKeysWithSiblings returns how many of the keys have different siblings. A key that cannot be read
 // counts as having none.
 func (s *storer) countKeysWithSiblings(ctx context.Context, keys []string) int {

@@ -1,0 +1,152 @@
+package bulk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cartwheel/client"
+)
+
+// fakeBucket keeps the request ids of each key's writes, and the value of its latest write.
+type fakeBucket struct {
+	mu     sync.Mutex
+	random *rand.Rand
+	ids    map[string]int // the number of different request ids of each key
+	seen   map[string]bool
+	latest map[string]string
+}
+
+func newFakeBucket(seed uint64) *fakeBucket {
+	return &fakeBucket{random: rand.New(rand.NewPCG(seed, 1)), ids: map[string]int{}, seen: map[string]bool{}, latest: map[string]string{}}
+}
+
+// store takes a random time, so that chunks finish out of order. It rejects the value "bad".
+func (b *fakeBucket) store(ctx context.Context, items []*loadItem) {
+	b.mu.Lock()
+	delay := time.Duration(b.random.IntN(1000)) * time.Millisecond
+	b.mu.Unlock()
+	time.Sleep(delay)
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, i := range items {
+		value, id := string(i.values[0].Body), i.values[0].requestID
+		i.err = ctx.Err()
+		switch {
+		case value == "bad":
+			i.err = client.ErrBadRequest
+		case i.err == nil || b.random.IntN(2) == 0: // An interrupted write may still be stored.
+			b.latest[i.key] = value
+			if !b.seen[id] {
+				b.seen[id] = true
+				b.ids[i.key]++
+			}
+		}
+	}
+}
+
+// mixedInput has repeated keys, an invalid record, and a record that the cluster rejects.
+func mixedInput(random *rand.Rand) string {
+	lines := make([]string, 400)
+	for n := range lines {
+		lines[n] = fmt.Sprintf(`{"key":"k%d","value":"v%d"}`, random.IntN(300), n)
+	}
+	lines[1+random.IntN(199)] = `{"key":"invalid"}`
+	lines[200+random.IntN(200)] = `{"key":"rejected","value":"bad"}`
+	return strings.Join(lines, "\n")
+}
+
+func newResumingLoader(b *fakeBucket, replace bool, from ResumePoint) *Loader {
+	return &Loader{Explain: error.Error, Clients: 4, MaxBatches: 3, Batch: 10, FromFile: true, Replace: replace, Resume: from, store: b.store}
+}
+
+// A killed load leaves only a point that it has printed earlier, so any earlier point must work too.
+func TestResumedLoadEqualsOneWholeRun(t *testing.T) {
+	for seed := range uint64(100) {
+		synctest.Test(t, func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			input, replace := mixedInput(random), seed%2 == 0
+
+			want := newFakeBucket(seed)
+			if err := newResumingLoader(want, replace, ResumePoint{}).Run(t.Context(), newTestReader(t, strings.NewReader(input))); err != nil {
+				t.Fatal(err)
+			}
+
+			got := newFakeBucket(seed)
+			var l *Loader
+			var from ResumePoint
+			for isComplete := false; !isComplete; {
+				l = newResumingLoader(got, replace, from)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(1+random.IntN(5000))*time.Millisecond)
+				err := l.Run(ctx, newTestReader(t, strings.NewReader(input)))
+				cancel()
+
+				point, hasGaps, _ := l.ResumePoint()
+				isComplete = err == nil && !hasGaps
+				if from == (ResumePoint{}) || random.IntN(3) > 0 {
+					if from, err = ParseResumePoint(point.String()); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+
+			if !maps.Equal(got.ids, want.ids) || replace && !maps.Equal(got.latest, want.latest) {
+				t.Errorf("seed %d: the keys have other writes than after one run", seed)
+			}
+			if p := l.Progress(); p.Failed != 2 || p.Read != 400 {
+				t.Errorf("seed %d: the last run reports %+v", seed, p)
+			}
+		})
+	}
+}
+
+func TestResumeNeedsTheSameLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const input = `{"key":"a","value":"1"}` + "\n" + `{"key":"b","value":"2"}` + "\n"
+		first := newResumingLoader(newFakeBucket(1), false, ResumePoint{})
+		if err := first.Run(t.Context(), newTestReader(t, strings.NewReader(input))); err != nil {
+			t.Fatal(err)
+		}
+		point, _, _ := first.ResumePoint()
+
+		const more = `{"key":"c","value":"3"}`
+		for name, c := range map[string]struct {
+			input, bucket string
+			replace       bool
+		}{
+			"other value":  {input: strings.Replace(input, "1", "9", 1) + more},
+			"other key":    {input: strings.Replace(input, `"b"`, `"x"`, 1) + more},
+			"shorter":      {input: more},
+			"other bucket": {input: input + more, bucket: "other"},
+			"other mode":   {input: input + more, replace: true},
+		} {
+			bucket := newFakeBucket(1)
+			l := newResumingLoader(bucket, c.replace, point)
+			l.Bucket.Name = c.bucket
+			if err := l.Run(t.Context(), newTestReader(t, strings.NewReader(c.input))); !errors.Is(err, ErrOtherLoad) || len(bucket.ids) > 0 {
+				t.Errorf("%s: got %v, with the writes %v", name, err, bucket.ids)
+			}
+		}
+	})
+}
+
+func TestParseResumePoint(t *testing.T) {
+	const valid = "00000000000000ab-12-000000cd-3"
+	for text, isValid := range map[string]bool{
+		valid: true, " " + strings.ToUpper(valid) + "\r\n": true,
+		"": false, "12": false, valid[1:]: false, valid + "-1": false, valid + "0": false, strings.Replace(valid, "ab", "00", 1): false,
+		strings.Replace(valid, "12", "18446744073709551615", 1): false,
+	} {
+		if _, err := ParseResumePoint(text); (err == nil) != isValid {
+			t.Errorf("%q: got %v", text, err)
+		}
+	}
+}
