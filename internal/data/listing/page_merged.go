@@ -16,6 +16,7 @@ type pageMerger struct {
 	walkBytes   int             // the most bytes of names that one walk may collect
 	walkNames   int             // the most names that one walk may collect, or 0 for no limit
 	settled     int             // the leading entries of scratch.refs that every partition has passed
+	settledSize int             // the bytes of the settled entries
 	cursors     []cursor        // the unfinished partitions
 }
 
@@ -71,12 +72,13 @@ func (p *pageBuilder) buildMerged() (response, error) {
 		slowest := m.cursors[i]
 		mayHaveEnoughNames := p.req.maxNames > 0 && len(m.mem.refs) >= p.req.maxNames
 		hasEnoughNames := mayHaveEnoughNames && m.settleBelow(slowest.bound) >= p.req.maxNames
+		hasEnoughBytes := len(m.mem.found) >= targetBytes && m.fillsPageBelow(slowest.bound)
 
 		// The seeks alone may have used up the time, and the next page would repeat them. The deadline
 		// therefore applies neither to a walk that was cut short, nor at a large record, where the
 		// limit on bytes read ends the page.
 		isOverdue := !slowest.isCutShort && !slowest.atLargeRecord && !time.Now().Before(p.deadline)
-		if len(m.mem.found) >= targetBytes || hasEnoughNames ||
+		if hasEnoughBytes || hasEnoughNames ||
 			p.recordsRead >= p.budget.records || p.bytesRead >= p.budget.bytesRead || isOverdue {
 			return m.finishPage(slowest.bound, false), nil
 		}
@@ -93,11 +95,20 @@ func (m *pageMerger) settleBelow(bound string) int {
 	refs := m.mem.refs
 	for i := m.settled; i < len(refs); i++ {
 		if string(m.mem.found[refs[i].start:refs[i].end]) < bound {
+			m.settledSize += refs[i].versionsEnd - refs[i].start
 			refs[i], refs[m.settled] = refs[m.settled], refs[i]
 			m.settled++
 		}
 	}
 	return m.settled
+}
+
+// fillsPageBelow reports whether the collected entries below bound fill the page. If names are long,
+// one name from each partition already exceeds the page's size, although few of them are below bound.
+// The entries above bound take bounded memory, because they come from each partition's last walk.
+func (m *pageMerger) fillsPageBelow(bound string) bool {
+	m.settleBelow(bound)
+	return m.settledSize >= m.req.pageBytes
 }
 
 // furthestBehind returns the index in m.cursors of the partition with the lowest scan position, or
