@@ -27,6 +27,9 @@ type Config struct {
 	// may be nil.
 	Position   func() Position
 	OnPosition func(member Peer, at Position)
+	// OnReturn, if set, is called when this node has connected to a member again after a flap or a
+	// restart. It must not block.
+	OnReturn func(uuid string, absence Absence)
 	// BeforeSend, if set, is called just before a request is queued on its connection. If it
 	// returns an error, nothing is sent, and the call fails with that error and ErrBusy. It must
 	// not block.
@@ -106,6 +109,9 @@ func (c Config) WithDefaults() Config {
 	}
 	if c.OnPosition == nil {
 		c.OnPosition = func(Peer, Position) {}
+	}
+	if c.OnReturn == nil {
+		c.OnReturn = func(string, Absence) {}
 	}
 	if c.Open == nil {
 		c.Open = func(Kind) bool { return false }

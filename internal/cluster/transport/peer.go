@@ -21,6 +21,7 @@ type peer struct {
 	t        *Transport
 	addr     string
 	retryNow chan struct{} // interrupts the backoff
+	contact  contact
 
 	largeResponseBytes atomic.Int64 // see Transport.LargeResponseBytes
 	largeResponseAt    atomic.Int64 // when that count last grew, by the pause clock
@@ -91,6 +92,7 @@ func (p *peer) run() {
 		err := p.connect(c)
 		if err != nil {
 			failures++
+			p.contact.wasLost = true
 			p.setUnreachable(c, err, failures)
 		} else {
 			if failures > 0 {
@@ -101,6 +103,7 @@ func (p *peer) run() {
 			if p.isStopped() {
 				return
 			}
+			p.contact.wasLost = c.hasMissedHeartbeats()
 			// A short-lived connection counts as a failure. Otherwise two incompatible nodes would
 			// reconnect in a tight loop.
 			if lived := time.Since(since); lived >= p.t.cfg.BackoffMax || p.isReplaced(c) {
@@ -178,6 +181,7 @@ func (p *peer) connect(c *outgoing) error {
 			c.readLoop(c.handleFrame)
 		})
 		p.t.wg.Go(c.writeLoop)
+		p.noteContact(hs)
 		// Callbacks run without any lock held, because they may start new calls.
 		for _, callback := range failed {
 			callback()
