@@ -6576,7 +6576,7 @@ components:
       type: object
     Risk:
       additionalProperties: false
-      description: A condition that causes no errors now, but can cause data loss or failed requests when something fails. The kinds `overload` and `hot_key` instead report that members have refused requests in the last ten seconds.
+      description: A condition that causes no errors now, but can cause data loss or failed requests when something fails. The kinds `overload` and `hot_key` instead report that members have refused requests in the last ten seconds, and `crashes` and `flaps` report repeated outages in the last 30 minutes.
       properties:
         do:
           type: string

@@ -22,7 +22,7 @@ func (n *Node) openPorts() (err error) {
 		Listen:  n.cfg.Peer, Advertise: advertisedAddr(n.cfg.Advertise, n.cfg.Peer), Node: n.dir.Node(),
 		Position: n.handshakePosition, OnPosition: n.onHandshake, Trust: n.newPeerTrust(), Logger: n.log,
 		MaxResponseBytes: n.cfg.memoryBudgets().PeerResponses, Members: n.memberCount,
-		AfterLongPause: n.catchUpGate.Wake, WallClock: n.cfg.Storage.Now,
+		AfterLongPause: n.catchUpGate.Wake, WallClock: n.cfg.Storage.Now, OnReturn: n.stability.RecordReturn,
 	}
 	n.endpoints.Configure(&c)
 	if n.transport, err = transport.New(wire(n, c, "Trust", "WallClock")); err != nil {

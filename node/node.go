@@ -32,6 +32,7 @@ import (
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/data/props/propsync"
 	"cartwheel/internal/data/replica"
+	"cartwheel/internal/monitor/stability"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/repair/rebalance"
@@ -125,10 +126,11 @@ type Node struct {
 	feed          *feed.Service
 	indexes       *index.Service
 
-	// Monitoring (monitor.go, aged_keys.go, metrics.go, tracing.go).
-	monitor *status.Monitor
-	aged    agedKeys
-	tracer  *tracing.Tracer // nil without a collector
+	// Monitoring (monitor.go, aged_keys.go, stability.go, metrics.go, tracing.go).
+	monitor   *status.Monitor
+	aged      agedKeys
+	stability *stability.Tracker
+	tracer    *tracing.Tracer // nil without a collector
 
 	// Lifecycle (wiring.go, startup.go, lifecycle.go).
 	wiring    wiring
@@ -171,7 +173,7 @@ func newNode(cfg Config, openStore func(*Node) error) (*Node, error) {
 		n.openAuth, n.openCerts,
 		// The store comes after the components that observe its commits and its corruption.
 		n.openDataDir, n.openDataLoss, n.openReapState, n.openRecovery, n.openRPC, n.openAntiEntropy, n.openWitness, n.openActors,
-		n.openClocks,
+		n.openClocks, n.openStability,
 		func() error { return openStore(n) },
 		// The network and membership.
 		n.openPorts, n.openBootstrapper, n.openTrust,

@@ -68,11 +68,14 @@ func EvaluateWithRisks(c Cluster) Summary {
 }
 
 // Risks returns the weaknesses of a setup that works today but could lose data or fail requests
-// after a fault, and any current overload, most severe first. They are separate from the findings
-// of [Evaluate], because scripts wait for findings to clear. The result is never nil.
+// after a fault, any current overload, and repeated crashes and flaps, most severe first. They are
+// separate from the findings of [Evaluate], because scripts wait for findings to clear. The result
+// is never nil.
 func Risks(c Cluster) []Finding {
 	rc := riskChecker{Cluster: c, risks: []Finding{}}
 	rc.checkOverload()
+	rc.checkCrashes()
+	rc.checkFlaps()
 	rc.checkAccessControl()
 	rc.checkDataSafety()
 	rc.checkAgedKeys()

@@ -1,4 +1,4 @@
-// Package clustertest tests what operators see of an overload or a partition, in simulated time.
+// Package clustertest tests what operators see of an overload, a partition or repeated outages, in simulated time.
 package clustertest
 
 import (
