@@ -108,3 +108,19 @@ func TestOverloadIsShownWhileItLasts(t *testing.T) {
 	hasEnded.Store(true)
 	b.WaitUntil("the end of the warning", `!document.querySelector(".overload")`, waitTimeout)
 }
+
+func TestCrashesAndFlapsAreShown(t *testing.T) {
+	const withOutages = `"risks": [
+		{"kind": "crashes", "what": "n2 has crashed 20 times", "do": "read its log"},
+		{"kind": "flaps", "what": "n3 has lost contact 39 times", "do": "check the network"},`
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !Serve(w, r) {
+			_, _ = io.WriteString(w, strings.Replace(mixedCluster[r.URL.Path], `"risks": [`, withOutages, 1))
+		}
+	}))
+	defer s.Close()
+
+	b := browser.Open(t)
+	b.Navigate(s.URL+"/ui/", "header nav")
+	expectText(b, ".unstable", "n2 has crashed 20 times. Read its log.", "n3 has lost contact 39 times. Check the network.")
+}

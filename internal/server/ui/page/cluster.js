@@ -26,7 +26,8 @@ export function clusterView(health) {
   // Pointing at the ring redraws only the ring, and pointing at a chart redraws only the charts.
   return [
     healthBanner(health),
-    overloadWarning(),
+    riskWarning("overload", ["overload", "hot_key"]),
+    riskWarning("unstable", ["crashes", "flaps"]),
     unpatchedWarning(),
     state.change?.open && memo([state.pollCount], () => rebalancingPanel(state.change)),
     h("div", { class: "ring-layout" }, ringPanel(state.highlightedMember), memo([state.pollCount], () =>
@@ -35,11 +36,16 @@ export function clusterView(health) {
   ];
 }
 
-/** @returns {HTMLElement | false} A warning if members refuse requests because of an overload or a hot key. */
-function overloadWarning() {
-  const risks = (state.cluster.risks ?? []).filter(({ kind }) => kind === "overload" || kind === "hot_key");
-  const lines = risks.map((risk) => reasonLine(reasonOf(risk, [])));
-  return lines.length > 0 && h("section", { class: "notice overload" }, lines);
+/**
+ * @param {string} className
+ * @param {string[]} kinds
+ * @returns {HTMLElement | false} A warning with the cluster's risks of these kinds, if there are any.
+ */
+function riskWarning(className, kinds) {
+  const risks = (state.cluster.risks ?? []).filter(({ kind }) => kinds.includes(kind));
+  const names = state.cluster.members.map(({ name }) => name);
+  const lines = risks.map((risk) => reasonLine(reasonOf(risk, names)));
+  return lines.length > 0 && h("section", { class: `notice ${className}` }, lines);
 }
 
 /** @returns {HTMLElement | undefined} A warning if members run a binary without the Badger patches. */
