@@ -65,6 +65,23 @@ groups:
         annotations:
           summary: Some members of cluster {{ $labels.job }} cannot reach each other.
           description: Run "cartwheel status" to see which members are down. Start them, or check the network between the members.
+      - alert: CartwheelNodeCrashes
+        # max_over_time bridges the scrapes that fail while the node is down. Older releases lack
+        # cartwheel_recent_crashes, so all of their restarts count, and more of them are needed.
+        expr: >-
+          max_over_time(cartwheel_recent_crashes[5m]) >= 3
+          or changes(process_start_time_seconds{job=~"cartwheel.*"}[30m]) >= 5
+          unless max_over_time(cartwheel_recent_crashes[30m])
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} keeps crashing, and has restarted {{ $value }} times in 30 minutes.'
+          description: Find the cause in the logs of the node, its supervisor and the kernel. Look for a lack of memory or a failing liveness probe.
+      - alert: CartwheelMemberFlaps
+        expr: max by (job) (max_over_time(cartwheel_recent_flaps[5m])) >= 5
+        labels: {severity: warning}
+        annotations:
+          summary: Members of cluster {{ $labels.job }} have lost contact with each other {{ $value }} times in 30 minutes.
+          description: Run "cartwheel doctor" to see the members. Check the network between them, and whether one of them is overloaded or gets paused.
       - alert: CartwheelNoRing
         expr: cartwheel_ring_version == 0
         for: 10m

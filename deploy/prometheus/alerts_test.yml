@@ -89,6 +89,54 @@ tests:
       - expr: count by (job) (ALERTS{alertname="CartwheelMemberUnreachable",alertstate="firing"})
         eval_time: 10m
         exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
+  - name: Crashes raise one alert, which outlasts failed scrapes and then ends. Graceful restarts raise none.
+    interval: 1m
+    input_series:
+      - {series: 'cartwheel_recent_crashes{job="cartwheel",instance="a"}', values: 0 1 2 3 stale _ 3x24 2 1 0x10}
+      - {series: 'process_start_time_seconds{job="cartwheel",instance="a"}', values: 0+60x10 600x30}
+      - {series: 'cartwheel_recent_crashes{job="cartwheel-calm",instance="a"}', values: 2x40}
+      - {series: 'cartwheel_recent_crashes{job="cartwheel-calm",instance="b"}', values: 0x3 stale _ 0x34}
+      - {series: 'process_start_time_seconds{job="cartwheel-calm",instance="b"}', values: 0+60x40}
+    promql_expr_test:
+      - expr: count by (job) (count_over_time(ALERTS{alertname="CartwheelNodeCrashes",alertstate="firing"}[30m]))
+        eval_time: 30m
+        exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="CartwheelNodeCrashes",alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
+      - expr: ALERTS{alertname="CartwheelNodeCrashes"}
+        eval_time: 37m
+        exp_samples: []
+  - name: The restarts of an older release stand in for its crashes.
+    interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="cartwheel",instance="a"}', values: 0+60x5 300x40}
+      - {series: 'process_start_time_seconds{job="cartwheel-calm",instance="a"}', values: 0+60x4 240x40}
+      - {series: 'process_start_time_seconds{job="other",instance="a"}', values: 0+60x40}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="CartwheelNodeCrashes",alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
+      - expr: ALERTS{alertname="CartwheelNodeCrashes"}
+        eval_time: 32m
+        exp_samples: []
+  - name: Flaps raise one alert for the cluster, which outlasts failed scrapes and then ends.
+    interval: 1m
+    input_series:
+      - {series: 'cartwheel_recent_flaps{job="cartwheel",instance="a"}', values: 0+1x5 stale _ 5x22 0x10}
+      - {series: 'cartwheel_recent_flaps{job="cartwheel",instance="b"}', values: 0x7 5x22 0x10}
+      - {series: 'cartwheel_recent_flaps{job="cartwheel-calm",instance="a"}', values: 4x40}
+      - {series: 'cartwheel_recent_flaps{job="cartwheel-calm",instance="b"}', values: 4x40}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="CartwheelMemberFlaps",alertstate="firing"})
+        eval_time: 7m
+        exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="CartwheelMemberFlaps",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
+      - expr: ALERTS{alertname="CartwheelMemberFlaps"}
+        eval_time: 37m
+        exp_samples: []
   - interval: 1m
     input_series:
       - {series: 'cartwheel_ring_version{job="cartwheel",instance="a"}', values: 0x20}
