@@ -28,7 +28,7 @@ export function clusterView(health) {
     healthBanner(health),
     riskWarning("overload", ["overload", "hot_key"]),
     riskWarning("unstable", ["crashes", "flaps"]),
-    unpatchedWarning(),
+    riskWarning("unpatched", ["uncorrected"]),
     state.change?.open && memo([state.pollCount], () => rebalancingPanel(state.change)),
     h("div", { class: "ring-layout" }, ringPanel(state.highlightedMember), memo([state.pollCount], () =>
       h("div", { class: "stack" }, nodesTable(), h("div", { class: "pair" }, repairPanel(), eventList())))),
@@ -46,12 +46,6 @@ function riskWarning(className, kinds) {
   const names = state.cluster.members.map(({ name }) => name);
   const lines = risks.map((risk) => reasonLine(reasonOf(risk, names)));
   return lines.length > 0 && h("section", { class: `notice ${className}` }, lines);
-}
-
-/** @returns {HTMLElement | undefined} A warning if members run a binary without the Badger patches. */
-function unpatchedWarning() {
-  const risk = state.cluster.risks?.find(({ kind }) => kind === "uncorrected");
-  return risk && h("section", { class: "notice unpatched" }, reasonLine(reasonOf(risk, [])));
 }
 
 /** @returns {HTMLElement} */
