@@ -42,7 +42,7 @@ func moreDataPhases() []string {
 	return []string{phaseInMemory, phaseInMemory + zipfian, phaseLimited, phaseLimited + zipfian}
 }
 
-// MoreDataSettings describes the trials of --more-data. docs/measure/results.md explains the method.
+// MoreDataSettings describes the trials of --more-data.
 type MoreDataSettings struct {
 	Phases      []string      `json:"phases"`
 	LimitMiB    int           `json:"limit_mib"`

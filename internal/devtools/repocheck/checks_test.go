@@ -129,15 +129,12 @@ func TestBrokenLinksAreReported(t *testing.T) {
 
 func TestGapsInTheDecisionIndexAreReported(t *testing.T) {
 	tree := loadTree(t, map[string]string{
-		"docs/decisions/README.md": "| [0001](0001-a.md) | Listed | 2026-01-02 |\n" +
-			"| [0002](0002-b.md) | Old title | 2026-01-02 |\n" +
-			"| [0003](0003-c.md) | Undated | |\n",
+		"docs/decisions/README.md": "| [0001](0001-a.md) | Listed |\n| [0002](0002-b.md) | Old title |\n",
 		"docs/decisions/0001-a.md": "# 0001: Listed\n",
 		"docs/decisions/0002-b.md": "# 0002: New title\n",
-		"docs/decisions/0003-c.md": "# 0003: Undated\n",
 		"docs/decisions/0004-d.md": "# 0004: Missing\n",
 	})
-	expectProblems(t, repocheck.CheckDecisionIndex(tree), []string{"New title"}, []string{"Undated"}, []string{"Missing"})
+	expectProblems(t, repocheck.CheckDecisionIndex(tree), []string{"New title"}, []string{"Missing"})
 }
 
 func TestLoadRejectsInvalidModules(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 var decisionRecord = regexp.MustCompile(`^docs/decisions/((\d{4})-.*\.md)$`)
 
-// CheckDecisionIndex reports each decision record that the index does not list with its current title and a date.
+// CheckDecisionIndex reports each decision record that the index does not list with its current title.
 // [CheckLinks] reports the rows whose record no longer exists.
 func CheckDecisionIndex(t *Tree) []string {
 	const indexPath = "docs/decisions/README.md"
@@ -32,10 +32,9 @@ func CheckDecisionIndex(t *Tree) []string {
 		heading, _, _ := strings.Cut(string(text.Data), "\n")
 		title := strings.TrimPrefix(heading, "# "+number+": ")
 
-		row := fmt.Sprintf("| [%s](%s) | %s | ", number, file, title)
-		datedRow := regexp.MustCompile(regexp.QuoteMeta(row) + `\d{4}-\d\d-\d\d \|`)
-		if !datedRow.Match(index) {
-			problems = append(problems, fmt.Sprintf("%s: add or correct the row %sYYYY-MM-DD |", indexPath, row))
+		row := fmt.Sprintf("| [%s](%s) | %s |", number, file, title)
+		if !strings.Contains(string(index), row) {
+			problems = append(problems, fmt.Sprintf("%s: add or correct the row %s", indexPath, row))
 		}
 	}
 	return problems

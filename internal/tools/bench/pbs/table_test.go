@@ -15,16 +15,31 @@ var (
 	yammer = Legs{mixture(0.939, pareto(3, 3.35), exponential(0.0028)), ymmr, ymmr, ymmr}
 )
 
-// TestPublishedTable compares the model with reference values for the paper's systems at N=3, which
+// The paper publishes the share of reads that are fresh at once with R=W=1. Its distributions are
+// printed with few digits, so the model can differ by more than the sampling error.
+func TestFreshReadsMatchThePaper(t *testing.T) {
+	const tolerance = 0.01
+	for name, row := range map[string]struct {
+		legs  Legs
+		fresh float64
+	}{"ssd": {ssd, .974}, "disk": {disk, .439}, "yammer": {yammer, .893}} {
+		got := predict(Model{N: 3, R: 1, W: 1, ReadAll: true, Legs: row.legs}, 200_000).Fresh(0)
+		if math.Abs(got-row.fresh) > tolerance {
+			t.Errorf("%s: P(0) is %.4f, and the paper has %.3f", name, got, row.fresh)
+		}
+	}
+}
+
+// TestModelMatchesAnotherProgram compares the model with reference values for the paper's systems at N=3, which
 // another program computed with 60,000 rounds. Both estimates come from that many rounds, so their
 // difference has the standard deviation sqrt(p*(1-p)*2/60,000). The test allows four standard
 // deviations, plus half a unit of the last printed digit.
 //
 // A quantile is compared through the probability that the model assigns to the reference time. The
 // same binomial tolerance then applies, and the density of the tail is not needed.
-func TestPublishedTable(t *testing.T) {
-	const published, rounds = 60_000, 60_000
-	noise := func(p float64) float64 { return 4 * math.Sqrt(p*(1-p)*(1./published+1./rounds)) }
+func TestModelMatchesAnotherProgram(t *testing.T) {
+	const referenceRounds, rounds = 60_000, 60_000
+	noise := func(p float64) float64 { return 4 * math.Sqrt(p*(1-p)*(1./referenceRounds+1./rounds)) }
 	// half is half a unit of the last digit. The zero value means "immediately".
 	type printed struct{ value, half float64 }
 	for _, row := range []struct {
@@ -43,7 +58,7 @@ func TestPublishedTable(t *testing.T) {
 	} {
 		p := predict(Model{N: 3, R: row.r, W: row.w, ReadAll: true, Legs: row.legs}, rounds)
 		if got, slack := p.Fresh(0), noise(row.fresh.value)+row.fresh.half; math.Abs(got-row.fresh.value) > slack {
-			t.Errorf("%s R=%d W=%d: P(0) is %.4f, published %.4f, tolerance %.4f", row.name, row.r, row.w, got, row.fresh.value, slack)
+			t.Errorf("%s R=%d W=%d: P(0) is %.4f, the reference is %.4f, tolerance %.4f", row.name, row.r, row.w, got, row.fresh.value, slack)
 		}
 		for _, q := range []struct {
 			name  string
