@@ -71,6 +71,23 @@ func (l *ledger) markDirty(p *placement, member string, partition uint16) (marke
 	return true
 }
 
+func (l *ledger) isDirty(key replicaID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, isMarked := l.dirty[key]
+	return isMarked
+}
+
+// dirtyPairs returns all marks, in any order.
+func (l *ledger) dirtyPairs() (pairs []Pair) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for key, mark := range l.dirty {
+		pairs = append(pairs, Pair{key.partition, key.member, mark.since})
+	}
+	return pairs
+}
+
 // ownerUUIDs returns the UUIDs of all owners of a partition, or nil if there is no such partition.
 func ownerUUIDs(p *placement, partition uint16) []string {
 	var uuids []string

@@ -47,7 +47,7 @@ type floorScope struct {
 	widest      [2]int
 }
 
-// A floorRaiser raises the floors that recovery and rebalancing wait for. ledger.mu guards its state.
+// A floorRaiser raises the floors that recovery and rebalancing wait for. stateMu guards its state.
 type floorRaiser struct {
 	*environment
 	ledger     *ledger
@@ -71,8 +71,8 @@ type floorJob struct {
 // [Manager.PartitionsToCopy] has returned 0.
 func (m *Manager) PendingFloor(version uint64) (reason string) {
 	p := m.syncWithRing()
-	m.ledger.mu.Lock()
-	defer m.ledger.mu.Unlock()
+	m.stateMu.Lock()
+	defer m.stateMu.Unlock()
 	switch c := &m.rebalancer.copyState; {
 	case p != nil && !m.recovery.usesFloors(p):
 		return ""
@@ -92,8 +92,8 @@ func (f *floorRaiser) nextFloorJob(p *placement, now time.Time) (j floorJob, ok 
 	if !f.recovery.usesFloors(p) {
 		return j, false
 	}
-	f.ledger.mu.Lock()
-	defer f.ledger.mu.Unlock()
+	f.stateMu.Lock()
+	defer f.stateMu.Unlock()
 	if !f.mayStart(now) {
 		return j, false
 	}
@@ -112,7 +112,7 @@ func (f *floorRaiser) nextFloorJob(p *placement, now time.Time) (j floorJob, ok 
 		}
 		partitions = c.moving
 	}
-	j.members, j.startSeq, f.active = p.otherOwnersOfAll(partitions), f.ledger.tickLocked(), true
+	j.members, j.startSeq, f.active = p.otherOwnersOfAll(partitions), f.ledger.tick(), true
 	return j, true
 }
 
@@ -126,8 +126,8 @@ func (f *floorRaiser) runFloorJob(ctx context.Context, p *placement, j floorJob)
 	if err != nil && ctx.Err() == nil {
 		f.log.Info("could not renew the promises for linearizable keys yet; will retry", "err", err)
 	}
-	f.ledger.mu.Lock()
-	defer f.ledger.mu.Unlock()
+	f.stateMu.Lock()
+	defer f.stateMu.Unlock()
 	f.lastErr = err
 	f.finishJob(err, 0)
 }

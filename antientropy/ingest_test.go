@@ -227,9 +227,9 @@ func TestSessionThatWaitedIsSoonRepeated(t *testing.T) {
 
 		for range 20 {
 			time.Sleep(10 * time.Second)
-			m.ledger.mu.Lock()
+			m.stateMu.Lock()
 			wait := time.Until(m.scheduler.peers[p.full.uuid].retryAt)
-			m.ledger.mu.Unlock()
+			m.stateMu.Unlock()
 			if wait > 6*time.Second {
 				t.Fatalf("the next session starts in %v", wait)
 			}

@@ -9,9 +9,7 @@ import (
 // A ledger records what is known about the replicas of the other owners. Sessions write their results
 // here, from which recovery and rebalancing learn that they have finished.
 type ledger struct {
-	// mu also guards the parts that refer to the ledger, so that their marks and decisions are atomic
-	// with seq. A partitionState may be locked while mu is held, but not the other way round.
-	mu sync.Mutex
+	mu sync.Mutex // only the ledger's own methods take it
 	// seq is a logical clock that orders the starts of sessions, marks and liveness changes. A
 	// session proves something only about events with a lower seq. For example, a session with
 	// n2 starts at 7, and a partition on n2 is marked dirty at 8. The session may already have
@@ -38,7 +36,13 @@ type verification struct {
 	receivedSeq uint64    // startSeq of the last session that received all of the member's objects
 }
 
-// tickLocked advances the logical clock, and returns its new value.
+// tick advances the logical clock, and returns its new value.
+func (l *ledger) tick() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.tickLocked()
+}
+
 func (l *ledger) tickLocked() uint64 {
 	l.seq++
 	return l.seq
@@ -113,15 +117,43 @@ func (l *ledger) recordLiveness(p *placement) {
 	}
 }
 
-// isVerifiedLocked reports whether a session has found or made a peer's replica equal to the local
+// isVerified reports whether a session has found or made a peer's replica equal to the local
 // replica. The session must have started after the last time that a member went down, came up or
 // restarted.
-func (l *ledger) isVerifiedLocked(key replicaID) bool {
+func (l *ledger) isVerified(key replicaID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	return l.verified[key].equalSeq > l.livenessSeq
 }
 
-// pruneLocked deletes the state of replicas that are not part of the placement.
-func (l *ledger) pruneLocked(p *placement) {
+// verificationOf returns what sessions have proved about a replica. A later session may prove more,
+// but cannot make the result wrong.
+func (l *ledger) verificationOf(key replicaID) verification {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.verified[key]
+}
+
+// recordFalseMismatch records the leaves of a tree that differed although all keys matched. It reports
+// whether any of them did so in the previous session too, and then forgets them, as a rescan follows.
+func (l *ledger) recordFalseMismatch(key falseMismatch, leaves leafSet) (isRepeated bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	previous := l.falseMismatches[key]
+	repeated := previous.intersect(leaves)
+	isRepeated = !repeated.isEmpty()
+
+	if leaves.isEmpty() || isRepeated {
+		delete(l.falseMismatches, key)
+	} else {
+		l.falseMismatches[key] = leaves
+	}
+	return isRepeated
+}
+
+// prune deletes the state of replicas that are not part of the placement.
+func (l *ledger) prune(p *placement) {
 	// Obsolete dirty marks are deleted by marksToForward instead.
 	shared := make(map[replicaID]bool)
 	for member, pairs := range p.shared {
@@ -129,16 +161,19 @@ func (l *ledger) pruneLocked(p *placement) {
 			shared[replicaID{member, id.partition}] = true
 		}
 	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	maps.DeleteFunc(l.verified, func(key replicaID, _ verification) bool { return !shared[key] })
 	maps.DeleteFunc(l.falseMismatches, func(key falseMismatch, _ leafSet) bool { return !shared[key.replicaID] })
 }
 
-// receivedSeqsLocked returns one sequence number (see ledger.seq) for each other owner of the
+// receivedSeqs returns one sequence number (see ledger.seq) for each other owner of the
 // partition. The number marks the start of the last session that received all of that owner's
 // objects, and is 0 if there was no such session.
-func (l *ledger) receivedSeqsLocked(p *placement, partition uint16) (receivedSeqs []uint64) {
+func (l *ledger) receivedSeqs(p *placement, partition uint16) (receivedSeqs []uint64) {
 	for _, uuid := range p.otherOwners(partition) {
-		receivedSeqs = append(receivedSeqs, l.verified[replicaID{uuid, partition}].receivedSeq)
+		receivedSeqs = append(receivedSeqs, l.verificationOf(replicaID{uuid, partition}).receivedSeq)
 	}
 	return receivedSeqs
 }

@@ -133,7 +133,7 @@ func TestNothingIsVerifiedBeforeAnyMemberWasUp(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	c.nodes[0].resetManager()
 
-	if c.nodes[0].manager().ledger.isVerifiedLocked(replicaID{"node-1", 0}) {
+	if c.nodes[0].manager().ledger.isVerified(replicaID{"node-1", 0}) {
 		t.Error("a replica counts as verified without a session")
 	}
 }

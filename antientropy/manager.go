@@ -3,6 +3,7 @@ package antientropy
 import (
 	"errors"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 
 	"cartwheel/internal/base/concurrent"
@@ -26,7 +27,7 @@ type Manager struct {
 	inbound    inboundSessions
 
 	mergesFailing atomic.Bool // the store refused the last batch, which has been logged
-	applied       *placement  // the placement that syncWithRing last applied, or nil; guarded by ledger.mu
+	applied       *placement  // the placement that syncWithRing last applied, or nil; guarded by stateMu
 }
 
 // environment is what the parts of a Manager have in common.
@@ -36,6 +37,11 @@ type environment struct {
 	stats           counters
 	cachedPlacement atomic.Pointer[placement] // the placement of the latest view
 	jobSignal       chan struct{}             // wakes Run; holds one token when there may be work to do
+
+	// stateMu guards the state of recovery, rebalancing, floors and scheduling, which read each
+	// other. Their marks and the start of a session take their ledger.seq under this lock. The ledger
+	// or a partitionState may be locked while stateMu is held, but not the other way round.
+	stateMu sync.Mutex
 }
 
 // New returns a Manager. It accepts updates and marks immediately, but does no work until Run is
@@ -146,8 +152,8 @@ func (m *Manager) syncWithRing() *placement {
 	if p == nil {
 		return nil
 	}
-	m.ledger.mu.Lock()
-	defer m.ledger.mu.Unlock()
+	m.stateMu.Lock()
+	defer m.stateMu.Unlock()
 	switch old := m.applied; {
 	case old == nil:
 	// The set of replicas depends only on the ring and the n_vals with the most owners.
@@ -160,7 +166,7 @@ func (m *Manager) syncWithRing() *placement {
 	m.applied = p
 	m.trees.requestFirstScans(p.view.Ring.Partitions())
 	m.trees.divideHistory(p)
-	m.ledger.pruneLocked(p)
+	m.ledger.prune(p)
 	m.scheduler.prunePeersLocked(p)
 	m.rebalancer.startCopyLocked(p)
 	concurrent.Wake(m.trees.scanSignal)

@@ -14,7 +14,7 @@ type rebalancer struct {
 	trees     *treeSet
 	ledger    *ledger
 	recovery  *recovery
-	copyState copyState // guarded by ledger.mu
+	copyState copyState // guarded by stateMu
 }
 
 // copyState tracks the data that this node must receive during a membership change, before it can
@@ -64,12 +64,12 @@ func (m *Manager) PartitionsToCopy(version uint64) (left int) {
 }
 
 func (r *rebalancer) partitionsToCopy(p *placement, version uint64) int {
-	r.ledger.mu.Lock()
-	defer r.ledger.mu.Unlock()
+	r.stateMu.Lock()
+	defer r.stateMu.Unlock()
 	if c := &r.copyState; c.version != version {
 		// All members now agree on the n_vals. This node may not have known all of them when it
 		// received the ring.
-		c.version, c.startSeq, c.moving, c.skippable = version, r.ledger.tickLocked(), p.moving, p.skippable
+		c.version, c.startSeq, c.moving, c.skippable = version, r.ledger.tick(), p.moving, p.skippable
 		c.floorRaised = false
 		concurrent.Wake(r.jobSignal)
 	}
@@ -83,8 +83,8 @@ func (m *Manager) Copying() Copying {
 	if p == nil {
 		return Copying{}
 	}
-	m.ledger.mu.Lock()
-	defer m.ledger.mu.Unlock()
+	m.stateMu.Lock()
+	defer m.stateMu.Unlock()
 
 	c := m.rebalancer.copyProgressLocked(p)
 
@@ -102,8 +102,8 @@ const minEstimateTime = 10 * time.Second
 // RestartEstimate makes [Copying.Remaining] forget the rate so far. Call it when an operator has
 // changed the throttle.
 func (m *Manager) RestartEstimate() {
-	m.ledger.mu.Lock()
-	defer m.ledger.mu.Unlock()
+	m.stateMu.Lock()
+	defer m.stateMu.Unlock()
 
 	if c := &m.rebalancer.copyState; !c.began.IsZero() {
 		c.began, c.receivedBefore = time.Now(), m.rebalancer.countReceivedLocked()
@@ -137,7 +137,7 @@ func (r *rebalancer) estimateTimeLocked(missingKeys int64) time.Duration {
 // and marks those that are new here as recovering. Sessions do the copying. PartitionsToCopy
 // restarts the count later, but most objects have arrived by then.
 func (r *rebalancer) startCopyLocked(p *placement) {
-	r.copyState = copyState{moving: p.moving, skippable: p.skippable, startSeq: r.ledger.tickLocked(), expectedKeys: map[replicaID]int64{}}
+	r.copyState = copyState{moving: p.moving, skippable: p.skippable, startSeq: r.ledger.tick(), expectedKeys: map[replicaID]int64{}}
 	// An incomplete replica must not serve reads. The partition is also marked after every restart,
 	// because the completion of the copy is not persisted.
 	for _, partition := range p.moving {
@@ -151,7 +151,7 @@ func (r *rebalancer) startCopyLocked(p *placement) {
 // objects of a replica.
 func (r *rebalancer) needsCopyFromLocked(key replicaID) bool {
 	c := &r.copyState
-	if !containsSorted(c.moving, key.partition) || r.ledger.verified[key].receivedSeq > c.startSeq {
+	if !containsSorted(c.moving, key.partition) || r.ledger.verificationOf(key).receivedSeq > c.startSeq {
 		return false
 	}
 	return !containsSorted(c.skippable, key.partition) || !r.cfg.LowOnSpace()
@@ -209,8 +209,8 @@ func (r *rebalancer) countMissingKeysLocked(p *placement) (missing int64) {
 // estimateKeysToCopy records how many keys each moving partition will have once the peer's
 // additional keys have arrived. [Manager.Copying] uses the estimates to report progress.
 func (r *rebalancer) estimateKeysToCopy(peer string, differ []*comparison) {
-	r.ledger.mu.Lock()
-	defer r.ledger.mu.Unlock()
+	r.stateMu.Lock()
+	defer r.stateMu.Unlock()
 	estimates := map[replicaID]int64{}
 	for _, c := range differ {
 		key := replicaID{peer, c.partition}
@@ -232,8 +232,8 @@ func (r *rebalancer) estimateKeysToCopy(peer string, differ []*comparison) {
 
 // recordFloor records that a job which started at startSeq has raised this node's floor.
 func (r *rebalancer) recordFloor(p *placement, startSeq uint64) {
-	r.ledger.mu.Lock()
-	defer r.ledger.mu.Unlock()
+	r.stateMu.Lock()
+	defer r.stateMu.Unlock()
 	if c := &r.copyState; c.version == p.view.Ring.Version() && c.startSeq < startSeq {
 		c.floorRaised = true
 	}

@@ -10,11 +10,11 @@ import (
 )
 
 // recovery tracks the partitions that may lack writes, until the ledger shows that they are complete.
-// ledger.mu guards its state, but the two sets may be read without the lock.
+// stateMu guards its state, but the two sets may be read without the lock.
 type recovery struct {
 	*environment
 	ledger   *ledger
-	notifyMu sync.Mutex // held while Config.UnsureChanged runs; locked before ledger.mu
+	notifyMu sync.Mutex // held while Config.UnsureChanged runs; locked before stateMu
 
 	recovering        partitionSet
 	lost              partitionSet          // the subset of recovering that may have lost data
@@ -67,8 +67,8 @@ func (m *Manager) MarkAllRecovering() {
 }
 
 func (r *recovery) setAllLost() {
-	r.ledger.mu.Lock()
-	r.allRecoveringSeq = r.ledger.tickLocked()
+	r.stateMu.Lock()
+	r.allRecoveringSeq = r.ledger.tick()
 	for i := range r.recovering {
 		// Set the bits under the lock, so that clearRecovered cannot mistake a new mark for an old
 		// one.
@@ -77,7 +77,7 @@ func (r *recovery) setAllLost() {
 	}
 	clear(r.raised)
 	r.recoveringChanged = true
-	r.ledger.mu.Unlock()
+	r.stateMu.Unlock()
 }
 
 // IsRecovering reports whether the partition may lack acknowledged writes, and so must not serve
@@ -97,8 +97,8 @@ func (m *Manager) MayHaveLostPromises() bool {
 	if p == nil {
 		return true
 	}
-	m.ledger.mu.Lock()
-	defer m.ledger.mu.Unlock()
+	m.stateMu.Lock()
+	defer m.stateMu.Unlock()
 	return slices.ContainsFunc(p.owned, func(partition uint16) bool { return m.recovery.needsFloorsLocked(p, partition) })
 }
 
@@ -106,19 +106,19 @@ func (m *Manager) MayHaveLostPromises() bool {
 // than the given version. Call it before marking the partitions of a node that has an old copy of
 // the ring, because that ring may lack owners and consistent types.
 func (m *Manager) AwaitRing(version uint64) {
-	m.ledger.mu.Lock()
-	defer m.ledger.mu.Unlock()
+	m.stateMu.Lock()
+	defer m.stateMu.Unlock()
 	m.recovery.awaitedRing = max(m.recovery.awaitedRing, version)
 }
 
 // setLost marks a partition as recovering from data loss without discarding its trees, and wakes
 // the scheduler.
 func (r *recovery) setLost(partition uint16) {
-	r.ledger.mu.Lock()
+	r.stateMu.Lock()
 	r.lost[partition/64].Or(1 << (partition % 64))
 	delete(r.raised, partition)
 	r.setRecoveringLocked(partition)
-	r.ledger.mu.Unlock()
+	r.stateMu.Unlock()
 	concurrent.Wake(r.jobSignal)
 }
 
@@ -126,7 +126,7 @@ func (r *recovery) setLost(partition uint16) {
 // clear the mark.
 func (r *recovery) setRecoveringLocked(partition uint16) {
 	// Always advance the seq, because a partition that is marked again must be compared again.
-	r.recoveringSeq[partition] = r.ledger.tickLocked()
+	r.recoveringSeq[partition] = r.ledger.tick()
 	r.recovering[partition/64].Or(1 << (partition % 64))
 	r.recoveringChanged = true
 }
@@ -160,7 +160,7 @@ func (r *recovery) clearRecovered(p *placement) {
 	r.notifyMu.Lock()
 	defer r.notifyMu.Unlock()
 	var stillRecovering []uint16
-	r.ledger.mu.Lock()
+	r.stateMu.Lock()
 	for word := range r.recovering {
 		// Iterate over the set bits, from the lowest to the highest.
 		for set := r.recovering[word].Load(); set != 0; set &= set - 1 {
@@ -179,7 +179,7 @@ func (r *recovery) clearRecovered(p *placement) {
 	}
 	changed := r.recoveringChanged
 	r.recoveringChanged = false
-	r.ledger.mu.Unlock()
+	r.stateMu.Unlock()
 	if changed {
 		// The node persists the list, so that a partition is still recovering after a crash.
 		if len(stillRecovering) == 0 {
@@ -201,7 +201,7 @@ func (r *recovery) isStillRecoveringLocked(p *placement, partition uint16) bool 
 		latest := r.cfg.View()
 		return p.view.Ring.Version() < latest.Ring.Version() || !slices.Equal(p.view.Levels, latest.Levels)
 	}
-	return r.needsFloorsLocked(p, partition) || !isRecovered(r.recoveringSeqLocked(partition), r.ledger.receivedSeqsLocked(p, partition))
+	return r.needsFloorsLocked(p, partition) || !isRecovered(r.recoveringSeqLocked(partition), r.ledger.receivedSeqs(p, partition))
 }
 
 func (r *recovery) usesFloors(p *placement) bool {
@@ -223,9 +223,9 @@ func (r *recovery) mayEndLossLocked(p *placement) bool {
 
 // recordFloors records that a job which started at startSeq has raised the floors of the partitions.
 func (r *recovery) recordFloors(p *placement, partitions []uint16, startSeq uint64) {
-	r.ledger.mu.Lock()
-	defer r.ledger.mu.Unlock()
-	seq := r.ledger.tickLocked()
+	r.stateMu.Lock()
+	defer r.stateMu.Unlock()
+	seq := r.ledger.tick()
 	for _, partition := range partitions {
 		// A partition that was marked again during the job has to start over.
 		if r.lost.has(partition) && r.recoveringSeqLocked(partition) < startSeq {

@@ -291,26 +291,19 @@ func (r *treeRepair) finishRepair() treeResult {
 		unexplained = leafSet{}
 	}
 	key := falseMismatch{replicaID{r.session.peer, c.partition}, c.n}
-	m.ledger.mu.Lock()
-	previous := m.ledger.falseMismatches[key]
-	repeated := previous.intersect(unexplained)
-	// Forget the history if there is no false mismatch, or if a rescan is about to be requested.
-	if unexplained.isEmpty() || !repeated.isEmpty() {
-		delete(m.ledger.falseMismatches, key)
-	} else {
-		m.ledger.falseMismatches[key] = unexplained
-	}
-	if !repeated.isEmpty() {
+	isRepeated := m.ledger.recordFalseMismatch(key, unexplained)
+	if isRepeated {
+		r.session.rescanMu.Lock()
 		r.session.toRescan = append(r.session.toRescan, c.partition)
+		r.session.rescanMu.Unlock()
 	}
-	m.ledger.mu.Unlock()
 	switch {
 	case unexplained.isEmpty() && r.peerRefused:
 		return resultReceived
 	case unexplained.isEmpty():
 		return resultEqual
 	}
-	if !repeated.isEmpty() {
+	if isRepeated {
 		m.stats.drift.Add(1)
 		// This is not a warning, because it happens while a node that lost its store is being
 		// refilled, and needs no action.

@@ -33,7 +33,7 @@ type scheduler struct {
 	ledger     *ledger
 	recovery   *recovery
 	rebalancer *rebalancer
-	peers      map[string]*peerState // by member; guarded by ledger.mu
+	peers      map[string]*peerState // by member; guarded by stateMu
 }
 
 // A peerState is the scheduler's state for one member.
@@ -136,12 +136,12 @@ func (m *Manager) Wake() {
 	if p := m.currentPlacement(); p != nil {
 		m.ledger.recordLiveness(p)
 	}
-	m.ledger.mu.Lock()
+	m.stateMu.Lock()
 	for _, state := range m.scheduler.peers {
 		state.resetBackoff()
 	}
 	m.floors.resetBackoff()
-	m.ledger.mu.Unlock()
+	m.stateMu.Unlock()
 	concurrent.Wake(m.jobSignal)
 }
 
@@ -171,8 +171,8 @@ func (m *Manager) runJob(ctx context.Context, p *placement, j job) {
 	} else {
 		err = m.runSession(ctx, j.member, j.partitions)
 	}
-	m.ledger.mu.Lock()
-	defer m.ledger.mu.Unlock()
+	m.stateMu.Lock()
+	defer m.stateMu.Unlock()
 	var minWait time.Duration
 	if lowOnSpace {
 		minWait = lowSpaceBackoff(time.Since(start))
@@ -184,8 +184,8 @@ func (m *Manager) runJob(ctx context.Context, p *placement, j job) {
 
 // setActive records whether a job with the member is running, so that the member gets no second job.
 func (sc *scheduler) setActive(member string, active bool) (wasActive bool) {
-	sc.ledger.mu.Lock()
-	defer sc.ledger.mu.Unlock()
+	sc.stateMu.Lock()
+	defer sc.stateMu.Unlock()
 	state := sc.peerStateLocked(member)
 	wasActive, state.active = state.active, active
 	return wasActive
@@ -212,7 +212,7 @@ func (sc *scheduler) prunePeersLocked(p *placement) {
 // Only Run calls chooseJob, so no other job can start for the chosen member in the meantime. A
 // concurrent call of Exchange is the exception, and only causes duplicate work.
 func (sc *scheduler) chooseJob(p *placement, now time.Time, nextRoutine *time.Time) (job, bool) {
-	sc.ledger.mu.Lock()
+	sc.stateMu.Lock()
 	usable := func(member string) bool {
 		state := sc.peerStateLocked(member)
 		return member != p.self && p.isUp(member) && state.mayStart(now)
@@ -228,7 +228,7 @@ func (sc *scheduler) chooseJob(p *placement, now time.Time, nextRoutine *time.Ti
 	if sc.cfg.Fenced() != nil && !sc.cfg.LowOnSpace() {
 		peers = nil // A read-only store cannot accept objects. The peers fetch what they lack in their own sessions.
 	}
-	sc.ledger.mu.Unlock()
+	sc.stateMu.Unlock()
 	if sc.cfg.LowOnSpace() && p.isCopying() {
 		if j, ok := sc.findSessionJob(p, peers, sc.isAwaitedLocked); ok {
 			return j, true
@@ -243,7 +243,7 @@ func (sc *scheduler) chooseJob(p *placement, now time.Time, nextRoutine *time.Ti
 	}
 	// For example, n2 coordinates a write that n3 misses, and then restarts. The dirty mark is
 	// lost, so all owners compare their replicas again.
-	if j, ok := sc.findSessionJob(p, peers, func(key replicaID) bool { return !sc.ledger.isVerifiedLocked(key) }); ok {
+	if j, ok := sc.findSessionJob(p, peers, func(key replicaID) bool { return !sc.ledger.isVerified(key) }); ok {
 		return j, true
 	}
 	if now.Before(*nextRoutine) || len(peers) == 0 {
@@ -258,14 +258,14 @@ func (sc *scheduler) chooseJob(p *placement, now time.Time, nextRoutine *time.Ti
 // its turn has come. Among equals, it picks the peer with the least recently verified partition.
 // Taking turns keeps a peer whose sessions always fail from blocking the others.
 func (sc *scheduler) nextRoutinePeer(p *placement, peers []string, now time.Time) string {
-	sc.ledger.mu.Lock()
-	defer sc.ledger.mu.Unlock()
+	sc.stateMu.Lock()
+	defer sc.stateMu.Unlock()
 	// oldest returns the least recent verification of a partition that is shared with the member,
 	// or zero if some partition has never been verified.
 	oldest := func(member string) time.Time {
 		at := now
 		for _, id := range p.shared[member] {
-			if v := sc.ledger.verified[replicaID{member, id.partition}].at; v.Before(at) {
+			if v := sc.ledger.verificationOf(replicaID{member, id.partition}).at; v.Before(at) {
 				at = v
 			}
 		}
@@ -284,10 +284,10 @@ func (sc *scheduler) nextRoutinePeer(p *placement, peers []string, now time.Time
 
 // findSessionJob returns a job for the first of the peers that has replicas for which wantedLocked
 // is true. The job covers all such partitions that have valid local trees and do not wait for this
-// node's zone. wantedLocked is called with ledger.mu held.
+// node's zone. wantedLocked is called with stateMu held.
 func (sc *scheduler) findSessionJob(p *placement, peers []string, wantedLocked func(replicaID) bool) (job, bool) {
-	sc.ledger.mu.Lock()
-	defer sc.ledger.mu.Unlock()
+	sc.stateMu.Lock()
+	defer sc.stateMu.Unlock()
 	// One session covers all wanted partitions of a member, so that they share its requests.
 	for _, member := range peers {
 		var list []uint16
@@ -314,21 +314,20 @@ func (sc *scheduler) findSessionJob(p *placement, peers []string, wantedLocked f
 // isUrgentLocked reports whether a replica must be compared ahead of others, because it is dirty or
 // this node is waiting for its objects.
 func (sc *scheduler) isUrgentLocked(key replicaID) bool {
-	_, dirty := sc.ledger.dirty[key]
-	return dirty || sc.isAwaitedLocked(key)
+	return sc.ledger.isDirty(key) || sc.isAwaitedLocked(key)
 }
 
 // isAwaitedLocked reports whether this node must still receive the objects of a replica, either to
 // recover the partition or for a membership change.
 func (sc *scheduler) isAwaitedLocked(key replicaID) bool {
-	return sc.recovery.recovering.has(key.partition) && sc.ledger.verified[key].receivedSeq <= sc.recovery.recoveringSeqLocked(key.partition) ||
+	return sc.recovery.recovering.has(key.partition) && sc.ledger.verificationOf(key).receivedSeq <= sc.recovery.recoveringSeqLocked(key.partition) ||
 		sc.rebalancer.needsCopyFromLocked(key)
 }
 
 // needsObjectsFrom reports whether this node needs the objects of a replica, either to recover the
 // partition or to become its next owner.
 func (sc *scheduler) needsObjectsFrom(key replicaID) bool {
-	sc.ledger.mu.Lock()
-	defer sc.ledger.mu.Unlock()
+	sc.stateMu.Lock()
+	defer sc.stateMu.Unlock()
 	return sc.recovery.recovering.has(key.partition) || sc.rebalancer.needsCopyFromLocked(key)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -71,7 +72,8 @@ type session struct {
 	startSeq           uint64 // ledger.seq when the session started
 	startedAt          time.Time
 	comparisons        []*comparison
-	toRescan           []uint16 // partitions with a repeated false mismatch; guarded by ledger.mu
+	toRescan           []uint16 // partitions with a repeated false mismatch; guarded by rescanMu
+	rescanMu           sync.Mutex
 	peerRefusesObjects atomic.Bool
 	peerLacksHistory   atomic.Bool // the peer's release does not serve cluster.KindHistory
 	link               *linkWindow // nil if the peer is in this node's zone
@@ -118,11 +120,11 @@ func (m *Manager) runSession(ctx context.Context, member string, only []uint16) 
 	if len(s.comparisons) == 0 {
 		return fmt.Errorf("antientropy: this node shares none of the requested partitions with %q", member)
 	}
-	m.ledger.mu.Lock()
+	m.stateMu.Lock()
 	// The session can clear only the dirty and recovering marks from before this moment. A later
 	// mark may concern a partition that it has already compared.
-	s.startSeq, s.startedAt = m.ledger.tickLocked(), time.Now()
-	m.ledger.mu.Unlock()
+	s.startSeq, s.startedAt = m.ledger.tick(), time.Now()
+	m.stateMu.Unlock()
 	// The counters include concurrent sessions, so the logged numbers may be too high.
 	localBefore, remoteBefore := m.stats.repairedLocal.Load(), m.stats.repairedRemote.Load()
 	err := s.run(ctx)
@@ -223,10 +225,10 @@ func (c *comparison) lacksMostKeys() bool { return c.localCount*4 < c.peerCount 
 // are only logged, because the peer expires an idle session, and finds a wrong tree in its own
 // sessions.
 func (s *session) sendEnd(ctx context.Context) {
-	s.manager.ledger.mu.Lock()
+	s.rescanMu.Lock()
 	// Concurrent repairs append to the list under the lock.
 	rescan := s.toRescan
-	s.manager.ledger.mu.Unlock()
+	s.rescanMu.Unlock()
 	if len(rescan) > 0 {
 		if _, err := s.callPeer(ctx, cluster.KindRescan, encodeRescan(s.ringVersion, rescan)); err != nil {
 			s.manager.log.Debug("could not request a partition rescan from the peer", "peer", s.peer, "err", err)

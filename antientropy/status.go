@@ -35,15 +35,14 @@ type Status struct {
 // Status returns the current state. Its cost is proportional to the number of partitions times the
 // number of owners.
 func (m *Manager) Status() Status {
-	// Partitions have their own locks, so count them before locking mu.
+	// Partitions have their own locks, so count them before locking stateMu.
 	p := m.currentPlacement()
 	s := Status{Unsure: m.recovery.countRecovering(p), Rebuilding: m.trees.countRebuilding(p)}
-	m.ledger.mu.Lock()
-	defer m.ledger.mu.Unlock()
-	m.ledger.fillVerifiedLocked(&s, p)
-	for key, mark := range m.ledger.dirty {
-		s.Dirty = append(s.Dirty, Pair{key.partition, key.member, mark.since})
-	}
+	m.ledger.fillVerified(&s, p)
+	s.Dirty = m.ledger.dirtyPairs()
+
+	m.stateMu.Lock()
+	defer m.stateMu.Unlock()
 	for member, peer := range m.scheduler.peers {
 		if peer.active {
 			s.Active = append(s.Active, member)
@@ -65,11 +64,9 @@ func (m *Manager) Status() Status {
 // owner, in sessions that started at or after that time. It returns the zero time if some pair has never been.
 func (m *Manager) ComparedSince() time.Time {
 	p, since := m.currentPlacement(), time.Now()
-	m.ledger.mu.Lock()
-	defer m.ledger.mu.Unlock()
 	for _, partition := range p.ownedPartitions() {
 		for _, member := range p.otherOwners(partition) {
-			if at := m.ledger.verified[replicaID{member, partition}].startedAt; at.Before(since) {
+			if at := m.ledger.verificationOf(replicaID{member, partition}).startedAt; at.Before(since) {
 				since = at
 			}
 		}
@@ -93,17 +90,17 @@ func (ts *treeSet) countRebuilding(p *placement) (n int) {
 	return n
 }
 
-// fillVerifiedLocked lists in s.Verified when each owned partition was last verified with each
+// fillVerified lists in s.Verified when each owned partition was last verified with each
 // other owner. It counts the unverified pairs in s.Never, and sets s.Oldest to the earliest time,
 // which is zero if any pair is unverified.
-func (l *ledger) fillVerifiedLocked(s *Status, p *placement) {
+func (l *ledger) fillVerified(s *Status, p *placement) {
 	for _, partition := range p.ownedPartitions() {
 		for _, member := range p.otherOwners(partition) {
 			v := Pair{Partition: partition, Member: member}
 			// A session from before the last liveness change no longer proves anything, so At stays
 			// zero.
-			if key := (replicaID{member, partition}); l.isVerifiedLocked(key) {
-				v.At = l.verified[key].at
+			if key := (replicaID{member, partition}); l.isVerified(key) {
+				v.At = l.verificationOf(key).at
 			}
 			s.Verified = append(s.Verified, v)
 			if v.At.IsZero() {

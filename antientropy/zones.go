@@ -76,9 +76,9 @@ func (sc *scheduler) waitsForOwnZoneLocked(p *placement, key replicaID) bool {
 	})
 }
 
-// waitsForOwnZone is waitsForOwnZoneLocked for callers that do not hold ledger.mu.
+// waitsForOwnZone is waitsForOwnZoneLocked for callers that do not hold stateMu.
 func (sc *scheduler) waitsForOwnZone(p *placement, key replicaID) bool {
-	sc.ledger.mu.Lock()
-	defer sc.ledger.mu.Unlock()
+	sc.stateMu.Lock()
+	defer sc.stateMu.Unlock()
 	return sc.waitsForOwnZoneLocked(p, key)
 }
