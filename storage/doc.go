@@ -13,26 +13,55 @@
 //
 // # Files
 //
-//	store.go, config.go       the API; metadata.go: the work of Open
-//	queue.go, committer.go    the write path; then apply.go, batch.go, batchwriter.go, writer.go
-//	staging.go, blobwriter.go the files of very large records, for which other writes do not wait
-//	ingest.go                 copied partitions, which are written as tables; ingest_batch.go installs those
-//	read.go, cache.go         the read path; scan.go, names.go, getmany.go: range reads
-//	stubs.go, stubtable.go    the clocks with which an overwrite reads no value
-//	observer.go               notifications of commits and of corruption (corruption.go)
-//	hints.go, dedup.go        the space limit for hints; the detection of retried writes
-//	failure.go, space.go      disk failures; read-only mode on a full disk
-//	hang.go                   a disk that stops responding, and resumes
-//	coldwrites.go             writes whose record is not in memory; repairreads.go: their limit for repairs
-//	preload.go                parallel disk reads for lists and queries
-//	internal/derived          secondary indexes and change logs; derived.go: their API
-//	internal/blob             large records in files of their own; blobs.go: which records get one
-//	internal/codec            the format of database keys and values
-//	internal/engine           Badger, with compactions, the free-space reserve and the scrub of tables
-//	internal/guard, salvage   the guards that make an unpatched Badger safe; the repair of corrupt files
-//	internal/paging           reads that wait for the disk
-//	internal/sector           tells a bad sector from a disk fault that passes
-//	internal/lsm, disk        Badger's options; syncing its write-ahead log
+// The API:
+//
+//	store.go, config.go, errors.go    the methods, their settings and their errors
+//	metadata.go, actors.go            the work of Open; actor ids across restarts
+//	observer.go, stats.go             notifications of commits and of corruption; counters
+//	deprecated.go                     the former names of some exported identifiers
+//
+// The write path, in its order:
+//
+//	queue.go, committer.go            the operations, and the goroutine that orders them
+//	apply.go, batch.go                what an operation does to its record in memory
+//	update.go, legacy_counter.go      the same for data types
+//	register.go                       the same for linearizable keys
+//	dedup.go, dedup_recent.go         the detection of retried writes
+//	hints.go, space.go                the space limit for hints; read-only mode on a full disk
+//	batchwriter.go, writer.go         the database entries of a batch, and their sync
+//
+// What keeps writes from waiting for each other:
+//
+//	held.go                           the order of the writes whose key waits outside the batches
+//	staging.go, blobwriter.go         such keys with a very large record, whose file is being written
+//	coldwrites.go, repairreads.go     such keys whose record is being read; that limit for repairs
+//	prefetch.go, parallel.go          work on the records of one batch, spread over goroutines
+//	stubs.go, stubtable.go            the clocks with which an overwrite reads no value
+//	ingest.go, ingest_batch.go        copied or restored ranges, which are written as tables
+//
+// Reads:
+//
+//	read.go, cache.go, digests.go     one record, and the caches of records and of digests
+//	scan.go, names.go, getmany.go     ranges of records, ranges of names, and many given keys
+//	derived.go, peek.go               the API of indexes and change logs; records for queries
+//	preload.go                        overlapping disk reads for all of those but single records
+//
+// Faults:
+//
+//	failure.go, hang.go               a disk that fails; a disk that stops responding, and resumes
+//	corruption.go                     corrupt blocks and records
+//
+// The packages below:
+//
+//	internal/engine                   Badger, with compactions, the free-space reserve and scrubs
+//	internal/codec                    the format of database keys and values
+//	internal/derived                  secondary indexes and change logs
+//	internal/blob                     large records in files; blobs.go: which records get one
+//	internal/guard                    the guards that make an unpatched Badger safe
+//	internal/salvage                  the repair of corrupt files
+//	internal/sector                   tells a bad sector from a disk fault that passes
+//	internal/paging                   disk reads that do not block a processor of Go's scheduler
+//	internal/lsm, internal/disk       Badger's options; syncing its write-ahead log
 //
 // To store a new kind of entry, declare a [Keyspace]. To follow commits, add an [Observer].
 //

@@ -10,18 +10,10 @@ import "slices"
 //	batch writer              | commit b   | commit c   | commit d and the reference to A's file
 //
 // Records leave and join only when a batch is submitted. All earlier batches are durable then, and no later batch is open.
-// Operations on other keys overtake a staged record, but these do not:
-//   - An operation on the same key is held until the record has joined a batch.
-//   - An operation without a key, such as a snapshot, waits until no record is staged (see committer.mustWait). No record
-//     leaves a batch that has such an operation. An opAwait waits only for the earlier operations, and is in no batch.
+// heldOps says which operations overtake a staged record. No record leaves a batch that has an
+// operation without a key.
 //
 // The store-wide promises stay in the first batch, because they may become durable before their records.
-
-// stagedRecord holds the operations of a record that has left its batch.
-type stagedRecord struct {
-	applied []*op // the operations that complete when the record is durable
-	held    []*op // later operations on the key, which have not been applied
-}
 
 // diskBytes returns the record's share of batch.bytes.
 func (r *batchRecord) diskBytes() int64 { return r.size + r.indexBytes }
@@ -39,41 +31,36 @@ type staging struct {
 	// records stay in their batch, which slows down all writes.
 	maxMemory int64
 
-	byKey                     map[Key]*stagedRecord
+	applied                   map[Key][]*op  // by staged key: the operations that complete when its record is durable
 	waiting, writing, written []*batchRecord // before, at and after the blob writer
 	memory, diskBytes         int64
 }
 
 func newStaging(maxMemory int64, wants func(*batchRecord) bool) *staging {
-	return &staging{wants: wants, maxMemory: maxMemory, byKey: map[Key]*stagedRecord{}}
+	return &staging{wants: wants, maxMemory: maxMemory, applied: map[Key][]*op{}}
 }
 
-func (g *staging) isEmpty() bool { return len(g.byKey) == 0 }
+func (g *staging) isEmpty() bool { return len(g.applied) == 0 }
 
-// hold keeps o for later if the record of its key is staged, and reports whether it did.
-func (g *staging) hold(o *op) bool {
-	staged := g.byKey[o.key]
-	if staged == nil {
-		return false
-	}
-
-	o.prefetched = prefetched{}
-	staged.held = append(staged.held, o)
-	return true
+func (g *staging) has(k Key) bool {
+	_, isStaged := g.applied[k]
+	return isStaged
 }
 
 // takeFrom moves the very large records and their operations out of b, which is about to be submitted.
-func (g *staging) takeFrom(b *batch) {
+// It returns their keys.
+func (g *staging) takeFrom(b *batch) (keys []Key) {
 	if b.err != nil || !slices.ContainsFunc(b.dirty, g.wants) {
-		return
+		return nil
 	}
 	if slices.ContainsFunc(b.ops, func(o *op) bool { return !o.hasRecord() }) {
-		return
+		return nil
 	}
 
 	for _, r := range b.dirty {
 		if g.wants(r) && g.memory < g.maxMemory {
-			g.byKey[r.key] = &stagedRecord{}
+			keys = append(keys, r.key)
+			g.applied[r.key] = nil
 			g.waiting = append(g.waiting, r)
 			g.memory += r.memoryBytes()
 			g.diskBytes += r.diskBytes()
@@ -83,13 +70,14 @@ func (g *staging) takeFrom(b *batch) {
 		}
 	}
 	for _, o := range b.ops {
-		if staged := g.byKey[o.key]; staged != nil {
-			staged.applied = append(staged.applied, o)
+		if g.has(o.key) {
+			g.applied[o.key] = append(g.applied[o.key], o)
 		}
 	}
 
-	b.dirty = slices.DeleteFunc(b.dirty, func(r *batchRecord) bool { return g.byKey[r.key] != nil })
-	b.ops = slices.DeleteFunc(b.ops, func(o *op) bool { return g.byKey[o.key] != nil })
+	b.dirty = slices.DeleteFunc(b.dirty, func(r *batchRecord) bool { return g.has(r.key) })
+	b.ops = slices.DeleteFunc(b.ops, func(o *op) bool { return g.has(o.key) })
+	return keys
 }
 
 // startWriting returns the next records for the blob writer. It returns none if the blob writer is busy.
@@ -126,21 +114,21 @@ func (g *staging) finishWriting() {
 	g.writing = nil
 }
 
-// returnTo moves the written records and their operations into b, which is about to be submitted. It returns the
-// operations that were held for those records.
-func (g *staging) returnTo(b *batch) (held []*op) {
+// returnTo moves the written records and their operations into b, which is about to be submitted. It returns
+// their keys.
+func (g *staging) returnTo(b *batch) (keys []Key) {
 	for _, r := range g.written {
-		staged := g.byKey[r.key]
-		delete(g.byKey, r.key)
 		g.memory -= r.memoryBytes()
 		g.diskBytes -= r.diskBytes()
 
 		b.records[r.key] = r
 		b.dirty = append(b.dirty, r)
-		b.ops = append(b.ops, staged.applied...)
+		b.ops = append(b.ops, g.applied[r.key]...)
 		b.bytes += r.diskBytes()
-		held = append(held, staged.held...)
+
+		delete(g.applied, r.key)
+		keys = append(keys, r.key)
 	}
 	g.written = nil
-	return held
+	return keys
 }
