@@ -191,6 +191,9 @@ func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 		record = record.MergeAfterSetBack(vclock.Object{Clock: read.Unmarked()}, s.actors)
 	}
 	record.Object = crdt.WithoutDeletesOf(record.Object, &o.write)
+	if o.key.Hint != "" {
+		record = s.hintActors.Continue(record, o.write.Context, s.actors.Last().Run)
+	}
 	after := record.Put(o.write, s.actors)
 	if after, o.err = s.cancelLegacyCounter(b, r, o, after); o.err != nil {
 		return
@@ -314,8 +317,8 @@ func (s *Store) detectRollback(r vclock.Record, o vclock.Object) bool {
 
 // applyDrop deletes the record if its digest equals the drop's digest. The actor is deleted with
 // the record, so a later put uses a fresh actor. An actor that outlived its clock would assign its
-// first dot again. applyDrop stores the outcome in o.dropped and o.err, and can fail for lack of
-// disk space.
+// first dot again. Only a hint's actor may continue (see package hintactors). applyDrop stores the
+// outcome in o.dropped and o.err, and can fail for lack of disk space.
 //
 //	record    digest of the drop   outcome
 //	corrupt   0                    deleted, and its bytes are quarantined
@@ -340,6 +343,9 @@ func (s *Store) applyDrop(b *batch, r *batchRecord, o *op) {
 		b.bytes += markers
 		o.dropped = true
 		s.keepPromiseOfDropped(b, r.record)
+		if o.key.Hint != "" {
+			s.hintActors.Remember(r.record, s.actors.Last().Run)
+		}
 		s.setRecord(b, r, vclock.Record{})
 	default:
 		o.dropped = r.record.Object.Missing()

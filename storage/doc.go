@@ -57,6 +57,7 @@
 //	internal/codec                    the format of database keys and values
 //	internal/derived                  secondary indexes and change logs
 //	internal/blob                     large records in files; blobs.go: which records get one
+//	internal/hintactors               the actors of delivered hints, which later hints may continue
 //	internal/guard                    the guards that make an unpatched Badger safe
 //	internal/salvage                  the repair of corrupt files
 //	internal/sector                   tells a bad sector from a disk fault that passes

@@ -17,6 +17,7 @@ import (
 	"cartwheel/storage/internal/codec"
 	"cartwheel/storage/internal/derived"
 	"cartwheel/storage/internal/engine"
+	"cartwheel/storage/internal/hintactors"
 	"cartwheel/storage/internal/lsm"
 	"cartwheel/vclock"
 )
@@ -53,6 +54,7 @@ type Store struct {
 
 	// After Open, only the committer's goroutine uses these fields.
 	actors        *vclock.Actors
+	hintActors    hintactors.Table
 	acceptor      register.Acceptor
 	clock         vclock.HybridClock
 	slowReads     slowReads

@@ -1,0 +1,59 @@
+package storage
+
+import (
+	"testing"
+
+	"cartwheel/vclock"
+)
+
+// deliverHint stores a write as a hint and drops the hint, as its delivery does.
+func deliverHint(t *testing.T, s *Store, k Key, w vclock.Write) vclock.Object {
+	t.Helper()
+	o := mustPut(t, s, k, w)
+	mustDrop(t, s, k, o.Digest(), true)
+	return o
+}
+
+func TestDeliveredHintsShareAnActor(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
+
+	var last vclock.Object
+	for _, owner := range []string{"a", "a", "b", "a"} {
+		last = deliverHint(t, s, hint(owner, "k"), vclock.Write{Context: last.Clock, Value: []byte(owner)})
+	}
+
+	if len(last.Clock) != 1 || last.Clock[0].Counter != 4 {
+		t.Errorf("four outages have left the clock %v, want one actor with four dots", last.Clock)
+	}
+	if o := mustGet(t, s, hint("a", "k")); !o.Missing() || len(s.Hints()) != 0 {
+		t.Errorf("the delivered hint reads as %q, and the pending hints are %+v", values(o), s.Hints())
+	}
+}
+
+func TestOldContextDoesNotContinueTheActorOfAHint(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	k := hint("a", "k")
+	first := deliverHint(t, s, k, blindWrite("first"))
+
+	owner := first
+	for _, value := range []string{"second", "third"} {
+		o := deliverHint(t, s, k, vclock.Write{Context: first.Clock, Value: []byte(value)})
+		owner, _ = vclock.Merge(owner, o)
+	}
+
+	if got := values(owner); got != "second,third" || owner.Conflicts() != 0 {
+		t.Errorf("the owner has %q with %d reused dots, want both concurrent writes and none", got, owner.Conflicts())
+	}
+}
+
+func TestOnlyOneHintContinuesAnActor(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	first := deliverHint(t, s, hint("a", "k"), blindWrite("first"))
+
+	w := vclock.Write{Context: first.Clock, Value: []byte("next")}
+	forA := mustPut(t, s, hint("a", "k"), w).Siblings[0].Dot
+	forB := mustPut(t, s, hint("b", "k"), w).Siblings[0].Dot
+	if forA == forB {
+		t.Errorf("two writes have the dot %v", forA)
+	}
+}

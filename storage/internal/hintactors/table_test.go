@@ -1,0 +1,50 @@
+package hintactors
+
+import (
+	"math"
+	"testing"
+
+	"cartwheel/internal/data/crdt"
+	"cartwheel/vclock"
+)
+
+const testRun = 1
+
+func isContinued(table *Table, delivered vclock.Record) bool {
+	return table.Continue(vclock.Record{}, delivered.Object.Clock, testRun).Actor == delivered.Actor
+}
+
+func TestNewActorsDisplaceOldOnes(t *testing.T) {
+	const capacity = math.MaxUint16 + 1
+	var table Table
+	var hints []vclock.Record
+	actors := vclock.NewActors(testRun)
+	for range capacity + 1 {
+		hint := vclock.Record{}.Put(vclock.Write{}, actors)
+		table.Remember(hint, testRun)
+		hints = append(hints, hint)
+	}
+
+	if got := len(table.lastDots); got != capacity {
+		t.Errorf("the table has %d dots, want %d", got, capacity)
+	}
+	for i, want := range map[int]bool{0: false, 1: true, capacity: true} {
+		if got := isContinued(&table, hints[i]); got != want {
+			t.Errorf("the actor of hint %d continues: %v, want %v", i, got, want)
+		}
+	}
+}
+
+func TestSomeActorsAreNotRemembered(t *testing.T) {
+	state := vclock.Write{ContentType: crdt.Counter.ContentType()}
+	for name, hint := range map[string]vclock.Record{
+		"a data type":    vclock.Record{}.Put(state, vclock.NewActors(testRun)),
+		"an earlier run": vclock.Record{}.Put(vclock.Write{}, vclock.NewActors(testRun+1)),
+	} {
+		var table Table
+		table.Remember(hint, testRun)
+		if isContinued(&table, hint) {
+			t.Errorf("the actor of %s continues", name)
+		}
+	}
+}
