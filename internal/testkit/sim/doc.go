@@ -19,6 +19,7 @@
 //	recovery*.go  recovery histories
 //	busy*.go      busy keys, and outages of their forwarding node
 //	copies*.go    the copy phase
+//	flapping.go   the flapping phase
 //	freshness.go  a bucket's quorums, at the distances of distances.go
 //	pairs*.go     pair histories
 //	zones.go      zone histories
@@ -118,6 +119,12 @@
 //   - A node stores a repeat of a forwarded write only after it has read a majority of the owners, none of which knew the write.
 //   - The replaced write does not return, and the last write stays. The exceptions in docs/concepts/guarantees.md are counted,
 //     but only if a write has two dots, the first invariant holds for that write, and the calls show the exception's cause.
+//
+// # Flapping links
+//
+// With the [Mixed] workload, every tenth history ends with ten flaps in a new cluster of five nodes (flapping.go). Each flap
+// separates three keys' owners from their fallback nodes, and a client writes on each side. The owners must then have exactly
+// the values that no write has replaced. If the clients read before each flap, a key may have at most one actor per node.
 //
 // # Copied partitions
 //

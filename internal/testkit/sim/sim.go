@@ -37,6 +37,7 @@ type Outcome struct {
 	Abandoned      map[string]int // writes that followed an abandoned attempt, by their fate
 	Busy           map[string]int // what has happened to the busy keys
 	Copies         map[string]int // the steps, faults and records of the copy phase
+	Flapping       map[string]int // the flaps and writes of the flapping phase
 	Freshness      map[string]int // the trials of a bucket's quorums, by category
 	Overload       map[string]int // the waits and refusals of overload histories
 	Starts         map[string]int // by their decision about the actors; see startCounter
@@ -76,6 +77,7 @@ func (o *Outcome) add(p Outcome) {
 		o.Faults, o.Abandoned = map[string]int{}, map[string]int{}
 		o.Busy = map[string]int{}
 		o.Copies = map[string]int{}
+		o.Flapping = map[string]int{}
 		o.Overload = map[string]int{}
 		o.Starts = map[string]int{}
 		o.Freshness = map[string]int{}
@@ -83,6 +85,7 @@ func (o *Outcome) add(p Outcome) {
 	addCounts(o.Freshness, p.Freshness)
 	addCounts(o.Busy, p.Busy)
 	addCounts(o.Copies, p.Copies)
+	addCounts(o.Flapping, p.Flapping)
 	addCounts(o.Overload, p.Overload)
 	addCounts(o.Starts, p.Starts)
 	addCounts(o.Faults, p.Faults)
@@ -125,6 +128,9 @@ func Run(test testing.TB, seed uint64, workload Workload) (out Outcome) {
 	}
 	if workload == Mixed && seed%copySeedStep == 0 && !t.Failed() {
 		out.Copies = runCopies(t, seed)
+	}
+	if workload == Mixed && seed%flapSeedStep == flapSeedOffset && !t.Failed() {
+		out.Flapping = runFlapping(t, seed)
 	}
 	return out
 }

@@ -186,6 +186,7 @@ func TestHistories(t *testing.T) {
 	reportBusyKeys(t, total.Busy)
 	reportIngested(t, total.RepairStats.Ingested, histories, workload)
 	reportCopies(t, total.Copies)
+	reportFlapping(t, total.Flapping)
 	reportFreshness(t, total.Freshness, histories)
 	reportOverload(t, total.Overload)
 	reportZones(t, total.Zones)
