@@ -18,6 +18,9 @@ const (
 	maxShownBytes = 256 // of one key
 )
 
+const growthCauses = "keys grow with repeated restarts, network partitions (such as a flapping link), membership changes and " +
+	"lost replicas; see docs/develop/long-lived-keys.md"
+
 // AgedKey is a key that is approaching a limit. Its names are bytes, because they need not be UTF-8.
 type AgedKey struct {
 	Kind   string `json:"kind"` // the kind of the risk
@@ -53,10 +56,10 @@ func (rc *riskChecker) checkAgedKeys() {
 	}
 	rc.addIfAny(has(KindLargeDataType), Warning, KindLargeDataType,
 		"values of data types on %s have reached half of the size at which updates are refused",
-		"split each value or move it to a new key, and delete the old key; see docs/develop/long-lived-keys.md")
+		"split each value or move it to a new key, and delete the old key; "+growthCauses)
 	rc.addIfAny(has(KindLongContext), Warning, KindLongContext,
 		"keys on %s have contexts that are becoming too long for the header limits of proxies and clients",
-		"move each value to a new key, delete the old key, and find out whether a node restarts repeatedly; see docs/develop/long-lived-keys.md")
+		"move each value to a new key, and delete the old key; "+growthCauses)
 }
 
 func (c Cluster) agedKeys() (keys []AgedKey) {

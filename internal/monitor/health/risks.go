@@ -136,7 +136,7 @@ func (rc *riskChecker) checkDataSafety() {
 func (rc *riskChecker) checkLargeKeys() {
 	rc.addIfAny(func(r *Report) bool { return r.Setup.AgedKeys == nil && r.Setup.MaxClockEntries >= largeClock }, Warning, KindLongContext,
 		"%s wrote a key whose vector clock has "+strconv.Itoa(largeClock)+" or more entries, so its context may soon exceed the header limits of clients",
-		"move long-lived, often written values to new keys, and find out whether a node restarts repeatedly")
+		"move long-lived, often written values to new keys; "+growthCauses)
 	rc.addIfAny(func(r *Report) bool {
 		last := r.Setup.LastSiblingRefusal
 		return !last.IsZero() && r.Clock.Sub(last) < 24*time.Hour
