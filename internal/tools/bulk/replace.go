@@ -57,6 +57,10 @@ func (s *storer) fetchContextsTogether(ctx context.Context, items []*loadItem) {
 		} else {
 			i.useContextOf(s.client.Head(ctx, s.bucket.Key(i.key), client.GetOptions{Quorum: s.readQuorum()}))
 		}
+
+		if i.contextFetched {
+			s.contextsRead.Add(1)
+		}
 	}
 }
 

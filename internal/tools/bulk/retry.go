@@ -21,19 +21,31 @@ const (
 // storeInRounds repeats storeWithRetries while the items are refused and other records are stored. The other workers then
 // use up the node's batch slots or the rate limit, and a worker that backs off can lose to them for any length of time. It
 // returns the items that still have a transient error, and the start of the last round.
+//
+// With Replace, the reads of contexts count too, because those alone can use up a rate limit.
 func (l *Loader) storeInRounds(ctx context.Context, items []*loadItem) (pending []*loadItem, start time.Time) {
 	start = time.Now()
+	contextsAtStart := l.contextsRead()
 	for {
 		items = l.storeWithRetries(ctx, items)
 		mayRetry := len(items) > 0 && l.RetryFor > 0 && ctx.Err() == nil
-		if !mayRetry || !isRefusal(items[0].err) || !l.hasStoredSince(start) {
+		hasProgress := l.hasStoredSince(start) || l.contextsRead() > contextsAtStart
+		if !mayRetry || !isRefusal(items[0].err) || !hasProgress {
 			return items, start
 		}
-		start = time.Now()
+
+		start, contextsAtStart = time.Now(), l.contextsRead()
 		if timeutil.Sleep(ctx, max(retryAfter(items[0].err), initialBackoff)) != nil {
 			return items, start
 		}
 	}
+}
+
+func (l *Loader) contextsRead() int64 {
+	if l.storer == nil {
+		return 0
+	}
+	return l.storer.contextsRead.Load()
 }
 
 func (l *Loader) hasStoredSince(t time.Time) bool {

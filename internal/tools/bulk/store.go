@@ -24,6 +24,7 @@ type storer struct {
 	allowsSiblings   atomic.Bool          // true once the bucket is known to keep siblings
 	contextAccepted  atomic.Bool          // whether the cluster has accepted a context from the file
 	contextsRejected atomic.Int64         // number of contexts from the file that the cluster rejected
+	contextsRead     atomic.Int64         // number of contexts that were read in order to replace their keys
 }
 
 // siblingReaders is the maximum number of keys that are checked for siblings concurrently.
