@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -39,6 +40,23 @@ func TestReplacingLoadOutlastsARateLimit(t *testing.T) {
 		err := l.Run(t.Context(), numberedRecords(t, records))
 		if p := l.Progress(); err != nil || p.Stored != records {
 			t.Errorf("the load has stored %d of %d records: %v", p.Stored, records, err)
+		}
+	})
+}
+
+// The oldest page may have to wait until the limit has paid for all pages that are read ahead.
+func TestExportOutlastsARateLimit(t *testing.T) {
+	const records = 7000
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		c := newClient(startWithRateLimit(env, 25), nil)
+		l := bulk.Loader{Client: c, Bucket: bucketB(""), Explain: error.Error, FromFile: true, Clients: 1, Batch: 1000, RetryFor: time.Minute}
+		nodetest.Must(t, l.Run(t.Context(), numberedRecords(t, records)))
+		time.Sleep(time.Minute)
+
+		e := bulk.Exporter{Client: c, Bucket: bucketB(""), RetryFor: time.Minute, Out: recordfile.NewWriter(io.Discard)}
+		err := e.Run(t.Context())
+		if p := e.Progress(); err != nil || p.Keys != records {
+			t.Errorf("the export has written %d of %d keys: %v", p.Keys, records, err)
 		}
 	})
 }
