@@ -96,9 +96,11 @@ func extendSum(sum uint32, field []byte) uint32 {
 // requestID returns the id for a value of the record that ends at p. If the write replaces what the
 // load has read, context is the context of that read. Such a write repeats an earlier one only if
 // the key has not changed since, so several records of one key still take effect in their order.
+//
+// The id does not depend on p.sum, because the user may correct an earlier record before resuming.
 func (p ResumePoint) requestID(value int, context string) string {
 	b := make([]byte, 0, 128)
-	for _, n := range [...]uint64{p.run, uint64(p.records), uint64(p.sum), uint64(value)} {
+	for _, n := range [...]uint64{p.run, uint64(p.records), uint64(value)} {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}
 

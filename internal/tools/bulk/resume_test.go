@@ -150,3 +150,26 @@ func TestParseResumePoint(t *testing.T) {
 		}
 	}
 }
+
+// The records after a rejected one may already be stored, so its correction must not change their ids.
+func TestResumeAfterACorrectionStoresNothingTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const input = `{"key":"a","value":"bad"}` + "\n" + `{"key":"b","value":"2"}` + "\n"
+		bucket := newFakeBucket(1)
+		first := newResumingLoader(bucket, false, ResumePoint{})
+		first.StopOnError = true
+		if err := first.Run(t.Context(), newTestReader(t, strings.NewReader(input))); err == nil {
+			t.Fatal("the load has not stopped")
+		}
+
+		point, _, _ := first.ResumePoint()
+		corrected := strings.NewReader(strings.Replace(input, "bad", "good", 1))
+		if err := newResumingLoader(bucket, false, point).Run(t.Context(), newTestReader(t, corrected)); err != nil {
+			t.Fatal(err)
+		}
+
+		if want := map[string]int{"a": 1, "b": 1}; !maps.Equal(bucket.ids, want) {
+			t.Errorf("the keys have %v different writes, want %v", bucket.ids, want)
+		}
+	})
+}
