@@ -192,6 +192,8 @@ func (j *Job) keepPosition(path string, s *pageSender) (finish func(isComplete b
 		saved = position
 	}
 
+	save() // A position that findStart has refused must not outlast the first restored block.
+
 	stop := concurrent.Start(context.Background(), func(ctx context.Context) {
 		for timeutil.Sleep(ctx, saveInterval) == nil {
 			save()

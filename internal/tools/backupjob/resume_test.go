@@ -41,7 +41,8 @@ type fakeTarget struct {
 	failAfter  int  // if positive, the node rejects every page once it has this many blocks
 	mu         sync.Mutex
 	has        map[string]bool
-	sentBlocks int // without dry runs
+	sentBlocks int    // without dry runs
+	onStore    func() // if not nil, is called for each block that is stored
 }
 
 func (n *fakeTarget) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -63,6 +64,9 @@ func (n *fakeTarget) RoundTrip(r *http.Request) (*http.Response, error) {
 		if r.URL.Query().Get("dry_run") != "true" {
 			n.has[string(b.Packed)] = true
 			n.sentBlocks++
+			if n.onStore != nil {
+				n.onStore()
+			}
 		}
 	}
 
@@ -115,5 +119,32 @@ func TestRepeatedRestoreSkipsOnlyWhatThisClusterHasFinished(t *testing.T) {
 		if skips > 0 != c.wantsSkip {
 			t.Errorf("%s: %d of the repeats skipped blocks", name, skips)
 		}
+	}
+}
+
+// If this restore were killed after its first block, the next one would find that sample in the
+// cluster, and would trust the old position.
+func TestRefutedPositionIsDeletedBeforeAnythingIsRestored(t *testing.T) {
+	path := writeLongBackup(t)
+	target := &fakeTarget{cluster: "c", has: map[string]bool{}}
+	j := newJob(target)
+	j.StateDir = t.TempDir()
+
+	_, files, _, err := j.verifyAll(t.Context(), path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	positionPath := j.positionPath(files, backup.Report{Cluster: target.cluster})
+	if err := writePosition(positionPath, savedBlocks/2); err != nil {
+		t.Fatal(err)
+	}
+
+	target.onStore = sync.OnceFunc(func() {
+		if text, err := os.ReadFile(positionPath); err == nil {
+			t.Errorf("the position %s is still saved", text)
+		}
+	})
+	if err := j.Restore(t.Context(), path); err != nil || len(target.has) != savedBlocks {
+		t.Errorf("the cluster has %d blocks: %v", len(target.has), err)
 	}
 }
