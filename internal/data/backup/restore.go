@@ -220,7 +220,9 @@ func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, 
 	// reaped, the epoch has increased by now.
 	policy.currentEpoch = r.cfg.ReapEpoch(p)
 	policy.diverged = !policy.foreign && hasDiverged(r.savedRemoved, removedMembers(v.Ring), backupEpoch, policy.currentEpoch)
-	r.report.MissesDeletes = !policy.foreign && backupEpoch > policy.currentEpoch
+	if !policy.foreign && backupEpoch > policy.currentEpoch { // Another step must not reset the flag.
+		r.report.MissesDeletes = true
+	}
 	d := &delivery{items: make([][]cluster.Item, len(replicas)), wasSorted: make([]bool, len(replicas))}
 	d.isSorted = isEmpty && v.Supports(cluster.CapBulkJobs)
 	holders, hasItems := v.Ring.Holders(p, n), false

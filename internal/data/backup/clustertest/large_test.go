@@ -121,3 +121,31 @@ func TestEachOwnerPaysForItsPartOfRestoresAndDrops(t *testing.T) {
 		})
 	}
 }
+
+// Only the first partition of the page has a lower reap epoch than the backup.
+func TestPageReportsMissedDeletesOfAnyPartition(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1, nodetest.TwoPartitions)[0]
+		m.ReconfigureBackups(func(cfg *backup.Config) {
+			cfg.ReapEpoch = func(partition uint16) uint64 { return uint64(partition) }
+		})
+
+		var batches [2]archive.Batch
+		for i := range 20 {
+			k := m.StorageKey(numberedName(i))
+			batches[k.Partition].Add(archive.Entry{Name: k.Name, Object: nodetest.NewObject(1, 1, false)})
+		}
+
+		var codec archive.Codec
+		var blocks []archive.Block
+		for i := range batches {
+			block, err := codec.Pack(&batches[i], 1)
+			nodetest.Must(t, err)
+			blocks = append(blocks, block)
+		}
+
+		page, err := archive.Encode(archive.Header{Cluster: m.View().Ring.Realm()}, blocks...)
+		nodetest.Must(t, err)
+		nodetest.WantContains(t, m.Want(200, "POST", "/restore", string(page)), `"misses_deletes":true`)
+	})
+}
