@@ -6,8 +6,10 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -116,6 +118,22 @@ func TestScanFailsLikeOtherGetsWhileAnOwnerIsDown(t *testing.T) {
 					t.Errorf("%q: got %+v", query, got)
 				}
 			}
+		}
+	})
+}
+
+// A client may renew such a value before its result is sent, which must not then show it as expired.
+func TestScanLeavesAValueThatExpiresSoonToASingleRead(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1)[0]
+		keys := []ring.Key{{Bucket: "b", Key: "soon"}, {Bucket: "b", Key: "later"}}
+		for i, lifetime := range []time.Duration{5 * time.Second, time.Hour} {
+			m.PutExpiring(204, keys[i].Key, "v", time.Now().Add(lifetime).UTC().Format(time.RFC3339))
+		}
+
+		got := m.Coordinator().GetScanned(t.Context(), keys, quorum.Options{N: 1, R: 1, Timeout: 10 * time.Second})
+		if got[0] != nil || got[1] == nil {
+			t.Errorf("the results are %v", got)
 		}
 	})
 }

@@ -149,3 +149,22 @@ func TestPageReportsMissedDeletesOfAnyPartition(t *testing.T) {
 		nodetest.WantContains(t, m.Want(200, "POST", "/restore", string(page)), `"misses_deletes":true`)
 	})
 }
+
+// An owner checks a range with one seek, which must not overlook a record at either end.
+func TestRestoreSeesADeletedKeyAtTheEndsOfARange(t *testing.T) {
+	const keys = 5
+	for _, deleted := range []int{0, keys - 1} {
+		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+			m := env.StartCluster(1, func(c *node.Config) { c.Partitions = 1 })[0]
+			saved := vclock.Record{}.Put(vclock.Write{}, vclock.NewActors(1))
+			tombstone := saved.Put(vclock.Write{Context: saved.Object.Context(), Deleted: true, Time: 2}, vclock.NewActors(2)).Object
+			env.StoreObject(ring.Key{Bucket: "b", Key: numberedName(deleted)}, tombstone, m)
+
+			j := m.BackupJob()
+			nodetest.Must(t, j.RestoreStream(t.Context(), backupOf(t, keys)))
+			if counts := j.Progress().Counts; counts[backup.Deleted] != 1 {
+				t.Errorf("with key %d deleted, the outcomes are %v", deleted, counts)
+			}
+		})
+	}
+}
