@@ -65,9 +65,16 @@ func (c *Coordinator) GetScanned(ctx context.Context, keys []ring.Key, o Options
 		reads[i] = c.planScannedRead(shared.view, key, o)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, min(o.Timeout/4, maxScanTime)) // Get needs the rest.
+	scanCtx, cancel := context.WithTimeout(ctx, min(o.Timeout/4, maxScanTime)) // Get needs the rest.
 	defer cancel()
-	askOwners(ctx, shared.view, reads, o.Timeout+budgetSlack)
+	lateOwners := askOwners(scanCtx, shared.view, reads, o.Timeout+budgetSlack)
+
+	// A scan has no hedged read, so the next one must prefer other owners.
+	if ctx.Err() == nil {
+		for _, member := range lateOwners {
+			c.peers.forRing(shared.view.Ring)[member].recordReadFailure(c.peers.now())
+		}
+	}
 
 	usableUntil := time.Now().Add(2 * o.Timeout).UnixMilli()
 	for i, r := range reads {
@@ -128,8 +135,8 @@ type ownerScan struct {
 }
 
 // askOwners sends the calls of all reads, and stores the replies that arrive before ctx is done.
-// Only the caller's goroutine changes the reads.
-func askOwners(ctx context.Context, view *View, reads []*scannedRead, budget time.Duration) {
+// It returns the members that have not replied. Only the caller's goroutine changes the reads.
+func askOwners(ctx context.Context, view *View, reads []*scannedRead, budget time.Duration) (pending []int) {
 	scans := make([]ownerScan, len(view.Replicas))
 	for _, r := range reads {
 		if r == nil {
@@ -143,28 +150,31 @@ func askOwners(ctx context.Context, view *View, reads []*scannedRead, budget tim
 	}
 
 	arrivals := make(chan func(), len(scans)) // A late reply never blocks.
-	pending := 0
 	for member, scan := range scans {
 		owner, canScan := view.Replicas[member].(ScanReader)
 		if !canScan || len(scan.keys) == 0 {
 			continue
 		}
 
-		pending++
+		pending = append(pending, member)
 		share := MaxScannedBytes * int64(len(scan.keys)) / int64(len(reads))
 		owner.ReadScanned(ScanRead{Keys: scan.keys, MaxBytes: share, Budget: budget, Done: func(replies []*ReadReply) {
-			arrivals <- func() { scan.store(replies) }
+			arrivals <- func() {
+				scan.store(replies)
+				pending = slices.DeleteFunc(pending, func(m int) bool { return m == member })
+			}
 		}})
 	}
 
-	for ; pending > 0; pending-- {
+	for len(pending) > 0 {
 		select {
 		case store := <-arrivals:
 			store()
 		case <-ctx.Done():
-			return
+			return pending
 		}
 	}
+	return nil
 }
 
 func (s ownerScan) store(replies []*ReadReply) {

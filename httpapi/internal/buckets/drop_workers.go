@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/repair/throttle"
@@ -18,6 +19,8 @@ const (
 	// its delete, in which a last-write-wins bucket loses a client's write.
 	dropWorkers   = 4
 	dropGroupKeys = 32
+	// dropScanTimeout bounds that time if an owner is slow. A scan waits for a quarter of its timeout.
+	dropScanTimeout = 2 * time.Second
 	// dropChargeKeys is the number of keys for which a drop waits for the throttles at once.
 	dropChargeKeys = 256
 	// This node pays one unit of its throttle for coordinating the deletes of coordinatedPerUnit
@@ -119,7 +122,10 @@ func (d *drop) scanKeys(ctx context.Context, keys []ring.Key) []*quorum.GetResul
 	if !canScan || d.consistent {
 		return make([]*quorum.GetResult, len(keys))
 	}
-	return scanner.GetScanned(ctx, keys, d.options)
+
+	options := d.options
+	options.Timeout = min(options.Timeout, dropScanTimeout)
+	return scanner.GetScanned(ctx, keys, options)
 }
 
 // readKey returns the result of the scan if there is one, and otherwise reads the key.

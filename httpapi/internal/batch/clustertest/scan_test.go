@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -134,6 +135,30 @@ func TestScanLeavesAValueThatExpiresSoonToASingleRead(t *testing.T) {
 		got := m.Coordinator().GetScanned(t.Context(), keys, quorum.Options{N: 1, R: 1, Timeout: 10 * time.Second})
 		if got[0] != nil || got[1] == nil {
 			t.Errorf("the results are %v", got)
+		}
+	})
+}
+
+func TestScanWaitsForAFrozenOwnerOnlyOnce(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		keys := nodetest.NumberedKeys("k", 50)
+		send(nodes[0], batchPath+"?w=all", linesFor("put", keys, `,"value":"v"`))
+		env.Net.Pause(nodes[2].Host())
+		defer env.Net.Resume(nodes[2].Host())
+
+		var named []ring.Key
+		for _, key := range keys {
+			named = append(named, ring.Key{Bucket: "b", Key: key})
+		}
+		options := quorum.Options{R: 2, Timeout: 400 * time.Millisecond}
+		countUnread := func() int {
+			results := nodes[0].Coordinator().GetScanned(t.Context(), named, options)
+			return len(slices.DeleteFunc(results, func(r *quorum.GetResult) bool { return r != nil }))
+		}
+
+		if first, second := countUnread(), countUnread(); first == 0 || second > 0 {
+			t.Errorf("the first scan left %d keys unread, and the second %d", first, second)
 		}
 	})
 }
