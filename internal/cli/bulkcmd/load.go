@@ -67,7 +67,7 @@ merged, and a counter that has another value is reported as a failure unless you
 
 Temporary failures are retried without creating duplicates. Records that cannot be stored are listed
 at the end, and the exit code is then 1. The load stops if no record could be stored for the
-duration of --retry-for. A load that stops early prints the command that continues it.
+duration of --retry-for. It then prints the command that continues it, as it does after Ctrl-C.
 
 See docs/develop/import-export.md.`
 

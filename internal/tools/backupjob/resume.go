@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -28,6 +27,8 @@ import (
 
 const (
 	saveInterval = time.Second
+	// maxPositionAge ends the use of a position. A later restore is probably a new job.
+	maxPositionAge = 7 * 24 * time.Hour
 	// objectsPerSample is the distance between the sampled blocks within one file.
 	objectsPerSample = 1 << 20
 )
@@ -82,10 +83,13 @@ func (j *Job) findStart(ctx context.Context, path string, h archive.Header, file
 		return 0, false, nil
 	}
 
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
+	// A file that cannot be seen, for example without a home directory, was not written either.
+	info, statErr := os.Stat(path)
+	if isRecent := statErr == nil && time.Since(info.ModTime()) < maxPositionAge; !isRecent {
 		return 0, false, nil
 	}
+
+	text, err := os.ReadFile(path)
 	if err == nil {
 		start, err = strconv.ParseInt(string(text), 10, 64)
 	}

@@ -3,6 +3,7 @@ package backupjob
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"time"
 
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/backup/archive"
@@ -74,6 +76,16 @@ func (n *fakeTarget) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(body))}, err
 }
 
+func ageFiles(t *testing.T, dir string, age time.Duration) {
+	files, err := os.ReadDir(dir)
+	for _, f := range files {
+		err = errors.Join(err, os.Chtimes(filepath.Join(dir, f.Name()), time.Time{}, time.Now().Add(-age)))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestRepeatedRestoreSkipsOnlyWhatThisClusterHasFinished(t *testing.T) {
 	path := writeLongBackup(t)
 	for name, c := range map[string]struct {
@@ -85,6 +97,7 @@ func TestRepeatedRestoreSkipsOnlyWhatThisClusterHasFinished(t *testing.T) {
 		"other cluster":   {func(n *fakeTarget, _ *Job) { n.cluster = "other" }, false},
 		"data has gone":   {func(n *fakeTarget, _ *Job) { clear(n.has) }, false},
 		"other selection": {func(_ *fakeTarget, j *Job) { j.Bucket = "b" }, false},
+		"much later":      {func(_ *fakeTarget, j *Job) { ageFiles(t, j.StateDir, 8*24*time.Hour) }, false},
 		"with revive":     {func(_ *fakeTarget, j *Job) { j.Revive = true }, false},
 	} {
 		skips := 0
