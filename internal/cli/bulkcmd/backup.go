@@ -127,6 +127,9 @@ See docs/operate/backup.md.`,
 				}
 				return j.Restore(cmd.Context(), args[0])
 			})
+			if p := j.Progress(); j.StateDir != "" && !j.DryRun && p.Done > 0 && p.Done < p.Total {
+				output.Warn(cmd.ErrOrStderr(), "to continue the restore, run the same command again")
+			}
 			finished := err == nil || errors.Is(err, exit.Code(exit.Partial))
 			if c := j.Progress().Counts; finished && c[backup.Deleted]+c[backup.Reaped] > 0 {
 				output.Warn(cmd.ErrOrStderr(), `the keys listed as "deleted" or "reaped" were not restored, because they may have been deleted on purpose; `+
@@ -185,17 +188,20 @@ func runBackupJob(cmd *cobra.Command, remote *connect.Remote, j *backupjob.Job, 
 	j.Notify = func(text string) { output.Warn(stderr, "%s", output.Printable(text)) }
 	retrySuffix := func(p backupjob.Progress) string { return loadProgress{Retrying: p.Retrying}.retrySuffix() }
 	var estimator output.Estimator
-	describe := func(p backupjob.Progress, counts string) string {
+	describe := func(p backupjob.Progress, counts string, estimate func(done, total int64) string) string {
 		if p.Total == 0 && p.Verified > 0 {
 			return "verified " + output.Plural(p.Verified, "file")
 		}
-		return counts + estimator.Suffix(p.Done, p.Total)
+		if p.IsWaiting && p.Retrying == nil {
+			return counts + ", waiting; repair may be paused or throttled"
+		}
+		return counts + estimate(p.Done, p.Total)
 	}
-	line := func(p backupjob.Progress) string { return describe(p, format(p)) + retrySuffix(p) }
+	line := func(p backupjob.Progress) string { return describe(p, format(p), estimator.Suffix) + retrySuffix(p) }
 	stop := output.ShowProgress(stderr, line, func() (func(backupjob.Progress), func()) {
 		bar := output.NewBar(stderr, 100, progressbar.OptionSetWidth(20), progressbar.OptionSetPredictTime(false))
 		return func(p backupjob.Progress) {
-			bar.Describe(fmt.Sprintf("%s%.*s", describe(p, output.Plural(p.Objects, "object")), len(retryPrefix)+maxRetryErrorLen, retrySuffix(p)))
+			bar.Describe(fmt.Sprintf("%s%.*s", describe(p, output.Plural(p.Objects, "object"), estimator.TimeLeft), len(retryPrefix)+maxRetryErrorLen, retrySuffix(p)))
 			if p.Total > 0 {
 				_ = bar.Set64(100 * p.Done / p.Total) // a drawing error must not stop the job
 			}

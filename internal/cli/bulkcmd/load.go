@@ -30,10 +30,10 @@ const (
 	defaultBatch   = 100
 	maxBatch       = 1000 // the limit that nodes enforce
 
-	// From the size of such a file, or after this many records of a stream, a load says in advance
+	// From the size of such a file, or after this many records, a load says in advance
 	// how to continue it, because a killed process cannot.
-	longFileBytes     = 1 << 20
-	longStreamRecords = 1000
+	longFileBytes    = 1 << 20
+	longInputRecords = 1000
 
 	siblingCountTimeout = 5 * time.Second // limits the search for siblings after a load
 )
@@ -128,6 +128,7 @@ func newLoadCmd(remote *connect.Remote) *cobra.Command {
 				return err
 			}
 			l.Client, l.Bucket, l.FromFile = c, client.Bucket{Type: target.Type, Name: args[0]}, size >= 0
+			l.FileBytes = max(size, 0)
 			if l.Replace && !cmd.Flags().Changed("clients") {
 				l.Clients, l.MaxBatches = replaceClients, defaultClients
 			}
@@ -217,9 +218,9 @@ func inputName(file string) string {
 func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name string, size int64) error {
 	stderr := cmd.ErrOrStderr()
 	l.OnChunk = func() {
-		if size >= longFileBytes || size < 0 && l.Progress().Read > longStreamRecords {
+		if size >= longFileBytes || l.Progress().Read > longInputRecords {
 			point, _, _ := l.ResumePoint()
-			output.Warn(stderr, "if this load is killed, %s", formatResumeCommand(cmd, point))
+			output.WarnAboveProgress(stderr, "if this load is killed, %s", formatResumeCommand(cmd, point))
 			l.OnChunk = nil
 		}
 	}
@@ -265,6 +266,9 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name str
 		point = l.Resume
 	}
 	advice := s.reloadAdvice()
+	if errors.Is(err, bulk.ErrEarlierRecordsMissing) {
+		return fmt.Errorf("%s: %w", name, err)
+	}
 	if hasGaps || cmd.Context().Err() != nil {
 		output.Warn(stderr, "to continue the load, %s", formatResumeCommand(cmd, point))
 		advice = ""

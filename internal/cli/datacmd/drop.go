@@ -169,7 +169,7 @@ func DropWithProgress(cmd *cobra.Command, c *client.Client, bucket client.Bucket
 		progress.Store(&d)
 		if !knowsCutoff && d.Total >= longDropKeys && d.Dropped+d.Kept < d.Total {
 			knowsCutoff = true
-			output.Warn(cmd.ErrOrStderr(), "if this drop is killed, repeat the command with --before %s", d.Before.Format(time.RFC3339Nano))
+			output.WarnAboveProgress(cmd.ErrOrStderr(), "if this drop is killed, repeat the command with --before %s", d.Before.Format(time.RFC3339Nano))
 		}
 	}
 	if prefix == "" {

@@ -19,18 +19,25 @@ func (e *Estimator) Suffix(done, total int64) string {
 	if total <= 0 || done <= 0 {
 		return ""
 	}
+	return fmt.Sprintf(", %d%%%s", 100*min(done, total)/total, e.TimeLeft(done, total))
+}
+
+// TimeLeft is like Suffix without the percentage, which a progress bar shows by itself.
+func (e *Estimator) TimeLeft(done, total int64) string {
+	if total <= 0 || done <= 0 {
+		return ""
+	}
 	done = min(done, total)
 
 	if e.start.IsZero() || done < e.startDone {
 		e.start, e.startDone = time.Now(), done
 	}
 
-	percent := fmt.Sprintf(", %d%%", 100*done/total)
 	elapsed, progress := time.Since(e.start), done-e.startDone
 	if progress == 0 || elapsed < time.Second {
-		return percent
+		return ""
 	}
 
 	left := time.Duration(float64(elapsed) * float64(total-done) / float64(progress))
-	return fmt.Sprintf("%s, about %v left", percent, left.Round(time.Second))
+	return fmt.Sprintf(", about %v left", left.Round(time.Second))
 }

@@ -44,6 +44,14 @@ func ShowTextProgress(w io.Writer, text func() string) (stop func()) {
 	}, text)
 }
 
+// WarnAboveProgress is like [Warn], but first erases the progress display on a terminal.
+func WarnAboveProgress(w io.Writer, format string, args ...any) {
+	if IsTerminal(w) {
+		_, _ = io.WriteString(Unescaped(w), "\r\x1b[K") // Like Warn, this has nowhere to report an error.
+	}
+	Warn(w, format, args...)
+}
+
 // NewBar returns a progress bar that clears itself when it reaches total. A total of -1 gives a spinner.
 func NewBar(w io.Writer, total int64, options ...progressbar.Option) *progressbar.ProgressBar {
 	options = append(options, progressbar.OptionSetWriter(w), progressbar.OptionClearOnFinish(),

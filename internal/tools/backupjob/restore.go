@@ -150,7 +150,10 @@ func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, files []verif
 	if err != nil {
 		return err
 	}
-	j.updateProgress(func(p *Progress) { p.Done, p.Counts = start, map[backup.Outcome]int64{} })
+	j.updateProgress(func(p *Progress) {
+		p.Done, p.Counts = start, map[backup.Outcome]int64{}
+		j.lastReport = time.Now()
+	})
 
 	sender := j.newPageSender(ctx, h, first, start)
 	finishPosition := j.keepPosition(positionPath, sender)
@@ -207,6 +210,7 @@ func (j *Job) postRestoreWith(ctx context.Context, mode restoreMode, h archive.H
 func (j *Job) recordReport(report backup.Report) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	j.lastReport = time.Now()
 	for outcome, n := range report.Counts {
 		j.progress.Objects += n
 		j.progress.Counts[outcome] += n

@@ -104,6 +104,7 @@ type Loader struct {
 	GrowBatches bool               // send more than Batch records per request if the load is fast
 	RetryFor    time.Duration      // how long to retry transient errors; 0 disables retries
 	FromFile    bool               // the source is a regular file, so reading it never waits for a writer
+	FileBytes   int64              // the size of that file
 	StopOnError bool               // stop reading after the first failed record
 	Explain     func(error) string // formats the error of a record for the user
 	// Resume, unless it is the zero value, is the point from which the load continues an earlier one.
@@ -111,8 +112,9 @@ type Loader struct {
 	// OnChunk, if not nil, is called on Run's goroutine before records are sent.
 	OnChunk func()
 
-	read ResumePoint // follows the last record that was read; belongs to Run's goroutine
-	held *loadItem   // a record that was read, but belongs to the next chunk; likewise
+	read   ResumePoint  // follows the last record that was read; belongs to Run's goroutine
+	held   *loadItem    // a record that was read, but belongs to the next chunk; likewise
+	sample resumeSample // likewise
 
 	coordinator func(key string) string // clientCoordinator, unless a test has set it
 	store       storeFunc
@@ -174,7 +176,7 @@ func (l *Loader) Run(ctx context.Context, in Source) error {
 	l.mu.Unlock()
 
 	l.read = l.firstPoint()
-	if l.Resume != (ResumePoint{}) {
+	if l.isResumed() {
 		if err := l.skipLoaded(ctx, in); err != nil {
 			return err
 		}
@@ -204,12 +206,14 @@ func (l *Loader) Run(ctx context.Context, in Source) error {
 	err := l.dispatchChunks(ctx, in, chunks, large, batches)
 	close(chunks)
 	wg.Wait()
-	if err != nil {
-		return err
-	}
+
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.stopErr
+	err = cmp.Or(err, l.stopErr)
+	l.mu.Unlock()
+	if err == nil && l.isResumed() && l.storer != nil {
+		return l.checkSample(ctx)
+	}
+	return cmp.Or(err, ctx.Err())
 }
 
 // dispatchChunks reads chunks and sends them to the workers, until the input ends or the load
@@ -347,8 +351,8 @@ func (l *Loader) storeChunk(ctx context.Context, items []*loadItem) {
 	start := time.Now()
 	pending, lastRound := l.storeInRounds(ctx, items)
 	for _, i := range pending {
-		l.recordFailure(i.position, i.key, i.err)
-		if ctx.Err() == nil {
+		if ctx.Err() == nil { // An interrupted record is unfinished, and has not failed.
+			l.recordFailure(i.position, i.key, i.err)
 			l.stopIfStalled(lastRound, i.err)
 		}
 	}
@@ -389,7 +393,7 @@ func (l *Loader) countAttempt(items []*loadItem) (pending []*loadItem) {
 			if i.mayHaveSiblings {
 				candidates = append(candidates, i.key)
 			}
-		case isTransient(i.err):
+		case isTransient(i.err), errors.Is(i.err, context.Canceled):
 			pending = append(pending, i)
 		default:
 			l.recordFailure(i.position, i.key, i.err)

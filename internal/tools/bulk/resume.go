@@ -34,7 +34,12 @@ type ResumePoint struct {
 }
 
 func (p ResumePoint) String() string {
-	return fmt.Sprintf("%016x-%d-%08x-%d", p.run, p.records, p.sum, p.firstRejected)
+	return fmt.Sprintf("%016x-%d-%08x-%d", p.run, p.records, p.sum^p.fieldSum(), p.firstRejected)
+}
+
+// fieldSum is mixed into the checksum in the text, so that a typing error in any field is noticed.
+func (p ResumePoint) fieldSum() uint32 {
+	return extendSum(0, stabletext.Format("%d %d %d", p.run, p.records, p.firstRejected))
 }
 
 // ParseResumePoint is the inverse of [ResumePoint.String].
@@ -48,6 +53,7 @@ func ParseResumePoint(text string) (ResumePoint, error) {
 	}
 
 	p := ResumePoint{run: numbers[0], records: int64(numbers[1]), sum: uint32(numbers[2]), firstRejected: int64(numbers[3])}
+	p.sum ^= p.fieldSum()
 	if p.String() != text || p.run == 0 || p.firstRejected > p.records {
 		return ResumePoint{}, errors.New("the text is not one that an interrupted load has printed")
 	}
@@ -55,15 +61,24 @@ func ParseResumePoint(text string) (ResumePoint, error) {
 }
 
 // ErrOtherLoad means that [Loader.Resume] does not fit the input or the settings.
-var ErrOtherLoad = errors.New("the value of --resume belongs to a load with another input, bucket or flags, so nothing was stored; " +
-	"use the command that the interrupted load has printed, with unchanged input")
+var ErrOtherLoad = errors.New("nothing was stored, because the value of --resume is mistyped, or belongs to a load with another " +
+	"input, bucket or flags; copy the command that the interrupted load has printed, or load a changed input with --replace instead")
 
 var errRejectedEarlier = errors.New("the interrupted load could not store this record, and may have reported further ones")
+
+func (l *Loader) isResumed() bool { return l.Resume != ResumePoint{} }
 
 // firstPoint returns the point at the start of the input.
 func (l *Loader) firstPoint() ResumePoint {
 	p := ResumePoint{run: l.Resume.run}
-	p.sum = extendSum(0, stabletext.Format("%q %q %t", l.Bucket.Type, l.Bucket.Name, l.Replace))
+
+	// A record that is added or removed changes the ids of all later ones. After StopOnError, however,
+	// the user must be able to correct the failed record.
+	size := l.FileBytes
+	if l.StopOnError {
+		size = 0
+	}
+	p.sum = extendSum(0, stabletext.Format("%q %q %t %d", l.Bucket.Type, l.Bucket.Name, l.Replace, size))
 
 	for p.run == 0 {
 		var random [8]byte
@@ -157,6 +172,9 @@ func (l *Loader) readRecord(in Source) (recordfile.Record, error) {
 
 	l.read = l.read.after(&record)
 	l.updateReadPosition(in, record.Position, record.Key)
+	if err == nil && l.isResumed() {
+		l.sample.add(record.Key, l.read.records, l.Resume)
+	}
 	return record, err
 }
 

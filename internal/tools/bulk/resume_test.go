@@ -173,3 +173,26 @@ func TestResumeAfterACorrectionStoresNothingTwice(t *testing.T) {
 		}
 	})
 }
+
+func TestMistypedPointIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const input = `{"key":"a","value":"1"}` + "\n" + `{"key":"b","value":"2"}` + "\n"
+		first := newResumingLoader(newFakeBucket(1), false, ResumePoint{})
+		if err := first.Run(t.Context(), newTestReader(t, strings.NewReader(input))); err != nil {
+			t.Fatal(err)
+		}
+		point, _, _ := first.ResumePoint()
+		text := point.String()
+
+		for i := range text {
+			mistyped := text[:i] + "1" + text[i+1:]
+			from, err := ParseResumePoint(mistyped)
+			if err == nil {
+				err = newResumingLoader(newFakeBucket(1), false, from).Run(t.Context(), newTestReader(t, strings.NewReader(input)))
+			}
+			if (err == nil) != (mistyped == text) {
+				t.Errorf("%s in place of %s: got %v", mistyped, text, err)
+			}
+		}
+	})
+}
