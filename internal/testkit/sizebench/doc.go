@@ -40,4 +40,17 @@
 //	export CARTWHEEL_BENCH_KEYS=1000000 CARTWHEEL_BENCH_MILLIS=10000 CARTWHEEL_BENCH_DATA=/var/tmp/stores
 //	TMPDIR=/dev/shm CARTWHEEL_BENCH_LIMIT_SECONDS=300 go test -v -bench Replacement/light -benchtime 1x -timeout 0
 //	CARTWHEEL_BENCH_DISK=local CARTWHEEL_BENCH_VALUE_BYTES=100 go test -v -bench 'Restart|Join' -benchtime 1x -timeout 0
+//
+// BenchmarkBulkJobs runs load, load --replace and backup on three nodes in TMPDIR. It then runs
+// restore --fast into a new cluster, and export and drop after a restart each, which empties the
+// record caches. It checks the result of each job. The bucket has KEYS keys with values of
+// VALUE_BYTES. For each job, the benchmark prints the CPU time per key of all servers and of the
+// command, the bytes per key that the servers write to disk, the keys per second, and the command's
+// peak memory without mapped files. The servers' figures include the flushes and compactions after
+// the job, until the disk has been quiet for MILLIS. The BINARY and the BASELINE, if it is set, each
+// provide their own nodes and commands, and take turns. The summary has the medians of all ROUNDS,
+// and the BINARY's figures divided by the BASELINE's:
+//
+//	export CARTWHEEL_BENCH_KEYS=100000 CARTWHEEL_BENCH_VALUE_BYTES=1024 CARTWHEEL_BENCH_MILLIS=1000
+//	CARTWHEEL_BENCH_ROUNDS=3 go test -v -bench BulkJobs -benchtime 1x -timeout 0
 package sizebench
