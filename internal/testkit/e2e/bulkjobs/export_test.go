@@ -1,0 +1,64 @@
+package bulkjobs
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/testkit/e2e"
+)
+
+func TestInterruptedExport(t *testing.T) {
+	t.Parallel()
+	const (
+		bucket           = "exported"
+		keys             = 2000
+		keysWithSiblings = 500
+	)
+
+	c := startCluster(t)
+	c.load(t, bucket, recordLines(t, e2e.Records{}, keys), "--w=all")
+	c.load(t, bucket, recordLines(t, e2e.Records{Version: 1}, keysWithSiblings), "--w=all")
+
+	uninterrupted, traffic := c.runUninterrupted(t, "export", bucket)
+	want := uninterrupted.Stdout.String()
+	if lines := strings.Count(want, "\n"); lines != keys {
+		t.Fatalf("the uninterrupted export has %d lines, want %d", lines, keys)
+	}
+
+	forEachTrial(t, allFaults, func(t *testing.T, tr trial) {
+		p := c.startAndHold(t, tr, traffic, "export", bucket)
+		c.advanceUntil(t, p, "the export has written a line", func() error { return p.Stdout.CheckContains("\n") })
+		c.interrupt(t, tr.fault, p)
+
+		got := p.Stdout.String()
+		if tr.fault.endsCommand() {
+			var after string
+			if tr.fault == commandKilled {
+				got, after = cutAfterLastRecord(t, got)
+			} else {
+				after = lastPrinted(t, p, `To resume, use --after (.+)`)
+			}
+
+			rest := c.runLine(t, "cartwheel export "+bucket+" --after "+after, nil).Stdout.String()
+			if rest == "" {
+				t.Error("the export was interrupted only after its last key")
+			}
+			got += rest
+		}
+		expectSameLines(t, got, want)
+	})
+}
+
+// cutAfterLastRecord deletes an incomplete last line, and finds the last key, as the manual says.
+func cutAfterLastRecord(t *testing.T, export string) (complete, lastKey string) {
+	t.Helper()
+	end := strings.LastIndexByte(export, '\n')
+	start := strings.LastIndexByte(export[:end], '\n') + 1
+
+	var record struct{ Key string }
+	if err := json.Unmarshal([]byte(export[start:end]), &record); err != nil {
+		t.Fatal(err)
+	}
+	return export[:end+1], record.Key
+}
