@@ -25,7 +25,8 @@ const (
 	costColumns
 )
 
-var jobCostHeader = fmt.Sprintf("%11s %11s %11s %11s %11s", "server µs", "command µs", "disk bytes", "keys/s", "command MiB")
+var jobCostHeader = fmt.Sprintf("%11s %11s %11s %11s %11s",
+	"server µs", "command µs", "disk bytes", "keys/s", "command MiB")
 
 func (c jobCost) String() string {
 	return fmt.Sprintf("%11.1f %11.1f %11.0f %11.0f %11.1f",

@@ -120,6 +120,7 @@ func reportBulkSummary(binaries []bulkBinary) {
 			ratio := medianCost(binary.costs[job])[serverMicros] / medianCost(binary.costs[other])[serverMicros]
 			return fmt.Sprintf("%s takes %.2f times as much as %s", job, ratio, other)
 		}
-		report("CPU time of the %s's servers: %s, and %s", binary.name, compare("load --replace", "load"), compare("export", "backup"))
+		report("CPU time of the %s's servers: %s, and %s",
+			binary.name, compare("load --replace", "load"), compare("export", "backup"))
 	}
 }
