@@ -103,7 +103,7 @@ func (c *cluster) advanceUntil(t *testing.T, p *e2e.Process, condition string, c
 
 		err := check()
 		if err != nil {
-			c.relay.raiseLimit(relayChunkBytes / 4)
+			c.relay.raiseLimit(relayChunkBytes)
 		}
 		return err
 	})

@@ -2,6 +2,7 @@ package bulkjobs
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"path/filepath"
 	"regexp"
@@ -14,7 +15,7 @@ import (
 // Each trial restores into a new cluster, whose empty ranges receive their records as tables.
 func TestInterruptedRestore(t *testing.T) {
 	t.Parallel()
-	const keys = 1500
+	const keys = 4800 // A partition needs 128 KiB to become a table.
 	records := e2e.Records{Bucket: "saved"}
 	backup := filepath.Join(t.TempDir(), "backup")
 
@@ -26,6 +27,7 @@ func TestInterruptedRestore(t *testing.T) {
 	reference := startCluster(t)
 	_, traffic := reference.runUninterrupted(t, "restore", backup)
 	reference.expectRecords(t, records, keys)
+	reference.expectTables(t, keys)
 	reference.kill()
 
 	forEachTrial(t, allFaults, func(t *testing.T, tr trial) {
@@ -47,6 +49,22 @@ func TestInterruptedRestore(t *testing.T) {
 		if left := c.savedPositions(t); len(left) > 0 {
 			t.Errorf("the finished restore has left the positions %q", left)
 		}
+	})
+}
+
+// expectTables checks that a restore has written tables. Merged records would still be in the memtable.
+func (c *cluster) expectTables(t *testing.T, keys float64) {
+	t.Helper()
+	n := c.nodes[0]
+	if canIngest := n.Metric(t, "cartwheel_storage_unpatched") == 0; !canIngest {
+		return
+	}
+
+	e2e.Eventually(t, e2e.ShortTimeout, "the restored records are in tables", func() error {
+		if size := n.Metric(t, "cartwheel_storage_table_bytes"); size < keys*e2e.ValueBytes/2 {
+			return fmt.Errorf("the tables have %v bytes", size)
+		}
+		return nil
 	})
 }
 
