@@ -21,14 +21,19 @@ import (
 // callTimeout is how long a job waits for a member to accept a charge.
 const callTimeout = 2 * time.Second
 
-// receipt is the response to a request, which is a number of the throttle's units.
+type request struct {
+	Units int `json:"units"`
+	// AreWrites says that each unit will arrive as an ordinary write, which is then no client's.
+	AreWrites bool `json:"writes,omitempty"`
+}
+
 type receipt struct {
 	Counted int           `json:"counted"` // the caller must charge the other units again
 	Pause   time.Duration `json:"pause"`
 }
 
-var endpoint = rpc.Endpoint[int, receipt]{
-	Kind: cluster.KindCharge, Data: rpc.NoObjects, Request: rpc.JSON[int](), Response: rpc.JSON[receipt](),
+var endpoint = rpc.Endpoint[request, receipt]{
+	Kind: cluster.KindCharge, Data: rpc.NoObjects, Request: rpc.JSON[request](), Response: rpc.JSON[receipt](),
 }
 
 // Charger charges the throttles of members, and accepts their charges. All fields are required. It
@@ -41,13 +46,18 @@ type Charger struct {
 
 // Register registers the handler that charges this node's throttle.
 func (c *Charger) Register(server *rpc.Server) {
-	endpoint.Handle(server, func(_ context.Context, _ string, units int) (receipt, error) {
-		counted, pause := c.Throttle.CountReceived(units)
+	endpoint.Handle(server, func(_ context.Context, from string, q request) (receipt, error) {
+		counted, pause := c.Throttle.CountReceived(q.Units)
+
+		// The throttle never hears of the writes that this node coordinates for its own replica.
+		if v := c.View(); q.AreWrites && v != nil && from != v.UUID(v.Self) {
+			c.Throttle.ExpectWrites(counted)
+		}
 		return receipt{counted, pause}, nil
 	})
 }
 
-// Owners charges one unit for each key to each of its owners, as [Charger.Members] does.
+// Owners charges one unit for the write of each key to each of its owners, as [Charger.Members] does.
 func (c *Charger) Owners(ctx context.Context, keys []ring.Key) error {
 	v := c.View()
 	if v == nil {
@@ -63,16 +73,20 @@ func (c *Charger) Owners(ctx context.Context, keys []ring.Key) error {
 			}
 		}
 	}
-	return c.Members(ctx, units)
+	return c.chargeAll(ctx, units, true)
 }
 
 // Members charges units to the members with the given UUIDs, and blocks until each throttle allows
 // more work. This node pays for a member that does not accept its charge, because that member may
 // run an older release. Members fails only if ctx does not leave enough time.
 func (c *Charger) Members(ctx context.Context, units map[string]int) error {
+	return c.chargeAll(ctx, units, false)
+}
+
+func (c *Charger) chargeAll(ctx context.Context, units map[string]int, areWrites bool) error {
 	members := slices.Sorted(maps.Keys(units))
 	results := rpc.FanOut(ctx, members, 0, func(ctx context.Context, member string) (struct{}, error) {
-		return struct{}{}, c.chargeMember(ctx, member, units[member])
+		return struct{}{}, c.chargeMember(ctx, member, request{units[member], areWrites})
 	})
 
 	var errs []error
@@ -82,16 +96,16 @@ func (c *Charger) Members(ctx context.Context, units map[string]int) error {
 	return errors.Join(errs...)
 }
 
-func (c *Charger) chargeMember(ctx context.Context, member string, units int) error {
+func (c *Charger) chargeMember(ctx context.Context, member string, q request) error {
 	call := rpc.LimitEachCall(c.Call, callTimeout)
 
-	for units > 0 {
-		r, err := endpoint.Call(ctx, call, member, units)
+	for q.Units > 0 {
+		r, err := endpoint.Call(ctx, call, member, q)
 		if err != nil {
-			return c.Throttle.Wait(ctx, units)
+			return c.Throttle.Wait(ctx, q.Units)
 		}
 
-		units -= r.Counted
+		q.Units -= r.Counted
 		if err := timeutil.Sleep(ctx, r.Pause); err != nil {
 			return err
 		}

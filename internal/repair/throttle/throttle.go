@@ -65,6 +65,8 @@ type Throttle struct {
 		windowStart time.Duration // the start of the current window, relative to started
 	}
 
+	ownWrites expectedWrites
+
 	sent, received *rate.Limiter
 	limit          atomic.Pointer[operatorLimit] // nil until an operator sets a limit
 	checkAbort     func() error
@@ -109,7 +111,9 @@ func (t *Throttle) RecordLatency(took time.Duration) {
 // waits for its slowest replica, and if it does, its coordinator notices. Such a write therefore counts
 // as slow only when it is several times slower, which still keeps this node's queue from filling up.
 func (t *Throttle) RecordReplicaWrite(took time.Duration) {
-	t.RecordLatency(took / replicaWriteDivisor)
+	if !t.ownWrites.take(t.started) {
+		t.RecordLatency(took / replicaWriteDivisor)
+	}
 }
 
 // closeWindow ends the current window of latency measurements if it has lasted long enough, and
