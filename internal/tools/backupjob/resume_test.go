@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cartwheel/internal/data/backup"
@@ -48,6 +49,8 @@ type fakeTarget struct {
 }
 
 func (n *fakeTarget) RoundTrip(r *http.Request) (*http.Response, error) {
+	time.Sleep(time.Second) // In simulated time, earlier requests then finish first.
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	_, page, err := archive.ReadRestorePage(r.Body)
@@ -87,6 +90,10 @@ func ageFiles(t *testing.T, dir string, age time.Duration) {
 }
 
 func TestRepeatedRestoreSkipsOnlyWhatThisClusterHasFinished(t *testing.T) {
+	synctest.Test(t, testRepeatedRestore)
+}
+
+func testRepeatedRestore(t *testing.T) {
 	path := writeLongBackup(t)
 	for name, c := range map[string]struct {
 		change    func(*fakeTarget, *Job)

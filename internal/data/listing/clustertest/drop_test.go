@@ -25,7 +25,7 @@ func TestResumedDropKeepsNewKeys(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(4, func(c *node.Config) { c.Pace = throttle.Config{Floor: 60, Ceiling: 60} })
-		const keys = 500
+		const keys = 1000
 		var lines strings.Builder
 		for i := range keys {
 			fmt.Fprintf(&lines, `{"op":"put","key":"%d","value":"old"}`+"\n", i)
