@@ -49,7 +49,7 @@ type fakeTarget struct {
 }
 
 func (n *fakeTarget) RoundTrip(r *http.Request) (*http.Response, error) {
-	time.Sleep(time.Second) // In simulated time, earlier requests then finish first.
+	time.Sleep(time.Millisecond) // In simulated time, earlier requests then finish first.
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
