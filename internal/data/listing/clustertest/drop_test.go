@@ -24,7 +24,7 @@ import (
 func TestResumedDropKeepsNewKeys(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := env.StartCluster(4, func(c *node.Config) { c.Pace = throttle.Config{Floor: 60, Ceiling: 60} })
+		nodes := env.StartCluster(4, func(c *node.Config) { c.Pace = throttle.Config{Floor: 30, Ceiling: 30} })
 		const keys = 1000
 		var lines strings.Builder
 		for i := range keys {
