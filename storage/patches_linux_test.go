@@ -51,15 +51,15 @@ func TestTablesAreWrittenThroughADescriptor(t *testing.T) {
 
 // BenchmarkPatches has the workloads on which docs/internals/badger-patches.md measures the speedups. Values have 1 KiB.
 func BenchmarkPatches(b *testing.B) {
-	const keys = 10_000
-	value, random := make([]byte, 1<<10), rand.New(rand.NewPCG(1, 2))
+	const keys, valueBytes = 10_000, 1 << 10
+	random := rand.New(rand.NewPCG(1, 2))
 	randomKey := func() []byte { return numberedKey(random.IntN(keys)) }
 	// run times op on a database that has every key in the given number of tables.
 	run := func(name string, tables int, op func(*bareDB)) {
 		b.Run(name, func(b *testing.B) {
 			db := openBareDB(b, Config{Dir: b.TempDir()}, nil)
 			for range tables {
-				db.fill(keys, len(value))
+				db.fill(keys, valueBytes)
 				db.reopen(nil)
 			}
 			b.ReportAllocs()
@@ -70,16 +70,6 @@ func BenchmarkPatches(b *testing.B) {
 			b.ReportMetric(float64(cpuTime(b)-cpu)/float64(b.N), "cpu-ns/op")
 		})
 	}
-	commit := func(entries int) func(*bareDB) {
-		batch := make([][]byte, entries)
-		return func(db *bareDB) {
-			for i := range batch {
-				batch[i] = randomKey()
-			}
-			db.set(value, batch...)
-			db.SetDiscardTs(db.version)
-		}
-	}
 	evictAll := func(db *bareDB) {
 		for _, info := range db.Tables() {
 			path := tablePath(db.options.Dir, info.ID)
@@ -88,7 +78,6 @@ func BenchmarkPatches(b *testing.B) {
 		}
 	}
 	run("get-4-versions", 4, func(db *bareDB) { db.get(randomKey()) })
-	run("commit-25", 0, commit(loadBatch))
 	run("cold-scan", 1, func(db *bareDB) {
 		evictAll(db)
 		txn := db.NewTransactionAt(math.MaxUint64, false)

@@ -13,9 +13,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
-	"github.com/dgraph-io/badger/v4/skl"
 	"github.com/dgraph-io/badger/v4/table"
-	"github.com/dgraph-io/badger/v4/y"
 
 	"cartwheel/storage/internal/lsm"
 )
@@ -191,23 +189,6 @@ func TestGetSkipsOlderTables(t *testing.T) {
 	}
 	if allocations[3] > allocations[0]+2 {
 		t.Errorf("allocations of a get with the key in 1 to 4 tables: %v", allocations)
-	}
-}
-
-func TestMemTableInsertDoesNotAllocate(t *testing.T) {
-	skipUnlessPatched(t, "memtable-arena")
-	const entries = 1000
-	list, keys := skl.NewSkiplist(mib), make([][]byte, entries)
-	for i := range keys {
-		keys[i] = y.KeyWithTs(numberedKey(i), 1)
-	}
-	_, objects := measureAllocs(func() {
-		for _, k := range keys {
-			list.Put(k, y.ValueStruct{})
-		}
-	})
-	if objects >= entries {
-		t.Errorf("inserting %d entries allocated %d objects", entries, objects)
 	}
 }
 

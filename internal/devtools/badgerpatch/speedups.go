@@ -1,12 +1,5 @@
 package main
 
-// arenaAllocation is code that occurs three times in Badger.
-const arenaAllocation = `	n := s.n.Add(l)
-	y.AssertTruef(int(n) <= len(s.buf),
-		"Arena too small, toWrite:%d newTotal:%d limit:%d",
-		l, n, len(s.buf))
-`
-
 // speedups save work and change no result. docs/internals/badger-patches.md records the measured gain of each.
 var speedups = []patch{
 	{
@@ -29,30 +22,6 @@ func (it *Iterator) Narrow(prefix []byte) { it.opt.Prefix = prefix }
 
 func hasPrefix(it *Iterator) bool {
 `},
-		},
-	},
-	{
-		name:   "memtable-arena",
-		reason: "A memtable's bounds checks allocate memory, and its values lie between the keys that a search compares.",
-		tests:  []string{"TestMemTableInsertDoesNotAllocate"},
-		edits: []edit{
-			{"skl/arena.go", "\tn   atomic.Uint32\n", "\tn, values atomic.Uint32\n"},
-			{"skl/arena.go", "\treturn int64(s.n.Load())\n}\n", `	return int64(s.n.Load()) + int64(s.values.Load())
-}
-
-// allocate reserves l bytes at one end of the arena, and returns the total that is reserved at that end.
-// Nodes and keys grow from the front (s.n), and values grow from the back (s.values).
-func (s *Arena) allocate(end *atomic.Uint32, l uint32) uint32 {
-	n := end.Add(l)
-	if s.size() > int64(len(s.buf)) {
-		y.AssertTruef(false, "Arena too small, toWrite:%d newTotal:%d limit:%d", l, s.size(), len(s.buf))
-	}
-	return n
-}
-`},
-			{"skl/arena.go", "nodeAlign)\n" + arenaAllocation, "nodeAlign)\n\tn := s.allocate(&s.n, l)\n"},
-			{"skl/arena.go", "len(key))\n" + arenaAllocation, "len(key))\n\tn := s.allocate(&s.n, l)\n"},
-			{"skl/arena.go", "EncodedSize()\n" + arenaAllocation + "\tm := n - l\n", "EncodedSize()\n\tm := uint32(len(s.buf)) - s.allocate(&s.values, l)\n"},
 		},
 	},
 	{
