@@ -22,7 +22,7 @@ const recordOverheadBytes = 64
 // batch's error.
 func (s *Store) applyOp(b *batch, o *op) {
 	b.ops = append(b.ops, o)
-	defer func() { o.prefetched.record = nil }() // The record may not have been needed.
+	defer func() { o.batchRead.record = nil }() // The record may not have been needed.
 	b.sync = b.sync || o.sync
 	if b.err != nil || o.claim.isReleased() {
 		return
@@ -109,16 +109,13 @@ func (s *Store) loadRecord(b *batch, o *op) *batchRecord {
 	return r
 }
 
-// readBatchRecord reads the committed record of o, unless it has been prefetched, and returns it as
+// readBatchRecord reads the committed record of o, unless a spare core has read it, and returns it as
 // an unmodified batchRecord. If a corrupt block may hide a newer record, it clears the record's
 // actor, so that a put uses a fresh one.
 func (s *Store) readBatchRecord(b *batch, o *op) *batchRecord {
-	r := o.prefetchedFor(b)
+	r := o.recordReadFor(b)
 	if r == nil {
-		st, took := s.readCommitted(o, readAll)
-		if r = (&batchRecord{key: o.key, before: st}); took > 0 {
-			s.slowReads.recordRead(took, st.size)
-		}
+		r = &batchRecord{key: o.key, before: s.readCommitted(o, readAll)}
 	}
 	r.record, r.hintBytes = r.before.record, storedHintSpace(o.key, r.before)
 	if s.corruptBlocks.found.Load() {

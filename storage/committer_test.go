@@ -26,7 +26,7 @@ func newFakePipeline(t *testing.T) *fakePipeline {
 		queue: f.queue, snapshots: engine.NewSnapshots(1), hints: &hintSpace{}, txnBytes: 2, applying: &stopwatch{zero: time.Now()},
 		newBatch: func(previous *batch, _ int) *batch { return &batch{previous: previous} },
 		staging:  newStaging(0, nil), runBlobWriter: func(<-chan []*batchRecord) {},
-		prefetch: func(*batch, []*op) {},
+		readRecords: func(*batch, []*op) {},
 		applyOp: func(b *batch, o *op) {
 			b.ops, b.bytes = append(b.ops, o), b.bytes+1
 			f.note("apply " + o.key.Name)

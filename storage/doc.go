@@ -34,8 +34,8 @@
 //
 //	held.go                           the order of the writes whose key waits outside the batches
 //	staging.go, blobwriter.go         such keys with a very large record, whose file is being written
-//	coldwrites.go, repairreads.go     such keys whose record is being read; that limit for repairs
-//	prefetch.go, parallel.go          work on the records of one batch, spread over goroutines
+//	parking.go, repairreads.go        such keys whose record is being read; that limit for repairs
+//	batchreads.go, parallel.go        work on the records of one batch, spread over spare cores
 //	stubs.go, stubtable.go            the clocks with which an overwrite reads no value
 //	ingest.go, ingest_batch.go        copied or restored ranges, which are written as tables
 //
@@ -44,7 +44,7 @@
 //	read.go, cache.go, digests.go     one record, and the caches of records and of digests
 //	scan.go, names.go, getmany.go     ranges of records, ranges of names, and many given keys
 //	derived.go, peek.go               the API of indexes and change logs; records for queries
-//	preload.go                        overlapping disk reads for all of those but single records
+//	overlap.go                        overlapping disk reads for all of those but single records
 //
 // Faults:
 //
@@ -61,7 +61,7 @@
 //	internal/guard                    the guards that make an unpatched Badger safe
 //	internal/salvage                  the repair of corrupt files
 //	internal/sector                   tells a bad sector from a disk fault that passes
-//	internal/paging                   disk reads that do not block a processor of Go's scheduler
+//	internal/diskwait                 disk reads that do not block a processor of Go's scheduler
 //	internal/lsm, internal/disk       Badger's options; syncing its write-ahead log
 //
 // To store a new kind of entry, declare a [Keyspace]. To follow commits, add an [Observer].

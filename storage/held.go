@@ -1,7 +1,7 @@
 package storage
 
 // heldOps holds the operations whose key is waiting for the disk outside the batches: a staged key
-// waits for its blob file (staging.go), and a parked key for the read of its record (coldwrites.go).
+// waits for its blob file (staging.go), and a parked key for the read of its record (parking.go).
 // Both follow one rule of order:
 //
 //   - An operation on a waiting key is held, and is applied when that key is released.
@@ -35,7 +35,7 @@ func (h *heldOps) hold(o *op) bool {
 		return false
 	}
 
-	o.prefetched = prefetched{} // The record can change before o is applied.
+	o.batchRead = batchRead{} // The record can change before o is applied.
 	h.byKey[o.key] = append(earlier, o)
 	return true
 }

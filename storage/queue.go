@@ -128,8 +128,8 @@ type op struct {
 	result     vclock.Object // for opPut
 	dropped    bool
 	isFinished bool // marks the operation for queue.removeInflight
-	isWarm     bool // the record has been read recently (see coldwrites.go)
-	prefetched prefetched
+	isWarm     bool // the record has been read recently (see parking.go)
+	batchRead  batchRead
 	snapshotTS uint64 // for opSnapshot: the snapshot that it holds, or 0
 	err        error
 }

@@ -73,23 +73,24 @@ func (s *Store) readCached(k Key) storedRecord {
 }
 
 // readCommitted returns the newest committed record for the write o, from the cache or else from the database. The object is
-// a stub if that suffices for o. took is the duration of the database read, or 0 if there was none.
-func (s *Store) readCommitted(o *op, large largeRead) (st storedRecord, took time.Duration) {
+// a stub if that suffices for o.
+func (s *Store) readCommitted(o *op, large largeRead) (st storedRecord) {
 	if st = s.readCached(o.key); st.size > 0 {
-		return st, 0
+		return st
 	}
 	if st = s.readStubFor(o); st.size > 0 {
-		return st, 0
+		return st
 	}
 	at, err := s.db.Snapshots.Acquire()
 	if err != nil { // This cannot happen, because Close stops the committer first.
-		return storedRecord{err: err}, 0
+		return storedRecord{err: err}
 	}
 	defer s.db.Snapshots.Release(at)
 	start := time.Now()
 	s.hooks.lookup(o.key)
 	st = s.readRecord(s.db.At(at), o.key, large)
-	return st, max(1, s.stats.recordLookup(start, st.size))
+	s.stats.recordLookup(start, st.size)
+	return st
 }
 
 // largeRead says what a reader does with a very large record.
@@ -101,7 +102,7 @@ const (
 	skipLarge                  // returns errSkipped
 )
 
-var errSkipped = errors.New("storage: the record is too large to prefetch")
+var errSkipped = errors.New("storage: the record is too large for a concurrent read")
 
 // defaultLargeReads is the default of Config.LargeReads. Reading a very large record takes up to 16
 // MiB. More concurrent reads would not finish sooner, and a waiting read takes no memory. The limit

@@ -158,7 +158,7 @@ func TestScansReadAhead(t *testing.T) {
 		if _, err := fmt.Sscanf(string(counters), "rchar: %d\nwchar: %d\nsyscr: %d", &read, &written, &readCalls); err != nil {
 			t.Skip("the kernel does not count a thread's reads: ", err)
 		}
-		return int64(used.Majflt) + readCalls // Package paging waits in read calls.
+		return int64(used.Majflt) + readCalls // Package diskwait waits in read calls.
 	}
 	evict(t, tablePath(cfg.Dir, s.hooks.DB.Tables()[0].ID))
 	txn := s.hooks.DB.NewTransactionAt(math.MaxUint64, false)

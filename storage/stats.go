@@ -64,15 +64,20 @@ type counters struct {
 	lastSiblingRefusal                                    atomic.Value // a time.Time
 }
 
-// recordLookup counts a database read that began at start, and returns its duration.
-func (c *counters) recordLookup(start time.Time, bytes int) time.Duration {
+// A read has probably waited for the disk if it takes longer than slowRead plus slowPerByte for each byte.
+const (
+	slowRead    = 150 * time.Microsecond
+	slowPerByte = 2 * time.Nanosecond
+)
+
+// recordLookup counts a database read that began at start.
+func (c *counters) recordLookup(start time.Time, bytes int) {
 	elapsed := time.Since(start)
 	c.lookups.Add(1)
 	c.lookupTime.Add(int64(elapsed))
-	if isSlowRead(elapsed, bytes) {
+	if elapsed > slowRead+slowPerByte*time.Duration(bytes) {
 		c.slowLookupTime.Add(int64(elapsed))
 	}
-	return elapsed
 }
 
 // Stats returns the current statistics, which are not an atomic snapshot. It blocks only to ask the

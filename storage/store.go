@@ -57,7 +57,6 @@ type Store struct {
 	hintActors    hintactors.Table
 	acceptor      register.Acceptor
 	clock         vclock.HybridClock
-	slowReads     slowReads
 	openedBatches uint64
 	staging       *staging
 	hints         hintSpace // written by the committer, read by any goroutine
@@ -81,7 +80,7 @@ type Store struct {
 	committing              stopwatch // runs while the batch writer works
 	writingBlobs            stopwatch // runs while the blob writer works
 	deletingBlobs           stopwatch // runs while the batch writer waits for the deletion of blob files
-	readingParked           stopwatch // see coldWrites.oldestRead
+	readingParked           stopwatch // see parking.oldestRead
 	sinceCompactionProgress stopwatch // restarted whenever a compaction makes progress during a stall
 	stats                   counters
 
@@ -227,10 +226,10 @@ func newStore(cfg Config, h hooks) *Store {
 func (s *Store) start() {
 	c := committer{commitEnv: commitEnv{
 		queue: s.queue, snapshots: s.db.Snapshots, hints: &s.hints, txnBytes: s.db.Limits.TxnBytes, applying: &s.applying,
-		newBatch: s.newBatch, prefetch: s.prefetch, applyOp: s.applyOp, runBatchWriter: s.runBatchWriter,
+		newBatch: s.newBatch, readRecords: s.readOnSpareCores, applyOp: s.applyOp, runBatchWriter: s.runBatchWriter,
 		staging: s.staging, runBlobWriter: s.runBlobWriter,
 	}}
-	c.cold = newColdWrites(s.mayBeCold, s.warmRecord, &s.readingParked, s.db.Threads.Reads)
+	c.parking = newParking(s.mayBeCold, s.warmRecord, &s.readingParked, s.db.Threads.Reads)
 	// This goroutine is not in s.monitors, because Close must be able to abandon it when the disk
 	// hangs.
 	go func() {

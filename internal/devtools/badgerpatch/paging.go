@@ -1,6 +1,6 @@
 package main
 
-// pagingPatches announce each access to a table's mapping to storage/internal/paging.
+// pagingPatches announce each access to a table's mapping to storage/internal/diskwait.
 var pagingPatches = []patch{
 	{
 		name: "load-pages",

@@ -13,9 +13,9 @@ import (
 
 	"cartwheel/internal/base/threadlimit"
 	"cartwheel/storage/internal/disk"
+	"cartwheel/storage/internal/diskwait"
 	"cartwheel/storage/internal/guard"
 	"cartwheel/storage/internal/lsm"
-	"cartwheel/storage/internal/paging"
 	"cartwheel/storage/internal/salvage"
 	"cartwheel/storage/internal/sector"
 )
@@ -72,7 +72,7 @@ type Engine struct {
 	Threads      threadlimit.Budget
 	OtherThreads threadlimit.Gate // enforces Threads.Others
 
-	Disk         *paging.Disk
+	Disk         *diskwait.Disk
 	Limits       lsm.Limits
 	Snapshots    *Snapshots
 	Sectors      *sector.Tracker // set by WaitingForDisk
@@ -115,7 +115,7 @@ func New(cfg Config) *Engine {
 	e.copies = newTableCopies()
 	e.Threads = threadlimit.Divide(cfg.DiskThreads, runtime.GOMAXPROCS(0))
 	e.OtherThreads = threadlimit.NewGate(e.Threads.Others)
-	e.Disk = paging.NewDisk(e.Threads.Reads, e.Threads.Opens)
+	e.Disk = diskwait.NewDisk(e.Threads.Reads, e.Threads.Opens)
 	return e
 }
 

@@ -14,14 +14,16 @@ import (
 //	readers     read A ......................................|
 //	                    read B ....................|
 //
-// heldOps keeps the parked operations, and says which others overtake them.
+// heldOps keeps the parked operations, and says which others overtake them. A plain build does not
+// notice its disk reads, and parks nothing. Its page faults hold a processor each, so concurrent
+// reads would gain little.
 
 // maxParkedKeys limits the goroutines that read for the committer. At the limit, all writes wait.
 const maxParkedKeys = 1024
 
-// coldWrites reads the records of the parked keys. Only the committer's goroutine calls its methods. The
+// parking reads the records of the parked keys. Only the committer's goroutine calls its methods. The
 // zero value parks nothing.
-type coldWrites struct {
+type parking struct {
 	mayBeCold func(*op) bool
 	read      func(Key)
 
@@ -36,73 +38,73 @@ type coldWrites struct {
 	order      []Key // the parked keys, oldest first
 }
 
-func newColdWrites(mayBeCold func(*op) bool, read func(Key), oldestRead *stopwatch, storeReads int) coldWrites {
-	return coldWrites{
+func newParking(mayBeCold func(*op) bool, read func(Key), oldestRead *stopwatch, storeReads int) parking {
+	return parking{
 		mayBeCold: mayBeCold, read: read, parked: map[Key]bool{}, loaded: make(chan Key, maxParkedKeys),
 		repairs: newRepairReads(storeReads), oldestRead: oldestRead,
 	}
 }
 
-func (w *coldWrites) isFull() bool { return len(w.parked) == maxParkedKeys }
+func (p *parking) isFull() bool { return len(p.parked) == maxParkedKeys }
 
 // takeLoaded removes and returns the keys whose records have been read.
-func (w *coldWrites) takeLoaded() (keys []Key) {
-	for range len(w.loaded) {
-		k := <-w.loaded
+func (p *parking) takeLoaded() (keys []Key) {
+	for range len(p.loaded) {
+		k := <-p.loaded
 		keys = append(keys, k)
-		delete(w.parked, k)
-		w.repairs.release(k)
-		w.stopWatching(k)
+		delete(p.parked, k)
+		p.repairs.release(k)
+		p.stopWatching(k)
 	}
 	return keys
 }
 
-func (w *coldWrites) startWatching(k Key) {
-	if len(w.order) == 0 {
-		w.oldestRead.start()
+func (p *parking) startWatching(k Key) {
+	if len(p.order) == 0 {
+		p.oldestRead.start()
 	}
-	w.order = append(w.order, k)
+	p.order = append(p.order, k)
 }
 
-func (w *coldWrites) stopWatching(k Key) {
-	i := slices.Index(w.order, k)
-	w.order = slices.Delete(w.order, i, i+1)
+func (p *parking) stopWatching(k Key) {
+	i := slices.Index(p.order, k)
+	p.order = slices.Delete(p.order, i, i+1)
 
 	switch {
-	case len(w.order) == 0:
-		w.oldestRead.stop()
+	case len(p.order) == 0:
+		p.oldestRead.stop()
 	case i == 0:
-		w.oldestRead.start()
+		p.oldestRead.start()
 	}
 }
 
 // parkIfCold parks the key of o if its record may be only on the disk, and starts to read that record.
 func (c *committer) parkIfCold(o *op) {
-	w := &c.cold
-	if w.mayBeCold == nil || !o.hasRecord() || c.staging.has(o.key) {
+	p := &c.parking
+	if p.mayBeCold == nil || !o.hasRecord() || c.staging.has(o.key) {
 		return
 	}
 
-	if !w.parked[o.key] {
-		if o.isWarm || !w.mayBeCold(o) || c.open.changes(o.key) || c.writing.changes(o.key) {
+	if !p.parked[o.key] {
+		if o.isWarm || !p.mayBeCold(o) || c.open.changes(o.key) || c.writing.changes(o.key) {
 			return
 		}
-		read := w.read
+		read := p.read
 		if o.cold {
-			read = w.repairs.limit(o.key, read)
+			read = p.repairs.limit(o.key, read)
 		}
-		w.parked[o.key] = true
+		p.parked[o.key] = true
 		c.held.block(o.key)
-		w.startWatching(o.key)
-		w.readers.Go(func() {
+		p.startWatching(o.key)
+		p.readers.Go(func() {
 			read(o.key)
-			w.loaded <- o.key
+			p.loaded <- o.key
 			c.queue.notify(writerEvents{loaded: true})
 		})
 	}
 
 	if !o.cold {
-		w.repairs.release(o.key) // A client now waits for this read.
+		p.repairs.release(o.key) // A client now waits for this read.
 	}
 	o.isWarm = true
 }

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package paging
+package diskwait
 
 import (
 	"errors"

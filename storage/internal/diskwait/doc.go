@@ -1,4 +1,4 @@
-// Package paging waits for the disk without holding one of Go's processors.
+// Package diskwait waits for the disk without holding one of Go's processors.
 //
 // The runtime does not know that a goroutine waits in a page fault, so two faults stop a process
 // with two cores. It notices a blocked system call, but only after some milliseconds. A reader of a
@@ -19,4 +19,4 @@
 //	mapping.go       the pages that are in memory
 //	file_linux.go    the same service for blob files, which are not mapped
 //	system_linux.go  the system calls
-package paging
+package diskwait
