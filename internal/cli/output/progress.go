@@ -38,10 +38,30 @@ func ShowProgress[T any](w io.Writer, line func(T) string, bar func() (show func
 // ShowTextProgress is like ShowProgress for a job without a known total. It displays the result of
 // text next to a spinner.
 func ShowTextProgress(w io.Writer, text func() string) (stop func()) {
-	return ShowProgress(w, func(s string) string { return s }, func() (func(string), func()) {
-		bar := NewBar(w, -1)
-		return bar.Describe, func() { _ = bar.Clear() }
-	}, text)
+	return ShowProgress(w, func(s string) string { return s }, func() (func(string), func()) { return newSpinner(w) }, text)
+}
+
+// newSpinner returns the functions that update and clear a spinner. The library neither shortens a
+// line nor erases the rows of a wrapped line, so show fits its text to the terminal.
+func newSpinner(w io.Writer) (show func(text string), finish func()) {
+	const frameColumns = len("|   [99h59m59s] ")
+
+	bar := NewBar(w, -1)
+	show = func(text string) { bar.Describe(elideMiddle(text, TerminalWidth(w)-frameColumns)) }
+	return show, func() { _ = bar.Clear() }
+}
+
+// elideMiddle shortens a text to limit characters, or to the ellipsis if the limit is smaller.
+func elideMiddle(text string, limit int) string {
+	const ellipsis = "..."
+
+	runes := []rune(text)
+	if len(runes) <= limit {
+		return text
+	}
+
+	kept := max(0, limit-len(ellipsis)) / 2
+	return string(runes[:kept]) + ellipsis + string(runes[len(runes)-kept:])
 }
 
 // WarnAboveProgress is like [Warn], but first erases the progress display on a terminal.
