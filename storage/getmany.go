@@ -18,10 +18,10 @@ const (
 	maxSkippedRecords = 8
 )
 
-// GetMany reads the local records of many keys at one snapshot, and calls visit with the index and
-// the object of each key that it has read. A missing key has the zero Object. Keys that are
-// neighbours in their partition are read by a scan. GetMany neither uses nor changes the cache, so
-// a job that reads a whole bucket does not evict the clients' records.
+// GetMany reads the local records of many keys, and calls visit with the index and the object of
+// each key that it has read. It sees all writes that were acknowledged before the call. A missing key
+// has the zero Object. Keys that are neighbours in their partition are read by a scan. GetMany neither
+// uses nor changes the cache, so a job that reads a whole bucket does not evict the clients' records.
 //
 // GetMany leaves out the corrupt records, and stops at the record that exceeds a total of maxBytes.
 // Its errors are those of [Store.Names] and [Names.Err].

@@ -185,7 +185,7 @@ func runBackupJob(cmd *cobra.Command, remote *connect.Remote, j *backupjob.Job, 
 	if j.Token != "" {
 		j.HTTP.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
-	j.Notify = func(text string) { output.Warn(stderr, "%s", output.Printable(text)) }
+	j.Notify = func(text string) { output.WarnAboveProgress(stderr, "%s", output.Printable(text)) }
 	retrySuffix := func(p backupjob.Progress) string { return loadProgress{Retrying: p.Retrying}.retrySuffix() }
 	var estimator output.Estimator
 	describe := func(p backupjob.Progress, counts string, estimate func(done, total int64) string) string {
