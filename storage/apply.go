@@ -302,7 +302,7 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 // have the writes that it made until 10:05, and the process would now reuse their dots for
 // different writes.
 func (s *Store) detectRollback(r vclock.Record, o vclock.Object) bool {
-	back, known := r.SetBack(o, s.actors)
+	back, known := s.isSetBack(r, o)
 	if back && !known {
 		s.actors.Renew(codec.RandomRunID())
 		s.log.Error("other nodes have writes that this node made but no longer remembers, probably because a virtual machine snapshot " +
@@ -310,6 +310,14 @@ func (s *Store) detectRollback(r vclock.Record, o vclock.Object) bool {
 		s.reportStoreCorrupt("")
 	}
 	return back
+}
+
+// isSetBack is like [vclock.Record.SetBack], but also knows the actors of delivered hints.
+func (s *Store) isSetBack(r vclock.Record, o vclock.Object) (back, known bool) {
+	if s.hintActors.IsBehind(o.Clock, s.actors.Last().Run) {
+		return true, false
+	}
+	return r.SetBack(o, s.actors)
 }
 
 // applyDrop deletes the record if its digest equals the drop's digest. The actor is deleted with

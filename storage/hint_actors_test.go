@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"slices"
 	"testing"
 
 	"cartwheel/vclock"
@@ -55,5 +56,41 @@ func TestOnlyOneHintContinuesAnActor(t *testing.T) {
 	forB := mustPut(t, s, hint("b", "k"), w).Siblings[0].Dot
 	if forA == forB {
 		t.Errorf("two writes have the dot %v", forA)
+	}
+}
+
+// As in TestProcessRollbackIsDetected, two stores with the same run id simulate a process before and
+// after a rollback. The lost writes have continued an actor, so no new epoch reveals them.
+func TestRememberedActorRevealsARollback(t *testing.T) {
+	for name, reveal := range map[string]func(*testing.T, *Store, vclock.Object){
+		"a context": func(t *testing.T, s *Store, lost vclock.Object) {
+			deliverHint(t, s, hint("a", "k"), vclock.Write{Context: lost.Clock, Value: []byte("next")})
+		},
+		"a merge": func(t *testing.T, s *Store, lost vclock.Object) { mustMerge(t, s, hint("b", "k"), lost) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			k, reports := hint("a", "k"), 0
+			open := func() *Store {
+				cfg := smallConfig(t.TempDir())
+				cfg.Run, observerOf(&cfg).StoreCorrupt = 7, func(string) { reports++ }
+				return mustOpen(t, cfg)
+			}
+			before, after := open(), open()
+			first := deliverHint(t, before, k, blindWrite("first"))
+			deliverHint(t, after, k, blindWrite("first"))
+
+			owner := first
+			for _, value := range []string{"second", "third"} {
+				owner = deliverHint(t, before, k, vclock.Write{Context: owner.Clock, Value: []byte(value)})
+			}
+
+			reveal(t, after, owner)
+			concurrent := deliverHint(t, after, k, vclock.Write{Context: first.Clock, Value: []byte("acknowledged")})
+			owner, _ = vclock.Merge(owner, concurrent)
+
+			if got := siblings(owner); !slices.Contains(got, "acknowledged") || reports != 1 {
+				t.Errorf("the owner has %q after %d reports of a rollback, want the acknowledged write and one report", got, reports)
+			}
+		})
 	}
 }

@@ -59,7 +59,7 @@ func (in *ingestion) indexBytes() (n int64) {
 // provesRollback reports whether detectRollback would be true for any record of in.
 func (s *Store) provesRollback(in *ingestion) bool {
 	for i := range in.records {
-		if isSetBack, _ := (vclock.Record{}).SetBack(in.records[i].Object, s.actors); isSetBack {
+		if isSetBack, _ := s.isSetBack(vclock.Record{}, in.records[i].Object); isSetBack {
 			return true
 		}
 	}

@@ -83,10 +83,10 @@ func (s *Store) replacesOnlySibling(o *op, r vclock.Record) bool {
 	old := &r.Object.Siblings[0]
 	switch {
 	case o.kind == opPut && o.update == nil && o.base == nil:
-		isSetBack, _ := r.SetBack(vclock.Object{Clock: o.write.Context}, s.actors)
+		isSetBack, _ := s.isSetBack(r, vclock.Object{Clock: o.write.Context})
 		return !isSetBack && (o.write.TakeLocal || o.write.Context.Covers(old.Dot)) && !s.isRetry(r.Object, o)
 	case o.kind == opMerge && len(o.object.Siblings) > 0 && !register.Is(o.object):
-		isSetBack, _ := r.SetBack(o.object, s.actors)
+		isSetBack, _ := s.isSetBack(r, o.object)
 		hasKnownSibling := slices.ContainsFunc(o.object.Siblings, func(added vclock.Sibling) bool { return r.Object.Clock.Replaces(&added) })
 		return !isSetBack && o.object.Clock.Covers(old.Dot) && !hasKnownSibling
 	}

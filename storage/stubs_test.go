@@ -267,6 +267,10 @@ func TestWritesThatNeedTheValueUseNoStub(t *testing.T) {
 		"a merge after a rollback": {nil, func(t *testing.T, s *Store, old vclock.Object) {
 			mustMerge(t, s, k, vclock.Record{}.Put(vclock.Write{Context: ahead(old), Value: []byte("new")}, vclock.NewActors(9)).Object)
 		}, "new,old"},
+		"a put after a rollback of a hint's actor": {nil, func(t *testing.T, s *Store, old vclock.Object) {
+			delivered := deliverHint(t, s, hint("a", "k"), blindWrite("delivered"))
+			mustPut(t, s, k, vclock.Write{Context: old.Clock.Join(ahead(delivered)), Value: []byte("new")})
+		}, "old,new"},
 		"an observer": {func(cfg *Config) { observerOf(cfg).Committed = func(Change, vclock.Object, vclock.Object) {} },
 			func(t *testing.T, s *Store, _ vclock.Object) { mustPut(t, s, k, replacingWrite("new")) }, "new"},
 		"an indexer": {nil, func(t *testing.T, s *Store, _ vclock.Object) {

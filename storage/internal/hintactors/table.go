@@ -23,7 +23,7 @@ import (
 // Table holds the last dots of the actors that no record has any more. It needs no key names,
 // because only the clocks of an actor's own key contain that actor.
 //
-// The zero Table is empty. It is not safe for concurrent use, and is never stored.
+// The zero Table is empty. Only IsBehind may be called concurrently. A Table is never stored.
 type Table struct {
 	lastDots map[slot]vclock.Dot
 }
@@ -74,6 +74,22 @@ func (t *Table) Continue(hint vclock.Record, context vclock.Clock, run uint64) v
 		break
 	}
 	return hint
+}
+
+// IsBehind reports whether the clock has a later dot of a remembered actor of the run. No record can
+// have assigned that dot, so it proves that the process was rolled back.
+func (t *Table) IsBehind(clock vclock.Clock, run uint64) bool {
+	for _, dot := range clock {
+		if dot.Actor.Run != run {
+			continue
+		}
+
+		last := t.lastDots[slotOf(dot.Actor)]
+		if last.Actor == dot.Actor && last.Counter < dot.Counter {
+			return true
+		}
+	}
+	return false
 }
 
 // hasActorOf reports whether the record's actor belongs to the run. Only then does the record know

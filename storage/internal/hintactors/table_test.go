@@ -48,3 +48,24 @@ func TestSomeActorsAreNotRemembered(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyALaterDotProvesARollback(t *testing.T) {
+	var table Table
+	actors := vclock.NewActors(testRun)
+	delivered := vclock.Record{}.Put(vclock.Write{}, actors)
+	later := delivered.Put(vclock.Write{}, actors).Object.Clock
+	table.Remember(delivered, testRun)
+
+	if !table.IsBehind(later, testRun) {
+		t.Error("a later dot proves nothing")
+	}
+	if table.IsBehind(delivered.Object.Clock, testRun) {
+		t.Error("the remembered dot proves a rollback")
+	}
+	if table.IsBehind(later, testRun+1) {
+		t.Error("a dot of a retired run proves another rollback")
+	}
+	if isContinued(&table, delivered) && table.IsBehind(later, testRun) {
+		t.Error("the dot of a continued actor proves a rollback")
+	}
+}
