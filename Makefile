@@ -2,7 +2,7 @@
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := build
-.PHONY: help build run demo deps quick lint unit e2e test check test-long test-plain test-patches mutate sim bench bench-peers
+.PHONY: help build run demo deps quick lint unit e2e test check test-long test-plain test-patches mutate sim bench bench-peers figures
 
 # The version number, followed by the commit if this is a git checkout: 0.9.0+86371f3. Git's own abbreviation
 # depends on the other objects in the clone, even with --abbrev=7, so the full hash is cut instead.
@@ -64,5 +64,7 @@ bench: build ## measure every R and W on three local nodes, in about 4 minutes (
 	@.ci/bench quorums $(ARGS)
 bench-peers: build ## compare with etcd and Redis under the same load and failures (ARGS=--failures)
 	@.ci/bench peers $(ARGS)
+figures: build ## measure every figure of the manual, as root and in about 90 minutes (ONLY='peers jobs')
+	@.ci/figures $(ONLY)
 
 include deploy/install.mk

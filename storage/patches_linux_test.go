@@ -77,8 +77,8 @@ func BenchmarkPatches(b *testing.B) {
 			adviseMappings(db.t, path, unix.MADV_RANDOM) // as the store does
 		}
 	}
-	run("get-4-versions", 4, func(db *bareDB) { db.get(randomKey()) })
-	run("cold-scan", 1, func(db *bareDB) {
+	run("skip-older-tables", 4, func(db *bareDB) { db.get(randomKey()) })
+	run("scan-read-ahead", 1, func(db *bareDB) {
 		evictAll(db)
 		txn := db.NewTransactionAt(math.MaxUint64, false)
 		defer txn.Discard()
@@ -88,4 +88,39 @@ func BenchmarkPatches(b *testing.B) {
 			entries.Next()
 		}
 	})
+	b.Run("narrow-iterator", benchmarkListSeeks)
+}
+
+// benchmarkListSeeks seeks once in every partition of a store with four tables, as a short list does.
+func benchmarkListSeeks(b *testing.B) {
+	const tables, partitions = 4, 256
+	cfg := Config{Dir: b.TempDir(), Durability: OS}
+
+	for table := range tables {
+		s := mustOpen(b, cfg)
+		for p := range uint16(partitions) {
+			mustPut(b, s, Key{Partition: p, Name: fmt.Sprint(table)}, blindWrite(repeated(1<<10, "v")))
+		}
+		if err := s.Close(); err != nil {
+			b.Fatal(err)
+		}
+	}
+
+	seekAll := func(names *Names) error {
+		for p := range uint16(partitions) {
+			if !names.Seek(p, "") {
+				b.Errorf("partition %d is empty", p)
+			}
+		}
+		return names.Err()
+	}
+
+	s := mustOpen(b, cfg)
+	cpu := cpuTime(b)
+	for b.Loop() {
+		if err := s.Names(false, seekAll); err != nil {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric(float64(cpuTime(b)-cpu)/float64(b.N), "cpu-ns/op")
 }
