@@ -28,7 +28,7 @@
 //
 //	export CARTWHEEL_BENCH_KEYS=131072 CARTWHEEL_BENCH_DATA=/var/tmp/stores
 //	CARTWHEEL_BENCH_MILLIS=5000 go test -v -bench 'CloudDisk/(reads|reboot|list|export|costs|jobs)' -benchtime 1x -timeout 0
-//	TMPDIR=/dev/shm CARTWHEEL_BENCH_MILLIS=600000 go test -v -bench CloudDisk/service -benchtime 1x -timeout 0
+//	TMPDIR=/dev/shm CARTWHEEL_BENCH_MILLIS=180000 go test -v -bench CloudDisk/service -benchtime 1x -timeout 0
 //	CARTWHEEL_BENCH_MILLIS=1000 CARTWHEEL_BENCH_ROUNDS=6 go test -v -bench FastDisk -benchtime 1x
 //
 // BenchmarkReplacement, BenchmarkRestart and BenchmarkJoin run the BINARY on three nodes with values
