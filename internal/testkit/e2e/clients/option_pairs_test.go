@@ -73,6 +73,9 @@ func TestGoOptionTableIsComplete(t *testing.T) {
 	}
 }
 
+// TestGoOptionPairs runs get, put and delete with every pair of options, for ordinary and for
+// linearizable keys. A pair must have the right effect, or be refused for a reason that the test
+// lists, and change nothing. test_option_pairs.py and option-pairs.test.js do the same.
 func TestGoOptionPairs(t *testing.T) {
 	t.Parallel()
 	plain, secure := startOptionClusters(t)
