@@ -107,6 +107,14 @@ func TestMissingTestsAreReported(t *testing.T) {
 		[]string{"docs/a.md:2:", "TestGone"}, []string{"docs/a.md:2:", "TestNotInATest"})
 }
 
+func TestUnmatchedFiguresAreReported(t *testing.T) {
+	tree := loadTree(t, map[string]string{
+		".ci/figures": "figure_large_node() { true; }\n\nfigure_uncited() (\n)\n",
+		"docs/a.md":   "Run `make figures ONLY=large-node` or `make figures ONLY=gone`.\n",
+	})
+	expectProblems(t, repocheck.CheckFigures(tree), []string{"docs/a.md:", "gone"}, []string{".ci/figures:", "uncited"})
+}
+
 func TestMissingFilesAreReported(t *testing.T) {
 	tree := loadTree(t, map[string]string{
 		"a/a.go": "// Package a has a.go, b/b.go (c.go) and d*.go.\n//\n//\tgone.go, a.go\tsome\npackage a\n",

@@ -23,6 +23,7 @@ func TestRepository(t *testing.T) {
 		{"imports", func() []string { return repocheck.CheckImports(tree, repocheck.Rules(), repocheck.Libraries()) }},
 		{"test names", func() []string { return repocheck.CheckTestNames(tree) }},
 		{"file names", func() []string { return repocheck.CheckFileNames(tree) }},
+		{"figures", func() []string { return repocheck.CheckFigures(tree) }},
 		{"links", func() []string { return repocheck.CheckLinks(tree) }},
 		{"decision index", func() []string { return repocheck.CheckDecisionIndex(tree) }},
 	} {
