@@ -19,6 +19,8 @@
 //
 // With --failures, the command instead measures the latency of Cartwheel and etcd while one server fails.
 // docs/measure/failures.md describes the method. Start reading at failure.go.
+// With --changing-load, a burst of writes and a period of reads precede each row, which then shows
+// whether a store still acts on delays that have ended.
 //
 // With --overload, the command instead offers Cartwheel and etcd multiples of their capacity, and
 // measures how much they serve. Start reading at overload.go.
