@@ -14,7 +14,7 @@ import (
 )
 
 // TestPlantedReapingBugsAreFound removes one safety rule of tombstone reaping at a time, and checks
-// that the test for that rule, which is in the same package, then fails.
+// that the test for that rule, which is in the package's clustertest, then fails.
 func TestPlantedReapingBugsAreFound(t *testing.T) {
 	const round, serve = "internal/repair/reap/round.go", "internal/repair/reap/serve.go"
 	for _, bug := range []struct {
@@ -39,11 +39,13 @@ func TestPlantedReapingBugsAreFound(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			tests := filepath.Join(filepath.Dir(bug.edits[0].File), "clustertest")
+			requireTest(t, tests, bug.test)
 			if !longtest.Enabled() {
 				return
 			}
 			test := e2e.GoCommand(t.Context(), "test", "-vet=off",
-				"-overlay", overlay, "-run", "^"+bug.test+"$", "./"+filepath.Dir(bug.edits[0].File))
+				"-overlay", overlay, "-run", "^"+bug.test+"$", "./"+tests)
 			test.Dir, test.Env = lab.Root, append(os.Environ(), "CGO_ENABLED=0")
 			out, err := test.CombinedOutput()
 			_, failure, failed := strings.Cut(string(out), "--- FAIL: "+bug.test)
@@ -56,6 +58,22 @@ func TestPlantedReapingBugsAreFound(t *testing.T) {
 	if !longtest.Enabled() {
 		t.Skip("the bugs still match the source; make test-long also rebuilds the tests with each of them")
 	}
+}
+
+// requireTest fails unless a directory of the repository declares the named test.
+func requireTest(t *testing.T, dir, name string) {
+	files, err := filepath.Glob(filepath.Join(lab.Root, dir, "*_test.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, file := range files {
+		source := lab.ReadFile(t, filepath.Join(dir, filepath.Base(file)))
+		if strings.Contains(source, "func "+name+"(") {
+			return
+		}
+	}
+	t.Fatalf("%s has no test %s", dir, name)
 }
 
 // TestReapUnderLoad drops a bucket of a million keys while 32 clients read and write another
