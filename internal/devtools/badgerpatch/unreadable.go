@@ -185,4 +185,27 @@ func fillOrClose(builder *table.Builder, fill func(*table.Builder)) {
 func buildChangeSet(`},
 		},
 	},
+	{
+		name: "manifest-read",
+		reason: "An append to the manifest makes the kernel read the file's last page. If that read fails, " +
+			"the store fails, although the disk accepts writes.",
+		tests: []string{"TestFlushOutlastsAnUnreadableManifest"},
+		edits: []edit{
+			{"manifest.go", "\tif mf.manifest.Deletions > mf.deletionsRewriteThreshold &&\n",
+				"\tif !mf.hasReadableEnd() || mf.manifest.Deletions > mf.deletionsRewriteThreshold &&\n"},
+			{"manifest.go", "// this function is saved here", `// hasReadableEnd brings the last page into memory, and reports whether that was possible. A rewrite
+// does not need the page.
+func (mf *manifestFile) hasReadableEnd() bool {
+	info, err := mf.fp.Stat()
+	if err != nil {
+		return false
+	}
+
+	_, err = mf.fp.ReadAt(make([]byte, 1), info.Size()-1)
+	return err == nil
+}
+
+// this function is saved here`},
+		},
+	},
 }
