@@ -20,6 +20,8 @@ const (
 	learningTime = 10 * time.Second
 
 	siteNodes, firstSiteNodes = 7, 4
+	// The members' ids are random. With few partitions, a ring can lack the owners that a trial needs.
+	sitePartitions = 128
 	// The trials run in about this many waves. The trials of one wave start together.
 	waves = 16
 )
@@ -43,7 +45,7 @@ func setDistance(env *nodetest.Env, one, other []*nodetest.Node, roundTrip time.
 
 // startSites starts a cluster on a fast network, and prepares the bucket and the key of each trial.
 func startSites(env *nodetest.Env, trials []*trial) *sites {
-	s := &sites{env: env, nodes: env.StartCluster(siteNodes, func(c *node.Config) { c.Partitions = 32 })}
+	s := &sites{env: env, nodes: env.StartCluster(siteNodes, func(c *node.Config) { c.Partitions = sitePartitions })}
 	env.AwaitInSync(s.nodes)
 
 	created := map[string]bool{"/v1/types/default/props": true}
