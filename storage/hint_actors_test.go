@@ -94,3 +94,18 @@ func TestRememberedActorRevealsARollback(t *testing.T) {
 		})
 	}
 }
+
+// Only a merge reports a rollback, so an ingestion must return the copy that proves one.
+func TestIngestReturnsALaterDotOfARememberedActor(t *testing.T) {
+	ingestTest(t, func(t *testing.T) {
+		s := mustOpen(t, ingestConfig(t.TempDir()))
+		delivered := deliverHint(t, s, hint("a", "k"), blindWrite("delivered"))
+
+		beforeRollback := vclock.Record{Object: delivered, Actor: delivered.Clock[0].Actor}
+		lostWrite := vclock.Write{Context: delivered.Clock, Value: []byte("lost")}
+		lost := beforeRollback.Put(lostWrite, vclock.ContinueActors(beforeRollback.Actor)).Object
+
+		mustIngest(t, s, []Copy{{Name: "k", Object: lost}}, "k")
+		mustIngest(t, s, []Copy{{Name: "k", Object: delivered}})
+	})
+}
