@@ -191,21 +191,13 @@ func buildChangeSet(`},
 			"the store fails, although the disk accepts writes.",
 		tests: []string{"TestFlushOutlastsAnUnreadableManifest"},
 		edits: []edit{
-			{"manifest.go", "\tif mf.manifest.Deletions > mf.deletionsRewriteThreshold &&\n",
-				"\tif !mf.hasReadableEnd() || mf.manifest.Deletions > mf.deletionsRewriteThreshold &&\n"},
-			{"manifest.go", "// this function is saved here", `// hasReadableEnd brings the last page into memory, and reports whether that was possible. A rewrite
-// does not need the page.
-func (mf *manifestFile) hasReadableEnd() bool {
-	info, err := mf.fp.Stat()
-	if err != nil {
-		return false
-	}
-
-	_, err = mf.fp.ReadAt(make([]byte, 1), info.Size()-1)
-	return err == nil
-}
-
-// this function is saved here`},
+			{"manifest.go", "\t\tif _, err := mf.fp.Write(buf); err != nil {\n\t\t\treturn err\n", `		if _, err := mf.fp.Write(buf); err != nil {
+			// A rewrite needs no page of the old file, and replaces a partial append.
+			opt.Warningf("could not append to the manifest, so it is written again: %v", err)
+			if rewriteErr := mf.rewrite(); rewriteErr != nil {
+				return errors.Join(err, rewriteErr)
+			}
+`},
 		},
 	},
 }
