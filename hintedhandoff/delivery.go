@@ -30,6 +30,8 @@ type delivery struct {
 // maxRejectedPages.
 func (p *pass) deliverPage(ctx context.Context, view *cluster.View, page []Hint) {
 	c := p.planDelivery(view, page)
+	p.prepare(ctx, c)
+
 	accepted := 0
 	// The recipients are served sequentially, because most pages have only one recipient and
 	// several pages are in flight at once.
@@ -92,6 +94,23 @@ func (p *pass) planDelivery(view *cluster.View, page []Hint) *delivery {
 		}
 	}
 	return c
+}
+
+// prepare passes each hint that will be sent to Config.Prepare.
+func (p *pass) prepare(ctx context.Context, c *delivery) {
+	isSent := make([]bool, len(c.hints))
+	for _, member := range c.members {
+		for _, i := range c.hintsFor[member] {
+			isSent[i] = true
+		}
+	}
+
+	for i := range c.hints {
+		if isSent[i] {
+			c.hints[i].Object = p.h.cfg.Prepare(ctx, p.o.uuid, c.hints[i])
+			c.items[i].Object = c.hints[i].Object
+		}
+	}
 }
 
 // recordWaitingFor records that some hints cannot be deleted until the given member is up. The

@@ -1,6 +1,7 @@
 package hintedhandoff
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
@@ -54,6 +55,9 @@ type Config struct {
 	// Missed is called when a member is missing a write in a partition and no readable hint
 	// contains that write. It must not block, and it may be nil.
 	Missed func(owner string, partition uint16)
+	// Prepare is called before a readable hint is sent. It may merge other objects into the stored
+	// hint, and returns the object that the hint then has. It may block, and it may be nil.
+	Prepare func(ctx context.Context, owner string, hint Hint) vclock.Object
 
 	Owners   int           // maximum number of concurrent passes; default 4
 	Pipeline int           // maximum pages in flight per owner; default 3
@@ -68,6 +72,9 @@ func (c Config) WithDefaults() Config {
 	}
 	if c.Missed == nil {
 		c.Missed = func(string, uint16) {}
+	}
+	if c.Prepare == nil {
+		c.Prepare = func(_ context.Context, _ string, hint Hint) vclock.Object { return hint.Object }
 	}
 	if c.Owners <= 0 {
 		c.Owners = 4

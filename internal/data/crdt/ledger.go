@@ -125,6 +125,24 @@ func (s *state) addToLedger(added ledgerEntry) {
 	s.ledger = kept
 }
 
+// HasForgottenIncrements reports whether the record's own actor may have made increments that have
+// left the ledger. Only the [History] of that record can then find their duplicates.
+func HasForgottenIncrements(record vclock.Record) bool {
+	for _, s := range decodeLedgers(record.Object) {
+		var remembered uint64
+		for i := range s.ledger {
+			if s.ledger[i].dot.Actor == record.Actor {
+				remembered++
+			}
+		}
+
+		if s.typ.HasIncrements() && remembered < s.clock.Get(record.Actor) {
+			return true
+		}
+	}
+	return false
+}
+
 func (e *ledgerEntry) isRecentRetry(now int64) bool {
 	return e.retry && now-e.time <= recentRetryAge.Milliseconds()
 }

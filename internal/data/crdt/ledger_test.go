@@ -52,6 +52,25 @@ func TestRetryOfADeleteKeepsLaterOperations(t *testing.T) {
 	r.wantValue(`1`)
 }
 
+func TestOnlyTheRecordsOwnIncrementsCountAsForgotten(t *testing.T) {
+	busy, other := newReplica(t, Counter, 1), newReplica(t, Counter, 2)
+	busy.fillLedger()
+	if HasForgottenIncrements(busy.record) {
+		t.Error("a ledger that is exactly full has forgotten an increment")
+	}
+
+	busy.apply(`1`)
+	if !HasForgottenIncrements(busy.record) {
+		t.Error("an overfull ledger has forgotten nothing")
+	}
+
+	other.merge(busy)
+	other.apply(`1`)
+	if HasForgottenIncrements(other.record) {
+		t.Error("the increments of another actor count as forgotten")
+	}
+}
+
 func TestLedgerHasSeparateRoomForRetries(t *testing.T) {
 	r := newReplica(t, Counter, 1)
 	r.apply(`1`, withID(1), asRetry)

@@ -67,3 +67,6 @@ func (t Type) ContentType() string { return contentTypes[t] }
 
 // HasContext reports whether the type has removals, so that a read returns a context for them.
 func (t Type) HasContext() bool { return t == Set || t == Map }
+
+// HasIncrements reports whether the values of the type can contain counters.
+func (t Type) HasIncrements() bool { return t == Counter || t == Map }
