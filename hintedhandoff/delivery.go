@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"cartwheel/internal/cluster"
 )
@@ -96,8 +97,14 @@ func (p *pass) planDelivery(view *cluster.View, page []Hint) *delivery {
 	return c
 }
 
+// PrepareTimeout is the time that all calls of [Config.Prepare] for one page have together.
+const PrepareTimeout = 2 * time.Second
+
 // prepare passes each hint that will be sent to Config.Prepare.
 func (p *pass) prepare(ctx context.Context, c *delivery) {
+	ctx, cancel := context.WithTimeout(ctx, PrepareTimeout)
+	defer cancel()
+
 	isSent := make([]bool, len(c.hints))
 	for _, member := range c.members {
 		for _, i := range c.hintsFor[member] {
@@ -106,9 +113,16 @@ func (p *pass) prepare(ctx context.Context, c *delivery) {
 	}
 
 	for i := range c.hints {
-		if isSent[i] {
-			c.hints[i].Object = p.h.cfg.Prepare(ctx, p.o.uuid, c.hints[i])
-			c.items[i].Object = c.hints[i].Object
+		if !isSent[i] {
+			continue
+		}
+
+		o, err := p.h.cfg.Prepare(ctx, p.o.uuid, c.hints[i])
+		c.hints[i].Object = o
+		c.items[i].Object = o
+		if err != nil {
+			c.acksNeeded[i] = -1
+			p.recordError(err)
 		}
 	}
 }

@@ -18,11 +18,11 @@ func TestPreparedHintIsSentAndDeleted(t *testing.T) {
 		var calls atomic.Int64
 		added := blindWrite(1000, 10)
 		cfg := w.config()
-		cfg.Prepare = func(_ context.Context, owner string, hint Hint) vclock.Object {
+		cfg.Prepare = func(_ context.Context, owner string, hint Hint) (vclock.Object, error) {
 			calls.Add(1)
 			w.storeHint(owner, hint.Name, added)
 			merged, _ := vclock.Merge(hint.Object, added)
-			return merged
+			return merged, nil
 		}
 
 		_, stop := startHandoff(t, cfg)
@@ -37,5 +37,35 @@ func TestPreparedHintIsSentAndDeleted(t *testing.T) {
 				t.Error("the owner lacks the object that was added to its hint")
 			}
 		})
+	})
+}
+
+func TestSlowPreparationDelaysAPageOnlyOnce(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
+		names := w.hintsFor("a", 10, 10)
+
+		var isSlow atomic.Bool
+		isSlow.Store(true)
+		cfg := w.config()
+		cfg.Prepare = func(ctx context.Context, _ string, hint Hint) (vclock.Object, error) {
+			if isSlow.Load() {
+				<-ctx.Done()
+			}
+			return hint.Object, ctx.Err()
+		}
+
+		h, stop := startHandoff(t, cfg)
+		defer stop()
+		h.Wake()
+		advanceTime(PrepareTimeout + time.Second)
+
+		w.locked(func() {
+			if len(w.replicas["a"]) != len(names) || len(w.hints["a"]) != len(names) {
+				t.Errorf("%d hints have arrived and %d are kept, want all", len(w.replicas["a"]), len(w.hints["a"]))
+			}
+		})
+
+		isSlow.Store(false)
+		w.awaitDelivery(time.Minute)
 	})
 }

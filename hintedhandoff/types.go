@@ -56,8 +56,9 @@ type Config struct {
 	// contains that write. It must not block, and it may be nil.
 	Missed func(owner string, partition uint16)
 	// Prepare is called before a readable hint is sent. It may merge other objects into the stored
-	// hint, and returns the object that the hint then has. It may block, and it may be nil.
-	Prepare func(ctx context.Context, owner string, hint Hint) vclock.Object
+	// hint, and returns the object that the hint then has. After an error, that object is sent too, but
+	// the hint is kept for another pass. Prepare may block until ctx ends, and it may be nil.
+	Prepare func(ctx context.Context, owner string, hint Hint) (vclock.Object, error)
 
 	Owners   int           // maximum number of concurrent passes; default 4
 	Pipeline int           // maximum pages in flight per owner; default 3
@@ -74,7 +75,7 @@ func (c Config) WithDefaults() Config {
 		c.Missed = func(string, uint16) {}
 	}
 	if c.Prepare == nil {
-		c.Prepare = func(_ context.Context, _ string, hint Hint) vclock.Object { return hint.Object }
+		c.Prepare = func(_ context.Context, _ string, hint Hint) (vclock.Object, error) { return hint.Object, nil }
 	}
 	if c.Owners <= 0 {
 		c.Owners = 4

@@ -1,18 +1,19 @@
 package node
 
 import (
-	"cmp"
 	"context"
+	"fmt"
 
 	"cartwheel/hintedhandoff"
 	"cartwheel/internal/data/crdt"
+	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )
 
 // prepareHint returns the object to deliver for a hint. If the hint is a busy counter that this node
-// has incremented, it first merges the owners' objects into the hint. An increment could otherwise
+// has incremented, it first merges the owners' value into the hint. An increment could otherwise
 // count twice:
 //
 //  1. n4 is cut off from all owners, and applies an increment to its hint.
@@ -20,41 +21,44 @@ import (
 //  3. n4 applies so many other increments that the hint forgets the request id.
 //  4. n4 delivers the hint, in which n1 cannot recognize the first attempt.
 //
-// n4 still has the id in memory, and n1's object keeps the ids of retries for longer. The merge
-// therefore cancels the duplicate. An owner needs no such step, because repair brings it the objects
+// n4 still has the id in memory, and n1's value keeps the ids of retries for longer. The merge
+// therefore cancels the duplicate. An owner needs no such step, because repair brings it the values
 // of the other owners.
-func (n *Node) prepareHint(ctx context.Context, owner string, hint hintedhandoff.Hint) vclock.Object {
+//
+// After an error, the hint is delivered but kept, so that a later pass can add the correction.
+func (n *Node) prepareHint(ctx context.Context, owner string, hint hintedhandoff.Hint) (vclock.Object, error) {
 	if !crdt.TypeOf(hint.Object).HasIncrements() {
-		return hint.Object
+		return hint.Object, nil
 	}
 
-	key := storage.Key{Hint: owner, Partition: hint.Partition, Name: hint.Name}
-	prepared, err := n.cancelDuplicatesInHint(ctx, key, hint.Object)
+	prepared, err := n.cancelDuplicatesInHint(ctx, owner, hint)
 	if err == nil {
-		return prepared
+		return prepared, nil
 	}
 
-	// The delivery must not wait, because the hint may be the only copy of its increments.
-	if ctx.Err() == nil {
-		n.log.Warn("could not compare a hint with its owners, so a retried increment may count twice", "key", hint.Name, "err", err)
+	age := n.wallTime().Sub(hint.Object.LatestTime().Wall())
+	if age <= crdt.RecentRetryAge {
+		return hint.Object, fmt.Errorf("keep the hint of a counter until it is compared with the owners: %w", err)
 	}
-	return hint.Object
+
+	n.log.Warn("could not compare a hint with its owners, so a retried increment may count twice", "key", hint.Name, "err", err)
+	return hint.Object, nil
 }
 
-// cancelDuplicatesInHint returns the object of the hint, which was o before the call.
-func (n *Node) cancelDuplicatesInHint(ctx context.Context, hint storage.Key, o vclock.Object) (vclock.Object, error) {
-	isBusy, err := n.store.HasForgottenIncrements(hint)
+func (n *Node) cancelDuplicatesInHint(ctx context.Context, owner string, hint hintedhandoff.Hint) (vclock.Object, error) {
+	key := storage.Key{Hint: owner, Partition: hint.Partition, Name: hint.Name}
+	isBusy, err := n.store.HasForgottenIncrements(key)
 	if err != nil || !isBusy {
-		return o, err
+		return hint.Object, err
 	}
 
-	ofOwners, err := n.readRespondingOwners(ctx, hint.Name)
+	ofOwners, err := n.readOwnerMajority(ctx, hint.Name)
 	if err != nil {
 		return vclock.Object{}, err
 	}
 
 	done := make(chan error, 1)
-	n.store.Merge(storage.Merge{Key: hint, Object: ofOwners, Cold: true, Unlogged: true, Done: func(err error) { done <- err }})
+	n.store.Merge(storage.Merge{Key: key, Object: ofOwners, Cold: true, Unlogged: true, Done: func(err error) { done <- err }})
 
 	select {
 	case err = <-done:
@@ -64,28 +68,17 @@ func (n *Node) cancelDuplicatesInHint(ctx context.Context, hint storage.Key, o v
 	if err != nil {
 		return vclock.Object{}, err
 	}
-	return n.store.Get(hint)
+	return n.store.Get(key)
 }
 
-// readRespondingOwners returns the merge of the owners' objects. It fails only if no owner replies.
-func (n *Node) readRespondingOwners(ctx context.Context, name string) (vclock.Object, error) {
+func (n *Node) readOwnerMajority(ctx context.Context, name string) (vclock.Object, error) {
 	key, err := ring.ParseName(name)
 	if err != nil {
 		return vclock.Object{}, err
 	}
 
-	replicas, err := n.coordinator.Explain(ctx, key, n.props.NVal(name))
-
-	var merged vclock.Object
-	hasReply := false
-	for _, r := range replicas {
-		merged, _ = vclock.Merge(merged, r.Object)
-		hasReply = hasReply || r.Err == nil
-		err = cmp.Or(err, r.Err)
-	}
-
-	if !hasReply {
-		return vclock.Object{}, err
-	}
-	return merged, nil
+	got, err := n.coordinator.Get(ctx, quorum.GetRequest{Key: key, Options: quorum.Options{
+		N: n.props.NVal(name), R: quorum.LevelQuorum, NotFoundOK: true, Timeout: hintedhandoff.PrepareTimeout,
+	}})
+	return got.Object, err
 }

@@ -27,8 +27,10 @@ const (
 const (
 	recentRetries    = 2048
 	recentRetryBytes = 64 << 10
-	recentRetryAge   = 15 * time.Minute
 )
+
+// RecentRetryAge is the time for which a retry counts as recent.
+const RecentRetryAge = 15 * time.Minute
 
 // ledgerEntry describes a recent operation. The ledger serves to recognize retries, to cancel duplicates, and to
 // find the total that a share had when a removal's context was read.
@@ -144,14 +146,14 @@ func HasForgottenIncrements(record vclock.Record) bool {
 }
 
 func (e *ledgerEntry) isRecentRetry(now int64) bool {
-	return e.retry && now-e.time <= recentRetryAge.Milliseconds()
+	return e.retry && now-e.time <= RecentRetryAge.Milliseconds()
 }
 
-// firstRecentOperations returns the lowest operation number of each actor among the ledger's entries within recentRetryAge.
+// firstRecentOperations returns the lowest operation number of each actor among the ledger's entries within RecentRetryAge.
 func (s *state) firstRecentOperations(now int64) map[vclock.Actor]uint64 {
 	first := map[vclock.Actor]uint64{}
 	for i := range s.ledger { // An actor's later operations come first.
-		if e := &s.ledger[i]; now-e.time <= recentRetryAge.Milliseconds() {
+		if e := &s.ledger[i]; now-e.time <= RecentRetryAge.Milliseconds() {
 			first[e.dot.Actor] = e.dot.Counter
 		}
 	}

@@ -85,7 +85,7 @@ func TestLedgerHasSeparateRoomForRetries(t *testing.T) {
 	r.wantInLedger(true, 1)
 	r.apply(`1`, asRetry)
 	r.wantInLedger(true, 1)
-	r.at(recentRetryAge + time.Second).apply(`1`)
+	r.at(RecentRetryAge + time.Second).apply(`1`)
 	r.wantInLedger(false, 1)
 	if n := len(r.state().ledger); n != 2*ledgerOperations {
 		t.Errorf("the ledger has %d entries", n)
@@ -202,7 +202,7 @@ func TestRetriesOutlastABusyNetworkPartition(t *testing.T) {
 	if a.apply(`0`); len(a.state().cancelled) != requests {
 		t.Errorf("%d cancellations are left while the retries are recent", len(a.state().cancelled))
 	}
-	if a.at(recentRetryAge + time.Second).apply(`0`); len(a.state().cancelled) != 1 {
+	if a.at(RecentRetryAge + time.Second).apply(`0`); len(a.state().cancelled) != 1 {
 		t.Errorf("%d cancellations are left after the retries have aged", len(a.state().cancelled))
 	}
 	a.wantValue(strconv.Itoa(requests))
@@ -215,7 +215,7 @@ func TestCombiningSparesRecentDuplicates(t *testing.T) {
 	increment := incrementFields(fields, 1)
 	for i := range requests {
 		// The first half of the requests is no longer recent at the end.
-		now := time.Duration(i) * 2 * recentRetryAge / requests
+		now := time.Duration(i) * 2 * RecentRetryAge / requests
 		if i == requests-1 {
 			b.at(now).apply(increment, withID(late))
 			c.at(now).apply(increment, withID(late), asRetry)

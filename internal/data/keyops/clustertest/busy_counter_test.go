@@ -2,8 +2,11 @@ package clustertest
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
+	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 )
@@ -41,6 +44,47 @@ func TestBusyCounterCountsARetryOnce(t *testing.T) {
 			}
 
 			c.wantAfterRepair(test.path, fmt.Sprintf(test.value, 1+2*laterIncrements))
+		})
+	}
+}
+
+// The first owner has missed the retry, and is the only node that the fallback node reaches at first.
+func TestBusyCounterWaitsForAMajorityOfItsOwners(t *testing.T) {
+	longtest.Heavy(t)
+	const laterIncrements = 300
+
+	for name, test := range map[string]struct {
+		wait  time.Duration
+		hints int64
+		want  int
+	}{
+		"they return":    {time.Minute, 1, laterIncrements + 1},
+		"they stay away": {crdt.RecentRetryAge + 2*time.Minute, 0, laterIncrements + 2},
+	} {
+		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
+			fallback, owner := c.other, c.owners[0]
+			rest := []*nodetest.Node{c.owners[1], c.owners[2], c.forwarder}
+			c.CutApart([]*nodetest.Node{fallback, owner}, rest)
+			c.CutApart([]*nodetest.Node{fallback}, []*nodetest.Node{owner})
+
+			for i := range laterIncrements + 1 {
+				fallback.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1+i, 1)...)
+			}
+			rest[0].Want(204, "POST", counterKey, "1", numberedAttempt(1, 2)...)
+
+			c.Net.Heal(fallback.Host(), owner.Host())
+			c.Net.Heal(owner.Host(), fallback.Host())
+			time.Sleep(test.wait)
+
+			c.wantValues(owner, counterKey+"?r=1&notfound_ok=false&sloppy_quorum=false", fmt.Sprint(laterIncrements+1))
+			if hints := fallback.Store.Stats().HintCount; hints != test.hints {
+				t.Errorf("the fallback node has %d hints, want %d", hints, test.hints)
+			}
+			if hasWarned := strings.Contains(c.Logs.String(), "may count twice"); hasWarned != (test.hints == 0) {
+				t.Errorf("the log has a warning: %t", hasWarned)
+			}
+
+			c.wantAfterRepair(counterKey, fmt.Sprint(test.want))
 		})
 	}
 }
