@@ -202,6 +202,15 @@ func Encode(h Header, blocks ...Block) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// A buffer that grew by doubling would allocate up to four times the size of a page.
+	const frameAllowance = 64
+	size := frameAllowance
+	for _, block := range blocks {
+		size += frameAllowance + len(block.Packed)
+	}
+	b.Grow(size)
+
 	if err := w.AddBlocks(blocks...); err != nil {
 		return nil, err
 	}
