@@ -13,8 +13,8 @@ import (
 )
 
 // prepareHint returns the object to deliver for a hint. If the hint is a busy counter that this node
-// has incremented, it first merges the owners' value into the hint. An increment could otherwise
-// count twice:
+// has incremented, it first merges the key's other copies into the hint. An increment could
+// otherwise count twice:
 //
 //  1. n4 is cut off from all owners, and applies an increment to its hint.
 //  2. The client retries the increment at the owner n1.
@@ -52,13 +52,20 @@ func (n *Node) cancelDuplicatesInHint(ctx context.Context, owner string, hint hi
 		return hint.Object, err
 	}
 
-	ofOwners, err := n.readOwnerMajority(ctx, hint.Name)
+	// The retry may be in a hint for another owner. That owner has it before this node deletes that
+	// hint, so the hints must be read first.
+	ofHints, err := n.readLocalHints(key)
 	if err != nil {
 		return vclock.Object{}, err
 	}
+	ofOwners, err := n.readOwners(ctx, hint.Name)
+	if err != nil {
+		return vclock.Object{}, err
+	}
+	others, _ := vclock.Merge(ofHints, ofOwners)
 
 	done := make(chan error, 1)
-	n.store.Merge(storage.Merge{Key: key, Object: ofOwners, Cold: true, Unlogged: true, Done: func(err error) { done <- err }})
+	n.store.Merge(storage.Merge{Key: key, Object: others, Cold: true, Unlogged: true, Done: func(err error) { done <- err }})
 
 	select {
 	case err = <-done:
@@ -71,14 +78,29 @@ func (n *Node) cancelDuplicatesInHint(ctx context.Context, owner string, hint hi
 	return n.store.Get(key)
 }
 
-func (n *Node) readOwnerMajority(ctx context.Context, name string) (vclock.Object, error) {
+// readLocalHints returns the merge of this node's hints of a key, for whichever owners they are.
+func (n *Node) readLocalHints(key storage.Key) (merged vclock.Object, _ error) {
+	for _, hints := range n.store.Hints() {
+		key.Hint = hints.Owner
+		o, err := n.store.Get(key)
+		if err != nil {
+			return vclock.Object{}, err
+		}
+		merged, _ = vclock.Merge(merged, o)
+	}
+	return merged, nil
+}
+
+// readOwners needs a majority of a key's owners, and also waits for the others that are up.
+func (n *Node) readOwners(ctx context.Context, name string) (vclock.Object, error) {
 	key, err := ring.ParseName(name)
 	if err != nil {
 		return vclock.Object{}, err
 	}
 
 	got, err := n.coordinator.Get(ctx, quorum.GetRequest{Key: key, Options: quorum.Options{
-		N: n.props.NVal(name), R: quorum.LevelQuorum, NotFoundOK: true, Timeout: hintedhandoff.PrepareTimeout,
+		N: n.props.NVal(name), R: quorum.LevelQuorum, WantedR: quorum.LevelAll, NotFoundOK: true,
+		Timeout: hintedhandoff.PrepareTimeout,
 	}})
 	return got.Object, err
 }

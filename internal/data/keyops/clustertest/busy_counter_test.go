@@ -88,3 +88,34 @@ func TestBusyCounterWaitsForAMajorityOfItsOwners(t *testing.T) {
 		})
 	}
 }
+
+// Each fallback node applies one attempt to a hint of its own, and replicates that hint to the other.
+// The owner of the retry's hint returns last, so the other owners lack the retry.
+func TestBusyCounterFindsARetryInAnotherHint(t *testing.T) {
+	longtest.Heavy(t)
+	const laterIncrements = 300
+
+	runOnFiveNodes(t, "a counter", func(t *testing.T, c *stagedCluster) {
+		first, second := c.other, c.forwarder
+		c.CutApart(c.nodes[:3], c.nodes[3:])
+
+		second.Want(204, "POST", counterKey, "1", numberedAttempt(1, 2)...)
+		retryOwner := first.Store.Hints()[0].Owner
+		time.Sleep(time.Second)
+		c.CutApart(c.nodes[3:4], c.nodes[4:])
+
+		for i := range laterIncrements + 1 {
+			first.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1+i, 1)...)
+		}
+
+		for _, owner := range c.owners {
+			if view := owner.View(); view.UUID(view.Self) != retryOwner {
+				c.Net.Heal(first.Host(), owner.Host())
+				c.Net.Heal(owner.Host(), first.Host())
+			}
+		}
+		c.Await("the delivery of one hint", func() bool { return first.Store.Stats().HintCount == 1 })
+
+		c.wantAfterRepair(counterKey, fmt.Sprint(laterIncrements+1))
+	})
+}
