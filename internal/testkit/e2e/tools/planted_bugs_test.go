@@ -49,7 +49,6 @@ var plantedBugs = []plantedBug{
 		// breaker stays closed during that time. The third owner is then wiped.
 		name: "hint-deleted-early",
 		edits: []e2e.Edit{{File: "hintedhandoff/delivery.go", Old: `	c := p.planDelivery(view, page)
-	accepted := 0
 `, New: `	c := p.planDelivery(view, page)
 	for _, sent := range c.hintsFor {
 		for _, i := range sent {
@@ -57,7 +56,6 @@ var plantedBugs = []plantedBug{
 		}
 	}
 	p.deleteAcknowledged(ctx, view, c)
-	accepted := 0
 `}},
 		violationKinds: []string{"lost"},
 		nodes:          4, endpoints: []int{3}, duration: "22s", flags: []string{"--workload", "sets,register,counter", "--rate", "1.5"},
