@@ -24,7 +24,8 @@
 //     neither the hint nor the ring has changed since it was sent. Hints never expire, and neither
 //     lack of space nor repeated failures cause their deletion.
 //   - Hints that are in the store after a restart are delivered like any others.
-//   - Failures of one owner do not delay the hints of other owners.
+//   - Failures of one owner do not delay the hints of other owners, except that
+//     [Config.Prepare] may wait for that owner until [PrepareTimeout] ends, once for each page.
 //   - An unreadable hint is deleted once its recipients are up, because anti-entropy can then
 //     deliver the write instead. See [Config.Missed].
 //

@@ -26,6 +26,7 @@ import (
 // of the other owners.
 //
 // After an error, the hint is delivered but kept, so that a later pass can add the correction.
+// A hint that is older than crdt.RecentRetryAge is not kept, and causes a warning instead.
 func (n *Node) prepareHint(ctx context.Context, owner string, hint hintedhandoff.Hint) (vclock.Object, error) {
 	if !crdt.TypeOf(hint.Object).HasIncrements() {
 		return hint.Object, nil
@@ -38,7 +39,7 @@ func (n *Node) prepareHint(ctx context.Context, owner string, hint hintedhandoff
 
 	age := n.wallTime().Sub(hint.Object.LatestTime().Wall())
 	if age <= crdt.RecentRetryAge {
-		return hint.Object, fmt.Errorf("keep the hint of a counter until it is compared with the owners: %w", err)
+		return hint.Object, fmt.Errorf("could not compare the hint of a counter with its owners: %w", err)
 	}
 
 	n.log.Warn("could not compare a hint with its owners, so a retried increment may count twice", "key", hint.Name, "err", err)
