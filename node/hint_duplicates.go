@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"cartwheel/hintedhandoff"
 	"cartwheel/internal/data/crdt"
@@ -26,31 +27,33 @@ import (
 // of the other owners.
 //
 // After an error, the hint is delivered but kept, so that a later pass can add the correction.
-// A hint that is older than crdt.RecentRetryAge is not kept, and causes a warning instead.
+// When the errors have lasted for crdt.RecentRetryAge, the node warns and stops keeping the hint.
 func (n *Node) prepareHint(ctx context.Context, owner string, hint hintedhandoff.Hint) (vclock.Object, error) {
 	if !crdt.TypeOf(hint.Object).HasIncrements() {
 		return hint.Object, nil
 	}
 
-	prepared, err := n.cancelDuplicatesInHint(ctx, owner, hint)
+	key := storage.Key{Hint: owner, Partition: hint.Partition, Name: hint.Name}
+	prepared, err := n.cancelDuplicatesInHint(ctx, key, hint.Object)
 	if err == nil {
+		n.repair.hintFailures.forget(key)
 		return prepared, nil
 	}
 
-	age := n.wallTime().Sub(hint.Object.LatestTime().Wall())
-	if age <= crdt.RecentRetryAge {
+	failingFor := n.repair.hintFailures.record(key, time.Now())
+	if failingFor <= crdt.RecentRetryAge {
 		return hint.Object, fmt.Errorf("could not compare the hint of a counter with its owners: %w", err)
 	}
 
+	n.repair.hintFailures.forget(key)
 	n.log.Warn("could not compare a hint with its owners, so a retried increment may count twice", "key", hint.Name, "err", err)
 	return hint.Object, nil
 }
 
-func (n *Node) cancelDuplicatesInHint(ctx context.Context, owner string, hint hintedhandoff.Hint) (vclock.Object, error) {
-	key := storage.Key{Hint: owner, Partition: hint.Partition, Name: hint.Name}
+func (n *Node) cancelDuplicatesInHint(ctx context.Context, key storage.Key, hint vclock.Object) (vclock.Object, error) {
 	isBusy, err := n.store.HasForgottenIncrements(key)
 	if err != nil || !isBusy {
-		return hint.Object, err
+		return hint, err
 	}
 
 	// The retry may be in a hint for another owner. That owner has it before this node deletes that
@@ -59,7 +62,7 @@ func (n *Node) cancelDuplicatesInHint(ctx context.Context, owner string, hint hi
 	if err != nil {
 		return vclock.Object{}, err
 	}
-	ofOwners, err := n.readOwners(ctx, hint.Name)
+	ofOwners, err := n.readOwners(ctx, key.Name)
 	if err != nil {
 		return vclock.Object{}, err
 	}

@@ -29,6 +29,7 @@ type repair struct {
 	antiEntropy  *antientropy.Manager
 	scrubber     *antientropy.ScrubService
 	handoff      *hintedhandoff.Handoff
+	hintFailures hintFailures
 	cleanup      *cleanup.Cleaner
 	cleanupPeers *cleanup.PeerService
 	recovery     *recovery.Guard

@@ -8,6 +8,7 @@ import (
 
 	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
 )
 
@@ -54,12 +55,13 @@ func TestBusyCounterWaitsForAMajorityOfItsOwners(t *testing.T) {
 	const laterIncrements = 300
 
 	for name, test := range map[string]struct {
-		wait  time.Duration
-		hints int64
-		want  int
+		apart, wait time.Duration // the times before and after the first owner is reachable
+		hints       int64
+		want        int
 	}{
-		"they return":    {time.Minute, 1, laterIncrements + 1},
-		"they stay away": {crdt.RecentRetryAge + 2*time.Minute, 0, laterIncrements + 2},
+		"they return":     {0, time.Minute, 1, laterIncrements + 1},
+		"the hint is old": {crdt.RecentRetryAge + time.Minute, time.Minute, 1, laterIncrements + 1},
+		"they stay away":  {0, crdt.RecentRetryAge + 3*time.Minute, 0, laterIncrements + 2},
 	} {
 		runOnFiveNodes(t, name, func(t *testing.T, c *stagedCluster) {
 			fallback, owner := c.other, c.owners[0]
@@ -71,6 +73,7 @@ func TestBusyCounterWaitsForAMajorityOfItsOwners(t *testing.T) {
 				fallback.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1+i, 1)...)
 			}
 			rest[0].Want(204, "POST", counterKey, "1", numberedAttempt(1, 2)...)
+			time.Sleep(test.apart)
 
 			c.Net.Heal(fallback.Host(), owner.Host())
 			c.Net.Heal(owner.Host(), fallback.Host())
@@ -87,6 +90,40 @@ func TestBusyCounterWaitsForAMajorityOfItsOwners(t *testing.T) {
 			c.wantAfterRepair(counterKey, fmt.Sprint(test.want))
 		})
 	}
+}
+
+// Only the last owner has the retry, and the other two answer the fallback node sooner. The hint is
+// for the first owner, which returns last.
+func TestBusyCounterWaitsForASlowOwner(t *testing.T) {
+	longtest.Heavy(t)
+	const laterIncrements = 300
+
+	runOnFiveNodes(t, "a counter", func(_ *testing.T, c *stagedCluster) {
+		fallback, slow := c.other, c.owners[2]
+		rest := []*nodetest.Node{c.owners[1], c.forwarder}
+		c.CutApart(c.nodes[:1], c.nodes[1:])
+		c.CutApart([]*nodetest.Node{fallback, slow}, rest)
+		c.CutApart([]*nodetest.Node{fallback}, []*nodetest.Node{slow})
+
+		for i := range laterIncrements + 1 {
+			fallback.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1+i, 1)...)
+		}
+		slow.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1, 2)...)
+
+		c.Net.SetLink(slow.Host(), fallback.Host(), memnet.Link{Delay: 100 * time.Millisecond})
+		connect := func(m *nodetest.Node) {
+			c.Net.Heal(fallback.Host(), m.Host())
+			c.Net.Heal(m.Host(), fallback.Host())
+		}
+		connect(slow)
+		connect(c.owners[1])
+		time.Sleep(time.Minute)
+
+		connect(c.owners[0])
+		c.Await("the delivery of the hint", func() bool { return fallback.Store.Stats().HintCount == 0 })
+
+		c.wantAfterRepair(counterKey, fmt.Sprint(laterIncrements+1))
+	})
 }
 
 // Each fallback node applies one attempt to a hint of its own, and replicates that hint to the other.
