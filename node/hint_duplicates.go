@@ -33,6 +33,11 @@ func (n *Node) prepareHint(ctx context.Context, owner string, hint hintedhandoff
 		return hint.Object, nil
 	}
 
+	// The merge could store a value again that revalidation has just quarantined.
+	if err := n.repair.recovery.CheckStore(); err != nil {
+		return hint.Object, err
+	}
+
 	key := storage.Key{Hint: owner, Partition: hint.Partition, Name: hint.Name}
 	prepared, err := n.cancelDuplicatesInHint(ctx, key, hint.Object)
 	if err == nil {
