@@ -83,7 +83,9 @@ func FuzzPath(f *testing.F) {
 		w := httptest.NewRecorder()
 		c.Gets = nil
 		a.ServeHTTP(w, r)
-		if w.Code >= 500 || w.Code >= 300 && w.Code < 400 {
+		// A Riak feature that Cartwheel lacks gets 501. The checks below rule that out for an object.
+		hasFailed := w.Code >= 500 && w.Code != http.StatusNotImplemented
+		if hasFailed || w.Code >= 300 && w.Code < 400 {
 			t.Fatalf("%q: status %d", path, w.Code)
 		}
 		key, ok := naiveKey(path)
