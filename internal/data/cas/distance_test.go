@@ -45,3 +45,29 @@ func TestDistantProposersTakeTurns(t *testing.T) {
 		})
 	}
 }
+
+// On these links, every refusal of a stamp takes longer than maxRestampDelay.
+func TestDistantKeyStaysWritableAfterAStampFromTheFuture(t *testing.T) {
+	runCluster(t, 3, func(t *testing.T, c *testCluster) {
+		first, second, third := c.owners()
+		first.clockOffset.Store(int64(10 * time.Hour))
+		first.do(withID(put("a"), 1, 2)).must(t, register.Applied)
+		first.clockOffset.Store(int64(11 * time.Hour))
+		first.do(remove()).must(t, register.Applied)
+		first.clockOffset.Store(0)
+		c.moveApart(third)
+		first.busy.Store(true) // It shows signs of life, so no other owner is tried.
+
+		write := func(r Request) outcome {
+			r.Timeout = 30 * time.Second
+			return second.do(r)
+		}
+		write(put("b")).must(t, register.Applied)
+		write(withID(put("c"), 2, 1)).must(t, register.Applied)
+
+		// A first attempt that is late even for this distance may have been overtaken by its retry.
+		late := maxRestampDelay + restampRoundTrips*distantRoundTrip
+		c.setFault(fault{delay: late}, isSubmitTo(first))
+		write(withID(put("a"), 1, 1)).must(t, register.Forgotten)
+	})
+}
