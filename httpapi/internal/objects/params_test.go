@@ -83,8 +83,10 @@ func FuzzParseParams(f *testing.F) {
 	f.Fuzz(func(t *testing.T, query string) {
 		p, problems := parseParams(query)
 		for _, s := range problems {
-			// The client's text must not start a line. Only the advice about a timeout has a line of its own.
-			if s == "" || strings.Contains(strings.Replace(s, "\"\nThe timeout ", "", 1), "\n") {
+			// The client's text must not start a line. Only two kinds of advice have lines of their own.
+			rest := strings.Replace(s, "\"\nThe timeout ", "", 1)
+			rest = strings.Replace(rest, "\nThe value must be in lower case: ", "", 1)
+			if s == "" || strings.Contains(rest, "\n") {
 				t.Fatalf("%q: problem %q", query, s)
 			}
 		}
