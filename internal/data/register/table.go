@@ -230,6 +230,9 @@ func (s *State) decodeHeader(header string, withTable bool) error {
 			r.Fail("bad outcome")
 		}
 		e.version, e.stamp = previous.version+uint64(readSigned()), previous.stamp+readSigned()
+		if e.version > math.MaxInt64 { // It could not be stored as leftVersion.
+			r.Fail("bad version")
+		}
 		t.entries[i], previous = e, e
 	}
 	return r.End()
