@@ -43,6 +43,17 @@ func (s fakeStore) Applied(k storage.Key, id vclock.RequestID, o vclock.Object) 
 
 func (s fakeStore) AppliedRecently(storage.Key, vclock.RequestID, vclock.Object) bool { return false }
 
+func (s fakeStore) GetMany(keys []storage.Key, _ int64, visit func(int, vclock.Object)) error {
+	for i, k := range keys {
+		o, err := s.get(k)
+		if err != nil {
+			return err
+		}
+		visit(i, o)
+	}
+	return nil
+}
+
 func (s fakeStore) Put(p storage.Put)     { s.put(p) }
 func (s fakeStore) Merge(m storage.Merge) { s.merge(m) }
 

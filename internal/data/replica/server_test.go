@@ -156,6 +156,10 @@ func FuzzServe(f *testing.F) {
 	f.Add(uint8(cluster.KindMerge), uint64(1), mergePayload(t0, o))
 	f.Add(uint8(cluster.KindMerge), uint64(1), append(appendTarget(nil, t0), o.Append(nil)[:5]...))
 	f.Add(uint8(cluster.KindForward), uint64(1), transport.Join(encodeForward(&put, false)))
+	for _, target := range []quorum.Target{t0, other, findTarget(r, 0, false)} {
+		scan := quorum.ScanRead{MaxBytes: 1000, Keys: []quorum.ScannedKey{{Target: target}}}
+		f.Add(uint8(cluster.KindScanRead), uint64(1), encodeScanRead(scan))
+	}
 	f.Add(uint8(99), uint64(1), []byte("x"))
 	f.Fuzz(func(t *testing.T, kind uint8, version uint64, payload []byte) {
 		check := func(k storage.Key) {
