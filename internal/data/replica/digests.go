@@ -36,6 +36,10 @@ func (p *Remote) ReadDigests(targets []quorum.Target, budget time.Duration, done
 
 // serveDigests responds with the digests that are in memory. If it returns an error, it does not call reply.
 func (s *Server) serveDigests(view *quorum.View, req transport.Request, reply func(transport.Response)) error {
+	if len(req.Payload) == 0 { // Only the check of a target verifies the ring version.
+		return errMalformed
+	}
+
 	var payload []byte
 	for r := newDecoder(req.Payload); r.Len() > 0; {
 		t := r.readTarget(req.Ring)

@@ -114,6 +114,9 @@ func decodeScanRead(b []byte, version uint64) (quorum.ScanRead, error) {
 	for r.Err() == nil && r.Len() > 0 && len(q.Keys) < maxScannedKeys {
 		q.Keys = append(q.Keys, quorum.ScannedKey{Target: r.readTarget(version), Digest: r.Bool()})
 	}
+	if len(q.Keys) == 0 { // Only the check of a key verifies the ring version.
+		r.Fail("no keys")
+	}
 
 	if err := r.End(); err != nil {
 		return quorum.ScanRead{}, err
