@@ -13,6 +13,9 @@ func (o Object) hasSeen(s *Sibling) bool { return o.Clock.Covers(s.Dot) || o.Rep
 // Merge is commutative, associative and idempotent. changed reports whether m differs from a. The
 // result may share memory with both arguments.
 //
+// Associativity has one exception. If a request was replaced and its marker is missing, the order
+// of the merges decides whether a copy of that request under another dot stays (decision 0021).
+//
 // A sibling of a is treated as follows:
 //
 //	in b   seen by b   result
