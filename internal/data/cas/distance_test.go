@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/register"
 	"cartwheel/vclock"
 )
@@ -69,5 +70,67 @@ func TestDistantKeyStaysWritableAfterAStampFromTheFuture(t *testing.T) {
 		late := maxRestampDelay + restampRoundTrips*distantRoundTrip
 		c.setFault(fault{delay: late}, isSubmitTo(first))
 		write(withID(put("a"), 1, 1)).must(t, register.Forgotten)
+	})
+}
+
+// The refusal of a stamp does not wait for the third owner. If that owner's distance extended the
+// limit, a first attempt that its retry has overtaken would replace a later write.
+func TestOneDistantOwnerDoesNotExtendTheRestampLimit(t *testing.T) {
+	runCluster(t, 4, func(t *testing.T, c *testCluster) {
+		first, second, third := c.owners()
+		second.view.Load().RoundTrip = func(member int) (time.Duration, time.Time) {
+			if member == third.index {
+				return distantRoundTrip, time.Now()
+			}
+			return 0, time.Now()
+		}
+
+		first.clockOffset.Store(int64(time.Hour))
+		first.do(withID(put("old"), 2, 2)).must(t, register.Applied)
+		time.Sleep(6 * time.Minute) // The next write removes that entry from the table.
+
+		held := make(chan struct{})
+		isFirstAttempt := func(m message) bool { return m.kind == cluster.KindSubmit && m.from == second }
+		c.setFault(fault{holdRequest: held}, isFirstAttempt)
+		first.busy.Store(true)
+		request := withID(put("a"), 1, 1)
+		request.Timeout = 30 * time.Second
+		overtaken := second.start(request)
+		time.Sleep(distantRoundTrip)
+
+		c.byPreference[3].do(withID(put("a"), 1, 2)).must(t, register.Applied)
+		first.do(put("later")).must(t, register.Applied)
+		close(held)
+
+		(<-overtaken).must(t, register.Forgotten)
+		first.do(get()).mustRead(t, "later")
+	})
+}
+
+func TestRefusalRoundTripIncludesTheLinksThatTheRefusalNeeds(t *testing.T) {
+	runCluster(t, 3, func(t *testing.T, c *testCluster) {
+		first, second, third := c.owners()
+		check := func(receiver, distant *testNode, want time.Duration) {
+			t.Helper()
+			receiver.view.Load().RoundTrip = func(member int) (time.Duration, time.Time) {
+				if member == distant.index {
+					return distantRoundTrip, time.Now()
+				}
+				return 0, time.Now()
+			}
+
+			rt, err := receiver.routeFor(testKey)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := rt.refusalRoundTrip(); got != want {
+				t.Errorf("the round trip is %v, want %v", got, want)
+			}
+		}
+
+		check(second, first, distantRoundTrip) // The proposer is distant.
+		check(first, second, 0)
+		third.suspected.Store(true)
+		check(first, second, distantRoundTrip) // The majority needs the distant owner.
 	})
 }

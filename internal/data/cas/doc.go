@@ -28,6 +28,7 @@
 // # Where to read
 //
 //	service.go      the API, and the route of a request
+//	restamp.go      how long a first attempt may get a later stamp
 //	read.go         reads without a round
 //	submit.go       the choice of the proposer, and failover
 //	queue.go        the queues of the keys

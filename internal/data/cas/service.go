@@ -140,13 +140,6 @@ func (e *UnavailableError) Unwrap() []error { return e.Causes }
 // that are more recent than that, it cannot rule out that the first attempt was one of them.
 const retryWindow = time.Minute
 
-// A first attempt may get a later stamp until maxRestampDelay after its arrival, plus the round
-// trips that its refusal takes: one to the proposer, and two for Paxos.
-const (
-	maxRestampDelay   = 250 * time.Millisecond
-	restampRoundTrips = 3
-)
-
 // Do runs a request. Every error is an *UnavailableError.
 func (s *Service) Do(ctx context.Context, r Request) (Response, error) {
 	start, now := time.Now(), s.cfg.Now()
@@ -179,7 +172,7 @@ func (s *Service) Do(ctx context.Context, r Request) (Response, error) {
 	s.stats.writes.Add(1)
 	response, err := s.submit(ctx, r.Key, request, deadline)
 	// A stamp from a clock that was far ahead would make the key reject first attempts until that time. Such an attempt is
-	// sent again with a later stamp, unless it has taken so long that the client's retry may have entered and left the table.
+	// sent again with a later stamp, unless it has taken so long that the client has probably sent a retry.
 	if response.MinStamp > now.Add(retryWindow).UnixMilli() && time.Since(start) < s.restampLimit(r.Key) {
 		request.Stamp = response.MinStamp
 		response, err = s.submit(ctx, r.Key, request, deadline)
@@ -192,15 +185,6 @@ func (s *Service) Do(ctx context.Context, r Request) (Response, error) {
 		s.stats.unknown.Add(1)
 	}
 	return response, err
-}
-
-// restampLimit returns how long after its arrival a first attempt may still get a later stamp.
-func (s *Service) restampLimit(key ring.Key) time.Duration {
-	rt, err := s.routeFor(key)
-	if err != nil {
-		return maxRestampDelay // A key without a route has no owners to wait for.
-	}
-	return maxRestampDelay + restampRoundTrips*rt.view.LongestRoundTrip(rt.owners)
 }
 
 // route holds the owners of a key according to one view of the cluster.
