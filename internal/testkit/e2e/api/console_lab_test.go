@@ -84,6 +84,35 @@ func TestLabDoesNotTickAStepWithoutItsFault(t *testing.T) {
 	p.awaitTextIn(".tutorial li.present", "Write with W = 2")
 }
 
+// A late read for the diagram would repair the restarted owner, which the tutorial promises to show
+// "without another client request".
+func TestLabDiagramDoesNotRepeatTheReadOfAStep(t *testing.T) {
+	t.Parallel()
+	p, _ := openChaosConsole(t)
+	browser.Eval[bool](p.Browser, `(() => {
+	  const send = window.fetch, released = new Promise((resolve) => { window.releaseDiagram = resolve; });
+	  let inspections = 0;
+	  window.diagramReads = 0;
+	  window.fetch = async (url, options) => {
+	    if (url.startsWith("/cluster/explain") && ++inspections > 1) await released;
+	    if (url.endsWith("/keys/tea")) window.diagramReads++;
+	    return send(url, options);
+	  };
+	  return true;
+	})()`)
+
+	p.click("Lab")
+	p.click("Write “green”")
+	p.click("Read with R = 2")
+	p.awaitTextIn(".tutorial li.present", "Kill a node")
+	browser.Eval[bool](p.Browser, `window.releaseDiagram() || true`)
+	p.awaitTextIn(".lab .legend", "green")
+
+	if reads := browser.Eval[int](p.Browser, `window.diagramReads`); reads != 0 {
+		t.Errorf("the diagram has read the key %d times, although a step had read its value", reads)
+	}
+}
+
 // The top of this test's screenshot is docs/pictures/page-lab.png.
 func TestLabShowsAnOwnerThatIsDown(t *testing.T) {
 	t.Parallel()
