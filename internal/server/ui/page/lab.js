@@ -35,7 +35,7 @@ const explainKey = () => fetchExplanation({ type: "default", bucket: BUCKET, key
 /** @type {(response: import("./api.js").ApiResponse) => import("./values.js").Value[]} The values that a read has returned. */
 const valuesOf = (response) => response.code === "conflict" ? parseSiblings(response) : response.status === 200 ? [parseValue(response)] : [];
 
-/** @type {(values: import("./values.js").Value[]) => void} Keeps the start of each value for the diagram. */
+/** @type {(values: import("./values.js").Value[]) => void} */
 function rememberValues(values) {
   for (const value of values) lab.valueTexts.set(value.tag, decodeUTF8(value.data).slice(0, 40));
 }
@@ -145,7 +145,7 @@ async function requestVia(node, method, query, { body, context } = {}) {
   const headers = { ...(method === "PUT" && TEXT_HEADERS), ...(context && { "X-Cartwheel-Context": context }) };
   const response = await sendRequest(method, PATH + query, { via: node, headers, body });
   const values = valuesOf(response), ok = response.status === 204 || values.length > 0;
-  rememberValues(values); // Another read for the diagram could arrive late, and repair the restarted owner.
+  rememberValues(values); // A later read could cause read repair.
   const found = values.length ? ` with ${formatList(values.map((v) => `“${decodeUTF8(v.data)}”`))}` : "";
   const reason = ok ? "" : errorMessage(response).split(" Because: ")[0]; // The diagram shows which nodes are unreachable.
   return { ok, context: response.headers.get("X-Cartwheel-Context"), code: response.code, values: values.map((v) => decodeUTF8(v.data)),
