@@ -21,6 +21,16 @@ func (c *testCluster) moveApart(unreachable *testNode) {
 	}
 }
 
+// regardAsDistant makes the node estimate a long round trip for one peer. It delays no message.
+func (n *testNode) regardAsDistant(peer *testNode) {
+	n.view.Load().RoundTrip = func(member int) (time.Duration, time.Time) {
+		if member == peer.index {
+			return distantRoundTrip, time.Now()
+		}
+		return 0, time.Now()
+	}
+}
+
 // A refused proposer that returns before its rival has finished interrupts that rival in turn.
 func TestDistantProposersTakeTurns(t *testing.T) {
 	for headStart := time.Duration(0); headStart < 2*distantRoundTrip; headStart += distantRoundTrip / 20 {
@@ -78,12 +88,7 @@ func TestDistantKeyStaysWritableAfterAStampFromTheFuture(t *testing.T) {
 func TestOneDistantOwnerDoesNotExtendTheRestampLimit(t *testing.T) {
 	runCluster(t, 4, func(t *testing.T, c *testCluster) {
 		first, second, third := c.owners()
-		second.view.Load().RoundTrip = func(member int) (time.Duration, time.Time) {
-			if member == third.index {
-				return distantRoundTrip, time.Now()
-			}
-			return 0, time.Now()
-		}
+		second.regardAsDistant(third)
 
 		first.clockOffset.Store(int64(time.Hour))
 		first.do(withID(put("old"), 2, 2)).must(t, register.Applied)
@@ -112,12 +117,7 @@ func TestRefusalRoundTripIncludesTheLinksThatTheRefusalNeeds(t *testing.T) {
 		first, second, third := c.owners()
 		check := func(receiver, distant *testNode, want time.Duration) {
 			t.Helper()
-			receiver.view.Load().RoundTrip = func(member int) (time.Duration, time.Time) {
-				if member == distant.index {
-					return distantRoundTrip, time.Now()
-				}
-				return 0, time.Now()
-			}
+			receiver.regardAsDistant(distant)
 
 			rt, err := receiver.routeFor(testKey)
 			if err != nil {

@@ -172,7 +172,7 @@ func (s *Service) Do(ctx context.Context, r Request) (Response, error) {
 	s.stats.writes.Add(1)
 	response, err := s.submit(ctx, r.Key, request, deadline)
 	// A stamp from a clock that was far ahead would make the key reject first attempts until that time. Such an attempt is
-	// sent again with a later stamp, unless it has taken so long that the client has probably sent a retry.
+	// sent again with a later stamp, unless it has taken so long that the client may have sent a retry.
 	if response.MinStamp > now.Add(retryWindow).UnixMilli() && time.Since(start) < s.restampLimit(r.Key) {
 		request.Stamp = response.MinStamp
 		response, err = s.submit(ctx, r.Key, request, deadline)

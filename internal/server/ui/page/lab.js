@@ -145,7 +145,7 @@ async function requestVia(node, method, query, { body, context } = {}) {
   const headers = { ...(method === "PUT" && TEXT_HEADERS), ...(context && { "X-Cartwheel-Context": context }) };
   const response = await sendRequest(method, PATH + query, { via: node, headers, body });
   const values = valuesOf(response), ok = response.status === 204 || values.length > 0;
-  rememberValues(values); // A later read could cause read repair.
+  rememberValues(values); // A read for the diagram could cause read repair.
   const found = values.length ? ` with ${formatList(values.map((v) => `“${decodeUTF8(v.data)}”`))}` : "";
   const reason = ok ? "" : errorMessage(response).split(" Because: ")[0]; // The diagram shows which nodes are unreachable.
   return { ok, context: response.headers.get("X-Cartwheel-Context"), code: response.code, values: values.map((v) => decodeUTF8(v.data)),
