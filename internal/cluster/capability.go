@@ -35,6 +35,7 @@ const (
 
 	CapWithheldObjects // accepts reads that allow a digest in place of a large object
 	CapBulkJobs        // serves KindScanRead and KindSortedTransfer
+	CapNextOwnerLists  // lists the keys of the partitions that it is still copying
 	capabilityCount
 )
 

@@ -21,6 +21,7 @@
 //
 // The first write of a key therefore takes two round trips between the owners, and later writes take one.
 // During a membership change, every step needs a majority of both the current and the next owners.
+// An owner syncs every change before that change is visible, even with --durability os.
 //
 // An [UnavailableError] rules out an effect only if no attempt has been proposed. The replies prove
 // that, because the transport delivers each attempt at most once.

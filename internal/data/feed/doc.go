@@ -17,6 +17,14 @@
 // A linearizable key is read with a linearizable read, and nothing is merged. If that read does not include the logged
 // proposal, the member runs a round that decides the proposal's fate, and the key is read again.
 //
+// # Existing keys
+//
+// With since=all, a reader takes its positions, lists and reads the existing keys, and then follows
+// the logs. A write that was logged before those positions must therefore be found, or be logged
+// again. If a membership change replaces all owners of a key, a write that only the next owners have
+// takes effect without another entry. The reader then lists and reads the next owners too. It cannot
+// list them while a member runs a version before 0.14.0.
+//
 // # Lost logs
 //
 // A log is lost if it was replaced or trimmed before the reader had read it, or if its member was removed. The reader goes
@@ -54,6 +62,7 @@
 //	events.go              step 2
 //	votes.go               which entries count as votes (pure)
 //	reader.go              the goroutine that fetches entries and produces groups of events
+//	existing.go            the list and the reads of since=all
 //	stream.go              the buffer, and how streams merge
 //	watcher.go, goal.go    one client, and when it has caught up
 //	service.go             the API

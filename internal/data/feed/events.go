@@ -277,14 +277,18 @@ func (k *keyReader) readChanges(ctx context.Context, changes []*change, uuids ma
 	k.bytes.Store(0)
 	k.readKeys(ctx, again)
 	for c, replica := range replicas {
-		if c.event == nil {
-			continue
-		}
-		if merged, changed := vclock.MergeOrLater(c.event.Object, replica); changed {
-			c.outcome = outcome{event: &Event{Key: c.key, Object: merged}, version: storage.LoggedVersion(merged)}
+		if c.event != nil {
+			c.mergeReplica(replica)
 		}
 	}
 	return failed
+}
+
+// mergeReplica adds a member's replica, which may be missing, to the event.
+func (c *change) mergeReplica(replica vclock.Object) {
+	if merged, changed := vclock.MergeOrLater(c.event.Object, replica); changed {
+		c.outcome = outcome{event: &Event{Key: c.key, Object: merged}, version: storage.LoggedVersion(merged)}
+	}
 }
 
 // askMember returns the state of a member's replicas for the first questions, at least one.

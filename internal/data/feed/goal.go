@@ -2,10 +2,13 @@ package feed
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
 )
+
+var errOldRing = errors.New("this node has not received the latest membership change yet")
 
 // goal is what a watcher must read before it has caught up. It comes from requests that were sent after the watcher had
 // started, so it includes every write that was acknowledged before then.
@@ -53,7 +56,7 @@ func (w *Watcher) checkGoal() (isReached bool, obstacle string) {
 	case isBehind:
 		return false, ""
 	case c.ringVersion < w.goal.ringVersion: // Members that the cursor lacks may have logged writes.
-		return false, "this node has not received the latest membership change yet"
+		return false, errOldRing.Error()
 	case c.losses()+len(unread) > toleratedLosses(c.fewestOwners):
 		var names []string
 		for _, m := range w.s.cfg.View().Ring.Members() {

@@ -3,16 +3,13 @@ package feed
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
-	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
@@ -28,8 +25,6 @@ const (
 	maxQueueBytes = 2 * maxPollBytes
 	// repairInterval is how often a reader with lost logs asks the members about the progress of anti-entropy.
 	repairInterval = 2 * time.Second
-	// listPageKeys is the number of existing keys that a reader lists at once.
-	listPageKeys = 2048
 )
 
 // reader is the goroutine of a stream. It follows the logs of all members, and turns their entries into groups of events.
@@ -56,6 +51,7 @@ type reader struct {
 	repairAt    time.Time // when to ask about anti-entropy next
 	listed      []string  // existing keys that have not been sent yet
 	isListDone  bool
+	listRing    uint64 // the lowest ring version under which the existing keys may be listed
 }
 
 // member is a reader's connection to one member's log.
@@ -398,77 +394,4 @@ func (r *reader) observeRepair(ctx context.Context) {
 		r.cursor.observeRepair(responses)
 	}
 	r.isChanged, r.repairAt = r.isChanged || r.cursor.phase != before, time.Now().Add(repairInterval)
-}
-
-// listExisting publishes a group with the next existing keys. The positions were taken before the list, so the logs have
-// whatever the list misses.
-func (r *reader) listExisting(ctx context.Context) error {
-	if err := r.refresh(); err != nil {
-		return err
-	}
-	if r.readErr != nil {
-		_ = timeutil.Sleep(ctx, retryDelay) // ctx is checked below.
-	}
-	var events []*Event
-	if r.readErr = r.listNextPage(ctx); r.readErr == nil {
-		events = r.readListed(ctx)
-	}
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	if len(r.listed) == 0 && r.isListDone {
-		r.cursor.listing, r.cursor.lastKey = false, ""
-	}
-	r.stream.publish(func(joinRequests) *group { return r.newGroup(events) })
-	return nil
-}
-
-// listNextPage fills r.listed if it is empty.
-func (r *reader) listNextPage(ctx context.Context) error {
-	if len(r.listed) > 0 {
-		return nil
-	}
-	q := listing.Query{Type: r.scope.Type, Bucket: r.scope.Bucket, Prefix: r.prefix, Limit: listPageKeys, N: r.bucket.NVal, Zone: r.cursor.zone}
-	if r.cursor.lastKey != "" {
-		q.Start = r.cursor.lastKey + "\x00"
-	}
-	select {
-	case r.s.listSlots <- struct{}{}:
-		defer func() { <-r.s.listSlots }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	var keys []string
-	if err := r.s.cfg.Lister.List(ctx, q, func(names []string) error {
-		for _, name := range names {
-			keys = append(keys, strings.Clone(name)) // A name pins its whole page.
-		}
-		return nil
-	}); err != nil {
-		return fmt.Errorf("list the existing keys: %w", err)
-	}
-	r.listed, r.isListDone = keys, len(keys) < listPageKeys
-	return nil
-}
-
-// readListed reads the next listed keys, up to the first one that fails, and returns the events of those that have a value.
-func (r *reader) readListed(ctx context.Context) (events []*Event) {
-	changes := make([]*change, min(len(r.listed), maxGroupKeys))
-	for i := range changes {
-		changes[i] = &change{key: r.listed[i]}
-	}
-	keys := r.newKeyReader()
-	keys.needsEachZone = r.bucket.HasLocalWrites()
-	keys.readKeys(ctx, changes)
-	r.noteOutcomes(changes)
-	for _, c := range changes {
-		if c.event == nil {
-			break
-		}
-		if c.event.Object.Lives(time.Now(), r.bucket.Lossy()) {
-			events = append(events, c.event)
-		}
-		r.cursor.lastKey, r.listed = c.key, r.listed[1:]
-	}
-	return events
 }

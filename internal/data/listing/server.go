@@ -238,6 +238,7 @@ func (s *Server) checkRequest(req *request) *response {
 func (s *Server) refusedPartitions(r *ring.Ring, self int, req *request) (list []refusal) {
 	for i, p := range req.partitions {
 		switch {
+		case req.asNextOwner && r.Gains(self, p, req.nVal): // The coordinator expects an incomplete copy.
 		case !slices.Contains(r.ReadOwners(p, req.nVal), self):
 			list = append(list, refusal{i, "the node does not own the partition"})
 		case s.cfg.IsUnavailable(p):

@@ -18,6 +18,8 @@ const (
 	formatVersion = 1
 	// formatWithTime replaces formatVersion in a request that has a scan time.
 	formatWithTime = 2
+	// formatForNextOwner replaces formatWithTime in a request to a next owner.
+	formatForNextOwner = 3
 
 	// maxPageBytes limits the encoded names of a page, although a few very long names may exceed
 	// it. minPageBytes is the smallest page size that a request may specify.
@@ -53,21 +55,25 @@ type request struct {
 	partitions  []uint16
 	hintsFor    string // if not empty, the page lists the member's hints for the owner with this UUID
 	scanTime    int64  // see cluster.View.ScanTime
+	asNextOwner bool   // the member lists what it has so far of the partitions that it gains
 }
 
 // encode returns the wire format of the request. Integers are unsigned varints, and strings are
 // prefixed with their length.
 //
 //	request = format mode firstPage ringVersion nVal pageBytes maxNames type bucket prefix start from count partition* hintsFor?
-//	format  = 0x01 | 0x02 scanTime
+//	format  = 0x01 | 0x02 scanTime | 0x03 scanTime
 //
 // A release that cannot list hints rejects a request with hintsFor as malformed.
 func (req *request) encode() []byte {
 	size := 64 + len(req.typ) + len(req.bucket) + len(req.prefix) + len(req.start) + len(req.from) + 3*len(req.partitions)
 	b := make([]byte, 0, size)
-	if req.scanTime == 0 {
+	switch {
+	case req.asNextOwner:
+		b = binary.AppendUvarint(append(b, formatForNextOwner), uint64(req.scanTime))
+	case req.scanTime == 0:
 		b = append(b, formatVersion)
-	} else {
+	default:
 		b = binary.AppendUvarint(append(b, formatWithTime), uint64(req.scanTime))
 	}
 	b = wire.AppendBool(append(b, byte(req.mode)), req.firstPage)
@@ -91,8 +97,9 @@ func (req *request) encode() []byte {
 // decodeRequest decodes a request. It accepts only the canonical encoding, and its errors wrap
 // [ErrMalformed].
 func decodeRequest(b []byte) (req request, err error) {
-	d, format := newDecoder(b, formatWithTime)
-	if format == formatWithTime {
+	d, format := newDecoder(b, formatForNextOwner)
+	req.asNextOwner = format == formatForNextOwner
+	if format >= formatWithTime {
 		if req.scanTime = int64(d.Uint(math.MaxInt64)); req.scanTime == 0 {
 			d.Fail("the scan time is 0")
 		}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/ring"
+	"cartwheel/vclock"
 )
 
 // feedClient follows bucket b, and keeps the last value of each key.
@@ -65,13 +67,22 @@ func (c *feedClient) follow(d time.Duration) (keys []string) {
 			keys = append(keys, e.Key)
 			delete(c.values, e.Key)
 			if e.Object.Lives(time.Now(), false) {
-				c.values[e.Key] = string(e.Object.Shown()[0].Value)
+				c.values[e.Key] = joinValues(e.Object)
 			}
 		}
 		if u.Cursor != "" {
 			c.cursor = u.Cursor
 		}
 	}
+}
+
+func joinValues(o vclock.Object) string {
+	var values []string
+	for _, sibling := range o.Shown() {
+		values = append(values, string(sibling.Value))
+	}
+	slices.Sort(values)
+	return strings.Join(values, ",")
 }
 
 func (c *feedClient) wantValues(want map[string]string) {

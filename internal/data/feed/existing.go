@@ -1,0 +1,194 @@
+package feed
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"cartwheel/internal/base/timeutil"
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/data/coverage"
+	"cartwheel/internal/data/listing"
+	"cartwheel/ring"
+)
+
+// listPageKeys is the number of existing keys that a reader lists at once.
+const listPageKeys = 2048
+
+// listExisting publishes a group with the next existing keys. The positions were taken before the
+// list, so the logs have whatever the list misses.
+func (r *reader) listExisting(ctx context.Context) error {
+	if r.readErr != nil {
+		_ = timeutil.Sleep(ctx, retryDelay) // ctx is checked below.
+	}
+	if err := r.refresh(); err != nil {
+		return err
+	}
+	var events []*Event
+	if r.readErr = r.listNextPage(ctx); r.readErr == nil {
+		events = r.readListed(ctx)
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if len(r.listed) == 0 && r.isListDone {
+		r.cursor.listing, r.cursor.lastKey = false, ""
+	}
+	r.stream.publish(func(joinRequests) *group { return r.newGroup(events) })
+	return nil
+}
+
+// listNextPage fills r.listed if it is empty.
+func (r *reader) listNextPage(ctx context.Context) error {
+	if len(r.listed) > 0 {
+		return nil
+	}
+
+	// Next owners that this node does not know yet may have logged writes before the positions.
+	if r.view.Ring.Version() < r.listRing {
+		return errOldRing
+	}
+
+	select {
+	case r.s.listSlots <- struct{}{}:
+		defer func() { <-r.s.listSlots }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+
+	var keys []string
+	collect := func(names []string) error {
+		for _, name := range names {
+			keys = append(keys, strings.Clone(name)) // A name pins its whole page.
+		}
+		return nil
+	}
+	for _, query := range r.pageQueries() {
+		if err := r.s.cfg.Lister.List(ctx, query, collect); err != nil {
+			return fmt.Errorf("list the existing keys: %w", err)
+		}
+	}
+
+	// Beyond the size of one page, either list may have further keys.
+	slices.Sort(keys)
+	keys = slices.Compact(keys)
+	r.listed = keys[:min(len(keys), listPageKeys)]
+	r.isListDone = len(keys) < listPageKeys
+	return nil
+}
+
+// pageQueries returns the lists that together contain the next page. The next owners come first. If
+// the ring switches meanwhile, their list ends early, and the ordinary list reads them instead.
+func (r *reader) pageQueries() []listing.Query {
+	ordinary := listing.Query{
+		Type: r.scope.Type, Bucket: r.scope.Bucket, Prefix: r.prefix, Limit: listPageKeys, N: r.bucket.NVal, Zone: r.cursor.zone,
+	}
+	if r.cursor.lastKey != "" {
+		ordinary.Start = r.cursor.lastKey + "\x00"
+	}
+
+	isCopying := r.view.Ring.Stage() == ring.StageCopying
+	if !isCopying || !r.view.Supports(cluster.CapNextOwnerLists) {
+		return []listing.Query{ordinary}
+	}
+
+	next := ordinary
+	next.NextOwners = true
+	return []listing.Query{next, ordinary}
+}
+
+// readListed reads the next listed keys, up to the first one that fails, and returns the events of
+// those that have a value.
+func (r *reader) readListed(ctx context.Context) (events []*Event) {
+	changes := make([]*change, min(len(r.listed), maxGroupKeys))
+	for i := range changes {
+		changes[i] = &change{key: r.listed[i]}
+	}
+	keys := r.newKeyReader()
+	keys.needsEachZone = r.bucket.HasLocalWrites()
+	keys.readExisting(ctx, changes)
+	r.noteOutcomes(changes)
+	for _, c := range changes {
+		if c.event == nil {
+			break
+		}
+		if c.event.Object.Lives(time.Now(), r.bucket.Lossy()) {
+			events = append(events, c.event)
+		}
+		r.cursor.lastKey, r.listed = c.key, r.listed[1:]
+	}
+	return events
+}
+
+// readExisting is like readKeys, and also finds the writes that only next owners have.
+func (k *keyReader) readExisting(ctx context.Context, changes []*change) {
+	// A linearizable read includes the next owners by itself.
+	needsNextOwners := k.view.Ring.Stage() == ring.StageCopying && !k.bucket.Consistent
+	if !needsNextOwners {
+		k.readKeys(ctx, changes)
+		return
+	}
+
+	defer k.s.cfg.Grace.Hold().Release() // See readChanges.
+	k.readKeys(ctx, changes)
+	k.mergeNextOwners(ctx, changes)
+}
+
+// mergeNextOwners merges the replicas of the unread next owners into the events. It removes the
+// event of a key for which too few of those owners have responded.
+func (k *keyReader) mergeNextOwners(ctx context.Context, changes []*change) {
+	questions, needed := k.questionsForNextOwners(changes)
+	members := slices.Sorted(maps.Keys(questions))
+	results := rpc.FanOut(ctx, members, 0, func(ctx context.Context, member string) ([]replicaState, error) {
+		if index, _ := k.view.Ring.Index(member); !k.view.Usable(index) {
+			return nil, errDown
+		}
+		return k.askMember(ctx, member, questions[member])
+	})
+
+	// A member that has not failed may still have responded only for its first keys.
+	failures := map[*change]error{}
+	for _, result := range results {
+		for i, q := range questions[result.Node] {
+			switch {
+			case result.Err != nil:
+				failures[q.change] = fmt.Errorf("read a next owner: %w", result.Err)
+			case i < len(result.Response):
+				needed[q.change]--
+				q.change.mergeReplica(result.Response[i].object)
+			}
+		}
+	}
+
+	for c, count := range needed {
+		if count > 0 {
+			c.outcome = outcome{err: failures[c]}
+		}
+	}
+}
+
+// questionsForNextOwners returns the questions by UUID, and the number of responses that each
+// change needs.
+func (k *keyReader) questionsForNextOwners(changes []*change) (questions map[string][]question, needed map[*change]int) {
+	questions = map[string][]question{}
+	needed = map[*change]int{}
+	for _, c := range changes {
+		if c.event == nil {
+			break
+		}
+
+		key := ring.Key{Type: k.scope.Type, Bucket: k.scope.Bucket, Key: c.key}
+		partition := k.view.Ring.Partition(key.Name())
+		owners := coverage.UnreadNextOwners(k.view.Ring, partition, k.bucket.NVal, k.zone)
+		needed[c] = coverage.Of(owners).Required
+		for _, owner := range owners {
+			uuid := k.view.UUID(owner)
+			questions[uuid] = append(questions[uuid], question{c, &loggedVersion{}})
+		}
+	}
+	return questions, needed
+}

@@ -1,0 +1,198 @@
+package feed
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/listing"
+	"cartwheel/ring"
+	"cartwheel/storage"
+)
+
+// listsByPlacement lists fixed keys, which must be sorted.
+type listsByPlacement struct {
+	listing.Lister
+	current, next []string
+	// nextLists counts the lists of the next owners.
+	nextLists atomic.Int64
+}
+
+func (l *listsByPlacement) List(_ context.Context, q listing.Query, visit func([]string) error) error {
+	keys := l.current
+	if q.NextOwners {
+		keys = l.next
+		l.nextLists.Add(1)
+	}
+
+	start, _ := slices.BinarySearch(keys, q.Start)
+	keys = keys[start:]
+	return visit(keys[:min(len(keys), q.Limit)])
+}
+
+// runReplacement runs a test in which member 0 is the only owner, and members 1 and 2 replace it.
+func runReplacement(t *testing.T, nVal int, test func(*testing.T, *testCluster, *listsByPlacement)) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		c.setRing(newRing(t, 3, []int{0, 1, 2}, func(d *ring.Document) {
+			d.Stage = ring.StageCopying
+			d.Members[0].Status = ring.StatusLeaving
+			d.Members[1].Status = ring.StatusJoining
+			d.Members[2].Status = ring.StatusJoining
+		}))
+		c.setNVal(nVal)
+		c.readFrom(func(string) []int { return []int{0} })
+
+		lists := &listsByPlacement{}
+		c.nodes[0].cfg.Lister = lists
+		test(t, c, lists)
+	})
+}
+
+// editView makes the first node see another view than the other nodes.
+func (c *testCluster) editView(edit func(*cluster.View)) {
+	original := c.nodes[0].cfg.View
+	c.nodes[0].cfg.View = func() *cluster.View {
+		v := original()
+		edit(v)
+		return v
+	}
+}
+
+func TestExistingKeysHaveTheVersionsOfNextOwners(t *testing.T) {
+	runReplacement(t, 1, func(_ *testing.T, c *testCluster, lists *listsByPlacement) {
+		lists.current = []string{"copied", "deleted", "newer", "uncopied", "updated"}
+		lists.next = []string{"copied", "created", "newer", "updated"}
+		for _, key := range lists.current {
+			c.put(key, 1, 0)
+		}
+		c.put("newer", 2, 0)
+		for _, key := range lists.next {
+			c.put(key, 1, 1, 2)
+		}
+		c.put("updated", 2, 1, 2)
+		tombstone := object(2, 0)
+		tombstone.Siblings[0].Deleted = true
+		c.merge(storage.Merge{Key: c.storageKey(testScope.Bucket, "deleted"), Object: tombstone}, 1, 2)
+
+		c.watch("all").mustCatchUpWith(versions{"copied": 1, "created": 1, "newer": 2, "uncopied": 1, "updated": 2})
+	})
+}
+
+// Both lists have several pages, which end at different keys.
+func TestPagesOfBothPlacementsLeaveNoGap(t *testing.T) {
+	runReplacement(t, 1, func(t *testing.T, c *testCluster, lists *listsByPlacement) {
+		want := versions{}
+		for i := range 2*listPageKeys + 100 {
+			key := fmt.Sprintf("k%05d", i)
+			want[key] = 1
+			if i%3 == 0 {
+				lists.current = append(lists.current, key)
+				c.put(key, 1, 0)
+			} else {
+				lists.next = append(lists.next, key)
+				c.put(key, 1, 1, 2)
+			}
+		}
+
+		w := c.watch("all")
+		w.mustCatchUpWith(want)
+		if w.events != len(want) {
+			t.Errorf("got %d events for %d keys", w.events, len(want))
+		}
+	})
+}
+
+// A next owner responds for only a few of these keys at once.
+func TestLargeValuesOfNextOwners(t *testing.T) {
+	runReplacement(t, 1, func(_ *testing.T, c *testCluster, lists *listsByPlacement) {
+		want := versions{}
+		for i := range 20 {
+			key := fmt.Sprintf("k%02d", i)
+			want[key] = 2
+			lists.current = append(lists.current, key)
+			c.put(key, 1, 0)
+			c.merge(storage.Merge{Key: c.storageKey(testScope.Bucket, key), Object: object(2, maxReplicaBytes/4)}, 1, 2)
+		}
+
+		c.watch("all").mustCatchUpWith(want)
+	})
+}
+
+func TestExistingKeysNeedHalfOfTheNextOwners(t *testing.T) {
+	runReplacement(t, 2, func(_ *testing.T, c *testCluster, lists *listsByPlacement) {
+		lists.next = []string{"k"}
+		c.put("k", 1, 1, 2)
+		isReadable := make(chan struct{})
+		c.readFrom(func(string) []int {
+			<-isReadable
+			return []int{0}
+		})
+
+		w := c.watch("all")
+		c.nodes[1].isDown.Store(true)
+		c.nodes[2].isDown.Store(true)
+		close(isReadable)
+		w.followFor(time.Minute).mustWaitFor("read a next owner")
+		w.mustHave(versions{})
+
+		c.nodes[2].isDown.Store(false)
+		w.followFor(time.Minute).mustHave(versions{"k": 1})
+	})
+}
+
+func TestOldMembersGetNoListOfNextOwners(t *testing.T) {
+	runReplacement(t, 1, func(t *testing.T, c *testCluster, lists *listsByPlacement) {
+		c.editView(func(v *cluster.View) { v.Unsupported = 1 << cluster.CapNextOwnerLists })
+		lists.current = []string{"k"}
+		c.put("k", 1, 1, 2)
+
+		c.watch("all").mustCatchUpWith(versions{"k": 1})
+		if count := lists.nextLists.Load(); count != 0 {
+			t.Errorf("the feed has listed the next owners %d times", count)
+		}
+	})
+}
+
+// Member 0 leaves, but has not learned that yet.
+func TestExistingKeysWaitForTheLatestRing(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		c.setNVal(1)
+		c.readFrom(func(string) []int { return []int{0} })
+		oldRing := newRing(t, 3, []int{0, 1}, nil)
+		c.setRing(newRing(t, 4, []int{0, 1}, func(d *ring.Document) {
+			d.Stage = ring.StageCopying
+			d.Members[0].Status = ring.StatusLeaving
+		}))
+
+		lists := &listsByPlacement{}
+		want := versions{}
+		for i := range 40 {
+			key := fmt.Sprintf("k%02d", i)
+			if oldRing.Owns(0, c.storageKey(testScope.Bucket, key).Partition, 1) {
+				want[key] = 1
+				lists.next = append(lists.next, key)
+				c.put(key, 1, 1)
+			}
+		}
+		if len(want) == 0 {
+			t.Fatal("member 0 owns none of the keys")
+		}
+
+		var isInformed atomic.Bool
+		c.nodes[0].cfg.Lister = lists
+		c.editView(func(v *cluster.View) {
+			if !isInformed.Load() {
+				v.Ring = oldRing
+			}
+		})
+		w := c.watch("all")
+		w.followFor(time.Minute).mustWaitFor(errOldRing.Error())
+
+		isInformed.Store(true)
+		w.mustCatchUpWith(want)
+	})
+}
