@@ -33,9 +33,9 @@ const (
 	CapCaveats        // reports the caveats of a forwarded update or delete
 	CapFreedValues    // frees expired values, and finds the requests of a data type in the resulting tombstones
 
-	CapWithheldObjects // accepts reads that allow a digest in place of a large object
-	CapBulkJobs        // serves KindScanRead and KindSortedTransfer
-	CapNextOwnerLists  // lists the keys of the partitions that it is still copying
+	CapWithheldObjects  // accepts reads that allow a digest in place of a large object
+	CapBulkJobs         // serves KindScanRead and KindSortedTransfer
+	CapUnreadOwnerLists // lists its keys as an owner in the placement that serves no reads
 	capabilityCount
 )
 

@@ -21,8 +21,9 @@
 //
 // With since=all, a reader takes its positions, lists and reads the existing keys, and then follows
 // the logs. A write that was logged before those positions must therefore be found, or be logged
-// again. If a membership change replaces all owners of a key, a write that only the next owners have
-// takes effect without another entry. The reader then lists and reads the next owners too. It cannot
+// again. If a membership change replaces most owners of a key, the placement that serves no reads can
+// have a write that a read misses. That write takes effect without another entry, when the ring
+// switches or is rolled back. The reader therefore lists and reads those unread owners too. It cannot
 // list them while a member runs a version before 0.14.0.
 //
 // # Lost logs

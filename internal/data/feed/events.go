@@ -195,7 +195,7 @@ const unknownDeletion = storage.DeletedRegister
 func (k *keyReader) readLinearizable(ctx context.Context, key ring.Key, c *change) outcome {
 	got, err := k.s.cfg.GetLinearizable(ctx, cas.Request{Key: key, Kind: register.Get, Timeout: maxReadTime})
 	if err != nil {
-		return outcome{err: err}
+		return outcome{err: withAllCauses(err)}
 	}
 	if got.Value != nil {
 		state := register.State{Ballot: register.Ballot(got.Version), Version: got.Version, Value: got.Value}
@@ -208,6 +208,17 @@ func (k *keyReader) readLinearizable(ctx context.Context, key ring.Key, c *chang
 		}
 	}
 	return outcome{event: &Event{Key: c.key}, version: unknownDeletion}
+}
+
+// withAllCauses adds the failures of the owners to the error of a linearizable read, whose own text
+// says only that there is no majority.
+func withAllCauses(err error) error {
+	if failure, ok := errors.AsType[*cas.UnavailableError](err); ok {
+		for _, cause := range failure.Causes[1:] {
+			err = fmt.Errorf("%w; %w", err, cause)
+		}
+	}
+	return err
 }
 
 // includes reports whether the read that has returned version got is known to include a logged version.

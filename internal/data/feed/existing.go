@@ -42,7 +42,7 @@ func (r *reader) listExisting(ctx context.Context) error {
 	return nil
 }
 
-// listNextPage fills r.listed if it is empty.
+// listNextPage fills r.listed if it is empty. It leaves r.listed empty if the page must be repeated.
 func (r *reader) listNextPage(ctx context.Context) error {
 	if len(r.listed) > 0 {
 		return nil
@@ -73,6 +73,10 @@ func (r *reader) listNextPage(ctx context.Context) error {
 		}
 	}
 
+	if r.hasChangeAdvanced() {
+		return nil
+	}
+
 	// Beyond the size of one page, either list may have further keys.
 	slices.Sort(keys)
 	keys = slices.Compact(keys)
@@ -81,8 +85,14 @@ func (r *reader) listNextPage(ctx context.Context) error {
 	return nil
 }
 
-// pageQueries returns the lists that together contain the next page. The next owners come first. If
-// the ring switches meanwhile, their list ends early, and the ordinary list reads them instead.
+// hasChangeAdvanced reports whether the membership change of the reader's view has a newer ring. The
+// placements may then have swapped, so that a list or a read has used one of them twice.
+func (r *reader) hasChangeAdvanced() bool {
+	isChanging := r.view.Ring.Also() != nil
+	return isChanging && r.s.cfg.View().Ring.Version() != r.view.Ring.Version()
+}
+
+// pageQueries returns the lists that together contain the next page.
 func (r *reader) pageQueries() []listing.Query {
 	ordinary := listing.Query{
 		Type: r.scope.Type, Bucket: r.scope.Bucket, Prefix: r.prefix, Limit: listPageKeys, N: r.bucket.NVal, Zone: r.cursor.zone,
@@ -91,14 +101,14 @@ func (r *reader) pageQueries() []listing.Query {
 		ordinary.Start = r.cursor.lastKey + "\x00"
 	}
 
-	isCopying := r.view.Ring.Stage() == ring.StageCopying
-	if !isCopying || !r.view.Supports(cluster.CapNextOwnerLists) {
+	isChanging := r.view.Ring.Also() != nil
+	if !isChanging || !r.view.Supports(cluster.CapUnreadOwnerLists) {
 		return []listing.Query{ordinary}
 	}
 
-	next := ordinary
-	next.NextOwners = true
-	return []listing.Query{next, ordinary}
+	unread := ordinary
+	unread.UnreadOwners = true
+	return []listing.Query{ordinary, unread}
 }
 
 // readListed reads the next listed keys, up to the first one that fails, and returns the events of
@@ -111,6 +121,10 @@ func (r *reader) readListed(ctx context.Context) (events []*Event) {
 	keys := r.newKeyReader()
 	keys.needsEachZone = r.bucket.HasLocalWrites()
 	keys.readExisting(ctx, changes)
+	if r.hasChangeAdvanced() {
+		return nil
+	}
+
 	r.noteOutcomes(changes)
 	for _, c := range changes {
 		if c.event == nil {
@@ -124,24 +138,24 @@ func (r *reader) readListed(ctx context.Context) (events []*Event) {
 	return events
 }
 
-// readExisting is like readKeys, and also finds the writes that only next owners have.
+// readExisting is like readKeys, and also finds the writes that only unread owners have.
 func (k *keyReader) readExisting(ctx context.Context, changes []*change) {
-	// A linearizable read includes the next owners by itself.
-	needsNextOwners := k.view.Ring.Stage() == ring.StageCopying && !k.bucket.Consistent
-	if !needsNextOwners {
+	// A linearizable read includes both placements by itself.
+	needsUnreadOwners := k.view.Ring.Also() != nil && !k.bucket.Consistent
+	if !needsUnreadOwners {
 		k.readKeys(ctx, changes)
 		return
 	}
 
 	defer k.s.cfg.Grace.Hold().Release() // See readChanges.
 	k.readKeys(ctx, changes)
-	k.mergeNextOwners(ctx, changes)
+	k.mergeUnreadOwners(ctx, changes)
 }
 
-// mergeNextOwners merges the replicas of the unread next owners into the events. It removes the
+// mergeUnreadOwners merges the replicas of the unread owners into the events. It removes the
 // event of a key for which too few of those owners have responded.
-func (k *keyReader) mergeNextOwners(ctx context.Context, changes []*change) {
-	questions, needed := k.questionsForNextOwners(changes)
+func (k *keyReader) mergeUnreadOwners(ctx context.Context, changes []*change) {
+	questions, needed := k.questionsForUnreadOwners(changes)
 	members := slices.Sorted(maps.Keys(questions))
 	results := rpc.FanOut(ctx, members, 0, func(ctx context.Context, member string) ([]replicaState, error) {
 		if index, _ := k.view.Ring.Index(member); !k.view.Usable(index) {
@@ -156,7 +170,7 @@ func (k *keyReader) mergeNextOwners(ctx context.Context, changes []*change) {
 		for i, q := range questions[result.Node] {
 			switch {
 			case result.Err != nil:
-				failures[q.change] = fmt.Errorf("read a next owner: %w", result.Err)
+				failures[q.change] = fmt.Errorf("read an owner in the membership change: %w", result.Err)
 			case i < len(result.Response):
 				needed[q.change]--
 				q.change.mergeReplica(result.Response[i].object)
@@ -171,9 +185,9 @@ func (k *keyReader) mergeNextOwners(ctx context.Context, changes []*change) {
 	}
 }
 
-// questionsForNextOwners returns the questions by UUID, and the number of responses that each
+// questionsForUnreadOwners returns the questions by UUID, and the number of responses that each
 // change needs.
-func (k *keyReader) questionsForNextOwners(changes []*change) (questions map[string][]question, needed map[*change]int) {
+func (k *keyReader) questionsForUnreadOwners(changes []*change) (questions map[string][]question, needed map[*change]int) {
 	questions = map[string][]question{}
 	needed = map[*change]int{}
 	for _, c := range changes {
@@ -183,7 +197,7 @@ func (k *keyReader) questionsForNextOwners(changes []*change) (questions map[str
 
 		key := ring.Key{Type: k.scope.Type, Bucket: k.scope.Bucket, Key: c.key}
 		partition := k.view.Ring.Partition(key.Name())
-		owners := coverage.UnreadNextOwners(k.view.Ring, partition, k.bucket.NVal, k.zone)
+		owners := coverage.UnreadOwners(k.view.Ring, partition, k.bucket.NVal, k.zone)
 		needed[c] = coverage.Of(owners).Required
 		for _, owner := range owners {
 			uuid := k.view.UUID(owner)

@@ -17,16 +17,17 @@ import (
 // listsByPlacement lists fixed keys, which must be sorted.
 type listsByPlacement struct {
 	listing.Lister
-	current, next []string
-	// nextLists counts the lists of the next owners.
-	nextLists atomic.Int64
+	read, unread []string
+	unreadLists  atomic.Int64
+	beforeList   func()
 }
 
 func (l *listsByPlacement) List(_ context.Context, q listing.Query, visit func([]string) error) error {
-	keys := l.current
-	if q.NextOwners {
-		keys = l.next
-		l.nextLists.Add(1)
+	l.beforeList()
+	keys := l.read
+	if q.UnreadOwners {
+		keys = l.unread
+		l.unreadLists.Add(1)
 	}
 
 	start, _ := slices.BinarySearch(keys, q.Start)
@@ -46,7 +47,7 @@ func runReplacement(t *testing.T, nVal int, test func(*testing.T, *testCluster, 
 		c.setNVal(nVal)
 		c.readFrom(func(string) []int { return []int{0} })
 
-		lists := &listsByPlacement{}
+		lists := &listsByPlacement{beforeList: func() {}}
 		c.nodes[0].cfg.Lister = lists
 		test(t, c, lists)
 	})
@@ -64,13 +65,13 @@ func (c *testCluster) editView(edit func(*cluster.View)) {
 
 func TestExistingKeysHaveTheVersionsOfNextOwners(t *testing.T) {
 	runReplacement(t, 1, func(_ *testing.T, c *testCluster, lists *listsByPlacement) {
-		lists.current = []string{"copied", "deleted", "newer", "uncopied", "updated"}
-		lists.next = []string{"copied", "created", "newer", "updated"}
-		for _, key := range lists.current {
+		lists.read = []string{"copied", "deleted", "newer", "uncopied", "updated"}
+		lists.unread = []string{"copied", "created", "newer", "updated"}
+		for _, key := range lists.read {
 			c.put(key, 1, 0)
 		}
 		c.put("newer", 2, 0)
-		for _, key := range lists.next {
+		for _, key := range lists.unread {
 			c.put(key, 1, 1, 2)
 		}
 		c.put("updated", 2, 1, 2)
@@ -90,10 +91,10 @@ func TestPagesOfBothPlacementsLeaveNoGap(t *testing.T) {
 			key := fmt.Sprintf("k%05d", i)
 			want[key] = 1
 			if i%3 == 0 {
-				lists.current = append(lists.current, key)
+				lists.read = append(lists.read, key)
 				c.put(key, 1, 0)
 			} else {
-				lists.next = append(lists.next, key)
+				lists.unread = append(lists.unread, key)
 				c.put(key, 1, 1, 2)
 			}
 		}
@@ -113,7 +114,7 @@ func TestLargeValuesOfNextOwners(t *testing.T) {
 		for i := range 20 {
 			key := fmt.Sprintf("k%02d", i)
 			want[key] = 2
-			lists.current = append(lists.current, key)
+			lists.read = append(lists.read, key)
 			c.put(key, 1, 0)
 			c.merge(storage.Merge{Key: c.storageKey(testScope.Bucket, key), Object: object(2, maxReplicaBytes/4)}, 1, 2)
 		}
@@ -124,7 +125,7 @@ func TestLargeValuesOfNextOwners(t *testing.T) {
 
 func TestExistingKeysNeedHalfOfTheNextOwners(t *testing.T) {
 	runReplacement(t, 2, func(_ *testing.T, c *testCluster, lists *listsByPlacement) {
-		lists.next = []string{"k"}
+		lists.unread = []string{"k"}
 		c.put("k", 1, 1, 2)
 		isReadable := make(chan struct{})
 		c.readFrom(func(string) []int {
@@ -136,7 +137,7 @@ func TestExistingKeysNeedHalfOfTheNextOwners(t *testing.T) {
 		c.nodes[1].isDown.Store(true)
 		c.nodes[2].isDown.Store(true)
 		close(isReadable)
-		w.followFor(time.Minute).mustWaitFor("read a next owner")
+		w.followFor(time.Minute).mustWaitFor("read an owner in the membership change")
 		w.mustHave(versions{})
 
 		c.nodes[2].isDown.Store(false)
@@ -146,12 +147,12 @@ func TestExistingKeysNeedHalfOfTheNextOwners(t *testing.T) {
 
 func TestOldMembersGetNoListOfNextOwners(t *testing.T) {
 	runReplacement(t, 1, func(t *testing.T, c *testCluster, lists *listsByPlacement) {
-		c.editView(func(v *cluster.View) { v.Unsupported = 1 << cluster.CapNextOwnerLists })
-		lists.current = []string{"k"}
+		c.editView(func(v *cluster.View) { v.Unsupported = 1 << cluster.CapUnreadOwnerLists })
+		lists.read = []string{"k"}
 		c.put("k", 1, 1, 2)
 
 		c.watch("all").mustCatchUpWith(versions{"k": 1})
-		if count := lists.nextLists.Load(); count != 0 {
+		if count := lists.unreadLists.Load(); count != 0 {
 			t.Errorf("the feed has listed the next owners %d times", count)
 		}
 	})
@@ -168,13 +169,13 @@ func TestExistingKeysWaitForTheLatestRing(t *testing.T) {
 			d.Members[0].Status = ring.StatusLeaving
 		}))
 
-		lists := &listsByPlacement{}
+		lists := &listsByPlacement{beforeList: func() {}}
 		want := versions{}
 		for i := range 40 {
 			key := fmt.Sprintf("k%02d", i)
 			if oldRing.Owns(0, c.storageKey(testScope.Bucket, key).Partition, 1) {
 				want[key] = 1
-				lists.next = append(lists.next, key)
+				lists.unread = append(lists.unread, key)
 				c.put(key, 1, 1)
 			}
 		}
@@ -194,5 +195,58 @@ func TestExistingKeysWaitForTheLatestRing(t *testing.T) {
 
 		isInformed.Store(true)
 		w.mustCatchUpWith(want)
+	})
+}
+
+// The change can still be rolled back, and member 0 then serves the reads again.
+func TestExistingKeysHaveTheVersionsOfPreviousOwners(t *testing.T) {
+	runReplacement(t, 1, func(_ *testing.T, c *testCluster, lists *listsByPlacement) {
+		c.switchRing()
+		lists.unread = []string{"k"}
+		c.put("k", 1, 0)
+
+		c.watch("all").mustCatchUpWith(versions{"k": 1})
+	})
+}
+
+// switchRing moves the reads of runReplacement to members 1 and 2.
+func (c *testCluster) switchRing() {
+	doc, _ := c.ring.Load().Document().Advance()
+	switching, err := ring.New(doc)
+	must(c.t, err)
+	c.setRing(switching)
+	c.readFrom(func(string) []int { return []int{1, 2} })
+}
+
+// Only member 0 has the key, so each step finds the key only if it uses both placements.
+func TestExistingKeysSurviveASwitch(t *testing.T) {
+	t.Run("before the list", func(t *testing.T) {
+		runReplacement(t, 1, func(_ *testing.T, c *testCluster, lists *listsByPlacement) {
+			c.put("k", 1, 0)
+			pages := 0
+			lists.beforeList = func() {
+				switch pages++; pages {
+				case 1:
+					c.switchRing()
+				case 3: // This is the second attempt. A real list of the first attempt may end early.
+					lists.unread = []string{"k"}
+				}
+			}
+
+			c.watch("all").mustCatchUpWith(versions{"k": 1})
+		})
+	})
+
+	t.Run("before the read", func(t *testing.T) {
+		runReplacement(t, 1, func(_ *testing.T, c *testCluster, lists *listsByPlacement) {
+			c.put("k", 1, 0)
+			lists.read = []string{"k"}
+			c.readFrom(func(string) []int {
+				c.switchRing()
+				return []int{1, 2}
+			})
+
+			c.watch("all").mustCatchUpWith(versions{"k": 1})
+		})
 	})
 }

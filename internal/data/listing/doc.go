@@ -29,7 +29,7 @@
 // A member serves requests for its current and its previous ring version, so a listing can continue
 // during a membership change. If a member refuses a request and the ring has changed, the listing
 // resumes under the new ring from its recorded position in each partition (progress.go).
-// The change feed also lists the next owners during such a change (next_owners.go).
+// The change feed also lists the owners that serve no reads during such a change (unread_owners.go).
 //
 // # Guarantees
 //

@@ -27,9 +27,9 @@ type Query struct {
 	// Zone, if set, is this node's zone, and the only one that is read (see [coverage.Scope.Zone]). The listing fails with a
 	// *coverage.ScopeError if it cannot be local.
 	Zone string
-	// NextOwners lists only the keys that are live on any of the [coverage.UnreadNextOwners], which are
-	// still copying. It requires a Bucket, Sorted and cluster.CapNextOwnerLists.
-	NextOwners bool
+	// UnreadOwners lists only the keys that are live on any of the [coverage.UnreadOwners], whose
+	// copies may be incomplete. It requires a Bucket, Sorted and cluster.CapUnreadOwnerLists.
+	UnreadOwners bool
 	// Gaps, if set, makes the listing partial, and requires Sorted. A partition with too few owners
 	// is added to this map and listed from the remaining owners, instead of causing an IncompleteError.
 	Gaps *coverage.Gaps

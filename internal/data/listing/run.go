@@ -126,8 +126,8 @@ func (c *Coordinator) runWithView(
 		r.bucketName = ring.Key{Type: q.Type, Bucket: q.Bucket}.Name()
 	}
 	r.assigned = make(map[uint16][]int)
-	if q.NextOwners {
-		r.chooseNextOwners(v)
+	if q.UnreadOwners {
+		r.chooseUnreadOwners(v)
 	} else {
 		r.chooseReadSets(v)
 	}
@@ -197,7 +197,7 @@ func (r *run) splitPartitions() (single, merged []uint16) {
 // keysWithVersions, or keysSorted from a member that is too old to send versions.
 func (r *run) pageMode(g assignment) mode {
 	switch {
-	case !g.merge || r.mode == bucketNames || r.query.NextOwners:
+	case !g.merge || r.mode == bucketNames || r.query.UnreadOwners:
 		return r.mode
 	case r.states[g.member].Legacy:
 		return keysSorted // The member cannot send versions, so its live keys are listed without a merge.
@@ -408,7 +408,7 @@ func (s *stream) nextPage(partitions []uint16) (response, error) {
 		mode: s.mode, firstPage: !s.gotPage, ringVersion: r.view.Ring.Version(), nVal: slices.MaxFunc(r.nVals, coverage.ByReplicas(r.view.Ring)),
 		typ: r.query.Type, bucket: r.query.Bucket, prefix: r.query.Prefix, start: r.query.Start,
 		from: s.from, pageBytes: s.pageBytes, maxNames: cmp.Or(s.shareLeft, r.query.Limit), partitions: partitions,
-		scanTime: r.view.ScanTime(time.Now()), asNextOwner: r.query.NextOwners,
+		scanTime: r.view.ScanTime(time.Now()), asUnreadOwner: r.query.UnreadOwners,
 	}
 	if s.hintsFor != "" {
 		// The query's limit does not apply to hints, because a small limit would split many

@@ -237,8 +237,9 @@ func (s *Server) checkRequest(req *request) *response {
 // in r. A future owner is still receiving the data, and a former owner may soon miss writes.
 func (s *Server) refusedPartitions(r *ring.Ring, self int, req *request) (list []refusal) {
 	for i, p := range req.partitions {
+		isUnreadOwner := r.Also() != nil && r.Also().Owns(self, p, req.nVal)
 		switch {
-		case req.asNextOwner && r.Gains(self, p, req.nVal): // The coordinator expects an incomplete copy.
+		case req.asUnreadOwner && isUnreadOwner: // The coordinator expects an incomplete copy.
 		case !slices.Contains(r.ReadOwners(p, req.nVal), self):
 			list = append(list, refusal{i, "the node does not own the partition"})
 		case s.cfg.IsUnavailable(p):

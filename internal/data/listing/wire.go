@@ -18,8 +18,8 @@ const (
 	formatVersion = 1
 	// formatWithTime replaces formatVersion in a request that has a scan time.
 	formatWithTime = 2
-	// formatForNextOwner replaces formatWithTime in a request to a next owner.
-	formatForNextOwner = 3
+	// formatForUnreadOwner replaces formatWithTime in a query with UnreadOwners.
+	formatForUnreadOwner = 3
 
 	// maxPageBytes limits the encoded names of a page, although a few very long names may exceed
 	// it. minPageBytes is the smallest page size that a request may specify.
@@ -41,21 +41,21 @@ const (
 // A request asks a member for one page of names from some of its partitions. The strings may
 // contain arbitrary bytes.
 type request struct {
-	mode        mode
-	firstPage   bool   // whether this is the first page of a stream
-	ringVersion uint64 // the coordinator's ring version
-	nVal        int    // the n_val under which the member must own the partitions
-	typ         string
-	bucket      string // "" in mode bucketNames
-	prefix      string
-	start       string
-	from        string // start bound for the first partition, or for all partitions if they are merged
-	pageBytes   int    // approximate size of the page
-	maxNames    int    // 0 means no limit
-	partitions  []uint16
-	hintsFor    string // if not empty, the page lists the member's hints for the owner with this UUID
-	scanTime    int64  // see cluster.View.ScanTime
-	asNextOwner bool   // the member lists what it has so far of the partitions that it gains
+	mode          mode
+	firstPage     bool   // whether this is the first page of a stream
+	ringVersion   uint64 // the coordinator's ring version
+	nVal          int    // the n_val under which the member must own the partitions
+	typ           string
+	bucket        string // "" in mode bucketNames
+	prefix        string
+	start         string
+	from          string // start bound for the first partition, or for all partitions if they are merged
+	pageBytes     int    // approximate size of the page
+	maxNames      int    // 0 means no limit
+	partitions    []uint16
+	hintsFor      string // if not empty, the page lists the member's hints for the owner with this UUID
+	scanTime      int64  // see cluster.View.ScanTime
+	asUnreadOwner bool   // the member owns the partitions in the placement that serves no reads
 }
 
 // encode returns the wire format of the request. Integers are unsigned varints, and strings are
@@ -69,8 +69,8 @@ func (req *request) encode() []byte {
 	size := 64 + len(req.typ) + len(req.bucket) + len(req.prefix) + len(req.start) + len(req.from) + 3*len(req.partitions)
 	b := make([]byte, 0, size)
 	switch {
-	case req.asNextOwner:
-		b = binary.AppendUvarint(append(b, formatForNextOwner), uint64(req.scanTime))
+	case req.asUnreadOwner:
+		b = binary.AppendUvarint(append(b, formatForUnreadOwner), uint64(req.scanTime))
 	case req.scanTime == 0:
 		b = append(b, formatVersion)
 	default:
@@ -97,8 +97,8 @@ func (req *request) encode() []byte {
 // decodeRequest decodes a request. It accepts only the canonical encoding, and its errors wrap
 // [ErrMalformed].
 func decodeRequest(b []byte) (req request, err error) {
-	d, format := newDecoder(b, formatForNextOwner)
-	req.asNextOwner = format == formatForNextOwner
+	d, format := newDecoder(b, formatForUnreadOwner)
+	req.asUnreadOwner = format == formatForUnreadOwner
 	if format >= formatWithTime {
 		if req.scanTime = int64(d.Uint(math.MaxInt64)); req.scanTime == 0 {
 			d.Fail("the scan time is 0")

@@ -23,6 +23,7 @@ type feedClient struct {
 	t       *testing.T
 	watcher *feed.Watcher
 	cursor  string
+	waiting string
 	values  map[string]string
 }
 
@@ -71,7 +72,7 @@ func (c *feedClient) follow(d time.Duration) (keys []string) {
 			}
 		}
 		if u.Cursor != "" {
-			c.cursor = u.Cursor
+			c.cursor, c.waiting = u.Cursor, u.Waiting
 		}
 	}
 }

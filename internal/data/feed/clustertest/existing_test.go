@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -17,6 +18,8 @@ import (
 )
 
 const (
+	ampleBytes = 1 << 40
+
 	typedKeys    = "/types/t/buckets/b/keys/"
 	ordinary     = `{"changes":"1h","n_val":1}`
 	linearizable = `{"changes":"1h","n_val":1,"consistent":true}`
@@ -69,7 +72,6 @@ func TestAllKeysIncludeTheWritesOfNextOwners(t *testing.T) {
 }
 
 func checkAllKeys(env *nodetest.Env, config func(*node.Config), props string, begin beginChange) {
-	const ampleBytes = 1 << 40
 	var freeBytes atomic.Int64
 	freeBytes.Store(ampleBytes)
 	nodes := env.StartCluster(3, config, func(c *node.Config) {
@@ -113,6 +115,9 @@ func checkAllKeys(env *nodetest.Env, config func(*node.Config), props string, be
 	if !areAllCopying(all) {
 		env.T.Fatal("the change has not waited for the list")
 	}
+	if props == linearizable && !strings.Contains(mirror.waiting, "member n1: the disk") {
+		env.T.Errorf("the feed waits for %q, and not for the full disk that keeps a key undecided", mirror.waiting)
+	}
 
 	nodetest.PauseRepair(all, false)
 	env.Await("the switch", func() bool { return writable.View().Ring.Stage() == ring.StageNone })
@@ -144,6 +149,47 @@ func storeOnNextOwner(nodes []*nodetest.Node, key string) {
 			m.Env.StoreObject(k, object, m)
 		}
 	}
+}
+
+// One owner stays and has the writes, but a quorum read can use the two full owners that leave.
+func TestAllKeysIncludeTheWritesThatTwoLeavingOwnersLack(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		var freeBytes atomic.Int64
+		freeBytes.Store(ampleBytes)
+		nodes := env.StartCluster(5, func(c *node.Config) {
+			c.Partitions = 64
+			if c.Name == "n1" || c.Name == "n2" {
+				c.Storage.FreeBytes = freeBytes.Load
+			}
+		})
+		env.AwaitInSync(nodes)
+		writable := nodes[2]
+		writable.SetType(http.StatusNoContent, "t", `{"changes":"1h"}`)
+		want := map[string]string{}
+		put := func(keys []string) {
+			for _, key := range keys {
+				writable.Want(http.StatusNoContent, "PUT", typedKeys+key, "v", nodetest.AsText...)
+				want[key] = "v"
+			}
+		}
+		put(nodetest.NumberedKeys("old", 40))
+
+		nodetest.PauseRepair(nodes, true)
+		change := ring.Change{Leave: []string{nodes[0].Self().UUID, nodes[1].Self().UUID}}
+		nodetest.Must(t, writable.Reconfigurer.Load().Change(context.Background(), change))
+		env.Await("the copying stage", func() bool { return areAllCopying(nodes) })
+		freeBytes.Store(0)
+		env.Await("two full disks", func() bool { return nodes[0].IsReadOnly() && nodes[1].IsReadOnly() })
+		put(nodetest.NumberedKeys("new", 200))
+
+		mirror := watchAllTypedKeys(writable)
+		defer mirror.close()
+		mirror.wantValues(want)
+		if !areAllCopying(nodes) {
+			t.Error("the change has not waited for the list")
+		}
+	})
 }
 
 func watchAllTypedKeys(m *nodetest.Node) *feedClient {

@@ -54,7 +54,7 @@ func TestListOfNextOwners(t *testing.T) {
 		}
 		coordinator := c.newCoordinator()
 		defer coordinator.Close()
-		q := Query{Bucket: "b", Sorted: true, NextOwners: true}
+		q := Query{Bucket: "b", Sorted: true, UnreadOwners: true}
 
 		for _, down := range []map[int]bool{{}, {4: true}} {
 			c.down = down
@@ -71,10 +71,30 @@ func TestListOfNextOwners(t *testing.T) {
 	})
 }
 
-func TestNextOwnersAreNotListedIfAnOwnerStays(t *testing.T) {
+func TestListOfPreviousOwners(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newReplacedCluster(t)
+		doc, _ := c.ring.Document().Advance()
+		var err error
+		if c.ring, err = ring.New(doc); err != nil {
+			t.Fatal(err)
+		}
+		c.storeOn("previous", record{live: true}, 0, 1)
+		c.storeOn("next", record{live: true}, 3, 4, 5)
+		coordinator := c.newCoordinator()
+		defer coordinator.Close()
+
+		got, err := list(coordinator, Query{Bucket: "b", Sorted: true, UnreadOwners: true})
+		if err != nil || !slices.Equal(got, []string{"previous"}) {
+			t.Errorf("the list is %v with the error %v", got, err)
+		}
+	})
+}
+
+func TestNextOwnersAreNotListedIfMostOwnersStay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5, 16, 3)
-		doc, err := c.ring.Document().Begin(ring.Change{Leave: []string{"uuid-01", "uuid-02"}})
+		doc, err := c.ring.Document().Begin(ring.Change{Leave: []string{"uuid-01"}})
 		if err == nil {
 			c.ring, err = ring.New(doc)
 		}
@@ -85,20 +105,20 @@ func TestNextOwnersAreNotListedIfAnOwnerStays(t *testing.T) {
 		coordinator := c.newCoordinator()
 		defer coordinator.Close()
 
-		got, err := list(coordinator, Query{Bucket: "b", Sorted: true, NextOwners: true})
+		got, err := list(coordinator, Query{Bucket: "b", Sorted: true, UnreadOwners: true})
 		if err != nil || len(got) > 0 || c.requestCount() > 0 {
 			t.Errorf("after %d requests, the list is %v with the error %v", c.requestCount(), got, err)
 		}
 	})
 }
 
-func TestFormatOfRequestToNextOwner(t *testing.T) {
+func TestFormatOfRequestToUnreadOwner(t *testing.T) {
 	q := sampleRequest()
 	q.scanTime = 300
 	want := q.encode()
 	want[0] = 3
 
-	q.asNextOwner = true
+	q.asUnreadOwner = true
 	if got := q.encode(); !bytes.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
