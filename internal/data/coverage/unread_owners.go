@@ -10,8 +10,8 @@ import (
 // change. A write that all of them have needs no repair, and takes effect when the ring switches or
 // is rolled back.
 //
-// It returns nothing if a read finds such a write anyway, because the two placements share half of
-// the read owners. Only the members in the zone count, and the zone "" stands for all zones.
+// It returns nothing if lists and reads find such a write anyway, because the two placements share
+// most of the read owners. Only the members in the zone count, and the zone "" stands for all zones.
 func UnreadOwners(r *ring.Ring, partition uint16, nVal int, zone string) []int {
 	if r.Also() == nil {
 		return nil
@@ -26,7 +26,7 @@ func UnreadOwners(r *ring.Ring, partition uint16, nVal int, zone string) []int {
 		}
 	}
 
-	if shared >= half(read) {
+	if shared > len(read)/2 {
 		return nil
 	}
 	return unread

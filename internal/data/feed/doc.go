@@ -21,7 +21,7 @@
 //
 // With since=all, a reader takes its positions, lists and reads the existing keys, and then follows
 // the logs. A write that was logged before those positions must therefore be found, or be logged
-// again. If a membership change replaces most owners of a key, the placement that serves no reads can
+// again. If a membership change replaces half of a key's owners, the placement that serves no reads can
 // have a write that a read misses. That write takes effect without another entry, when the ring
 // switches or is rolled back. The reader therefore lists and reads those unread owners too. It cannot
 // list them while a member runs a version before 0.14.0.
