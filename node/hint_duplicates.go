@@ -73,8 +73,13 @@ func (n *Node) cancelDuplicatesInHint(ctx context.Context, key storage.Key, hint
 	}
 	others, _ := vclock.Merge(ofHints, ofOwners)
 
+	// The hint space or the disk may be full. The hint must still grow, because it frees its space
+	// only after this merge.
 	done := make(chan error, 1)
-	n.store.Merge(storage.Merge{Key: key, Object: others, Cold: true, Unlogged: true, Done: func(err error) { done <- err }})
+	n.store.Merge(storage.Merge{
+		Key: key, Object: others, Cold: true, Unlogged: true, Recovery: true,
+		Done: func(err error) { done <- err },
+	})
 
 	select {
 	case err = <-done:

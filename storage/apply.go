@@ -279,7 +279,8 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 		s.stats.unchanged.Add(1)
 		return
 	}
-	if o.key.Hint != "" {
+	mayExceedHintSpace := o.recovery && s.hints.hasRoomForRecovery(b)
+	if o.key.Hint != "" && !mayExceedHintSpace {
 		if o.err = s.hints.admitHint(b, r, codec.RecordSize(record)); o.err != nil {
 			return
 		}

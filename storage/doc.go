@@ -83,7 +83,7 @@
 //     the process restarts. Reads continue, unless an unpatched Badger has itself failed.
 //   - While the disk hangs, writes return ErrHung, and the store then resumes by itself (hang.go).
 //   - While the free space is below the reserve, the store is in read-only mode. New values fail
-//     with ErrNoSpace, but deletes and drops may use the reserve.
+//     with ErrNoSpace, but deletes, drops and merges with Merge.Recovery may use the reserve.
 //
 // # Concurrency
 //

@@ -55,7 +55,8 @@ type Merge struct {
 	// The read of the stored record also yields to clients (see repairreads.go).
 	Cold bool
 	// Recovery lets the merge use a part of the free-space reserve. It is for objects that this node must
-	// have before it can serve their partition, or before a membership change can go on.
+	// have before it can serve their partition or deliver a hint, or before a membership change can go on.
+	// A hint may also exceed Config.MaxHintBytes, until the hints are an eighth above that limit.
 	Recovery bool
 	// Unlogged keeps the merge out of the change log. It is for a copy of a change that another node has logged.
 	Unlogged bool
