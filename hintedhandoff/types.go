@@ -55,7 +55,7 @@ type Config struct {
 	// Missed is called when a member is missing a write in a partition and no readable hint
 	// contains that write. It must not block, and it may be nil.
 	Missed func(owner string, partition uint16)
-	// Prepare is called before a readable hint is sent. It may merge other objects into the stored
+	// Prepare is called before a readable hint is sent. It may add a correction to the stored
 	// hint, and returns the object that the hint then has. After an error, that object is sent too, but
 	// the hint is kept for another pass. Prepare may block until ctx ends, and it may be nil.
 	Prepare func(ctx context.Context, owner string, hint Hint) (vclock.Object, error)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -14,7 +15,7 @@ import (
 )
 
 // prepareHint returns the object to deliver for a hint. If the hint is a busy counter that this node
-// has incremented, it first merges the key's other copies into the hint. An increment could
+// has incremented, it first compares the hint with the key's other copies. An increment could
 // otherwise count twice:
 //
 //  1. n4 is cut off from all owners, and applies an increment to its hint.
@@ -22,7 +23,7 @@ import (
 //  3. n4 applies so many other increments that the hint forgets the request id.
 //  4. n4 delivers the hint, in which n1 cannot recognize the first attempt.
 //
-// n4 still has the id in memory, and n1's value keeps the ids of retries for longer. The merge
+// n4 still has the id in memory, and n1's value keeps the ids of retries for longer. The comparison
 // therefore cancels the duplicate. An owner needs no such step, because repair brings it the values
 // of the other owners.
 //
@@ -33,7 +34,7 @@ func (n *Node) prepareHint(ctx context.Context, owner string, hint hintedhandoff
 		return hint.Object, nil
 	}
 
-	// The merge could store a value again that revalidation has just quarantined.
+	// A stale hint must not gain a new write before revalidation has examined it.
 	if err := n.repair.recovery.CheckStore(); err != nil {
 		return hint.Object, err
 	}
@@ -47,14 +48,15 @@ func (n *Node) prepareHint(ctx context.Context, owner string, hint hintedhandoff
 
 	failingFor := n.repair.hintFailures.record(key, time.Now())
 	if failingFor <= crdt.RecentRetryAge {
-		return hint.Object, fmt.Errorf("could not compare the hint of a counter with its owners: %w", err)
+		return prepared, fmt.Errorf("could not compare the hint of a counter with its owners: %w", err)
 	}
 
 	n.repair.hintFailures.forget(key)
 	n.log.Warn("could not compare a hint with its owners, so a retried increment may count twice", "key", hint.Name, "err", err)
-	return hint.Object, nil
+	return prepared, nil
 }
 
+// cancelDuplicatesInHint returns the object to deliver, even after an error.
 func (n *Node) cancelDuplicatesInHint(ctx context.Context, key storage.Key, hint vclock.Object) (vclock.Object, error) {
 	isBusy, err := n.store.HasForgottenIncrements(key)
 	if err != nil || !isBusy {
@@ -65,31 +67,34 @@ func (n *Node) cancelDuplicatesInHint(ctx context.Context, key storage.Key, hint
 	// hint, so the hints must be read first.
 	ofHints, err := n.readLocalHints(key)
 	if err != nil {
-		return vclock.Object{}, err
+		return hint, err
 	}
-	ofOwners, err := n.readOwners(ctx, key.Name)
-	if err != nil {
-		return vclock.Object{}, err
-	}
+
+	// If too few owners reply, those few may still have the retry.
+	ofOwners, readErr := n.readOwners(ctx, key.Name)
 	others, _ := vclock.Merge(ofHints, ofOwners)
 
-	// The hint space or the disk may be full. The hint must still grow, because it frees its space
-	// only after this merge.
+	corrected, err := n.correctHint(ctx, key, others)
+	if err != nil || corrected.Missing() {
+		return hint, cmp.Or(readErr, err)
+	}
+	return corrected, readErr
+}
+
+// correctHint cancels the increments that both a hint and others have, and returns the stored hint.
+func (n *Node) correctHint(ctx context.Context, key storage.Key, others vclock.Object) (vclock.Object, error) {
 	done := make(chan error, 1)
-	n.store.Merge(storage.Merge{
-		Key: key, Object: others, Cold: true, Unlogged: true, Recovery: true,
-		Done: func(err error) { done <- err },
-	})
+	n.store.CancelDuplicates(key, others, func(err error) { done <- err })
 
 	select {
-	case err = <-done:
+	case err := <-done:
+		if err != nil {
+			return vclock.Object{}, err
+		}
+		return n.store.Get(key)
 	case <-ctx.Done():
-		err = ctx.Err()
+		return vclock.Object{}, ctx.Err()
 	}
-	if err != nil {
-		return vclock.Object{}, err
-	}
-	return n.store.Get(key)
 }
 
 // readLocalHints returns the merge of this node's hints of a key, for whichever owners they are.
@@ -106,13 +111,14 @@ func (n *Node) readLocalHints(key storage.Key) (merged vclock.Object, _ error) {
 }
 
 // readOwners needs a majority of a key's owners, and also waits for the others that are up.
+// Without a majority, it returns an error together with the object of the owners that have replied.
 func (n *Node) readOwners(ctx context.Context, name string) (vclock.Object, error) {
 	key, err := ring.ParseName(name)
 	if err != nil {
 		return vclock.Object{}, err
 	}
 
-	got, err := n.coordinator.Get(ctx, quorum.GetRequest{Key: key, Options: quorum.Options{
+	got, err := n.coordinator.Get(ctx, quorum.GetRequest{Key: key, Partial: true, Options: quorum.Options{
 		N: n.props.NVal(name), R: quorum.LevelQuorum, WantedR: quorum.LevelAll, NotFoundOK: true,
 		Timeout: hintedhandoff.PrepareTimeout,
 	}})

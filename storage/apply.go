@@ -81,6 +81,8 @@ func (s *Store) applyOp(b *batch, o *op) {
 		r.putResultBytes += resultBytes
 	case opMerge:
 		s.applyMerge(b, r, o)
+	case opCancelDuplicates:
+		s.applyCancelDuplicates(b, r, o)
 	case opDrop:
 		s.applyDrop(b, r, o)
 	case opVote:
@@ -279,8 +281,7 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 		s.stats.unchanged.Add(1)
 		return
 	}
-	mayExceedHintSpace := o.recovery && s.hints.hasRoomForRecovery(b)
-	if o.key.Hint != "" && !mayExceedHintSpace {
+	if o.key.Hint != "" {
 		if o.err = s.hints.admitHint(b, r, codec.RecordSize(record)); o.err != nil {
 			return
 		}

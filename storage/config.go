@@ -126,8 +126,7 @@ type Config struct {
 	MaxDataTypeBytes int64
 
 	// MaxHintBytes limits the total size of the hints for all owners, as reported by Store.Hints. A
-	// Put or Merge that would exceed the limit fails with ErrHintsFull, except as [Merge.Recovery]
-	// describes. The default is 1 GiB.
+	// Put or Merge that would exceed the limit fails with ErrHintsFull. The default is 1 GiB.
 	MaxHintBytes int64
 
 	// MaxQueueOps and MaxQueueBytes limit the number and the memory of the operations that are

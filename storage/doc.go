@@ -25,6 +25,7 @@
 //	queue.go, committer.go            the operations, and the goroutine that orders them
 //	apply.go, batch.go                what an operation does to its record in memory
 //	update.go, legacy_counter.go      the same for data types
+//	duplicates.go                     the correction of increments that two replicas have applied
 //	register.go                       the same for linearizable keys
 //	dedup.go, dedup_recent.go         the detection of retried writes
 //	hints.go, space.go                the space limit for hints; read-only mode on a full disk
@@ -83,7 +84,7 @@
 //     the process restarts. Reads continue, unless an unpatched Badger has itself failed.
 //   - While the disk hangs, writes return ErrHung, and the store then resumes by itself (hang.go).
 //   - While the free space is below the reserve, the store is in read-only mode. New values fail
-//     with ErrNoSpace, but deletes, drops and merges with Merge.Recovery may use the reserve.
+//     with ErrNoSpace, but deletes and drops may use the reserve.
 //
 // # Concurrency
 //

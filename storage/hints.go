@@ -87,25 +87,14 @@ func (s *Store) Hints() []HintCount {
 // always accepts a local record.
 func (h *hintSpace) admitHint(b *batch, r *batchRecord, n int) error {
 	growth := h.hintSpaceFor(r.key, n) - r.hintBytes
-	used := h.usedWith(b)
+	// Add up the stored hints, those that the previous batch is writing, and those of this batch.
+	used := h.used + b.previousHintBytes + b.hintBytes
 	if growth <= 0 || used+growth <= h.limit {
 		return nil
 	}
 	h.refused.Add(1)
 	return fmt.Errorf("%w: hints already use %d bytes, and this hint would be %d bytes over the limit of %d",
 		ErrHintsFull, used, used+growth-h.limit, h.limit)
-}
-
-// usedWith adds up the stored hints, those that the previous batch is writing, and those of b.
-func (h *hintSpace) usedWith(b *batch) int64 {
-	return h.used + b.previousHintBytes + b.hintBytes
-}
-
-// hasRoomForRecovery reports whether a merge with [Merge.Recovery] may grow a hint by any amount.
-// Such merges stop at an eighth above the limit, so the hints exceed that size by at most one hint.
-func (h *hintSpace) hasRoomForRecovery(b *batch) bool {
-	excess := h.usedWith(b) - h.limit
-	return excess <= h.limit/8
 }
 
 // hintSpaceFor returns how many bytes a record of n bytes under k counts toward

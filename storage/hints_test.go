@@ -177,34 +177,6 @@ func TestHintSpaceIsBounded(t *testing.T) {
 	checkHints(t, s)
 }
 
-func TestRecoveryExceedsTheHintSpaceByALimitedAmount(t *testing.T) {
-	cfg := smallConfig(t.TempDir())
-	cfg.MaxHintBytes = 80_000
-	s := mustOpen(t, cfg)
-
-	for i, step := range []struct {
-		size       int
-		isRecovery bool
-		want       error
-	}{
-		{79_000, false, nil},
-		{8000, false, ErrHintsFull},
-		{8000, true, nil},
-		{10, false, ErrHintsFull},
-		{100_000, true, nil},
-		{10, true, ErrHintsFull},
-	} {
-		o := vclock.Record{}.Put(blindWrite(repeated(step.size, "v")), vclock.NewActors(1)).Object
-		done := make(chan error, 1)
-		s.Merge(Merge{Key: hint("a", fmt.Sprint(i)), Object: o, Recovery: step.isRecovery, Done: func(err error) { done <- err }})
-
-		if err := <-done; !errors.Is(err, step.want) {
-			t.Errorf("merge %d returned %v, want %v", i, err, step.want)
-		}
-	}
-	checkHints(t, s)
-}
-
 // The limit also holds within one batch, where each operation sees the space that earlier
 // operations have taken.
 func TestHintSpaceIsBoundedWithinABatch(t *testing.T) {

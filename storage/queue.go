@@ -55,8 +55,7 @@ type Merge struct {
 	// The read of the stored record also yields to clients (see repairreads.go).
 	Cold bool
 	// Recovery lets the merge use a part of the free-space reserve. It is for objects that this node must
-	// have before it can serve their partition or deliver a hint, or before a membership change can go on.
-	// A hint may also exceed Config.MaxHintBytes, until the hints are an eighth above that limit.
+	// have before it can serve their partition, or before a membership change can go on.
 	Recovery bool
 	// Unlogged keeps the merge out of the change log. It is for a copy of a change that another node has logged.
 	Unlogged bool
@@ -87,6 +86,7 @@ const (
 	opPut opKind = iota
 	opMerge
 	opDrop
+	opCancelDuplicates
 	opSnapshot // takes a snapshot between two batches, for a Scan
 	opReapEpoch
 	opVote
@@ -106,16 +106,16 @@ type op struct {
 	base      *vclock.Object // for opPut
 	inBase    bool           // for opPut
 	sender    sender.Sender  // for opPut
-	object    vclock.Object  // for opMerge
+	object    vclock.Object  // for opMerge and opCancelDuplicates
 	digest    uint64         // for opDrop
 	reapEpoch uint64         // for opReapEpoch
 	vote      *voteOp        // for opVote
 	floor     uint64         // for opFloor
 	ingestion *ingestion     // for opIngest
 	sync      bool           // for opMerge
-	cold      bool           // for opMerge
+	cold      bool           // for opMerge and opCancelDuplicates
 	recovery  bool           // for opMerge
-	unlogged  bool           // for opMerge and opDrop
+	unlogged  bool           // for opMerge, opCancelDuplicates and opDrop
 	claim     claim
 
 	onCaveats    func(crdt.Caveats)
@@ -162,7 +162,7 @@ func (o *op) complete() {
 	switch o.kind {
 	case opPut:
 		o.donePut(o.result, nil)
-	case opMerge, opReapEpoch, opFloor, opAwait, opIngest:
+	case opMerge, opCancelDuplicates, opReapEpoch, opFloor, opAwait, opIngest:
 		o.doneMerge(nil)
 	case opVote:
 		o.vote.Done(o.vote.result, nil)
@@ -178,7 +178,7 @@ func (o *op) fail(err error) {
 	switch o.kind {
 	case opPut:
 		o.donePut(vclock.Object{}, err)
-	case opMerge, opReapEpoch, opFloor, opAwait, opIngest:
+	case opMerge, opCancelDuplicates, opReapEpoch, opFloor, opAwait, opIngest:
 		o.doneMerge(err)
 	case opVote:
 		o.vote.Done(VoteResult{}, err)

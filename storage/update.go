@@ -87,14 +87,6 @@ func (s *Store) cancelDuplicateUpdates(r *batchRecord, o *op, merged vclock.Reco
 	return crdt.AddCorrection(merged, correction, s.actors)
 }
 
-// HasForgottenIncrements reports whether the record of k may lack the request ids of increments
-// that this store has applied to it. Only this store can then cancel their duplicates, which it does
-// in a merge. The errors are those of [Store.Get].
-func (s *Store) HasForgottenIncrements(k Key) (bool, error) {
-	record, err := s.readUncached(k)
-	return err == nil && crdt.HasForgottenIncrements(record), err
-}
-
 func (s *Store) updateHistoryOf(k Key) crdt.KeyHistory {
 	return s.updateHistory.ForKey(maphash.Comparable(s.recentWrites.seed, k))
 }

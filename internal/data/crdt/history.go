@@ -134,6 +134,19 @@ func (k KeyHistory) Observe(before vclock.Clock, o vclock.Object, remember bool)
 	return newCorrection(t, append(duplicates, earlier...), o), true
 }
 
+// Compare returns the correction that [KeyHistory.Observe] would return after a merge of others into
+// own. The correction is also valid for own alone. If own is not a data type, it needs none.
+func (k KeyHistory) Compare(own, others vclock.Object) (correction vclock.Write, needed bool) {
+	merged, _ := vclock.Merge(own, others)
+	if TypeOf(own) == None || TypeOf(own) != TypeOf(merged) {
+		return correction, false
+	}
+
+	correction, needed = k.Observe(own.Clock, merged, false)
+	correction.Time = min(correction.Time, correctionTime(own))
+	return correction, needed
+}
+
 // AddCorrection returns the record with a write that [KeyHistory.Observe] has returned for its object. The write replaces
 // the earlier corrections, so that they do not pile up on a replica that coordinates no updates.
 func AddCorrection(record vclock.Record, correction vclock.Write, actors *vclock.Actors) vclock.Record {
@@ -217,6 +230,9 @@ func (s *state) hasCancelled(c cancellation) bool { return anyIncludes(s.cancell
 func newCorrection(t Type, duplicates []cancellation, o vclock.Object) vclock.Write {
 	s := state{typ: t}
 	s.addCancellations(duplicates)
-	// The tombstone must not be the latest sibling. It would hide the value if the bucket were changed to last-write-wins.
-	return s.asTombstone(max(o.LatestTime(), 1) - 1)
+	return s.asTombstone(correctionTime(o))
 }
+
+// correctionTime returns a time before that of the latest sibling. A later tombstone would hide the
+// value if the bucket were changed to last-write-wins.
+func correctionTime(o vclock.Object) vclock.Time { return max(o.LatestTime(), 1) - 1 }

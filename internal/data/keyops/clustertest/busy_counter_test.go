@@ -10,6 +10,7 @@ import (
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 )
 
 // The owners and the fallback nodes each apply one attempt of an increment. Both sides then apply
@@ -88,6 +89,40 @@ func TestBusyCounterWaitsForAMajorityOfItsOwners(t *testing.T) {
 			}
 
 			c.wantAfterRepair(counterKey, fmt.Sprint(test.want))
+		})
+	}
+}
+
+// The hint's recipient has the retry, and is the only owner that is up for as long as the hint is kept.
+func TestBusyCounterFindsARetryWithoutAMajority(t *testing.T) {
+	longtest.Heavy(t)
+	const laterIncrements = 300
+
+	for _, n := range []int{2, 3} {
+		t.Run(fmt.Sprint("N=", n), func(t *testing.T) {
+			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+				nodes := startInOrder(env, n+1, `{}`, func(cfg *node.Config) { cfg.N = n })
+				c := &stagedCluster{Env: env, nodes: nodes}
+				owner, fallback := nodes[0], nodes[n]
+
+				call{"POST", counterKey + "-first", "1"}.wantSuccess(owner)
+				c.AwaitMetadata(nodes)
+				c.CutApart(nodes[:n], nodes[n:])
+
+				for i := range laterIncrements + 1 {
+					fallback.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1+i, 1)...)
+				}
+				owner.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1, 2)...)
+
+				for _, m := range nodes[1:n] {
+					m.Stop()
+				}
+				time.Sleep(20 * time.Second) // Broken connections discard the data that the cut has held back.
+				c.Net.HealAll()
+				time.Sleep(time.Minute)
+
+				c.wantValues(owner, counterKey+"?r=1&notfound_ok=false&sloppy_quorum=false", fmt.Sprint(laterIncrements+1))
+			})
 		})
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"cartwheel/node"
 )
 
-// The hint of a busy counter grows when the fallback node compares it with the owners' objects. A
-// long partition is also what fills the hint space or the disk, and only the delivery frees them.
+// The hint of a busy counter needs a correction before its delivery. A long partition is also what
+// fills the hint space or the disk, and only the delivery frees them.
 func TestFullFallbackNodeCountsARetryOnce(t *testing.T) {
 	longtest.Heavy(t)
 	const (

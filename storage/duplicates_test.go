@@ -1,0 +1,91 @@
+package storage
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"cartwheel/internal/data/crdt"
+	"cartwheel/vclock"
+)
+
+func mustCancelDuplicates(t *testing.T, s *Store, k Key, others vclock.Object) vclock.Object {
+	t.Helper()
+	done := make(chan error, 1)
+	s.CancelDuplicates(k, others, func(err error) { done <- err })
+
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	return mustGet(t, s, k)
+}
+
+// The law: the corrected record and the other object together count the increment once, although
+// the record has gained none of the other object's writes.
+func TestCancelDuplicatesStoresOnlyTheCorrection(t *testing.T) {
+	for name, otherRun := range map[string]uint64{"local attempt": 1, "remote attempt": math.MaxUint64} {
+		t.Run(name, func(t *testing.T) {
+			s := openForUpdates(t)
+			k := hint("owner", "k")
+			mustUpdate(t, s, k, increment(1000, 1))
+			displaceFromLedger(t, s, k)
+
+			others := updateElsewhere(t, otherRun, increment(1000, 1))
+			others.Siblings[0].Time = vclock.TimeOf(time.Now().Add(time.Hour))
+			before := mustGet(t, s, k)
+			corrected := mustCancelDuplicates(t, s, k, others)
+
+			if corrected.Clock.Covers(others.Siblings[0].Dot) {
+				t.Error("the record has gained the other replica's write")
+			}
+			if corrected.LatestTime() != before.LatestTime() {
+				t.Error("the correction is the latest sibling")
+			}
+			if again := mustCancelDuplicates(t, s, k, others); !again.Equal(corrected) {
+				t.Error("a second comparison has changed the record")
+			}
+
+			merged, _ := vclock.Merge(corrected, others)
+			value, err := crdt.Read(crdt.Counter, merged, time.Now())
+			if got := string(value.AppendJSON(nil)); err != nil || got != "1300" {
+				t.Errorf("the merged value is %s, want 1300; the error is %v", got, err)
+			}
+		})
+	}
+}
+
+func TestCancelDuplicatesIgnoresAFullHintSpace(t *testing.T) {
+	s := openForUpdates(t, func(c *Config) { c.MaxHintBytes = 16 << 10 })
+	k := hint("owner", "k")
+	mustUpdate(t, s, k, increment(1000, 1))
+	displaceFromLedger(t, s, k)
+
+	for name := "a"; s.Stats().HintsRefused == 0; name += "a" {
+		done := make(chan struct{})
+		s.Put(Put{Key: hint("owner", name), Write: blindWrite("v"), Done: func(vclock.Object, error) { close(done) }})
+		<-done
+	}
+
+	corrected := mustCancelDuplicates(t, s, k, updateElsewhere(t, 1, increment(1000, 1)))
+	if n := len(corrected.Siblings); n != 2 {
+		t.Errorf("%d siblings, want the state and a correction", n)
+	}
+	checkHints(t, s)
+}
+
+// Two other replicas have applied the same increment, which is no reason to change these records.
+func TestCancelDuplicatesLeavesOtherRecordsAlone(t *testing.T) {
+	s := openForUpdates(t)
+	mustPut(t, s, key("plain"), blindWrite("v"))
+
+	first := updateElsewhere(t, 1, increment(1000, 1))
+	second := updateElsewhere(t, 2, increment(1000, 1))
+	others, _ := vclock.Merge(first, second)
+
+	for _, k := range []Key{key("missing"), key("plain")} {
+		before := mustGet(t, s, k)
+		if after := mustCancelDuplicates(t, s, k, others); !after.Equal(before) {
+			t.Errorf("the %s record has changed", k.Name)
+		}
+	}
+}
