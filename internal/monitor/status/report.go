@@ -88,15 +88,14 @@ func (c *Collector) fetchReports(ctx context.Context, uuids []string) map[string
 const syncBatch = 32
 
 // AreInSync asks the members with the given UUIDs whether they have nothing left to repair. It returns
-// false as soon as one has repairs pending or does not respond, and takes at most reportTimeout. A
-// member of version 0.1.0 sends no reports and counts as in sync, so only the other members'
-// anti-entropy sessions with that member matter.
+// false as soon as one has repairs pending or does not respond within reportTimeout. Each batch
+// gets that time, because on distant links the round trips would exceed a shared timeout. A member of
+// version 0.1.0 sends no reports and counts as in sync, so only the other members' anti-entropy
+// sessions with that member matter.
 //
 // Every node calls AreInSync once a second during a repair. The member that was not in sync last time
 // is therefore asked first, and usually no other member has to be asked.
 func (c *Collector) AreInSync(ctx context.Context, uuids []string) bool {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
-	defer cancel()
 	batches := slices.Collect(slices.Chunk(uuids, syncBatch))
 	if lagging := c.lagging.Load(); lagging != nil && slices.Contains(uuids, *lagging) {
 		batches = slices.Insert(batches, 0, []string{*lagging})

@@ -44,7 +44,7 @@ func TestReportCacheIsBypassedWhenMemberComesBack(t *testing.T) {
 	}
 }
 
-// Waiting for a repair costs one request per check, and the final check of 200 distant members ends within its timeout.
+// Waiting for a repair costs one request per check.
 func TestAreInSyncInLargeCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var uuids []string
@@ -74,4 +74,40 @@ func TestAreInSyncInLargeCluster(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The check needs several round trips, which together take longer than the timeout of one report.
+// The first check fails, so that the second one begins with a round trip to the lagging member.
+func TestAreInSyncOnDistantLinks(t *testing.T) {
+	for _, test := range []struct {
+		members   int
+		roundTrip time.Duration
+	}{{2, 600 * time.Millisecond}, {200, 150 * time.Millisecond}} {
+		t.Run(test.roundTrip.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var uuids []string
+				for i := range test.members {
+					uuids = append(uuids, fmt.Sprint(i))
+				}
+
+				report := health.Report{Recovering: 1}
+				c := NewCollector(CollectorConfig{Call: func(ctx context.Context, _ string, _ cluster.Kind, _ []byte) ([]byte, error) {
+					time.Sleep(test.roundTrip)
+					if ctx.Err() != nil {
+						return nil, ctx.Err()
+					}
+					return reportEndpoint.Response.Encode(report)
+				}})
+
+				if c.AreInSync(t.Context(), uuids) {
+					t.Errorf("%d recovering members are in sync", test.members)
+				}
+
+				report = health.Report{}
+				if !c.AreInSync(t.Context(), uuids) {
+					t.Errorf("%d members at a distance of %v are not in sync", test.members, test.roundTrip)
+				}
+			})
+		})
+	}
 }

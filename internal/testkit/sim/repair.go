@@ -70,6 +70,20 @@ func pendingRepairs(n *node.Node) string {
 	if r.Rebuilding > 0 {
 		pending = append(pending, fmt.Sprintf("%d partitions have no Merkle tree", r.Rebuilding))
 	}
+	if r.Strays.Records > 0 {
+		pending = append(pending, fmt.Sprintf("%d records are misplaced", r.Strays.Records))
+	}
+	for _, v := range r.Verified {
+		if v.Never > 0 {
+			pending = append(pending, fmt.Sprintf("partitions are unverified: %+v", v))
+		}
+	}
+
+	losses := nodeparts.Of(n).Losses
+	if open := losses.Open(); len(open) > 0 {
+		uncompared := losses.Uncompared()
+		pending = append(pending, fmt.Sprintf("%d incidents are open, and %d await a comparison", len(open), len(uncompared)))
+	}
 	return strings.Join(pending, ", ")
 }
 
