@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/vclock"
 )
 
 // delivery tracks one page of hints while the page is being sent.
@@ -117,9 +118,13 @@ func (p *pass) prepare(ctx context.Context, c *delivery) {
 			continue
 		}
 
-		o, err := p.h.cfg.Prepare(ctx, p.o.uuid, c.hints[i])
-		c.hints[i].Object = o
-		c.items[i].Object = o
+		prepared, err := p.h.cfg.Prepare(ctx, p.o.uuid, c.hints[i])
+		c.hints[i].Object = prepared.Stored
+		c.items[i].Object = prepared.Stored
+		if !prepared.Added.Missing() {
+			c.items[i].Object, _ = vclock.Merge(prepared.Stored, prepared.Added)
+		}
+
 		if err != nil {
 			c.acksNeeded[i] = -1
 			p.recordError(err)

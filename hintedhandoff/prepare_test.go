@@ -16,13 +16,13 @@ func TestPreparedHintIsSentAndDeleted(t *testing.T) {
 		w.dead["b"] = true
 
 		var calls atomic.Int64
-		added := blindWrite(1000, 10)
+		stored, added := blindWrite(1000, 10), blindWrite(1001, 10)
 		cfg := w.config()
-		cfg.Prepare = func(_ context.Context, owner string, hint Hint) (vclock.Object, error) {
+		cfg.Prepare = func(_ context.Context, owner string, hint Hint) (Prepared, error) {
 			calls.Add(1)
-			w.storeHint(owner, hint.Name, added)
-			merged, _ := vclock.Merge(hint.Object, added)
-			return merged, nil
+			w.storeHint(owner, hint.Name, stored)
+			merged, _ := vclock.Merge(hint.Object, stored)
+			return Prepared{Stored: merged, Added: added}, nil
 		}
 
 		_, stop := startHandoff(t, cfg)
@@ -33,8 +33,8 @@ func TestPreparedHintIsSentAndDeleted(t *testing.T) {
 			t.Errorf("%d hints are left after %d calls, want only the hint for b, and one call", w.pending(), calls.Load())
 		}
 		w.locked(func() {
-			if !w.has("a", name, added) {
-				t.Error("the owner lacks the object that was added to its hint")
+			if !w.has("a", name, stored) || !w.has("a", name, added) {
+				t.Error("the owner lacks an object from the preparation of its hint")
 			}
 		})
 	})
@@ -47,11 +47,11 @@ func TestSlowPreparationDelaysAPageOnlyOnce(t *testing.T) {
 		var isSlow atomic.Bool
 		isSlow.Store(true)
 		cfg := w.config()
-		cfg.Prepare = func(ctx context.Context, _ string, hint Hint) (vclock.Object, error) {
+		cfg.Prepare = func(ctx context.Context, _ string, hint Hint) (Prepared, error) {
 			if isSlow.Load() {
 				<-ctx.Done()
 			}
-			return hint.Object, ctx.Err()
+			return Prepared{Stored: hint.Object}, ctx.Err()
 		}
 
 		h, stop := startHandoff(t, cfg)

@@ -17,6 +17,12 @@ type Hint struct {
 	Err       error // set if the record is unreadable, in which case Object is zero
 }
 
+// Prepared is the result of [Config.Prepare]. The recipients get the merge of its objects.
+type Prepared struct {
+	Stored vclock.Object // the stored hint, which Prepare may have changed
+	Added  vclock.Object // other copies of the key, which are sent without taking hint space
+}
+
 // Count is the number and size of the hints that are stored for one owner.
 type Count struct {
 	Owner        string
@@ -55,10 +61,9 @@ type Config struct {
 	// Missed is called when a member is missing a write in a partition and no readable hint
 	// contains that write. It must not block, and it may be nil.
 	Missed func(owner string, partition uint16)
-	// Prepare is called before a readable hint is sent. It may add a correction to the stored
-	// hint, and returns the object that the hint then has. After an error, that object is sent too, but
+	// Prepare is called before a readable hint is sent. After an error, its result is sent too, but
 	// the hint is kept for another pass. Prepare may block until ctx ends, and it may be nil.
-	Prepare func(ctx context.Context, owner string, hint Hint) (vclock.Object, error)
+	Prepare func(ctx context.Context, owner string, hint Hint) (Prepared, error)
 
 	Owners   int           // maximum number of concurrent passes; default 4
 	Pipeline int           // maximum pages in flight per owner; default 3
@@ -75,7 +80,7 @@ func (c Config) WithDefaults() Config {
 		c.Missed = func(string, uint16) {}
 	}
 	if c.Prepare == nil {
-		c.Prepare = func(_ context.Context, _ string, hint Hint) (vclock.Object, error) { return hint.Object, nil }
+		c.Prepare = func(_ context.Context, _ string, hint Hint) (Prepared, error) { return Prepared{Stored: hint.Object}, nil }
 	}
 	if c.Owners <= 0 {
 		c.Owners = 4

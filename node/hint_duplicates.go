@@ -14,7 +14,7 @@ import (
 	"cartwheel/vclock"
 )
 
-// prepareHint returns the object to deliver for a hint. If the hint is a busy counter that this node
+// prepareHint returns the objects to deliver for a hint. If the hint is a busy counter that this node
 // has incremented, it first compares the hint with the key's other copies. An increment could
 // otherwise count twice:
 //
@@ -29,14 +29,15 @@ import (
 //
 // After an error, the hint is delivered but kept, so that a later pass can add the correction.
 // When the errors have lasted for crdt.RecentRetryAge, the node warns and stops keeping the hint.
-func (n *Node) prepareHint(ctx context.Context, owner string, hint hintedhandoff.Hint) (vclock.Object, error) {
+func (n *Node) prepareHint(ctx context.Context, owner string, hint hintedhandoff.Hint) (hintedhandoff.Prepared, error) {
+	unchanged := hintedhandoff.Prepared{Stored: hint.Object}
 	if !crdt.TypeOf(hint.Object).HasIncrements() {
-		return hint.Object, nil
+		return unchanged, nil
 	}
 
-	// A stale hint must not gain a new write before revalidation has examined it.
+	// The comparison could spread a value that revalidation is about to quarantine.
 	if err := n.repair.recovery.CheckStore(); err != nil {
-		return hint.Object, err
+		return unchanged, err
 	}
 
 	key := storage.Key{Hint: owner, Partition: hint.Partition, Name: hint.Name}
@@ -56,18 +57,23 @@ func (n *Node) prepareHint(ctx context.Context, owner string, hint hintedhandoff
 	return prepared, nil
 }
 
-// cancelDuplicatesInHint returns the object to deliver, even after an error.
-func (n *Node) cancelDuplicatesInHint(ctx context.Context, key storage.Key, hint vclock.Object) (vclock.Object, error) {
+// cancelDuplicatesInHint returns the objects to deliver, even after an error.
+//
+// The hint stores only the correction, because a long partition may have filled the hint space. The
+// other copies are still sent with it. A recipient that lacks the retry could otherwise count neither
+// attempt for a while, or prune the correction before the retry arrives.
+func (n *Node) cancelDuplicatesInHint(ctx context.Context, key storage.Key, hint vclock.Object) (hintedhandoff.Prepared, error) {
+	unchanged := hintedhandoff.Prepared{Stored: hint}
 	isBusy, err := n.store.HasForgottenIncrements(key)
 	if err != nil || !isBusy {
-		return hint, err
+		return unchanged, err
 	}
 
 	// The retry may be in a hint for another owner. That owner has it before this node deletes that
 	// hint, so the hints must be read first.
 	ofHints, err := n.readLocalHints(key)
 	if err != nil {
-		return hint, err
+		return unchanged, err
 	}
 
 	// If too few owners reply, those few may still have the retry.
@@ -76,9 +82,9 @@ func (n *Node) cancelDuplicatesInHint(ctx context.Context, key storage.Key, hint
 
 	corrected, err := n.correctHint(ctx, key, others)
 	if err != nil || corrected.Missing() {
-		return hint, cmp.Or(readErr, err)
+		return unchanged, cmp.Or(readErr, err)
 	}
-	return corrected, readErr
+	return hintedhandoff.Prepared{Stored: corrected, Added: others}, readErr
 }
 
 // correctHint cancels the increments that both a hint and others have, and returns the stored hint.

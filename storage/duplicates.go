@@ -31,6 +31,9 @@ func (s *Store) CancelDuplicates(k Key, others vclock.Object, done func(error)) 
 
 // applyCancelDuplicates adds a correction to r if the object of o has duplicates of its increments.
 func (s *Store) applyCancelDuplicates(b *batch, r *batchRecord, o *op) {
+	// After a rollback, the store switches to a new run, so that the correction reuses no dot.
+	s.detectRollback(r.record, o.object)
+
 	correction, isNeeded := s.updateHistoryOf(o.key).Compare(r.record.Object, o.object)
 	if !isNeeded {
 		return

@@ -20,6 +20,16 @@ func mustCancelDuplicates(t *testing.T, s *Store, k Key, others vclock.Object) v
 	return mustGet(t, s, k)
 }
 
+func wantMergedCounter(t *testing.T, a, b vclock.Object, want string) {
+	t.Helper()
+	merged, _ := vclock.Merge(a, b)
+	value, err := crdt.Read(crdt.Counter, merged, time.Now())
+
+	if got := string(value.AppendJSON(nil)); err != nil || got != want {
+		t.Errorf("the merged value is %s, want %s; the error is %v", got, want, err)
+	}
+}
+
 // The law: the corrected record and the other object together count the increment once, although
 // the record has gained none of the other object's writes.
 func TestCancelDuplicatesStoresOnlyTheCorrection(t *testing.T) {
@@ -45,13 +55,33 @@ func TestCancelDuplicatesStoresOnlyTheCorrection(t *testing.T) {
 				t.Error("a second comparison has changed the record")
 			}
 
-			merged, _ := vclock.Merge(corrected, others)
-			value, err := crdt.Read(crdt.Counter, merged, time.Now())
-			if got := string(value.AppendJSON(nil)); err != nil || got != "1300" {
-				t.Errorf("the merged value is %s, want 1300; the error is %v", got, err)
-			}
+			wantMergedCounter(t, corrected, others, "1300")
 		})
 	}
+}
+
+// The process was restored from a memory snapshot, so the other replicas have later dots of its actor.
+func TestCancelDuplicatesReusesNoDotAfterARollback(t *testing.T) {
+	s := openForUpdates(t)
+	k := hint("owner", "k")
+	mustUpdate(t, s, k, increment(1000, 1))
+	displaceFromLedger(t, s, k)
+
+	later, err := s.readUncached(k)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		replica := crdt.Replica{Actors: vclock.ContinueActors(later.Actor), Time: later.Object.LatestTime() + 1, Now: time.Now(), MaxBytes: mib}
+		later, _, err = crdt.Apply(later, increment(1, 0), replica)
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	others, _ := vclock.Merge(later.Object, updateElsewhere(t, 1, increment(1000, 1)))
+	corrected := mustCancelDuplicates(t, s, k, others)
+	wantMergedCounter(t, corrected, others, "1302")
 }
 
 func TestCancelDuplicatesIgnoresAFullHintSpace(t *testing.T) {

@@ -187,6 +187,8 @@ func TestBusyCounterFindsARetryInAnotherHint(t *testing.T) {
 			}
 		}
 		c.Await("the delivery of one hint", func() bool { return first.Store.Stats().HintCount == 1 })
+		time.Sleep(time.Minute)
+		c.wantValues(c.owners[0], counterKey+"?r=all&pr=all", fmt.Sprint(laterIncrements+1))
 
 		c.wantAfterRepair(counterKey, fmt.Sprint(laterIncrements+1))
 	})
