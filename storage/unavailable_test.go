@@ -19,6 +19,7 @@ import (
 
 	"cartwheel/storage/internal/guard"
 	"cartwheel/storage/internal/salvage"
+	"cartwheel/storage/storagetest"
 )
 
 // openWithoutLink returns an open store, and the path of the link that it has lost.
@@ -183,6 +184,33 @@ func TestGuardReportsNoLossAfterALateFlush(t *testing.T) {
 		t.Errorf("Close returned %v", err)
 	}
 	expectCleanStart(t, copyDir(t, s.cfg.Dir), names)
+}
+
+// The power fails during a shutdown, after the last commit has been recorded and before the flush.
+func TestPowerCutAfterTheCommitMarkerLosesNothing(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	var names []string
+	for i := range 50 {
+		name := fmt.Sprint("k", i)
+		mustPut(t, s, key(name), blindWrite("v"))
+		names = append(names, name)
+	}
+	if err := s.db.MarkLastCommit(); err != nil {
+		t.Fatal(err)
+	}
+
+	for seed := range uint64(10) {
+		dir := t.TempDir()
+		err := storagetest.CrashCopy(s.cfg.Dir, dir, seed)
+		if errors.Is(err, errors.ErrUnsupported) {
+			t.Skip(err)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		expectCleanStart(t, dir, names)
+	}
 }
 
 // A marker that cannot be renamed does not spoil a clean shutdown.

@@ -206,11 +206,11 @@ func applyPowerLoss(log []byte, dirty int, random *rand.Rand) []byte {
 	}
 	lastTxn, end := scanLog(log)
 	if dirty == 0 {
-		// Everything is synced, but the next batch may have started to reach the disk. Simulate an
-		// incomplete transaction by appending a copy of the start of the log.
+		// Everything is synced, but the next batch may have started to reach the disk.
 		torn := random.IntN(min(end, 2*pageBytes))
-		if fits := (end+min(torn, end-logHeaderBytes, len(log)-end))/sectorBytes*sectorBytes - end; fits > 0 {
-			copy(log[end:], log[logHeaderBytes:logHeaderBytes+fits])
+		next := incompleteTransaction(log[logHeaderBytes:end], torn)
+		if fits := (end+min(len(next), len(log)-end))/sectorBytes*sectorBytes - end; fits > 0 {
+			copy(log[end:], next[:fits])
 		}
 		return log
 	}

@@ -62,3 +62,16 @@ func scanEntry(b []byte) (n int, meta byte) {
 	}
 	return at + 4, b[0]
 }
+
+// incompleteTransaction returns at most limit bytes of copies of the given valid entries. It leaves
+// out the entries that end a transaction, because no crash appends an old commit to a log.
+func incompleteTransaction(entries []byte, limit int) (copies []byte) {
+	for len(entries) > 0 && len(copies) < limit {
+		n, meta := scanEntry(entries)
+		if meta&bitFinTxn == 0 {
+			copies = append(copies, entries[:n]...)
+		}
+		entries = entries[n:]
+	}
+	return copies[:min(len(copies), limit)]
+}
