@@ -80,7 +80,9 @@ func (c Config) WithDefaults() Config {
 		c.Missed = func(string, uint16) {}
 	}
 	if c.Prepare == nil {
-		c.Prepare = func(_ context.Context, _ string, hint Hint) (Prepared, error) { return Prepared{Stored: hint.Object}, nil }
+		c.Prepare = func(_ context.Context, _ string, hint Hint) (Prepared, error) {
+			return Prepared{Stored: hint.Object}, nil
+		}
 	}
 	if c.Owners <= 0 {
 		c.Owners = 4

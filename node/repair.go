@@ -98,7 +98,7 @@ func (n *Node) openRepair() error {
 		View: n.clusterView, Store: n.replicaStore, Pause: r.throttle.ChargeReceived, MaxBytes: n.cfg.memoryBudgets().Transfers,
 	}))
 	c := n.cfg.Handoff
-	c.View, c.N, c.Store, c.Sender, c.Merge = n.clusterView, n.props.NVal, hintStore{n.store, &r.drops}, hintSender{n}, r.recovery.WrapHintMerge(n.replicaStore.mergeHint)
+	c.View, c.N, c.Store, c.Sender, c.Merge = n.clusterView, n.props.NVal, hintStore{n.store, &r.drops, n.mustLogDelivery}, hintSender{n}, r.recovery.WrapHintMerge(n.replicaStore.mergeHint)
 	c.Missed, c.Grace, c.Logger = r.antiEntropy.MarkDirty, &r.grace, n.log
 	c.Prepare = n.prepareHint
 	r.handoff = hintedhandoff.New(wire(n, c))

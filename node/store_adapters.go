@@ -117,6 +117,8 @@ func (c *replicaStore) ScanOutlines(partition uint16, after string, onStart func
 type hintStore struct {
 	store *storage.Store
 	drops *atomic.Uint64 // see repair.drops
+	// mustLog reports whether the change feed needs an event after the delivery of a hint.
+	mustLog func(owner string, partition uint16, name string) bool
 }
 
 // Hints returns the number and size of the stored hints for each owner.
@@ -144,7 +146,8 @@ func (h hintStore) Scan(owner string, partition uint16, name string, visit func(
 // hint only if it still has the given digest, and tells done whether it did.
 func (h hintStore) Drop(owner string, partition uint16, name string, digest uint64, done func(bool, error)) {
 	h.drops.Add(1)
-	h.store.Drop(storage.Drop{Key: storage.Key{Hint: owner, Partition: partition, Name: name}, Digest: digest, Done: done})
+	key := storage.Key{Hint: owner, Partition: partition, Name: name}
+	h.store.Drop(storage.Drop{Key: key, Digest: digest, LogsHint: h.mustLog(owner, partition, name), Done: done})
 }
 
 // cleanupStore adapts the store for the cleanup of misplaced records.

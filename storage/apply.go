@@ -352,6 +352,7 @@ func (s *Store) applyDrop(b *batch, r *batchRecord, o *op) {
 		s.keepPromiseOfDropped(b, r.record)
 		if o.key.Hint != "" {
 			s.hintActors.Remember(r.record, s.actors.Last().Run)
+			r.logsHint = r.logsHint || o.logsHint
 		}
 		s.setRecord(b, r, vclock.Record{})
 	default:

@@ -23,6 +23,7 @@ type batchRecord struct {
 	dirty      bool          // whether the batch changes the record
 	cold       bool          // whether the last operation had Merge.Cold set
 	mustLog    bool          // whether any operation on the record belongs in the change log
+	logsHint   bool          // whether the record is a hint that was dropped with Drop.LogsHint
 	size       int64         // size of record, if dirty
 	indexBytes int64         // size of its index entries, if the batch counts them
 	hintBytes  int64         // hint space that record uses; 0 for a local record

@@ -162,7 +162,7 @@ func LoggedVersion(o vclock.Object) uint64 {
 
 // nameToLog returns the name of the changed record number i, or "" if the record belongs in no change log.
 func (b *batch) nameToLog(i int) string {
-	if r := b.dirty[i]; r.key.Hint == "" && r.mustLog {
+	if r := b.dirty[i]; r.logsHint || r.key.Hint == "" && r.mustLog {
 		return r.key.Name
 	}
 	return ""
@@ -171,6 +171,10 @@ func (b *batch) nameToLog(i int) string {
 // versionToLog returns the version with which the change of record i is logged. ok is false if the change is not logged.
 func (b *batch) versionToLog(i int) (version uint64, ok bool) {
 	r := b.dirty[i]
+	if r.logsHint {
+		return 0, true
+	}
+
 	before, after := r.before.record.Object, r.record.Object
 	if r.before.err != nil {
 		return LoggedVersion(after), true

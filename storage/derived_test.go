@@ -276,6 +276,24 @@ func TestDerivedBuildStepFromBeforeAResetIsIgnored(t *testing.T) {
 	}
 }
 
+func TestDropOfAHintIsLoggedOnlyOnRequest(t *testing.T) {
+	s := maintainDerived(t, mustOpen(t, smallConfig(t.TempDir())))
+	for _, logsHint := range []bool{false, true} {
+		k := hint("owner", fmt.Sprint(logsHint))
+		stored := mustPut(t, s, k, blindWrite("v"))
+
+		done := make(chan error, 1)
+		s.Drop(Drop{Key: k, Digest: stored.Digest(), LogsHint: logsHint, Done: func(_ bool, err error) { done <- err }})
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if _, changes := loggedChanges(t, s); len(changes) != 1 || changes[0].Name != "true" || changes[0].Version != 0 {
+		t.Errorf("the log has %+v, want only the second hint, with the version 0", changes)
+	}
+}
+
 func TestDerivedChangeLog(t *testing.T) {
 	s := maintainDerived(t, mustOpen(t, smallConfig(t.TempDir())))
 	_, changed, _ := s.ChangeLog(testScope)

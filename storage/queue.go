@@ -71,6 +71,8 @@ type Drop struct {
 	Digest uint64
 	// Unlogged keeps the drop out of the change log. It is for a record that has moved to other nodes.
 	Unlogged bool
+	// LogsHint adds the drop of a hint to the change log, with the version 0. No other change of a hint is logged.
+	LogsHint bool
 	// WasJustRead says that the record's pages are in memory, so the store need not load them in advance.
 	WasJustRead bool
 	// Done is called exactly once. dropped is true when the deletion is durable, or if there was no
@@ -116,6 +118,7 @@ type op struct {
 	cold      bool           // for opMerge and opCancelDuplicates
 	recovery  bool           // for opMerge
 	unlogged  bool           // for opMerge, opCancelDuplicates and opDrop
+	logsHint  bool           // for opDrop
 	claim     claim
 
 	onCaveats    func(crdt.Caveats)

@@ -337,7 +337,7 @@ func (s *Store) Merge(m Merge) {
 // digest comparison and the deletion.
 func (s *Store) Drop(d Drop) {
 	s.submit(&op{
-		kind: opDrop, key: d.Key, digest: d.Digest, unlogged: d.Unlogged, isWarm: d.WasJustRead, doneDrop: d.Done,
+		kind: opDrop, key: d.Key, digest: d.Digest, unlogged: d.Unlogged, logsHint: d.LogsHint, isWarm: d.WasJustRead, doneDrop: d.Done,
 		size: int64(codec.KeyBytes(d.Key)) + opOverheadBytes,
 	})
 }

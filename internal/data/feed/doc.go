@@ -17,6 +17,9 @@
 // A linearizable key is read with a linearizable read, and nothing is merged. If that read does not include the logged
 // proposal, the member runs a round that decides the proposal's fate, and the key is read again.
 //
+// A member also logs a key when it has delivered a hint whose owner has lost that key. The entry has
+// the version 0, so that the key gets another event once reads use the new owners.
+//
 // # Existing keys
 //
 // With since=all, a reader takes its positions, lists and reads the existing keys, and then follows
