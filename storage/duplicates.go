@@ -17,8 +17,8 @@ func (s *Store) HasForgottenIncrements(k Key) (bool, error) {
 
 // CancelDuplicates queues a comparison of the record of k with the object of other replicas, and
 // returns immediately. If both have an attempt of the same increment, the record gains the small
-// correction that a merge would add. The record gains nothing else, and a missing record stays
-// missing. [Store.Put] describes when done is called.
+// correction that a merge would add. The record gains nothing else, unless the object proves a
+// rollback of this process. A missing record stays missing. [Store.Put] describes when done is called.
 //
 // A full hint space does not refuse the correction, and a full disk treats it like a delete, because
 // a hint frees its space only after this step.
@@ -31,8 +31,15 @@ func (s *Store) CancelDuplicates(k Key, others vclock.Object, done func(error)) 
 
 // applyCancelDuplicates adds a correction to r if the object of o has duplicates of its increments.
 func (s *Store) applyCancelDuplicates(b *batch, r *batchRecord, o *op) {
-	// After a rollback, the store switches to a new run, so that the correction reuses no dot.
-	s.detectRollback(r.record, o.object)
+	if r.record.Object.Missing() {
+		return
+	}
+
+	// After a rollback, only a merge can save the record's writes that have reused a dot.
+	if isSetBack, _ := s.isSetBack(r.record, o.object); isSetBack {
+		s.applyMerge(b, r, o)
+		return
+	}
 
 	correction, isNeeded := s.updateHistoryOf(o.key).Compare(r.record.Object, o.object)
 	if !isNeeded {

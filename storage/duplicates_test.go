@@ -67,21 +67,40 @@ func TestCancelDuplicatesReusesNoDotAfterARollback(t *testing.T) {
 	mustUpdate(t, s, k, increment(1000, 1))
 	displaceFromLedger(t, s, k)
 
+	later := withForgottenIncrements(t, s, k)
+	others, _ := vclock.Merge(later, updateElsewhere(t, 1, increment(1000, 1)))
+	corrected := mustCancelDuplicates(t, s, k, others)
+	wantMergedCounter(t, corrected, others, "1303")
+}
+
+// The restored process has acknowledged a delete under a reused dot, which a plain merge would drop.
+func TestCancelDuplicatesKeepsADeleteAfterARollback(t *testing.T) {
+	s := openForUpdates(t)
+	k := hint("owner", "k")
+	displaceFromLedger(t, s, k)
+
+	later := withForgottenIncrements(t, s, k)
+	mustPut(t, s, k, vclock.Write{Deleted: true, Context: mustGet(t, s, k).Clock})
+
+	corrected := mustCancelDuplicates(t, s, k, later)
+	wantMergedCounter(t, corrected, later, "3")
+}
+
+// withForgottenIncrements returns the object of k after three more increments by its own actor, and
+// does not store that object.
+func withForgottenIncrements(t *testing.T, s *Store, k Key) vclock.Object {
 	later, err := s.readUncached(k)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 2 {
+	for range 3 {
 		replica := crdt.Replica{Actors: vclock.ContinueActors(later.Actor), Time: later.Object.LatestTime() + 1, Now: time.Now(), MaxBytes: mib}
 		later, _, err = crdt.Apply(later, increment(1, 0), replica)
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-
-	others, _ := vclock.Merge(later.Object, updateElsewhere(t, 1, increment(1000, 1)))
-	corrected := mustCancelDuplicates(t, s, k, others)
-	wantMergedCounter(t, corrected, others, "1302")
+	return later.Object
 }
 
 func TestCancelDuplicatesIgnoresAFullHintSpace(t *testing.T) {

@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -82,4 +83,50 @@ func checkCache(env *nodetest.Env, begin beginChange) {
 			env.T.Errorf("the cache has %q for the key %s", cache[key], key)
 		}
 	}
+}
+
+// An old hint of a former owner is delivered while only the next owner has a later write. Reads
+// still return the old value, which must not become the key's last event.
+func TestOldHintCausesNoEventWhileItsKeyMoves(t *testing.T) {
+	longtest.Heavy(t)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(4, func(c *node.Config) { c.Partitions = 64 })
+		leaver := nodes[0]
+		env.AwaitInSync(nodes)
+		leaver.SetType(http.StatusNoContent, "t", ordinary)
+		for _, key := range nodetest.NumberedKeys("old", 40) {
+			leaver.Want(http.StatusNoContent, "PUT", typedKeys+key, "old", nodetest.AsText...)
+		}
+
+		mirror := watchAllTypedKeys(nodes[1])
+		defer mirror.close()
+		nodetest.PauseRepair(nodes, true)
+		after := leave(env, nodes)
+		env.Await("the copying stage", func() bool { return areAllCopying(nodes) })
+
+		key := ring.Key{Type: "t", Bucket: "b", Key: keysThatLeave(leaver)[0]}
+		gainsKey := func(m *nodetest.Node) bool {
+			v := m.View()
+			return v.Ring.Gains(v.Self, v.Ring.Partition(key.Name()), 1)
+		}
+		nextOwner := after[slices.IndexFunc(after, gainsKey)]
+		others := slices.DeleteFunc(slices.Clone(after), gainsKey)
+
+		old, later := nodetest.NewObject(1, 1, false), nodetest.NewObject(2, 2, false)
+		later.Siblings[0].Value = []byte("new")
+		later.Clock = later.Clock.Join(old.Clock)
+		env.StoreObject(key, old, leaver)
+		mirror.follow(5 * time.Second)
+		env.StoreObject(key, later, nextOwner)
+		mirror.follow(5 * time.Second)
+
+		others[0].StoreHint(others[1], key, old)
+		nodetest.PauseRepair(others[:1], false)
+		env.Await("the delivery of the hint", func() bool { return others[0].Store.Stats().HintCount == 0 })
+		mirror.follow(5 * time.Second)
+
+		if got := mirror.values[key.Key]; got != "new" || !areAllCopying(nodes) {
+			t.Errorf("the last event has the value %q, want the later write during the copying stage", got)
+		}
+	})
 }
