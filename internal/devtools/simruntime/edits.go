@@ -55,6 +55,12 @@ var edits = []edit{
 
 	// A goroutine keeps the processor during a long computation or a slow system call.
 	insertAfter("runtime/proc.go", "func retake(now int64) uint32 {", "if sim.isSeeded { return 0 }"),
+	insertAfter("runtime/proc.go", "func entersyscallblock() {",
+		"if simControls(getg()) { fp := getcallerfp(); reentersyscall(sys.GetCallerPC(), sys.GetCallerSP(), fp); return }"),
+
+	// The kernel can evict a page at any time, so the store must not learn which pages are in memory.
+	insertAfter("syscall/syscall_linux.go", "func Syscall(trap, a1, a2, a3 uintptr) (r1, r2 uintptr, err Errno) {",
+		"if trap == SYS_MINCORE { return 0, 0, ENOSYS }"),
 
 	// A mutex measures in virtual time whether a waiter is starving.
 	insertAfter("runtime/sema.go", "func internal_sync_nanotime() int64 {",
