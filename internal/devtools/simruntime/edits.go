@@ -53,12 +53,15 @@ var edits = []edit{
 	insertBefore("runtime/proc.go", "// Poll network.\n",
 		"if gp := sim.queue.pop(); gp != nil { return gp, false, false }"),
 
-	// A goroutine keeps the processor during a long computation or a slow system call.
+	// A goroutine keeps the processor during a long computation or a slow system call. It must
+	// therefore not wait in a system call for another goroutine. The writer of a CPU profile does
+	// that, so a profile must start before the bubble.
 	insertAfter("runtime/proc.go", "func retake(now int64) uint32 {", "if sim.isSeeded { return 0 }"),
 	insertAfter("runtime/proc.go", "func entersyscallblock() {",
 		"if simControls(getg()) { fp := getcallerfp(); reentersyscall(sys.GetCallerPC(), sys.GetCallerSP(), fp); return }"),
 
 	// The kernel can evict a page at any time, so the store must not learn which pages are in memory.
+	// The call also fails without a seed, and storagetest.CrashCopy then does not work.
 	insertAfter("syscall/syscall_linux.go", "func Syscall(trap, a1, a2, a3 uintptr) (r1, r2 uintptr, err Errno) {",
 		"if trap == SYS_MINCORE { return 0, 0, ENOSYS }"),
 

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -28,6 +29,12 @@ func isRepeatable() bool { return seedRuntime != nil }
 func isChildProcess() bool { return os.Getenv("CARTWHEEL_SIM_CHILD") != "" }
 
 func mustRunTwice() bool { return os.Getenv("CARTWHEEL_SIM_TWICE") != "" }
+
+// refuseCrashCopy fails a power cut outside a child process. With the overlay, the kernel cannot
+// tell which data is synced, so the power cut would silently lose nothing.
+func refuseCrashCopy(_, _ string, _ uint64) error {
+	return errors.New("with the seeded runtime, only a repeatable history can cut the power")
+}
 
 // reportRepeatability says which histories of this run a seed will not repeat.
 func reportRepeatability(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 
 func TestMain(m *testing.M) {
 	if isRepeatable() {
+		crashCopy = refuseCrashCopy
 		m.Run() // These histories need no disk, and their runtime controls the garbage collector.
 		return
 	}
