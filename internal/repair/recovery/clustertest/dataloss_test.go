@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -27,6 +28,17 @@ func corruptTables(m *nodetest.Node) {
 		data[len(data)-40] ^= 1
 		nodetest.Must(t, os.WriteFile(path, data, 0o600))
 	}
+}
+
+// startWithOnlyReplicaOnLastNode starts three nodes, and gives bucket b one replica. It returns the
+// owner of one key last, because a member that is chosen by its name may own no partition at all.
+func startWithOnlyReplicaOnLastNode(env *nodetest.Env) []*nodetest.Node {
+	nodes := env.StartCluster(3)
+	nodes[0].SetProps(http.StatusNoContent, "b", `{"n_val":1}`)
+
+	nodes = env.InPreferenceOrder(nodes, "b", "k")
+	slices.Reverse(nodes)
+	return nodes
 }
 
 func TestDataLossIsReportedUntilAcknowledged(t *testing.T) {
@@ -61,8 +73,8 @@ func TestDataLossIsReportedUntilAcknowledged(t *testing.T) {
 func TestLossInABucketWithOneReplica(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := env.StartCluster(3)
-		nodes[0].SetProps(http.StatusNoContent, "b", `{"n_val":1}`)
+		nodes := startWithOnlyReplicaOnLastNode(env)
+		owner := nodes[2].Config.Name
 		for _, key := range nodetest.NumberedKeys("k", 20) {
 			nodes[0].Put(key, "v")
 		}
@@ -71,7 +83,7 @@ func TestLossInABucketWithOneReplica(t *testing.T) {
 		env.Restart(nodes, 2)
 		env.AwaitSettled(nodes...)
 		for _, m := range nodes {
-			m.WantLoss("(n_val=1) are on n3")
+			m.WantLoss("(n_val=1) are on " + owner)
 		}
 		nodes[2].Stop()
 		nodes[0].Stop()
@@ -151,13 +163,14 @@ func TestRemovalOfAnOwnerAndAFallbackNeedsForce(t *testing.T) {
 func TestRemovalOfAnOnlyReplica(t *testing.T) {
 	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := env.StartCluster(3)
-		nodes[0].SetProps(http.StatusNoContent, "b", `{"n_val":1}`)
+		nodes := startWithOnlyReplicaOnLastNode(env)
+		owner := nodes[2].Config.Name
 		nodes[2].Stop()
-		nodetest.WantContains(t, nodes[0].PostChange(http.StatusConflict, `{"remove":["n3"]}`), "(n_val=1) are on n3")
-		nodes[0].PostChange(http.StatusAccepted, `{"remove":["n3"],"force":true}`)
+		refusal := nodes[0].PostChange(http.StatusConflict, `{"remove":["`+owner+`"]}`)
+		nodetest.WantContains(t, refusal, "(n_val=1) are on "+owner)
+		nodes[0].PostChange(http.StatusAccepted, `{"remove":["`+owner+`"],"force":true}`)
 		env.AwaitSettled(nodes[:2]...)
-		nodes[1].WantLoss("n3 was force-removed")
+		nodes[1].WantLoss(owner + " was force-removed")
 	})
 }
 
