@@ -107,6 +107,27 @@ func TestForwardRoundTrip(t *testing.T) {
 	}
 }
 
+// No node sends these flags without a zone, and such a put would have two encodings.
+func TestForwardNeedsTheZoneThatItsFlagsAnnounce(t *testing.T) {
+	put := newForwardedPut()
+	put.Zone, put.ReturnBody = "east", false
+	message := transport.Join(encodeForward(&put, false))
+	flagsAndZone := appendZoneAndFlags(nil, &put)
+
+	for name, withoutZone := range map[string][]byte{
+		"a preference without a zone":     {flagPreferLocal},
+		"an empty zone":                   {flagZoneFollows, 0},
+		"a preference with an empty zone": {flagPreferLocal | flagZoneFollows, 0},
+	} {
+		changed := bytes.Replace(message, flagsAndZone, withoutZone, 1)
+
+		_, _, err := decodeForward(changed, time.Second)
+		if !errors.Is(err, errMalformed) || !strings.Contains(err.Error(), "no zone") {
+			t.Errorf("%s: the error is %v", name, err)
+		}
+	}
+}
+
 func TestResultRoundTrip(t *testing.T) {
 	receipt := quorum.Receipt{Replicas: 3, Primaries: 2, Fallbacks: 1, Durable: 2, N: 3, Ring: 17, Lossy: true}
 	o := newObject("a")
