@@ -61,7 +61,7 @@ var edits = []edit{
 		"if simControls(getg()) { fp := getcallerfp(); reentersyscall(sys.GetCallerPC(), sys.GetCallerSP(), fp); return }"),
 
 	// The kernel can evict a page at any time, so the store must not learn which pages are in memory.
-	// The call also fails without a seed, and storagetest.CrashCopy then does not work.
+	// mincore fails even before SimSeed, so storagetest.CrashCopy does not work with the overlay.
 	insertAfter("syscall/syscall_linux.go", "func Syscall(trap, a1, a2, a3 uintptr) (r1, r2 uintptr, err Errno) {",
 		"if trap == SYS_MINCORE { return 0, 0, ENOSYS }"),
 

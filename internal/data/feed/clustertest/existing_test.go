@@ -180,7 +180,7 @@ func TestAllKeysIncludeTheWritesThatTwoLeavingOwnersLack(t *testing.T) {
 		nodetest.Must(t, writable.Reconfigurer.Load().Change(context.Background(), change))
 		env.Await("the copying stage", func() bool { return areAllCopying(nodes) })
 		freeBytes.Store(0)
-		defer freeBytes.Store(ampleBytes) // An unpatched Badger cannot close on a full disk.
+		defer freeBytes.Store(ampleBytes) // An unpatched Badger needs space to close cleanly.
 		env.Await("two full disks", func() bool { return nodes[0].IsReadOnly() && nodes[1].IsReadOnly() })
 		put(nodetest.NumberedKeys("new", 200))
 
