@@ -14,7 +14,7 @@ var jsonFormats = []formattest.Case{
 		Name: "node metadata",
 		Value: metadata{
 			Name: "n", HTTP: "h", Peer: "p", Zone: "z", RingVersion: 1, StorageDown: true, Incarnation: 2,
-			Settings: "s", Capabilities: 8, Digests: map[string]string{"key": "g"},
+			Settings: "s", Release: 8, Digests: map[string]string{"key": "g"},
 		},
 		JSON: `{
 				"n": "n", "h": "h", "p": "p", "z": "z", "r": 1, "d": true, "l": 2,

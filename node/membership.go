@@ -37,7 +37,7 @@ func (n *Node) reportProgress(version uint64, allDrained bool) membership.Report
 	report := n.rebalanceProgress.Report(version, allDrained)
 	// The properties had the reported ring before the view, so they cannot gain an ordinary type with a
 	// name that this ring reserves, except from a member that reports the type itself.
-	report.Capabilities, report.ReservedNameInUse = cluster.AllCapabilities, n.props.Set().ReservedNameInUse()
+	report.Release, report.ReservedNameInUse = cluster.ThisRelease, n.props.Set().ReservedNameInUse()
 	return report
 }
 

@@ -28,8 +28,7 @@ func TestWiringOfMembershipChanges(t *testing.T) {
 		doc := m.View().Ring.Document()
 		m.Env.Await("the peer's ring version", func() bool { return cfg.AnnouncedVersion(peer.Self().UUID) == doc.Version })
 		wantSame(t, "the members for the transport", given[transport.Config](m).Members(), 2)
-		wantSame(t, "the reported capabilities", cfg.Progress(doc.Version, false).Capabilities, cluster.AllCapabilities)
-		wantSame(t, "the announced capabilities", given[gossip.Config](m).Capabilities, cluster.AnnouncedCapabilities)
+		wantSame(t, "the reported release", cfg.Progress(doc.Version, false).Release, cluster.ThisRelease)
 
 		wantSame(t, "zoned quorums by default", cfg.HasZonedQuorums(), false)
 		m.SetProps(http.StatusNoContent, "zoned", `{"w":"local_quorum"}`)

@@ -97,7 +97,7 @@ var jsonFormats = []formattest.Case{
 				UUID: "uuid", Name: "name", HTTP: "http", Peer: "peer", Zone: "zone",
 				Weight: 1,
 			},
-			Replace: "replace", Staged: true, Waited: 2, AvailableBytes: new(int64(3)), Capabilities: 4,
+			Replace: "replace", Staged: true, Waited: 2, AvailableBytes: new(int64(3)), Release: 4,
 		},
 		JSON: `{
 				"Node": {
@@ -187,7 +187,7 @@ var jsonFormats = []formattest.Case{
 		Value: progressResponse{
 			Report: Report{
 				Version: 1, Drained: true, Copied: true, Clean: true, NVals: 2, RemainingKeys: 3,
-				WaitReason: "waits", Incidents: 4, JoinerHints: 5, Capabilities: 16, ReservedNameInUse: true,
+				WaitReason: "waits", Incidents: 4, JoinerHints: 5, Release: 16, ReservedNameInUse: true,
 				Disk: &plan.Disk{Used: 6, Available: 7, Reserve: 8},
 			},
 			Joiners: []joiner{{
