@@ -8,8 +8,7 @@ import (
 )
 
 // Cluster is one node's view of the cluster: the node's own state, the ring, the members and
-// pending repairs. [Client.Cluster] returns it. Fields that an older node does not report have
-// their zero values.
+// pending repairs. [Client.Cluster] returns it.
 type Cluster struct {
 	ID          string   `json:"cluster"`
 	Node        string   `json:"node"` // the name of the node that responded
@@ -26,9 +25,9 @@ type Cluster struct {
 	PerZone     bool     `json:"per_zone,omitempty"` // every zone has N replicas
 	Members     []Member `json:"members"`
 	Repair      Repair   `json:"repair"`
-	Verdict     *Verdict `json:"verdict"` // the cluster's health; nil from an older node
+	Verdict     *Verdict `json:"verdict"` // the cluster's health
 
-	Versions *Versions `json:"versions"` // nil from an older node, or from a node without a ring
+	Versions *Versions `json:"versions"` // nil from a node without a ring
 
 	MemoryLimit int64 `json:"memory_limit"` // the node's memory limit in bytes
 
@@ -49,7 +48,7 @@ type Member struct {
 	Partitions int     `json:"partitions"` // the number of partitions that the member stores
 	Share      float64 `json:"share"`      // the member's fraction of all partition replicas, from 0 to 1
 
-	Scheme string     `json:"scheme"` // "http" or "https"; empty from an older node
+	Scheme string     `json:"scheme"` // "http" or "https"
 	TLS    *MemberTLS `json:"tls"`    // nil if the member has no certificates or did not respond
 
 	// ReplacedBy names the node that is replacing this removed member. If that node has taken over

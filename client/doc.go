@@ -168,8 +168,7 @@
 // for a batch if one member owns all of its keys. Retries and all other requests go to the endpoints.
 // So does a request for which no owner is usable, or for which the table is missing or stale.
 // A request with [LocalQuorum] must stay in the zone of the endpoints, so it is not routed. If the
-// table says that a bucket has such a quorum as a property, no request is routed. Members up to
-// version 0.11.0 reject a routed put with [PutOptions.Replace], which then goes to the endpoints.
+// table says that a bucket has such a quorum as a property, no request is routed.
 //
 // A member becomes usable when a background check has reached it, and stays usable until a request
 // to it fails. Unreachable addresses therefore delay no calls. On each new connection, the member

@@ -46,7 +46,7 @@ func (c *Client) DropBucket(ctx context.Context, bucket Bucket, opts DropOptions
 }
 
 // DropPrefix is like [Client.DropBucket], but deletes only the keys that start with prefix. An empty
-// prefix is an error. Nodes of release 0.8.0 and older refuse the request, and delete nothing.
+// prefix is an error.
 func (c *Client) DropPrefix(ctx context.Context, bucket Bucket, prefix string, opts DropOptions) (Dropped, error) {
 	return c.dropPatiently(ctx, bucket, url.Values{"prefix": {prefix}}, opts)
 }

@@ -29,7 +29,7 @@ func (r *response) unknownIndexError() error {
 	if r.isError() {
 		message = r.errorMessage()
 	}
-	if code := resolveCode(r.header.Get(headerErrorCode), r.status, message); code == "unknown_index" {
+	if code := r.header.Get(headerErrorCode); code == "unknown_index" {
 		return &StatusError{Endpoint: r.endpoint, Status: http.StatusBadRequest, Message: message, Code: code}
 	}
 	return nil
@@ -74,7 +74,7 @@ type IndexStatus struct {
 	// Inherited means that a bucket has the index from its bucket type.
 	Inherited bool `json:"inherited,omitempty"`
 	// AlsoOwn means that the bucket declares an inherited index too, and keeps the index if the type
-	// drops it. Nodes older than 0.13.0 do not report this.
+	// drops it.
 	AlsoOwn bool `json:"also_own,omitempty"`
 	// Unreachable names the members that did not respond. Ready and Done do not account for those members.
 	Unreachable []string `json:"unreachable,omitempty"`
@@ -114,7 +114,7 @@ func (c *Client) Indexes(ctx context.Context, scope IndexScope) ([]IndexStatus, 
 }
 
 // IndexesWithCounts is like [Client.Indexes], and also sets [IndexStatus.Count], for which each member
-// reads up to 10,000 values per index. There are no counts for a bucket type, or from a node older than 0.7.0.
+// reads up to 10,000 values per index. There are no counts for a bucket type.
 func (c *Client) IndexesWithCounts(ctx context.Context, scope IndexScope) ([]IndexStatus, error) {
 	if scope.wholeType {
 		return c.Indexes(ctx, scope)

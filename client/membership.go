@@ -51,7 +51,7 @@ type Change struct {
 	// MinBytesPerSecond is the minimum that [Client.SpeedUpCopying] has set, or 0.
 	MinBytesPerSecond int64 `json:"min_bytes_per_second,omitempty"`
 	// CurrentLimit is the number of objects per second that the responding node allows now, unless
-	// copying is paused. It is 0 if the node runs release 0.7.0 or older.
+	// copying is paused.
 	CurrentLimit float64 `json:"current_limit,omitempty"`
 	// Joining and Leaving are the names of the members that the change adds and removes.
 	Joining []string `json:"joining"`
@@ -81,7 +81,7 @@ type Waiter struct {
 	UUID     string `json:"uuid"`
 	Replaces string `json:"replaces"` // the member that the node will replace, if any
 	// Needs is the action that an operator must take for the node: "commit", "replace" or
-	// "nothing". It is empty if members of an older version do not report it.
+	// "nothing".
 	Needs string `json:"needs"`
 }
 
@@ -179,7 +179,7 @@ func (c *Client) LimitCopying(ctx context.Context, objectsPerSecond float64) err
 
 // SpeedUpCopying makes each member allow at least the given rate for rebalancing and repair, even if
 // clients slow down. It replaces the limit of [Client.LimitCopying], and any call of that method
-// removes the minimum. Members that run release 0.7.0 or older reject or ignore the minimum.
+// removes the minimum.
 func (c *Client) SpeedUpCopying(ctx context.Context, minBytesPerSecond int64) error {
 	_, err := c.postJSON(ctx, changePath+"/throttle", map[string]int64{"min_bytes_per_second": minBytesPerSecond}, true)
 	return err

@@ -17,7 +17,6 @@ type MemberTLS struct {
 	// PlainClients has the time of each host's last request without TLS, in "prefer" mode.
 	PlainClients map[string]time.Time `json:"plain_clients"`
 
-	// Older versions leave the following times zero.
 	ValidFrom          time.Time `json:"valid_from,omitzero"`
 	AuthorityValidFrom time.Time `json:"authority_valid_from,omitzero"`
 	HTTPValidFrom      time.Time `json:"http_valid_from,omitzero"` // zero without --http-cert

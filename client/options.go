@@ -54,18 +54,6 @@ const (
 	ConsistencyQuorum = "quorum"
 )
 
-// These are the earlier names of levels. Use them only while a cluster has nodes that reject the names above.
-const (
-	// ConsistencyFast means the same as [ConsistencyEventual].
-	ConsistencyFast = "fast"
-	// ConsistencyDefault uses the bucket's properties.
-	ConsistencyDefault = "default"
-	// ConsistencySafe waits for a majority of the replicas, of which at least one must be an owner.
-	ConsistencySafe = "safe"
-	// ConsistencyStrict means the same as [ConsistencyQuorum].
-	ConsistencyStrict = "strict"
-)
-
 // GetOptions are the options of [Client.Get] and [Client.Head].
 type GetOptions struct {
 	Quorum
@@ -99,8 +87,7 @@ type PutOptions struct {
 	// for a new key.
 	Context string
 	// Replace makes a Put without a context replace the key's current values, as a PUT on /v1 paths does.
-	// The node reads the key first, and also rejects options that would have no effect. The client
-	// skips nodes older than 0.8.0; see [ErrReplaceUnsupported]. Replace excludes ReturnBody.
+	// The node reads the key first, and also rejects options that would have no effect. Replace excludes ReturnBody.
 	// Unless a majority of the key's owners respond, the node adds a sibling and warns. A [*QuorumError] has no Requirement.
 	Replace bool
 	// ReturnBody makes the write return the resulting object. Otherwise, the returned object has no
@@ -156,7 +143,7 @@ func (q Quorum) queryParams() url.Values {
 func (q Quorum) forRead() Quorum {
 	// In a bucket with local quorums, the level "eventual" stays in the node's zone unless the request
 	// names a quorum. If the write names a quorum, the read must name one too, so that both may use any zone.
-	isEventual := q.Consistency == ConsistencyEventual || q.Consistency == ConsistencyFast
+	isEventual := q.Consistency == ConsistencyEventual
 	if isEventual && q.hasWriteQuorum() && isDefault(q.R) {
 		q.R = "1"
 	}

@@ -43,8 +43,7 @@ const (
 	SerializedRequest
 )
 
-// Routes returns the routing table of one node. Any token may read it. A node of an older version
-// responds with a [*StatusError].
+// Routes returns the routing table of one node. Any token may read it.
 func (c *Client) Routes(ctx context.Context) (*Routes, error) {
 	r := &Routes{}
 	if err := c.GetJSON(ctx, routesPath, nil, r); err != nil {

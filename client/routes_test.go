@@ -55,7 +55,7 @@ func TestKindOfCall(t *testing.T) {
 	}{
 		{"replicas=2 n=3 ring=7", call{}, 3, ReadRequest},
 		{"replicas=2 n=3 ring=7", call{write: true}, 3, WriteRequest},
-		{"n=2 ring=7 consistency=strict", call{write: true, routing: routing{isUpdate: true}}, 2, SerializedRequest},
+		{"n=2 ring=7 consistency=quorum", call{write: true, routing: routing{isUpdate: true}}, 2, SerializedRequest},
 		{"n=5 ring=7 consistency=linearizable", call{write: true}, 5, SerializedRequest},
 		{"n=5 ring=7 consistency=linearizable", call{}, 5, ReadRequest},
 		{"n=-1 ring=7", call{}, 0, ReadRequest},

@@ -145,7 +145,7 @@ func (r *response) checkSessionSupport() error {
 	if r.stream != nil {
 		_ = r.stream.Close() // The body is not needed, so an error does not matter.
 	}
-	return fmt.Errorf("%w, because %s runs a release without sessions; upgrade that node", ErrSession, r.endpoint)
+	return fmt.Errorf("%w, because the response of %s has no session; check that no proxy drops the header %s", ErrSession, r.endpoint, headerSession)
 }
 
 // batchTokens holds the session tokens of one batch request. It is nil outside a session.
@@ -171,7 +171,7 @@ func (b *batch) sessionPathOf(i int) string {
 }
 
 // requestBody returns the lines of the operations in [from, end). In a session, it adds the tokens of
-// its key to each line. An older node rejects such a line instead of executing it.
+// its key to each line.
 func (b *batch) requestBody(ctx context.Context, from, end int) (body []byte, tokens *batchTokens, err error) {
 	if b.c.session == nil {
 		return slices.Concat(b.lines[from:end]...), nil, nil

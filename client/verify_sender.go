@@ -13,8 +13,7 @@ import (
 )
 
 const (
-	// nodeCSP is the Content-Security-Policy of a node's responses, other than values. Version
-	// 0.1.0 does not send it.
+	// nodeCSP is the Content-Security-Policy of a node's responses, other than values.
 	nodeCSP = "default-src 'none'; style-src 'unsafe-inline'; sandbox"
 	// pingValidFor is how long a successful ping vouches for the responses of an endpoint that have no identifying header.
 	pingValidFor = time.Second
@@ -50,8 +49,7 @@ func (c *Client) checkSender(ctx context.Context, base string, cl call, httpResp
 		genuine = media != "text/html" // the caller checks the form of each line
 	case status == http.StatusNoContent, status == http.StatusNotModified, status == http.StatusCreated && len(body) == 0,
 		status == http.StatusNotFound && media != "text/html", !cl.object && json.Valid(body):
-		// Version 0.1.0 sends such responses, and so does Riak behind a proxy that replaces the
-		// Server header.
+		// Riak sends such responses behind a proxy that replaces the Server header.
 		var err error
 		if genuine, err = c.pingsLikeNode(ctx, base); err != nil {
 			return fmt.Errorf("check that %s is a node: %w", base, pingError{err})

@@ -32,10 +32,10 @@ func TestConditionsAndIdempotencyKeys(t *testing.T) {
 			t.Errorf("%s: %v", what, got.Header)
 		}
 	}
-	_, _ = c.Get(ctx, key, client.GetOptions{Resolve: client.ResolveSiblings, Quorum: client.Quorum{Consistency: client.ConsistencyStrict},
+	_, _ = c.Get(ctx, key, client.GetOptions{Resolve: client.ResolveSiblings, Quorum: client.Quorum{Consistency: client.ConsistencyQuorum},
 		Conditions: client.Conditions{IfNoneMatch: "set.a", IfModifiedSince: day}})
 	check("get", map[string]string{"If-None-Match": `"set.a"`, "If-Modified-Since": "Sun, 22 Nov 2026 08:30:00 GMT"})
-	if withoutUniquePart(got) != "consistency=strict&resolve=siblings&timeout=300000" {
+	if withoutUniquePart(got) != "consistency=quorum&resolve=siblings&timeout=300000" {
 		t.Errorf("query %s", got.URL.RawQuery)
 	}
 	_, _ = c.Put(ctx, key, client.Value{}, client.PutOptions{IdempotencyKey: "order/17", Conditions: client.Conditions{IfMatch: "v", IfUnmodifiedSince: day}})
@@ -128,11 +128,11 @@ func TestCreate(t *testing.T) {
 
 func TestReceiptOfNamedConsistencyLevel(t *testing.T) {
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("X-Cartwheel-Receipt", "replicas=2 n=3 consistency=strict resolved=union")
+		w.Header().Set("X-Cartwheel-Receipt", "replicas=2 n=3 consistency=quorum resolved=union")
 		w.Header().Set("Etag", `"set.x"`)
 	})
 	obj, err := c.Get(t.Context(), key, client.GetOptions{})
-	if err != nil || obj.ETag != "set.x" || obj.Receipt.Consistency != "strict" || obj.Receipt.Resolved != "union" || obj.Receipt.Extra != nil {
+	if err != nil || obj.ETag != "set.x" || obj.Receipt.Consistency != "quorum" || obj.Receipt.Resolved != "union" || obj.Receipt.Extra != nil {
 		t.Errorf("%+v, %v", obj, err)
 	}
 }

@@ -131,8 +131,8 @@ func TestTextsThatClientsMatch(t *testing.T) {
 
 	// Package membership writes this text, and the API passes it on.
 	changes, admin := newFakeChanges(t)
-	changes.err = errors.New("member n2 does not answer")
-	want(Do(admin, "POST", "/cluster/change", `{"join":["n5"]}`, json...), 503, "unavailable", "does not answer")
+	changes.err = errors.New("member n2 does not respond")
+	want(Do(admin, "POST", "/cluster/change", `{"join":["n5"]}`, json...), 503, "unavailable", "does not respond")
 
 	// All commands cut the advice for programs off these two errors, and give their own.
 	g := NewAuthServer(t, auth.Require, 1)

@@ -62,7 +62,8 @@ func TestReadThatRunsAgainReportsItsSession(t *testing.T) {
 
 type emptyBackups struct{ httpapi.Backups }
 
-func (emptyBackups) Begin(string) ([]byte, error) { return []byte("header"), nil }
+func (emptyBackups) UnreadableZones(string) []string { return nil }
+func (emptyBackups) Begin(string) ([]byte, error)    { return []byte("header"), nil }
 
 func TestSmallBackupPageDoesNotWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

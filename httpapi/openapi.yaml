@@ -1148,7 +1148,7 @@ paths:
       summary: Tell a node that is waiting to join to replace a dead member.
       description: |
         The node then proceeds as if it had been started with `--replace`. The request can safely be repeated. The status is
-        409 if the member is up, if no such node is waiting, or if a member runs an older version.
+        409 if the member is up, or if no such node is waiting.
       parameters:
         - {name: member, in: query, required: true, description: The name or UUID of the dead member., schema: {type: string}}
         - {name: with, in: query, description: "The name or UUID of the waiting node. The default is the member's name.", schema: {type: string}}
@@ -1327,11 +1327,7 @@ components:
         The consistency level, which the receipt repeats. `eventual` waits for one replica, and `quorum` for a majority of
         the key's owners. Quorum parameters in the same request override these settings. `session` continues the session in
         `X-Cartwheel-Session`, or starts one. `linearizable` returns 400 unless the bucket type is consistent.
-      schema:
-        type: string
-        anyOf:
-          - {enum: [eventual, session, quorum, linearizable]}
-          - {enum: [fast, default, safe, strict], deprecated: true}
+      schema: {type: string, enum: [eventual, session, quorum, linearizable]}
     resolve:
       name: resolve
       in: query
@@ -2105,7 +2101,7 @@ components:
             required: [version]
             additionalProperties: false
             properties:
-              version: {type: string, description: "The member's version, or \"older\" if the member is too old to report it."}
+              version: {type: string, description: The member's version.}
               formats:
                 type: object
                 description: The newest formats that the member supports.
@@ -2287,8 +2283,8 @@ components:
             expires: {type: string, format: date-time}
             issuer: {type: string}
             authority_expires: {type: string, format: date-time}
-            valid_from: {type: string, format: date-time, description: The start of the certificate's validity. Older releases omit it.}
-            authority_valid_from: {type: string, format: date-time, description: The start of the CA certificate's validity. Older releases omit it.}
+            valid_from: {type: string, format: date-time, description: The start of the certificate's validity.}
+            authority_valid_from: {type: string, format: date-time, description: The start of the CA certificate's validity.}
             http_valid_from: {type: string, format: date-time, description: "The start of the validity of `--http-cert`, if it is set."}
             http_expires: {type: string, format: date-time, description: "The expiry time of `--http-cert`, if it is set."}
             trusts: {type: array, items: {type: string}, description: "The names of the certificate authorities that the member trusts, up to 8."}
@@ -2440,8 +2436,8 @@ components:
         nodes:
           type: array
           description: |
-            One entry for each member. A number is null if it is unknown. `seen` is when the member last responded, and
-            is also null for an older version that reports no status. `disk_floor` is the free-space reserve, and
+            One entry for each member. A number is null if it is unknown. `seen` is when the member last responded.
+            `disk_floor` is the free-space reserve, and
             `disk_recovery_reserve` is the part of the reserve that new partitions may still use.
           items:
             type: object
@@ -2458,9 +2454,9 @@ components:
               disk_free: {$ref: "#/components/schemas/Figure"}
               disk_floor: {$ref: "#/components/schemas/Figure"}
               disk_recovery_reserve: {$ref: "#/components/schemas/Figure"}
-              keys: {type: [integer, "null"], description: "The number of keys that the member stores, including tombstones and excluding hints. It is null while the member builds its Merkle trees, and for releases before 0.3.0."}
-              data_bytes: {type: [integer, "null"], description: "The size of the stored data, which is `disk_used` plus the recent writes that are only in the write-ahead log. It is null for releases before 0.3.0."}
-              tombstones: {type: [integer, "null"], description: "The number of tombstones that the member stores. It is null until the member has counted them, and for releases before 0.3.0."}
+              keys: {type: [integer, "null"], description: "The number of keys that the member stores, including tombstones and excluding hints. It is null while the member builds its Merkle trees."}
+              data_bytes: {type: [integer, "null"], description: "The size of the stored data, which is `disk_used` plus the recent writes that are only in the write-ahead log."}
+              tombstones: {type: [integer, "null"], description: "The number of tombstones that the member stores. It is null until the member has counted them."}
               fenced: {type: string, description: The reason why the member's store is in read-only mode.}
               silent: {type: [array, "null"], items: {type: string}, description: "The members that gossip reports as up, but that do not respond to this member's requests."}
               repair: {$ref: "#/components/schemas/Repair", description: The lists are null for a member that has never responded.}
@@ -2520,7 +2516,7 @@ components:
                 enum: [commit, replace, nothing]
                 description: |
                   What an operator must do: add the node with a membership change, tell it to replace the member that has its
-                  name, or nothing. The field can be absent while a member runs an older version.
+                  name, or nothing.
         replacing:
           type: array
           description: The joining members that are replacing a member. The field is absent if there are none.

@@ -19,7 +19,7 @@ func TestQueryWarnings(t *testing.T) {
 	for request, want := range map[string]string{
 		"PUT " + KeyPath + "?W=3":                    `"W" is not a parameter and was ignored; did you mean w?`,
 		"GET " + KeyPath + "?W=3":                    `did you mean r?`,
-		"GET " + KeyPath + "?consistancy=strict":     `did you mean consistency?`,
+		"GET " + KeyPath + "?consistancy=quorum":     `did you mean consistency?`,
 		"GET " + KeyPath + "?sloppy=false":           `did you mean sloppy_quorum?`,
 		"GET " + KeyPath + "?colour=red&r=x":         `"colour" is not a parameter and was ignored.`,
 		"PUT " + KeyPath + "?ttl=1":                  `X-Cartwheel-Expires`,

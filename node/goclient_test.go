@@ -94,10 +94,10 @@ func checkTypes(t *testing.T, c *client.Client, awaitProperties func()) {
 
 func checkConditions(t *testing.T, c *client.Client, awaitProperties func()) {
 	ctx, k := t.Context(), client.Key{Bucket: "conditions", Key: "k"}
-	opts := client.PutOptions{Conditions: client.Conditions{IfNoneMatch: "*"}, IdempotencyKey: "first", Quorum: client.Quorum{Consistency: client.ConsistencyStrict}}
+	opts := client.PutOptions{Conditions: client.Conditions{IfNoneMatch: "*"}, IdempotencyKey: "first", Quorum: client.Quorum{Consistency: client.ConsistencyQuorum}}
 	obj, err := c.Put(ctx, k, client.Value{Body: []byte("v")}, opts)
 	must(t, "the first write", err)
-	if obj.Receipt.Consistency != client.ConsistencyStrict || obj.Receipt.Primaries < 2 {
+	if obj.Receipt.Consistency != client.ConsistencyQuorum || obj.Receipt.Primaries < 2 {
 		t.Errorf("receipt %v", obj.Receipt)
 	}
 	// The retry goes to the next node, which has not seen the first attempt.

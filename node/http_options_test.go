@@ -68,16 +68,14 @@ func TestConsistencyNames(t *testing.T) {
 			t.Helper()
 			receipt(nodes[0].Want(status, "PUT", path+query, "v", "Content-Type", "text/plain"), start, end)
 		}
-		write(http.StatusNoContent, "?consistency=strict&w=all", "replicas=3 primaries=3", "ring=1 consistency=strict")
-		read(http.StatusOK, "?consistency=fast", "replicas=1 primaries=1", "ring=1 consistency=fast")
-		read(http.StatusOK, "?consistency=fast&r=3", "replicas=3 primaries=3", "ring=1 consistency=fast")
-		read(http.StatusOK, "?consistency=safe", "replicas=2 primaries=2", "ring=1 consistency=safe")
-		read(http.StatusOK, "?consistency=strict", "replicas=2 primaries=2", "ring=1 consistency=strict")
-		read(http.StatusOK, "?consistency=default", "replicas=2 primaries=2", "ring=1 consistency=default")
+		write(http.StatusNoContent, "?consistency=quorum&w=all", "replicas=3 primaries=3", "ring=1 consistency=quorum")
+		read(http.StatusOK, "?consistency=eventual", "replicas=1 primaries=1", "ring=1 consistency=eventual")
+		read(http.StatusOK, "?consistency=eventual&r=3", "replicas=3 primaries=3", "ring=1 consistency=eventual")
+		read(http.StatusOK, "?consistency=quorum", "replicas=2 primaries=2", "ring=1 consistency=quorum")
 		read(http.StatusOK, "", "replicas=2 primaries=2", "ring=1")
-		resp := nodes[0].Want(http.StatusOK, "POST", "/buckets/b/batch?consistency=fast", `{"op":"get","key":"k"}`+"\n"+`{"op":"put","key":"l","value":"v"}`+"\n"+
+		resp := nodes[0].Want(http.StatusOK, "POST", "/buckets/b/batch?consistency=eventual", `{"op":"get","key":"k"}`+"\n"+`{"op":"put","key":"l","value":"v"}`+"\n"+
 			`{"op":"delete","key":"l"}`+"\n"+`{"op":"get","key":"none"}`+"\n", "Content-Type", "application/x-ndjson")
-		if n := strings.Count(resp.Body, `ring=1 consistency=fast"`); n != 4 {
+		if n := strings.Count(resp.Body, `ring=1 consistency=eventual"`); n != 4 {
 			t.Errorf("a batch: %s", resp.Body)
 		}
 		nodes[1].Stop()
@@ -86,15 +84,15 @@ func TestConsistencyNames(t *testing.T) {
 			alive := nodes[0].View().Alive
 			return !alive[0] && !alive[1] || !alive[1] && !alive[2] || !alive[0] && !alive[2]
 		})
-		read(http.StatusOK, "?consistency=fast", "replicas=1 primaries=1", "ring=1 consistency=fast")
-		write(http.StatusNoContent, "?consistency=fast", "replicas=1 primaries=1", "ring=1 consistency=fast")
-		for _, name := range []string{"safe", "strict", "default"} {
+		read(http.StatusOK, "?consistency=eventual", "replicas=1 primaries=1", "ring=1 consistency=eventual")
+		write(http.StatusNoContent, "?consistency=eventual", "replicas=1 primaries=1", "ring=1 consistency=eventual")
+		for _, name := range []string{"quorum", "session"} {
 			read(http.StatusServiceUnavailable, "?consistency="+name, "replicas=1 primaries=1", "ring=1 consistency="+name)
 			write(http.StatusServiceUnavailable, "?consistency="+name, "replicas=1 primaries=1", "ring=1 consistency="+name)
 		}
-		resp = nodes[0].Want(http.StatusOK, "POST", "/buckets/b/batch?consistency=strict", `{"op":"get","key":"k"}`+"\n"+`{"op":"put","key":"l","value":"v"}`+"\n",
+		resp = nodes[0].Want(http.StatusOK, "POST", "/buckets/b/batch?consistency=quorum", `{"op":"get","key":"k"}`+"\n"+`{"op":"put","key":"l","value":"v"}`+"\n",
 			"Content-Type", "application/x-ndjson")
-		if n := strings.Count(resp.Body, `ring=1 consistency=strict"`); n != 2 || strings.Count(resp.Body, `"status":503`) != 2 {
+		if n := strings.Count(resp.Body, `ring=1 consistency=quorum"`); n != 2 || strings.Count(resp.Body, `"status":503`) != 2 {
 			t.Errorf("a batch that fails: %s", resp.Body)
 		}
 	})

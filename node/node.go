@@ -135,8 +135,9 @@ type Node struct {
 	// Lifecycle (wiring.go, startup.go, lifecycle.go).
 	wiring    wiring
 	startup   startup
-	awaitHTTP func() error // waits until the HTTP server has stopped; nil until it has started
-	used      atomic.Bool  // whether Run or Close has been called
+	awaitHTTP func() error            // waits until the HTTP server has stopped; nil until it has started
+	used      atomic.Bool             // whether Run or Close has been called
+	abort     context.CancelCauseFunc // ends Run without draining; nil until Run is called
 	closeOnce sync.Once
 	closeErr  error
 }

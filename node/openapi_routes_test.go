@@ -213,7 +213,7 @@ func (d *apiDriver) checkObjects(prefix, unknown string) {
 	}
 	old := d.fillSiblings(prefix, "full"+name)
 	for _, m := range []string{"PUT", "POST"} {
-		d.send(200, m, k+m+"?returnbody=true&consistency=strict", "v", nodetest.AsText...)
+		d.send(200, m, k+m+"?returnbody=true&consistency=quorum", "v", nodetest.AsText...)
 		d.send(300, m, k+m+"?returnbody=true", "v", nodetest.AsText...)
 		d.send(400, m, k+"?w=x", "v", nodetest.AsText...)
 		d.send(400, m, k+"?w=4", "v", nodetest.AsText...)
@@ -332,9 +332,9 @@ nonsense
 				d.t.Errorf("no line of the batch has %s: %s", status, resp.Body)
 			}
 		}
-		resp = d.send(200, "POST", root+"/batch?consistency=strict", lines, nodetest.AsBatch...)
+		resp = d.send(200, "POST", root+"/batch?consistency=quorum", lines, nodetest.AsBatch...)
 		// Three of the nine lines are rejected before they reach the coordinator.
-		if n := strings.Count(resp.Body, " consistency=strict\""); n != 6 || n != strings.Count(resp.Body, `"receipt":`) {
+		if n := strings.Count(resp.Body, " consistency=quorum\""); n != 6 || n != strings.Count(resp.Body, `"receipt":`) {
 			d.t.Errorf("%d receipts name the consistency: %s", n, resp.Body)
 		}
 		d.send(200, "POST", root+"/batch?timeout=0", lines, nodetest.AsBatch...)

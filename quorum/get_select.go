@@ -161,8 +161,8 @@ func (g *getCore) startRead(i int, kind callKind) getCall {
 	c.state, c.full, c.sentAt = stateReading, kind == readFull, g.now
 	call := g.newCall(i, kind)
 	call.mayWithhold = c.mayWithhold
-	// Only the first read may return a stub, so that each later full read makes progress. The capabilities of a node that is down are unknown.
-	call.allowStub, g.allowStub = g.allowStub && !c.down && g.route.isUp(int(c.member)), false
+	// Only the first read may return a stub, so that each later full read makes progress.
+	call.allowStub, g.allowStub = g.allowStub, false
 	return call
 }
 

@@ -21,19 +21,14 @@ const (
 
 // A format number covers the encoding and the placement algorithm. A node with a different
 // algorithm would compute different owners, so it must reject the document. A document is encoded
-// in the lowest format that can represent it, so that older versions can read every document that
-// they understand.
+// in the lowest format that can represent it. The format is part of the hashed bytes, so a stored
+// document must keep it.
 const (
 	basicFormat       = 1
 	extendedFormat    = 2 // adds stages, replaced and force-removed members, Realm and Label
 	consistentFormat  = 3 // adds ConsistentTypes
 	replicationFormat = 4 // adds Replication and NextReplication
 )
-
-// NewestFormat is the highest document format that versions 0.2.0 and 0.3.0 can read.
-//
-// Deprecated: Use [MaxFormat], whose value rises with each new format.
-const NewestFormat = extendedFormat
 
 // MaxFormat returns the highest document format that this package can read.
 func MaxFormat() int { return replicationFormat }

@@ -66,12 +66,8 @@ groups:
           summary: Some members of cluster {{ $labels.job }} cannot reach each other.
           description: Run "cartwheel status" to see which members are down. Start them, or check the network between the members.
       - alert: CartwheelNodeCrashes
-        # max_over_time bridges the scrapes that fail while the node is down. Older releases lack
-        # cartwheel_recent_crashes, so all of their restarts count, and more of them are needed.
-        expr: >-
-          max_over_time(cartwheel_recent_crashes[5m]) >= 3
-          or changes(process_start_time_seconds{job=~"cartwheel.*"}[30m]) >= 5
-          unless max_over_time(cartwheel_recent_crashes[30m])
+        # max_over_time bridges the scrapes that fail while the node is down.
+        expr: max_over_time(cartwheel_recent_crashes[5m]) >= 3
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} keeps crashing, and has restarted {{ $value }} times in 30 minutes.'
@@ -139,7 +135,7 @@ groups:
           description: Run "cartwheel doctor" to see the keys. Move each value to a new key, and delete the old key.
       - alert: CartwheelTombstonesStay
         # The tombstone of a key that was written with an Idempotency-Key is normally kept for a day.
-        # Older releases lack cartwheel_reap_after_seconds, which is -1 for "never".
+        # cartwheel_reap_after_seconds is -1 for "never".
         expr: >-
           cartwheel_tombstones_oldest_seconds > 2 * 86400
           unless cartwheel_tombstones_oldest_seconds - 2 * 86400 <= cartwheel_reap_after_seconds
@@ -215,7 +211,7 @@ groups:
   - name: cartwheel-access
     rules:
       - alert: CartwheelCertificateExpires
-        # Fires in the last tenth of the lifetime, and at most 30 days before expiry. Older releases do not report the lifetime.
+        # Fires in the last tenth of the lifetime, and at most 30 days before expiry.
         expr: >-
           (cartwheel_certificate_expiry_timestamp_seconds > 0) - time() < 30 * 86400
           unless cartwheel_certificate_expiry_timestamp_seconds - time() > cartwheel_certificate_lifetime_seconds / 10

@@ -107,19 +107,6 @@ tests:
       - expr: ALERTS{alertname="CartwheelNodeCrashes"}
         eval_time: 37m
         exp_samples: []
-  - name: The restarts of an older release stand in for its crashes.
-    interval: 1m
-    input_series:
-      - {series: 'process_start_time_seconds{job="cartwheel",instance="a"}', values: 0+60x5 300x40}
-      - {series: 'process_start_time_seconds{job="cartwheel-calm",instance="a"}', values: 0+60x4 240x40}
-      - {series: 'process_start_time_seconds{job="other",instance="a"}', values: 0+60x40}
-    promql_expr_test:
-      - expr: count by (job) (ALERTS{alertname="CartwheelNodeCrashes",alertstate="firing"})
-        eval_time: 10m
-        exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
-      - expr: ALERTS{alertname="CartwheelNodeCrashes"}
-        eval_time: 32m
-        exp_samples: []
   - name: Flaps raise one alert for the cluster, which outlasts failed scrapes and then ends.
     interval: 1m
     input_series:

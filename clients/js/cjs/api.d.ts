@@ -280,7 +280,7 @@ export interface Lease {
 export class CartwheelError extends Error {
   /** The HTTP status of the response that caused the error, if there was one. Express forwards it unless you handle the error. */
   readonly status: number | undefined;
-  /** The cause that the node has named, such as `"unknown_type"`. Nodes before 0.9.0 name none for most errors. */
+  /** The cause that the node has named, such as `"unknown_type"`. */
   readonly code: string | undefined;
 }
 /** A read failed, or no attempt of this call's write was applied. Try again later. */

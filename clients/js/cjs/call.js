@@ -6,20 +6,12 @@ const TLS_ERROR_CODE = /CERT|^EPROTO$|^ERR_(TLS|SSL|OSSL)_|^UNABLE_TO_|^INVALID_
 function isRetriable({ status }) {
   return RETRIABLE_STATUSES.includes(status);
 }
-function resolveCode({ status, code, error = "" }) {
-  if (code) return code;
-  if (status === 200 && error.includes("header of that name. Did you mean")) return "unknown_index";
-  if (status === 404 && /^not ?found$/m.test(error)) return "not_found";
-  if (status === 404 && error.startsWith("there is no such resource")) return "unknown_route";
-  if (status === 409 && error.includes("has too many siblings")) return "too_many_siblings";
-  return status === 503 && error.startsWith("this node is not ready") ? "not_ready" : undefined;
-}
 function isNotReady(result) {
-  return ["not_ready", "starting"].includes(resolveCode(result) ?? "");
+  return ["not_ready", "starting"].includes(result.code ?? "");
 }
 function isSuccess(result) {
   const { status, error } = result;
-  if (status === 404) return error === undefined || resolveCode(result) === "not_found";
+  if (status === 404) return error === undefined || result.code === "not_found";
   return status >= 200 && status <= 300;
 }
 function mayTakeEffect(result, resends) {
@@ -50,7 +42,7 @@ class Call {
   toError() {
     if (isSuccess(this.result)) return undefined;
     const { status, outcome, version, cause } = this.result;
-    const details = { status: status || undefined, code: resolveCode(this.result), cause };
+    const details = { status: status || undefined, code: this.result.code, cause };
     const reason = describeFailure(this.result);
     const coversAllAttempts = status === 412 && outcome === "not-applied";
     if (this.maybeApplied && !coversAllAttempts) {
@@ -79,4 +71,4 @@ function describeFailure({ endpoint, status, error }) {
 function parseVersion(text) {
   return text === undefined ? undefined : BigInt(text);
 }
-module.exports = { isRetriable, resolveCode, isNotReady, isSuccess, Call, describeFailure, parseVersion };
+module.exports = { isRetriable, isNotReady, isSuccess, Call, describeFailure, parseVersion };

@@ -1,6 +1,5 @@
 // Code generated from src/exchange.js by "npm run generate". DO NOT EDIT.
 "use strict";
-const { resolveCode } = require("./call.js");
 const { concatBytes, escapeName, parseJson, proxyAdvice, toByteString, toUtf8 } = require("./encoding.js");
 const { Scope } = require("./timing.js");
 const MAX_TEXT_LENGTH = 128 * 2 ** 20; // A longer response or line fails. The largest object has 16 MiB before escaping.
@@ -75,7 +74,7 @@ class Exchange {
       warning: header("x-cartwheel-warning"),
       retryAfter: 1000 * (Number(header("retry-after")) || 1),
     };
-    if (resolveCode(result) === "unknown_route") result.error += proxyAdvice(this.#request.target);
+    if (result.code === "unknown_route") result.error += proxyAdvice(this.#request.target);
     return result;
   }
   header(lowerCaseName) {

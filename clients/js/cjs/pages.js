@@ -1,7 +1,7 @@
 // Code generated from src/pages.js by "npm run generate". DO NOT EDIT.
 "use strict";
 const { checkName, checkNumber, checkOptions } = require("./arguments.js");
-const { Call, isSuccess, resolveCode } = require("./call.js");
+const { Call, isSuccess } = require("./call.js");
 const { escapeName } = require("./encoding.js");
 const { PartialResultError } = require("./errors.js");
 const PAGE_SIZE = 1000;
@@ -64,7 +64,7 @@ async function readPage(exchange, field, indexMustExist) {
   const page = await exchange.readJson();
   if (!Array.isArray(page[field])) throw new Error(`the response has no list of ${field}`);
   const warned = { ...head, code: exchange.header("x-cartwheel-error-code"), error: head.warning };
-  if (indexMustExist && resolveCode(warned) === "unknown_index") {
+  if (indexMustExist && warned.code === "unknown_index") {
     const error = `${head.warning} If the name is correct and the index may be empty, pass allowEmpty: true.`;
     return { ...warned, status: 400, code: "unknown_index", error };
   }

@@ -1,7 +1,7 @@
 // Code generated from src/removals.js by "npm run generate". DO NOT EDIT.
 "use strict";
 const COUNTS = /\bprimaries=(\d+) fallbacks=(\d+)\b.* n=(\d+)/;
-const EVENTUAL = /\bconsistency=(eventual|fast)\b/; // The level "fast" is an older name of "eventual".
+const EVENTUAL = /\bconsistency=eventual\b/;
 function warnIfValuesMaySurvive(remote, key, { receipt = "" }) {
   const counts = COUNTS.exec(receipt);
   if (!counts || EVENTUAL.test(receipt)) return;

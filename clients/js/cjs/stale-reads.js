@@ -3,8 +3,8 @@
 const { UnavailableError } = require("./errors.js");
 const MISSED_R = /returned 503: R-value unsatisfied: [1-9]/;
 const COUNTS = /\breplicas=(\d+) primaries=(\d+)\b.* n=(\d+)/;
-function missedDefaultQuorum(error, { r = "default", consistency = "default" }) {
-  const hasDefaultQuorum = r === "default" && consistency === "default";
+function missedDefaultQuorum(error, { r = "default", consistency }) {
+  const hasDefaultQuorum = r === "default" && consistency === undefined;
   return hasDefaultQuorum && error instanceof UnavailableError && MISSED_R.test(error.message);
 }
 function toleratesStaleReads(properties, params) {

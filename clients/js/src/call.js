@@ -13,24 +13,11 @@ export function isRetriable({ status }) {
 }
 
 /**
- * Returns the code of an error. Nodes before 0.9.0 send none, so only this function compares their messages.
- * @param {Result} result
- */
-export function resolveCode({ status, code, error = "" }) {
-  if (code) return code;
-  if (status === 200 && error.includes("header of that name. Did you mean")) return "unknown_index";
-  if (status === 404 && /^not ?found$/m.test(error)) return "not_found";
-  if (status === 404 && error.startsWith("there is no such resource")) return "unknown_route";
-  if (status === 409 && error.includes("has too many siblings")) return "too_many_siblings";
-  return status === 503 && error.startsWith("this node is not ready") ? "not_ready" : undefined;
-}
-
-/**
  * Reports whether the node is starting or has not joined, in which case it has contacted no replica.
  * @param {Result} result
  */
 export function isNotReady(result) {
-  return ["not_ready", "starting"].includes(resolveCode(result) ?? "");
+  return ["not_ready", "starting"].includes(result.code ?? "");
 }
 
 /**
@@ -39,7 +26,7 @@ export function isNotReady(result) {
  */
 export function isSuccess(result) {
   const { status, error } = result;
-  if (status === 404) return error === undefined || resolveCode(result) === "not_found";
+  if (status === 404) return error === undefined || result.code === "not_found";
   return status >= 200 && status <= 300;
 }
 
@@ -99,7 +86,7 @@ export class Call {
   toError() {
     if (isSuccess(this.result)) return undefined;
     const { status, outcome, version, cause } = this.result;
-    const details = { status: status || undefined, code: resolveCode(this.result), cause };
+    const details = { status: status || undefined, code: this.result.code, cause };
     const reason = describeFailure(this.result);
     // A linearizable key looks for earlier attempts before it rejects a condition. Other rejections cover only one attempt.
     const coversAllAttempts = status === 412 && outcome === "not-applied";

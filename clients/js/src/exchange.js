@@ -1,4 +1,3 @@
-import { resolveCode } from "./call.js";
 import { concatBytes, escapeName, parseJson, proxyAdvice, toByteString, toUtf8 } from "./encoding.js";
 import { Scope } from "./timing.js";
 
@@ -98,7 +97,7 @@ export class Exchange {
       warning: header("x-cartwheel-warning"),
       retryAfter: 1000 * (Number(header("retry-after")) || 1),
     };
-    if (resolveCode(result) === "unknown_route") result.error += proxyAdvice(this.#request.target);
+    if (result.code === "unknown_route") result.error += proxyAdvice(this.#request.target);
     return result;
   }
 

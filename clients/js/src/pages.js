@@ -1,7 +1,7 @@
 // Lists and index queries. They use pages instead of streams, because any node can repeat a page that was cut off.
 
 import { checkName, checkNumber, checkOptions } from "./arguments.js";
-import { Call, isSuccess, resolveCode } from "./call.js";
+import { Call, isSuccess } from "./call.js";
 import { escapeName } from "./encoding.js";
 import { PartialResultError } from "./errors.js";
 
@@ -117,7 +117,7 @@ async function readPage(exchange, field, indexMustExist) {
   if (!Array.isArray(page[field])) throw new Error(`the response has no list of ${field}`);
   // A node only warns of a misspelt index.
   const warned = { ...head, code: exchange.header("x-cartwheel-error-code"), error: head.warning };
-  if (indexMustExist && resolveCode(warned) === "unknown_index") {
+  if (indexMustExist && warned.code === "unknown_index") {
     const error = `${head.warning} If the name is correct and the index may be empty, pass allowEmpty: true.`;
     return { ...warned, status: 400, code: "unknown_index", error };
   }

@@ -4,7 +4,7 @@
 /** @import { RemoteBucket } from "./remote.js" */
 
 const COUNTS = /\bprimaries=(\d+) fallbacks=(\d+)\b.* n=(\d+)/;
-const EVENTUAL = /\bconsistency=(eventual|fast)\b/; // The level "fast" is an older name of "eventual".
+const EVENTUAL = /\bconsistency=eventual\b/;
 
 /**
  * Warns if a read has counted fallback nodes and no majority of the owners. The node cannot give

@@ -14,8 +14,8 @@ const COUNTS = /\breplicas=(\d+) primaries=(\d+)\b.* n=(\d+)/;
  * @param {Params} params
  * @returns {error is UnavailableError}
  */
-export function missedDefaultQuorum(error, { r = "default", consistency = "default" }) {
-  const hasDefaultQuorum = r === "default" && consistency === "default";
+export function missedDefaultQuorum(error, { r = "default", consistency }) {
+  const hasDefaultQuorum = r === "default" && consistency === undefined;
   return hasDefaultQuorum && error instanceof UnavailableError && MISSED_R.test(error.message);
 }
 

@@ -11,7 +11,6 @@ const WARNINGS_BY_RECEIPT = {
   "replicas=3 primaries=2 fallbacks=1 durable=0 n=3": 0,
   "replicas=1 primaries=1 fallbacks=0 durable=0 n=3": 0,
   "replicas=1 primaries=0 fallbacks=1 durable=0 n=3 consistency=eventual": 0,
-  "replicas=1 primaries=0 fallbacks=1 durable=0 n=3 consistency=fast": 0,
   "primaries=unknown": 0,
 };
 

@@ -126,7 +126,7 @@ class ValueTest(ClusterTest):
         self.assertEqual(good.value, "é")
 
     def test_options_reach_only_the_requests_that_use_them(self) -> None:
-        bucket = self.db.bucket(self.name, r="all", w=3, notfound_ok=False, resolve="lww", consistency="strict")
+        bucket = self.db.bucket(self.name, r="all", w=3, notfound_ok=False, resolve="lww", consistency="quorum")
         bucket.update("k", str.upper, default="a")
         self.assertEqual(bucket.batch().put("b", 1).get("k").execute()[1].value, "A")
         bucket.delete("k")

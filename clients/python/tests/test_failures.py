@@ -98,8 +98,8 @@ class RetryTest(ScriptedTest):
     def test_the_consistency_of_a_call_replaces_the_quorums_of_its_bucket(self) -> None:
         self.script = [MISSING, MISSING, DONE]
         bucket = self.db.bucket("b", r=1, w=1, sloppy_quorum=True)
-        bucket.get("k", consistency="strict")
-        bucket.update("k", str, consistency="strict")
+        bucket.get("k", consistency="quorum")
+        bucket.update("k", str, consistency="quorum")
         for request in self.received:
             self.assertEqual(request.query.keys() - {"_", "format", "timeout"}, {"consistency"})
 

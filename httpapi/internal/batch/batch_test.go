@@ -334,9 +334,9 @@ func TestBatchUsesBucketProperties(t *testing.T) {
 
 	sibling(`["a"]`)
 	sibling(`["b"]`)
-	got = sendBatch(t, a, BatchPath+"?consistency=safe", `{"op":"get","key":"set"}`)
+	got = sendBatch(t, a, BatchPath+"?consistency=quorum", `{"op":"get","key":"set"}`)
 	wantBatch(t, got, `200 set ["a","b"]`)
-	alone := Do(a, "GET", "/buckets/b/keys/set?consistency=safe", "")
+	alone := Do(a, "GET", "/buckets/b/keys/set?consistency=quorum", "")
 	if got[0].ETag != strings.Join(HeaderOf(alone, "ETag"), "|") || got[0].VTag != "" || got[0].Receipt != alone.Header.Get("X-Cartwheel-Receipt") || !strings.HasSuffix(got[0].Receipt, " resolved=union") {
 		t.Errorf("the batch says %+v, the object %v", got[0], alone.Header)
 	}

@@ -207,7 +207,7 @@ func TestBatchLineEqualsSingleRequest(t *testing.T) {
 			props   string
 			query   string
 		}{{}, {context: true}, {name: "n"}, {name: "n", context: true}, {props: `{"require_context":true,"pw":1}`}, {context: true, props: `{"require_context":true}`},
-			{name: "n", props: `{"require_context":true}`}, {query: "?consistency=strict&w=1"}, {name: "n", query: "?r=1&rw=2&returnbody=true&sloppy_quorum=false"}} {
+			{name: "n", props: `{"require_context":true}`}, {query: "?consistency=quorum&w=1"}, {name: "n", query: "?r=1&rw=2&returnbody=true&sloppy_quorum=false"}} {
 			var logs [2]string
 			for i := range logs {
 				c := NewCluster(t)

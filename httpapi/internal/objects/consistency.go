@@ -16,18 +16,11 @@ const (
 	consistencySession                  // the bucket's own quorums, within a session
 	consistencyQuorum                   // a majority of the owners, so a read sees every earlier write of this level
 	consistencyLinearizable             // no preset, but a guard: the bucket type must be consistent
-
-	// Earlier releases introduced these words. They are accepted and repeated in the receipt, but no message suggests them.
-	consistencyDefault // the bucket's own quorums
-	consistencyFast    // the same as eventual
-	consistencySafe    // a majority that includes at least one owner
-	consistencyStrict  // the same as quorum
 	numConsistencies
 )
 
 var consistencyNames = [numConsistencies]string{
 	consistencyEventual: "eventual", consistencySession: "session", consistencyQuorum: "quorum", consistencyLinearizable: "linearizable",
-	consistencyDefault: "default", consistencyFast: "fast", consistencySafe: "safe", consistencyStrict: "strict",
 }
 
 // consistencyNotes holds the text that each preset adds to the receipt.
@@ -42,6 +35,9 @@ var consistencyNotes = func() (notes [numConsistencies]string) {
 // c is unset.
 func (c consistency) receiptNote() string { return consistencyNotes[c] }
 
+// setsQuorums reports whether the preset replaces the quorums of the bucket.
+func (c consistency) setsQuorums() bool { return c == consistencyEventual || c == consistencyQuorum }
+
 // applyTo returns the bucket's properties with their quorums replaced by those of the preset.
 func (c consistency) applyTo(b props.Properties) props.Properties {
 	// A preset keeps local_quorum only if both r and w count zones, because a majority of one zone need not overlap a
@@ -50,16 +46,12 @@ func (c consistency) applyTo(b props.Properties) props.Properties {
 	if b.R.IsZoned() && b.W.IsZoned() {
 		r, w = b.R, b.W
 	}
-	if c == consistencySafe || c == consistencyQuorum || c == consistencyStrict {
-		b.R, b.W, b.DW, b.RW = keepEachZone(b.R, r), keepEachZone(b.W, w), keepEachZone(b.DW, w), keepEachZone(b.EffectiveRW(), w)
-	}
 	switch c {
-	case consistencyEventual, consistencyFast:
+	case consistencyEventual:
 		b.R, b.W, b.DW, b.RW = 1, 1, 1, 1
 		b.PR, b.PW = 0, 0
-	case consistencySafe:
-		b.PR, b.PW = 1, 1
-	case consistencyQuorum, consistencyStrict:
+	case consistencyQuorum:
+		b.R, b.W, b.DW, b.RW = keepEachZone(b.R, r), keepEachZone(b.W, w), keepEachZone(b.DW, w), keepEachZone(b.EffectiveRW(), w)
 		b.PR, b.PW = props.Majority, props.Majority
 		b.SloppyQuorum = false
 	default:

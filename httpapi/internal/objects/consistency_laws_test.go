@@ -60,7 +60,7 @@ func requestNeeds(action keyops.Action, b props.Properties, query params) (needs
 // parseWithEachLevel parses the query with each consistency level. The entry "" has no level.
 func parseWithEachLevel(t *testing.T, query string) map[string]params {
 	byLevel := map[string]params{}
-	for _, level := range []string{"", "eventual", "session", "safe", "quorum"} {
+	for _, level := range []string{"", "eventual", "session", "quorum"} {
 		text := query
 		if level != "" {
 			text = "consistency=" + level + "&" + query
@@ -106,22 +106,20 @@ func TestStrongerLevelIsNeverWeaker(t *testing.T) {
 					return n
 				}
 				plain, isEach := requestNeeds(action, b, byLevel[""])
-				eventual, safe, strict := needs("eventual"), needs("safe"), needs("quorum")
+				eventual, strict := needs("eventual"), needs("quorum")
 				var broken string
 				switch {
 				case needs("session") != plain:
 					broken = "the level session keeps the quorums"
-				case isEach && !safe.covers(zoneNeeds{2, 2, 4}):
+				case isEach && !strict.covers(zoneNeeds{2, 2, 4}):
 					broken = "a majority keeps each_quorum"
-				case !strict.covers(safe):
-					broken = "quorum needs as much as safe"
-				case i < 2 && (!safe.covers(eventual) || !safe.covers(majorityOfAZone)): // These queries set no r, w, dw or rw.
-					broken = "safe needs a majority"
+				case i < 2 && (!strict.covers(eventual) || !strict.covers(majorityOfAZone)): // These queries set no r, w, dw or rw.
+					broken = "quorum needs a majority"
 				default:
 					continue
 				}
-				t.Fatalf("the law %q is broken for the action %v with %s in the bucket %s: the request needs %v, as eventual %v, as safe %v, and as quorum %v",
-					broken, action, query, fmt.Sprintf("{r %d, w %d, dw %d, rw %d, per zone %v}", b.R, b.W, b.DW, b.RW, b.PerZone), plain, eventual, safe, strict)
+				t.Fatalf("the law %q is broken for the action %v with %s in the bucket %s: the request needs %v, as eventual %v, and as quorum %v",
+					broken, action, query, fmt.Sprintf("{r %d, w %d, dw %d, rw %d, per zone %v}", b.R, b.W, b.DW, b.RW, b.PerZone), plain, eventual, strict)
 			}
 		}
 	}

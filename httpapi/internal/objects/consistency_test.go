@@ -12,8 +12,8 @@ func TestConsistencyOverHTTP(t *testing.T) {
 	c := NewCluster(t)
 	a := c.NewAPI(t)
 	const unknown = "consistency query parameter must be one of the following words: 'eventual', 'session', 'quorum' or 'linearizable'\n"
-	hints := map[string]string{"FAST": "The value must be in lower case: consistency=fast.\n"}
-	for _, word := range []string{"", "FAST", "strong", "fast,strict", "strict%00"} {
+	hints := map[string]string{"EVENTUAL": "The value must be in lower case: consistency=eventual.\n"}
+	for _, word := range []string{"", "EVENTUAL", "strong", "fast", "strict", "safe", "default", "eventual,quorum", "quorum%00"} {
 		for _, method := range []string{"GET", "PUT", "DELETE"} {
 			WantResponse(t, Do(a, method, KeyPath+"?consistency="+word, "x", "Content-Type", "a/b"), 400, unknown+hints[word])
 		}
@@ -21,7 +21,7 @@ func TestConsistencyOverHTTP(t *testing.T) {
 	if len(c.Gets)+len(c.Puts)+len(c.Deletes) > 0 {
 		t.Fatal("a refused request was carried out")
 	}
-	for word, note := range map[string]string{"": "", "?consistency=fast": " consistency=fast", "?consistency=strict": " consistency=strict", "?consistency=default": " consistency=default"} {
+	for word, note := range map[string]string{"": "", "?consistency=eventual": " consistency=eventual", "?consistency=quorum": " consistency=quorum"} {
 		for _, step := range []struct {
 			method, headers string
 			status          int
@@ -43,21 +43,9 @@ func TestConsistencyOverHTTP(t *testing.T) {
 	c.OnGet = func(r quorum.GetRequest) (quorum.GetResult, error) {
 		return quorum.GetResult{}, &quorum.UnsatisfiedError{Level: "PR", Got: 1, Want: 2, Receipt: c.Receipt(r.Options, 0)}
 	}
-	r := WantResponse(t, Do(a, "GET", KeyPath+"?consistency=strict", ""), 503, "PR-value unsatisfied: 1/2\n")
-	if got := r.Header.Get("X-Cartwheel-Receipt"); !strings.HasSuffix(got, " consistency=strict") {
+	r := WantResponse(t, Do(a, "GET", KeyPath+"?consistency=quorum", ""), 503, "PR-value unsatisfied: 1/2\n")
+	if got := r.Header.Get("X-Cartwheel-Receipt"); !strings.HasSuffix(got, " consistency=quorum") {
 		t.Errorf("receipt %q", got)
-	}
-}
-
-func TestLevelsHaveTheQuorumsOfTheirEarlierNames(t *testing.T) {
-	for level, earlier := range map[string]string{"eventual": "fast", "session": "default", "quorum": "strict"} {
-		c := NewCluster(t)
-		a := c.NewAPI(t)
-		r := WantResponse(t, Do(a, "GET", KeyPath+"?consistency="+level, ""), 404, "-")
-		Do(a, "GET", KeyPath+"?consistency="+earlier, "")
-		if c.Gets[0].Options != c.Gets[1].Options || !strings.Contains(r.Header.Get("X-Cartwheel-Receipt"), " consistency="+level) {
-			t.Errorf("%s: the reads are %+v, and the headers are %v", level, c.Gets, r.Header)
-		}
 	}
 }
 

@@ -112,7 +112,7 @@ func TestReadsOfALinearizableKey(t *testing.T) {
 		wantHeaderPairs(t, r, "ETag", test.etag, versionHeader, firstVersion,
 			"X-Cartwheel-Receipt", "replicas=2 primaries=2 fallbacks=0 durable=0 n=3 ring=17 consistency=linearizable rounds=1")
 	}
-	r := Do(f, "GET", ConsistentKey+"?r=9&consistency=fast", "")
+	r := Do(f, "GET", ConsistentKey+"?r=9&consistency=eventual", "")
 	wantHeaderPairs(t, WantResponse(t, r, 200, value), "x-riak-meta-a", "1", "Cache-Control", "no-store", WarningHeader,
 		`Every request in a consistent bucket type is linearizable, so these parameters have no effect: "consistency", "r".`)
 }

@@ -84,8 +84,7 @@ func wantedByDrop(b props.Properties, q props.Quorum) quorum.Level {
 	return wantedLevel(q)
 }
 
-// durableWrites returns the DW of a write whose W is w. The node that receives the request resolves DW, so a
-// coordinator of an earlier release applies the same value to a forwarded write.
+// durableWrites returns the DW of a write whose W is w.
 func durableWrites(p *params, b props.Properties, w quorum.Level) quorum.Level {
 	if p.dw.Set {
 		b.DW, b.DWFollowsW = fromLevel(p.dw.Value), false

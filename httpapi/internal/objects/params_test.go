@@ -174,16 +174,15 @@ func TestConsistencyLevels(t *testing.T) {
 		deleteR, deleteW quorum.Level
 	}{
 		"":                                      {4, 4, 4, 4, 4, false, 5, 5},
-		"consistency=default":                   {4, 4, 4, 4, 4, false, 5, 5},
-		"consistency=fast":                      {1, 0, 1, 0, 1, false, 1, 1},
-		"consistency=safe":                      {majority, 1, majority, 1, majority, false, majority, majority},
-		"consistency=strict":                    {majority, majority, majority, majority, majority, true, majority, majority},
-		"r=2&consistency=strict&pw=3":           {2, majority, majority, 3, majority, true, 2, majority},
-		"consistency=fast&dw=all":               {1, 0, 1, 0, quorum.LevelAll, false, 1, 1},
-		"consistency=fast&dw=0&w=0":             {1, 0, 0, 0, 1, false, 1, 0},
-		"consistency=fast&rw=3":                 {1, 0, 1, 0, 1, false, 3, 3},
-		"consistency=strict&r=default":          {majority, majority, majority, majority, majority, true, majority, majority},
-		"consistency=strict&sloppy_quorum=true": {majority, majority, majority, majority, majority, false, majority, majority},
+		"consistency=session":                   {4, 4, 4, 4, 4, false, 5, 5},
+		"consistency=eventual":                  {1, 0, 1, 0, 1, false, 1, 1},
+		"consistency=quorum":                    {majority, majority, majority, majority, majority, true, majority, majority},
+		"r=2&consistency=quorum&pw=3":           {2, majority, majority, 3, majority, true, 2, majority},
+		"consistency=eventual&dw=all":           {1, 0, 1, 0, quorum.LevelAll, false, 1, 1},
+		"consistency=eventual&dw=0&w=0":         {1, 0, 0, 0, 1, false, 1, 0},
+		"consistency=eventual&rw=3":             {1, 0, 1, 0, 1, false, 3, 3},
+		"consistency=quorum&r=default":          {majority, majority, majority, majority, majority, true, majority, majority},
+		"consistency=quorum&sloppy_quorum=true": {majority, majority, majority, majority, majority, false, majority, majority},
 	} {
 		p, problems := parseParams(query)
 		if problems != nil {

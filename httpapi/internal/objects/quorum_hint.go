@@ -53,7 +53,7 @@ func (q *Request) withWriteHint(err error) error {
 // isBucketQuorum reports whether the named quorum (W, DW or PW) comes from the bucket's properties,
 // because the request does not set it.
 func isBucketQuorum(p *params, level string) bool {
-	return p.consistency <= consistencyDefault && (level == "W" && !p.w.Set && !p.rw.Set || level == "DW" && !p.dw.Set || level == "PW" && !p.pw.Set)
+	return !p.consistency.setsQuorums() && (level == "W" && !p.w.Set && !p.rw.Set || level == "DW" && !p.dw.Set || level == "PW" && !p.pw.Set)
 }
 
 // smallerWSuffices reports whether the replicas that a failed write reached satisfy everything except W and DW.
@@ -84,7 +84,7 @@ func (q *Request) dwSource() string {
 	switch named := q.params.consistency; {
 	case q.params.dw.Set:
 		return "The request"
-	case named > consistencyDefault:
+	case named.setsQuorums():
 		return "The parameter consistency=" + consistencyNames[named]
 	case !q.Bucket.DWFollowsW:
 		return "A property of the bucket or its type"

@@ -43,7 +43,7 @@ func TestFailedWriteSuggestsQuorums(t *testing.T) {
 		{"PUT", "w=1&dw=2", "", 1, "DW-value unsatisfied: 1/2", "The request sets dw=2" + explicit, "dw=1"},
 		{"PUT", "", `"dw":"quorum"`, 1, "DW-value unsatisfied: 1/2",
 			"A property of the bucket or its type sets dw=quorum" + explicit, "w=1 and dw=1"},
-		{"PUT", "consistency=safe&w=1", "", 1, "DW-value unsatisfied: 1/2", "The parameter consistency=safe sets dw=quorum" + explicit, "dw=1"},
+		{"PUT", "consistency=quorum&w=1", "", 1, "DW-value unsatisfied: 1/2", "The parameter consistency=quorum sets dw=quorum" + explicit, "dw=1"},
 		{"DELETE", "", "", 1, "DW-value unsatisfied: 1/2", "", "rw=1"},
 		{"DELETE", "r=1", "", 1, "DW-value unsatisfied: 1/2", "", "w=1"},
 		{"PUT", "", "", 0, "DW-value unsatisfied: 0/2", "", ""},
@@ -97,7 +97,7 @@ func TestInvalidParametersAreExplained(t *testing.T) {
 		"timeout=5s":         TimeoutHint + ".",
 		"timeout=5000000000": "The timeout is out of range. Its unit is milliseconds, such as timeout=5000.",
 		"r=QUORUM":           "The value must be in lower case: r=quorum.",
-		"consistency=Strict": "The value must be in lower case: consistency=strict.",
+		"consistency=Quorum": "The value must be in lower case: consistency=quorum.",
 		"consistency=QUORUM": "The value must be in lower case: consistency=quorum.",
 		"consistency=LOCAL_QUORUM": "To set the quorum directly, use r=local_quorum for a read and w=local_quorum for a write." +
 			" Add consistency=quorum to count only owners, as Cassandra does.",

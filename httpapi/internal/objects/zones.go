@@ -46,7 +46,7 @@ func alignWriteScope(o *quorum.Options, own quorum.Level) {
 // keepsZoneOf reports whether the request has the preset for one replica in a bucket with local quorums, and no level that
 // asks for more. That replica should then be in the local zone.
 func (p *params) keepsZoneOf(b props.Properties) bool {
-	return (p.consistency == consistencyEventual || p.consistency == consistencyFast) && b.R == props.LocalMajority && b.W == props.LocalMajority &&
+	return p.consistency == consistencyEventual && b.R == props.LocalMajority && b.W == props.LocalMajority &&
 		b.NodeConfirms == 0 && !cmp.Or(p.r.Set, p.w.Set, p.rw.Set, p.dw.Set, p.pr.Set, p.pw.Set, p.nodeConfirms.Set)
 }
 

@@ -29,9 +29,9 @@ func TestDefaultsFollowZonedLevels(t *testing.T) {
 		{keyops.Put, "w=all", levels{majority, local, local}, levels{majority, all, all}},
 		{keyops.Put, "dw=quorum", levels{majority, local, 0}, levels{majority, majority, majority}},
 		{keyops.Get, "", levels{majority, local, 0}, levels{majority, local, local}},
-		{keyops.Get, "consistency=strict", levels{local, each, 0}, levels{local, each, each}},
-		{keyops.Put, "consistency=strict", levels{majority, local, 0}, levels{majority, majority, majority}},
-		{keyops.Put, "consistency=strict&w=quorum", levels{local, local, 0}, levels{local, majority, majority}},
+		{keyops.Get, "consistency=quorum", levels{local, each, 0}, levels{local, each, each}},
+		{keyops.Put, "consistency=quorum", levels{majority, local, 0}, levels{majority, majority, majority}},
+		{keyops.Put, "consistency=quorum&w=quorum", levels{local, local, 0}, levels{local, majority, majority}},
 		{keyops.Delete, "", levels{majority, local, 0}, levels{local, local, local}},
 		{keyops.Delete, "rw=quorum", levels{local, local, local}, levels{majority, majority, majority}},
 	} {

@@ -37,7 +37,7 @@ func ContentTypeOf(s *vclock.Sibling) string {
 
 // ShownMetadata returns a sibling's metadata as responses show it: integer terms have no plus sign and no leading zeros,
 // and equal terms of a field come once. The stored pairs stay as they were written, because replicas compare them with a
-// retry, which an older node may have coordinated.
+// retry.
 func ShownMetadata(s *vclock.Sibling) []vclock.Pair {
 	isTerm := func(p vclock.Pair) bool { return strings.HasPrefix(p.Name, keyops.MetaIndex) }
 	if !slices.ContainsFunc(s.Meta, isTerm) {

@@ -74,8 +74,7 @@ These workloads also send some requests with strict quorums (pr, pw or sloppy_qu
 strict read must return every strict write that was acknowledged before the read started.
 
 The workloads on linearizable keys run only if --workload names them, or the group linearizable.
-They create the bucket type consistent if necessary. The cluster can then no longer be downgraded
-to a release without linearizable keys.
+They create the bucket type consistent if necessary.
 
   cas   Reads, writes and deletes keys, mostly with conditions. The history of each key must be
         linearizable. A violation is saved as a web page next to the history file.

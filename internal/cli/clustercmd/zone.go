@@ -22,7 +22,7 @@ func (m *changeOptions) checkMemberArgs(cmd *cobra.Command, args []string) error
 }
 
 // expandZone adds the members of the zone that "leave" or "remove" names to the change. The change then has exactly the
-// members that its plan shows, and also works with older nodes.
+// members that its plan shows.
 func (m *changeOptions) expandZone(ctx context.Context, c *client.Client) error {
 	zone, names := m.leaveZone, &m.change.Leave
 	if zone == "" {

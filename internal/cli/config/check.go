@@ -66,7 +66,7 @@ func Example() string {
 # To change a setting, remove the # and edit the value. Flags and CARTWHEEL_* environment variables override this file.
 `)
 	newFlags().VisitAll(func(flag *pflag.Flag) {
-		if flag.Hidden || slices.Contains(ignoredInFile, flag.Name) {
+		if flag.Hidden || slices.Contains(flagsOnly, flag.Name) {
 			return
 		}
 		value, mark := flag.DefValue, "#"

@@ -21,9 +21,8 @@ import (
 	"cartwheel/internal/server/auth"
 )
 
-// ignoredInFile lists the flags of "serve" that have no effect in the file. Earlier versions
-// accepted them there, so they cause a warning instead of an error.
-var ignoredInFile = []string{"config", "endpoint", "help", "until-stdin-closes"}
+// flagsOnly lists the flags of "serve" that could have no effect in the file.
+var flagsOnly = []string{"config", "endpoint", "help", "until-stdin-closes"}
 
 // maxConfigBytes limits the size of a configuration file. A larger file is probably the wrong file,
 // and is rejected without being parsed.
@@ -113,8 +112,8 @@ func parseSettings(data []byte) (given layer, ignored []string, mistakes []fileE
 		switch flag := known.Lookup(name); {
 		case twice:
 			reject("%.100s is already set on line %d; remove one of the two lines", name, earlier)
-		case slices.Contains(ignoredInFile, name):
-			ignored = append(ignored, name)
+		case slices.Contains(flagsOnly, name):
+			reject("%s has no effect in a configuration file; remove this line", name)
 		case flag == nil:
 			reject("unknown setting %.100q; %s", name, suggestSetting(known, name[:min(len(name), 100)]))
 		default:

@@ -60,7 +60,7 @@ func UnknownProperties(props, known map[string]any) []string {
 // list the properties.
 func SuggestProperty(name string, known map[string]any) string {
 	near := properties.SuggestProperty(name)
-	if _, exists := known[near]; !exists { // an older node may lack the property
+	if _, exists := known[near]; !exists { // Some properties exist only in some bucket types.
 		near = closestName(slices.Sorted(maps.Keys(known)), strings.ReplaceAll(name, "-", "_"))
 	}
 	if near != "" {

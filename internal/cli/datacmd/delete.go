@@ -131,7 +131,7 @@ func deleteAtOneReplica(cmd *cobra.Command, c *client.Client, key client.Key, op
 // of the owners. The node cannot give this warning, because it does not know the purpose of the read.
 func warnIfValuesMaySurvive(cmd *cobra.Command, key client.Key, read client.Receipt) {
 	reliesOnFallbacks := read.Fallbacks > 0 && read.Primaries <= read.N/2
-	isEventual := read.Consistency == client.ConsistencyEventual || read.Consistency == client.ConsistencyFast
+	isEventual := read.Consistency == client.ConsistencyEventual
 	if !reliesOnFallbacks || isEventual {
 		return
 	}
@@ -152,7 +152,7 @@ func readsOneReplica(ctx context.Context, c *client.Client, key client.Key, q cl
 	switch {
 	case isSet(value):
 	case isSet(q.Consistency):
-		return q.Consistency == client.ConsistencyEventual || q.Consistency == client.ConsistencyFast
+		return q.Consistency == client.ConsistencyEventual
 	default:
 		props, err := c.Properties(ctx, client.Bucket{Type: key.Type, Name: key.Bucket})
 		if err != nil {

@@ -35,7 +35,7 @@ func TestDeleteWithOneNodeLeft(t *testing.T) {
 	run("").Expect(t, "the property rw=quorum", 5, "", "R-value unsatisfied", "use --rw 1")
 	run("--w 1").Expect(t, "w=1 and the property r=1", 0, "")
 	clitest.Run(t, "", "delete", "weak", "k", "--endpoint", server.URL).Expect(t, "the property rw=1", 0, "")
-	clitest.Run(t, "", "delete", "weak", "k", "--endpoint", server.URL, "--consistency", "safe").
+	clitest.Run(t, "", "delete", "weak", "k", "--endpoint", server.URL, "--consistency", "quorum").
 		Expect(t, "a consistency level overrides the property", 5, "", "R-value unsatisfied")
 	// A repeated delete must not delete a value that was written after the first attempt.
 	run("--rw 1 --request-id "+strings.Repeat("a", 32)).Expect(t, "a repeated delete", 5, "", "R-value unsatisfied")
@@ -72,7 +72,6 @@ func TestDeleteWarnsIfItsOwnReadReliesOnFallbackNodes(t *testing.T) {
 		"primaries=2 fallbacks=1 n=3":                      false,
 		"primaries=1 fallbacks=0 n=3":                      false,
 		"primaries=0 fallbacks=1 n=3 consistency=eventual": false,
-		"primaries=0 fallbacks=1 n=3 consistency=fast":     false,
 	} {
 		server := clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("X-Cartwheel-Receipt", receipt)

@@ -3,6 +3,7 @@ package statuscmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -75,8 +76,8 @@ See docs/operate/monitoring.md.`,
 type statusOutput struct{ json, check, watch, downgrade bool }
 
 // fetchStatus requests the cluster's status from a node. It also returns an error if the node has
-// no ring yet (except with --json), or if --check is set and the node is too old to report the
-// health. The status is usable even with an error, but may be empty.
+// no ring yet (except with --json).
+// The status is usable even with an error, but may be empty.
 func (o statusOutput) fetchStatus(ctx context.Context, c *client.Client) (clusterStatus, error) {
 	view, err := c.Cluster(ctx)
 	if err != nil {
@@ -88,8 +89,7 @@ func (o statusOutput) fetchStatus(ctx context.Context, c *client.Client) (cluste
 			output.Printable(cmp.Or(s.NotReady, "it has not received the ring yet")))
 	}
 	if s.Verdict == nil && o.check {
-		return s, fmt.Errorf("%s runs an older version that does not report the cluster's health; use --endpoint to connect to an upgraded node",
-			output.Printable(cmp.Or(s.Node, "the node")))
+		return s, errors.New("the response has no health summary; check that --endpoint is a Cartwheel node")
 	}
 	return s, nil
 }

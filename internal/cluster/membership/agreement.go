@@ -69,7 +69,6 @@ func (a *agreement) checkProposal(p proposal) string {
 		return ""
 	case len(p.Document.Members) != a.expect:
 		return fmt.Sprintf("this node was started with --expect %d", a.expect)
-	// An older release proposes a ring without looking at this setting.
 	case p.Document.Replication.N != a.nPerZone:
 		return fmt.Sprintf("this node was started %s; %s", describeNPerZone(a.nPerZone), sameNPerZoneAdvice)
 	// Promises that are in flight could decide this node's own proposal at any moment.

@@ -22,7 +22,7 @@ type nodeInfo struct {
 	Incarnation uint64       `json:"Life"`   // a random number that distinguishes processes with the same UUID
 	Expect      int          `json:"Expect"` // number of members of the initial ring
 
-	NPerZone int `json:"NPerZone,omitempty"` // see BootstrapConfig; older releases send none
+	NPerZone int `json:"NPerZone,omitempty"` // see BootstrapConfig
 }
 
 // isValid reports whether the required fields are set and no string is too long.

@@ -9,7 +9,7 @@ import (
 	"cartwheel/ring"
 )
 
-// removalFile stores a removal. Only a node that a split has removed has this file, and older releases ignore it.
+// removalFile stores a removal. Only a node that a split has removed has this file.
 const removalFile = "removed.json"
 
 // removal records that members have split off from one part of a cluster, and have force-removed the rest of that part.

@@ -36,7 +36,7 @@ func TestSplitAfterLosingMajority(t *testing.T) {
 		if err := c.Change(t.Context(), ring.Change{Dead: lost}); err == nil || !strings.Contains(err.Error(), `"cartwheel cluster remove n3 n4 n5 --force"`) {
 			t.Errorf("without force: %v", err)
 		}
-		if err := c.ForceRemoveWithoutMajority(t.Context(), lost[:2]); err == nil || !strings.Contains(err.Error(), "member n5 does not answer") {
+		if err := c.ForceRemoveWithoutMajority(t.Context(), lost[:2]); err == nil || !strings.Contains(err.Error(), "member n5 does not respond") {
 			t.Errorf("a lost member is not named: %v", err)
 		}
 		if err := c.ForceRemoveWithoutMajority(t.Context(), append(lost, w.node(1).uuid)); err == nil || !strings.Contains(err.Error(), "member n1 is still responding") {

@@ -87,8 +87,6 @@ func callError(addr string, resp transport.Response, err error) error {
 		return fmt.Errorf("node at %s: %s", addr, resp.Payload)
 	case resp.Status == transport.StatusRefused:
 		return fmt.Errorf("node at %s: %w", addr, cluster.ErrRefused)
-	case resp.Status >= transport.StatusHandler: // release 0.1.0 rejects an unknown kind this way
-		return fmt.Errorf("node at %s: status %d, %.200q", addr, resp.Status, resp.Payload)
 	case resp.Status != transport.StatusOK:
 		return fmt.Errorf("node at %s: status %d", addr, resp.Status)
 	}

@@ -187,5 +187,7 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Protocol is the newest protocol version that this binary supports.
-const Protocol = 1
+// Protocol is the newest protocol version that this binary supports. Version 2 has the
+// same frames as version 1, which only cluster.PreviousRelease and older releases need. The next
+// release can therefore refuse those in the handshake.
+const Protocol = 2

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"strings"
 	"time"
@@ -136,17 +135,13 @@ func (s *session) queryMode(ctx context.Context) (Mode, error) {
 }
 
 // respondWithMode sends this node's TLS mode in response to an unencrypted hello, which is either a
-// mode query or comes from a peer that lacks the required TLS. In the second case, it blocks until
-// the peer disconnects or the handshake's deadline passes. It returns a refusal if the modes are
-// incompatible.
+// mode query or comes from a peer that lacks the required TLS. It returns a refusal if the
+// modes are incompatible.
 func (s *session) respondWithMode(nc net.Conn, other hello) error {
 	_, err := nc.Write(s.modeHello().appendTo(nil))
 	switch mode, asked := other.tlsMode(); {
 	case !asked:
 		err = s.reportRefusal(plainRefusal())
-		// Keep the connection open until the handshake's deadline, because an older version shows
-		// the mode in its errors only while it is connected.
-		_, _ = io.CopyN(io.Discard, nc, maxHelloBytes)
 	case mode == Require && s.mode == Plain:
 		return s.reportRefusal(tlsRequiredByPeer())
 	}

@@ -4,8 +4,7 @@ package transport
 // heartbeat after a tick without writes, and the caller gives up after four ticks without reads.
 //
 // A node has two connections for each other member, and in a large cluster most of them are idle. An idle connection
-// therefore stretches both times by the factor idleTicks, which the ends agree on in the handshake. An older node
-// announces no factor, so its connections always use the short times.
+// therefore stretches both times by the factor idleTicks, which the ends agree on in the handshake.
 
 const (
 	// A connection is dead after maxMissedHeartbeats intervals without any received data. One lost

@@ -48,7 +48,6 @@ type hello struct {
 }
 
 // Position tells a peer how current a node's data and metadata are. The transport only carries it.
-// A field is 0 if the node runs a version that does not send it.
 type Position struct {
 	ReapEpoch   uint64
 	RingVersion uint64

@@ -10,8 +10,7 @@ import (
 // connection, and the old one closes after its last response. The accepting side therefore asks the
 // caller to replace it.
 
-// renewID is the id of a special response that asks the caller to reconnect. No call has this id,
-// so older versions ignore the response.
+// renewID is the id of a special response that asks the caller to reconnect. No call has this id.
 const renewID = math.MaxUint64
 
 // requestRenewalIfOutdated asks the caller, once, to replace an outdated connection. It reports

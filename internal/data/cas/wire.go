@@ -29,7 +29,6 @@ import (
 var errMalformed = errors.New("cas: malformed message")
 
 // withholdLargeState asks an owner to reply to a peek without a state above valuesize.MaxOrdinary.
-// Older releases ignore the round of a peek, and send the state.
 const withholdLargeState = 1
 
 // voteRequest is a peek, a prepare or an accept.

@@ -109,10 +109,10 @@ func (c *cursor) isAheadOf(o *cursor, lead uint64, ignored []memberID) bool {
 //
 // The checksum also covers the cluster, the bucket and the prefix. In a local cursor, the zone follows the format.
 //
-// Version 0.6 rejects any further field, and must accept these cursors during an upgrade and after a downgrade. The two
-// numbers of owners, of one byte each, are therefore in a field that is otherwise unused. That is the last key, unless the
+// Clients keep cursors, so this format cannot change. The two
+// numbers of owners, of one byte each, are in a field that is otherwise unused. That is the last key, unless the
 // cursor is listing. A listing cursor has no phase, so it adds the numbers to ownersMark and stores the sum as the first
-// mark of phaseComparing. To version 0.6, that mark is a time that never comes.
+// mark of phaseComparing.
 const (
 	cursorFormat      = 1
 	localCursorFormat = 2

@@ -26,8 +26,7 @@
 // the logs. A write that was logged before those positions must therefore be found, or be logged
 // again. If a membership change replaces half of a key's owners, the placement that serves no reads can
 // have a write that a read misses. That write takes effect without another entry, when the ring
-// switches or is rolled back. The reader therefore lists and reads those unread owners too. It cannot
-// list them while a member runs a version before 0.14.0.
+// switches or is rolled back. The reader therefore lists and reads those unread owners too.
 //
 // # Lost logs
 //

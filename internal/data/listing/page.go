@@ -84,9 +84,7 @@ func buildPage(req *request, w Walker, cost budget, mem *scratch, active *active
 		deadline: time.Now().Add(cost.time), budget: cost, mem: mem, active: active, names: mem.names[:0],
 	}
 	w.SetPrefix(p.nameRange.commonPrefix())
-	if req.scanTime != 0 {
-		w.SetNow(time.UnixMilli(req.scanTime))
-	}
+	w.SetNow(time.UnixMilli(req.scanTime))
 	build := p.buildMerged
 	if req.mode.isSequential() {
 		build = p.buildSequential

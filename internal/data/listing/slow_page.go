@@ -17,8 +17,8 @@ import (
 
 // A sorted page must seek in all of its partitions, which can take longer than Config.PageTimeout on
 // a slow disk. While a coordinator waits, it therefore asks the member how long the page has been
-// idle, and counts the timeout from the page's last progress. A frozen member does not respond, a
-// page on a hung disk stays idle, and an older member rejects the request, so none of them gains time.
+// idle, and counts the timeout from the page's last progress. A frozen member does not respond, and a
+// page on a hung disk stays idle, so neither gains time.
 
 // pollsPerTimeout is how often a coordinator asks during one Config.PageTimeout.
 const pollsPerTimeout = 5

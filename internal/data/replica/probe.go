@@ -15,7 +15,7 @@ import (
 func (p *Remote) probe(done func(storeLag time.Duration, err error)) {
 	req := transport.Request{Kind: transport.Kind(cluster.KindStoreLag), Timeout: p.breaker.cfg.Patience, Node: p.node}
 	p.caller.Call(p.addr, req, func(resp transport.Response, err error) {
-		if err != nil || resp.Status != transport.StatusOK { // The refusal of an older node still measures the round trip.
+		if err != nil || resp.Status != transport.StatusOK { // A refusal still measures the round trip.
 			done(0, err)
 			return
 		}
@@ -25,8 +25,8 @@ func (p *Remote) probe(done func(storeLag time.Duration, err error)) {
 	})
 }
 
-// Ping implements [quorum.Pinger] with a probe, which touches no disk. Any response counts, including the refusal of an
-// older node. Ping fails at once if the breaker would reject the write that follows.
+// Ping implements [quorum.Pinger] with a probe, which touches no disk. Any response counts, including a
+// refusal. Ping fails at once if the breaker would reject the write that follows.
 func (p *Remote) Ping(budget time.Duration, done func(error)) {
 	if !p.breaker.allowsWrites() {
 		done(p.openBreakerError())

@@ -124,8 +124,7 @@ func (a spanAnnouncer) Call(addr string, req transport.Request, done func(transp
 	// The announcement identifies the request by the bytes that the peer receives.
 	req.Payload, req.Tail = transport.Join(req.Payload, req.Tail), nil
 	if payload, release := a.span.Announce(req.Node, req.Payload); payload != nil {
-		// The announcement has no ring version, so the peer handles it without delay. An older peer
-		// rejects it, which loses only that peer's span.
+		// The announcement has no ring version, so the peer handles it without delay.
 		announcement := transport.Request{Kind: transport.Kind(cluster.KindTrace), Timeout: req.Timeout, Node: req.Node, Payload: payload}
 		a.Caller.Call(addr, announcement, func(transport.Response, error) { release() })
 	}

@@ -30,7 +30,7 @@ type Observed struct {
 }
 
 // AuthByMember returns the authentication reports of the responsive members by name, or nil if no
-// member sent one. A member without a report, such as one of an older version, accepts all clients
+// member sent one. A member without such a report accepts all clients,
 // and is listed with mode "off".
 func AuthByMember(members []Member) map[string]Auth {
 	all, anyReported := map[string]Auth{}, false

@@ -23,7 +23,7 @@ func (l Lag) String() string {
 }
 
 // lagByZone returns the highest lag that any member reports for each zone. A zone is in sync only if every member says so,
-// which a member that is down or runs an older version cannot do.
+// which a member that is down cannot do.
 func lagByZone(members []Member) map[string]Lag {
 	lags := map[string]Lag{}
 	for _, m := range members {

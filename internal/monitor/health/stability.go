@@ -50,7 +50,7 @@ func (c Cluster) stabilityByMember() map[string]*Stability {
 }
 
 // checkCrashes adds a risk for each member that keeps crashing. If a member cannot report its own
-// crashes, because it is down or runs an older version, the others' counts of its restarts decide.
+// crashes, because it is down, the others' counts of its restarts decide.
 func (rc *riskChecker) checkCrashes() {
 	counts := rc.stabilityByMember()
 	restarts := map[string]int{}

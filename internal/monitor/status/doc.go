@@ -6,7 +6,7 @@
 // these observations, with the reports of the other members, to package health.
 //
 // A [Collector] exchanges status with the other members, because a browser or a command talks to only
-// one node. It serves and caches two messages, which remain separate because released versions send
-// both: the health report in report.go, and the status response in messages.go. Members are asked
+// one node. It serves and caches two messages:
+// the health report in report.go, and the status response in messages.go. Members are asked
 // only on demand, and their responses are reused for [CacheTTL].
 package status

@@ -53,7 +53,7 @@ type NodeInfo struct {
 	Repair         Repair   `json:"repair"`
 	Incarnations   []string `json:"runs"` // see [Snapshot]
 
-	// Releases before 0.3.0 do not send these figures. [Usage] explains the first two.
+	// These figures are nil while they are unknown. [Usage] explains the first two.
 	Keys       *int64 `json:"keys"`
 	DataBytes  *int64 `json:"data_bytes"`
 	Tombstones *int64 `json:"tombstones"`

@@ -26,8 +26,7 @@ const (
 	warnAfter = 10 * time.Second
 )
 
-// probeEndpoint has an empty request and an empty response. An older version rejects the request, which also counts as a
-// response.
+// probeEndpoint has an empty request and an empty response.
 var probeEndpoint = rpc.Endpoint[rpc.None, rpc.None]{Kind: cluster.KindProbe, Data: rpc.NoObjects, Request: rpc.Empty(), Response: rpc.Empty()}
 
 // prober detects members that gossip reports as up but that do not respond to this node. A circuit

@@ -77,8 +77,8 @@ func (c *Charger) Owners(ctx context.Context, keys []ring.Key) error {
 }
 
 // Members charges units to the members with the given UUIDs, and blocks until each throttle allows
-// more work. This node pays for a member that does not accept its charge, because that member may
-// run an older release. Members fails only if ctx does not leave enough time.
+// more work. This node pays for a member that does not accept its charge.
+// Members fails only if ctx does not leave enough time.
 func (c *Charger) Members(ctx context.Context, units map[string]int) error {
 	return c.chargeAll(ctx, units, false)
 }

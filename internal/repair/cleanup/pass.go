@@ -206,8 +206,7 @@ func (p *pass) queryOwner(ctx context.Context, member int, items []cluster.Item)
 			return has
 		}
 	}
-	// Without a response, send all items. The owner may run an older release that does not know the
-	// request.
+	// Without a response, send all items.
 	return make([]bool, len(items))
 }
 

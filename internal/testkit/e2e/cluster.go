@@ -48,9 +48,7 @@ func (l *Lab) StartClusterWithBinary(tb testing.TB, binaryLab *Lab, n int, flags
 		name := "n" + strconv.Itoa(i+1)
 		nodes[i] = l.NewNode(tb, name, filepath.Join(dir, name), args...)
 		nodes[i].Lab = binaryLab
-		if binaryLab == l { // An earlier release may not know this setting.
-			nodes[i].env = []string{fmt.Sprintf("CARTWHEEL_MEMORY=%.1f%%", 50/float64(n))}
-		}
+		nodes[i].env = []string{fmt.Sprintf("CARTWHEEL_MEMORY=%.1f%%", 50/float64(n))}
 	}
 	Restart(tb, nodes, nodes...)
 	return nodes

@@ -125,7 +125,7 @@ func (s *pageSender) flush() error {
 }
 
 // restorePage restores blocks in one request if it can. Otherwise it restores them one by one with
-// retries, which also works on older nodes and under any rate limit.
+// retries, which also works under any rate limit.
 func (s *pageSender) restorePage(blocks []archive.Block) error {
 	if len(blocks) > 1 {
 		start := time.Now()
@@ -155,8 +155,6 @@ func (s *pageSender) recordReport(report backup.Report, took time.Duration) erro
 	s.maxBytes.Store(min(report.MaxPageBytes, archive.MaxPageBytes))
 
 	switch blocks := s.maxBlocks.Load(); {
-	case report.MaxPageBytes == 0:
-		s.maxBlocks.Store(1)
 	case took < quickPageTime:
 		s.maxBlocks.Store(min(2*blocks, archive.MaxPageBlocks))
 	case took > slowPageTime:

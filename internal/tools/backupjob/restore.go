@@ -124,7 +124,7 @@ func (j *Job) restoreUnverified(ctx context.Context, r *archive.Reader) error {
 // to the sender. If those come from files, an interrupted restore is continued. restoreBlocks fails
 // if the job is limited to one bucket and the backup has no objects from that bucket.
 func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, files []verifiedFile, feed func(*pageSender) error) error {
-	h.Gaps = nil // With gaps the request would be in format 2, which nodes of an earlier version reject.
+	h.Gaps = nil // The nodes do not need the gaps.
 	// Restore the properties first, because n_val can be set only while a bucket is empty.
 	first, err := j.postRestore(ctx, h)
 	if err != nil {

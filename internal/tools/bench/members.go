@@ -34,7 +34,7 @@ func (c Config) advertisedNodes(ctx context.Context, status *client.Cluster) (no
 		return nil
 	}
 	if c.Token == "" {
-		// A request for the status reveals nothing, and its response identifies even a node before version 0.6.0.
+		// A request for the status reveals nothing, and its response identifies the node.
 		for _, m := range status.Members {
 			if m.HTTP != "" {
 				nodes = append(nodes, node{Node: result.Node{Name: m.Name, URL: c.bucketAccess(nil, "").URL(m.HTTP)}})

@@ -45,7 +45,7 @@ type keyCopy struct {
 
 // strictQuorum returns the options for a quorum of owners, so that later reads and the final count
 // see every write.
-func strictQuorum() client.Quorum { return client.Quorum{Consistency: client.ConsistencyStrict} }
+func strictQuorum() client.Quorum { return client.Quorum{Consistency: client.ConsistencyQuorum} }
 
 // copyOnce makes one attempt to give the key the values that it has in Riak. It writes nothing if
 // the values are already equal, or if the key has no value in Riak. Unless c.replace is set, it

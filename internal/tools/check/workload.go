@@ -104,7 +104,7 @@ func Workloads() []string {
 func TypedWorkloads() []string { return workloadNames((*workload).isTyped) }
 
 // LinearizableWorkloads returns the names of the workloads on linearizable keys. They do not run by
-// default, because they create a consistent bucket type, after which a cluster cannot be downgraded.
+// default, because they create a consistent bucket type, which cannot be removed.
 func LinearizableWorkloads() []string { return workloadNames((*workload).isLinearizable) }
 
 func workloadNames(wanted func(*workload) bool) (names []string) {

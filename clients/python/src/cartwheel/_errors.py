@@ -51,7 +51,7 @@ class ConditionError(CartwheelError):
 class RequestError(CartwheelError):
     """A node has rejected the request with the HTTP status `status`. Repeating the request will not help.
 
-    `code` names the cause, such as "unknown_type". Nodes before 0.9.0 leave it empty for most errors.
+    `code` names the cause, such as "unknown_type". It is empty if the response comes from a proxy.
     """
 
     def __init__(self, message: str, status: int = 0, code: str = "") -> None:

@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable
 
 _COUNTS = re.compile(r"\bprimaries=(\d+) fallbacks=(\d+)\b.* n=(\d+)")
-_EVENTUAL = re.compile(r"\bconsistency=(eventual|fast)\b")  # The level "fast" is an older name of "eventual".
+_EVENTUAL = re.compile(r"\bconsistency=eventual\b")
 
 
 def warn_if_values_may_survive(key_path: str, receipt: str, warn: Callable[[str], None]) -> None:

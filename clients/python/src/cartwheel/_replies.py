@@ -8,7 +8,7 @@ import json
 from contextlib import suppress
 
 from ._http import parse_headers
-from ._protocol import Document, NoReplyError, Reply, Request, parse_version, resolve_code
+from ._protocol import Document, NoReplyError, Reply, Request, parse_version
 
 _MAX_MESSAGE_BYTES = 2048
 # Every response of a node has either a receipt or this Content-Security-Policy.
@@ -49,7 +49,7 @@ def parse_reply(url: str, request: Request, status: int, headers: dict[str, str]
             with suppress(NoReplyError):  # A gateway's error may have any body, and its status still counts.
                 document = parse_document(url, body)
         message = str(document.get("error") or body[:_MAX_MESSAGE_BYTES].decode(errors="replace")).strip()
-        code = resolve_code(headers.get("x-cartwheel-error-code"), status, message)
+        code = headers.get("x-cartwheel-error-code") or ""
         if code == "unknown_route":
             message += _proxy_advice(request.path)
     if request.is_shortcut:

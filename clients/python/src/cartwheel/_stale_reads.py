@@ -12,7 +12,7 @@ _COUNTS = re.compile(r"\breplicas=(\d+) primaries=(\d+)\b.* n=(\d+)")
 
 def missed_default_quorum(error: UnavailableError, options: Options) -> bool:
     """Report whether a read has reached some replicas but fewer than R, and the caller has left R to the bucket."""
-    has_default_quorum = all(options.get(name, "default") == "default" for name in ("r", "consistency"))
+    has_default_quorum = options.get("r", "default") == "default" and "consistency" not in options
     return has_default_quorum and _MISSED_R.search(str(error)) is not None
 
 

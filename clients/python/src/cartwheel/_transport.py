@@ -21,7 +21,6 @@ from ._protocol import (
     Reply,
     Request,
     check_session_token,
-    resolve_code,
 )
 from ._replies import check_sender
 from ._retry import Attempt, rate_limit_pause
@@ -166,7 +165,7 @@ class Transport:
             if idle_timeout:
                 attempt.stop()  # A quiet feed is no reason for probes.
             if warning := response.headers.get("x-cartwheel-warning"):
-                if not request.allows_empty_index and _reports_unknown_index(request, response, warning):
+                if not request.allows_empty_index and _reports_unknown_index(request, response):
                     advice = "If the name is correct and the index may be empty, pass allow_empty=True."
                     message = f"{response.url} could not run the query: {warning} {advice}"
                     raise RequestError(message, 400, "unknown_index")
@@ -260,7 +259,7 @@ class Transport:
         return ",".join(tokens) or "new"
 
 
-def _reports_unknown_index(request: Request, response: Response, warning: str) -> bool:
+def _reports_unknown_index(request: Request, response: Response) -> bool:
     """Report whether the first page of a query is empty because the name of its index is misspelt."""
-    code = resolve_code(response.headers.get("x-cartwheel-error-code"), response.status, warning)
+    code = response.headers.get("x-cartwheel-error-code")
     return code == "unknown_index" and response.status == 200 and not request.query.get("continuation")

@@ -83,7 +83,7 @@ func TestUpdateWithTwoOwnersDown(t *testing.T) {
 			quorum client.Quorum
 		}{
 			{bucket: "single"}, {bucket: "last"}, {bucket: "resolved"}, {bucket: "careful"},
-			{"b", client.Quorum{R: "quorum"}}, {"b", client.Quorum{Consistency: client.ConsistencySafe}},
+			{"b", client.Quorum{R: "quorum"}}, {"b", client.Quorum{Consistency: client.ConsistencyQuorum}},
 		} {
 			err := update(refused.bucket, "new", refused.quorum)
 			if short, ok := errors.AsType[*client.QuorumError](err); !ok || short.Requirement != "R" || short.Got != 1 {
@@ -124,8 +124,8 @@ func TestWriteWithOneNodeLeft(t *testing.T) {
 			{"PUT", "b/keys/k", 503},
 			{"PUT", "b/keys/k?rw=1", 503},
 			{"PUT", "b/keys/k?w=1&dw=quorum", 503},
-			{"PUT", "b/keys/k?w=1&consistency=default", 204},
-			{"PUT", "b/keys/k?w=1&consistency=safe", 503},
+			{"PUT", "b/keys/k?w=1&consistency=session", 204},
+			{"PUT", "b/keys/k?w=1&consistency=quorum", 503},
 			{"PUT", "one/keys/k", 204},
 			{"PUT", "one/keys/k?w=2", 503},
 			{"PUT", "explicit/keys/k?w=1", 503},

@@ -19,7 +19,7 @@ func TestRetryOfReplacedWriteNeedsItsZones(t *testing.T) {
 	} {
 		t.Run(c.method+" "+c.levels, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-				const key = "/buckets/b/keys/k?consistency=strict"
+				const key = "/buckets/b/keys/k?consistency=quorum"
 				east, west := startZones(env, 3)
 				m := west[0]
 				m.Put("k?w=all", "old")
@@ -32,13 +32,13 @@ func TestRetryOfReplacedWriteNeedsItsZones(t *testing.T) {
 				current, err := m.Request("GET", key, "")
 				nodetest.Must(t, err)
 				m.WriteIdempotent(204, "PUT", key, "newer", "next", "X-Riak-Vclock", current.Header.Get("X-Riak-Vclock"))
-				west[1].Get("k?consistency=strict&r=local_quorum", "old")
+				west[1].Get("k?consistency=quorum&r=local_quorum", "old")
 				send(503)
 
 				env.Net.HealAll()
 				env.AwaitInSync(slices.Concat(east, west))
 				send(204)
-				west[1].Get("k?consistency=strict&r=local_quorum", "newer")
+				west[1].Get("k?consistency=quorum&r=local_quorum", "newer")
 			})
 		})
 	}

@@ -57,7 +57,7 @@ func sendEveryLocalRequest(t *testing.T, zone []*nodetest.Node, prefix string) {
 		key, set := "/buckets/b/keys/"+prefix+m.Config.Name, "/types/tags/buckets/b/datatypes/"+prefix+m.Config.Name
 		wantLocal(m, 404, "GET", key+r+"&notfound_ok=false", "")
 		wantLocal(m, 404, "GET", key+r+"&notfound_ok=false&basic_quorum=true", "")
-		put := wantLocal(m, 204, "PUT", key+w+"&consistency=strict", "1", "If-None-Match", "*")
+		put := wantLocal(m, 204, "PUT", key+w+"&consistency=quorum", "1", "If-None-Match", "*")
 		if receipt := put.Header.Get("X-Cartwheel-Receipt"); !strings.Contains(receipt, m.Config.Zone+":2") || !strings.Contains(receipt, "st:0") {
 			t.Errorf("%s: the receipt is %q", m.Config.Name, receipt)
 		}
@@ -65,7 +65,7 @@ func sendEveryLocalRequest(t *testing.T, zone []*nodetest.Node, prefix string) {
 		if owner != "" && !slices.ContainsFunc(zone, func(n *nodetest.Node) bool { return n.Self().HTTP == owner }) {
 			t.Errorf("%s sends its clients to %s in the other zone", m.Config.Name, owner)
 		}
-		wantLocal(other, 200, "GET", key+r+"&consistency=strict&read_repair=before", "")
+		wantLocal(other, 200, "GET", key+r+"&consistency=quorum&read_repair=before", "")
 		wantLocal(m, 204, "DELETE", key+w, "")
 		wantLocal(m, 204, "PUT", key+w, "2", "Idempotency-Key", "put")
 		wantLocal(other, 204, "PUT", key+w, "2", "Idempotency-Key", "put", "X-Cartwheel-Attempt", "2")
@@ -119,7 +119,7 @@ func TestCutZonesServeAndConverge(t *testing.T) {
 			keys := nodetest.NumberedKeys("k", 200)
 			for i, key := range keys {
 				wantLocal(east[i%size], 204, "PUT", "/buckets/b/keys/"+key, "1")
-				wantLocal(west[i%size], 204, "PUT", "/buckets/b/keys/"+key+"?consistency=strict", "2")
+				wantLocal(west[i%size], 204, "PUT", "/buckets/b/keys/"+key+"?consistency=quorum", "2")
 				time.Sleep(200 * time.Millisecond)
 			}
 			for _, m := range nodes {

@@ -141,7 +141,7 @@ func partition(s *scenario) {
 	d, _ := s.connectThroughProxy(s.urls...)
 	d.do(request{Op: "put", Key: "cart", Value: "tea"})
 	d.do(claim("anna"))
-	read := request{Op: "get", Key: "cart", Consistency: "strict"}
+	read := request{Op: "get", Key: "cart", Consistency: "quorum"}
 	s.expectStrings(d.do(read).Values, "tea")
 
 	d, _ = s.connectThroughProxy(s.urls...)

@@ -15,7 +15,7 @@ type latencyReport struct {
 	LocalReads  []float64 `json:"local_reads_us"`
 	LocalWrites []float64 `json:"local_writes_us"`
 	// WritesOf and LocalWritesOf identify the write to which each element of Writes and LocalWrites
-	// belongs. Older nodes omit them.
+	// belongs.
 	WritesOf      []uint32 `json:"writes_of"`
 	LocalWritesOf []uint32 `json:"local_writes_of"`
 
