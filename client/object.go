@@ -146,7 +146,7 @@ type Receipt struct {
 	// Expired is the number of expired values that a read omitted.
 	Expired int
 	// Stale is the number of owners that a read found to have missed a write, and that read repair
-	// updates. It says nothing about the owners that the read did not ask. Nodes before 0.10.0 report 0.
+	// updates. It says nothing about the owners that the read did not ask.
 	Stale int
 	// Version is the version that the request has read or created in a consistent bucket type. A delete
 	// also creates a version.

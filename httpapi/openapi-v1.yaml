@@ -1368,7 +1368,7 @@ paths:
     post:
       description: |
         The node then proceeds as if it had been started with `--replace`. The request can safely be repeated. The status is
-        409 if the member is up, if no such node is waiting, or if a member runs an older version.
+        409 if the member is up, or if no such node is waiting.
       operationId: replaceMember
       parameters:
         - description: The name or UUID of the dead member.
@@ -3642,18 +3642,11 @@ components:
       in: query
       name: consistency
       schema:
-        anyOf:
-          - enum:
-              - eventual
-              - session
-              - quorum
-              - linearizable
-          - deprecated: true
-            enum:
-              - fast
-              - default
-              - safe
-              - strict
+        enum:
+          - eventual
+          - session
+          - quorum
+          - linearizable
         type: string
     contentEncoding:
       description: Stored with the value and returned on reads. The node does not decode the value.
@@ -5178,7 +5171,7 @@ components:
               needs:
                 description: |
                   What an operator must do: add the node with a membership change, tell it to replace the member that has its
-                  name, or nothing. The field can be absent while a member runs an older version.
+                  name, or nothing.
                 enum:
                   - commit
                   - replace
@@ -5932,7 +5925,7 @@ components:
               format: date-time
               type: string
             authority_valid_from:
-              description: The start of the CA certificate's validity. Older releases omit it.
+              description: The start of the CA certificate's validity.
               format: date-time
               type: string
             expires:
@@ -5973,7 +5966,7 @@ components:
                 type: string
               type: array
             valid_from:
-              description: The start of the certificate's validity. Older releases omit it.
+              description: The start of the certificate's validity.
               format: date-time
               type: string
           required:
@@ -6038,8 +6031,8 @@ components:
       properties:
         nodes:
           description: |
-            One entry for each member. A number is null if it is unknown. `seen` is when the member last responded, and
-            is also null for an older version that reports no status. `disk_floor` is the free-space reserve, and
+            One entry for each member. A number is null if it is unknown. `seen` is when the member last responded.
+            `disk_floor` is the free-space reserve, and
             `disk_recovery_reserve` is the part of the reserve that new partitions may still use.
           items:
             additionalProperties: false
@@ -6048,7 +6041,7 @@ components:
                 description: True if the member is currently responding.
                 type: boolean
               data_bytes:
-                description: The size of the stored data, which is `disk_used` plus the recent writes that are only in the write-ahead log. It is null for releases before 0.3.0.
+                description: The size of the stored data, which is `disk_used` plus the recent writes that are only in the write-ahead log.
                 type:
                   - integer
                   - "null"
@@ -6064,7 +6057,7 @@ components:
                 description: The reason why the member's store is in read-only mode.
                 type: string
               keys:
-                description: The number of keys that the member stores, including tombstones and excluding hints. It is null while the member builds its Merkle trees, and for releases before 0.3.0.
+                description: The number of keys that the member stores, including tombstones and excluding hints. It is null while the member builds its Merkle trees.
                 type:
                   - integer
                   - "null"
@@ -6094,7 +6087,7 @@ components:
               started:
                 $ref: '#/components/schemas/Figure'
               tombstones:
-                description: The number of tombstones that the member stores. It is null until the member has counted them, and for releases before 0.3.0.
+                description: The number of tombstones that the member stores. It is null until the member has counted them.
                 type:
                   - integer
                   - "null"
@@ -6937,7 +6930,7 @@ components:
                     type: integer
                 type: object
               version:
-                description: The member's version, or "older" if the member is too old to report it.
+                description: The member's version.
                 type: string
             required:
               - version

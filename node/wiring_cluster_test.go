@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/gossip"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/transport"

@@ -3,48 +3,39 @@ package apicompat
 import (
 	"archive/zip"
 	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"cartwheel/internal/testkit/upgradenotes"
 )
 
-const (
-	root        = "../../.."
-	releasedDir = root + "/internal/testkit/e2e/testdata/released"
-	// releaseWithoutAPI is the first release, which is older than this check.
-	releaseWithoutAPI = "eaa17db"
-)
+const root = "../../.."
 
-// stablePackages are the packages whose exported API must stay compatible with earlier releases.
+// stablePackages are the packages that other programs may import.
 var stablePackages = []string{"client", "vclock", "ring"}
 
+// TestReleasedAPI checks that every exported name of the latest release still works, or has an upgrade step.
 func TestReleasedAPI(t *testing.T) {
-	entries, err := os.ReadDir(releasedDir)
-	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !e.IsDir() || e.Name() == releaseWithoutAPI })
-	if err != nil || len(entries) == 0 {
-		t.Fatalf("%s has no release to compare with: %v", releasedDir, err)
+	changelog, err := os.ReadFile(root + "/CHANGELOG.md")
+	if err != nil {
+		t.Fatal(err)
 	}
+	released, err := zip.OpenReader(root + "/internal/testkit/e2e/testdata/released/api.zip")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer released.Close()
+
 	checker := NewChecker(root)
-	for _, entry := range entries {
-		release := entry.Name()
-		t.Run(release, func(t *testing.T) {
-			released, err := zip.OpenReader(filepath.Join(releasedDir, release, "api.zip"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer released.Close()
-			for _, dir := range stablePackages {
-				changes, err := checker.Incompatible(released, os.DirFS(root), dir)
-				if err != nil {
-					t.Errorf("package %s: %v", dir, err)
-				}
-				for _, change := range changes {
-					t.Errorf("package %s is incompatible with release %s: %s", dir, release, change)
-				}
-			}
-		})
+	for _, dir := range stablePackages {
+		changes, err := checker.Incompatible(released, os.DirFS(root), dir)
+		if err != nil {
+			t.Errorf("package %s: %v", dir, err)
+		}
+		for _, change := range upgradenotes.Unmentioned(string(changelog), changes) {
+			t.Errorf("package %s: %s, and the changelog has no upgrade step for it", dir, change)
+		}
 	}
 }
 

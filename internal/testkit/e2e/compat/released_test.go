@@ -49,20 +49,30 @@ func releases(t *testing.T) (names []string) {
 // everythingPassed matches the summary line of a script that ran at least one check and had no failures.
 var everythingPassed = regexp.MustCompile(`(?m)^([1-9]\d*) passed, 0 failed$`)
 
-// runChecks runs a Python script with additional environment variables, and returns how many of its checks passed. The
-// test fails unless all of them passed.
-func runChecks(t *testing.T, env []string, args ...string) string {
+// runPython runs a Python script with additional environment variables, and returns its output. The test fails if the script does.
+func runPython(t *testing.T, env []string, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), e2e.LongTimeout)
 	defer cancel()
+
 	script := exec.CommandContext(ctx, "python3", args...)
 	script.Env, script.WaitDelay = append(lab.Environment(), env...), e2e.OutputWaitDelay
 	out, err := script.CombinedOutput()
-	passed := everythingPassed.FindSubmatch(out)
-	if err != nil || passed == nil {
-		t.Fatalf("%s did not pass (%v):\n%s", args[0], err, out)
+	if err != nil {
+		t.Fatalf("%s failed (%v):\n%s", args[0], err, out)
 	}
-	return string(passed[1])
+	return string(out)
+}
+
+// runChecks runs a script as runPython does, and returns how many of its checks passed. The test fails unless all of them passed.
+func runChecks(t *testing.T, env []string, args ...string) string {
+	t.Helper()
+	out := runPython(t, env, args...)
+	passed := everythingPassed.FindStringSubmatch(out)
+	if passed == nil {
+		t.Fatalf("%s did not pass:\n%s", args[0], out)
+	}
+	return passed[1]
 }
 
 // unpack extracts an archive of a release into a new temporary directory, and copies the scripts for that data next to it.
