@@ -55,6 +55,7 @@ func serveUpdates(t *testing.T, handlers ...http.HandlerFunc) (*client.Client, f
 // respondWith returns a handler that sends a status, a body, and headers as names and values.
 func respondWith(status int, body string, header ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
+		setErrorCode(w, body)
 		for pair := range slices.Chunk(header, 2) {
 			w.Header().Set(pair[0], pair[1])
 		}

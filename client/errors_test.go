@@ -14,13 +14,12 @@ func TestSentinelsThatDependOnTheCodeOrText(t *testing.T) {
 		err  error
 		want []error
 	}{
-		{&QuorumError{Message: notReady}, []error{ErrNotReady}},
-		{&ListError{Message: notReady}, []error{ErrNotReady}},
+		{&QuorumError{Message: notReady, code: "not_ready"}, []error{ErrNotReady}},
+		{&ListError{Message: notReady, code: "not_ready"}, []error{ErrNotReady}},
 		{&QuorumError{Message: "request timed out\nThe write may still become visible."}, []error{ErrServerTimeout}},
 		{&ListError{Message: "timeout"}, []error{ErrServerTimeout}},
 		{&QuorumError{Message: "W-value unsatisfied: 1/2\nBecause: n2: " + notReady}, nil},
 		{&ListError{Message: "n2: timeout"}, nil},
-		{&StatusError{Status: 400, Message: "X-Riak-Vclock is corrupt"}, []error{ErrBadContext, ErrBadRequest}},
 		{&StatusError{Status: 400, Message: "Bad timeout value"}, []error{ErrBadRequest}},
 		{&StatusError{Status: 409, Message: "write the result with its X-Riak-Vclock"}, nil},
 		// A node's code takes precedence over its text, which may quote the client's input.

@@ -32,6 +32,18 @@ func asNode(h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
+// setErrorCode gives a fake node's response the code that a real node sends with the text, if any.
+func setErrorCode(w http.ResponseWriter, text string) {
+	for start, code := range map[string]string{
+		"this node is not ready": "not_ready", "session unsatisfied": "session_unsatisfied",
+		"the key is not a ": "wrong_data_type", "index f_bin is being built": "index_building",
+	} {
+		if strings.HasPrefix(text, start) {
+			w.Header().Set("X-Cartwheel-Error-Code", code)
+		}
+	}
+}
+
 // serve starts a fake node with the handler h, and returns a client for it that does not retry.
 func serve(t testing.TB, h http.HandlerFunc) *client.Client {
 	t.Helper()

@@ -120,6 +120,7 @@ func TestIncompleteQueriesAreErrors(t *testing.T) {
 	}
 	c := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Retry-After", "1")
+		setErrorCode(w, "index f_bin is being built")
 		http.Error(w, "index f_bin is being built: 40%", http.StatusServiceUnavailable)
 	})
 	_, err := collectHits(c.Query(t.Context(), people, client.IndexQuery{Index: "f_bin", From: "a"}))

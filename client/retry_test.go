@@ -51,6 +51,7 @@ func replyHandler(l *requestLog, node string, status int, body string) http.Hand
 	return func(w http.ResponseWriter, r *http.Request) {
 		l.add(node, r)
 		_, _ = io.Copy(io.Discard, r.Body)
+		setErrorCode(w, body)
 		w.WriteHeader(status)
 		_, _ = io.WriteString(w, body)
 	}

@@ -29,6 +29,7 @@ func (n *sessionNode) serve(w http.ResponseWriter, r *http.Request) {
 	n.received = append(n.received, r.Header.Get(sessionHeader))
 	w.Header().Set(sessionHeader, fmt.Sprint("t", len(n.received)))
 	if n.status != 0 {
+		setErrorCode(w, "session unsatisfied")
 		http.Error(w, "session unsatisfied: no reachable replica has the writes", n.status)
 		return
 	}

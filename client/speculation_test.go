@@ -233,6 +233,7 @@ func TestRefusedRetriesLeaveAnAbandonedWriteUnknown(t *testing.T) {
 			if numbers <- r.Header.Get("X-Cartwheel-Attempt"); len(numbers) == 1 {
 				<-r.Context().Done()
 			}
+			setErrorCode(w, "this node is not ready")
 			http.Error(w, "this node is not ready: starting", http.StatusServiceUnavailable)
 		}
 	}

@@ -38,6 +38,7 @@ func TestOlderMemberCountsAsDownUntilItAnnouncesANewerRelease(t *testing.T) {
 
 func TestUnknownMemberIsNotTooOld(t *testing.T) {
 	_, b, _ := newSteppedNodes(t)
+	b.mu.states["a"] = memberState{meta: metadata{Peer: "saved:7000"}} // A restart restores only the address.
 	b.rebuildPeers()
 
 	for _, p := range b.Peers() {

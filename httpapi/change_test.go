@@ -183,12 +183,12 @@ func TestChangeAndCancelErrors(t *testing.T) {
 		"another is open":           {"/cluster/change", 0, nil, 409, "another membership change"},
 		"a member is still leaving": {"/cluster/change", 2, nil, 409, "another membership change"},
 		"another was faster":        {"/cluster/change", -1, httpapi.ErrChangeOpen, 409, "another membership change"},
-		"no majority":               {"/cluster/change", -1, errors.New("member n2 does not respond"), 503, "member n2 does not answer"},
+		"no majority":               {"/cluster/change", -1, errors.New("member n2 does not respond"), 503, "member n2 does not respond"},
 		"cancel":                    {"/cluster/change/cancel", 0, nil, 204, ""},
 		"cancel nothing":            {"/cluster/change/cancel", -1, nil, 409, "no membership change"},
 		"cancel too late":           {"/cluster/change/cancel", 1, nil, 409, "reads already use the new owners"},
 		"cancel a moment too late":  {"/cluster/change/cancel", 0, httpapi.ErrTooLate, 409, "reads already use the new owners"},
-		"cancel in a minority":      {"/cluster/change/cancel", 0, errors.New("member n2 does not respond"), 503, "does not answer"},
+		"cancel in a minority":      {"/cluster/change/cancel", 0, errors.New("member n2 does not respond"), 503, "does not respond"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, a := newFakeChanges(t)

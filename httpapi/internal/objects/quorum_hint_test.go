@@ -43,7 +43,7 @@ func TestFailedWriteSuggestsQuorums(t *testing.T) {
 		{"PUT", "w=1&dw=2", "", 1, "DW-value unsatisfied: 1/2", "The request sets dw=2" + explicit, "dw=1"},
 		{"PUT", "", `"dw":"quorum"`, 1, "DW-value unsatisfied: 1/2",
 			"A property of the bucket or its type sets dw=quorum" + explicit, "w=1 and dw=1"},
-		{"PUT", "consistency=quorum&w=1", "", 1, "DW-value unsatisfied: 1/2", "The parameter consistency=quorum sets dw=quorum" + explicit, "dw=1"},
+		{"PUT", "consistency=quorum&w=1&pw=0", "", 1, "DW-value unsatisfied: 1/2", "The parameter consistency=quorum sets dw=quorum" + explicit, "dw=1"},
 		{"DELETE", "", "", 1, "DW-value unsatisfied: 1/2", "", "rw=1"},
 		{"DELETE", "r=1", "", 1, "DW-value unsatisfied: 1/2", "", "w=1"},
 		{"PUT", "", "", 0, "DW-value unsatisfied: 0/2", "", ""},

@@ -149,10 +149,18 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-func TestIgnoredSettingsAreLogged(t *testing.T) {
-	_, logs := readConfig(t, "name: a\ndata: d\nendpoint: http://a\n")
-	if !strings.Contains(logs, "level=WARN") || !strings.Contains(logs, "endpoint") {
-		t.Errorf("a setting without effect was accepted without a warning: %q", logs)
+func TestSettingWithoutEffectIsRefused(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "node.yaml")
+	if err := os.WriteFile(path, []byte("name: a\ndata: d\nendpoint: http://a\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f := newFlags()
+	if err := f.Parse([]string{"--config", path}); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := Read(f, nil, io.Discard); err == nil || !strings.Contains(err.Error(), "line 3: endpoint has no effect") {
+		t.Errorf("got %v", err)
 	}
 }
 

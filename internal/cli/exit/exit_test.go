@@ -3,6 +3,8 @@ package exit
 import (
 	"errors"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -14,6 +16,8 @@ import (
 
 // Scripts depend on the exit codes, so their numbers must not change.
 func TestReleasedExitCodes(t *testing.T) {
+	notReady, listNotReady := errorsOfStartingNode(t)
+
 	for _, tc := range []struct {
 		name string
 		err  error
@@ -24,8 +28,8 @@ func TestReleasedExitCodes(t *testing.T) {
 		{"failure", errors.New("failed"), 1},
 		{"degraded", ForHealth(health.Degraded), 1},
 		{"unreachable", client.ErrUnreachable, 1},
-		{"node not ready", &client.QuorumError{Message: "this node is not ready: starting"}, 1},
-		{"node not ready for a list", &client.ListError{Message: "this node is not ready: starting"}, 1},
+		{"node not ready", notReady, 1},
+		{"node not ready for a list", listNotReady, 1},
 		{"rejected by a node", &client.StatusError{Status: 400}, 1},
 		{"usage", Usagef("invalid"), 2},
 		{"rejected by the client", client.ErrBadRequest, 2},
@@ -61,3 +65,23 @@ const (
 	hostileText = "a\x1b]0;title\a\r\u009b\u202e\xffé"
 	escapedText = `a\x1b]0;title\x07\x0d\u009b\u202e\xffé`
 )
+
+// errorsOfStartingNode returns the errors of a read and of a list at a node that is not ready.
+func errorsOfStartingNode(t *testing.T) (readErr, listErr error) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-Cartwheel-Error-Code", "not_ready")
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	defer node.Close()
+
+	c, err := client.New(client.Config{Endpoints: []string{node.URL}, Retries: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+
+	_, readErr = c.Get(t.Context(), client.Key{Bucket: "b", Key: "k"}, client.GetOptions{})
+	for _, listErr = range c.Keys(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{}) {
+	}
+	return readErr, listErr
+}

@@ -35,7 +35,7 @@ func TestCallCarriesAllFields(t *testing.T) {
 		if res.err != nil || res.Status != StatusHandler+3 || res.Ring != 1<<60 || string(res.Payload) != "answer" {
 			t.Errorf("response %+v", res)
 		}
-		if want := (Peer{Node: "uuid-n1", Cluster: "c", Addr: "n1:8099", Member: true, Version: 1}); from != want {
+		if want := (Peer{Node: "uuid-n1", Cluster: "c", Addr: "n1:8099", Member: true, Version: Protocol}); from != want {
 			t.Errorf("peer %+v, want %+v", from, want)
 		}
 		// Connecting took four one-way trips of 1 ms, and the handler receives the remaining

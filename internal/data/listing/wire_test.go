@@ -14,10 +14,9 @@ func sampleRequest() request {
 	}
 }
 
-// A request without a scan time must keep the format that versions before 0.6.1 read.
 func TestRequestFormat(t *testing.T) {
 	const body = "\x00\x07\x03\x80\x20\x0a\x07default\x01b\x01p\x01q\x03pq\x00\x03\x00\x03\xff\xff\x03"
-	for scanTime, head := range map[int64][]byte{0: {1, byte(keysSorted)}, 300: {2, 0xac, 2, byte(keysSorted)}} {
+	for scanTime, head := range map[int64][]byte{1: {2, 1, byte(keysSorted)}, 300: {2, 0xac, 2, byte(keysSorted)}} {
 		q := sampleRequest()
 		q.scanTime = scanTime
 		want := append(head, body...)

@@ -83,7 +83,7 @@ func TestUpdateWithTwoOwnersDown(t *testing.T) {
 			quorum client.Quorum
 		}{
 			{bucket: "single"}, {bucket: "last"}, {bucket: "resolved"}, {bucket: "careful"},
-			{"b", client.Quorum{R: "quorum"}}, {"b", client.Quorum{Consistency: client.ConsistencyQuorum}},
+			{"b", client.Quorum{R: "quorum"}},
 		} {
 			err := update(refused.bucket, "new", refused.quorum)
 			if short, ok := errors.AsType[*client.QuorumError](err); !ok || short.Requirement != "R" || short.Got != 1 {

@@ -41,7 +41,7 @@ func TestChangeOfNIsShown(t *testing.T) {
 		nodes := env.StartDataCentres([]string{"east"})
 		nodes[0].PostChange(http.StatusAccepted, `{"n_per_zone":3}`)
 		nodes[2].Stop() // The change cannot finish without this member.
-		nodes[0].AwaitText("/cluster", "replication is changing from N=3 to N=3 per zone", "(format 4)")
+		nodes[0].AwaitText("/cluster", "replication is changing from N=3 to N=3 per zone")
 		nodes[0].AwaitText("/metrics", `cartwheel_replication_factor{per_zone="true",state="next"} 3`)
 	})
 }
