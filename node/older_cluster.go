@@ -15,7 +15,7 @@ import (
 var errOlderCluster = errors.New("this node cannot join the cluster")
 
 // refuseOlderMembers logs each member whose release is too old. It stops this node if the node is
-// joining a cluster of such members, because its membership change could never finish.
+// joining a cluster with such a member, because its membership change could never finish.
 func (n *Node) refuseOlderMembers(peers []gossip.Peer) {
 	for _, p := range peers {
 		if p.TooOld {
@@ -31,18 +31,15 @@ func (n *Node) refuseOlderMembers(peers []gossip.Peer) {
 	}
 }
 
-// checkClusterRelease returns an error that wraps errOlderCluster if a member is too old, and no
-// other member with a supported release is up.
+// checkClusterRelease returns an error that wraps errOlderCluster if a member is too old.
 func checkClusterRelease(self cluster.Node, peers []gossip.Peer) error {
-	isTooOld := func(p gossip.Peer) bool { return p.TooOld }
-	isUsable := func(p gossip.Peer) bool { return p.Alive && p.UUID != self.UUID }
-
-	older := slices.IndexFunc(peers, isTooOld)
-	if older < 0 || slices.ContainsFunc(peers, isUsable) {
+	older := slices.IndexFunc(peers, func(p gossip.Peer) bool { return p.TooOld })
+	if older < 0 {
 		return nil
 	}
 
-	return fmt.Errorf("%w: member %s %s; the cluster has already admitted this node, so keep the node stopped, "+
-		`run "cartwheel cluster remove %s" at a member, and give the node an empty data directory before it joins again`,
+	return fmt.Errorf("%w: member %s %s. The cluster has already admitted this node, so start it again after that upgrade. "+
+		`To undo the join instead, run "cartwheel cluster remove %s" at a member; `+
+		"the node then needs an empty data directory, and joins without --replace",
 		errOlderCluster, peers[older].Name, cluster.TooOldAdvice, self.Name)
 }

@@ -8,7 +8,7 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-func TestOnlyAClusterOfOlderMembersStopsAJoiningNode(t *testing.T) {
+func TestOlderMemberStopsAJoiningNode(t *testing.T) {
 	self := gossip.Peer{UUID: "self", Alive: true}
 	older := gossip.Peer{UUID: "older", TooOld: true}
 	up := gossip.Peer{UUID: "up", Alive: true}
@@ -22,7 +22,8 @@ func TestOnlyAClusterOfOlderMembersStopsAJoiningNode(t *testing.T) {
 		{"gossip has reported nobody yet", []gossip.Peer{self, down}, false},
 		{"the only member is too old", []gossip.Peer{older, self}, true},
 		{"the other member is down", []gossip.Peer{self, down, older}, true},
-		{"one old member has returned to an upgraded cluster", []gossip.Peer{self, older, up}, false},
+		{"another member is up", []gossip.Peer{self, older, up}, true},
+		{"no member is too old", []gossip.Peer{self, down, up}, false},
 	} {
 		err := checkClusterRelease(cluster.Node{UUID: self.UUID}, c.peers)
 		if errors.Is(err, errOlderCluster) != c.stops {

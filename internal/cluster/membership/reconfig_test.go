@@ -205,6 +205,28 @@ func TestStagedNodeWaitsForOperator(t *testing.T) {
 	})
 }
 
+func TestLeaderIgnoresAnOlderJoiner(t *testing.T) {
+	runWithCluster(t, func(t *testing.T, w *testCluster) {
+		c := w.node(2).reconfigurer
+		before := c.cfg.Chain.Document().Version
+
+		// A member of 0.14.0 records such a request without a check.
+		for range 20 {
+			c.mu.Lock()
+			err := c.joiners.recordRequest(joiner{Node: nodeIdentity(4), Release: 1<<23 - 1}, time.Now())
+			c.mu.Unlock()
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		}
+
+		if after := c.cfg.Chain.Document().Version; after != before {
+			t.Errorf("the ring has changed from version %d to %d", before, after)
+		}
+	})
+}
+
 // The minority side of a network partition rejects a change, and the majority side can continue.
 func TestMinorityCannotChangeRing(t *testing.T) {
 	runWithCluster(t, func(t *testing.T, w *testCluster) {

@@ -118,7 +118,7 @@ func (c *outgoing) sendLocked(k *pendingCall, timeout time.Duration) error {
 		return fmt.Errorf("%w: the message has %d bytes, but %s accepts at most %d", ErrTooLarge, req.Size(), c.addr, c.maxMessage)
 	}
 	if err := c.t.cfg.BeforeSend(req); err != nil {
-		return fmt.Errorf("%w: %w", ErrBusy, err)
+		return heldBackError{err}
 	}
 	if !c.t.cfg.LongPoll(req.Kind) {
 		now := k.deadline.Add(-timeout)
@@ -340,3 +340,9 @@ func (c *outgoing) failCalls() {
 		close(c.stoppedAccepting)
 	}
 }
+
+// heldBackError is an error of Config.BeforeSend. It matches ErrBusy, because nothing was sent and the peer has not failed.
+type heldBackError struct{ cause error }
+
+func (e heldBackError) Error() string   { return "transport: " + e.cause.Error() }
+func (e heldBackError) Unwrap() []error { return []error{ErrBusy, e.cause} }

@@ -23,8 +23,7 @@ func newOwnership(r *ring.Ring, nValsHash uint64) ownership {
 	return ownership{RingHash: fmt.Sprintf("%x", r.Document().Hash()), NValsHash: fmt.Sprintf("%x", nValsHash)}
 }
 
-// ownershipEndpoint returns a member's view of the owners. A member that lacks this endpoint cannot
-// confirm the owners, so no node deletes a misplaced record until all members have been upgraded.
+// ownershipEndpoint returns a member's view of the owners.
 var ownershipEndpoint = rpc.Endpoint[rpc.None, ownership]{
 	Kind: cluster.KindOwnership, Data: rpc.NoObjects, Request: rpc.Empty(), Response: rpc.JSON[ownership](),
 }

@@ -41,7 +41,7 @@ type Files struct {
 	Watch             func(wait func()) // calls wait under the store's watchdog
 
 	Dir   *Dir
-	InUse atomic.Bool  // whether the directory may exist, so that older versions must not open the database
+	InUse atomic.Bool  // whether the directory may exist
 	Bytes atomic.Int64 // total size of the files that records refer to
 
 	hasWarned atomic.Bool // whether a file could not be written

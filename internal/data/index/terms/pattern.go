@@ -22,7 +22,7 @@ type Pattern struct {
 
 const (
 	utf8Prefix = "(*UTF8)"
-	// bytesPrefix marks a pattern of bytes between nodes. Version 0.6 matches characters, and rejects this prefix.
+	// bytesPrefix marks a pattern of bytes between nodes.
 	bytesPrefix = "(*BYTES)"
 	privateUse  = 0xe000
 )
