@@ -115,6 +115,7 @@ func TestLoadWithForeignContexts(t *testing.T) {
 		foreign := r.Header.Get("X-Riak-Vclock") == "foreign"
 		if foreign {
 			refused++
+			w.Header().Set("X-Cartwheel-Error-Code", "invalid_context")
 			w.WriteHeader(http.StatusBadRequest)
 			_, _ = io.WriteString(w, "X-Riak-Vclock belongs to another key or another cluster; read this key and send back its own")
 		}

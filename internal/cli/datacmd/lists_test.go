@@ -99,6 +99,9 @@ func TestIncompleteListsFail(t *testing.T) {
 			if strings.HasPrefix(tc.body, "{") {
 				w.Header().Set("Content-Type", "application/json")
 			}
+			if tc.words == "not ready" {
+				w.Header().Set("X-Cartwheel-Error-Code", "not_ready")
+			}
 			w.WriteHeader(tc.status)
 			_, _ = io.WriteString(w, tc.body)
 			return true

@@ -258,6 +258,7 @@ func TestNodeNotReadyIsNotAQuorumError(t *testing.T) {
 			w.Header().Set("Content-Type", "application/json")
 			body = `{"error":"` + text + `"}`
 		}
+		w.Header().Set("X-Cartwheel-Error-Code", "not_ready")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_, _ = io.WriteString(w, body)
 		return true

@@ -49,6 +49,7 @@ func TestIndexAdvice(t *testing.T) {
 		case strings.HasSuffix(path, "/props"):
 			_, _ = io.WriteString(w, `{"props":{}}`)
 		case strings.Contains(path, "_num/"):
+			w.Header().Set("X-Cartwheel-Error-Code", "unknown_index")
 			http.Error(w, `the bucket does not declare the index "n_num"; add the index to the bucket property "indexes"`, http.StatusBadRequest)
 		case strings.HasSuffix(path, "/hit"):
 			_, _ = io.WriteString(w, `{"keys":["a%0Ab"]}`)

@@ -31,6 +31,7 @@ func TestWatch(t *testing.T) {
 		case "now":
 			http.Error(w, "off", http.StatusConflict)
 		default:
+			w.Header().Set("X-Cartwheel-Error-Code", "invalid_cursor")
 			http.Error(w, "the cursor is invalid", http.StatusBadRequest)
 		}
 		return true

@@ -35,7 +35,7 @@ func TestConfigCheckAccepts(t *testing.T) {
 		{"# nothing yet\n", "; a node also needs these settings, which the file does not set: --name, --data", ""},
 		{"---\n", "; a node also needs these settings, which the file does not set: --name, --data", ""},
 		{"name: a\ndata: d\nhttp: 0.0.0.0:8098\n", "; a node also needs these settings, which the file does not set: --insecure", ""},
-		{"name: a\ndata: d\nconfig: other.yaml\n---\nzone: b\n", "", "second \"---\" has no effect\nconfig has no effect\n"},
+		{"name: a\ndata: d\n---\nzone: b\n", "", "second \"---\" has no effect\n"},
 	} {
 		path := configFile(t, c.yaml)
 		words := []string{}

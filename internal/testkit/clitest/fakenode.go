@@ -101,6 +101,9 @@ func (f *FakeNode) serveBatchLine(w http.ResponseWriter, r *http.Request, root s
 	response := httptest.NewRecorder()
 	f.serveObject(response, one, body)
 	out := map[string]any{"key": l.Key, "status": response.Code, "error": response.Body.String(), "receipt": FakeReceipt}
+	if code := response.Header().Get("X-Cartwheel-Error-Code"); code != "" {
+		out["code"] = code
+	}
 	if o := f.Objects[one.URL.EscapedPath()]; o != nil && (l.Op == "get" || len(o.values) == 1 && !f.OmitContexts) {
 		out["context"] = o.Context
 	}
