@@ -18,9 +18,10 @@ const respond = (status, body, headers) => (response) => response.writeHead(stat
 const lines = (...objects) => respond(200, objects.map((object) => `${JSON.stringify(object)}\n`).join(""));
 const drop = (response) => response.destroy();
 const stored = respond(204, "", { "X-Cartwheel-Version": "9007199254740993" });
-const missing = respond(404, "not found\n");
+const withCode = (code) => ({ "X-Cartwheel-Error-Code": code });
+const missing = respond(404, "not found\n", withCode("not_found"));
 const plainText = (body, headers) => respond(200, body, { "Content-Type": "text/plain", ...headers });
-const notReady = respond(503, "this node is not ready");
+const notReady = respond(503, "this node is not ready", withCode("not_ready"));
 const noQuorum = respond(503, "R-value unsatisfied: 1/2");
 const found = lines({ key: "k", status: 200, context: "seen", receipt: "n=3" });
 const notApplied = respond(503, "no majority", { "X-Cartwheel-Outcome": "not-applied" });
@@ -110,7 +111,7 @@ for (const [title, put, accepted] of [
   ["a put", (bucket, options) => bucket.put("k", 1, options), stored],
   ["a put in a batch", (bucket, options) => bucket.batch().put("k", 1, options).exec(), lines({ key: "k", status: 204 })],
 ]) {
-  const tooMany = respond(409, "the object has too many siblings");
+  const tooMany = respond(409, "the object has too many siblings", withCode("too_many_siblings"));
 
   test(`${title} reads its context again after too many siblings`, async (t) => {
     const { bucket, sent } = await setUp(t, [found, tooMany, lines({ key: "k", status: 200, context: "newer", receipt: "n=3" }), accepted]);
@@ -201,7 +202,7 @@ for (const [runtime, { createClient }] of Object.entries({ node, browser })) {
   test(`the error names a proxy that touches escaped slashes (${runtime})`, async (t) => {
     const steps = [
       respond(404, "no route", { "X-Cartwheel-Error-Code": "unknown_route" }),
-      respond(404, "there is no such resource"),
+      respond(404, "there is no such resource", withCode("unknown_route")),
       (response) => response.writeHead(307, { Location: "/buckets/b/keys/app/db" }).end(),
       (response) => response.writeHead(404).end(),
     ];

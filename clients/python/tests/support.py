@@ -66,6 +66,15 @@ class ClusterTest(unittest.TestCase):
         wait_until(is_ready)
 
 
+# A node sends these codes with the texts that start in this way.
+ERROR_CODES = {
+    "not found": "not_found",
+    "this node is not ready": "not_ready",
+    "there is no such resource": "unknown_route",
+    "the object has too many siblings": "too_many_siblings",
+}
+
+
 @dataclass
 class Scripted:
     """A response. A body that is a list is sent as lines of JSON. The status 0 loses the response."""
@@ -74,6 +83,11 @@ class Scripted:
     body: str | list[dict[str, Any]] = ""
     headers: dict[str, str] = field(default_factory=dict)
     from_node: bool = True
+
+    def __post_init__(self) -> None:
+        for start, code in ERROR_CODES.items():
+            if self.from_node and isinstance(self.body, str) and self.body.startswith(start):
+                self.headers = {"X-Cartwheel-Error-Code": code} | self.headers
 
 
 LOST = Scripted(0)

@@ -154,7 +154,7 @@ class RetryTest(ScriptedTest):
         self.script = [MISSING, full, FOUND, DONE]
         self.bucket.put("k", 1)
         self.assertEqual(self.received[-1].headers["X-Riak-Vclock"], "seen")
-        full_line = Scripted(200, [{"key": "k", "status": 409, "error": full.body}])
+        full_line = Scripted(200, [{"key": "k", "status": 409, "code": "too_many_siblings"}])
         self.script = [FOUND, full_line, FOUND, Scripted(200, [{"key": "k", "status": 204}])]
         self.bucket.batch().put("k", 1).execute()
         self.script += [*[FOUND, full] * 10, full, FOUND, LOST, full]
