@@ -27,6 +27,8 @@ var responseOfCode = map[keyops.Code]web.Error{
 	keyops.RequestIDReused: {Status: http.StatusUnprocessableEntity, Reason: web.BadHeader},
 	keyops.Unavailable:     {Status: http.StatusServiceUnavailable, Reason: web.Unavailable, Retry: true},
 	keyops.Overloaded:      {Status: http.StatusServiceUnavailable, Reason: web.Overloaded, Retry: true},
+
+	keyops.UnsupportedEncoding: {Status: http.StatusUnsupportedMediaType, Reason: web.BadHeader},
 }
 
 // labelOfAction has the label of each action in the metrics and the log.

@@ -33,6 +33,7 @@ const (
 	RequestIDReused
 	Unavailable
 	Overloaded
+	UnsupportedEncoding
 )
 
 var (
