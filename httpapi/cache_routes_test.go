@@ -51,28 +51,25 @@ type cacheWalk struct {
 // cacheCase is a variation of the request for a route.
 type cacheCase struct {
 	bucketType, key, query, header string
-	isPlain                        bool // the query and the header allow a plain value to be cached
 }
 
 // keysOrLists matches the paths whose responses differ between the cases.
 var keysOrLists = regexp.MustCompile(`(\{key\}|/keys|/buckets)$|^/riak`)
 
 var cacheCases = []cacheCase{
-	{bucketType: "t", key: "value", isPlain: true},
-	{bucketType: "t", key: "siblings", isPlain: true},
-	{bucketType: "t", key: "missing", isPlain: true},
-	{bucketType: "t", key: "value", header: "If-None-Match: *\r\n", isPlain: true},
+	{bucketType: "t", key: "value"},
+	{bucketType: "t", key: "siblings"},
+	{bucketType: "t", key: "missing"},
+	{bucketType: "t", key: "value", header: "If-None-Match: *\r\n"},
 	{bucketType: "t", key: "value", header: "If-Match: \"other\"\r\n"},
 	{bucketType: "t", key: "value", header: "X-Cartwheel-Session: new\r\n"},
 	{bucketType: "t", key: "value", query: "?format=json"},
 	{bucketType: "t", key: "missing", query: "?format=json"},
-	{bucketType: "t", key: "value", query: "?_=1"},
-	{bucketType: "t", key: "value", query: "?r=1&_=1"},
 	{bucketType: "t", key: "value", query: "?r=invalid"},
-	{bucketType: "t", key: "value", query: "?keys=true&buckets=true", isPlain: true},
-	{bucketType: "t", key: "value", query: "?keys=stream", isPlain: true},
-	{bucketType: "counters", key: "counter", isPlain: true},
-	{bucketType: "counters", key: "missing", isPlain: true},
+	{bucketType: "t", key: "value", query: "?keys=true&buckets=true"},
+	{bucketType: "t", key: "value", query: "?keys=stream"},
+	{bucketType: "counters", key: "counter"},
+	{bucketType: "counters", key: "missing"},
 }
 
 func startCacheWalk(t *testing.T, prefix string, mode auth.Mode, fastPath bool) *cacheWalk {
@@ -117,17 +114,8 @@ func (w *cacheWalk) visit(method, path string, c cacheCase, credentials string) 
 	r := w.send(method, target, c.header+credentials)
 	w.statuses[r.StatusCode] = true
 
-	isObject := strings.HasSuffix(path, "/keys/{key}") || path == "/riak/{bucket}/{key}"
-	createsObject := method == "POST" && (strings.HasSuffix(path, "/keys") || path == "/riak/{bucket}")
-	isServed := r.StatusCode < 400 || r.StatusCode == 404
-	hasDataType := strings.Contains(target, "/types/counters/")
-	isPlainValue := (isObject || createsObject) && c.isPlain && !hasDataType && isServed
-
 	allowed := []string{"private, no-cache", "no-store", "no-store, no-transform"}
-	switch {
-	case isPlainValue && w.prefix == "" && w.mode == auth.Off:
-		allowed = []string{""}
-	case w.mode == auth.Off || strings.HasPrefix(path, "/ui"): // The console's files need no token.
+	if w.mode == auth.Off || strings.HasPrefix(path, "/ui") { // The console's files need no token.
 		allowed = append(allowed, "no-cache")
 	}
 

@@ -3,11 +3,10 @@ package httpapi_test
 import (
 	"bufio"
 	"net/http"
-	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
-	"cartwheel/httpapi"
 	"cartwheel/internal/server/httpserver"
 	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/internal/testkit/rawhttp"
@@ -84,27 +83,24 @@ func TestNotModifiedRepeatsVary(t *testing.T) {
 	}
 }
 
-func TestReusableResponsesVaryBySession(t *testing.T) {
-	a := NewCluster(t).NewAPI(t)
-	a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.VarySession = true })
-	read := func(status int, headers ...string) *http.Response {
-		t.Helper()
-		r := WantResponse(t, Do(a, "GET", KeyPath, "", headers...), status, "-")
-		lines := r.Header["Vary"]
-		if len(lines) == 0 {
-			t.Fatalf("a %d has no Vary", status)
-		}
+func TestV1DatesNeverValidateAStaleValue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ordinary, registers := NewCluster(t).NewAPI(t), NewRegisterAPI(t).API
+		for path, a := range map[string]*API{v1Key: ordinary, "/v1" + ConsistentKey: registers} {
+			second := time.Now().UTC().Format(http.TimeFormat)
+			Put(t, a, path, "old")
+			if date := Do(a, "GET", path, "").Header.Get("Last-Modified"); date != "" {
+				t.Errorf("%s has Last-Modified %s, although another write can follow in that second", path, date)
+			}
 
-		last := lines[len(lines)-1]
-		if !strings.Contains(last, "X-Cartwheel-Session") || !strings.Contains(last, lines[0]) {
-			t.Errorf("a %d has Vary %q, want the session header and all other names in the last line", status, lines)
+			Put(t, a, path, "new")
+			time.Sleep(time.Second)
+			r := WantResponse(t, Do(a, "GET", path, "", "If-Modified-Since", second), 200, "new")
+			if date := r.Header.Get("Last-Modified"); date != second {
+				t.Errorf("%s has Last-Modified %q after a second, want %s", path, date, second)
+			}
+			wantParts(t, Do(a, "GET", path+"?format=json", "", "If-Modified-Since", second), 200, `"value":"new"`)
+			WantResponse(t, Do(a, "GET", path, "", "If-None-Match", ETagOf(r)), 304, "")
 		}
-		return r
-	}
-
-	read(404)
-	for _, status := range []int{200, 300} {
-		Put(t, a, KeyPath, "v")
-		read(304, "If-None-Match", ETagOf(read(status)))
-	}
+	})
 }

@@ -15,8 +15,7 @@ func TestV1KeyIsTheRestOfThePath(t *testing.T) {
 		keys + "53/21109cndja02ubtfthb8g02of6b2v3g": "53/21109cndja02ubtfthb8g02of6b2v3g", // ccache's default layout
 		keys + "a%2Fb/c": "a/b/c", keys + "a%252F/c": "a%2F/c", keys + "a+b/c%20d": "a+b/c d", keys + "\xc3\xbc\"/%2F": "ü\"//",
 		keys + "k/props": "k/props", keys + "k/incr": "k/incr", keys + "keys/keys/keys": "keys/keys/keys", keys + ".a/...": ".a/...",
-		// Release 0.8.0 accepts these paths.
-		keys + "dir/": "dir", keys + "/dir//": "dir", keys + "..": "..", keys + "./": ".", keys + "a%2F..%2F%2Fb/": "a/..//b",
+		keys + "dir%2F": "dir/", keys + "%2Fdir%2F%2F": "/dir//", keys + "%2F": "/", keys + "..": "..", keys + "a%2F..%2F%2Fb": "a/..//b",
 	} {
 		c := NewCluster(t)
 		a := c.NewAPI(t)
@@ -35,7 +34,7 @@ func TestV1RefusesAmbiguousKeyPaths(t *testing.T) {
 	c := NewCluster(t)
 	a := c.NewAPI(t)
 	for _, root := range []string{"/v1/buckets/b/keys/", "/v1/buckets/b/counters/", "/v1/types/counters/buckets/b/datatypes/"} {
-		for _, key := range []string{"a/b/", "a//b", "/a/b", "./a", "a/.", "a/../b", "a/%2e%2E/b", "../../c/keys/k"} {
+		for _, key := range []string{"", "/", "a/", "/a", "/a//", "a%2Fb/", "a/b/", "a//b", "/a/b", "./a", "a/.", "a/../b", "a/%2e%2E/b", "../../c/keys/k"} {
 			for _, method := range []string{"GET", "PUT", "POST", "DELETE"} {
 				wantParts(t, Do(a, method, root+key, "1"), 400, `"code":"invalid_path"`, "%2F", "prefix=")
 			}
@@ -45,6 +44,17 @@ func TestV1RefusesAmbiguousKeyPaths(t *testing.T) {
 	}
 	if len(c.Gets)+len(c.Puts)+len(c.Deletes) > 0 {
 		t.Error("a refused request has reached the coordinator")
+	}
+}
+
+// Without its empty end, a range would become a query for one term.
+func TestV1RefusesEmptyTerms(t *testing.T) {
+	a := NewCluster(t).NewAPI(t)
+	for _, index := range []string{"/v1/buckets/b/index/$key/", "/v1/types/default/buckets/b/index/$key/"} {
+		for _, terms := range []string{"", "a/", "/z", "a/z/"} {
+			wantParts(t, Do(a, "GET", index+terms, ""), 400, `"code":"invalid_path"`, "is empty")
+		}
+		wantParts(t, Do(a, "GET", index+"a/z", ""), 200)
 	}
 }
 

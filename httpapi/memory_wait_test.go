@@ -144,7 +144,7 @@ func TestLargeRequestsWaitForMemory(t *testing.T) {
 		"JSON":            {"GET", v1Key + "?format=json", "", nil, 200, 0, value},
 		"list":            {"GET", "/v1/buckets/b/keys?values=true", "", nil, 200, 0, value},
 		"replacement":     {"PUT", v1Key, "small", nil, 204, 1, ""},
-		"conditional put": {"PUT", v1Key, value, []string{"If-Match", "*"}, 204, 1, ""},
+		"conditional put": {"PUT", KeyPath, value, []string{"If-Match", "*", "Content-Type", "text/plain"}, 204, 1, ""},
 		"returnbody":      {"PUT", v1Key + "?returnbody=true", value, nil, 200, 1, value},
 		"delete":          {"DELETE", v1Key, "", nil, 204, 1, ""},
 		"line that reads": {"POST", batch, `{"op":"get","key":"x"}` + "\n" + `{"op":"get","key":"k"}` + "\n" + `{"op":"delete","key":"k"}`, nil, 200, 1, value},

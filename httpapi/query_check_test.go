@@ -17,12 +17,11 @@ import (
 func TestQueryWarnings(t *testing.T) {
 	a := NewCluster(t).NewAPI(t)
 	for request, want := range map[string]string{
-		"PUT " + KeyPath + "?W=3":                    `"W" is not a parameter and was ignored; did you mean w?`,
+		"PUT " + KeyPath + "?timeot=3":               `"timeot" is not a parameter and was ignored; did you mean timeout?`,
 		"GET " + KeyPath + "?W=3":                    `did you mean r?`,
 		"GET " + KeyPath + "?consistancy=quorum":     `did you mean consistency?`,
 		"GET " + KeyPath + "?sloppy=false":           `did you mean sloppy_quorum?`,
 		"GET " + KeyPath + "?colour=red&r=x":         `"colour" is not a parameter and was ignored.`,
-		"PUT " + KeyPath + "?ttl=1":                  `X-Cartwheel-Expires`,
 		"PUT /riak/b/k?return-body=true":             `did you mean returnbody?`,
 		"HEAD " + KeyPath + "?w=3":                   `"w" has no effect on a read; did you mean r?`,
 		"PUT " + KeyPath + "?r=3":                    `"r" has no effect on an unconditional write`,
@@ -35,7 +34,6 @@ func TestQueryWarnings(t *testing.T) {
 		"DELETE " + KeyPath + "?returnbody=true":     `"returnbody" has no effect on a delete.`,
 		"DELETE " + KeyPath + "?rw=1&w=2":            `"rw" has no effect when r or w is given.`,
 		"POST /buckets/b/keys?vtag=x":                `"vtag" has no effect on a write.`,
-		"POST /buckets/b/batch?PW=2":                 `did you mean pw?`,
 		"GET /buckets":                               `add buckets=true`,
 		"GET /riak":                                  `add buckets=true`,
 		"GET /types/default/buckets?keys=true":       `"keys" has no effect on a list of buckets. No buckets were listed`,
@@ -44,7 +42,7 @@ func TestQueryWarnings(t *testing.T) {
 		"GET /buckets/b/keys?keys=true&limt=1":       `did you mean limit?`,
 		"PUT /buckets/b/props?w=1":                   `send it in the JSON body`,
 		"GET /types?limit=1":                         `"limit" has no effect`,
-		"GET /cluster/explain?bucket=b&Key=k":        `did you mean key?`,
+		"GET /cluster/explain?buckt=b":               `did you mean bucket?`,
 		"GET " + KeyPath + "?%0d%0aSet-Cookie:%ff=1": `"\r\nSet-Cookie:\xff" is not`,
 	} {
 		for range 3 { // A repeated query comes from the cache.

@@ -18,26 +18,25 @@ func wantWarningWith(t *testing.T, request string, r *http.Response, part string
 	}
 }
 
-func TestIgnoredSlashesOfAKeyCauseAWarning(t *testing.T) {
-	inBothAPIs(t, func(t *testing.T, prefix string) {
-		a := NewCluster(t).NewAPI(t)
-		const warning = `names the key "dir"`
-		for rest, want := range map[string]string{
-			"keys/dir/": warning, "keys//dir": warning, "keys//dir//": warning, "keys/%0D%0A%FF/": `names the key "\r\n\xff"`,
-			"keys/dir": "", "keys/dir%2F": "", "keys/%2F%2Fdir": "", "/keys/dir": "",
-		} {
-			for _, method := range []string{"PUT", "GET", "DELETE"} {
-				r := Do(a, method, prefix+"/buckets/b/"+rest, "1", "Content-Type", "text/plain")
-				if r.StatusCode >= 300 {
-					t.Errorf("%s %s returns %d", method, rest, r.StatusCode)
-				}
-				wantWarningWith(t, method+" "+rest, r, want)
+func TestRiakPathsIgnoreTheSlashesAroundAKey(t *testing.T) {
+	a := NewCluster(t).NewAPI(t)
+	const warning = `names the key "dir"`
+	for rest, want := range map[string]string{
+		"keys/dir/": warning, "keys//dir": warning, "keys//dir//": warning, "keys/%0D%0A%FF/": `names the key "\r\n\xff"`,
+		"keys/dir": "", "keys/dir%2F": "", "keys/%2F%2Fdir": "", "/keys/dir": "",
+	} {
+		for _, method := range []string{"PUT", "GET", "DELETE"} {
+			r := Do(a, method, "/buckets/b/"+rest, "1", "Content-Type", "text/plain")
+			if r.StatusCode >= 300 {
+				t.Errorf("%s %s returns %d", method, rest, r.StatusCode)
 			}
+			wantWarningWith(t, method+" "+rest, r, want)
 		}
+	}
 
-		wantWarningWith(t, "an increment", Do(a, "POST", prefix+"/types/counters/buckets/b/datatypes/dir/", "1"), warning)
-		wantWarningWith(t, "a list", Do(a, "GET", prefix+"/buckets/b/keys/?keys=true", ""), "")
-	})
+	wantWarningWith(t, "an increment", Do(a, "POST", "/types/counters/buckets/b/datatypes/dir/", "1"), warning)
+	wantWarningWith(t, "a list", Do(a, "GET", "/buckets/b/keys/?keys=true", ""), "")
+	WantResponse(t, Do(a, "POST", "/buckets/b/keys/", "1", "Content-Type", "text/plain"), 201, "")
 }
 
 // A 403 would tell the author of "keys/$UNSET" to fetch an admin token.
@@ -46,7 +45,7 @@ func TestDeleteOfAnEmptyKeyIsNoDrop(t *testing.T) {
 		g := NewAuthServer(t, auth.Require, 0)
 		for _, token := range []string{"write", "admin"} {
 			for _, path := range []string{"/buckets/b/keys/", "/types/t/buckets/b/keys//", "/buckets/b/keys/?prefix=a&confirm=b"} {
-				wantParts(t, g.DoAs(token, "DELETE", prefix+path, ""), 400, "is empty, so nothing was deleted")
+				wantParts(t, g.DoAs(token, "DELETE", prefix+path, ""), 400, "is empty, so nothing was")
 			}
 		}
 	})
@@ -64,58 +63,6 @@ func TestV1WarnsOfAPlusSignThatSelectsKeys(t *testing.T) {
 	} {
 		for range 2 { // The second request finds the check of its query in the cache.
 			wantWarningWith(t, target, Do(a, "GET", target, ""), want)
-		}
-	}
-}
-
-func TestTTLWithoutABodyCausesAWarningIfItErasesAValue(t *testing.T) {
-	for _, method := range []string{"PUT", "POST"} {
-		a := NewCluster(t).NewAPI(t)
-		for _, step := range []struct {
-			name, target, body string
-			warns              bool
-		}{
-			{"a new marker", v1Key + "?ttl=60", "", false},
-			{"a renewed marker", v1Key + "?ttl=60", "", false},
-			{"a value", v1Key + "?ttl=60", "v", false},
-			{"no ttl", v1Key, "", false},
-			{"a second value", v1Key, "v", false},
-			{"a renewed value", v1Key + "?ttl=60", "v", false},
-			{"a path that ignores ttl", KeyPath + "?ttl=60", "", false},
-			{"an erased value", v1Key + "?ttl=60", "", true},
-		} {
-			r := Do(a, method, step.target, step.body, "Content-Type", "text/plain")
-			WantResponse(t, r, 204, "")
-
-			warnings := strings.Join(r.Header.Values("X-Cartwheel-Warning"), " ")
-			if strings.Contains(warnings, "has stored an empty value") != step.warns {
-				t.Errorf("%s of %s: the warnings are %q", method, step.name, warnings)
-			}
-		}
-	}
-}
-
-func TestTTLWithoutABodyCausesAWarningIfItMayEraseALinearizableValue(t *testing.T) {
-	const path = "/types/consistent/buckets/b/keys/k?ttl=60"
-	a := NewRegisterAPI(t)
-	for _, step := range []struct {
-		name, target, body string
-		condition          []string
-		warns              bool
-	}{
-		{"a new marker", "/v1" + path, "", []string{"If-None-Match", "*"}, false},
-		{"a value", "/v1" + path, "holder", nil, false},
-		{"a renewal without the value", "/v1" + path, "", []string{"If-Match", "*"}, true},
-		{"a second value", "/v1" + path, "holder", nil, false},
-		{"an erased value", "/v1" + path, "", nil, true},
-		{"a path that ignores ttl", path, "", nil, false},
-	} {
-		r := Do(a, "PUT", step.target, step.body, append(step.condition, "Content-Type", "text/plain")...)
-		WantResponse(t, r, 204, "")
-
-		warnings := strings.Join(r.Header.Values("X-Cartwheel-Warning"), " ")
-		if strings.Contains(warnings, "has stored an empty value") != step.warns {
-			t.Errorf("%s: the warnings are %q", step.name, warnings)
 		}
 	}
 }

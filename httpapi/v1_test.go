@@ -50,7 +50,14 @@ func TestV1Conflict(t *testing.T) {
 	wantParts(t, Do(a, "PUT", v1Key+"?returnbody=true", "[2]", concurrent...), 200, `"status":200`, `"json":[1]`, `"json":[2]`)
 	// The context of a missing key covers no value.
 	wantParts(t, Do(a, "DELETE", v1Key, "", append(concurrent, "Idempotency-Key", "1")...), 204)
-	wantParts(t, Do(a, "GET", v1Key+"?format=json", ""), 200, `"status":200`, `"siblings":`)
+	asJSON := Do(a, "GET", v1Key+"?format=json", "")
+	wantParts(t, asJSON, 409, `"status":409`, `"code":"conflict"`, `"context":`, `"siblings":`)
+	wantParts(t, Do(a, "HEAD", v1Key+"?format=json", ""), 409)
+	wantParts(t, Do(a, "GET", v1Key+"?format=json", "", "If-None-Match", ETagOf(asJSON)), 409, `"siblings":`)
+	wantParts(t, Do(a, "GET", v1Key+"?format=json&resolve=lww", ""), 200, `"json":[2]`)
+	vtag := regexp.MustCompile(`"vtag":"([^"]+)"`).FindStringSubmatch(ReadText(t, Do(a, "GET", v1Key, "")))[1]
+	wantParts(t, Do(a, "GET", v1Key+"?format=json&vtag="+vtag, ""), 200, `"json":`)
+	wantParts(t, Do(a, "GET", KeyPath+"?format=json", ""), 200, `"status":300`)
 	wantParts(t, Do(a, "GET", "/v1/buckets/b/keys?values=true", ""), 200, `"code":"conflict"`, `"json":[2]`)
 	conflict := Do(a, "GET", v1Key, "", "Accept", "text/html")
 	context := conflict.Header.Get("X-Cartwheel-Context")
@@ -76,14 +83,12 @@ func TestV1MistakesFailAndWriteNothing(t *testing.T) {
 		{"PUT " + v1Key + "?resolve=lww", "", "", "invalid_parameter", "returnbody=true"},
 		{"PUT " + v1Key + "?context=x", "", "", "invalid_parameter", "X-Cartwheel-Context"},
 		{"PUT " + v1Key + "?sync_on_write=all", "", "", "invalid_parameter", "Its main parameters are w,"},
-		{"PUT " + v1Key + "?r=4", "", "", "invalid_parameter", `"error":"The quorum r=4`},
+		{"PUT " + v1Key + "?r=4", "v", "", "invalid_parameter", `"error":"The quorum r=4`},
 		{"PUT " + v1Key, "", "X-Cartwheel-Contxt", "invalid_header", "did you mean X-Cartwheel-Context?"},
 		{"PUT " + v1Key, "", "X-Cartwheel-Context", "invalid_context", "X-Cartwheel-Context is corrupt"},
 		{"PUT " + v1Key, "", "X-Cartwheel-Index-name", "invalid_header", "must end in _bin"},
 		{"PUT " + v1Key, "", "X-Riak-Context", "invalid_header", "X-Cartwheel-Context"},
-		{"PUT " + v1Key, "", "If-Unmodified-Since", "invalid_header", "a date"},
-		{"POST " + v1Key, "", "X-Cartwheel-If-Not-Modified", "invalid_header", "only a PUT"},
-		{"DELETE " + v1Key, "", "X-Cartwheel-Expires", "invalid_header", "ttl=60"},
+		{"DELETE " + v1Key, "", "X-Cartwheel-Expires", "invalid_header", "at once"},
 		{"POST /v1/buckets/b/batch", "", "X-Cartwheel-Meta-A", "invalid_header", "in each line"},
 		{"PUT " + v1Key, "", "X-Meta-Owner", "invalid_header", "X-Cartwheel-Meta-NAME"},
 		{"GET " + v1Key + "?watch=true", "", "", "invalid_parameter", "/v1/buckets/BUCKET/changes"},
@@ -140,7 +145,7 @@ func TestV1AcceptsTheFirstGuess(t *testing.T) {
 		}
 		WantResponse(t, Do(a, "GET", KeyPath, ""), 200, text)
 	}
-	for _, path := range []string{"/v1/buckets/b/keys/a+b", "//v1//buckets/b/keys/a+b/", "/v1/buckets/%62/keys/a+b"} {
+	for _, path := range []string{"/v1/buckets/b/keys/a+b", "//v1//buckets/b/keys/a+b", "/v1/buckets/%62/keys/a+b"} {
 		WantResponse(t, Do(a, "PUT", path, path), 204, "")
 		WantResponse(t, Do(a, "GET", "/buckets/b/keys/a%2Bb", ""), 200, path)
 	}

@@ -59,8 +59,6 @@ func (d *lineDecoder) decodeFields(line []byte) (f lineFields, err error) {
 		err = errors.New("unexpected data after the JSON object; each line must contain exactly one object (with curl, use --data-binary)")
 	}
 	switch {
-	case err == errWrongType && d.v1:
-		return f, fmt.Errorf(`%w such as {"op":"put","key":"k","value":"v"}; a batch has one object per line`, err)
 	case !utf8.Valid(line):
 		return lineFields{}, errors.New(`the line is not valid UTF-8; send binary values in the field "base64"`)
 	case err == errSyntax && jsonsyntax.IsValid(line): // In valid UTF-8, the two packages disagree only about unpaired surrogates.

@@ -21,6 +21,7 @@ type validators struct {
 	gzipETag      string   // the ETag of the response if it is compressed, and otherwise ""
 	isRange       bool     // the read asks for a part of the stored bytes
 	modified      time.Time
+	needsETag     bool   // If-Modified-Since never causes a 304
 	context       string // the encoded context, which a deleted object has too
 }
 
@@ -31,7 +32,7 @@ func isConditional(method string, h http.Header) bool {
 		method == http.MethodPut && len(h["X-Riak-If-Not-Modified"]) > 0
 }
 
-// CheckConditions implements [keyops.Source]. Only single requests have conditions on ordinary keys.
+// CheckConditions implements [keyops.Source]. Only single requests to Riak's paths have conditions on ordinary keys.
 func (q *Request) CheckConditions(current keyops.View) (vclock.Clock, error) {
 	v := validators{exists: current.Exists(), context: current.Context}
 	if v.exists {
@@ -69,6 +70,9 @@ func checkReadConditions(h http.Header, v validators, now func() time.Time) int 
 			return http.StatusNotModified
 		}
 		return 0 // If-Modified-Since is ignored if If-None-Match is present.
+	}
+	if v.needsETag {
+		return 0 // A newer value can have the same date, or an earlier one if it has reached the replicas late.
 	}
 	if since, ok := parseDateHeader(h, "If-Modified-Since"); ok && !since.After(now()) && !v.modified.After(since) {
 		return http.StatusNotModified

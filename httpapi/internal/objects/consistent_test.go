@@ -265,15 +265,6 @@ func TestLinearizableBatch(t *testing.T) {
 	}
 }
 
-func TestConditionalWriteInAnOrdinaryBucketWarns(t *testing.T) {
-	a := NewCluster(t).NewAPI(t)
-	for request, warns := range map[string]bool{"PUT " + KeyPath: true, "DELETE " + KeyPath: true, "GET " + KeyPath: false} {
-		if got := DoRequest(a, request, "If-Match", `"x"`).Header.Get(WarningHeader); strings.Contains(got, "not atomic") != warns {
-			t.Errorf("%s has the warning %q", request, got)
-		}
-	}
-}
-
 func TestCausesAreShortAndDistinct(t *testing.T) {
 	failure := &cas.UnavailableError{}
 	for _, text := range []string{"no majority", "member n3: no majority", "member n3: member n2: transport: timeout",

@@ -13,9 +13,8 @@ import (
 
 // This file implements format=json, which returns an object as one JSON document in the form of a batch's response line.
 //
-// A value, siblings and a missing key are all successful reads, so the HTTP status is 200 and the document's status tells
-// them apart. "curl -f" then fails only on real errors, and does not discard the context of a tombstone. Below web.V1Prefix,
-// a missing key is a 404 instead.
+// Below web.V1Prefix, a read has the same HTTP status in every format. On the other paths, the HTTP status is 200, and the
+// document's status tells a value, siblings and a missing key apart.
 
 // readAsJSON responds to a read with format=json. vtag and conditional headers work as in any other read. The Accept
 // headers do not apply, because the document can carry every value.
@@ -27,7 +26,7 @@ func (q *Request) readAsJSON(h http.Header, vtag web.Optional[string]) *web.Erro
 	if !v.Exists() {
 		return q.sendObjectJSON(http.StatusOK)
 	}
-	conditions := validators{exists: true, modified: v.LastModified()}
+	conditions := validators{exists: true, modified: v.LastModified(), needsETag: q.v1}
 	if vtag.Set {
 		picked := findByVTag(v, vtag.Value)
 		if picked == nil {

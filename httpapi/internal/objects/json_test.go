@@ -166,7 +166,7 @@ func TestWarningAndJSONOnBothHTTPPaths(t *testing.T) {
 			conn := l.Dial()
 			defer conn.Close()
 			in := bufio.NewReader(conn)
-			r, body := rawhttp.Exchange(t, conn, in, "GET "+jsonKeyPath+"&R=1 HTTP/1.1\r\nHost: x\r\n\r\n")
+			r, body := rawhttp.Exchange(t, conn, in, "GET "+jsonKeyPath+"&w=1 HTTP/1.1\r\nHost: x\r\n\r\n")
 			r.Body = io.NopCloser(strings.NewReader(body))
 			if doc := wantDocument(t, r, 200, 200); *doc.Value != value || !strings.Contains(r.Header.Get(WarningHeader), "did you mean r?") {
 				t.Errorf("net/http only: %t: %d bytes, headers %v", standard, len(*doc.Value), r.Header)

@@ -83,7 +83,6 @@ const maxCachedQueryBytes = 128
 
 // parse returns the result of parseParams, from the cache if possible.
 func (q *queryCache) parse(raw string) (params, []string) {
-	raw = withoutCacheBuster(raw)
 	switch {
 	case raw == "":
 		return params{}, nil
@@ -96,20 +95,6 @@ func (q *queryCache) parse(raw string) (params, []string) {
 		*q = queryCache{raw: raw, params: p}
 	}
 	return p, problems
-}
-
-// withoutCacheBuster removes a leading parameter "_", with which the Go client makes the URL of
-// each read unique. It keeps a parameter that may be malformed.
-func withoutCacheBuster(raw string) string {
-	if !strings.HasPrefix(raw, "_=") {
-		return raw
-	}
-
-	buster, rest, _ := strings.Cut(raw, "&")
-	if strings.ContainsAny(buster, "%;") {
-		return raw
-	}
-	return rest
 }
 
 // parseParams parses the raw query of an object request. problems has one message for each invalid

@@ -65,7 +65,7 @@ func (q *Request) singleValueBytes(whole int64) int64 {
 	mode, _ := negotiateValue(h, &v.Visible[0])
 	isCompressed := mode == gzipAlways || mode == gzipIfIdle && !hasRange
 
-	current := validators{exists: true, etag: v.ETag(), modified: v.LastModified()}
+	current := validators{exists: true, etag: v.ETag(), modified: v.LastModified(), needsETag: q.v1}
 	current.isRange = hasRange && !isCompressed
 	if isCompressed && !q.c.FormatJSON {
 		current.gzipETag = gzipTag(current.etag)

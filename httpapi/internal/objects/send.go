@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"net/http"
 	"strings"
+	"time"
 
 	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/data/keyops"
@@ -37,7 +38,7 @@ func (g *Group) sendValue(c *web.Context, status int, v *keyops.View, s *vclock.
 	h.SetReceipt(v.Receipt)
 	setContextHeader(&h, v)
 	h.Set("ETag", etag)
-	h.Set("Last-Modified", render.HTTPDate(max(s.Time, v.ExpiredAt).Wall()))
+	setLastModified(c, &h, max(s.Time, v.ExpiredAt).Wall())
 	if s.Expiry != 0 {
 		h.Set(web.ExpiresHeader, keyops.FormatExpiry(s.Expiry))
 	}
@@ -98,6 +99,15 @@ func sendSiblings(c *web.Context, v *keyops.View, format siblingFormat) *web.Err
 	h.Set("Content-Type", "multipart/mixed; boundary="+boundary)
 	c.Send(http.StatusMultipleChoices, render.MultipartBody(v, boundary, isLegacy(c))...)
 	return nil
+}
+
+// setLastModified sets the date of a value. Below web.V1Prefix, it omits a second that has not ended, because proxies and
+// clients that compare dates themselves would miss another write in that second.
+func setLastModified(c *web.Context, h *web.Headers, modified time.Time) {
+	hasSecondEnded := modified.Unix() < c.Start().Unix()
+	if hasSecondEnded || !c.V1 {
+		h.Set("Last-Modified", render.HTTPDate(modified))
+	}
 }
 
 // setContextHeader sets the context, unless the key has none or the client has declined it.

@@ -28,7 +28,7 @@ func checkUpdateHeaders(c *web.Context, h http.Header) *web.Error {
 	hasMetadata := false
 	for name := range h {
 		switch name {
-		case "If-Match", "If-None-Match", "If-Unmodified-Since", "X-Riak-If-Not-Modified":
+		case "If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since", "X-Riak-If-Not-Modified":
 			return web.Errorf(http.StatusBadRequest, web.BadHeader, "the header %s is not allowed, because an update of a counter or another data type "+
 				"cannot be conditional; to make a retry safe, send an Idempotency-Key instead\n", web.HeaderName(name))
 		case "Content-Encoding":

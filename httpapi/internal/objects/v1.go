@@ -1,11 +1,12 @@
 package objects
 
 import (
+	"net/http"
+	"strings"
+
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
-	"net/http"
-	"strings"
 )
 
 // ttlParam is the parameter that writes and updates have only below web.V1Prefix.
@@ -49,22 +50,39 @@ func (q *Request) parseIncludeContext() *web.Error {
 	return nil
 }
 
-// rejectIgnoredHeaders returns an error for a header that a put or delete would ignore. Below web.V1Prefix, a write whose
-// condition is ignored would replace values that the client wants to keep.
-func (q *Request) rejectIgnoredHeaders() *web.Error {
-	if !q.v1 {
+// rejectUnsafeHeaders returns an error for a header whose promise a put or delete could not keep.
+func (q *Request) rejectUnsafeHeaders() *web.Error {
+	h := q.header
+	switch {
+	case len(h[web.ExpiresHeader]) > 0 && q.Action == keyops.Delete:
+		return web.BadRequest(web.BadHeader, "a delete takes effect at once; to delete a value later, write it with an expiry time")
+	case !q.v1:
 		return nil
-	}
-	_, isDate := parseDateHeader(q.header, "If-Unmodified-Since")
-	switch h := q.header; {
-	case len(h["X-Riak-If-Not-Modified"]) > 0 && q.r.Method != http.MethodPut && q.Kind == keyops.OrdinaryType:
-		return web.BadRequest(web.BadHeader, "only a PUT can have X-Cartwheel-If-Not-Modified; use If-Match with the ETag of a read")
+	case q.Kind == keyops.OrdinaryType && isConditional(http.MethodPut, h):
+		return web.BadRequest(web.BadHeader, "a condition on a write needs a consistent bucket type, such as /v1/types/consistent, "+
+			"because two writers could both pass it here; in this bucket, send the X-Cartwheel-Context of a read instead, "+
+			"which keeps concurrent writes")
+	case len(h["If-Modified-Since"]) > 0:
+		return web.BadRequest(web.BadHeader, "If-Modified-Since is not a condition for writes; use If-Match in a consistent bucket type")
 	case strings.HasPrefix(web.HeaderValue(h, "Content-Type"), "multipart/form-data"):
 		return web.BadRequest(web.BadHeader, "a form would be stored with its wrapping; send the file itself as the body, as curl -T FILE does")
-	case len(h["If-Unmodified-Since"]) > 0 && !isDate:
-		return web.BadRequest(web.BadHeader, "If-Unmodified-Since must be a date in the form of the header Last-Modified")
-	case len(h[web.ExpiresHeader]) > 0 && q.Action == keyops.Delete:
-		return web.BadRequest(web.BadHeader, "a delete takes effect at once; to delete a value later, write it with ?ttl=60")
 	}
 	return nil
+}
+
+// rejectMissingValue returns an error if the body of a put is missing by mistake, as after an unset variable or a failed pipe.
+func (q *Request) rejectMissingValue(body []byte) *web.Error {
+	if !q.v1 || q.Action != keyops.Put {
+		return nil
+	}
+
+	declared := q.ContentType
+	if q.lacksContentType {
+		declared = ""
+	}
+	if !keyops.IsMissingValue(declared, body) {
+		return nil
+	}
+	return web.BadRequest(web.BadBody, "the value is empty, so nothing was written; to store an empty value, give it a content type "+
+		"other than JSON or a form, such as text/plain, and to make a value expire, send that value again with ttl")
 }

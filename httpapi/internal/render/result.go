@@ -128,7 +128,7 @@ func NewResult(v *keyops.View, notes string, o Options) Result {
 // value to r.streamed instead of including it.
 func (r *Result) convertSibling(s *vclock.Sibling, o Options) ResultValue {
 	v := siblingMetadata(s)
-	v.isInline = o.InlineJSON && IsJSONType(v.ContentType) && utf8.Valid(s.Value) && jsonsyntax.IsValid(s.Value)
+	v.isInline = o.InlineJSON && keyops.IsJSONType(v.ContentType) && utf8.Valid(s.Value) && jsonsyntax.IsValid(s.Value)
 	switch {
 	case r.ValueBytes > streamPieceBytes:
 		r.streamed = append(r.streamed, s.Value)
@@ -140,12 +140,6 @@ func (r *Result) convertSibling(s *vclock.Sibling, o Options) ResultValue {
 		v.Base64 = s.Value
 	}
 	return v
-}
-
-// IsJSONType reports whether a content type is application/json or has the suffix +json.
-func IsJSONType(contentType string) bool {
-	media, _, _ := strings.Cut(strings.ToLower(contentType), ";")
-	return media == "application/json" || strings.HasSuffix(media, "+json")
 }
 
 // siblingMetadata returns a ResultValue with everything except the value itself.

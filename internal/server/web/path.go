@@ -38,54 +38,83 @@ func withCanonicalPath(r *http.Request) (*http.Request, error) {
 	return &c, nil
 }
 
-// checkSlashesAroundKey looks for the slashes next to a key that withCanonicalPath would remove, which an unset variable
-// leaves behind. It warns that "keys/dir/" and "keys//dir" name the key "dir". It refuses a DELETE of "keys/", which is meant
-// for one key, and must not reach the route that deletes many keys or ask for that route's permission.
-func (c *Context) checkSlashesAroundKey(r *http.Request) *Error {
+// checkEmptySegments looks for the empty segments that an unset variable leaves in a key or in the terms of a query.
+// Without those segments, which withCanonicalPath removes, the path would name another key or another route.
+func (c *Context) checkEmptySegments(r *http.Request) *Error {
 	raw := cmp.Or(r.URL.RawPath, r.URL.Path)
-	endsInSlash := strings.HasSuffix(raw, "/")
-	if !endsInSlash && !strings.Contains(raw, "//") {
+	if !hasEmptySegment(raw) {
 		return nil
 	}
 
-	for _, t := range c.router.keyTemplates {
+	for _, t := range c.router.nameTemplates {
 		given, ok := t.cutBeforeKey(raw)
-		if !ok {
-			continue
-		}
-
-		key := strings.Trim(given, "/")
-		lacksKey := key == "" && endsInSlash && t[len(t)-2] == "keys"
-		if lacksKey && r.Method == http.MethodDelete {
-			return BadRequest(BadPath, `the key after "keys/" is empty, so nothing was deleted; `+PrefixAdvice)
-		}
-
-		isOneSegment := key != "" && !strings.Contains(key, "/")
-		if isOneSegment && key != given {
-			c.Warn("The path " + quoteInput(given) + " names the key " + quoteInput(key) + "; " +
-				"if a slash belongs to the key, write it as %2F, and make sure that no proxy decodes it.")
+		switch {
+		case !ok || !hasEmptySegment(raw[len(raw)-len(given)-1:]):
+		case c.V1 && t.endsInKey():
+			return emptyKeyError(r.Method, given)
+		case c.V1:
+			return BadRequest(BadPath, "a term in "+quoteInput(given)+" is empty; if a slash belongs to a term, write it as %2F")
+		case t.endsInKey():
+			return c.checkRiakKey(r.Method, t, given)
 		}
 	}
 	return nil
 }
 
-// joinKeySegments makes the rest of a path one key, by escaping its slashes in u. It applies to the routes that end in a key,
-// and only if the key has several non-empty segments, so "keys/dir/" still names the key "dir".
+func hasEmptySegment(path string) bool {
+	return strings.HasSuffix(path, "/") || strings.Contains(path, "//")
+}
+
+// emptyKeyError rejects a key that is empty, or has an empty segment.
+func emptyKeyError(method, key string) *Error {
+	problem := "the key is empty"
+	if key != "" {
+		problem = "a segment of the key " + quoteInput(key) + " is empty"
+	}
+
+	advice := "to list keys, GET .../keys?prefix=PREFIX"
+	if method == http.MethodDelete {
+		advice = PrefixAdvice
+	}
+	return BadRequest(BadPath, problem+", so nothing was read or changed; if a slash belongs to the key, write it as %2F; "+advice)
+}
+
+// checkRiakKey handles a key with empty segments, which Riak ignores. It warns that "keys/dir/" and "keys//dir" name the key
+// "dir". It refuses a DELETE of "keys/", which must not reach the route that deletes many keys or ask for that route's permission.
+func (c *Context) checkRiakKey(method string, t template, given string) *Error {
+	key := strings.Trim(given, "/")
+	lacksKey := key == "" && t[len(t)-2] == "keys"
+	if lacksKey && method == http.MethodDelete {
+		return emptyKeyError(method, "")
+	}
+
+	isOneSegment := key != "" && !strings.Contains(key, "/")
+	if isOneSegment {
+		c.Warn("The path " + quoteInput(given) + " names the key " + quoteInput(key) + "; " +
+			"if a slash belongs to the key, write it as %2F, and make sure that no proxy decodes it.")
+	}
+	return nil
+}
+
+// joinKeySegments makes the rest of a path one key, by escaping its slashes in u. It applies to the routes that end in a key.
 func (rt *Router) joinKeySegments(method string, u *url.URL) *Error {
 	raw := cmp.Or(u.RawPath, u.EscapedPath())
-	for _, t := range rt.keyTemplates {
+	for _, t := range rt.nameTemplates {
+		if !t.endsInKey() {
+			continue
+		}
 		key, ok := t.cutBeforeKey(raw)
 		if !ok {
 			continue
 		}
 		// A POST to KEY/incr is a common guess at a counter. It must get the advice for unknown routes, and not write another key.
-		if !strings.Contains(strings.Trim(key, "/"), "/") || method == http.MethodPost && strings.HasSuffix(key, "/incr") {
+		if !strings.Contains(key, "/") || method == http.MethodPost && strings.HasSuffix(key, "/incr") {
 			return nil
 		}
 		for segment := range strings.SplitSeq(key, "/") {
 			// withCanonicalPath reports a malformed escape.
-			if name, err := DecodeSegment(segment); err == nil && (name == "" || name == "." || name == "..") {
-				return BadRequest(BadPath, "the key "+quoteInput(key)+` has an empty, "." or ".." segment, which clients and proxies may remove; `+
+			if name, err := DecodeSegment(segment); err == nil && (name == "." || name == "..") {
+				return BadRequest(BadPath, "the key "+quoteInput(key)+` has a "." or ".." segment, which clients and proxies may remove; `+
 					"to use this key, write each of its slashes as %2F, and to list the keys below a path, GET .../keys?prefix=PATH")
 			}
 		}

@@ -15,6 +15,7 @@ const maxQueryWarnings = 5
 type queryCheck struct {
 	rules      *QueryRules
 	warnings   []string
+	problem    string // why a request without V1Prefix is refused, or ""
 	asJSON     bool   // the response is the document of format=json
 	translated string // the result of translateQuery
 }
@@ -36,10 +37,10 @@ func (last *cachedQueryCheck) store(raw string, check queryCheck) {
 
 // checkQuery adds a warning header for query parameters that the request does not use, and sets
 // c.FormatJSON if the query has format=json. It runs before the handler, so that both also apply to
-// requests that are rejected early.
-func (c *Context) checkQuery(rules *QueryRules, raw string) {
+// requests that are rejected early. It returns an error for a parameter that needs V1Prefix.
+func (c *Context) checkQuery(rules *QueryRules, raw string) *Error {
 	if rules == nil || raw == "" {
-		return
+		return nil
 	}
 	last := &c.lastQuery
 	check := last.check
@@ -51,6 +52,10 @@ func (c *Context) checkQuery(rules *QueryRules, raw string) {
 	for _, sentence := range check.warnings {
 		c.Warn(sentence)
 	}
+	if check.problem != "" {
+		return BadRequest(BadParameter, check.problem)
+	}
+	return nil
 }
 
 // checkRawQuery compares a raw query with the rules. It does not allocate if the query has no
@@ -65,7 +70,9 @@ func (r *QueryRules) checkRawQuery(raw string, known knownParams) queryCheck {
 		switch i := slices.Index(r.Names, name); {
 		case name == "":
 		case i < 0:
-			if c.canAddWarning() && !isHarmless(name, value, known) {
+			if problem := r.v1OnlyProblem(name); problem != "" {
+				c.problem = problem
+			} else if c.canAddWarning() && !isHarmless(name, value, known) {
 				c.addWarning(r.unusedWarning(name, known))
 			}
 		case seen&(1<<i) != 0:
@@ -87,6 +94,20 @@ func (r *QueryRules) checkRawQuery(raw string, known knownParams) queryCheck {
 		c.addWarning(`"format" has no effect on a write without returnbody=true.`)
 	}
 	return c
+}
+
+// v1OnlyProblem returns a message if a name that is not in the rules is a parameter below V1Prefix, and otherwise "".
+func (r *QueryRules) v1OnlyProblem(name string) string {
+	switch lower := strings.ToLower(name); {
+	case lower == "ttl":
+		return "only a single write to a path that starts with " + V1Prefix + " has the parameter ttl; on this path, use the header " +
+			ExpiresHeader + `: +60s, or "expires":"+60s" in a line of a batch`
+	case slices.Contains(r.Names, lower):
+		return "on a path without " + V1Prefix + ", the parameter " + quoteInput(name) + " must be in lower case"
+	case lower == "include_context":
+		return "only data types, and reads of a path that starts with " + V1Prefix + ", have the parameter include_context"
+	}
+	return ""
 }
 
 // unescapeOrKeep decodes a part of a query. A malformed part stays as it is, and the handler rejects it.

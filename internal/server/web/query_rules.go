@@ -78,7 +78,7 @@ var parameterSynonyms = map[string]string{
 // parameterAdvice returns what to do instead of a parameter whose feature exists in another form, or "".
 func parameterAdvice(name string) string {
 	switch strings.ToLower(name) {
-	case "ttl", "expires", "expire", "expiry":
+	case "expires", "expire", "expiry":
 		return "to make a value expire, write it with a header such as " + ExpiresHeader + ": +60s, or set the bucket property ttl."
 	case "vclock", "context":
 		return "send the context in the header X-Riak-Vclock."

@@ -35,7 +35,7 @@ func TestRouteBringsItsOwnMetricLabelAndParameters(t *testing.T) {
 	if w := serve(rt, "GET", "/types/t/counters/k?r=1"); w.Code != 200 || w.Header().Get(warningHeader) != "" {
 		t.Errorf("a declared parameter: %d %v", w.Code, w.Header())
 	}
-	if got := serve(rt, "GET", "/counters/k?R=1").Header().Get(warningHeader); !strings.Contains(got, "did you mean r?") {
+	if got := serve(rt, "GET", "/counters/k?W=1").Header().Get(warningHeader); !strings.Contains(got, "is not a parameter") {
 		t.Errorf("a misspelled parameter: the warning is %q", got)
 	}
 	if n := readMetric(rt.Metrics.requests.WithLabelValues("counter", "200")).GetCounter().GetValue(); n != 2 {

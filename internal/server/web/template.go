@@ -44,6 +44,8 @@ func (t template) matchesPath(path string) bool {
 	return path == ""
 }
 
+func (t template) endsInKey() bool { return t[len(t)-1] == "{key}" }
+
 // cutBeforeKey matches all segments of t except the last, and returns the rest of the path. It ignores empty segments
 // before the rest.
 func (t template) cutBeforeKey(path string) (rest string, ok bool) {

@@ -109,13 +109,35 @@ next:
 				continue next
 			}
 		}
-		advice := "a write can have X-Cartwheel-Context, X-Cartwheel-Expires, X-Cartwheel-Meta-NAME and X-Cartwheel-Index-FIELD"
-		if meant := typo.Closest(name, append([]string{headerNames[0].v1}, sharedHeaders...)); meant != "" {
-			advice = "did you mean " + meant + "?"
-		}
-		return BadRequest(BadHeader, "the header "+quoteInput(strings.ToLower(name))+" is unknown; "+advice)
+		return unknownHeaderError(name)
 	}
 	return nil
+}
+
+// rejectV1Headers returns an error if a request without V1Prefix has a header of Cartwheel that would have no effect there.
+func rejectV1Headers(h http.Header) *Error {
+	for name := range h {
+		if !strings.HasPrefix(name, "X-Cartwheel-") || slices.Contains(sharedHeaders, name) {
+			continue
+		}
+
+		for _, n := range headerNames {
+			if riak, ok := renameHeader(name, n.v1, n.riak); ok {
+				return BadRequest(BadHeader, "the header "+quoteInput(name)+" needs a path that starts with "+V1Prefix+
+					"; add that prefix, or send "+quoteInput(riak))
+			}
+		}
+		return unknownHeaderError(name)
+	}
+	return nil
+}
+
+func unknownHeaderError(name string) *Error {
+	advice := "on " + V1Prefix + " paths, a write can have X-Cartwheel-Context, X-Cartwheel-Expires, X-Cartwheel-Meta-NAME and X-Cartwheel-Index-FIELD"
+	if meant := typo.Closest(name, append([]string{headerNames[0].v1}, sharedHeaders...)); meant != "" {
+		advice = "did you mean " + meant + "?"
+	}
+	return BadRequest(BadHeader, "the header "+quoteInput(strings.ToLower(name))+" is unknown; "+advice)
 }
 
 // translateResponseHeaders replaces Riak's names of headers, and adds the prefix to a location.

@@ -133,8 +133,8 @@ func (r *QueryRules) unusedProblem(name string, known knownParams) string {
 	case name == "vclock" || name == "context":
 		return sentence + "; send the context in the header X-Cartwheel-Context."
 	case slices.Contains([]string{"cas", "version", "if_not_exists", "prevvalue", "previndex", "prevexist"}, name):
-		return sentence + "; send If-None-Match: * to create a key, or If-Match with the ETag of a read to change it. " +
-			"These conditions are atomic only in a consistent bucket type, such as /v1/types/consistent."
+		return sentence + "; in a consistent bucket type, such as /v1/types/consistent, send If-None-Match: * to create a key, " +
+			"or If-Match with the ETag of a read to change it."
 	case name == "prefix" || strings.HasPrefix(name, "recurs"):
 		return sentence + "; to read the keys with a prefix, GET /v1/buckets/BUCKET/keys?prefix=PREFIX&values=true; " + PrefixAdvice
 	case name == "key" || name == "keys" || name == "ids":
