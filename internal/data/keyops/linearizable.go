@@ -3,7 +3,6 @@ package keyops
 import (
 	"context"
 	"errors"
-	"slices"
 	"strconv"
 	"time"
 
@@ -42,11 +41,6 @@ func (v *VersionConditions) Add(c register.Condition, code Code) {
 // IsEmpty reports whether the write is unconditional.
 func (v *VersionConditions) IsEmpty() bool { return len(v.list) == 0 }
 
-// requiresMissingKey reports whether the write applies only to a key without a value.
-func (v *VersionConditions) requiresMissingKey() bool {
-	return slices.ContainsFunc(v.list, func(c register.Condition) bool { return c.Negated && len(c.Versions) == 0 })
-}
-
 // HasVersion returns the condition that the key has the given version, or has no value if the version is 0.
 func HasVersion(version uint64) register.Condition {
 	if version == 0 {
@@ -84,7 +78,6 @@ func (op *Op) runLinearizable(ctx context.Context) (err error) {
 		value := op.storedValue(ctx, request.Value, response.Version)
 		op.showVersion(&r.View, response.Version, &value)
 		op.noteExpiry(value.Expiry)
-		r.MayReplaceContent = !conditions.requiresMissingKey()
 		if outlivesTTL {
 			op.warn("The value outlives the bucket's ttl, because a conditional write in a consistent bucket type keeps its own expiry time.")
 		}

@@ -42,10 +42,6 @@ const (
 	writeSuperseded                   // the write is a retry, and its value has been replaced
 )
 
-// nonAtomicWarning is the warning for a conditional write in an ordinary bucket.
-const nonAtomicWarning = "This conditional write is not atomic, so concurrent writers can all succeed; " +
-	"for a compare-and-set, use a consistent bucket type such as /v1/types/consistent."
-
 const uncheckedPostWarning = "This POST could not look for an earlier attempt, because its timeout was too short or too few owners replied. " +
 	"If it is a retry, it may have brought back a value that was replaced."
 
@@ -58,9 +54,6 @@ const uncheckedPostWarning = "This POST could not look for an earlier attempt, b
 func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retryState, got quorum.GetResult, err error) {
 	if why == 0 {
 		return writeNew, got, nil
-	}
-	if why.Has(quorum.ForCondition) {
-		op.warn(nonAtomicWarning)
 	}
 	read := op.planRead(why)
 	got, err = op.runRead(ctx, &read)
@@ -97,7 +90,6 @@ func (op *Op) precheck(ctx context.Context, why quorum.ReadReasons) (state retry
 	}
 	if why.Has(quorum.ForReplacement) {
 		// The put keeps only the context, so that the old values take no memory while the client sends the new one.
-		// This context also overrides that of a condition, because a retry can satisfy a condition with a later write.
 		op.Context, got = seen, quorum.GetResult{}
 	}
 	return writeNew, got, nil
