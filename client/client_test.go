@@ -118,7 +118,7 @@ func TestRequestsCarryTheirOptions(t *testing.T) {
 	key := client.Key{Bucket: "b", Key: "k"}
 	check := func(what, method, query string, header map[string]string) {
 		t.Helper()
-		if got.Method != method || withoutUniquePart(got) != query {
+		if got.Method != method || got.URL.RawQuery != query {
 			t.Errorf("%s: got %s ?%s\nwant %s ?%s", what, got.Method, got.URL.RawQuery, method, query)
 		}
 		for name, want := range header {

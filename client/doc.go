@@ -30,8 +30,7 @@
 // [ResolveSiblings], and follow a feed with [WatchOptions.KeepIdentical].
 //
 // [Client.Update] performs the whole read-modify-write cycle. It reads the key, merges any siblings
-// with a function that you supply, applies your change, and writes the result. It starts again if
-// another client has changed the key in the meantime.
+// with a function that you supply, applies your change, and writes the result.
 //
 // Each of these operations accepts a [Quorum], which sets how many replicas must respond.
 //

@@ -101,14 +101,13 @@ func ExampleClient_BatchDo() {
 	// cities/oslo is oslo
 }
 
-// Write a key only if it has no value yet. The check is not atomic, so two simultaneous writes
-// could both succeed and become siblings.
+// Write a key only if it has no value yet. Of two simultaneous writes, only one succeeds.
 func ExampleConditions() {
-	c, cleanup := connect(&keyNode{})
+	c, cleanup := connect(&keyNode{consistent: true})
 	defer cleanup()
 	for _, name := range []string{"alice", "bob"} {
-		_, err := c.Put(context.Background(), client.Key{Bucket: "seats", Key: "12a"}, client.Value{Body: []byte(name)},
-			client.PutOptions{Conditions: client.Conditions{IfNoneMatch: "*"}})
+		_, err := c.Put(context.Background(), client.Key{Type: "consistent", Bucket: "seats", Key: "12a"}, client.Value{Body: []byte(name)},
+			client.PutOptions{Conditions: client.Conditions{IfAbsent: true}})
 		if errors.Is(err, client.ErrPrecondition) {
 			fmt.Println(name, "came too late")
 		} else if err == nil {

@@ -12,10 +12,9 @@ import (
 // of HTTP. If a condition is false, a write fails with [ErrPrecondition], and a read fails with
 // [ErrNotModified] or ErrPrecondition.
 //
-// In a consistent bucket type, a conditional write is an atomic compare-and-set, and a false
-// condition results in a [*ConditionError]. In any other type, the server reads the key and then
-// writes it without a lock, so two concurrent writes can both pass the check. Their values then become
-// siblings.
+// A conditional write is an atomic compare-and-set, and a false condition results in a [*ConditionError].
+// Such a write fails with [ErrBadRequest] unless the bucket type is consistent. In other types, write
+// with the context of a read, which keeps concurrent writes as siblings.
 type Conditions struct {
 	// IfVersion is the [Object.Version] that the key must have, and IfAbsent requires that the key has
 	// no value. With either of them, the request fails with [ErrBadRequest] unless the bucket type is

@@ -51,6 +51,14 @@ func (c Conditions) addGuard(query url.Values) url.Values {
 	return query
 }
 
+// addWriteGuard is like addGuard for a write, of which every condition must be evaluated atomically.
+func (c Conditions) addWriteGuard(query url.Values) url.Values {
+	if c != (Conditions{}) {
+		query.Set("consistency", ConsistencyLinearizable)
+	}
+	return query
+}
+
 // asETags returns the conditions with IfVersion and IfAbsent expressed as IfMatch and IfNoneMatch.
 func (c Conditions) asETags() (Conditions, error) {
 	switch {

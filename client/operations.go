@@ -151,7 +151,7 @@ func (c *Client) writeValue(ctx context.Context, method, path string, key Key, v
 	if opts.FirstAttempt {
 		header.Set(headerAttempt, "1")
 	}
-	query := opts.addGuard(opts.queryParams())
+	query := opts.addWriteGuard(opts.queryParams())
 	v1 := method == http.MethodPut && opts.Replace && opts.Context == "" // With a context, both paths have the same meaning.
 	if v1 && opts.ReturnBody {
 		return nil, fmt.Errorf("client: Replace cannot be combined with ReturnBody; read the key after the put: %w", ErrBadRequest)
@@ -192,13 +192,12 @@ func (c *Client) Delete(ctx context.Context, key Key, opts DeleteOptions) (Recei
 		return Receipt{}, err
 	}
 	id := writeID{opts.RequestID, opts.IdempotencyKey}
-	if opts.Context == "" && id == (writeID{}) && !opts.needsConsistentType() && opts.Consistency != ConsistencyLinearizable {
+	if opts.Context == "" && id == (writeID{}) && opts.Conditions == (Conditions{}) && opts.Consistency != ConsistencyLinearizable {
 		opts.Context, err = c.readContext(ctx, key, opts.Quorum)
-		missing, ok := errors.AsType[*NotFoundError](err)
-		switch {
-		case ok && opts.Conditions == (Conditions{}):
+		if missing, ok := errors.AsType[*NotFoundError](err); ok {
 			return missing.Receipt, err
-		case err != nil && !ok: // if the key is missing, the server evaluates the conditions
+		}
+		if err != nil {
 			return Receipt{}, err
 		}
 	}
@@ -210,7 +209,7 @@ func (c *Client) Delete(ctx context.Context, key Key, opts DeleteOptions) (Recei
 		header.Set(headerAttempt, "1")
 	}
 	resp, err := c.do(ctx, call{
-		method: http.MethodDelete, path: path, query: opts.addGuard(opts.queryParams()), header: header,
+		method: http.MethodDelete, path: path, query: opts.addWriteGuard(opts.queryParams()), header: header,
 		accept: "*/*", timeout: opts.Timeout, object: true, write: true, routing: routing{key: key},
 	})
 	if err != nil {

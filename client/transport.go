@@ -6,13 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
 	"slices"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -130,12 +128,6 @@ func (cl call) target(timeout time.Duration) string {
 	}
 	slices.Sort(names)
 	query := make([]byte, 0, 128)
-	if cl.readsPlainValue() {
-		// A proxy may cache plain values, and nginx ignores the Cache-Control of a request, so each
-		// attempt gets a unique URL.
-		query = append(query, "_="...)
-		query = strconv.AppendUint(query, rand.Uint64(), 32)
-	}
 	for _, name := range names {
 		values, ok := cl.query[name]
 		if !ok {
@@ -149,11 +141,6 @@ func (cl call) target(timeout time.Duration) string {
 		return "/v1" + cl.path + "?" + string(query)
 	}
 	return cl.path + "?" + string(query)
-}
-
-func (cl call) readsPlainValue() bool {
-	isRead := cl.method == http.MethodGet || cl.method == http.MethodHead
-	return isRead && cl.accept == acceptValues
 }
 
 func appendParameter(query []byte, name, value string) []byte {

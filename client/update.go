@@ -19,13 +19,10 @@ type UpdateOptions struct {
 	// tombstones. If Merge is nil, identical siblings count as one value, and Update fails with a
 	// [*SiblingsError] when it finds different values.
 	Merge func(siblings []Value) (Value, error)
-	// Attempts is the maximum number of read-modify-write cycles if other clients keep changing the
-	// key. The default is 10. In a consistent bucket type, the default is to continue until ctx is done.
+	// Attempts is the maximum number of read-modify-write cycles if the write is refused because of
+	// other clients. In a consistent bucket type, the default is to continue until ctx is done. In a
+	// bucket with require_context, the default is 10.
 	Attempts int
-	// Unguarded makes the write unconditional, which saves the server a read. A concurrent write
-	// then causes no retry, and the two values become siblings. It has no effect in a consistent
-	// bucket type.
-	Unguarded bool
 }
 
 // SiblingsError reports that [Client.Update] found siblings, and that [UpdateOptions.Merge] is nil.
@@ -46,22 +43,20 @@ func (e *SiblingsError) Error() string {
 // If change or opts.Merge returns an error, Update writes nothing and returns that error unwrapped.
 // To skip the write, return an error of your own.
 //
-// If another client changes the key between the read and the write, Update backs off and starts
-// again, so change must have no side effects. After opts.Attempts cycles, it fails with an error
-// that matches [ErrPrecondition]. This check is not atomic, so two simultaneous writes can both
-// pass it. Their values then become siblings, which the next Update merges, so neither value is
-// lost.
+// In a consistent bucket type, Update is atomic, so the change is applied to the latest value, and at
+// most once. If another client changes the key between the read and the write, Update backs off and
+// starts again, so change must have no side effects. After opts.Attempts cycles, it fails with an error
+// that matches [ErrPrecondition]. After an [*IndeterminateError] the change may or may not have been
+// applied, and another Update could apply it a second time.
 //
-// In a consistent bucket type the check is atomic, so the change is applied to the latest value, and
-// at most once. After an [*IndeterminateError] the change may or may not have been applied, and another
-// Update could apply it a second time.
+// In other bucket types, concurrent updates become siblings, which the next Update merges.
 //
 // If too few replicas respond to confirm that a key is missing, as when two of its three owners are
-// down, Update reads one replica (r=1) and writes without a condition. change may then see an old
-// value, or none although the key exists. The values that it did not see become siblings, so
-// nothing is lost. Update does this only if the bucket keeps siblings and returns them, and if
-// neither opts nor the bucket's property r asks for a particular read quorum. Set opts.R to
-// "quorum" to get the [*QuorumError] instead.
+// down, Update reads one replica (r=1). change may then see an old value, or none although the
+// key exists. The values that it did not see become siblings, so nothing is lost. Update does
+// this only if the bucket keeps siblings and returns them, and if neither opts nor the bucket's
+// property r asks for a particular read quorum. Set opts.R to "quorum" to get the [*QuorumError]
+// instead.
 func (c *Client) Update(
 	ctx context.Context, key Key, change func(current Value, exists bool) (Value, error), opts UpdateOptions,
 ) (*Object, error) {
@@ -113,7 +108,7 @@ func toleratesStaleReads(props map[string]any) bool {
 
 // readForUpdate reads a key and merges its siblings. It returns the value, or nil if there is none,
 // and the options for the write that replaces the value. If the read misses the default quorum and
-// the bucket tolerates stale reads, it reads again with r=1, and the write is then unconditional.
+// the bucket tolerates stale reads, it reads again with r=1.
 func (c *Client) readForUpdate(ctx context.Context, key Key, opts UpdateOptions) (*Value, PutOptions, error) {
 	put := PutOptions{Quorum: opts.Quorum, ReturnBody: true}
 	obj, err := c.Get(ctx, key, GetOptions{Quorum: opts.forRead(), KeepIdentical: true})
@@ -123,8 +118,7 @@ func (c *Client) readForUpdate(ctx context.Context, key Key, opts UpdateOptions)
 			return nil, put, errors.Join(err, propsErr)
 		}
 		if toleratesStaleReads(props) {
-			// The server checks a condition with a quorum read, which would fail as well.
-			opts.R, opts.Unguarded = "1", true
+			opts.R = "1"
 			return c.readForUpdate(ctx, key, opts)
 		}
 	}
@@ -133,9 +127,6 @@ func (c *Client) readForUpdate(ctx context.Context, key Key, opts UpdateOptions)
 			return nil, put, nil
 		}
 		put.Context = missing.Context
-		if !opts.Unguarded {
-			put.IfNoneMatch = "*"
-		}
 		return nil, put, nil
 	}
 	if err != nil {
@@ -145,9 +136,6 @@ func (c *Client) readForUpdate(ctx context.Context, key Key, opts UpdateOptions)
 		return &obj.Values[0], put, nil
 	}
 	put.Context = obj.Context
-	if !opts.Unguarded {
-		put.IfMatch = obj.ETag // an empty ETag means no condition
-	}
 	if !obj.Siblings {
 		return &obj.Values[0], put, nil
 	}

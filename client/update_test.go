@@ -14,13 +14,14 @@ import (
 	"cartwheel/client"
 )
 
-// keyNode is a fake node with one key, which supports conditions and contexts. A write with the
-// current context replaces the values, and any other write adds a sibling.
+// keyNode is a fake node with one key, which supports contexts, or conditions if it is consistent. A write
+// with the current context replaces the values, and any other write to an ordinary key adds a sibling.
 type keyNode struct {
-	mu      sync.Mutex
-	version int
-	values  []string
-	deleted bool
+	mu         sync.Mutex
+	version    int
+	values     []string
+	deleted    bool
+	consistent bool
 	// before is called before each PUT with the PUT's number. mu is not held during the call.
 	before  func(put int)
 	puts    int
@@ -40,16 +41,26 @@ func (s *keyNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	etag := fmt.Sprintf("%q", "v"+strconv.Itoa(s.version))
+	if s.consistent {
+		w.Header().Set("X-Cartwheel-Receipt", "n=3 consistency=linearizable")
+	} else if r.URL.Query().Get("consistency") == client.ConsistencyLinearizable {
+		w.WriteHeader(http.StatusBadRequest)
+		return
+	}
+	etag := strconv.Quote(strconv.Itoa(s.version))
 	if r.Method == http.MethodPut {
 		match, none := r.Header.Get("If-Match"), r.Header.Get("If-None-Match")
 		if match != "" && (match != etag || len(s.values) == 0) || none == "*" && len(s.values) > 0 {
+			w.Header().Set("X-Cartwheel-Outcome", "not-applied")
 			w.WriteHeader(http.StatusPreconditionFailed)
 			return
 		}
 		s.context = r.Header.Get("X-Riak-Vclock")
 		s.store(string(body), s.context)
-		etag = fmt.Sprintf("%q", "v"+strconv.Itoa(s.version))
+		etag = strconv.Quote(strconv.Itoa(s.version))
+	}
+	if s.consistent && len(s.values) > 0 {
+		w.Header().Set("X-Cartwheel-Version", strconv.Itoa(s.version))
 	}
 	if s.version > 0 {
 		w.Header().Set("X-Riak-Vclock", strconv.Itoa(s.version))
@@ -75,7 +86,7 @@ func (s *keyNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *keyNode) store(value, context string) {
-	if context == strconv.Itoa(s.version) || s.version == 0 {
+	if context == strconv.Itoa(s.version) || s.version == 0 || s.consistent {
 		s.values = nil
 	}
 	s.version++
@@ -90,9 +101,9 @@ func increment(v client.Value, exists bool) (client.Value, error) {
 	return client.Value{Body: []byte(strconv.Itoa(n + 1))}, err
 }
 
-// Concurrent increments of a counter lose no update, and the conditional writes prevent siblings.
+// Concurrent increments of a linearizable key lose no update.
 func TestUpdatesAreNotLost(t *testing.T) {
-	s := &keyNode{}
+	s := &keyNode{consistent: true}
 	c := serve(t, s.ServeHTTP)
 	var wg sync.WaitGroup
 	for range 8 {
@@ -148,7 +159,7 @@ func TestUpdateMergesSiblings(t *testing.T) {
 	}
 }
 
-// A write between the read and the write of an Update causes a retry. With Unguarded, it causes
+// A write between the read and the write of an Update causes a retry. In an ordinary bucket, it causes
 // siblings instead.
 func TestUpdateWithConcurrentWriter(t *testing.T) {
 	intrude := func(s *keyNode, until int) {
@@ -171,10 +182,10 @@ func TestUpdateWithConcurrentWriter(t *testing.T) {
 		{"once", client.UpdateOptions{}, 1, "11", nil, 2},
 		{"twice", client.UpdateOptions{Attempts: 3}, 2, "11", nil, 3},
 		{"always", client.UpdateOptions{Attempts: 3}, 100, "10", client.ErrPrecondition, 3},
-		{"unguarded", client.UpdateOptions{Unguarded: true}, 1, "10 6", nil, 1},
+		{"ordinary", client.UpdateOptions{}, 1, "10 6", nil, 1},
 		{"negative", client.UpdateOptions{Attempts: -1}, 0, "5", client.ErrBadRequest, 0},
 	} {
-		s := &keyNode{version: 1, values: []string{"5"}}
+		s := &keyNode{version: 1, values: []string{"5"}, consistent: tc.name != "ordinary"}
 		intrude(s, tc.until)
 		withCluster(t, client.Config{}, map[string]func(*requestLog) http.HandlerFunc{"a": func(*requestLog) http.HandlerFunc { return s.ServeHTTP }}, func(t *testing.T, c *client.Client, _ *requestLog) {
 			start := time.Now()

@@ -35,7 +35,7 @@ func TestConditionsAndIdempotencyKeys(t *testing.T) {
 	_, _ = c.Get(ctx, key, client.GetOptions{Resolve: client.ResolveSiblings, Quorum: client.Quorum{Consistency: client.ConsistencyQuorum},
 		Conditions: client.Conditions{IfNoneMatch: "set.a", IfModifiedSince: day}})
 	check("get", map[string]string{"If-None-Match": `"set.a"`, "If-Modified-Since": "Sun, 22 Nov 2026 08:30:00 GMT"})
-	if withoutUniquePart(got) != "consistency=quorum&resolve=siblings&timeout=300000" {
+	if got.URL.RawQuery != "consistency=quorum&resolve=siblings&timeout=300000" {
 		t.Errorf("query %s", got.URL.RawQuery)
 	}
 	_, _ = c.Put(ctx, key, client.Value{}, client.PutOptions{IdempotencyKey: "order/17", Conditions: client.Conditions{IfMatch: "v", IfUnmodifiedSince: day}})

@@ -94,10 +94,19 @@ func checkTypes(t *testing.T, c *client.Client, awaitProperties func()) {
 
 func checkConditions(t *testing.T, c *client.Client, awaitProperties func()) {
 	ctx, k := t.Context(), client.Key{Bucket: "conditions", Key: "k"}
-	opts := client.PutOptions{Conditions: client.Conditions{IfNoneMatch: "*"}, IdempotencyKey: "first", Quorum: client.Quorum{Consistency: client.ConsistencyQuorum}}
+	for _, condition := range []client.Conditions{{IfNoneMatch: "*"}, {IfMatch: "*"}, {IfUnmodifiedSince: time.Now()}} {
+		_, putErr := c.Put(ctx, k, client.Value{}, client.PutOptions{Conditions: condition})
+		_, deleteErr := c.Delete(ctx, k, client.DeleteOptions{Conditions: condition})
+		if !errors.Is(putErr, client.ErrBadRequest) || !errors.Is(deleteErr, client.ErrBadRequest) {
+			t.Errorf("%+v in an ordinary bucket: %v, and %v", condition, putErr, deleteErr)
+		}
+	}
+
+	k.Type = "consistent"
+	opts := client.PutOptions{Conditions: client.Conditions{IfNoneMatch: "*"}, IdempotencyKey: "first"}
 	obj, err := c.Put(ctx, k, client.Value{Body: []byte("v")}, opts)
 	must(t, "the first write", err)
-	if obj.Receipt.Consistency != client.ConsistencyQuorum || obj.Receipt.Primaries < 2 {
+	if obj.Receipt.Consistency != client.ConsistencyLinearizable {
 		t.Errorf("receipt %v", obj.Receipt)
 	}
 	// The retry goes to the next node, which has not seen the first attempt.
@@ -121,7 +130,7 @@ func checkConditions(t *testing.T, c *client.Client, awaitProperties func()) {
 	}
 	must(t, "guard a bucket", c.SetProperties(ctx, client.Bucket{Name: "guarded"}, map[string]any{"require_context": true}))
 	awaitProperties()
-	k.Bucket = "guarded"
+	k = client.Key{Bucket: "guarded", Key: "k"}
 	_, err = c.Put(ctx, k, client.Value{}, client.PutOptions{})
 	must(t, "the first write of a key", err)
 	if _, err := c.Put(ctx, k, client.Value{}, client.PutOptions{}); !errors.Is(err, client.ErrContextRequired) {
