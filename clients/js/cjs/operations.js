@@ -8,11 +8,6 @@ const { encodeValue } = require("./values.js");
 const METHODS = { get: "GET", put: "PUT", delete: "DELETE", update: "POST" };
 const CONTEXT_READS = [{}, { r: 1, pr: 0 }];
 const MAX_SIBLING_RETRIES = 10;
-let readIdPrefix = "";
-let rawReads = 0;
-function readParams(params, form) {
-  return form === "raw" ? { _: `${(readIdPrefix ||= randomId())}${rawReads++}`, ...params } : { ...params, format: "json" };
-}
 function needsNewContext(error, retries) {
   const isSiblingLimit = error instanceof RequestError && error.code === "too_many_siblings";
   return isSiblingLimit && retries < MAX_SIBLING_RETRIES;
@@ -117,7 +112,7 @@ class KeyCall extends Call {
     return {
       method: METHODS[op],
       path: this.path,
-      params: op === "get" && !operation.isTyped ? readParams(params, this.form) : params,
+      params: op === "get" && !operation.isTyped && this.form !== "raw" ? { ...params, format: "json" } : params,
       headers,
       body: op === "update" ? toUtf8(formatJson(operation.update)) : operation.body,
       kind: `${op === "get" ? "read" : "write"} ${this.bucket.type}`,

@@ -17,19 +17,6 @@ export const CONTEXT_READS = [{}, { r: 1, pr: 0 }];
 
 const MAX_SIBLING_RETRIES = 10;
 
-let readIdPrefix = "";
-let rawReads = 0;
-
-/**
- * A raw read gets a unique URL. Unlike a JSON document, a raw value may be cached, and nginx ignores the Cache-Control of a request.
- * @param {Params} params
- * @param {ReadForm} form
- * @returns {Params}
- */
-function readParams(params, form) {
-  return form === "raw" ? { _: `${(readIdPrefix ||= randomId())}${rawReads++}`, ...params } : { ...params, format: "json" };
-}
-
 /**
  * Reports whether a put that has read its own context should read it again, because concurrent writes have reached the key's
  * limit of siblings. A RequestError proves that no attempt was applied.
@@ -225,7 +212,7 @@ export class KeyCall extends Call {
     return {
       method: METHODS[op],
       path: this.path,
-      params: op === "get" && !operation.isTyped ? readParams(params, this.form) : params,
+      params: op === "get" && !operation.isTyped && this.form !== "raw" ? { ...params, format: "json" } : params,
       headers,
       body: op === "update" ? toUtf8(formatJson(operation.update)) : operation.body,
       kind: `${op === "get" ? "read" : "write"} ${this.bucket.type}`,

@@ -187,7 +187,7 @@ test("a value comes as the body, even after large headers and an informational r
   const value = plainText("tea", { "X-Riak-Meta-Large": "x".repeat(70_000) });
   const { bucket, sent } = await setUp(t, [(response) => response.writeEarlyHints({ link: "</a>; rel=preload" }, () => value(response))]);
   assert.equal(await bucket.get("k"), "tea");
-  assert.deepEqual(Object.keys(sent("params")[0]), ["timeout", "_"]);
+  assert.deepEqual(Object.keys(sent("params")[0]), ["timeout"]);
   assert.deepEqual(sent("cache-control"), ["no-cache, no-store"]);
 });
 
@@ -412,12 +412,6 @@ test("invalid arguments send nothing", async (t) => {
     await assert.rejects(async () => mistake(), TypeError, String(mistake));
   }
   assert.deepEqual(sent("method"), []);
-});
-
-test("each raw read has its own URL, so that a proxy cannot respond with a cached value", async (t) => {
-  const { bucket, sent } = await setUp(t, [plainText("old"), plainText("new")]);
-  assert.deepEqual([await bucket.get("k"), await bucket.get("k")], ["old", "new"]);
-  assert.notDeepEqual(...sent("params"));
 });
 
 test("https to a port without TLS gets advice about TLS", async (t) => {

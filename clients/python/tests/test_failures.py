@@ -101,7 +101,7 @@ class RetryTest(ScriptedTest):
         bucket.get("k", consistency="quorum")
         bucket.update("k", str, consistency="quorum")
         for request in self.received:
-            self.assertEqual(request.query.keys() - {"_", "format", "timeout"}, {"consistency"})
+            self.assertEqual(request.query.keys() - {"format", "timeout"}, {"consistency"})
 
     def test_a_truncated_response_is_no_rejection(self) -> None:
         self.script = [Scripted(404, "not f", {"Content-Length": "9", "Connection": "close"}), DONE]
@@ -184,12 +184,6 @@ class RetryTest(ScriptedTest):
             self.script = [*first, value]
             self.assertEqual(self.bucket.get("k"), b"tea")
             self.assertEqual("format" in self.received[-1].query, bool(first))
-
-    def test_no_cache_can_reuse_a_raw_value(self) -> None:
-        self.script = [MISSING, MISSING]
-        self.bucket.get("k")
-        self.bucket.get("k")
-        self.assertNotEqual(self.received[0].query, self.received[1].query)
 
     def test_a_rejection_may_have_any_json_body(self) -> None:
         for body in ('"forbidden"', "forbidden"):

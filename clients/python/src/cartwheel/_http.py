@@ -1,7 +1,6 @@
 """The messages of HTTP/1.1. Both clients use this module, because http.client can only block."""
 
 import io
-import os
 import re
 from collections.abc import Awaitable
 from functools import lru_cache
@@ -34,9 +33,6 @@ def _encode_parameter(name: str, value: Option) -> str:
 
 def encode_head(request: Request, host: str, path_prefix: str) -> bytes:
     query = "&".join([_encode_parameter(name, value) for name, value in request.query.items()])
-    if request.is_shortcut and request.method == "GET":
-        # Unlike a JSON document, a raw value may be cached, and nginx ignores the Cache-Control of a request.
-        query += f"&_={os.urandom(8).hex()}"
     head = f"{request.method} {path_prefix}{request.path}?{query} HTTP/1.1\r\nHost: {host}\r\n"
     for name, value in request.headers.items():
         if value:
