@@ -30,8 +30,22 @@ func TestPutGetDelete(t *testing.T) {
 	clitest.Run(t, "", "get", "b", "never", "--context-only").Expect(t, "context of nothing", 3, "", "not found")
 	clitest.Run(t, "", "delete", "b", "k").Expect(t, "delete again", 3, "", "cartwheel: nothing to delete: b/k was already deleted\n")
 	clitest.Run(t, "", "delete", "b", "never").Expect(t, "delete of nothing", 3, "", "cartwheel: nothing to delete: b/never was not found\n")
-	clitest.Run(t, "", "put", "b", "k", "", "--type", "carts").Expect(t, "empty value, own type", 0, "")
+	clitest.Run(t, "", "put", "b", "k", "", "--type", "carts", "--content-type", "text/plain").Expect(t, "empty value, own type", 0, "")
 	clitest.Run(t, "", "get", "b", "k", "--type=carts").Expect(t, "empty value", 0, "")
+}
+
+func TestPutRefusesAMistakenValue(t *testing.T) {
+	clitest.StartFakeNode(t)
+	clitest.Run(t, "", "put", "b", "k", "kept").Expect(t, "put", 0, "")
+
+	clitest.Run(t, "", "put", "b", "k").Expect(t, "a failed pipe", 2, "", "--content-type text/plain")
+	clitest.Run(t, "", "put", "b", "k", "").Expect(t, "an unset variable", 2, "", "--content-type text/plain")
+	clitest.Run(t, "\n", "put", "b", "k", "--content-type", "application/json").Expect(t, "blank JSON", 2, "", "is empty")
+	clitest.Run(t, "", "put", "b", "k", "@file").Expect(t, "a file as in curl", 2, "", "< FILE")
+	clitest.Run(t, "", "get", "b", "k").Expect(t, "get", 0, "kept")
+
+	clitest.Run(t, "", "put", "b", "handle", "--", "@name").Expect(t, "text with @", 0, "")
+	clitest.Run(t, "", "get", "b", "handle").Expect(t, "get", 0, "@name")
 }
 
 // Values from standard input are stored byte for byte.
