@@ -7,7 +7,8 @@ info:
 
     A write without a context replaces the values that it finds. Concurrent writes are all kept, and a read then returns
     409 with their values and a context. A write with that context replaces them. In a consistent bucket type, such as
-    `consistent`, each key is linearizable, and conditional headers are an atomic compare-and-set.
+    `consistent`, each key is linearizable, and conditional headers are an atomic compare-and-set. Any other
+    conditional write returns 400.
 
     Each segment of a path is percent-decoded once. An unknown or inapplicable parameter returns 400. Every error is JSON
     with a stable `code`, and with a message in `error`. docs/reference/errors-and-limits.md lists the codes, including those that
@@ -260,8 +261,8 @@ paths:
         Each line of the request body is one operation. The response has one result line for each operation, in the same
         order. A batch is not atomic: each operation succeeds or fails on its own, and concurrent readers may see only
         some of its writes. Operations on the same key run in order. The query parameters apply to every operation,
-        except that all lines share one `timeout`. A malformed line stores nothing, and its result has the status
-        400.
+        except that all lines share one `timeout`. An invalid operation stores nothing, and its result has the status
+        400. If the body is not one JSON object per line, the whole batch returns 400.
 
         A batch with an `Idempotency-Key` may write each key only once, and its lines must not have a `request_id`.
         Conditional headers, `X-Cartwheel-Context` and `X-Cartwheel-Request-Id` apply to a single object, so a batch with any
@@ -1035,7 +1036,7 @@ paths:
       - $ref: '#/components/parameters/bucket'
       - $ref: '#/components/parameters/key'
     post:
-      description: The only difference from PUT is that POST rejects `X-Cartwheel-If-Not-Modified`.
+      description: POST has the same effect as PUT.
       operationId: putBytes
       parameters:
         - $ref: '#/components/parameters/w'
@@ -3544,7 +3545,7 @@ components:
         format: date-time
         type: string
     LastModified:
-      description: The time when the newest value was written.
+      description: The time of the newest write, which is omitted until that second has ended.
       schema:
         type: string
     Link:
@@ -3693,7 +3694,7 @@ components:
       schema:
         type: string
     format:
-      description: With `json`, a read or a write with `returnbody=true` returns a `BatchAnswer`. A conflict then has the status 200.
+      description: With `json`, a read or a write with `returnbody=true` returns a `BatchAnswer`.
       in: query
       name: format
       schema:
@@ -3714,6 +3715,7 @@ components:
       schema:
         type: string
     ifModifiedSince:
+      description: A date never causes a 304, because a newer value can have the same date. Use `If-None-Match`.
       in: header
       name: If-Modified-Since
       schema:
@@ -3724,7 +3726,7 @@ components:
       schema:
         type: string
     ifNotModified:
-      description: A context. The write returns 409 unless this is the object's current context. Only PUT uses this header unless the bucket type is consistent.
+      description: A context. In a consistent bucket type, the write returns 409 unless this is the key's current context.
       in: header
       name: X-Cartwheel-If-Not-Modified
       schema:
@@ -4146,7 +4148,7 @@ components:
         text/plain:
           schema:
             type: string
-      description: The value, of up to 1 MiB or the bucket's `max_value_bytes`. It may have any Content-Type, which is stored and defaults to `application/octet-stream`.
+      description: The value, of up to 1 MiB or the bucket's `max_value_bytes`. It may have any Content-Type, which is stored and defaults to `application/octet-stream`. An empty value needs a type other than JSON or a form.
       required: true
   responses:
     BadProperties:
@@ -4263,7 +4265,7 @@ components:
       description: The value was stored under the key in `Location`. The body is empty unless `returnbody` is set.
       headers:
         Cache-Control:
-          description: Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache`, with `private` if the node checks tokens. Without /v1, tokens, a session or the parameter `_`, a plain value has no such header.
+          description: Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache`, with `private` if the node checks tokens.
           schema:
             type: string
         Content-Encoding:
@@ -4491,7 +4493,7 @@ components:
       description: The object has not changed since the client read it.
       headers:
         Cache-Control:
-          description: Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache`, with `private` if the node checks tokens. Without /v1, tokens, a session or the parameter `_`, a plain value has no such header.
+          description: Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache`, with `private` if the node checks tokens.
           schema:
             type: string
         ETag:
@@ -4806,7 +4808,7 @@ components:
       description: The value, or the result of resolving its siblings. With `format=json`, the body is a `BatchAnswer`.
       headers:
         Cache-Control:
-          description: Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache`, with `private` if the node checks tokens. Without /v1, tokens, a session or the parameter `_`, a plain value has no such header.
+          description: Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache`, with `private` if the node checks tokens.
           schema:
             type: string
         Content-Encoding:

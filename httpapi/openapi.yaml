@@ -36,7 +36,7 @@ info:
 
     In a consistent bucket type, such as the built-in type `consistent`, each key is linearizable and has one value with a
     version. Conditional headers and the context are then an atomic compare-and-set on that version, and quorum parameters
-    have no effect. In any other bucket, a conditional write is not atomic and gets a warning.
+    have no effect. In any other bucket, two concurrent writes can both pass a condition.
     docs/reference/linearizable-keys.md has the rules.
 
     Object metadata is sent in headers whose names the client chooses: `X-Riak-Meta-NAME` (returned in lower case),
@@ -782,8 +782,8 @@ paths:
         Each line of the request body is one operation. The response has one result line for each operation, in the same
         order. A batch is not atomic: each operation succeeds or fails on its own, and concurrent readers may see only
         some of its writes. Operations on the same key run in order. The query parameters apply to every operation,
-        except that all lines share one `timeout`. A malformed line stores nothing, and its result has the status
-        400.
+        except that all lines share one `timeout`. An invalid operation stores nothing, and its result has the status
+        400. If the body is not one JSON object per line, the whole batch returns 400.
 
         A batch with an `Idempotency-Key` may write each key only once, and its lines must not have a `request_id`.
         Conditional headers, `X-Riak-Vclock` and `X-Cartwheel-Request-Id` apply to a single object, so a batch with any
@@ -1465,7 +1465,7 @@ components:
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
-        Cache-Control: {description: "Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache`, with `private` if the node checks tokens. Without /v1, tokens, a session or the parameter `_`, a plain value has no such header.", schema: {type: string}}
+        Cache-Control: {description: "Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache`, with `private` if the node checks tokens.", schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
@@ -1498,7 +1498,7 @@ components:
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
-        Cache-Control: {description: "Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache`, with `private` if the node checks tokens. Without /v1, tokens, a session or the parameter `_`, a plain value has no such header.", schema: {type: string}}
+        Cache-Control: {description: "Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache`, with `private` if the node checks tokens.", schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
     NotFound:
       description: The key, the vtag or the bucket type does not exist.
@@ -1554,7 +1554,7 @@ components:
         X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
-        Cache-Control: {description: "Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache`, with `private` if the node checks tokens. Without /v1, tokens, a session or the parameter `_`, a plain value has no such header.", schema: {type: string}}
+        Cache-Control: {description: "Set to `no-store` with `format=json` and on reads in a consistent bucket type, and otherwise to `no-cache`, with `private` if the node checks tokens.", schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}

@@ -6,7 +6,8 @@ info:
 
     A write without a context replaces the values that it finds. Concurrent writes are all kept, and a read then returns
     409 with their values and a context. A write with that context replaces them. In a consistent bucket type, such as
-    `consistent`, each key is linearizable, and conditional headers are an atomic compare-and-set.
+    `consistent`, each key is linearizable, and conditional headers are an atomic compare-and-set. Any other
+    conditional write returns 400.
 
     Each segment of a path is percent-decoded once. An unknown or inapplicable parameter returns 400. Every error is JSON
     with a stable `code`, and with a message in `error`. docs/reference/errors-and-limits.md lists the codes, including those that
@@ -33,7 +34,7 @@ paths:
     post:
       operationId: putBytes
       summary: Store bytes.
-      description: The only difference from PUT is that POST rejects `X-Cartwheel-If-Not-Modified`.
+      description: POST has the same effect as PUT.
       requestBody: {$ref: "#/components/requestBodies/Bytes"}
   /types/{type}/buckets/{bucket}/keys/{key}:
     get: *ranges
@@ -56,20 +57,23 @@ components:
     range: {name: Range, in: header, description: "One range of bytes, such as `bytes=1000-`. Anything else returns the whole value.", schema: {type: string}}
     ifRange: {name: If-Range, in: header, description: "Unless the value has this strong ETag, `Range` is ignored.", schema: {type: string}}
     include_context: {description: "With `false`, the response has no context, neither in a header nor in JSON."}
+    ifModifiedSince: {description: "A date never causes a 304, because a newer value can have the same date. Use `If-None-Match`."}
+    ifNotModified: {description: "A context. In a consistent bucket type, the write returns 409 unless this is the key's current context."}
     rw: {description: Sets both `r` and `w` for a delete.}
     context: {description: "The context of the read on which this write is based. Without it, the write replaces the values that it finds."}
-    format: {description: "With `json`, a read or a write with `returnbody=true` returns a `BatchAnswer`. A conflict then has the status 200."}
+    format: {description: "With `json`, a read or a write with `returnbody=true` returns a `BatchAnswer`."}
     inline_json: {description: "With `false`, a JSON value is a string in the field `value`, instead of JSON in the field `json`."}
     term_regex: {description: Return only the terms that contain a match of this RE2 expression.}
   requestBodies:
     Value:
-      description: The value, of up to 1 MiB or the bucket's `max_value_bytes`. It may have any Content-Type, which is stored and defaults to `application/octet-stream`.
+      description: The value, of up to 1 MiB or the bucket's `max_value_bytes`. It may have any Content-Type, which is stored and defaults to `application/octet-stream`. An empty value needs a type other than JSON or a form.
       content: {"*/*": null}
     Bytes: {required: true, content: {application/octet-stream: {schema: {type: string, format: binary}}}}
     Properties:
       description: The properties to change. `n` means `n_val`.
       content: {application/json: {schema: {$ref: "#/components/schemas/Props"}}}
   headers:
+    LastModified: {description: "The time of the newest write, which is omitted until that second has ended."}
     Link: {description: The links that were stored with the value.}
   responses:
     NotAcceptable: null
