@@ -51,6 +51,11 @@ request() {
 			return
 		fi
 
+		# A read of concurrent writes returns 409 with all of their values.
+		if [[ $status == 409 && $method == GET ]] && response_has '.code == "conflict"'; then
+			return
+		fi
+
 		case $status in
 		2??) return ;;
 		5??) printf '%s returned %s: %s\n' "$url" "$status" "$(<"$work/response")" >&2 ;;

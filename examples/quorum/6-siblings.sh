@@ -19,7 +19,7 @@ step '4. Heal the partition and read all replicas.' \
 note '$ cartwheel chaos heal'
 heal
 await 'the owners respond' owners_respond
-call 200 "$(url "$b")$path?r=3&pr=3&format=json"
+call 409 "$(url "$b")$path?r=3&pr=3&format=json"
 expect '([.siblings[].value] | sort) == ["milk,bread", "milk,tea"]'
 
 # The context of this read covers both siblings, so a write with it replaces both.

@@ -28,7 +28,7 @@ step '5. Heal the partition. A read with each_quorum sees the local writes of bo
 note '$ cartwheel chaos heal'
 heal
 await 'the owners respond' owners_respond
-call 200 "$(url "$a")$path?r=each_quorum&format=json"
+call 409 "$(url "$a")$path?r=each_quorum&format=json"
 expect '([.siblings[].value] | sort) == ["milk,bread", "milk,tea"]'
 
 step 'Result: both zones served local quorums during the partition, and neither write was lost.'

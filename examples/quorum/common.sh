@@ -213,7 +213,7 @@ owners_respond() {
 	local node code
 	for node in "$a" "$b" "$c"; do
 		code=$(fetch --output /dev/null --write-out '%{http_code}' "$(url "$node")$path?r=all&pr=all&timeout=2000&format=json") ||
-			[[ $code == 404 ]] || return 1
+			[[ $code == 404 || $code == 409 ]] || return 1
 	done
 }
 

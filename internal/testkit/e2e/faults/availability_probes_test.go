@@ -20,13 +20,14 @@ type probe struct {
 	stored     string // the value or operation that all owners get before the outage, or "" for a missing key
 	isKeyless  bool   // the request covers a bucket or the cluster, so one target is enough
 	isOnlyV1   bool   // the request has another meaning without /v1
+	isOnlyRiak bool   // /v1 refuses the request
 	send       func(probeTarget) error
 }
 
 // prefixes returns the path prefixes with which the probe is sent.
 func (p probe) prefixes() []string {
 	switch {
-	case p.isKeyless:
+	case p.isKeyless, p.isOnlyRiak:
 		return []string{""}
 	case p.isOnlyV1:
 		return []string{"/v1"}
@@ -62,9 +63,9 @@ var availabilityProbes = map[string][]probe{
 		{bucketType: "sets", stored: probeSetAdd, send: getProbe("/datatypes/KEY", "tea")},
 		{bucketType: "maps", stored: probeMapUpdate, send: getProbe("/datatypes/KEY", "tea")},
 	},
-	"Learn that a key is missing (404)": {{send: probeTarget.getMissing}},
-	"Write with `If-None-Match: *`":     {{send: probeTarget.putIfAbsent}},
-	"Delete without a context":          {{stored: probeValue, send: probeTarget.deleteKey}},
+	"Learn that a key is missing (404)":                     {{send: probeTarget.getMissing}},
+	"Write with `If-None-Match: *` on a path without `/v1`": {{isOnlyRiak: true, send: probeTarget.putIfAbsent}},
+	"Delete without a context":                              {{stored: probeValue, send: probeTarget.deleteKey}},
 	"Read at the level `eventual` or `session`": {
 		{stored: probeValue, send: getProbe("/keys/KEY?consistency=eventual", probeValue)},
 		{stored: probeValue, send: probeTarget.getInSession},

@@ -47,7 +47,6 @@ var catalogue = []recipe{
 	queue,
 	signUp,
 	mapMove,
-	{name: "etag", page: linearizablePage, first: `"new"`, last: "cancelled"},
 	{name: "replace", page: curlPage, first: "CONTEXT=", last: "-X PUT", setup: putOne + "$USERS/keys/ada"},
 	{name: "repeated writes", page: curlPage, first: "JOB=", last: "done\n", isChain: true},
 	{name: "context in a header", page: curlPage, first: "%header", last: "-X PUT", setup: putOne + "$JOB"},
