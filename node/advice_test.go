@@ -16,23 +16,10 @@ func wantAdvice(t *testing.T, resp nodetest.Response, text string, want bool) {
 	}
 }
 
-func TestSlipsKeepTheirStatusAndGetAdvice(t *testing.T) {
+func TestEmptyContinuationGetsAdvice(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		m := env.StartCluster(1)[0]
 		for _, bucket := range []string{"/v1/buckets/b", "/buckets/b", "/v1/types/consistent/buckets/b"} {
-			for contentType, isJSON := range map[string]bool{"application/json": true, "application/ld+json; charset=utf-8": true, "text/plain": false} {
-				for body, isEmpty := range map[string]bool{"": true, "\n": true, " {}": false} {
-					wantAdvice(t, m.Want(204, "PUT", bucket+"/keys/k", body, "Content-Type", contentType), "is empty", isJSON && isEmpty)
-					wantAdvice(t, m.Want(204, "DELETE", bucket+"/keys/k", "", "Content-Type", contentType), "is empty", false)
-				}
-			}
-			wantAdvice(t, m.Want(201, "POST", bucket+"/keys", "", "Content-Type", "application/json"), "is empty", true)
-
-			const line = `{"op":"get","key":"k"}`
-			for body, isArray := range map[string]bool{"[" + line + "]": true, "\n[\n" + line + "\n]": true, line: false, "": false} {
-				wantAdvice(t, m.Want(200, "POST", bucket+"/batch", body, "Content-Type", "application/x-ndjson"), "JSON array", isArray)
-			}
-
 			nodetest.WantContains(t, m.Want(400, "GET", bucket+"/keys?keys=true&continuation=", ""), "omit it for the first page")
 		}
 		nodetest.WantContains(t, m.Want(400, "GET", "/v1/buckets/b/index/f_bin/t?continuation=", ""), "omit it for the first page")

@@ -87,12 +87,14 @@ var writes = []writeKind{
 	{"PUT with last-write-wins", lastWins, oldValue, newValue, blindPut},
 	{"PUT below /v1", siblings, oldValue, newValue, v1("PUT", newDocument)},
 	{"PUT with an id", siblings, oldValue, newValue, v1("PUT", newDocument, "Idempotency-Key", "id")},
-	{"PUT with If-None-Match", siblings, noValue, newValue, v1("PUT", newDocument, "If-None-Match", "*")},
+	{"PUT with If-None-Match", siblings, noValue, newValue, func(x *trial) {
+		x.acknowledge("PUT", x.keyPath(), "rw", newDocument, "If-None-Match", "*")
+	}},
 	{"put in a batch", siblings, oldValue, newValue, line(`"op":"put","json":` + newDocument)},
 
 	{"DELETE", siblings, oldValue, noValue, func(x *trial) { x.acknowledge("DELETE", x.keyPath(), "rw", "") }},
 	{"DELETE with a context", siblings, oldValue, noValue, func(x *trial) { v1("DELETE", "", "X-Cartwheel-Context", x.context)(x) }},
-	{"DELETE with If-Match", siblings, oldValue, noValue, func(x *trial) { v1("DELETE", "", "If-Match", x.etag)(x) }},
+	{"DELETE with If-Match", siblings, oldValue, noValue, func(x *trial) { x.acknowledge("DELETE", x.keyPath(), "rw", "", "If-Match", x.etag) }},
 	{"DELETE with an id", lastWins, oldValue, noValue, v1("DELETE", "", "Idempotency-Key", "id")},
 	{"delete in a batch", siblings, oldValue, noValue, line(`"op":"delete"`)},
 	{"delete by the client", siblings, oldValue, noValue, deleteByClient},
@@ -182,11 +184,11 @@ var reads = []readKind{
 
 	// These writes read first. Whichever value that read misses survives.
 	{"PUT with If-None-Match", plainFamilies, overlappingQuorum, existence, func(x *trial) state {
-		resp := x.send("PUT", "/v1"+x.keyPath(), "rw", "{}", "If-None-Match", "*")
+		resp := x.send("PUT", x.keyPath(), "rw", "{}", "If-None-Match", "*")
 		return pick(resp.Status == http.StatusPreconditionFailed, someValue, noValue)
 	}},
 	{"PUT with If-Match", plainFamilies, overlappingQuorum, whetherOld, func(x *trial) state {
-		resp := x.send("PUT", "/v1"+x.keyPath(), "rw", "{}", "If-Match", cmp.Or(x.etag, `"none"`))
+		resp := x.send("PUT", x.keyPath(), "rw", "{}", "If-Match", cmp.Or(x.etag, `"none"`))
 		return pick(resp.Status == http.StatusNoContent, oldValue, otherState)
 	}},
 	{"PUT below /v1", plainFamilies, overlappingQuorum, nothing, survivorsOf("PUT", "{}")},

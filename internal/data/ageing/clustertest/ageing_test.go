@@ -248,19 +248,14 @@ func TestReadsWithoutContext(t *testing.T) {
 		for _, query := range []string{"?", "?format=json&"} {
 			check(200, keys+"one"+query)
 			check(304, keys+"one"+query, "If-None-Match", "*")
+			check(409, keys+"two"+query)
 			check(404, keys+"deleted"+query)
 			check(404, keys+"missing"+query)
 			check(200, "/v1/types/consistent/buckets/b/keys/k"+query)
 		}
-		check(409, keys+"two?")
-		check(200, keys+"two?format=json&")
 		nodetest.WantContains(t, m.Want(409, "GET", keys+"two?include_context=false", ""), "To get the context")
 
 		m.Want(400, "GET", keys+"one?include_context=maybe", "")
-		for _, value := range []string{"false", "maybe"} {
-			if m.Want(200, "GET", "/buckets/b/keys/one?include_context="+value, "").Header.Get("X-Riak-Vclock") == "" {
-				t.Error("the Riak-compatible API must ignore include_context")
-			}
-		}
+		m.Want(400, "GET", "/buckets/b/keys/one?include_context=false", "")
 	})
 }

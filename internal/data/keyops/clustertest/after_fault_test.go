@@ -59,7 +59,7 @@ func TestAllReplicasServeSoonAfterAPause(t *testing.T) {
 		countFailures := func(method, query string) int {
 			failures := make(chan struct{}, 32)
 			together(cap(failures), func(i int) {
-				resp, err := nodes[0].Request(method, fmt.Sprint(v1Key, i, query), "")
+				resp, err := nodes[0].Request(method, fmt.Sprint(v1Key, i, query), "", nodetest.AsText...)
 				if err != nil || resp.Status >= 500 {
 					failures <- struct{}{}
 				}

@@ -1,11 +1,9 @@
 package clustertest
 
 import (
-	"errors"
 	"net/http"
 	"testing"
 
-	"cartwheel/client"
 	"cartwheel/internal/testkit/nodetest"
 )
 
@@ -16,31 +14,20 @@ func TestConditionalWriteWithETagOfSiblings(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		nodes[0].SetProps(http.StatusNoContent, "sets", `{"resolve":"union"}`)
-		c, err := client.New(client.Config{Endpoints: []string{"http://" + nodes[0].Self().HTTP}, HTTPClient: &http.Client{Transport: env.HTTP.Transport}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		for _, resolve := range []string{"", client.ResolveSiblings, "lww"} {
-			key := client.Key{Bucket: "sets", Key: "k" + resolve}
-			put := func(body string, options client.PutOptions) error {
-				_, err := c.Put(t.Context(), key, client.Value{ContentType: "application/json", Body: []byte(body)}, options)
-				return err
+		for _, resolve := range []string{"default", "siblings", "lww"} {
+			path := "/buckets/sets/keys/" + resolve
+			nodes[0].Want(http.StatusNoContent, "PUT", path, `["a"]`, nodetest.AsJSON...)
+			nodes[0].Want(http.StatusNoContent, "PUT", path, `["b"]`, nodetest.AsJSON...)
+
+			status := http.StatusOK
+			if resolve == "siblings" {
+				status = http.StatusMultipleChoices
 			}
-			if err := errors.Join(put(`["a"]`, client.PutOptions{}), put(`["b"]`, client.PutOptions{})); err != nil {
-				t.Fatal(err)
-			}
-			read, err := c.Get(t.Context(), key, client.GetOptions{Resolve: resolve})
-			if err != nil {
-				t.Fatal(err)
-			}
-			guarded := client.PutOptions{Context: read.Context, Conditions: client.Conditions{IfMatch: read.ETag}}
-			if err := put(`["a","b","c"]`, guarded); err != nil {
-				t.Errorf("read with resolve=%q, tag %s, and no other write: %v", resolve, read.ETag, err)
-			}
-			if err := put(`["d"]`, guarded); !errors.Is(err, client.ErrPrecondition) {
-				t.Errorf("read with resolve=%q before another write: %v", resolve, err)
-			}
+			read := nodes[0].Want(status, "GET", path+"?resolve="+resolve, "").Header
+
+			guarded := nodetest.WithHeaders(nodetest.AsJSON, "X-Riak-Vclock", read.Get("X-Riak-Vclock"), "If-Match", read.Get("ETag"))
+			nodes[0].Want(http.StatusNoContent, "PUT", path, `["a","b","c"]`, guarded...)
+			nodes[0].Want(http.StatusPreconditionFailed, "PUT", path, `["d"]`, guarded...)
 		}
 	})
 }

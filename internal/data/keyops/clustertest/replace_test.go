@@ -14,7 +14,12 @@ const v1Key = "/v1/buckets/b/keys/k"
 // wantV1Values fails the test unless the replicas of v1Key together have exactly these values.
 func wantV1Values(t *testing.T, m *nodetest.Node, values ...string) {
 	t.Helper()
-	resp := m.Want(200, "GET", v1Key+"?format=json&r=all", "")
+	status := 200
+	if len(values) > 1 {
+		status = 409
+	}
+
+	resp := m.Want(status, "GET", v1Key+"?format=json&r=all", "")
 	for _, v := range values {
 		nodetest.WantContains(t, resp, `"value":"`+v+`"`)
 	}
@@ -159,20 +164,6 @@ func TestReplaceAfterAPartialRead(t *testing.T) {
 			env.Net.HealAll()
 			env.AwaitUp(nodes...)
 			wantV1Values(t, nodes[0], "first", "later")
-		},
-		"the retry has a condition": func(t *testing.T, env *nodetest.Env) {
-			nodes := env.InPreferenceOrder(env.StartCluster(4), "b", "k")
-			ifExists := nodetest.WithHeaders(retry, "If-Match", "*")
-			nodes[0].Want(204, "PUT", v1Key+"?pw=3", "old")
-			env.CutApart(nodes[:2], nodes[2:])
-			nodes[0].Want(204, "PUT", v1Key, "first", ifExists...)
-			nodes[2].Want(204, "PUT", v1Key, "later")
-			nodes[2].Want(204, "PUT", v1Key, "first", ifExists...)
-			env.Net.HealAll()
-			env.AwaitUp(nodes...)
-			wantV1Values(t, nodes[0], "first", "later")
-			nodes[0].Want(204, "PUT", v1Key+"?r=all", "last", "If-Match", "*")
-			wantV1Values(t, nodes[0], "last")
 		},
 		"the first attempt had no prefix": func(t *testing.T, env *nodetest.Env) {
 			m := env.StartCluster(1)[0]

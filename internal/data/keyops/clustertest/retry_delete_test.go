@@ -133,7 +133,6 @@ func TestClientDeletesOnce(t *testing.T) {
 			{"many", "plain", false, with(client.DeleteOptions{})},
 			{"many", "plain-restarted", true, with(client.DeleteOptions{})},
 			{"many", "named", false, with(client.DeleteOptions{RequestID: client.NewRequestID()})},
-			{"many", "guarded-restarted", true, with(client.DeleteOptions{Conditions: client.Conditions{IfMatch: "*"}})},
 			{"many", "batch", false, batch},
 			{"single", "plain", false, with(client.DeleteOptions{})},
 			{"single", "batch", false, batch},

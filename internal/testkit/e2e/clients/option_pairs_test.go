@@ -55,6 +55,8 @@ var goRefusals = []struct{ when, reason string }{
 	{"IfVersion IfAbsent", "cannot be combined"},
 	{"IfVersion|IfAbsent IfMatch|IfNoneMatch", "cannot be combined"},
 	{"IfVersion|IfAbsent default", "requires a consistent bucket type"},
+	{"IfMatch|IfNoneMatch|IfModifiedSince|IfUnmodifiedSince default put|delete", "requires a consistent bucket type"},
+	{"IfModifiedSince Replace", "not a condition for writes"},
 	{"IfAbsent get|delete", "not found"},
 	{"IfUnmodifiedSince consistent put|delete", "a date does not identify a version"},
 	{"Replace ReturnBody", "cannot be combined"},
@@ -235,7 +237,7 @@ func (p optionPair) run(t *testing.T, c, witness *client.Client, operation strin
 		got, err = c.Get(ctx, key, withOptions(client.GetOptions{}, p, current))
 	case "put":
 		_, err = c.Put(ctx, key, textValue("new"), withOptions(client.PutOptions{}, p, current))
-		replaces := p.has("Context") || p.has("Replace") || p.has("IfMatch") || key.Type == "consistent"
+		replaces := p.has("Context") || p.has("Replace") || key.Type == "consistent"
 		if replaces {
 			want = ""
 		}

@@ -53,7 +53,12 @@ type request struct {
 }
 
 func (r request) send(n *e2e.Node) ([]byte, error) {
-	url := "http://" + n.HTTP + "/v1/buckets/" + bucket + "/keys" + r.path
+	prefix := "/v1"
+	if r.ifAbsent {
+		prefix = "" // Only Riak's paths accept a condition in an ordinary bucket.
+	}
+
+	url := "http://" + n.HTTP + prefix + "/buckets/" + bucket + "/keys" + r.path
 	req, err := http.NewRequest(r.method, url, bytes.NewReader(r.body))
 	if err != nil {
 		return nil, err

@@ -75,8 +75,8 @@ func TestClientsBehindCachingProxy(t *testing.T) {
 			}
 			s.runStep(e2e.Step{Commands: "cartwheel put command k 4 --replace"})
 			again := sendRequest(t, "GET", addr, path, "")
-			if mode == "off" && again.body != "3" {
-				t.Errorf("the proxy has not cached a plain value: %d %s", again.status, again.body)
+			if mode == "off" && again.body != "4" {
+				t.Errorf("the proxy has cached a plain value: %d %s", again.status, again.body)
 			}
 			if mode == "require" && again.status != 401 {
 				t.Errorf("a read without a token returns %d %s", again.status, again.body)
@@ -92,10 +92,9 @@ func TestClientsBehindCachingProxy(t *testing.T) {
 }
 
 // startCachedNode starts a node behind an nginx that caches every status, and returns a shell that uses that proxy.
-func startCachedNode(t *testing.T, mode string, flags ...string) (s *deployment, n *e2e.Node, addr string) {
+func startCachedNode(t *testing.T, mode string) (s *deployment, n *e2e.Node, addr string) {
 	s = &deployment{t: t, dir: t.TempDir(), env: map[string]string{"ROOT": lab.Root, "CARTWHEEL_TOKEN": ""}}
 	n = lab.NewNode(t, "a", t.TempDir(), "--partitions=16", "--allow-host=carts.example")
-	n.Args = append(n.Args, flags...)
 	if mode == "require" {
 		s.runStep(e2e.Step{Commands: "cartwheel token add admin --role admin --tokens tokens.yaml >admin.token"})
 		token, err := os.ReadFile(filepath.Join(s.dir, "admin.token"))
@@ -166,17 +165,14 @@ func runGoCacheRound(t *testing.T, s *deployment, round int) {
 func TestSessionBehindCachingProxy(t *testing.T) {
 	t.Parallel()
 	e2e.RequireTools(t, "nginx")
-	_, _, addr := startCachedNode(t, "off", "--vary-session")
+	_, _, addr := startCachedNode(t, "off")
 
 	const session = "X-Cartwheel-Session"
 	sendRequest(t, "PUT", addr, "/v1/buckets/b/keys/existing", "old")
 	for _, path := range []string{"/buckets/b/keys/existing", "/buckets/b/keys/missing"} {
-		cached := sendRequest(t, "GET", addr, path, "")
+		sendRequest(t, "GET", addr, path, "")
 		written := sendRequest(t, "PUT", addr, "/v1"+path, "new", session, "new")
 
-		if got := sendRequest(t, "GET", addr, path, ""); got.body != cached.body {
-			t.Errorf("the proxy has not cached %s: %d %s", path, got.status, got.body)
-		}
 		if got := sendRequest(t, "GET", addr, path, "", session, written.header.Get(session)); got.body != "new" {
 			t.Errorf("the session misses its own write to %s: %d %s", path, got.status, got.body)
 		}

@@ -48,9 +48,7 @@ class Riak:
         self.connection.request(method, path, body, headers)
         response = self.connection.getresponse()
         warning = response.headers.get('X-Cartwheel-Warning')
-        if method != 'GET' and warning and any(name.startswith('If-') for name in headers):
-            check('warning about the conditional %s %s' % (method, path), 'not atomic' in warning, True)
-        elif warning:
+        if warning:
             check('warning about %s %s' % (method, path), warning, None)
         return response.status, response.headers, response.read()
 
