@@ -17,7 +17,7 @@ e2e=internal/testkit/e2e
 
 # "make test" leaves these directories to "make check". Some of the tools start, pause and kill child processes in real
 # time. The others test only development tools, or take long to compile or to run.
-only_in_check='internal/tools/(bulk|chaos|check|devcluster|recordfile)|internal/cli/([a-z]+cmd|connect)$'
+only_in_check='internal/tools/(chaos|check|devcluster|recordfile)|internal/cli/([a-z]+cmd|connect)$'
 only_in_check+='|devtools/|testkit/(formattest|memnet|nodebench|sizebench|scale|slowlinks)'
 only_in_check+='|(rebalance|coverage|feed|ageing|batch)/clustertest'
 

@@ -283,6 +283,46 @@ func TestIngestFollowsRulesThatChangeMeanwhile(t *testing.T) {
 	})
 }
 
+// twoIndexRules is wordRules with a second index, which has the name of each record.
+type twoIndexRules struct{ wordRules }
+
+const nameIndex = wordIndex + 1
+
+func (twoIndexRules) Indexes() []IndexID { return []IndexID{wordIndex, nameIndex} }
+
+func (r twoIndexRules) Entries(name string, o vclock.Object) []IndexEntry {
+	return append(r.wordRules.Entries(name, o), IndexEntry{Index: nameIndex, Key: name})
+}
+
+// The build of the second index ends before the records are installed, so it cannot add their entries.
+func TestIndexThatIsAddedDuringAnIngestionHasItsRecords(t *testing.T) {
+	ingestTest(t, func(t *testing.T) {
+		s := maintainDerived(t, mustOpen(t, ingestConfig(t.TempDir())))
+		mustPut(t, s, key("earlier"), blindWrite("v"))
+		s.cfg.BeforeInstall = func() {
+			s.SetIndexer(twoIndexRules{})
+			err := s.SyncDerived()
+			from, _ := s.IndexState(nameIndex)
+			if err := errors.Join(err, s.AddIndexEntries(nameIndex, from, nil, IndexState{Ready: true})); err != nil {
+				t.Error(err)
+			}
+		}
+
+		copies := numberedCopies(0, 1, "word")
+		mustIngest(t, s, copies)
+
+		var indexed []string
+		err := s.ScanIndex(nameIndex, "", "", func(key []byte, _ IndexReader) bool {
+			indexed = append(indexed, string(key))
+			return true
+		})
+		if err != nil || !slices.Equal(indexed, namesOf(copies)) {
+			t.Errorf("the second index has %q; error: %v", indexed, err)
+		}
+		wantEntries(t, s, namesOf(copies)...)
+	})
+}
+
 func TestCloseWaitsForAnIngestion(t *testing.T) {
 	ingestTest(t, func(t *testing.T) {
 		var reserved trigger

@@ -166,6 +166,33 @@ func TestOtherWritesDoNotHideAHungRead(t *testing.T) {
 	})
 }
 
+func TestOtherColdReadsDoNotHideAHungRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := make(chan struct{})
+		h := defaultHooks()
+		h.hasColdReads = true
+		h.lookup = func(k Key) {
+			if k == key("hung") {
+				<-disk
+			}
+		}
+		s := &coldStore{Store: mustOpenHooked(t, smallConfig(t.TempDir()), h)}
+		result := s.startPut("hung", nil)
+
+		var otherErr error
+		for i := range 4 {
+			time.Sleep(s.cfg.CommitTimeout / 2)
+			otherErr = <-s.startPut(fmt.Sprint("cold", i), nil)
+		}
+		close(disk)
+
+		if hungErr := <-result; !errors.Is(hungErr, ErrHung) || !errors.Is(otherErr, ErrHung) {
+			t.Errorf("the hung write returned %v and the last other write %v, want ErrHung", hungErr, otherErr)
+		}
+		checkResumes(t, s.Store)
+	})
+}
+
 func TestLongQueueOfColdWritesIsNotAHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		loadedAt := map[Key]time.Time{}

@@ -41,6 +41,7 @@ func writeLongBackup(t *testing.T) (path string) {
 type fakeTarget struct {
 	cluster    string
 	isOld      bool // the node accepts only one block in a page
+	hasDeleted bool // the keys that the node lacks have tombstones, so a restore revives them
 	failAfter  int  // if positive, the node rejects every page once it has this many blocks
 	mu         sync.Mutex
 	has        map[string]bool
@@ -61,6 +62,9 @@ func (n *fakeTarget) RoundTrip(r *http.Request) (*http.Response, error) {
 	report := backup.Report{Counts: map[backup.Outcome]int64{}, Cluster: n.cluster, MaxPageBytes: archive.MaxPageBytes}
 	for _, b := range page.Blocks {
 		outcome := backup.Restored
+		if n.hasDeleted {
+			outcome = backup.Revived
+		}
 		if n.has[string(b.Packed)] {
 			outcome = backup.Unchanged
 		}
@@ -142,6 +146,34 @@ func testRepeatedRestore(t *testing.T) {
 	}
 }
 
+func TestRepeatedReviveNoticesThatTheKeysWereDeletedAgain(t *testing.T) {
+	path := writeLongBackup(t)
+	target := &fakeTarget{cluster: "c", hasDeleted: true, has: map[string]bool{}}
+	j := newJob(target)
+	j.StateDir = t.TempDir()
+	j.Revive = true
+	saveHalfwayPosition(t, j, path, target.cluster)
+
+	if err := j.Restore(t.Context(), path); err != nil || len(target.has) != savedBlocks {
+		t.Errorf("the cluster has %d of %d blocks: %v", len(target.has), savedBlocks, err)
+	}
+}
+
+// saveHalfwayPosition writes the file that an interrupted restore of a backup leaves, and returns its path.
+func saveHalfwayPosition(t *testing.T, j *Job, backupPath, cluster string) string {
+	t.Helper()
+	_, files, _, err := j.verifyAll(t.Context(), backupPath)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	path := j.positionPath(files, backup.Report{Cluster: cluster})
+	if err := writePosition(path, savedBlocks/2); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
 // If this restore were killed after its first block, the next one would find that sample in the
 // cluster, and would trust the old position.
 func TestRefutedPositionIsDeletedBeforeAnythingIsRestored(t *testing.T) {
@@ -149,15 +181,7 @@ func TestRefutedPositionIsDeletedBeforeAnythingIsRestored(t *testing.T) {
 	target := &fakeTarget{cluster: "c", has: map[string]bool{}}
 	j := newJob(target)
 	j.StateDir = t.TempDir()
-
-	_, files, _, err := j.verifyAll(t.Context(), path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	positionPath := j.positionPath(files, backup.Report{Cluster: target.cluster})
-	if err := writePosition(positionPath, savedBlocks/2); err != nil {
-		t.Fatal(err)
-	}
+	positionPath := saveHalfwayPosition(t, j, path, target.cluster)
 
 	target.onStore = sync.OnceFunc(func() {
 		if text, err := os.ReadFile(positionPath); err == nil {

@@ -3,7 +3,6 @@ package bulk
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"path"
 	"strings"
 	"testing"
@@ -62,7 +61,7 @@ func TestImportIsNotVerifiedWithTooFewKeys(t *testing.T) {
 // which remembers the earlier request ids.
 func TestReplaceUsesNewRequestIDs(t *testing.T) {
 	requestIDs := make(chan string, 3)
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := startServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Cartwheel-Receipt", "n=3")
 		if r.Method == http.MethodGet {
 			http.Error(w, "not found", http.StatusNotFound)
@@ -71,7 +70,6 @@ func TestReplaceUsesNewRequestIDs(t *testing.T) {
 		requestIDs <- r.Header.Get("X-Cartwheel-Request-Id")
 		w.WriteHeader(http.StatusNoContent)
 	}))
-	defer srv.Close()
 	to, err := client.New(client.Config{Endpoints: []string{srv.URL}, Retries: -1})
 	if err != nil {
 		t.Fatal(err)
@@ -93,7 +91,7 @@ func TestReplaceUsesNewRequestIDs(t *testing.T) {
 // Riak sends the metadata of Protocol Buffers clients as headers without a prefix. A proxy's
 // headers, which are in every response, are not metadata.
 func TestImportKeepsMetadataWithoutAPrefix(t *testing.T) {
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := startServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
 		h.Set("X-Request-Id", r.URL.Path)
 		if r.URL.Path == "/ping" {
@@ -122,7 +120,6 @@ func TestImportKeepsMetadataWithoutAPrefix(t *testing.T) {
 			fmt.Fprint(w, "\r\n--B--\r\n")
 		}
 	}))
-	defer srv.Close()
 	from, err := NewRiak(srv.URL)
 	if err != nil {
 		t.Fatal(err)
@@ -146,7 +143,7 @@ func TestImportKeepsMetadataWithoutAPrefix(t *testing.T) {
 
 // Riak returns 404 for a quorum read as soon as two of three replicas lack the key.
 func TestImportFindsAKeyThatOneReplicaHas(t *testing.T) {
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := startServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h, readsOne := w.Header(), r.FormValue("r") == "1" && r.FormValue("notfound_ok") == "false" && r.FormValue("pr") == "0"
 		h.Set("Server", "MochiWeb/1.1 WebMachine/1.10.9")
 		if r.Header.Get("X-Riak-URL-Encoding") != "on" {
@@ -166,7 +163,6 @@ func TestImportFindsAKeyThatOneReplicaHas(t *testing.T) {
 			fmt.Fprint(w, "value")
 		}
 	}))
-	defer srv.Close()
 	from, err := NewRiak(srv.URL)
 	if err != nil {
 		t.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,7 +18,7 @@ func TestImportRaisesTheLimitOnce(t *testing.T) {
 	for name, hasOlderMember := range map[string]bool{"a late property": false, "an older member": true} {
 		t.Run(name, func(t *testing.T) {
 			var raises, puts atomic.Int64
-			srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			srv := startServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				_, _ = io.Copy(io.Discard, r.Body)
 				w.Header().Set("X-Cartwheel-Receipt", "n=3")
 				isRaise := strings.HasSuffix(r.URL.Path, "/props")
@@ -35,7 +34,6 @@ func TestImportRaisesTheLimitOnce(t *testing.T) {
 					w.WriteHeader(http.StatusNoContent)
 				}
 			}))
-			defer srv.Close()
 			to, err := client.New(client.Config{Endpoints: []string{srv.URL}, Retries: -1, Timeout: time.Minute})
 			if err != nil {
 				t.Fatal(err)

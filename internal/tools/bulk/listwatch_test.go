@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -90,7 +89,7 @@ func TestListWatch(t *testing.T) {
 // In a large cluster, only few keys have a primary on the node that is down.
 func TestOutageIsFoundInFewKeys(t *testing.T) {
 	for status, isOutage := range map[int]bool{404: false, 403: false, 429: false, 500: false, 502: true, 503: true} {
-		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		srv := startServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Server", "WebMachine")
 			if strings.HasSuffix(r.URL.Path, "99") && r.FormValue("pr") == "all" {
 				w.WriteHeader(status)
@@ -98,7 +97,6 @@ func TestOutageIsFoundInFewKeys(t *testing.T) {
 			}
 			http.Error(w, "not found", http.StatusNotFound)
 		}))
-		t.Cleanup(srv.Close)
 		from, err := NewRiak(srv.URL)
 		if err != nil {
 			t.Fatal(err)

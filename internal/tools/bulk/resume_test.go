@@ -174,6 +174,33 @@ func TestResumeAfterACorrectionStoresNothingTwice(t *testing.T) {
 	})
 }
 
+// A token can expire during a load. The denied records are valid, so a load with a new token must store them.
+func TestResumedLoadStoresTheDeniedRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const input = `{"key":"a","value":"1"}` + "\n" + `{"key":"b","value":"2"}` + "\n"
+		bucket := newFakeBucket(1)
+		denied := newResumingLoader(bucket, false, ResumePoint{})
+		denied.store = func(_ context.Context, items []*loadItem) {
+			for _, i := range items {
+				i.err = client.ErrUnauthenticated
+			}
+		}
+		if err := denied.Run(t.Context(), newTestReader(t, strings.NewReader(input))); !client.Denied(err) {
+			t.Fatalf("the load has ended with %v", err)
+		}
+
+		point, _, _ := denied.ResumePoint()
+		resumed := newResumingLoader(bucket, false, point)
+		if err := resumed.Run(t.Context(), newTestReader(t, strings.NewReader(input))); err != nil {
+			t.Fatal(err)
+		}
+
+		if want := map[string]string{"a": "1", "b": "2"}; !maps.Equal(bucket.latest, want) || resumed.Progress().Failed > 0 {
+			t.Errorf("the bucket has %v after %+v", bucket.latest, resumed.Progress())
+		}
+	})
+}
+
 func TestMistypedPointIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const input = `{"key":"a","value":"1"}` + "\n" + `{"key":"b","value":"2"}` + "\n"

@@ -39,10 +39,9 @@ func TestRiakConnectionIsDroppedAfterDamage(t *testing.T) {
 }
 
 func TestRiakIsReadThroughAProxyThatClosesIdleConnections(t *testing.T) {
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := startServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, r.RequestURI+" "+r.Header.Get("Proxy-Authorization"))
 	}))
-	defer srv.Close()
 	via := &url.URL{Scheme: "http", Host: srv.Listener.Addr().String(), User: url.UserPassword("a", "b")}
 	transport := exactTransport{proxy: via, idle: make(chan *riakConn, 1)}
 	defer transport.closeIdle()
@@ -67,8 +66,7 @@ func withIdleConn(responses string) *exactTransport {
 }
 
 func TestRiakRequestGetsItsOwnResponse(t *testing.T) {
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "new") }))
-	defer srv.Close()
+	srv := startServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "new") }))
 	const final = "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nold"
 	const interim = "HTTP/1.1 102 Processing\r\n\r\n"
 

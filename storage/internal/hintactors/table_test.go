@@ -36,11 +36,13 @@ func TestNewActorsDisplaceOldOnes(t *testing.T) {
 }
 
 func TestSomeActorsAreNotRemembered(t *testing.T) {
-	state := vclock.Write{ContentType: crdt.Counter.ContentType()}
-	for name, hint := range map[string]vclock.Record{
-		"a data type":    vclock.Record{}.Put(state, vclock.NewActors(testRun)),
-		"an earlier run": vclock.Record{}.Put(vclock.Write{}, vclock.NewActors(testRun+1)),
-	} {
+	hints := map[string]vclock.Record{"an earlier run": vclock.Record{}.Put(vclock.Write{}, vclock.NewActors(testRun+1))}
+	for _, dataType := range []crdt.Type{crdt.Counter, crdt.Set, crdt.GSet, crdt.Map, crdt.HLL} {
+		state := vclock.Write{ContentType: dataType.ContentType()}
+		hints[state.ContentType] = vclock.Record{}.Put(state, vclock.NewActors(testRun))
+	}
+
+	for name, hint := range hints {
 		var table Table
 		table.Remember(hint, testRun)
 		if isContinued(&table, hint) {
