@@ -48,6 +48,8 @@ func (s *apiNode) requestPathSamples() []metric.Sample {
 		metric.Counter("storage_commits_total", "Database commits. With --durability fsync, each commit syncs to disk.", float64(st.Transactions)),
 		metric.Counter("storage_commit_seconds_total", "Total time spent in database commits.", st.CommitTime.Seconds()),
 		metric.Counter("storage_writes_total", "Puts and merges that reached the store.", float64(st.Puts+st.Merges)),
+		metric.Counter("storage_ingested_records_total", "Copied or restored records that the store wrote directly as tables.",
+			float64(st.Ingested)),
 		metric.Counter("storage_reads_total", "Reads of records and digests that reached the store.", float64(st.Gets)),
 		metric.Counter("storage_lookups_total", "Database lookups for reads and writes whose record was not in the cache.", float64(st.Lookups)),
 		metric.Counter("storage_lookup_seconds_total", "Total time spent in database lookups.", st.LookupTime.Seconds()),

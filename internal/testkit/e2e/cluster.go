@@ -151,6 +151,16 @@ func (n *Node) Metrics(tb testing.TB, names ...string) (values []float64) {
 	return values
 }
 
+// ExpectIngested checks that the node's process has written at least so many records as tables. A
+// copy succeeds just as well with merges, so its other checks cannot tell which path it has tested.
+func (n *Node) ExpectIngested(tb testing.TB, records int) {
+	tb.Helper()
+	canIngest := n.Metric(tb, "cartwheel_storage_unpatched") == 0
+	if got := n.Metric(tb, "cartwheel_storage_ingested_records_total"); canIngest && got < float64(records) {
+		tb.Errorf("%s has ingested %v records, want at least %d", n.Name, got, records)
+	}
+}
+
 func (n *Node) parseMetric(tb testing.TB, page, name string) float64 {
 	tb.Helper()
 	for line := range strings.Lines(page) {

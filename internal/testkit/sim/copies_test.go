@@ -46,9 +46,9 @@ func reportCopies(t *testing.T, counts map[string]int) {
 		return // A plain build merges all copies.
 	}
 
-	var required []string
+	required := []string{countIngested}
 	if counts[countCopyPhases] >= 3 {
-		required = append(required, countIngested, countRacedWrites)
+		required = append(required, countRacedWrites)
 	}
 	if counts[countCopyPhases] >= 100 {
 		for _, fault := range copyFaults {

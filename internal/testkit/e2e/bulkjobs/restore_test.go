@@ -2,7 +2,6 @@ package bulkjobs
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 	"regexp"
@@ -27,7 +26,7 @@ func TestInterruptedRestore(t *testing.T) {
 	reference := startCluster(t)
 	_, traffic := reference.runUninterrupted(t, "restore", backup)
 	reference.expectRecords(t, records, keys)
-	reference.expectTables(t, keys)
+	reference.nodes[0].ExpectIngested(t, keys/2)
 	reference.kill()
 
 	forEachTrial(t, allFaults, func(t *testing.T, tr trial) {
@@ -49,22 +48,6 @@ func TestInterruptedRestore(t *testing.T) {
 		if left := c.savedPositions(t); len(left) > 0 {
 			t.Errorf("the finished restore has left the positions %q", left)
 		}
-	})
-}
-
-// expectTables checks that a restore has written tables. Merged records would still be in the memtable.
-func (c *cluster) expectTables(t *testing.T, keys float64) {
-	t.Helper()
-	n := c.nodes[0]
-	if canIngest := n.Metric(t, "cartwheel_storage_unpatched") == 0; !canIngest {
-		return
-	}
-
-	e2e.Eventually(t, e2e.ShortTimeout, "the restored records are in tables", func() error {
-		if size := n.Metric(t, "cartwheel_storage_table_bytes"); size < keys*e2e.ValueBytes/2 {
-			return fmt.Errorf("the tables have %v bytes", size)
-		}
-		return nil
 	})
 }
 

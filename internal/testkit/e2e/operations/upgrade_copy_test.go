@@ -38,15 +38,7 @@ func TestCopiesWithLatestRelease(t *testing.T) {
 		e2e.ExpectReplicasInSync(t, to, records.Bucket, count, records.Key)
 	}
 	awaitCopy(newer, count)
-
-	// Merged records would still be in the memtable.
-	canIngest := newer.Metric(t, "cartwheel_storage_unpatched") == 0
-	e2e.Eventually(t, e2e.ShortTimeout, "the copy is in tables", func() error {
-		if size := newer.Metric(t, "cartwheel_storage_table_bytes"); canIngest && size < count*e2e.ValueBytes/2 {
-			return fmt.Errorf("the tables have %v bytes", size)
-		}
-		return nil
-	})
+	newer.ExpectIngested(t, count/2)
 
 	older.Stop(t, syscall.SIGTERM)
 	older.Wipe(t)
