@@ -80,3 +80,25 @@ func TestShutdownDoesNotWaitForGatheredObjects(t *testing.T) {
 		}
 	})
 }
+
+// No further call fails in this case, so only the discarded objects show that the repair is incomplete.
+func TestShutdownAfterTheLastPageFailsTheSession(t *testing.T) {
+	withCopyPair(t, 0, func(t *testing.T, p copyPair) {
+		ctx, shutDown := context.WithCancel(t.Context())
+		defer shutDown()
+
+		m := p.lacking.manager()
+		m.recovery.setLost(0)
+		gathered := 0
+		m.cfg.Throttle = &hookedThrottle{onMove: func(objects int) error {
+			if gathered += objects; gathered == copiedKeys {
+				shutDown()
+			}
+			return nil
+		}}
+
+		if err := m.Exchange(ctx, p.full.uuid); !errors.Is(err, context.Canceled) || !m.IsRecovering(0) {
+			t.Errorf("the session returns %v, and the partition is recovering: %t", err, m.IsRecovering(0))
+		}
+	})
+}

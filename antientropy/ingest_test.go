@@ -55,6 +55,14 @@ func (m *movedThrottle) Move(ctx context.Context, n int) error {
 	return ctx.Err()
 }
 
+// hookedThrottle lets a test decide the result of each wait for a transfer.
+type hookedThrottle struct {
+	testThrottle
+	onMove func(objects int) error
+}
+
+func (h *hookedThrottle) Move(_ context.Context, n int) error { return h.onMove(n) }
+
 // copyPair is two owners of one partition. full has copiedKeys keys, which make several pages.
 type copyPair struct {
 	*fakeCluster
@@ -147,6 +155,16 @@ func TestFailedIngestProvesNothing(t *testing.T) {
 	for name, fail := range map[string]func(copyPair){
 		"the ingestion": func(p copyPair) { p.store.err = errors.New("the disk has failed") },
 		"a merge":       func(p copyPair) { p.store.refuseKey(nameOf("b", 10)) },
+		"each ingestion of a full table": func(p copyPair) {
+			p.lacking.manager().cfg.IngestBytes = 1
+			p.store.err = errors.New("the disk has failed")
+		},
+		"each merge": func(p copyPair) {
+			p.store.failMerge = func(string) error { return errors.New("the disk has failed") }
+		},
+		"the throttle": func(p copyPair) {
+			p.lacking.manager().cfg.Throttle = &hookedThrottle{onMove: func(int) error { return context.DeadlineExceeded }}
+		},
 	} {
 		withCopyPair(t, 0, func(t *testing.T, p copyPair) {
 			fail(p)

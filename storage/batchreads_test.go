@@ -51,13 +51,15 @@ func TestConcurrentlyReadRecordExpiresWithItsBatch(t *testing.T) {
 			pending.Done()
 		}})
 	}
-	// The callback runs on the committer, which therefore receives all these operations at once.
+	// The callback runs on the committer, which therefore receives all these operations at once. They are
+	// exactly one round for two workers, so the last one is read together with the first, and not again.
+	const operations, fullBatches = 2 * maxReadsPerWorker, 3
 	submit("start", "v", func(vclock.Object) {
 		submit("k", "first", nil)
-		for i := range 2 * recordsPerWorker {
+		for i := range operations - fullBatches - 2 {
 			submit(fmt.Sprint("small", i), "v", nil)
 		}
-		for i := range 3 {
+		for i := range fullBatches {
 			submit(fmt.Sprint("fills a batch", i), repeated(int(s.db.Limits.TxnBytes), "v"), nil)
 		}
 		submit("k", "second", nil)

@@ -1,11 +1,13 @@
 package storage
 
 import (
+	"errors"
 	"math"
 	"testing"
 	"time"
 
 	"cartwheel/internal/data/crdt"
+	"cartwheel/storage/internal/codec"
 	"cartwheel/vclock"
 )
 
@@ -137,4 +139,39 @@ func TestCancelDuplicatesLeavesOtherRecordsAlone(t *testing.T) {
 			t.Errorf("the %s record has changed", k.Name)
 		}
 	}
+}
+
+// The hint was delivered and deleted during the comparison. A merge would bring it back.
+func TestCancelDuplicatesCreatesNoRecordAfterARollback(t *testing.T) {
+	s := openForUpdates(t)
+	k := hint("owner", "k")
+	mustUpdate(t, s, k, increment(1000, 1))
+	later := withForgottenIncrements(t, s, k)
+	later.Clock = later.Clock.Join(vclock.Clock{{Actor: vclock.Actor{Run: s.actors.Last().Run, Epoch: 100}, Counter: 1}})
+	dropIfPresent(t, s, k)
+
+	if after := mustCancelDuplicates(t, s, k, later); !after.Missing() {
+		t.Error("the hint is back")
+	}
+}
+
+func TestOnlyABusyCounterHasForgottenIncrements(t *testing.T) {
+	s := openForUpdates(t)
+	k := hint("owner", "k")
+	expect := func(want bool, wantErr error) {
+		t.Helper()
+		if got, err := s.HasForgottenIncrements(k); got != want || !errors.Is(err, wantErr) {
+			t.Errorf("got %t and the error %v, want %t and %v", got, err, want, wantErr)
+		}
+	}
+
+	mustUpdate(t, s, k, increment(1000, 1))
+	expect(false, nil)
+
+	displaceFromLedger(t, s, k)
+	expect(true, nil)
+
+	flipBit(t, s, codec.RecordKey(k))
+	s.cache.clear()
+	expect(false, ErrCorrupt)
 }

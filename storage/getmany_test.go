@@ -1,11 +1,15 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
+	"cartwheel/storage/internal/codec"
 	"cartwheel/vclock"
 )
 
@@ -73,6 +77,58 @@ func TestGetManyIsBoundedAndCachesNothing(t *testing.T) {
 	for _, k := range keys {
 		if _, isCached := s.GetCached(k); isCached {
 			t.Fatalf("%s is cached", k.Name)
+		}
+	}
+}
+
+// neighbours stores count keys of one partition. GetMany looks up one key, and walks to ten.
+func neighbours(t *testing.T, s *Store, count int) (keys []Key) {
+	for i := range count {
+		keys = append(keys, key(copyName(i)))
+		mergeUncached(t, s, keys[i], vclock.Write{Value: []byte("v")})
+	}
+	return keys
+}
+
+// A visit with the zero Object would claim that the key is missing.
+func TestGetManyReportsAndOmitsACorruptRecord(t *testing.T) {
+	for _, count := range []int{1, 10} {
+		var told corruptionReports
+		cfg := ingestConfig(t.TempDir())
+		told.observe(&cfg)
+		s := mustOpen(t, cfg)
+		keys := neighbours(t, s, count)
+		flipBit(t, s, codec.RecordKey(keys[0]))
+
+		got := getMany(t, s, keys, math.MaxInt64)
+		if _, wasVisited := got[0]; wasVisited || len(got) != count-1 {
+			t.Errorf("%d of %d keys were visited; the corrupt one: %t", len(got), count, wasVisited)
+		}
+		if !told.has(keys[0].Partition) {
+			t.Errorf("a read of %d keys has not reported the corruption", count)
+		}
+	}
+}
+
+func TestGetManyTakesNoUnreadableKeyForMissing(t *testing.T) {
+	for _, count := range []int{1, 10} {
+		var isFaulty atomic.Bool
+		h := defaultHooks()
+		h.Read = func() error { return errorIf(isFaulty.Load(), syscall.EIO) }
+		h.ReadFile = func(string, int64, int) error { return h.Read() } // The store confirms a fault with this read.
+		s := mustOpenHooked(t, ingestConfig(t.TempDir()), h)
+		keys := neighbours(t, s, count)
+		visit := func(i int, o vclock.Object) { t.Errorf("key %d of %d was visited with %v", i, count, o) }
+
+		isFaulty.Store(true)
+		if err := s.GetMany(keys, math.MaxInt64, visit); err == nil {
+			t.Errorf("a failed read of %d keys has returned no error", count)
+		}
+		isFaulty.Store(false)
+
+		mustClose(t, s)
+		if err := s.GetMany(keys, math.MaxInt64, visit); !errors.Is(err, ErrClosed) {
+			t.Errorf("a closed store has returned %v", err)
 		}
 	}
 }

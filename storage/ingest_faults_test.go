@@ -84,7 +84,7 @@ func TestFaultAtEachStepOfAnIngestion(t *testing.T) {
 	}
 
 	sample := longtest.SampleByName(t, cases, "power cut/table write/fsync", "power cut/MANIFEST/os",
-		"full disk/table write/os", "read error/reservation/os", "write error/MANIFEST/os",
+		"full disk/table write/os", "read error/reservation/os", "write error/table write/os", "write error/MANIFEST/os",
 		"hang/index commit/os", "hang/MANIFEST/os")
 	for _, name := range slices.Sorted(maps.Keys(sample)) {
 		t.Run(name, sample[name])
@@ -230,6 +230,7 @@ func (c *faultyCopy) errorFor(event string) error {
 func (c *faultyCopy) run() {
 	t := c.t
 	rest, err := c.s.Ingest(t.Context(), copiedPartition, c.copies)
+	synctest.Wait() // A flush that has failed measures the disk to find the cause, and must still see the fault.
 	c.isActive.Store(false)
 	time.Sleep(2*time.Minute + 5*engine.MonitorInterval)
 
@@ -239,6 +240,10 @@ func (c *faultyCopy) run() {
 	c.mu.Unlock()
 	if isStepLeft {
 		t.Fatalf("the ingestion has ended before the step; error: %v", err)
+	}
+
+	if err != nil && c.fault == "write error" && c.s.Failed() == nil {
+		t.Errorf("the store has not failed after the error %v", err)
 	}
 
 	// Only an error in a log or in the MANIFEST may outlast a full disk.
@@ -257,6 +262,11 @@ func (c *faultyCopy) run() {
 		}
 	}
 	c.check(c.s, stored, false)
+
+	// The observers have heard of the records that count as ingested, even if the caller has stopped waiting.
+	if c.s.Stats().Ingested > 0 {
+		expectCopies(t, c.s, c.copies[len(c.copies)-1:])
+	}
 
 	// The recorder cannot read a log that a start is deleting, and is no longer needed.
 	defer fsync.Observe(func(*os.File) error { return nil })()
@@ -319,6 +329,80 @@ func (c *faultyCopy) check(s *Store, stored []Copy, mayLoseWrites bool) {
 	_, changes := loggedChanges(t, s)
 	if !slices.ContainsFunc(changes, func(l LoggedChange) bool { return l.Name == copyName(0) }) {
 		t.Error("the change log lacks an ingested record")
+	}
+}
+
+// Without this search, the table would replace an existing record instead of being merged with it.
+func TestIngestStoresNothingIfTheSearchForExistingRecordsFails(t *testing.T) {
+	ingestTest(t, func(t *testing.T) {
+		var isFaulty atomic.Bool
+		h := defaultHooks()
+		h.Read = func() error { return errorIf(isFaulty.Load(), syscall.EIO) }
+		h.ReadFile = func(string, int64, int) error { return errorIf(isFaulty.Swap(false), syscall.EIO) } // Later reads succeed.
+		s := openFlushed(t, ingestConfig(t.TempDir()), h)
+		mustPut(t, s, key(copyName(0)), blindWrite("present"))
+
+		isFaulty.Store(true)
+		copies := numberedCopies(0, 1, "copy")
+		mustIngest(t, s, copies, namesOf(copies)...)
+
+		time.Sleep(time.Minute)
+		mustHaveValue(t, s, key(copyName(0)), "present")
+		expectNothingHeld(t, s)
+	})
+}
+
+func errorIf(isFaulty bool, err error) error {
+	if isFaulty {
+		return err
+	}
+	return nil
+}
+
+// Without this search, the store would report a copy as stored although a newer record hides it.
+func TestIngestStoresNothingIfTheSearchForNewWritesFails(t *testing.T) {
+	for name, c := range map[string]struct {
+		read    func() error
+		wantErr error
+	}{
+		"a read error": {read: func() error { return syscall.EIO }},
+		"a hang": {wantErr: ErrHung, read: func() error {
+			time.Sleep(2 * time.Minute)
+			return nil
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ingestTest(t, func(t *testing.T) {
+				var isFaulty atomic.Bool
+				h := defaultHooks()
+				h.Read = func() error {
+					if isFaulty.Load() {
+						return c.read()
+					}
+					return nil
+				}
+				h.ReadFile = func(string, int64, int) error { return h.Read() } // The store confirms a fault with this read.
+				s := maintainDerived(t, openFlushed(t, ingestConfig(t.TempDir()), h))
+				s.cfg.BeforeInstall = func() {
+					mustPut(t, s, key(copyName(0)), blindWrite("written"))
+					isFaulty.Store(true)
+				}
+
+				copies := numberedCopies(0, 1, "copy")
+				rest, err := s.Ingest(t.Context(), copiedPartition, copies)
+				isFaulty.Store(false)
+				if !errors.Is(err, c.wantErr) || err == nil && len(rest) != len(copies) {
+					t.Errorf("Ingest returned %q and the error %v", namesOf(rest), err)
+				}
+
+				time.Sleep(3 * time.Minute)
+				mustHaveValue(t, s, key(copyName(1)), "")
+				if _, changes := loggedChanges(t, s); len(changes) != 1 {
+					t.Errorf("the log has %+v, want only the write", changes)
+				}
+				expectNothingHeld(t, s)
+			})
+		})
 	}
 }
 

@@ -107,6 +107,9 @@ func TestIngestReturnsCopiesThatNeedAMerge(t *testing.T) {
 		chunked := writtenBy(99, repeated(s.db.Limits.Inline, "v"))
 		mustIngest(t, s, []Copy{{Name: "chunked", Object: chunked}}, "chunked")
 
+		tooLong := repeated(codec.MaxNameBytes+1, "n")
+		mustIngest(t, s, []Copy{{Name: tooLong, Object: ordinary}}, tooLong)
+
 		if _, err := s.Ingest(t.Context(), copiedPartition, []Copy{{Name: "a"}, {Name: "a"}}); err == nil {
 			t.Error("Ingest accepts a name twice")
 		}
@@ -226,6 +229,49 @@ func TestIngestHasABatchOfItsOwn(t *testing.T) {
 	})
 }
 
+// The staged write has found its key missing, so it would overwrite an ingested record.
+func TestIngestWaitsForAStagedRecord(t *testing.T) {
+	skipUnlessPatched(t, "ingest")
+	withBlockedFiles(t, func(t *testing.T, f *blockedFiles) {
+		f.s.cfg.MinIngestBytes = 1
+		f.s.db.FlushMemTable()
+		copies := numberedCopies(0, 1, "copy")
+
+		f.stage(copyName(0))
+		f.inFlight.Go(func() { mustIngest(t, f.s, copies, copyName(0)) })
+		f.expect()
+
+		f.release(nil)
+		f.inFlight.Wait()
+		expectCopies(t, f.s, copies[1:])
+	})
+}
+
+func TestIngestReturnsTheCopiesOfARangeThatStaysReserved(t *testing.T) {
+	ingestTest(t, func(t *testing.T) {
+		s := openFlushed(t, ingestConfig(t.TempDir()), defaultHooks())
+		copies := numberedCopies(0, 9, "v")
+		s.cfg.BeforeInstall = func() { mustIngest(t, s, copies[:2], namesOf(copies[:2])...) }
+
+		mustIngest(t, s, copies)
+		expectCopies(t, s, copies)
+		expectNothingHeld(t, s)
+	})
+}
+
+func TestFailedStoreLeavesAllCopiesToMerges(t *testing.T) {
+	ingestTest(t, func(t *testing.T) {
+		s := openFlushed(t, ingestConfig(t.TempDir()), defaultHooks())
+		s.markFailed(errors.New("a sync has failed"))
+
+		copies := numberedCopies(0, 1, "v")
+		mustIngest(t, s, copies, namesOf(copies)...)
+		if s.CanIngest() {
+			t.Error("the store still offers to ingest")
+		}
+	})
+}
+
 // The records have an old version, so they would appear in an iterator that is created later.
 func TestScanOmitsRecordsThatAreIngestedAfterBegan(t *testing.T) {
 	ingestTest(t, func(t *testing.T) {
@@ -320,6 +366,22 @@ func TestIndexThatIsAddedDuringAnIngestionHasItsRecords(t *testing.T) {
 			t.Errorf("the second index has %q; error: %v", indexed, err)
 		}
 		wantEntries(t, s, namesOf(copies)...)
+	})
+}
+
+func TestLastIndexCanBeRemovedDuringAnIngestion(t *testing.T) {
+	ingestTest(t, func(t *testing.T) {
+		s := maintainDerived(t, mustOpen(t, ingestConfig(t.TempDir())))
+		s.cfg.BeforeInstall = func() {
+			s.SetIndexer(nil)
+			if err := s.SyncDerived(); err != nil {
+				t.Error(err)
+			}
+		}
+
+		copies := numberedCopies(0, 1, "word")
+		mustIngest(t, s, copies)
+		expectCopies(t, s, copies)
 	})
 }
 

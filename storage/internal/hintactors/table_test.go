@@ -71,3 +71,31 @@ func TestOnlyALaterDotProvesARollback(t *testing.T) {
 		t.Error("the dot of a continued actor proves a rollback")
 	}
 }
+
+// The hint's own actor must assign the next dot, and another hint may still need the remembered one.
+func TestHintKeepsItsOwnActor(t *testing.T) {
+	var table Table
+	actors := vclock.NewActors(testRun)
+	delivered := vclock.Record{}.Put(vclock.Write{}, actors)
+	table.Remember(delivered, testRun)
+
+	hint := vclock.Record{}.Put(vclock.Write{}, actors)
+	if got := table.Continue(hint, delivered.Object.Clock, testRun); got.Actor != hint.Actor {
+		t.Errorf("the actor has changed from %v to %v", hint.Actor, got.Actor)
+	}
+	if !isContinued(&table, delivered) {
+		t.Error("the table has forgotten an actor that no hint has continued")
+	}
+}
+
+// A put with such a context would claim to supersede the dots that its client has not seen.
+func TestEarlierDotDoesNotContinueAnActor(t *testing.T) {
+	var table Table
+	actors := vclock.NewActors(testRun)
+	earlier := vclock.Record{}.Put(vclock.Write{}, actors)
+	table.Remember(earlier.Put(vclock.Write{}, actors), testRun)
+
+	if isContinued(&table, earlier) {
+		t.Error("the actor continues after its first dot, although it has assigned two")
+	}
+}
