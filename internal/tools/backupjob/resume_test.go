@@ -21,32 +21,33 @@ import (
 
 const savedBlocks = 40
 
-// writeLongBackup writes a backup with one key in each block.
-func writeLongBackup(t *testing.T) (path string) {
+// numberedBlocks returns savedBlocks different blocks with one key each.
+func numberedBlocks() (blocks []archive.Block) {
 	const zstdHeaderFor1000Bytes = "\x28\xb5\x2f\xfd\xa0\xe8\x03\x00\x00"
-	var blocks []archive.Block
 	for i := range savedBlocks {
 		blocks = append(blocks, archive.Block{Count: 1, Packed: fmt.Append([]byte(zstdHeaderFor1000Bytes), "block ", i)})
 	}
+	return blocks
+}
 
+// writeLongBackup writes the numbered blocks as one file.
+func writeLongBackup(t *testing.T) (path string) {
 	path = filepath.Join(t.TempDir(), "backup.cwb")
-	file, err := archive.Encode(archive.Header{Cluster: "source"}, blocks...)
-	if err != nil || os.WriteFile(path, file, 0o600) != nil {
-		t.Fatal("cannot write the backup: ", err)
-	}
+	writeArchive(t, path, archive.Header{Cluster: "source"}, numberedBlocks()...)
 	return path
 }
 
 // fakeTarget remembers the blocks that it has restored.
 type fakeTarget struct {
-	cluster    string
-	isOld      bool // the node accepts only one block in a page
-	hasDeleted bool // the keys that the node lacks have tombstones, so a restore revives them
-	failAfter  int  // if positive, the node rejects every page once it has this many blocks
-	mu         sync.Mutex
-	has        map[string]bool
-	sentBlocks int    // without dry runs
-	onStore    func() // if not nil, is called for each block that is stored
+	cluster     string
+	isOld       bool // the node accepts only one block in a page
+	hasDeleted  bool // the keys that the node lacks have tombstones, so a restore revives them
+	failAfter   int  // if positive, the node rejects every page once it has this many blocks
+	mu          sync.Mutex
+	has         map[string]bool
+	sentBlocks  int    // without dry runs
+	largestPage int    // in blocks
+	onStore     func() // if not nil, is called for each block that is stored
 }
 
 func (n *fakeTarget) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -60,6 +61,9 @@ func (n *fakeTarget) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	report := backup.Report{Counts: map[backup.Outcome]int64{}, Cluster: n.cluster, MaxPageBytes: archive.MaxPageBytes}
+	report.Keys = map[backup.Outcome][]string{}
+	n.largestPage = max(n.largestPage, len(page.Blocks))
+
 	for _, b := range page.Blocks {
 		outcome := backup.Restored
 		if n.hasDeleted {
@@ -69,6 +73,9 @@ func (n *fakeTarget) RoundTrip(r *http.Request) (*http.Response, error) {
 			outcome = backup.Unchanged
 		}
 		report.Counts[outcome]++
+		if outcome == backup.Revived {
+			report.Keys[outcome] = append(report.Keys[outcome], "/buckets/b/keys/k")
+		}
 
 		if r.URL.Query().Get("dry_run") != "true" {
 			n.has[string(b.Packed)] = true

@@ -157,14 +157,16 @@ func TestResumeAfterACorrectionStoresNothingTwice(t *testing.T) {
 		const input = `{"key":"a","value":"bad"}` + "\n" + `{"key":"b","value":"2"}` + "\n"
 		bucket := newFakeBucket(1)
 		first := newResumingLoader(bucket, false, ResumePoint{})
-		first.StopOnError = true
+		first.StopOnError, first.FileBytes = true, int64(len(input))
 		if err := first.Run(t.Context(), newTestReader(t, strings.NewReader(input))); err == nil {
 			t.Fatal("the load has not stopped")
 		}
 
 		point, _, _ := first.ResumePoint()
 		corrected := strings.NewReader(strings.Replace(input, "bad", "good", 1))
-		if err := newResumingLoader(bucket, false, point).Run(t.Context(), newTestReader(t, corrected)); err != nil {
+		resumed := newResumingLoader(bucket, false, point)
+		resumed.StopOnError, resumed.FileBytes = true, corrected.Size()
+		if err := resumed.Run(t.Context(), newTestReader(t, corrected)); err != nil {
 			t.Fatal(err)
 		}
 
@@ -174,29 +176,48 @@ func TestResumeAfterACorrectionStoresNothingTwice(t *testing.T) {
 	})
 }
 
-// A token can expire during a load. The denied records are valid, so a load with a new token must store them.
-func TestResumedLoadStoresTheDeniedRecords(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const input = `{"key":"a","value":"1"}` + "\n" + `{"key":"b","value":"2"}` + "\n"
-		bucket := newFakeBucket(1)
-		denied := newResumingLoader(bucket, false, ResumePoint{})
-		denied.store = func(_ context.Context, items []*loadItem) {
-			for _, i := range items {
-				i.err = client.ErrUnauthenticated
+// A token can expire during a load, and a cluster can be down. Such records are valid, so the resumed load must store them.
+func TestResumedLoadStoresTheDeniedAndUnavailableRecords(t *testing.T) {
+	for _, cause := range []error{client.ErrUnauthenticated, errClusterDown} {
+		synctest.Test(t, func(t *testing.T) {
+			const input = `{"key":"a","value":"1"}` + "\n" + `{"key":"b","value":"2"}` + "\n"
+			bucket := newFakeBucket(1)
+			failed := newResumingLoader(bucket, false, ResumePoint{})
+			failed.store = fakeStore(func(string) error { return cause })
+			if err := failed.Run(t.Context(), newTestReader(t, strings.NewReader(input))); failed.Progress().Failed == 0 {
+				t.Fatalf("%v: no record has failed, and the load has ended with %v", cause, err)
 			}
-		}
-		if err := denied.Run(t.Context(), newTestReader(t, strings.NewReader(input))); !client.Denied(err) {
-			t.Fatalf("the load has ended with %v", err)
+
+			point, _, _ := failed.ResumePoint()
+			resumed := newResumingLoader(bucket, false, point)
+			if err := resumed.Run(t.Context(), newTestReader(t, strings.NewReader(input))); err != nil {
+				t.Fatal(err)
+			}
+
+			if want := map[string]string{"a": "1", "b": "2"}; !maps.Equal(bucket.latest, want) || resumed.Progress().Failed > 0 {
+				t.Errorf("%v: the bucket has %v after %+v", cause, bucket.latest, resumed.Progress())
+			}
+		})
+	}
+}
+
+func TestResumeNoticesAnotherValueOfADataType(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		load := func(from ResumePoint, value int) (ResumePoint, error) {
+			l := &Loader{Explain: error.Error, Clients: 1, Resume: from, store: func(context.Context, []*loadItem) {}}
+			input := fmt.Sprintf(`{"key":"a","datatype":"counter","value":%d}`, value)
+			err := l.Run(t.Context(), newTestReader(t, strings.NewReader(input)))
+
+			point, _, _ := l.ResumePoint()
+			return point, err
 		}
 
-		point, _, _ := denied.ResumePoint()
-		resumed := newResumingLoader(bucket, false, point)
-		if err := resumed.Run(t.Context(), newTestReader(t, strings.NewReader(input))); err != nil {
+		point, err := load(ResumePoint{}, 1)
+		if err != nil {
 			t.Fatal(err)
 		}
-
-		if want := map[string]string{"a": "1", "b": "2"}; !maps.Equal(bucket.latest, want) || resumed.Progress().Failed > 0 {
-			t.Errorf("the bucket has %v after %+v", bucket.latest, resumed.Progress())
+		if _, err := load(point, 2); !errors.Is(err, ErrOtherLoad) {
+			t.Errorf("the load of another value has ended with %v", err)
 		}
 	})
 }

@@ -50,14 +50,12 @@ func (c *countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestRestoreIntoEmptyRangesKeepsEveryRule(t *testing.T) {
 	const keys = 20 * archive.MaxEntries
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := env.StartCluster(3, func(c *node.Config) { c.Partitions = 1 })
+		nodes := env.StartCluster(3, onePartition)
 		m := nodes[0]
 		m.SetProps(204, "b", `{"indexes":{"n_int":"/n"}}`)
 
 		deleted, written := numberedName(9000), numberedName(15000)
-		saved := vclock.Record{}.Put(vclock.Write{}, vclock.NewActors(1))
-		tombstone := saved.Put(vclock.Write{Context: saved.Object.Context(), Deleted: true, Time: 2}, vclock.NewActors(2)).Object
-		env.StoreObject(ring.Key{Bucket: "b", Key: deleted}, tombstone, nodes...)
+		storeTombstone(env, deleted, nodes...)
 		m.Put(written, "new")
 
 		j := m.BackupJob()
@@ -72,9 +70,12 @@ func TestRestoreIntoEmptyRangesKeepsEveryRule(t *testing.T) {
 			t.Errorf("20 blocks took %d requests", n)
 		}
 		for _, owner := range nodes {
-			if n := owner.Store.Stats().Ingested; storage.Patched() && n < keys/2 {
-				t.Errorf("%s has ingested only %d records", owner.Config.Name, n)
+			ingested := owner.Store.Stats().Ingested
+			if storage.Patched() && ingested < keys/2 {
+				t.Errorf("%s has ingested only %d records", owner.Config.Name, ingested)
 			}
+			nodetest.WantContains(t, owner.Want(200, "GET", "/metrics", ""), fmt.Sprintf("\ncartwheel_storage_ingested_records_total %d\n", ingested))
+
 			if n := len(nodetest.MergedObjects(owner)); n != keys {
 				t.Errorf("%s has %d records", owner.Config.Name, n)
 			}
@@ -155,10 +156,8 @@ func TestRestoreSeesADeletedKeyAtTheEndsOfARange(t *testing.T) {
 	const keys = 5
 	for _, deleted := range []int{0, keys - 1} {
 		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-			m := env.StartCluster(1, func(c *node.Config) { c.Partitions = 1 })[0]
-			saved := vclock.Record{}.Put(vclock.Write{}, vclock.NewActors(1))
-			tombstone := saved.Put(vclock.Write{Context: saved.Object.Context(), Deleted: true, Time: 2}, vclock.NewActors(2)).Object
-			env.StoreObject(ring.Key{Bucket: "b", Key: numberedName(deleted)}, tombstone, m)
+			m := env.StartCluster(1, onePartition)[0]
+			storeTombstone(env, numberedName(deleted), m)
 
 			j := m.BackupJob()
 			nodetest.Must(t, j.RestoreStream(t.Context(), backupOf(t, keys)))
