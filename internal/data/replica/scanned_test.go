@@ -2,9 +2,12 @@ package replica
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
+	"cartwheel/internal/base/wire"
 	"cartwheel/quorum"
+	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )
@@ -96,4 +99,32 @@ func TestFailedScanHasNoReplies(t *testing.T) {
 		p.local.Close()
 		expectNoReplies("a closed replica", p.local, p.target)
 	})
+}
+
+func TestMalformedScanMessagesAreRejected(t *testing.T) {
+	keys := []quorum.ScannedKey{{Target: quorum.Target{Name: ring.Key{Bucket: "b", Key: "k"}.Name(), N: 3}}}
+	request := encodeScanRead(quorum.ScanRead{Keys: keys})
+	if _, err := decodeScanRead(request, 1); err != nil {
+		t.Fatal(err)
+	}
+
+	for name, b := range map[string][]byte{
+		"no keys":       encodeScanRead(quorum.ScanRead{}),
+		"a partial key": request[:len(request)-1],
+		"too many keys": encodeScanRead(quorum.ScanRead{Keys: slices.Repeat(keys, maxScannedKeys+1)}),
+	} {
+		if _, err := decodeScanRead(b, 1); err == nil {
+			t.Errorf("a request with %s was accepted", name)
+		}
+	}
+
+	response := encodeScanReplies([]*quorum.ReadReply{{Object: newObject("v")}}, keys)
+	for name, b := range map[string][]byte{
+		"an invalid object": wire.AppendBytes(nil, "\xff"),
+		"too many replies":  slices.Repeat(response, 2),
+	} {
+		if _, err := decodeScanReplies(b, keys); err == nil {
+			t.Errorf("a response with %s was accepted", name)
+		}
+	}
 }

@@ -162,3 +162,71 @@ func TestScanWaitsForAFrozenOwnerOnlyOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestScanAlsoReadsTheWantedOwners(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		env.AwaitInSync(nodes)
+		nodetest.PauseRepair(nodes, true)
+
+		k := ring.Key{Bucket: "b", Key: "k"}
+		env.StoreObject(k, versionOf("common", 1), nodes...)
+		env.StoreObject(k, versionOf("rare", 2), nodes[2])
+
+		options := quorum.Options{N: 3, R: 1, WantedR: quorum.LevelAll, Timeout: time.Second}
+		if got := nodes[0].Coordinator().GetScanned(t.Context(), []ring.Key{k}, options)[0]; got != nil {
+			t.Errorf("the owners differ, but the result is %+v", got)
+		}
+	})
+}
+
+// A scan reads no hints, so it would take the misplaced record of a fallback node for its replica.
+func TestScanFindsAValueThatOnlyAHintHas(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(4)
+		env.AwaitInSync(nodes)
+
+		nodes = env.InPreferenceOrder(nodes, "b", "k")
+		down, up, fallback := nodes[:2], nodes[2:], nodes[3]
+		for _, owner := range down {
+			owner.Stop()
+		}
+		env.AwaitDown(up, down...)
+
+		k := ring.Key{Bucket: "b", Key: "k"}
+		env.StoreObject(k, versionOf("common", 1), up...)
+		for _, owner := range down {
+			fallback.StoreHint(owner, k, versionOf("hinted", 2))
+		}
+
+		if got := scan(fallback, "?r=2&pr=0&sloppy_quorum=true", []string{"k", "other"})[0]; len(got.Siblings) != 2 {
+			t.Errorf("got %+v", got)
+		}
+	})
+}
+
+// Only a single read stores its result on the next owners before it responds.
+func TestScanLeavesMonotonicReadsAloneDuringAMembershipChange(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(2)
+		m := nodes[0]
+		m.Want(204, "PUT", "/buckets/b/keys/k?w=all", "v", nodetest.AsText...)
+		env.AwaitInSync(nodes)
+
+		isScanned := func(repairBefore bool) bool {
+			options := quorum.Options{N: 3, R: 2, RepairBefore: repairBefore, Timeout: time.Second}
+			return m.Coordinator().GetScanned(t.Context(), []ring.Key{{Bucket: "b", Key: "k"}}, options)[0] != nil
+		}
+		if !isScanned(true) {
+			t.Error("a monotonic read is not scanned in a stable cluster")
+		}
+
+		m.Want(204, "POST", "/cluster/change/pause", "")
+		env.StartJoiner("n3", 3)
+		env.Await("the change", func() bool { return m.View().Ring.Also() != nil && nodes[1].View().Ring.Also() != nil })
+
+		if ordinary, monotonic := isScanned(false), isScanned(true); !ordinary || monotonic {
+			t.Errorf("an ordinary read is scanned: %t; a monotonic read: %t", ordinary, monotonic)
+		}
+	})
+}

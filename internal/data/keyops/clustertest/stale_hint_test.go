@@ -1,0 +1,52 @@
+package clustertest
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/nodetest"
+)
+
+// The comparison of a busy counter's hint with its owners could spread a value that revalidation is
+// about to quarantine. A node with a stale store therefore must not start that read.
+func TestStaleStoreComparesNoHintWithItsOwners(t *testing.T) {
+	const increments = 301
+
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := startInOrder(env, 4, `{}`, nodetest.FastReaping)
+		c := &stagedCluster{Env: env, nodes: nodes, owners: nodes[:3]}
+		fallback := nodes[3]
+
+		// A store cannot become stale before the cluster has reaped a tombstone.
+		nodes[0].Put("deleted", "v")
+		nodes[0].Delete("deleted")
+		env.AwaitReaped(nodes, "deleted")
+
+		call{"POST", counterKey + "-first", "1"}.wantSuccess(c.owners[0])
+		c.AwaitMetadata(nodes)
+		c.CutApart(c.owners, nodes[3:])
+		for i := range increments {
+			fallback.Want(204, "POST", counterKey+alone, "1", numberedAttempt(1+i, 1)...)
+		}
+		time.Sleep(20 * time.Second) // Broken connections discard the data that the cut has held back.
+
+		hold := fallback.Grace.Hold() // The hold keeps revalidation from finishing.
+		fallback.Recovery.MarkReverted([]uint16{fallback.StorageKey("deleted").Partition}, false)
+		readsBefore := fallback.Coordinator().Stats().Gets
+
+		c.Net.HealAll()
+		env.AwaitUp(nodes...)
+		time.Sleep(time.Minute)
+
+		if fallback.Recovery.CheckStore() == nil {
+			t.Error("the store is not stale, so the test proves nothing")
+		}
+		if reads := fallback.Coordinator().Stats().Gets - readsBefore; reads > 0 {
+			t.Errorf("the stale node has started %d reads", reads)
+		}
+
+		hold.Release()
+		c.wantAfterRepair(counterKey, fmt.Sprint(increments))
+	})
+}
