@@ -74,7 +74,8 @@ func TestRestoreIntoEmptyRangesKeepsEveryRule(t *testing.T) {
 			if storage.Patched() && ingested < keys/2 {
 				t.Errorf("%s has ingested only %d records", owner.Config.Name, ingested)
 			}
-			nodetest.WantContains(t, owner.Want(200, "GET", "/metrics", ""), fmt.Sprintf("\ncartwheel_storage_ingested_records_total %d\n", ingested))
+			metric := fmt.Sprintf("\ncartwheel_storage_ingested_records_total %d\n", ingested)
+			nodetest.WantContains(t, owner.Want(200, "GET", "/metrics", ""), metric)
 
 			if n := len(nodetest.MergedObjects(owner)); n != keys {
 				t.Errorf("%s has %d records", owner.Config.Name, n)
