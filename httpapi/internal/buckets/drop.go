@@ -133,7 +133,7 @@ func (g *Group) serveDrop(c *web.Context, r *http.Request) *web.Error {
 	if last.Done = err == nil; !last.Done {
 		e := ListError(err)
 		if last.Error = e.Message(c.V1); c.V1 {
-			last.Code = e.V1Code()
+			last.Code = e.StableCode()
 		}
 	}
 	log.Info("bucket drop ended", "dropped", last.Dropped, "kept", last.Kept, "err", err)

@@ -153,7 +153,7 @@ func (g *Group) explainError(q *request, err error) *web.Error {
 		e := &web.Error{Status: http.StatusConflict, Code: "feed_off", IsMissing: func() bool { return g.cfg.Feed.IsOff(q.Type, q.Bucket) }}
 		return e.Textf("%v; turn it on with POST %s", err, web.Path(q.path()))
 	case errors.Is(err, feed.ErrBadCursor):
-		return web.BadRequest(web.BadParameter, err.Error()).WithRiakCode("invalid_cursor")
+		return web.BadRequest(web.BadParameter, err.Error()).WithCode("invalid_cursor")
 	case isGone:
 		return &web.Error{Status: http.StatusGone, Text: err.Error()}
 	case isUnavailable:

@@ -258,7 +258,7 @@ func (w *response) finishStream(continuation string, failure *web.Error) {
 		w.startDocument(member)
 		w.appendString(text, false)
 		if failure != nil && w.c.V1 {
-			w.buffer = append(w.buffer, `,"code":"`+failure.V1Code()+`"`...)
+			w.buffer = append(w.buffer, `,"code":"`+failure.StableCode()+`"`...)
 		}
 		w.buffer = w.send(append(w.buffer, '}'))
 	}

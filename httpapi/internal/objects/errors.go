@@ -20,7 +20,7 @@ var responseOfCode = map[keyops.Code]web.Error{
 	keyops.InvalidValue:    {Status: http.StatusBadRequest, Reason: web.BadBody},
 	keyops.NoDataType:      {Status: http.StatusForbidden, Reason: web.WrongDataType},
 	keyops.WrongDataType:   {Status: http.StatusConflict, Reason: web.WrongDataType},
-	keyops.LossyCounter:    {Status: http.StatusConflict, Reason: web.WrongDataType, RiakCode: "lossy_counter"},
+	keyops.LossyCounter:    {Status: http.StatusConflict, Reason: web.WrongDataType, Code: "lossy_counter"},
 	keyops.ContextRequired: {Status: http.StatusPreconditionRequired, Reason: web.ContextRequired},
 	keyops.ConditionFailed: {Status: http.StatusPreconditionFailed},
 	keyops.Conflict:        {Status: http.StatusConflict, Code: "precondition_failed"},

@@ -63,7 +63,7 @@ type ResultValue struct {
 
 // ErrorResult returns e as the result of a line.
 func (o Options) ErrorResult(key string, e *web.Error) Result {
-	return Result{Key: key, Status: e.Status, Code: e.CodeIn(o.V1), Error: e.Message(o.V1)}
+	return Result{Key: key, Status: e.Status, Code: e.StableCode(), Error: e.Message(o.V1)}
 }
 
 // SetReceipt sets the receipt, unless the request failed before it reached the replicas.

@@ -63,7 +63,7 @@ func ExplainError(err error) *Error {
 		return &Error{Status: StatusClientClosed, Text: "the client closed the connection\n"}
 	case errors.Is(err, quorum.ErrSessionUnsatisfied):
 		return TryLater(Unavailable, "session unsatisfied: no reachable replica has the writes that this session has seen\n"+
-			"Another node may be able to reach these writes. To accept an older value, start a new session.\n").WithRiakCode("session_unsatisfied")
+			"Another node may be able to reach these writes. To accept an older value, start a new session.\n").WithCode("session_unsatisfied")
 	case errors.Is(err, quorum.ErrOverloaded):
 		return TryLater(Overloaded, "too many requests are in flight on this node; try again later\n")
 	case errors.Is(err, quorum.ErrQuotaExceeded):

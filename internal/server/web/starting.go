@@ -14,7 +14,7 @@ func NewStartingRouter(cfg Config, progress func() string) *Router {
 	rt.mux.NotFoundHandler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := w.(*Context)
 		c.exceedsConnLimit(r) // This closes a spare connection. The response is a 503 in either case.
-		c.SendError(NotReadyBecause("it is starting (" + progress() + "); wait until /readyz returns 200\n").WithRiakCode("starting"))
+		c.SendError(NotReadyBecause("it is starting (" + progress() + "); wait until /readyz returns 200\n").WithCode("starting"))
 	})
 	return rt
 }

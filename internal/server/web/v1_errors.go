@@ -28,31 +28,25 @@ var (
 	}
 )
 
-// V1Code returns the code of the error below V1Prefix.
-func (e *Error) V1Code() string {
+// StableCode returns the code by which programs recognize the error.
+func (e *Error) StableCode() string {
 	switch {
+	case e.Code != "":
+		return e.Code
 	case e.Status == http.StatusUnprocessableEntity:
 		return "request_id_reused"
 	case e.Reason == Unavailable && e.Status != http.StatusServiceUnavailable: // The same request would fail again.
 		return cmp.Or(codeOfStatus[e.Status], "refused")
 	}
-	return cmp.Or(e.Code, codeOfReason[e.Reason], codeOfStatus[e.Status], "refused")
+	return cmp.Or(codeOfReason[e.Reason], codeOfStatus[e.Status], "refused")
 }
 
 // codeHeader carries the code of an error in the Riak-compatible API, whose bodies have no room for it.
 const codeHeader = "X-Cartwheel-Error-Code"
 
-// CodeIn returns the code of the error below V1Prefix if v1 is true, and otherwise in the Riak-compatible API.
-func (e *Error) CodeIn(v1 bool) string {
-	if v1 || e.RiakCode == "" {
-		return e.V1Code()
-	}
-	return e.RiakCode
-}
-
-// WithRiakCode sets e.RiakCode, and returns e.
-func (e *Error) WithRiakCode(code string) *Error {
-	e.RiakCode = code
+// WithCode sets e.Code, and returns e.
+func (e *Error) WithCode(code string) *Error {
+	e.Code = code
 	return e
 }
 
@@ -107,7 +101,7 @@ func (e *Error) Message(v1 bool) string {
 func (c *Context) AppendError(b []byte, e *Error) []byte {
 	b, _ = jsontext.AppendQuote(append(b, `"error":`...), e.Message(c.V1)) // The error only reports that invalid UTF-8 was replaced.
 	if c.V1 {
-		b = append(b, `,"code":"`+e.V1Code()+`"`...)
+		b = append(b, `,"code":"`+e.StableCode()+`"`...)
 	}
 	return b
 }
