@@ -128,3 +128,11 @@ func (rt *Router) RequireMajority(r *http.Request) *Error {
 	}
 	return nil
 }
+
+// RequireMajorityForChange is like RequireMajority for a handler that is about to change bucket properties.
+func (rt *Router) RequireMajorityForChange(r *http.Request) *Error {
+	if err := rt.cfg.CheckMajority(r.Context()); err != nil {
+		return NotReadyBecause("it " + err.Error() + ", so it has not changed the properties; try another node\n")
+	}
+	return nil
+}
