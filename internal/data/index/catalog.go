@@ -44,6 +44,9 @@ var headersIndex = &definition{id: headersID}
 // newDefinition returns the index of a declaration. Its id changes with everything that its entries depend on.
 func newDefinition(scope props.Scope, d terms.Declaration) *definition {
 	b := wire.AppendUint(nil, terms.RulesVersion)
+	if len(d.Pointers) > 1 {
+		b = wire.AppendUint(b, terms.JoinedRulesVersion)
+	}
 	for _, s := range append([]string{scope.Type, scope.Bucket, d.Field}, d.Pointers...) {
 		b = wire.AppendBytes(b, s)
 	}

@@ -39,7 +39,7 @@
 //	plan.go       step 2
 //	query.go      steps 1, 3 and 4
 //	serve.go      the member's side of a query
-//	empty.go      the warning for a query of an index without entries
+//	empty.go      the error or warning for a query of an index without entries
 //	count.go      how many values have terms, and why the others have none
 //	wire.go       the messages
 package index

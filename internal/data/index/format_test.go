@@ -47,3 +47,12 @@ func TestMessageFormat(t *testing.T) {
 		}
 	}
 }
+
+// Stored entries of joined terms may have unescaped separators, so their index must have another id and be rebuilt.
+func TestIDOfAJoinedIndex(t *testing.T) {
+	d := newDefinition(props.Scope{Type: "t", Bucket: "b"}, terms.Declaration{Field: "f_bin", Pointers: []string{"/f", "/g"}})
+	sum := sha256.Sum256([]byte("\x01\x02\x01t\x01b\x05f_bin\x02/f\x02/g"))
+	if want := storage.IndexID(binary.BigEndian.Uint64(sum[:])); d.id != want {
+		t.Errorf("got %x, want %x", d.id, want)
+	}
+}

@@ -124,17 +124,9 @@ type Query struct {
 	Reserve func(bytes int) bool
 	// Warn, if set, receives sentences for the user before the first hit: UncertainWarning, BytesWarning, or that the whole index is empty.
 	Warn func(sentence string)
-	// MustExist turns the warning about an empty index into an UnknownError, unless the bucket declares the index.
+	// MustExist makes the query of an empty index fail with an UnknownError, unless the bucket declares the index.
 	MustExist bool
 }
-
-// UnknownError explains that the bucket neither declares the queried index, nor has a value with a header of that name.
-type UnknownError struct {
-	Text       string
-	IsMisspelt bool // the bucket declares an index with a similar name
-}
-
-func (e UnknownError) Error() string { return e.Text }
 
 // BytesWarning is the warning for a pattern that version 0.6 may have matched differently.
 const BytesWarning = "This term_regex matches bytes, and a character beyond ASCII has several; to match characters, start it with (*UTF8), or use /v1."
@@ -206,12 +198,8 @@ func (s *Service) Query(ctx context.Context, q Query, visit func([]Hit) error) e
 		q.Warn(BytesWarning)
 	}
 	err := r.run(ctx)
-	if err == nil && !r.hasHits && !r.hasWarned && len(q.Gaps) == 0 && q.Warn != nil && r.isIndexEmpty(ctx) {
-		warning, isMisspelt := s.catalog.Load().emptyIndexWarning(r.target)
-		if q.MustExist && r.target.index == headersID {
-			return UnknownError{warning, isMisspelt}
-		}
-		q.Warn(warning)
+	if err == nil && !r.hasHits && !r.hasWarned && len(q.Gaps) == 0 && q.Warn != nil {
+		err = r.reportEmptyIndex(ctx)
 	}
 	if _, incomplete := errors.AsType[*IncompleteError](err); incomplete {
 		s.stats.failed.Add(1)

@@ -39,14 +39,11 @@ func (d Declaration) Equal(o Declaration) bool {
 }
 
 // Declarations validates the decoded JSON value of the bucket property "indexes", and returns its declarations sorted by
-// field. An error is a message for the user.
+// field. It omits a field that is null, and does not apply MaxDeclarations. An error is a message for the user.
 func Declarations(value any) ([]Declaration, error) {
 	fields, ok := value.(map[string]any)
-	switch {
-	case !ok:
+	if !ok {
 		return nil, errors.New(`must be an object that maps index names to JSON Pointers, such as {"email_bin":"/email"}`)
-	case len(fields) > MaxDeclarations:
-		return nil, fmt.Errorf("declares %d indexes, but the limit is %d", len(fields), MaxDeclarations)
 	}
 	var list []Declaration
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
@@ -59,6 +56,7 @@ func Declarations(value any) ([]Declaration, error) {
 		}
 		list = append(list, d)
 	}
+	list = slices.DeleteFunc(list, func(d Declaration) bool { return d.Pointers == nil })
 	slices.SortFunc(list, func(a, b Declaration) int { return strings.Compare(a.Field, b.Field) })
 	return list, nil
 }
@@ -71,6 +69,8 @@ func newDeclaration(field string, from any) (Declaration, error) {
 		return d, errors.New("its name must end in _bin (strings), _int (integers) or _num (numbers)")
 	case len(field) > maxFieldBytes || strings.Trim(field, "abcdefghijklmnopqrstuvwxyz0123456789_-.") != "":
 		return d, fmt.Errorf("its name must have at most %d ASCII letters, digits, underscores, hyphens and dots", maxFieldBytes)
+	case from == nil:
+		return d, nil
 	}
 	pointers, isList := from.([]any)
 	switch {

@@ -3,6 +3,7 @@ package terms
 import (
 	"bytes"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -65,6 +66,7 @@ func (e *Extractor) addPointer(names []string) int {
 //   - A _bin field takes strings, an _int field takes numbers without a fraction, and a _num field takes all numbers.
 //   - An array gives a term for each element that the field takes.
 //   - Several pointers give one term, which is their strings joined with "|", provided that all of them are strings.
+//     In all strings but the last, "|" becomes `\7C`.
 //   - A value that is not valid JSON has no terms. A byte order mark is ignored, and if an object has a name twice, the
 //     last member counts.
 func (e *Extractor) Extract(value []byte, visit func(declaration int, t Term)) {
@@ -196,16 +198,26 @@ func termOf(kind Kind, value []byte) (t Term, ok bool) {
 	return t, ok && (kind == Number || !t.hasFraction())
 }
 
+// separatorEscapes removes the separator from a part of a joined term. It escapes a backslash only where that would look like
+// an escape, so that different parts stay different, and nearly all parts stay as they are.
+var separatorEscapes = strings.NewReplacer(`|`, `\7C`, `\7C`, `\5C7C`, `\5C`, `\5C5C`)
+
 func joinStrings(slots []int, found [][]byte) (t Term, ok bool) {
 	var joined []byte
 	for i, slot := range slots {
 		if len(found[slot]) == 0 || found[slot][0] != '"' {
 			return Term{}, false
 		}
-		if i > 0 {
-			joined = append(joined, '|')
-		}
+		start := len(joined)
 		joined = appendUnquoted(joined, found[slot])
+		if isLast := i == len(slots)-1; isLast {
+			break
+		}
+
+		if part := joined[start:]; bytes.ContainsAny(part, `|\`) {
+			joined = append(joined[:start], separatorEscapes.Replace(string(part))...)
+		}
+		joined = append(joined, '|')
 	}
 	return Parse(Binary, string(joined))
 }

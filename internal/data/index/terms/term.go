@@ -15,6 +15,9 @@ import (
 // RulesVersion is part of the id of every index.
 const RulesVersion = 1
 
+// JoinedRulesVersion is also part of the id of an index with several pointers. Entries without it have unescaped separators.
+const JoinedRulesVersion = 2
+
 // Kind is the type of a field's terms, which the field's suffix names.
 type Kind uint8
 

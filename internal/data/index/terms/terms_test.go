@@ -161,3 +161,21 @@ func TestDeclarations(t *testing.T) {
 		}
 	}
 }
+
+func TestDifferentPartsGiveDifferentTerms(t *testing.T) {
+	e := NewExtractor([]Declaration{{Field: "f_bin", Pointers: []string{"/0", "/1"}}})
+	for value, want := range map[string]string{
+		`["a|b","c"]`:      `a\7Cb|c`,
+		`["a","b|c"]`:      `a|b|c`,
+		`["a\u007cb","c"]`: `a\7Cb|c`,
+		`["a\\7Cb","c"]`:   `a\5C7Cb|c`,
+		`["a\\5C7Cb","c"]`: `a\5C5C7Cb|c`,
+		`["a\\b","c"]`:     `a\b|c`,
+	} {
+		var got string
+		e.Extract([]byte(value), func(_ int, term Term) { got = term.String() })
+		if got != want {
+			t.Errorf("%s: got %s, want %s", value, got, want)
+		}
+	}
+}
