@@ -147,10 +147,10 @@ type pushRequest struct {
 	Delta    []byte `json:"Delta"`
 }
 
-// Broadcast pushes a change of a document to all live peers in parallel, and returns how many of
-// them accepted it before ctx was done. The remaining peers fetch the document when they see the
+// Broadcast pushes a change of a document to all live peers in parallel, and returns the UUIDs of
+// those that accepted it before ctx was done. The remaining peers fetch the document when they see the
 // new digest.
-func (g *Gossip) Broadcast(ctx context.Context, document string, delta []byte) (reached int) {
+func (g *Gossip) Broadcast(ctx context.Context, document string, delta []byte) (accepted []string) {
 	payload, err := json.Marshal(pushRequest{document, delta})
 	if err != nil {
 		panic(err) // Plain data always encodes.
@@ -165,13 +165,12 @@ func (g *Gossip) Broadcast(ctx context.Context, document string, delta []byte) (
 	for i, p := range peers {
 		addrs[i] = p.Peer
 	}
-	accepted := 0
 	for i, r := range pushEndpoint.Broadcast(ctx, g.cfg.Call, addrs, 0, payload) {
 		if r.Err != nil {
 			g.cfg.Logger.Debug("could not push a metadata change to a member", "document", document, "member", peers[i].Name, "err", r.Err)
 			continue
 		}
-		accepted++
+		accepted = append(accepted, peers[i].UUID)
 	}
 	return accepted
 }

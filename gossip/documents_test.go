@@ -194,7 +194,7 @@ func TestBroadcastCountsOnlyMembersThatHaveStoredTheChange(t *testing.T) {
 			b.callErr = fault.call
 			b.words.mergeErr = fault.merge
 
-			if reached := a.Broadcast(t.Context(), "words", []byte("news")); reached != 1 || !c.words.has("news") {
+			if reached := len(a.Broadcast(t.Context(), "words", []byte("news"))); reached != 1 || !c.words.has("news") {
 				t.Errorf("the change has reached %d members, want only the third member", reached)
 			}
 		})

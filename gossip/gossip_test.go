@@ -520,7 +520,7 @@ func TestGossipDocumentPushed(t *testing.T) {
 		c.words[0].Merge([]byte("apple"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if got := c.nodes[0].Broadcast(ctx, "words", []byte("apple")); got != 2 {
+		if got := len(c.nodes[0].Broadcast(ctx, "words", []byte("apple"))); got != 2 {
 			t.Errorf("Broadcast reached %d, want 2", got)
 		}
 		if !c.words[1].has("apple") || !c.words[2].has("apple") {
@@ -597,7 +597,7 @@ func TestGossipDocumentPulled(t *testing.T) {
 		c.words[0].Merge([]byte("apple"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if got := c.nodes[0].Broadcast(ctx, "words", []byte("apple")); got != 1 {
+		if got := len(c.nodes[0].Broadcast(ctx, "words", []byte("apple"))); got != 1 {
 			t.Errorf("Broadcast reached %d, want 1", got)
 		}
 		// Member 2 pulls from member 1, because the link from member 0 is still cut.
@@ -916,7 +916,7 @@ func TestGossipSockets(t *testing.T) {
 	await("a node is not up", func() bool { return c.aliveAt(0) == "012" && c.aliveAt(1) == "012" && c.aliveAt(2) == "012" })
 	c.words[0].Merge([]byte("apple"))
 	// If the machine stalls, a connection attempt can time out, or a node can count as down for a moment.
-	await("no broadcast reached both peers", func() bool { return c.nodes[0].Broadcast(ctx, "words", []byte("apple")) == 2 })
+	await("no broadcast reached both peers", func() bool { return len(c.nodes[0].Broadcast(ctx, "words", []byte("apple"))) == 2 })
 	if !c.words[2].has("apple") {
 		t.Error("a peer acknowledged the broadcast without merging it")
 	}

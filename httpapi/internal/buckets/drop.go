@@ -100,7 +100,7 @@ type dropProgress struct {
 // maxLists lists and drops stay in flight for slotWait.
 func (g *Group) serveDrop(c *web.Context, r *http.Request) *web.Error {
 	d, e := g.newDrop(c, r)
-	if e != nil {
+	if e = cmp.Or(e, checkDropID(r)); e != nil {
 		return e
 	}
 	if !g.awaitSlot(r.Context()) {
@@ -108,7 +108,6 @@ func (g *Group) serveDrop(c *web.Context, r *http.Request) *web.Error {
 			"try again later")
 	}
 	defer func() { <-g.lists }()
-	warnOfIgnoredDropID(c, r)
 	if d.consistent {
 		c.Warn(dropLocksWarning)
 	}

@@ -38,10 +38,10 @@ func TestListResponses(t *testing.T) {
 		c.StoreDirectly(ring.Key{Type: "default", Bucket: "b", Key: "gone"}, vclock.Write{Deleted: true})
 		c.StoreDirectly(ring.Key{Type: "default", Bucket: "other", Key: "o"}, vclock.Write{})
 		for _, test := range []struct{ path, body string }{
-			{"/buckets/b/keys?keys=true&sort=true", `{"keys":["\u0001` + "\uFFFD" + `","a","b","c","d","e","é\"\\\n<"]}` + "\n"},
+			{"/buckets/b/keys?keys=true&sort=true&start=a", `{"keys":["a","b","c","d","e","é\"\\\n<"]}` + "\n"},
 			{"/buckets/b/keys?keys=true&sort=true&encoding=url", `{"keys":["%01%FF","a","b","c","d","e","%C3%A9%22%5C%0A%3C"]}` + "\n"},
 			{"/buckets/b/keys/?keys=TRUE&sort=True&start=b&prefix=", `{"keys":["b","c","d","e","é\"\\\n<"]}` + "\n"},
-			{"/buckets/b/keys?keys=true&prefix=%01%ff", `{"keys":["\u0001` + "\uFFFD" + `"]}` + "\n"},
+			{"/buckets/b/keys?keys=true&prefix=%01%ff&encoding=url", `{"keys":["%01%FF"]}` + "\n"},
 			{"/buckets/b/keys?keys=true&prefix=%C3", `{"keys":["é\"\\\n<"]}` + "\n"},
 			{"/buckets/b/keys?keys=stream&sort=true&start=a&prefix=", `{"keys":["a"]}{"keys":["b","c","d","e","é\"\\\n<"]}{"keys":[]}`},
 			{"/buckets/b/keys?keys=count", `{"count":7}` + "\n"},
@@ -60,7 +60,7 @@ func TestListResponses(t *testing.T) {
 			}
 		}
 		var keys struct{ Keys []string }
-		GetJSON(t, a, "/buckets/b/keys?keys=true", &keys)
+		GetJSON(t, a, "/buckets/b/keys?keys=true&encoding=url", &keys)
 		if len(keys.Keys) != 7 {
 			t.Errorf("got %q", keys.Keys)
 		}

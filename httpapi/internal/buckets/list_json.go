@@ -5,8 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -107,6 +109,9 @@ func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest
 		if names = p.takeNames(names); l.values {
 			return cmp.Or(l.readObjects(ctx, c, names, addObject), p.errIfFull())
 		}
+		if err := CheckNames(l.escaped, names...); err != nil {
+			return err
+		}
 		for _, name := range names {
 			if b, separator = sendIfFull(AppendName(append(b, separator...), name, l.escaped)), ","; sendErr != nil {
 				return sendErr
@@ -141,6 +146,17 @@ func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest
 // AppendError appends the JSON object {"error": ...} that ends an incomplete list.
 func AppendError(c *web.Context, b []byte, e *web.Error) []byte {
 	return append(c.AppendError(append(b, '{'), e), '}')
+}
+
+// CheckNames returns an error if a response would show a name that is not UTF-8, because different names would then look the same.
+func CheckNames(escaped bool, names ...string) error {
+	for _, name := range names {
+		if !escaped && !utf8.ValidString(name) {
+			return web.BadRequest(web.BadParameter, fmt.Sprintf("the response would contain %+.60q, which is not UTF-8 and so has no JSON form; "+
+				"add encoding=url to the query to get percent-encoded names", name))
+		}
+	}
+	return nil
 }
 
 // AppendName appends a name as a JSON string with minimal escaping. Invalid UTF-8 becomes U+FFFD,

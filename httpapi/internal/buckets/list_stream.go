@@ -91,7 +91,11 @@ func (w *stream) onTimer() {
 func (w *stream) addNames(names []string) error {
 	w.lock <- struct{}{}
 	defer func() { <-w.lock }()
-	for _, name := range w.page.takeNames(names) {
+	names = w.page.takeNames(names)
+	if err := CheckNames(w.page.req.escaped, names...); err != nil {
+		return err
+	}
+	for _, name := range names {
 		if w.hasNames {
 			w.names = append(w.names, ',')
 		}

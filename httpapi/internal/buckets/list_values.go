@@ -47,6 +47,9 @@ func (l *listRequest) readObjects(ctx context.Context, c *web.Context, keys []st
 		if c.Charge(1); !result.Exists() {
 			return nil
 		}
+		if err := CheckNames(l.escaped, key); err != nil {
+			return err
+		}
 		if l.escaped {
 			result.Key = web.EncodeSegment(key)
 		}

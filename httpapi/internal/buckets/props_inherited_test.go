@@ -1,7 +1,6 @@
 package buckets_test
 
 import (
-	"strings"
 	"testing"
 
 	"cartwheel/internal/data/props"
@@ -24,10 +23,9 @@ func TestSettingsThatEqualThoseOfTheType(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			c := NewCluster(t)
 			a := c.NewAPI(t)
-			put := func(path, body string) (warning string) {
+			put := func(path, body string) {
 				t.Helper()
-				r := WantResponse(t, Do(a, "PUT", path, body, "Content-Type", "application/json"), 204, "")
-				return r.Header.Get("X-Cartwheel-Warning")
+				WantResponse(t, Do(a, "PUT", path, body, "Content-Type", "application/json"), 204, "")
 			}
 			put("/v1/types/t/props", "{"+settings+"}")
 
@@ -35,15 +33,7 @@ func TestSettingsThatEqualThoseOfTheType(t *testing.T) {
 			if test.body == "" {
 				test.body = ReadText(t, Do(a, "GET", path, ""))
 			}
-			warning := put(path, test.body)
-			hasInherited := strings.Contains(warning, "still inherits changes, indexes and max_value_bytes")
-			hasCopied := strings.Contains(warning, "own copy of changes, indexes and max_value_bytes")
-			if hasInherited == test.isKept || hasCopied != test.isKept {
-				t.Errorf("the warning is %q", warning)
-			}
-			if warning := put(path, test.body); test.isKept && warning != "" {
-				t.Errorf("the repeated request makes no copy, but has the warning %q", warning)
-			}
+			put(path, test.body)
 
 			put("/v1/types/t/props", `{"indexes":null,"changes":0,"max_value_bytes":null}`)
 			p := c.Table.Set().Bucket("t", "b")

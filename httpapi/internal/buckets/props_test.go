@@ -125,3 +125,24 @@ func FuzzProps(f *testing.F) {
 		}
 	})
 }
+
+func TestValueLimitWithoutEffectCannotBeRepeated(t *testing.T) {
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	stored := `{"version":1,"buckets":[{"type":"default","bucket":"b","props":[{"name":"max_value_bytes","time":1,"node":"old","value":5}]}]}`
+	if _, err := c.Table.Merge([]byte(stored)); err != nil {
+		t.Fatal(err)
+	}
+
+	put := func(body string) int {
+		r := Do(a, "PUT", "/v1"+BucketProps, body)
+		ReadText(t, r)
+		return r.StatusCode
+	}
+	if status := put(`{"max_value_bytes":5}`); status != 400 {
+		t.Errorf("a limit that stays without effect got %d", status)
+	}
+	if status := put(ReadText(t, Do(a, "GET", "/v1"+BucketProps, ""))); status != 204 {
+		t.Errorf("a client that sends back what it has read got %d", status)
+	}
+}

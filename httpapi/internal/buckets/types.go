@@ -22,7 +22,6 @@ func (g *Group) getTypeProps(c *web.Context, r *http.Request) *web.Error {
 	if e != nil {
 		return e
 	}
-	// A program may create its own type with a built-in name only if this request finds none.
 	if e := g.router.CheckTypeCreated(key); e != nil {
 		return e
 	}
@@ -44,7 +43,7 @@ func (g *Group) putTypeProps(c *web.Context, r *http.Request) *web.Error {
 	if e := objects.CheckLinearizableGuard(g.cfg.Properties.Set, key.Type, r.URL.RawQuery); e != nil {
 		return e
 	}
-	body, e := readPropsBody(c, r, g.cfg.Properties.Set().TypeJSON(key.Type))
+	body, e := readPropsBody(c, r, g.cfg.Properties.Set().WithBuiltInType(key.Type).TypeJSON(key.Type))
 	if e != nil {
 		return e
 	}

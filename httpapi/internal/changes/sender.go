@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/httpapi/internal/buckets"
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/data/feed"
@@ -233,6 +234,9 @@ func (s *sender) sharedEncoding(e *feed.Event) []byte {
 
 // render returns what a batch's get would return for the event's object, under the bucket's current properties.
 func (s *sender) render(e *feed.Event) (render.Result, *web.Error) {
+	if err := buckets.CheckNames(s.q.escaped, e.Key); err != nil {
+		return render.Result{}, buckets.ListError(err)
+	}
 	if s.renderer == nil {
 		var failure *web.Error
 		if s.renderer, failure = s.g.cfg.Objects.NewRenderer(s.c, s.q.Type, s.q.Bucket, ""); failure != nil {

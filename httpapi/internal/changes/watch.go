@@ -94,7 +94,11 @@ func (g *Group) turnOn(c *web.Context, r *http.Request, q *request) *web.Error {
 	if e := c.Authorize(web.AdminBucket, r); e != nil {
 		return e.Textf("The change feed of this bucket is off, and turning it on is an admin action. %s", e)
 	}
-	if err := g.cfg.Properties.Apply(r.Context(), props.EnableChanges(q.Type, q.Bucket)); err != nil {
+	if e := g.router.RequireMajorityForChange(r); e != nil {
+		return e
+	}
+	// A feed waits by itself for the members that lack the property.
+	if err := g.cfg.Properties.Apply(r.Context(), props.EnableChanges(q.Type, q.Bucket)); err != nil && !errors.Is(err, props.ErrUnconfirmed) {
 		c.AuditAsAdmin()
 		return buckets.ChangeError(g.cfg.Logger, ring.Key{Type: q.Type, Bucket: q.Bucket}, err)
 	}

@@ -228,13 +228,13 @@ func TestQueryTimeoutAndConcurrencyLimit(t *testing.T) {
 
 func TestIndexResponseForms(t *testing.T) {
 	a := newIndexAPI(t, NewCluster(t), func(_ context.Context, _ index.Query, visit func([]index.Hit) error) error {
-		return visit([]index.Hit{{Term: "ä\"", Key: "😀\xff"}})
+		return visit([]index.Hit{{Term: "ä\"", Key: "😀"}})
 	})
 	for query, want := range map[string]string{
 		"":                             `{"indexes":{"email_bin":{"from":"/email","state":"building","done":0.4,"unreachable":["n3"],"inherited":true}}}`,
-		"/f_bin/a/z?return_terms=TRUE": `{"results":[{"ä\"":"😀` + "\ufffd" + `"}]}`,
-		"/f_bin/a/z?return_terms=true&stream=true":  `{"results":[{"\u00e4\"":"\ud83d\ude00\ufffd"}]}`,
-		"/f_bin/a/z?return_terms=true&encoding=url": `{"results":[{"%C3%A4%22":"%F0%9F%98%80%FF"}]}`,
+		"/f_bin/a/z?return_terms=TRUE": `{"results":[{"ä\"":"😀"}]}`,
+		"/f_bin/a/z?return_terms=true&stream=true":  `{"results":[{"\u00e4\"":"\ud83d\ude00"}]}`,
+		"/f_bin/a/z?return_terms=true&encoding=url": `{"results":[{"%C3%A4%22":"%F0%9F%98%80"}]}`,
 	} {
 		if got := ReadText(t, Do(a, "GET", "/buckets/b/index"+query, "")); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", query, got, want)

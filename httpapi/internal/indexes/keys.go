@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"cartwheel/httpapi/internal/buckets"
 	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/data/listing"
 )
@@ -76,6 +77,9 @@ func (g *Group) queryKeys(ctx context.Context, q *request, out *response, memory
 func addKeys(ctx context.Context, out *response, keys []string) error {
 	if limit := out.request.Limit; limit > 0 {
 		keys = keys[:min(len(keys), limit-out.hits)]
+	}
+	if err := buckets.CheckNames(out.request.escaped, keys...); err != nil {
+		return err
 	}
 	if out.renderer != nil {
 		if err := out.renderer.ReadEach(ctx, keys, func(key string, result *render.Result) error {

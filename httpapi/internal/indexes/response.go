@@ -123,6 +123,14 @@ func escapeToASCII(b []byte, start int) []byte {
 	return b
 }
 
+// checkHit returns an error if the response cannot show the key or the term of a hit exactly.
+func (w *response) checkHit(hit *index.Hit) error {
+	if showsTerms := w.request.returnTerms || w.request.Values; showsTerms {
+		return buckets.CheckNames(w.request.escaped, hit.Key, hit.Term)
+	}
+	return buckets.CheckNames(w.request.escaped, hit.Key)
+}
+
 // addKey adds a hit of a query without values.
 func (w *response) addKey(term, key string) {
 	w.startElement()

@@ -1,6 +1,11 @@
 package props
 
-import "cartwheel/internal/data/crdt"
+import (
+	"fmt"
+	"maps"
+
+	"cartwheel/internal/data/crdt"
+)
 
 // A Flag records a fact that decides how the built-in types may be created (see package propsync). Flags are replicated
 // with the properties, and are never cleared.
@@ -17,7 +22,8 @@ const (
 	FlagConsistentProposed Flag = "consistent_proposed"
 )
 
-// FlagClaimed returns the flag that means that a client has asked for its own type with a built-in name.
+// FlagClaimed returns the flag that means that a type with a built-in name may have another meaning. A restore sets it,
+// and so does the PreviousRelease when a client defines such a type.
 func FlagClaimed(typ string) Flag { return Flag("claimed_" + typ) }
 
 // flagsKey is the entry that holds the flags. Every release replicates this entry, and it has no effect on any bucket.
@@ -61,6 +67,14 @@ func (s *Set) WithAutomaticType(typ string) *Set {
 	if !s.IsAutomatic(typ) {
 		return s
 	}
+	return s.WithBuiltInType(typ)
+}
+
+// WithBuiltInType is like WithAutomaticType for any built-in type that does not exist yet.
+func (s *Set) WithBuiltInType(typ string) *Set {
+	if !IsBuiltInName(typ) || s.HasType(typ) {
+		return s
+	}
 	c, _ := BuiltInTypeChange(typ) // It fails only for a name that is not built in.
 	return s.Preview(c)
 }
@@ -71,13 +85,31 @@ func (s *Set) Preview(c Change) *Set {
 	return changed
 }
 
-// FitsBuiltInType reports whether c, which concerns a type with a built-in name that does not exist in s, can be applied as
-// a change of the built-in type or of one of its buckets.
-func (c Change) FitsBuiltInType(s *Set) bool {
-	if !c.key.isType() {
-		return true
+// KeepingBuiltInMeaning returns c with the datatype or consistent of the built-in type, if c creates a type with a built-in name.
+// The error says that c asks for another kind of type.
+func (c Change) KeepingBuiltInMeaning(s *Set) (Change, error) {
+	if !IsBuiltInName(c.key.typ) || !c.CreatesType(s) {
+		return c, nil
 	}
+
+	builtIn, _ := BuiltInTypeChange(c.key.typ) // It fails only for a name that is not built in.
+	values := maps.Clone(builtIn.values)
+	maps.Copy(values, c.values)
+	c.values = values
+	if !c.HasBuiltInMeaning() {
+		return c, fmt.Errorf("the name %s belongs to a built-in bucket type, whose datatype and consistent cannot be chosen; "+
+			"omit these properties, or give your type another name", c.key.typ)
+	}
+	return c, nil
+}
+
+// HasBuiltInMeaning reports whether c, which creates a type with a built-in name, gives it the kind of keys that the name stands for.
+func (c Change) HasBuiltInMeaning() bool {
+	return c.DataType() == builtInTypes[c.key.typ] && c.Consistent() == (c.key.typ == BuiltInConsistentType)
+}
+
+// SetsLayout reports whether c, which creates a type, sets an n_val or an hll_precision. The type must have these from its start.
+func (c Change) SetsLayout(s *Set) bool {
 	_, movesKeys := c.NeedsEmptyBucket(s)
-	isSameKind := c.DataType() == builtInTypes[c.key.typ] && c.Consistent() == (c.key.typ == BuiltInConsistentType)
-	return isSameKind && !movesKeys && c.values[precisionName] == nil
+	return movesKeys || c.values[precisionName] != nil
 }

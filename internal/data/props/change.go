@@ -38,6 +38,9 @@ var ErrTooLarge = errors.New("the bucket properties are too large")
 // that do not need their own properties frees space.
 var ErrFull = errors.New("the cluster's limit for bucket properties is reached")
 
+// ErrUnconfirmed means that a change is saved and will reach all members, but that some members may still use the old properties.
+var ErrUnconfirmed = errors.New("the change is saved, but is not in force everywhere")
+
 // InvalidError lists the properties whose values were rejected.
 type InvalidError struct {
 	Messages map[string]string // error code by property name, such as not_boolean
@@ -61,6 +64,7 @@ type Change struct {
 	// mayOutliveTTL is set for a restore whose objects may live longer than the ttl. Such a change
 	// must not set TTLEver.
 	mayOutliveTTL bool
+	isRestored    bool // the change comes from a backup
 	// echoesUnsetDW says that dw is reset only because the client has sent dw_follows_w=true with dw=quorum.
 	echoesUnsetDW bool
 	// deferred has an entry for each property that is ignored if it repeats the current value (see hidden.go). The entry

@@ -107,6 +107,9 @@ func (c Change) Check(s *Set) error {
 			invalid[precisionName] = notRaisable
 		}
 	}
+	if problem := c.checkIndexes(s); problem != "" {
+		invalid[indexesName] = problem
+	}
 	c.checkTwins(s, invalid)
 	err := c.checkConsistency(s, invalid)
 	if len(invalid) > 0 {

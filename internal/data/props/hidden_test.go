@@ -40,6 +40,9 @@ func TestLegacyIndexesAndChangesStayWithoutEffect(t *testing.T) {
 		if err != nil || isActive(restored) {
 			t.Errorf("%+v: a restore has failed or has activated the legacy value: %v", c, err)
 		}
+		if c.name == indexesName { // A declaration adds to the stored value, so that value must be removed first.
+			old = newSet(Defaults{N: 3})
+		}
 		s := set(c.valid)
 		if !isActive(s) || s.JSON("", "b")[hiddenTwins[c.name]] != nil {
 			t.Errorf("%+v: a new value has no effect, or clients see its twin", c)

@@ -115,6 +115,7 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 		}
 		maps.Copy(c.values, withoutEffect)
 		c = c.withoutDeferring(deferredNames) // A backup has only the values that a bucket has set itself.
+		c.isRestored = true
 		c.mayOutliveTTL = values[ttlEver] == nil
 		changes = append(changes, c)
 	}

@@ -258,6 +258,9 @@ func (s state) effectiveValues(yield func(string, json.RawMessage) bool) {
 		if name == dwFollowsWName {
 			continue
 		}
+		if isIndexRegister(name) { // Only the summary of these registers takes effect.
+			continue
+		}
 		value, problem := normalizeRaw(normalizerFor(name), r.value)
 		if problem == "" && value != nil && !yield(name, value) {
 			return
@@ -283,7 +286,7 @@ func (s *Set) merge(states map[bucketKey]state) (m *Set, changed []bucketKey) {
 		if changed = append(changed, k); len(changed) == 1 {
 			m = s.clone()
 		}
-		m.putEntry(k, e, m.newEntry(k, joined))
+		m.putEntry(k, e, m.newEntry(k, joined.withIndexSummary()))
 		if k.isType() {
 			types[k.typ] = true
 		}

@@ -57,6 +57,7 @@ func StrictBody(body []byte, current map[string]json.RawMessage) ([]byte, error)
 		case hasEffect(name) && !(isConsistent && slices.Contains(ignoredIfConsistent, name)), name == precisionName && isHLL:
 			converted[name] = value
 		case isSameJSON(value, current[spelling]):
+		case isIndexRegister(name): // A node of the PreviousRelease has shown it.
 		case name == precisionName:
 			return nil, errors.New("the property hll_precision applies only to the data type hll")
 		case hasEffect(name):

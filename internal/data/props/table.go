@@ -125,14 +125,18 @@ func (t *Table) Apply(changes ...Change) (delta []byte, err error) {
 		if c = c.withoutRepeatedDataType(set).forConsistentType(set); !c.reset && len(c.values) == 0 {
 			continue
 		}
-		var latest vclock.Time
-		if old := set.entry(c.key); old != nil {
-			latest = old.latestTime()
+		var old state
+		if e := set.entry(c.key); e != nil {
+			old = e.state
 		}
+		latest := old.latestTime()
 		if latest >= maxTime {
 			return nil, fmt.Errorf("props: the properties of %v have the highest possible timestamp and cannot be changed", c.key)
 		}
-		st := c.toState(stamp{t.cfg.Clock.Now(latest), t.cfg.Node})
+		st := c.withIndexRegisters(old, stamp{t.cfg.Clock.Now(latest), t.cfg.Node})
+		if !c.reset && len(st.props) == 0 { // The change only removes indexes that do not exist.
+			continue
+		}
 		if precision := c.precisionToKeep(set); precision != nil && st.reset.time < maxTime {
 			st.props = map[string]register{precisionName: {stamp{t.cfg.Clock.Now(st.reset.time), t.cfg.Node}, precision}}
 		}

@@ -1,6 +1,7 @@
 package props
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,24 +9,20 @@ import (
 	"cartwheel/internal/base/typo"
 )
 
-// maxTypoWarnings limits the warnings in one response.
-const maxTypoWarnings = 5
+// CheckSpelling returns an error if c sets an unknown property whose name resembles that of a known one. It accepts a value that
+// s already shows, because clients send back what they have read. Other unknown properties are stored, as in Riak.
+func (c Change) CheckSpelling(s *Set) error {
+	shown := s.JSON(c.key.typ, c.key.bucket)
+	if c.key.isType() {
+		shown = s.TypeJSON(c.key.typ)
+	}
 
-// TypoWarnings returns a warning for each name that looks like a misspelled property, up to
-// maxTypoWarnings. Such a property has no effect, but is stored like any unknown property, because
-// clients send back what they have read.
-func TypoWarnings(names []string) (warnings []string) {
-	for _, name := range slices.Sorted(slices.Values(names)) {
-		if meant := suggestForUnknown(name); meant != "" && len(warnings) < maxTypoWarnings {
-			warnings = append(warnings, fmt.Sprintf("%+.60q has no effect; did you mean %s?", name, meant))
+	for _, name := range slices.Sorted(maps.Keys(c.values)) {
+		if meant := suggestForUnknown(name); meant != "" && !bytes.Equal(c.values[name], shown[name]) {
+			return fmt.Errorf("%+.60q is not a property that can be set; did you mean %s?", name, meant)
 		}
 	}
-	return warnings
-}
-
-// Doubts returns warnings for the property names in c that look misspelled.
-func (c Change) Doubts() []string {
-	return TypoWarnings(slices.Collect(maps.Keys(c.values)))
+	return nil
 }
 
 // suggestForUnknown is like SuggestProperty, but returns "" if name is a known property.
@@ -39,8 +36,8 @@ func suggestForUnknown(name string) string {
 // synonyms maps names that users know from the Dynamo paper and from other stores to the property with that meaning.
 // The keys are in the form that typo.Normalize returns.
 var synonyms = map[string]struct {
-	property string
-	warn     bool // whether a node warns a client that sets a property with this name
+	property  string
+	isRefused bool // whether a node refuses a property with this name, which has no other plausible meaning
 }{
 	"n":                 {"n_val", true},
 	"replicationfactor": {"n_val", true},
@@ -59,7 +56,7 @@ func Synonym(name string) string { return synonyms[typo.Normalize(name)].propert
 // unchanged. It also recognizes unambiguous synonyms, such as "lww" for last_write_wins, whereas
 // [Synonym] knows all synonyms.
 func SuggestProperty(name string) string {
-	if s := synonyms[typo.Normalize(name)]; s.warn {
+	if s := synonyms[typo.Normalize(name)]; s.isRefused {
 		return s.property
 	}
 	return typo.Closest(name, propertyNames(flags.isSettable))

@@ -1,14 +1,15 @@
 package props
 
 import (
+	"encoding/json"
 	"fmt"
-	"strings"
 	"testing"
 )
 
-// Typos cause a warning. Names that may be intentional do not, especially those of Riak and its
+// Typos are refused. Names that may be intentional are not, especially those of Riak and its
 // extensions.
-func TestTypoWarnings(t *testing.T) {
+func TestMisspeltPropertiesAreRefused(t *testing.T) {
+	empty := newSet(Defaults{N: 3})
 	for name, meant := range map[string]string{
 		"alow_mult": "allow_mult", "allow_mutl": "allow_mult", "allowMult": "allow_mult",
 		"Allow-Mult": "allow_mult", "allow_multi": "allow_mult",
@@ -21,28 +22,18 @@ func TestTypoWarnings(t *testing.T) {
 		"backend": "", "search": "", "search_index": "", "repl": "", "claimant": "", "hll_precision": "",
 		"w1c_async_replies": "", "has_precommit": "",
 	} {
-		want := "[]"
+		want := "<nil>"
 		if meant != "" {
-			want = fmt.Sprintf("[%q has no effect; did you mean %s?]", name, meant)
+			want = fmt.Sprintf("%q is not a property that can be set; did you mean %s?", name, meant)
 		}
-		if got := fmt.Sprint(TypoWarnings([]string{name})); got != want {
+
+		c := Change{key: newKey("", "b"), values: map[string]json.RawMessage{name: []byte("1")}}
+		if got := fmt.Sprint(c.CheckSpelling(empty)); got != want {
 			t.Errorf("%s: got %s, want %s", name, got, want)
 		}
-	}
-	change, err := ParseChange("", "b", []byte(`{"props":{"r":1,"nval":2,"alow_mult":false,"backend":"x"}}`))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := change.Doubts(); len(got) != 2 || !strings.HasPrefix(got[0], `"alow_mult"`) ||
-		!strings.HasPrefix(got[1], `"nval"`) {
-		t.Errorf("got %q", got)
-	}
-	var many []string
-	for i := range 100 {
-		many = append(many, "allow"+strings.Repeat("_", i+2)+"mult")
-	}
-	if got := TypoWarnings(many); len(got) != maxTypoWarnings || len(strings.Join(got, "")) > 120*maxTypoWarnings {
-		t.Errorf("%d warnings: %q", len(got), got)
+		if err := c.CheckSpelling(empty.Preview(c)); err != nil {
+			t.Errorf("a client cannot send back the stored property %s: %v", name, err)
+		}
 	}
 }
 

@@ -35,9 +35,11 @@ func (c Change) SetsValueLimit(s *Set) bool {
 	return c.activatedValue(s, maxValueName) != nil
 }
 
-// RepeatsIgnoredValueLimit reports whether c only repeats a max_value_bytes that has no effect in s.
+// RepeatsIgnoredValueLimit reports whether c only repeats a max_value_bytes that has no effect in s. It is false
+// for a client that sends back all the properties that it has read, because that client asks for no limit.
 func (c Change) RepeatsIgnoredValueLimit(s *Set) bool {
-	return c.values[maxValueInForce] != nil && !c.SetsValueLimit(s) && s.IgnoresValueLimit(c.key.typ, c.key.bucket)
+	isRepeated := c.values[maxValueInForce] != nil && !c.SetsValueLimit(s)
+	return isRepeated && s.IgnoresValueLimit(c.key.typ, c.key.bucket) && !c.repeatsOrdinaryProperty(s)
 }
 
 // IgnoresValueLimit reports whether clients see a max_value_bytes that is not the bucket's limit.

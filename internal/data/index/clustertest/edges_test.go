@@ -59,8 +59,8 @@ func TestMistakenIndexDoesNotLookLikeEmptyData(t *testing.T) {
 		for _, m := range nodes {
 			for query, want := range map[string]string{
 				"city_bin/Rome": "", "h_bin/u": "", "$key/z": "",
-				"cty_bin/Oslo":               `Did you mean "city_bin"?`,
-				"height_int/12":              `Did you mean "height_num"?`,
+				"cty_bin/Oslo":               "does not declare",
+				"height_int/12":              "does not declare",
 				"height_num/0/99":            "No value",
 				"height_num/0/9?stream=true": "No value",
 			} {
@@ -112,8 +112,8 @@ func TestIsolatedNodeDoesNotKnowTheStateOfAnIndex(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		m := nodes[0]
-		env.Net.Partition([]string{m.Host()}, []string{nodes[1].Host(), nodes[2].Host()})
 		m.SetProps(http.StatusNoContent, "b", `{"indexes":{"f_bin":"/f"}}`)
+		env.Net.Partition([]string{m.Host()}, []string{nodes[1].Host(), nodes[2].Host()})
 		nodes[1].SetProps(http.StatusNoContent, "c", `{"indexes":{"n_num":"/n"}}`)
 		time.Sleep(5 * time.Second)
 		nodetest.WantContains(t, m.Want(http.StatusOK, "GET", "/buckets/b/index", ""), `"state":"unknown"`)

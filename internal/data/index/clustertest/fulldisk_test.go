@@ -43,7 +43,7 @@ func TestIndexBuildAndDropLeaveTheNodeWritable(t *testing.T) {
 		// The next index has no room either, until the entries of the dropped index are gone.
 		stats = m.Store.Stats()
 		disks["n1"].Add(stats.FloorBytes + 4<<20 - stats.FreeBytes)
-		m.SetProps(http.StatusNoContent, "b", `{"indexes":{"g_bin":"/g"}}`)
+		m.SetProps(http.StatusNoContent, "b", `{"indexes":{"f_bin":null,"g_bin":"/g"}}`)
 		wantWritable()
 		if got := m.AwaitPage("/buckets/b/index/g_bin/t").Keys; len(got) != 60 {
 			t.Errorf("the second index has %d keys, want 60", len(got))

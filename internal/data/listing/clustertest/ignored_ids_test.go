@@ -20,7 +20,7 @@ func wantWarning(t *testing.T, resp nodetest.Response, text string, want bool) {
 	}
 }
 
-func TestRetriedDropWarnsUnlessItHasACutoff(t *testing.T) {
+func TestDropWithAnIDNeedsACutoff(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		m := env.StartCluster(1)[0]
 		before := "&before=" + time.Now().UTC().Format(time.RFC3339)
@@ -31,27 +31,31 @@ func TestRetriedDropWarnsUnlessItHasACutoff(t *testing.T) {
 				m.Put("k", "later")
 				time.Sleep(time.Second)
 
+				nodetest.WantContains(t, m.Want(http.StatusBadRequest, "DELETE", path, "", header, requestID), "before")
 				resp := m.Want(http.StatusOK, "DELETE", path+before, "", header, requestID)
-				wantWarning(t, resp, "ignores", false)
 				nodetest.WantContains(t, resp, `"dropped":0,"kept":1,"done":true`)
-
-				resp = m.Want(http.StatusOK, "DELETE", path, "", header, requestID)
-				wantWarning(t, resp, "ignores the request id", true)
-				nodetest.WantContains(t, resp, `"dropped":1,"kept":0,"done":true`)
 			}
 		}
 	})
 }
 
-func TestPropertiesWarnOfAnIdempotencyKey(t *testing.T) {
+func TestPropertiesRefuseAnIdempotencyKeyAndMisspellings(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		m := env.StartCluster(1)[0]
-		for header, warns := range map[string]bool{"Idempotency-Key": true, "X-Cartwheel-Request-Id": false} {
-			for _, path := range []string{"/v1/buckets/b/props", "/buckets/b/props", "/riak/b", "/types/t/props"} {
-				resp := m.Want(http.StatusNoContent, "PUT", path, `{"props":{"r":1}}`, "Content-Type", "application/json", header, requestID)
-				wantWarning(t, resp, "ignores", warns)
-			}
-			wantWarning(t, m.Want(http.StatusNoContent, "DELETE", "/v1/buckets/b/props", "", header, requestID), "ignores", warns)
+		paths := []string{"/v1/buckets/b/props", "/buckets/b/props", "/riak/b", "/types/t/props"}
+
+		before := m.Props.Digest()
+		for _, path := range paths {
+			m.Want(http.StatusBadRequest, "PUT", path, `{"props":{"r":1}}`, "Content-Type", "application/json", "Idempotency-Key", requestID)
+			nodetest.WantContains(t, m.Want(http.StatusBadRequest, "PUT", path, `{"props":{"r":1,"alow_mult":false}}`, nodetest.AsJSON...), "allow_mult?")
+		}
+		m.Want(http.StatusBadRequest, "DELETE", paths[0], "", "Idempotency-Key", requestID)
+		if m.Props.Digest() != before {
+			t.Error("a refused request has changed the properties")
+		}
+
+		for _, path := range paths {
+			m.Want(http.StatusNoContent, "PUT", path, `{"props":{"r":1}}`, "Content-Type", "application/json", "X-Cartwheel-Request-Id", requestID)
 		}
 	})
 }

@@ -43,7 +43,7 @@ func (s *Service) openInRing(ctx context.Context, c props.Change) error {
 // createBuiltInConsistentType applies the change c that creates the built-in consistent type. It leaves an ordinary type
 // with that name unchanged.
 func (s *Service) createBuiltInConsistentType(ctx context.Context, c props.Change) error {
-	err := s.Apply(ctx, c)
+	_, err := s.saveAndPush(ctx, c)
 	if _, isOrdinary := errors.AsType[*props.InvalidError](err); isOrdinary {
 		return nil
 	}

@@ -108,18 +108,19 @@ func (s *Service) serveReserve(ctx context.Context, from string, req reserveRequ
 	return reserveResponse{Delta: delta}, nil
 }
 
-// applyLocally saves changes on this node and returns their delta. The creation of a plain type waits
+// applyLocally saves changes on this node. The creation of a plain type waits
 // while its name is reserved. If a type with a data type has been created in the meantime, the change
 // is checked against that type like any later change.
-func (s *Service) applyLocally(ctx context.Context, changes []props.Change) (delta []byte, err error) {
+func (s *Service) applyLocally(ctx context.Context, changes []props.Change) error {
 	if len(changes) == 1 && changes[0].CreatesType(s.Props.Set()) {
 		ctx, cancel := context.WithTimeout(ctx, createTimeout)
 		defer cancel()
 		typ, _, _ := changes[0].Target()
 		if err := s.lockName(ctx, typ, ""); err != nil {
-			return nil, err
+			return err
 		}
 		defer s.names.mu.Unlock()
 	}
-	return s.Props.Apply(changes...)
+	_, err := s.Props.Apply(changes...)
+	return err
 }

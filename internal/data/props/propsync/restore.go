@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"cartwheel/internal/base/sender"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/backup"
@@ -70,7 +71,7 @@ func (p BackupProperties) AllowLifetime(ctx context.Context, name string, lifeti
 	// The other members come first, because this node may fail right after the restore, and because
 	// a retry would not push a delta that this node already has. A majority of the members that are
 	// up is enough, so that one broken disk cannot block a restore. Gossip informs the rest.
-	informed := 1 + pushDelta(ctx, g, delta)
+	informed := 1 + len(pushDelta(ctx, g, delta))
 	if informed <= countUsableMembers(p.View())/2 {
 		return fmt.Errorf("too few members have recorded that the bucket %q gets values that outlive its ttl; try again", key.Bucket)
 	}
@@ -154,7 +155,7 @@ func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup
 		if batch = append(batch, c); i < len(changes)-1 && len(batch) < restoreBatchSize && time.Since(batchStart) < restoreBatchTime {
 			continue
 		}
-		if err := p.ApplyAll(ctx, batch); err != nil {
+		if _, err := p.saveAndPush(ctx, batch...); err != nil {
 			return nil, err
 		}
 		batch = nil
@@ -178,10 +179,10 @@ func (p BackupProperties) memberWithoutZone() string {
 // the type turns out to exist with a data type or a consistency other than the
 // backup's.
 func (p BackupProperties) restoreType(ctx context.Context, pending []props.Change, c props.Change) error {
-	if err := p.ApplyAll(ctx, pending); err != nil {
+	if _, err := p.saveAndPush(ctx, pending...); err != nil {
 		return err
 	}
-	err := p.Apply(ctx, c)
+	_, err := p.saveAndPush(ctx, c.From(sender.Of(ctx)))
 	typ, _, _ := c.Target()
 	if conflict := cmp.Or(p.Set().CheckSavedConsistency(typ, c.Consistent()), p.Set().CheckSavedDataType(typ, c.DataType())); conflict != nil {
 		return fmt.Errorf("%w: %w", backup.ErrRequest, conflict)

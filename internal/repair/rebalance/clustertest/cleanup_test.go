@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -36,8 +37,8 @@ func setNValDuringPartition(env *nodetest.Env, nodes []*nodetest.Node, at *nodet
 		}
 	}
 	env.Net.Partition([]string{at.Host()}, others)
-	if err := at.PropSync.Apply(context.Background(), change); err != nil {
-		env.T.Fatal(err)
+	if err := at.PropSync.Apply(context.Background(), change); !errors.Is(err, props.ErrUnconfirmed) {
+		env.T.Fatalf("got %v, want a change that is saved but unconfirmed", err)
 	}
 }
 

@@ -52,7 +52,7 @@ func TestBucketsDuringChangesOfN(t *testing.T) {
 		}
 		wantN("/types/consistent/buckets/c", 5)
 		n1.SetProps(204, "b", `{"n_val":5,"w":4}`) // A program sends back the n_val that it has read.
-		nodetest.WantContains(t, n1.SetProps(204, "numeric", `{"n_val":3}`), "has no effect")
+		nodetest.WantContains(t, n1.SetProps(409, "numeric", `{"n_val":3}`), "has no effect")
 		n1.SetProps(204, "three", `{"n_val":3}`)
 		n1.SetType(204, "unique", `{"n_val":3,"consistent":true}`)
 		for i, m := range nodes[:2] { // One of the two nodes has to pass the change on.
@@ -195,27 +195,28 @@ func TestMemberIsReplacedWhileItGetsAZone(t *testing.T) {
 	})
 }
 
-func TestTypesAreDeclaredAgainAfterAChangeOfN(t *testing.T) {
+func TestOldNValIsRefusedAfterAChangeOfN(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		n1 := env.StartCluster(1, nodetest.TwoPartitions)[0]
-		declare := func() {
-			n1.SetType(204, "unique", `{"n_val":3,"consistent":true}`)
-			n1.SetProps(204, "b", `{"n_val":3}`)
-			n1.SetType(204, "tags", `{"n_val":3,"datatype":"set"}`)
-			n1.Want(204, "PUT", "/types/unique/buckets/b/props", `{"props":{"n_val":3}}`, "Content-Type", "application/json")
+		declare := func(status int, nVal string) {
+			n1.SetType(status, "unique", `{"n_val":`+nVal+`,"consistent":true}`)
+			n1.SetProps(status, "b", `{"n_val":`+nVal+`}`)
+			n1.SetType(status, "tags", `{"n_val":`+nVal+`,"datatype":"set"}`)
+			n1.Want(status, "PUT", "/types/unique/buckets/b/props", `{"props":{"n_val":`+nVal+`}}`, "Content-Type", "application/json")
 		}
-		declare()
+		declare(204, "3")
 		changeRing(env, `{"n":5}`, n1)
-		declare()
+		declare(409, "3")
+		declare(204, "5")
 	})
 }
 
-func TestNValThatIsSetDuringAChangeOfNWarns(t *testing.T) {
+func TestNValThatIsSetDuringAChangeOfNIsRefused(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		n1 := env.StartCluster(3, nodetest.TwoPartitions)[0]
 		n1.Want(204, "POST", "/cluster/change/pause", "")
 		n1.PostChange(202, `{"n":1}`)
 		n1.AwaitText("/cluster/change", "copying")
-		nodetest.WantContains(t, n1.SetProps(204, "b", `{"n_val":3}`), "changing to N=1")
+		nodetest.WantContains(t, n1.SetProps(409, "b", `{"n_val":3}`), "changing to N=1")
 	})
 }

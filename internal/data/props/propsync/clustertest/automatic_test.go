@@ -3,6 +3,7 @@ package clustertest
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -10,8 +11,10 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/props/propsync"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/paxos"
 )
@@ -31,6 +34,13 @@ func turnOffAutomaticTypes(t *testing.T, nodes []*nodetest.Node) {
 // isolateLast cuts the last of three nodes off from the others, and waits until gossip has noticed.
 func isolateLast(env *nodetest.Env, nodes []*nodetest.Node) {
 	env.CutApart(nodes[:2], nodes[2:])
+}
+
+// restorePlainType restores the properties of a backup in which a built-in name belongs to a type with plain values.
+func restorePlainType(t *testing.T, m *nodetest.Node, name string) error {
+	document := fmt.Appendf(nil, `{"version":1,"buckets":[{"type":%q,"bucket":"","props":[{"name":"active","time":1,"node":"old","value":true}]}]}`, name)
+	_, err := propsync.BackupProperties{Service: m.PropSync}.Restore(t.Context(), document, backup.Options{})
+	return err
 }
 
 func TestBuiltInTypesWorkWithAMemberDown(t *testing.T) {
@@ -66,7 +76,7 @@ func TestBuiltInTypesDuringAPartition(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3, nodetest.TwoPartitions)
 		isolateLast(env, nodes)
-		nodes[0].SetType(503, "counters", `{}`)
+		nodetest.WantErrorWith(t, restorePlainType(t, nodes[0], "counters"), "only while all members are up")
 		nodes[0].Want(204, "POST", builtInCounter, "1", nodetest.AsJSON...)
 		nodes[2].Want(204, "POST", builtInCounter+"?w=1", "2", nodetest.AsJSON...)
 		nodes[0].Want(204, "PUT", builtInRegister, "17", nodetest.AsJSON...)
@@ -79,17 +89,48 @@ func TestBuiltInTypesDuringAPartition(t *testing.T) {
 	})
 }
 
-func TestOwnTypesWithBuiltInNames(t *testing.T) {
+func TestBuiltInNamesKeepTheirMeaning(t *testing.T) {
+	for _, isUpgraded := range []bool{false, true} {
+		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+			nodes := env.StartCluster(3, nodetest.TwoPartitions)
+			if isUpgraded {
+				turnOffAutomaticTypes(t, nodes)
+			}
+
+			m := nodes[0]
+			m.SetType(400, "maps", `{"datatype":"counter"}`)
+			m.SetType(400, "maps", `{"consistent":true}`)
+			m.SetType(400, "maps", `{"allow_mult":false}`)
+			m.SetType(400, "consistent", `{"consistent":false}`)
+			m.SetType(400, "consistent", `{"datatype":"set"}`)
+			m.Want(400, "PUT", "/v1/types/consistent/props", `{"w":1}`)
+			nodetest.WantContains(t, m.Want(200, "GET", "/types", ""), `["default"]`)
+
+			for _, typ := range []struct{ name, props, kind, property string }{
+				{"sets", `{}`, `"datatype":"set"`, `"active":true`},
+				{"maps", `{"n_val":2}`, `"datatype":"map"`, `"n_val":2`},
+				{"hlls", `{"hll_precision":16}`, `"datatype":"hll"`, `"hll_precision":16`},
+				{"consistent", `{"max_value_bytes":2000000}`, `"consistent":true`, `"max_value_bytes":2000000`},
+			} {
+				m.Want(204, "PUT", "/v1/types/"+typ.name+"/props", typ.props)
+				shown := nodes[1].Want(200, "GET", "/types/"+typ.name+"/props", "")
+				nodetest.WantContains(t, shown, typ.kind)
+				nodetest.WantContains(t, shown, typ.property)
+			}
+		})
+	}
+}
+
+func TestStoredTypeWithABuiltInNameStaysPlain(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := env.StartCluster(3, nodetest.TwoPartitions)
-		nodes[0].SetType(204, "sets", `{}`)
-		nodes[0].SetType(204, "maps", `{"datatype":"counter","n_val":2}`)
-		nodes[0].SetType(204, "hlls", `{"datatype":"hll","hll_precision":16}`)
-		nodes[0].SetType(204, "consistent", `{"consistent":true,"n_val":5}`)
-		nodes[1].Want(204, "PUT", "/types/sets/buckets/b/keys/k", "1", nodetest.AsJSON...)
-		wantDataType(t, nodes, "maps", crdt.Counter)
-		for typ, want := range map[string]string{"maps": `"n_val":2`, "hlls": `"hll_precision":16`, "consistent": `"n_val":5`} {
-			nodetest.WantContains(t, nodes[1].Want(200, "GET", "/types/"+typ+"/props", ""), want)
+		m := env.StartCluster(1, nodetest.TwoPartitions)[0]
+		for _, typ := range []string{"sets", "consistent"} {
+			nodetest.Must(t, restorePlainType(t, m, typ))
+			m.SetType(204, typ, `{"allow_mult":false}`)
+			m.Want(204, "PUT", "/types/"+typ+"/buckets/b/keys/k", "plain", nodetest.AsText...)
+			if p := m.Props.Set().Bucket(typ, "b"); p.Consistent || p.DataType != crdt.None || p.AllowMult {
+				t.Errorf("the type %s has the properties %+v", typ, p)
+			}
 		}
 	})
 }
@@ -103,7 +144,7 @@ func TestClaimOutlastsAPartitionAndARestart(t *testing.T) {
 			}
 			return nil
 		})
-		nodes[0].SetType(204, "counters", `{}`)
+		nodetest.Must(t, restorePlainType(t, nodes[0], "counters"))
 		nodes[2].Stop()
 		env.Restart(nodes, 2)
 		time.Sleep(30 * time.Second)
@@ -117,9 +158,9 @@ func TestClaimLosesAgainstAnEarlierUse(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3, nodetest.TwoPartitions)
 		storeTypeLocally(nodes[2], "sets", `{"datatype":"set"}`)
-		nodes[0].SetType(400, "sets", `{"allow_mult":false}`)
+		nodetest.WantErrorWith(t, restorePlainType(t, nodes[0], "sets"), "no data type in the backup")
 		nodetest.Must(t, nodes[2].Props.Merge(props.FlagConsistentProposed.Delta()))
-		nodetest.WantContains(t, nodes[0].SetType(503, "consistent", `{}`), "already used the built-in type")
+		nodetest.WantErrorWith(t, restorePlainType(t, nodes[0], "consistent"), "already used the built-in type")
 	})
 }
 
@@ -145,7 +186,7 @@ func TestUpgradedClusterNeedsAllMembersForBuiltInTypes(t *testing.T) {
 		isolateLast(env, nodes)
 		nodes[0].Want(503, "POST", builtInCounter, "1", nodetest.AsJSON...)
 		nodes[0].Want(503, "PUT", builtInRegister, "1", nodetest.AsJSON...)
-		nodes[2].SetType(204, "sets", `{}`)
+		nodes[0].SetType(503, "sets", `{}`)
 	})
 }
 
@@ -185,25 +226,4 @@ func TestDeclaringAnIndexCreatesTheBuiltInType(t *testing.T) {
 			nodetest.WantContains(t, shown, `"email_bin"`)
 		})
 	}
-}
-
-func TestPlainTypeWithABuiltInNameWarns(t *testing.T) {
-	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		m := env.StartCluster(1)[0]
-		for _, step := range []struct {
-			path, props string
-			warns       bool
-		}{
-			{"maps", `{"n_val":1}`, true},
-			{"maps", `{"r":1}`, false},
-			{"sets", `{"datatype":"set","n_val":1}`, false},
-			{"counters/buckets/b", `{"r":1}`, false},
-			{"other", `{"n_val":1}`, false},
-		} {
-			resp := m.Want(204, "PUT", "/types/"+step.path+"/props", `{"props":`+step.props+"}", nodetest.AsJSON...)
-			if warning := resp.Header.Get("X-Cartwheel-Warning"); (warning != "") != step.warns {
-				t.Errorf("%+v: the warning is %q", step, warning)
-			}
-		}
-	})
 }

@@ -3,7 +3,6 @@ package clustertest
 import (
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 
 	"cartwheel/client"
@@ -13,14 +12,7 @@ import (
 func TestClientKeepsAnIndexThatTheTypeDeclaresToo(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		m := env.StartCluster(1, nodetest.TwoPartitions)[0]
-		var warning string
-		c, err := client.New(client.Config{
-			Endpoints:  []string{"http://" + m.Config.HTTP},
-			HTTPClient: env.HTTP,
-			OnWarning:  func(text string) { warning = text },
-		})
-		nodetest.Must(t, err)
-		defer c.Close()
+		c := newClient(t, env, m)
 
 		ctx := t.Context()
 		bucket := client.Bucket{Type: "t", Name: "b"}
@@ -28,17 +20,12 @@ func TestClientKeepsAnIndexThatTheTypeDeclaresToo(t *testing.T) {
 		settings := map[string]any{"indexes": map[string]string{"kept_bin": "/k", "other_bin": "/o"}}
 		nodetest.Must(t, c.SetTypeProperties(ctx, "t", settings))
 
-		nodetest.Must(t, c.DeclareIndex(ctx, scope, "kept_bin", "/k"))
-		if !strings.Contains(warning, "still inherits the index kept_bin") {
-			t.Errorf("the warning is %q", warning)
-		}
-
 		nodetest.Must(t, c.SetProperties(ctx, bucket, settings))
 		nodetest.Must(t, c.DeclareIndex(ctx, scope, "kept_bin", "/k"))
 		nodetest.Must(t, c.DeclareIndex(ctx, scope, "new_bin", "/n"))
 
 		// The index would stay in effect, and released programs expect this error.
-		err = c.DropIndex(ctx, scope, "other_bin")
+		err := c.DropIndex(ctx, scope, "other_bin")
 		if !errors.Is(err, client.ErrUndeclaredIndex) {
 			t.Errorf("dropping the copy returned %v", err)
 		}

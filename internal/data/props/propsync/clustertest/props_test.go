@@ -89,7 +89,7 @@ func TestNValChangesOnlyWhileTheBucketIsEmpty(t *testing.T) {
 		if !strings.Contains(resp.Body, "n3") {
 			t.Errorf("the error does not name the member that is down: %v", resp)
 		}
-		nodes[0].SetProps(http.StatusNoContent, "empty", `{"r":1}`)
+		nodes[0].SetProps(http.StatusNoContent, "other", `{"n_val":3,"r":1}`)
 	})
 }
 

@@ -51,8 +51,8 @@ func TestTypesReachAllNodes(t *testing.T) {
 		env.Net.Partition([]string{"10.0.0.1", "10.0.0.2"}, []string{"10.0.0.3"})
 		nodes[0].SetType(http.StatusNoContent, "t", `{"pw":0,"r":1,"both":"a"}`)
 		nodes[0].SetType(http.StatusNoContent, "apart", `{"w":1}`)
-		nodes[2].SetType(http.StatusNoContent, "t", `{"rw":1,"both":"b"}`)
-		nodes[2].SetType(http.StatusNoContent, "apart", `{"r":1}`)
+		storeTypeLocally(nodes[2], "t", `{"rw":1,"both":"b"}`) // The node had checked its majority just before the partition.
+		storeTypeLocally(nodes[2], "apart", `{"r":1}`)
 		env.Net.HealAll()
 		env.Await("both sides to agree", func() bool {
 			for _, m := range nodes {

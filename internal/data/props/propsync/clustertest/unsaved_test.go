@@ -15,8 +15,8 @@ func TestNodeWritesWithPropertiesThatItCannotSave(t *testing.T) {
 
 		repair := faulty.FailSyncs("*props*")
 		defer repair()
-		healthy.SetProps(204, "b", `{"ttl":0}`)
-		healthy.SetProps(204, "b", `{"allow_mult":true,"n_val":3}`)
+		healthy.SetProps(503, "b", `{"ttl":0}`) // The change is saved, but the faulty node can write alone.
+		healthy.SetProps(503, "b", `{"allow_mult":true,"n_val":3}`)
 		if faulty.Props.Digest() == healthy.Props.Digest() {
 			t.Fatal("the node announces properties that it cannot have saved")
 		}
