@@ -90,7 +90,7 @@ type Config struct {
 	// HTTPClient must use an *http.Transport. See "Ring-aware routing" in the package comment.
 	RingAware bool
 	// OnWarning, if not nil, receives the warning of any response. A node warns of a request that is
-	// probably a mistake, such as a query of a misspelt index, and of a result that may be outdated.
+	// probably a mistake, such as a query of an index without entries, and of a result that may be outdated.
 	// OnWarning runs before the call returns, so concurrent calls run it concurrently.
 	OnWarning func(text string)
 	// OnLocalScan, if not nil, receives the zone of each response to a list, query or feed that has [ScopeLocal]. It runs like OnWarning.

@@ -22,7 +22,7 @@ var errNoIndex = fmt.Errorf("client: the name of an index must not be empty: %w"
 // ErrUndeclaredIndex means that a bucket or bucket type does not declare the named index.
 var ErrUndeclaredIndex = errors.New("the index is not declared")
 
-// unknownIndexError returns the error that /v1 has for a query of a misspelt index, and nil for any other response.
+// unknownIndexError returns the error that /v1 has for a query of an undeclared index, and nil for any other response.
 // Riak's path may only warn, and return no hits.
 func (r *response) unknownIndexError() error {
 	message := r.header.Get(headerWarning)
@@ -170,59 +170,47 @@ func (c *Client) fetchIndexes(ctx context.Context, scope IndexScope, query url.V
 // "/address/city" selects the terms in each JSON value.
 //
 // The cluster indexes the existing values in the background, and queries fail until it has finished;
-// see [Client.AwaitIndex]. DeclareIndex and DropIndex read and rewrite the property "indexes", so
-// one of two concurrent changes to the same scope can be lost. For the same reason, they fail with a
-// [*QuorumError] unless an endpoint reaches a majority of the members.
-//
-// A bucket gets no copy of a declaration that it inherits, and [Config.OnWarning] is told so.
+// see [Client.AwaitIndex]. The scope's other indexes stay as they are.
 func (c *Client) DeclareIndex(ctx context.Context, scope IndexScope, name string, pointers ...string) error {
-	if len(pointers) == 0 {
+	switch {
+	case name == "":
+		return errNoIndex
+	case len(pointers) == 0:
 		return fmt.Errorf("client: the index %q needs at least one JSON Pointer: %w", name, ErrBadRequest)
 	}
-	own, inherited, err := c.readDeclarations(ctx, scope, name)
-	if e, ok := errors.AsType[*StatusError](err); ok && e.Status == http.StatusNotFound && scope.wholeType {
-		// An empty change of a bucket creates a built-in type, and fails for any other missing type.
-		if err := c.SetProperties(ctx, Bucket{Type: scope.bucket.Type, Name: NewRequestID()}, map[string]any{}); err != nil {
+
+	// A change of a type would create a misspelt type. This read fails unless the type exists or is built in.
+	if scope.wholeType {
+		if _, err := c.Indexes(ctx, scope); err != nil {
 			return err
 		}
-		own, inherited, err = c.readDeclarations(ctx, scope, name)
 	}
-	if err != nil {
-		return err
-	}
-	name = strings.ToLower(name)
-	onlyInherits := slices.Equal(inherited[name], pointers) && !slices.Equal(own[name], pointers)
-	own[name] = pointers
-	if onlyInherits {
-		delete(own, name)
-	}
-
-	err = c.writeDeclarations(ctx, scope, own)
-	if err == nil && onlyInherits {
-		c.warn(fmt.Sprintf(`The bucket still inherits the index %s, and loses it if its type drops it. `+
-			`To keep the index, add it to the bucket's property "indexes".`, name))
-	}
-	return err
+	return c.changeIndex(ctx, scope, strings.ToLower(name), pointers)
 }
 
 // DropIndex removes the declaration of an index, and leaves the values unchanged. If the scope
 // itself does not declare the index, or only repeats its type's declaration, the error matches
 // [ErrUndeclaredIndex].
 func (c *Client) DropIndex(ctx context.Context, scope IndexScope, name string) error {
-	own, inherited, err := c.readDeclarations(ctx, scope, name)
-	switch name = strings.ToLower(name); {
-	case err != nil:
-		return err
-	case own[name] == nil && inherited[name] != nil:
-		return fmt.Errorf("client: drop %q: %w by the %s, but by its bucket type", name, ErrUndeclaredIndex, scope)
-	case own[name] == nil:
-		return fmt.Errorf("client: drop %q: %w by the %s", name, ErrUndeclaredIndex, scope)
-	case slices.Equal(own[name], inherited[name]):
-		return fmt.Errorf(`client: drop %q: %w by the %s alone, but also by its bucket type; `+
-			`to remove only the bucket's copy, change its property "indexes"`, name, ErrUndeclaredIndex, scope)
+	if name == "" {
+		return errNoIndex
 	}
-	delete(own, name)
-	return c.writeDeclarations(ctx, scope, own)
+	list, err := c.fetchIndexes(ctx, scope, nil, true)
+	if err != nil {
+		return err
+	}
+
+	name = strings.ToLower(name)
+	switch i := slices.IndexFunc(list, func(s IndexStatus) bool { return s.Name == name }); {
+	case i < 0:
+		return fmt.Errorf("client: drop %q: %w by the %s", name, ErrUndeclaredIndex, scope)
+	case list[i].AlsoOwn:
+		return fmt.Errorf(`client: drop %q: %w by the %s alone, but also by its bucket type; `+
+			`to remove only the bucket's copy, set the index to null in its property "indexes"`, name, ErrUndeclaredIndex, scope)
+	case list[i].Inherited:
+		return fmt.Errorf("client: drop %q: %w by the %s, but by its bucket type", name, ErrUndeclaredIndex, scope)
+	}
+	return c.changeIndex(ctx, scope, name, nil)
 }
 
 // AwaitIndex blocks until an index is ready, or until ctx is done. It passes each status that it
@@ -254,78 +242,60 @@ func (c *Client) AwaitIndex(ctx context.Context, scope IndexScope, name string, 
 	}
 }
 
-// declarations maps the names of indexes to their pointers.
-type declarations map[string][]string
-
-// readDeclarations prepares a change of the named index. It returns the declarations of the scope
-// itself, and those that a bucket inherits. A bucket must not copy the inherited declarations,
-// because its copies would outlive those of the type.
-func (c *Client) readDeclarations(ctx context.Context, scope IndexScope, name string) (own, inherited declarations, err error) {
-	if name == "" {
-		return nil, nil, errNoIndex
-	}
-	own, alsoOwn, err := c.activeDeclarations(ctx, scope)
-	if err != nil {
-		return nil, nil, err
-	}
-	var props map[string]any
-	if scope.wholeType {
-		props, err = c.TypeProperties(ctx, scope.bucket.Type)
-	} else if props, err = c.Properties(ctx, scope.bucket); err == nil {
-		inherited, _, err = c.activeDeclarations(ctx, TypeScope(scope.bucket.Type))
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	if !own.explains(props["indexes"]) {
-		return nil, nil, fmt.Errorf(`client: the property "indexes" of the %s has a value that an older version stored without effect; `+
-			`set that property to null before you change indexes: %w`, scope, ErrBadRequest)
-	}
-	maps.DeleteFunc(own, func(name string, pointers []string) bool { return slices.Equal(inherited[name], pointers) })
-	maps.Copy(own, alsoOwn)
-	return own, inherited, nil
-}
-
-// activeDeclarations returns the declarations that are in effect in a scope, and those of them that
-// both the bucket and its type have.
-func (c *Client) activeDeclarations(ctx context.Context, scope IndexScope) (active, alsoOwn declarations, err error) {
-	list, err := c.fetchIndexes(ctx, scope, nil, true)
-	active, alsoOwn = declarations{}, declarations{}
-	for _, status := range list {
-		active[status.Name] = status.Pointers
-		if status.AlsoOwn {
-			alsoOwn[status.Name] = status.Pointers
-		}
-	}
-	return active, alsoOwn, err
-}
-
-// explains reports whether the value of the property "indexes" contains nothing but active
-// declarations, so that no information is lost when the value is replaced.
-func (d declarations) explains(property any) bool {
-	fields, isObject := property.(map[string]any)
-	for name := range fields {
-		if d[strings.ToLower(name)] == nil {
-			return false
-		}
-	}
-	return isObject || property == nil
-}
-
-// writeDeclarations replaces the property "indexes" of a scope, or resets it if d is empty.
-func (c *Client) writeDeclarations(ctx context.Context, scope IndexScope, d declarations) error {
+// setIndexes sends the property "indexes" of a scope. An index whose pointers are nil is removed.
+func (c *Client) setIndexes(ctx context.Context, scope IndexScope, indexes map[string][]string) error {
 	fields := map[string]any{}
-	for name, pointers := range d {
+	for name, pointers := range indexes {
 		if fields[name] = pointers; len(pointers) == 1 {
 			fields[name] = pointers[0]
 		}
 	}
+
 	props := map[string]any{"indexes": fields}
-	if len(d) == 0 {
-		props["indexes"] = nil
-	}
 	if scope.wholeType {
 		return c.SetTypeProperties(ctx, scope.bucket.Type, props)
 	}
 	return c.SetProperties(ctx, scope.bucket, props)
+}
+
+// changeIndex declares one index, or removes it if pointers is nil.
+//
+// A node of the PreviousRelease, 0.14.0, would replace all declarations with this one. It rejects removals, so the request also
+// removes an index that does not exist, and a rejected request is followed by one with all declarations.
+func (c *Client) changeIndex(ctx context.Context, scope IndexScope, name string, pointers []string) error {
+	err := c.setIndexes(ctx, scope, map[string][]string{name: pointers, NewRequestID() + "_bin": nil})
+	if e, ok := errors.AsType[*StatusError](err); !ok || e.Status != http.StatusBadRequest {
+		return err
+	}
+
+	own, err := c.ownIndexes(ctx, scope)
+	if err != nil {
+		return err
+	}
+	if own[name] = pointers; pointers != nil {
+		return c.setIndexes(ctx, scope, own)
+	}
+
+	delete(own, name)
+	if err := c.setIndexes(ctx, scope, own); err != nil {
+		return err
+	}
+
+	// That request may have reached a newer node, where it has removed nothing.
+	if own, err = c.ownIndexes(ctx, scope); err != nil || own[name] == nil {
+		return err
+	}
+	return c.setIndexes(ctx, scope, map[string][]string{name: nil})
+}
+
+// ownIndexes returns the pointers of the indexes that a scope declares itself.
+func (c *Client) ownIndexes(ctx context.Context, scope IndexScope) (map[string][]string, error) {
+	list, err := c.fetchIndexes(ctx, scope, nil, true)
+	own := map[string][]string{}
+	for _, s := range list {
+		if !s.Inherited || s.AlsoOwn {
+			own[s.Name] = s.Pointers
+		}
+	}
+	return own, err
 }

@@ -9,12 +9,12 @@ import (
 )
 
 // ErrChangeUnconfirmed is matched, in addition to the cause of the failure, by the error of a change of
-// properties that a node may still apply. Repeating the change is safe.
+// properties that is saved but not in force on all nodes, or that a node may still apply. Repeat the change
+// until it succeeds.
 var ErrChangeUnconfirmed = errors.New("an attempt got no response, so the change may still take effect")
 
 // SetProperties sets the given properties of a bucket, such as "n_val" or "allow_mult", and leaves
-// its other properties unchanged. When it returns, the responding node has stored the change, but
-// other nodes may learn of it a moment later.
+// its other properties unchanged. When it succeeds, the change is in force. See also [ErrChangeUnconfirmed].
 //
 // If the server rejects a value, nothing changes, and the error is a [*StatusError] that matches
 // [ErrBadRequest]. See also [Config.OnWarning].

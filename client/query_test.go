@@ -1,12 +1,12 @@
 package client_test
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -134,39 +134,52 @@ func TestIncompleteQueriesAreErrors(t *testing.T) {
 	}
 }
 
-// A change keeps the bucket's other declarations, and copies none of the type's.
-func TestDeclareAndDropIndex(t *testing.T) {
-	var written, property string
-	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		const ofType = `"type_bin":{"from":"/t","state":"ready"}`
-		switch {
-		case r.Method == http.MethodPut:
-			var body struct{ Props map[string]json.RawMessage }
+// A node of the PreviousRelease rejects removals, and replaces all declarations. A change must keep the bucket's other
+// declarations there too, and copy none of the type's.
+func TestIndexChangesWithThePreviousRelease(t *testing.T) {
+	for name, isOld := range map[string]func(request int) bool{
+		"old nodes":       func(int) bool { return true },
+		"old node, first": func(request int) bool { return request == 0 },
+	} {
+		requests, own := 0, map[string]any{"kept_bin": []any{"/a", "/b"}}
+		c := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodGet {
+				shown := map[string]any{"type_bin": map[string]any{"from": "/t", "inherited": true}}
+				for field, from := range own {
+					shown[field] = map[string]any{"from": from}
+				}
+				_ = json.NewEncoder(w).Encode(map[string]any{"indexes": shown}) // The client reports a broken response.
+				return
+			}
+
+			var body struct {
+				Props struct{ Indexes map[string]any }
+			}
 			if err := json.NewDecoder(r.Body).Decode(&body); err != nil {
 				t.Error(err)
 			}
-			written = string(body.Props["indexes"])
+			defer func() { requests++ }()
+
+			isRemoval := func(from any) bool { return from == nil }
+			if isOld(requests) {
+				if slices.ContainsFunc(slices.Collect(maps.Values(body.Props.Indexes)), isRemoval) {
+					w.WriteHeader(http.StatusBadRequest)
+					return
+				}
+				clear(own)
+			}
+			maps.Copy(own, body.Props.Indexes)
+			maps.DeleteFunc(own, func(_ string, from any) bool { return isRemoval(from) })
 			w.WriteHeader(http.StatusNoContent)
-		case strings.HasSuffix(r.URL.Path, "/props"):
-			_, _ = fmt.Fprintf(w, `{"props":{"indexes":%s}}`, cmp.Or(property, "null"))
-		case r.URL.Path == "/buckets/people/index":
-			_, _ = io.WriteString(w, `{"indexes":{"own_bin":{"from":["/a","/b"],"state":"building","done":0.4},`+ofType+`}}`)
-		default:
-			_, _ = io.WriteString(w, `{"indexes":{`+ofType+`}}`)
+		})
+
+		ctx, scope := t.Context(), client.BucketScope(people)
+		if err := c.DeclareIndex(ctx, scope, "Age_int", "/age"); err != nil || fmt.Sprint(own) != "map[age_int:/age kept_bin:[/a /b]]" {
+			t.Errorf("%s: declare: %v, %v", name, own, err)
 		}
-	})
-	ctx, scope := t.Context(), client.BucketScope(people)
-	if err := c.DeclareIndex(ctx, scope, "Age_int", "/age"); err != nil || written != `{"age_int":"/age","own_bin":["/a","/b"]}` {
-		t.Errorf("declare: wrote %s, %v", written, err)
-	}
-	if err := c.DropIndex(ctx, scope, "own_bin"); err != nil || written != "null" {
-		t.Errorf("drop: wrote %s, %v", written, err)
-	}
-	if err := c.DropIndex(ctx, scope, "type_bin"); !errors.Is(err, client.ErrUndeclaredIndex) {
-		t.Errorf("drop an inherited index: %v", err)
-	}
-	property, written = `{"notes":"kept by an application"}`, ""
-	if err := c.DeclareIndex(ctx, scope, "age_int", "/age"); !errors.Is(err, client.ErrBadRequest) || written != "" {
-		t.Errorf("a value without effect was replaced with %s, %v", written, err)
+		requests = 0
+		if err := c.DropIndex(ctx, scope, "age_int"); err != nil || fmt.Sprint(own) != "map[kept_bin:[/a /b]]" {
+			t.Errorf("%s: drop: %v, %v", name, own, err)
+		}
 	}
 }

@@ -126,7 +126,7 @@ export interface QueryOptions extends Abortable {
   limit?: number | undefined;
   /** If some partitions cannot be read, the query yields the remaining results and then throws a `PartialResultError`. */
   partial?: boolean | undefined;
-  /** An index of headers without entries yields nothing instead of throwing, even if its name resembles that of a declared index. */
+  /** An index of headers without entries yields nothing instead of throwing. */
   allowEmpty?: boolean | undefined;
 }
 

@@ -115,7 +115,7 @@ async function readPage(exchange, field, indexMustExist) {
   /** @type {Page} */
   const page = await exchange.readJson();
   if (!Array.isArray(page[field])) throw new Error(`the response has no list of ${field}`);
-  // A node only warns of a misspelt index.
+  // A node only warns of an undeclared index.
   const warned = { ...head, code: exchange.header("x-cartwheel-error-code"), error: head.warning };
   if (indexMustExist && warned.code === "unknown_index") {
     const error = `${head.warning} If the name is correct and the index may be empty, pass allowEmpty: true.`;

@@ -260,6 +260,6 @@ class Transport:
 
 
 def _reports_unknown_index(request: Request, response: Response) -> bool:
-    """Report whether the first page of a query is empty because the name of its index is misspelt."""
+    """Report whether the first page of a query is empty because its index is not declared."""
     code = response.headers.get("x-cartwheel-error-code")
     return code == "unknown_index" and response.status == 200 and not request.query.get("continuation")
