@@ -37,8 +37,8 @@ key and the value, and each sibling gets its own line. Values are escaped to fit
 --json for their exact bytes and their contexts. As with "cartwheel keys", a key without further
 columns is escaped only on a terminal, so use --json in a script if keys can contain line breaks.
 
-Declare an index with "cartwheel index add". A query without hits succeeds, unless NAME only resembles
-a declared index (exit code 3). If such a NAME is an index of headers that may be empty, use
+Declare an index with "cartwheel index add". If NAME is not declared and no value has it as a header,
+the command exits with 3. For an index of headers that may be empty, use
 --allow-empty. A query also fails while the index is being built, or if too few replicas can be
 read. The hits printed before that are incomplete.
 
@@ -75,7 +75,7 @@ See docs/develop/indexes.md.`,
 	f.BoolVar(&show.terms, "terms", false, "print the matching term before each key")
 	f.StringVar(&q.Regex, "regex", "", "include only terms that contain a match of this regular `expression`")
 	f.BoolVar(&q.Partial, "partial", false, "if too few owners of a partition are up, print the hits that can be read, name the gaps, and exit with code 7")
-	f.BoolVar(&q.AllowEmpty, "allow-empty", false, "succeed if an index of headers has no entries, even if its name resembles that of a declared index")
+	f.BoolVar(&q.AllowEmpty, "allow-empty", false, "succeed if an index of headers has no entries")
 	cmdutil.AddScopeFlag(f, &q.Scope)
 	f.IntVar(&q.Limit, "limit", 0, "print at most this many hits (default: all)")
 	f.DurationVar(&q.Timeout, "timeout", 0, "timeout for each page of up to 1,000 hits, such as 30s")

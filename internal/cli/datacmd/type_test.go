@@ -30,10 +30,9 @@ func serveTypes(f *clitest.FakeNode, types map[string]string) {
 			_, _ = io.WriteString(w, `{"w":"not_valid_quorum"}`)
 		case r.Method == http.MethodPut:
 			types[name] = string(body)
-			if strings.Contains(string(body), "nval") {
-				w.Header().Set("X-Cartwheel-Warning", `"nval" has no effect; did you mean n_val?`)
-			}
 			w.WriteHeader(http.StatusNoContent)
+		case name == "default" || name == "logs":
+			_, _ = io.WriteString(w, `{"props":{"n_val":3,"w":"quorum","big":0,"x":0}}`)
 		case ok:
 			_, _ = io.WriteString(w, known)
 		default:
@@ -56,7 +55,7 @@ func TestTypeCommands(t *testing.T) {
 	clitest.Run(t, "", "type", "create", "logs").Expect(t, "create again", 1, "", "exists", "type update")
 	clitest.Run(t, "", "type", "create", "default").Expect(t, "create default", 1, "", "exists")
 	clitest.Run(t, "", "type", "update", "logs", `{"props":{"n_val":2}}`).Expect(t, "update", 0, "")
-	clitest.Run(t, "", "type", "update", "logs", `{"props":{"nval":2}}`).Expect(t, "a typo", 0, "", `"nval" has no effect; did you mean n_val?`)
+	clitest.Run(t, "", "type", "update", "logs", `{"props":{"nval":2}}`).Expect(t, "a typo", 2, "", "unknown property nval; did you mean n_val?")
 	clitest.Run(t, "", "type", "update", "nope", `{"props":{"n_val":2}}`).Expect(t, "update of nothing", 3, "", "the bucket type nope does not exist")
 	clitest.Run(t, "", "type", "update", "logs", `{"props":{"w":"foo"}}`).Expect(t, "bad value", 1, "", `the property w must be a number of replicas, "one", "quorum" or "all"`)
 	clitest.Run(t, "", "type", "show", "carts").Expect(t, "show", 0, "allow_mult  true\nn_val       3\nw           \"quorum\"\n")
@@ -103,7 +102,7 @@ func TestTypeWithDataType(t *testing.T) {
 		t.Errorf("the command warned: %s", got.Stderr)
 	}
 	clitest.Run(t, "", "type", "show", "visitors").Expect(t, "show", 0, "datatype       \"hll\"\nhll_precision  12\n")
-	clitest.Run(t, "", "type", "create", "a", `{"props":{"hll_precision":12}}`).Expect(t, "plain type", 0, "", "hll_precision was stored but has no effect")
+	clitest.Run(t, "", "type", "create", "a", `{"props":{"hll_precision":12}}`).Expect(t, "plain type", 2, "", "unknown property hll_precision")
 	clitest.Run(t, "", "type", "create", "b", "--datatype", "list").Expect(t, "unknown data type", 2, "", "counter, set, gset, map or hll")
 	clitest.Run(t, "", "type", "create", "b", "--datatype", "set", `{"props":{"datatype":"map"}}`).Expect(t, "twice", 2, "", "both")
 }

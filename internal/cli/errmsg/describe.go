@@ -16,6 +16,7 @@ import (
 	"cartwheel/client"
 	"cartwheel/internal/cli/config"
 	"cartwheel/internal/cli/output"
+	"cartwheel/internal/data/props"
 )
 
 // writeError is the error of a failed write, together with the request id that makes a retry safe.
@@ -71,7 +72,8 @@ func describe(err error) Message {
 	m := describeByType(err)
 
 	note := client.ErrChangeUnconfirmed.Error()
-	if errors.Is(err, client.ErrChangeUnconfirmed) && !strings.Contains(m.String(), note) {
+	isMentioned := strings.Contains(m.String(), note) || strings.Contains(m.String(), props.ErrUnconfirmed.Error())
+	if errors.Is(err, client.ErrChangeUnconfirmed) && !isMentioned {
 		m.Problem += "; " + note
 	}
 	return m

@@ -22,7 +22,7 @@ const (
 	Siblings  = 4
 	Quorum    = 5
 	Repairing = 6 // "status --check" or "doctor" found that the cluster is repairing
-	Partial   = 7 // a backup or the result of a query has gaps
+	Partial   = 7 // a backup or the result of a query has gaps, or a change of properties is unconfirmed
 	Condition = 7 // in a consistent bucket type, a condition failed or another client holds the lock
 	Unknown   = 8 // in a consistent bucket type, the outcome of a write is unknown or a lease was lost
 	Gone      = 9 // the change feed may have missed changes
@@ -68,6 +68,9 @@ func Report(w io.Writer, err error) int {
 	output.Warn(w, "cartwheel: %s", auth.Redact(errmsg.Full(err)))
 	if _, ok := errors.AsType[usageError](err); ok || isRejectedByClient(err) {
 		return Usage
+	}
+	if errors.Is(err, client.ErrChangeUnconfirmed) {
+		return Partial
 	}
 	if e, ok := errors.AsType[*client.IndeterminateError](err); ok && e.Linearizable {
 		return Unknown

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"cartwheel/client"
+	properties "cartwheel/internal/data/props"
 )
 
 // quorumProps are the properties that both stores have, and whose differences an import only reports.
@@ -160,6 +161,10 @@ func (m *Importer) ensureBucketType(ctx context.Context) (planned map[string]any
 	}
 	if precision := riakProps["hll_precision"]; precision != nil && m.dataType == client.TypeHLL && !m.KeepProps {
 		props["hll_precision"] = precision
+	}
+	if isPlain := m.dataType == "" && props["consistent"] == nil; isPlain && properties.IsBuiltInName(m.Type) {
+		return nil, fmt.Errorf("the bucket type %s holds plain values in Riak, but its name belongs to a built-in type in Cartwheel; "+
+			"copy its buckets to a type with another name in Riak, and import that type", m.Type)
 	}
 	if !m.DryRun {
 		return nil, m.Client.SetTypeProperties(ctx, m.Type, props)
