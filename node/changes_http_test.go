@@ -56,10 +56,9 @@ func TestChangesOverHTTP(t *testing.T) {
 		// These watchers share their events with the first one, but need other encodings.
 		plain, escaped := a.OpenFeed("GET", "/buckets/b/changes"), a.OpenFeed("GET", "/buckets/b/changes?encoding=url&values=true")
 		events := b.OpenFeed("GET", "/buckets/b/changes?values=true&prefix=a", "Accept", "text/event-stream")
-		b.Put("a%FF%0A", "one\n\ndata: two")
-		quotedKey, _ := json.Marshal("a\xff\n") // Go 1.26 escapes the replacement character, and Go 1.27 does not.
-		lines.Await(time.Second, `{"key":`+string(quotedKey)+`,"status":200,`, `"context":"`, `"value":"one\n\ndata: two"}`)
-		escaped.Await(time.Second, `{"key":"a%FF%0A"`, `"value":"one`)
+		b.Put("a%C3%A4%0A", "one\n\ndata: two")
+		lines.Await(time.Second, `{"key":"aä\n","status":200,`, `"context":"`, `"value":"one\n\ndata: two"}`)
+		escaped.Await(time.Second, `{"key":"a%C3%A4%0A"`, `"value":"one`)
 		if line := plain.Await(time.Second, `"key":`, `"content_type":"text/plain"`); strings.Contains(line, `"value"`) {
 			t.Errorf("an event has a value without values=true: %s", line)
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"net/netip"
 	"strings"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"cartwheel/internal/base/hostaddr"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/data/props"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
@@ -95,7 +95,10 @@ func TestMembersFindEachOtherByNameAfterAllHaveMoved(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(2)
 		nodes[1].Stop()
-		nodes[0].SetProps(http.StatusNoContent, "b", `{"allow_mult":false}`)
+		change, err := props.ParseChange("", "b", []byte(`{"props":{"allow_mult":false}}`))
+		nodetest.Must(t, err)
+		_, err = nodes[0].Props.Apply(change) // Without a majority, the node would refuse a client's change.
+		nodetest.Must(t, err)
 		nodes[0].Stop()
 
 		first, second := new(fakeDNS), new(fakeDNS)

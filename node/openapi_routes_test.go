@@ -54,7 +54,7 @@ func TestOpenAPIMatchesResponses(t *testing.T) {
 			{"/riak/b", "/riak/b/", ""},
 		} {
 			d.setProps(o.root+"c", `{"require_context":true}`)
-			d.setProps(o.root+"c", `{"alow_mult":true}`) // accepted, with a warning
+			d.setProps(o.root+"c", `{"n_val":5}`) // accepted, with a warning
 			d.checkObjects(o.objects, o.unknown)
 		}
 		d.checkGeneratedKeys("/buckets/b/keys", "")

@@ -104,7 +104,6 @@ func TestClientOfAnIsolatedNodeGetsAWarning(t *testing.T) {
 		if err != nil || props["n_val"] == nil || len(warnings) != 1 || !strings.Contains(warnings[0], "only 1 of the 3 members") {
 			t.Errorf("got %v, %v, and the warnings %q", props, err, warnings)
 		}
-		// The node's list of declarations would replace that of the majority.
-		nodetest.WantErrorWith(t, c.DeclareIndex(t.Context(), client.BucketScope(client.Bucket{Name: "b"}), "a_bin", "/a"), "nothing was changed")
+		nodetest.WantErrorWith(t, c.DeclareIndex(t.Context(), client.BucketScope(client.Bucket{Name: "b"}), "a_bin", "/a"), "has not changed the properties")
 	})
 }

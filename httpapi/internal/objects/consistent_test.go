@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/cas"
+	"cartwheel/internal/data/props"
 	"cartwheel/internal/data/register"
 	"cartwheel/internal/server/auth"
 	. "cartwheel/internal/testkit/apitest"
@@ -213,7 +214,14 @@ func TestRequestsWaitForATypeThatIsBeingCreated(t *testing.T) {
 
 func TestLinearizableGuardRejectsOrdinaryTypes(t *testing.T) {
 	f := NewRegisterAPI(t)
-	ChangeType(t, f.API, "consistent", `{"props":{}}`, 204, "")
+	storedPlainType, err := props.ParseTypeChange("consistent", []byte(`{"props":{}}`))
+	if err == nil {
+		_, err = f.Cluster.Table.Apply(storedPlainType)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	requests := []string{"GET /riak/b/k?", "GET /riak/b?", "GET /buckets/b/counters/k?", "POST /buckets/b/counters/k?",
 		"GET /types/sets/buckets/b/datatypes/k?", "GET /cluster/explain?bucket=b&key=k&", "PUT /types/t/props?"}
 	for _, root := range []string{"/buckets/b", ConsistentBucket, "/types/unknown/buckets/b"} {

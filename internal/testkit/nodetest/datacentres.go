@@ -19,7 +19,11 @@ func (env *Env) StartDataCentres(zones []string, change ...func(*node.Config)) [
 	}
 	nodes := env.StartCluster(3*len(zones), append(change, TwoPartitions, place)...)
 	env.AwaitInSync(nodes)
-	nodes[0].SetProps(http.StatusNoContent, "b", fmt.Sprintf(`{"n_val":%d,"r":"local_quorum","w":"local_quorum"}`, len(nodes)))
+	nVal := len(nodes)
+	if p := nodes[0].Props.Set().Bucket("", "b"); p.PerZone {
+		nVal = p.Replicas()
+	}
+	nodes[0].SetProps(http.StatusNoContent, "b", fmt.Sprintf(`{"n_val":%d,"r":"local_quorum","w":"local_quorum"}`, nVal))
 	env.AwaitInSync(nodes)
 	return nodes
 }

@@ -77,7 +77,7 @@ func (s *indexClient) declareAtStart() bool {
 
 // declare declares or drops the index of declaredField through the given machine.
 func (s *indexClient) declare(via int, bucket string, declared bool) error {
-	declarations := map[string]string{}
+	declarations := map[string]any{string(declaredField): nil}
 	if declared {
 		declarations[string(declaredField)] = "/n"
 	}

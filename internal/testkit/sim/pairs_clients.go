@@ -250,7 +250,7 @@ func (p *pairs) parseElement(text string) int {
 
 // declareIndex declares or drops the index of the documents.
 func (p *pairs) declareIndex(declared bool) error {
-	indexes := map[string]string{}
+	indexes := map[string]any{elementIndex: nil}
 	if declared {
 		indexes[elementIndex] = "/0"
 	}
