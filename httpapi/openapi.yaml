@@ -30,7 +30,7 @@ info:
     docs/operate/security.md lists the role that each operation requires.
 
     Any response can have `X-Cartwheel-Warning`. This header names a probable mistake, such as an unknown query parameter or a
-    misspelt index, or says that a list or a backup can miss writes that only unreachable members have.
+    missing index, or says that a list or a backup can miss writes that only unreachable members have.
     The header never changes the status or the body. A response with `X-Cartwheel-Isolated: true` comes from the
     metadata of a node that does not reach a majority of the members, so a client should prefer the response of another node.
 
@@ -926,8 +926,7 @@ paths:
         disconnects, and it is complete only if the last line of the response has `done`. To resume an incomplete drop,
         repeat the request on any node with the `before` value from any line of the response.
         A drop also frees the disk space of expired values, but does not count their keys.
-        A drop ignores request ids, and warns if it has an id but no `before`.
-        A body that contains `prefix` or `before` returns 400, unless the URL has the same values.
+        A drop with a request id but no `before` returns 400, and so does a drop with a body.
       parameters: &drop
         - *dropConfirm
         - {name: prefix, in: query, description: Delete only the keys that start with this prefix., schema: {type: string, minLength: 1, maxLength: 4096}}
@@ -964,11 +963,12 @@ paths:
       operationId: putProperties
       tags: [properties]
       summary: Change the properties of a bucket.
-      description: Only the properties in the request are changed. If any value is invalid, no property is changed. Request ids are ignored, and `Idempotency-Key` causes a warning.
+      description: Only the properties in the request are changed. If any value is invalid, no property is changed. An `Idempotency-Key` returns 400. A 503 with the code `change_unconfirmed` means that the change is saved, but is not in force everywhere.
       requestBody: {$ref: "#/components/requestBodies/Properties"}
       responses: *changeAnswers
     delete: {operationId: resetProperties, tags: [properties], summary: Reset the properties of a bucket to the defaults., responses: {
-      "204": {$ref: "#/components/responses/Changed"}, "409": {$ref: "#/components/responses/Error"}, "414": {$ref: "#/components/responses/Error"},
+      "204": {$ref: "#/components/responses/Changed"}, "400": {$ref: "#/components/responses/Error"},
+      "409": {$ref: "#/components/responses/Error"}, "414": {$ref: "#/components/responses/Error"},
       "503": {$ref: "#/components/responses/Error"}, "507": {$ref: "#/components/responses/Error"}}}
 
   /types/{type}/buckets/{bucket}/props:
@@ -984,7 +984,8 @@ paths:
       "408": {$ref: "#/components/responses/Error"}, "409": {$ref: "#/components/responses/Error"}, "413": {$ref: "#/components/responses/Error"}, "414": {$ref: "#/components/responses/Error"},
       "415": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}, "507": {$ref: "#/components/responses/Error"}}}
     delete: {operationId: resetTypedProperties, tags: [properties], summary: Reset the properties of a bucket to those of its bucket type., responses: {
-      "204": {$ref: "#/components/responses/Changed"}, "404": {$ref: "#/components/responses/Error"}, "409": {$ref: "#/components/responses/Error"},
+      "204": {$ref: "#/components/responses/Changed"}, "400": {$ref: "#/components/responses/Error"},
+      "404": {$ref: "#/components/responses/Error"}, "409": {$ref: "#/components/responses/Error"},
       "414": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}, "507": {$ref: "#/components/responses/Error"}}}
 
   /types:
@@ -1820,7 +1821,7 @@ components:
         resolve: {type: string, enum: [siblings, lww, union, max, json_merge]}
         datatype: {type: string, enum: [counter, set, gset, map, hll], description: "The data type of all keys. It can be given only when a bucket type is created, which then returns 503 unless all members are up and support data types. It fixes `allow_mult`, `last_write_wins`, `resolve` and `require_context`."}
         consistent: {description: "With true, all keys are linearizable. It can be given only when a bucket type is created."}
-        indexes: {description: "An object that maps up to 16 fields to their `IndexPointers`, or null to remove the declarations. A value that an older version has stored can be any JSON, and has no effect."}
+        indexes: {description: "An object that maps fields to their `IndexPointers`. A change adds its fields to the declarations, of which there can be 16, and removes the fields that are null. The value null removes all declarations. A value that an older version has stored can be any JSON, and has no effect."}
         changes: {description: "How long the change feed keeps changes, in seconds or as a duration such as 24h. With 0, the feed is off. A value that an older version has stored can be any JSON, and has no effect."}
         max_value_bytes: {description: "The limit for a plain or linearizable value, as an integer from 1 to 8000000. Without it, the limit is 1 MiB, and null resets it. A value that an older version has stored can be any JSON, and has no effect."}
         hll_precision: {description: "With the data type `hll`, an integer from 4 to 16 (default 14) that can be lowered but never raised. Otherwise any value is stored, without effect."}
