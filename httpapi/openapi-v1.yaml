@@ -215,8 +215,7 @@ paths:
         disconnects, and it is complete only if the last line of the response has `done`. To resume an incomplete drop,
         repeat the request on any node with the `before` value from any line of the response.
         A drop also frees the disk space of expired values, but does not count their keys.
-        A drop ignores request ids, and warns if it has an id but no `before`.
-        A body that contains `prefix` or `before` returns 400, unless the URL has the same values.
+        A drop with a request id but no `before` returns 400, and so does a drop with a body.
       operationId: dropBucket
       parameters:
         - description: The name of the bucket, repeated as a confirmation.
@@ -1222,7 +1221,7 @@ paths:
     parameters:
       - $ref: '#/components/parameters/bucket'
     put:
-      description: Only the properties in the request are changed. If any value is invalid, no property is changed. Request ids are ignored, and `Idempotency-Key` causes a warning.
+      description: Only the properties in the request are changed. If any value is invalid, no property is changed. An `Idempotency-Key` returns 400. A 503 with the code `change_unconfirmed` means that the change is saved, but is not in force everywhere.
       operationId: putProperties
       parameters:
         - $ref: '#/components/parameters/timeout'
@@ -6294,7 +6293,7 @@ components:
         hll_precision:
           description: 'Only for the data type `hll`: an integer from 4 to 16 (default 14) that can be lowered but never raised.'
         indexes:
-          description: An object that maps up to 16 fields to their `IndexPointers`, or null to remove the declarations. A value that an older version has stored can be any JSON, and has no effect.
+          description: An object that maps fields to their `IndexPointers`. A change adds its fields to the declarations, of which there can be 16, and removes the fields that are null. The value null removes all declarations. A value that an older version has stored can be any JSON, and has no effect.
         last_write_wins:
           $ref: '#/components/schemas/Bool'
         max_value_bytes:
