@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"cartwheel/client"
-	properties "cartwheel/internal/data/props"
 )
 
 // quorumProps are the properties that both stores have, and whose differences an import only reports.
@@ -135,6 +134,9 @@ func (m *Importer) riakProperties(ctx context.Context, bucket client.Bucket) (ma
 	return nil, riakError{err}
 }
 
+// builtInTypes names the bucket types that cannot be created for plain values.
+var builtInTypes = []string{"counters", "sets", "gsets", "maps", "hlls", "consistent"}
+
 // ensureBucketType creates the bucket type with Riak's data type, consistency or sibling properties,
 // unless the type exists. A dry run instead returns the properties that the missing type would get.
 func (m *Importer) ensureBucketType(ctx context.Context) (planned map[string]any, err error) {
@@ -162,7 +164,7 @@ func (m *Importer) ensureBucketType(ctx context.Context) (planned map[string]any
 	if precision := riakProps["hll_precision"]; precision != nil && m.dataType == client.TypeHLL && !m.KeepProps {
 		props["hll_precision"] = precision
 	}
-	if isPlain := m.dataType == "" && props["consistent"] == nil; isPlain && properties.IsBuiltInName(m.Type) {
+	if isPlain := m.dataType == "" && props["consistent"] == nil; isPlain && slices.Contains(builtInTypes, m.Type) {
 		return nil, fmt.Errorf("the bucket type %s holds plain values in Riak, but its name belongs to a built-in type in Cartwheel; "+
 			"copy its buckets to a type with another name in Riak, and import that type", m.Type)
 	}
