@@ -98,6 +98,15 @@ func TestIndexesFollowThePreviousRelease(t *testing.T) {
 	merge(t, table, outdated)
 	mustChangeIndexes(t, table, `{"d_bin":"/d"}`)
 	wantIndexes(t, table, `{"b_bin":"/b","c_bin":"/other","d_bin":"/d"}`)
+
+	// A replacement must stay in effect when a concurrent summary with a later stamp overwrites it.
+	other, _ := newTable(t, "n2")
+	merge(t, table, replaceIndexes(table.Set(), `{"e_bin":"/e"}`))
+	mustChangeIndexes(t, other, `{"f_bin":"/f"}`)
+	merge(t, table, other.Set().Encode())
+	if !table.Set().HasOwnIndex("", "b", "e_bin") || table.Set().HasOwnIndex("", "b", "d_bin") {
+		t.Errorf("the indexes are %s", Indexes.Get(table.Set().Bucket("", "b")))
+	}
 }
 
 // Each node changes its own index, and the nodes exchange their documents at random.
@@ -145,9 +154,12 @@ func TestOnlyARaceExceedsTheLimitOfDeclarations(t *testing.T) {
 	for i := range terms.MaxDeclarations {
 		mustChangeIndexes(t, first, fmt.Sprintf(`{"f%d_bin":"/f"}`, i))
 	}
-	if changeIndexes(first, `{"more_bin":"/f"}`) == nil {
-		t.Error("a declaration beyond the limit was accepted")
+	for _, value := range []string{`{"more_bin":"/f"}`, `{"more_bin":"/f","absent_bin":null}`, `{"more_bin":"/f","f1_bin":"/g"}`} {
+		if changeIndexes(first, value) == nil {
+			t.Errorf("%s exceeds the limit, but was accepted", value)
+		}
 	}
+	mustChangeIndexes(t, first, `{"absent_bin":null}`)
 	mustChangeIndexes(t, first, `{"f0_bin":null,"more_bin":"/f"}`)
 
 	mustChangeIndexes(t, second, `{"racing_bin":"/f"}`)
