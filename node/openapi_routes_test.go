@@ -384,6 +384,7 @@ func (d *apiDriver) checkProperties() {
 		d.send(204, "PUT", full, `{"props":{"n_val":2}}`, nodetest.AsJSON...)
 		d.send(204, "PUT", empty, `{"props":{"n_val":2}}`, nodetest.AsJSON...)
 		d.send(204, "PUT", strings.Replace(full, "props", "keys/k", 1), "v", nodetest.AsText...)
+		d.send(400, "DELETE", full, "", "Idempotency-Key", "k")
 		d.send(409, "DELETE", full, "")
 		d.send(414, "DELETE", r.long, "")
 		d.send(204, "DELETE", r.path, "")

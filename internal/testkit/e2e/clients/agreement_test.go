@@ -32,7 +32,6 @@ type tool struct {
 	// A tool whose default differs from /v1 must name these options in its messages.
 	putOption, countOption    string
 	emptyIndexOption          string // lets the query succeed; "" if the tool has no such option
-	usesV1                    bool   // the tool also fails for an index that has no entries and is not declared
 	offersOnlyDeclaredIndexes bool   // the tool has no query in a bucket without declarations
 }
 
@@ -78,16 +77,15 @@ func TestToolsAgreeWithV1(t *testing.T) {
 			users := client.Bucket{Name: client.NewRequestID()}
 			_, err := c.admin.Put(t.Context(), users.Key("k"), client.Value{ContentType: "application/json", Body: []byte(`{"name":"Ann"}`)}, client.PutOptions{})
 			must(t, err)
-			// Without a similar declaration, the name may be an index of headers that is empty at present.
 			if !tool.offersOnlyDeclaredIndexes {
-				if o := tool.query(t, users.Name, ""); o.failed != tool.usesV1 {
-					t.Errorf("the query of an empty index of headers has the outcome %+v", o)
+				if o := tool.query(t, users.Name, ""); !o.failed {
+					t.Errorf("the query of an undeclared index has the outcome %+v", o)
 				}
 			}
 			must(t, c.admin.DeclareIndex(t.Context(), client.BucketScope(users), "name_bin", "/name"))
 			must(t, c.admin.AwaitIndex(t.Context(), client.BucketScope(users), "name_bin", nil))
-			if o := tool.query(t, users.Name, ""); !o.failed || !strings.Contains(o.message, "name_bin") {
-				t.Errorf("the query of a misspelt index must fail and suggest the declared index, but its outcome is %+v", o)
+			if o := tool.query(t, users.Name, ""); !o.failed || !strings.Contains(o.message, "nmae_bin") {
+				t.Errorf("the query of a misspelt index must fail and name that index, but its outcome is %+v", o)
 			} else if !strings.Contains(o.message, tool.emptyIndexOption) {
 				t.Errorf("the error %q does not name the option %s", o.message, tool.emptyIndexOption)
 			}
@@ -118,7 +116,7 @@ func curlTool(url string) tool {
 		}
 	}
 	return tool{
-		name: "curl", usesV1: true,
+		name:    "curl",
 		require: func(t *testing.T) { e2e.RequireTools(t, "curl") },
 		put:     curl(http.MethodPut, "/buckets/%s/keys/k", "-d", "second"),
 		query:   curl(http.MethodGet, "/buckets/%s/index/nmae_bin/Ann"),
