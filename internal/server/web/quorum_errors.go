@@ -152,6 +152,8 @@ func replicaRefusalError(e *quorum.RefusedError) *Error {
 		return NewError(http.StatusConflict, WrongDataType, e.Text+"\n")
 	case quorum.NotPresent:
 		return NewError(http.StatusPreconditionFailed, NotPresent, e.Text+"\n")
+	case quorum.OldContext:
+		return &Error{Status: http.StatusConflict, Reason: BadContext, Code: "context_too_old", Text: e.Text + "\n"}
 	case quorum.Busy:
 		return TryLater(Overloaded, "busy: "+e.Text+"\n")
 	default:
