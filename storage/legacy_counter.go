@@ -24,14 +24,11 @@ func (s *Store) cancelLegacyCounter(b *batch, r *batchRecord, o *op, after vcloc
 		return after, ErrReadFirst
 	}
 
-	tombstone, caveats := crdt.CancelLegacyCounter(counter, &o.write)
-	after = after.Put(tombstone, s.actors)
-	if err := s.admitUpdate(b, r, after); err != nil {
+	tombstone, err := crdt.CancelLegacyCounter(counter, &o.write)
+	if err != nil {
 		return after, err
 	}
 
-	if caveats != 0 && o.onCaveats != nil {
-		o.onCaveats(caveats)
-	}
-	return after, nil
+	after = after.Put(tombstone, s.actors)
+	return after, s.admitUpdate(b, r, after)
 }

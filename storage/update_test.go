@@ -208,7 +208,9 @@ func TestUpdateDoesNotResetAValueWhoseLifeWasExtended(t *testing.T) {
 	wantUpdateError(t, s, k, increment(1, 2), nil, ErrReadFirst)
 	// The other replica has continued the value before it expired.
 	before := time.Now().Add(-2 * time.Hour)
-	extended, _, err := crdt.Apply(vclock.Record{Object: mustGet(t, s, k)}, increment(10, 3),
+	renewal := increment(10, 3)
+	renewal.Expiry = time.Now().Add(time.Hour).UnixMilli()
+	extended, _, err := crdt.Apply(vclock.Record{Object: mustGet(t, s, k)}, renewal,
 		crdt.Replica{Actors: vclock.NewActors(1), Time: vclock.TimeOf(before), Now: before, MaxBytes: mib})
 	if err != nil {
 		t.Fatal(err)

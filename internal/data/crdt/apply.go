@@ -69,9 +69,8 @@ func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, app
 	// The object's clock also covers the siblings that have expired or were replaced by plain writes. Their entries count
 	// as removed from now on.
 	s.clock = s.clock.Join(before.Clock.Unmarked())
-	sizeBefore := s.contentBytes()
-	caveats, err := s.apply(u, copies, sibling.Dot, r.Time)
-	if err != nil {
+	sizeBefore, existed := s.contentBytes(), v.Exists()
+	if err := s.apply(u, copies, sibling.Dot, r.Time); err != nil {
 		return record, false, err
 	}
 	encoded, err := s.encodeWithinLimit(r.MaxBytes, sizeBefore)
@@ -81,17 +80,14 @@ func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, app
 	storeState(sibling, u.typ, encoded, len(s.entries) == 0)
 	switch {
 	case sibling.Deleted:
-	case u.IsDelete():
-		sibling.Expiry = v.Expiry // Concurrent operations have survived the delete.
+	case u.IsDelete(), u.Expiry == 0 && existed: // Concurrent operations can survive a delete.
+		sibling.Expiry = v.storedExpiry
 	default:
 		sibling.Expiry = u.Expiry
 	}
 
-	if v.omitsExpired && !u.IsDelete() {
-		caveats |= Restarted
-	}
-	if caveats != 0 && r.OnCaveats != nil {
-		r.OnCaveats(caveats)
+	if v.omitsExpired && !u.IsDelete() && r.OnCaveats != nil {
+		r.OnCaveats(Restarted)
 	}
 	return after, true, nil
 }
@@ -144,15 +140,14 @@ func (s *state) isRetry(u *Update, clock vclock.Clock, history KeyHistory) (bool
 }
 
 // apply changes the state by the update, which has the given dot and time. After an error, the state is unusable.
-func (s *state) apply(u *Update, copies map[vclock.Dot]bool, dot vclock.Dot, t vclock.Time) (Caveats, error) {
+func (s *state) apply(u *Update, copies map[vclock.Dot]bool, dot vclock.Dot, t vclock.Time) error {
 	now := t.Wall().UnixMilli()
-	caveats, err := s.applyRemovals(u, copies, now)
-	if err != nil {
-		return 0, err
+	if err := s.applyRemovals(u, copies, now); err != nil {
+		return err
 	}
 	increments, err := s.applyWrites(u, dot, t)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	s.clock = s.clock.Join(vclock.Clock{dot})
 	s.addToLedger(ledgerEntry{
@@ -160,7 +155,7 @@ func (s *state) apply(u *Update, copies map[vclock.Dot]bool, dot vclock.Dot, t v
 		retry: u.Retry, lasting: u.RequestID.IsLasting(), increments: increments,
 	})
 	s.pruneCancellations(dot.Actor, now)
-	return caveats, nil
+	return nil
 }
 
 // applyWrites merges the update's writes into the entries in one pass. It returns the encoded increments for the ledger.

@@ -43,7 +43,13 @@ func TestConcurrentRemovalKeepsOnlyTheUnseenUpdate(t *testing.T) {
 			b.apply(c.removal, read)
 			b.merge(a)
 			b.wantValue(c.want)
-			a.apply(c.removal, read) // The removal arrives after the update.
+
+			// The removal arrives after the update.
+			if c.typ == HLL {
+				a.wantRejected(ErrOldContext, "nothing was changed", c.removal, read)
+			} else {
+				a.apply(c.removal, read)
+			}
 			a.wantValue(c.want)
 		})
 	}

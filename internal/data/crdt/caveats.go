@@ -5,8 +5,7 @@ package crdt
 type Caveats uint8
 
 const (
-	// KeptTotal means that a removal has left increments which its context covers, because the ledger
-	// no longer tells them apart from the later increments.
+	// KeptTotal comes only from an owner of the PreviousRelease, which applies a removal that should fail with ErrOldContext.
 	KeptTotal Caveats = 1
 
 	// Restarted means that an update has discarded an expired state. If another replica has renewed

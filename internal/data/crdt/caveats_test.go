@@ -10,32 +10,9 @@ import (
 // wantCaveats checks the caveats of the latest operation.
 func (r *testReplica) wantCaveats(want Caveats) {
 	r.t.Helper()
-	for _, caveat := range []Caveats{KeptTotal, Restarted} {
-		if isWanted := want&caveat == caveat; r.caveats.Has(caveat) != isWanted {
-			r.t.Fatalf("the caveats are %d, want %d", r.caveats, want)
-		}
+	if r.caveats != want {
+		r.t.Fatalf("the caveats are %d, want %d", r.caveats, want)
 	}
-}
-
-func TestRemovalReportsAKeptTotal(t *testing.T) {
-	r := newReplica(t, Counter, 1)
-	r.apply(`1000`)
-	old := withContext(r.clock())
-	for range ledgerOperations + 1 {
-		r.apply(`1`)
-	}
-
-	r.apply(deleteKey, old)
-	r.wantCaveats(KeptTotal)
-
-	recent := withContext(r.clock())
-	r.apply(`5`)
-	r.apply(deleteKey, recent)
-	r.wantCaveats(0)
-
-	r.apply(deleteKey, old) // Nothing of the old total is left.
-	r.wantCaveats(0)
-	r.wantValue(`5`)
 }
 
 func TestUpdateReportsARestart(t *testing.T) {

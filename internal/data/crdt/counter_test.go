@@ -67,17 +67,15 @@ func TestCounterSizeFollowsRestarts(t *testing.T) {
 	}
 }
 
-func TestRemovalWithAContextOlderThanTheLedgerKeepsTheShare(t *testing.T) {
-	for later, want := range map[int]int{ledgerOperations: ledgerOperations, ledgerOperations + 1: 1000 + ledgerOperations + 1} {
-		r := newReplica(t, Counter, 1)
-		r.apply(`1000`)
-		read := withContext(r.clock())
-		for range later {
-			r.apply(`1`)
-		}
-		r.apply(deleteKey, read)
-		r.wantValue(fmt.Sprint(want))
+func TestLedgerSeparatesATotalFromAllOperationsThatItHolds(t *testing.T) {
+	r := newReplica(t, Counter, 1)
+	r.apply(`1000`)
+	read := withContext(r.clock())
+	for range ledgerOperations {
+		r.apply(`1`)
 	}
+	r.apply(deleteKey, read)
+	r.wantValue(fmt.Sprint(ledgerOperations))
 }
 
 func TestCancellationsAreDroppedWhenTheirActorCannotContinue(t *testing.T) {

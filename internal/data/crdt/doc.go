@@ -45,6 +45,7 @@
 //	apply.go, remove.go      how an operation changes a state
 //	state.go, codec.go       the state, its join and its encoding
 //	value.go, json.go        how the siblings of an object become a value
+//	expiry.go                the expiry time of concurrent siblings
 //	counter.go, hll.go       the arithmetic of counters and sketches
 //	ledger.go, history.go    the detection of retries and duplicates
 //	copies.go                how the copies of a request become one write

@@ -11,6 +11,7 @@ var (
 	ErrInvalid    = errors.New("crdt: the operation is malformed, would overflow a counter, or would degrade a sketch")
 	ErrWrongType  = errors.New("crdt: the key has a value that is not of this data type")
 	ErrNotPresent = errors.New("crdt: the element or field to remove does not exist")
+	ErrOldContext = errors.New("crdt: the removal would keep a total that its context covers")
 	ErrTooLarge   = errors.New("crdt: the value would exceed the size limit")
 	ErrReused     = errors.New("crdt: the request id was already used for a different operation")
 	ErrBehind     = errors.New("crdt: too many removals wait for operations that this replica has not received")

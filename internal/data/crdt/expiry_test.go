@@ -3,6 +3,8 @@ package crdt
 import (
 	"testing"
 	"time"
+
+	"cartwheel/vclock"
 )
 
 func (r *testReplica) at(after time.Duration) *testReplica {
@@ -21,7 +23,7 @@ func (r *testReplica) wantExpiry(after time.Duration) {
 	}
 }
 
-func TestEachOperationSetsTheExpiry(t *testing.T) {
+func TestOperationSetsOrClearsTheExpiry(t *testing.T) {
 	r := newReplica(t, Counter, 1)
 	r.apply(`1`, withExpiry(time.Hour))
 	r.apply(`1`, withExpiry(time.Minute))
@@ -29,7 +31,8 @@ func TestEachOperationSetsTheExpiry(t *testing.T) {
 	r.at(time.Minute - time.Millisecond).wantValue(`2`)
 	r.at(time.Minute).wantValue(missing)
 	r.apply(`5`, withExpiry(time.Hour))
-	r.apply(`5`)
+	r.apply(`5`, withoutExpiry)
+	r.apply(`0`)
 	r.wantExpiry(0)
 	r.at(1000 * time.Hour).wantValue(`10`)
 }
@@ -38,7 +41,7 @@ func TestExpiredEntriesDoNotReturnFromAnotherReplica(t *testing.T) {
 	a, b, _ := newReplicas(t, Set)
 	a.apply(`{"add":"old"}`, withExpiry(time.Minute))
 	b.merge(a)
-	b.apply(`{"add":"concurrent"}`)
+	b.apply(`{"add":"concurrent"}`, withoutExpiry)
 	a.at(time.Hour).apply(`{"add":"new"}`)
 	a.merge(b)
 	a.wantValue(`["concurrent","new"]`)
@@ -62,19 +65,152 @@ func TestOperationExtendsConcurrentSiblings(t *testing.T) {
 			a.at(25 * time.Second).wantValue(c.want)
 			a.wantExpiry(30 * time.Second)
 			a.at(30 * time.Second).wantValue(missing)
-			a.at(25 * time.Second).apply(`0`)
+			a.at(25*time.Second).apply(`0`, withoutExpiry)
 			a.at(time.Hour).wantValue(c.want)
 		})
 	}
 }
 
-func TestConcurrentSiblingWithoutExpiryKeepsTheValue(t *testing.T) {
-	a, b, _ := newReplicas(t, Counter)
-	a.apply(`1`, withExpiry(time.Second))
+func TestOperationWithoutAnExpiryKeepsIt(t *testing.T) {
+	r := newReplica(t, Set, 1)
+	r.apply(`{"add_all":["a","b"]}`, withExpiry(time.Minute))
+	r.apply(`{"remove":"a"}`)
+	r.apply(`{"add":"c"}`)
+	r.wantExpiry(time.Minute)
+
+	// A new value inherits nothing from an expired or a deleted one.
+	r.at(time.Minute).apply(`{"add":"d"}`)
+	r.wantExpiry(0)
+	r.apply(`{"add":"e"}`, withExpiry(time.Hour))
+	r.apply(deleteKey)
+	r.apply(`{"add":"f"}`)
+	r.wantExpiry(0)
+}
+
+// In each case, a has the expiry time, and b has missed it or has ended it.
+func TestExpiryOfConcurrentSiblings(t *testing.T) {
+	inAMinute := withExpiry(time.Minute)
+	for name, tc := range map[string]struct {
+		history func(a, b *testReplica)
+		want    time.Duration
+	}{
+		"b has no copy": {func(a, b *testReplica) {
+			a.apply(`1`, inAMinute)
+			b.apply(`10`)
+			b.fillLedger()
+		}, time.Minute},
+		"b has a stale copy": {func(a, b *testReplica) {
+			a.apply(`1`)
+			b.merge(a)
+			a.apply(`0`, inAMinute)
+			b.apply(`10`)
+		}, time.Minute},
+		"b has only seen an earlier delete": {func(a, b *testReplica) {
+			a.apply(`100`)
+			a.apply(deleteKey)
+			b.merge(a)
+			a.apply(`1`, inAMinute)
+			b.apply(`10`)
+		}, time.Minute},
+		"b has cleared it": {func(a, b *testReplica) {
+			a.apply(`1`, inAMinute)
+			b.apply(`10`, withoutExpiry)
+			b.apply(`0`)
+		}, 0},
+		"b has deleted the value": {func(a, b *testReplica) {
+			a.apply(`100`, inAMinute)
+			b.merge(a)
+			a.apply(`1`)
+			b.apply(deleteKey)
+			b.apply(`10`)
+		}, 0},
+		"b has deleted the value long ago": {func(a, b *testReplica) {
+			a.apply(`100`, inAMinute)
+			b.merge(a)
+			a.apply(`1`)
+			b.apply(deleteKey)
+			b.apply(`10`)
+			b.fillLedger()
+		}, 0},
+		"it has passed before the merge": {func(a, b *testReplica) {
+			a.apply(`1`, inAMinute)
+			b.apply(`10`)
+			a.at(time.Minute)
+			b.at(time.Minute)
+		}, 0},
+	} {
+		forBothOrders(t, name, Counter, func(a, b, reader *testReplica) {
+			tc.history(a, b)
+
+			// A coordinator merges the objects without storing them.
+			reader.now = a.now
+			reader.record.Object, _ = vclock.Merge(a.record.Object, b.record.Object)
+			a.merge(b)
+			for _, r := range []*testReplica{reader, a} {
+				r.wantValue(`11`)
+				r.wantExpiry(tc.want)
+			}
+
+			b.merge(a)
+			if isListed := b.record.Object.Lives(b.at(time.Hour).now, false); isListed != (tc.want == 0) || isListed != b.read().Exists() {
+				b.t.Errorf("after an hour, the value is %s, and its key is listed: %t", jsonOf(b.read()), isListed)
+			}
+		})
+	}
+}
+
+func TestTombstoneDoesNotKeepSiblingsFromSharingAnExpiry(t *testing.T) {
+	a, b, c := newReplicas(t, Counter)
+	c.apply(`100`)
+	c.apply(deleteKey)
+	a.apply(`1`, withExpiry(time.Minute))
 	b.apply(`10`)
+
+	a.merge(c)
 	a.merge(b)
-	a.at(time.Hour).wantValue(`11`)
-	a.wantExpiry(0)
+	a.wantExpiry(time.Minute)
+	if a.record.Object.Lives(a.at(time.Minute).now, false) {
+		t.Error("the key outlives its value")
+	}
+}
+
+// A replica that still serves the expired sibling may renew it, and a join would count its entries as removed.
+func TestSettlingKeepsAnExpiredSibling(t *testing.T) {
+	a, b, c := newReplicas(t, Counter)
+	a.apply(`1`, withExpiry(time.Minute))
+	b.at(2*time.Minute).apply(`10`, withExpiry(time.Hour))
+	c.at(2 * time.Minute).apply(`100`)
+
+	b.merge(a)
+	b.merge(c)
+	if n := len(b.record.Object.Siblings); n != 3 {
+		t.Errorf("%d siblings remain", n)
+	}
+}
+
+func TestMergeOfAValueThatDoesNotExpireWritesNothing(t *testing.T) {
+	a, b, _ := newReplicas(t, Counter)
+	a.apply(`1`, withoutExpiry)
+	b.apply(`10`)
+
+	want := a.clock().Join(b.clock())
+	if a.merge(b); !a.clock().Equal(want) {
+		t.Errorf("the clock is %v, want %v", a.clock(), want)
+	}
+}
+
+func TestSettlingKeepsPlainValues(t *testing.T) {
+	a, b, c := newReplicas(t, Counter)
+	a.apply(`1`, withExpiry(time.Minute))
+	c.put(vclock.Write{ContentType: Counter.ContentType(), Value: a.read().Encode()})
+	b.put(vclock.Write{Value: []byte("text")})
+
+	for _, plain := range []*testReplica{b, c} {
+		plain.merge(a)
+		if n := len(plain.record.Object.Siblings); n != 2 {
+			t.Errorf("%d siblings remain", n)
+		}
+	}
 }
 
 func TestDeleteDoesNotExtendAValue(t *testing.T) {

@@ -22,7 +22,7 @@ func TestFreedStateActsLikeAnExpiredOne(t *testing.T) {
 		a, b := newReplica(t, Counter, 3), newReplica(t, Counter, 5)
 		a.apply(`1`, withKey, withExpiry(time.Minute))
 		b.merge(a)
-		b.apply(`2`)
+		b.apply(`2`, withoutExpiry)
 		if a.at(time.Hour).restart(7); isFreed {
 			a.free()
 		}

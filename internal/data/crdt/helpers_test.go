@@ -56,6 +56,8 @@ func withExpiry(after time.Duration) option {
 
 func withPrecision(p int) option { return func(u *Update) { u.Precision = p } }
 
+func withoutExpiry(u *Update) { u.Expiry = Never }
+
 func asRetry(u *Update) { u.Retry = true }
 
 func requestID(n int) vclock.RequestID {
@@ -126,6 +128,7 @@ func (r *testReplica) mergeObject(o vclock.Object) (corrected bool) {
 		if correction, corrected = r.history.ForKey(7).Observe(r.clock(), merged.Object, true); corrected {
 			merged = AddCorrection(merged, correction, r.actors)
 		}
+		merged = SettleExpiry(merged, r.actors, r.now)
 	}
 	r.record = merged
 	return corrected

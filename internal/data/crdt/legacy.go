@@ -30,16 +30,15 @@ func LegacyCounter(o vclock.Object) (counter vclock.Object, ok bool) {
 }
 
 // CancelLegacyCounter returns the second tombstone for the plain delete del, given the result of
-// [LegacyCounter] before that delete. The tombstone replaces no sibling.
-func CancelLegacyCounter(counter vclock.Object, del *vclock.Write) (vclock.Write, Caveats) {
+// [LegacyCounter] before that delete. The tombstone replaces no sibling. After an error, the delete
+// must not be stored, because it would keep the total.
+func CancelLegacyCounter(counter vclock.Object, del *vclock.Write) (vclock.Write, error) {
 	context := del.Context.Unmarked()
 	now := del.Time.Wall().UnixMilli()
 
 	s := joinAll(Counter, counter, allSections)
-	caveats, err := s.applyRemovals(&Update{Operation: Delete(Counter), Context: context, HasContext: true}, nil, now)
-	if err != nil { // Too many removals would have to wait, which is no reason to refuse a plain delete.
-		s.deferred = nil
-		caveats |= KeptTotal
+	if err := s.applyRemovals(&Update{Operation: Delete(Counter), Context: context, HasContext: true}, nil, now); err != nil {
+		return vclock.Write{}, err
 	}
 	s.pruneCancellations(vclock.Actor{}, now)
 
@@ -49,7 +48,7 @@ func CancelLegacyCounter(counter vclock.Object, del *vclock.Write) (vclock.Write
 	s.ledger = slices.DeleteFunc(s.ledger, func(e ledgerEntry) bool { return !context.Covers(e.dot) })
 
 	// Reads of the plain object show the latest tombstone, which must be the plain one.
-	return s.asTombstone(del.Time - 1), caveats
+	return s.asTombstone(del.Time - 1), nil
 }
 
 // WithoutDeletesOf prepares an object for the plain put w. If w is a saved copy of a counter,

@@ -1,6 +1,7 @@
 package crdt
 
 import (
+	"errors"
 	"testing"
 
 	"cartwheel/vclock"
@@ -9,19 +10,29 @@ import (
 // deleteLegacy applies a plain delete to a legacy counter, as a store does.
 func (r *testReplica) deleteLegacy(context vclock.Clock) {
 	r.t.Helper()
+	if err := r.tryDeleteLegacy(context); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *testReplica) tryDeleteLegacy(context vclock.Clock) error {
+	r.t.Helper()
 	counter, ok := LegacyCounter(r.record.Object)
 	if !ok {
 		r.t.Fatal("the object has no counter")
 	}
 
 	del := vclock.Write{Deleted: true, Context: context, Time: r.record.Object.LatestTime() + 1}
-	tombstone, caveats := CancelLegacyCounter(counter, &del)
+	tombstone, err := CancelLegacyCounter(counter, &del)
+	if err != nil {
+		return err
+	}
 	r.record = r.record.Put(del, r.actors).Put(tombstone, r.actors)
-	r.caveats = caveats
 
 	if latest, _ := r.record.Object.Winner(); latest.ContentType != "" {
 		r.t.Errorf("the latest sibling is not the plain tombstone: %+v", latest)
 	}
+	return nil
 }
 
 func TestLegacyDeleteRemovesWhatItHasRead(t *testing.T) {
@@ -37,7 +48,6 @@ func TestLegacyDeleteRemovesWhatItHasRead(t *testing.T) {
 		a.apply(`1`)
 		b.merge(a)
 		b.deleteLegacy(read)
-		b.wantCaveats(0)
 		b.wantValue(`1`)
 
 		a.fillLedger()
@@ -71,8 +81,9 @@ func TestLegacyDeleteRemovesWhatItHasRead(t *testing.T) {
 	start("the context is too old", func(a, b *testReplica, read vclock.Clock) {
 		a.apply(`1`)
 		a.fillLedger()
-		a.deleteLegacy(read)
-		a.wantCaveats(KeptTotal)
+		if err := a.tryDeleteLegacy(read); !errors.Is(err, ErrOldContext) {
+			a.t.Errorf("the delete has returned %v", err)
+		}
 		wantMerged(a, b, `1001`)
 	})
 }
@@ -88,8 +99,11 @@ func TestLegacyTombstoneIsBounded(t *testing.T) {
 	}
 	r.put(large.asTombstone(0))
 
-	r.deleteLegacy(r.clock().Join(unknown))
-	r.wantCaveats(KeptTotal)
+	if err := r.tryDeleteLegacy(r.clock().Join(unknown)); !errors.Is(err, ErrBehind) {
+		t.Errorf("a delete that defers too many removals has returned %v", err)
+	}
+
+	r.deleteLegacy(r.clock())
 	if s := r.state(); len(s.cancelled) > maxCancellations || len(s.deferred) > maxDeferred {
 		t.Errorf("the tombstone has %d cancellations and %d deferred removals", len(s.cancelled), len(s.deferred))
 	}

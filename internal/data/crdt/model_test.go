@@ -32,9 +32,11 @@ type model struct {
 	t   testing.TB
 	rng *rand.Rand
 	oracle
+	expiryRNG *rand.Rand
 	sign      int64 // of all increments
 	forgetful bool  // days pass, so that the ledgers lose their entries
 	expiring  bool  // the value expires when a day passes
+	steady    bool  // no client deletes the value, clears its expiry time or retries
 	replicas  []*testReplica
 	requests  []*oracleRequest
 	contexts  []vclock.Clock  // every clock that a client could have read
@@ -45,6 +47,7 @@ type model struct {
 
 func newModel(t testing.TB, typ Type, seed int, events map[string]int) *model {
 	m := &model{t: t, rng: rand.New(rand.NewPCG(uint64(seed), uint64(typ))), oracle: oracle{typ: typ}, sign: int64(1 - seed%2*2), events: events}
+	m.expiryRNG = rand.New(rand.NewPCG(uint64(seed), 0))
 	m.contexts, m.log = []vclock.Clock{nil}, []string{fmt.Sprintf("%s, seed %d", typ, seed)}
 	for range modelOwners + 1 {
 		m.replicas = append(m.replicas, newReplica(t, typ, m.rng.Uint64()))
@@ -83,8 +86,8 @@ func (m *model) step() {
 	m.replicas[i].now = m.replicas[i].now.Add(time.Duration(m.rng.IntN(3)) * time.Millisecond)
 	switch n := m.rng.IntN(100); {
 	case n < 38 && len(m.requests) < modelRequests:
-		m.send(i, m.newRequest(m.rng.IntN(7) == 0), m.rng.IntN(4) > 0)
-	case n < 56 && len(m.requests) > 0:
+		m.send(i, m.newRequest(m.rng.IntN(7) == 0 && !m.steady), m.rng.IntN(4) > 0)
+	case n < 56 && len(m.requests) > 0 && !m.steady:
 		if r := pickRecent(m.rng, m.requests); len(r.attempts) < modelAttempts {
 			m.send(i, r, m.rng.IntN(4) > 0)
 		}
@@ -97,7 +100,7 @@ func (m *model) step() {
 		m.replicas[i].restart(m.rng.Uint64())
 	case n < 96:
 		m.handOff()
-	case n < 97:
+	case n < 97 && !m.steady:
 		m.deleteAndReap()
 	case m.forgetful:
 		m.record("day", "all clocks advance")
@@ -125,10 +128,9 @@ func (m *model) send(i int, r *oracleRequest, hasContext bool) {
 	replica := m.replicas[i]
 	u, before := newUpdate(m.t, m.typ, r.body), replica.clock()
 	u.RequestID, u.Retry = r.id, len(r.attempts) > 0
-	if m.expiring {
-		u.Expiry = replica.now.Add(time.Hour).UnixMilli()
-	}
-	a := &oracleAttempt{request: r, context: before, replaced: before, hasContext: hasContext}
+	u.Expiry = m.chooseExpiry(replica.now)
+	a := &oracleAttempt{request: r, context: before, replaced: before, hasContext: hasContext, expiry: u.Expiry}
+	valueBefore := replica.read()
 	if hasContext {
 		// A quorum read joins the clocks of several replicas.
 		if a.context = pickRecent(m.rng, m.contexts); m.rng.IntN(3) == 0 {
@@ -149,6 +151,11 @@ func (m *model) send(i int, r *oracleRequest, hasContext bool) {
 	case errors.Is(err, ErrNotPresent) && !hasContext && m.lacksItem(before, r, allAttempts):
 		m.record("not present", "%v", err)
 		return
+	case errors.Is(err, ErrOldContext) && hasContext && m.mayKeepTotal(before, a.context):
+		m.record("old context", "%v", err)
+		return
+	case applied && hasContext && r.body == "" && m.keepsSketch(before, a.context):
+		m.fail("the delete has kept a sketch that its context covers in part")
 	case lacksItem || !applied || err != nil:
 		m.fail("applied is %t and the error is %v, but the oracle says that an item is absent: %t", applied, err, lacksItem)
 	}
@@ -159,7 +166,80 @@ func (m *model) send(i int, r *oracleRequest, hasContext bool) {
 	if len(r.removals) > 0 && !before.Descends(a.context) {
 		m.events["deferred"]++
 	}
+	m.checkUpdatedExpiry(u, valueBefore, replica.read())
 	m.check(i)
+}
+
+// chooseExpiry returns the expiry of an update. Only the times of an expiring history pass.
+func (m *model) chooseExpiry(now time.Time) int64 {
+	if m.expiring {
+		return now.Add(time.Hour).UnixMilli()
+	}
+
+	switch n := m.expiryRNG.IntN(20); {
+	case n == 0 && !m.steady:
+		return Never
+	case n < 4:
+		return now.AddDate(1+n, 0, 0).UnixMilli()
+	}
+	return 0
+}
+
+// mayKeepTotal reports whether a replica with the clock has a reason to refuse a removal with the context.
+func (m *model) mayKeepTotal(clock, context vclock.Clock) bool {
+	hasLaterWrite := slices.ContainsFunc(m.attempts, func(a *oracleAttempt) bool {
+		return len(a.request.writes) > 0 && clock.Covers(a.dot) && !context.Covers(a.dot)
+	})
+	return hasLaterWrite && (m.typ == HLL || m.forgetful && m.typ.HasIncrements())
+}
+
+// checkUpdatedExpiry checks that an update has set, cleared or kept the expiry time of its replica's value.
+func (m *model) checkUpdatedExpiry(u *Update, before, after Value) {
+	want := u.Expiry
+	switch {
+	case !after.Exists():
+		return
+	case u.IsDelete(), u.Expiry == 0 && before.Exists():
+		want = before.Expiry
+		m.events["expiry kept"] += int(min(want, 1))
+	case u.Expiry == Never:
+		want = 0
+	}
+
+	if after.Expiry != want {
+		m.fail("the update has changed the expiry time from %d to %d, want %d", before.Expiry, after.Expiry, want)
+	}
+}
+
+// checkExpiry checks that the value of replica i expires at a time that a client has asked for, and that it does not
+// lose its expiry time unless a client has cleared that time or has deleted the value.
+func (m *model) checkExpiry(i int) {
+	r := m.replicas[i]
+	value := r.read()
+	if !value.Exists() {
+		return
+	}
+
+	var asked []int64
+	mayBeEndless := m.forgetful || m.events["correction"] > 0 // Both leave dots that no ledger explains.
+	for _, a := range m.attempts {
+		if !r.clock().Covers(a.dot) {
+			continue
+		}
+		isDelete := a.request.body == ""
+		mayBeEndless = mayBeEndless || isDelete || a.expiry == Never
+		if !isDelete && a.expiry != 0 {
+			asked = append(asked, a.expiry)
+		}
+	}
+
+	isListedForever := r.record.Object.Lives(r.now.AddDate(100, 0, 0), false)
+	switch {
+	case value.Expiry == 0 && len(asked) > 0 && !mayBeEndless:
+		m.fail("replica %d has lost the expiry times %v", i, asked)
+	case value.Expiry != 0 && (!slices.Contains(asked, value.Expiry) || isListedForever):
+		m.fail("replica %d has the expiry time %d, and clients have asked for %v; listed forever: %t", i, value.Expiry, asked, isListedForever)
+	}
 }
 
 func (m *model) deliver(i int, o vclock.Object) {
@@ -216,6 +296,7 @@ func (m *model) deleteAndReap() {
 func (m *model) check(i int) {
 	r := m.replicas[i]
 	m.contexts, m.messages = append(m.contexts, r.clock()), append(m.messages, r.record.Object)
+	m.checkExpiry(i)
 	text := jsonOf(r.read())
 	d := json.NewDecoder(strings.NewReader(text))
 	d.UseNumber()
@@ -329,7 +410,22 @@ func TestReplicasShowTheOperationsThatTheirClocksCover(t *testing.T) {
 			}
 		})
 	}
-	wantEvents(t, events, "attempt 2", "attempt 3", "retry", "correction", "deferred", "not present", "restart", "handoff", "reap", "copy removed")
+	wantEvents(t, events, "attempt 2", "attempt 3", "retry", "correction", "deferred", "not present", "restart", "handoff", "reap", "copy removed",
+		"old context", "expiry kept")
+}
+
+func TestValueKeepsItsExpiryThroughMerges(t *testing.T) {
+	events := map[string]int{}
+	for _, typ := range allTypes {
+		t.Run(typ.String(), func(t *testing.T) {
+			for seed := range *histories {
+				m := newModel(t, typ, seed, events)
+				m.steady = true
+				m.run()
+			}
+		})
+	}
+	wantEvents(t, events, "expiry kept", "handoff", "restart")
 }
 
 func TestNoOperationIsLostWhenLedgersForgetOrValuesExpire(t *testing.T) {

@@ -21,6 +21,8 @@ type Operation struct {
 	removals []removal
 	writes   []write
 	checksum uint32
+
+	hasEmptyContext bool
 }
 
 // removal removes the item at a path, as far as the context of the operation covers it.
@@ -69,6 +71,9 @@ func (o *Operation) Type() Type { return o.typ }
 // Source returns the JSON from which [ParseOperation] builds the same operation. It is empty for a [Delete].
 func (o *Operation) Source() []byte { return o.source }
 
+// HasEmptyContext reports whether the JSON of the operation has a member "context" that is null or empty.
+func (o *Operation) HasEmptyContext() bool { return o.hasEmptyContext }
+
 // IsDelete reports whether the operation removes the whole value.
 func (o *Operation) IsDelete() bool { return len(o.writes) == 0 }
 
@@ -105,7 +110,7 @@ type Update struct {
 
 	RequestID vclock.RequestID // zero if the request is never retried
 	Retry     bool             // the request is known to be a retry
-	Expiry    int64            // the new expiry time of the value in Unix milliseconds, or 0 for none; a delete ignores it
+	Expiry    int64            // the new expiry time of the value in Unix milliseconds, Never, or 0 to keep it; a delete ignores it
 }
 
 // RequiresRead reports whether the update has a removal without a context. Such an update removes what the replica

@@ -44,6 +44,7 @@ type oracleAttempt struct {
 	context    vclock.Clock // the replica's clock if the client sent no context
 	hasContext bool
 	replaced   vclock.Clock // the replica's clock before the attempt
+	expiry     int64        // as in Update
 	expired    bool
 	sketch     []string // the elements of the whole sketch, which is written and removed as a unit
 }
@@ -112,6 +113,20 @@ func sketchElements(writes []liveWrite) (elements []string) {
 	}
 	slices.Sort(elements)
 	return slices.Compact(elements)
+}
+
+// keepsSketch reports whether a delete with the context would leave a sketch that has absorbed an operation which the
+// context covers. It ignores the requests that have several attempts.
+func (o *oracle) keepsSketch(clock, context vclock.Clock) bool {
+	if o.typ != HLL {
+		return false
+	}
+
+	live := o.liveWrites(clock, allAttempts)[""]
+	return slices.ContainsFunc(live, func(later liveWrite) bool {
+		isAbsorbed := func(w liveWrite) bool { return context.Covers(w.dot) && later.replaced.Covers(w.dot) }
+		return !context.Covers(later.dot) && len(later.request.attempts) == 1 && slices.ContainsFunc(live, isAbsorbed)
+	})
 }
 
 // hasCopies reports whether the clock covers two attempts of one request.

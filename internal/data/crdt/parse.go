@@ -27,11 +27,14 @@ func ParseOperation(t Type, body []byte) (op *Operation, context string, err err
 	if err != nil {
 		return nil, "", err
 	}
+	hasEmptyContext := false
 	if object, ok := tree.(jsonObject); ok {
 		var rest jsonObject
 		if rest, context, err = cutContext(t, object); err != nil {
 			return nil, "", err
 		}
+		hasEmptyContext = context == "" && len(rest) < len(object)
+
 		var rewritten bool
 		if tree, rewritten = unwrapUpdates(t.rootKind(), rest); !t.HasContext() && len(rest) < len(object) {
 			context, rewritten = "", true
@@ -47,7 +50,9 @@ func ParseOperation(t Type, body []byte) (op *Operation, context string, err err
 	if err := p.parseItem(nil, t.rootKind(), tree, 1); err != nil {
 		return nil, "", err
 	}
-	return newOperation(t, body, p.removals, p.writes), context, nil
+	op = newOperation(t, body, p.removals, p.writes)
+	op.hasEmptyContext = hasEmptyContext
+	return op, context, nil
 }
 
 // cutContext returns the outermost object of an operation without its member "context", and the value of that member.

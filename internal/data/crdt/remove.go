@@ -44,7 +44,7 @@ type remover struct {
 	copies        map[vclock.Dot]bool // operations that count as covered by the context
 	increments    incrementIndex      // built on first use
 	cancellations []cancellation
-	caveats       Caveats
+	keepsTotal    bool // a counter or a sketch keeps something that the context covers
 }
 
 // markRemoved marks an entry for finish to delete. No real dot has the counter 0.
@@ -63,12 +63,16 @@ func (r *remover) removeCovered(p path, context vclock.Clock) (existed bool) {
 		}
 		existed = true
 		// A counter's entry sums many operations, so the context may cover a part of it without covering its dot.
-		isCounter := e.path.kindIn(r.typ) == kindCounter
-		if isCounter {
+		kind := e.path.kindIn(r.typ)
+		if kind == kindCounter {
 			r.cancelShare(e, context.Get(e.dot.Actor))
 		}
-		if context.Covers(e.dot) || !isCounter && r.copies[e.dot] {
+
+		switch {
+		case context.Covers(e.dot), kind != kindCounter && r.copies[e.dot]:
 			markRemoved(e)
+		case kind == kindSketch && overlap(r.clock, context): // Nothing can be subtracted from a sketch.
+			r.keepsTotal = true
 		}
 	}
 	return existed
@@ -89,7 +93,7 @@ func (r *remover) cancelShare(e *entry, through uint64) {
 		if h, known = r.increments.rewind(e, through); !known {
 			// Another removal may already have cancelled the same part.
 			if !r.hasCancelled(cancellation{path: e.path, actor: e.dot.Actor, first: h.first, last: through}) {
-				r.caveats |= KeptTotal
+				r.keepsTotal = true
 			}
 			return
 		}
@@ -118,12 +122,12 @@ func (s *state) applyDeferred() {
 
 // applyRemovals applies the removals of an update at the given time in Unix milliseconds. Without a context, they
 // remove everything that the state has, and the item of a removal must exist. A context also covers the given copies.
-func (s *state) applyRemovals(u *Update, copies map[vclock.Dot]bool, now int64) (Caveats, error) {
+func (s *state) applyRemovals(u *Update, copies map[vclock.Dot]bool, now int64) error {
 	s.deferred = slices.DeleteFunc(s.deferred, func(d deferredRemoval) bool {
 		return s.clock.Covers(d.through) || now-d.time > deferredAge.Milliseconds()
 	})
 	if len(u.removals) == 0 {
-		return 0, nil
+		return nil
 	}
 	context := s.clock
 	if u.HasContext {
@@ -133,15 +137,20 @@ func (s *state) applyRemovals(u *Update, copies map[vclock.Dot]bool, now int64) 
 	for _, removal := range u.removals {
 		existed := r.removeCovered(removal.path, context)
 		if !existed && removal.mustExist && !u.HasContext {
-			return 0, newError(ErrNotPresent, "not_present: the %s does not exist, so nothing was changed; "+
+			return newError(ErrNotPresent, "not_present: the %s does not exist, so nothing was changed; "+
 				"a remove with the context of a read succeeds in that case", removal.path.describe())
+		}
+		if r.keepsTotal {
+			return newError(ErrOldContext, "the %s has had updates since the context was read, and its old total cannot be separated from them, "+
+				"so nothing was changed; read the key again and use the new context, or send no context to remove those updates too",
+				removal.path.describe())
 		}
 	}
 	r.finish()
 	if len(r.cancellations) > 0 && !context.Descends(s.clock) {
 		s.cancelDuplicates() // The context may have covered only some copies of an increment.
 	}
-	return r.caveats, s.deferRemovals(u.removals, context, now)
+	return s.deferRemovals(u.removals, context, now)
 }
 
 // deferRemovals keeps the parts of the removals that concern operations which the state has not seen.

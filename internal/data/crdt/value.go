@@ -97,7 +97,7 @@ func SharesOperations(sibling *vclock.Sibling, clock vclock.Clock) bool {
 		return false
 	}
 	s, err := decodeSibling(sibling, t, 0)
-	return err == nil && slices.ContainsFunc(s.clock, func(d vclock.Dot) bool { return clock.Get(d.Actor) > 0 })
+	return err == nil && overlap(s.clock, clock)
 }
 
 // Value is the join of an object's siblings.
@@ -106,7 +106,8 @@ type Value struct {
 	Expiry int64 // when the value expires, in Unix milliseconds, or 0 for never
 	state  *state
 
-	omitsExpired bool // the join has left out an expired state
+	storedExpiry int64 // like Expiry, but Never if the expiry was cleared
+	omitsExpired bool  // the join has left out an expired state
 }
 
 // Read returns the value that an object has at the given time. It fails with [ErrWrongType] if a live sibling is not a
@@ -151,7 +152,7 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 		}
 		v.state = s
 		if !sibling.Deleted {
-			v.Expiry, endless = max(v.Expiry, sibling.Expiry), endless || sibling.Expiry == 0
+			v.storedExpiry, endless = max(v.storedExpiry, sibling.Expiry), endless || sibling.Expiry == 0
 		}
 	}
 	v.state.addCancellations(slices.DeleteFunc(corrections, v.state.hasCancelled))
@@ -161,8 +162,11 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 	if hasFreedState && states == 0 { // Any other state is probably a renewal of the freed one.
 		v.omitsExpired = true
 	}
-	if endless {
-		v.Expiry = 0
+	if endless && !sharesExpiry(t, o, v.storedExpiry, now) {
+		v.storedExpiry = 0
+	}
+	if v.storedExpiry != Never {
+		v.Expiry = v.storedExpiry
 	}
 	return v, nil
 }

@@ -6,15 +6,22 @@ import (
 	"time"
 
 	"cartwheel/internal/base/attempt"
+	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/props"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )
 
+// NeverExpires is the text for Op.Expires that asks for a value without an expiry time.
+const NeverExpires = "never"
+
 // computeExpiry returns when the value of a put expires, in Unix milliseconds, or 0 for never. If
 // both the client's text and the bucket's ttl are set, the earlier time applies. The result is an absolute
 // time, so that hinted handoff and repair cannot extend a value's life.
 func computeExpiry(text string, ttl time.Duration) (int64, error) {
+	if text == NeverExpires {
+		text = ""
+	}
 	if text == "" && ttl == 0 {
 		return 0, nil
 	}
@@ -25,7 +32,7 @@ func computeExpiry(text string, ttl time.Duration) (int64, error) {
 		if !ok {
 			return 0, reject(InvalidOption, `X-Cartwheel-Expires ("expires" in a batch) must be a time like 2030-01-31T12:00:00Z, `+
 				"after the start of 1970 and before the year 10000, "+
-				"or a duration like +90s, +30m or +7d, from +1ms to +36500d (100 years)\n")
+				"or a duration like +90s, +30m or +7d, from +1ms to +36500d (100 years), or the word never\n")
 		}
 		if ttl == 0 || requested.Before(expires) {
 			expires = requested
@@ -33,6 +40,14 @@ func computeExpiry(text string, ttl time.Duration) (int64, error) {
 	}
 	// A time in the past is accepted, because the write may be a retry or part of an import.
 	return expires.UnixMilli(), nil
+}
+
+// computeUpdateExpiry is like computeExpiry for an update, in which 0 keeps the value's expiry time.
+func computeUpdateExpiry(text string, ttl time.Duration) (int64, error) {
+	if text == NeverExpires && ttl == 0 {
+		return crdt.Never, nil
+	}
+	return computeExpiry(text, ttl)
 }
 
 // parseExpires parses an RFC 3339 time, or a duration after now such as "+90s". It rejects "+0" and
@@ -80,6 +95,8 @@ func expiryOfPut(put *quorum.PutRequest, objects ...vclock.Object) int64 {
 // which is known only if the update has returned the object o.
 func expiryOfUpdate(put *quorum.PutRequest, o vclock.Object) int64 {
 	switch {
+	case put.Expiry == crdt.Never:
+		return 0
 	case put.Expiry == 0 || attempt.Of(put.Attempt) == attempt.First || put.RequestID == vclock.RequestID{}:
 		return put.Expiry
 	case len(o.Siblings) == 1:

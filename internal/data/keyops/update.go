@@ -24,7 +24,7 @@ func (op *Op) update(ctx context.Context) error {
 	if put.Update, err = op.Source.ParseUpdate(t, body); err != nil {
 		return err
 	}
-	if put.Expiry, err = computeExpiry(op.Expires, op.Bucket.TTL); err != nil {
+	if put.Expiry, err = computeUpdateExpiry(op.Expires, op.Bucket.TTL); err != nil {
 		return err
 	}
 	if op.IsTypeMissing() {
@@ -49,6 +49,7 @@ func (op *Op) update(ctx context.Context) error {
 }
 
 const (
+	// keptTotalWarning concerns only a removal that an owner of the PreviousRelease has applied.
 	keptTotalWarning = "A counter may have kept its old total, because the context is older than the operations that the value " +
 		"remembers; read the key again, and repeat the remove or delete with the new context."
 	restartedWarning = "The value had expired, and this update started it again without having read a majority of the owners. " +

@@ -17,7 +17,7 @@ func (c *Cluster) applyUpdate(r quorum.PutRequest) (quorum.PutResult, error) {
 	record, _, err := crdt.Apply(record, &u, crdt.Replica{Actors: c.Actors, Time: c.clock.Now(record.Object.LatestTime()), Now: time.Now(), MaxBytes: 1 << 20})
 	for cause, reason := range map[error]quorum.Reason{
 		crdt.ErrInvalid: quorum.InvalidOperation, crdt.ErrWrongType: quorum.WrongType, crdt.ErrNotPresent: quorum.NotPresent,
-		crdt.ErrTooLarge: quorum.TooLarge, crdt.ErrReused: quorum.RequestIDReused,
+		crdt.ErrTooLarge: quorum.TooLarge, crdt.ErrReused: quorum.RequestIDReused, crdt.ErrOldContext: quorum.OldContext,
 	} {
 		if errors.Is(err, cause) {
 			return quorum.PutResult{}, &quorum.RefusedError{Reason: reason, Text: err.Error()}

@@ -68,7 +68,26 @@ func (c typedCheck) run() (violations []string) {
 			report(i, "an acknowledged operation is lost: %s", creators[i][at].describe())
 		}
 	}
+	if q := c.lostExpiry(); q != nil {
+		violations = append(violations, fmt.Sprintf("key %s: %s lacks the expiry time of %s", c.k.key.Key, c.r.description, q.describe()))
+	}
 	return violations
+}
+
+// lostExpiry returns a request that is part of the value although the value lacks the request's expiry time, or nil.
+// No client clears that time. Only a delete ends it, or the correction of a duplicate, which a replica cannot tell from a delete.
+func (c typedCheck) lostExpiry() *typedRequest {
+	mayEndExpiry := func(q *typedRequest) bool { return q.isDelete() || len(c.r.dotsOf(q.id)) > 1 }
+	if !c.r.isEndless || slices.ContainsFunc(c.k.requests, mayEndExpiry) {
+		return nil
+	}
+
+	for _, q := range c.k.requests {
+		if q.expiry() != 0 && len(c.r.dotsOf(q.id)) > 0 {
+			return q
+		}
+	}
+	return nil
 }
 
 // mustInclude reports whether the value must reflect the request q. The rules are those for plain

@@ -250,7 +250,7 @@ func (q *typedRequest) send(c *quorum.Coordinator, operation string, o quorum.Op
 		return quorum.Receipt{}, &quorum.RefusedError{Reason: quorum.InvalidOperation, Text: err.Error()}
 	}
 	result, err := c.Put(context.Background(), quorum.PutRequest{
-		Key: q.key, RequestID: q.id, Attempt: len(q.attempts), Options: o,
+		Key: q.key, Expiry: q.expiry(), RequestID: q.id, Attempt: len(q.attempts), Options: o,
 		Update: &crdt.Update{Operation: parsed, Context: clock, HasContext: q.source != nil},
 	})
 	return result.Receipt, err
@@ -272,5 +272,6 @@ func isUnexpectedRefusal(err error) bool {
 	e, ok := err.(*quorum.RefusedError)
 	return ok && slices.Contains([]quorum.Reason{
 		quorum.TooLarge, quorum.TooManySiblings, quorum.RequestIDReused, quorum.InvalidOperation, quorum.WrongType, quorum.ReadFirst,
+		quorum.OldContext, // The ledger holds all operations of a key.
 	}, e.Reason)
 }

@@ -149,6 +149,7 @@
 // context, or a context that any client has read at any node. A value reveals how often each request
 // counts (history_typed.go). These invariants apply to the final value of each key and to every read:
 //
+//   - A value keeps the expiry time that one of its operations has set, unless it is deleted.
 //   - No operation counts twice, and an operation that was reported as not written does not count.
 //   - An acknowledged increment or add counts, unless a remove or delete may have covered it.
 //   - An increment or add that an acknowledged remove or delete has covered does not count.

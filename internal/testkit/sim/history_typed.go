@@ -73,6 +73,18 @@ func (q *typedRequest) isRemoval() bool { return len(q.adds) == 0 }
 
 func (q *typedRequest) isDelete() bool { return q.isRemoval() && q.target == "" }
 
+// typedExpiry is the start of the year 2200, which no clock of a history reaches.
+const typedExpiry = 7_258_118_400_000
+
+// expiry returns the expiry time that the request sets, or 0 if the request keeps the value's time.
+func (q *typedRequest) expiry() int64 {
+	const oneIn = 8
+	if q.isDelete() || q.id[len(q.id)-1]%oneIn != 1 {
+		return 0
+	}
+	return typedExpiry
+}
+
 // targets reports whether q is a removal of the item, or of the key or field that contains it.
 func (q *typedRequest) targets(i item) bool {
 	return q.isRemoval() && (q.target == "" || q.target == i.name)
@@ -81,8 +93,9 @@ func (q *typedRequest) targets(i item) bool {
 // typedRead is the value that a read returned, or the value of a key after convergence.
 type typedRead struct {
 	read
-	counts map[item]int // how often each item is in the value; there are no zeros
-	clock  vclock.Clock
+	counts    map[item]int // how often each item is in the value; there are no zeros
+	clock     vclock.Clock
+	isEndless bool // the value exists, and has no expiry time
 	// dotsOf returns the dots under which the ledger of the value has a request.
 	dotsOf func(vclock.RequestID) []vclock.Dot
 }
@@ -95,6 +108,7 @@ func newTypedRead(t crdt.Type, o vclock.Object, r read) (*typedRead, error) {
 	result := &typedRead{read: r, clock: o.Context(), dotsOf: func(id vclock.RequestID) []vclock.Dot { return crdt.DotsOfRequest(o, id) }}
 	value, err := crdt.Read(t, o, time.Now())
 	if err == nil && value.Exists() {
+		result.isEndless = value.Expiry == 0
 		result.counts, err = countItems(t, value.AppendJSON(nil))
 	}
 	return result, err
