@@ -11,7 +11,7 @@ import (
 // Delete writes a tombstone. If the request has a context, the tombstone replaces the values that
 // the client has read. In a bucket with a data type, a delete is an update that removes the whole value.
 //
-// Without a context, Delete first reads the object. If the object has no live value, Delete writes
+// Without a context, Delete first reads the object from a majority of the owners. If the object has no live value, Delete writes
 // nothing and sets NotFound. Otherwise the tombstone replaces the values that Delete has read, and
 // a concurrent write survives. Delete returns the same errors as Get and Put.
 func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (result DeleteResult, err error) {

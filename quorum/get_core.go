@@ -77,6 +77,7 @@ type getCore struct {
 	enoughReplies int  // see repliesToStop
 	votesOnly     bool // see roundOptions
 	asksAllOwners bool // see roundOptions
+	isPRImplied   bool // see GetRequest
 	partial       bool // see GetRequest.Partial
 	allowStub     bool // see GetRequest.AllowStub; cleared by the first replica call
 
@@ -351,6 +352,12 @@ func (g *getCore) unsatisfiedError() *UnsatisfiedError {
 	s := t.failedQuorum()
 	if inZone, result := g.countZones(); result == quorumFailed {
 		s = inZone
+	}
+	if g.isPRImplied {
+		t.quorums.pr = 1
+		if s.level == "PR" {
+			s.level = "R"
+		}
 	}
 	t.quorums.r = 1
 	return &UnsatisfiedError{

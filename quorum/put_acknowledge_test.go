@@ -221,7 +221,7 @@ func TestStoreLearnsThatTheClientHasLeft(t *testing.T) {
 
 // Another owner may be stale, and would then accept the write.
 func TestPermanentRefusalIsNotRetriedAtAnotherOwner(t *testing.T) {
-	for _, reason := range []Reason{TooLarge, TooManySiblings, RequestIDReused, InvalidOperation, WrongType, NotPresent, Abandoned} {
+	for _, reason := range []Reason{TooLarge, TooManySiblings, RequestIDReused, InvalidOperation, WrongType, NotPresent, Abandoned, OldContext} {
 		runWithOwners(t, fmt.Sprint(reason), func(t *testing.T, _ *testCluster, nodes []*testNode) {
 			nodes[0].store.writeErr = refusedError(reason)
 

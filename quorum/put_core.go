@@ -216,11 +216,12 @@ func (p *putCore) evaluateQuorum(now time.Duration, timedOut bool) (decided bool
 	short, result := p.countVotes(p.slots)
 	switch result {
 	case quorumMet:
-		if due := max(p.wantedAcksDue(now), p.outvotedAcksDue(now)); due > now {
-			p.respondBy = due
-			return false, nil
+		due := max(p.wantedAcksDue(now), p.outvotedAcksDue(now))
+		if due <= now {
+			return true, nil
 		}
-		return true, nil
+		p.respondBy = min(due, p.deadline)
+		return now >= p.deadline, ErrTimeout // A read of the owners could miss the write.
 	case quorumFailed:
 		if p.respondBy == p.deadline && now >= p.deadline {
 			return true, ErrTimeout // the replica calls timed out before the request's timer ran

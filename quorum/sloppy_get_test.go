@@ -207,12 +207,9 @@ func TestHedgeToFallback(t *testing.T) {
 		if err != nil || res.Receipt.Fallbacks != 1 || joinValues(res.Object) != "v" || time.Since(start) > 350*time.Millisecond+ownerPatience {
 			t.Errorf("%+v, %v after %v", res.Receipt, err, time.Since(start))
 		}
-		// With a short timeout, fallback nodes are used sooner, and a failed one is replaced by the
-		// next.
+		// A failed fallback node is replaced by the next.
 		owners[3].store.readErr = refusedError(Busy)
-		o := sloppyOptions(3)
-		o.Timeout = 100 * time.Millisecond
-		if res, err = n.get(o); err != nil || res.Receipt.Fallbacks != 1 {
+		if res, err = n.get(sloppyOptions(3)); err != nil || res.Receipt.Fallbacks != 1 {
 			t.Errorf("%+v, %v", res.Receipt, err)
 		}
 	})

@@ -447,10 +447,10 @@ func TestOwnerAfterFallback(t *testing.T) {
 		if res, err = owners[0].put("w", o); err != nil || time.Since(start) != 700*time.Millisecond || res.Receipt != want {
 			t.Errorf("%+v, %v after %v", res.Receipt, err, time.Since(start))
 		}
-		// With a short timeout, the fallback node is contacted sooner.
+		// With a short timeout, the fallback node is contacted sooner, but does not outvote the owner.
 		o.Timeout = 100 * time.Millisecond
 		start = time.Now()
-		if res, err = owners[0].put("x", o); err != nil || time.Since(start) != 50*time.Millisecond {
+		if res, err = owners[0].put("x", o); !errors.Is(err, ErrTimeout) || res.Receipt.Fallbacks != 1 {
 			t.Errorf("%+v, %v after %v", res.Receipt, err, time.Since(start))
 		}
 	})

@@ -128,26 +128,29 @@ func TestReadThatIsCanceledBetweenTwoRoundsFails(t *testing.T) {
 	})
 }
 
-func TestEndlessReconnectingDelaysRequestsButFailsNone(t *testing.T) {
-	runWithOwners(t, "two owners are down", func(t *testing.T, c *testCluster, nodes []*testNode) {
-		c.takeDown(nodes[1], nodes[2])
-		nodes[0].editViews(func(v *View) { v.IsReconnecting = func() bool { return true } })
-		o := sloppyOptions(3)
+func TestRequestFailsIfItsTimeoutEndsWhileTheNodeIsReconnecting(t *testing.T) {
+	const reconnecting = 3 * time.Second
+	requests := map[string]func(*testNode, Options) error{
+		"put":  func(n *testNode, o Options) error { _, err := n.put("v", o); return err },
+		"read": func(n *testNode, o Options) error { _, err := n.get(o); return err },
+	}
 
-		check := func(request string, start time.Time, err error) {
-			if took := time.Since(start); err != nil || took < o.Timeout/3 || took > o.Timeout*3/4 {
-				t.Errorf("the %s has returned %v after %v of %v", request, err, took, o.Timeout)
-			}
+	for name, request := range requests {
+		for timeout, want := range map[time.Duration]error{reconnecting - time.Second: ErrTimeout, reconnecting + time.Second: nil} {
+			runWithOwners(t, fmt.Sprint(name, " within ", timeout), func(t *testing.T, c *testCluster, nodes []*testNode) {
+				nodes[0].seed(testKey, newObject(9, "old"))
+				c.takeDown(nodes[1], nodes[2])
+				start := time.Now()
+				nodes[0].editViews(func(v *View) { v.IsReconnecting = func() bool { return time.Since(start) < reconnecting } })
+
+				o := sloppyOptions(3)
+				o.Timeout = timeout
+				if err := request(nodes[0], o); !errors.Is(err, want) || time.Since(start) > timeout {
+					t.Errorf("got %v after %v, want %v", err, time.Since(start), want)
+				}
+			})
 		}
-
-		start := time.Now()
-		_, err := nodes[0].put("v", o)
-		check("put", start, err)
-
-		start = time.Now()
-		_, err = nodes[0].get(o)
-		check("read", start, err)
-	})
+	}
 }
 
 func TestReconnectingNodeAsksTheOwnersOfItsZoneAgain(t *testing.T) {
@@ -174,16 +177,43 @@ func TestReconnectingNodeAsksTheOwnersOfItsZoneAgain(t *testing.T) {
 	}
 }
 
-func TestDeleteFallsShortIfFallbackNodesCompleteItsRead(t *testing.T) {
-	for down, want := range map[int]bool{1: false, 2: true} {
-		runWithOwners(t, fmt.Sprint(down, " down"), func(t *testing.T, c *testCluster, nodes []*testNode) {
+func TestFallbackNodesDoNotCompleteTheReadOfADelete(t *testing.T) {
+	for name, tc := range map[string]struct {
+		down, receiver int
+		r, pr, w       Level
+		missedPR       int // 0 if the delete succeeds
+	}{
+		"two owners":           {down: 1, r: LevelQuorum, w: 2},
+		"one owner":            {down: 2, r: LevelQuorum, w: 2, missedPR: 2},
+		"one owner, forwarded": {down: 2, receiver: 4, r: 2, w: 2, missedPR: 2},
+		"one owner, pr=1":      {down: 2, r: 2, pr: 1, w: 2, missedPR: 2},
+		"two owners, r=3":      {down: 1, r: 3, w: 2},
+		"two owners, pr=3":     {down: 1, r: 2, pr: 3, w: 2, missedPR: 3},
+		"two owners, pr=all":   {down: 1, r: 2, pr: LevelAll, w: 2, missedPR: 3},
+		"one owner, r=1":       {down: 2, r: 1, w: 2},
+		"no owner, r=1":        {down: 3, receiver: 3, r: 1, w: 2, missedPR: 1},
+		"no owner, eventual":   {down: 3, receiver: 3, r: 1, w: 1},
+	} {
+		runWithOwners(t, name, func(t *testing.T, c *testCluster, nodes []*testNode) {
 			nodes[0].seed(testKey, newObject(9, "old"))
-			c.takeDown(nodes[1:][:down]...)
+			nodes[3].seedHint(nodes[0], newObject(9, "old"))
+			c.takeDown(nodes[3-tc.down : 3]...)
 
-			got, err := nodes[0].coordinator.Delete(t.Context(), DeleteRequest{Key: testKey, Options: sloppyOptions(3)})
-			if err != nil || got.Receipt.FellShort != want {
-				t.Errorf("the delete has returned %+v, %v", got.Receipt, err)
+			o := sloppyOptions(3)
+			o.R, o.PR, o.W, o.DW = tc.r, tc.pr, tc.w, tc.w
+			got, err := nodes[tc.receiver].coordinator.Delete(t.Context(), DeleteRequest{Key: testKey, Options: o})
+			if tc.missedPR == 0 {
+				if err != nil || got.NotFound || got.Receipt.FellShort {
+					t.Errorf("the delete has returned %+v, %v", got, err)
+				}
+				return
 			}
+
+			missed, ok := errors.AsType[*UnsatisfiedError](err)
+			if !ok || missed.Written || missed.Want != tc.missedPR {
+				t.Errorf("the delete has returned %v, want a missed quorum of %d", err, tc.missedPR)
+			}
+			wantStored(t, "old", nodes[0])
 		})
 	}
 }

@@ -3,6 +3,8 @@ package quorum
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -16,17 +18,17 @@ import (
 //  1. n1 cannot reach n2, so it stores a hint on its neighbour n4. With n1 itself, that meets W=2.
 //  2. The write is still on its way to the distant n3, and a read of n2 and n3 misses it.
 //
-// With this rule, n1 waits for n3. See docs/decisions/0060.
+// With this rule, n1 waits for n3. If its timeout ends that wait, the request fails. See docs/decisions/0060.
 
 const (
 	// ownerPatience is how long an owner may stay silent beyond Config.HintAfter and its round trip.
 	// It covers TCP's retransmissions. A PUT that reads first can wait twice, so a longer time would
 	// use up the two seconds that many clients allow.
 	ownerPatience = 500 * time.Millisecond
-
-	// forwardingRoundTrips covers the part of a forwarded write that its storing node cannot see.
-	forwardingRoundTrips = 3
 )
+
+// errWaitCutShort is the timeout of a read that outvoted owners could still have completed.
+var errWaitCutShort = fmt.Errorf("%w while it waited for a late owner", ErrTimeout)
 
 // acceptsAnyReplica reports whether the request prefers speed to any overlap, as "eventual" does.
 func (o *Options) acceptsAnyReplica() bool { return o.R == 1 && o.W == 1 }
@@ -71,7 +73,7 @@ func (g *getCore) hasOutvotedOwners() bool {
 
 // addOutvotedOwners reads the owners alone, after a round in which fallback nodes were faster. If the
 // owners do not complete the quorums in time, got and firstErr stand. Only a partial round can have
-// such an error.
+// such an error. The read fails if its timeout has ended the wait, unless it may miss owners.
 func (c *Coordinator) addOutvotedOwners(ctx context.Context, r *GetRequest, got GetResult, firstErr error, times readTimes) (GetResult, error) {
 	now := c.peers.now()
 	available := times.latest - now
@@ -81,8 +83,11 @@ func (c *Coordinator) addOutvotedOwners(ctx context.Context, r *GetRequest, got 
 		timeForWrite := max(writeTimeFactor*elapsed, forwardRoundTrips*got.farthestOwner)
 		available = r.writeTimeout - elapsed - timeForWrite
 	}
+	if r.mayMissOwners {
+		available /= 2 // The write proceeds without the owners, and may have to wait for them too.
+	}
 
-	found, err := c.readOwnersAlone(ctx, r, got, available)
+	found, wasCutShort, err := c.readOwnersAlone(ctx, r, got, available)
 	if ctx.Err() != nil || errors.Is(err, ErrQuotaExceeded) {
 		return found, err
 	}
@@ -91,13 +96,19 @@ func (c *Coordinator) addOutvotedOwners(ctx context.Context, r *GetRequest, got 
 	waited := c.peers.now() - now
 	r.Timeout = min(r.Timeout+waited, times.latest-times.start)
 
+	if wasCutShort && !r.mayMissOwners {
+		if !r.uncounted {
+			c.stats.countResult(ErrTimeout)
+		}
+		return GetResult{Receipt: got.Receipt}, errWaitCutShort
+	}
+
 	if err != nil {
 		// A write's receipt does not show the replicas of its read, so the write must warn. It already
 		// does so after an error.
 		got.Receipt.FellShort = precedesWrite && firstErr == nil
 
-		// Half of the wait counts too, because a short timeout ends the round early.
-		got.hasWaitedInVain = waited >= ownerPatience/2
+		got.hasWaitedInVain = waited >= ownerPatience && !wasCutShort
 
 		// With RepairBefore, the result may hold only what a quorum has stored.
 		hasUsableObject := !got.Object.IsStub() && !found.Object.Missing() && !r.RepairBefore
@@ -171,13 +182,13 @@ func (p *putCore) outvotedAcksDue(now time.Duration) time.Duration {
 	for _, group := range slices.Concat(p.route.zoneGroups()) {
 		due = max(due, p.quorumDue(group.owners, len(group.owners)/2+1, now))
 	}
-	return min(due, p.endOfSpareTime())
+	return due
 }
 
 // quorumDue returns the time until which the put waits for a quorum among the given owners, or 0.
 func (p *putCore) quorumDue(owners []int, quorum int, now time.Duration) time.Duration {
 	var votes ownerVotes
-	due := p.deadline
+	due := time.Duration(math.MaxInt64)
 
 	for i := range p.slots {
 		s := &p.slots[i]
@@ -212,19 +223,4 @@ func (p *putCore) overdueAt(s *writeSlot, now time.Duration) time.Duration {
 	sentAt := max(p.sentAt, s.askAgainAt-askAgainInterval)
 	heardAt := max(sentAt, p.route.lastHeardFrom(s.owner, now))
 	return min(heardAt, sentAt+transfer) + p.hintAfter + ownerPatience + roundTrip
-}
-
-// endOfSpareTime returns the time by which the put must respond, so that the wait causes no timeout.
-func (p *putCore) endOfSpareTime() time.Duration {
-	start := p.deadline - p.timeout
-	end := start + p.timeout/wantedWriteShares
-	if p.route.view.isReconnecting() {
-		end = p.deadline - p.timeout/wantedWriteShares // The isolation may have used up the usual share.
-	}
-	if !p.wanted.wasForwarded {
-		return end
-	}
-
-	possibleSenders := slices.Concat(p.route.owners, p.route.fallbacks)
-	return min(end, p.deadline-forwardingRoundTrips*p.route.view.LongestRoundTrip(possibleSenders))
 }

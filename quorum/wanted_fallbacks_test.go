@@ -1,10 +1,9 @@
 package quorum
 
 import (
+	"errors"
 	"testing"
 	"time"
-
-	"cartwheel/internal/data/crdt"
 )
 
 const (
@@ -152,22 +151,47 @@ func TestRequestForOneReplicaAwaitsNoOutvotedOwner(t *testing.T) {
 	})
 }
 
-// With two frozen owners, every step of a request waits in vain. A delete of a set has the most steps.
-func TestWaitForOutvotedOwnersFitsEveryTimeout(t *testing.T) {
-	for timeout := 200 * time.Millisecond; timeout < time.Minute; timeout += timeout / 4 {
-		runWithOwners(t, timeout.String(), func(t *testing.T, c *testCluster, nodes []*testNode) {
-			nodes[0].mustUpdate(t, newUpdateRequest(t, crdt.Set, `{"add":"a"}`))
-			c.makeUnresponsive(nodes[1:3]...)
+// The late owner has the only copy of the newer value, and is the only other owner that can store a write.
+func TestTimeoutThatEndsTheWaitForALateOwnerFailsTheRequest(t *testing.T) {
+	older := newObject(9, "old")
+	newer := overwrite(older, 10, "new")
 
+	for timeout := 100 * time.Millisecond; timeout < 10*time.Second; timeout += timeout / 4 {
+		runWithOwners(t, timeout.String(), func(t *testing.T, c *testCluster, nodes []*testNode) {
+			nodes[0].seed(testKey, older)
+			nodes[2].seed(testKey, newer)
+			c.takeDown(nodes[1])
+			c.delayCallsTo(overdueReply, nodes[2])
 			o := sloppyOptions(3)
-			o.DataType = crdt.Set
 			o.Timeout = timeout
 
-			start := time.Now()
-			got, err := nodes[0].coordinator.Delete(t.Context(), DeleteRequest{Key: testKey, Options: o})
-			if err != nil || got.NotFound || time.Since(start) > 3*defaultHintAfter+2*ownerPatience {
-				t.Errorf("got %+v, %v after %v", got.Receipt, err, time.Since(start))
+			read, err := nodes[0].get(o)
+			isCurrent := err == nil && read.Object.Equal(newer)
+			mayTimeOut := timeout <= defaultHintAfter+2*overdueReply // The owner sends its digest, and then its object.
+			if !isCurrent && !(mayTimeOut && errors.Is(err, ErrTimeout)) {
+				t.Errorf("the read has returned %q, %v", joinValues(read.Object), err)
 			}
+
+			written, err := nodes[0].put("v", o)
+			isOnTwoOwners := err == nil && written.Receipt.Primaries == 2
+			if !isOnTwoOwners && !(timeout < overdueReply && errors.Is(err, ErrTimeout)) {
+				t.Errorf("the write has returned %+v, %v", written.Receipt, err)
+			}
+		})
+	}
+}
+
+func TestTimeoutThatCoversTheWaitForFrozenOwnersFailsNoRequest(t *testing.T) {
+	for timeout := outvotedWait + 50*time.Millisecond; timeout < time.Minute; timeout *= 2 {
+		runWithOwners(t, timeout.String(), func(t *testing.T, c *testCluster, nodes []*testNode) {
+			c.makeUnresponsive(nodes[1:3]...)
+			o := sloppyOptions(3)
+			o.Timeout = timeout
+
+			_, err := nodes[0].put("v", o)
+			mustSucceed(t, err)
+			_, err = nodes[0].get(o)
+			mustSucceed(t, err)
 		})
 	}
 }

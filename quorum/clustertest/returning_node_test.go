@@ -163,7 +163,7 @@ func TestReturningNodeAsksTheOwnersAgain(t *testing.T) {
 }
 
 func TestNodeThatReachesOnlyAFallbackStaysAvailable(t *testing.T) {
-	longtest.LeaveToCheck(t, "TestEndlessReconnectingDelaysRequestsButFailsNone checks the limits of the wait")
+	longtest.LeaveToCheck(t, "TestRequestFailsIfItsTimeoutEndsWhileTheNodeIsReconnecting checks the limits of the wait")
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		// Gossip must not report the fallback node as down, because no request would then ask that node.
 		c := startReturningNode(env, 0, func(cfg *node.Config) { cfg.Gossip.ProbeInterval = 5 * time.Second })
@@ -174,24 +174,23 @@ func TestNodeThatReachesOnlyAFallbackStaysAvailable(t *testing.T) {
 		c.reachFallback()
 
 		env.Await("the connection to the fallback node", func() bool {
-			resp, err := c.victim.Request("GET", path+"?timeout=500", "")
+			resp, err := c.victim.Request("GET", path, "")
 			return err == nil && resp.Status == 200
 		})
-		c.victim.Want(204, "PUT", path+"?timeout=500", "new")
-		c.victim.Want(204, "PUT", path, "newer")
+		c.victim.Want(204, "PUT", path, "new")
 
 		time.Sleep(time.Second)
 		start := time.Now()
-		c.victim.Want(204, "DELETE", path, "")
+		c.victim.Want(204, "PUT", path, "newer")
 		if took := time.Since(start); took > 100*time.Millisecond {
-			t.Errorf("a delete took %v of virtual time after the owners had had their new chance", took)
+			t.Errorf("a put took %v of virtual time after the owners had had their new chance", took)
 		}
 	})
 }
 
 // Two nodes that hear each other are not isolated, so they use fallback nodes until they have reconnected.
 func TestTwoNodesThatReturnTogetherAdmitWhatTheyMiss(t *testing.T) {
-	longtest.LeaveToCheck(t, "TestDeleteFallsShortIfFallbackNodesCompleteItsRead checks the rule")
+	longtest.LeaveToCheck(t, "TestFallbackNodesDoNotCompleteTheReadOfADelete checks the rule")
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		c := startReturningNode(env, 0)
 		paths := make([]string, 20)
@@ -212,10 +211,12 @@ func TestTwoNodesThatReturnTogetherAdmitWhatTheyMiss(t *testing.T) {
 				t.Errorf("the receipt of stale read %d shows no missing owner: %v", i, read)
 			}
 
-			deleted := c.victim.Want(204, "DELETE", path, "")
-			after, err := c.writer.Request("GET", path+"?pr=2", "")
-			if err != nil || after.Status != 404 && deleted.Header.Get(warningHeader) == "" {
-				t.Errorf("a value has survived delete %d without a warning (%v)", i, err)
+			deleted, err := c.victim.Request("DELETE", path, "")
+			nodetest.Must(t, err)
+			if deleted.Status == 204 {
+				c.writer.Want(404, "GET", path+"?pr=2", "")
+			} else if after := c.writer.Want(200, "GET", path+"?pr=2", ""); deleted.Status != 503 || after.Body != "new" {
+				t.Errorf("delete %d has returned %v, and has left %q", i, deleted, after.Body)
 			}
 			time.Sleep(150 * time.Millisecond)
 		}
@@ -223,11 +224,11 @@ func TestTwoNodesThatReturnTogetherAdmitWhatTheyMiss(t *testing.T) {
 }
 
 func TestDeadOwnersDelayAReturningNodeOnlyBriefly(t *testing.T) {
-	longtest.LeaveToCheck(t, "TestEndlessReconnectingDelaysRequestsButFailsNone checks the limits of the wait")
+	longtest.LeaveToCheck(t, "TestRequestFailsIfItsTimeoutEndsWhileTheNodeIsReconnecting checks the limits of the wait")
 	for _, position := range []int{0, 4} {
 		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 			c := startReturningNode(env, position, func(cfg *node.Config) { cfg.Gossip.ProbeInterval = 5 * time.Second })
-			paths := map[string]string{"GET": c.newKey(), "PUT": c.newKey(), "DELETE": c.newKey()}
+			paths := map[string]string{"GET": c.newKey(), "PUT": c.newKey()}
 			probe := c.newKey()
 
 			env.CutApart(c.order[1:3], []*nodetest.Node{c.order[0], c.order[3], c.order[4]})
@@ -238,8 +239,8 @@ func TestDeadOwnersDelayAReturningNodeOnlyBriefly(t *testing.T) {
 				env.Net.Heal(other.Host(), c.victim.Host())
 			}
 			env.Await("the first connections", func() bool {
-				resp, err := c.victim.Request("GET", probe+"?timeout=100", "")
-				return err == nil && resp.Status == 200
+				resp, err := c.victim.Request("PUT", probe+"?timeout=100&w=2&r=1&dw=1", "", "Content-Type", "text/plain")
+				return err == nil && strings.Contains(resp.Header.Get("X-Cartwheel-Receipt"), "replicas=2")
 			})
 
 			var requests sync.WaitGroup

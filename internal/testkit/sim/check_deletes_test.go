@@ -67,7 +67,10 @@ func TestMinOwnersRead(t *testing.T) {
 		want        int
 	}{
 		{3, 5, quorum.Options{R: quorum.LevelQuorum}, 2},
-		{3, 5, quorum.Options{R: quorum.LevelQuorum, Sloppy: true}, 0},
+		{3, 5, quorum.Options{R: quorum.LevelQuorum, Sloppy: true}, 2},
+		{3, 5, quorum.Options{R: quorum.LevelAll, Sloppy: true}, 2},
+		{3, 5, quorum.Options{R: 1, W: 2, Sloppy: true}, 1},
+		{3, 5, quorum.Options{R: 1, W: 1, Sloppy: true}, 0},
 		{3, 5, quorum.Options{R: quorum.LevelQuorum, PR: quorum.LevelAll, Sloppy: true}, 3},
 		{5, 3, quorum.Options{R: quorum.LevelAll}, 3},
 		{3, 1, quorum.Options{R: quorum.LevelQuorum}, 1},

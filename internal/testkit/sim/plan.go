@@ -137,13 +137,19 @@ func (p *plan) randomizeCluster(rng *rand.Rand) {
 	p.allowDataLoss = (p.allowDataLoss || p.osDurabilityMask != 0) && min(p.nodes, p.nval) > 1
 }
 
-// minOwnersRead returns the minimum number of owners in the quorum of a read with these options. It
+// minOwnersRead returns the minimum number of owners in the read of a delete or remove with these options. It
 // returns 0 if the membership may change, because the number is then unknown.
 func (p plan) minOwnersRead(o quorum.Options) int {
 	if p.spare > 0 {
 		return 0
 	}
-	return guaranteeFor(o, o.PR, o.R)(min(p.nval, p.nodes))
+
+	n := min(p.nval, p.nodes)
+	owners := guaranteeFor(o, o.PR, o.R)(n)
+	if isEventual := o.R == 1 && o.W == 1; isEventual {
+		return owners
+	}
+	return max(owners, min(resolveQuorum(o.R, n), n/2+1))
 }
 
 // ownerGuarantee returns how many of a key's n owners are guaranteed to have an acknowledged write,
