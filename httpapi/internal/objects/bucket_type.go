@@ -11,6 +11,7 @@ import (
 	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
+	"cartwheel/quorum"
 	"cartwheel/ring"
 )
 
@@ -199,7 +200,7 @@ func unusedByConsistentType(p *params) string {
 		isSet bool
 	}{
 		{"consistency", cmp.Or(p.consistency, consistencyLinearizable) != consistencyLinearizable},
-		{"r", p.r.Set}, {"pr", p.pr.Set}, {"w", p.w.Set}, {"dw", p.dw.Set}, {"pw", p.pw.Set}, {"rw", p.rw.Set},
+		{"r", p.r.Set}, {"pr", p.pr.Or(quorum.LevelQuorum) != quorum.LevelQuorum}, {"w", p.w.Set}, {"dw", p.dw.Set}, {"pw", p.pw.Set}, {"rw", p.rw.Set},
 		{"node_confirms", p.nodeConfirms.Set}, {"sloppy_quorum", p.sloppy.Set}, {"basic_quorum", p.basicQuorum.Set},
 		{"notfound_ok", p.notFoundOK.Set}, {"read_repair", p.repairBefore.Set}, {"resolve", p.resolve.Set},
 	} {

@@ -311,6 +311,46 @@ func TestUpdatesExpire(t *testing.T) {
 	})
 }
 
+func TestNeverLeavesOnlyTheTTLOfTheBucket(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := NewCluster(t).NewAPI(t)
+		WantResponse(t, Do(a, "PUT", "/buckets/short/props", `{"props":{"ttl":"1h"}}`, "Content-Type", "application/json"), 204, "")
+		inAnHour := time.Now().Add(time.Hour).UTC().Format(time.RFC3339)
+
+		for path, want := range map[string]string{
+			counterPath: "", "/buckets/b/keys/plain": "", "/buckets/short/counters/k": inAnHour, "/buckets/short/keys/plain": inAnHour,
+		} {
+			WantResponse(t, postJSON(a, "/v1"+path+"?ttl=60", "1"), 204, "")
+			receipt := WantResponse(t, postJSON(a, "/v1"+path+"?ttl=never", "1"), 204, "").Header.Get("X-Cartwheel-Receipt")
+
+			_, noted, _ := strings.Cut(receipt, "expires=")
+			if got := Do(a, "GET", path, "").Header.Get("X-Cartwheel-Expires"); got != want || noted != want {
+				t.Errorf("%s expires at %q, and the receipt says %q; want %q", path, got, noted, want)
+			}
+		}
+	})
+}
+
+func TestUpdateWithAnEmptyContextIsRefused(t *testing.T) {
+	a := NewCluster(t).NewAPI(t)
+	WantResponse(t, postJSON(a, setPath, `{"add_all":["a","b"]}`), 204, "")
+
+	wantContains(t, postJSON(a, "/v1"+setPath, `{"remove":"a","context":null}`), 400, "invalid_context")
+	wantContains(t, postJSON(a, "/v1"+setPath, `{"remove":"a","context":""}`), 400, "invalid_context")
+	wantContains(t, postJSON(a, "/v1"+setPath, `{"remove":"a"}`, "X-Cartwheel-Context", ""), 400, "invalid_context")
+	for _, fields := range []string{
+		`"update":{"remove":"a","context":null}`, `"update":{"remove":"a"},"context":""`, `"update":{"remove":"a"},"context":null`,
+	} {
+		batch := Do(a, "POST", "/v1/types/sets/buckets/b/batch", `{"op":"update","key":"k",`+fields+`}`, "Content-Type", "application/x-ndjson")
+		wantContains(t, batch, 200, `"status":400`)
+	}
+	wantTypedValue(t, a, setPath, `["a","b"]`)
+
+	// Riak accepts such an operation.
+	WantResponse(t, postJSON(a, setPath, `{"remove":"a","context":null}`), 204, "")
+	wantTypedValue(t, a, setPath, `["b"]`)
+}
+
 func TestSketchesCanBeMerged(t *testing.T) {
 	c := NewCluster(t)
 	a := c.NewAPI(t)

@@ -62,6 +62,9 @@ func (q *Request) explain(err error) (e *web.Error) {
 	written := result.Submitted && q.Options.Timeout > 0
 	e, result.Receipt = q.group.router.CoordinatorError(labelOfAction[q.Action], err, result.Receipt, written)
 	missed, _ := errors.AsType[*quorum.UnsatisfiedError](err)
+	if q.hasMissedRemovalRead(missed) {
+		e.Textf("%s%s", e, web.Wording{V1: removalHint})
+	}
 	mayBeStored := missed != nil && missed.Written || written && errors.Is(err, quorum.ErrTimeout)
 	if mayBeStored && q.Action == keyops.Update && q.RequestID == (vclock.RequestID{}) {
 		e.Textf("%s%s", e, web.Wording{V1: "A retry may count twice; to prevent that, send the same Idempotency-Key from the first attempt on.\n"})

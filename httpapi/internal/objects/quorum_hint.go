@@ -50,6 +50,16 @@ func (q *Request) withWriteHint(err error) error {
 		"but a write on fewer replicas is more easily lost or missed by a read.\n")
 }
 
+// removalHint follows the error of a delete or remove whose read has missed its quorum.
+const removalHint = "Without a context, a delete or remove must first read the key's owners, so nothing was changed. " +
+	"Try again later, or send the context of a read to remove only what that read has seen.\n"
+
+// hasMissedRemovalRead reports whether the read before a delete or remove without a context has missed its quorum.
+func (q *Request) hasMissedRemovalRead(missed *quorum.UnsatisfiedError) bool {
+	mayRemove := q.Action == keyops.Update || q.Action == keyops.Delete && !q.HasContext
+	return mayRemove && missed != nil && missed.Level == "R" && !missed.Written
+}
+
 // isBucketQuorum reports whether the named quorum (W, DW or PW) comes from the bucket's properties,
 // because the request does not set it.
 func isBucketQuorum(p *params, level string) bool {

@@ -61,10 +61,25 @@ func (q *Request) ParseUpdate(t crdt.Type, body []byte) (update *crdt.Update, _ 
 	default:
 		e = web.OutOfBodyMemory()
 	}
+	if e == nil {
+		e = q.rejectEmptyContext(update)
+	}
 	if e := cmp.Or(e, q.parseRequestID()); e != nil {
 		return nil, e
 	}
 	return update, nil
+}
+
+// rejectEmptyContext refuses an update whose context is probably missing by mistake, as after a failed read. Without a context,
+// a remove would also undo the updates that its client has not seen. Riak accepts such an update.
+func (q *Request) rejectEmptyContext(update *crdt.Update) *web.Error {
+	header := q.header["X-Riak-Vclock"]
+	isEmpty := update.HasEmptyContext() || len(header) > 0 && header[0] == ""
+	if !q.v1 || !isEmpty {
+		return nil
+	}
+	return web.BadRequest(web.BadContext, "the context is empty or null, so nothing was changed; "+
+		"send the context of a read, or omit it to apply the operation to the current value")
 }
 
 // parseOperation parses a JSON operation on a value of type t, together with its context. The context is either a member

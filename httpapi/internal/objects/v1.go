@@ -25,14 +25,18 @@ func (q *Request) parseTTL() *web.Error {
 	if !q.v1 || !q.params.ttl.Set {
 		return nil
 	}
-	if ttl, ok := props.ParseTTL(q.params.ttl.Value); !ok || ttl == 0 {
+	isNever := q.params.ttl.Value == keyops.NeverExpires
+	if ttl, ok := props.ParseTTL(q.params.ttl.Value); !isNever && (!ok || ttl == 0) {
 		return web.BadRequest(web.BadParameter, "ttl query parameter must be a positive number of seconds, or a duration such as 90s, 1h or 7d, "+
-			"of at most 100 years; omit it for a value that does not expire")
+			"of at most 100 years; use ttl=never for a value that does not expire")
 	}
 	if len(q.header[web.ExpiresHeader]) > 0 {
 		return web.BadRequest(web.BadParameter, "ttl cannot be combined with the header "+web.ExpiresHeader+"; send only one of them")
 	}
 	q.Expires = "+" + q.params.ttl.Value
+	if isNever {
+		q.Expires = keyops.NeverExpires
+	}
 	return nil
 }
 
