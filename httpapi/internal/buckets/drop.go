@@ -410,6 +410,9 @@ func (d *drop) deleteIfOld(ctx context.Context, key ring.Key, read *quorum.GetRe
 		return true, nil
 	}
 	done, err := c.Delete(ctx, quorum.DeleteRequest{Key: key, Context: got.Object.Context(), HasContext: true, Options: d.options})
+	if refused, ok := err.(*quorum.RefusedError); ok && refused.Reason == quorum.OldContext {
+		return true, nil // The counter or sketch has been updated since the read.
+	}
 	if err == nil {
 		d.dropped.Add(1)
 	}

@@ -12,6 +12,7 @@ import (
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"
+	"cartwheel/vclock"
 )
 
 // outOfMemoryCoordinator fails its first reads because the memory budget is exhausted.
@@ -48,5 +49,26 @@ func TestDropWarnsIfExpiredValuesRemain(t *testing.T) {
 	d.freeExpired(t.Context())
 	if warning := d.warning(); !strings.Contains(warning, "expired values may still take disk space (member n2") {
 		t.Errorf("the warning is %q", warning)
+	}
+}
+
+// busySketchCoordinator has a sketch that is updated between each read and delete.
+type busySketchCoordinator struct{ keyops.Coordinator }
+
+func (busySketchCoordinator) Get(context.Context, quorum.GetRequest) (quorum.GetResult, error) {
+	return quorum.GetResult{Object: vclock.Record{}.Put(vclock.Write{Value: []byte("state")}, vclock.NewActors(1)).Object}, nil
+}
+
+func (busySketchCoordinator) Delete(context.Context, quorum.DeleteRequest) (quorum.DeleteResult, error) {
+	return quorum.DeleteResult{}, &quorum.RefusedError{Reason: quorum.OldContext}
+}
+
+func TestDropKeepsAKeyWhoseTotalItCannotRemove(t *testing.T) {
+	g := New(Config{Background: &Background{Coordinator: busySketchCoordinator{}}})
+	g.RegisterRoutes(web.NewRouter(web.Config{}))
+	d := &drop{group: g, before: time.Now()}
+
+	if kept, err := d.deleteWithRetries(t.Context(), "k", nil); !kept || err != nil || d.dropped.Load() != 0 {
+		t.Errorf("kept is %t, the error is %v, and %d keys count as dropped", kept, err, d.dropped.Load())
 	}
 }
