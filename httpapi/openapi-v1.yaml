@@ -3687,7 +3687,7 @@ components:
           - url
         type: string
     expires:
-      description: When the value expires, as an RFC 3339 time or a duration such as +30m.
+      description: When the value expires, as an RFC 3339 time, a duration such as +30m, or never. An operation on a data type without this header keeps the expiry time.
       in: header
       name: X-Cartwheel-Expires
       schema:
@@ -4022,7 +4022,7 @@ components:
         default: 60000
         type: integer
     ttl:
-      description: The lifetime of the value, in seconds or as a duration such as `1h` or `7d`.
+      description: The lifetime of the value, in seconds, as a duration such as `1h` or `7d`, or `never`. An operation on a data type without it keeps the expiry time.
       in: query
       name: ttl
       schema:

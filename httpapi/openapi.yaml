@@ -1388,7 +1388,7 @@ components:
     session: {name: X-Cartwheel-Session, in: header, description: "`new`, a session token or a context of this key, or up to 8 of these with commas. A read then includes the writes that the tokens name. A batch accepts only `new`, which gives every line a session.", schema: {type: string}}
     attempt: {name: X-Cartwheel-Attempt, in: header, description: "The number of times that this write has been sent, starting at 1 for the first attempt.", schema: {type: integer, minimum: 1}}
     idempotencyKey: {name: Idempotency-Key, in: header, description: "A unique id for the write, in any format that the client chooses. It cannot be combined with `X-Cartwheel-Request-Id`.", schema: {type: string, minLength: 1, maxLength: 255}}
-    expires: {name: X-Cartwheel-Expires, in: header, description: "When the value expires, as an RFC 3339 time or a duration such as +30m.", schema: {type: string}}
+    expires: {name: X-Cartwheel-Expires, in: header, description: "When the value expires, as an RFC 3339 time, a duration such as +30m, or never. An operation on a data type without this header keeps the expiry time.", schema: {type: string}}
     contentEncoding: {name: Content-Encoding, in: header, description: Stored with the value and returned on reads. The node does not decode the value., schema: {type: string}}
     contentMD5: {name: Content-MD5, in: header, description: The MD5 digest of the body. The write is rejected if the digest does not match., schema: {type: string}}
     link: {name: Link, in: header, description: Links of the form `</buckets/B/keys/K>; riaktag="TAG"`. They are stored with the value and returned on reads., schema: {type: string}}

@@ -52,7 +52,7 @@ components:
     ttl:
       name: ttl
       in: query
-      description: The lifetime of the value, in seconds or as a duration such as `1h` or `7d`.
+      description: The lifetime of the value, in seconds, as a duration such as `1h` or `7d`, or `never`. An operation on a data type without it keeps the expiry time.
       schema: {anyOf: [{type: integer, minimum: 1}, {type: string}]}
     range: {name: Range, in: header, description: "One range of bytes, such as `bytes=1000-`. Anything else returns the whole value.", schema: {type: string}}
     ifRange: {name: If-Range, in: header, description: "Unless the value has this strong ETag, `Range` is ignored.", schema: {type: string}}
