@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"strconv"
 	"time"
@@ -18,6 +19,9 @@ type TypedGetOptions struct {
 	IncludeSketch bool
 }
 
+// Never is the TTL of a value that does not expire, unless its bucket has the property ttl.
+const Never time.Duration = math.MaxInt64
+
 // ApplyOptions are the options of [Client.Apply] and [Client.Increment].
 type ApplyOptions struct {
 	Quorum
@@ -27,8 +31,8 @@ type ApplyOptions struct {
 	Context string
 	// ReturnValue makes the update return the value that includes this operation.
 	ReturnValue bool
-	// TTL and ExpireAt make the whole value expire, as in [Value]. Each operation sets the expiry
-	// time again. An operation with neither field clears it, or applies the bucket's property ttl.
+	// TTL and ExpireAt make the whole value expire, as in [Value]. An operation with neither field
+	// keeps the value's expiry time, and the TTL [Never] clears it. A bucket's property ttl applies in both cases.
 	TTL      time.Duration
 	ExpireAt time.Time
 	// RequestID identifies the operation, so that a retry is not applied twice. By default, the

@@ -44,3 +44,40 @@ func TestDeleteReadsContextOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestDeleteReadsAMajorityAndSendsNoContextForASketch(t *testing.T) {
+	for _, tc := range []struct {
+		quorum            client.Quorum
+		contentType, want string
+	}{
+		{client.Quorum{}, "text/plain", "pr=quorum context=c"},
+		{client.Quorum{RW: "2"}, "application/riak_set", "pr=quorum context=c"},
+		{client.Quorum{PR: "all"}, "text/plain", "pr=all context=c"},
+		{client.Quorum{RW: "1"}, "text/plain", "pr= context=c"},
+		{client.Quorum{Consistency: client.ConsistencyEventual}, "text/plain", "pr= context=c"},
+		{client.Quorum{}, "application/riak_hll", "pr=quorum context="},
+	} {
+		sent := make(chan string, 2)
+		node := func(*requestLog) http.HandlerFunc {
+			return func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodDelete {
+					sent <- "context=" + r.Header.Get("X-Riak-Vclock")
+					w.WriteHeader(http.StatusNoContent)
+					return
+				}
+
+				sent <- "pr=" + r.URL.Query().Get("pr")
+				w.Header().Set("X-Riak-Vclock", "c")
+				w.Header().Set("Content-Type", tc.contentType)
+			}
+		}
+		withCluster(t, client.Config{}, nodes{"a": node}, func(t *testing.T, c *client.Client, _ *requestLog) {
+			if _, err := c.Delete(t.Context(), key, client.DeleteOptions{Quorum: tc.quorum}); err != nil {
+				t.Fatal(err)
+			}
+			if got := <-sent + " " + <-sent; got != tc.want {
+				t.Errorf("%+v: sent %q", tc, got)
+			}
+		})
+	}
+}

@@ -141,6 +141,8 @@ func (v Value) requestHeader() (http.Header, error) {
 	switch {
 	case v.TTL < 0:
 		return nil, fmt.Errorf("client: the TTL %v is negative: %w", v.TTL, ErrBadRequest)
+	case v.TTL == Never:
+		h.Set(headerExpires, "never")
 	case v.TTL > 0:
 		h.Set(headerExpires, "+"+formatMillis(v.TTL)+"ms")
 	case !v.ExpireAt.IsZero():

@@ -175,6 +175,7 @@ func (c *Client) writeValue(ctx context.Context, method, path string, key Key, v
 //   - With opts.Context, Delete replaces the values that the context covers, whether or not the key
 //     still has them.
 //   - Without a context, the client first reads the key, and then deletes the values that it found.
+//     That read needs a majority of the owners, unless opts asks for one replica or sets PR.
 //     If the key has no value, the error is a [*NotFoundError].
 //   - Without a context but with a RequestID or IdempotencyKey, the call may be a retry of an
 //     earlier call. The server then reads the key, and deletes nothing if the key remembers that
@@ -183,6 +184,9 @@ func (c *Client) writeValue(ctx context.Context, method, path string, key Key, v
 // In a bucket that keeps siblings, a value that is written after the read survives, however many
 // attempts the delete takes. If a response is lost and the retry finds the key deleted, Delete
 // succeeds.
+//
+// A counter or a sketch cannot always separate the total that a context covers from later updates.
+// The delete then changes nothing, and its error matches [ErrContextTooOld].
 //
 // In a consistent bucket type, a context is a condition, and a delete without a context or a condition
 // deletes whichever value the key has.
@@ -233,6 +237,12 @@ func (c *Client) readContext(ctx context.Context, key Key, q Quorum) (string, er
 		q.R = q.RW // the server applies RW to the read of a DELETE in the same way
 	}
 
+	// Fallback nodes lack the values that the owners have acknowledged, so those values would survive the delete.
+	asksForOneReplica := q.R == "1" || q.R == "one" || q.Consistency == ConsistencyEventual
+	if isDefault(q.PR) && !asksForOneReplica {
+		q.PR = "quorum"
+	}
+
 	read := GetOptions{Quorum: q.forRead()}
 	obj, err := c.Head(ctx, key, read)
 	if needsErrorMessage(err) { // a GET either succeeds or returns the error with its message
@@ -241,8 +251,14 @@ func (c *Client) readContext(ctx context.Context, key Key, q Quorum) (string, er
 	if err != nil || obj.Version != 0 { // In a consistent type, the context would make the delete conditional.
 		return "", err
 	}
+	if len(obj.Values) == 1 && obj.Values[0].ContentType == sketchContentType {
+		return "", nil // With a context, one concurrent update would make the delete fail.
+	}
 	return obj.Context, nil
 }
+
+// sketchContentType is the content type with which a plain read shows a HyperLogLog sketch.
+const sketchContentType = "application/riak_hll"
 
 // needsErrorMessage reports whether a failed HEAD should be repeated as a GET to obtain the
 // server's error message. A timeout or a refusal is not repeated, because the caller would wait twice.

@@ -99,8 +99,11 @@ export interface WriteOptions {
 }
 
 export interface Expiry {
-  /** The lifetime of the value, or the time at which it expires. A write does not keep an earlier expiry time. */
-  ttl?: number | Date | undefined;
+  /**
+   * The lifetime of the value, the time at which it expires, or "never". Without this option, an operation on a counter,
+   * set or map keeps the expiry time, and a put does not.
+   */
+  ttl?: number | Date | "never" | undefined;
 }
 
 export interface DeleteOptions extends WriteOptions {

@@ -9,7 +9,6 @@ const { Feed } = require("./feed.js");
 const { CONTEXT_READS, contextToOverwrite, deleteOperation, needsContext, needsNewContext, putOperation } = require("./operations.js");
 const { allowsWeakerRead } = require("./overload.js");
 const { indexListing, keyListing, readPages } = require("./pages.js");
-const { warnIfValuesMaySurvive } = require("./removals.js");
 const { backoff, sleep } = require("./timing.js");
 const { Entry } = require("./values.js");
 const MAX_UPDATE_CONFLICTS = 100;
@@ -47,8 +46,7 @@ class Bucket {
     checkOptions(options, [...DELETE_OPTIONS, ...CALL_OPTIONS]);
     const operation = deleteOperation(key, options);
     if (operation.hasNewId && needsContext(operation)) {
-      const read = await this.#remote.readContext(key, options);
-      warnIfValuesMaySurvive(this.#remote, key, read);
+      const read = await this.#remote.readContext(key, this.#remote.optionsBeforeRemoval(options));
       if (read.status === 404) return false;
       operation.context = contextToOverwrite(read);
     }

@@ -3,7 +3,6 @@
 const { CALL_OPTIONS, WRITE_OPTIONS, checkInteger, checkOptions } = require("./arguments.js");
 const { CartwheelError } = require("./errors.js");
 const { deleteOperation, getOperation, updateOperation } = require("./operations.js");
-const { warnIfValuesMaySurvive } = require("./removals.js");
 const { Entry } = require("./values.js");
 const OPERATION_OPTIONS = ["ttl", ...WRITE_OPTIONS, ...CALL_OPTIONS];
 class DataType {
@@ -35,8 +34,7 @@ class DataType {
   }
   async #contextForRemoval(options) {
     if (options.context !== undefined) return options.context;
-    const read = await this.#read(options);
-    warnIfValuesMaySurvive(this.#remote, this.#key, read);
+    const read = await this.#read(this.#remote.optionsBeforeRemoval(options));
     return read.status === 404 ? null : read.context;
   }
   #read(options) {

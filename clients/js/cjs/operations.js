@@ -41,7 +41,7 @@ function writeFields(key, options) {
   };
 }
 function formatExpiry(ttl) {
-  if (ttl === undefined) return undefined;
+  if (ttl === undefined || ttl === "never") return ttl;
   if (builtInType(ttl) === "Date") return new Date(ttl).toISOString();
   checkNumber("ttl", ttl, 1);
   return `+${Math.ceil(Number(ttl))}ms`;

@@ -63,6 +63,11 @@ class RemoteBucket {
     this.cluster.warn(warning);
     return props;
   }
+  optionsBeforeRemoval(options) {
+    const { r, pr, consistency } = this.#quorumsFor(options);
+    const hasChosen = pr !== undefined || consistency === "eventual" || ["1", "one"].includes(String(r));
+    return hasChosen ? options : { ...options, pr: "quorum" };
+  }
   readContext(key, options) {
     const call = new KeyCall(this, getOperation(key));
     if (!this.cluster.transport.hasPreflights) call.form = "context";
@@ -87,12 +92,15 @@ class RemoteBucket {
     calls.forEach((call, i) => this.#finish(call, replaced[i]));
   }
   #params(calls, options) {
-    const defaults = options.consistency ? {} : this.#quorums;
-    const overrides = Object.entries(options).filter(([, value]) => value !== undefined);
     const operations = calls.map((call) => call.operation);
-    const params = quorumParams(operations, overrides.length > 0 ? { ...defaults, ...Object.fromEntries(overrides) } : defaults);
+    const params = quorumParams(operations, this.#quorumsFor(options));
     if (this.resolve && operations.some(({ op }) => op === "get")) params.resolve = this.resolve;
     return params;
+  }
+  #quorumsFor(options) {
+    const defaults = options.consistency ? {} : this.#quorums;
+    const overrides = Object.entries(options).filter(([, value]) => value !== undefined);
+    return overrides.length > 0 ? { ...defaults, ...Object.fromEntries(overrides) } : defaults;
   }
   #send(call, params, signal) {
     const needsBatch = this.cluster.transport.resolvesDots && isDotSegment(call.operation.key);

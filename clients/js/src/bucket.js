@@ -7,7 +7,6 @@ import { Feed } from "./feed.js";
 import { CONTEXT_READS, contextToOverwrite, deleteOperation, needsContext, needsNewContext, putOperation } from "./operations.js";
 import { allowsWeakerRead } from "./overload.js";
 import { indexListing, keyListing, readPages } from "./pages.js";
-import { warnIfValuesMaySurvive } from "./removals.js";
 import { backoff, sleep } from "./timing.js";
 import { Entry } from "./values.js";
 
@@ -70,8 +69,7 @@ export class Bucket {
     const operation = deleteOperation(key, options);
     // A repeated call must not take a new context, which would cover the values written since the first call.
     if (operation.hasNewId && needsContext(operation)) {
-      const read = await this.#remote.readContext(key, options);
-      warnIfValuesMaySurvive(this.#remote, key, read);
+      const read = await this.#remote.readContext(key, this.#remote.optionsBeforeRemoval(options));
       if (read.status === 404) return false;
       operation.context = contextToOverwrite(read);
     }

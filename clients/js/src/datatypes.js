@@ -3,7 +3,6 @@
 import { CALL_OPTIONS, WRITE_OPTIONS, checkInteger, checkOptions } from "./arguments.js";
 import { CartwheelError } from "./errors.js";
 import { deleteOperation, getOperation, updateOperation } from "./operations.js";
-import { warnIfValuesMaySurvive } from "./removals.js";
 import { Entry } from "./values.js";
 
 /** @import * as api from "./api.js" */
@@ -70,8 +69,7 @@ class DataType {
    */
   async #contextForRemoval(options) {
     if (options.context !== undefined) return options.context;
-    const read = await this.#read(options);
-    warnIfValuesMaySurvive(this.#remote, this.#key, read);
+    const read = await this.#read(this.#remote.optionsBeforeRemoval(options));
     return read.status === 404 ? null : read.context;
   }
 

@@ -87,9 +87,9 @@ function writeFields(key, options) {
   };
 }
 
-/** @param {number | Date | undefined} ttl */
+/** @param {number | Date | "never" | undefined} ttl */
 function formatExpiry(ttl) {
-  if (ttl === undefined) return undefined;
+  if (ttl === undefined || ttl === "never") return ttl;
   if (builtInType(ttl) === "Date") return new Date(ttl).toISOString();
   checkNumber("ttl", ttl, 1);
   return `+${Math.ceil(Number(ttl))}ms`;

@@ -107,6 +107,18 @@ export class RemoteBucket {
   }
 
   /**
+   * Returns the options for the read before a delete or remove. Unless the caller has chosen otherwise, that read needs a
+   * majority of the owners, because a value that it misses would survive.
+   * @param {api.CallOptions} options
+   * @returns {api.CallOptions}
+   */
+  optionsBeforeRemoval(options) {
+    const { r, pr, consistency } = this.#quorumsFor(options);
+    const hasChosen = pr !== undefined || consistency === "eventual" || ["1", "one"].includes(String(r));
+    return hasChosen ? options : { ...options, pr: "quorum" };
+  }
+
+  /**
    * Reads the status and the context of a key. The result may lack the values.
    * @param {string} key
    * @param {api.CallOptions} options
@@ -153,13 +165,21 @@ export class RemoteBucket {
    * @param {api.Quorums} options
    */
   #params(calls, options) {
+    const operations = calls.map((call) => call.operation);
+    const params = quorumParams(operations, this.#quorumsFor(options));
+    if (this.resolve && operations.some(({ op }) => op === "get")) params.resolve = this.resolve;
+    return params;
+  }
+
+  /**
+   * @param {api.CallOptions} options
+   * @returns {api.Quorums}
+   */
+  #quorumsFor(options) {
     // The server prefers r and w to a consistency level, so the bucket's quorums must not accompany the level of a call.
     const defaults = options.consistency ? {} : this.#quorums;
     const overrides = Object.entries(options).filter(([, value]) => value !== undefined);
-    const operations = calls.map((call) => call.operation);
-    const params = quorumParams(operations, overrides.length > 0 ? { ...defaults, ...Object.fromEntries(overrides) } : defaults);
-    if (this.resolve && operations.some(({ op }) => op === "get")) params.resolve = this.resolve;
-    return params;
+    return overrides.length > 0 ? { ...defaults, ...Object.fromEntries(overrides) } : defaults;
   }
 
   /**

@@ -5,49 +5,68 @@ import { test } from "node:test";
 import { createClient } from "../src/node.js";
 import { simulateClock } from "./helpers.js";
 
-const WARNINGS_BY_RECEIPT = {
-  "replicas=2 primaries=1 fallbacks=1 durable=0 n=3": 1,
-  "replicas=3 primaries=2 fallbacks=1 durable=0 n=4": 1,
-  "replicas=3 primaries=2 fallbacks=1 durable=0 n=3": 0,
-  "replicas=1 primaries=1 fallbacks=0 durable=0 n=3": 0,
-  "replicas=1 primaries=0 fallbacks=1 durable=0 n=3 consistency=eventual": 0,
-  "primaries=unknown": 0,
+/** @import { CallOptions, Client } from "../src/api.js" */
+
+/** @type {[CallOptions, string | null][]} */
+const PR_BY_OPTIONS = [
+  [{}, "quorum"],
+  [{ r: 2 }, "quorum"],
+  [{ pr: "all" }, "all"],
+  [{ r: 1 }, null],
+  [{ consistency: "eventual" }, null],
+];
+
+/** @type {Record<string, (db: Client, options: CallOptions) => Promise<unknown>>} */
+const CALLS = {
+  "deleting a key": (db, options) => db.bucket("b").delete("k", options),
+  "deleting a key with the quorums of its bucket": (db, options) => db.bucket("b", options).delete("k"),
+  "deleting a set": (db, options) => db.set("b", "k").delete(options),
+  "removing an element": (db, options) => db.set("b", "k").remove("tea", options),
+  "removing a field": (db, options) => db.map("b", "k").remove("tea_flag", options),
 };
 
-/** @type {Record<string, (db: import("../src/api.js").Client, key: string) => Promise<unknown>>} */
-const CALLS = {
-  "deleting a key": (db, key) => db.bucket("b").delete(key),
-  "deleting a set": (db, key) => db.set("b", key).delete(),
-  "removing an element": (db, key) => db.set("b", key).remove("tea"),
-  "removing a field": (db, key) => db.map("b", key).remove("tea_flag"),
-};
+/**
+ * Returns a client of a server for which every request succeeds, and the requests that the server has received.
+ * @param {import("node:test").TestContext} t
+ */
+async function startServer(t) {
+  simulateClock(t, { now: 1 });
+  /** @type {import("node:http").IncomingMessage[]} */
+  const requests = [];
+  const headers = { "X-Cartwheel-Receipt": "n=3" };
+  const server = createServer({ keepAliveTimeout: 0, requestTimeout: 0 }, (request, response) => {
+    requests.push(request);
+    if (request.method === "GET") response.writeHead(200, headers).end('{"context": "c"}');
+    else response.writeHead(204, headers).end();
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+
+  const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
+  const db = createClient({ endpoints: `http://127.0.0.1:${port}` });
+  t.after(() => db.close());
+  return { db, requests };
+}
 
 for (const [name, call] of Object.entries(CALLS)) {
-  test(`${name} warns if its read relies on fallback nodes`, { timeout: 120_000 }, async (t) => {
-    simulateClock(t, { now: 1 });
-    const headers = { "X-Cartwheel-Receipt": "" };
-    const server = createServer({ keepAliveTimeout: 0, requestTimeout: 0 }, (request, response) => {
-      if (request.method !== "GET") response.writeHead(204, { "X-Cartwheel-Receipt": "n=3" }).end();
-      else if (request.url?.includes("/missing")) response.writeHead(404, headers).end("not found");
-      else response.writeHead(200, headers).end('{"context": "c"}');
-    });
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    t.after(() => server.close());
-    const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
+  test(`${name} first reads a majority of the owners`, { timeout: 120_000 }, async (t) => {
+    const { db, requests } = await startServer(t);
 
-    /** @type {string[]} */
-    const warnings = [];
-    const db = createClient({ endpoints: `http://127.0.0.1:${port}`, onWarning: (message) => warnings.push(message) });
-    t.after(() => db.close());
+    for (const [options, pr] of PR_BY_OPTIONS) {
+      await call(db, options);
 
-    for (const [receipt, count] of Object.entries(WARNINGS_BY_RECEIPT)) {
-      headers["X-Cartwheel-Receipt"] = receipt;
-      for (const key of ["found", "missing"]) {
-        await call(db, key);
-
-        assert.equal(warnings.length, count, `${key}: ${receipt}`);
-        for (const warning of warnings.splice(0)) assert.match(warning, new RegExp(`b/${key} .* a value may survive`));
-      }
+      const [read] = requests.splice(0);
+      assert.equal(new URL(String(read.url), "http://node").searchParams.get("pr"), pr, JSON.stringify(options));
     }
   });
 }
+
+test("an operation clears the expiry time only on request", { timeout: 120_000 }, async (t) => {
+  const { db, requests } = await startServer(t);
+
+  await db.set("b", "k").add("tea");
+  await db.set("b", "k").add("tea", { ttl: "never" });
+
+  const sent = requests.map(({ headers }) => headers["x-cartwheel-expires"]);
+  assert.deepEqual(sent, [undefined, "never"]);
+});

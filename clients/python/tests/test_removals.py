@@ -1,44 +1,44 @@
-"""The warning for a delete or a removal whose own read has relied on fallback nodes."""
+"""The read before a delete or remove, and the removal of an expiry time."""
 
 import itertools
+from collections.abc import Callable
+from typing import Any
 
-from support import TIMEOUT, Scripted, ScriptedTest
+from support import Scripted, ScriptedTest
 
-import cartwheel
-
-WARNINGS_BY_RECEIPT = {
-    "replicas=2 primaries=1 fallbacks=1 durable=0 n=3": 1,
-    "replicas=3 primaries=2 fallbacks=1 durable=0 n=4": 1,
-    "replicas=3 primaries=2 fallbacks=1 durable=0 n=3": 0,
-    "replicas=1 primaries=1 fallbacks=0 durable=0 n=3": 0,
-    "replicas=1 primaries=0 fallbacks=1 durable=0 n=3 consistency=eventual": 0,
-    "primaries=unknown": 0,
-}
+PR_BY_OPTIONS: list[tuple[dict[str, Any], str | None]] = [
+    ({}, "quorum"),
+    ({"r": 2}, "quorum"),
+    ({"pr": "all"}, "all"),
+    ({"r": 1}, None),
+    ({"consistency": "eventual"}, None),
+]
 
 
 class RemovalsTest(ScriptedTest):
-    def test_a_removal_warns_if_its_read_relies_on_fallback_nodes(self) -> None:
-        warnings: list[str] = []
-        db = cartwheel.Client(self.urls, timeout=TIMEOUT, on_warning=warnings.append)
-        self.addCleanup(db.close)
-        calls = {
-            "delete a key": lambda: db.bucket("b").delete("k"),
-            "delete a set": lambda: db.set("b", "k").delete(),
-            "remove an element": lambda: db.set("b", "k").remove("tea"),
-            "remove a field": lambda: db.map("b", "k").remove("tea_flag"),
+    def test_a_removal_first_reads_a_majority_of_the_owners(self) -> None:
+        calls: dict[str, Callable[[dict[str, Any]], None]] = {
+            "delete a key": lambda options: self.bucket.delete("k", **options),
+            "delete a key with the quorums of its bucket": lambda options: self.db.bucket("b", **options).delete("k"),
+            "delete a set": lambda options: self.db.set("b", "k", **options).delete(),
+            "remove an element": lambda options: self.db.set("b", "k", **options).remove("tea"),
+            "remove a field": lambda options: self.db.map("b", "k", **options).remove("tea_flag"),
         }
 
-        for name, receipt, exists in itertools.product(calls, WARNINGS_BY_RECEIPT, (True, False)):
-            with self.subTest(name, receipt=receipt, exists=exists):
-                headers = {"X-Cartwheel-Receipt": receipt, "X-Riak-Vclock": "c"}
-                found = Scripted(200, '{"value": [], "context": "c"}', headers, from_node=False)
-                missing = Scripted(404, "not found", headers, from_node=False)
-                self.script = [found, Scripted(204)] if exists else [missing]
-                warnings.clear()
+        for name, (options, pr) in itertools.product(calls, PR_BY_OPTIONS):
+            with self.subTest(name, options=options):
+                self.script = [Scripted(200, '{"value": [], "context": "c"}', {"X-Riak-Vclock": "c"}), Scripted(204)]
+                self.received.clear()
 
-                calls[name]()
+                calls[name](options)
 
                 self.assertEqual(self.script, [])
-                self.assertEqual(len(warnings), WARNINGS_BY_RECEIPT[receipt])
-                for warning in warnings:
-                    self.assertRegex(warning, "/b/keys/k .* a value may survive")
+                self.assertEqual(self.received[0].query.get("pr"), pr)
+
+    def test_an_operation_clears_the_expiry_time_only_on_request(self) -> None:
+        self.script = [Scripted(204), Scripted(204)]
+
+        self.db.set("b", "k").add("tea")
+        self.db.set("b", "k", ttl="never").add("tea")
+
+        self.assertEqual([request.headers.get("X-Cartwheel-Expires") for request in self.received], [None, "never"])

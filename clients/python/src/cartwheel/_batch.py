@@ -16,7 +16,7 @@ from ._protocol import (
     MAX_PUT_ROUNDS,
     NDJSON,
     Document,
-    Duration,
+    Lifetime,
     NoReplyError,
     Options,
     Outcome,
@@ -82,7 +82,7 @@ class Batch:
         key: str,
         value: Any,
         *,
-        ttl: Duration | None = None,
+        ttl: Lifetime | None = None,
         content_type: str | None = None,
         context: str | None = None,
         request_id: str | None = None,
@@ -100,12 +100,12 @@ class Batch:
         return self
 
     def increment(
-        self, key: str, amount: int = 1, *, ttl: Duration | None = None, request_id: str | None = None
+        self, key: str, amount: int = 1, *, ttl: Lifetime | None = None, request_id: str | None = None
     ) -> "Batch":
         """Add an increment, in a bucket of the type "counters"."""
         return self.apply(key, amount, ttl=ttl, request_id=request_id)
 
-    def apply(self, key: str, operation: Any, *, ttl: Duration | None = None, request_id: str | None = None) -> "Batch":
+    def apply(self, key: str, operation: Any, *, ttl: Lifetime | None = None, request_id: str | None = None) -> "Batch":
         """Add an operation on a data type in the form of the HTTP API, such as {"add": "tea"}."""
         self._add_write(key, {"op": "update", "update": copy.deepcopy(operation)}, request_id, ttl=ttl)
         return self
@@ -140,7 +140,7 @@ class Batch:
         return self._new_operation(key, {"op": "get"})
 
     def _add_write(
-        self, key: str, fields: Document, request_id: str | None, context: str | None = "", ttl: Duration | None = None
+        self, key: str, fields: Document, request_id: str | None, context: str | None = "", ttl: Lifetime | None = None
     ) -> _Operation:
         fields["request_id"] = request_id or new_request_id()
         if context:

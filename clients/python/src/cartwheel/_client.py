@@ -13,7 +13,7 @@ from ._lease import Acquisition, Lease
 from ._lock import acquire
 from ._pages import PAGE_SIZE, Pages
 from ._prober import Prober
-from ._protocol import Duration, Option, Options, escape, to_seconds, type_path, unescape
+from ._protocol import Duration, Lifetime, Option, Options, escape, to_seconds, type_path, unescape
 from ._runtime import Runtime
 from ._session import TokenStore
 from ._transport import Transport
@@ -43,21 +43,21 @@ class Store:
         return Pages(self._transport, f"{type_path(type)}/buckets", query, "buckets", unescape)
 
     def counter(
-        self, /, bucket: str, key: str, *, type: str = "counters", ttl: Duration | None = None, **options: Option
+        self, /, bucket: str, key: str, *, type: str = "counters", ttl: Lifetime | None = None, **options: Option
     ) -> Counter:
-        """Return a counter, without a request. With `ttl`, the counter expires that long after its last update."""
+        """Return a counter, without a request. With `ttl`, each update sets the expiry time. "never" clears it."""
         return Counter(self._transport, _bucket_path(type, bucket), key, ttl, options)
 
     def set(
-        self, /, bucket: str, key: str, *, type: str = "sets", ttl: Duration | None = None, **options: Option
+        self, /, bucket: str, key: str, *, type: str = "sets", ttl: Lifetime | None = None, **options: Option
     ) -> Set:
-        """Return a set, without a request. With `ttl`, the set expires that long after its last update."""
+        """Return a set, without a request. With `ttl`, each update sets the expiry time. "never" clears it."""
         return Set(self._transport, _bucket_path(type, bucket), key, ttl, options)
 
     def map(
-        self, /, bucket: str, key: str, *, type: str = "maps", ttl: Duration | None = None, **options: Option
+        self, /, bucket: str, key: str, *, type: str = "maps", ttl: Lifetime | None = None, **options: Option
     ) -> Map:
-        """Return a map, without a request. With `ttl`, the map expires that long after its last update."""
+        """Return a map, without a request. With `ttl`, each update sets the expiry time. "never" clears it."""
         return Map(self._transport, _bucket_path(type, bucket), key, ttl, options)
 
     def lock(

@@ -10,22 +10,21 @@ from ._protocol import (
     READ_OPTIONS,
     READ_WRITE_OPTIONS,
     Document,
-    Duration,
+    Lifetime,
     Options,
-    Reply,
     Request,
     escape,
     format_ttl,
+    options_before_removal,
     select_options,
 )
-from ._removals import warn_if_values_may_survive
 from ._transport import Transport
 
 _Value = TypeVar("_Value")
 
 
 class _DataType:
-    def __init__(self, transport: Transport, path: str, key: str, ttl: Duration | None, options: Options) -> None:
+    def __init__(self, transport: Transport, path: str, key: str, ttl: Lifetime | None, options: Options) -> None:
         self._transport = transport
         self._bucket = Bucket(transport, path, None, options)
         self._key = key
@@ -39,23 +38,21 @@ class _DataType:
 
     async def delete(self, *, context: str | None = None, request_id: str | None = None) -> None:
         """Delete the whole value. A concurrent update survives."""
-        read = await self._read()
-        document = read.document
-        depends_on_read = context is None or "value" not in document
-        if depends_on_read:
-            warn_if_values_may_survive(self._key_path, read.receipt, self._transport.on_warning)
+        document = {} if context is None else await self._read(self._options)
+        if "value" not in document:  # Only a majority of the owners can tell that there is nothing to delete.
+            document = await self._read(options_before_removal(self._options, {}))
 
         if "value" in document:  # A built-in type rejects deletes until its first update has created it.
             if context is None and request_id is None:  # A repeated call must spare later updates.
                 context = document.get("context", "")
             await self._bucket.delete(self._key, context=context, request_id=request_id)
 
-    async def _read(self) -> Reply:
-        request = Request("GET", self._path, select_options(READ_OPTIONS, self._options, {}))
-        return await self._transport.send_for_key(self._key_path, request)
+    async def _read(self, options: Options) -> Document:
+        request = Request("GET", self._path, select_options(READ_OPTIONS, options, {}))
+        return (await self._transport.send_for_key(self._key_path, request)).document
 
     async def _read_value(self, expected: type[_Value]) -> _Value:
-        document = (await self._read()).document
+        document = await self._read(self._options)
         value = document.get("value", expected())
         if not isinstance(value, expected):
             raise TypeError(f"{self!r} has the data type {document['type']}; check the argument type")
@@ -76,9 +73,8 @@ class _DataType:
     async def _apply_removal(self, operation: Document, context: str | None, request_id: str | None) -> None:
         """Always send a context, so that a retry cannot undo later updates, and a missing element is no error."""
         if context is None:
-            read = await self._read()
-            warn_if_values_may_survive(self._key_path, read.receipt, self._transport.on_warning)
-            context = read.document.get("context")
+            document = await self._read(options_before_removal(self._options, {}))
+            context = document.get("context")
         if context:
             await self._apply(operation, request_id, context=context)
 
