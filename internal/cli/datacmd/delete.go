@@ -54,7 +54,7 @@ See docs/develop/expiry-and-deletes.md and docs/develop/linearizable.md.`,
 			return remote.WithClient(func(c *client.Client) error {
 				receipt, err := c.Delete(cmd.Context(), key, opts)
 				if quorumErr, ok := errors.AsType[*client.QuorumError](err); ok && quorumErr.Requirement == "R" && !isRetry {
-					receipt, err = deleteAtOneReplica(cmd, c, key, opts, err)
+					receipt, err = deleteAtOneReplica(cmd.Context(), c, key, opts, err)
 				}
 				if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
 					defer noteIfKeyIsElsewhere(cmd.Context(), remote, key)
@@ -100,8 +100,7 @@ func warnOfEmptyContext(cmd *cobra.Command, key client.Key, opts client.DeleteOp
 //
 // A node needs the majority only to recognize a repeated delete without a context. A delete with a
 // context is safe to repeat anyway.
-func deleteAtOneReplica(cmd *cobra.Command, c *client.Client, key client.Key, opts client.DeleteOptions, original error) (client.Receipt, error) {
-	ctx := cmd.Context()
+func deleteAtOneReplica(ctx context.Context, c *client.Client, key client.Key, opts client.DeleteOptions, original error) (client.Receipt, error) {
 	if opts.Context != "" || !readsOneReplica(ctx, c, key, opts.Quorum) {
 		return client.Receipt{}, original
 	}
@@ -115,30 +114,12 @@ func deleteAtOneReplica(cmd *cobra.Command, c *client.Client, key client.Key, op
 	read.DW = ""
 
 	object, err := c.Get(ctx, key, client.GetOptions{Quorum: read})
-	if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
-		warnIfValuesMaySurvive(cmd, key, missing.Receipt)
-	}
 	if err != nil {
 		return client.Receipt{}, err
 	}
-	warnIfValuesMaySurvive(cmd, key, object.Receipt)
 
 	opts.Context = object.Context
 	return c.Delete(ctx, key, opts)
-}
-
-// warnIfValuesMaySurvive warns if the command's own read has counted fallback nodes and no majority
-// of the owners. The node cannot give this warning, because it does not know the purpose of the read.
-func warnIfValuesMaySurvive(cmd *cobra.Command, key client.Key, read client.Receipt) {
-	reliesOnFallbacks := read.Fallbacks > 0 && read.Primaries <= read.N/2
-	isEventual := read.Consistency == client.ConsistencyEventual
-	if !reliesOnFallbacks || isEventual {
-		return
-	}
-
-	output.Warn(cmd.ErrOrStderr(), "cartwheel: only %d of %d owners of %s replied to the read before the delete, so a value may survive; "+
-		"repeat the delete when all owners are up, unless the key has been written again",
-		read.Primaries, read.N, output.Printable(key.String()))
 }
 
 // readsOneReplica reports whether a delete has R=1, because of its flags or the bucket's properties. It returns false if

@@ -64,35 +64,3 @@ func TestDeleteReadsTheContextWithoutWriteQuorums(t *testing.T) {
 		clitest.Run(t, "", args...).Expect(t, flags, 0, "")
 	}
 }
-
-func TestDeleteWarnsIfItsOwnReadReliesOnFallbackNodes(t *testing.T) {
-	for receipt, wantsWarning := range map[string]bool{
-		"primaries=0 fallbacks=1 n=3":                      true,
-		"primaries=2 fallbacks=1 n=4":                      true,
-		"primaries=2 fallbacks=1 n=3":                      false,
-		"primaries=1 fallbacks=0 n=3":                      false,
-		"primaries=0 fallbacks=1 n=3 consistency=eventual": false,
-	} {
-		server := clitest.StartServer(t, rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("X-Cartwheel-Receipt", receipt)
-			switch {
-			case r.Method == http.MethodGet && r.URL.Path == "/buckets/b/keys/found":
-				w.Header().Set("X-Riak-Vclock", "c")
-			case r.Method != http.MethodDelete:
-				http.Error(w, "not found", http.StatusNotFound)
-			case r.Header.Get("X-Riak-Vclock") == "c":
-				w.WriteHeader(http.StatusNoContent)
-			default:
-				http.Error(w, "R-value unsatisfied: 1/2", http.StatusServiceUnavailable)
-			}
-		}))
-
-		for key, wantCode := range map[string]int{"found": 0, "missing": 3} {
-			got := clitest.Run(t, "", "delete", "b", key, "--rw", "1", "--endpoint", server.URL)
-			hasWarning := strings.Contains(got.Stderr, "a value may survive")
-			if got.Code != wantCode || hasWarning != wantsWarning {
-				t.Errorf("key %s, receipt %q: exit code %d, errors %q", key, receipt, got.Code, got.Stderr)
-			}
-		}
-	}
-}

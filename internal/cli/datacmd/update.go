@@ -124,7 +124,7 @@ func (u *updateFlags) addTo(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.BoolVarP(&u.quiet, "quiet", "q", false, "do not request or print the new value")
 	f.BoolVarP(&u.show.verbose, "verbose", "v", false, "also print the receipt (how many replicas responded) and any context to standard error")
-	addTTLFlag(f, &u.opts.TTL)
+	addTTLFlag(f, &u.opts.TTL, "the bucket's ttl if it has one, or else no change")
 	addRequestIDFlag(f, &u.opts.RequestID)
 	cmdutil.AddJSONFlag(cmd, &u.show.json)
 	cmdutil.AddRequestFlags(f, &u.key, &u.opts.Quorum)

@@ -53,6 +53,7 @@ func TestIncr(t *testing.T) {
 		{"incr b k -v --request-id " + strings.Repeat("a", 32), 0, "1\n", []string{"attempt=2"}},
 		{"incr b k -1.5", 2, "", []string{`the amount "-1.5" is not a whole number`}},
 		{"incr b k 9223372036854775808", 2, "", []string{"64 bits"}},
+		{"incr b k -v --ttl never -5", 0, "-5\n", []string{"attempt=1 ttl=never"}},
 		{"incr b k --ttl -5", 2, "", []string{`--ttl "-5"`}},
 		{"incr b k -5 --type", 2, "", []string{"flag needs an argument: --type"}},
 		{"incr b k -x", 2, "", []string{"unknown shorthand flag"}},

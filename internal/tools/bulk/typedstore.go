@@ -80,6 +80,9 @@ func isUnknownType(err error) bool {
 // repeated run cannot apply the same increment again.
 func (s *storer) applyTyped(ctx context.Context, w *typedWrite, q client.Quorum) error {
 	opts := client.ApplyOptions{Quorum: q, ExpireAt: w.expires}
+	if v := w.target.value; v != nil && !v.Expires.IsZero() && w.expires.IsZero() {
+		opts.TTL = client.Never
+	}
 	if v := w.target.value; v != nil && (v.Type == client.TypeSet || v.Type == client.TypeMap) {
 		opts.Context = v.Context
 	}
