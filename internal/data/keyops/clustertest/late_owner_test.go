@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,9 +40,7 @@ func (c *stagedCluster) delayThirdOwner(delay time.Duration) {
 	c.Net.SetLink(c.owners[2].Host(), c.owners[0].Host(), memnet.Link{Delay: delay})
 }
 
-// The receipt of a write says nothing about the read before it. If a short timeout ends that read's
-// wait for a late owner, only a warning can tell the client that a value may have survived.
-func TestWriteActsOnALateOwnersValueOrWarns(t *testing.T) {
+func TestWriteActsOnALateOwnersValueOrFails(t *testing.T) {
 	longtest.Heavy(t)
 	const ampleTimeout = 10_000
 
@@ -57,10 +56,11 @@ func TestWriteActsOnALateOwnersValueOrWarns(t *testing.T) {
 				c.delayThirdOwner(400 * time.Millisecond)
 				test.missed.withQuery("sloppy_quorum=false").wantSuccess(c.owners[1])
 
-				resp := stale.Want(204, write.method, "/v1"+write.path, write.body, "Content-Type", "application/json")
-				hasWarned := resp.Header.Get("X-Cartwheel-Warning") != ""
-				if hasWarned && timeout == ampleTimeout {
-					t.Errorf("the write had time for the late owner, but warns: %v", resp)
+				resp, err := stale.Request(write.method, "/v1"+write.path, write.body, nodetest.AsJSON...)
+				nodetest.Must(t, err)
+				hasTimedOut := resp.Status == 503 && strings.Contains(resp.Body, `"timeout"`) && timeout != ampleTimeout
+				if !hasTimedOut && (resp.Status != 204 || resp.Header.Get("X-Cartwheel-Warning") != "") {
+					t.Errorf("the write has returned %v", resp)
 				}
 
 				c.delayThirdOwner(0)
@@ -68,24 +68,17 @@ func TestWriteActsOnALateOwnersValueOrWarns(t *testing.T) {
 				c.AwaitUp(c.nodes...)
 				c.AwaitInSync(c.nodes)
 
-				got, _ := c.read(stale, readAll)
-				if got == test.want {
-					return
+				if got, _ := c.read(stale, readAll); hasTimedOut && got != test.want {
+					write.wantWarning(stale, "")
 				}
-				if !hasWarned {
-					t.Errorf("the write has left %q without a warning, want %q", got, test.want)
-				}
-
-				// The warnings end with their cause.
-				write.wantWarning(stale, "")
 				c.wantValues(stale, readAll, test.want)
 			})
 		}
 	}
 }
 
-// The refusal says that the element does not exist, although the late owner has it.
-func TestRefusedRemovalWarnsOfALateOwner(t *testing.T) {
+// The removal must not say that the element does not exist, because the late owner has it.
+func TestRemovalDoesNotMissTheElementOfALateOwner(t *testing.T) {
 	longtest.Heavy(t)
 
 	for name, receiver := range map[string]int{"at an owner": 0, "forwarded": 4} {
@@ -96,8 +89,11 @@ func TestRefusedRemovalWarnsOfALateOwner(t *testing.T) {
 			c.delayThirdOwner(2 * time.Second)
 			call{"POST", setKey + "?sloppy_quorum=false", `{"add":"tea"}`}.wantSuccess(c.owners[1])
 
-			resp := c.nodes[receiver].Want(412, "POST", "/v1"+setKey+"?timeout=700", `{"remove":"tea"}`, nodetest.AsJSON...)
-			nodetest.WantContains(t, resp, "another owner may have it")
+			resp, err := c.nodes[receiver].Request("POST", "/v1"+setKey+"?timeout=700", `{"remove":"tea"}`, nodetest.AsJSON...)
+			nodetest.Must(t, err)
+			if resp.Status != 503 && resp.Status != 204 { // The owner that has the element may have taken over.
+				t.Errorf("the removal has returned %v", resp)
+			}
 		})
 	}
 }

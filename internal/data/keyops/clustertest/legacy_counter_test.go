@@ -36,7 +36,7 @@ func TestDeleteOfALegacyCounterKeepsOnlyLaterIncrements(t *testing.T) {
 		for range 257 {
 			c.owners[0].Want(204, "POST", legacyKey+"?w=all", "1")
 		}
-		call{"DELETE", plainKey, ""}.wantWarning(c.forwarder, keptTotalWarning, "X-Cartwheel-Context", old)
+		c.forwarder.Want(409, "DELETE", "/v1"+plainKey, "", "X-Cartwheel-Context", old)
 
 		call{"DELETE", plainKey + "?w=all", ""}.wantWarning(c.forwarder, "")
 		c.other.Want(404, "GET", legacyKey, "")

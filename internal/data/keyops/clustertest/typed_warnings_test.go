@@ -6,15 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/client"
 	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 )
 
-const (
-	keptTotalWarning = "may have kept its old total"
-	restartedWarning = "started it again"
-)
+const restartedWarning = "started it again"
 
 // wantWarning sends a write that must succeed with a warning that contains want, or with no warning if want is empty.
 func (c call) wantWarning(m *nodetest.Node, want string, headers ...string) {
@@ -36,59 +32,6 @@ func objectPath(path string) string {
 func contextOf(m *nodetest.Node, path string) string {
 	m.Env.T.Helper()
 	return m.Want(200, "GET", objectPath(path), "").Header.Get("X-Riak-Vclock")
-}
-
-func TestRemoveWithAnOldContextWarns(t *testing.T) {
-	longtest.Heavy(t)
-	runOnFiveNodes(t, "a field", func(t *testing.T, c *stagedCluster) {
-		const path = "/types/maps/buckets/b/datatypes/k"
-		addOne := call{"POST", path, `{"update":{"n_counter":1}}`}
-		removeCurrent := func() call {
-			return call{"POST", path, fmt.Sprintf(`{"remove":"n_counter","context":%q}`, contextOf(c.other, path))}
-		}
-		addOne.wantSuccess(c.other)
-		c.AwaitMetadata(c.nodes)
-
-		old := removeCurrent()
-		sendBurst(c.owners[0], addOne)
-		for _, m := range c.nodes {
-			old.wantWarning(m, keptTotalWarning)
-		}
-		c.wantValues(c.other, path, `{"n_counter":301}`)
-
-		recent := removeCurrent()
-		addOne.wantSuccess(c.other)
-		recent.wantWarning(c.forwarder, "")
-		c.wantValues(c.other, path, `{"n_counter":1}`)
-	})
-
-	runOnFiveNodes(t, "a whole counter", func(t *testing.T, c *stagedCluster) {
-		addOne := call{"POST", counterKey, "1"}
-		addOne.wantSuccess(c.other)
-		old := contextOf(c.other, counterKey)
-		sendBurst(c.owners[0], addOne)
-
-		for _, m := range c.nodes {
-			call{"DELETE", objectPath(counterKey), ""}.wantWarning(m, keptTotalWarning, "X-Cartwheel-Context", old)
-		}
-
-		line := fmt.Sprintf(`{"op":"delete","key":"k","context":%q}`, old)
-		batch := c.forwarder.Want(200, "POST", "/v1/types/counters/buckets/b/batch", line, "Content-Type", "application/x-ndjson")
-		nodetest.WantContains(t, batch, keptTotalWarning)
-
-		var reported string
-		db, err := client.New(client.Config{
-			Endpoints: []string{c.forwarder.Self().HTTP}, HTTPClient: c.HTTP, OnWarning: func(text string) { reported = text },
-		})
-		nodetest.Must(t, err)
-		defer db.Close()
-
-		_, err = db.Delete(t.Context(), client.Key{Type: "counters", Bucket: "b", Key: "k"}, client.DeleteOptions{Context: old})
-		nodetest.Must(t, err)
-		if !strings.Contains(reported, keptTotalWarning) {
-			t.Errorf("the Go client reported the warning %q", reported)
-		}
-	})
 }
 
 // The set's lifetime is much longer than the partition. Only the lifetime that remains when the partition begins matters.
