@@ -8,8 +8,8 @@ type Release uint64
 
 const (
 	// PreviousRelease is 0.14.0, as its gossip metadata names it. It is the oldest release with
-	// which a node works. Code that serves only that release mentions this constant or
-	// [View.HasPreviousRelease], so that a search for PreviousRelease finds all such code.
+	// which a node works. Code that serves only that release mentions this constant,
+	// so that a search for PreviousRelease finds all such code.
 	PreviousRelease Release = 1<<25 - 8
 	// ThisRelease is the release of this binary.
 	ThisRelease Release = 1<<26 - 1

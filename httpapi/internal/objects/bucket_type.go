@@ -177,8 +177,7 @@ func (q *Request) createIfAllowed(property string) *web.Error {
 	return nil
 }
 
-// authorizeCreation requires the admin role unless the type is automatic, or another request has just created it. In an upgraded
-// cluster, a new type can rule out a downgrade.
+// authorizeCreation requires the admin role unless the type is automatic, or another request has just created it.
 func (q *Request) authorizeCreation(property string) *web.Error {
 	if set := q.Config.Properties.Set(); set.IsAutomatic(q.Key.Type) || set.HasType(q.Key.Type) {
 		return nil

@@ -103,7 +103,7 @@ type Update struct {
 	*Operation
 	// Context is the object's clock as the client has read it, if HasContext is set. The removals then affect only what
 	// the client has seen. Without HasContext, it holds the dots of the client's session, which the read before the
-	// removals must find (see RequiresRead). Version 0.6 ignores those dots.
+	// removals must find (see RequiresRead).
 	Context    vclock.Clock
 	HasContext bool
 	Precision  int // the highest precision that a sketch may have, or 0 for DefaultPrecision

@@ -33,25 +33,36 @@ const headersID storage.IndexID = terms.RulesVersion
 //	type and bucket | term | key                       in a declared index
 //	type and bucket | hash of the field | term | key   in the index of header terms
 type definition struct {
-	id    storage.IndexID
-	scope props.Scope // zero for the index of header terms
+	id storage.IndexID
+	// sharedID names the index in messages and continuations. It differs from id if only the local entries have had to be rebuilt.
+	sharedID storage.IndexID
+	scope    props.Scope // zero for the index of header terms
 	terms.Declaration
 	extractor *terms.Extractor // nil for the index of header terms
 }
 
-var headersIndex = &definition{id: headersID}
+var headersIndex = &definition{id: headersID, sharedID: headersID}
 
 // newDefinition returns the index of a declaration. Its id changes with everything that its entries depend on.
 func newDefinition(scope props.Scope, d terms.Declaration) *definition {
-	b := wire.AppendUint(nil, terms.RulesVersion)
+	rules := wire.AppendUint(nil, terms.RulesVersion)
+	sharedID := hashDeclaration(rules, scope, d)
+
+	id := sharedID
 	if len(d.Pointers) > 1 {
-		b = wire.AppendUint(b, terms.JoinedRulesVersion)
+		id = hashDeclaration(wire.AppendUint(rules, terms.JoinedRulesVersion), scope, d)
 	}
+	return &definition{id, sharedID, scope, d, terms.NewExtractor([]terms.Declaration{d})}
+}
+
+func hashDeclaration(rules []byte, scope props.Scope, d terms.Declaration) storage.IndexID {
+	b := slices.Clone(rules)
 	for _, s := range append([]string{scope.Type, scope.Bucket, d.Field}, d.Pointers...) {
 		b = wire.AppendBytes(b, s)
 	}
+
 	sum := sha256.Sum256(b)
-	return &definition{storage.IndexID(binary.BigEndian.Uint64(sum[:])), scope, d, terms.NewExtractor([]terms.Declaration{d})}
+	return storage.IndexID(binary.BigEndian.Uint64(sum[:]))
 }
 
 // entryPrefix returns what the keys of a field's entries in one bucket start with. bucketPrefix is the encoding of the

@@ -55,4 +55,10 @@ func TestIDOfAJoinedIndex(t *testing.T) {
 	if want := storage.IndexID(binary.BigEndian.Uint64(sum[:])); d.id != want {
 		t.Errorf("got %x, want %x", d.id, want)
 	}
+
+	// Members of 0.14.0 and their continuations use this id.
+	sum = sha256.Sum256([]byte("\x01\x01t\x01b\x05f_bin\x02/f\x02/g"))
+	if want := storage.IndexID(binary.BigEndian.Uint64(sum[:])); d.sharedID != want {
+		t.Errorf("the shared id is %x, want %x", d.sharedID, want)
+	}
 }

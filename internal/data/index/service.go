@@ -128,7 +128,7 @@ type Query struct {
 	MustExist bool
 }
 
-// BytesWarning is the warning for a pattern that version 0.6 may have matched differently.
+// BytesWarning is the warning for a pattern that matches bytes, although the terms have characters beyond ASCII.
 const BytesWarning = "This term_regex matches bytes, and a character beyond ASCII has several; to match characters, start it with (*UTF8), or use /v1."
 
 // UncertainWarning is the warning of a partial query that covers all partitions, but cannot rule out hints.
@@ -243,7 +243,7 @@ func (s *Service) Status(ctx context.Context, typ, bucket string, withCounts boo
 	var surveys sync.WaitGroup
 	targets, states := make([]target, len(indexes)), make([][]memberState, len(indexes))
 	for i, d := range indexes {
-		targets[i] = target{typ, bucket, d.Field, d.id, set.Bucket(typ, bucket).NVal}
+		targets[i] = target{typ, bucket, d.Field, d.sharedID, set.Bucket(typ, bucket).NVal}
 		surveys.Go(func() { states[i] = s.survey(ctx, v, targets[i], "") })
 	}
 	surveys.Wait()

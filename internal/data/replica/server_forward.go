@@ -57,7 +57,7 @@ func isAbandoned(err error) bool {
 
 func (p *forwardedPut) response(result quorum.PutResult, err error) transport.Response {
 	if !p.request.AcceptsCaveats {
-		result.Receipt.Caveats = 0 // An older node could not decode the receipt.
+		result.Receipt.Caveats = 0 // The sender has not asked for them.
 	}
 
 	payload, tail := encodeResult(result, err, p.request.ReturnBody)

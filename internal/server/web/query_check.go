@@ -132,7 +132,7 @@ func (c *queryCheck) addWarning(sentence string) {
 }
 
 // checkFormat reports whether value is "json". Any other format adds a warning instead of causing
-// an error, because earlier releases ignored it.
+// an error, because Riak ignores it.
 func (c *queryCheck) checkFormat(value string) bool {
 	if value != "json" {
 		c.addWarning("The format " + quoteInput(value) + " is unknown and was ignored; did you mean format=json?")
