@@ -24,9 +24,8 @@ func expectText(b *browser.Browser, selector string, texts ...string) {
 // row returns the selector of the table row for a node or a key.
 func row(name string) string { return fmt.Sprintf("tr[data-key='%s']", name) }
 
-// mixedCluster has the responses of a cluster in the middle of an upgrade. n1 runs this release, n2 runs 0.2.0 and omits the newer
-// figures, n3 runs 0.1.0 and reports nothing, and n4 is down.
-var mixedCluster = map[string]string{
+// degradedCluster has the responses of a cluster in which n3 has not reported yet, and n4 is down.
+var degradedCluster = map[string]string{
 	"/cluster": `{"node": "n1", "partitions": 2, "n": 3, "ring_version": 1, "members": [
 		{"name": "n1", "alive": true, "http": "db1:8098", "peer": "db1:8099", "partitions": 2, "share": 0.333},
 		{"name": "n2", "alive": true, "http": "db2:8098", "partitions": 2, "share": 0.333},
@@ -38,30 +37,29 @@ var mixedCluster = map[string]string{
 	"/cluster/change":  `{"open": false, "stage": "none", "limit": 0, "waiting": []}`,
 	"/cluster/history": `{"now": 100, "series": {}, "events": []}`,
 	"/cluster/nodes": `{"nodes": [
-		{"name": "n1", "answers": true, "seen": 100, "version": "0.3.0", "keys": 1234, "tombstones": 5, "data_bytes": 3145728, "disk_used": 1048576,
+		{"name": "n1", "answers": true, "seen": 100, "version": "0.15.0", "keys": 1234, "tombstones": 5, "data_bytes": 3145728,
 		 "repair": {"hints_pending": 7, "hints": [{"owner": "n4", "count": 7, "bytes": 2048, "error": "<b>refused</b>"}], "dirty": [], "unsure": [],
 		 "verified": [], "rate_per_second": 1500, "yielding": true}},
-		{"name": "n2", "answers": true, "seen": 100, "version": "e5a7d18", "disk_used": 2097152,
+		{"name": "n2", "answers": true, "seen": 100, "version": "0.14.0", "keys": 7, "tombstones": 0, "data_bytes": 2097152,
 		 "repair": {"hints_pending": 0, "hints": [], "dirty": [], "unsure": [], "verified": [], "rate_per_second": 20000}},
-		{"name": "n3", "answers": true, "seen": null, "version": "", "keys": null, "disk_used": null,
+		{"name": "n3", "answers": true, "seen": null, "version": "", "keys": null, "data_bytes": null,
 		 "repair": {"hints_pending": 0, "hints": null, "dirty": null, "unsure": null, "verified": null}},
-		{"name": "n4", "answers": false, "seen": 70, "version": "0.3.0", "keys": 99,
+		{"name": "n4", "answers": false, "seen": 70, "version": "0.15.0", "keys": 99,
 		 "repair": {"hints_pending": 0, "hints": [], "dirty": [], "unsure": [], "verified": []}}]}`,
 }
 
-func TestMembersOfSeveralReleases(t *testing.T) {
+func TestMembersAreShown(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !Serve(w, r) {
-			_, _ = io.WriteString(w, mixedCluster[r.URL.Path])
+			_, _ = io.WriteString(w, degradedCluster[r.URL.Path])
 		}
 	}))
 	defer s.Close()
 	b := browser.Open(t)
 	b.Navigate(s.URL+"/ui/", "header nav")
-	expectText(b, row("n1"), "db1:8098", "1,234", "3.0 MiB", "7for n4", "0.3.0")
-	expectText(b, row("n2"), "2.0 MiB", "0.2.0")
-	expectText(b, row("n2")+" [data-name=Keys]", "–")
-	expectText(b, row("n3"), "0.1.0")
+	expectText(b, row("n1"), "db1:8098", "1,234", "3.0 MiB", "7for n4", "0.15.0")
+	expectText(b, row("n2"), "2.0 MiB", "0.14.0")
+	expectText(b, row("n3")+" [data-name=Keys]", "–")
 	expectText(b, row("n3")+" [data-name=Hints]", "–")
 	expectText(b, row("n4"), "down", "seen 30 s ago", "7 to receive")
 	expectText(b, ".marker:has(.cross)", "n4")
@@ -93,7 +91,7 @@ func TestOverloadIsShownWhileItLasts(t *testing.T) {
 			return
 		}
 
-		body := mixedCluster[r.URL.Path]
+		body := degradedCluster[r.URL.Path]
 		if !hasEnded.Load() {
 			body = strings.Replace(body, `"risks": [`, withRefusals, 1)
 		}
@@ -115,7 +113,7 @@ func TestCrashesAndFlapsAreShown(t *testing.T) {
 		{"kind": "flaps", "what": "n3 has lost contact 39 times", "do": "check the network"},`
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !Serve(w, r) {
-			_, _ = io.WriteString(w, strings.Replace(mixedCluster[r.URL.Path], `"risks": [`, withOutages, 1))
+			_, _ = io.WriteString(w, strings.Replace(degradedCluster[r.URL.Path], `"risks": [`, withOutages, 1))
 		}
 	}))
 	defer s.Close()

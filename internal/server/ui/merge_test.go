@@ -13,7 +13,7 @@ import (
 	"cartwheel/internal/testkit/browser"
 )
 
-// unusualKeys serves keys with large numbers, and keys for which a proxy or an older node responds in place of the node.
+// unusualKeys serves keys with large numbers, and keys for which a proxy responds in place of the node.
 func unusualKeys(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	key, isKey := strings.CutPrefix(r.URL.Path, "/v1/buckets/b/keys/")
@@ -26,8 +26,8 @@ func unusualKeys(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, "<html>Back soon</html>")
 	case key == "login":
 		http.Redirect(w, r, "/ui/", http.StatusFound)
-	case key == "old": // This is how 0.7.0 responds to every path below /v1.
-		http.Error(w, `{"error":"there is no such resource"}`, http.StatusNotFound)
+	case key == "unrouted":
+		http.NotFound(w, r)
 	case key == "refused":
 		sendError(w, http.StatusBadRequest, "invalid_header", "not this way")
 	case r.Method == http.MethodPut:
@@ -59,7 +59,7 @@ func TestConsoleShowsOnlyWhatTheNodeSent(t *testing.T) {
 	expectText(b, ".editor .error", "another server returned status 204")
 
 	for key, want := range map[string]string{
-		"page": "another server returned status 200", "login": "redirected", "old": "older than 0.8.0", "refused": "not this way",
+		"page": "another server returned status 200", "login": "redirected", "unrouted": "a proxy returned status 404", "refused": "not this way",
 	} {
 		open("b/" + key)
 		expectText(b, ".object", "The key could not be read", want)

@@ -5,7 +5,7 @@ import { MAX_SAMPLE_AGE, chartsPanel } from "./charts.js";
 import { h, memo, table } from "./dom.js";
 import { formatBytes, formatCount, formatDuration, formatList, formatMillis, plural } from "./format.js";
 import { healthBanner, reasonLine, reasonOf } from "./health.js";
-import { diskUsed, hintsByOwner, nodeLink, reportOf, sortedMembers, stateBadge, stateOf, versionOf } from "./members.js";
+import { hintsByOwner, nodeLink, reportOf, sortedMembers, stateBadge, stateOf, versionOf } from "./members.js";
 import { ringPanel } from "./ring.js";
 import { colourClass, isUp, setState, state } from "./state.js";
 
@@ -78,7 +78,7 @@ function memberRow(member, hints) {
       twoLines(stateBadge(stateOf(member)), up ? report.started && `uptime ${formatDuration(state.now - report.started)}` : report.seen && `seen ${formatDuration(state.now - report.seen)} ago`),
       twoLines(`${(member.share * 100).toFixed(1)}%`, plural(member.partitions, "replica")),
       formatCount(report.keys),
-      twoLines(formatBytes(diskUsed(report)), report.disk_free != null && `${formatBytes(report.disk_free)} free`),
+      twoLines(formatBytes(report.data_bytes), report.disk_free != null && `${formatBytes(report.disk_free)} free`),
       twoLines(formatCount(report.repair?.hints_pending), hintDetail),
       hasLatency ? twoLines(`p50 ${formatMillis(sample[4])}`, `p99 ${formatMillis(sample[5])}`) : "–",
       h("span", { class: "version", title: versionOf(name) }, versionOf(name)),

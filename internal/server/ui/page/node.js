@@ -5,7 +5,7 @@ import { chartsPanel } from "./charts.js";
 import { h, memo, table } from "./dom.js";
 import { escapeInvisible, formatBytes, formatCount, formatDuration, plural } from "./format.js";
 import { healthBanner, reasonLine, reasonOf } from "./health.js";
-import { diskUsed, hintsByOwner, nodeLink, reportOf, sortedMembers, stateBadge, stateOf, versionOf } from "./members.js";
+import { hintsByOwner, nodeLink, reportOf, sortedMembers, stateBadge, stateOf, versionOf } from "./members.js";
 import { ringPanel } from "./ring.js";
 import { colourClass, isUp, state } from "./state.js";
 
@@ -55,7 +55,7 @@ function keyFigures(member, report) {
   const figure = (name, value, detail) => h("div", { "data-name": name }, h("dt", {}, name), h("dd", {}, h("b", {}, value), h("small", {}, detail || "")));
   return h("dl", { class: "figures" },
     figure("Keys", formatCount(report.keys), report.tombstones != null && `including ${plural(report.tombstones, "tombstone")}`),
-    figure("Disk used", formatBytes(diskUsed(report)), report.disk_free != null && `${formatBytes(report.disk_free)} free`),
+    figure("Disk used", formatBytes(report.data_bytes), report.disk_free != null && `${formatBytes(report.disk_free)} free`),
     figure("Hints stored", formatCount(report.repair?.hints_pending), incomingHints ? `${formatCount(incomingHints)} to receive` : "for other nodes"),
     figure("Ownership", `${(member.share * 100).toFixed(1)}%`, `${formatCount(member.partitions)} of ${formatCount(allReplicas)} replicas`),
     figure("Memory", up ? formatBytes(report.memory) : "–", "resident"),
