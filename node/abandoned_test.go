@@ -149,8 +149,8 @@ func TestHiddenCloseNeedsARequestID(t *testing.T) {
 	t.Run("with an id", func(t *testing.T) { expectAfterLateAttempt(t, "last", hidden, withRequestID...) })
 }
 
-// Only keys remember request ids.
-func TestRequestIDDoesNotProtectProperties(t *testing.T) {
+// Only keys remember request ids, but a node that has been cut off changes no properties.
+func TestCutOffNodeRefusesALateChangeOfProperties(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		const path = "/v1/buckets/b/props"
 		nodes := env.StartCluster(3)
@@ -159,9 +159,9 @@ func TestRequestIDDoesNotProtectProperties(t *testing.T) {
 			nodes[1].Want(http.StatusNoContent, "PUT", path, `{"ttl":2}`, withRequestID...)
 			nodes[1].Want(http.StatusNoContent, "PUT", path, `{"ttl":86400}`)
 		}}
-		hidden.asNode().Want(http.StatusNoContent, "PUT", path, `{"ttl":2}`, withRequestID...)
+		hidden.asNode().Want(http.StatusServiceUnavailable, "PUT", path, `{"ttl":2}`, withRequestID...)
 
 		env.AwaitMetadata(nodes)
-		nodetest.WantContains(t, nodes[1].Want(http.StatusOK, "GET", path, ""), `"ttl":2`)
+		nodetest.WantContains(t, nodes[1].Want(http.StatusOK, "GET", path, ""), `"ttl":86400`)
 	})
 }

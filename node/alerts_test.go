@@ -57,7 +57,7 @@ func TestAlertsSeeAnOutage(t *testing.T) {
 
 		m.Want(503, "POST", counter, "1")
 		for _, method := range []string{"GET", "PUT", "DELETE"} {
-			m.Want(503, method, "/v1/buckets/b/keys/k", "")
+			m.Want(503, method, "/v1/buckets/b/keys/k", "", nodetest.AsText...)
 		}
 		for _, op := range []string{"get", "put", "delete", "update"} {
 			wantSeries(m, `cartwheel_requests_total{code="503",op="`+op+`"}`, 1)

@@ -3,6 +3,7 @@ package clustertest
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -155,7 +156,7 @@ func TestWriteToEveryZoneReadsEveryZone(t *testing.T) {
 		env.Net.HealAll()
 		env.AwaitUp(nodes...)
 		for _, level := range levels {
-			west.Want(412, "PUT", path("created", level), "v", "Content-Type", "text/plain", "If-None-Match", "*")
+			west.Want(412, "PUT", strings.TrimPrefix(path("created", level), "/v1"), "v", "Content-Type", "text/plain", "If-None-Match", "*")
 			west.Want(204, "DELETE", path("deleted", level), "")
 			east.Want(404, "GET", "/buckets/c/keys/deleted"+level, "")
 			west.WriteIdempotent(204, "PUT", path("retried", level), "first", "id")
