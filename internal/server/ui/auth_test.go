@@ -29,7 +29,7 @@ func requireToken(t *testing.T, n *fakeNode, refused chan<- struct{}) http.Handl
 			default:
 			}
 		case r.Method != http.MethodGet || strings.Contains(r.RequestURI, "other"):
-			http.Error(w, "reader may only read b", http.StatusForbidden)
+			http.Error(w, "Permission denied: reader may only read b", http.StatusForbidden)
 		case r.URL.Path == "/v1/buckets/b/keys/picture":
 			w.Header().Set("Content-Type", "image/svg+xml")
 			w.Header().Set("X-Cartwheel-Receipt", "n=3")
@@ -65,7 +65,7 @@ func TestSignInAndOut(t *testing.T) {
 		`sessionStorage.length === 1 && !localStorage.length && !document.cookie && !document.body.innerHTML.includes("reader")`, waitTimeout)
 	press(t, b, "Write")
 	press(t, b, "Replace")
-	expectOnPage("Permission denied: reader may only read b")
+	b.WaitUntil("one message", `document.querySelector(".editor .error").textContent === "Permission denied: reader may only read b"`, waitTimeout)
 
 	b.Navigate(s.URL+"/ui/?again#/data/b/picture", "header nav a")
 	b.WaitUntil("a picture, without signing in again", `document.querySelector(".value img")?.naturalWidth === 7`, waitTimeout)

@@ -41,7 +41,7 @@ func TestNothingChangesWithoutConfirmation(t *testing.T) {
 	cancel("Concurrent writes are then lost")
 	b.WaitUntil("the stored value", `document.querySelector("[data-key=allow_mult]").value === "yes"`, waitTimeout)
 	press(t, b, "Reset to defaults…")
-	cancel("n_val changes from “3” to “5”")
+	cancel("n_val stays 3")
 	press(t, b, "Watch changes")
 	press(t, b, "Turn the feed on")
 	cancel("The feed stays on")

@@ -69,14 +69,17 @@ func TestWarningIsShownUntilAResponseHasNone(t *testing.T) {
 	b.WaitUntil("the warning to disappear", `!document.querySelector("#warnings p")`, waitTimeout)
 }
 
-func TestAddedIndexKeepsAnIndexThatTheTypeDeclaresToo(t *testing.T) {
+// PreviousRelease: a member of 0.14.0 replaces all of a bucket's own declarations, so the console repeats them.
+func TestAddedIndexRepeatsOwnIndexesDuringAnUpgrade(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Method == http.MethodPut: // The console displays the body of a rejection.
 			w.WriteHeader(http.StatusBadRequest)
 			_, _ = io.Copy(w, r.Body)
+		case r.URL.Path == "/cluster/nodes":
+			_, _ = io.WriteString(w, degradedCluster[r.URL.Path])
 		case r.URL.Path == "/v1/buckets/b/index":
-			_, _ = io.WriteString(w, `{"indexes":{"both_bin":{"from":"/b","inherited":true,"also_own":true}}}`)
+			_, _ = io.WriteString(w, `{"indexes":{"both_bin":{"from":"/b","inherited":true,"also_own":true},"type_bin":{"from":"/t","inherited":true}}}`)
 		default:
 			(&fakeNode{nVal: 3}).ServeHTTP(w, r)
 		}
@@ -94,7 +97,7 @@ func TestAddedIndexKeepsAnIndexThatTheTypeDeclaresToo(t *testing.T) {
 	expectText(b, ".indexes .error", `{"indexes":{"both_bin":"/b","new_int":"/n"}}`)
 }
 
-// A new index joins the bucket's own declarations. It replaces none of them, and copies none from the bucket type.
+// The request for a new index names no other index, and replaces none.
 func TestAddedIndexKeepsOtherIndexes(t *testing.T) {
 	var isIsolated atomic.Bool
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -123,7 +126,7 @@ func TestAddedIndexKeepsOtherIndexes(t *testing.T) {
 		press(t, b, "Add")
 		expectText(b, ".indexes .error", want)
 	}
-	add("new_int", `{"indexes":{"own_bin":["/a","/b"],"new_int":"/<b>"}}`)
+	add("new_int", `{"indexes":{"new_int":"/<b>"}}`)
 	add("Own_bin", "already exists")
 	isIsolated.Store(true)
 	add("new_int", "does not reach a majority")

@@ -37,6 +37,7 @@ func unusualKeys(w http.ResponseWriter, r *http.Request) {
 	default:
 		h.Set("X-Cartwheel-Receipt", "n=3")
 		h.Set("X-Cartwheel-Context", key)
+		w.WriteHeader(http.StatusConflict)
 		const sibling = `{"content_type": "application/json", "meta": {"owner": "Ren\ufffd"}, "value": %q}`
 		fmt.Fprintf(w, `{"siblings": [`+sibling+","+sibling+"]}", `[1234567890123456789, 1.0e400, {"a, [\"": { }}]`, "[1234567890123456790]")
 	}

@@ -1,6 +1,6 @@
 // The live view of a bucket's change feed. It reads the feed with fetch, because an EventSource cannot send a token.
 
-import { bucketsPath, curlCommand, dataLink, decodeJSON, errorMessage, recordWarning } from "./api.js";
+import { bucketsPath, curlCommand, dataLink, decodeJSON, errorMessage, recordWarning, urlVia } from "./api.js";
 import { authHeaders, handleUnauthorized, session } from "./auth.js";
 import { confirmAction } from "./confirm.js";
 import { commandBox, h, table } from "./dom.js";
@@ -68,7 +68,7 @@ async function readResponse(target, method, signal) {
   const url = `${target.path}?encoding=url&since=${encodeURIComponent(target.since)}`;
   target.command = curlCommand(method, url, { flags: "-sN" });
   try {
-    const response = await fetch(url,
+    const response = await fetch(urlVia(url),
       { method, headers: authHeaders(), cache: "no-store", redirect: "error", signal: AbortSignal.any([signal, connection.signal]) });
     recordWarning("GET", target.path, response.headers);
     if (!response.ok) {

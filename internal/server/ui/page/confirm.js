@@ -2,7 +2,7 @@
 // The dialog in which the user confirms a change. Every action of the Data view that changes data or settings asks here first.
 
 import { commandBox, h } from "./dom.js";
-import { escapeInvisible } from "./format.js";
+import { formatName } from "./format.js";
 
 /**
  * @typedef {object} Question
@@ -17,7 +17,7 @@ import { escapeInvisible } from "./format.js";
 /** @type {(place: Question["place"]) => HTMLElement} */
 function placeView({ type, bucket, key }) {
   const names = [["Bucket type", type !== "default" && type], ["Bucket", bucket], ["Key", key]].filter(([, name]) => name);
-  return h("dl", {}, names.map(([label, name]) => [h("dt", {}, label), h("dd", {}, h("bdi", {}, escapeInvisible(name)))]));
+  return h("dl", {}, names.map(([label, name]) => [h("dt", {}, label), h("dd", {}, h("bdi", {}, formatName(name)))]));
 }
 
 /** @type {(question: Question) => Promise<boolean>} Returns false if the user cancels or leaves the view, or if another dialog is open. */

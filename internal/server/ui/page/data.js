@@ -3,10 +3,11 @@
 import { dataLink, isDotSegment, shellQuote } from "./api.js";
 import { bucketsView, openBuckets } from "./buckets.js";
 import { commandBox, h } from "./dom.js";
-import { escapeInvisible } from "./format.js";
+import { formatName } from "./format.js";
 import { keysView, openKeys } from "./keys.js";
 import { cancelListing } from "./listing.js";
-import { objectView, openObject } from "./object.js";
+import { objectView, openObject, reloadObject } from "./object.js";
+import { setState, state } from "./state.js";
 
 /** @typedef {{type: string, bucket: string, key: string}} Place The key is empty for a bucket, and both are empty for the list of buckets. */
 
@@ -34,15 +35,26 @@ export function openData(bucket = "", key = "", type = "default") {
 /** @returns {HTMLElement} */
 export function dataView() {
   const content = !isAddressable() ? shellAdvice() : place.key ? objectView() : place.bucket ? keysView() : bucketsView();
-  return h("div", { class: "data" }, h("div", { class: "heading bar" }, breadcrumbs(), openForm()), content);
+  return h("div", { class: "data" }, h("div", { class: "heading bar" }, breadcrumbs(), h("div", { class: "actions" }, !!state.chaos && coordinatorField(), openForm())), content);
+}
+
+/** @returns {HTMLElement} Chooses the node that gets the requests of this view, so that the user can work on each side of a network partition. */
+function coordinatorField() {
+  function onchange(event) {
+    setState({ coordinator: event.currentTarget.value });
+    if (place.key && isAddressable()) reloadObject();
+    else openData(place.bucket, place.key, place.type);
+  }
+  return h("label", { class: "inline" }, "Coordinator", h("select", { name: "coordinator", onchange },
+    ["", ...state.chaos.nodes.map((node) => node.name)].map((name) => h("option", { value: name, selected: name === state.coordinator }, name || "Any node"))));
 }
 
 /** @returns {HTMLElement} */
 function breadcrumbs() {
   const { type, bucket, key } = place;
   const steps = [["Buckets", "#/data"], [type !== "default" && `Type ${type}`, dataLink(type)], [bucket, dataLink(type, bucket)], [key]].filter(([name]) => name);
-  return h("h1", {}, steps.map(([name, href], i) => i === steps.length - 1 ? h("bdi", {}, escapeInvisible(name))
-    : [h("a", { href }, h("bdi", {}, escapeInvisible(name))), h("span", { class: "separator" }, " / ")]));
+  return h("h1", {}, steps.map(([name, href], i) => i === steps.length - 1 ? h("bdi", {}, formatName(name))
+    : [h("a", { href }, h("bdi", {}, formatName(name))), h("span", { class: "separator" }, " / ")]));
 }
 
 /** @returns {HTMLElement} The form that opens a bucket or key by name. The key does not have to exist. */

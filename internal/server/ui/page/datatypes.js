@@ -28,16 +28,15 @@ export const typedPath = (path, resource) => path.replace(/\/keys(\/[^/]*)$/, `/
 export const legacyCounter = (path) => ({ name: "counter", path: typedPath(path, "counters"), legacy: true });
 
 /**
- * Finds out whether the bucket of a key has a data type. The default bucket type never has one.
+ * Reads the properties of a key's bucket, and finds out whether the bucket has a data type.
  * @param {import("./data.js").Place} place
- * @returns {Promise<{dataType?: DataType, failure?: import("./api.js").ApiResponse}>}
+ * @returns {Promise<{dataType?: DataType, props?: Object<string, any>, failure?: import("./api.js").ApiResponse}>}
  */
-export async function fetchDataType({ type, bucket, key }) {
-  if (type === "default") return {};
+export async function fetchBucket({ type, bucket, key }) {
   const response = await sendRequest("GET", propsPath(type, bucket));
   if (response.status !== 200 && !isMissing(response)) return { failure: response };
-  const name = isMissing(response) ? BUILT_IN_TYPES.get(type) : parseJSON(response)?.props?.datatype;
-  return name ? { dataType: { name, path: typedPath(keyPath(bucket, key, type), "datatypes") } } : {};
+  const props = parseJSON(response)?.props, name = props ? props.datatype : BUILT_IN_TYPES.get(type);
+  return { props, dataType: name && { name, path: typedPath(keyPath(bucket, key, type), "datatypes") } };
 }
 
 /** @type {(json: string) => any} Parses JSON whose numbers are integers, and returns them as strings. JSON.parse would round them. */

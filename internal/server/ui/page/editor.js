@@ -1,12 +1,16 @@
 // The form that writes or deletes a key. Unsaved changes survive navigation and failed requests.
 
-import { curlCommand, dataLink, decodeUTF8, describeFailure, describeReceipt, isLinearizable, sendRequest } from "./api.js";
+import { curlCommand, dataLink, describeFailure, describeReceipt, isLinearizable, sendRequest } from "./api.js";
 import { recordWrite } from "./causality.js";
 import { confirmAction } from "./confirm.js";
+import { canCompress, charsetOf, compress, encodeText, restoreLineEndings } from "./content.js";
 import { commandBox, h, memo } from "./dom.js";
+import { forecastView, forecastWrite } from "./expiry.js";
+import { keepFocusNearby } from "./focus.js";
+import { formatBytes, formatName } from "./format.js";
 import { isJSON, mergeMetadata, suggestMerge } from "./merge.js";
 import { scheduleRender, zoneQuorums } from "./state.js";
-import { renderingOf } from "./values.js";
+import { renderingOf, textOf } from "./values.js";
 
 /**
  * @typedef {import("./object.js").OpenObject} OpenObject
@@ -16,36 +20,37 @@ import { renderingOf } from "./values.js";
  * @property {string} id Makes the browser replace the fields when the draft is replaced.
  * @property {string} text
  * @property {string} type The content type.
+ * @property {{text: string, type: string}} initial The text and the type before the user's changes.
  * @property {string} origin Tells the user where the text came from.
  * @property {string} ttl The time to live, such as "30m", or "".
  * @property {boolean} keepExpiry Whether a write without a TTL keeps the expiry time of the values that it replaces.
  * @property {boolean} blind Whether the write is sent without a context.
- * @property {boolean} crlf Whether the value has Windows line endings, which a textarea does not preserve.
  * @property {boolean} [needsChoice] Whether the user must choose a sibling before anything can be written.
  * @property {string[]} seenTags The ETags of the values that the key had when the draft was created.
- * @property {boolean} [edited] Whether the user has changed the draft.
+ * @property {number} edits Counts the changes that have not been written.
+ * @property {boolean} [hasInput] Whether the user has changed the text or chosen a file.
  * @property {string} [notEditable] Why the value cannot be edited as text.
- * @property {Blob} [file] The value to write instead of the text.
- * @property {Value} [sibling] The sibling that the user has chosen.
+ * @property {File} [file] The value to write instead of the text.
+ * @property {Value} [source] The only value of the key, or the sibling that the user has chosen.
+ * @property {boolean} [isChosen] Whether the source is such a sibling.
  * @property {Draft} [previous] The edited draft that the chosen sibling has replaced.
  */
 
 /** A textarea becomes slow with more characters than this. */
 const MAX_EDITED_CHARACTERS = 64 << 10;
 
-/** Whole seconds, whole days, or a duration in Go's syntax. The node checks the range. */
-export const TTL_SYNTAX = /^(\d+d?|(\d+(\.\d+)?(ms|s|m|h))+)$/;
-export const TTL_ADVICE = "Enter the TTL as a number of seconds, or as a duration such as 30m, 1h30m or 7d.";
-
 /** @type {Map<string, Draft>} The drafts with unsaved changes, by path. */
 const unsaved = new Map();
+
+/** @type {Set<string>} The paths of the keys for which a request is in flight. */
+const sending = new Set();
 
 /** The quorums of writes and deletes. An empty string means the bucket's default. They stay when the user opens another key. */
 const quorums = { w: "", dw: "" };
 
 let draftsCreated = 0;
 
-addEventListener("beforeunload", (event) => { if (unsaved.size) event.preventDefault(); });
+addEventListener("beforeunload", (event) => { if (unsaved.size || sending.size) event.preventDefault(); });
 
 /** @type {(path: string) => ?Draft} */
 export const savedDraft = (path) => unsaved.get(path) || null;
@@ -58,9 +63,23 @@ export const savedDraft = (path) => unsaved.get(path) || null;
  */
 function newDraft(content, sources, seen = sources) {
   const notEditable = sources.some((value) => renderingOf(value).binary) ? "binary" : content.text.length > MAX_EDITED_CHARACTERS ? "too large" : "";
-  const crlf = /\r\n/.test(content.text) && !/[^\r]\n/.test(content.text);
-  const seenTags = seen.map((value) => value.tag);
-  return { ...content, ...(notEditable && !content.needsChoice && { text: "", origin: "", notEditable }), id: String(++draftsCreated), ttl: "", keepExpiry: true, blind: false, crlf, seenTags };
+  const shown = { ...content, ...(notEditable && !content.needsChoice && { text: "", origin: "", notEditable }) };
+  return { ...shown, initial: shown, source: sources.length === 1 ? sources[0] : undefined, seenTags: seen.map((value) => value.tag),
+    id: String(++draftsCreated), ttl: "", keepExpiry: true, blind: false, edits: 0 };
+}
+
+/**
+ * Returns the draft that follows a new read. If the user has changed only options, they apply to the new value, because a write
+ * of the old bytes would undo another client's change.
+ * @type {(object: OpenObject) => ?Draft}
+ */
+export function draftAfterRead({ draft, path, read: { values } }) {
+  if (!draft?.edits) return null;
+  if (draft.hasInput || draft.isChosen) return draft;
+
+  const { ttl, keepExpiry, blind, edits, type, initial } = draft;
+  unsaved.set(path, { ...newDraft(suggestMerge(values), values), ttl, keepExpiry, blind, edits, ...(type !== initial.type && { type }) });
+  return unsaved.get(path);
 }
 
 /**
@@ -69,7 +88,8 @@ function newDraft(content, sources, seen = sources) {
  * @param {Partial<Draft>} [change]
  */
 function editDraft(object, change) {
-  unsaved.set(object.path, Object.assign(object.draft, change, { edited: true }));
+  unsaved.set(object.path, Object.assign(object.draft, change, { edits: object.draft.edits + 1 }));
+  object.outcome = null;
   scheduleRender();
 }
 
@@ -80,15 +100,15 @@ function editDraft(object, change) {
  * @param {string} label
  */
 export function chooseSibling(object, sibling, label) {
-  const previous = object.draft?.previous || (object.draft?.edited ? object.draft : undefined);
-  const draft = newDraft({ text: decodeUTF8(sibling.data), type: sibling.type, origin: `This is a copy of ${label}. You can edit it before you write it.` }, [sibling], object.read.values);
-  object.draft = { ...draft, sibling, previous, file: draft.notEditable && new Blob([sibling.data]) };
+  const previous = object.draft?.previous || (object.draft?.edits ? object.draft : undefined);
+  const draft = newDraft({ text: textOf(sibling) ?? "", type: sibling.type, origin: `This is a copy of ${label}. You can edit it before you write it.` }, [sibling], object.read.values);
+  object.draft = { ...draft, isChosen: true, previous };
   if (previous) editDraft(object);
   scheduleRender();
 }
 
 /** @type {(object: OpenObject) => Value[]} The values whose metadata and expiry time the write carries over. */
-const sourcesOf = ({ draft, read }) => draft.sibling ? [draft.sibling] : read.values;
+const sourcesOf = ({ draft, read }) => draft.isChosen ? [draft.source] : read.values;
 
 /**
  * @param {OpenObject} object
@@ -99,28 +119,62 @@ function currentExpiry(object) {
   return times.every(Boolean) && times.sort((a, b) => Date.parse(b) - Date.parse(a))[0] || null;
 }
 
-/** @type {(path: string) => string} Adds the write quorums that the user has chosen to a path. */
-export function withQuorums(path) {
-  const query = new URLSearchParams(Object.entries(quorums).filter(([, level]) => level)).toString();
+/** @type {(path: string, ttl?: string) => string} Adds the write quorums that the user has chosen, and any TTL, to a path. */
+export function withQuorums(path, ttl) {
+  const query = new URLSearchParams(Object.entries({ ...quorums, ttl }).filter(([, value]) => value)).toString();
   return query ? `${path}?${query}` : path;
 }
 
+/** @type {(object: OpenObject) => Object<string, string>} */
+function contextHeader({ read }) {
+  const context = read.headers.get("X-Cartwheel-Context");
+  return context ? { "X-Cartwheel-Context": context } : {};
+}
+
+/** @type {(object: OpenObject) => string} */
+const writeURL = ({ read, path }) => isLinearizable(read) ? path : withQuorums(path);
+
 /**
- * Builds a write or delete. A node stores only the metadata that a write sends, so the write repeats it.
- * @param {OpenObject} object
- * @param {"PUT" | "DELETE"} method
- * @returns {{url: string, headers: Object<string, string>, body?: string | Blob}}
+ * @typedef {object} Content
+ * @property {string | Blob | Uint8Array} [body]
+ * @property {?string} [encoding] The Content-Encoding.
+ * @property {boolean} [needsCompression] Whether the body lacks that encoding so far.
+ * @property {string} [note] Says how the console converts the value.
+ * @property {string} [error] Why the draft cannot be written.
  */
-function buildRequest(object, method) {
-  const { draft, read, path } = object, context = read.headers.get("X-Cartwheel-Context"), url = isLinearizable(read) ? path : withQuorums(path);
-  if (method === "DELETE") return { url, headers: context ? { "X-Cartwheel-Context": context } : {} };
-  const expires = draft.ttl ? `+${draft.ttl}` : draft.keepExpiry && currentExpiry(object);
-  const encoding = draft.file && !draft.file.name && draft.sibling.encoding; // A file without a name has the bytes of the sibling.
+
+/** @type {(draft: Draft) => Content} Returns the stored bytes, unless the user has changed the content or its charset. */
+function contentOf({ text, type, initial, source, file, notEditable }) {
+  if (type !== initial.type && !/^[!-~][ -~]*$/.test(type)) return { error: "Enter a content type that has only ASCII characters, such as text/plain." };
+
+  const encoding = source?.encoding, charset = charsetOf(type), isConverted = !file && !notEditable && charset !== charsetOf(initial.type);
+  const isUnchanged = source && !file && !isConverted && text === initial.text, isPlainText = !notEditable && !encoding && charset === "utf-8";
+  if (isUnchanged) return { body: isPlainText ? text : source.stored ?? source.data, encoding };
+  if (notEditable && !file) return { error: "Choose a sibling or a file." };
+
+  const needsCompression = !!source?.stored && canCompress(encoding);
+  const note = [
+    !file && (isConverted || charset !== "utf-8") && `The text will be stored in the charset ${charset}.`,
+    encoding && (needsCompression ? `The new value will be compressed with ${encoding}.` : `The new value will be stored without the Content-Encoding ${encoding}.`),
+  ].filter(Boolean).join(" ");
+  return { ...(file ? { body: file } : encodeText(text, type)), encoding: needsCompression ? encoding : null, needsCompression, note };
+}
+
+/**
+ * Builds a write. A node stores only the metadata that a write sends, so the write repeats it.
+ * @param {OpenObject} object
+ * @returns {Content & {headers: Object<string, string>, forecast: import("./expiry.js").Forecast, command: string, isValid: boolean}}
+ */
+function planWrite(object) {
+  const { draft, read, bucketTTL } = object, { ttl, keepExpiry: keep } = draft, content = contentOf(draft), current = currentExpiry(object);
+  const expires = ttl ? `+${ttl}` : keep && current;
   const headers = {
-    "Content-Type": draft.type, ...(expires && { "X-Cartwheel-Expires": expires }), ...(encoding && { "Content-Encoding": encoding }),
-    ...mergeMetadata(sourcesOf(object)), ...(context && !draft.blind && { "X-Cartwheel-Context": context }),
+    "Content-Type": draft.type, ...(expires && { "X-Cartwheel-Expires": expires }), ...(content.encoding && { "Content-Encoding": content.encoding }),
+    ...mergeMetadata(sourcesOf(object)), ...(!draft.blind && contextHeader(object)),
   };
-  return { url, headers, body: draft.notEditable ? draft.file || new Blob() : draft.text };
+  const forecast = forecastWrite({ ttl, current, keep, bucketTTL }, isLinearizable(read) && "X-Cartwheel-Context" in headers);
+  const command = curlCommand("PUT", writeURL(object), { headers, body: content.needsCompression ? new Blob() : content.body });
+  return { ...content, headers, forecast, command, isValid: !content.error && !forecast.isError };
 }
 
 /** @typedef {Omit<import("./confirm.js").Question, "place">} Question */
@@ -128,52 +182,83 @@ function buildRequest(object, method) {
 /** @type {Question} */
 export const DELETE_QUESTION = { title: "Delete this key?", details: ["A delete cannot be undone."], label: "Delete this key", destructive: true };
 
-/** @type {(ttl: string, dropsExpiry: boolean) => string} Says how a write changes the expiry time, or returns "". */
-export function describeExpiryChange(ttl, dropsExpiry) {
-  if (ttl) return `The whole value will expire after a TTL of ${ttl}.`;
-  return dropsExpiry ? "The value loses its current expiry time." : "";
-}
-
-/** @type {(object: OpenObject) => Question} */
-function writeQuestion(object) {
+/** @type {(object: OpenObject, plan: ReturnType<typeof planWrite>) => Question} */
+function writeQuestion(object, { note, forecast, command }) {
   const { draft, read } = object, { values } = read;
-  const expiry = describeExpiryChange(draft.ttl, !draft.keepExpiry);
   const overwrites = draft.blind && "The write has no context, so it also replaces values that you have not seen.";
-  if (!values.length) return { title: "Create this key?", details: [overwrites, expiry], label: "Create" };
+  if (!values.length) return { title: "Create this key?", details: [overwrites, note, forecast.text], label: "Create", command };
   const hasNewValue = values.some((value) => !draft.seenTags.includes(value.tag));
   return {
-    title: values.length > 1 ? `Replace the ${values.length} siblings?` : "Replace the value?", label: "Replace", destructive: true,
+    title: values.length > 1 ? `Replace the ${values.length} siblings?` : "Replace the value?", label: "Replace", destructive: true, command,
     details: [
       "Anything that the new value does not contain is lost.",
       overwrites,
       // The JSON form of siblings has U+FFFD, whose bytes these are, in place of invalid UTF-8.
       sourcesOf(object).some(({ meta }) => meta.join().includes("\xef\xbf\xbd")) && "Bytes of the metadata that are not valid UTF-8 become U+FFFD.",
-      draft.sibling && values.length > 1 && "Only the chosen sibling keeps its metadata, index terms and links.",
+      draft.isChosen && values.length > 1 && "Only the chosen sibling keeps its metadata, index terms and links.",
       hasNewValue && h("b", {}, "The key has been written since you began to edit, and your text may lack that change."),
-      expiry,
+      note,
+      forecast.text,
     ],
   };
 }
 
 /**
- * Asks for a confirmation, sends the write or delete, and then reloads the object.
- * @param {OpenObject} object
- * @param {"PUT" | "DELETE"} method
+ * Runs a write or delete, during which the form sends no other, and shows its outcome.
+ * @type {(object: OpenObject, run: () => Promise<OpenObject["outcome"]>) => Promise<void>}
  */
-async function submit(object, method) {
-  // After a read, there is no draft until the next frame.
-  const { path, explanation: before } = object, submitted = object.draft?.text, { url, headers, body } = buildRequest(object, method);
-  const question = method === "DELETE" ? DELETE_QUESTION : writeQuestion(object);
-  if (!await confirmAction({ ...question, place: object.place, command: curlCommand(method, url, { headers, body }) })) return;
-  const response = await sendRequest(method, url, { headers, body }), ok = response.status === 204;
-  if (ok) {
-    if (method === "PUT" && unsaved.get(path)?.text === submitted) unsaved.delete(path); // otherwise the user has typed more in the meantime
-    if (!unsaved.has(path)) object.draft &&= { ...object.draft, edited: false };
-    !isLinearizable(response) && await object.load("?r=all") || await object.load();
-    recordWrite(before, object.explanation);
-  }
-  object.outcome = { ok, text: ok ? describeReceipt(response, "write") : describeConflict(response) || describeFailure(response) };
+async function exclusively(object, run) {
+  sending.add(object.path);
   scheduleRender();
+  try { object.outcome = await run(); } finally { sending.delete(object.path); }
+}
+
+/** @type {(object: OpenObject, response: import("./api.js").ApiResponse) => Promise<OpenObject["outcome"]>} Reloads the object after a success. */
+async function outcomeOf(object, response) {
+  if (response.status !== 204) return { ok: false, text: describeConflict(response) || describeFailure(response) };
+
+  const before = object.explanation;
+  !isLinearizable(response) && await object.load("?r=all") || await object.load();
+  recordWrite(before, object.explanation);
+  return { ok: true, text: describeReceipt(response, "write") };
+}
+
+/** @type {(object: OpenObject) => Promise<void>} */
+async function deleteKey(object) {
+  const url = writeURL(object), request = { headers: contextHeader(object) };
+  if (!await confirmAction({ ...DELETE_QUESTION, place: object.place, command: curlCommand("DELETE", url, request) })) return;
+  await exclusively(object, async () => outcomeOf(object, await sendRequest("DELETE", url, request)));
+}
+
+/** @type {(object: OpenObject) => Promise<void>} */
+async function writeDraft(object) {
+  const draft = currentDraft(object), plan = planWrite(object), { headers, body, encoding, needsCompression } = plan;
+  if (!plan.isValid || !await confirmAction({ ...writeQuestion(object, plan), place: object.place })) return;
+
+  await exclusively(object, async () => {
+    const { edits } = draft;
+    await object.readBucket();
+    const isAsConfirmed = object.draft === draft && planWrite(object).forecast.text === plan.forecast.text;
+    if (!isAsConfirmed) return { ok: false, text: "Nothing was written, because the value or its expiry time has just changed. Check the form, and write again." };
+
+    const response = await sendRequest("PUT", writeURL(object), { headers, body: needsCompression ? await compress(body, encoding) : body });
+    const outcome = await outcomeOf(object, response);
+    if (!outcome.ok) return outcome;
+    if (!object.readError && !object.read.values.length) return { ok: false, text: "The value was written, but has already expired or been deleted. Your edits are kept." };
+    if (object.draft?.edits > edits) return { ok: false, text: "The write succeeded, but your later changes have not been written yet." };
+
+    discardDraft(object);
+    return outcome;
+  });
+}
+
+/** @type {(object: OpenObject) => Draft} Creates the object's draft if it has none, as is the case after a read. */
+const currentDraft = (object) => object.draft ||= newDraft(suggestMerge(object.read.values), object.read.values);
+
+/** @param {OpenObject} object */
+function discardDraft(object) {
+  unsaved.delete(object.path);
+  object.draft = null;
 }
 
 /** @type {(response: import("./api.js").ApiResponse) => string} Describes a failed condition in a consistent type, and returns "" for any other failure. */
@@ -183,17 +268,25 @@ function describeConflict(response) {
   return `Nothing was changed, because the key ${version ? `now has version ${version}` : "no longer has a value"}. Refresh to see its current state, and then try again. Your edits are kept.`;
 }
 
-/** @type {(object: OpenObject) => unknown} The textarea, or a file chooser for a value that cannot be edited as text. */
+/** @type {(object: OpenObject) => unknown} The textarea, or a note on what will be written instead. */
 function valueField(object) {
-  const { draft } = object;
-  if (draft.notEditable) {
-    const advice = draft.file && !draft.file.name ? "Write it unchanged, or choose a file to replace it." : "Choose a file to replace it.";
-    return h("label", {}, `This value is ${draft.notEditable} and cannot be edited here. ${advice}`,
-      h("input", { type: "file", onchange({ currentTarget: { files: [file] } }) { editDraft(object, { file, type: file?.type || draft.type }); } }));
-  }
+  const { draft } = object, { file } = draft;
+  if (file) return h("p", {}, `The new value is the file “${formatName(file.name)}” (${formatBytes(file.size)}).`);
+  if (draft.notEditable) return h("p", {}, `This value is ${draft.notEditable} and cannot be edited as text.${draft.source ? " A write keeps its bytes, unless you choose a file." : ""}`);
   const rows = Math.min(12, Math.max(3, draft.text.split("\n", 12).length + 1));
-  const oninput = ({ currentTarget: { value } }) => editDraft(object, { text: draft.crlf ? value.replaceAll("\n", "\r\n") : value });
+  const oninput = ({ currentTarget }) => editDraft(object, { text: restoreLineEndings(currentTarget, draft.text, draft.initial.text), hasInput: true });
   return memo([draft, rows], () => h("textarea", { "data-key": draft.id, rows, dir: "auto", spellcheck: "false", "aria-label": "New value", oninput }, draft.text));
+}
+
+/** @type {(object: OpenObject) => HTMLElement} The type of a file is only a guess, so it applies only to a new key whose type is not set. */
+function fileField(object) {
+  const { draft, read } = object;
+  const guessType = (file) => file ? file.type || "application/octet-stream" : draft.initial.type;
+  function onchange({ currentTarget: { files: [file] } }) {
+    const needsType = !read.values.length && draft.type === guessType(draft.file);
+    editDraft(object, { file, hasInput: true, ...(needsType && { type: guessType(file) }) });
+  }
+  return h("label", {}, "Use a file as the value", h("input", { type: "file", "data-key": draft.id, onchange }));
 }
 
 /** @type {(object: OpenObject) => HTMLElement} The fields for the content type, the TTL and the write quorums. */
@@ -218,51 +311,45 @@ export function quorumFields(replicas) {
   ];
 }
 
-/** @type {(checked: boolean, onchange: (checked: boolean) => void, label: string, help: string) => HTMLElement} */
+/** @type {(checked: boolean, onchange: (checked: boolean) => void, label: string, help?: string) => HTMLElement} */
 export const checkbox = (checked, onchange, label, help) => h("label", { class: "check" },
   h("input", { type: "checkbox", checked, onchange(event) { onchange(event.currentTarget.checked); scheduleRender(); } }), h("span", {}, label, h("small", {}, help)));
 
 /** @type {(object: OpenObject, canWrite: boolean) => HTMLElement} */
 function actionButtons(object, canWrite) {
-  const { draft, outcome, place, read: { values } } = object;
-  const button = (label, action, style, disabled) => h("button", { type: "button", class: style, disabled, onclick() { action(); scheduleRender(); } }, label);
+  const { draft, outcome, place, read: { values } } = object, isSending = sending.has(object.path);
+  const button = (label, action, style, disabled) => h("button", { type: "button", class: style, disabled: disabled || isSending, onclick: () => keepFocusNearby(action) }, label);
   return h("div", { class: "actions" },
-    button(values.length > 1 ? "Resolve siblings" : "Write", () => submit(object, "PUT"), "main", !canWrite),
-    values.length > 0 && button("Delete…", () => submit(object, "DELETE")),
-    !values.length && place.type === "default" && !draft.edited && h("a", { href: dataLink("counters", place.bucket, place.key) }, "Create a counter instead"),
+    button(values.length > 1 ? "Resolve siblings" : "Write", () => writeDraft(object), "main", !canWrite),
+    values.length > 0 && button("Delete…", () => deleteKey(object)),
+    !values.length && place.type === "default" && !draft.edits && h("a", { href: dataLink("counters", place.bucket, place.key) }, "Create a counter instead"),
     draft.previous ? button("Restore my changes", () => { object.draft = draft.previous; editDraft(object); }, "quiet")
-      : draft.edited && button("Discard my changes", () => { unsaved.delete(object.path); object.draft = null; }, "quiet"),
-    outcome && h("span", { role: "status", class: outcome.ok ? "done" : "error" }, outcome.text));
+      : draft.edits > 0 && button("Discard my changes", () => discardDraft(object), "quiet"),
+    isSending ? h("span", { role: "status", class: "soft" }, "Sending…") : outcome && h("span", { role: "status", class: outcome.ok ? "done" : "error" }, outcome.text));
 }
 
-/**
- * Builds the form, and creates the object's draft if it has none.
- * @param {OpenObject} object
- * @returns {HTMLElement}
- */
+/** @type {(object: OpenObject) => HTMLElement} */
 export function editorPanel(object) {
-  const { values, headers, receipt } = object.read;
-  object.draft ||= newDraft(suggestMerge(values), values);
-  const { draft } = object;
+  const { values, headers, receipt } = object.read, draft = currentDraft(object);
   if (draft.needsChoice) {
     return h("section", { class: "editor" }, h("h2", {}, "Merge the siblings"), h("p", {}, draft.origin), actionButtons(object, false));
   }
-  const validTTL = !draft.ttl || TTL_SYNTAX.test(draft.ttl), expiry = !draft.ttl && currentExpiry(object);
-  const { url, ...request } = buildRequest(object, "PUT");
+  const { note, error, forecast, command, isValid } = planWrite(object);
   const contextHelp = draft.blind ? "Without a context, the write replaces the current values, even those that you have not read."
     : isLinearizable(object.read) ? "The write succeeds only if the key has not changed since you read it."
       : receipt?.lossy ? "In this bucket the last write wins, with or without a context."
         : "The write replaces only the values that you have read. A value written since then becomes a sibling.";
   return h("section", { class: "editor" },
     h("h2", {}, values.length > 1 ? "Merge the siblings" : values.length ? "Edit the value" : "Write a value"),
-    draft.origin && h("p", { class: "soft" }, draft.edited && !draft.previous ? "Your changes have not been written yet." : draft.origin),
+    draft.origin && h("p", { class: "soft" }, draft.edits && !draft.previous ? "Your changes have not been written yet." : draft.origin),
     valueField(object),
+    fileField(object),
     optionFields(object),
-    draft.type.includes("json") && !draft.notEditable && !isJSON(draft.text) && h("p", { class: "error" }, "The value is not valid JSON."),
-    !validTTL && h("p", { class: "error" }, TTL_ADVICE),
-    expiry && checkbox(draft.keepExpiry, (keepExpiry) => editDraft(object, { keepExpiry }), "Keep the current expiry time",
-      draft.keepExpiry ? `The new value expires on ${new Date(expiry).toLocaleString("en-GB")}.` : "The new value expires only if the bucket has a TTL."),
+    draft.type.includes("json") && !draft.notEditable && !draft.file && !isJSON(draft.text) && h("p", { class: "error" }, "The value is not valid JSON."),
+    error ? h("p", { class: "error" }, error) : !!note && h("p", { class: "soft" }, note),
+    forecastView(forecast),
+    !draft.ttl && currentExpiry(object) && checkbox(draft.keepExpiry, (keepExpiry) => editDraft(object, { keepExpiry }), "Keep the current expiry time"),
     headers.has("X-Cartwheel-Context") && checkbox(!draft.blind, (checked) => { draft.blind = !checked; }, "Send the context", contextHelp),
-    actionButtons(object, validTTL && !(draft.notEditable && !draft.file)),
-    commandBox(curlCommand("PUT", url, request)));
+    actionButtons(object, isValid),
+    isValid && commandBox(command));
 }

@@ -1,7 +1,14 @@
 // Formats numbers, times and names for display. A missing number is shown as a dash.
 
+/** @type {(character: string) => string} */
+const escapeCharacter = (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+
 /** @type {(name: string) => string} Escapes characters that are invisible, or that change the direction of the surrounding text. */
-export const escapeInvisible = (name) => name.replace(/[\p{Cc}\u2028-\u202e\u2066-\u2069\ufeff]/gu, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
+export const escapeInvisible = (name) => name.replace(/[\p{Cc}\xad\u200b\u200e\u200f\u2028-\u202e\u2060-\u2069\ufeff]/gu, escapeCharacter);
+
+/** @type {(name: string) => string} Also shows the spaces that a reader would miss as "␣", and escapes whatever could be mistaken for them. */
+export const formatName = (name) => escapeInvisible(name.replace(/(?! )\p{Zs}|␣|\\(?=u[\da-f]{4})/gu, escapeCharacter))
+  .replace(/ {2,}|^ | $/g, (spaces) => "␣".repeat(spaces.length));
 
 /** @type {(n: number, singular: string, many?: string) => string} Returns "1 key" or "2 keys". */
 export const plural = (n, singular, many = singular + "s") => `${formatCount(n)} ${n === 1 ? singular : many}`;
@@ -36,6 +43,9 @@ export function formatDuration(seconds) {
   if (rounded < 129600) return `${Math.round(rounded / 3600)} h`;
   return `${Math.round(rounded / 86400)} days`;
 }
+
+/** @type {(time: string | number | Date) => string} */
+export const formatDate = (time) => new Date(time).toLocaleString("en-GB");
 
 /** @type {(seconds: number) => string} Formats a Unix time as the local time of day. */
 export const formatTime = (seconds) => new Date(seconds * 1000).toLocaleTimeString("en-GB");

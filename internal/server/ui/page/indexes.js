@@ -3,9 +3,9 @@
 import { bucketsPath, curlCommand, dataLink, describeFailure, errorMessage, formatStatus, isDotSegment, isMissing, parseJSON, propsPath, readSettings, sendRequest } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { commandBox, h, table } from "./dom.js";
-import { escapeInvisible } from "./format.js";
+import { escapeInvisible, formatName } from "./format.js";
 import { entryName, entryOf } from "./listing.js";
-import { scheduleRender } from "./state.js";
+import { scheduleRender, state } from "./state.js";
 
 const PAGE_SIZE = 25, RELOAD_INTERVAL_MS = 4000;
 
@@ -54,7 +54,7 @@ function onsubmit(event) {
 /** @type {(place: import("./data.js").Place) => unknown[]} */
 function hitsView({ type, bucket }) {
   const { query, url, hits, next, error } = panel.page;
-  const row = ([term, key]) => ({ cells: [entryName(entryOf(key), (name) => dataLink(type, bucket, name)), h("bdi", {}, escapeInvisible(entryOf(term).name ?? term))] });
+  const row = ([term, key]) => ({ cells: [entryName(entryOf(key), (name) => dataLink(type, bucket, name)), h("bdi", {}, formatName(entryOf(term).name ?? term))] });
   return [
     error ? h("p", { class: "error", role: "alert" }, error) : hits?.length ? table("hits", [{ name: "Key" }, { name: "Term" }], hits.map(row))
       : h("p", { class: "soft", role: "status" }, hits ? "No further keys match." : "Loading…"),
@@ -64,26 +64,24 @@ function hitsView({ type, bucket }) {
 }
 
 /**
- * Adds an index to the property "indexes". A PUT replaces the whole property, so it is read again just before the change.
+ * Adds an index to the property "indexes". The indexes are read again first, because a PUT would replace an index of the same name.
  * @param {import("./data.js").Place} place
  * @param {string} name
  * @param {string} pointer
  * @returns {Promise<string>} Why the index was not added, or "".
  */
 async function declareIndex({ type, bucket }, name, pointer) {
-  const path = propsPath(type, bucket);
-  const { bodies, error } = await readSettings(panel.path, path);
+  const { bodies, error } = await readSettings(panel.path);
   if (error) return error;
-  const [{ indexes }, { props }] = bodies;
-  if (Object.hasOwn(indexes, name)) return `The index ${name} already exists. Choose another name.`;
-  const stored = props.indexes ?? {};
-  if (typeof stored !== "object" || Object.keys(stored).some((other) => !Object.hasOwn(indexes, other.toLowerCase()))) {
-    return "Nothing was changed, because the property “indexes” has a value that is not in effect. If an older version stored that value, set it to null first.";
-  }
-  // A copy of an inherited declaration would outlive the declaration of the bucket type.
-  const own = Object.entries(indexes).filter(([, index]) => !index.inherited || index.also_own).map(([other, index]) => [other, index.from]);
-  const body = JSON.stringify({ indexes: Object.fromEntries([...own, [name, pointer]]) });
-  const response = await sendRequest("PUT", path, { headers: { "Content-Type": "application/json" }, body });
+  const [{ indexes }] = bodies;
+  const isRepetition = indexes[name]?.from === pointer && !indexes[name].inherited; // A node asks for one if it could not confirm the change.
+  if (Object.hasOwn(indexes, name) && !isRepetition) return `The index ${name} already exists. Choose another name.`;
+
+  // PreviousRelease: a load balancer may pick a member of 0.14.0, which replaces all of the bucket's own declarations.
+  const mayReplace = [...state.nodes.values()].some(({ version }) => /^v?0\.14\./.test(version));
+  const repeated = Object.entries(indexes).filter(([, index]) => mayReplace && (!index.inherited || index.also_own)).map(([other, index]) => [other, index.from]);
+  const body = JSON.stringify({ indexes: Object.fromEntries([...repeated, [name, pointer]]) });
+  const response = await sendRequest("PUT", propsPath(type, bucket), { headers: { "Content-Type": "application/json" }, body });
   return response.status === 204 ? "" : describeFailure(response);
 }
 
@@ -129,8 +127,8 @@ export function indexesView(place) {
   return h("section", { class: "listing indexes", "data-key": path },
     h("h2", {}, "Secondary indexes"),
     !!panel.error && h("p", { class: "error" }, panel.error),
-    indexes.length > 0 && table("declared", [{ name: "Index" }, { name: "JSON Pointers" }, { name: "State" }], indexes.map(([name, { from, state, done = 0 }]) =>
-      ({ cells: [name, escapeInvisible([from].flat().join(" ")), { ready: "Ready", unknown: "Unknown" }[state] ?? `Building, ${Math.floor(100 * done)}%`] }))),
+    indexes.length > 0 && table("declared", [{ name: "Index" }, { name: "JSON Pointers" }, { name: "State" }], indexes.map(([name, { from, state: progress, done = 0 }]) =>
+      ({ cells: [name, escapeInvisible([from].flat().join(" ")), { ready: "Ready", unknown: "Unknown" }[progress] ?? `Building, ${Math.floor(100 * done)}%`] }))),
     indexes.length > 0 && h("form", { class: "actions", onsubmit },
       field("index", "Index", "index-names"), h("datalist", { id: "index-names" }, indexes.map(([name]) => h("option", { value: name }))),
       field("from", "Term, or lowest term"), field("to", "Highest term (optional)"), h("button", {}, "Query")),

@@ -2,15 +2,16 @@
 
 import { bucketsPath, dataLink, errorMessage, parseJSON, sendRequest } from "./api.js";
 import { changesView } from "./changes.js";
+import { decodeText } from "./content.js";
 import { BUILT_IN_TYPES, COUNTER_CONTENT_TYPE, typedPath, valueText } from "./datatypes.js";
 import { h, table } from "./dom.js";
-import { escapeInvisible, formatBytes, formatCount, formatDuration } from "./format.js";
+import { escapeInvisible, formatBytes, formatCount, formatDate, formatDuration } from "./format.js";
 import { indexesView } from "./indexes.js";
 import { KeyCount, Listing, entryName, hasPath } from "./listing.js";
 import { currentProps, keepsSiblings, propsView } from "./props.js";
 import { mergeReplicas } from "./replicas.js";
 import { state } from "./state.js";
-import { decodeText, hexBytes } from "./values.js";
+import { hexBytes } from "./values.js";
 
 /** A larger value is not requested at all, because a node always sends the whole value. */
 const MAX_PREVIEWED_VALUE = 32 << 10;
@@ -79,7 +80,7 @@ async function loadPreview(path, version, signal) {
   const response = await sendRequest("GET", `${path}?vtag=${encodeURIComponent(version.vtag)}`, { signal, maxBytes: PREVIEW_BYTES });
   if (response.status !== 200) return previewNote(response.code === "not_found" ? "The value has just changed" : `Could not be loaded: ${errorMessage(response)}`);
   if (!response.data.length) return previewNote("Empty value");
-  const text = decodeText(response.data, response.truncated);
+  const text = decodeText(response.data, version.content_type, response.truncated);
   if (text == null) return previewNote(`Binary (${version.content_type}): ${hexBytes(response.data.subarray(0, 8))}`);
   return { text: escapeInvisible(text.replace(/\s+/g, " ")) + (response.truncated ? "…" : ""), isValue: true };
 }
@@ -91,7 +92,7 @@ const hasDataType = ({ content_type: type }) => place.type === "default" ? type 
 async function loadTypedPreview(path, signal) {
   const { status, data, truncated } = await sendRequest("GET", typedPath(path, place.type === "default" ? "counters" : "datatypes"), { signal, maxBytes: PREVIEW_BYTES });
   if (status !== 200) return null;
-  const text = valueText(decodeText(data, truncated) ?? "", truncated);
+  const text = valueText(decodeText(data, "", truncated) ?? "", truncated);
   return { text: escapeInvisible(text) + (truncated && !/[\]}]$/.test(text) ? "…" : ""), isValue: true };
 }
 
@@ -103,7 +104,7 @@ function expiryCell(values) {
   if (values.some((value) => !value.expires)) return h("span", { class: "soft" }, "Never");
   const time = new Date(Math.max(...values.map((value) => Date.parse(value.expires))));
   const seconds = time.getTime() / 1000 - (state.now || Date.now() / 1000);
-  return h("time", { datetime: time.toISOString(), title: time.toLocaleString("en-GB") }, seconds > 0 ? `in ${formatDuration(seconds)}` : "Expired");
+  return h("time", { datetime: time.toISOString(), title: formatDate(time) }, seconds > 0 ? `in ${formatDuration(seconds)}` : "Expired");
 }
 
 /**

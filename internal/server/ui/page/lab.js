@@ -18,6 +18,7 @@ import { colourClass, isUp, scheduleRender, state } from "./state.js";
  * @property {?string} [context]
  * @property {string} [code] The code of an error response.
  * @property {string[]} [values] The values that a read has returned.
+ * @property {() => Promise<StepResult>} [retry] Repeats a read that a network partition has spoilt.
  * @property {string} [mechanism] The repair mechanism that was observed, which the title of the step then names.
  */
 
@@ -47,6 +48,7 @@ async function refreshKey() {
   if (lab.explanation?.live.some((version) => !version.deleted && !lab.valueTexts.has(version.vtag))) {
     rememberValues(valuesOf(await sendRequest("GET", PATH)));
   }
+  await retryLastRequest();
   scheduleRender();
 }
 
@@ -80,6 +82,22 @@ async function healAll() {
   for (const node of state.chaos.nodes) if (node.state !== "running") await runChaosOperation(node.state === "paused" ? "resume" : "start", { node: node.name });
 }
 
+/** @type {(group: string[], others: string[]) => Promise<void>} Replaces all cuts with a network partition between two groups. */
+async function splitNodes(group, others) {
+  const cuts = group.flatMap((from) => others.map((to) => ["cut", { from, to }])), commands = [];
+  for (const [operation, body] of [["heal", { keep_delays: true }], ...cuts]) {
+    if ((await runChaosOperation(operation, body)).status !== 200) return;
+    commands.push(lab.lastCommand);
+  }
+  lab.lastCommand = commands.join("\n");
+}
+
+/** @type {(names: string[]) => HTMLElement[]} A button for each size of the smaller group. */
+const splitButtons = (names) => Array.from({ length: Math.floor(names.length / 2) }, (_, i) => {
+  const group = names.slice(0, i + 1), others = names.slice(i + 1);
+  return h("button", { type: "button", disabled: lab.busy, onclick: () => keepFocusNearby(() => splitNodes(group, others)) }, `Split off ${formatList(group)}`);
+});
+
 /** @returns {HTMLElement} */
 function faultPanel() {
   const { nodes, cuts } = state.chaos, hasFaults = hasLinkFaults() || nodes.some((n) => n.state !== "running");
@@ -88,6 +106,7 @@ function faultPanel() {
     h("div", { class: "bar" }, h("h2", {}, "Inject faults"), h("button", { type: "button", disabled: !hasFaults || lab.busy, onclick: () => keepFocusNearby(healAll) }, "Heal all")),
     linkDiagram(nodes, cuts, state.chaos.links),
     h("small", {}, "Click a link to partition two nodes from each other."),
+    h("div", { class: "actions" }, splitButtons(nodes.map((n) => n.name))),
     h("ul", { class: "nodes" }, nodes.map((n) => h("li", {},
       h("i", { class: `swatch ${colourClass(n.name)}${n.state === "running" ? "" : " unavailable"}` }), h("b", {}, n.name), h("span", { class: "soft" }, n.state === "dead" ? "down" : n.state),
       h("span", { class: "actions" }, n.state === "dead" ? nodeButton("Start", "start", n.name)
@@ -132,9 +151,6 @@ function linkDiagram(nodes, cuts, delays) {
 
 // The tutorial.
 
-/** @type {(node: string) => string} The host:port of a member's HTTP API. */
-const addressOf = (node) => state.cluster.members.find((m) => m.name === node)?.http;
-
 const TEXT_HEADERS = { "Content-Type": "text/plain" };
 
 /**
@@ -150,7 +166,7 @@ async function requestVia(node, method, query, { body, context } = {}) {
   const reason = ok ? "" : errorMessage(response).split(" Because: ")[0]; // The diagram shows which nodes are unreachable.
   return { ok, context: response.headers.get("X-Cartwheel-Context"), code: response.code, values: values.map((v) => decodeUTF8(v.data)),
     line: `${response.status ? `${node} returned ${formatStatus(response)}` : `The request to ${node} failed`}${ok ? `${found}. ${describeReceipt(response, method === "GET" ? "read" : "write")}` : `: ${reason}`}`,
-    curl: curlCommand(method, PATH + query, { address: addressOf(node), headers, body, flags: "-si" }) };
+    curl: curlCommand(method, PATH + query, { via: node, headers, body, flags: "-si" }) };
 }
 
 /** @type {(names: string[]) => string[]} */
@@ -171,6 +187,24 @@ async function readExpecting(node, ...expected) {
   const matches = read.values.every((value) => expected.includes(value)) && expected.every((value) => read.values.includes(value));
   if (!read.ok || matches) return read;
   return { ...read, ok: false, line: `${read.line} This step expects ${formatList(expected.map((value) => `“${value}”`))}. Heal all faults, and start again.` };
+}
+
+/** @type {(node: string) => Promise<StepResult>} Reads the two siblings. During a network partition, a read may see only one of them. */
+async function readSiblings(node) {
+  const read = await readExpecting(node, "mint", "chai");
+  if (read.ok || !state.chaos.cuts.length) return read;
+  return { ...read, line: `${read.line.split(" This step")[0]} The siblings meet when you heal the network partition.`, retry: () => readSiblings(node) };
+}
+
+/** Completes the current step if it has failed only because of a network partition that has ended. */
+async function retryLastRequest() {
+  const { step } = lab, results = lab.results[step], retry = results?.at(-1).retry;
+  if (!retry || lab.busy || state.chaos.cuts.length || !results.slice(0, -1).every((result) => result.ok)) return;
+
+  const result = await retry();
+  if (!result.ok || lab.results[step] !== results) return;
+  lab.results[step] = results.with(-1, result);
+  lab.step = step + 1;
 }
 
 /** @type {(node: string, send: () => Promise<StepResult[]>) => Promise<StepResult[]>} Sends requests only if the node is down. */
@@ -230,7 +264,7 @@ const STEPS = [
     text: ({ owners }) => `Two clients have read “black”. One client writes “mint” through ${owners[0]}, and the other writes “chai” through ${owners[1]}. The writes are concurrent, so Cartwheel keeps both values as siblings. A read reports them as a conflict, with the status 409.`,
     button: "Write both",
     run: ({ owners }) => withContext(owners[0], async (context) => [await requestVia(owners[0], "PUT", "?w=2", { body: "mint", context }),
-      await requestVia(owners[1], "PUT", "?w=2", { body: "chai", context }), await readExpecting(owners[0], "mint", "chai")]) },
+      await requestVia(owners[1], "PUT", "?w=2", { body: "chai", context }), await readSiblings(owners[0])]) },
   { title: "Resolve the siblings",
     text: () => "A read returns both siblings and a context that covers them. A write that sends this context replaces both siblings with one value.",
     button: "Write “mint and chai”",

@@ -2,7 +2,7 @@
 
 import { curlCommand, errorMessage, isDotSegment, isMissing, parseJSON, sendRequest } from "./api.js";
 import { commandBox, h } from "./dom.js";
-import { escapeInvisible, formatCount } from "./format.js";
+import { formatCount, formatName } from "./format.js";
 import { scheduleRender } from "./state.js";
 
 export const PAGE_SIZE = 25;
@@ -49,7 +49,7 @@ export const hasPath = (entry) => !isDotSegment(entry.name);
  */
 export const entryName = ({ name, encoded }, linkTo) => name == null
   ? h("span", { class: "name" }, encoded, h("small", {}, "percent-encoded (not UTF-8)"))
-  : h("a", { class: "name", href: linkTo(name), dir: "auto" }, escapeInvisible(name));
+  : h("a", { class: "name", href: linkTo(name), dir: "auto" }, formatName(name));
 
 export class Listing {
   /** @type {?Entry[]} The current page, or null until it has been loaded. */
@@ -149,7 +149,7 @@ export class Listing {
   footer(emptyText, extra) {
     const first = (this.#pages.length - 1) * PAGE_SIZE, rows = this.entries?.length;
     const range = `${this.kind === "keys" ? "Keys" : "Buckets"} ${formatCount(first + 1)} to ${formatCount(first + rows)}`;
-    const empty = first ? `There are no more ${this.kind}.` : this.prefix ? `No ${this.kind} start with “${escapeInvisible(this.prefix)}”.` : emptyText;
+    const empty = first ? `There are no more ${this.kind}.` : this.prefix ? `No ${this.kind} start with “${formatName(this.prefix)}”.` : emptyText;
     const pageButton = (label, enabled, pages) => h("button", { type: "button", disabled: !enabled, onclick: () => this.loading || this.load(pages) }, label);
     return [
       h("div", { class: "bar pager" },

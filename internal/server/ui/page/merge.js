@@ -3,7 +3,7 @@
 // contradict each other get no suggestion. The node's "resolve" rules are not used, because each of them can drop data.
 
 import { escapeInvisible } from "./format.js";
-import { decodeText } from "./values.js";
+import { textOf } from "./values.js";
 
 /**
  * @typedef {import("./values.js").Value} Value
@@ -124,8 +124,8 @@ export const mergeMetadata = (values) => Object.fromEntries(metadataByName(value
 /** @type {(values: Value[]) => {text: string, origin: string}} Throws a MergeConflict if any merge would drop data. */
 function mergeSiblings(values) {
   if (values.reduce((sum, value) => sum + value.data.length, 0) > MAX_MERGED_BYTES) throw new MergeConflict("the siblings are too large");
-  const texts = values.map((value) => decodeText(value.data));
-  if (texts.includes(null) || values.some((value) => value.encoding)) throw new MergeConflict("a sibling is binary or compressed");
+  const texts = values.map(textOf);
+  if (texts.includes(null)) throw new MergeConflict("a sibling is binary or compressed");
   const types = values.map((value) => value.type.toLowerCase().replace(/;\s*charset=utf-8$/, ""));
   if (!allEqual(types)) throw new MergeConflict("the siblings have different content types");
   for (const [name, contents] of metadataByName(values)) {
@@ -139,8 +139,8 @@ function mergeSiblings(values) {
 /** @type {(values: Value[]) => Suggestion} */
 export function suggestMerge(values) {
   if (!values.length) return { text: "", type: "text/plain", origin: "" };
-  const { type, data } = values[0];
-  if (values.length === 1) return { text: decodeText(data) ?? "", type, origin: "" };
+  const { type } = values[0];
+  if (values.length === 1) return { text: textOf(values[0]) ?? "", type, origin: "" };
   try {
     const { text, origin } = mergeSiblings(values);
     return { text, type, origin: `${origin} You can edit it before you write it.` };

@@ -1,17 +1,18 @@
 // The page of one key: it reads the object and arranges its values, the editor, the causal history and the replicas.
 
-import { describeFailure, describeReceipt, errorMessage, isLinearizable, isMissing, keyPath, parseSiblings, parseValue, sendRequest } from "./api.js";
+import { decodeJSON, describeFailure, describeReceipt, errorMessage, isLinearizable, isMissing, keyPath, parseSiblings, parseValue, sendRequest, storedEncoding } from "./api.js";
 import { causalityPanel } from "./causality.js";
-import { COUNTER_CONTENT_TYPE, fetchDataType, legacyCounter, readTyped } from "./datatypes.js";
+import { COUNTER_CONTENT_TYPE, fetchBucket, legacyCounter, readTyped } from "./datatypes.js";
 import { h, memo } from "./dom.js";
-import { chooseSibling, editorPanel, savedDraft } from "./editor.js";
+import { chooseSibling, draftAfterRead, editorPanel, savedDraft } from "./editor.js";
+import { durationLabel } from "./props.js";
 import { fetchExplanation, replicasPanel } from "./replicas.js";
 import { scheduleRender, state } from "./state.js";
 import { typedPanel } from "./typed.js";
 import { Updater } from "./updates.js";
 import { valueCards } from "./values.js";
 
-/** The replicas are inspected again after this many milliseconds, which is once per poll. */
+/** The replicas and the bucket are inspected again after this many milliseconds, which is once per poll. */
 const EXPLAIN_INTERVAL = 1900;
 
 /** @type {import("./replicas.js").Quorums} These settings stay when the user opens another key. */
@@ -19,14 +20,25 @@ const quorums = { mode: "read", r: 2, w: 2, strict: false };
 
 /**
  * Reads the stored values of a key. Siblings need a second read, because a conflict does not preserve the bytes of JSON values,
- * and the bucket's "resolve" rule would hide siblings that a write then replaces.
- * @type {(path: string, query: string) => Promise<OpenObject["read"]>}
+ * and the bucket's "resolve" rule would hide siblings that a write then replaces. So does a compressed value, because the browser
+ * returns only its decoded bytes, or fails to decode them.
+ * @type {(path: string, query: string, isConsistent?: boolean) => Promise<OpenObject["read"]>}
  */
-async function readValues(path, query) {
-  const first = await sendRequest("GET", path + query), resolveRule = first.receipt?.resolved;
-  if (!resolveRule && first.code !== "conflict") return { ...first, values: first.status === 200 ? [parseValue(first)] : [] };
-  const response = await sendRequest("GET", `${path}${query ? `${query}&` : "?"}resolve=siblings&format=json&inline_json=false`);
-  return { ...response, values: response.status === 200 ? parseSiblings(response) : [], resolveRule };
+async function readValues(path, query, isConsistent) {
+  const first = await sendRequest("GET", path + query), resolveRule = first.receipt?.resolved, encoding = storedEncoding(first);
+  const mayBeEncoded = encoding || first.status === 406 || !first.status;
+  if (!resolveRule && first.code !== "conflict" && !mayBeEncoded) return { ...first, values: first.status === 200 ? [parseValue(first)] : [] };
+
+  const response = await sendRequest("GET", `${path}${query ? `${query}&` : "?"}format=json&inline_json=false${isConsistent ? "" : "&resolve=siblings"}`);
+  const hasValues = response.status === 200 || response.status === 409 && decodeJSON(response.data)?.siblings;
+  if (!hasValues) return { ...response, values: [] };
+
+  const values = parseSiblings(response), isSameValue = encoding && values.length === 1 && response.headers.get("ETag") === `W/${first.headers.get("ETag")}`;
+  if (!isSameValue) return { ...response, status: 200, values, resolveRule };
+
+  // A browser passes on the bytes of an encoding that it does not know.
+  const [{ data: stored }] = values, isDecoded = encoding === "identity" || stored.some((byte, i) => byte !== first.data[i]);
+  return { ...first, values: [{ ...parseValue(first), encoding, ...(isDecoded && { stored }) }] };
 }
 
 /** The state of the key that is open. A late response updates its own instance, never the next key's. */
@@ -39,6 +51,8 @@ export class OpenObject {
   read = null;
   /** @type {import("./datatypes.js").DataType | undefined} The data type of that read. */
   dataType;
+  /** The TTL of the bucket, or "". */
+  bucketTTL = "";
   updater = new Updater(this);
   /** Why the latest read failed, or "". */
   readError = "";
@@ -71,7 +85,7 @@ export class OpenObject {
     if (ok || !this.read) {
       this.dataType = dataType;
       this.read = { values: [], ...response, versions: versionsOf(this.explanation) };
-      if (!this.draft?.edited) this.draft = null;
+      this.draft = draftAfterRead(this);
     }
     scheduleRender();
     return ok;
@@ -83,10 +97,10 @@ export class OpenObject {
    * @returns {Promise<Partial<OpenObject["read"]> & {dataType?: import("./datatypes.js").DataType}>}
    */
   async #fetch(query) {
-    const { dataType, failure } = this.dataType && !this.dataType.legacy ? this : await fetchDataType(this.place);
+    const { dataType, props, failure } = await this.readBucket();
     if (failure) return failure;
     if (dataType) return { ...await readTyped(dataType, query), dataType };
-    const response = await readValues(this.path, query), { values } = response, counter = legacyCounter(this.path);
+    const response = await readValues(this.path, query, props?.consistent), { values } = response, counter = legacyCounter(this.path);
     if (isMissing(response) && this.updater.isBlocked) return { ...response, typed: {}, dataType: counter };
     if (this.place.type === "default" && values.length && values.every((value) => value.type === COUNTER_CONTENT_TYPE)) {
       // A client can store any bytes with this content type. If the node rejects them as a counter, they are shown as a plain value.
@@ -94,6 +108,13 @@ export class OpenObject {
       if (read.typed || !isConclusive(read)) return { ...read, typed: read.typed && { ...read.typed, context: response.headers.get("X-Cartwheel-Context") }, dataType: counter };
     }
     return response;
+  }
+
+  /** @returns {ReturnType<typeof fetchBucket>} Also updates bucketTTL. */
+  async readBucket() {
+    const bucket = await fetchBucket(this.place);
+    if (!bucket.failure) this.bucketTTL = durationLabel(bucket.props?.ttl);
+    return bucket;
   }
 
   /** @type {(read?: ?import("./api.js").ApiResponse) => Promise<void>} Fetches the state of each replica from /cluster/explain. */
@@ -120,9 +141,12 @@ let object;
 export function openObject(place) {
   const opened = new OpenObject(place);
   // A user who returns to unsaved changes continues with the read, and so the context, that the changes are based on.
-  if (opened.path !== object?.path || !object.draft?.edited && !object.updater.busy) object = opened;
+  if (opened.path !== object?.path || !object.draft?.edits && !object.updater.busy) object = opened;
   if (!object.read) object.load();
 }
+
+/** Reads the open key again, and keeps unsaved changes. */
+export const reloadObject = () => object.load();
 
 /**
  * Whether the response shows the state of the key. After any other response, a write would have no context and replace unseen values.
@@ -163,7 +187,10 @@ export function objectView() {
   const { read, explanation, path, readError, dataType, updater } = object;
   if (!read) return h("p", { class: "soft" }, "Loading…");
   if (read.status === 403) return h("section", {}, h("p", { class: "error", role: "alert" }, describeFailure(read)), h("p", { class: "soft" }, "Sign out to use another token."));
-  if (Date.now() - object.explainedAt > EXPLAIN_INTERVAL) object.inspectReplicas();
+  if (Date.now() - object.explainedAt > EXPLAIN_INTERVAL) {
+    object.inspectReplicas();
+    object.readBucket();
+  }
   const refresh = (style) => h("button", { type: "button", class: style, onclick: () => object.load() }, "Refresh");
   // A value of another type can only be deleted.
   const typedEditor = () => read.typed ? [typedPanel(object), updater.optionsPanel()] : read.code === "wrong_data_type" && h("section", {}, updater.deleteButton(), updater.outcomeView());

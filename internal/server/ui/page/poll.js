@@ -33,6 +33,7 @@ export async function poll() {
   if (nodes?.nodes) state.nodes = new Map(nodes.nodes.map((n) => [n.name, n.answers || n.seen ? n : { ...n, ...state.nodes.get(n.name), answers: false }]));
   if (history?.series) {
     state.now = history.now;
+    state.clockOffset = (history.now + 1) * 1000 - Date.now();
     for (const [name, rows] of Object.entries(history.series)) {
       state.series[name] = [...(state.series[name] || []), ...rows].filter((row) => row[0] > history.now - HISTORY_SECONDS);
       for (const row of rows) newestRowTime = Math.max(newestRowTime, row[0]);

@@ -5,9 +5,9 @@ import { confirmAction } from "./confirm.js";
 import { BUILT_IN_TYPES, TYPE_LABELS } from "./datatypes.js";
 import { commandBox, h } from "./dom.js";
 import { escapeInvisible } from "./format.js";
-import { scheduleRender } from "./state.js";
+import { scheduleRender, zoneQuorums } from "./state.js";
 
-const QUORUMS = ["one", "quorum", "all", "local_quorum", "each_quorum"], BOOLEANS = [true, false];
+const QUORUMS = ["quorum", "all"], BOOLEANS = [true, false];
 
 /** For each property, its label and either its choices or the type of its input field. */
 const PROPERTIES = {
@@ -33,8 +33,8 @@ const FIXED_BY_DATA_TYPE = ["allow_mult", "last_write_wins", "resolve", "require
 /** In a consistent type, these properties are fixed or have no effect. */
 const FIXED_BY_CONSISTENCY = ["n_val", "r", "w", "dw", "pr", "pw", "sloppy_quorum", "allow_mult", "last_write_wins", "resolve", "read_repair"];
 
-/** A reset changes these properties. It leaves indexes, the change feed and custom properties alone. */
-const RESET_PROPERTIES = [...Object.keys(PROPERTIES), "rw", "node_confirms", "notfound_ok", "basic_quorum"];
+/** A reset changes these properties. It leaves n_val, indexes, the change feed and custom properties alone. */
+const RESET_PROPERTIES = [...Object.keys(PROPERTIES).filter((name) => name !== "n_val"), "rw", "node_confirms", "notfound_ok", "basic_quorum"];
 
 /** The value "default" makes a bucket inherit these properties again. Any other property must be given its type's value. */
 const ACCEPT_DEFAULT = ["r", "w", "rw", "dw", "pr", "pw", "node_confirms", "ttl", "resolve", "read_repair", "max_value_bytes"];
@@ -70,34 +70,30 @@ function valueOf(props, name) {
 /** The properties are reloaded after this many milliseconds, because other clients can change them. */
 const RELOAD_INTERVAL = 4000;
 
-/** The state of the panel. message reports the last change or a failed load, and lastCommand is the curl command for that change. */
-const panel = { path: "", props: null, loadedAt: 0, busy: false, message: "", loadFailed: false, notFound: false, ok: true, lastCommand: null };
+/** The state of the panel. message reports the last change, and lastCommand is the curl command for that change. */
+const panel = { path: "", props: null, loadedAt: 0, busy: false, message: "", loadError: "", notFound: false, ok: true, lastCommand: null };
 
-/** @type {(path: string) => Promise<boolean>} Returns false if the request failed, or if the panel has moved to another path. */
+/** @type {(path: string) => Promise<void>} */
 async function loadProps(path) {
-  if (path !== panel.path) Object.assign(panel, { path, props: null, notFound: false, message: "", lastCommand: null });
+  if (path !== panel.path) Object.assign(panel, { path, props: null, notFound: false, message: "", loadError: "", lastCommand: null });
   panel.loadedAt = Date.now();
   const response = await sendRequest("GET", path);
-  if (path !== panel.path) return false;
+  if (path !== panel.path) return;
   const props = parseJSON(response)?.props;
-  panel.notFound = isMissing(response);
-  if (!props) Object.assign(panel, { message: `The properties could not be loaded: ${errorMessage(response)}`, loadFailed: true, ok: false });
-  else Object.assign(panel, { props }, panel.loadFailed && { message: "", loadFailed: false });
+  Object.assign(panel, { props: props ?? panel.props, notFound: isMissing(response), loadError: props ? "" : `The properties could not be loaded: ${errorMessage(response)}` });
   scheduleRender();
-  return !!props;
 }
 
 /** @type {(place: Scope, method: "PUT" | "DELETE", props?: object) => Promise<void>} Sets or resets properties, and then reloads them. */
 async function changeProps({ type, bucket }, method, props) {
   const path = propsPath(type, bucket), request = props && { headers: { "Content-Type": "application/json" }, body: JSON.stringify(props) };
-  panel.busy = true;
-  panel.lastCommand = curlCommand(method, path, request);
+  Object.assign(panel, { busy: true, message: "", lastCommand: curlCommand(method, path, request) });
   scheduleRender();
   const response = await sendRequest(method, path, request);
   panel.busy = false;
-  const ok = response.status === 204, lastCommand = panel.lastCommand;
-  const message = ok ? "The change was saved and sent to all nodes that this node reaches." : describeFailure(response);
-  if (path === panel.path && await loadProps(path) && path === panel.path) Object.assign(panel, { message, ok, lastCommand });
+  const ok = response.status === 204;
+  if (path === panel.path) await loadProps(path);
+  if (path === panel.path) Object.assign(panel, { message: ok ? "The change has been saved." : describeFailure(response), ok });
   scheduleRender();
 }
 
@@ -135,6 +131,7 @@ const indexNames = (props) => escapeInvisible(Object.keys(props.indexes ?? {}).j
 /**
  * Gives a bucket the properties of its type. A DELETE would discard the bucket's indexes and the log of its change feed, even if
  * both were declared again at once. Unless the user wants that, the reset is therefore a PUT of the properties that differ.
+ * A DELETE would also fail if the bucket has keys and its own n_val.
  * @param {Scope} place
  */
 async function resetProps(place) {
@@ -149,19 +146,20 @@ async function resetProps(place) {
   const differs = (/** @type {string} */ name) => JSON.stringify(valueOf(props, name)) !== JSON.stringify(valueOf(defaults, name));
   const names = Object.keys({ ...defaults, max_value_bytes: null }).filter((name) => RESET_PROPERTIES.includes(name) && differs(name));
   const copied = names.filter((name) => !ACCEPT_DEFAULT.includes(name));
-  const removeAll = h("input", { type: "checkbox" });
+  const removeAll = h("input", { type: "checkbox" }), keepsN = differs("n_val");
   const details = [
     ...names.map((name) => changeView(name, valueOf(props, name), valueOf(defaults, name))),
     !names.length && "The standard properties already have their default values.",
-    h("label", { class: "check" }, removeAll, h("span", {}, "Also remove the bucket's own indexes, change feed and custom properties",
+    keepsN && `n_val stays ${props.n_val}, because it can change only while the bucket is empty. To change n_val, use the field “Replicas per key”.`,
+    h("label", { class: "check" }, removeAll, h("span", {}, `Also remove the bucket's own indexes${keepsN ? " and change feed" : ", change feed and custom properties"}`,
       h("small", {}, `Indexes: ${indexNames(props)}. Change feed: ${durationLabel(props.changes) || "off"}.`),
       h("small", {}, "Queries of a removed index fail, and a removed feed loses its log."))),
-    place.type !== "default" && copied.length > 0 && `Without that option, these properties will not follow later changes of the bucket type: ${copied.join(", ")}.`,
+    place.type !== "default" && copied.length > 0 && `${keepsN ? "These" : "Without that option, these"} properties will not follow later changes of the bucket type: ${copied.join(", ")}.`,
   ];
   if (!await confirmAction({ title: "Reset the properties?", place, details, label: "Reset", destructive: true })) return;
-  if (removeAll.checked) return changeProps(place, "DELETE");
+  if (removeAll.checked && !keepsN) return changeProps(place, "DELETE");
   const values = names.map((name) => [name, copied.includes(name) ? defaults[name] : "default"]);
-  await changeProps(place, "PUT", Object.fromEntries(values));
+  await changeProps(place, "PUT", { ...Object.fromEntries(values), ...(removeAll.checked && { indexes: null, changes: "default" }) });
 }
 
 /** @type {(place: Scope, name: string) => HTMLElement} The input or select that edits one property. */
@@ -181,7 +179,9 @@ function propertyControl(place, name) {
     const field = choices === "number" && typeof value === "number" ? { type: "number", min: 0, max: 64 } : { spellcheck: "false", autocomplete: "off" };
     return h("input", { ...field, value, "data-key": name, "aria-label": label, onchange });
   }
-  const options = choices.includes(value) ? choices : [...choices, value];
+  const numbers = Array.from({ length: panel.props.n_val }, (_, i) => i + 1);
+  const offered = choices.includes("quorum") ? [...numbers, ...choices, ...zoneQuorums()] : choices;
+  const options = offered.includes(value) ? offered : [...offered, value];
   return h("select", { "data-key": name, "aria-label": label, onchange: (event) => save(options[event.currentTarget.selectedIndex]) },
     options.map((choice) => h("option", { selected: choice === value }, choiceLabel(choice))));
 }
@@ -203,6 +203,7 @@ export function propsView(type, bucket) {
       row("Secondary indexes", "indexes", indexNames(panel.props)),
       row("Retention of the change feed", "changes", durationLabel(panel.props.changes) || "off")),
     panel.message && h("p", { class: panel.ok ? "done" : "error", role: "status" }, panel.message),
+    !!panel.loadError && h("p", { class: "error" }, panel.loadError),
     panel.props && bucket && h("div", { class: "actions" }, h("button", { type: "button", disabled: panel.busy, onclick: () => resetProps({ type, bucket }) }, "Reset to defaults…")),
     commandBox(panel.lastCommand || curlCommand("GET", path)));
 }

@@ -19,6 +19,8 @@ export const state = {
   events: [],
   /** The node's clock at the last poll, in Unix seconds. */
   now: 0,
+  /** The milliseconds by which the node's clock is at most ahead of the browser's. */
+  clockOffset: 0,
   /** The Date.now() at which polls started to fail, or 0. */
   disconnectedSince: 0,
   rateLimited: false,
@@ -32,6 +34,8 @@ export const state = {
   node: "",
   /** The URL to which the Data tab returns. */
   lastDataLink: "#/data",
+  /** The node that the user has chosen for the requests of the Data view, or "". This needs fault injection. */
+  coordinator: "",
   highlightedMember: null,
   hoveredPartition: null,
   /** The ring marks the partitions that have this many replicas up, unless it is null. */
@@ -85,5 +89,5 @@ export function setState(change) {
   scheduleRender();
 }
 
-/** @type {() => string[]} Returns the quorums that count zones, if the members have zones. */
-export const zoneQuorums = () => state.cluster?.members.some((m) => m.zone) ? ["local_quorum", "each_quorum"] : [];
+/** @type {() => string[]} Returns the quorums that count zones, if every member has a zone. */
+export const zoneQuorums = () => state.cluster?.members.every((m) => m.zone) ? ["local_quorum", "each_quorum"] : [];

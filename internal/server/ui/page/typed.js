@@ -3,7 +3,7 @@
 import { dataLink } from "./api.js";
 import { TYPE_LABELS } from "./datatypes.js";
 import { h } from "./dom.js";
-import { escapeInvisible, formatCount, plural } from "./format.js";
+import { formatCount, formatDate, formatName, plural } from "./format.js";
 import { scheduleRender } from "./state.js";
 
 /**
@@ -31,7 +31,7 @@ const controlID = ({ fields }, name) => json([...fields, name]);
 const splitField = (field) => [field.slice(0, field.lastIndexOf("_")), field.slice(field.lastIndexOf("_") + 1)];
 
 /** @type {(text: string) => string} */
-const shorten = (text) => escapeInvisible(text.slice(0, MAX_SHOWN_CHARACTERS)) + (text.length > MAX_SHOWN_CHARACTERS ? "…" : "");
+const shorten = (text) => formatName(text.slice(0, MAX_SHOWN_CHARACTERS)) + (text.length > MAX_SHOWN_CHARACTERS ? "…" : "");
 
 /** @type {(text: string) => HTMLElement} Shows an element, a register or the name of a field. */
 const userText = (text) => text ? h("bdi", { class: "text mono" }, shorten(text)) : h("i", { class: "soft" }, "empty string");
@@ -72,16 +72,16 @@ function removeButton(scope, noun, name) {
 /**
  * Builds a form that sends an operation.
  * @param {Scope} scope
- * @param {(inputs: HTMLFormControlsCollection, button?: string) => string | false} operationOf Returns false if the inputs are invalid.
+ * @param {(inputs: HTMLFormControlsCollection, button?: string) => string | false | Promise<string | false>} operationOf Returns false if the inputs are invalid.
  * @param {string[]} cleared The inputs to empty when the operation has been applied.
  * @param {...unknown} children
  * @returns {HTMLElement}
  */
 function operationForm(scope, operationOf, cleared, ...children) {
   const { updater } = scope;
-  const onsubmit = (event) => {
+  const onsubmit = async (event) => {
     event.preventDefault();
-    const operation = operationOf(event.currentTarget.elements, event.submitter?.value);
+    const operation = await operationOf(event.currentTarget.elements, event.submitter?.value);
     if (operation) updater.send(requestFor(scope, operation), updateQuestion(scope, operation), clearing(scope, cleared));
   };
   return h("form", { class: "operation", onsubmit }, children);
@@ -180,13 +180,25 @@ const FIRST_OPERATIONS = {
   register: json, counter: (text) => String(BigInt(text)), flag: () => json("enable"), set: (text) => json({ add_all: text ? [text] : [] }), map: () => json({ update: {} }),
 };
 
+/**
+ * Reads the map again, and reports if the field exists, because the operation that creates a field would change an existing one.
+ * @type {(scope: Scope, field: string) => Promise<boolean>}
+ */
+async function isNewField({ updater: { object }, fields }, field) {
+  const view = location.hash, isRead = await object.load(), [name, kind] = splitField(field);
+  const exists = [...fields, field].reduce((map, inner) => map?.[inner], object.read.typed?.value) !== undefined;
+  const reason = !isRead ? "the map could not be read" : exists && `the ${kind} “${shorten(name)}” already exists`;
+  object.outcome = reason ? { ok: false, text: `Nothing was changed, because ${reason}.` } : null;
+  return !reason && view === location.hash;
+}
+
 /** @type {(scope: Scope) => HTMLElement} */
 function addFieldForm(scope) {
   const [kind, setKind] = control(scope, "kind", FIELD_KINDS[0]), label = { register: "Text", counter: "Amount (0)", set: "First element" }[kind];
-  function operationOf({ field, kind: { value: chosen }, first }) {
-    const text = first?.value ?? "";
+  async function operationOf({ field, kind: { value: chosen }, first }) {
+    const text = first?.value ?? "", name = `${field.value}_${chosen}`;
     // Just after the kind has changed, the input can still hold a text that is no amount.
-    return (chosen !== "counter" || /^(-?\d+)?$/.test(text)) && `{"update":{${json(`${field.value}_${chosen}`)}:${FIRST_OPERATIONS[chosen](text)}}}`;
+    return (chosen !== "counter" || /^(-?\d+)?$/.test(text)) && await isNewField(scope, name) && `{"update":{${json(name)}:${FIRST_OPERATIONS[chosen](text)}}}`;
   }
   return operationForm(scope, operationOf, ["field", "first"],
     textInput(scope, "field", "New field", { required: true }),
@@ -212,8 +224,8 @@ export function typedPanel({ dataType: { name, legacy }, read: { typed: { value,
   const label = `${legacy ? "Riak 1.4 " : ""}${TYPE_LABELS[name]}`, exists = value != null;
   return h("section", { class: "typed" },
     h("div", { class: "bar" }, h("h2", {}, exists ? label[0].toUpperCase() + label.slice(1) : `Create a ${label}`, exists && h("small", {}, sizeOf(name, value))),
-      !!expires && h("small", { title: expires }, `Expires ${new Date(expires).toLocaleString("en-GB")}`)),
-    h("fieldset", { class: "item", disabled: updater.isBlocked || !updater.hasValidTTL, "aria-busy": String(updater.busy) },
+      !!expires && h("small", { title: expires }, `Expires ${formatDate(expires)}`)),
+    h("fieldset", { class: "item", disabled: updater.isBlocked || updater.forecast.isError, "aria-busy": String(updater.busy) },
       VIEWS[name]({ updater, fields: [], budget: { rows: MAX_EXPANDED_ROWS } }, value)),
     legacy && h("p", { class: "soft" }, "Create new counters in the bucket type ", h("a", { href: dataLink("counters") }, "counters"), ", where a PUT cannot replace them."),
     updater.outcomeView());

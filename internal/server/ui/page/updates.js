@@ -3,7 +3,8 @@
 import { curlCommand, describeFailure, describeReceipt, isMissing, sendRequest } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { commandBox, h } from "./dom.js";
-import { DELETE_QUESTION, TTL_ADVICE, TTL_SYNTAX, checkbox, describeExpiryChange, quorumFields, withQuorums } from "./editor.js";
+import { DELETE_QUESTION, checkbox, quorumFields, withQuorums } from "./editor.js";
+import { forecastUpdate, forecastView } from "./expiry.js";
 import { scheduleRender } from "./state.js";
 
 /**
@@ -42,22 +43,28 @@ export class Updater {
     return !this.busy && unfinished.has(this.object.path);
   }
 
-  /** @returns {boolean} */
-  get hasValidTTL() {
-    return !this.ttl || TTL_SYNTAX.test(this.ttl);
+  /** @returns {boolean} Whether an update without a TTL can either keep or clear the expiry time. A bucket's TTL would replace it. */
+  get canKeepExpiry() {
+    return !this.ttl && !this.object.bucketTTL && !!this.object.read.typed?.expires;
+  }
+
+  /** @returns {import("./expiry.js").Forecast} */
+  get forecast() {
+    const { read, bucketTTL } = this.object;
+    return forecastUpdate({ ttl: this.ttl, current: read.typed?.expires, keep: this.keepExpiry, bucketTTL });
   }
 
   /**
-   * Builds an update. It repeats the expiry time, because an update replaces the expiry time of the whole value.
+   * Builds an update. It never repeats the expiry time of the read, because another client may have extended that time.
    * @param {string} operation JSON text, in which an amount keeps all of its digits.
    * @param {boolean} [removes] Whether the operation needs the context of the displayed read.
    * @returns {Request}
    */
   updateRequest(operation, removes) {
-    const { path, legacy } = this.object.dataType, { context, expires: current } = this.object.read.typed;
-    const expires = this.ttl ? `+${this.ttl}` : this.keepExpiry && current;
+    const { path, legacy } = this.object.dataType, { context } = this.object.read.typed;
+    const ttl = this.canKeepExpiry && !this.keepExpiry ? "never" : this.ttl;
     return {
-      method: "POST", url: withQuorums(path), headers: { "Content-Type": legacy ? "text/plain" : "application/json", ...(expires && { "X-Cartwheel-Expires": expires }) },
+      method: "POST", url: withQuorums(path, ttl), headers: { "Content-Type": legacy ? "text/plain" : "application/json" },
       body: removes && context ? `${operation.slice(0, -1)},"context":${JSON.stringify(context)}}` : operation,
     };
   }
@@ -76,7 +83,7 @@ export class Updater {
    */
   async send(request, question, onApplied) {
     if (this.busy || this.isBlocked) return;
-    const expiry = request.method === "POST" && describeExpiryChange(this.ttl, !this.keepExpiry && !!this.object.read.typed.expires);
+    const expiry = request.method === "POST" && this.forecast.text;
     const update = { request, id: newRequestID(), attempts: 0, onApplied }, command = curlCommand(request.method, request.url, nextAttempt(update));
     if (!await confirmAction({ ...question, details: [...question.details, expiry], place: this.object.place, command })) return;
     unfinished.set(this.object.path, update);
@@ -130,9 +137,8 @@ export class Updater {
         h("div", { class: "options" },
           h("label", {}, "Time to live (TTL)", h("input", { name: "ttl", value: this.ttl, placeholder: "90s, 30m or 7d", spellcheck: "false", autocomplete: "off", oninput })),
           quorumFields(explanation?.n || receipt?.n || 3)),
-        !this.hasValidTTL && h("p", { class: "error" }, TTL_ADVICE),
-        !this.ttl && !!typed.expires && checkbox(this.keepExpiry, (checked) => { this.keepExpiry = checked; }, "Keep the current expiry time",
-          this.keepExpiry ? "Updates do not extend the life of the value." : "After the next update, the value expires only if the bucket has a TTL."),
+        forecastView(this.forecast),
+        this.canKeepExpiry && checkbox(this.keepExpiry, (checked) => { this.keepExpiry = checked; }, "Keep the current expiry time"),
         typed.value != null && this.deleteButton()),
       commandBox(curlCommand(method, url, request)));
   }

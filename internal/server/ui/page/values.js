@@ -1,14 +1,16 @@
 // Displays stored values: as text, formatted JSON, an image or a hex dump. A value is never interpreted as HTML.
 
+import { urlVia } from "./api.js";
 import { session } from "./auth.js";
+import { decodeHeader, decodeText } from "./content.js";
 import { h, memo } from "./dom.js";
-import { formatBytes } from "./format.js";
+import { formatBytes, formatDate } from "./format.js";
 import { coordinatorOf } from "./replicas.js";
 import { colourClass } from "./state.js";
 
 /**
- * @typedef {{tag: string, type: string, time: number, expires: ?string, meta: [string, string][], data: Uint8Array, encoding?: ?string}} Value
- *   A value from a read. Only a sibling can have an encoding, because the browser decompresses a single value.
+ * @typedef {{tag: string, type: string, time: number, expires: ?string, meta: [string, string][], data: Uint8Array, encoding?: ?string, stored?: Uint8Array}} Value
+ *   A value from a read. If the browser has decoded its encoding, data is the result, and stored has the original bytes.
  * @typedef {{text: string, truncated?: boolean, binary?: boolean}} Rendering
  */
 
@@ -17,19 +19,11 @@ const MAX_SHOWN_CHARACTERS = 16 << 10;
 const MAX_DUMPED_BYTES = 1024;
 const MAX_INDENTED_DEPTH = 32;
 
-/**
- * @param {Uint8Array} data
- * @param {boolean} [truncated] Whether the data may end in the middle of a character.
- * @returns {?string} The text, or null if the data is binary.
- */
-export function decodeText(data, truncated = false) {
-  try {
-    const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(data, { stream: truncated });
-    return text.includes("\0") ? null : text;
-  } catch {
-    return null;
-  }
-}
+/** @type {(value: Value) => boolean} Whether the data of the value is still compressed. */
+const isEncoded = (value) => !!value.encoding && !value.stored;
+
+/** @type {(value: Value) => ?string} Returns null for a binary value. */
+export const textOf = (value) => isEncoded(value) ? null : decodeText(value.data, value.type);
 
 /** @type {(data: Uint8Array) => string} */
 export const hexBytes = (data) => Array.from(data, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
@@ -64,7 +58,7 @@ function indentJSON(text) {
 
 /** @type {(value: Value) => Rendering} */
 function renderValue(value) {
-  const text = decodeText(value.data);
+  const text = textOf(value);
   if (text == null) return { text: hexDump(value.data.subarray(0, MAX_DUMPED_BYTES)), truncated: value.data.length > MAX_DUMPED_BYTES, binary: true };
   if (text.length > MAX_SHOWN_CHARACTERS) return { text: text.slice(0, MAX_SHOWN_CHARACTERS), truncated: true };
   if (value.type.includes("json")) try { return { text: indentJSON(text) }; } catch { /* invalid JSON is shown unchanged */ }
@@ -93,7 +87,14 @@ export function renderingOf(value) {
  */
 const imageURL = (value, path) => session.token
   ? `data:${value.type.split(/[;,]/)[0]};base64,${btoa(Array.from(value.data, (byte) => String.fromCharCode(byte)).join(""))}`
-  : `${path}?vtag=${encodeURIComponent(value.tag)}`;
+  : `${urlVia(path)}?vtag=${encodeURIComponent(value.tag)}`;
+
+/** @type {(value: Value, path: string) => void} Saves a value as a file. Its own content type could make a browser run it. */
+function download({ data }, path) {
+  const href = URL.createObjectURL(new Blob([data], { type: "application/octet-stream" }));
+  h("a", { href, download: decodeURIComponent(path.split("/").at(-1)) }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60000);
+}
 
 /**
  * Shows the values of a key side by side. A card is redrawn only when it changes, because a key can have a hundred siblings.
@@ -120,13 +121,15 @@ export function valueCards(values, versions, path, choose) {
 function valueCard(value, siblings, { letter, coordinator, path, choose }) {
   const { text, truncated } = renderingOf(value), label = letter ? `value ${letter}` : "this value";
   const differs = (line) => siblings.some((sibling) => !renderingOf(sibling).lines.has(normalise(line)));
-  const written = `Written${value.time ? ` ${new Date(value.time).toLocaleString("en-GB")}` : ""}${coordinator ? `, coordinated by ${coordinator}` : ""}`;
+  const written = `Written${value.time ? ` ${formatDate(value.time)}` : ""}${coordinator ? `, coordinated by ${coordinator}` : ""}`;
   return h("article", { class: `value ${coordinator ? colourClass(coordinator) : ""}` },
-    h("header", {}, letter && h("b", { class: "letter" }, letter), h("span", {}, `${value.type}, ${formatBytes(value.data.length)}`, h("br"), h("small", {}, written))),
+    h("header", {}, letter && h("b", { class: "letter" }, letter), h("span", {}, `${decodeHeader(value.type)}, ${formatBytes(value.data.length)}${value.stored ? ` (stored as ${value.encoding})` : ""}`, h("br"), h("small", {}, written))),
     value.type.startsWith("image/") && h("img", { src: imageURL(value, path), alt: `The image in ${label}` }),
     h("pre", { tabindex: 0, dir: "auto", "aria-label": `The contents of ${label}` }, text.split("\n").map((line, i) => [i ? "\n" : "", differs(line) ? h("mark", {}, line) : line])),
+    isEncoded(value) && h("small", {}, `The value is labelled ${value.encoding}${siblings.length ? "" : ", but the browser cannot decode it"}. These are its stored bytes.`),
     truncated && h("small", {}, "Only the start of the value is shown."),
-    !!value.expires && h("dl", {}, h("dt", {}, "Expires"), h("dd", { title: value.expires }, new Date(value.expires).toLocaleString("en-GB"))),
-    value.meta.length > 0 && h("dl", {}, value.meta.map(([name, content]) => [h("dt", {}, name.replace(/^x-cartwheel-(meta|index)-/, "")), h("dd", {}, content)])),
-    siblings.length > 0 && h("button", { type: "button", onclick: () => choose(value, label) }, `Use ${label}`));
+    !!value.expires && h("dl", {}, h("dt", {}, "Expires"), h("dd", { title: value.expires }, formatDate(value.expires))),
+    value.meta.length > 0 && h("dl", {}, value.meta.map(([name, content]) => [h("dt", {}, name.replace(/^x-cartwheel-(meta|index)-/, "")), h("dd", {}, decodeHeader(content))])),
+    h("div", { class: "actions" }, siblings.length > 0 && h("button", { type: "button", onclick: () => choose(value, label) }, `Use ${label}`),
+      h("button", { type: "button", "aria-label": `Download ${label}`, onclick: () => download(value, path) }, "Download")));
 }

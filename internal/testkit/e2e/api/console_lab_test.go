@@ -5,6 +5,9 @@ package api
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -131,4 +134,89 @@ func TestLabShowsAnOwnerThatIsDown(t *testing.T) {
 	p.WaitUntil("the owner to be struck through", `document.querySelector(".key .node-circle.unavailable")`, e2e.ShortTimeout)
 	p.checkAccessibility()
 	p.Screenshot("lab-down")
+}
+
+// TestConsoleWritesOnBothSidesOfASplit partitions five nodes into two and three with one click.
+func TestConsoleWritesOnBothSidesOfASplit(t *testing.T) {
+	t.Parallel()
+	p, d := openChaosConsole(t)
+	key := keyOwnedBy(t, d, "n1", "n4")
+	p.click("Lab")
+	p.click("Split off n1 and n2")
+	p.WaitUntil("six cut links", `document.querySelectorAll(".wire.cut").length === 6`, e2e.ShortTimeout)
+	p.checkAppearance("split")
+
+	browser.Eval[string](p.Browser, fmt.Sprintf(`location.hash = "#/data/b/%s"`, key))
+	p.setField(".slider input", "1") // One side has only one of the owners.
+	for i, node := range []string{"n1", "n4"} {
+		p.setField("[name=coordinator]", node)
+		p.awaitTextIn("header", "Connected to "+node)
+		p.click("Read with R = 1")
+		p.WaitUntil("a read of the missing key", `document.querySelector("textarea") && !document.querySelector(".value")`, e2e.ShortTimeout)
+		p.setField("textarea", []string{"tea", "coffee"}[i])
+		p.click("Write")
+		p.confirm()
+		p.awaitTextIn(".editor .done", "Acknowledged")
+	}
+	p.checkAppearance("coordinator")
+
+	p.click("Lab")
+	p.click("Heal all")
+	p.click("Data")
+	p.WaitUntil("both siblings", `document.querySelectorAll(".value").length === 2 || document.querySelector(".notice button").click()`, e2e.ShortTimeout)
+}
+
+// keyOwnedBy returns a key of the bucket b whose owners include both nodes.
+func keyOwnedBy(t *testing.T, d *e2e.Dev, a, b string) string {
+	t.Helper()
+	for i := range 1000 {
+		var explanation struct {
+			N          int
+			Preference []string
+		}
+		key := fmt.Sprint("k", i)
+		body, err := lab.Get("http://" + d.HTTPAddr(0) + "/cluster/explain?bucket=b&key=" + key)
+		if err == nil {
+			err = json.Unmarshal(body, &explanation)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if owners := explanation.Preference[:explanation.N]; slices.Contains(owners, a) && slices.Contains(owners, b) {
+			return key
+		}
+	}
+
+	t.Fatalf("%s and %s own no key together", a, b)
+	return ""
+}
+
+// During a network partition, the read of the seventh step sees only one of the concurrent writes.
+func TestLabCompletesTheConflictAfterAPartition(t *testing.T) {
+	t.Parallel()
+	p, _ := openChaosConsole(t)
+	p.click("Lab")
+	for i := range 6 {
+		p.WaitUntil("the step "+labSteps[i], `!document.querySelector(".tutorial button.main:enabled").click()`, e2e.ShortTimeout)
+		p.WaitUntil("its result", fmt.Sprintf(`document.querySelectorAll(".tutorial li.past").length > %d`, i), e2e.ShortTimeout)
+	}
+
+	// The two writers are on different sides, and the first has two other nodes on its side.
+	writers := regexp.MustCompile(`through (n\d)`).FindAllStringSubmatch(browser.Eval[string](p.Browser, `document.querySelector("li.present").textContent`), 2)
+	others := slices.DeleteFunc([]string{"n1", "n2", "n3", "n4", "n5"}, func(node string) bool { return node == writers[0][1] || node == writers[1][1] })
+	for _, from := range []string{writers[0][1], others[0], others[1]} {
+		for _, to := range []string{writers[1][1], others[2]} {
+			body := fmt.Sprintf(`{"from": %q, "to": %q}`, from, to)
+			p.mustSend(http.MethodPost, strings.TrimPrefix(p.baseURL, "http://"), "/chaos/cut", body, "Content-Type", "application/json")
+		}
+	}
+	p.WaitUntil("six cut links", `document.querySelectorAll(".wire.cut").length === 6`, e2e.ShortTimeout)
+	p.click("Write both")
+	p.awaitTextIn(".tutorial li.present .error", "")
+	p.Screenshot("lab-partitioned")
+
+	p.click("Heal all")
+	p.awaitTextIn(".tutorial li.present", "Resolve the siblings")
+	p.WaitUntil("no error", `!document.querySelector(".tutorial .error")`, e2e.ShortTimeout)
 }
