@@ -90,3 +90,24 @@ func TestUnconfirmedPropertiesAreNotReportedAsFailed(t *testing.T) {
 	press(t, b, "Change")
 	expectText(b, ".props .error", "The change has been saved, but is not confirmed: n3 is down")
 }
+
+// The test holds back the frames, so that the input arrives after a read and before the form is drawn again.
+func TestInputJustAfterAReadIsKept(t *testing.T) {
+	s := httptest.NewServer(&fakeNode{values: map[string]*storedValue{"/v1/buckets/b/keys/k": {body: "old"}}})
+	defer s.Close()
+
+	b := browser.Open(t)
+	b.Navigate(s.URL+"/ui/#/data/b/k", "textarea")
+	browser.Eval[bool](b, `(() => {
+	  const request = requestAnimationFrame, frames = [];
+	  window.requestAnimationFrame = (frame) => frames.push(frame);
+	  window.release = () => { window.requestAnimationFrame = request; frames.forEach((frame) => frame()); return true; };
+	  import("./object.js").then((module) => module.reloadObject()).then((isRead) => { window.isRead = isRead; });
+	  return true;
+	})()`)
+	b.WaitUntil("the read", "isRead", waitTimeout)
+
+	enter(b, "textarea", "typed")
+	browser.Eval[bool](b, "release()")
+	expectText(b, ".editor .command", "-d typed")
+}

@@ -85,10 +85,12 @@ export function draftAfterRead({ draft, path, read: { values } }) {
 /**
  * Applies a change by the user to the draft, which is then kept until it is written or discarded.
  * @param {OpenObject} object
+ * @param {Draft} draft The draft that the form shows. A read may have replaced the object's draft since the last frame.
  * @param {Partial<Draft>} [change]
  */
-function editDraft(object, change) {
-  unsaved.set(object.path, Object.assign(object.draft, change, { edits: object.draft.edits + 1 }));
+function editDraft(object, draft, change) {
+  object.draft = Object.assign(draft, change, { edits: draft.edits + 1 });
+  unsaved.set(object.path, draft);
   object.outcome = null;
   scheduleRender();
 }
@@ -103,7 +105,7 @@ export function chooseSibling(object, sibling, label) {
   const previous = object.draft?.previous || (object.draft?.edits ? object.draft : undefined);
   const draft = newDraft({ text: textOf(sibling) ?? "", type: sibling.type, origin: `This is a copy of ${label}. You can edit it before you write it.` }, [sibling], object.read.values);
   object.draft = { ...draft, isChosen: true, previous };
-  if (previous) editDraft(object);
+  if (previous) editDraft(object, object.draft);
   scheduleRender();
 }
 
@@ -274,7 +276,7 @@ function valueField(object) {
   if (file) return h("p", {}, `The new value is the file “${formatName(file.name)}” (${formatBytes(file.size)}).`);
   if (draft.notEditable) return h("p", {}, `This value is ${draft.notEditable} and cannot be edited as text.${draft.source ? " A write keeps its bytes, unless you choose a file." : ""}`);
   const rows = Math.min(12, Math.max(3, draft.text.split("\n", 12).length + 1));
-  const oninput = ({ currentTarget }) => editDraft(object, { text: restoreLineEndings(currentTarget, draft.text, draft.initial.text), hasInput: true });
+  const oninput = ({ currentTarget }) => editDraft(object, draft, { text: restoreLineEndings(currentTarget, draft.text, draft.initial.text), hasInput: true });
   return memo([draft, rows], () => h("textarea", { "data-key": draft.id, rows, dir: "auto", spellcheck: "false", "aria-label": "New value", oninput }, draft.text));
 }
 
@@ -284,7 +286,7 @@ function fileField(object) {
   const guessType = (file) => file ? file.type || "application/octet-stream" : draft.initial.type;
   function onchange({ currentTarget: { files: [file] } }) {
     const needsType = !read.values.length && draft.type === guessType(draft.file);
-    editDraft(object, { file, hasInput: true, ...(needsType && { type: guessType(file) }) });
+    editDraft(object, draft, { file, hasInput: true, ...(needsType && { type: guessType(file) }) });
   }
   return h("label", {}, "Use a file as the value", h("input", { type: "file", "data-key": draft.id, onchange }));
 }
@@ -293,7 +295,7 @@ function fileField(object) {
 function optionFields(object) {
   const { draft } = object, replicas = object.explanation?.n || object.read.receipt?.n || 3;
   const input = (label, name, placeholder) => h("label", {}, label, h("input", {
-    name, "data-key": draft.id, value: draft[name], placeholder, spellcheck: "false", autocomplete: "off", oninput: (event) => editDraft(object, { [name]: event.currentTarget.value }) }));
+    name, "data-key": draft.id, value: draft[name], placeholder, spellcheck: "false", autocomplete: "off", oninput: (event) => editDraft(object, draft, { [name]: event.currentTarget.value }) }));
   return h("div", { class: "options" }, input("Content type", "type"), input("Time to live (TTL)", "ttl", "90s, 30m or 7d"), !isLinearizable(object.read) && quorumFields(replicas));
 }
 
@@ -323,7 +325,7 @@ function actionButtons(object, canWrite) {
     button(values.length > 1 ? "Resolve siblings" : "Write", () => writeDraft(object), "main", !canWrite),
     values.length > 0 && button("Delete…", () => deleteKey(object)),
     !values.length && place.type === "default" && !draft.edits && h("a", { href: dataLink("counters", place.bucket, place.key) }, "Create a counter instead"),
-    draft.previous ? button("Restore my changes", () => { object.draft = draft.previous; editDraft(object); }, "quiet")
+    draft.previous ? button("Restore my changes", () => editDraft(object, draft.previous), "quiet")
       : draft.edits > 0 && button("Discard my changes", () => discardDraft(object), "quiet"),
     isSending ? h("span", { role: "status", class: "soft" }, "Sending…") : outcome && h("span", { role: "status", class: outcome.ok ? "done" : "error" }, outcome.text));
 }
@@ -348,7 +350,7 @@ export function editorPanel(object) {
     draft.type.includes("json") && !draft.notEditable && !draft.file && !isJSON(draft.text) && h("p", { class: "error" }, "The value is not valid JSON."),
     error ? h("p", { class: "error" }, error) : !!note && h("p", { class: "soft" }, note),
     forecastView(forecast),
-    !draft.ttl && currentExpiry(object) && checkbox(draft.keepExpiry, (keepExpiry) => editDraft(object, { keepExpiry }), "Keep the current expiry time"),
+    !draft.ttl && currentExpiry(object) && checkbox(draft.keepExpiry, (keepExpiry) => editDraft(object, draft, { keepExpiry }), "Keep the current expiry time"),
     headers.has("X-Cartwheel-Context") && checkbox(!draft.blind, (checked) => { draft.blind = !checked; }, "Send the context", contextHelp),
     actionButtons(object, isValid),
     isValid && commandBox(command));

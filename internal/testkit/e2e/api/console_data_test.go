@@ -136,7 +136,8 @@ func (p *console) changeProperties(node *e2e.Node) {
 	p.confirm()
 	p.awaitTextIn(".props .error", "400 invalid_properties")
 
-	p.mustPut(node.HTTP, "/buckets/carts/props", `{"props": {"allow_mult": false, "dw": "quorum", "changes": "1h", "indexes": {"total_int": "/total"}}}`,
+	p.mustPut(node.HTTP, "/buckets/carts/props", `{"props": {"allow_mult": false, "dw": "quorum", "changes": "1h",
+	  "indexes": {"items_bin": "/items", "total_int": "/total"}}}`,
 		"Content-Type", "application/json")
 	p.click("Reset to defaults…")
 	p.awaitTextIn("dialog", "ttl changes from “7d” to “0”", "total_int", "1h")
@@ -146,7 +147,7 @@ func (p *console) changeProperties(node *e2e.Node) {
 	awaitProperty("dw_follows_w", true)
 	awaitProperty("ttl", 0.0)
 	awaitProperty("changes", "1h")
-	awaitProperty("indexes", map[string]any{"total_int": "/total"})
+	awaitProperty("indexes", map[string]any{"items_bin": "/items", "total_int": "/total"})
 
 	p.click("Reset to defaults…")
 	p.WaitUntil("the option", `document.querySelector("dialog input").click() || true`, e2e.ShortTimeout)
