@@ -108,20 +108,20 @@ export function valueCards(values, versions, path, choose) {
   return h("div", { class: "values" }, values.map((value) => {
     const version = versions.find(({ vtag }) => value.tag.startsWith(vtag)), letter = version?.letter, coordinator = version && coordinatorOf(version.dot);
     return memo([value, letter, coordinator, coordinator && colourClass(coordinator)], () =>
-      valueCard(value, values.filter((other) => other !== value), { letter, coordinator, path, choose }));
+      valueCard(value, values.filter((other) => other !== value), { letter, coordinator, time: value.time || version?.time, path, choose }));
   }));
 }
 
 /**
  * @param {Value} value
  * @param {Value[]} siblings The other values. Lines that one of them lacks are highlighted.
- * @param {{letter?: string, coordinator?: ?string, path: string, choose: (value: Value, label: string) => void}} context
+ * @param {{letter?: string, coordinator?: ?string, time?: number | string, path: string, choose: (value: Value, label: string) => void}} context
  * @returns {HTMLElement}
  */
-function valueCard(value, siblings, { letter, coordinator, path, choose }) {
+function valueCard(value, siblings, { letter, coordinator, time, path, choose }) {
   const { text, truncated } = renderingOf(value), label = letter ? `value ${letter}` : "this value";
   const differs = (line) => siblings.some((sibling) => !renderingOf(sibling).lines.has(normalise(line)));
-  const written = `Written${value.time ? ` ${formatDate(value.time)}` : ""}${coordinator ? `, coordinated by ${coordinator}` : ""}`;
+  const written = `Written${time ? ` ${formatDate(time)}` : ""}${coordinator ? `, coordinated by ${coordinator}` : ""}`;
   return h("article", { class: `value ${coordinator ? colourClass(coordinator) : ""}` },
     h("header", {}, letter && h("b", { class: "letter" }, letter), h("span", {}, `${decodeHeader(value.type)}, ${formatBytes(value.data.length)}${value.stored ? ` (stored as ${value.encoding})` : ""}`, h("br"), h("small", {}, written))),
     value.type.startsWith("image/") && h("img", { src: imageURL(value, path), alt: `The image in ${label}` }),

@@ -241,6 +241,7 @@ func (p editSession) appendToMixedLines() {
 	p.appendText("x")
 	p.write()
 	p.expectStored(path, text+"x")
+	p.WaitUntil("the time of the write", `/Written \d/.test(document.querySelector(".value header").textContent)`, e2e.ShortTimeout)
 }
 
 func (p editSession) editLatin1() {
