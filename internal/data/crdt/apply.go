@@ -26,14 +26,17 @@ type Replica struct {
 }
 
 // ShouldReadFirst reports whether the replica with the object o should catch up with the other replicas before it
-// applies the update. Apart from [Update.RequiresRead], there are three reasons:
+// applies the update. Apart from [Update.RequiresRead], there are four reasons:
 //
 //   - The context is ahead of the replica. The removal would be deferred, and a deleted key would remain in lists.
 //   - A sibling has expired. Another replica may have extended the life of the value, which the update would reset.
 //   - The update merges a sketch of low precision. Another replica may have a sketch that the merge would degrade.
+//   - The update keeps an expiry time. The replica may have missed a delete, and the new value would then expire with the old one.
 func (u *Update) ShouldReadFirst(o vclock.Object, now time.Time) bool {
 	_, isCoarse := u.CoarseMerge()
-	return isCoarse || u.RequiresRead() || len(u.removals) > 0 && !o.Clock.Descends(u.Context) || hasExpiredSibling(o, now)
+	isContextAhead := len(u.removals) > 0 && !o.Clock.Descends(u.Context)
+	keepsExpiry := u.Expiry == 0 && !u.IsDelete() && slices.ContainsFunc(o.Siblings, willExpire)
+	return isCoarse || u.RequiresRead() || isContextAhead || hasExpiredSibling(o, now) || keepsExpiry
 }
 
 // Apply returns the record after the update, which has a single sibling. If the request has been applied before, Apply

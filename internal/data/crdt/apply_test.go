@@ -78,18 +78,21 @@ func TestShouldReadFirst(t *testing.T) {
 	a, b, _ := newReplicas(t, Set)
 	a.apply(`{"add":"a"}`, withExpiry(time.Hour))
 	b.apply(`{"add":"b"}`)
+	ttl := withExpiry(2 * time.Hour)
 	for name, c := range map[string]struct {
 		u              *Update
 		after          time.Duration
 		want, required bool
 	}{
-		"an add":                     {u: newUpdate(t, Set, `{"add":"x"}`)},
-		"an add with a context":      {u: newUpdate(t, Set, `{"add":"x"}`, withContext(b.clock()))},
-		"a known context":            {u: newUpdate(t, Set, `{"remove":"x"}`, withContext(a.clock()))},
-		"a context that is ahead":    {u: newUpdate(t, Set, `{"remove":"x"}`, withContext(b.clock())), want: true},
-		"a remove without a context": {u: newUpdate(t, Set, `{"remove":"x"}`), want: true, required: true},
-		"a delete without a context": {u: newUpdate(t, Set, deleteKey), want: true, required: true},
-		"an expired sibling":         {u: newUpdate(t, Set, `{"add":"x"}`), after: time.Hour, want: true},
+		"an add":                       {u: newUpdate(t, Set, `{"add":"x"}`, ttl)},
+		"an add with a context":        {u: newUpdate(t, Set, `{"add":"x"}`, ttl, withContext(b.clock()))},
+		"a known context":              {u: newUpdate(t, Set, `{"remove":"x"}`, ttl, withContext(a.clock()))},
+		"a context that is ahead":      {u: newUpdate(t, Set, `{"remove":"x"}`, ttl, withContext(b.clock())), want: true},
+		"a remove without a context":   {u: newUpdate(t, Set, `{"remove":"x"}`, ttl), want: true, required: true},
+		"a delete without a context":   {u: newUpdate(t, Set, deleteKey), want: true, required: true},
+		"a delete with a context":      {u: newUpdate(t, Set, deleteKey, withContext(a.clock()))},
+		"an expired sibling":           {u: newUpdate(t, Set, `{"add":"x"}`, ttl), after: time.Hour, want: true},
+		"an add that keeps the expiry": {u: newUpdate(t, Set, `{"add":"x"}`), want: true},
 	} {
 		if got := c.u.ShouldReadFirst(a.record.Object, startTime.Add(c.after)); got != c.want || c.u.RequiresRead() != c.required {
 			t.Errorf("%s: ShouldReadFirst is %t, and RequiresRead is %t", name, got, c.u.RequiresRead())

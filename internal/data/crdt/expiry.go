@@ -44,6 +44,7 @@ func sharesExpiry(t Type, o vclock.Object, expiry int64, now time.Time) bool {
 }
 
 func lacksExpiry(s vclock.Sibling) bool { return !s.Deleted && s.Expiry == 0 }
+func willExpire(s vclock.Sibling) bool  { return !s.Deleted && s.Expiry != 0 && s.Expiry != Never }
 
 // mayHaveDeleted reports whether the state may include a delete that the other clock does not cover.
 // The state is then a new value, to which the expiry time of the old value does not apply.

@@ -257,3 +257,43 @@ func TestShareSurvivesIfTwoStatesCoverEachOthersVersion(t *testing.T) {
 	b.merge(c)
 	b.wantValue(`1113`)
 }
+
+func TestOperationOnAValueThatDoesNotExpireNeedsNoRead(t *testing.T) {
+	plain, cleared, _ := newReplicas(t, Counter)
+	plain.apply(`1`)
+	cleared.apply(`1`, withoutExpiry)
+
+	for _, r := range []*testReplica{plain, cleared} {
+		if newUpdate(t, Counter, `1`).ShouldReadFirst(r.record.Object, r.now) {
+			t.Errorf("an increment of %+v reads first", r.record.Object)
+		}
+	}
+}
+
+// Each replica settles the same two siblings under a dot of its own.
+func TestSettledReplicasConvergeWithoutFurtherDots(t *testing.T) {
+	a, b, c := newReplicas(t, Counter)
+	a.apply(`1`, withExpiry(time.Minute))
+	b.apply(`10`)
+	read := a.clock().Join(b.clock())
+
+	c.merge(a)
+	c.merge(b)
+	a.merge(b)
+	settled := a.clock().Join(c.clock())
+	for _, pair := range [][2]*testReplica{{a, c}, {b, a}, {c, b}, {a, c}} {
+		pair[0].merge(pair[1])
+		pair[0].wantValue(`11`)
+		pair[0].wantExpiry(time.Minute)
+		if !pair[0].record.Object.Equal(a.record.Object) || !pair[0].clock().Equal(settled) {
+			t.Errorf("the clock is %v, want %v", pair[0].clock(), settled)
+		}
+	}
+
+	// A context from before the settling still removes exactly what it covers.
+	a.apply(`100`)
+	b.apply(deleteKey, withContext(read))
+	a.apply(deleteKey, withContext(read))
+	b.merge(a)
+	b.wantValue(`100`)
+}

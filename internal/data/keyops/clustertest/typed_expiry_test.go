@@ -83,3 +83,38 @@ func TestReplicaThatHasMissedTheExpiryDoesNotClearIt(t *testing.T) {
 		})
 	}
 }
+
+// The first owner still has the old value when it applies an operation that follows the acknowledged change.
+func TestOwnerThatHasMissedAChangeDoesNotKeepTheOldExpiry(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change call
+		want   string
+	}{
+		"a delete":      {call{"DELETE", objectPath(counterKey), ""}, "10"},
+		"a shorter ttl": {call{"POST", counterKey + "?ttl=30m", "0"}, "11"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+				nodes := startInOrder(env, 3, `{}`)
+				c := &stagedCluster{Env: env, nodes: nodes, owners: nodes, other: nodes[2]}
+				call{"POST", counterKey + "?ttl=1h&w=3", "1"}.wantSuccess(nodes[0])
+				time.Sleep(time.Minute)
+
+				nodetest.PauseRepair(nodes, true)
+				c.CutApart(nodes[:1], nodes[1:])
+				tc.change.wantSuccess(nodes[1])
+				read, err := nodes[1].Request("GET", "/v1"+counterKey, "")
+				nodetest.Must(t, err)
+
+				time.Sleep(20 * time.Second) // Broken connections discard the data that the cut has held back.
+				c.Net.HealAll()
+				c.AwaitUp(nodes...)
+				time.Sleep(time.Minute) // A node that has just been cut off reads before every write.
+				call{"POST", counterKey, "10"}.wantSuccess(nodes[0])
+
+				c.wantValues(c.other, counterKey+"?r=all&pr=all", tc.want)
+				c.wantExpiry(counterKey, read.Header.Get("X-Cartwheel-Expires"))
+			})
+		})
+	}
+}
