@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/data/index/terms"
+	"cartwheel/vclock"
 )
 
 func changeIndexes(table *Table, value string) error {
@@ -191,4 +192,96 @@ func TestDeclarationKeepsAValueWithoutEffect(t *testing.T) {
 	mustChangeIndexes(t, table, `null`)
 	mustChangeIndexes(t, table, `{"a_bin":"/a"}`)
 	wantIndexes(t, table, `{"a_bin":"/a"}`)
+}
+
+func TestBucketCannotRemoveAnInheritedIndex(t *testing.T) {
+	table, _ := newTable(t, "n1")
+	applyType(t, table, "t", `{"props":{"indexes":{"a_bin":"/a"}}}`)
+
+	c, err := ParseChange("t", "b", []byte(`{"props":{"indexes":{"a_bin":null}}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := table.Apply(c); err == nil || !strings.Contains(err.Error(), "inherits") {
+		t.Errorf("the removal returned %v", err)
+	}
+}
+
+// The reset comes after the declaration, but before the summary, whose time is one tick later.
+func TestSummaryDoesNotOutlastAReset(t *testing.T) {
+	table, _ := newTable(t, "n1")
+	mustChangeIndexes(t, table, `{"a_bin":"/a"}`)
+
+	k := newKey("", "b")
+	declared := table.Set().entry(k).props[indexPrefix+"a_bin"]
+	merge(t, table, encodeDocument([][]byte{encodeBucket(k, state{reset: stamp{declared.time, "n2"}})}))
+	wantIndexes(t, table, ``)
+}
+
+// A release that knows no indexes replaces only the visible property, which turns the indexes off.
+func TestValueWithoutEffectEndsTheDeclarations(t *testing.T) {
+	table, _ := newTable(t, "n1")
+	mustChangeIndexes(t, table, `{"a_bin":"/a"}`)
+
+	k := newKey("", "b")
+	visible := register{stamp{table.Set().entry(k).latestTime() + 1, "old"}, json.RawMessage(`{"b_bin":"/b"}`)}
+	merge(t, table, encodeDocument([][]byte{encodeBucket(k, state{props: map[string]register{indexesName: visible}})}))
+	if got := Indexes.Get(table.Set().Bucket("", "b")); got != "" {
+		t.Errorf("the indexes are %s", got)
+	}
+}
+
+// The nodes declare, remove, replace and reset at random times, and some of them run the PreviousRelease, which computes no summary.
+func TestIndexesConvergeWithResetsAndThePreviousRelease(t *testing.T) {
+	k := newKey("", "b")
+	for seed := range uint64(300) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		var states [4]state
+		receive := func(i int, delta state) bool {
+			merged, isChanged := states[i].merge(delta)
+			if isCurrentRelease := i > 0; isChanged && isCurrentRelease {
+				merged = merged.withIndexSummary()
+			}
+			states[i] = merged
+			return isChanged
+		}
+
+		for range 12 {
+			i := rng.IntN(len(states))
+			at := stamp{states[i].latestTime() + 1 + vclock.Time(rng.IntN(3)), fmt.Sprint("n", i)}
+			values := []string{`{"a_bin":"/a"}`, `{"b_bin":"/b"}`, `{"a_bin":"/c","b_bin":null}`, `{"a_bin":null}`, `null`}
+			c, err := ParseChange("", "b", []byte(`{"props":{"indexes":`+values[rng.IntN(len(values))]+`}}`))
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			switch action := rng.IntN(8); {
+			case action == 0:
+				receive(i, state{reset: at})
+			case action < 4:
+				receive(i, states[rng.IntN(len(states))])
+			case i == 0:
+				receive(i, c.toState(at))
+			default:
+				receive(i, c.withIndexRegisters(states[i], at))
+			}
+		}
+
+		for round, isChanged := 0, true; isChanged; round++ {
+			if round == 5 {
+				t.Fatalf("seed %d: the states keep changing", seed)
+			}
+			isChanged = false
+			for pair := range len(states) * len(states) {
+				isChanged = receive(pair/len(states), states[pair%len(states)]) || isChanged
+			}
+		}
+		for _, s := range states {
+			isEqual := string(encodeBucket(k, s)) == string(encodeBucket(k, states[0]))
+			isSummarized := !s.hasIndexRegisters() || string(s.props[indexesInForce].value) == string(summarizeIndexes(s.indexRegisters()))
+			if !isEqual || !isSummarized {
+				t.Fatalf("seed %d: one node has %s, and the first has %s", seed, encodeBucket(k, s), encodeBucket(k, states[0]))
+			}
+		}
+	}
 }
