@@ -211,3 +211,13 @@ func (g *Gossip) Serve(kind cluster.Kind, payload []byte) ([]byte, error) {
 	}
 	return nil, fmt.Errorf("gossip: %w %d", cluster.ErrUnknownKind, kind)
 }
+
+// LagsBehind reports whether another member is alive, but has not announced the digest that this node has for a document.
+func (g *Gossip) LagsBehind(uuid, document string) bool {
+	isAlive := slices.ContainsFunc(g.Peers(), func(p Peer) bool { return p.UUID == uuid && p.Alive && !g.isSelf(p) })
+	ours := hexDigest(g.cfg.Documents[document])
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return isAlive && g.mu.states[uuid].meta.Digests[document] != ours
+}

@@ -41,6 +41,9 @@ var ErrFull = errors.New("the cluster's limit for bucket properties is reached")
 // ErrUnconfirmed means that a change is saved and will reach all members, but that some members may still use the old properties.
 var ErrUnconfirmed = errors.New("the change is saved, but is not in force everywhere")
 
+// ErrNeedsAllMembers means that a change was not saved, because a member did not respond.
+var ErrNeedsAllMembers = errors.New("the properties were not changed")
+
 // InvalidError lists the properties whose values were rejected.
 type InvalidError struct {
 	Messages map[string]string // error code by property name, such as not_boolean

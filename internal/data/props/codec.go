@@ -146,3 +146,6 @@ func decodeBucket(raw []byte) (k bucketKey, s state, err error) {
 
 // isValid reports whether s names a node and has a time from 1 to maxTime.
 func (s stamp) isValid() bool { return s.time > 0 && s.time <= maxTime && s.node != "" }
+
+// EmptyDelta returns a delta that changes nothing.
+func EmptyDelta() []byte { return encodeDocument(nil) }

@@ -52,3 +52,36 @@ func TestLegacyIndexesAndChangesStayWithoutEffect(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatOfAValueWithoutEffectIsRefused(t *testing.T) {
+	for name, value := range map[string]string{ttlName: `60`, changesName: `"1h"`, indexesName: `{"a_bin":"/a"}`, maxValueName: `2000000`} {
+		for _, holder := range []bucketKey{typeKey("t"), newKey("t", "b")} {
+			table, _ := newTable(t, "n1")
+			applyType(t, table, "t", `{"props":{}}`)
+			legacy := state{props: map[string]register{name: {stamp{1, "old"}, json.RawMessage(value)}}}
+			merge(t, table, encodeDocument([][]byte{encodeBucket(holder, legacy)}))
+
+			check := func(properties string, isRefused bool) {
+				t.Helper()
+				c, err := ParseChange("t", "b", []byte(`{"props":`+properties+`}`))
+				if err != nil {
+					t.Fatal(err)
+				}
+				if err := c.CheckIgnoredValues(table.Set()); (err != nil) != isRefused {
+					t.Errorf("%v has %s, and setting %s returns %v", holder, name, properties, err)
+				}
+			}
+			setting := `"` + name + `":` + value
+			check(`{`+setting+`}`, true)
+			check(`{`+setting+`,"n_val":3,"w":"quorum"}`, true)
+			check(string(mustMarshal(table.Set().JSON("t", "b"))), false)
+			check(`{"w":1}`, false)
+
+			applyType(t, table, "t", `{"props":{"`+name+`":"default"}}`)
+			applyIn(t, table, "t", "b", `{"props":{"`+name+`":"default"}}`)
+			check(`{`+setting+`}`, false)
+			applyIn(t, table, "t", "b", `{"props":{`+setting+`}}`)
+			check(`{`+setting+`}`, false)
+		}
+	}
+}

@@ -151,12 +151,32 @@ func (s *Set) InUse() []Properties {
 // InType is like InUse for one bucket type and its buckets.
 func (s *Set) InType(typ string) []Properties {
 	distinct := map[Properties]bool{s.Bucket(typ, ""): true}
-	for k := range s.entries {
-		if k.typ == cmp.Or(typ, defaultType) {
-			distinct[s.Bucket(k.typ, k.bucket)] = true
-		}
+	for _, bucket := range s.BucketsOf(typ) {
+		distinct[s.Bucket(typ, bucket)] = true
 	}
 	return slices.Collect(maps.Keys(distinct))
+}
+
+// BucketsOf returns the names of a type's buckets that have had properties of their own, in no particular order.
+func (s *Set) BucketsOf(typ string) (buckets []string) {
+	for k := range s.entries {
+		if k.bucket != "" && k.typ == cmp.Or(typ, defaultType) {
+			buckets = append(buckets, k.bucket)
+		}
+	}
+	return buckets
+}
+
+// After returns the properties that applying c to s would give, apart from the indexes. It does not validate c.
+func (s *Set) After(c Change) *Set {
+	var at stamp
+	if e := s.entry(c.key); e != nil {
+		at.time = e.latestTime()
+	}
+	at.time++
+
+	after, _ := s.merge(map[bucketKey]state{c.key: c.toState(at)})
+	return after
 }
 
 // Narrow maps each bucket of the type typ that has fewer replicas than the type to

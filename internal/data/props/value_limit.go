@@ -8,9 +8,8 @@ import (
 	"cartwheel/internal/base/valuesize"
 )
 
-// IgnoredValueLimit explains a max_value_bytes for which [Set.IgnoresValueLimit] is true.
-const IgnoredValueLimit = "max_value_bytes has no effect, because an older version has stored it; " +
-	"set it to null on the bucket or bucket type that has it, and then set it again"
+// ErrIgnoredValueLimit explains a max_value_bytes for which [Set.IgnoresValueLimit] is true.
+var ErrIgnoredValueLimit = ignoredValueError(maxValueName)
 
 // valueLimit accepts a number of bytes. Both "default" and null reset the property.
 var valueLimit = parser[int]{normalizeValueLimit, positiveInt(valuesize.MaxLimit).decode}
@@ -33,13 +32,6 @@ func normalizeValueLimit(v any) (stored json.RawMessage, problem string) {
 // SetsValueLimit reports whether applying c to s would put a max_value_bytes into effect.
 func (c Change) SetsValueLimit(s *Set) bool {
 	return c.activatedValue(s, maxValueName) != nil
-}
-
-// RepeatsIgnoredValueLimit reports whether c only repeats a max_value_bytes that has no effect in s. It is false
-// for a client that sends back all the properties that it has read, because that client asks for no limit.
-func (c Change) RepeatsIgnoredValueLimit(s *Set) bool {
-	isRepeated := c.values[maxValueInForce] != nil && !c.SetsValueLimit(s)
-	return isRepeated && s.IgnoresValueLimit(c.key.typ, c.key.bucket) && !c.repeatsOrdinaryProperty(s)
 }
 
 // IgnoresValueLimit reports whether clients see a max_value_bytes that is not the bucket's limit.

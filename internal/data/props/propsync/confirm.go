@@ -1,54 +1,112 @@
 package propsync
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
+
+// digestPollInterval is how often awaitGossip looks at the digests of the other members.
+const digestPollInterval = 20 * time.Millisecond
 
 // checkInForce returns an error that wraps [props.ErrUnconfirmed] if the members that lack a change could acknowledge a write
 // without a member that has it. A member that needs such a peer fetches the change when it connects (see package catchup).
 //
 // before has the properties that the change has replaced, and savedBy has the UUIDs of the other members that have saved it.
 func checkInForce(v *cluster.View, before *props.Set, c props.Change, savedBy []string) error {
-	var lacking []string
-	for i, m := range v.Ring.Members() {
-		isReceivingData := !m.Dead && m.Status == ring.StatusJoining && v.Ring.Stage() != ring.StageNone
-		storesData := cluster.CountsForMajority(m) || isReceivingData
-		if storesData && i != v.Self && !slices.Contains(savedBy, m.UUID) {
-			lacking = append(lacking, m.Name)
-		}
-	}
+	lacking := otherMembersExcept(v, savedBy)
+	writesAlone := func(bucket string) bool { return canWriteAlone(v.Ring, before, c, bucket) }
 
-	isInForce := len(lacking) == 0 || len(lacking) == 1 && !canWriteAlone(v.Ring, before, c)
+	isInForce := len(lacking) == 0 || len(lacking) == 1 && !slices.ContainsFunc(concernedBuckets(before, c), writesAlone)
 	if isInForce {
 		return nil
 	}
-
-	slices.Sort(lacking)
 	return fmt.Errorf("%w, because these members have not saved it and can still accept writes under the old properties: %s; "+
 		"repeat the request when they are reachable", props.ErrUnconfirmed, strings.Join(lacking, ", "))
 }
 
-// canWriteAlone reports whether a single node can acknowledge a write in any bucket that c concerns.
-func canWriteAlone(r *ring.Ring, set *props.Set, c props.Change) bool {
-	typ, bucket, _ := c.Target()
-	concerned := []props.Properties{set.Bucket(typ, bucket)}
-	if bucket == "" {
-		concerned = set.InType(typ)
+// awaitGossip gives the live members that the push has missed the time to get a change through gossip. Behind a single cut
+// link, such a member keeps writing together with its other peers, and no new connection makes it fetch the change.
+// A member that still lags at the end has probably crashed, or is isolated.
+func (s *Service) awaitGossip(ctx context.Context, v *cluster.View, savedBy []string, end time.Time) error {
+	g := s.Gossip()
+	isAwaited := func(m ring.Member) bool {
+		return !slices.Contains(savedBy, m.UUID) && g.LagsBehind(m.UUID, DocumentName)
 	}
 
-	return slices.ContainsFunc(concerned, func(p props.Properties) bool {
-		replicas := p.Replicas()
-		if p.HasLocalWrites() {
-			_, replicas = coverage.SmallestZone(r, p.NVal)
+	for slices.ContainsFunc(v.Ring.Members(), isAwaited) && time.Now().Before(end) {
+		if err := timeutil.Sleep(ctx, digestPollInterval); err != nil {
+			return err
 		}
-		nodes, _ := p.SmallestWriteQuorum(replicas)
-		return nodes == 1
-	})
+	}
+	return nil
+}
+
+// checkRaisedQuorum returns an error if c raises a write quorum above one node while a member does not respond. That member would
+// keep writing alone. If c were saved, checkInForce could not tell so for a repeat of c, or for any later change.
+func (s *Service) checkRaisedQuorum(ctx context.Context, before *props.Set, c props.Change) error {
+	v, g := s.View(), s.Gossip()
+	if v == nil || g == nil {
+		return rpc.ErrNoRing
+	}
+
+	after := before.After(c)
+	isRaised := func(bucket string) bool {
+		return canWriteAlone(v.Ring, before, c, bucket) && !canWriteAlone(v.Ring, after, c, bucket)
+	}
+	if !slices.ContainsFunc(concernedBuckets(before, c), isRaised) {
+		return nil
+	}
+
+	missing := otherMembersExcept(v, pushDelta(ctx, g, props.EmptyDelta()))
+	if len(missing) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w, because raising a write quorum above one node needs all members, and these do not respond: %s; "+
+		"repeat the request when they are reachable, or force-remove them", props.ErrNeedsAllMembers, strings.Join(missing, ", "))
+}
+
+// otherMembersExcept returns the sorted names of the other members that store data, except those with the given UUIDs.
+func otherMembersExcept(v *cluster.View, uuids []string) (names []string) {
+	for i, m := range v.Ring.Members() {
+		isReceivingData := !m.Dead && m.Status == ring.StatusJoining && v.Ring.Stage() != ring.StageNone
+		storesData := cluster.CountsForMajority(m) || isReceivingData
+		if storesData && i != v.Self && !slices.Contains(uuids, m.UUID) {
+			names = append(names, m.Name)
+		}
+	}
+
+	slices.Sort(names)
+	return names
+}
+
+// concernedBuckets returns the buckets whose properties c can change. The name "" stands for those that inherit everything.
+func concernedBuckets(set *props.Set, c props.Change) []string {
+	typ, bucket, _ := c.Target()
+	if bucket != "" {
+		return []string{bucket}
+	}
+	return append(set.BucketsOf(typ), "")
+}
+
+// canWriteAlone reports whether a single node can acknowledge a write in a bucket of c's type.
+func canWriteAlone(r *ring.Ring, set *props.Set, c props.Change, bucket string) bool {
+	typ, _, _ := c.Target()
+	p := set.Bucket(typ, bucket)
+
+	replicas := p.Replicas()
+	if p.HasLocalWrites() {
+		_, replicas = coverage.SmallestZone(r, p.NVal)
+	}
+	nodes, _ := p.SmallestWriteQuorum(replicas)
+	return nodes == 1
 }

@@ -2,7 +2,9 @@ package clustertest
 
 import (
 	"errors"
+	"fmt"
 	"testing"
+	"time"
 
 	"cartwheel/client"
 	"cartwheel/internal/testkit/nodetest"
@@ -114,5 +116,51 @@ func TestMemberThatCannotSaveAChangeDoesNotConfirmIt(t *testing.T) {
 		}
 		repair()
 		nodes[0].SetProps(204, "b", `{"changes":"1h"}`)
+	})
+}
+
+// The isolated member keeps w=1, whatever the other members have saved in an earlier attempt.
+func TestRepeatedChangeOfASmallWriteQuorumIsNotConfirmed(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3, nodetest.TwoPartitions)
+		nodes[0].SetProps(204, "raised", `{"w":1}`)
+		nodes[0].SetProps(204, "reset", `{"w":1}`)
+		nodes[0].SetType(204, "t", `{}`)
+		nodes[0].Want(204, "PUT", "/v1/types/t/buckets/fast/props", `{"w":1}`)
+		isolateLast(env, nodes)
+
+		changes := []struct{ method, path, body string }{
+			{"PUT", "/v1/buckets/raised/props", `{"ttl":5,"w":2}`},
+			{"DELETE", "/v1/buckets/reset/props", ""},
+			{"PUT", "/v1/types/t/props", `{"ttl":5,"pw":2}`},
+		}
+		for _, c := range changes {
+			for _, m := range []*nodetest.Node{nodes[0], nodes[0], nodes[1]} {
+				nodetest.WantContains(t, m.Want(503, c.method, c.path, c.body), "n3")
+			}
+		}
+
+		env.Net.HealAll()
+		env.AwaitUp(nodes...)
+		for _, c := range changes {
+			nodes[0].Want(204, c.method, c.path, c.body)
+		}
+	})
+}
+
+// The third member stays connected to the second one, so it does not fetch the properties as after an outage.
+func TestConfirmedChangeIsInForceBehindOneCutLink(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3, nodetest.TwoPartitions)
+		env.Net.Cut(nodes[0].Host(), nodes[2].Host())
+		env.Net.Cut(nodes[2].Host(), nodes[0].Host())
+		time.Sleep(time.Minute)
+
+		for ttl := range 20 {
+			nodes[0].SetProps(204, "b", fmt.Sprintf(`{"ttl":%d}`, 100+ttl))
+			if got := nodes[2].BucketProp("b", "ttl"); got != float64(100+ttl) {
+				t.Fatalf("the third member has ttl=%v after the change to %d", got, 100+ttl)
+			}
+		}
 	})
 }
