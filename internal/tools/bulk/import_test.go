@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"path"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"cartwheel/client"
@@ -175,6 +176,53 @@ func TestImportFindsAKeyThatOneReplicaHas(t *testing.T) {
 	for key, want := range map[string]int{"lone": 1, "deleted": 0, "reaped": 0} {
 		if o, err := from.getObject(t.Context(), bucket.Key(key)); err != nil || len(o.values) != want {
 			t.Errorf("%s: got %d values, %v; want %d", key, len(o.values), err, want)
+		}
+	}
+}
+
+func TestImportRefusesAPlainTypeWithABuiltInName(t *testing.T) {
+	for _, tc := range []struct {
+		name, inRiak, inCartwheel string
+		dataType                  client.DataType
+		isRefused                 bool
+		creations                 int64
+	}{
+		{name: "maps", inRiak: `{}`, isRefused: true},
+		{name: "consistent", inRiak: `{"consistent":false}`, isRefused: true},
+		{name: "maps", inRiak: `{}`, inCartwheel: `"maps"`},
+		{name: "maps", inRiak: `{"datatype":"map"}`, dataType: client.TypeMap, creations: 1},
+		{name: "consistent", inRiak: `{"consistent":true}`, creations: 1},
+		{name: "atlas", inRiak: `{}`, creations: 1},
+	} {
+		var creations atomic.Int64
+		srv := startServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			w.Header().Set("X-Cartwheel-Receipt", "n=3")
+			switch {
+			case r.Method == http.MethodPut:
+				creations.Add(1)
+				w.WriteHeader(http.StatusNoContent)
+			case strings.HasSuffix(r.URL.Path, "/types"):
+				fmt.Fprintf(w, `{"types":[%s]}`, tc.inCartwheel)
+			default:
+				fmt.Fprintf(w, `{"props":%s}`, tc.inRiak)
+			}
+		}))
+		from, err := NewRiak(srv.URL)
+		if err != nil {
+			t.Fatal(err)
+		}
+		to, err := client.New(client.Config{Endpoints: []string{srv.URL}, Retries: -1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer to.Close()
+
+		m := Importer{From: from, Client: to, Type: tc.name, dataType: tc.dataType}
+		_, err = m.ensureBucketType(t.Context())
+		isRefused := err != nil && strings.Contains(err.Error(), "belongs to a built-in type")
+		if isRefused != tc.isRefused || err != nil && !isRefused || creations.Load() != tc.creations {
+			t.Errorf("%+v: got %v after %d creations", tc, err, creations.Load())
 		}
 	}
 }
