@@ -141,6 +141,15 @@ func TestRiakPathsAcceptWhatTheClientsSend(t *testing.T) {
 		"X-Cartwheel-Attempt", "1", "X-Cartwheel-Expires", "+60000ms", "X-Cartwheel-Session", "new", "X-Cartwheel-Routed", "true")
 	wantWarningWith(t, "the write", written, "")
 
+	// A program may copy the headers of a read into its write.
+	var copied []string
+	for name, values := range WantResponse(t, Do(a, "GET", KeyPath+"-new", ""), 404, "not found\n").Header {
+		if strings.HasPrefix(name, "X-Cartwheel-") {
+			copied = append(copied, name, values[0])
+		}
+	}
+	Put(t, a, KeyPath+"-new", "v", copied...)
+
 	for _, query := range []string{"?_=1a&timeout=5000", "?&_=2b"} {
 		read := WantResponse(t, Do(a, "GET", KeyPath+query, ""), 200, "v")
 		wantWarningWith(t, query, read, "")

@@ -67,7 +67,7 @@ var headerNames = [...]struct{ v1, riak string }{
 
 // sharedHeaders have the same name in both APIs. The list includes response headers, because programs copy those into requests.
 var sharedHeaders = []string{"X-Cartwheel-Request-Id", "X-Cartwheel-Attempt", SessionHeader, ExpiresHeader, ScanHeader, RoutedHeader,
-	"X-Cartwheel-Receipt", "X-Cartwheel-Refresh-At", VersionHeader, OutcomeHeader, OwnerHeader, IsolatedHeader, RefusedHeader, warningHeader}
+	"X-Cartwheel-Receipt", "X-Cartwheel-Refresh-At", VersionHeader, OutcomeHeader, OwnerHeader, IsolatedHeader, RefusedHeader, warningHeader, codeHeader}
 
 // renameHeader replaces from by to, if from is the header's name or, with a final dash, its prefix.
 func renameHeader(name, from, to string) (renamed string, ok bool) {
