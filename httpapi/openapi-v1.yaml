@@ -4346,7 +4346,7 @@ components:
                 description: The number of keys when the drop started. It is 0 until the keys have been counted.
                 type: integer
               warning:
-                description: The last line has a warning if fewer owners than the bucket's `r` or `w` took part in a delete, or if the members that could not be read are enough for a write quorum.
+                description: The last line has a warning if the members that could not be read are enough for a write quorum.
                 type: string
             required:
               - before

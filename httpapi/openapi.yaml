@@ -1315,7 +1315,7 @@ components:
     w: {name: w, in: query, description: The number of replicas that must acknowledge a write., schema: {$ref: "#/components/schemas/ZonedLevel"}}
     dw: {name: dw, in: query, description: "The number of replicas that must have stored the write. 0 is treated as 1. If neither the request nor the bucket sets `dw`, it is the smaller of `quorum` and `w` (or `rw` for a delete).", schema: {$ref: "#/components/schemas/ZonedLevel"}}
     pw: {name: pw, in: query, description: The number of replicas in the quorum that must be owners of the key rather than fallback nodes., schema: {$ref: "#/components/schemas/Level"}}
-    rw: {name: rw, in: query, description: "Sets both `r` and `w` for a delete. It is ignored if `r` or `w` is given. By default, a delete needs a majority, and also waits for the bucket's `r` and `w` while those owners respond.", schema: {$ref: "#/components/schemas/ZonedLevel"}}
+    rw: {name: rw, in: query, description: "Sets both `r` and `w` for a delete. It is ignored if `r` or `w` is given. By default, a delete needs a majority, or the bucket's `r` and `w` where those are larger.", schema: {$ref: "#/components/schemas/ZonedLevel"}}
     node_confirms: {name: node_confirms, in: query, description: The number of distinct nodes that must respond., schema: {$ref: "#/components/schemas/Level"}}
     notfound_ok: {name: notfound_ok, in: query, description: Whether a "not found" response from an owner counts toward `r`., schema: {$ref: "#/components/schemas/Switch"}}
     basic_quorum: {name: basic_quorum, in: query, description: "With `notfound_ok=false`, whether the read returns 404 as soon as a majority of the owners, and at least `r` of them, do not have the key.", schema: {$ref: "#/components/schemas/Switch"}}
@@ -1720,7 +1720,7 @@ components:
               dropped: {type: integer}
               kept: {type: integer, description: The number of keys that were kept because they were written after `before`.}
               done: {type: boolean}
-              warning: {type: string, description: "The last line has a warning if fewer owners than the bucket's `r` or `w` took part in a delete, or if the members that could not be read are enough for a write quorum."}
+              warning: {type: string, description: "The last line has a warning if the members that could not be read are enough for a write quorum."}
               error: {type: string}
               code: {type: string, description: The stable code of an error. Only the /v1 paths have it.}
     Properties:

@@ -11,8 +11,8 @@ import (
 // Delete writes a tombstone. If the request has a context, the tombstone replaces the values that
 // the client has read. In a bucket with a data type, a delete is an update that removes the whole value.
 //
-// Without a context, Delete first reads the object from a majority of the owners. If the object has no live value, Delete writes
-// nothing and sets NotFound. Otherwise the tombstone replaces the values that Delete has read, and
+// Without a context, Delete first reads the object from R owners. If the object has no live value, Delete sets
+// NotFound, and usually writes nothing. Otherwise the tombstone replaces the values that Delete has read, and
 // a concurrent write survives. Delete returns the same errors as Get and Put.
 func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (result DeleteResult, err error) {
 	if ctx.Err() != nil {
@@ -33,7 +33,6 @@ func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (result Delet
 		}
 	}
 	written, err := c.runWrite(ctx, w, true, false)
-	written.Receipt.FellShort = written.Receipt.FellShort || result.Receipt.FellShort
 	result.Written, result.Receipt = written.Object, written.Receipt
 	return result, err
 }
@@ -71,5 +70,9 @@ func (c *Coordinator) findValuesToDelete(ctx context.Context, r *DeleteRequest, 
 	if result.NotFound {
 		result.Object = read.Object
 	}
-	return result, mustWrite, nil
+
+	// The tombstone may come from an attempt that has missed its W, and a read of fewer replicas would still find the value.
+	exceedsMajority := w.W == LevelAll || p.core.quorums.w > len(p.core.route.owners)/2+1
+	mustRenewTombstone := exceedsMajority && !read.Object.Missing()
+	return result, mustWrite || mustRenewTombstone, nil
 }

@@ -32,7 +32,7 @@
 //	level.go, tally.go     the quorum arithmetic
 //	peers.go, latency.go   latency estimates for hedged reads and for hints
 //	distance.go            the time that distant owners get in addition
-//	wanted.go              owners for which a request waits, although it does not need them
+//	wanted.go              owners for which a read waits, although it does not need them
 //	wanted_fallbacks.go    the same wait for the owners that fallback nodes have outvoted
 //	put_turn.go            the queue for large puts
 //	read_plan.go           when and why a write reads first; put_prepare.go runs the coordinator's reads

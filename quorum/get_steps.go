@@ -12,7 +12,7 @@ import (
 //	step                    reason                                       file
 //	runRound                every read needs its quorums                 get.go, get_core.go
 //	addOutvotedOwners       fallback nodes were faster than the owners   wanted_fallbacks.go
-//	addWantedOwners         a delete wants more owners than it needs     wanted.go
+//	addWantedOwners         the read wants more owners than it needs     wanted.go
 //	searchForSession        the result lacks a write of the session      session.go
 //	readWithoutLateCopies   a sibling may already have been replaced     get_late_copy.go
 //

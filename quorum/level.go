@@ -156,3 +156,19 @@ func (l Level) String() string {
 	}
 	return fmt.Sprint(int(l))
 }
+
+// AtLeast returns the level that includes both l and other, for a key with the given number of replicas. other must be
+// LevelAll, LevelEachQuorum, a number, or 0 for none.
+func (l Level) AtLeast(other Level, replicas int) Level {
+	switch {
+	case l == LevelAll, other == LevelAll:
+		return LevelAll
+	case other == LevelEachQuorum:
+		return other
+	case l.IsZoned():
+		return l // A number would not say in which zones the replicas are.
+	case other > 0 && int(other) >= l.among(replicas):
+		return other
+	}
+	return l
+}

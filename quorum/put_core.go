@@ -22,7 +22,7 @@ type putCore struct {
 	route           route
 	peers           []*peer // indexed by member
 	quorums         writeQuorums
-	wanted          wantedAcks
+	prefersOwners   bool // see wanted_fallbacks.go
 	sloppy          bool
 	timeout         time.Duration
 	deadline        time.Duration // like all times here, relative to peers.start
@@ -210,13 +210,13 @@ func (p *putCore) finishStep(s putStep, hasCalls bool, now time.Duration, fromTi
 
 // evaluateQuorum reports whether the put can respond, and with which error. err is meaningful only
 // if decided is true. When a quorum goes out of reach, evaluateQuorum starts failureGracePeriod by
-// moving respondBy. timedOut says that respondBy has passed, in which case the put responds unless a wanted
+// moving respondBy. timedOut says that respondBy has passed, in which case the put responds unless an outvoted
 // owner has shown signs of life meanwhile.
 func (p *putCore) evaluateQuorum(now time.Duration, timedOut bool) (decided bool, err error) {
 	short, result := p.countVotes(p.slots)
 	switch result {
 	case quorumMet:
-		due := max(p.wantedAcksDue(now), p.outvotedAcksDue(now))
+		due := p.outvotedAcksDue(now)
 		if due <= now {
 			return true, nil
 		}
@@ -252,7 +252,6 @@ func (p *putCore) unsatisfiedError(s shortfall) *UnsatisfiedError {
 func (p *putCore) buildReceipt() Receipt {
 	t := p.tallyPlacement(p.slots[:len(p.route.owners)], p.quorums)
 	receipt := t.toReceipt()
-	receipt.FellShort = p.lacksWantedAcks()
 	receipt.Zones = p.route.describeZones(receipt, func(owner int) bool { return p.voteOf(p.slots, owner, writeQuorums{w: 1}) == quorumMet })
 	return p.route.completeReceipt(receipt)
 }

@@ -187,7 +187,7 @@ func TestFallbackNodesDoNotCompleteTheReadOfADelete(t *testing.T) {
 		"one owner":            {down: 2, r: LevelQuorum, w: 2, missedPR: 2},
 		"one owner, forwarded": {down: 2, receiver: 4, r: 2, w: 2, missedPR: 2},
 		"one owner, pr=1":      {down: 2, r: 2, pr: 1, w: 2, missedPR: 2},
-		"two owners, r=3":      {down: 1, r: 3, w: 2},
+		"two owners, r=3":      {down: 1, r: 3, w: 2, missedPR: 3},
 		"two owners, pr=3":     {down: 1, r: 2, pr: 3, w: 2, missedPR: 3},
 		"two owners, pr=all":   {down: 1, r: 2, pr: LevelAll, w: 2, missedPR: 3},
 		"one owner, r=1":       {down: 2, r: 1, w: 2},

@@ -166,12 +166,19 @@ func (r GetRequest) ofOwnersAlone(got *GetResult, available time.Duration) GetRe
 	return owners
 }
 
+// prefersOwners reports whether a put that starts now also waits for outvoted owners.
+func (p *putOp) prefersOwners() bool {
+	o := &p.request.Options
+	expectsNoOwner := p.hasWaitedInVain && !p.core.route.view.isReconnecting()
+	return o.Sloppy && !o.acceptsAnyReplica() && !expectsNoOwner
+}
+
 // outvotedAcksDue returns the time until which a put that has met its quorums waits for the owners in
 // whose place hints have voted. Readers may use either placement of a membership change, or only one
 // zone, so each of those quorums counts by itself.
 func (p *putCore) outvotedAcksDue(now time.Duration) time.Duration {
 	hasHint := func(s writeSlot) bool { return s.withLocalHint().hinted }
-	if !p.wanted.prefersOwners || !slices.ContainsFunc(p.slots, hasHint) {
+	if !p.prefersOwners || !slices.ContainsFunc(p.slots, hasHint) {
 		return 0
 	}
 

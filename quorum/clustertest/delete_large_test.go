@@ -32,7 +32,7 @@ func (c slowConn) Read(b []byte) (int, error) {
 }
 
 // The only owner that has the value needs 1.5 s to send it, but is not unresponsive.
-func TestDeleteWaitsForLargeValueOfWantedOwner(t *testing.T) {
+func TestDeleteWaitsForLargeValueOfThirdOwner(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := startInOrder(env, 3, func(c *node.Config) {
 			c.Storage.MemTableBytes = 0

@@ -7,7 +7,7 @@ import (
 )
 
 // An owner that lacks the key has taken part in the delete, even if notfound_ok denies it a vote.
-func TestOwnerWithoutValueCausesNoDeleteWarning(t *testing.T) {
+func TestOwnerWithoutValueTakesPartInADelete(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := startInOrder(env, 3)
 		nodes[0].SetProps(204, "b", `{"r":3,"w":1,"notfound_ok":false}`)

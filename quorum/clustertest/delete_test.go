@@ -1,15 +1,12 @@
 package clustertest
 
 import (
-	"context"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
-	"cartwheel/client"
-	"cartwheel/internal/data/coverage"
-	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -30,60 +27,51 @@ func timed(f func()) time.Duration {
 	return time.Since(start)
 }
 
-func TestDeleteSucceedsPromptlyWithoutWantedOwner(t *testing.T) {
-	for name, properties := range map[string]string{"w": `"r":1,"w":"all"`, "r": `"r":3,"w":1`} {
+// With w=all, a hint completes the write as it does for a PUT. With r=3, only the missing owner may have the value.
+func TestDeleteNeedsTheLargerQuorumsOfItsBucket(t *testing.T) {
+	for name, tc := range map[string]struct {
+		properties string
+		succeeds   bool
+	}{
+		"w":           {`"r":1,"w":"all","sloppy_quorum":false`, false},
+		"a sloppy w":  {`"r":1,"w":"all"`, true},
+		"r":           {`"r":3,"w":1`, false},
+		"a chosen rw": {`"r":3,"w":"all","rw":2,"sloppy_quorum":false`, true},
+	} {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 				nodes := startInOrder(env, 4)
 				owner, failing, other := nodes[0], nodes[2], nodes[3]
-				owner.SetProps(http.StatusNoContent, "b", "{"+properties+"}")
-				owner.SetType(http.StatusNoContent, "t", `{"datatype":"counter",`+properties+"}")
-
-				deleteAll := func(prefix string, limit time.Duration) {
-					for i, send := range []func() nodetest.Response{
-						func() nodetest.Response { return owner.Want(204, "DELETE", keys+prefix+"0", "") },
-						func() nodetest.Response {
-							return other.Want(204, "DELETE", keys+prefix+"1", "", "Idempotency-Key", "id")
-						},
-						func() nodetest.Response { return other.Want(204, "DELETE", "/types/t/buckets/b/keys/"+prefix, "") },
-						func() nodetest.Response {
-							return other.Want(200, "POST", "/v1/buckets/b/batch", `{"op":"delete","key":"`+prefix+`2"}`, nodetest.AsBatch...)
-						},
-					} {
-						if took := timed(func() { nodetest.WantContains(t, send(), keyops.ShortDeleteWarning) }); took > limit {
-							t.Errorf("delete %d took %v while an owner was %s", i, took, prefix)
-						}
-					}
-				}
+				owner.SetProps(http.StatusNoContent, "b", "{"+tc.properties+"}")
+				owner.SetType(http.StatusNoContent, "t", `{"datatype":"counter",`+tc.properties+"}")
 				for _, prefix := range []string{"frozen", "down"} {
 					owner.Want(204, "POST", "/types/t/buckets/b/datatypes/"+prefix+"?w=3", "1", nodetest.AsJSON...)
-					for _, key := range nodetest.NumberedKeys(prefix, 4) {
+					for _, key := range nodetest.NumberedKeys(prefix, 3) {
 						owner.Put(key+"?w=3", "v")
 					}
 				}
 
-				env.Net.Pause(failing.Host())
-				deleteAll("frozen", 620*time.Millisecond) // The delete of a data type reads twice.
-				env.AwaitDown([]*nodetest.Node{owner, nodes[1], other}, failing)
-				deleteAll("down", 20*time.Millisecond)
+				status := http.StatusServiceUnavailable
+				if tc.succeeds {
+					status = http.StatusNoContent
+				}
+				deleteAll := func(prefix string) {
+					owner.Want(status, "DELETE", keys+prefix+"0", "")
+					other.Want(status, "DELETE", keys+prefix+"1", "", "Idempotency-Key", "id")
+					other.Want(status, "DELETE", "/types/t/buckets/b/keys/"+prefix, "")
+					batch := other.Want(200, "POST", "/v1/buckets/b/batch", `{"op":"delete","key":"`+prefix+`2"}`, nodetest.AsBatch...)
+					nodetest.WantContains(t, batch, fmt.Sprintf(`"status":%d`, status))
+				}
 
-				wantDropWithWarning(t, other, name == "r") // With w=1, the missing owner alone can have a key.
+				env.Net.Pause(failing.Host())
+				deleteAll("frozen")
+				env.AwaitDown([]*nodetest.Node{owner, nodes[1], other}, failing)
+				if took := timed(func() { deleteAll("down") }); took > 100*time.Millisecond {
+					t.Errorf("the deletes took %v while an owner was down", took)
+				}
 				env.Net.Resume(failing.Host())
 			})
 		})
-	}
-}
-
-func wantDropWithWarning(t *testing.T, m *nodetest.Node, mayMissWrites bool) {
-	var warning string
-	c, err := client.New(client.Config{HTTPClient: m.Env.HTTP, Endpoints: []string{m.Self().HTTP}, OnWarning: func(text string) { warning = text }})
-	nodetest.Must(t, err)
-	defer c.Close()
-
-	result, err := c.DropBucket(context.Background(), client.Bucket{Name: "b"}, client.DropOptions{})
-	first, _, hasSecond := strings.Cut(warning, " "+coverage.MissedWritesWarning)
-	if err != nil || result.Dropped != 2 || first != keyops.ShortDeleteWarning || hasSecond != mayMissWrites {
-		t.Errorf("the drop returned %+v, %v, with the warning %q", result, err, warning)
 	}
 }
 
@@ -119,38 +107,24 @@ func TestChosenRWDecidesAlone(t *testing.T) {
 	})
 }
 
-func TestWantedOwnerCannotUseUpTheTimeout(t *testing.T) {
-	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := startInOrder(env, 4)
-		nodes[0].SetProps(http.StatusNoContent, "b", `{"r":"all","w":"all"}`)
-		setDistance(env, []*nodetest.Node{nodes[0], nodes[1], nodes[3]}, nodes[2:3], supportedRoundTrip)
-		time.Sleep(learningTime)
-
-		for _, m := range []*nodetest.Node{nodes[0], nodes[3]} {
-			m.Put("k", "v")
-			nodetest.WantContains(t, m.Want(204, "DELETE", keys+"k?timeout=100", ""), keyops.ShortDeleteWarning)
-		}
-	})
-}
-
-// One owner is down, so the delete falls short. It must still remove what the distant owner has.
-func TestShortDeleteUsesEveryOwnerThatResponds(t *testing.T) {
+// Only a distant owner has the value.
+func TestDeleteReadsAsManyOwnersAsR(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := startInOrder(env, 5)
 		nodes[0].SetProps(http.StatusNoContent, "b", `{"n_val":5,"r":5,"w":1}`)
 		env.AwaitInSync(nodes)
 		nodetest.PauseRepair(nodes, true)
-		nodes[4].Stop()
-		setDistance(env, nodes[:3], nodes[3:4], supportedRoundTrip)
+		setDistance(env, nodes[:4], nodes[4:], supportedRoundTrip)
 		time.Sleep(learningTime)
 
-		nodes[3].MergeLocally("k", "", nodetest.NewObject(1, 1, false))
-		nodetest.WantContains(t, nodes[0].Want(204, "DELETE", keys+"k", ""), keyops.ShortDeleteWarning)
-		nodes[0].Want(404, "GET", keys+"k?r=4", "")
+		nodes[4].MergeLocally("k", "", nodetest.NewObject(1, 1, false))
+		nodes[0].Want(503, "DELETE", keys+"k?timeout=100", "")
+		nodes[0].Want(204, "DELETE", keys+"k", "")
+		nodes[0].Want(404, "GET", keys+"k", "")
 	})
 }
 
-func TestDeleteWantsAllZones(t *testing.T) {
+func TestDeleteNeedsAllZonesThatItsBucketReadsOrWrites(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(4, nodetest.TwoPartitions, func(c *node.Config) {
 			c.NPerZone = 2
@@ -178,7 +152,8 @@ func TestDeleteWantsAllZones(t *testing.T) {
 
 		env.CutApart(nodes[:2], nodes[2:])
 		nodetest.WantContains(t, nodes[0].Want(204, "PUT", keys+"k", "alone", nodetest.AsText...), "Fewer owners")
-		nodetest.WantContains(t, nodes[0].Want(204, "DELETE", keys+"k", ""), keyops.ShortDeleteWarning)
+		nodes[0].Want(503, "DELETE", keys+"k", "")
+		nodes[0].Want(204, "DELETE", keys+"k?rw=local_quorum", "")
 	})
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // The read and the write take one round trip each, whether they wait for two owners or for three.
-func TestWantedReadLeavesTimeForTheDelete(t *testing.T) {
+func TestDeleteWithALargerRTakesNoFurtherRoundTrip(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := startInOrder(env, 3)
 		nodes[0].SetProps(204, "b", `{"r":3,"w":1}`)

@@ -2,36 +2,49 @@ package clustertest
 
 import (
 	"testing"
+	"time"
 
-	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/testkit/nodetest"
 )
 
-// A client that repeats a delete until the warning stops must not conclude that the value is gone.
-func TestRepeatedShortDeleteWarnsAgain(t *testing.T) {
+// The repeat finds only the tombstone of the failed attempt. Its 404 must still mean that no read finds the value.
+func TestRepeatOfAFailedDeleteNeedsWToo(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := startInOrder(env, 3)
 		nodes[0].SetProps(204, "b", `{"r":1,"w":3}`)
 		nodes[0].Put("k", "v")
+		nodetest.PauseRepair(nodes, true)
+
 		env.CutApart(nodes[:2], nodes[2:])
+		nodes[0].Want(503, "DELETE", keys+"k", "")
+		nodes[0].Want(404, "GET", keys+"k", "")
+		nodes[0].Want(503, "DELETE", keys+"k", "")
+		nodes[0].Want(404, "DELETE", keys+"never-written", "")
 
-		nodetest.WantContains(t, nodes[0].Want(204, "DELETE", keys+"k", ""), keyops.ShortDeleteWarning)
-		repeated := nodes[0].Want(404, "DELETE", keys+"k", "")
-
-		nodes[2].Get("k", "v")
-		nodetest.WantContains(t, repeated, keyops.ShortDeleteWarning)
+		time.Sleep(20 * time.Second) // The network must drop the requests that it holds.
+		env.Net.HealAll()
+		env.AwaitUp(nodes...)
+		nodes[0].Want(404, "DELETE", keys+"k", "")
+		nodes[2].Want(404, "GET", keys+"k", "")
 	})
 }
 
-// The only copy of the key is on the stopped owner, so the drop's list is empty.
-func TestDropWarnsIfItsListLacksWantedOwner(t *testing.T) {
-	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := startInOrder(env, 3)
-		nodes[0].SetProps(204, "b", `{"r":3,"w":1}`)
-		nodetest.PauseRepair(nodes, true)
-		nodes[2].MergeLocally("k", "", nodetest.NewObject(1, 1, false))
-		nodes[2].Stop()
+// The stopped owner has the only copy of one key, or would keep serving the values that the drop deletes.
+func TestDropNeedsTheLargerQuorumsOfItsBucket(t *testing.T) {
+	for _, properties := range []string{`{"r":3,"w":1}`, `{"r":1,"w":"all"}`, `{"rw":"all"}`} {
+		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+			nodes := startInOrder(env, 3)
+			nodes[0].SetProps(204, "b", properties)
+			nodes[0].Put("shared?w=3", "v")
+			nodetest.PauseRepair(nodes, true)
+			nodes[2].MergeLocally("k", "", nodetest.NewObject(1, 1, false))
+			nodes[2].Stop()
 
-		nodetest.WantContains(t, nodes[0].Want(200, "DELETE", "/v1/buckets/b/keys?prefix=k&confirm=b", ""), keyops.ShortDeleteWarning)
-	})
+			for _, prefix := range []string{"k", "shared"} {
+				response := nodes[0].Want(200, "DELETE", "/v1/buckets/b/keys?confirm=b&prefix="+prefix, "")
+				nodetest.WantContains(t, response, `"code":"unavailable"`)
+			}
+			nodes[0].Get("shared?r=2", "v")
+		})
+	}
 }

@@ -76,7 +76,7 @@ type drop struct {
 	options              quorum.Options
 	consistent           bool // the bucket's type is consistent
 	total, dropped, kept atomic.Int64
-	fellShort            atomic.Bool  // a read or a delete had fewer owners than it wanted
+	lacksOwners          atomic.Bool  // a list has read fewer owners than the quorums in options need
 	mayMissWrites        atomic.Bool  // see listing.Query
 	unchargedBytes       atomic.Int64 // the size of the values read since the last wait for the throttle
 	freeErr              error        // why expired values may remain; set before the drop ends
@@ -209,9 +209,6 @@ func (d *drop) currentProgress() dropProgress {
 // warning returns the reasons why keys may have survived the drop, or "".
 func (d *drop) warning() string {
 	var sentences []string
-	if d.fellShort.Load() {
-		sentences = append(sentences, keyops.ShortDeleteWarning)
-	}
 	if d.mayMissWrites.Load() {
 		cutoff := d.before.Format(time.RFC3339Nano)
 		sentences = append(sentences, coverage.MissedWritesWarning, "To keep newer keys, set before to "+cutoff+" when you repeat the drop.")
@@ -263,7 +260,7 @@ func (d *drop) runWithProgress(ctx context.Context, c *web.Context) error {
 // rechecks the keys that are still listed after the first.
 func (d *drop) run(ctx context.Context, stop func(error)) {
 	total, err := d.group.countKeys(ctx, d.listQuery())
-	if err != nil {
+	if err = cmp.Or(err, d.checkOwners()); err != nil {
 		stop(err)
 	}
 	if err != nil || total == 0 {
@@ -279,6 +276,9 @@ func (d *drop) run(ctx context.Context, stop func(error)) {
 	})
 	if ctx.Err() == nil {
 		d.forEachKey(ctx, stop, d.deleteUntilUnlisted)
+	}
+	if err := d.checkOwners(); err != nil {
+		stop(err)
 	}
 }
 
@@ -303,11 +303,23 @@ func (d *drop) listQuery() listing.Query {
 	return listing.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket, Prefix: d.prefix, Observer: d, MayMissWrites: &d.mayMissWrites}
 }
 
-// OnMissingOwners records that the list may lack a key which a read of the wanted owners would find.
+// OnMissingOwners records that a partition has too few owners for the bucket's deletes. The list may then lack a key, or
+// omit one whose tombstone a failed attempt has left on too few owners.
 func (d *drop) OnMissingOwners(readable int) {
-	if wanted := d.options.WantedR; wanted == quorum.LevelAll || int(wanted) > readable {
-		d.fellShort.Store(true)
+	exceedsReadable := func(l quorum.Level) bool { return l == quorum.LevelAll || int(l) > readable }
+	if exceedsReadable(d.options.R) || exceedsReadable(d.options.W) {
+		d.lacksOwners.Store(true)
 	}
+}
+
+var errTooFewOwners = errors.New("fewer owners are reachable than the bucket's r, w or rw needs; repeat the drop when they are back")
+
+// checkOwners returns an error if any list so far has read too few owners.
+func (d *drop) checkOwners() error {
+	if d.lacksOwners.Load() {
+		return errTooFewOwners
+	}
+	return nil
 }
 
 var errStillListed = errors.New("the key's latest write has not reached a majority of its owners yet; " +
@@ -399,9 +411,6 @@ func (d *drop) deleteIfOld(ctx context.Context, key ring.Key, read *quorum.GetRe
 	}
 	c := d.group.cfg.Background.Coordinator
 	got, err := d.readKey(ctx, key, read)
-	if err == nil && got.Receipt.FellShort {
-		d.fellShort.Store(true)
-	}
 	if err != nil || got.Object.Missing() || !isRetry && !got.Object.Lives(time.Now(), false) {
 		return false, err
 	}
@@ -409,15 +418,12 @@ func (d *drop) deleteIfOld(ctx context.Context, key ring.Key, read *quorum.GetRe
 	if slices.ContainsFunc(got.Object.Siblings, func(s vclock.Sibling) bool { return !s.Deleted && s.Time.Wall().After(d.before) }) {
 		return true, nil
 	}
-	done, err := c.Delete(ctx, quorum.DeleteRequest{Key: key, Context: got.Object.Context(), HasContext: true, Options: d.options})
+	_, err = c.Delete(ctx, quorum.DeleteRequest{Key: key, Context: got.Object.Context(), HasContext: true, Options: d.options})
 	if refused, ok := err.(*quorum.RefusedError); ok && refused.Reason == quorum.OldContext {
 		return true, nil // The counter or sketch has been updated since the read.
 	}
 	if err == nil {
 		d.dropped.Add(1)
-	}
-	if err == nil && done.Receipt.FellShort {
-		d.fellShort.Store(true)
 	}
 	return false, err
 }

@@ -45,34 +45,33 @@ func resolveOptions(p *params, b props.Properties, timeout, maxTimeout time.Dura
 }
 
 // resolveDeleteOptions is like resolveOptions, but sets both R and W from rw unless the request has
-// r or w. Unless somebody has chosen an rw, the delete also wants the owners of the bucket's r and w.
+// r or w. Unless somebody has chosen an rw, the delete also needs the bucket's r and w. See docs/decisions/0057.
 func resolveDeleteOptions(p *params, b props.Properties, timeout, maxTimeout time.Duration) quorum.Options {
 	o := resolveOptions(p, b, timeout, maxTimeout)
 	if !p.r.Set && !p.w.Set {
 		b = p.consistency.applyTo(b)
 		rw := p.rw.Or(toLevel(b.EffectiveRW()))
 		o.R, o.W, o.DW = rw, rw, durableWrites(p, b, rw)
-		alignWriteScope(&o, p.rw.Or(p.dw.Value))
 
 		if !p.rw.Set && b.RW == props.Majority {
-			o.WantedR = wantedLevel(b.R)
-			o.WantedW = wantedLevel(b.W)
+			o.R = o.R.AtLeast(aboveMajority(b.R), b.Replicas())
+			o.W = o.W.AtLeast(aboveMajority(b.W), b.Replicas())
 		}
+		alignWriteScope(&o, p.rw.Or(p.dw.Value))
 	}
 	return o
 }
 
-// wantedLevel returns the level that a delete wants for a quorum of its bucket, or 0 if a majority
-// of the owners always satisfies that quorum.
-func wantedLevel(q props.Quorum) quorum.Level {
+// aboveMajority returns the level of a bucket's quorum, or 0 if a majority of the owners always satisfies that quorum.
+func aboveMajority(q props.Quorum) quorum.Level {
 	if q > 2 || q == props.All || q == props.EachMajority {
 		return toLevel(q)
 	}
 	return 0
 }
 
-// wantedByDrop is like wantedLevel for a drop, which counts all zones even if q counts only one.
-func wantedByDrop(b props.Properties, q props.Quorum) quorum.Level {
+// neededByDrop is like aboveMajority for a drop, which counts all zones even if q counts only one.
+func neededByDrop(b props.Properties, q props.Quorum) quorum.Level {
 	if b.RW != props.Majority {
 		q = b.RW
 	}
@@ -81,7 +80,7 @@ func wantedByDrop(b props.Properties, q props.Quorum) quorum.Level {
 	if exceedsZoneMajority {
 		return quorum.LevelAll
 	}
-	return wantedLevel(q)
+	return aboveMajority(q)
 }
 
 // durableWrites returns the DW of a write whose W is w.
@@ -110,7 +109,7 @@ func ParseOptions(query string, bucket props.Properties, timeout, maxTimeout tim
 
 // StrictDeleteOptions returns the quorum options of a delete with consistency=quorum, in a bucket with
 // these properties. If the bucket has local writes, the delete needs every zone, because it must find the values of all zones.
-// The delete also wants as many owners as the bucket's other deletes wait for.
+// The delete also needs as many owners as the bucket's other deletes.
 func StrictDeleteOptions(bucket props.Properties, timeout time.Duration) quorum.Options {
 	p := params{consistency: consistencyQuorum}
 	if bucket.HasLocalWrites() || bucket.W.IsZoned() || bucket.DW.IsZoned() {
@@ -118,7 +117,7 @@ func StrictDeleteOptions(bucket props.Properties, timeout time.Duration) quorum.
 	}
 
 	o := resolveDeleteOptions(&p, bucket, timeout, timeout)
-	o.WantedR = wantedByDrop(bucket, bucket.R)
-	o.WantedW = wantedByDrop(bucket, bucket.W)
+	o.R = o.R.AtLeast(neededByDrop(bucket, bucket.R), bucket.Replicas())
+	o.W = o.W.AtLeast(neededByDrop(bucket, bucket.W), bucket.Replicas())
 	return o
 }

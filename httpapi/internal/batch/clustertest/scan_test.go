@@ -163,7 +163,7 @@ func TestScanWaitsForAFrozenOwnerOnlyOnce(t *testing.T) {
 	})
 }
 
-func TestScanAlsoReadsTheWantedOwners(t *testing.T) {
+func TestScanReadsAllOwnersThatItsQuorumNeeds(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		env.AwaitInSync(nodes)
@@ -173,7 +173,7 @@ func TestScanAlsoReadsTheWantedOwners(t *testing.T) {
 		env.StoreObject(k, versionOf("common", 1), nodes...)
 		env.StoreObject(k, versionOf("rare", 2), nodes[2])
 
-		options := quorum.Options{N: 3, R: 1, WantedR: quorum.LevelAll, Timeout: time.Second}
+		options := quorum.Options{N: 3, R: quorum.LevelAll, Timeout: time.Second}
 		if got := nodes[0].Coordinator().GetScanned(t.Context(), []ring.Key{k}, options)[0]; got != nil {
 			t.Errorf("the owners differ, but the result is %+v", got)
 		}
