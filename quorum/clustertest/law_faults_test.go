@@ -170,10 +170,8 @@ func (x *trial) checkVotes(method string, resp nodetest.Response) {
 	}
 }
 
-// hasWarnedOfLateOwner holds the manual's two exceptions for unequal quorums. A plain PUT's read beyond
-// W owners, and a delete beyond a majority, wait only 250 ms for a silent owner, and then warn.
+// hasWarnedOfLateOwner holds the manual's exception for unequal quorums. A plain PUT's read beyond
+// W owners waits only 250 ms for a silent owner, and then warns.
 func (x *trial) hasWarnedOfLateOwner() bool {
-	says := func(text string) bool { return x.err != nil && strings.Contains(x.err.Error(), text) }
-	exceedsMajority := max(x.r, x.w) > x.n/2+1
-	return x.r > x.w && says("stay as siblings") || exceedsMajority && says("took part in this delete")
+	return x.r > x.w && x.err != nil && strings.Contains(x.err.Error(), "stay as siblings")
 }
