@@ -196,3 +196,13 @@ func TestIndexedBucketRefusesCompressedJSON(t *testing.T) {
 		})
 	})
 }
+
+// Without its empty segment, the first path would name the properties of the bucket "keys".
+func TestV1RefusesAnEmptyBucketOrType(t *testing.T) {
+	a := NewCluster(t).NewAPI(t)
+	for _, path := range []string{"/buckets//keys/props", "/buckets//keys/k", "/types/default/buckets//keys/props", "/types//buckets/b/keys/k"} {
+		for _, method := range []string{"GET", "DELETE"} {
+			wantParts(t, Do(a, method, "/v1"+path, ""), 400, "is empty")
+		}
+	}
+}

@@ -38,12 +38,15 @@ func withCanonicalPath(r *http.Request) (*http.Request, error) {
 	return &c, nil
 }
 
-// checkEmptySegments looks for the empty segments that an unset variable leaves in a key or in the terms of a query.
+// checkEmptySegments looks for the empty segments that an unset variable leaves in a name or in the terms of a query.
 // Without those segments, which withCanonicalPath removes, the path would name another key or another route.
 func (c *Context) checkEmptySegments(r *http.Request) *Error {
 	raw := cmp.Or(r.URL.RawPath, r.URL.Path)
 	if !hasEmptySegment(raw) {
 		return nil
+	}
+	if c.V1 && hasEmptyBucketOrType(raw) {
+		return BadRequest(BadPath, "the name of the bucket or bucket type in the path is empty, so nothing was read or changed")
 	}
 
 	for _, t := range c.router.nameTemplates {
@@ -63,6 +66,21 @@ func (c *Context) checkEmptySegments(r *http.Request) *Error {
 
 func hasEmptySegment(path string) bool {
 	return strings.HasSuffix(path, "/") || strings.Contains(path, "//")
+}
+
+// hasEmptyBucketOrType reports whether an empty segment takes the place of a type's or a bucket's name.
+func hasEmptyBucketOrType(path string) bool {
+	for _, collection := range [...]string{"types/", "buckets/"} {
+		rest, isNamed := strings.CutPrefix(strings.TrimLeft(path, "/"), collection)
+		if !isNamed {
+			continue
+		}
+		if strings.HasPrefix(rest, "/") {
+			return true
+		}
+		_, path, _ = strings.Cut(rest, "/")
+	}
+	return false
 }
 
 // emptyKeyError rejects a key that is empty, or has an empty segment.
