@@ -160,6 +160,10 @@ func (c Change) indexChanges() map[string]json.RawMessage {
 
 // checkIndexes returns why the indexes of c cannot be applied to s, or "".
 func (c Change) checkIndexes(s *Set) (problem string) {
+	if problem := c.findIndexSlip(s); problem != "" {
+		return problem
+	}
+
 	changes := c.withoutRepeatedTwins(s).indexChanges()
 	if len(changes) == 0 {
 		return ""

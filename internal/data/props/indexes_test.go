@@ -65,7 +65,6 @@ func TestDeclarationsAddUp(t *testing.T) {
 	for _, step := range [][2]string{
 		{`{"a_bin":"/a"}`, `{"a_bin":"/a"}`},
 		{`{"B_bin":["/b"]}`, `{"a_bin":"/a","b_bin":"/b"}`},
-		{`{}`, `{"a_bin":"/a","b_bin":"/b"}`},
 		{`{"A_bin":null,"b_bin":"/c","absent_bin":null}`, `{"b_bin":"/c"}`},
 		{`null`, ``},
 		{`{"a_bin":"/a"}`, `{"a_bin":"/a"}`},

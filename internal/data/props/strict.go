@@ -117,7 +117,7 @@ var validValues = map[string]string{
 	"not_valid_datatype":    `"counter", "set", "gset", "map" or "hll"`,
 	"not_valid_read_repair": `"before" or "after"`,
 	"not_valid_resolve":     `"siblings", "lww", "union", "max" or "json_merge"`,
-	notTTL:                  `a number of seconds, or a duration such as "30m" or "7d"`,
+	notTTL:                  `a number of seconds, a duration such as "30m" or "7d", or 0 to remove the ttl`,
 	"not_between_4_and_16":  "an integer from 4 to 16",
 	"cannot_be_set":         "set when a bucket type is created, with PUT /v1/types/TYPE/props",
 }

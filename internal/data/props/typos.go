@@ -19,10 +19,14 @@ func (c Change) CheckSpelling(s *Set) error {
 
 	for _, name := range slices.Sorted(maps.Keys(c.values)) {
 		if meant := suggestForUnknown(name); meant != "" && !bytes.Equal(c.values[name], shown[name]) {
-			return fmt.Errorf("%+.60q is not a property that can be set; did you mean %s?", name, meant)
+			return misspellingError(name, meant)
 		}
 	}
 	return nil
+}
+
+func misspellingError(name, meant string) error {
+	return fmt.Errorf("%+.60q is not a property that can be set; did you mean %s?", name, meant)
 }
 
 // suggestForUnknown is like SuggestProperty, but returns "" if name is a known property.
@@ -46,6 +50,16 @@ var synonyms = map[string]struct {
 	"sloppy":            {"sloppy_quorum", true},
 	"siblings":          {"allow_mult", false},
 	"lww":               {"last_write_wins", true},
+
+	// typo.Closest does not find these misspellings, because ttl is too short, and index needs two edits.
+	"index": {indexesName, true},
+	"tl":    {ttlName, true},
+	"tll":   {ttlName, true},
+	"tlt":   {ttlName, true},
+	"tt":    {ttlName, true},
+	"ttll":  {ttlName, true},
+	"ttls":  {ttlName, true},
+	"tttl":  {ttlName, true},
 }
 
 // Synonym returns the property for which name is a common synonym, or "" if there is none.
