@@ -94,7 +94,7 @@ func TestAnEmptyValueCanBeStoredOnPurpose(t *testing.T) {
 		}
 
 		for _, field := range []string{"value", "base64"} {
-			wantParts(t, postBatch(a, "/v1"+path, `{"op":"put","key":"marker","`+field+`":""}`), 200, `"status":204`)
+			wantParts(t, postBatch(a, "/v1"+path, `{"op":"put","key":"marker","`+field+`":"","content_type":"text/plain"}`), 200, `"status":204`)
 		}
 		WantResponse(t, Do(a, "PUT", path+"-riak", "", "Content-Type", "application/json"), 204, "")
 	})
@@ -190,9 +190,9 @@ func TestIndexedBucketRefusesCompressedJSON(t *testing.T) {
 			wantParts(t, postBatch(a, prefix+path, fmt.Sprintf(line, key, "")), 200, `"status":415`)
 			WantResponse(t, Do(a, "GET", path, ""), 200, "kept")
 
-			WantResponse(t, put(path, "application/json", "gzip", "X-Riak-Index-Team_bin", "red"), 204, "")
+			WantResponse(t, put(path, "application/json", "gzip", "X-Riak-Index-Plan_bin", "pro"), 204, "")
 			WantResponse(t, put(path, "image/svg+xml", "gzip"), 204, "")
-			wantParts(t, postBatch(a, prefix+path, fmt.Sprintf(line, key, `,"indexes":{"team_bin":"red"}`)), 200, `"status":204`)
+			wantParts(t, postBatch(a, prefix+path, fmt.Sprintf(line, key, `,"indexes":{"plan_bin":"pro"}`)), 200, `"status":204`)
 		})
 	})
 }

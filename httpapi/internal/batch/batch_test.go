@@ -167,9 +167,6 @@ func TestBatchRejectsInvalidLines(t *testing.T) {
 	foreign := sendBatch(t, a, BatchPath, `{"op":"put","key":"other","value":"1"}`)[0].Context
 	big := strings.Repeat("x", 1<<20+1)
 	for _, l := range []struct{ line, want string }{
-		{`{"op":"get","key":"k",}`, `400 k ! the line is not a complete, valid JSON object`},
-		{`{"op":"put","key":"k","value":"v}`, `400 k ! the line is not a complete, valid JSON object`},
-		{`{"op":"get","key":"k"} {}`, `400 k ! unexpected data after the JSON object; each line must contain exactly one object (with curl, use --data-binary)`},
 		{`{"op":"get"}`, `400  ! the line has no "key"`},
 		{`{"op":"get","key":""}`, `400  ! the line has no "key"`},
 		{`{"key":"k"}`, `400 k ! the line has no "op": use get, put, delete or update`},
@@ -245,7 +242,7 @@ func TestInvalidBatchIsRejected(t *testing.T) {
 	}
 	for _, h := range [][2]string{{"If-None-Match", "*"}, {"X-Riak-Vclock", "AA"}, {"X-Cartwheel-Request-Id", strings.Repeat("1", 32)}} {
 		WantResponse(t, Do(a, "POST", BatchPath, line, "Content-Type", "application/x-ndjson", h[0], h[1]), 400,
-			`{"error":"the header `+h[0]+` applies to a single object and is not allowed on a batch; use the fields \"context\" and \"request_id\" in each line instead"}`+"\n")
+			`{"error":"the header `+h[0]+` applies to a single object and is not allowed on a batch; use the fields \"context\", \"request_id\", \"if_match\" and \"if_none_match\" in each line instead"}`+"\n")
 	}
 	WantResponse(t, Do(a, "POST", BatchPath, line, "Content-Type", "application/x-ndjson", "Content-Encoding", "gzip"), 415, `{"error":"Content-Encoding is not supported for batches; send the batch uncompressed"}`+"\n")
 	r := WantResponse(t, Do(a, "GET", BatchPath, ""), 405, "-")

@@ -21,6 +21,8 @@ type lineFields struct {
 	ifMatch, ifNoneMatch                                                     *string
 	value, base64, json, update                                              []byte              // may share memory with the line
 	meta, indexes                                                            map[string][]string // by the name in lower case
+
+	mayHaveJSON bool // the request's path has the field "json"
 }
 
 var (
@@ -50,6 +52,7 @@ func (d *lineDecoder) hasTooMuchMetadata() bool {
 // decodeFields decodes a line, which must be exactly one JSON object in valid UTF-8.
 func (d *lineDecoder) decodeFields(line []byte) (f lineFields, err error) {
 	d.line, d.metadataBytes = line, 0
+	f.mayHaveJSON = d.v1
 	d.json.Reset(bytes.NewBuffer(line), allowDuplicates)
 	err = d.eachMember(func(name string) error { return d.decodeField(&f, name) })
 	if err == nil {
@@ -124,7 +127,9 @@ func (d *lineDecoder) decodeField(f *lineFields, name string) (err error) {
 	case "content_encoding":
 		f.coding, err = d.optionalString()
 	case "expires":
-		f.expires, err = d.optionalString()
+		if f.expires, err = d.optionalString(); d.v1 && f.expires == nil {
+			f.expires = new("")
+		}
 	// A client produces null from a missing version, and null must not silently make the write unconditional.
 	case "if_match":
 		expected = condition

@@ -43,7 +43,7 @@ func (d *lineDecoder) decodeLine(b []byte) (objects.Line, error) {
 func (f *lineFields) fillLine(l *objects.Line) error {
 	hasValue := f.value != nil || f.base64 != nil || f.contentType != nil || f.link != nil || f.coding != nil ||
 		f.json != nil || f.meta != nil || f.indexes != nil
-	plain := !hasValue && f.expires == nil
+	plain := !hasValue && (f.expires == nil || *f.expires == "")
 	if f.update != nil && *f.op != "update" {
 		return errors.New(`only a line with the op "update" may have the field "update"`)
 	}
@@ -83,6 +83,8 @@ func (f *lineFields) fillValue(l *objects.Line) error {
 		return errors.New(`a put with the field "json" must have neither "value" nor "base64"`)
 	case f.json != nil:
 		l.Body, l.ContentType = bytes.Clone(f.json), "application/json"
+	case f.value == nil && f.base64 == nil && f.mayHaveJSON:
+		return errors.New(`a put must have "value", "base64" or "json"; a "value" that is null counts as missing, so send "json":null to store null`)
 	case (f.value == nil) == (f.base64 == nil):
 		return errors.New(`a put must have exactly one of "value" and "base64"`)
 	case f.value != nil:
@@ -94,6 +96,7 @@ func (f *lineFields) fillValue(l *objects.Line) error {
 		}
 		l.ContentType = "application/octet-stream"
 	}
+	l.IsUntyped = f.contentType == nil
 	if f.contentType != nil {
 		stored, ok := web.ParseContentType(*f.contentType)
 		if !ok {
@@ -123,9 +126,9 @@ func (f *lineFields) fillHeader(l *objects.Line) error {
 		{"X-Riak-Vclock", "context", f.context}, {"X-Cartwheel-Request-Id", "request_id", f.requestID},
 		{"Link", "link", f.link}, {"Content-Encoding", "content_encoding", f.coding}, {web.ExpiresHeader, "expires", f.expires},
 	} {
-		// An empty condition is kept, so that it cannot make a write in a consistent type unconditional.
-		isCondition := one.field == "context" || strings.HasPrefix(one.field, "if_")
-		if one.value != nil && (*one.value != "" || isCondition) {
+		// An empty condition or expiry time is kept, so that it cannot make a write unconditional or permanent.
+		keepsEmpty := one.field == "context" || one.field == "expires" || strings.HasPrefix(one.field, "if_")
+		if one.value != nil && (*one.value != "" || keepsEmpty) {
 			set(one.name, one.field, *one.value)
 		}
 	}

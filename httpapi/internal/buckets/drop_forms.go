@@ -1,7 +1,6 @@
 package buckets
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -68,18 +67,8 @@ func hasValidPrefix(query url.Values) bool {
 	return len(prefixes) == 1 && prefixes[0] != "" && len(prefixes[0]) <= web.MaxNameBytes
 }
 
-// checkDropBody refuses a drop with a body, because its client may have tried to select keys there. It accepts an empty JSON
-// object, because some HTTP libraries always send a body.
+// checkDropBody refuses a drop with a body, because its client may have tried to select keys there.
 func checkDropBody(c *web.Context, r *http.Request) *web.Error {
-	const emptyObject = "{}"
-	body, err := web.ReadBody(c, r, int64(len(emptyObject)))
-	_, isLonger := errors.AsType[*http.MaxBytesError](err)
-	if isLonger || len(body) > 0 && string(body) != emptyObject {
-		return web.BadRequest(web.BadBody, "nothing was deleted, because a drop takes its parameters from the URL and not from the body "+
-			"(with curl, add -G); "+web.PrefixAdvice)
-	}
-	if err != nil {
-		return c.BodyError(err)
-	}
-	return nil
+	return web.RejectBody(c, r, "nothing was deleted, because a drop takes its parameters from the URL and not from the body "+
+		"(with curl, add -G); "+web.PrefixAdvice)
 }

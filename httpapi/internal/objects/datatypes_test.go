@@ -304,7 +304,7 @@ func TestUpdatesExpire(t *testing.T) {
 			WantResponse(t, Do(a, "GET", path, ""), 404, "-")
 		}
 		// An update that has been applied is never an error, even if it leaves no value.
-		r := WantResponse(t, postJSON(a, counterPath+"?returnbody=true", "1", "X-Cartwheel-Expires", end), 204, "")
+		r := WantResponse(t, postJSON(a, counterPath+"?returnbody=true", "1", "X-Cartwheel-Expires", end, "X-Cartwheel-Attempt", "1"), 204, "")
 		if got := r.Header.Get("X-Cartwheel-Warning"); !strings.Contains(got, "has expired") {
 			t.Errorf("the warning is %q", got)
 		}

@@ -26,6 +26,10 @@ func (q *Request) withWriteHint(err error) error {
 		missed.R1Suffices = false
 		return web.WithHint(err, web.SmallerQuorumHint("rw", missed.Got))
 	}
+	if ok && q.removesUnseen && missed.R1Suffices && replicasFor(q.Options.W, q.Bucket.Replicas()) > missed.Got {
+		missed.R1Suffices = false // The same holds for a remove, which has no parameter rw.
+		return web.WithHint(err, fmt.Sprintf("With r=%d and w=%[1]d the request can succeed, but it may miss a recent update.\n", max(missed.Got, 1)))
+	}
 	if !ok || !smallerWSuffices(missed, q.Options) {
 		return err
 	}
@@ -45,6 +49,9 @@ func (q *Request) withWriteHint(err error) error {
 	}
 	if len(lower) == 0 {
 		return err
+	}
+	if q.removesUnseen && replicasFor(q.Options.R, n) > got {
+		lower = append(lower, fmt.Sprintf("r=%d", got))
 	}
 	return web.WithHint(err, hint+"With "+strings.Join(lower, " and ")+" the request can succeed, "+
 		"but a write on fewer replicas is more easily lost or missed by a read.\n")

@@ -28,7 +28,7 @@ func checkUpdateHeaders(c *web.Context, h http.Header) *web.Error {
 	hasMetadata := false
 	for name := range h {
 		switch name {
-		case "If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since", "X-Riak-If-Not-Modified":
+		case "If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since", "X-Riak-If-Not-Modified", web.VersionHeader:
 			return web.Errorf(http.StatusBadRequest, web.BadHeader, "the header %s is not allowed, because an update of a counter or another data type "+
 				"cannot be conditional; to make a retry safe, send an Idempotency-Key instead\n", web.HeaderName(name))
 		case "Content-Encoding":
@@ -67,6 +67,7 @@ func (q *Request) ParseUpdate(t crdt.Type, body []byte) (update *crdt.Update, _ 
 	if e := cmp.Or(e, q.parseRequestID()); e != nil {
 		return nil, e
 	}
+	q.removesUnseen = update.RequiresRead()
 	return update, nil
 }
 

@@ -66,12 +66,24 @@ func (q *Request) rejectUnsafeHeaders() *web.Error {
 		return web.BadRequest(web.BadHeader, "a condition on a write needs a consistent bucket type, such as /v1/types/consistent, "+
 			"because two writers could both pass it here; in this bucket, send the X-Cartwheel-Context of a read instead, "+
 			"which keeps concurrent writes")
+	case q.Kind == keyops.OrdinaryType && len(h[web.VersionHeader]) > 0:
+		return web.BadRequest(web.BadHeader, web.VersionHeader+" is a response header and is not a condition, so nothing was changed; "+
+			"send the X-Cartwheel-Context of a read, or use If-Match in a consistent bucket type, such as /v1/types/consistent")
 	case len(h["If-Modified-Since"]) > 0:
 		return web.BadRequest(web.BadHeader, "If-Modified-Since is not a condition for writes; use If-Match in a consistent bucket type")
 	case strings.HasPrefix(web.HeaderValue(h, "Content-Type"), "multipart/form-data"):
 		return web.BadRequest(web.BadHeader, "a form would be stored with its wrapping; send the file itself as the body, as curl -T FILE does")
 	}
 	return nil
+}
+
+// rejectDeleteBody returns an error if a delete has a body, in which its client may have sent a context or a condition.
+func (q *Request) rejectDeleteBody() *web.Error {
+	if !q.v1 {
+		return nil
+	}
+	return web.RejectBody(q.c, q.r, "nothing was deleted, because a DELETE takes no body; send a context in the header X-Cartwheel-Context, "+
+		"or the version of a linearizable key in If-Match, and POST an operation to remove a part of a data type")
 }
 
 // rejectMissingValue returns an error if the body of a put is missing by mistake, as after an unset variable or a failed pipe.
@@ -87,6 +99,6 @@ func (q *Request) rejectMissingValue(body []byte) *web.Error {
 	if !keyops.IsMissingValue(declared, body) {
 		return nil
 	}
-	return web.BadRequest(web.BadBody, "the value is empty, so nothing was written; to store an empty value, give it a content type "+
-		"other than JSON or a form, such as text/plain, and to make a value expire, send that value again with ttl")
+	return web.BadRequest(web.BadBody, "the value is empty or only white space, so nothing was written; to store such a value, give it a content type "+
+		`other than JSON or a form, such as text/plain ("content_type" in a batch), and to make a value expire, send that value again with ttl`)
 }

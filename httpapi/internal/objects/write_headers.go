@@ -63,6 +63,24 @@ func parseAttempt(h http.Header) int {
 	return max(n, 0)
 }
 
+// parseExpiresHeader sets q.Expires from the header X-Cartwheel-Expires, if it is present.
+func (q *Request) parseExpiresHeader() *web.Error {
+	if len(q.header[web.ExpiresHeader]) == 0 {
+		return nil
+	}
+
+	q.Expires = web.HeaderValue(q.header, web.ExpiresHeader)
+	storesValue := q.Action == keyops.Put || q.Action == keyops.Update
+	if q.Expires == "" && q.v1 && storesValue {
+		return web.BadRequest(web.BadHeader, "the expiry time is empty or null, so nothing was written; "+
+			"send a time, a duration such as +90s or the word never, or omit it")
+	}
+
+	// The clients send one of these headers with every write, also when they load an export or write back what they have read.
+	q.MayHaveExpired = q.Attempt > 0 || web.HeaderValue(q.header, "X-Cartwheel-Request-Id") != ""
+	return nil
+}
+
 func (q *Request) parseMetadata() (e *web.Error) {
 	q.Meta, e = parseMetadata(q.header, q.group.cfg.MaxMetadataBytes)
 	return e

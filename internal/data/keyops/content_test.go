@@ -15,7 +15,7 @@ func TestIsMissingValue(t *testing.T) {
 		want                bool
 	}{
 		{"", "", true}, {form, "", true}, {"application/json", "", true}, {"Application/LD+JSON ; charset=utf-8", " \n", true},
-		{"", " ", false}, {form, " ", false}, {"application/json", " 0", false}, {"text/plain", "", false},
+		{"", "\n", true}, {form, " ", true}, {"text/plain", "\n", false}, {"application/json", " 0", false}, {"text/plain", "", false},
 	} {
 		if got := IsMissingValue(test.declaredType, []byte(test.value)); got != test.want {
 			t.Errorf("IsMissingValue(%q, %q) = %t, want %t", test.declaredType, test.value, got, test.want)
@@ -39,6 +39,7 @@ func TestOnlyCompressedJSONWithoutTermsEscapesTheIndexes(t *testing.T) {
 	put("application/json", gzip).wantCode(UnsupportedEncoding)
 	put("application/json", vclock.Pair{Name: MetaUser + "a", Value: "b"}).wantSuccess()
 	put("application/json", vclock.Pair{Name: MetaCoding, Value: "Identity"}).wantSuccess()
-	put("application/json", gzip, vclock.Pair{Name: MetaIndex + "team_bin", Value: "red"}).wantSuccess()
+	put("application/json", gzip, vclock.Pair{Name: MetaIndex + "team_bin", Value: "red"}).wantCode(UnsupportedEncoding)
+	put("application/json", gzip, vclock.Pair{Name: MetaIndex + "plan_bin", Value: "pro"}).wantSuccess()
 	put("image/svg+xml", gzip).wantSuccess()
 }

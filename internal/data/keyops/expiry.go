@@ -38,8 +38,23 @@ func computeExpiry(text string, ttl time.Duration) (int64, error) {
 			expires = requested
 		}
 	}
-	// A time in the past is accepted, because the write may be a retry or part of an import.
 	return expires.UnixMilli(), nil
+}
+
+// rejectPastExpiry returns an error if a write asks for an expiry time that has passed, because that write would delete the value.
+func (op *Op) rejectPastExpiry() error {
+	isAbsolute := op.Expires != "" && op.Expires != NeverExpires && op.Expires[0] != '+'
+	if !isAbsolute || !op.Action.IsWrite() || op.MayHaveExpired {
+		return nil
+	}
+
+	now := time.Now()
+	requested, isValid := parseExpires(op.Expires, now)
+	if !isValid || requested.After(now) { // computeExpiry reports an invalid time.
+		return nil
+	}
+	return reject(InvalidOption, "the expiry time has passed, because this node's clock shows "+now.UTC().Format(time.RFC3339)+
+		", so this request has changed nothing; send a later time or a duration such as +90s, or use DELETE to remove the value\n")
 }
 
 // computeUpdateExpiry is like computeExpiry for an update, in which 0 keeps the value's expiry time.

@@ -67,7 +67,7 @@ func (c *Context) serveRoute(route *Route, r *http.Request) *Error {
 	}
 	if route.Source == FromMetadata {
 		if err := rt.cfg.CheckMajority(r.Context()); err != nil {
-			c.MarkIsolated("This node " + err.Error() + ", so its response may be outdated, and the other members learn of its changes only later.")
+			c.MarkIsolated("This node " + err.Error() + ", so its response may be outdated.")
 		}
 	}
 	return rt.Confirm(r, c.runHandler(route, r))

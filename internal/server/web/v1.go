@@ -14,9 +14,10 @@ import (
 // Every route is also served below V1Prefix, with the defaults that people expect instead of Riak's. The router translates
 // such a request into the form without the prefix, and translates the response back:
 //
-//	v1.go          the path and the names of headers
-//	v1_query.go    the query, in which a mistake is an error
-//	v1_errors.go   the codes and the messages of errors
+//	v1.go              the path and the names of headers
+//	v1_query.go        the query, in which a mistake is an error
+//	v1_conditions.go   the conditions that a route would ignore
+//	v1_errors.go       the codes and the messages of errors
 //
 // A handler looks at Context.V1 only where the meaning of a request differs.
 

@@ -127,7 +127,7 @@ func (r *QueryRules) unusedProblem(name string, known knownParams) string {
 	sentence := quoteInput(name) + " is not a parameter of " + r.Request
 	switch meant := r.guessParam(name); {
 	case name == "ttl" || strings.HasPrefix(name, "expir"):
-		return sentence + `; to make a value expire, write it with ?ttl=60, or with "expires":"+60s" in a line of a batch.`
+		return sentence + `; to make a value expire, add ?ttl=60 to its own PUT or POST, or in a batch, give each line the field "expires":"+60s".`
 	case name == "watch" || name == "wait":
 		return sentence + "; to watch a bucket, follow /v1/buckets/BUCKET/changes."
 	case name == "vclock" || name == "context":

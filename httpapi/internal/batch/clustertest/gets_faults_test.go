@@ -87,7 +87,7 @@ func TestGroupedGetsEqualSeparateGetsWithEveryOption(t *testing.T) {
 			}
 		}
 		env.AwaitSettled(nodes...)
-		gets := slices.Concat(linesFor("get", keys[:2], ""), []string{"{x}", `{"op":"get","key":"k0","value":"v"}`}, linesFor("get", keys[2:], ""))
+		gets := slices.Concat(linesFor("get", keys[:2], ""), []string{"{}", `{"op":"get","key":"k0","value":"v"}`}, linesFor("get", keys[2:], ""))
 		compare := func(path string) {
 			t.Helper()
 			grouped := nodes[0].Want(200, "POST", path, strings.Join(gets, "\n"), "Idempotency-Key", "i").Body

@@ -106,7 +106,8 @@ func TestExpiryOfAWrite(t *testing.T) {
 		for _, text := range []string{"30m", "+0", "+-5m", "2030-01-31", "2030-01-31T12:00:00", "0001-01-01T00:00:00Z", "1970-01-01T00:00:00Z"} {
 			nodetest.WantContains(t, m.PutExpiring(400, "k", "1", text), "+30m")
 		}
-		m.PutExpiring(204, "past", "1", "1999-12-31T00:00:00Z")
+		m.PutExpiring(400, "past", "1", "1999-12-31T00:00:00Z")
+		m.PutExpiring(204, "past", "1", "1999-12-31T00:00:00Z", "X-Cartwheel-Attempt", "2")
 		m.Want(404, "GET", "/buckets/b/keys/past", "")
 		nodetest.WantContains(t, m.PutExpiring(204, "zone", "1", "2000-01-01 01:01:00+01:00"), "expires="+minuteOne)
 
