@@ -56,7 +56,7 @@ func (t *catalogTest) update() (old *catalog) {
 func TestUpdatedCatalogEqualsANewOne(t *testing.T) {
 	ct, random := newCatalogTest(t), rand.New(rand.NewPCG(1, 2))
 	buckets := []string{"", "a", "b", "c"}
-	declarations := []string{`null`, `{}`, `{"f_bin":"/f"}`, `{"f_bin":"/other"}`, `{"f_bin":"/f","g_bin":"/g"}`}
+	declarations := []string{`null`, `{"f_bin":"/f","g_bin":null}`, `{"f_bin":"/f"}`, `{"f_bin":"/other"}`, `{"f_bin":"/f","g_bin":"/g"}`}
 	inStore := map[ID]bool{}
 	for step := range 300 {
 		for range 1 + random.IntN(3) {
