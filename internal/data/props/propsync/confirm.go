@@ -15,8 +15,12 @@ import (
 	"cartwheel/ring"
 )
 
-// digestPollInterval is how often awaitGossip looks at the digests of the other members.
-const digestPollInterval = 20 * time.Millisecond
+const (
+	// gossipTimeout limits awaitGossip. Gossip normally notices a crash within that time, so one failed member only delays a change.
+	gossipTimeout = 10 * time.Second
+	// digestPollInterval is how often awaitGossip looks at the digests of the other members.
+	digestPollInterval = 20 * time.Millisecond
+)
 
 // checkInForce returns an error that wraps [props.ErrUnconfirmed] if the members that lack a change could acknowledge a write
 // without a member that has it. A member that needs such a peer fetches the change when it connects (see package catchup).
@@ -34,21 +38,27 @@ func checkInForce(v *cluster.View, before *props.Set, c props.Change, savedBy []
 		"repeat the request when they are reachable", props.ErrUnconfirmed, strings.Join(lacking, ", "))
 }
 
-// awaitGossip gives the live members that the push has missed the time to get a change through gossip. Behind a single cut
-// link, such a member keeps writing together with its other peers, and no new connection makes it fetch the change.
-// A member that still lags at the end has probably crashed, or is isolated.
-func (s *Service) awaitGossip(ctx context.Context, v *cluster.View, savedBy []string, end time.Time) error {
+// awaitGossip waits until every member that the push has missed is down, or has received a change through gossip. Behind a single
+// cut link, a live member keeps writing together with its other peers, and no new connection makes it fetch the change.
+// If such a member still lags at the end, the error wraps [props.ErrUnconfirmed].
+func (s *Service) awaitGossip(ctx context.Context, v *cluster.View, savedBy []string) error {
 	g := s.Gossip()
 	isAwaited := func(m ring.Member) bool {
 		return !slices.Contains(savedBy, m.UUID) && g.LagsBehind(m.UUID, DocumentName)
 	}
 
-	for slices.ContainsFunc(v.Ring.Members(), isAwaited) && time.Now().Before(end) {
-		if err := timeutil.Sleep(ctx, digestPollInterval); err != nil {
-			return err
+	ctx, cancel := context.WithTimeout(ctx, gossipTimeout)
+	defer cancel()
+	for {
+		lagging := slices.IndexFunc(v.Ring.Members(), isAwaited)
+		if lagging < 0 {
+			return nil
+		}
+		if timeutil.Sleep(ctx, digestPollInterval) != nil {
+			return fmt.Errorf("%w, because the member %s counts as up, but may still use the old properties; repeat the request "+
+				"in a few seconds, and check that member's disk and connections if it keeps failing", props.ErrUnconfirmed, v.Ring.Members()[lagging].Name)
 		}
 	}
-	return nil
 }
 
 // checkRaisedQuorum returns an error if c raises a write quorum above one node while a member does not respond. That member would
