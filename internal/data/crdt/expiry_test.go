@@ -297,3 +297,26 @@ func TestSettledReplicasConvergeWithoutFurtherDots(t *testing.T) {
 	b.merge(a)
 	b.wantValue(`100`)
 }
+
+func TestTombstoneBesideAnExpiringValueNeedsNoSettling(t *testing.T) {
+	a, b, _ := newReplicas(t, Counter)
+	a.apply(`1`, withExpiry(time.Minute))
+	b.apply(`10`)
+	b.apply(deleteKey)
+
+	want := a.clock().Join(b.clock())
+	if a.merge(b); !a.clock().Equal(want) {
+		t.Errorf("the clock is %v, want %v", a.clock(), want)
+	}
+}
+
+func TestPlainTombstoneDoesNotKeepAValueFromExpiring(t *testing.T) {
+	a, b, c := newReplicas(t, Counter)
+	a.apply(`1`, withExpiry(time.Minute))
+	b.apply(`10`)
+	c.put(vclock.Write{Deleted: true})
+
+	a.merge(c)
+	a.merge(b)
+	a.at(time.Minute).wantValue(missing)
+}

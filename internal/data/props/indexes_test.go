@@ -284,3 +284,21 @@ func TestIndexesConvergeWithResetsAndThePreviousRelease(t *testing.T) {
 		}
 	}
 }
+
+// The replacement happens to equal its own summary. It must still reach the registers before a concurrent summary overwrites it.
+func TestReplacementSurvivesALaterSummary(t *testing.T) {
+	table, _ := newTable(t, "n1")
+	mustChangeIndexes(t, table, `{"a_bin":"/a"}`)
+	k := newKey("", "b")
+	before := table.Set().entry(k).state
+
+	c, err := ParseChange("", "b", []byte(`{"props":{"indexes":{"c_bin":"/c"}}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	concurrent, _ := before.merge(c.withIndexRegisters(before, stamp{before.latestTime() + 100, "n2"}))
+
+	merge(t, table, replaceIndexes(table.Set(), `{"b_bin":"/b"}`))
+	merge(t, table, encodeDocument([][]byte{encodeBucket(k, concurrent.withIndexSummary())}))
+	wantIndexes(t, table, `{"b_bin":"/b","c_bin":"/c"}`)
+}

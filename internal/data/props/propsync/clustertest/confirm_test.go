@@ -99,7 +99,7 @@ func TestOneMissingMemberMattersOnlyIfItCanWriteAlone(t *testing.T) {
 
 		m.SetProps(204, "b", `{"ttl":5}`)
 		m.SetProps(204, "b", `{"w":1}`) // The missing member still needs a second node.
-		nodetest.WantContains(t, m.SetProps(503, "single", `{"ttl":5}`), "n3")
+		nodetest.WantContains(t, m.SetProps(503, "single", `{"ttl":5}`), "old properties: n3")
 		m.SetProps(503, "fast", `{"ttl":5,"w":2}`)
 		m.SetType(503, "t", `{"ttl":5}`)
 	})
@@ -162,5 +162,28 @@ func TestConfirmedChangeIsInForceBehindOneCutLink(t *testing.T) {
 				t.Fatalf("the third member has ttl=%v after the change to %d", got, 100+ttl)
 			}
 		}
+	})
+}
+
+func TestChangeWaitsOnlyForAMemberThatSeemsToBeUp(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3, nodetest.TwoPartitions)
+		change := func(ttl int, limit time.Duration) {
+			t.Helper()
+			start := time.Now()
+			nodes[0].SetProps(204, "b", fmt.Sprintf(`{"ttl":%d}`, ttl))
+			if took := time.Since(start); took > limit {
+				t.Errorf("the change took %v", took)
+			}
+		}
+		change(1, 10*time.Millisecond)
+
+		repair := nodes[2].FailSyncs("*props*")
+		change(2, 4*time.Second)
+		repair()
+
+		nodes[2].Stop()
+		env.AwaitDown(nodes[:2], nodes[2])
+		change(3, 10*time.Millisecond)
 	})
 }
