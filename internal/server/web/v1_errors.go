@@ -41,7 +41,7 @@ func (e *Error) StableCode() string {
 	return cmp.Or(codeOfReason[e.Reason], codeOfStatus[e.Status], "refused")
 }
 
-// codeHeader carries the code of an error in the Riak-compatible API, whose bodies have no room for it.
+// codeHeader carries the code of an error in the Riak-compatible API, whose bodies have no room for it, and after any HEAD.
 const codeHeader = "X-Cartwheel-Error-Code"
 
 // WithCode sets e.Code, and returns e.
