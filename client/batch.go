@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -33,7 +34,7 @@ const (
 	BatchGet    BatchKind = "get"
 	BatchPut    BatchKind = "put"
 	BatchDelete BatchKind = "delete"
-	// BatchUpdate applies an operation to a value of a data type, as [Client.Apply] does.
+	// BatchUpdate applies an operation to a value of a data type, as [Client.Apply] does. The bucket must have a Type.
 	BatchUpdate BatchKind = "update"
 )
 
@@ -45,19 +46,20 @@ type BatchOp struct {
 	// Value is the value that a put stores. An update uses only its TTL and ExpireAt.
 	Value Value
 	// Context is the context of the read that a write follows, as in [PutOptions.Context].
-	// A delete without a context deletes the values that the server finds, and a retry of that
-	// delete has no effect as long as the key remembers its request id. A get must not have a
-	// context.
+	// A put or delete without a context replaces the values that the server finds. A get must not
+	// have a context.
 	Context string
 	// RequestID identifies a write, as in [PutOptions.RequestID]. If it is empty, the client
 	// generates one. A get must not have a request id.
 	RequestID string
 	// Update is the operation that an update applies. It must be nil for the other kinds.
 	Update Operation
-	// IfVersion and IfAbsent make a put or a delete conditional, as in [Conditions]. If an operation has
-	// either of them, the server rejects the whole batch unless the bucket type is consistent.
-	IfVersion uint64
-	IfAbsent  bool
+	// These fields make a put or a delete conditional, as in [Conditions]. If an operation has
+	// any of them, the server rejects the whole batch unless the bucket type is consistent.
+	IfVersion   *uint64
+	IfAbsent    bool
+	IfMatch     string
+	IfNoneMatch string
 }
 
 // BatchResult is the result of one [BatchOp].
@@ -82,6 +84,8 @@ type BatchResult struct {
 // limits each request, which has up to 1,000 operations.
 type BatchOptions struct {
 	Quorum
+	// AddSibling applies to each put, as in [PutOptions.AddSibling]. Such a batch must have no gets.
+	AddSibling bool
 	// ReturnBody makes each put return the object, as in [PutOptions.ReturnBody], and each update
 	// return the new value.
 	ReturnBody bool
@@ -123,7 +127,7 @@ func (c *Client) BatchDo(ctx context.Context, bucket Bucket, ops []BatchOp, opts
 	for i, op := range ops {
 		r := &b.results[i]
 		r.Key = bucket.Key(op.Key)
-		if op.conditions().needsConsistentType() {
+		if op.conditions() != (Conditions{}) {
 			b.opts.Consistency = ConsistencyLinearizable
 		}
 		if op.Kind != BatchGet {
@@ -131,7 +135,8 @@ func (c *Client) BatchDo(ctx context.Context, bucket Bucket, ops []BatchOp, opts
 				r.RequestID = NewRequestID()
 			}
 		}
-		if b.lines[i], err = op.encodeLine(r.RequestID); err != nil {
+		b.lines[i], err = op.encodeLine(r.RequestID, b.isV1())
+		if err = cmp.Or(err, b.checkMeaning(&op)); err != nil {
 			return nil, fmt.Errorf("client: operation %d of the batch: %w", i+1, err)
 		}
 	}
@@ -167,6 +172,23 @@ type batch struct {
 	refusals refusals // of the operations that this batch retries
 
 	readBytes int // the size of the values in the results
+}
+
+// isV1 reports whether the batch goes to a /v1 path, where a put without a context replaces the key's values.
+func (b *batch) isV1() bool { return !b.c.usesRiakPaths && !b.opts.AddSibling }
+
+// checkMeaning returns an error if op would mean something else in this batch than as a single call.
+func (b *batch) checkMeaning(op *BatchOp) error {
+	replacesCurrent := op.Kind == BatchPut && op.Context == "" && !b.opts.AddSibling && b.opts.Consistency != ConsistencyLinearizable
+	switch {
+	case op.Kind == BatchUpdate && b.c.impliesCounters(b.bucket.Key(op.Key)):
+		return fmt.Errorf(`an update needs a bucket with a type, such as "counters", or "default" for Riak's counters: %w`, ErrBadRequest)
+	case op.Kind == BatchGet && b.opts.AddSibling: // A missing key would have no context.
+		return fmt.Errorf("a batch with AddSibling must have no gets: %w", ErrBadRequest)
+	case replacesCurrent && !b.isV1():
+		return errCannotReplace
+	}
+	return nil
 }
 
 // requestEnd returns the exclusive end index of the request that starts with operation i. A request
@@ -256,6 +278,9 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 	if b.opts.ReturnBody {
 		query.Set("returnbody", "true")
 	}
+	if b.isV1() {
+		query.Set("inline_json", "false") // Only a string keeps the exact bytes of a JSON value.
+	}
 	body, tokens, err := b.requestBody(ctx, from, end)
 	if err != nil {
 		return from, err
@@ -274,7 +299,7 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 		header.Set(headerAttempt, "1")
 	}
 	resp, err := b.c.do(ctx, call{
-		method: http.MethodPost, path: b.path, query: query, header: header,
+		method: http.MethodPost, path: b.path, v1: b.isV1(), query: query, header: header,
 		accept: ndjson, body: body, timeout: b.opts.Timeout, write: b.hasWrites(from, end), stream: true, watchBody: true,
 		avoid: b.avoid, inSession: tokens != nil, routing: routing{key: b.bucket.Key(b.ops[from].Key), batch: b.ops[from:end]},
 		refusals: b.refusals,
@@ -307,9 +332,7 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 				"but the next key in the batch is %.100q", resp.endpoint, a.Key, b.ops[i].Key))
 		}
 		tokens.record(i-from, &a)
-		if a.Warning != "" && b.c.cfg.OnWarning != nil {
-			b.c.cfg.OnWarning(a.Warning)
-		}
+		b.c.warn(a.Warning)
 		if i == from {
 			b.c.router.observe(b.bucket.Key(a.Key), a.Receipt)
 		}

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -68,6 +70,7 @@ type batchValue struct {
 	Indexes         map[string][]string `json:"indexes"`
 	Value           batchBody           `json:"value"`
 	Base64          []byte              `json:"base64"`
+	JSON            json.RawMessage     `json:"json"` // replaces Value in a conflict, without the value's white space
 }
 
 // batchBody is the member "value" of a result. It is a string for a plain value, and any other JSON
@@ -91,7 +94,7 @@ func (b *batchBody) UnmarshalJSON(data []byte) error {
 }
 
 // encodeLine validates the operation, and returns it as one line of JSON.
-func (op *BatchOp) encodeLine(requestID string) ([]byte, error) {
+func (op *BatchOp) encodeLine(requestID string, v1 bool) ([]byte, error) {
 	l := batchLine{Op: op.Kind, Key: op.Key, Context: op.Context, RequestID: withoutDashes(requestID)}
 	switch op.Kind {
 	case BatchGet:
@@ -120,6 +123,9 @@ func (op *BatchOp) encodeLine(requestID string) ([]byte, error) {
 		err = fmt.Errorf("a %s must not have an Update: %w", op.Kind, ErrBadRequest)
 	case op.Kind == BatchPut:
 		err = l.setValue(op.Value)
+	}
+	if v1 && op.Value.isUnset() {
+		l.ContentType = ""
 	}
 	if err != nil {
 		return nil, err
@@ -232,13 +238,13 @@ func (a *batchResultLine) toObject(resp *response, key Key, kind BatchKind) (*Ob
 	obj := &Object{Context: a.Context, ETag: unquoteETag(a.ETag), Version: parseVersion(a.Version), Receipt: parseReceipt(a.Receipt)}
 	obj.Receipt.Version, obj.RefreshAt = obj.Version, a.RefreshAt
 	switch {
-	case a.Status == http.StatusOK:
-		obj.Values = []Value{a.batchValue.toValue()}
-	case a.Status == http.StatusMultipleChoices:
+	case len(a.Siblings) > 0:
 		obj.Siblings = true
 		for i := range a.Siblings {
 			obj.Values = append(obj.Values, a.Siblings[i].toValue())
 		}
+	case a.Status == http.StatusOK:
+		obj.Values = []Value{a.batchValue.toValue()}
 	case a.Status == http.StatusNoContent:
 	case a.Status == http.StatusNotFound && kind == BatchDelete && a.Deleted && resp.maybeExecuted:
 		// This is a success, because an earlier attempt whose response was lost may have deleted
@@ -259,6 +265,39 @@ func (r *response) decodeDocument(key Key) (*Object, error) {
 	}
 	doc.VTag = unquoteETag(doc.ETag) // as for a raw value
 	return doc.toObject(r, key, BatchGet)
+}
+
+// errInexactSiblings means that JSON could not carry all bytes of a key's siblings, as a multipart response on Riak's path can.
+var errInexactSiblings = errors.New("client: the siblings are not exact")
+
+// siblingsDocument returns the document in which a /v1 path reports siblings, or nil if the response is something else.
+// After a write, that document has the status of a value, but no stored value can contain the context that covers it.
+func (r *response) siblingsDocument(method string) *batchResultLine {
+	mayHaveSiblings := r.status == http.StatusConflict || method == http.MethodPut && !r.isError()
+	context := r.header.Get(headerContext)
+	if !mayHaveSiblings || context == "" || !bytes.Contains(r.body, []byte(`"siblings"`)) {
+		return nil
+	}
+
+	var doc batchResultLine
+	if json.Unmarshal(r.body, &doc) != nil || doc.Context != context || len(doc.Siblings) == 0 {
+		return nil
+	}
+	return &doc
+}
+
+// toSiblings converts the result of siblingsDocument.
+func (a *batchResultLine) toSiblings(resp *response, key Key) (*Object, error) {
+	if slices.ContainsFunc(a.Siblings, batchValue.mayBeInexact) {
+		return nil, errInexactSiblings
+	}
+	return a.toObject(resp, key, BatchGet)
+}
+
+// mayBeInexact reports whether the value may have lost white space, or its metadata bytes that are not UTF-8.
+func (b batchValue) mayBeInexact() bool {
+	metadata := fmt.Sprint(b.ContentType, b.ContentEncoding, b.Link, b.Meta, b.Indexes)
+	return b.JSON != nil || strings.ContainsRune(metadata, utf8.RuneError)
 }
 
 // toValue converts b to the form that Get returns.

@@ -89,8 +89,8 @@ type Config struct {
 	// nodes. The client then also connects to the addresses that the members advertise. A custom
 	// HTTPClient must use an *http.Transport. See "Ring-aware routing" in the package comment.
 	RingAware bool
-	// OnWarning, if not nil, receives the warning of any response. A node warns of a request that is
-	// probably a mistake, such as a query of an index without entries, and of a result that may be outdated.
+	// OnWarning receives the warning of any response. If it is nil, the default logger of log/slog does. A node
+	// warns of a request that is probably a mistake, and of a result that may be outdated.
 	// OnWarning runs before the call returns, so concurrent calls run it concurrently.
 	OnWarning func(text string)
 	// OnLocalScan, if not nil, receives the zone of each response to a list, query or feed that has [ScopeLocal]. It runs like OnWarning.
@@ -122,6 +122,9 @@ type Client struct {
 	verifiedAt   sync.Map       // maps a base URL to the time.Time at which pingsLikeNode last succeeded
 	router       *router        // nil without Config.RingAware
 	session      *tokenStore    // nil unless the client belongs to a Session
+	counters     *checkedCounters
+
+	usesRiakPaths bool // see RiakAPI
 }
 
 // New returns a client for the cluster at cfg.Endpoints. It opens no connections, so it succeeds
@@ -170,7 +173,7 @@ func New(cfg Config) (*Client, error) {
 
 // newClient returns a client for the given base URLs, which is not ring-aware. If httpClient is nil, the client gets its own.
 func newClient(cfg Config, httpClient *http.Client, bases []string) *Client {
-	c := &Client{cfg: cfg, http: httpClient, pools: map[string]*synchttp.Pool{}}
+	c := &Client{cfg: cfg, http: httpClient, pools: map[string]*synchttp.Pool{}, counters: new(checkedCounters)}
 	c.endpoints = newEndpointPool(bases, cfg.Cooldown, c.probe)
 	c.endpoints.watchRequests = len(bases) > 1 || cfg.GiveUpSilent
 	if c.http == nil {
@@ -193,6 +196,26 @@ func newClient(cfg Config, httpClient *http.Client, bases []string) *Client {
 		c.pingClient = &pings
 	}
 	return c
+}
+
+// RiakAPI returns a client that uses only Riak's paths, for Riak itself and for tools that copy data between the two
+// stores. It shares the connections of c, so close only one of the two clients.
+//
+// On those paths, a put without a context needs AddSibling, a key that was never written has no context, and a counter
+// without a bucket type is one of Riak's counters. An option without effect causes a warning instead of an error.
+// Riak ignores request ids, so disable [Config.Retries] before you write to Riak.
+func (c *Client) RiakAPI() *Client {
+	riak := c.derive()
+	riak.usesRiakPaths = true
+	return riak
+}
+
+// derive returns a client that shares the connections and the state of c.
+func (c *Client) derive() *Client {
+	return &Client{
+		cfg: c.cfg, pools: c.pools, http: c.http, pingClient: c.pingClient, ownTransport: c.ownTransport, endpoints: c.endpoints,
+		names: c.names, router: c.router, session: c.session, counters: c.counters, usesRiakPaths: c.usesRiakPaths,
+	}
 }
 
 // Close stops the liveness probes and the refresh of the ring, and closes the idle connections that

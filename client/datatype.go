@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -47,22 +48,37 @@ type ApplyOptions struct {
 	FirstAttempt bool
 }
 
-// GetTyped reads the value of a key that has a data type. In the default bucket type, it reads a
-// counter of Riak 1.4, which [Client.Increment] can create in any bucket.
+// GetTyped reads the value of a key that has a data type. A key without a bucket type is in the type "counters".
+// In the type "default", GetTyped reads one of Riak's counters, which any bucket can have.
 //
 // The error is a [*NotFoundError] if the key has no value, and matches [ErrWrongType] if the key
-// has a value of another kind.
+// has a value of another kind. That includes a key without a type for which only Riak's counter exists.
 func (c *Client) GetTyped(ctx context.Context, key Key, opts TypedGetOptions) (*TypedValue, error) {
+	if !c.impliesCounters(key) {
+		return c.readTyped(ctx, key, opts)
+	}
+
+	key.Type = countersType
+	value, err := c.readTyped(ctx, key, opts)
+	if errors.Is(err, ErrNotFound) {
+		return nil, cmp.Or(c.refuseRiakCounter(ctx, key, opts.Quorum), err)
+	}
+	return value, err
+}
+
+// readTyped sends the request of GetTyped.
+func (c *Client) readTyped(ctx context.Context, key Key, opts TypedGetOptions) (*TypedValue, error) {
 	path, err := key.typedPath()
 	if err != nil {
 		return nil, err
 	}
-	query := opts.queryParams()
+	query := opts.forRead().queryParams()
 	if opts.IncludeSketch && !key.hasDefaultType() {
 		query.Set("include_sketch", "true")
 	}
 	resp, err := c.do(ctx, call{
-		method: http.MethodGet, path: path, query: query, accept: "*/*", timeout: opts.Timeout, object: true, hedge: true, routing: routing{key: key},
+		method: http.MethodGet, path: path, query: query, accept: "*/*", timeout: opts.Timeout, object: true, hedge: true,
+		v1: !c.usesRiakPaths, routing: routing{key: key},
 	})
 	switch {
 	case err != nil:
@@ -77,14 +93,17 @@ func (c *Client) GetTyped(ctx context.Context, key Key, opts TypedGetOptions) (*
 
 // Increment adds an amount, which may be negative, to the counter at key. A counter that does not
 // exist starts at 0. Increment is short for [Client.Apply] with a [CounterOp].
+//
+// A key without a bucket type is in the type "counters". Before its first increment of such a key, the client
+// looks for one of Riak's counters in the type "default", and fails with [ErrWrongType] if it finds one.
 func (c *Client) Increment(ctx context.Context, key Key, amount int64, opts ApplyOptions) (*TypedValue, error) {
 	return c.Apply(ctx, key, CounterOp(amount), opts)
 }
 
 // Apply applies an operation to the value at key, and creates the value if necessary. The key's
 // bucket type must have a data type that suits the operation, as the built-in types "counters",
-// "sets", "gsets", "maps" and "hlls" do. In the default bucket type, the operation must be an
-// integer, and changes a counter of Riak 1.4.
+// "sets", "gsets", "maps" and "hlls" do. Without a type, the operation must be an integer,
+// as in [Client.Increment]. In the type "default", it changes one of Riak's counters.
 //
 // All attempts carry one request id, so that the operation is applied once. If the outcome is
 // unknown, the error is an [*IndeterminateError], whose identifier makes it safe to call Apply
@@ -92,10 +111,28 @@ func (c *Client) Increment(ctx context.Context, key Key, amount int64, opts Appl
 // After any other error, this call has changed nothing, or the error says that only the decoding
 // of the new value failed.
 func (c *Client) Apply(ctx context.Context, key Key, op Operation, opts ApplyOptions) (*TypedValue, error) {
+	isImplied := c.impliesCounters(key)
+	if isImplied {
+		key.Type = countersType
+	}
+
 	cl, err := newUpdateCall(key, op, opts)
 	if err != nil {
 		return nil, err
 	}
+	cl.v1 = !c.usesRiakPaths
+
+	needsInteger := isImplied || key.hasDefaultType()
+	if needsInteger && !isInteger(cl.body) {
+		return nil, fmt.Errorf("client: only counters need no bucket type, so the operation must be a 64-bit integer; "+
+			"for other operations, use a bucket type such as sets or maps: %w", ErrBadRequest)
+	}
+	if isImplied {
+		if err := c.checkBeforeIncrement(ctx, key, opts.Quorum); err != nil {
+			return nil, err
+		}
+	}
+
 	resp, err := c.do(ctx, cl)
 	if err != nil {
 		return nil, err
@@ -116,6 +153,11 @@ func (c *Client) Apply(ctx context.Context, key Key, op Operation, opts ApplyOpt
 	return result, nil
 }
 
+func isInteger(operation []byte) bool {
+	_, err := strconv.ParseInt(string(operation), 10, 64)
+	return err == nil
+}
+
 // newUpdateCall validates the arguments of Apply, and returns its request.
 func newUpdateCall(key Key, op Operation, opts ApplyOptions) (call, error) {
 	path, err := key.typedPath()
@@ -129,10 +171,6 @@ func newUpdateCall(key Key, op Operation, opts ApplyOptions) (call, error) {
 	contentType, returnParam := "application/json", "returnbody"
 	if key.hasDefaultType() {
 		contentType, returnParam = "text/plain", "returnvalue"
-		if _, err := strconv.ParseInt(string(body), 10, 64); err != nil {
-			return call{}, fmt.Errorf("client: the default bucket type has only counters, so the operation must be a 64-bit integer; "+
-				"for other operations, use a bucket type such as sets or maps: %w", ErrBadRequest)
-		}
 	}
 	header, err := Value{ContentType: contentType, TTL: opts.TTL, ExpireAt: opts.ExpireAt}.requestHeader()
 	if err != nil {
@@ -145,6 +183,7 @@ func newUpdateCall(key Key, op Operation, opts ApplyOptions) (call, error) {
 	if err := (writeID{opts.RequestID, opts.IdempotencyKey}).setHeader(header, Conditions{}); err != nil {
 		return call{}, err
 	}
+	opts.RW = ""
 	query := opts.queryParams()
 	if opts.ReturnValue {
 		query.Set(returnParam, "true")

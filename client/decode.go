@@ -23,11 +23,16 @@ func (r *response) decodeObject(method string, key Key) (*Object, error) {
 			return nil, fmt.Errorf("client: decode the refresh time of %v from %s: %w", key, r.endpoint, err)
 		}
 	}
+	if doc := r.siblingsDocument(method); doc != nil {
+		return doc.toSiblings(r, key)
+	}
+
+	isConflict := r.status == http.StatusConflict && method == http.MethodHead && obj.Context != ""
 	switch {
 	case r.status == http.StatusOK || r.status == http.StatusCreated || r.status == http.StatusNoContent:
 		obj.Values = []Value{newValue(r.header, r.body)}
 		return obj, nil
-	case r.status == http.StatusMultipleChoices:
+	case r.status == http.StatusMultipleChoices || isConflict:
 		obj.Siblings = true
 		if method == http.MethodHead {
 			return obj, nil
@@ -122,16 +127,26 @@ func distinctValues(siblings []Value) []Value {
 			kept = append(kept, v)
 			continue
 		}
-		expires := kept[i].Expires
-		if !expires.IsZero() && (v.Expires.IsZero() || v.Expires.After(expires)) {
-			expires = v.Expires
-		}
+		expires := laterExpiry(kept[i].Expires, v.Expires)
 		if v.LastModified.After(kept[i].LastModified) {
 			kept[i] = v
 		}
 		kept[i].Expires = expires
 	}
 	return kept
+}
+
+// laterExpiry returns the later of two expiry times, of which the zero time means never.
+func laterExpiry(a, b time.Time) time.Time {
+	if b.IsZero() || !a.IsZero() && b.After(a) {
+		return b
+	}
+	return a
+}
+
+// liveValues returns the values of o that are not tombstones, which Riak shows as siblings.
+func (o *Object) liveValues() []Value {
+	return slices.DeleteFunc(slices.Clone(o.Values), func(v Value) bool { return v.Deleted })
 }
 
 func (v Value) isIdentical(w Value) bool {

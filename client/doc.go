@@ -9,28 +9,26 @@
 //	}
 //	defer c.Close()
 //	key := client.Key{Bucket: "carts", Key: "alice"}
-//	obj, err := c.Get(ctx, key, client.GetOptions{})
+//	_, err = c.Put(ctx, key, client.Value{Body: []byte("milk")}, client.PutOptions{})
+//	value, err := c.GetValue(ctx, key, client.GetOptions{})
 //
 // # Contexts and siblings
 //
-// A [Key] identifies an object. [Client.Get] returns an [Object], which has the key's values and a
-// context. The context is an opaque encoding of the object's vector clock, and is unrelated to
-// [context.Context]. To change a value, read it, and pass the context in [PutOptions.Context] or
-// [DeleteOptions.Context]. The write then replaces exactly the values that were read.
-// To overwrite whichever values a key has, set [PutOptions.Replace] instead.
+// A [Key] identifies an object. [Client.Put] replaces the key's value, and [Client.GetValue] reads it.
+// Concurrent writes do not replace each other. The key then has several values, which are called
+// siblings, and GetValue fails with a [*SiblingsError]. Section 4.4 of the Dynamo paper describes this
+// model. A bucket can also be configured to keep only the newest value.
 //
-// A write does not replace values that its context does not cover, such as the value of a
-// concurrent write. The key then has several values, which are called siblings. The next read
-// returns all of them and sets [Object.Siblings]. The application resolves the conflict by writing
-// one merged value with the context of that read. Section 4.4 of the Dynamo paper describes this
-// model, and the HTTP API follows Riak's conventions. A bucket can also be configured to keep only
-// the newest value.
+// [Client.Update] changes a value without losing a concurrent change. It reads the key, merges any siblings
+// with a function that you supply, applies your change, and writes the result.
+//
+// To take those steps yourself, use [Client.Get]. It returns an [Object], which has all siblings and a
+// context. The context is an opaque encoding of the object's vector clock, and is unrelated to
+// [context.Context]. A write with that context in [PutOptions.Context] or [DeleteOptions.Context] replaces
+// exactly the values that were read. A missing key has a context too, in [NotFoundError.Context].
 //
 // Reads show identical siblings as one value. To count, add or copy siblings, read with
 // [ResolveSiblings], and follow a feed with [WatchOptions.KeepIdentical].
-//
-// [Client.Update] performs the whole read-modify-write cycle. It reads the key, merges any siblings
-// with a function that you supply, applies your change, and writes the result.
 //
 // Each of these operations accepts a [Quorum], which sets how many replicas must respond.
 //
@@ -123,9 +121,7 @@
 // A write may have been stored although its connection broke. A retry is safe nevertheless, because
 // all attempts of a Put or Delete carry the same request id (X-Cartwheel-Request-Id). A replica
 // that knows the id does not store the write again, and two siblings with the same id are returned
-// as one value. A Delete without a context first reads the context, so that a retry cannot delete a
-// newer value. Other servers, such as Riak, ignore the request id, so disable retries when you use
-// this client with them.
+// as one value. A retry therefore does not replace or delete a newer value.
 //
 // Conditional writes and [Client.Create] carry an Idempotency-Key header instead. A retry then gets
 // the same response as the first attempt, even if the first attempt made the condition false, and

@@ -16,21 +16,18 @@ import (
 // Such a write fails with [ErrBadRequest] unless the bucket type is consistent. In other types, write
 // with the context of a read, which keeps concurrent writes as siblings.
 type Conditions struct {
-	// IfVersion is the [Object.Version] that the key must have, and IfAbsent requires that the key has
-	// no value. With either of them, the request fails with [ErrBadRequest] unless the bucket type is
-	// consistent. An IfVersion of 0 is no condition, and an ordinary object has the version 0, so read
-	// the version with [ConsistencyLinearizable] if the type may be an ordinary one.
-	IfVersion uint64
+	// IfVersion is the [Object.Version] that the key must have, as in new(obj.Version). IfAbsent and
+	// the version 0 both require that the key has no value. With either field, the request fails with
+	// [ErrBadRequest] unless the bucket type is consistent.
+	IfVersion *uint64
 	IfAbsent  bool
 	// IfMatch is the [Object.ETag] that the key must have, or "*" if the key must have any value.
 	IfMatch string
 	// IfNoneMatch is an [Object.ETag] that the key must not have, or "*" if the key must have no
 	// value.
 	IfNoneMatch string
-	// IfModifiedSince requires that the key has changed after this time. It applies only to reads.
-	IfModifiedSince time.Time
-	// IfUnmodifiedSince requires that the key has not changed after this time. Both times have a
-	// resolution of one second.
+	// IfUnmodifiedSince requires that the key has not changed after this time, which has a resolution
+	// of one second.
 	IfUnmodifiedSince time.Time
 }
 
@@ -55,13 +52,8 @@ func (c Conditions) setHeader(h http.Header) error {
 		}
 		h.Set(tag.name, `"`+tag.value+`"`)
 	}
-	for _, date := range [...]struct {
-		name  string
-		value time.Time
-	}{{"If-Modified-Since", c.IfModifiedSince}, {"If-Unmodified-Since", c.IfUnmodifiedSince}} {
-		if !date.value.IsZero() {
-			h.Set(date.name, date.value.UTC().Format(http.TimeFormat))
-		}
+	if !c.IfUnmodifiedSince.IsZero() {
+		h.Set("If-Unmodified-Since", c.IfUnmodifiedSince.UTC().Format(http.TimeFormat))
 	}
 	return nil
 }
@@ -187,4 +179,26 @@ func isToken(s string) bool {
 		}
 	}
 	return s != ""
+}
+
+// useRiakNames gives the headers of a response on a /v1 path the names that they have on Riak's paths. Nodes accept those
+// names on all paths, so the client needs only one set of names.
+func useRiakNames(h http.Header) {
+	const v1Prefix, riakPrefix = "X-Cartwheel-", "X-Riak-"
+	for name, values := range h {
+		rest, isOwn := strings.CutPrefix(http.CanonicalHeaderKey(name), v1Prefix)
+		switch {
+		case !isOwn:
+			continue
+		case rest == "Context":
+			h[headerContext] = values
+		case rest == "Deleted":
+			h[headerDeleted] = values
+		case strings.HasPrefix(rest, "Meta-"), strings.HasPrefix(rest, "Index-"):
+			h[riakPrefix+rest] = values
+		default:
+			continue
+		}
+		delete(h, name)
+	}
 }

@@ -104,12 +104,19 @@ func (l *Lease) endIfExpired() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case time.Now().Before(l.validUntil):
+	case !hasPassed(l.validUntil):
 	case l.renewalErr != nil:
 		l.end(l.lostError("it was not renewed in time: " + l.renewalErr.Error()))
 	default:
 		l.end(l.lostError("it was not renewed in time"))
 	}
+}
+
+// hasPassed reports whether t has passed on the monotonic clock or on the wall clock. The monotonic clock stops while the
+// machine is suspended, and the wall clock can be set back.
+func hasPassed(t time.Time) bool {
+	now := time.Now()
+	return !now.Before(t) || !now.Round(0).Before(t.Round(0))
 }
 
 // keepRenewing renews the lease until it ends.
@@ -124,6 +131,8 @@ func (l *Lease) keepRenewing() {
 		case <-l.ctx.Done():
 			return
 		}
+		l.endIfExpired() // No timer notices that the machine was suspended.
+
 		// A renewal that hangs must leave time for another one, which goes to the next endpoint.
 		ctx, cancel := context.WithTimeout(l.ctx, l.claim.ttl/4)
 		err := l.claim.write(ctx)

@@ -41,7 +41,7 @@ func (e *ConditionError) Error() string {
 func (e *ConditionError) Unwrap() error { return e.Err }
 
 // needsConsistentType reports whether a condition is set that must be evaluated atomically.
-func (c Conditions) needsConsistentType() bool { return c.IfVersion != 0 || c.IfAbsent }
+func (c Conditions) needsConsistentType() bool { return c.IfVersion != nil || c.IfAbsent }
 
 // addGuard adds consistency=linearizable to query if the conditions need it, and returns query.
 func (c Conditions) addGuard(query url.Values) url.Values {
@@ -63,13 +63,13 @@ func (c Conditions) addWriteGuard(query url.Values) url.Values {
 func (c Conditions) asETags() (Conditions, error) {
 	switch {
 	case !c.needsConsistentType():
-	case c.IfVersion != 0 && c.IfAbsent, c.IfMatch != "", c.IfNoneMatch != "":
+	case c.IfVersion != nil && c.IfAbsent, c.IfMatch != "", c.IfNoneMatch != "":
 		return c, fmt.Errorf("client: IfVersion and IfAbsent cannot be combined with each other, "+
 			"or with IfMatch or IfNoneMatch: %w", ErrBadRequest)
-	case c.IfAbsent:
+	case c.IfAbsent || *c.IfVersion == 0:
 		c.IfNoneMatch = "*"
 	default:
-		c.IfMatch = strconv.FormatUint(c.IfVersion, 10)
+		c.IfMatch = strconv.FormatUint(*c.IfVersion, 10)
 	}
 	return c, nil
 }
@@ -134,13 +134,13 @@ func (cl call) unknownWriteError(r *response) error {
 
 // conditions returns the conditions of a batch operation.
 func (op *BatchOp) conditions() Conditions {
-	return Conditions{IfVersion: op.IfVersion, IfAbsent: op.IfAbsent}
+	return Conditions{IfVersion: op.IfVersion, IfAbsent: op.IfAbsent, IfMatch: op.IfMatch, IfNoneMatch: op.IfNoneMatch}
 }
 
 // setConditions validates the conditions of op, and copies them into the line.
 func (l *batchLine) setConditions(op *BatchOp) error {
-	if op.conditions().needsConsistentType() && op.Kind != BatchPut && op.Kind != BatchDelete {
-		return fmt.Errorf("only a put or a delete can have IfVersion or IfAbsent: %w", ErrBadRequest)
+	if op.conditions() != (Conditions{}) && op.Kind != BatchPut && op.Kind != BatchDelete {
+		return fmt.Errorf("only a put or a delete can have a condition: %w", ErrBadRequest)
 	}
 	tags, err := op.conditions().asETags()
 	l.IfMatch, l.IfNoneMatch = tags.IfMatch, tags.IfNoneMatch

@@ -109,9 +109,9 @@ func (l *lockClaim) acquire(ctx context.Context, waiter *lockWaiter, wait bool) 
 		if !yields || l.mayHold() { // A claim that may hold the lock must find out, or it would block all waiters.
 			err = l.write(ctx)
 		}
-		if err == nil && time.Now().After(l.renewAt()) {
+		if err == nil && hasPassed(l.renewAt()) {
 			// The lease may have run out already. A successful renewal proves that it has not.
-			if err = l.write(ctx); err == nil && time.Now().After(l.validUntil()) {
+			if err = l.write(ctx); err == nil && hasPassed(l.validUntil()) {
 				return fmt.Errorf("client: writing the lock %v takes longer than its lease of %v; use a longer lease", l.key, l.ttl)
 			}
 		}
@@ -164,7 +164,7 @@ func (l *lockClaim) write(ctx context.Context) error {
 	}
 	sentAt := time.Now()
 	obj, err := l.c.Put(ctx, l.key, Value{ContentType: "text/plain", Body: body, TTL: l.ttl},
-		PutOptions{Conditions: Conditions{IfVersion: l.version, IfAbsent: l.version == 0}})
+		PutOptions{Conditions: Conditions{IfVersion: new(l.version)}})
 	if _, unknown := errors.AsType[*IndeterminateError](err); unknown && l.unknownSince.IsZero() {
 		l.unknownSince = sentAt
 	}
@@ -205,7 +205,7 @@ func (l *lockClaim) release(ctx context.Context) (found bool, err error) {
 	// A delete is refused again only if another write with an unknown outcome has arrived in between.
 	for version := l.version; ; {
 		if version != 0 {
-			if _, err := l.c.Delete(ctx, l.key, DeleteOptions{Conditions: Conditions{IfVersion: version}}); !errors.Is(err, ErrPrecondition) {
+			if _, err := l.c.Delete(ctx, l.key, DeleteOptions{Conditions: Conditions{IfVersion: new(version)}}); !errors.Is(err, ErrPrecondition) {
 				return err == nil, err
 			}
 		}

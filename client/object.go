@@ -10,7 +10,8 @@ import (
 )
 
 // Key identifies an object by its bucket type, bucket and key. Bucket and Key may contain any
-// bytes, but must not be empty. An empty Type means "default".
+// bytes, but must not be empty. An empty Type means "default", except that it means "counters" for
+// [Client.Increment], [Client.Apply] and [Client.GetTyped].
 type Key struct{ Type, Bucket, Key string }
 
 // String returns the key for display, as bucket/key or type/bucket/key.
@@ -78,10 +79,10 @@ type Value struct {
 	// Meta is user metadata. A read returns the names in lower case, because HTTP does not preserve
 	// their case.
 	Meta map[string]string
-	// Extra has the Link and X-Riak-Index-* headers. Preserve it when you write a modified value
-	// back.
+	// Extra has the Link and X-Riak-Index-* headers. Preserve it when you put a modified value
+	// back, as [Client.Update] does.
 	Extra http.Header
-	// Body is the content of the value. It may be empty.
+	// Body is the content of the value. It may be empty, but a nil Body needs a ContentType.
 	Body []byte
 
 	// TTL makes a written value expire after this duration, according to the server's clock. If
@@ -90,15 +91,19 @@ type Value struct {
 	TTL time.Duration
 	// ExpireAt makes a written value expire at this time. It is ignored if TTL is set. A read
 	// leaves ExpireAt zero, so copy Expires to ExpireAt to keep the expiry time of a value that you
-	// write back.
+	// put back, or use [Client.Update].
 	ExpireAt time.Time
 
 	// A read sets the following fields, and a write ignores them.
 	VTag         string    // identifies this value among its siblings; see GetOptions.VTag
-	LastModified time.Time // in whole seconds; zero if unknown
+	LastModified time.Time // in whole seconds; zero if unknown, as within the second of the write
 	Expires      time.Time // when the value expires; zero if it does not
 	Deleted      bool      // the value is a tombstone, and Body is empty
 }
+
+// isUnset reports whether v has neither a body nor a content type. The client sends no default type for such a value, so
+// that the node refuses it instead of erasing the stored value.
+func (v Value) isUnset() bool { return v.Body == nil && v.ContentType == "" }
 
 // Object is the state of a key: its values, and the context with which a write replaces them.
 type Object struct {

@@ -27,21 +27,40 @@ const (
 // and accepts a single value of any type.
 const acceptValues = "multipart/mixed, */*;q=0.5"
 
-// Get reads the object at key. If the key has siblings, the object has all of them, but
-// identical siblings count as one value. If your merge counts or adds siblings, use [ResolveSiblings].
+// GetValue returns the value at key.
 //
-// The error is a [*NotFoundError] if the key has no value, and a [*QuorumError] if too few replicas
-// responded.
+// The error is a [*NotFoundError] if the key has no value, a [*SiblingsError] if concurrent writes have
+// left several different values, and a [*QuorumError] if too few replicas responded.
+func (c *Client) GetValue(ctx context.Context, key Key, opts GetOptions) (Value, error) {
+	obj, err := c.Get(ctx, key, opts)
+	if err != nil {
+		return Value{}, err
+	}
+
+	live := obj.liveValues()
+	switch len(live) {
+	case 0:
+		return Value{}, &NotFoundError{Key: key, Deleted: true, Context: obj.Context, Receipt: obj.Receipt}
+	case 1:
+		return live[0], nil
+	}
+	return Value{}, &SiblingsError{Key: key, Object: obj}
+}
+
+// Get is like [Client.GetValue], but returns the whole object with its context. If the key has siblings, the object has
+// all of them, but identical siblings count as one value. If your merge counts or adds siblings, use [ResolveSiblings].
 func (c *Client) Get(ctx context.Context, key Key, opts GetOptions) (*Object, error) {
 	obj, err := c.readObject(ctx, http.MethodGet, key, opts)
-	if !opts.KeepIdentical {
-		obj.applyResolve(opts.Resolve)
+	if errors.Is(err, errInexactSiblings) {
+		obj, err = c.RiakAPI().readObject(ctx, http.MethodGet, key, opts)
 	}
+
+	obj.applyResolve(opts.Resolve)
 	return obj, err
 }
 
 // Head is like [Client.Get], but does not transfer the bodies of values. Use it to get a key's
-// context or to check that the key exists. If the key has siblings, even identical ones, Head sets
+// context or to check that the key exists. If the key has siblings, Head sets
 // [Object.Siblings] and returns no values.
 //
 // Errors lack the server's message, because a response to HEAD has no body. Call Get if you need
@@ -56,7 +75,7 @@ func (c *Client) readObject(ctx context.Context, method string, key Key, opts Ge
 	if err != nil {
 		return nil, err
 	}
-	query := opts.addGuard(opts.queryParams())
+	query := opts.addGuard(opts.forRead().queryParams())
 	if opts.VTag != "" {
 		query.Set("vtag", opts.VTag)
 	}
@@ -70,11 +89,12 @@ func (c *Client) readObject(ctx context.Context, method string, key Key, opts Ge
 	}
 	cl := call{
 		method: method, path: path, query: query, header: header, accept: acceptValues, timeout: opts.Timeout, object: true, hedge: true,
-		routing: routing{key: key},
+		v1: !c.usesRiakPaths, routing: routing{key: key},
 	}
 	resp, err := c.do(ctx, cl)
 	if err == nil && resp.mayBeCut && method == http.MethodGet {
 		query.Set("format", "json") // Unlike a raw value, a JSON document shows whether it is complete.
+		query.Set("inline_json", "false")
 		if resp, err = c.do(ctx, cl); err == nil && resp.status == http.StatusOK {
 			return resp.decodeDocument(key)
 		}
@@ -85,8 +105,9 @@ func (c *Client) readObject(ctx context.Context, method string, key Key, opts Ge
 	return resp.decodeObject(method, key)
 }
 
-// Put stores a value at key, and replaces the values that opts.Context covers. Without a context,
-// the value normally becomes a sibling of any existing values, unless opts.Replace is set.
+// Put stores a value at key, and replaces the key's current values. With opts.Context, it replaces only
+// the values that the read with that context has seen. If most of the key's owners are down, a put without a
+// context cannot tell which values to replace, so it adds a sibling and causes a warning.
 //
 // The returned object has only the receipt and the version, unless opts.ReturnBody is set. The value
 // may have been stored after an [*IndeterminateError], and after a [*QuorumError] without NotApplied.
@@ -102,7 +123,7 @@ func (c *Client) Put(ctx context.Context, key Key, value Value, opts PutOptions)
 	if resp.status == http.StatusNoContent && !opts.ReturnBody {
 		return &Object{Version: resp.version(), Receipt: resp.receipt()}, nil
 	}
-	obj, err := resp.decodeObject(http.MethodPut, key)
+	obj, err := c.decodeWritten(ctx, resp, key, opts)
 	obj.applyResolve(opts.Resolve)
 	return obj, err
 }
@@ -133,9 +154,26 @@ func (c *Client) Create(ctx context.Context, bucket Bucket, value Value, opts Pu
 	if !opts.ReturnBody {
 		return key, &Object{Version: resp.version(), Receipt: resp.receipt()}, nil
 	}
-	obj, err := resp.decodeObject(http.MethodPost, key)
+	obj, err := c.decodeWritten(ctx, resp, key, opts)
 	return key, obj, err
 }
+
+// decodeWritten converts the response to a write with ReturnBody, or to any write that has failed.
+func (c *Client) decodeWritten(ctx context.Context, resp *response, key Key, opts PutOptions) (*Object, error) {
+	obj, err := resp.decodeObject(http.MethodPut, key)
+	if !errors.Is(err, errInexactSiblings) {
+		return obj, err
+	}
+
+	obj, err = c.RiakAPI().Get(ctx, key, GetOptions{Quorum: opts.Quorum, Resolve: opts.Resolve})
+	if err != nil { // The cause is not wrapped, because it does not describe the write.
+		return nil, fmt.Errorf("client: the value was stored at %v, but its siblings could not be read: %v", key, err)
+	}
+	obj.Receipt = resp.receipt()
+	return obj, nil
+}
+
+var errCannotReplace = fmt.Errorf("client: on Riak's paths, a put needs a context or AddSibling: %w", ErrBadRequest)
 
 // writeValue sends the request of a Put or Create, and returns the response whatever its status.
 // key is the zero value for a Create.
@@ -151,11 +189,22 @@ func (c *Client) writeValue(ctx context.Context, method, path string, key Key, v
 	if opts.FirstAttempt {
 		header.Set(headerAttempt, "1")
 	}
-	query := opts.addWriteGuard(opts.queryParams())
-	v1 := method == http.MethodPut && opts.Replace && opts.Context == "" // With a context, both paths have the same meaning.
-	if v1 && opts.ReturnBody {
-		return nil, fmt.Errorf("client: Replace cannot be combined with ReturnBody; read the key after the put: %w", ErrBadRequest)
+
+	v1 := !c.usesRiakPaths && !opts.AddSibling
+	replacesCurrent := method == http.MethodPut && opts.Context == "" && !opts.AddSibling
+	isOnConsistentType := opts.Conditions != (Conditions{}) || opts.Consistency == ConsistencyLinearizable
+	if replacesCurrent && !v1 && !isOnConsistentType {
+		return nil, errCannotReplace
 	}
+	if v1 && value.isUnset() {
+		header.Del("Content-Type")
+	}
+	if !replacesCurrent && header.Get(headerIdempotency) == "" {
+		opts.Quorum = opts.withoutRead()
+	}
+
+	opts.RW = ""
+	query := opts.addWriteGuard(opts.queryParams())
 	if opts.ReturnBody {
 		query.Set("returnbody", "true")
 		setResolve(query, opts.Resolve)
@@ -170,16 +219,9 @@ func (c *Client) writeValue(ctx context.Context, method, path string, key Key, v
 	})
 }
 
-// Delete deletes the object at key by writing a tombstone. The options determine which values it
-// deletes:
-//   - With opts.Context, Delete replaces the values that the context covers, whether or not the key
-//     still has them.
-//   - Without a context, the client first reads the key, and then deletes the values that it found.
-//     That read needs a majority of the owners, unless opts asks for one replica or sets PR.
-//     If the key has no value, the error is a [*NotFoundError].
-//   - Without a context but with a RequestID or IdempotencyKey, the call may be a retry of an
-//     earlier call. The server then reads the key, and deletes nothing if the key remembers that
-//     identifier.
+// Delete deletes the object at key by writing a tombstone. With opts.Context, it deletes the values that the
+// context covers. Otherwise the node reads the key and deletes the values that it finds, and the error is a
+// [*NotFoundError] if there are none. That read needs a majority of the owners, unless opts asks for one replica.
 //
 // In a bucket that keeps siblings, a value that is written after the read survives, however many
 // attempts the delete takes. If a response is lost and the retry finds the key deleted, Delete
@@ -191,20 +233,45 @@ func (c *Client) writeValue(ctx context.Context, method, path string, key Key, v
 // In a consistent bucket type, a context is a condition, and a delete without a context or a condition
 // deletes whichever value the key has.
 func (c *Client) Delete(ctx context.Context, key Key, opts DeleteOptions) (Receipt, error) {
+	receipt, err := c.sendDelete(ctx, key, opts)
+
+	// A node reads a majority in order to recognize a repeated delete. A delete with a context is safe to repeat anyway.
+	isNew := opts.FirstAttempt || opts.RequestID == "" && opts.IdempotencyKey == ""
+	if !isNew || opts.Context != "" || !opts.asksForOneReplica() || !missedReadQuorum(err) {
+		return receipt, err
+	}
+
+	read := GetOptions{Quorum: opts.Quorum}
+	read.R = "1"
+	obj, readErr := c.Head(ctx, key, read)
+	if missing, isMissing := errors.AsType[*NotFoundError](readErr); isMissing {
+		return missing.Receipt, readErr
+	}
+	if readErr != nil {
+		return receipt, err
+	}
+
+	opts.Context = obj.Context
+	return c.sendDelete(ctx, key, opts)
+}
+
+// missedReadQuorum reports whether a read, or the read before a write, has reached some replicas but too few.
+func missedReadQuorum(err error) bool {
+	missed, ok := errors.AsType[*QuorumError](err)
+	return ok && missed.Got > 0 && (missed.Requirement == "R" || missed.Requirement == "PR")
+}
+
+// sendDelete sends the request of a Delete.
+func (c *Client) sendDelete(ctx context.Context, key Key, opts DeleteOptions) (Receipt, error) {
 	path, err := key.urlPath()
 	if err != nil {
 		return Receipt{}, err
 	}
-	id := writeID{opts.RequestID, opts.IdempotencyKey}
-	if opts.Context == "" && id == (writeID{}) && opts.Conditions == (Conditions{}) && opts.Consistency != ConsistencyLinearizable {
-		opts.Context, err = c.readContext(ctx, key, opts.Quorum)
-		if missing, ok := errors.AsType[*NotFoundError](err); ok {
-			return missing.Receipt, err
-		}
-		if err != nil {
-			return Receipt{}, err
-		}
+	if opts.R != "" || opts.W != "" {
+		opts.RW = ""
 	}
+
+	id := writeID{opts.RequestID, opts.IdempotencyKey}
 	header := http.Header{}
 	if err := setWriteHeaders(header, opts.Context, id, opts.Conditions); err != nil {
 		return Receipt{}, err
@@ -213,7 +280,7 @@ func (c *Client) Delete(ctx context.Context, key Key, opts DeleteOptions) (Recei
 		header.Set(headerAttempt, "1")
 	}
 	resp, err := c.do(ctx, call{
-		method: http.MethodDelete, path: path, query: opts.addWriteGuard(opts.queryParams()), header: header,
+		method: http.MethodDelete, path: path, v1: !c.usesRiakPaths, query: opts.addWriteGuard(opts.queryParams()), header: header,
 		accept: "*/*", timeout: opts.Timeout, object: true, write: true, routing: routing{key: key},
 	})
 	if err != nil {
@@ -228,44 +295,4 @@ func (c *Client) Delete(ctx context.Context, key Key, opts DeleteOptions) (Recei
 		return resp.receipt(), resp.notFoundError(key)
 	}
 	return resp.receipt(), resp.statusError()
-}
-
-// readContext reads the current context of a key for a Delete. It sends a HEAD, and repeats a
-// failed HEAD as a GET to obtain the server's error message.
-func (c *Client) readContext(ctx context.Context, key Key, q Quorum) (string, error) {
-	if q.R == "" && q.W == "" {
-		q.R = q.RW // the server applies RW to the read of a DELETE in the same way
-	}
-
-	// Fallback nodes lack the values that the owners have acknowledged, so those values would survive the delete.
-	asksForOneReplica := q.R == "1" || q.R == "one" || q.Consistency == ConsistencyEventual
-	if isDefault(q.PR) && !asksForOneReplica {
-		q.PR = "quorum"
-	}
-
-	read := GetOptions{Quorum: q.forRead()}
-	obj, err := c.Head(ctx, key, read)
-	if needsErrorMessage(err) { // a GET either succeeds or returns the error with its message
-		obj, err = c.Get(ctx, key, read)
-	}
-	if err != nil || obj.Version != 0 { // In a consistent type, the context would make the delete conditional.
-		return "", err
-	}
-	if len(obj.Values) == 1 && obj.Values[0].ContentType == sketchContentType {
-		return "", nil // With a context, one concurrent update would make the delete fail.
-	}
-	return obj.Context, nil
-}
-
-// sketchContentType is the content type with which a plain read shows a HyperLogLog sketch.
-const sketchContentType = "application/riak_hll"
-
-// needsErrorMessage reports whether a failed HEAD should be repeated as a GET to obtain the
-// server's error message. A timeout or a refusal is not repeated, because the caller would wait twice.
-func needsErrorMessage(err error) bool {
-	if quorumErr, ok := errors.AsType[*QuorumError](err); ok {
-		return !quorumErr.timedOut() && !quorumErr.Is(ErrOverloaded)
-	}
-	_, ok := errors.AsType[*StatusError](err)
-	return ok
 }

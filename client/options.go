@@ -7,7 +7,8 @@ import (
 )
 
 // Quorum has the consistency settings and the timeout of a request. An empty field means that the
-// bucket's property applies, so the zero value is a good default.
+// bucket's property applies, so the zero value is a good default. A read ignores the write quorums,
+// and a put with a context ignores the read quorums. A consistent bucket type refuses all quorums.
 //
 // R, PR, W, PW, DW, RW and NodeConfirms are a number such as "2", or one of "one", "quorum", "all"
 // and "default". NotFoundOK, BasicQuorum and SloppyQuorum are "true", "false" or "default".
@@ -63,9 +64,6 @@ type GetOptions struct {
 	// Resolve overrides the bucket's property "resolve", which is the rule with which the server
 	// merges siblings in its response. Use [ResolveSiblings] to get the unmerged siblings.
 	Resolve string
-	// KeepIdentical returns identical siblings as separate values. Unlike [ResolveSiblings], it leaves
-	// the bucket's property "resolve" in effect.
-	KeepIdentical bool
 }
 
 // ResolveSiblings is the [GetOptions.Resolve] rule that returns all siblings, even if the bucket
@@ -83,13 +81,12 @@ func setResolve(query url.Values, rule string) {
 type PutOptions struct {
 	Quorum
 	Conditions
-	// Context is the [Object.Context] of the read whose values this write replaces. Leave it empty
-	// for a new key.
+	// Context is the [Object.Context] or [NotFoundError.Context] of a read. The write then replaces only
+	// the values that the read has seen, and any newer value stays as a sibling.
 	Context string
-	// Replace makes a Put without a context replace the key's current values, as a PUT on /v1 paths does.
-	// The node reads the key first, and also rejects options that would have no effect. Replace excludes ReturnBody.
-	// Unless a majority of the key's owners respond, the node adds a sibling and warns. A [*QuorumError] has no Requirement.
-	Replace bool
+	// AddSibling makes a write without a context keep the key's current values as siblings, if the bucket
+	// keeps siblings. The node then need not read the key first. Such a write uses Riak's path, which accepts any empty value.
+	AddSibling bool
 	// ReturnBody makes the write return the resulting object. Otherwise, the returned object has no
 	// Context and no Values.
 	ReturnBody bool
@@ -114,8 +111,8 @@ type PutOptions struct {
 type DeleteOptions struct {
 	Quorum
 	Conditions
-	// Context is the [Object.Context] of the read whose values are deleted. If it is empty, the key
-	// is read first.
+	// Context is the [Object.Context] or [NotFoundError.Context] of the read whose values are deleted.
+	// If it is empty, all current values are deleted.
 	Context        string
 	RequestID      string // as in PutOptions
 	IdempotencyKey string // as in PutOptions
@@ -138,8 +135,8 @@ func (q Quorum) queryParams() url.Values {
 	return v
 }
 
-// forRead returns the quorums for the read that precedes a write. It omits the write quorums,
-// because a node would warn that they have no effect on a read.
+// forRead returns the quorums for a read. It omits the write quorums,
+// because a node refuses them on a read.
 func (q Quorum) forRead() Quorum {
 	// In a bucket with local quorums, the level "eventual" stays in the node's zone unless the request
 	// names a quorum. If the write names a quorum, the read must name one too, so that both may use any zone.
@@ -153,6 +150,28 @@ func (q Quorum) forRead() Quorum {
 	q.DW = ""
 	q.RW = ""
 	return q
+}
+
+// withoutRead returns the quorums for a put that does not read its key, on which a node refuses the read quorums.
+func (q Quorum) withoutRead() Quorum {
+	q.R = ""
+	q.PR = ""
+	q.NotFoundOK = ""
+	q.BasicQuorum = ""
+	q.ReadRepair = ""
+	return q
+}
+
+// hasLocalQuorum reports whether the request must stay in one zone.
+func (q Quorum) hasLocalQuorum() bool { return q.R == LocalQuorum || q.W == LocalQuorum }
+
+// asksForOneReplica reports whether the read before a delete may rely on a single replica.
+func (q Quorum) asksForOneReplica() bool {
+	r := q.R
+	if q.R == "" && q.W == "" {
+		r = q.RW
+	}
+	return r == "1" || r == "one" || isDefault(r) && q.Consistency == ConsistencyEventual
 }
 
 // hasWriteQuorum reports whether W, PW, DW or RW is set.

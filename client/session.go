@@ -41,10 +41,9 @@ type Session struct {
 
 // Session returns a new, empty session. It shares the connections of c, and is usable until c is closed.
 func (c *Client) Session() *Session {
-	return &Session{&Client{
-		cfg: c.cfg, pools: c.pools, http: c.http, pingClient: c.pingClient, endpoints: c.endpoints, router: c.router,
-		names: c.names, session: newTokenStore(),
-	}}
+	inSession := c.derive()
+	inSession.session = newTokenStore()
+	return &Session{inSession}
 }
 
 // Close does nothing, because the connections belong to the client that created the session.

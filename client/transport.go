@@ -29,6 +29,9 @@ func (c *Client) roundTrip(ctx context.Context, base string, cl call, timeout ti
 	if cl.watch != nil {
 		cl.watch.responding.Store(true)
 	}
+	if cl.v1 {
+		useRiakNames(httpResp.Header)
+	}
 	if cl.stream && httpResp.StatusCode == http.StatusOK {
 		if err := c.checkSender(ctx, base, cl, httpResp, nil); err != nil {
 			_ = httpResp.Body.Close()

@@ -5,43 +5,43 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"time"
 )
 
-// defaultUpdateAttempts is the default of UpdateOptions.Attempts.
-const defaultUpdateAttempts = 10
-
-// UpdateOptions are the options of [Client.Update].
+// UpdateOptions are the options of [Client.Update]. Outside a consistent bucket type, either Merge or Resolve must be set.
 type UpdateOptions struct {
 	Quorum // applies to both the reads and the writes
 	// Merge combines siblings into the one value that the change function receives. Its result must
-	// not depend on the order of the siblings. It receives every sibling, even identical ones, but no
-	// tombstones. If Merge is nil, identical siblings count as one value, and Update fails with a
-	// [*SiblingsError] when it finds different values.
+	// not depend on the order of the siblings. It receives every sibling, even identical ones, and
+	// whatever the bucket's property "resolve" says. The attributes that it leaves unset are those of
+	// the newest sibling, and the result expires with the sibling that lives longest.
 	Merge func(siblings []Value) (Value, error)
+	// Resolve is an alternative to Merge. It is a rule with which the server merges siblings, as in
+	// [GetOptions.Resolve], except for "lww" and "siblings", which do not merge.
+	Resolve string
 	// Attempts is the maximum number of read-modify-write cycles if the write is refused because of
-	// other clients. In a consistent bucket type, the default is to continue until ctx is done. In a
-	// bucket with require_context, the default is 10.
+	// other clients. The default is to continue until ctx is done.
 	Attempts int
 }
 
-// SiblingsError reports that [Client.Update] found siblings, and that [UpdateOptions.Merge] is nil.
-type SiblingsError struct {
-	Key    Key
-	Object *Object // all siblings, even identical ones, and their context
+// validate returns an error if the options contradict each other, or could lose a change.
+func (o UpdateOptions) validate() error {
+	switch {
+	case o.Attempts < 0:
+		return fmt.Errorf("client: the number of attempts (%d) is negative: %w", o.Attempts, ErrBadRequest)
+	case o.Merge != nil && o.Resolve != "":
+		return fmt.Errorf("client: an update can have Merge or Resolve, but not both: %w", ErrBadRequest)
+	case o.Resolve == ResolveSiblings || o.Resolve == "lww":
+		return fmt.Errorf("client: the rule %q does not merge concurrent changes; %s: %w", o.Resolve, updateRemedies, ErrBadRequest)
+	}
+	return nil
 }
 
-func (e *SiblingsError) Error() string {
-	return fmt.Sprintf("client: %v has %d siblings; merge them, and write the result with the context that was read", e.Key, len(e.Object.Values))
-}
+const updateRemedies = `use the bucket type "consistent", in which an update is atomic, or set UpdateOptions.Merge in a bucket that keeps siblings`
 
-// Update performs a read-modify-write cycle on a key. It reads the key, merges any siblings with
-// opts.Merge, and calls change with the value. If the key has no value, exists is false. Update
-// then writes the result with the context of the read, and returns the object after the write. That
-// object shows identical siblings as one value, so call Update again instead of merging it yourself.
-//
-// If change or opts.Merge returns an error, Update writes nothing and returns that error unwrapped.
-// To skip the write, return an error of your own.
+// Update changes the value of a key without losing a concurrent change. It reads the key, calls change
+// with the value, and writes the result. If the key has no value, exists is false. The returned object
+// has the written value, the receipt and the version, but no context.
 //
 // In a consistent bucket type, Update is atomic, so the change is applied to the latest value, and at
 // most once. If another client changes the key between the read and the write, Update backs off and
@@ -49,101 +49,105 @@ func (e *SiblingsError) Error() string {
 // that matches [ErrPrecondition]. After an [*IndeterminateError] the change may or may not have been
 // applied, and another Update could apply it a second time.
 //
-// In other bucket types, concurrent updates become siblings, which the next Update merges.
+// In other bucket types, concurrent updates become siblings, which the next Update merges with opts.Merge
+// or opts.Resolve. Without either option, or in a bucket in which the last write wins, Update fails
+// with [ErrBadRequest] before it calls change.
 //
-// If too few replicas respond to confirm that a key is missing, as when two of its three owners are
-// down, Update reads one replica (r=1). change may then see an old value, or none although the
-// key exists. The values that it did not see become siblings, so nothing is lost. Update does
-// this only if the bucket keeps siblings and returns them, and if neither opts nor the bucket's
-// property r asks for a particular read quorum. Set opts.R to "quorum" to get the [*QuorumError]
-// instead.
+// The new value keeps the content type, the metadata, the index terms and the expiry time, unless
+// change sets them. An empty map clears Meta or Extra. A TTL renews the expiry time, and [Never] clears it.
+//
+// If change or opts.Merge returns an error, Update writes nothing and returns that error unwrapped.
+// To skip the write, return an error of your own.
 func (c *Client) Update(
 	ctx context.Context, key Key, change func(current Value, exists bool) (Value, error), opts UpdateOptions,
 ) (*Object, error) {
-	attempts := cmp.Or(opts.Attempts, defaultUpdateAttempts)
-	if attempts < 0 {
-		return nil, fmt.Errorf("client: the number of attempts (%d) is negative: %w", attempts, ErrBadRequest)
+	if err := opts.validate(); err != nil {
+		return nil, err
 	}
-	for n := 0; ; n++ {
+
+	for cycle := 0; ; cycle++ {
 		current, put, err := c.readForUpdate(ctx, key, opts)
 		if err != nil {
 			return nil, err
 		}
-		exists := current != nil
-		if !exists {
-			current = &Value{}
-		}
-		value, err := change(*current, exists)
+
+		value, err := applyChange(current, change)
 		if err != nil {
 			return nil, err
 		}
+
 		obj, err := c.Put(ctx, key, value, put)
-		_, unknown := errors.AsType[*IndeterminateError](err)
-		if unknown || !errors.Is(err, ErrPrecondition) && !errors.Is(err, ErrContextRequired) {
-			return obj, err
+		if err == nil {
+			obj.Values = []Value{value}
+			return obj, nil
 		}
-		if _, atomic := errors.AsType[*ConditionError](err); n+1 >= attempts && (!atomic || opts.Attempts != 0) {
-			return nil, fmt.Errorf("client: could not update %v in %d attempts, because other clients kept changing it: %w", key, attempts, err)
+		if !isOvertaken(err, current) {
+			return nil, err
 		}
-		if sleepBackoff(ctx, n) != nil {
+
+		if cycle+1 == opts.Attempts {
+			return nil, fmt.Errorf("client: could not update %v in %d attempts, because it kept changing: %w", key, opts.Attempts, err)
+		}
+		if sleepBackoff(ctx, cycle) != nil {
 			return nil, fmt.Errorf("client: update %v: %w", key, ctx.Err())
 		}
 	}
 }
 
-// missedDefaultR reports whether a read reached some replicas but fewer than R, and the caller left
-// the choice of R to the bucket.
-func missedDefaultR(err error, q Quorum) bool {
-	quorumErr, ok := errors.AsType[*QuorumError](err)
-	return ok && quorumErr.Requirement == "R" && quorumErr.Got > 0 && isDefault(q.R) && isDefault(q.Consistency)
+// applyChange returns the value that replaces current, which is nil if the key has no value.
+func applyChange(current *Value, change func(Value, bool) (Value, error)) (Value, error) {
+	if current == nil {
+		return change(Value{}, false)
+	}
+
+	value, err := change(*current, true)
+	if err != nil {
+		return Value{}, err
+	}
+
+	value, err = value.withAttributesOf(*current)
+	return value.withKeptExpiry(), err
 }
 
-// toleratesStaleReads reports whether a bucket with these properties has the default read quorum,
-// and shows a write that is based on a stale read as a sibling instead of letting it win.
-func toleratesStaleReads(props map[string]any) bool {
-	rule, _ := props["resolve"].(string) // The property may be absent.
-	return props["r"] == "quorum" && props["allow_mult"] == true && props["last_write_wins"] != true &&
-		props["consistent"] != true && (rule == "" || rule == ResolveSiblings)
+// isOvertaken reports whether the write of an update was refused because the value that was read has changed or expired.
+func isOvertaken(err error, read *Value) bool {
+	if _, isUnknown := errors.AsType[*IndeterminateError](err); isUnknown {
+		return false
+	}
+
+	// A node refuses an expiry time that has passed.
+	hasExpired := read != nil && !read.Expires.IsZero() && time.Since(read.Expires).Abs() < expiryRace
+	return errors.Is(err, ErrPrecondition) || errors.Is(err, ErrBadRequest) && hasExpired
 }
+
+// expiryRace is how close to a value's expiry time a refused write must be to count as overtaken by that expiry. It allows for
+// differences between clocks, and limits how long Update repeats a write that is invalid for another reason.
+const expiryRace = 5 * time.Second
 
 // readForUpdate reads a key and merges its siblings. It returns the value, or nil if there is none,
-// and the options for the write that replaces the value. If the read misses the default quorum and
-// the bucket tolerates stale reads, it reads again with r=1.
+// and the options for the write that replaces exactly that value.
 func (c *Client) readForUpdate(ctx context.Context, key Key, opts UpdateOptions) (*Value, PutOptions, error) {
-	put := PutOptions{Quorum: opts.Quorum, ReturnBody: true}
-	obj, err := c.Get(ctx, key, GetOptions{Quorum: opts.forRead(), KeepIdentical: true})
-	if missedDefaultR(err, opts.Quorum) {
-		props, propsErr := c.Properties(ctx, Bucket{Type: key.Type, Name: key.Bucket})
-		if propsErr != nil {
-			return nil, put, errors.Join(err, propsErr)
-		}
-		if toleratesStaleReads(props) {
-			opts.R = "1"
-			return c.readForUpdate(ctx, key, opts)
-		}
-	}
-	if missing, ok := errors.AsType[*NotFoundError](err); ok {
-		if put.IfAbsent = missing.Receipt.Consistency == ConsistencyLinearizable; put.IfAbsent {
-			return nil, put, nil
-		}
-		put.Context = missing.Context
-		return nil, put, nil
-	}
-	if err != nil {
+	put := PutOptions{Quorum: opts.Quorum}
+
+	obj, err := c.readMergeable(ctx, key, opts)
+	if missing, isMissing := errors.AsType[*NotFoundError](err); isMissing {
+		obj = &Object{Context: missing.Context, Receipt: missing.Receipt}
+	} else if err != nil {
 		return nil, put, err
 	}
-	if put.IfVersion = obj.Version; put.IfVersion != 0 {
-		return &obj.Values[0], put, nil
+
+	switch {
+	case obj.Version != 0 || obj.Receipt.Consistency == ConsistencyLinearizable:
+		put.IfVersion = &obj.Version
+	case obj.Receipt.Lossy:
+		return nil, put, fmt.Errorf("client: an update of %v could lose a concurrent change, because the last write wins in its bucket; %s: %w",
+			key, updateRemedies, ErrBadRequest)
+	default:
+		put.Context = obj.Context
+		put.AddSibling = obj.Context == "" // On Riak's paths, a missing key has no context.
 	}
-	put.Context = obj.Context
-	if !obj.Siblings {
-		return &obj.Values[0], put, nil
-	}
-	// Tombstones have no content to merge. The context covers them, so the write replaces them.
-	live := slices.DeleteFunc(slices.Clone(obj.Values), func(v Value) bool { return v.Deleted })
-	if opts.Merge == nil {
-		live = distinctValues(live)
-	}
+
+	live := obj.liveValues()
 	switch {
 	case len(live) == 0:
 		return nil, put, nil
@@ -152,6 +156,40 @@ func (c *Client) readForUpdate(ctx context.Context, key Key, opts UpdateOptions)
 	case opts.Merge == nil:
 		return nil, put, &SiblingsError{Key: key, Object: obj}
 	}
-	merged, err := opts.Merge(live)
+
+	merged, err := mergeSiblings(live, opts.Merge)
 	return &merged, put, err
+}
+
+// readMergeable reads a key so that no concurrent change can be hidden. The read returns or merges all siblings, or
+// else it is linearizable.
+func (c *Client) readMergeable(ctx context.Context, key Key, opts UpdateOptions) (*Object, error) {
+	atomic := GetOptions{Quorum: opts.forRead()}
+	atomic.Consistency = ConsistencyLinearizable
+
+	if opts.Merge == nil && opts.Resolve == "" {
+		obj, err := c.Get(ctx, key, atomic)
+		if isInvalidParameter(err) {
+			return nil, fmt.Errorf("client: an update of %v could lose a concurrent change; %s: %w", key, updateRemedies, err)
+		}
+		return obj, err
+	}
+
+	obj, err := c.Get(ctx, key, GetOptions{Quorum: opts.forRead(), Resolve: cmp.Or(opts.Resolve, ResolveSiblings)})
+	if !isInvalidParameter(err) || key.hasDefaultType() {
+		return obj, err
+	}
+
+	// A consistent type has no siblings, and refuses the parameter resolve.
+	obj, atomicErr := c.Get(ctx, key, atomic)
+	if isInvalidParameter(atomicErr) {
+		return nil, err
+	}
+	return obj, atomicErr
+}
+
+// isInvalidParameter reports whether a node has refused a parameter of the request.
+func isInvalidParameter(err error) bool {
+	rejection, ok := errors.AsType[*StatusError](err)
+	return ok && rejection.Code == "invalid_parameter"
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 	"time"
 )
@@ -14,10 +15,14 @@ const (
 // reportWarning passes the warning of a call's final response to Config.OnWarning.
 func (c *Client) reportWarning(resp *response) { c.warn(resp.header.Get(headerWarning)) }
 
-// warn passes a warning to Config.OnWarning, unless the text is empty.
+// warn passes a warning to Config.OnWarning or logs it, unless the text is empty.
 func (c *Client) warn(text string) {
-	if text != "" && c.cfg.OnWarning != nil {
+	switch {
+	case text == "":
+	case c.cfg.OnWarning != nil:
 		c.cfg.OnWarning(text)
+	default:
+		slog.Warn("cartwheel: " + text)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 )
 
@@ -47,8 +48,10 @@ type WatchOptions struct {
 	// Values makes each event include the bodies of the key's values.
 	Values bool
 	// KeepIdentical returns identical siblings as separate values, which an exact copy needs. Without Values, siblings
-	// cannot be compared, so they always stay separate. A feed always applies the bucket's property "resolve".
+	// cannot be compared, so they always stay separate.
 	KeepIdentical bool
+	// Resolve overrides the bucket's property "resolve", as in [GetOptions.Resolve].
+	Resolve string
 	// Enable turns the feed on if it is off, which requires the role admin. The cluster then keeps
 	// changes for 24 hours. For another duration, set the bucket's property "changes" instead.
 	Enable bool
@@ -153,6 +156,7 @@ func (s *feedStream) run(ctx context.Context, yield func(Event, error) bool) err
 // requestOnce sends one request, and yields the lines of its response. It always ends with an error, and
 // reports whether another request could succeed.
 func (s *feedStream) requestOnce(ctx context.Context, path string, yield func(Event, error) bool) (canRetry bool, err error) {
+	// The request uses Riak's path, because a feed on /v1 removes the white space from JSON values.
 	cl := call{
 		method: http.MethodGet, path: path, query: url.Values{"since": {s.opts.Since}, "encoding": {"url"}},
 		accept: ndjson, stream: true, timeout: maxTimeout, omitTimeout: true, idleTimeout: watchIdleTimeout,
@@ -161,6 +165,7 @@ func (s *feedStream) requestOnce(ctx context.Context, path string, yield func(Ev
 		cl.method = http.MethodPost
 	}
 	setScope(cl.query, s.opts.Scope)
+	setResolve(cl.query, s.opts.Resolve)
 	if s.opts.Prefix != "" {
 		cl.query.Set("prefix", s.opts.Prefix)
 	}
@@ -170,6 +175,11 @@ func (s *feedStream) requestOnce(ctx context.Context, path string, yield func(Ev
 	resp, err := s.c.do(ctx, cl)
 	if err != nil {
 		return errors.Is(err, ErrUnreachable) && !Denied(err), err
+	}
+	if resp.status == http.StatusOK && resp.ignoresResolve() {
+		_ = resp.stream.Close() // The body is not needed, so an error does not matter.
+		return false, fmt.Errorf("client: %s cannot apply a rule for siblings to a feed; upgrade that node, "+
+			"or set the bucket's property resolve instead: %w", resp.endpoint, ErrBadRequest)
 	}
 	if resp.status == http.StatusOK {
 		s.accepted, s.waitingSince = true, time.Time{}
@@ -183,6 +193,11 @@ func (s *feedStream) requestOnce(ctx context.Context, path string, yield func(Ev
 		return canRetry, err
 	}
 	return resp.feedError()
+}
+
+// ignoresResolve reports whether a node of the PreviousRelease has warned that its feed lacks the parameter resolve.
+func (r *response) ignoresResolve() bool {
+	return strings.HasPrefix(r.header.Get(headerWarning), `"resolve"`)
 }
 
 // statusCanceled is the status with which nodes and some proxies report a request that was canceled on its way.
@@ -286,7 +301,7 @@ func (s *feedStream) toEvent(line *feedLine, resp *response) (Event, error) {
 		return Event{}, fmt.Errorf("client: read %s: %w", result.Key, result.Err)
 	}
 	if s.opts.Values && !s.opts.KeepIdentical {
-		result.Object.mergeIdentical()
+		result.Object.applyResolve(s.opts.Resolve)
 	}
 	if !s.opts.Values {
 		result.Typed = nil

@@ -39,11 +39,11 @@ func Create(ctx context.Context, c *client.Client, key client.Key, value any) er
 // Read returns the JSON value of a key.
 func Read[T any](ctx context.Context, c *client.Client, key client.Key) (T, error) {
 	var value T
-	object, err := c.Get(ctx, key, client.GetOptions{})
+	stored, err := c.GetValue(ctx, key, client.GetOptions{})
 	if err != nil {
 		return value, fmt.Errorf("read %v: %w", key, err)
 	}
-	if err := json.Unmarshal(object.Values[0].Body, &value); err != nil {
+	if err := json.Unmarshal(stored.Body, &value); err != nil {
 		return value, fmt.Errorf("decode %v: %w", key, err)
 	}
 	return value, nil

@@ -81,7 +81,7 @@ func (m *mirror) follow(ctx context.Context, c *client.Client, bucket client.Buc
 	}
 	var savedAt time.Time
 	hasCaughtUp, hasChanged := false, true
-	opts := client.WatchOptions{Since: cmp.Or(m.Cursor, client.SinceAll), Values: true, KeepIdentical: true, Enable: true}
+	opts := client.WatchOptions{Since: cmp.Or(m.Cursor, client.SinceAll), Values: true, Enable: true}
 	for event, err := range c.Watch(ctx, bucket, opts) {
 		if err != nil {
 			return err
@@ -135,7 +135,7 @@ func (m *mirror) refresh(ctx context.Context, c *client.Client, bucket client.Bu
 		if err != nil {
 			return hasRefreshed, err
 		}
-		o, err := c.Get(ctx, bucket.Key(name), client.GetOptions{Quorum: client.Quorum{R: "quorum", PR: "quorum"}, KeepIdentical: true})
+		o, err := c.Get(ctx, bucket.Key(name), client.GetOptions{Quorum: client.Quorum{R: "quorum", PR: "quorum"}})
 		if errors.Is(err, client.ErrNotFound) {
 			o = &client.Object{}
 		} else if err != nil {

@@ -12,6 +12,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"strings"
@@ -76,7 +77,7 @@ and flags, see docs/reference/commands.md. For exit codes, see docs/reference/ex
 		output.Warn(root.ErrOrStderr(), "cartwheel: %s", output.Printable(text))
 	})
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
-		if err := checkPaths(cmd, args); err != nil {
+		if err := cmp.Or(checkNotEmpty(cmd, args), checkPaths(cmd, args)); err != nil {
 			return exit.UsageError(err)
 		}
 		return remote.Prepare(cmd)

@@ -39,7 +39,7 @@ To delete all keys with a prefix, use "cartwheel bucket drop BUCKET --prefix PRE
 
 See docs/develop/expiry-and-deletes.md and docs/develop/linearizable.md.`,
 		Example: `  cartwheel delete fruit plum
-  CONTEXT=$(cartwheel get fruit pear --context-only); cartwheel delete fruit pear --context "${CONTEXT:?}" -v`,
+  CONTEXT=$(cartwheel get fruit pear --context-only); cartwheel delete fruit pear --context "$CONTEXT" -v`,
 		Args: cmdutil.RangeArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			key.Bucket, key.Key = args[0], args[1]
@@ -50,7 +50,6 @@ See docs/develop/expiry-and-deletes.md and docs/develop/linearizable.md.`,
 				return err
 			}
 			opts.Context = strings.TrimSpace(opts.Context)
-			warnOfEmptyContext(cmd, key, opts)
 			return remote.WithClient(func(c *client.Client) error {
 				receipt, err := c.Delete(cmd.Context(), key, opts)
 				if quorumErr, ok := errors.AsType[*client.QuorumError](err); ok && quorumErr.Requirement == "R" && !isRetry {
@@ -82,18 +81,6 @@ See docs/develop/expiry-and-deletes.md and docs/develop/linearizable.md.`,
 	return cmd
 }
 
-// warnOfEmptyContext warns if an empty --context makes the delete unconditional. That is no error,
-// because existing scripts may pass an empty context on purpose.
-func warnOfEmptyContext(cmd *cobra.Command, key client.Key, opts client.DeleteOptions) {
-	isUnconditional := opts.Context == "" && opts.IfVersion == 0
-	if !isUnconditional || !cmd.Flags().Changed("context") {
-		return
-	}
-
-	output.Warn(cmd.ErrOrStderr(), `cartwheel: --context is empty, so the delete applies to all current values of %s; `+
-		`use --context "${CONTEXT:?}" to stop after a failed read`, output.Printable(key.String()))
-}
-
 // deleteAtOneReplica retries a delete that has failed with the error original, because the node
 // could not read from a majority. If the delete has R=1 and no context, this function reads the
 // context from one replica and deletes with that context. Otherwise it returns original.
@@ -105,14 +92,8 @@ func deleteAtOneReplica(ctx context.Context, c *client.Client, key client.Key, o
 		return client.Receipt{}, original
 	}
 
-	// The node would warn that the write quorums have no effect on a read.
 	read := opts.Quorum
 	read.R = "1"
-	read.RW = ""
-	read.W = ""
-	read.PW = ""
-	read.DW = ""
-
 	object, err := c.Get(ctx, key, client.GetOptions{Quorum: read})
 	if err != nil {
 		return client.Receipt{}, err

@@ -39,17 +39,13 @@ is added.
 
 If concurrent writes have left several values (siblings), get prints each sibling under a header
 line, prints the context (vector clock) to standard error, and exits with code 4. Identical
-siblings count as one value, except with --resolve siblings. To replace siblings, use
-"put --replace", or write one value with that context, which keeps any value that was written after
-the get:
+siblings count as one value, except with --resolve siblings. To replace siblings, put one value.
+With the context, that put keeps any value that was written after the get:
 
   CONTEXT=$(cartwheel get BUCKET KEY --context-only)
-  cartwheel put BUCKET KEY VALUE --context "${CONTEXT:?}"
+  cartwheel put BUCKET KEY VALUE --context "$CONTEXT"
 
---context-only also prints the context of a deleted key, with exit code 3. It prints nothing for a
-key that was never written, or if the read fails. put and delete treat an empty context as no
-context, so ":?" makes the shell stop the write instead. To create a new key, use put without
---context, which also keeps a concurrent value as a sibling.
+--context-only also prints the context of a missing key, with exit code 3.
 
 The value of a counter, set, map or sketch is printed as one line of JSON, and never has siblings.
 In a consistent bucket type, --json and --verbose also show the version, for use with --if-version.
@@ -57,7 +53,7 @@ In a consistent bucket type, --json and --verbose also show the version, for use
 See docs/concepts/vector-clocks.md and docs/develop/data-types.md.`,
 		Example: `  cartwheel get fruit apple
   cartwheel get fruit apple --r all --json
-  CONTEXT=$(cartwheel get fruit apple --context-only); cartwheel put fruit apple 'red' --context "${CONTEXT:?}"`,
+  CONTEXT=$(cartwheel get fruit apple --context-only); cartwheel put fruit apple 'red' --context "$CONTEXT"`,
 		Args: cmdutil.RangeArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			key.Bucket, key.Key = args[0], args[1]
@@ -66,6 +62,16 @@ See docs/concepts/vector-clocks.md and docs/develop/data-types.md.`,
 			}
 			show.terminal = output.IsTerminal(cmd.OutOrStdout())
 			return remote.WithClient(func(c *client.Client) error {
+				if !show.contextOnly && opts.VTag == "" {
+					typed, err := readKnownTyped(cmd.Context(), c, key, opts.Quorum, show.json || show.verbose)
+					if typed != nil {
+						return show.printTyped(cmd.OutOrStdout(), cmd.ErrOrStderr(), key, typed)
+					}
+					if err != nil {
+						return err
+					}
+				}
+
 				// Use GET even for --context-only, because the response to a HEAD request cannot
 				// explain a failure.
 				obj, err := c.Get(cmd.Context(), key, opts)
@@ -156,7 +162,7 @@ func (g getOutput) print(stdout, stderr io.Writer, key client.Key, obj *client.O
 		return err
 	case obj.Siblings:
 		output.Warn(stderr, "cartwheel: %s has siblings (concurrent values); to resolve them, "+
-			"put one value with --context set to the context above, or with --replace", key)
+			"put one value with --context set to the context above", key)
 		return exit.Code(exit.Siblings)
 	case obj.Values[0].Deleted:
 		output.Warn(stderr, "cartwheel: this sibling of %s is a tombstone (a delete) and has no value", key)

@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"cartwheel/client"
 	"cartwheel/internal/cli/output"
 	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/data/props"
 	"cartwheel/vclock"
 )
 
@@ -35,14 +37,46 @@ func readTyped(ctx context.Context, c *client.Client, key client.Key, q client.Q
 	if !holdsTypedState(obj) {
 		return nil, nil
 	}
+	return readAsTyped(ctx, c, key, q, obj.Context)
+}
+
+// readKnownTyped is like readTyped for a key that has not been read, and does not download the stored state. It returns nil
+// unless the key has a value, and its bucket type has a data type. A plain read then reports the details.
+func readKnownTyped(ctx context.Context, c *client.Client, key client.Key, q client.Quorum, needsContext bool) (*client.TypedValue, error) {
+	if slices.Contains([]string{"", "default", props.BuiltInConsistentType}, key.Type) {
+		return nil, nil
+	}
+
+	head := new(client.Object)
+	if _, isBuiltIn := props.BuiltInDataType(key.Type); needsContext || !isBuiltIn {
+		var err error
+		head, err = c.Head(ctx, key, client.GetOptions{Quorum: q})
+		if errors.Is(err, client.ErrUnreachable) || errors.Is(err, client.ErrServerTimeout) {
+			return nil, err // A second read would make the user wait twice.
+		}
+		if err != nil || !holdsTypedState(head) {
+			return nil, nil
+		}
+	}
+
+	value, err := readAsTyped(ctx, c, key, q, head.Context)
+	if errors.Is(err, client.ErrNotFound) {
+		return nil, nil
+	}
+	return value, err
+}
+
+// readAsTyped reads a key as a data type, and returns nil if the key has none. readContext is that of an earlier plain read.
+func readAsTyped(ctx context.Context, c *client.Client, key client.Key, q client.Quorum, readContext string) (*client.TypedValue, error) {
+	key.Type = cmp.Or(key.Type, "default")
 	value, err := c.GetTyped(ctx, key, client.TypedGetOptions{Quorum: q})
 	if rejected, ok := errors.AsType[*client.StatusError](err); ok && rejected.Status < 500 && !errors.Is(err, client.ErrRateLimited) {
-		return nil, nil // the value or the bucket has no data type, or the node is too old to know data types
+		return nil, nil // the value or the bucket has no data type
 	}
 	if err != nil {
 		return nil, err
 	}
-	value.Context = cmp.Or(value.Context, obj.Context) // the types without removals need a context only for a delete
+	value.Context = cmp.Or(value.Context, readContext) // the types without removals need a context only for a delete
 	return value, nil
 }
 

@@ -2,9 +2,7 @@ package datacmd
 
 import (
 	"cmp"
-	"context"
 	"errors"
-	"fmt"
 	"os"
 	"strconv"
 	"strings"
@@ -28,13 +26,14 @@ func newIncrCmd(remote *connect.Remote) *cobra.Command {
 		Long: `Add N to a counter, and print the new value. N is 1 by default, and may be negative. A counter that
 does not exist starts at 0. Concurrent increments all count.
 
-Use --type counters, which needs no setup. Without --type, the counter is a separate, legacy
-counter in an ordinary bucket, where a put or delete can conflict with increments.
+Without --type, the counter is in the bucket type counters, so read it with "get --type counters".
+With --type default, it is one of Riak's counters, which any ordinary bucket can have. If such a
+counter exists, incr fails unless --type says which counter is meant.
 
 See docs/develop/data-types.md.`,
-		Example: `  cartwheel incr likes post-7 --type counters
-  cartwheel incr stock apples -5 --type counters
-  cartwheel incr requests anna-1205 --type counters --ttl 2m`,
+		Example: `  cartwheel incr likes post-7
+  cartwheel incr stock apples -5
+  cartwheel incr requests anna-1205 --ttl 2m`,
 		Args: cmdutil.RangeArgs(2, 3),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			amount := int64(1)
@@ -131,6 +130,7 @@ func (u *updateFlags) addTo(cmd *cobra.Command) {
 	cmdutil.AddReadFlags(f, &u.opts.Quorum)
 	cmdutil.AddWriteFlags(f, &u.opts.Quorum)
 	cmdutil.AllowNegativeNumbers(cmd)
+	f.Lookup("type").Usage = `bucket type (default: the type "counters")`
 }
 
 // apply applies op to the bucket and key that args starts with, and prints the result.
@@ -154,26 +154,8 @@ func (u *updateFlags) apply(cmd *cobra.Command, remote *connect.Remote, args []s
 		if u.opts.ReturnValue && len(value.JSON) == 0 {
 			output.Warn(cmd.ErrOrStderr(), "cartwheel: the update succeeded, but the node returned no value")
 		}
-		if cmp.Or(u.key.Type, "default") == "default" && u.isNewCounter(cmd.Context(), c, value, op) {
-			output.Warn(cmd.ErrOrStderr(), "cartwheel: %s is a new legacy counter in the bucket type default; "+
-				"use --type counters for the counter that the manual and the clients use", output.Printable(u.key.String()))
-		}
+
+		u.key.Type = cmp.Or(u.key.Type, "counters")
 		return u.show.printTyped(cmd.OutOrStdout(), cmd.ErrOrStderr(), u.key, value)
 	})
-}
-
-// isNewCounter reports whether a counter was 0 before op, given the result of op. With --quiet, it has to read the counter,
-// and returns false if that fails.
-func (u *updateFlags) isNewCounter(ctx context.Context, c *client.Client, value *client.TypedValue, op client.Operation) bool {
-	if u.quiet {
-		var err error
-		if value, err = c.GetTyped(ctx, u.key, client.TypedGetOptions{Quorum: client.Quorum{Timeout: siblingCheckTimeout}}); err != nil {
-			return false
-		}
-	}
-	amount := fmt.Sprint(op)
-	if raw, ok := op.(client.RawOp); ok {
-		amount = strings.TrimSpace(string(raw))
-	}
-	return string(value.JSON) == amount
 }

@@ -49,9 +49,7 @@ See docs/develop/change-feed.md.`,
   cartwheel watch carts --since all --cursor-file carts.cursor --follow=false --json`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if w.bucket.Name = args[0]; w.opts.Since == "" {
-				return exit.Usagef("--since must be now, all or a cursor, and must not be empty")
-			}
+			w.bucket.Name = args[0]
 			return remote.WithClient(func(c *client.Client) error { return w.run(cmd, c) })
 		},
 	}
@@ -63,6 +61,7 @@ See docs/develop/change-feed.md.`,
 	cmdutil.AddScopeFlag(f, &w.opts.Scope)
 	f.BoolVar(&w.opts.Values, "values", false, "print the value after each key")
 	f.BoolVar(&w.opts.KeepIdentical, "keep-identical", false, "print identical siblings as separate values, which an exact copy needs")
+	addResolveFlag(cmd, &w.opts.Resolve)
 	f.StringVar(&w.cursorPath, "cursor-file", "", "continue from the cursor in this `file`, and keep the file up to date")
 	f.BoolVar(&w.follow, "follow", true, "wait for further changes; with --follow=false, stop when the feed has caught up")
 	cmdutil.AddJSONFlag(cmd, &w.json)

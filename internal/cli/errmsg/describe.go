@@ -177,13 +177,17 @@ func describeQuorum(e *client.QuorumError, err error) Message {
 	if errors.Is(e, client.ErrNotReady) { // the node did not contact any replica, so no quorum was missed
 		return Message{Problem: Plain(errors.New(e.Message))}
 	}
-	first, rest, _ := strings.Cut(e.Message, "\n")
+	first, rest, _ := strings.Cut(splitSentences(e.Message), "\n")
 	m := Message{Problem: strings.TrimSuffix(Plain(errors.New(first)), "."), Advice: retryAdvice(e.RetryAfter)}
-	if e.Requirement != "" { // An overloaded node also responds with 503.
+	if strings.HasPrefix(first, e.Requirement+"-value") { // Riak's wording does not mention the quorum.
 		m.Problem = "quorum not reached: " + m.Problem
 	}
 	for line := range strings.Lines(rest) {
-		m.Details = append(m.Details, Plain(errors.New(strings.TrimSuffix(line, "\n"))))
+		line = strings.TrimSuffix(line, "\n")
+		if strings.HasPrefix(line, "Because: ") {
+			line = strings.TrimSuffix(line, ".")
+		}
+		m.Details = append(m.Details, Plain(errors.New(line)))
 	}
 	if a, ok := errors.AsType[advisedError](err); ok {
 		m.Advice = `check "cartwheel status", or ` + a.advice
@@ -191,6 +195,17 @@ func describeQuorum(e *client.QuorumError, err error) Message {
 		m.Advice = `check "cartwheel status", or ` + w.retryAdvice()
 	}
 	return m
+}
+
+// sentenceEnd matches the space between two sentences.
+var sentenceEnd = regexp.MustCompile(`\. ([A-Z])`)
+
+// splitSentences puts each sentence of a message on a line of its own. On /v1 paths, a node sends them as one line.
+func splitSentences(message string) string {
+	if strings.Contains(message, "\n") {
+		return message
+	}
+	return sentenceEnd.ReplaceAllString(message, ".\n$1")
 }
 
 // retryAdvice suggests a retry after the delay that the node asked for, which is 0 if it did not ask for one.

@@ -79,7 +79,7 @@ func (s *cartwheelStore) connect(c *cluster) (caller, error) {
 		case callGet:
 			_, err = db.Get(ctx, values.Key(key), client.GetOptions{})
 		case callPut:
-			_, err = db.Put(ctx, values.Key(key), client.Value{Body: value}, client.PutOptions{})
+			_, err = db.Put(ctx, values.Key(key), client.Value{Body: value}, client.PutOptions{AddSibling: true})
 		case callCounter:
 			_, err = db.Increment(ctx, counters.Key(key), 1, client.ApplyOptions{})
 		case callCAS:

@@ -39,6 +39,7 @@ func (p *pairs) newClient() *client.Client {
 		return c.net.Host("10.0.9.1").Dial(ctx, m.host+":80")
 	}
 	api, err := client.New(client.Config{Endpoints: []string{"http://cluster.invalid"}, Timeout: 500 * time.Millisecond, Retries: 1,
+		OnWarning:  func(string) {},
 		HTTPClient: &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}})
 	if err != nil {
 		p.t.Fatal(err)
@@ -173,7 +174,8 @@ func (s *sessionClient) write(w elementWrite, readContext string, ownTTL time.Du
 			client.ApplyOptions{Quorum: q, ReturnValue: returnValue}))
 	} else {
 		value := client.Value{ContentType: "application/json", Body: fmt.Appendf(nil, "[%d]", element), TTL: ownTTL}
-		got, err = p.decodeDocument(s.session.Put(p.t.Context(), w.key, value, client.PutOptions{Quorum: q, Context: readContext, ReturnBody: returnValue}))
+		opts := client.PutOptions{Quorum: q, Context: readContext, AddSibling: true, ReturnBody: returnValue}
+		got, err = p.decodeDocument(s.session.Put(p.t.Context(), w.key, value, opts))
 	}
 	w.end, w.isAcked = time.Now(), err == nil
 	p.record(func() { p.history.writes[element] = w })

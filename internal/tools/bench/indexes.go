@@ -136,7 +136,7 @@ func (x *indexRun) prepare(ctx context.Context, b documentBucket, fields ...stri
 		for key := first; key < min(first+batchKeys, b.keys); key++ {
 			ops = append(ops, client.BatchOp{Kind: client.BatchPut, Key: load.KeyName(key), Value: client.Value{Body: b.document(key)}})
 		}
-		results, err := x.api.BatchDo(ctx, b.Bucket, ops, client.BatchOptions{Quorum: client.Quorum{W: "all", Timeout: time.Minute}})
+		results, err := x.api.BatchDo(ctx, b.Bucket, ops, client.BatchOptions{Quorum: client.Quorum{W: "all", Timeout: time.Minute}, AddSibling: true})
 		for i := 0; err == nil && i < len(results); i++ {
 			err = results[i].Err
 		}

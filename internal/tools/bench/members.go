@@ -58,6 +58,7 @@ type dialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 
 // newClient is like [client.New], but uses c.dial if that is set.
 func (c Config) newClient(cfg client.Config) (*client.Client, error) {
+	cfg.OnWarning = func(string) {} // A logged warning would garble the progress display.
 	if c.dial != nil && cfg.HTTPClient == nil {
 		cfg.HTTPClient = &http.Client{Transport: &http.Transport{DialContext: c.dial}}
 	}

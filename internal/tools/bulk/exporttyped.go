@@ -14,7 +14,7 @@ const counterContentType = "application/riak_counter"
 
 // getTyped reads a key as a value of a data type.
 func (e *Exporter) getTyped(ctx context.Context, key string, q client.Quorum) (*client.TypedValue, error) {
-	return e.Client.GetTyped(ctx, e.Bucket.Key(key), client.TypedGetOptions{Quorum: q, IncludeSketch: e.dataType == client.TypeHLL})
+	return e.objects().GetTyped(ctx, e.Bucket.Key(key), client.TypedGetOptions{Quorum: q, IncludeSketch: e.dataType == client.TypeHLL})
 }
 
 // mayBeCounter reports whether the object of an ordinary bucket looks like a counter of Riak 1.4.
@@ -42,7 +42,7 @@ func (e *Exporter) getCounter(ctx context.Context, key string) (*client.TypedVal
 // owners are read. Concurrent deletes can leave such a key in the key list, because each of them has
 // kept only what the other has removed.
 func (e *Exporter) isEmptyOnAllOwners(ctx context.Context, key string) bool {
-	_, err := e.Client.Head(ctx, e.Bucket.Key(key), client.GetOptions{Quorum: client.Quorum{R: "all", PR: "all", Timeout: e.Read.Timeout}})
+	_, err := e.objects().Head(ctx, e.Bucket.Key(key), client.GetOptions{Quorum: client.Quorum{R: "all", PR: "all", Timeout: e.Read.Timeout}})
 	missing, ok := errors.AsType[*client.NotFoundError](err)
 	return ok && missing.Context != ""
 }

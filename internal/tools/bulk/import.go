@@ -121,7 +121,7 @@ func (m *Importer) Run(ctx context.Context, name string) (_ ImportProgress, err 
 	m.updateProgress(func(p *ImportProgress) { *p = m.activeCheckpoint().savedProgress(name) })
 	b := bucketImport{
 		Importer:   m,
-		to:         &storer{client: m.Client, bucket: client.Bucket{Type: m.Type, Name: name}},
+		to:         &storer{client: m.Client.RiakAPI(), bucket: client.Bucket{Type: m.Type, Name: name}},
 		largeSlots: make(chan struct{}, maxLargeCopies),
 	}
 	if b.list, err = newKeySpool(); err != nil {

@@ -176,7 +176,7 @@ func (c *keyCopy) writeMissing(ctx context.Context, want, have []string, readCon
 		// Otherwise the id could look like an Idempotency-Key by chance, and owners remember those
 		// even after the key is gone.
 		id[0] = 0
-		opts := client.PutOptions{Quorum: strictQuorum(), Context: readContext, RequestID: hex.EncodeToString(id[:16])}
+		opts := client.PutOptions{Quorum: strictQuorum(), Context: readContext, AddSibling: true, RequestID: hex.EncodeToString(id[:16])}
 		if err := c.put(ctx, v, opts); err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 
 // replaceItems makes one attempt to overwrite the key of each item, with a context that it reads
 // first. The keys must differ. Retries reuse that context, so that they do not replace values that
-// an earlier attempt has stored. PutOptions.Replace would fail with require_context, and would add a
+// an earlier attempt has stored. A put without a context would fail with require_context, and would add a
 // sibling while most owners are down.
 func (s *storer) replaceItems(ctx context.Context, items []*loadItem) {
 	items = s.filterStorable(ctx, items)

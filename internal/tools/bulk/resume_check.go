@@ -45,7 +45,7 @@ func (l *Loader) checkSample(ctx context.Context) error {
 	for _, keys := range sides {
 		var readErr error
 		missing := slices.DeleteFunc(slices.Clone(keys), func(key string) (hasValue bool) {
-			_, err := l.Client.Head(ctx, l.Bucket.Key(key), client.GetOptions{Quorum: l.storer.readQuorum()})
+			_, err := l.Client.RiakAPI().Head(ctx, l.Bucket.Key(key), client.GetOptions{Quorum: l.storer.readQuorum()})
 			if err != nil && !errors.Is(err, client.ErrNotFound) {
 				readErr = err
 			}

@@ -60,7 +60,7 @@ func NewRiak(address string) (*Riak, error) {
 		c.Close()
 		return nil, err
 	}
-	return &Riak{base: base, conns: conns, listConns: transport, objects: c, lists: &http.Client{
+	return &Riak{base: base, conns: conns, listConns: transport, objects: c.RiakAPI(), lists: &http.Client{
 		Transport: urlEncodingTransport{transport}, Timeout: riakListTimeout + time.Minute, CheckRedirect: noRedirects,
 	}}, nil
 }

@@ -60,7 +60,10 @@ func (w *worker) sendLinearizableWrite(ctx context.Context, l *loadState, op *Op
 	ctx, cancel := context.WithTimeout(ctx, w.run.callTimeout())
 	defer cancel()
 	key, guard := l.bucket.Key(op.Key), client.Quorum{Consistency: client.ConsistencyLinearizable}
-	conditions := client.Conditions{IfVersion: op.IfVersion, IfAbsent: op.IfAbsent}
+	conditions := client.Conditions{IfAbsent: op.IfAbsent}
+	if op.IfVersion != 0 {
+		conditions.IfVersion = &op.IfVersion
+	}
 	var receipt client.Receipt
 	var err error
 	if op.Delete {

@@ -86,7 +86,7 @@ func (c *trialClient) runTrial(ctx context.Context, p trialPlan) (t trial, isCom
 	c.nextOpAt = c.nextOpAt.Add(2 * c.run.opInterval())
 
 	t.first = c.startTrialOp(p, typeWrite, p.firstLevel)
-	written := c.put(ctx, t.first, p.creator, client.PutOptions{Context: p.firstContext, ReturnBody: true})
+	written := c.put(ctx, t.first, p.creator, client.PutOptions{Context: p.firstContext, AddSibling: true, ReturnBody: true})
 	if t.first.Outcome != outcomeOK {
 		return t, false
 	}
@@ -100,7 +100,7 @@ func (c *trialClient) runTrial(ctx context.Context, p trialPlan) (t trial, isCom
 	if p.deletes {
 		c.delete(ctx, t.second, p.writer, replaced)
 	} else {
-		c.put(ctx, t.second, p.writer, client.PutOptions{Context: replaced, Replace: !p.hasContext})
+		c.put(ctx, t.second, p.writer, client.PutOptions{Context: replaced})
 	}
 	if t.second.Outcome != outcomeOK {
 		return t, false
@@ -150,7 +150,6 @@ func (c *trialClient) delete(ctx context.Context, op *Op, via int, replaced stri
 	ctx, cancel := context.WithTimeout(ctx, c.clientTimeout())
 	defer cancel()
 
-	// The request id makes the Go client leave the read before the delete to the node.
 	opts := client.DeleteOptions{Context: replaced, RequestID: client.NewRequestID(), FirstAttempt: true}
 	opts.Quorum = writeQuorum(op.Level, c.run.cfg.Timeout)
 	receipt, err := c.stores[via].Delete(ctx, c.load.bucket.Key(op.Key), opts)

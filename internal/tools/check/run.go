@@ -171,16 +171,20 @@ func New(cfg Config) (*Run, error) {
 	}
 	r.openTrialStore = func(url string, warn func(string)) (trialStore, error) { return cfg.newClient(url, warn) }
 	for _, url := range cfg.Endpoints {
-		c, err := cfg.newClient(url, nil)
+		c, err := cfg.newClient(url, ignoreWarning)
 		if err != nil {
 			r.closeClients()
 			return nil, err
 		}
 		r.clients = append(r.clients, c)
-		r.endpoints = append(r.endpoints, &endpoint{store: c, typed: c, name: url})
+
+		// On Riak's paths, every bucket type accepts the same options, and a read of siblings is always one request.
+		r.endpoints = append(r.endpoints, &endpoint{store: c.RiakAPI(), typed: c, name: url})
 	}
 	var err error
-	r.retrying, err = client.New(client.Config{Endpoints: cfg.Endpoints, TLS: cfg.TLS, Token: cfg.Token, Retries: linearizableRetries, Timeout: cfg.Timeout})
+	r.retrying, err = client.New(client.Config{
+		Endpoints: cfg.Endpoints, TLS: cfg.TLS, Token: cfg.Token, Retries: linearizableRetries, Timeout: cfg.Timeout, OnWarning: ignoreWarning,
+	})
 	if err != nil {
 		r.closeClients()
 		return nil, err
@@ -188,8 +192,11 @@ func New(cfg Config) (*Run, error) {
 	return r, nil
 }
 
+// ignoreWarning discards a node's warning. A check provokes warnings on purpose, and judges the results themselves.
+func ignoreWarning(string) {}
+
 // newClient returns a client that has one endpoint and does not retry, so that the history can
-// attribute every response to a node. warn may be nil.
+// attribute every response to a node.
 func (c Config) newClient(url string, warn func(string)) (*client.Client, error) {
 	return client.New(client.Config{Endpoints: []string{url}, TLS: c.TLS, Token: c.Token, Retries: -1, Timeout: c.Timeout, OnWarning: warn})
 }
@@ -380,7 +387,7 @@ const (
 // each endpoint to have them.
 func (r *Run) createBuckets(ctx context.Context) error {
 	r.updateProgress(func(p *Progress) { p.Phase = "creating buckets" })
-	all, err := client.New(client.Config{Endpoints: r.cfg.Endpoints, TLS: r.cfg.TLS, Token: r.cfg.Token})
+	all, err := client.New(client.Config{Endpoints: r.cfg.Endpoints, TLS: r.cfg.TLS, Token: r.cfg.Token, OnWarning: ignoreWarning})
 	if err != nil {
 		return err
 	}

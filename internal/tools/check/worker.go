@@ -216,7 +216,7 @@ func (w *worker) read(ctx context.Context, l *loadState, key string) *readResult
 func (w *worker) write(ctx context.Context, l *loadState, key string, slot int, v *readResult) {
 	op := w.startWrite(l, key)
 	value := w.buildValue(l, op, v)
-	opts := client.PutOptions{Quorum: writeQuorum(op.Level, w.run.cfg.Timeout), RequestID: client.NewRequestID()}
+	opts := client.PutOptions{Quorum: writeQuorum(op.Level, w.run.cfg.Timeout), AddSibling: true, RequestID: client.NewRequestID()}
 	if v != nil {
 		op.Context, op.Saw, opts.Context = v.readID, v.saw, v.context
 	}
