@@ -19,7 +19,7 @@ func TestBatchLineOfControlCharactersFits(t *testing.T) {
 		"mixed": bytes.Repeat([]byte("\x01aaaaaaaaaaaaaa\"\""), largest/17), "text": bytes.Repeat([]byte("a"), largest),
 	} {
 		op := BatchOp{Kind: BatchPut, Key: "k", Value: Value{ContentType: "text/plain", Body: body}}
-		line, err := op.encodeLine(NewRequestID())
+		line, err := op.encodeLine(NewRequestID(), true)
 		if err != nil || len(line) > 2*largest+64<<10 {
 			t.Errorf("%s: a line of %d bytes, %v", name, len(line), err)
 		}
@@ -36,7 +36,7 @@ func TestBatchLineOfControlCharactersFits(t *testing.T) {
 // Metadata can make a line much longer than its value. An empty value must then not turn into an omitted base64 field.
 func TestLongBatchLineKeepsItsEmptyValue(t *testing.T) {
 	op := BatchOp{Kind: BatchPut, Key: "k", Value: Value{Meta: map[string]string{"note": strings.Repeat("a", 2*lineOverheadBytes)}}}
-	if line, err := op.encodeLine(NewRequestID()); err != nil || !bytes.Contains(line, []byte(`"value":""`)) {
+	if line, err := op.encodeLine(NewRequestID(), true); err != nil || !bytes.Contains(line, []byte(`"value":""`)) {
 		t.Errorf("the line is %.100s, %v", line, err)
 	}
 }

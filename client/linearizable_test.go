@@ -153,13 +153,13 @@ func TestVersionConditions(t *testing.T) {
 		if obj, err := put(client.Conditions{IfAbsent: true}); err != nil || obj.Version != 101 {
 			t.Fatalf("create: %+v, %v", obj, err)
 		}
-		for _, conditions := range []client.Conditions{{IfAbsent: true}, {IfVersion: 100}} {
+		for _, conditions := range []client.Conditions{{IfAbsent: true}, {IfVersion: new(uint64(100))}} {
 			_, err := put(conditions)
 			if failed, ok := errors.AsType[*client.ConditionError](err); !ok || failed.Version != 101 || !errors.Is(err, client.ErrPrecondition) {
 				t.Errorf("%+v: %v", conditions, err)
 			}
 		}
-		if _, err := put(client.Conditions{IfAbsent: true, IfVersion: 101}); !errors.Is(err, client.ErrBadRequest) {
+		if _, err := put(client.Conditions{IfAbsent: true, IfVersion: new(uint64(101))}); !errors.Is(err, client.ErrBadRequest) {
 			t.Errorf("contradictory conditions: %v", err)
 		}
 		if receipt, err := c.Delete(t.Context(), registerKey, client.DeleteOptions{}); err != nil || receipt.Version != 102 {
@@ -247,7 +247,7 @@ func TestLinearizableBatch(t *testing.T) {
 		})
 		got, err := c.BatchDo(t.Context(), client.Bucket{Type: "consistent", Name: "b"}, []client.BatchOp{
 			{Kind: client.BatchPut, Key: "followed", IfAbsent: true},
-			{Kind: client.BatchDelete, Key: "followed", IfVersion: 7},
+			{Kind: client.BatchDelete, Key: "followed", IfVersion: new(uint64(7))},
 			{Kind: client.BatchPut, Key: "settled", IfAbsent: true},
 			{Kind: client.BatchPut, Key: "unsettled"},
 			{Kind: client.BatchPut, Key: "down"},

@@ -27,7 +27,7 @@ func TestWriteToDyingNodeHasUnknownOutcome(t *testing.T) {
 	defer server.Close()
 	c := client.NewForSockets(t, client.Config{Endpoints: []string{server.URL}, Retries: -1})
 	put := func() error {
-		_, err := c.Put(t.Context(), registerKey, client.Value{Body: []byte("v")}, client.PutOptions{Conditions: client.Conditions{IfVersion: 1}})
+		_, err := c.Put(t.Context(), registerKey, client.Value{Body: []byte("v")}, client.PutOptions{Conditions: client.Conditions{IfVersion: new(uint64(1))}})
 		return err
 	}
 	if err := put(); err != nil {

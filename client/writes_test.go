@@ -33,7 +33,7 @@ func TestConditionsAndIdempotencyKeys(t *testing.T) {
 		}
 	}
 	_, _ = c.Get(ctx, key, client.GetOptions{Resolve: client.ResolveSiblings, Quorum: client.Quorum{Consistency: client.ConsistencyQuorum},
-		Conditions: client.Conditions{IfNoneMatch: "set.a", IfModifiedSince: day}})
+		Conditions: client.Conditions{IfNoneMatch: "set.a"}})
 	check("get", map[string]string{"If-None-Match": `"set.a"`, "If-Modified-Since": "Sun, 22 Nov 2026 08:30:00 GMT"})
 	if got.URL.RawQuery != "consistency=quorum&resolve=siblings&timeout=300000" {
 		t.Errorf("query %s", got.URL.RawQuery)
