@@ -1,6 +1,6 @@
 """The client of Cartwheel, a Dynamo-style key-value store. Start with `Client`."""
 
-from ._blocking import Batch, Bucket, Client, Counter, Feed, Lease, Map, Session, Set
+from ._blocking import Batch, Bucket, Client, Counter, Feed, Lease, Listing, Map, Session, Set
 from ._entry import Entry, Sibling
 from ._errors import (
     AuthError,
@@ -17,6 +17,7 @@ from ._errors import (
     UnknownOutcomeError,
 )
 from ._feed import Cursor
+from ._pages import Page
 
 __all__ = [
     "AuthError",
@@ -33,8 +34,10 @@ __all__ = [
     "FeedGoneError",
     "Lease",
     "LeaseLostError",
+    "Listing",
     "LockedError",
     "Map",
+    "Page",
     "PartialResultError",
     "RequestError",
     "Session",

@@ -114,7 +114,7 @@ class _Turns:
         self._waiters: OrderedDict[_Waiter, None] = OrderedDict()
         self._served_at = -math.inf
 
-    async def take(self, patience: float, goes_first: bool = False) -> None:
+    async def take(self, patience: float, deadline: float, goes_first: bool) -> None:
         if self._free:
             self._free -= 1
             return
@@ -123,7 +123,9 @@ class _Turns:
         if goes_first:
             self._waiters.move_to_end(waiter, last=False)
         try:
-            while not await waiter.wait(max(queued_at, self._served_at) + patience - time.monotonic()):
+            while not await waiter.wait(min(max(queued_at, self._served_at) + patience, deadline) - time.monotonic()):
+                if time.monotonic() >= deadline:
+                    raise UnavailableError("the request was not sent, because its deadline passed behind other calls")
                 if time.monotonic() >= max(queued_at, self._served_at) + patience:
                     raise UnavailableError(
                         f"the request was not sent, because no node has served an earlier request for {patience:g} "
@@ -152,12 +154,12 @@ class AsyncioRuntime:
     def __reduce__(self) -> tuple[Any, ...]:
         return AsyncioRuntime, ()
 
-    async def take_turn(self, is_for_lock: bool, patience: float, goes_first: bool = False) -> EndTurn:
+    async def take_turn(self, is_for_lock: bool, patience: float, deadline: float, goes_first: bool = False) -> EndTurn:
         loop = asyncio.get_running_loop()
         turns = self._turns.get(is_for_lock)
         if turns is None or turns.loop is not loop:  # The requests of an earlier loop or a parent process never end.
             turns = self._turns[is_for_lock] = _Turns()
-        await turns.take(patience, goes_first)
+        await turns.take(patience, deadline, goes_first)
         return turns.end
 
     async def sleep(self, seconds: float, wake: threading.Event | None = None) -> None:

@@ -1,14 +1,15 @@
 """The blocking interface. Each class runs the coroutines of the class with the same name in cartwheel.asyncio."""
 
 import inspect
-from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable, Iterator
+from collections.abc import Callable, Coroutine, Generator, Iterable, Iterator
 from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
 
-from . import _batch, _bucket, _client, _datatypes, _feed, _lease
+from . import _batch, _bucket, _client, _datatypes, _feed, _lease, _pages
 from ._abandonment import observe_abandonment
 from ._endpoint import TLS
-from ._entry import Entry
+from ._entry import Entry, V
 from ._feed import Cursor
+from ._pages import Page
 from ._protocol import Duration
 from ._runtime import BlockingRuntime, T, run
 from ._transport import DEFAULT_TIMEOUT, logger
@@ -49,22 +50,8 @@ def _blocking(method: Callable[Concatenate[Any, _P], Coroutine[Any, Any, T]]) ->
     return _converted(method, run)
 
 
-def _iterating(
-    method: Callable[Concatenate[Any, _P], AsyncIterator[T]],
-) -> Callable[Concatenate[Any, _P], Iterator[T]]:
-    return _converted(method, _iterate)
-
-
-def _iterate(elements: AsyncIterator[T]) -> Iterator[T]:
-    async def read() -> T | None:
-        return await anext(elements, None)
-
-    while (element := run(read())) is not None:
-        yield element
-
-
-def _chaining(method: Callable[Concatenate[Any, _P], _batch.Batch]) -> "Callable[Concatenate[Any, _P], Batch]":
-    def call(self: "Batch", /, *args: _P.args, **kwargs: _P.kwargs) -> "Batch":
+def _chaining(method: Callable[Concatenate[Any, _P], _batch.Batch[V]]) -> "Callable[Concatenate[Any, _P], Batch[V]]":
+    def call(self: "Batch[V]", /, *args: _P.args, **kwargs: _P.kwargs) -> "Batch[V]":
         method(self._inner, *args, **kwargs)
         return self
 
@@ -72,30 +59,44 @@ def _chaining(method: Callable[Concatenate[Any, _P], _batch.Batch]) -> "Callable
     return call
 
 
-class Batch(_Wrapper[_batch.Batch]):
+class Batch(_Wrapper[_batch.Batch[V]]):
     __doc__ = _batch.Batch.__doc__
 
     def __len__(self) -> int:
         return len(self._inner)
 
-    get = _chaining(_batch.Batch.get)
-    put = _chaining(_batch.Batch.put)
-    delete = _chaining(_batch.Batch.delete)
-    increment = _chaining(_batch.Batch.increment)
-    apply = _chaining(_batch.Batch.apply)
+    get = _chaining(_batch.Batch[V].get)
+    put = _chaining(_batch.Batch[V].put)
+    delete = _chaining(_batch.Batch[V].delete)
+    increment = _chaining(_batch.Batch[V].increment)
+    apply = _chaining(_batch.Batch[V].apply)
     execute = _blocking(_batch.Batch.execute)
 
 
-class Feed(_Wrapper[_feed.Feed], Generator[Entry | Cursor, None, None]):
+class Listing(_Wrapper[_pages.Listing[T]], Iterator[T]):
+    __doc__ = _pages.Listing.__doc__
+
+    def __next__(self) -> T:
+        if self._inner._has_results or run(self._inner._fill()):
+            return self._inner._take()
+        raise StopIteration
+
+    def page(self, continuation: str | None = None, *, deadline: Duration | None = None) -> Page[T]:
+        return run(self._inner.page(continuation, deadline=deadline))
+
+    page.__doc__ = _pages.Listing.page.__doc__
+
+
+class Feed(_Wrapper[_feed.Feed[V]], Generator[Entry[V] | Cursor, None, None]):
     """The generator that `Bucket.watch` returns."""
 
-    def send(self, value: None) -> Entry | Cursor:
+    def send(self, value: None) -> Entry[V] | Cursor:
         try:
             return run(self._inner.__anext__())
         except StopAsyncIteration:
             raise StopIteration from None
 
-    def throw(self, *error: Any) -> Entry | Cursor:
+    def throw(self, *error: Any) -> Entry[V] | Cursor:
         self.close()
         finished: Generator[Cursor, None, None] = (cursor for cursor in list[Cursor]())
         return finished.throw(*error)
@@ -110,22 +111,28 @@ class _Named(_Wrapper[_Inner]):
         return repr(self._inner)
 
 
-class Bucket(_Named[_bucket.Bucket]):
+class Bucket(_Named[_bucket.Bucket[V]]):
     __doc__ = _bucket.Bucket.__doc__
 
     def __contains__(self, key: str) -> bool:
         return self.fetch(key).exists
 
-    get = _blocking(_bucket.Bucket.get)
-    fetch = _blocking(_bucket.Bucket.fetch)
-    put = _blocking(_bucket.Bucket.put)
+    get = _blocking(_bucket.Bucket[V].get)
+    fetch = _blocking(_bucket.Bucket[V].fetch)
+    put = _blocking(_bucket.Bucket[V].put)
     delete = _blocking(_bucket.Bucket.delete)
-    update = _blocking(_bucket.Bucket.update)
-    batch = _converted(_bucket.Bucket.batch, Batch)
-    keys = _iterating(_bucket.Bucket.keys)
-    entries = _iterating(_bucket.Bucket.entries)
-    query = _iterating(_bucket.Bucket.query)
-    watch = _converted(_bucket.Bucket.watch, Feed)
+    update = _blocking(_bucket.Bucket[V].update)
+    batch = _converted(_bucket.Bucket[V].batch, Batch)
+    keys = _converted(_bucket.Bucket.keys, Listing)
+    entries = _converted(_bucket.Bucket[V].entries, Listing)
+    count = _blocking(_bucket.Bucket.count)
+    query = _converted(_bucket.Bucket[V].query, Listing)
+    query_keys = _converted(_bucket.Bucket.query_keys, Listing)
+    watch = _converted(_bucket.Bucket[V].watch, Feed)
+    properties = _blocking(_bucket.Bucket.properties)
+    set_properties = _blocking(_bucket.Bucket.set_properties)
+    declare_index = _blocking(_bucket.Bucket.declare_index)
+    drop_index = _blocking(_bucket.Bucket.drop_index)
 
 
 class Counter(_Named[_datatypes.Counter]):
@@ -181,7 +188,7 @@ class Lease(_Wrapper[_lease.Lease]):
 
 class Store(_Wrapper[_client.Store]):
     bucket = _converted(_client.Store.bucket, Bucket)
-    buckets = _iterating(_client.Store.buckets)
+    buckets = _converted(_client.Store.buckets, Listing)
     counter = _converted(_client.Store.counter, Counter)
     set = _converted(_client.Store.set, Set)
     map = _converted(_client.Store.map, Map)
@@ -197,9 +204,12 @@ class Session(Store):
 class Client(Store):
     """A client of one cluster. Create it once, and share it among threads. It connects when it is first used.
 
+    Every call that makes requests accepts a `deadline`, which is the time limit for all of its attempts together.
+
     Args:
         endpoints: The URLs of some nodes, as a list or separated by commas.
-        token: The token, if the cluster requires tokens.
+        token: The token, if the cluster requires tokens. Every endpoint must then use https or a loopback address.
+        allow_insecure_token: Lets the token travel over plain HTTP, for example inside an encrypted network.
         tls: For https, the path of a file with CA certificates, or an SSLContext.
         timeout: The time limit of one attempt. Like all durations, it is a timedelta or a number of seconds. Only the
             default lets a slow but steady download take longer.
@@ -212,12 +222,15 @@ class Client(Store):
         endpoints: str | Iterable[str] = "http://127.0.0.1:8098",
         *,
         token: str | None = None,
+        allow_insecure_token: bool = False,
         tls: TLS | None = None,
         timeout: Duration = DEFAULT_TIMEOUT,
         retries: int = 3,
         on_warning: Callable[[str], None] = logger.warning,
     ) -> None:
-        self._transport = _client.new_transport(BlockingRuntime(), endpoints, token, tls, timeout, retries, on_warning)
+        self._transport = _client.new_transport(
+            BlockingRuntime(), endpoints, token, allow_insecure_token, tls, timeout, retries, on_warning
+        )
         super().__init__(_client.Store(self._transport))
 
     def __enter__(self) -> "Client":

@@ -2,18 +2,19 @@
 
 import math
 import re
-from collections.abc import AsyncIterator, Callable, Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
+from typing import Any
 
 from ._bucket import Bucket
-from ._datatypes import Counter, Map, Set
+from ._datatypes import Counter, Map, RiakCounter, Set
 from ._endpoint import TLS, Endpoint
-from ._entry import Merge
+from ._entry import Codec, V
 from ._lease import Acquisition, Lease
 from ._lock import acquire
-from ._pages import PAGE_SIZE, Pages
+from ._pages import Listing, list_request
 from ._prober import Prober
-from ._protocol import Duration, Lifetime, Option, Options, escape, to_seconds, type_path, unescape
+from ._protocol import Duration, Lifetime, Option, escape, to_seconds, type_path, unescape
 from ._runtime import Runtime
 from ._session import TokenStore
 from ._transport import Transport
@@ -29,24 +30,55 @@ class Store:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
 
-    def bucket(self, /, name: str, *, type: str = "default", merge: Merge | None = None, **options: Option) -> Bucket:
-        """Return a bucket, without a request.
+    def bucket(
+        self,
+        /,
+        name: str,
+        *,
+        type: str | None = None,
+        merge: Callable[[list[V]], V] | None = None,
+        encode: Callable[[V], Any] | None = None,
+        decode: Callable[[Any], V] | None = None,
+        **options: Option,
+    ) -> Bucket[V]:
+        """Return a bucket, without a request. Its type is "default" unless you name another.
 
-        `merge` combines a list of siblings into one value, and must not depend on their order. The options are
+        `merge` combines a list of siblings into one value, and must not depend on their order. `encode` turns a value
+        of yours into bytes, a str or anything that JSON can express, and `decode` turns that back. The options are
         request parameters of the HTTP API, such as r=1, w="all" or consistency="quorum".
         """
-        return Bucket(self._transport, _bucket_path(type, name), merge, options)
+        path = _bucket_path("default" if type is None else type, name)
+        return Bucket(self._transport, path, Codec(merge, encode, decode), options, has_type=type is not None)
 
-    def buckets(self, prefix: str = "", *, type: str = "default") -> AsyncIterator[str]:
+    def buckets(
+        self,
+        prefix: str = "",
+        *,
+        type: str = "default",
+        start: str = "",
+        limit: int | None = None,
+        deadline: Duration | None = None,
+    ) -> Listing[str]:
         """Iterate over the names of the buckets that have a key."""
-        query: Options = {"buckets": True, "prefix": prefix, "limit": PAGE_SIZE}
-        return Pages(self._transport, f"{type_path(type)}/buckets", query, "buckets", unescape)
+        request = list_request(type_path(type), "buckets", prefix, start)
+        return Listing(self._transport, request, "buckets", unescape, limit, deadline)
 
     def counter(
-        self, /, bucket: str, key: str, *, type: str = "counters", ttl: Lifetime | None = None, **options: Option
+        self, /, bucket: str, key: str, *, type: str | None = None, ttl: Lifetime | None = None, **options: Option
     ) -> Counter:
-        """Return a counter, without a request. With `ttl`, each update sets the expiry time. "never" clears it."""
-        return Counter(self._transport, _bucket_path(type, bucket), key, ttl, options)
+        """Return a counter, without a request. With `ttl`, each update sets the expiry time. "never" clears it.
+
+        The counter is in the bucket type "counters" unless you name another. The type "default" has Riak's counters.
+        """
+        default_path = _bucket_path("default", bucket)
+        if type == "default":
+            return RiakCounter(self._transport, default_path, key, ttl, options)
+
+        path = _bucket_path("counters" if type is None else type, bucket)
+        counter = Counter(self._transport, path, key, ttl, options)
+        if type is None:
+            counter._riak_bucket_path = default_path
+        return counter
 
     def set(
         self, /, bucket: str, key: str, *, type: str = "sets", ttl: Lifetime | None = None, **options: Option
@@ -61,17 +93,26 @@ class Store:
         return Map(self._transport, _bucket_path(type, bucket), key, ttl, options)
 
     def lock(
-        self, bucket: str, key: str, *, type: str = "consistent", ttl: Duration = 30, wait: Duration = math.inf
+        self,
+        bucket: str,
+        key: str,
+        *,
+        type: str = "consistent",
+        ttl: Duration = 30,
+        wait: Duration = math.inf,
+        deadline: Duration | None = None,
     ) -> Acquisition:
         """Acquire a lock, and return its lease for use in `with` or `async with`. Locks are not reentrant.
 
         The call raises LockedError if another client still holds the lock after `wait`. If the holder crashes, the
-        lock expires after `ttl`.
+        lock expires after `ttl`. Unlike `wait`, `deadline` also limits the requests of the acquisition. Undoing a
+        failed acquisition may take one more second.
         """
 
         async def lock() -> Lease:
-            claim = await acquire(self._transport, _bucket_path(type, bucket), key, to_seconds(ttl), to_seconds(wait))
-            return Lease(self._transport.runtime, claim)
+            transport = self._transport.within(deadline)
+            claim = await acquire(transport, _bucket_path(type, bucket), key, to_seconds(ttl), to_seconds(wait))
+            return Lease(self._transport, claim)
 
         return Acquisition(lock())
 
@@ -95,6 +136,7 @@ def new_transport(
     runtime: Runtime,
     endpoints: str | Iterable[str],
     token: str | None,
+    allow_insecure_token: bool,
     tls: TLS | None,
     timeout: Duration,
     retries: int,
@@ -113,6 +155,10 @@ def new_transport(
         if not re.fullmatch(r"[!-~]+", token):
             raise ValueError("the token is empty or has invalid characters")
     pools = [Endpoint(runtime, url.strip(), tls) for url in urls]
-    if token and (exposed := [pool.url for pool in pools if not pool.is_private]):
-        on_warning(f"The token travels unencrypted to {', '.join(exposed)}, so others may read it. Use https.")
+    exposed = [pool.url for pool in pools if not pool.is_private]
+    if token and exposed and not allow_insecure_token:
+        raise ValueError(
+            f"the token would be sent unencrypted to {', '.join(exposed)}; "
+            "use https, or pass allow_insecure_token=True if something else protects the connection"
+        )
     return Transport(runtime, pools, Prober(runtime, pools, token), token, to_seconds(timeout), retries, on_warning)

@@ -6,7 +6,7 @@ import socket
 import ssl
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Any
 from urllib.parse import urlsplit
@@ -93,6 +93,11 @@ class Response:
             return parse_document(self.url, await self._reader.read_line())
         except OSError as error:
             raise self._to_no_reply(error) from error
+
+    def take_received_lines(self) -> Iterator[Document]:
+        """Yield the further lines that have already arrived, which is cheaper than awaiting each of them."""
+        for line in self._reader.take_received_lines():
+            yield parse_document(self.url, line)
 
     async def _read_early_rejection(self, error: OSError) -> bool:
         """A server that rejects a request by its headers responds without reading the body."""

@@ -20,7 +20,6 @@ class UnavailableError(CartwheelError):
 
     def __init__(self, message: str, status: int = 0, code: str = "", refused: bool = False) -> None:
         super().__init__(message)
-        self._receipt = ""  # An update needs the receipt of its failed read.
         self.refused = refused
         self.status = status
         self.code = code
@@ -49,7 +48,7 @@ class ConditionError(CartwheelError):
 
 
 class RequestError(CartwheelError):
-    """A node has rejected the request with the HTTP status `status`. Repeating the request will not help.
+    """The request was rejected with the HTTP status `status`. Repeating the request will not help.
 
     `code` names the cause, such as "unknown_type". It is empty if the response comes from a proxy.
     """

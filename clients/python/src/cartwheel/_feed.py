@@ -6,9 +6,9 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
 
 from ._endpoint import Response
-from ._entry import Entry, Merge
-from ._errors import CartwheelError, FeedGoneError, RequestError
-from ._protocol import NoReplyError, Options, Outcome, Reply, Request, unescape
+from ._entry import Codec, Entry, V
+from ._errors import CartwheelError, FeedGoneError, RequestError, UnavailableError
+from ._protocol import NoReplyError, Outcome, Reply, Request, unescape
 from ._retry import Attempt, backoff
 from ._socket import StoppedError
 from ._transport import Transport, logger
@@ -36,18 +36,18 @@ class Cursor:
     waiting: str
 
 
-class Feed(AsyncIterator[Entry | Cursor]):
+class Feed(AsyncIterator[Entry[V] | Cursor]):
     """One iteration over a feed, through any number of connections.
 
     A cancelled read closes the connection, and a further read continues from the latest cursor.
     """
 
-    def __init__(self, transport: Transport, path: str, query: Options, merge: Merge | None, enable: bool) -> None:
+    def __init__(self, transport: Transport, request: Request, codec: Codec[V]) -> None:
         self._stop = threading.Event()
         self._transport = replace(transport, stop=self._stop)
-        self._request = Request("POST" if enable else "GET", path, {**query, "values": True, "encoding": "url"})
-        self._merge = merge
-        self._follow = query["follow"]
+        self._request = request
+        self._codec = codec
+        self._follow = request.query["follow"]
         self._has_started = False
         self._has_entries = False
         self._patience = _MIN_PATIENCE
@@ -59,7 +59,7 @@ class Feed(AsyncIterator[Entry | Cursor]):
         self._response: Response | None = None
         self._in_use = threading.Lock()  # Its holder owns the connection. Nobody waits for this lock.
 
-    async def __anext__(self) -> Entry | Cursor:
+    async def __anext__(self) -> Entry[V] | Cursor:
         if not self._in_use.acquire(blocking=False):
             if self._stop.is_set():
                 raise StopAsyncIteration
@@ -93,7 +93,7 @@ class Feed(AsyncIterator[Entry | Cursor]):
         """Call `close`. This is the name that contextlib.aclosing needs."""
         self.close()
 
-    async def _next_event(self) -> Entry | Cursor:
+    async def _next_event(self) -> Entry[V] | Cursor:
         while not self._stop.is_set():
             attempt = self._attempt = self._attempt or next(self._attempts)
             try:
@@ -122,6 +122,8 @@ class Feed(AsyncIterator[Entry | Cursor]):
         self._outcome.record(failure)
         if self._outcome.is_final:
             raise self._outcome.to_error()
+        if not self._transport.time_left:
+            raise UnavailableError(f"the deadline of the change feed {self._request.path} has passed; {failure}")
         self._check_resumable(str(failure))
         logger.info("The change feed %s was interrupted: %s", self._request.path, str(failure))
         if isinstance(failure, Reply):
@@ -138,7 +140,7 @@ class Feed(AsyncIterator[Entry | Cursor]):
             # A new start would miss that a key has been deleted since its event.
             raise FeedGoneError(f'the feed broke before its first cursor; watch with since="all": {cause}')
 
-    async def _read_from(self, attempt: Attempt) -> Entry | Cursor | Reply:
+    async def _read_from(self, attempt: Attempt) -> Entry[V] | Cursor | Reply:
         """Return the next event of the attempt, or the node's error."""
         if self._response is None:
             self._check_resumable("a read was cancelled")
@@ -155,11 +157,11 @@ class Feed(AsyncIterator[Entry | Cursor]):
             self._check_progress(url, self._cursor)
             self._cursor = None
         line = await self._response.read_line()
-        if "error" in line:
+        if "error" in line and not ("key" in line and Reply.from_line(url, line).succeeded):
             return Reply.from_line(url, line)
         if "key" in line:
             self._has_entries = True
-            return Entry(unescape(line["key"]), line, self._merge)
+            return Entry(unescape(line["key"]), line, self._codec)
         if "cursor" not in line:  # A later cursor would skip this line, which might be a change.
             raise CartwheelError(f"a line of the change feed from {url} has neither a key nor a cursor")
         self._cursor = Cursor(line["cursor"], line.get("caught_up", False), line.get("waiting", ""))

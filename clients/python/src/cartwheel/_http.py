@@ -5,7 +5,7 @@ import re
 from collections.abc import Awaitable
 from functools import lru_cache
 from typing import Protocol
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
 
 from ._protocol import Option, Request
 
@@ -28,21 +28,21 @@ class MessageError(OSError):
 @lru_cache(maxsize=64, typed=True)
 def _encode_parameter(name: str, value: Option) -> str:
     text = str(value).lower() if isinstance(value, bool) else value
-    return urlencode({name: text}, errors="surrogateescape")
+    return urlencode({name: text}, errors="surrogateescape", quote_via=quote)  # A plus sign causes a warning.
 
 
 def encode_head(request: Request, host: str, path_prefix: str) -> bytes:
     query = "&".join([_encode_parameter(name, value) for name, value in request.query.items()])
-    head = f"{request.method} {path_prefix}{request.path}?{query} HTTP/1.1\r\nHost: {host}\r\n"
+    root = path_prefix + "/v1" if request.is_v1 else path_prefix
+    head = f"{request.method} {root}{request.path}?{query} HTTP/1.1\r\nHost: {host}\r\n"
     for name, value in request.headers.items():
-        if value:
-            text = value.decode("latin-1") if isinstance(value, bytes) else value  # such as a context from a cache
-            if "\r" in text or "\n" in text:
-                raise ValueError(f"the value of the header {name} has a line break")
-            head += name + ": " + text + "\r\n"
+        text = value.decode() if isinstance(value, bytes) else value  # such as a context from a cache
+        if "\r" in text or "\n" in text:
+            raise ValueError(f"the value of the header {name} has a line break")
+        head += name + ": " + text + "\r\n"
     if request.method in ("PUT", "POST"):
         head += f"Content-Length: {len(request.body or b'')}\r\n"
-    return f"{head}Accept-Encoding: identity\r\n\r\n".encode("latin-1")
+    return f"{head}Accept-Encoding: identity\r\n\r\n".encode(errors="surrogateescape")
 
 
 def parse_headers(text: str) -> dict[str, str]:
@@ -82,7 +82,7 @@ class ResponseReader:
 
     async def read_head(self, method: str) -> None:
         while True:
-            line, _, rest = (await self._read_until(_HEAD_END)).decode(errors="replace").partition("\n")
+            line, _, rest = (await self._read_until(_HEAD_END)).decode(errors="surrogateescape").partition("\n")
             if not (match := _STATUS_LINE.match(line)):
                 raise MessageError(f"the response is not HTTP/1.1, and starts with {line[:40]!r}")
             self.status = int(match[2])
@@ -127,6 +127,13 @@ class ResponseReader:
         line = bytes(self._lines[:end])
         del self._lines[:end]
         return line
+
+    def take_received_lines(self) -> list[bytes]:
+        """Return the further lines that have arrived together with the latest line."""
+        end = self._lines.rfind(b"\n") + 1
+        lines = bytes(self._lines[:end]).split(b"\n")[:-1]
+        del self._lines[:end]
+        return lines
 
     async def _read_sized_body(self, size: int) -> bytes:
         if size > _MAX_BODY_BYTES:

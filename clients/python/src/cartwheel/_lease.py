@@ -1,5 +1,6 @@
 """The renewal and release of a lock."""
 
+import math
 import os
 import threading
 import time
@@ -8,8 +9,9 @@ from typing import Any
 
 from ._errors import CartwheelError, LeaseLostError
 from ._lock import Claim, log_failure
+from ._protocol import Duration
 from ._runtime import Runtime
-from ._transport import logger
+from ._transport import Transport, logger
 
 _TAKEN = "the key has expired, or another client has changed it"
 
@@ -27,7 +29,7 @@ class _Renewal:
 
     @property
     def held(self) -> bool:
-        if time.monotonic() >= self._claim.valid_until:
+        if self._claim.has_run_out:
             self.end("it was not renewed in time")
         return not self._ended.is_set()
 
@@ -65,9 +67,10 @@ class Lease:
             paused, so the protected resource must reject a token that is lower than the highest token it has seen.
     """
 
-    def __init__(self, runtime: Runtime, claim: Claim) -> None:
+    def __init__(self, transport: Transport, claim: Claim) -> None:
+        runtime = transport.runtime
         self.token = claim.token
-        self._runtime = runtime
+        self._transport = transport
         self._claim = claim
         self._process = os.getpid()
         self._first_release = threading.Lock()
@@ -90,21 +93,22 @@ class Lease:
         """Whether the lease is still valid. This needs no request, so check it before each step of a long job."""
         return self._process == os.getpid() and self._renewal.held
 
-    async def release(self) -> None:
+    async def release(self, *, deadline: Duration | None = None) -> None:
         """Release the lock, and raise LeaseLostError if the lease was lost before.
 
         If the cluster is unavailable, the failure is logged, and the lock expires by itself. Further calls do nothing,
         and neither does a call in a forked child.
         """
+        transport = self._transport.within(deadline)
         if self._process != os.getpid() or not self._first_release.acquire(blocking=False):
             return
         if self._renewal.held:
             self._renewal.end(None)
         loss = self._renewal.loss
-        with self._runtime.defer_cancellation():
-            await self._join_renewal(None)
+        with transport.runtime.defer_cancellation():
+            await self._join_renewal(None if transport.deadline == math.inf else transport.time_left)
             with log_failure(f"release the lock {self._claim.key!r}, which will expire instead"):
-                if not await self._claim.release():
+                if not await self._claim.release(transport.deadline):
                     loss = loss or _TAKEN
         if loss:
             raise LeaseLostError(f"the lease of the lock {self._claim.key!r} was lost, because {loss}")

@@ -2,26 +2,43 @@
 
 import hashlib
 import itertools
+import math
 import os
 import socket
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from datetime import datetime, timezone
+from typing import NamedTuple
 
 from ._bucket import Bucket
-from ._entry import Entry
+from ._entry import PLAIN, Entry
 from ._errors import CartwheelError, ConditionError, LockedError, UnavailableError, UnknownOutcomeError
 from ._protocol import new_request_id
 from ._retry import backoff
-from ._runtime import Runtime
 from ._transport import Transport, logger
 
 _MIN_TTL = 0.1
 # A waiter that has crashed keeps others from a free lock for at most this many seconds.
 _RESERVATION_TTL = 5
-_LINEARIZABLE = {"consistency": "linearizable"}
+# The cleanup of a failed acquisition may exceed the deadline by this many seconds.
+_CLEANUP_SECONDS = 1
+
+
+class _Moment(NamedTuple):
+    """A time on both clocks. The monotonic clock may stand still while the machine is suspended."""
+
+    monotonic: float
+    wall: float
+
+
+def _open(transport: Transport, path: str) -> Bucket:
+    return Bucket(transport, path, PLAIN, {"consistency": "linearizable"})
+
+
+def _for_cleanup(transport: Transport) -> Transport:
+    return replace(transport, deadline=transport.deadline + _CLEANUP_SECONDS)
 
 
 @contextmanager
@@ -58,13 +75,11 @@ class Claim:
         self.ttl = ttl
         self.owner = f"{new_request_id()} host={socket.gethostname()} pid={os.getpid()}"
         self.token = 0
-        transport = replace(transport, is_for_lock=True)
-        # A renewal that hangs must leave time for an attempt at another node.
-        self._writer = Bucket(transport.with_timeout_at_most(ttl / 4), path, None, _LINEARIZABLE)
-        self._bucket = Bucket(transport, path, None, _LINEARIZABLE)
+        self._transport = replace(transport, is_for_lock=True)
+        self._path = path
         self._version = 0
-        self._sent_at = 0.0  # no later than the first attempt of the write that has created _version
-        self._unknown_since: float | None = None  # when the first write with an unknown outcome was sent after that
+        self._sent_at = _Moment(0, 0)  # no later than the first attempt of the write that has created _version
+        self._unknown_since: _Moment | None = None  # when the first write with an unknown outcome was sent after that
 
     @property
     def may_hold(self) -> bool:
@@ -72,14 +87,15 @@ class Claim:
 
     @property
     def renew_at(self) -> float:
-        return self._sent_at + self.ttl / 3
+        return self._sent_at.monotonic + self.ttl / 3
 
     @property
-    def valid_until(self) -> float:
-        """When the holder must stop. The last tenth of the ttl allows for differences between clocks."""
-        return self._sent_at + self.ttl * 0.9
+    def has_run_out(self) -> bool:
+        """Whether the holder must stop. The last tenth of the ttl allows for differences between clocks."""
+        age = max(time.monotonic() - self._sent_at.monotonic, time.time() - self._sent_at.wall)
+        return age >= self.ttl * 0.9
 
-    async def write(self) -> bool:
+    async def write(self, deadline: float = math.inf) -> bool:
         """Acquire or renew the lock. Return False if another client has the key, or if the lock has expired.
 
         After an unknown outcome, the next write has the same condition. It is therefore refused if the earlier write
@@ -87,13 +103,15 @@ class Claim:
         """
         is_new = self._version == 0
         text = self.owner if is_new else f"{self.owner} renews {self._version}"
-        sent_at = time.monotonic()
+        # A renewal that hangs must leave time for an attempt at another node.
+        bucket = _open(replace(self._transport.with_timeout_at_most(self.ttl / 4), deadline=deadline), self._path)
+        sent_at = _Moment(time.monotonic(), time.time())
         try:
-            version = await self._writer.put(self.key, text, ttl=self.ttl, if_version=self._version)
+            version = await bucket.put(self.key, text, ttl=self.ttl, if_version=self._version)
         except ConditionError:
             if self._unknown_since is None:
                 return False
-            entry = await self._writer.fetch(self.key)
+            entry = await bucket.fetch(self.key)
             if _text_of(entry) != text:
                 return False
             version = entry.version
@@ -112,9 +130,13 @@ class Claim:
         self._unknown_since = None
         return True
 
-    async def release(self) -> bool:
+    async def release(self, deadline: float) -> bool:
         """Delete the lock if this claim has it, and return whether it did."""
-        return await _delete_own_value(self._bucket, self.key, self.owner)
+        bucket = _open(replace(self._transport, deadline=deadline), self._path)
+        if self._version:
+            with suppress(ConditionError):  # A renewal with an unknown outcome may have changed the version.
+                return await bucket.delete(self.key, if_version=self._version)
+        return await _delete_own_value(bucket, self.key, self.owner)
 
 
 class _Reservation:
@@ -122,7 +144,9 @@ class _Reservation:
 
     def __init__(self, transport: Transport, path: str, claim: Claim) -> None:
         digest = hashlib.sha256(claim.key.encode(errors="surrogateescape")).hexdigest()
-        self._bucket = Bucket(replace(transport.with_timeout_at_most(1), retries=1), path, None, _LINEARIZABLE)
+        self._transport = replace(transport.with_timeout_at_most(1), retries=1)
+        self._path = path
+        self._bucket = _open(self._transport, path)
         self._key = f"cartwheel:lock-waiter:{digest[:32]}"
         # An older ticket is a smaller string.
         self._ticket = f"{datetime.now(timezone.utc):%Y-%m-%dT%H:%M:%S.%fZ} {claim.owner}"
@@ -150,7 +174,7 @@ class _Reservation:
     async def withdraw(self) -> None:
         if self._has_written:
             with log_failure("withdraw the reservation of a lock"):
-                await _delete_own_value(self._bucket, self._key, self._ticket)
+                await _delete_own_value(_open(_for_cleanup(self._transport), self._path), self._key, self._ticket)
 
 
 async def acquire(transport: Transport, path: str, key: str, ttl: float, wait: float) -> Claim:
@@ -159,37 +183,41 @@ async def acquire(transport: Transport, path: str, key: str, ttl: float, wait: f
         raise ValueError(f"the ttl of a lock must be at least {_MIN_TTL} seconds, not {ttl}")
     claim = Claim(transport, path, key, ttl)
     try:
-        await _poll(transport.runtime, claim, _Reservation(transport, path, claim), time.monotonic() + wait)
-        is_held = time.monotonic() < claim.renew_at or await claim.write()
-        if not is_held or time.monotonic() >= claim.valid_until:
+        await _poll(transport, claim, _Reservation(transport, path, claim), time.monotonic() + wait)
+        is_held = time.monotonic() < claim.renew_at or await claim.write(transport.deadline)
+        if not is_held or claim.has_run_out:
             raise UnavailableError(f"acquiring the lock {key!r} took longer than its lease; use a longer ttl")
     except BaseException as error:
         if claim.may_hold:
             with transport.runtime.defer_cancellation(), log_failure("release a lock after its acquisition failed"):
-                await claim.release()
+                await claim.release(_for_cleanup(transport).deadline)
         if isinstance(error, UnknownOutcomeError):
             raise UnavailableError(f"the lock {key!r} was not acquired, and may be blocked for one ttl") from error
         raise
     return claim
 
 
-async def _poll(runtime: Runtime, claim: Claim, reservation: _Reservation, deadline: float) -> None:
+async def _poll(transport: Transport, claim: Claim, reservation: _Reservation, wait_until: float) -> None:
+    runtime = transport.runtime
     try:
         for polls in itertools.count():
             is_our_turn = await reservation.is_our_turn()
             # A write that was abandoned in flight could arrive after the cleanup, and block the lock.
             with runtime.defer_cancellation():
-                if is_our_turn and await claim.write():
+                if is_our_turn and await claim.write(transport.deadline):
                     return
-            remaining = deadline - time.monotonic()
+            remaining = wait_until - time.monotonic()
             if remaining <= 0:
-                raise LockedError(f"another client holds the lock {claim.key!r}")
+                break
             if is_our_turn:
                 with runtime.defer_cancellation():
                     await reservation.reserve()
             # All other waiters wait for the waiter whose turn it is, so that waiter polls more often.
             pause = backoff(min(polls, 2) if is_our_turn else polls)
-            await runtime.sleep(min(pause, remaining))
+            await transport.sleep(min(pause, remaining))
+            if not transport.time_left:
+                break
+        raise LockedError(f"another client holds the lock {claim.key!r}")
     finally:
         with runtime.defer_cancellation():
             await reservation.withdraw()

@@ -41,7 +41,7 @@ class Prober:
     def __init__(self, runtime: Runtime, endpoints: Sequence[Endpoint], token: str | None) -> None:
         self._runtime = runtime
         self._endpoints = endpoints
-        self._ping = Request("GET", "/ping", headers={"Authorization": f"Bearer {token}" if token else ""})
+        self._ping = Request("GET", "/ping", {}, {"Authorization": f"Bearer {token}"} if token else {}, is_v1=False)
         self._token = token
         self._reset()
 

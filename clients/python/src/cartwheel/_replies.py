@@ -1,10 +1,11 @@
 """The conversion of responses to replies. Nothing in this module does I/O.
 
-A read of one key first tries a shortcut, which is a GET of the raw value, or a HEAD if only the context matters. The
-response becomes the document that format=json would have returned, with bytes in the field "data".
+A read of one key first tries a shortcut, which is a GET of the raw value. The response becomes the document that
+format=json would have returned, with bytes in the field "data".
 """
 
 import json
+import re
 from contextlib import suppress
 
 from ._http import parse_headers
@@ -13,6 +14,8 @@ from ._protocol import Document, NoReplyError, Reply, Request, parse_version
 _MAX_MESSAGE_BYTES = 2048
 # Every response of a node has either a receipt or this Content-Security-Policy.
 _NODE_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox"
+_ATTRIBUTE_HEADER = re.compile(r"x-(?:cartwheel|riak)-(meta|index)-(.+)")
+_INTEGER = re.compile(rb"-?[0-9]+")
 
 
 def _proxy_advice(path: str) -> str:
@@ -32,30 +35,52 @@ def check_sender(url: str, path: str, status: int, headers: dict[str, str]) -> N
 
 def parse_document(url: str, text: bytes) -> Document:
     try:
-        document = json.loads(text)
-    except ValueError as error:
-        raise NoReplyError(f"the response from {url} is incomplete") from error
+        document = json.loads(text.decode())
+    except (ValueError, RecursionError) as error:
+        document = _parse_without_value(text)
+        if document is None:
+            raise NoReplyError(f"the response from {url} is incomplete") from error
     if not isinstance(document, dict):
         raise NoReplyError(f"the response from {url} is not a JSON object")
     return document
 
 
+def _parse_without_value(line: bytes) -> Document | None:
+    """Keep a feed going after a JSON value that exceeds Python's limits. The value is the last member of its line."""
+    head, _, value = line.partition(b',"json":')
+    if value.endswith(b"}\n"):
+        with suppress(ValueError):
+            return {**json.loads(head + b"}"), "data": value[:-2]}
+    return None
+
+
 def parse_reply(url: str, request: Request, status: int, headers: dict[str, str], body: bytes) -> Reply:
     is_json = headers.get("content-type", "").startswith("application/json")
     document: Document = {}
-    message = code = ""
+    message = ""
+    code = headers.get("x-cartwheel-error-code", "")
     if status >= 400:
         if is_json:
             with suppress(NoReplyError):  # A gateway's error may have any body, and its status still counts.
                 document = parse_document(url, body)
         message = str(document.get("error") or body[:_MAX_MESSAGE_BYTES].decode(errors="replace")).strip()
-        code = headers.get("x-cartwheel-error-code") or ""
+        code = code or str(document.get("code", ""))
         if code == "unknown_route":
             message += _proxy_advice(request.path)
-    if request.is_shortcut:
-        document = _parse_shortcut(request, status, headers, body, code)
+    elif code:  # Riak's path reports an unknown index as a warning.
+        message = headers.get("x-cartwheel-warning", "")
+
+    if request.method == "HEAD":
+        document = _to_document(status, headers)
+        if status in (404, 409) and document["context"]:  # The key is missing, or has siblings.
+            status = 200
+    elif request.is_shortcut:
+        document = _parse_shortcut(status, headers, body, code, document)
+    elif status == 200 and "/counters/" in request.path and _INTEGER.fullmatch(body):
+        document = {"value": int(body)}  # Riak's counter is a bare number.
     elif status == 200 or (status < 400 and is_json and body):
         document = parse_document(url, body)
+
     was_refused = headers.get("x-cartwheel-refused") == "true"
     retry_after = headers.get("retry-after", "")
     return Reply(
@@ -68,41 +93,57 @@ def parse_reply(url: str, request: Request, status: int, headers: dict[str, str]
         session_token=headers.get("x-cartwheel-session", ""),
         retry_after=int(retry_after) if retry_after.isdecimal() else 0,
         code=code,
-        receipt=headers.get("x-cartwheel-receipt", ""),
     )
 
 
-def _parse_shortcut(request: Request, status: int, headers: dict[str, str], body: bytes, code: str) -> Document:
-    """Return an empty document if only format=json can give the exact result or error."""
-    document: Document = {
+def _to_document(status: int, headers: dict[str, str]) -> Document:
+    return {
         "status": status,
-        "context": headers.get("x-riak-vclock", ""),
-        "receipt": headers.get("x-cartwheel-receipt"),
+        "context": headers.get("x-cartwheel-context") or headers.get("x-riak-vclock", ""),
+        "receipt": headers.get("x-cartwheel-receipt", ""),
         "version": headers.get("x-cartwheel-version"),
         "refresh_at": headers.get("x-cartwheel-refresh-at"),
     }
+
+
+def _parse_shortcut(status: int, headers: dict[str, str], body: bytes, code: str, error: Document) -> Document:
+    """Return an empty document if only format=json can give the exact result or error."""
+    if "status" in error:  # On /v1, a missing key, siblings and errors are documents in every format.
+        return error
+
+    document = _to_document(status, headers)
     if not document["receipt"]:  # A proxy may have removed the other headers too.
         return {}
-    if request.method == "HEAD":
-        return document if status == 200 else {}
     if status == 404 and code == "not_found":
         return document
     if "content-length" not in headers or "content-encoding" in headers or not document["context"]:
         return {}  # A proxy may have truncated, compressed or filtered the response.
+
     content_type = headers.get("content-type", "")
     if status == 200 and not content_type.startswith("application/riak_"):  # The raw state of a data type is opaque.
         document["siblings"] = [_to_sibling(headers, body)]
     elif status == 300 and (boundary := content_type.partition("multipart/mixed; boundary=")[2]):
         parts = [part.partition(b"\r\n\r\n") for part in body.split(f"\r\n--{boundary}".encode())[1:-1]]
-        document["siblings"] = [_to_sibling(parse_headers(h.decode(errors="replace")), data) for h, _, data in parts]
+        document["siblings"] = [
+            _to_sibling(parse_headers(head.decode(errors="surrogateescape")), data) for head, _, data in parts
+        ]
     return document if document.get("siblings") else {}
 
 
 def _to_sibling(headers: dict[str, str], data: bytes) -> Document:
-    return {
+    link = headers.get("link", "")
+    sibling: Document = {
         "data": data,
         "content_type": headers.get("content-type", ""),
         "content_encoding": headers.get("content-encoding", ""),
         "expires": headers.get("x-cartwheel-expires"),
+        "last_modified": headers.get("last-modified", ""),
+        "link": link if "riaktag=" in link else "",  # Riak's path always adds a link to the bucket.
         "deleted": "x-riak-deleted" in headers,
     }
+    for header in filter(None, map(_ATTRIBUTE_HEADER.match, headers)):
+        if header[1] == "meta":
+            sibling.setdefault("meta", {})[header[2]] = headers[header[0]]
+        else:
+            sibling.setdefault("indexes", {})[header[2]] = headers[header[0]].split(", ")
+    return sibling

@@ -38,7 +38,8 @@ def _kind_of(request: Request) -> Kind | None:
 def _allows_speculation(request: Request, health: Health) -> bool:
     """A write must have the same effect whenever it is executed, and must have no condition that a retry could fail."""
     return request.request_id is None or (
-        request.method == "PUT"
+        request.is_put
+        and request.context is not None
         and request.headers.get(ATTEMPT_HEADER) == "1"
         and request.headers.keys().isdisjoint(("If-Match", "If-None-Match"))
         and "local_quorum" not in request.query.values()

@@ -28,8 +28,8 @@ class Runtime(Protocol):
     async def sleep(self, seconds: float, wake: threading.Event | None = None) -> None:
         """Pause. The event wakes a thread, which unlike a task cannot be cancelled."""
 
-    async def take_turn(self, is_for_lock: bool, patience: float, goes_first: bool = False) -> EndTurn:
-        """Wait until a request may start. Raise UnavailableError if none was served for `patience` seconds."""
+    async def take_turn(self, is_for_lock: bool, patience: float, deadline: float, goes_first: bool = False) -> EndTurn:
+        """Wait for a turn. Raise UnavailableError at `deadline`, or if nothing was served for `patience` seconds."""
 
     async def resolve(self, host: str, port: int, timeout: float) -> Sequence[Any]:
         """Return the result of getaddrinfo."""
@@ -70,7 +70,7 @@ class BlockingRuntime:
         else:
             time.sleep(seconds)
 
-    async def take_turn(self, is_for_lock: bool, patience: float, goes_first: bool = False) -> EndTurn:
+    async def take_turn(self, is_for_lock: bool, patience: float, deadline: float, goes_first: bool = False) -> EndTurn:
         return lambda _: None  # The number of threads limits the connections.
 
     async def resolve(self, host: str, port: int, timeout: float) -> Sequence[Any]:

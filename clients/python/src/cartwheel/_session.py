@@ -6,6 +6,7 @@ import re
 import threading
 import time
 from collections import OrderedDict
+from collections.abc import Sequence
 from typing import NamedTuple
 
 # A full store forgets the key that it has not updated for the longest time.
@@ -36,7 +37,7 @@ class TokenStore:
             key = self._keys.get(path)
         return key.tokens if key and key.expires >= time.time() else []
 
-    def replace(self, path: str, sent: list[str], token: str) -> None:
+    def replace(self, path: str, sent: Sequence[str], token: str) -> None:
         """Store a response's token in place of the tokens of its request. The tokens of concurrent calls remain."""
         with self._lock:
             kept = [old for old in self.get(path) if old not in sent and old != token]

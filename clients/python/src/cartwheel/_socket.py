@@ -38,6 +38,7 @@ class Limits:
     idle_timeout: float | None = None  # Each read or write moves the deadline this far into the future.
     stop: threading.Event | None = None  # Once the event is set, `check` raises StoppedError.
     progress_timeout: float | None = None  # A download that makes progress moves the deadline this far into the future.
+    call_deadline: float = math.inf  # Nothing moves this deadline.
     _received: int = 0
 
     def record_download(self, size: int) -> None:
@@ -47,7 +48,7 @@ class Limits:
             self.deadline = min(time.monotonic() + self.progress_timeout, self.attempt.sent_at + _MAX_DOWNLOAD_SECONDS)
 
     def remaining(self) -> float:
-        seconds = self.deadline - time.monotonic()
+        seconds = min(self.deadline, self.call_deadline) - time.monotonic()
         if seconds <= 0:
             raise TimeoutError("timed out")
         return seconds

@@ -5,22 +5,25 @@ import math
 import threading
 import time
 from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Protocol
 from weakref import ref
 
 from ._endpoint import Endpoint, Response
-from ._errors import RequestError
+from ._errors import UnavailableError
 from ._prober import Prober
 from ._protocol import (
     ATTEMPT_HEADER,
     SESSION_HEADER,
+    Duration,
     NoReplyError,
     Outcome,
     Reply,
     Request,
     check_session_token,
+    to_seconds,
 )
 from ._replies import check_sender
 from ._retry import Attempt, rate_limit_pause
@@ -33,8 +36,6 @@ logger = logging.getLogger("cartwheel")
 # The client waits a little longer than the node, so that the node's own timeout response can arrive.
 _TIMEOUT_MARGIN = 1.2
 _MAX_SESSION_TOKENS = 8
-# At this limit, the client forgets which warnings it has given.
-_MAX_WARNINGS = 1000
 
 
 class DefaultTimeout(int):
@@ -97,7 +98,7 @@ class Transport:
     stop: threading.Event | None = None  # ends the waits of one feed
     is_for_lock: bool = False  # The renewal of a lease must not wait behind ordinary requests.
     feeds: _Feeds = field(default_factory=_Feeds)
-    warnings: set[str] = field(default_factory=set)
+    deadline: float = math.inf  # when all attempts of the current call must have ended
 
     async def close(self) -> None:
         self.feeds.close()
@@ -106,14 +107,24 @@ class Transport:
             for endpoint in self.endpoints:
                 endpoint.close()
 
-    def warn_once(self, warning: str) -> None:
-        if warning not in self.warnings:
-            if len(self.warnings) >= _MAX_WARNINGS:
-                self.warnings.clear()
-            self.warnings.add(warning)
-            self.on_warning(warning)
+    def within(self, deadline: Duration | None) -> "Transport":
+        """Return the transport for a call that may take this long from now on."""
+        if deadline is None:
+            return self
+        seconds = to_seconds(deadline)
+        if math.isnan(seconds):
+            raise ValueError("the deadline must be a duration, not NaN")
+        return replace(self, deadline=min(self.deadline, time.monotonic() + seconds))
+
+    @property
+    def time_left(self) -> float:
+        return math.inf if self.deadline == math.inf else max(self.deadline - time.monotonic(), 0)
+
+    def for_one_attempt(self) -> "Transport":
+        return replace(self, retries=0, session=None)
 
     async def sleep(self, seconds: float) -> None:
+        seconds = min(seconds, self.time_left)
         steps = math.ceil(seconds / STOP_POLL_INTERVAL) if self.stop else 1
         for _ in range(steps):
             await self.runtime.sleep(seconds / steps)
@@ -125,7 +136,7 @@ class Transport:
 
     def take_turn(self) -> Awaitable[EndTurn]:
         """Call this before `attempts`, so that the wait counts against neither an endpoint nor the timeout."""
-        return self.runtime.take_turn(self.is_for_lock, self.timeout * (self.retries + 1))
+        return self.runtime.take_turn(self.is_for_lock, self.timeout * (self.retries + 1), self.deadline)
 
     def attempts(self) -> Iterator[Attempt]:
         """Yield each attempt of a call."""
@@ -135,7 +146,7 @@ class Transport:
             attempt = attempt.next(time.monotonic())
 
     def _timeout_of(self, request: Request) -> float:
-        is_large_write = request.method == "PUT" and len(request.body or b"") > _LARGE_WRITE_BYTES
+        is_large_write = request.is_put and len(request.body or b"") > _LARGE_WRITE_BYTES
         return _LARGE_WRITE_TIMEOUT if is_large_write and isinstance(self.timeout, DefaultTimeout) else self.timeout
 
     async def open(self, attempt: Attempt, request: Request, idle_timeout: float | None = None) -> Response:
@@ -143,17 +154,22 @@ class Transport:
         if attempt.pause:
             await self.sleep(attempt.pause)
             attempt.choose_again(time.monotonic())
+        time_left = self.time_left
+        if not time_left:
+            raise NoReplyError("the deadline has passed", sent=False)
+
         if self.token:
             # The caller's dictionary must not get the token, because error pages show local variables.
             request.headers = {**request.headers, "Authorization": f"Bearer {self.token}"}
         timeout = self._timeout_of(request)
         if idle_timeout is None:
-            request.query["timeout"] = math.ceil(timeout * 1000)
+            request.query["timeout"] = math.ceil(min(timeout, time_left) * 1000)
         endpoint = self.endpoints[attempt.endpoint.index]
         if attempt.needs_new_connection:
             endpoint.close()
         now = time.monotonic()
         limits = Limits(now + (idle_timeout or timeout * _TIMEOUT_MARGIN), attempt, idle_timeout, self.stop)
+        limits.call_deadline = self.deadline
         if idle_timeout is None and isinstance(self.timeout, DefaultTimeout):
             limits.progress_timeout = timeout * _TIMEOUT_MARGIN
         response = None
@@ -164,11 +180,8 @@ class Transport:
             attempt.record_header(response.status, response.headers.get("x-cartwheel-receipt", ""), time.monotonic())
             if idle_timeout:
                 attempt.stop()  # A quiet feed is no reason for probes.
-            if warning := response.headers.get("x-cartwheel-warning"):
-                if not request.allows_empty_index and _reports_unknown_index(request, response):
-                    advice = "If the name is correct and the index may be empty, pass allow_empty=True."
-                    message = f"{response.url} could not run the query: {warning} {advice}"
-                    raise RequestError(message, 400, "unknown_index")
+            warning = response.headers.get("x-cartwheel-warning")
+            if warning and response.headers.get("x-cartwheel-error-code") != "unknown_index":
                 self.on_warning(warning)
         except BaseException as error:
             if response:
@@ -180,7 +193,7 @@ class Transport:
 
     def _finish(self, attempt: Attempt, response: Response | None, error: BaseException | None) -> None:
         attempt.stop()
-        if isinstance(error, NoReplyError):
+        if isinstance(error, NoReplyError) and self.time_left:  # A short deadline says nothing about the node.
             attempt.record_failure(error, time.monotonic())
             if attempt.has_lost_connection:
                 self.endpoints[attempt.endpoint.index].close()
@@ -201,7 +214,8 @@ class Transport:
             turn.end(False)
         await self.sleep(pause)
         if turn:  # Behind a long queue, the retry could arrive after its request id has been forgotten.
-            turn.release = await self.runtime.take_turn(self.is_for_lock, math.inf, goes_first=True)
+            with suppress(UnavailableError):  # The deadline has passed, so the attempt will not be sent.
+                turn.release = await self.runtime.take_turn(self.is_for_lock, math.inf, self.deadline, goes_first=True)
 
     async def send(self, request: Request) -> Reply:
         """Send a request with retries, and return its successful reply."""
@@ -214,7 +228,7 @@ class Transport:
         return outcome.result()
 
     async def _send(self, request: Request, turn: Turn) -> Outcome:
-        outcome = Outcome(request.request_id, request.headers.get("X-Riak-Vclock"))
+        outcome = Outcome(request.request_id, request.context)
         for attempt in self.attempts():
             await self.wait_if_refused(attempt, turn)
             if outcome.may_have_applied:
@@ -226,6 +240,8 @@ class Transport:
                         check_session_token(reply)
             except NoReplyError as error:
                 outcome.record(error)
+                if not self.time_left:
+                    break
                 if attempt.has_lost_connection:
                     request.drop_shortcut()
                 continue
@@ -250,16 +266,10 @@ class Transport:
         self.session.replace(key_path, tokens, reply.session_token)
         return reply
 
-    async def join_tokens(self, key_path: str, tokens: list[str]) -> str:
+    async def join_tokens(self, key_path: str, tokens: Sequence[str]) -> str:
         """Return the session header for a key. If there are too many tokens, reads combine some of them first."""
         while len(tokens) > _MAX_SESSION_TOKENS:
             headers = {SESSION_HEADER: ",".join(tokens[:_MAX_SESSION_TOKENS])}
             reply = await self.send(Request("GET", key_path, {"format": "json", "r": 1}, headers))
             tokens = [reply.session_token, *tokens[_MAX_SESSION_TOKENS:]]
         return ",".join(tokens) or "new"
-
-
-def _reports_unknown_index(request: Request, response: Response) -> bool:
-    """Report whether the first page of a query is empty because its index is not declared."""
-    code = response.headers.get("x-cartwheel-error-code")
-    return code == "unknown_index" and response.status == 200 and not request.query.get("continuation")

@@ -1,4 +1,4 @@
-"""The client for asyncio. Start with `Client`. The exceptions, Entry and Cursor are those of `cartwheel`."""
+"""The client for asyncio. Start with `Client`. The exceptions, Entry, Page and Cursor are those of `cartwheel`."""
 
 from collections.abc import Callable, Iterable
 
@@ -10,10 +10,11 @@ from ._datatypes import Counter, Map, Set
 from ._endpoint import TLS
 from ._feed import Feed
 from ._lease import Lease
+from ._pages import Listing
 from ._protocol import Duration
 from ._transport import DEFAULT_TIMEOUT, logger
 
-__all__ = ["Batch", "Bucket", "Client", "Counter", "Feed", "Lease", "Map", "Session", "Set"]
+__all__ = ["Batch", "Bucket", "Client", "Counter", "Feed", "Lease", "Listing", "Map", "Session", "Set"]
 
 
 class Client(Store):
@@ -27,12 +28,15 @@ class Client(Store):
         endpoints: str | Iterable[str] = "http://127.0.0.1:8098",
         *,
         token: str | None = None,
+        allow_insecure_token: bool = False,
         tls: TLS | None = None,
         timeout: Duration = DEFAULT_TIMEOUT,
         retries: int = 3,
         on_warning: Callable[[str], None] = logger.warning,
     ) -> None:
-        super().__init__(new_transport(AsyncioRuntime(), endpoints, token, tls, timeout, retries, on_warning))
+        super().__init__(
+            new_transport(AsyncioRuntime(), endpoints, token, allow_insecure_token, tls, timeout, retries, on_warning)
+        )
 
     async def __aenter__(self) -> "Client":
         return self

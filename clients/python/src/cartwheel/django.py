@@ -137,7 +137,7 @@ def _needs_new_expiry(entry: Entry, ttl: float, now: float) -> bool:
     return entry.expires is None or abs(now + ttl - entry.expires.timestamp()) >= min(ttl / 100, _MAX_EXPIRY_SLACK)
 
 
-def _retry(write: Callable[[], None]) -> None:
+def _retry(write: Callable[[], object]) -> None:
     """Repeat a write after a conflict or an unknown outcome. Applying the write twice must be harmless."""
     unknown = 0
     for attempt in itertools.count(1):
