@@ -8,7 +8,6 @@ import socket
 import threading
 import time
 import unittest
-import urllib.request
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -52,26 +51,12 @@ class ClusterTest(unittest.TestCase):
     def tearDown(self) -> None:
         self.assertEqual(self.warnings, [])
 
-    def declare_index(self, bucket: str, index: str, pointer: str) -> None:
-        url = f"{self.endpoints[0]}/buckets/{bucket}"
-        body = json.dumps({"props": {"indexes": {index: pointer}}}).encode()
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        request = urllib.request.Request(f"{url}/props", body, {"Content-Type": "application/json"}, method="PUT")
-        opener.open(request).close()
-
-        def is_ready() -> bool:
-            with opener.open(f"{url}/index") as response:
-                return json.load(response)["indexes"][index]["state"] == "ready"
-
-        wait_until(is_ready)
-
 
 # A node sends these codes with the texts that start in this way.
 ERROR_CODES = {
     "not found": "not_found",
     "this node is not ready": "not_ready",
     "there is no such resource": "unknown_route",
-    "the object has too many siblings": "too_many_siblings",
 }
 
 
@@ -98,14 +83,18 @@ def to_shortcut(response: Scripted, method: str) -> Scripted:
     if not isinstance(response.body, list):
         return response
     [document] = response.body
-    headers = {"X-Riak-Vclock": document.get("context", "c"), "X-Cartwheel-Version": document.get("version", "")}
-    status = 200 if method == "HEAD" else document["status"]
-    return Scripted(status, "not found" if status == 404 else document.get("value", ""), headers | response.headers)
+    headers = {"X-Cartwheel-Context": document.get("context", "c"), "X-Cartwheel-Version": document.get("version", "")}
+    if document["status"] == 200 or method == "HEAD":
+        return Scripted(document["status"], document.get("value", ""), headers | response.headers)
+
+    error = {"code": "not_found", "context": "c", **document}
+    return Scripted(document["status"], json.dumps(error), {"Content-Type": "application/json"} | response.headers)
 
 
 @dataclass
 class Received:
     method: str
+    path: str
     query: dict[str, str]
     headers: dict[str, str]
     body: bytes
@@ -116,8 +105,8 @@ class Received:
 class ScriptedTest(unittest.TestCase):
     """Runs a client without pauses against two servers, which take their responses from one script.
 
-    The client's clock stands still unless the test moves it, so a slow machine causes no timeout, probe or speculative
-    retry. When a wait for a socket times out, the client looks at that clock and keeps waiting.
+    The client's clocks stand still unless the test moves them, so a slow machine causes no timeout, probe or
+    speculative retry. When a wait for a socket times out, the client looks at its clock and keeps waiting.
     """
 
     def setUp(self) -> None:
@@ -129,6 +118,7 @@ class ScriptedTest(unittest.TestCase):
         self.bucket = self.db.bucket("b")
         self.sleep = mock.patch("time.sleep").start()
         self.clock = mock.patch("time.monotonic", return_value=1).start()
+        mock.patch("time.time", return_value=time.time()).start()
         mock.patch("asyncio.BaseEventLoop.time", time.perf_counter).start()  # The event loop keeps the real time.
         self.addCleanup(mock.patch.stopall)
         self.has_ended = threading.Event()
@@ -170,21 +160,23 @@ class ScriptedTest(unittest.TestCase):
             handler.end_headers()
             return
         body = handler.rfile.read(int(handler.headers.get("Content-Length", 0)))
-        query = dict(parse_qsl(urlsplit(handler.path).query))
+        url = urlsplit(handler.path)
+        query = dict(parse_qsl(url.query))
         port = handler.connection.getsockname()[1]
-        self.received.append(Received(handler.command, query, dict(handler.headers), body, port, handler.connection))
+        headers = dict(handler.headers)
+        self.received.append(Received(handler.command, url.path, query, headers, body, port, handler.connection))
         step = self.script.pop(0) if self.script else Scripted(400, "the script has ended")
         response = step() if callable(step) else step
         if response == LOST:
             handler.close_connection = True
             return
-        if handler.command == "HEAD" or ("Accept" in handler.headers and "format" not in query):
+        if handler.command == "HEAD" or ("Cache-Control" in headers and "format" not in query):
             response = to_shortcut(response, handler.command)
         text = response.body
         if isinstance(text, list):
             text = "".join(json.dumps(line) + "\n" for line in text)
         handler.send_response_only(response.status)
-        if response.from_node:
+        if response.from_node and "X-Cartwheel-Receipt" not in response.headers:
             handler.send_header("X-Cartwheel-Receipt", "replicas=2")
         for name, value in {"Content-Length": str(len(text)), **response.headers}.items():
             handler.send_header(name, value)

@@ -111,7 +111,7 @@ class CancellationTest(ClusterTest):
     def test_a_waiter(self) -> None:
         async def program(db: Client) -> None:
             # The clock advances at each look, so the number of polls is fixed.
-            clock = mock.patch("cartwheel._lock.time", monotonic=itertools.count(1).__next__)
+            clock = mock.patch("cartwheel._lock.time", monotonic=itertools.count(1).__next__, time=time.time)
             with clock, self.assertRaises(cartwheel.LockedError):
                 await db.lock(self.name, "job", ttl=3600, wait=3)
 
@@ -125,6 +125,7 @@ class CancellationTest(ClusterTest):
             await bucket.put("k", 1)
             self.assertEqual((await bucket.batch().get("k").execute())[0].value, 1)
             self.assertEqual([key async for key in bucket.keys("k")], ["k"])
+            self.assertEqual((await bucket.keys(limit=1).page()).items, ["k"])
             async with aclosing(bucket.watch(enable=True)) as feed:
                 self.assertIsInstance(await anext(feed), cartwheel.Cursor | cartwheel.Entry)
 
@@ -205,6 +206,15 @@ class TurnTest(ScriptedTest):
         for _ in range(2):  # The second loop must not inherit the turn that has never ended.
             asyncio.run(use(db, program))
 
+    def test_the_deadline_ends_the_wait_for_a_turn(self) -> None:
+        async def program(db: Client) -> None:
+            await db._transport.take_turn()
+            with self.assertRaisesRegex(cartwheel.UnavailableError, "deadline"):
+                await db.bucket("b").put("k", 1, deadline=0.01)
+
+        self.let_time_pass()
+        run(self.urls, program)
+
     def test_a_lease_does_not_wait_behind_other_calls(self) -> None:
         async def program(db: Client) -> None:
             lease = await db.lock("b", "k", ttl=3600)
@@ -229,12 +239,12 @@ class WaitTest(ScriptedTest):
 
         async def program(db: Client) -> None:
             task = asyncio.create_task(db.lock("b", "k", ttl=3600))
-            self.script = [MISSING, self.cancel_then(task, lambda: LOST), WRITTEN, own_value, Scripted(204)]
+            self.script = [MISSING, self.cancel_then(task, lambda: LOST), LOST, own_value, Scripted(204)]
             await asyncio.wait([task])
             self.assertTrue(task.cancelled())
 
         run(self.urls, program)
-        self.assertEqual([request.method for request in self.received], ["GET", "PUT", "PUT", "GET", "DELETE"])
+        self.assertEqual([request.method for request in self.received], ["GET", "POST", "POST", "GET", "DELETE"])
 
     def test_a_lease_is_renewed_without_a_reference_after_its_task_has_ended(self) -> None:
         async def program(db: Client) -> None:
@@ -244,7 +254,7 @@ class WaitTest(ScriptedTest):
 
         self.script = [MISSING, *[WRITTEN] * 3, Scripted(412, "failed", {"X-Cartwheel-Outcome": "not-applied"})]
         run(self.urls, program)
-        self.assertEqual([request.method for request in self.received], ["GET", *["PUT"] * 4])
+        self.assertEqual([request.method for request in self.received], ["GET", *["POST"] * 4])
 
     def test_an_unresponsive_cluster_cannot_delay_a_cancellation_for_ever(self) -> None:
         async def program(db: Client) -> None:

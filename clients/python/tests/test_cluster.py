@@ -5,6 +5,7 @@ import ssl
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from dataclasses import asdict, dataclass
 from datetime import datetime, timedelta, timezone
 from http.client import HTTPConnection
 from pathlib import Path
@@ -15,6 +16,12 @@ import cartwheel
 
 KEYS = ["a/b", "a+b c", "%41", "?#&=", ".", "..", "\x00\r\n", "é😀", "\udcff"]
 VALUES = ["", "é\n", "1", b"", b"\xff\x00", b"text", 0, False, [], 2**70, {"a": [None, 1.5]}]
+
+
+@dataclass
+class User:
+    name: str
+    age: int
 
 
 class ValueTest(ClusterTest):
@@ -41,13 +48,65 @@ class ValueTest(ClusterTest):
 
     def test_a_missing_key_is_a_result_but_a_missing_type_is_an_error(self) -> None:
         for bucket in (self.bucket, self.consistent):
-            bucket.delete("k")
+            self.assertIs(bucket.delete("k"), False)
             self.assertNotIn("k", bucket)
+            bucket.put("k", 1)
+            self.assertIs(bucket.delete("k"), True)
             self.assertEqual(list(bucket.entries()), [])
         unknown = self.db.bucket("b", type="unknown")
         self.assertRaises(cartwheel.RequestError, unknown.get, "k")
         self.assertRaises(cartwheel.RequestError, unknown.delete, "k")
         self.assertRaises(cartwheel.RequestError, self.db.counter("b", "k", type="unknown").get)
+
+    def test_the_context_of_a_missing_key_spares_a_newer_value(self) -> None:
+        missing = self.bucket.fetch("k")
+        self.bucket.put("k", "newer")
+
+        self.bucket.delete("k", context=missing.context)
+        self.bucket.batch().delete("k", context=missing.context).execute()
+        self.bucket.put("k", "older", context=missing.context)
+
+        self.assertCountEqual(self.bucket.fetch("k").values, ["newer", "older"])
+
+    def test_metadata(self) -> None:
+        meta = {"Owner": "Änna, 😀", "empty": ""}
+        for number, (bucket, context) in enumerate([(self.bucket, None), (self.bucket, ""), (self.consistent, None)]):
+            bucket.put(f"{number}-single", 1, meta=meta, context=context)
+            bucket.batch().put(f"{number}-batch", 1, meta=meta, context=context).execute()
+
+            entries = [bucket.fetch(f"{number}-single"), bucket.fetch(f"{number}-batch"), *bucket.entries(f"{number}-")]
+            self.assertEqual([entry.meta for entry in entries], [{"owner": "Änna, 😀", "empty": ""}] * 4)
+
+    def test_a_typed_bucket_converts_every_value(self) -> None:
+        def oldest(siblings: list[User]) -> User:
+            return max(siblings, key=lambda user: user.age)
+
+        users = self.db.bucket(self.name, encode=asdict, decode=lambda fields: User(**fields), merge=oldest)
+        users.put("k", User("anna", 30))
+        users.batch().put("k", User("anna", 31), context="").execute()
+        users.update("k", lambda user: User(user.name, user.age + 1))
+
+        feed = [event for event in users.watch("all", follow=False, enable=True) if isinstance(event, cartwheel.Entry)]
+        entries = [*users.entries(), *users.query("$key", "k"), *users.batch().get("k").execute(), feed[-1]]
+        self.assertEqual([users.get("k"), *(entry.value for entry in entries)], [User("anna", 32)] * 5)
+        self.assertEqual(self.bucket.get("k"), {"name": "anna", "age": 32})
+
+    def test_a_feed_applies_the_rule_of_its_bucket(self) -> None:
+        for value in (5, 5, 7):
+            self.bucket.put("k", value, context="", w="all")
+
+        for options, expected in [({"resolve": "max"}, 7), ({"merge": sum}, 17)]:
+            events = self.db.bucket(self.name, **options).watch("all", follow=False, enable=True)
+            self.assertEqual({event.value for event in events if isinstance(event, cartwheel.Entry)}, {expected})
+
+    def test_a_value_beyond_the_limits_of_python_does_not_end_a_feed(self) -> None:
+        texts = {"deep": "[" * 5000 + "]" * 5000, "long": "1" * 5000, "surrogate": '"\\ud800"'}
+        for key, text in texts.items():
+            self.bucket.put(key, text, content_type="application/json")
+
+        events = self.bucket.watch("all", follow=False, enable=True)
+        found = {event.key: event.siblings[0].data.decode() for event in events if isinstance(event, cartwheel.Entry)}
+        self.assertEqual(found, texts)
 
     def test_a_feed_that_is_off_names_the_remedy(self) -> None:
         self.assertRaisesRegex(cartwheel.RequestError, "enable=True", next, self.bucket.watch())
@@ -91,17 +150,10 @@ class ValueTest(ClusterTest):
             self.assertEqual(connection.getresponse().status, 204)
         self.db.set(self.name, "set", w="all").add("tea")
         keys = ["error", "large", "deleted", "siblings", "encoded", "set", "missing"]
-        for options in ({}, {"resolve": "lww"}, {"type": "consistent"}, {"type": "sets"}):
+        for options in ({}, {"resolve": "lww"}, {"merge": max}, {"type": "consistent"}, {"type": "sets"}):
             bucket = self.db.bucket(self.name, **options)
             for key in keys:
                 self.assertEqual(vars(bucket.fetch(key)), vars(bucket.batch().get(key).execute()[0]))
-
-    def test_a_converted_dictionary_key_causes_one_warning(self) -> None:
-        self.bucket.put("k", {"1": [{"a": 1}]})
-        self.assertEqual(self.warnings, [])
-        for _ in range(2):
-            self.bucket.put("k", {"a": [{1: "b"}]})
-        self.assertIn("not a string", self.warnings.pop())
 
     def test_a_value_that_is_rejected_during_its_upload(self) -> None:
         with self.assertRaises(cartwheel.RequestError) as caught:
@@ -109,7 +161,7 @@ class ValueTest(ClusterTest):
         self.assertEqual(caught.exception.status, 413)
 
     def test_the_exception_of_a_change_is_not_converted(self) -> None:
-        self.assertRaises(StopIteration, self.bucket.update, "k", lambda _: next(iter([])))
+        self.assertRaises(StopIteration, self.consistent.update, "k", lambda _: next(iter([])))
 
     def test_expiry(self) -> None:
         before = datetime.now(timezone.utc)
@@ -126,14 +178,13 @@ class ValueTest(ClusterTest):
         self.assertEqual(good.value, "é")
 
     def test_options_reach_only_the_requests_that_use_them(self) -> None:
-        bucket = self.db.bucket(self.name, r="all", w=3, notfound_ok=False, resolve="lww", consistency="quorum")
+        bucket = self.db.bucket(self.name, r="all", w=3, notfound_ok=False, resolve="max", consistency="quorum")
         bucket.update("k", str.upper, default="a")
         self.assertEqual(bucket.batch().put("b", 1).get("k").execute()[1].value, "A")
         bucket.delete("k")
         self.assertRaisesRegex(cartwheel.RequestError, "r=4", bucket.get, "k", r=4)
         self.assertRaisesRegex(cartwheel.RequestError, "consistency", bucket.get, "k", consistency="later")
-        self.consistent.get("k", r=1)
-        self.assertIn("no effect", self.warnings.pop())
+        self.assertRaisesRegex(cartwheel.RequestError, "no effect", self.consistent.get, "k", r=1)
 
     def test_a_repeated_write_does_not_undo_a_later_write(self) -> None:
         for bucket in (self.bucket, self.consistent):
@@ -144,8 +195,19 @@ class ValueTest(ClusterTest):
                 self.assertEqual(bucket.fetch("k").values, ["later"])
         self.warnings.clear()
 
+    def test_a_write_that_is_repeated_with_a_context_does_not_undo_a_later_write(self) -> None:
+        for key, request_id in [("read", "ab" * 16), ("empty", "cd" * 16)]:
+            self.bucket.put(key, "first", request_id=request_id)
+            context = self.bucket.fetch(key).context if key == "read" else ""
+            self.bucket.put(key, "later")
+
+            self.bucket.put(key, "first", request_id=request_id, context=context)
+
+            self.assertEqual(self.bucket.fetch(key).values, ["later"])
+        self.warnings.clear()
+
     def test_query(self) -> None:
-        self.declare_index(self.name, "email_bin", "/email")
+        self.bucket.declare_index("email_bin", "/email")
         self.bucket.put("bob", {"email": "bob+a/b@x.org"})
         found = [(entry.key, entry.term) for entry in self.bucket.query("email_bin", "bob+a/b@x.org")]
         self.assertEqual(found, [("bob", "bob+a/b@x.org")])
@@ -196,6 +258,44 @@ class DataTypeTest(ClusterTest):
         counter.delete()
         self.assertEqual(counter.get(), 0)
 
+    def test_a_riak_counter_needs_its_type_and_never_seems_to_be_zero(self) -> None:
+        riak = self.db.counter(self.name, "k", type="default", w="all")
+        self.assertEqual([riak.get(), riak.increment(5), riak.increment(-7), riak.get()], [0, 5, -2, -2])
+
+        self.assertRaisesRegex(cartwheel.RequestError, 'type="default"', self.db.counter(self.name, "k").get)
+        self.assertEqual(self.db.counter(self.name, "k", type="counters").get(), 0)
+        self.assertRaisesRegex(ValueError, 'type="counters"', self.bucket.batch().increment, "k")
+
+        self.bucket.put("plain", 5)
+        self.assertEqual(self.db.counter(self.name, "plain").get(), 0)
+        self.assertEqual([riak.delete(), riak.delete(), self.db.counter(self.name, "k").get()], [True, False, 0])
+
+    def test_each_operation_accepts_a_ttl(self) -> None:
+        cart, profile = self.db.set(self.name, "k", ttl=60), self.db.map(self.name, "k")
+        operations = [
+            ("counters", lambda ttl: self.db.counter(self.name, "k").increment(ttl=ttl)),
+            ("sets", lambda ttl: cart.add("milk", "tea", ttl=ttl)),
+            ("sets", lambda ttl: cart.remove("tea", ttl=ttl)),
+            ("maps", lambda ttl: profile.update({"a_counter": 1, "b_counter": 1}, ttl=ttl)),
+            ("maps", lambda ttl: profile.remove("a_counter", ttl=ttl)),
+        ]
+        for days, (bucket_type, operation) in enumerate(operations, 1):
+            expected = datetime.now(timezone.utc) + timedelta(days=days)
+            operation(timedelta(days=days))
+            expires = self.db.bucket(self.name, type=bucket_type).fetch("k").expires
+            self.assertAlmostEqual(expires, expected, delta=timedelta(hours=1))
+
+    def test_the_context_of_a_missing_set_removes_nothing(self) -> None:
+        cart = self.db.set(self.name, "k")
+        self.db.set(self.name, "other").add("tea")  # This creates the bucket type.
+        missing = self.db.bucket(self.name, type="sets").fetch("k")
+        cart.add("tea")
+
+        cart.remove("tea", context=missing.context)
+        cart.delete(context=missing.context)
+
+        self.assertEqual(cart.get(), {"tea"})
+
     def test_a_removal_keeps_the_adds_after_its_context(self) -> None:
         cart = self.db.set(self.name, "k")
         cart.remove("absent")
@@ -237,7 +337,25 @@ class BatchTest(ClusterTest):
 
     def test_operations_on_one_key_run_in_order(self) -> None:
         results = self.bucket.batch().put("k", 1).put("k", 2).get("k").delete("k").get("k").execute()
-        self.assertEqual([result and result.values for result in results], [None, None, [2], None, []])
+        self.assertEqual([getattr(result, "values", result) for result in results], [None, None, [2], True, []])
+        self.assertEqual(self.bucket.batch().delete("k").execute(), [False])
+
+    def test_conditions(self) -> None:
+        version = self.consistent.put("taken", 1)
+        batch = self.consistent.batch().put("new", 1, if_absent=True).put("taken", 2, if_absent=True)
+        batch.delete("taken", if_version=0).put("taken", 3, if_version=version).delete("taken", if_version=version)
+
+        with self.assertRaises(cartwheel.BatchError) as caught:
+            batch.execute()
+
+        refused = [isinstance(result, cartwheel.ConditionError) for result in caught.exception.results]
+        self.assertEqual(refused, [False, True, True, False, True])
+        self.assertEqual([self.consistent.get("new"), self.consistent.get("taken")], [1, 3])
+
+    def test_only_an_empty_context_adds_a_sibling(self) -> None:
+        self.bucket.batch().put("a", 1).put("b", 1).execute()
+        results = self.bucket.batch().put("a", 2, context="").put("b", 2).get("a").get("b").execute()
+        self.assertEqual([sorted(entry.values) for entry in results[2:]], [[1, 2], [2]])
 
     def test_an_oversized_value_fails_alone(self) -> None:
         with self.assertRaises(cartwheel.BatchError) as caught:

@@ -16,11 +16,12 @@ from support import LOST, TIMEOUT, Scripted, ScriptedTest, wait_until
 import cartwheel
 from cartwheel._bucket import Bucket
 from cartwheel._endpoint import Endpoint
+from cartwheel._entry import PLAIN
 from cartwheel._health import EndpointState, Health
 from cartwheel._http import ResponseReader
 from cartwheel._latency import Budget
 from cartwheel._protocol import Reply, Request
-from cartwheel._retry import Attempt
+from cartwheel._retry import Attempt, _allows_speculation
 from cartwheel._runtime import BlockingRuntime, run
 from cartwheel._socket import Connection, Limits
 
@@ -88,7 +89,7 @@ class PolicyTest(unittest.TestCase):
 
 
 def head(size: int) -> bytes:
-    return b"HTTP/1.1 200 OK\r\nX-Cartwheel-Receipt: n=3\r\nX-Riak-Vclock: c\r\nContent-Length: %d\r\n\r\n" % size
+    return b"HTTP/1.1 200 OK\r\nX-Cartwheel-Receipt: n=3\r\nX-Cartwheel-Context: c\r\nContent-Length: %d\r\n\r\n" % size
 
 
 class DownloadTest(unittest.TestCase):
@@ -114,7 +115,7 @@ class DownloadTest(unittest.TestCase):
         transport = (client or cartwheel.Client(retries=0, **options))._transport
         with mock.patch("time.monotonic", clock), mock.patch.object(Endpoint, "_dial", return_value=sock):
             try:
-                return len(run(Bucket(transport, "/buckets/b", None, {}).get("k"))), clock()
+                return len(run(Bucket(transport, "/buckets/b", PLAIN, {}).get("k"))), clock()
             except cartwheel.UnavailableError:
                 return None, clock()
 
@@ -150,10 +151,19 @@ class FailoverTest(ScriptedTest):
         self.assertIsNone(self.bucket.get("k"))
         self.assertNotEqual(self.received[0].server_port, self.received[1].server_port)
 
+    def test_only_a_put_with_a_context_has_a_speculative_retry(self) -> None:
+        self.script = [DONE] * 4
+        self.bucket.put("k", 1)  # The receipt shows that the bucket keeps siblings.
+        transport = self.db._transport
+        for context, is_allowed in [("c", True), ("", True), (None, False)]:
+            with mock.patch.object(Attempt, "start", autospec=True, side_effect=Attempt.start) as start:
+                self.bucket.put("k", 1, context=context)
+            self.assertEqual(_allows_speculation(start.call_args.args[1], transport.prober.health), is_allowed)
+
     def test_a_retry_uses_a_new_connection(self) -> None:
         self.script = [DONE, DONE, LOST, DONE]
         for _ in range(3):
-            self.bucket.delete("k", context="")
+            self.bucket.delete("k")
         self.assertEqual(len({request.connection for request in self.received}), 3)
 
     def test_probes_end_a_suspicion(self) -> None:

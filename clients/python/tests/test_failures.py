@@ -13,16 +13,17 @@ import time
 import traceback
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from unittest import mock
 
 from support import LOST, TIMEOUT, Scripted, ScriptedTest, wait_until
 
 import cartwheel
+import cartwheel.asyncio
 
 DONE = Scripted(204)
 MISSING = Scripted(200, [{"status": 404}])
 NOT_READY = Scripted(503, "this node is not ready")
-NO_QUORUM = Scripted(503, "R-value unsatisfied: 1/2")
 FOUND = Scripted(200, [{"key": "k", "status": 200, "context": "seen", "receipt": "n=3"}])
 
 
@@ -65,7 +66,7 @@ class RetryTest(ScriptedTest):
         ]:
             with self.subTest(script=script):
                 self.script = list(script)
-                self.assertRaises(expected, self.bucket.delete, "k", context="")
+                self.assertRaises(expected, self.bucket.delete, "k", context="c")
                 self.assertEqual(self.script, [])
 
     def test_the_error_names_a_proxy_that_touches_escaped_slashes(self) -> None:
@@ -93,87 +94,101 @@ class RetryTest(ScriptedTest):
     def test_the_response_of_another_server_is_no_result(self) -> None:
         for status, body in [(404, "not found"), (200, "{}"), (204, ""), (302, "")]:
             self.script = [Scripted(status, body, from_node=False)] * 2
-            self.assertRaises(cartwheel.UnknownOutcomeError, self.bucket.delete, "k", context="")
+            self.assertRaises(cartwheel.UnknownOutcomeError, self.bucket.delete, "k", context="c")
 
     def test_the_consistency_of_a_call_replaces_the_quorums_of_its_bucket(self) -> None:
         self.script = [MISSING, MISSING, DONE]
-        bucket = self.db.bucket("b", r=1, w=1, sloppy_quorum=True)
+        bucket = self.db.bucket("b", r=1, w=1, sloppy_quorum=True, merge=max)
         bucket.get("k", consistency="quorum")
         bucket.update("k", str, consistency="quorum")
         for request in self.received:
-            self.assertEqual(request.query.keys() - {"format", "timeout"}, {"consistency"})
+            self.assertEqual(request.query.keys() - {"resolve", "timeout"}, {"consistency"})
 
     def test_a_truncated_response_is_no_rejection(self) -> None:
         self.script = [Scripted(404, "not f", {"Content-Length": "9", "Connection": "close"}), DONE]
-        self.bucket.delete("k", context="")
+        self.bucket.delete("k", context="c")
 
-    def test_a_put_needs_no_read_quorum(self) -> None:
-        line_done = Scripted(200, [{"key": "k", "status": 204}])
-        for second_read, context in [([FOUND], "seen"), ([NO_QUORUM, NO_QUORUM], None)]:
-            reads = [NO_QUORUM, NO_QUORUM, *second_read]
-            self.script = [*reads, DONE, *reads, line_done]
-            self.bucket.put("k", 1, w=1)
-            self.assertEqual(self.received[-2].query["r"], "1")
-            self.assertEqual(self.received[-1].headers.get("X-Riak-Vclock"), context)
-            self.bucket.batch(w=1).put("k", 1).execute()
-            self.assertEqual(self.received[-2].query["r"], "1")
-            self.assertEqual(json.loads(self.received[-1].body).get("context"), context)
+    def test_a_write_is_one_request(self) -> None:
+        lines = Scripted(200, [{"key": "a", "status": 204}, {"key": "b", "status": 204}])
+        self.script = [DONE, DONE, DONE, lines, DONE]
 
-    def test_a_put_is_not_sent_if_no_node_responds_to_its_read(self) -> None:
-        self.script = [LOST] * 4
-        self.assertRaises(cartwheel.UnavailableError, self.bucket.put, "k", 1)
-        self.assertRaises(cartwheel.BatchError, self.bucket.batch().put("k", 1).execute)
-        self.assertEqual(len(self.received), 4)
-
-    def test_a_delete_sends_the_context_of_its_read(self) -> None:
-        self.script = [FOUND, DONE]
+        self.bucket.put("k", 1)
         self.bucket.delete("k")
-        self.assertEqual(self.received[-1].headers["X-Riak-Vclock"], "seen")
+        self.db.set("b", "k").delete()
+        self.bucket.batch().put("a", 1).delete("b").execute()
+        self.bucket.put("k", 1, context="")
+
+        expected = [
+            "POST /v1/buckets/b/keys/k",
+            "DELETE /v1/buckets/b/keys/k",
+            "DELETE /v1/types/sets/buckets/b/keys/k",
+            "POST /v1/buckets/b/batch",
+            "POST /buckets/b/keys/k",
+        ]
+        self.assertEqual([f"{request.method} {request.path}" for request in self.received], expected)
 
     def test_an_unknown_outcome_has_the_context_for_the_repeated_write(self) -> None:
-        self.script = [FOUND, LOST, LOST] * 3
-        for write in (lambda: self.bucket.put("k", 1), lambda: self.db.set("b", "k").remove("tea")):
-            with self.assertRaisesRegex(cartwheel.UnknownOutcomeError, "context") as caught:
-                write()
-            self.assertEqual(caught.exception.context, "seen")
-        with self.assertRaises(cartwheel.BatchError) as failed:
-            self.bucket.batch().put("k", 1).execute()
-        self.assertEqual(failed.exception.results[0].context, "seen")
+        put, delete = partial(self.bucket.put, "k", 1), partial(self.bucket.delete, "k")
+        remove = partial(self.db.set("b", "k").remove, "tea")
+        receipt = {"X-Cartwheel-Receipt": "consistency=linearizable"}
+        for write, script, expected in [
+            (put, [LOST, LOST, FOUND], "seen"),
+            (put, [LOST, LOST, Scripted(200, [{"status": 404, "context": "none"}])], "none"),
+            (put, [LOST, LOST, Scripted(200, [{"status": 409, "context": "both"}])], "both"),
+            (put, [LOST, LOST, LOST], ""),
+            (put, [LOST, LOST, Scripted(200, FOUND.body, receipt)], None),
+            (delete, [LOST, LOST, FOUND], "seen"),
+            (delete, [LOST, LOST, NOT_READY], None),
+            (partial(put, context="mine"), [LOST, LOST], "mine"),
+            (partial(put, if_version=7), [LOST, LOST], None),
+            (remove, [Scripted(200, [{"value": [], "context": "seen"}]), LOST, LOST], "seen"),
+        ]:
+            with self.subTest(write=write, script=script):
+                self.script = list(script)
+                with self.assertRaisesRegex(cartwheel.UnknownOutcomeError, "context") as caught:
+                    write()
+                self.assertEqual((caught.exception.context, self.script), (expected, []))
+
+        self.assertEqual((self.received[2].method, self.received[2].query["r"]), ("HEAD", "1"))
+
+    def test_a_batch_reads_the_contexts_of_its_unknown_outcomes_together(self) -> None:
+        first_done = Scripted(200, [{"key": "done", "status": 204}])
+        found = Scripted(200, [{"key": key, "status": 200, "context": key, "receipt": "n=3"} for key in "ab"])
+        for read, expected in [(found, ["a", "b", "mine"]), (LOST, ["", None, "mine"])]:
+            self.script = [first_done, LOST, read]
+            with self.assertRaises(cartwheel.BatchError) as caught:
+                self.bucket.batch().put("done", 1).put("a", 1).delete("b").put("c", 1, context="mine").execute()
+
+            self.assertEqual([error.context for error in caught.exception.results[1:]], expected)
+            self.assertEqual([json.loads(line)["key"] for line in self.received[-1].body.splitlines()], ["a", "b"])
+
+    def test_only_an_implied_rule_is_dropped_if_a_node_refuses_it(self) -> None:
+        refusal = Scripted(400, 'these parameters have no effect: "resolve".')
+        merging = self.db.bucket("b", merge=max)
+        for read, response in [
+            (lambda: merging.get("k"), FOUND),
+            (lambda: merging.batch().get("k").execute(), FOUND),
+            (lambda: list(merging.watch(follow=False)), Scripted(200, [{"cursor": "c", "caught_up": True}])),
+        ]:
+            self.script = [refusal, response]
+            read()
+            self.assertEqual([request.query.get("resolve") for request in self.received[-2:]], ["siblings", None])
+
+        self.script = [refusal]
+        self.assertRaises(cartwheel.RequestError, list, self.db.bucket("b", resolve="siblings").watch())
 
     def test_a_batch_stops_if_no_node_responds(self) -> None:
         self.script = [Scripted(200, [{"key": "k", "status": 204}]), LOST, LOST]
         with self.assertRaises(cartwheel.BatchError) as caught:
-            self.bucket.batch().increment("k").increment("k").increment("k").execute()
+            self.db.bucket("b", type="counters").batch().increment("k").increment("k").increment("k").execute()
         done, sent, unsent = caught.exception.results
         self.assertIsNone(done)
         self.assertIsInstance(sent, cartwheel.UnknownOutcomeError)
         self.assertIsInstance(unsent, cartwheel.UnavailableError)
 
-    def test_a_put_reads_again_after_too_many_siblings(self) -> None:
-        full = Scripted(409, "the object has too many siblings; read it")
-        self.script = [MISSING, full, FOUND, DONE]
-        self.bucket.put("k", 1)
-        self.assertEqual(self.received[-1].headers["X-Riak-Vclock"], "seen")
-        full_line = Scripted(200, [{"key": "k", "status": 409, "code": "too_many_siblings"}])
-        self.script = [FOUND, full_line, FOUND, Scripted(200, [{"key": "k", "status": 204}])]
-        self.bucket.batch().put("k", 1).execute()
-        self.script += [*[FOUND, full] * 10, full, FOUND, LOST, full]
-        self.assertRaisesRegex(cartwheel.RequestError, "siblings", self.bucket.put, "k", 1)
-        self.assertRaisesRegex(cartwheel.RequestError, "siblings", self.bucket.put, "k", 1, context="")
-        self.assertRaises(cartwheel.UnknownOutcomeError, self.bucket.put, "k", 1)
-
-    def test_the_code_of_an_error_takes_precedence_over_its_message(self) -> None:
-        full = Scripted(409, "reworded", {"X-Cartwheel-Error-Code": "too_many_siblings"})
-        quoting = Scripted(200, [{"key": "k", "status": 409, "code": "wrong_data_type", "error": "too many siblings"}])
-        self.script = [MISSING, full, FOUND, DONE, FOUND, quoting]
-        self.bucket.put("k", 1)
-        with self.assertRaises(cartwheel.BatchError) as caught:
-            self.bucket.batch().put("k", 1).execute()
-        self.assertEqual(caught.exception.results[0].code, "wrong_data_type")
-
     def test_a_read_asks_for_json_only_if_the_raw_value_is_not_exact(self) -> None:
         value = Scripted(200, [{"status": 200, "value": "tea"}])
-        context = {"X-Riak-Vclock": "c"}
+        context = {"X-Cartwheel-Context": "c"}
         for first in [
             [],
             [Scripted(200, "x", {**context, "Content-Encoding": "gzip"})],
@@ -188,21 +203,20 @@ class RetryTest(ScriptedTest):
     def test_a_rejection_may_have_any_json_body(self) -> None:
         for body in ('"forbidden"', "forbidden"):
             self.script = [Scripted(403, body, {"Content-Type": "application/json"}, from_node=False)]
-            self.assertRaisesRegex(cartwheel.AuthError, "forbidden", self.bucket.delete, "k", context="")
+            self.assertRaisesRegex(cartwheel.AuthError, "forbidden", self.bucket.delete, "k", context="c")
 
-    def test_a_token_for_a_remote_http_endpoint_causes_one_warning(self) -> None:
-        for urls, token, count in [
-            ("http://a.invalid,http://b.invalid", "t", 1),
-            ("http://a.invalid", None, 0),
-            ("https://a.invalid,http://localhost,http://127.0.0.2,http://[::1]", "t", 0),
-        ]:
-            warnings: list[str] = []
-            cartwheel.Client(urls, token=token, on_warning=warnings.append)
-            self.assertEqual(len(warnings), count)
+    def test_a_token_needs_https_or_loopback(self) -> None:
+        for client in (cartwheel.Client, cartwheel.asyncio.Client):
+            with self.assertRaisesRegex(ValueError, "unencrypted to http://b.invalid;"):
+                client("https://a.invalid,http://b.invalid", token="t")
+
+            client("http://a.invalid")
+            client("http://a.invalid", token="t", allow_insecure_token=True)
+            client("https://a.invalid,http://localhost,http://127.0.0.2,http://[::1]", token="t")
 
     def test_a_rate_limit_is_observed(self) -> None:
         self.script = [Scripted(429, headers={"Retry-After": "7"}), DONE]
-        self.bucket.delete("k", context="")
+        self.bucket.delete("k", context="c")
         self.assertGreaterEqual(self.sleep.call_args.args[0], 7)
 
     def test_an_unresponsive_node_times_out(self) -> None:
@@ -214,7 +228,7 @@ class RetryTest(ScriptedTest):
     def test_later_calls_avoid_a_failed_node_and_share_a_connection(self) -> None:
         self.script = [LOST, *[DONE, MISSING] * 5]
         for _ in range(5):
-            self.bucket.delete("k", context="")
+            self.bucket.delete("k", context="c")
             self.bucket.get("k")
         self.assertNotEqual(self.received[0].server_port, self.received[1].server_port)
         self.assertEqual(len({request.connection for request in self.received[1:]}), 1)
@@ -222,12 +236,12 @@ class RetryTest(ScriptedTest):
     def test_a_closed_or_inherited_connection_is_not_reused(self) -> None:
         self.script = [DONE] * 3
         with cartwheel.Client(self.urls[0], timeout=TIMEOUT, retries=0) as db:
-            db.bucket("b").delete("k", context="")
+            db.bucket("b").delete("k", context="c")
             self.received[0].connection.shutdown(socket.SHUT_RDWR)
             select.select([db._transport.endpoints[0]._idle[0].raw], [], [], TIMEOUT)
-            db.bucket("b").delete("k", context="")
+            db.bucket("b").delete("k", context="c")
             with mock.patch("os.getpid", return_value=-1):
-                db.bucket("b").delete("k", context="")
+                db.bucket("b").delete("k", context="c")
         self.assertEqual(len({request.connection for request in self.received}), 3)
 
     def test_invalid_arguments_send_nothing(self) -> None:
@@ -239,12 +253,20 @@ class RetryTest(ScriptedTest):
         self.assertRaises(ValueError, self.db.session, "s1.WzFd")
         self.assertRaises(TypeError, self.bucket.put, "k", None)
         self.assertRaises(TypeError, self.bucket.put, "k", 1, if_missing=True)
+        self.assertRaises(ValueError, self.bucket.get, "k", deadline=float("nan"))
+        self.assertRaises(ValueError, self.bucket.keys, limit=0)
+        self.assertRaises(TypeError, self.bucket.declare_index, "age_int")
+        for put in (self.bucket.put, self.bucket.batch().put):
+            self.assertRaisesRegex(TypeError, "dictionary key 5", put, "k", {"a": [{5: "b"}]})
+            self.assertRaises(TypeError, put, "k", 1, meta={"a": 1})
+            for meta in ({"a: b": "c"}, {"a": " b"}, {"a": "b\0"}, {"a": "b", "A": "c"}):
+                self.assertRaises(ValueError, put, "k", 1, meta=meta)
         self.assertEqual(self.received, [])
 
     def test_a_batch_retries_a_failed_line_before_the_next_line_of_its_key(self) -> None:
         done = Scripted(200, [{"key": "a", "status": 204}])
         self.script = [Scripted(200, [{"key": "a", "status": 503}, {"key": "b", "status": 204}]), done, done]
-        self.bucket.batch().increment("a").delete("a").increment("b").execute()
+        self.db.bucket("b", type="counters").batch().increment("a").delete("a").increment("b").execute()
         first, retry, last = self.received
         self.assertEqual(retry.body.splitlines(), first.body.splitlines()[:1])
         self.assertEqual(json.loads(last.body)["op"], "delete")
@@ -272,16 +294,39 @@ class RetryTest(ScriptedTest):
         self.assertEqual(caught.exception.gaps, {1: "n1", 2: "n2"})
         self.assertEqual(self.received[1].query["partial"], "true")
 
-    def test_a_query_of_an_unknown_index_raises_on_its_first_page(self) -> None:
-        older = {"X-Cartwheel-Warning": 'no value has an index header of that name. Did you mean "age_bin"?'}
-        newer = {"X-Cartwheel-Warning": "Any text.", "X-Cartwheel-Error-Code": "unknown_index"}
-        for headers in (older, newer):
-            self.script = [Scripted(200, [{"objects": []}], headers)]
-            with self.assertRaises(cartwheel.RequestError) as caught:
-                list(self.bucket.query("age_int", 0))
-            self.assertEqual(caught.exception.status, 400)
-        self.script = [Scripted(200, [{"objects": [], "continuation": "c"}]), Scripted(200, [{"objects": []}], older)]
-        self.assertEqual(list(self.bucket.query("age_int", 0)), [])
+    def test_a_list_asks_only_for_what_it_needs(self) -> None:
+        def page(member: str, count: int) -> Scripted:
+            item = {"key": "k", "status": 200} if member == "objects" else "k"
+            return Scripted(200, [{member: [item] * count, "continuation": "c"}])
+
+        self.script = [page("objects", 10), page("objects", 1), page("keys", 1000), page("keys", 2), page("keys", 1)]
+
+        self.assertEqual(len(list(itertools.islice(self.bucket.entries(), 11))), 11)
+        self.assertEqual(len(list(self.bucket.keys(limit=1003))), 1003)
+
+        self.assertEqual([request.query["limit"] for request in self.received], ["10", "1000", "1000", "3", "1"])
+
+    def test_a_page_of_a_partial_query_has_its_gaps(self) -> None:
+        self.script = [Scripted(200, [{"keys": ["k"], "gaps": [{"partition": 1, "reason": "n1"}]}])]
+        page = self.bucket.query_keys("age_int", 0, partial=True).page()
+        self.assertEqual(page, cartwheel.Page(["k"], None, {1: "n1"}))
+
+    def test_a_change_of_indexes_cannot_replace_all_declarations_at_an_old_node(self) -> None:
+        self.script = [Scripted(400, "it must be a JSON Pointer")]
+        self.assertRaises(cartwheel.RequestError, self.bucket.declare_index, "Age_int", "/age")
+
+        indexes = json.loads(self.received[0].body)["props"]["indexes"]
+        self.assertEqual((indexes.pop("age_int"), list(indexes.values())), ("/age", [None]))
+
+    def test_an_unconfirmed_change_of_properties_has_an_unknown_outcome(self) -> None:
+        self.script = [Scripted(503, "n2 lacks the change")] * 2
+        with self.assertRaisesRegex(cartwheel.UnknownOutcomeError, "repeat it; .*n2 lacks"):
+            self.bucket.set_properties({"ttl": 0})
+
+    def test_a_declaration_waits_for_its_index(self) -> None:
+        states = [{}, {"age_int": {"state": "building"}}, {"age_int": {"state": "ready"}}]
+        self.script = [DONE, *[Scripted(200, [{"indexes": indexes}]) for indexes in states]]
+        self.bucket.declare_index("age_int", "/age")
 
 
 class SessionTest(ScriptedTest):
@@ -365,7 +410,7 @@ class FeedTest(ScriptedTest):
 
 class LockTest(ScriptedTest):
     def latest_write(self) -> Scripted:
-        body = [request.body for request in self.received if request.method == "PUT"][-1]
+        body = [request.body for request in self.received if request.method == "POST"][-1]
         return Scripted(200, [{"status": 200, "value": body.decode(), "version": "8"}])
 
     def test_a_renewal_with_a_lost_response_keeps_the_lease(self) -> None:
@@ -376,16 +421,16 @@ class LockTest(ScriptedTest):
             return refused
 
         refused = failure(412, "not-applied")
-        self.script = [MISSING, written(7), LOST, LOST, refused, self.latest_write, take_over, MISSING]
+        self.script = [MISSING, written(7), LOST, LOST, refused, self.latest_write, take_over, refused, MISSING]
         with self.assertLogs("cartwheel"):
             lease = self.db.lock("b", "k", ttl=0.3)
             self.assertTrue(finished.wait(TIMEOUT))
         self.assertRaises(cartwheel.LeaseLostError, lease.release)
-        self.assertEqual(self.received[-2].headers["If-Match"], '"8"')
+        self.assertEqual(self.received[-3].headers["If-Match"], '"8"')
         self.assertEqual(lease.token, 7)
 
     def test_a_lease_ends_before_its_lock_expires(self) -> None:
-        self.script = [MISSING, written(7), self.latest_write, DONE]
+        self.script = [MISSING, written(7), DONE]
         lease = self.db.lock("b", "k", ttl=1000)
         self.clock.return_value = 900
         self.assertTrue(lease.held)
@@ -393,13 +438,25 @@ class LockTest(ScriptedTest):
         self.assertFalse(lease.held)
         self.assertRaises(cartwheel.LeaseLostError, lease.release)
 
+    def test_a_lease_ends_while_its_machine_is_suspended(self) -> None:
+        self.script = [MISSING, written(7), DONE]
+        lease = self.db.lock("b", "k", ttl=1000)
+        with mock.patch("time.time", return_value=time.time() + 901):
+            self.assertFalse(lease.held)
+        self.assertRaises(cartwheel.LeaseLostError, lease.release)
+
+    def test_a_release_finds_a_renewal_whose_response_was_lost(self) -> None:
+        self.script = [MISSING, written(7), failure(412, "not-applied"), self.latest_write, DONE]
+        self.db.lock("b", "k", ttl=1000).release()
+        self.assertEqual(self.received[-1].headers["If-Match"], '"8"')
+
     def test_an_acquisition_with_an_unknown_outcome_is_undone(self) -> None:
         self.script = [MISSING, LOST, LOST, self.latest_write, DONE]
         self.assertRaises(cartwheel.UnavailableError, self.db.lock, "b", "k")
         self.assertEqual(self.received[-1].method, "DELETE")
 
     def test_a_forked_child_does_not_release_the_lock(self) -> None:
-        self.script = [MISSING, written(7), self.latest_write, DONE]
+        self.script = [MISSING, written(7), DONE]
         with self.db.lock("b", "k", ttl=1000) as lease, mock.patch("os.getpid", return_value=-1):
             self.assertFalse(lease.held)
             lease.release()

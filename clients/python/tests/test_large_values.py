@@ -8,7 +8,7 @@ import cartwheel
 
 
 class EchoTarget(BaseHTTPRequestHandler):
-    def do_PUT(self) -> None:
+    def do_POST(self) -> None:
         self.rfile.read(int(self.headers["Content-Length"]))
         self.wfile.write(f"HTTP/1.0 400 Bad Request\r\nContent-Length: {len(self.path)}\r\n\r\n{self.path}".encode())
 

@@ -14,7 +14,7 @@ from support import TIMEOUT, setting
 import cartwheel
 from cartwheel._bucket import Bucket
 from cartwheel._client import Store
-from cartwheel._protocol import ALL_OPTIONS
+from cartwheel._protocol import ALL_OPTIONS, READ_OPTIONS, READ_WRITE_OPTIONS
 
 
 def keywords(function: Callable[..., object]) -> set[str]:
@@ -26,14 +26,14 @@ def keywords(function: Callable[..., object]) -> set[str]:
 CLIENT_OPTIONS = keywords(cartwheel.Client)
 BUCKET_OPTIONS = keywords(Store.bucket) - {"type"}  # Every pair runs in both kinds of bucket type.
 CALL_OPTIONS = {"get": keywords(Bucket.get), "put": keywords(Bucket.put), "delete": keywords(Bucket.delete)}
+SENT_OPTIONS = {"get": READ_OPTIONS, "put": READ_WRITE_OPTIONS, "delete": READ_WRITE_OPTIONS}
 SHARED_OPTIONS = CLIENT_OPTIONS | BUCKET_OPTIONS | ALL_OPTIONS | {"endpoints", "session", "batch"}
 
 # These are the only errors that are allowed. A row applies to a case that has all of its words.
 REFUSALS = [
-    ({"if_absent", "batch"}, "if_absent"),  # A batch has no such arguments.
-    ({"if_version", "batch"}, "if_version"),
     ({"if_absent", "default"}, "consistent bucket type"),
     ({"if_version", "default"}, "consistent bucket type"),
+    *[({name, "consistent"}, "Every request") for name in ALL_OPTIONS],
 ]
 
 
@@ -44,7 +44,12 @@ def option_values(current: cartwheel.Entry) -> dict[str, Any]:
         "timeout": TIMEOUT / 2,
         "retries": 0,
         "on_warning": lambda _: None,
+        "allow_insecure_token": True,
         "merge": max,
+        "encode": str,
+        "decode": str,
+        "deadline": TIMEOUT,
+        "meta": {"by": "anna"},
         "consistency": "quorum",
         **dict.fromkeys(["r", "pr", "w", "pw", "dw"], "all"),
         "sloppy_quorum": False,
@@ -96,14 +101,21 @@ class OptionPairTest(unittest.TestCase):
 
     def check(self, db: cartwheel.Client, pair: set[str], operation: str, bucket_type: str) -> None:
         """Check the result and the effect of one operation. A refusal must change nothing."""
-        witness = db.bucket(self.name, type=bucket_type, pr="all", pw="all")
+        quorums = {"pr": "all", "pw": "all"} if bucket_type == "default" else {}
+        witness = db.bucket(self.name, type=bucket_type, **quorums)
         key = secrets.token_hex(8)
         before = None if "if_absent" in pair else "old"
         if before:
             witness.put(key, before, context="")
         current = witness.fetch(key)
 
-        reasons = [reason for words, reason in REFUSALS if words <= pair | {operation, bucket_type}]
+        unused = set() if "batch" in pair else ALL_OPTIONS - SENT_OPTIONS[operation]
+        if operation == "put" and "context" in pair and "batch" not in pair:
+            unused |= {"r", "pr"}
+        if pair & {"if_absent", "if_version"} and "batch" not in pair:
+            unused |= {"consistency"}  # A condition sets the level.
+
+        reasons = [reason for words, reason in REFUSALS if words <= pair - unused | {operation, bucket_type}]
         if reasons:
             with self.assertRaisesRegex((cartwheel.RequestError, TypeError), "|".join(reasons)):
                 self.call(pair, operation, bucket_type, current)
@@ -117,6 +129,7 @@ class OptionPairTest(unittest.TestCase):
             after = witness.fetch(key)
             self.assertEqual(after.value, "new")
             self.assertEqual(after.expires is not None, "ttl" in pair)
+            self.assertEqual(bool(after.meta), "meta" in pair)
         else:
             self.assertIsNone(witness.get(key))
 
@@ -132,8 +145,9 @@ class OptionPairTest(unittest.TestCase):
             if "batch" not in pair:
                 return getattr(bucket, operation)(*arguments, **options, **quorums)
 
+            deadline = options.pop("deadline", None)
             batch = getattr(bucket.batch(**quorums), operation)(*arguments, **options)
             try:
-                return batch.execute()[0]
+                return batch.execute(deadline=deadline)[0]
             except cartwheel.BatchError as error:
                 raise error.results[0] from error

@@ -26,8 +26,8 @@ class OverloadTest(ScriptedTest):
 
     def test_a_refused_call_moves_at_once_and_the_node_stays_in_use(self) -> None:
         self.script = [REFUSED, STORED, STORED]
-        self.bucket.put("hot", 1, context="")
-        self.bucket.put("cold", 1, context="")
+        self.bucket.put("hot", 1)
+        self.bucket.put("cold", 1)
 
         first, second, third = (request.server_port for request in self.received)
         self.assertNotEqual(first, second)
@@ -38,20 +38,10 @@ class OverloadTest(ScriptedTest):
         self.make_all_nodes_busy()
         self.script = [STORED, REFUSED, STORED, REFUSED, STORED]
         for key in ("cold", "hot", "hot"):
-            self.bucket.put(key, 1, context="")
+            self.bucket.put(key, 1)
 
         shorter, longer = sorted(self.pauses())
         self.assertTrue(2 <= shorter < longer <= 3, self.pauses())
-
-    def test_a_put_does_not_write_after_a_refused_read(self) -> None:
-        self.script = [REFUSED, REFUSED]
-        with self.assertRaises(cartwheel.UnavailableError):
-            self.bucket.put("k", 1)
-
-    def test_a_put_still_writes_if_its_read_lacks_memory(self) -> None:
-        self.script = [Scripted(503, "no memory", OVERLOADED)] * 4 + [STORED]
-        self.bucket.put("k", 1)
-        self.assertEqual(self.received[-1].body, b"1")
 
     def test_a_refused_line_waits(self) -> None:
         self.make_all_nodes_busy()
@@ -69,7 +59,7 @@ class OverloadTest(ScriptedTest):
 
         async def put_all() -> None:
             async with cartwheel.asyncio.Client(self.urls[:1], timeout=TIMEOUT) as db:
-                await asyncio.gather(*(db.bucket("b").put("k", value, context="") for value in (1, 2, 3)))
+                await asyncio.gather(*(db.bucket("b").put("k", value) for value in (1, 2, 3)))
 
         mock.patch("cartwheel._asyncio_runtime._MAX_REQUESTS", 1).start()
         mock.patch("cartwheel._asyncio_runtime.AsyncioRuntime.sleep", pause).start()

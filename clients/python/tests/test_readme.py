@@ -9,7 +9,6 @@ README = Path(__file__).parent.parent / "README.md"
 
 class ReadmeTest(ClusterTest):
     def test_examples(self) -> None:
-        self.declare_index("users", "age_int", "/age")
         text = re.sub(r"(?m)^```.*$", "", README.read_text(encoding="utf-8"))
         text, clients = re.subn(r"Client\(.*\)", f"Client({self.endpoints}, timeout={TIMEOUT})", text)
         self.assertEqual(clients, 2)

@@ -1,4 +1,4 @@
-"""The read before a delete or remove, and the removal of an expiry time."""
+"""The read before a remove, and the removal of an expiry time."""
 
 import itertools
 from collections.abc import Callable
@@ -18,22 +18,27 @@ PR_BY_OPTIONS: list[tuple[dict[str, Any], str | None]] = [
 class RemovalsTest(ScriptedTest):
     def test_a_removal_first_reads_a_majority_of_the_owners(self) -> None:
         calls: dict[str, Callable[[dict[str, Any]], None]] = {
-            "delete a key": lambda options: self.bucket.delete("k", **options),
-            "delete a key with the quorums of its bucket": lambda options: self.db.bucket("b", **options).delete("k"),
-            "delete a set": lambda options: self.db.set("b", "k", **options).delete(),
             "remove an element": lambda options: self.db.set("b", "k", **options).remove("tea"),
             "remove a field": lambda options: self.db.map("b", "k", **options).remove("tea_flag"),
         }
 
         for name, (options, pr) in itertools.product(calls, PR_BY_OPTIONS):
             with self.subTest(name, options=options):
-                self.script = [Scripted(200, '{"value": [], "context": "c"}', {"X-Riak-Vclock": "c"}), Scripted(204)]
+                self.script = [Scripted(200, '{"value": [], "context": "c"}'), Scripted(204)]
                 self.received.clear()
 
                 calls[name](options)
 
                 self.assertEqual(self.script, [])
                 self.assertEqual(self.received[0].query.get("pr"), pr)
+
+    def test_an_empty_context_is_an_argument_error(self) -> None:
+        cart = self.db.set("b", "k")
+        self.assertRaises(ValueError, self.bucket.delete, "k", context="")
+        self.assertRaises(ValueError, self.bucket.batch().delete, "k", context="")
+        self.assertRaises(ValueError, cart.delete, context="")
+        self.assertRaises(ValueError, cart.remove, "tea", context="")
+        self.assertEqual(self.received, [])
 
     def test_an_operation_clears_the_expiry_time_only_on_request(self) -> None:
         self.script = [Scripted(204), Scripted(204)]

@@ -50,9 +50,9 @@ class _Operation:
     error: CartwheelError | None = None  # why the operation could not be sent
 
 
-def _new_read(key: str, is_v1: bool = True) -> _Operation:
+def _new_read(key: str) -> _Operation:
     check_name(key)
-    return _Operation("get", key, f'{{"op":"get","key":{encode_basestring(key)}'.encode(), Outcome(), is_v1)
+    return _Operation("get", key, f'{{"op":"get","key":{encode_basestring(key)}'.encode(), Outcome())
 
 
 class Batch(Generic[V]):
@@ -61,14 +61,11 @@ class Batch(Generic[V]):
     The methods work like those of Bucket, and return the batch. A `request_id` must be a UUID or 32 hexadecimal digits.
     """
 
-    def __init__(
-        self, transport: Transport, path: str, codec: Codec[V], options: Options, reads_v1: bool, has_type: bool
-    ) -> None:
+    def __init__(self, transport: Transport, path: str, codec: Codec[V], options: Options, has_type: bool) -> None:
         self._transport = transport
         self._path = path
         self._codec = codec
         self._options = options
-        self._reads_v1 = reads_v1
         self._has_type = has_type
         self._operations: list[_Operation] = []
 
@@ -77,7 +74,7 @@ class Batch(Generic[V]):
 
     def get(self, key: str) -> "Batch[V]":
         """Add a read, whose result is an Entry."""
-        self._operations.append(_new_read(key, self._reads_v1))
+        self._operations.append(_new_read(key))
         return self
 
     def put(
@@ -237,6 +234,9 @@ class Batch(Generic[V]):
                     await response.read_body()  # The connection can be reused only after the end of the body.
                     return
                 failure = await response.read_reply()
+            if request.drop_refused_rule(failure):
+                await self._attempt(transport, attempt, part, query)
+                return
             await transport.wait_if_rate_limited(failure, attempt)
         except NoReplyError as error:
             failure = error

@@ -14,7 +14,7 @@ from ._lease import Acquisition, Lease
 from ._lock import acquire
 from ._pages import Listing, list_request
 from ._prober import Prober
-from ._protocol import Duration, Lifetime, Option, escape, to_seconds, type_path, unescape
+from ._protocol import Duration, ImpliedRule, Lifetime, Option, escape, to_seconds, type_path, unescape
 from ._runtime import Runtime
 from ._session import TokenStore
 from ._transport import Transport
@@ -47,6 +47,9 @@ class Store:
         of yours into bytes, a str or anything that JSON can express, and `decode` turns that back. The options are
         request parameters of the HTTP API, such as r=1, w="all" or consistency="quorum".
         """
+        if merge and type != "consistent":  # Otherwise the node would hide identical siblings, or apply its own rule.
+            options.setdefault("resolve", ImpliedRule("siblings"))
+
         path = _bucket_path("default" if type is None else type, name)
         return Bucket(self._transport, path, Codec(merge, encode, decode), options, has_type=type is not None)
 

@@ -159,7 +159,7 @@ class Entry(Generic[V]):
     def __init__(self, key: str, document: Document, codec: Codec[V]) -> None:
         stored = [] if document["status"] == 404 else document.get("siblings", [document])
         self.key = key
-        self.siblings = [_parse_sibling(sibling) for sibling in stored if not sibling.get("deleted")]
+        self.siblings = [_parse_sibling(sibling) for sibling in stored]
         self.context: str = document.get("context", "")
         self.version = parse_version(document.get("version"))
         self.term = unescape(document["term"]) if "term" in document else None

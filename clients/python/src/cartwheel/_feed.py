@@ -117,6 +117,9 @@ class Feed(AsyncIterator[Entry[V] | Cursor]):
     async def _handle_failure(self, attempt: Attempt, failure: Reply | NoReplyError) -> None:
         """Raise an exception if the feed cannot continue, and otherwise prepare the next attempt."""
         self._attempt = None
+        if isinstance(failure, Reply) and self._request.drop_refused_rule(failure):
+            self._attempts = self._transport.attempts()
+            return
         if isinstance(failure, Reply) and failure.status == 409:
             raise RequestError(f"the change feed {self._request.path} is off; watch with enable=True", 409)
         self._outcome.record(failure)

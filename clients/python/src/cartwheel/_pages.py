@@ -148,17 +148,12 @@ class Listing(AsyncIterator[T]):
 
     async def _send(self, transport: Transport, request: Request) -> Document:
         try:
-            reply = await transport.send(request)
-            if reply.code != "unknown_index":
-                return reply.document
-            message = reply.message
+            return (await transport.send(request)).document
         except RequestError as error:
             if error.code != "unknown_index":
                 raise
-            message = str(error)
-
-        if not self._allow_empty:
-            advice = "If the name is correct and an index of headers may be empty, pass allow_empty=True."
-            raise RequestError(f"{message} {advice}", 400, "unknown_index")
-        transport.on_warning(message)
-        return {self._member: []}
+            if not self._allow_empty:
+                advice = "If the name is correct and an index of headers may be empty, pass allow_empty=True."
+                raise RequestError(f"{error} {advice}", error.status, error.code) from None
+            transport.on_warning(str(error))
+            return {self._member: []}

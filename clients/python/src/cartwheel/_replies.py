@@ -8,13 +8,12 @@ import json
 import re
 from contextlib import suppress
 
-from ._http import parse_headers
 from ._protocol import Document, NoReplyError, Reply, Request, parse_version
 
 _MAX_MESSAGE_BYTES = 2048
 # Every response of a node has either a receipt or this Content-Security-Policy.
 _NODE_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox"
-_ATTRIBUTE_HEADER = re.compile(r"x-(?:cartwheel|riak)-(meta|index)-(.+)")
+_ATTRIBUTE_HEADER = re.compile(r"x-cartwheel-(meta|index)-(.+)")
 _INTEGER = re.compile(rb"-?[0-9]+")
 
 
@@ -57,25 +56,22 @@ def _parse_without_value(line: bytes) -> Document | None:
 def parse_reply(url: str, request: Request, status: int, headers: dict[str, str], body: bytes) -> Reply:
     is_json = headers.get("content-type", "").startswith("application/json")
     document: Document = {}
-    message = ""
-    code = headers.get("x-cartwheel-error-code", "")
+    message = code = ""
     if status >= 400:
         if is_json:
             with suppress(NoReplyError):  # A gateway's error may have any body, and its status still counts.
                 document = parse_document(url, body)
         message = str(document.get("error") or body[:_MAX_MESSAGE_BYTES].decode(errors="replace")).strip()
-        code = code or str(document.get("code", ""))
+        code = headers.get("x-cartwheel-error-code") or str(document.get("code", ""))
         if code == "unknown_route":
             message += _proxy_advice(request.path)
-    elif code:  # Riak's path reports an unknown index as a warning.
-        message = headers.get("x-cartwheel-warning", "")
 
     if request.method == "HEAD":
         document = _to_document(status, headers)
         if status in (404, 409) and document["context"]:  # The key is missing, or has siblings.
             status = 200
     elif request.is_shortcut:
-        document = _parse_shortcut(status, headers, body, code, document)
+        document = _parse_shortcut(status, headers, body, document)
     elif status == 200 and "/counters/" in request.path and _INTEGER.fullmatch(body):
         document = {"value": int(body)}  # Riak's counter is a bare number.
     elif status == 200 or (status < 400 and is_json and body):
@@ -99,51 +95,31 @@ def parse_reply(url: str, request: Request, status: int, headers: dict[str, str]
 def _to_document(status: int, headers: dict[str, str]) -> Document:
     return {
         "status": status,
-        "context": headers.get("x-cartwheel-context") or headers.get("x-riak-vclock", ""),
+        "context": headers.get("x-cartwheel-context", ""),
         "receipt": headers.get("x-cartwheel-receipt", ""),
         "version": headers.get("x-cartwheel-version"),
         "refresh_at": headers.get("x-cartwheel-refresh-at"),
     }
 
 
-def _parse_shortcut(status: int, headers: dict[str, str], body: bytes, code: str, error: Document) -> Document:
+def _parse_shortcut(status: int, headers: dict[str, str], body: bytes, error: Document) -> Document:
     """Return an empty document if only format=json can give the exact result or error."""
-    if "status" in error:  # On /v1, a missing key, siblings and errors are documents in every format.
+    if "status" in error:  # A missing key, siblings and errors are documents in every format.
         return error
 
     document = _to_document(status, headers)
-    if not document["receipt"]:  # A proxy may have removed the other headers too.
+    content_type = headers.get("content-type", "")
+    if status != 200 or content_type.startswith("application/riak_"):  # The raw state of a data type is opaque.
         return {}
-    if status == 404 and code == "not_found":
-        return document
-    if "content-length" not in headers or "content-encoding" in headers or not document["context"]:
+    is_complete = "content-length" in headers and document["context"] and document["receipt"]
+    if not is_complete or "content-encoding" in headers:
         return {}  # A proxy may have truncated, compressed or filtered the response.
 
-    content_type = headers.get("content-type", "")
-    if status == 200 and not content_type.startswith("application/riak_"):  # The raw state of a data type is opaque.
-        document["siblings"] = [_to_sibling(headers, body)]
-    elif status == 300 and (boundary := content_type.partition("multipart/mixed; boundary=")[2]):
-        parts = [part.partition(b"\r\n\r\n") for part in body.split(f"\r\n--{boundary}".encode())[1:-1]]
-        document["siblings"] = [
-            _to_sibling(parse_headers(head.decode(errors="surrogateescape")), data) for head, _, data in parts
-        ]
-    return document if document.get("siblings") else {}
-
-
-def _to_sibling(headers: dict[str, str], data: bytes) -> Document:
-    link = headers.get("link", "")
-    sibling: Document = {
-        "data": data,
-        "content_type": headers.get("content-type", ""),
-        "content_encoding": headers.get("content-encoding", ""),
-        "expires": headers.get("x-cartwheel-expires"),
-        "last_modified": headers.get("last-modified", ""),
-        "link": link if "riaktag=" in link else "",  # Riak's path always adds a link to the bucket.
-        "deleted": "x-riak-deleted" in headers,
-    }
+    document.update(data=body, content_type=content_type)
+    document.update(expires=headers.get("x-cartwheel-expires"), link=headers.get("link", ""))
     for header in filter(None, map(_ATTRIBUTE_HEADER.match, headers)):
         if header[1] == "meta":
-            sibling.setdefault("meta", {})[header[2]] = headers[header[0]]
+            document.setdefault("meta", {})[header[2]] = headers[header[0]]
         else:
-            sibling.setdefault("indexes", {})[header[2]] = headers[header[0]].split(", ")
-    return sibling
+            document.setdefault("indexes", {})[header[2]] = headers[header[0]].split(", ")
+    return document

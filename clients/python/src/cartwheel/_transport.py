@@ -180,8 +180,7 @@ class Transport:
             attempt.record_header(response.status, response.headers.get("x-cartwheel-receipt", ""), time.monotonic())
             if idle_timeout:
                 attempt.stop()  # A quiet feed is no reason for probes.
-            warning = response.headers.get("x-cartwheel-warning")
-            if warning and response.headers.get("x-cartwheel-error-code") != "unknown_index":
+            if warning := response.headers.get("x-cartwheel-warning"):
                 self.on_warning(warning)
         except BaseException as error:
             if response:
@@ -245,6 +244,8 @@ class Transport:
                 if attempt.has_lost_connection:
                     request.drop_shortcut()
                 continue
+            if request.drop_refused_rule(reply):
+                return await self._send(request, turn)
             if request.is_shortcut and not reply.document:
                 request.drop_shortcut()
                 if not reply.is_transient:
