@@ -345,6 +345,7 @@ paths:
             $ref: '#/components/schemas/Switch'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
+        - $ref: '#/components/parameters/resolve'
         - description: A cursor, which takes precedence over `since`.
           in: header
           name: Last-Event-ID
@@ -393,6 +394,7 @@ paths:
             $ref: '#/components/schemas/Switch'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
+        - $ref: '#/components/parameters/resolve'
         - description: A cursor, which takes precedence over `since`.
           in: header
           name: Last-Event-ID
@@ -444,6 +446,7 @@ paths:
             $ref: '#/components/schemas/Switch'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
+        - $ref: '#/components/parameters/resolve'
         - description: A cursor, which takes precedence over `since`.
           in: header
           name: Last-Event-ID
@@ -2415,6 +2418,7 @@ paths:
             $ref: '#/components/schemas/Switch'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
+        - $ref: '#/components/parameters/resolve'
         - description: A cursor, which takes precedence over `since`.
           in: header
           name: Last-Event-ID
@@ -2465,6 +2469,7 @@ paths:
             $ref: '#/components/schemas/Switch'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
+        - $ref: '#/components/parameters/resolve'
         - description: A cursor, which takes precedence over `since`.
           in: header
           name: Last-Event-ID
@@ -2518,6 +2523,7 @@ paths:
             $ref: '#/components/schemas/Switch'
         - $ref: '#/components/parameters/encoding'
         - $ref: '#/components/parameters/scope'
+        - $ref: '#/components/parameters/resolve'
         - description: A cursor, which takes precedence over `since`.
           in: header
           name: Last-Event-ID

@@ -861,6 +861,7 @@ paths:
         - {name: follow, in: query, description: "With `false`, the response ends at the cursor that has `caught_up`.", schema: {$ref: "#/components/schemas/Switch"}}
         - {$ref: "#/components/parameters/encoding"}
         - {$ref: "#/components/parameters/scope"}
+        - {$ref: "#/components/parameters/resolve"}
         - {name: Last-Event-ID, in: header, description: "A cursor, which takes precedence over `since`.", schema: {type: string}}
       responses: &watchResponses
         "200": {$ref: "#/components/responses/Feed"}

@@ -65,7 +65,7 @@ func New(cfg Config) *Group { return &Group{cfg: cfg} }
 var (
 	opChanges = &web.Op{Label: "changes", SendTemporary: sendToEventSource}
 
-	queryRules = &web.QueryRules{Request: "a change feed", Names: paramNames[:],
+	queryRules = &web.QueryRules{Request: "a change feed", Names: paramNames[:], ResolvesWithoutValues: true,
 		Counterparts: map[string]string{"cursor": "since", "continuation": "since", "start": "since"}}
 )
 

@@ -5,7 +5,9 @@ import (
 	"slices"
 
 	"cartwheel/httpapi/internal/buckets"
+	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/data/feed"
+	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
 	"cartwheel/ring"
 )
@@ -17,6 +19,7 @@ type request struct {
 	values  bool // events include the values
 	follow  bool // continue after the watcher has caught up
 	escaped bool // percent-encode the keys
+	resolve web.Optional[props.Resolve]
 }
 
 // These constants index paramNames.
@@ -27,10 +30,11 @@ const (
 	paramFollow
 	paramEncoding
 	paramScope
+	paramResolve
 	paramCount
 )
 
-var paramNames = [paramCount]string{"since", "prefix", "values", "follow", "encoding", "scope"}
+var paramNames = [paramCount]string{"since", "prefix", "values", "follow", "encoding", "scope", "resolve"}
 
 // parseRequest validates the path, the parameters and the headers of a request. Package feed validates the cursor.
 func (g *Group) parseRequest(c *web.Context, r *http.Request) (*request, *web.Error) {
@@ -68,6 +72,9 @@ func (q *request) parseParams(raw string) (problems []string) {
 	q.Since, q.Prefix, q.escaped = params[paramSince].Value, params[paramPrefix].Value, params[paramEncoding].Set
 	q.values, q.follow = parseSwitch(paramValues, false), parseSwitch(paramFollow, true)
 	problems = append(problems, buckets.SetScope(&q.Scope, params[paramScope]))
+	if params[paramResolve].Set {
+		problems = append(problems, objects.SetResolve(&q.resolve, paramNames[paramResolve], params[paramResolve].Value))
+	}
 	// A script that has lost its cursor must not silently skip the changes since then.
 	if params[paramSince].Set && q.Since == "" {
 		problems = append(problems, "since query parameter is empty; use now, all or a cursor")
@@ -91,6 +98,14 @@ func (q *request) encodingVariant(v1 bool) (variant int) {
 		variant |= 2
 	}
 	return variant
+}
+
+// rendererQuery returns the parameters that decide how a Renderer shows the events.
+func (q *request) rendererQuery() string {
+	if !q.resolve.Set {
+		return ""
+	}
+	return "resolve=" + q.resolve.Value.String()
 }
 
 // path returns the path of the feed.

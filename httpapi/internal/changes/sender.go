@@ -223,13 +223,19 @@ func (s *sender) awaitOwnMemory(ctx context.Context, events []*feed.Event) bool 
 // cannot be rendered, or if it has large plain values. Escaping can make those six times as long, so each watcher encodes
 // them piece by piece.
 func (s *sender) sharedEncoding(e *feed.Event) []byte {
-	return e.Encoded(s.q.encodingVariant(s.c.V1), func() []byte {
+	encode := func() []byte {
 		result, failure := s.render(e) // The caller renders the event again to get the error.
 		if failure != nil || isLarge(e) && result.IsEncodedInPieces() {
 			return nil
 		}
 		return append(s.renderer.AppendMembers([]byte{'{'}, &result, nil), '}')
-	})
+	}
+
+	variant := s.q.encodingVariant(s.c.V1)
+	if s.q.resolve.Set {
+		return e.EncodedWithRule(s.q.resolve.Value, variant, encode)
+	}
+	return e.Encoded(variant, encode)
 }
 
 // render returns what a batch's get would return for the event's object, under the bucket's current properties.
@@ -239,7 +245,7 @@ func (s *sender) render(e *feed.Event) (render.Result, *web.Error) {
 	}
 	if s.renderer == nil {
 		var failure *web.Error
-		if s.renderer, failure = s.g.cfg.Objects.NewRenderer(s.c, s.q.Type, s.q.Bucket, ""); failure != nil {
+		if s.renderer, failure = s.g.cfg.Objects.NewRenderer(s.c, s.q.Type, s.q.Bucket, s.q.rendererQuery()); failure != nil {
 			return render.Result{}, failure
 		}
 	}

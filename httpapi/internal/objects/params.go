@@ -61,7 +61,7 @@ var parameters = [...]parameter{
 		return ""
 	}},
 	{"consistency", func(p *params, n, v string) string { return setConsistency(&p.consistency, n, v) }},
-	{"resolve", func(p *params, n, v string) string { return setResolve(&p.resolve, n, v) }},
+	{"resolve", func(p *params, n, v string) string { return SetResolve(&p.resolve, n, v) }},
 }
 
 var objectParamNames = func() (names [len(parameters)]string) {
@@ -210,9 +210,9 @@ func (q *Request) unusedByWrite() string {
 	return strings.Join(sentences, " ")
 }
 
-// setResolve parses the parameter resolve into o. It returns an error message, or "" if the value
+// SetResolve parses the parameter resolve into o. It returns an error message, or "" if the value
 // is valid.
-func setResolve(o *web.Optional[props.Resolve], name, value string) string {
+func SetResolve(o *web.Optional[props.Resolve], name, value string) string {
 	if value == "default" {
 		return ""
 	}

@@ -30,10 +30,20 @@ type Event struct {
 	Object vclock.Object
 
 	size      int // the result of bytes, which is set when the event is published
-	encodings [EncodingVariants]struct {
-		once  sync.Once
-		bytes []byte
-	}
+	encodings encodings
+	// resolved holds the encodings for watchers that have their own rule for siblings. Few events need it.
+	resolved atomic.Pointer[[props.ResolveRules]encodings]
+}
+
+type encodings [EncodingVariants]struct {
+	once  sync.Once
+	bytes []byte
+}
+
+func (all *encodings) get(variant int, encode func() []byte) []byte {
+	cached := &all[variant]
+	cached.once.Do(func() { cached.bytes = encode() })
+	return cached.bytes
 }
 
 // EncodingVariants is the number of encodings that an event can cache.
@@ -42,9 +52,19 @@ const EncodingVariants = 8
 // Encoded returns the result of encode, which it calls only once for each variant, however many watchers get the event.
 // The result must not be modified.
 func (e *Event) Encoded(variant int, encode func() []byte) []byte {
-	cached := &e.encodings[variant]
-	cached.once.Do(func() { cached.bytes = encode() })
-	return cached.bytes
+	return e.encodings.get(variant, encode)
+}
+
+// EncodedWithRule is like Encoded, for a watcher whose rule for siblings takes precedence over the bucket's property.
+func (e *Event) EncodedWithRule(rule props.Resolve, variant int, encode func() []byte) []byte {
+	if len(e.Object.Siblings) < 2 {
+		return e.Encoded(variant, encode)
+	}
+
+	if e.resolved.Load() == nil {
+		e.resolved.CompareAndSwap(nil, new([props.ResolveRules]encodings))
+	}
+	return e.resolved.Load()[rule].get(variant, encode)
 }
 
 // bytes estimates the memory of the event with one encoding.

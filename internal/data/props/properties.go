@@ -53,6 +53,9 @@ const (
 // resolveNames holds the name of each Resolve strategy, indexed by its value.
 var resolveNames = [...]string{"siblings", "lww", "union", "max", "json_merge"}
 
+// ResolveRules is the number of Resolve strategies.
+const ResolveRules = len(resolveNames)
+
 // String returns the strategy's name, as used in the resolve property.
 func (r Resolve) String() string {
 	if int(r) < len(resolveNames) {

@@ -27,6 +27,8 @@ type QueryRules struct {
 	Advice string
 	// FormatNeedsReturnBody makes format=json take effect only together with returnbody=true.
 	FormatNeedsReturnBody bool
+	// ResolvesWithoutValues allows resolve without values=true, for a response that always shows the status of each key.
+	ResolvesWithoutValues bool
 	// Private makes the warnings of other routes treat Names as unknown rather than as misplaced.
 	Private bool
 }

@@ -115,6 +115,9 @@ func (r *QueryRules) missingCompanion(query url.Values) string {
 		{"format", "returnbody", "true"}, {"inline_json", "format", "json"},
 		{"inline_json", "values", "true"}, {"resolve", "values", "true"}, {"include_sketch", "values", "true"},
 	} {
+		if need.name == "resolve" && r.ResolvesWithoutValues {
+			continue
+		}
 		if query.Has(need.name) && slices.Contains(r.Names, need.other) && !strings.EqualFold(query.Get(need.other), need.value) {
 			return quoteInput(need.name) + " has no effect on " + r.Request + " without " + need.other + "=" + need.value + "."
 		}
