@@ -46,6 +46,7 @@ func TestV1Conflict(t *testing.T) {
 		t.Error("the value expires, although an identical sibling does not")
 	}
 	wantParts(t, Do(a, "GET", KeyPath, ""), 300)
+	wantParts(t, Do(a, "GET", v1Key+"?resolve=siblings", ""), 409, `"json":[1]},{`)
 
 	wantParts(t, Do(a, "PUT", v1Key+"?returnbody=true", "[2]", concurrent...), 200, `"status":200`, `"json":[1]`, `"json":[2]`)
 	// The context of a missing key covers no value.
