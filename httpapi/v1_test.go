@@ -67,6 +67,29 @@ func TestV1Conflict(t *testing.T) {
 	WantResponse(t, Do(a, "GET", v1Key, "", "Accept", "application/json"), 200, "merged")
 }
 
+// A client that does not know the outcome of a put may add a context to its retry, which protects later writes.
+func TestRetryWithAContextIsTheSameWrite(t *testing.T) {
+	const id = "0123456789abcdef0123456789abcdef"
+	for _, allowMult := range []string{"true", "false"} {
+		for _, hasContext := range []bool{true, false} {
+			a := NewCluster(t).NewAPI(t)
+			WantResponse(t, Do(a, "PUT", strings.Split(KeyPath, "/keys/")[0]+"/props", `{"props":{"allow_mult":`+allowMult+`}}`,
+				"Content-Type", "application/json"), 204, "")
+
+			first := []string{"Content-Type", "text/plain", "X-Cartwheel-Request-Id", id}
+			WantResponse(t, Do(a, "PUT", v1Key, "first", first...), 204, "")
+			path, retry := KeyPath, append(first, "X-Cartwheel-Attempt", "2")
+			if hasContext {
+				path, retry = v1Key, append(retry, "X-Cartwheel-Context", Do(a, "GET", v1Key, "").Header.Get("X-Cartwheel-Context"))
+			}
+
+			WantResponse(t, Do(a, "PUT", v1Key, "later", "Content-Type", "text/plain"), 204, "")
+			wantParts(t, Do(a, "PUT", path, "first", retry...), 204)
+			WantResponse(t, Do(a, "GET", v1Key, ""), 200, "later")
+		}
+	}
+}
+
 func TestV1MistakesFailAndWriteNothing(t *testing.T) {
 	c := NewCluster(t)
 	a := c.NewAPI(t)

@@ -13,7 +13,7 @@ import (
 // put writes a value to an ordinary key. It asks for the value only after the precheck, so that a client need not send a
 // value that would be rejected.
 func (op *Op) put(ctx context.Context, expiry int64) error {
-	op.identifyPut()
+	op.identifyPut(ctx)
 	w := op.describeWrite()
 	if w.SkipsReadBeforePost() {
 		op.warn(uncheckedPostWarning)
