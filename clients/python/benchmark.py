@@ -29,19 +29,18 @@ class BareBucket:
         self._connections = itertools.cycle([HTTPConnection(urlsplit(url).netloc) for url in urls])
 
     def get(self, key: str) -> bytes:
-        return self._send("GET", key, None, {})[0]
+        return self._send("GET", key, None, {})
 
     def put(self, key: str, value: bytes) -> None:
-        context = self._send("HEAD", key, None, {})[1]
-        self._send("PUT", key, value, {"Content-Type": "application/octet-stream", "X-Riak-Vclock": context})
+        self._send("POST", key, value, {"Content-Type": "application/octet-stream"})
 
-    def _send(self, method: str, key: str, body: bytes | None, headers: dict[str, str]) -> tuple[bytes, str]:
+    def _send(self, method: str, key: str, body: bytes | None, headers: dict[str, str]) -> bytes:
         connection = next(self._connections)
-        connection.request(method, f"/buckets/{BUCKET}/keys/{key}", body, headers)
+        connection.request(method, f"/v1/buckets/{BUCKET}/keys/{key}", body, headers)
         response = connection.getresponse()
         if response.status >= 300:
             raise RuntimeError(f"the {method} of {key} returned {response.status}")
-        return response.read(), response.getheader("X-Riak-Vclock", "")
+        return response.read()
 
 
 async def measure(call: Callable[..., object], arguments: tuple[object, ...], count: int) -> float:
