@@ -4,7 +4,7 @@ export const QUORUM_OPTIONS = ["r", "pr", "w", "pw", "dw", "sloppyQuorum", "cons
 export const CALL_OPTIONS = [...QUORUM_OPTIONS, "signal"];
 export const WRITE_OPTIONS = ["context", "requestId"];
 export const DELETE_OPTIONS = [...WRITE_OPTIONS, "ifVersion"];
-export const PUT_OPTIONS = [...DELETE_OPTIONS, "ifAbsent", "ttl", "contentType"];
+export const PUT_OPTIONS = [...DELETE_OPTIONS, "ifAbsent", "ttl", "contentType", "meta"];
 
 /**
  * @param {unknown} options

@@ -12,7 +12,7 @@ export * from "./errors.js";
 const transport = {
   resends: true, // A browser repeats even a POST if a reused connection breaks.
   resolvesDots: true,
-  hasPreflights: true,
+  decompresses: true,
   async send(endpoint, { method, target, headers, body, scope: { signal }, onSent }) {
     onSent(); // A browser hides why a request has failed.
     const url = endpoint.origin + target;
@@ -24,6 +24,7 @@ const transport = {
     return {
       status: response.status,
       header: (name) => response.headers.get(name) ?? undefined,
+      headerNames: () => response.headers.keys(),
       read,
       async consume(onChunk) {
         for (let next = await read(); next.value; next = await read()) onChunk(next.value);

@@ -21,13 +21,13 @@ export function isNotReady(result) {
 }
 
 /**
- * A missing key is a success, but a missing bucket type or route is not.
+ * A missing key and a read of siblings are successes, but a missing bucket type or route is not.
  * @param {Result} result
  */
 export function isSuccess(result) {
-  const { status, error } = result;
-  if (status === 404) return error === undefined || result.code === "not_found";
-  return status >= 200 && status <= 300;
+  const { status, error, code, siblings } = result;
+  if (status === 404) return error === undefined || code === "not_found";
+  return (status >= 200 && status < 300) || siblings !== undefined;
 }
 
 /**
@@ -47,19 +47,17 @@ export class Call {
   /** @type {Result} */
   result = { status: 0, neverSent: true };
   maybeApplied = false;
+  /** @type {string | undefined} The context with which a repeat of the call spares later writes. */
+  context;
 
   /**
    * @param {string} action Describes the call in error messages, as in "put carts/anna".
-   * @param {string} [requestId] Every write has an id, and no read has one.
+   * @param {{isWrite?: boolean, requestId?: string}} [write] Every write of a key has an id. Other writes can be repeated without one.
    */
-  constructor(action, requestId) {
+  constructor(action, { isWrite = false, requestId } = {}) {
     this.action = action;
+    this.isWrite = isWrite;
     this.requestId = requestId;
-  }
-
-  /** The context that the call sends. At a node that has missed the call, a newly read context would replace later writes. */
-  get context() {
-    return "";
   }
 
   /**
@@ -67,11 +65,7 @@ export class Call {
    * @param {boolean} resends
    */
   record(result, resends) {
-    if (this.requestId && mayTakeEffect(result, resends)) this.maybeApplied = true;
-
-    // A weaker read may follow a missed quorum, even if the last attempt has reached no working node.
-    const hasMissedQuorum = !this.requestId && this.result.code === "quorum_not_reached";
-    if (hasMissedQuorum && (isNotReady(result) || [502, 504].includes(result.status))) return;
+    if (this.isWrite && mayTakeEffect(result, resends)) this.maybeApplied = true;
 
     // Any response says more than a broken connection.
     if (result.status !== 0 || this.result.status === 0) this.result = result;
@@ -82,28 +76,33 @@ export class Call {
     this.result = { status: 0, neverSent: true };
   }
 
+  get hasUnknownOutcome() {
+    const { status, outcome } = this.result;
+    // A linearizable key looks for earlier attempts before it rejects a condition. Other rejections cover only one attempt.
+    const coversAllAttempts = status === 412 && outcome === "not-applied";
+    return this.maybeApplied && !isSuccess(this.result) && !coversAllAttempts;
+  }
+
   /** Returns the error of the call, or undefined if the call has succeeded. */
   toError() {
     if (isSuccess(this.result)) return undefined;
-    const { status, outcome, version, cause } = this.result;
-    const details = { status: status || undefined, code: this.result.code, cause };
+    const { status, version, code, cause } = this.result;
+    const details = { httpStatus: status || undefined, code, cause };
     const reason = describeFailure(this.result);
-    // A linearizable key looks for earlier attempts before it rejects a condition. Other rejections cover only one attempt.
-    const coversAllAttempts = status === 412 && outcome === "not-applied";
-    if (this.maybeApplied && !coversAllAttempts) {
-      const isForgotten = status === 409 && outcome === "unknown";
+    if (this.hasUnknownOutcome) {
+      const isForgotten = status === 409 && this.result.outcome === "unknown";
       const requestId = isForgotten ? undefined : this.requestId;
-      const advice = isForgotten ? "Read the key and decide." : `Repeat the call with the requestId "${requestId}" and this error's context.`;
-      const message = `The request to ${this.action} may or may not have been applied. ${advice} ${reason}`;
+      const repeat = requestId ? `Repeat the call with the requestId "${requestId}" and this error's context.` : "Repeat the call.";
+      const message = `The request to ${this.action} may or may not have been applied. ${isForgotten ? "Read the key and decide." : repeat} ${reason}`;
       return new UnknownOutcomeError(message, { ...details, requestId, context: this.context });
     }
+
     const failure = `Could not ${this.action}.`;
     if (isRetriable(this.result) || status >= 500) {
       const advice = TLS_ERROR_CODE.test(Object(cause).code)
         ? 'Nothing was changed. Check the option "tls", the certificate of the node, and that the node serves https.'
         : "Nothing was changed, so you can try again.";
-      const error = new UnavailableError(`${failure} ${advice} ${reason}`, details);
-      return Object.defineProperty(error, "outcome", { value: outcome }); // See allowsWeakerRead.
+      return new UnavailableError(`${failure} ${advice} ${reason}`, details);
     }
     if ([412, 428].includes(status)) return new ConditionError(`${failure} ${reason}`, { ...details, version: parseVersion(version) });
     if ([401, 403, 426].includes(status)) return new AuthError(`${failure} ${reason}`, details);

@@ -2,11 +2,10 @@ import { QUORUM_OPTIONS, checkOptions } from "./arguments.js";
 import { Bucket } from "./bucket.js";
 import { Cluster } from "./cluster.js";
 import { Counter, FieldMap, StringSet } from "./datatypes.js";
-import { unescapeName } from "./encoding.js";
 import { LeaseLostError } from "./errors.js";
 import { acquireLock } from "./lock.js";
-import { readPages } from "./pages.js";
-import { RemoteBucket, typePath } from "./remote.js";
+import { bucketListing } from "./pages.js";
+import { RemoteBucket } from "./remote.js";
 import { SessionTokens } from "./session.js";
 
 /** @import * as api from "./api.js" */
@@ -32,21 +31,19 @@ class Database {
     const { merge, resolve, ...typeOptions } = options;
     const remote = this.#remote("default", name, typeOptions);
     remote.resolve = resolve;
+    remote.hasMerge = merge !== undefined;
     return new Bucket(remote, merge);
   }
 
   /** @type {api.Database["buckets"]} */
-  async *buckets(options = {}) {
-    checkOptions(options, ["type", "prefix", "limit", "signal"]);
-    const { type = "default", prefix, limit, signal } = options;
-    const path = `${typePath(type)}/buckets`;
-    const listing = { action: "list the buckets", path, params: { buckets: true, prefix }, sizeParam: "limit", limit, signal };
-    for await (const name of readPages(this.#cluster, listing, "buckets")) yield unescapeName(name);
+  buckets(options = {}) {
+    return bucketListing(this.#cluster, options);
   }
 
   /** @type {api.Database["counter"]} */
   counter(bucket, key, options = {}) {
-    return new Counter(this.#remote("counters", bucket, options), key);
+    const remote = this.#remote("counters", bucket, options);
+    return new Counter(remote, key, remote.hasChosenType ? undefined : this.#remote("default", bucket, options));
   }
 
   /** @type {api.Database["set"]} */
@@ -93,7 +90,9 @@ class Database {
   #remote(defaultType, name, options) {
     checkOptions(options, ["type", ...QUORUM_OPTIONS]);
     const { type = defaultType, ...quorums } = options;
-    return new RemoteBucket(this.#cluster, this.#tokens, type, name, quorums);
+    const remote = new RemoteBucket(this.#cluster, this.#tokens, type, name, quorums);
+    remote.hasChosenType = options.type !== undefined;
+    return remote;
   }
 }
 

@@ -1,12 +1,13 @@
 // Counters, sets and maps.
 
 import { CALL_OPTIONS, WRITE_OPTIONS, checkInteger, checkOptions } from "./arguments.js";
-import { CartwheelError } from "./errors.js";
+import { CartwheelError, RequestError } from "./errors.js";
 import { deleteOperation, getOperation, updateOperation } from "./operations.js";
-import { Entry } from "./values.js";
+import { RIAK_COUNTER_TYPE } from "./response.js";
+import { Entry, storedValues } from "./values.js";
 
 /** @import * as api from "./api.js" */
-/** @import { Params } from "./internal.js" */
+/** @import { Params, Route } from "./internal.js" */
 /** @import { RemoteBucket } from "./remote.js" */
 
 const OPERATION_OPTIONS = ["ttl", ...WRITE_OPTIONS, ...CALL_OPTIONS];
@@ -15,14 +16,17 @@ const OPERATION_OPTIONS = ["ttl", ...WRITE_OPTIONS, ...CALL_OPTIONS];
 class DataType {
   #remote;
   #key;
+  #route;
 
   /**
    * @param {RemoteBucket} remote
    * @param {string} key
+   * @param {Route} [route]
    */
-  constructor(remote, key) {
+  constructor(remote, key, route = "datatypes") {
     this.#remote = remote;
     this.#key = key;
+    this.#route = route;
   }
 
   /** @type {api.DataType<T>["fetch"]} */
@@ -34,9 +38,7 @@ class DataType {
   /** @type {api.DataType<T>["delete"]} */
   async delete(options = {}) {
     checkOptions(options, [...WRITE_OPTIONS, ...CALL_OPTIONS]);
-    const context = await this.#contextForRemoval(options);
-    if (context === null) return false;
-    const { status } = await this.#remote.run(deleteOperation(this.#key, { ...options, context }), options);
+    const { status } = await this.#remote.run(deleteOperation(this.#key, options), options);
     return status !== 404;
   }
 
@@ -48,7 +50,7 @@ class DataType {
    */
   apply(update, options, params) {
     checkOptions(options, OPERATION_OPTIONS);
-    return this.#remote.run(updateOperation(this.#key, update, options), options, params);
+    return this.#remote.run(updateOperation(this.#key, update, options, this.#route), options, params);
   }
 
   /**
@@ -59,23 +61,13 @@ class DataType {
    */
   async applyRemoval(update, options) {
     checkOptions(options, OPERATION_OPTIONS);
-    const context = await this.#contextForRemoval(options);
-    if (context) await this.apply(update, { ...options, context });
-  }
-
-  /**
-   * Returns null if there is nothing to remove, and undefined for a counter, which has no context.
-   * @param {api.OperationOptions} options
-   */
-  async #contextForRemoval(options) {
-    if (options.context !== undefined) return options.context;
-    const read = await this.#read(this.#remote.optionsBeforeRemoval(options));
-    return read.status === 404 ? null : read.context;
+    const context = options.context ?? (await this.#read(this.#remote.optionsBeforeRemoval(options))).context;
+    if (context) await this.apply(update, { ...options, context }); // Only a missing value has no context.
   }
 
   /** @param {api.CallOptions} options */
   #read(options) {
-    return this.#remote.run({ ...getOperation(this.#key), isTyped: true }, options);
+    return this.#remote.run(getOperation(this.#key, this.#route), options);
   }
 }
 
@@ -84,6 +76,35 @@ class DataType {
  * @implements {api.Counter}
  */
 export class Counter extends DataType {
+  #isRiakCounter;
+  #riakBucket;
+
+  /**
+   * @param {RemoteBucket} remote
+   * @param {string} key
+   * @param {RemoteBucket} [riakBucket] The bucket in which a read that finds nothing looks for Riak's counter.
+   */
+  constructor(remote, key, riakBucket) {
+    const isRiakCounter = remote.type === "default";
+    super(remote, key, isRiakCounter ? "counters" : "datatypes");
+    this.#isRiakCounter = isRiakCounter;
+    this.#riakBucket = riakBucket;
+  }
+
+  /** @type {api.Counter["fetch"]} */
+  async fetch(options = {}) {
+    const entry = await super.fetch(options);
+    const bucket = this.#riakBucket;
+    if (!entry.exists && bucket && (await hasRiakCounter(bucket, entry.key, options))) {
+      const advice = 'Pass type: "default" to use it, or type: "counters" to use a new counter.';
+      throw new RequestError(`${bucket.name}/${entry.key} is one of Riak's counters. ${advice}`, { code: "wrong_data_type" });
+    }
+
+    // A browser reads such a key in a batch, which has only the internal state of Riak's counter.
+    if (ArrayBuffer.isView(entry.value)) throw new TypeError('A browser cannot read "." or ".." as one of Riak\'s counters.');
+    return entry;
+  }
+
   /** @type {api.Counter["get"]} */
   async get(options = {}) {
     const { value = 0 } = await this.fetch(options);
@@ -93,13 +114,10 @@ export class Counter extends DataType {
   /** @type {api.Counter["increment"]} */
   async increment(amount = 1, options = {}) {
     checkInteger("amount", amount);
-    const { value, receipt } = await this.apply({ increment: amount }, options, { returnbody: true });
-    if (receipt?.includes("session=unsatisfied")) {
-      throw new CartwheelError(
-        "The increment was applied, so do not repeat it. The new value is unknown, because no reachable replica has the session's writes.",
-      );
-    }
-    return /** @type {api.Integer | undefined} */ (value) ?? 0; // The counter may have expired or been deleted already.
+    const { value } = this.#isRiakCounter
+      ? await this.apply(amount, options, { returnvalue: true })
+      : await this.apply({ increment: amount }, options, { returnbody: true });
+    return /** @type {api.Integer | undefined} */ (value);
   }
 }
 
@@ -147,6 +165,22 @@ export class FieldMap extends DataType {
   async remove(fields, options = {}) {
     const list = toList(fields);
     if (list.length > 0) await this.applyRemoval({ remove: list }, options);
+  }
+}
+
+/**
+ * @param {RemoteBucket} bucket
+ * @param {string} key
+ * @param {api.CallOptions} options
+ */
+async function hasRiakCounter(bucket, key, options) {
+  try {
+    const result = await bucket.run(getOperation(key, "counters"), options);
+    return storedValues(result).some(({ content_type }) => content_type === RIAK_COUNTER_TYPE);
+  } catch (error) {
+    // The key has another kind of value, its bucket cannot have counters, or the token does not cover that bucket.
+    if (error instanceof CartwheelError && [403, 409].includes(error.httpStatus ?? 0)) return false;
+    throw error;
   }
 }
 

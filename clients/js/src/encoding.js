@@ -4,6 +4,7 @@ const OPAQUE_TYPES = ["Map", "Set", "Promise", "Blob", "File", "ArrayBuffer"];
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const NodeBuffer = globalThis.Buffer; // Where this class exists, it converts base64 many times faster than btoa and atob.
 
 /**
  * Returns a name such as "Date". Unlike instanceof, this function recognizes objects of another realm, as under Jest.
@@ -13,9 +14,9 @@ export function builtInType(value) {
   return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
 
-/** Returns 32 random hexadecimal digits. */
+/** Returns 32 random hexadecimal digits. Only a secure context has the faster randomUUID. */
 export function randomId() {
-  return toHex(crypto.getRandomValues(new Uint8Array(16)));
+  return crypto.randomUUID?.().replaceAll("-", "") ?? toHex(crypto.getRandomValues(new Uint8Array(16)));
 }
 
 /** @param {Uint8Array} bytes */
@@ -24,8 +25,13 @@ export function toHex(bytes) {
 }
 
 /** @param {string} text */
-export function toUtf8(text) {
+export function checkText(text) {
   if (/\p{Surrogate}/u.test(text)) throw new TypeError("The text has half of a surrogate pair, which UTF-8 cannot encode.");
+}
+
+/** @param {string} text */
+export function toUtf8(text) {
+  checkText(text);
   return encoder.encode(text);
 }
 
@@ -67,12 +73,21 @@ export function toByteString(bytes) {
   return text;
 }
 
-/** @param {string} base64 */
-export function fromBase64(base64) {
-  const text = atob(base64);
+/** @param {string} text It has one character for each byte. */
+export function fromByteString(text) {
   const bytes = new Uint8Array(text.length);
   for (let i = 0; i < bytes.length; i++) bytes[i] = text.charCodeAt(i);
   return bytes;
+}
+
+/** @param {Uint8Array} bytes */
+export function toBase64(bytes) {
+  return NodeBuffer ? NodeBuffer.from(bytes).toString("base64") : btoa(toByteString(bytes));
+}
+
+/** @param {string} base64 */
+export function fromBase64(base64) {
+  return NodeBuffer ? new Uint8Array(NodeBuffer.from(base64, "base64")) : fromByteString(atob(base64));
 }
 
 // Other clients can write keys that are not UTF-8. The bytes 0x80 to 0xFF of such a key become the lone surrogates U+DC80 to
@@ -113,10 +128,10 @@ export function isDotSegment(name) {
  * Parses JSON, and returns a bigint for each integer that a number could round. JSON.parse of Node.js 20 does not show a
  * reviver the source text, so those integers pass through it as strings with a random marker.
  * @param {string} text
+ * @param {unknown} [rounded] The result of JSON.parse, if the caller has it already.
  * @returns {any}
  */
-export function parseJson(text) {
-  const rounded = JSON.parse(text);
+export function parseJson(text, rounded = JSON.parse(text)) {
   if (!/\d{16}/.test(text)) return rounded;
   const marker = randomId();
   let inString = false;

@@ -1,7 +1,7 @@
 // The error classes, which api.d.ts documents.
 
 /** @import * as api from "./api.js" */
-/** @typedef {ErrorOptions & {status?: number, code?: string}} Details */
+/** @typedef {ErrorOptions & {httpStatus?: number, code?: string}} Details */
 
 /** @implements {api.CartwheelError} */
 export class CartwheelError extends Error {
@@ -11,9 +11,9 @@ export class CartwheelError extends Error {
    * @param {string} message
    * @param {Details} [details]
    */
-  constructor(message, { status, code, cause } = {}) {
+  constructor(message, { httpStatus, code, cause } = {}) {
     super(message, cause === undefined ? undefined : { cause });
-    this.status = status;
+    this.httpStatus = httpStatus; // Express would send a field named "status" to the visitor.
     this.code = code;
   }
 }
@@ -67,11 +67,12 @@ export class PartialResultError extends CartwheelError {
 
   /**
    * @param {string} message
-   * @param {Details & {gaps: api.Gap[]}} details
+   * @param {Details & {gaps: api.Gap[], page?: api.Page<unknown>}} details
    */
   constructor(message, details) {
     super(message, details);
     this.gaps = details.gaps;
+    this.page = details.page;
   }
 }
 

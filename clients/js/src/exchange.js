@@ -83,14 +83,17 @@ export class Exchange {
       throw new Error(`the response with the status ${status} does not come from a Cartwheel node${advice}`);
     }
     const text = status === 200 ? "" : await this.#readText();
+    const { error, code, siblings } = status > 300 ? parseError(text) : {};
     const result = {
       status,
       endpoint: this.#origin,
-      error: status > 300 ? parseErrorMessage(text) : undefined,
-      code: header("x-cartwheel-error-code"),
-      context: header("x-riak-vclock"),
+      error,
+      code: code ?? header("x-cartwheel-error-code"),
+      siblings,
+      context: header("x-cartwheel-context"),
       version: header("x-cartwheel-version"),
       expires: header("x-cartwheel-expires"),
+      refresh_at: header("x-cartwheel-refresh-at"),
       receipt: header("x-cartwheel-receipt"),
       outcome: header("x-cartwheel-outcome") ?? (header("x-cartwheel-refused") === "true" ? "not-applied" : undefined),
       session: header("x-cartwheel-session"),
@@ -104,6 +107,10 @@ export class Exchange {
   /** @param {string} lowerCaseName */
   header(lowerCaseName) {
     return this.#response?.header(lowerCaseName);
+  }
+
+  headerNames() {
+    return this.#response?.headerNames() ?? [];
   }
 
   async readBytes() {
@@ -123,7 +130,7 @@ export class Exchange {
   }
 
   async readJson() {
-    return parseJson(await this.#readText());
+    return parseDocument(await this.#readText());
   }
 
   /** Yields the JSON of each complete line. Only the caller can tell whether lines are missing. */
@@ -135,7 +142,7 @@ export class Exchange {
       unfinished = lines.pop() ?? "";
       for (const line of lines) {
         this.#scope.throwIfAborted();
-        if (line !== "") yield parseJson(line);
+        if (line !== "") yield parseDocument(line);
       }
     }
   }
@@ -209,15 +216,30 @@ function appendBounded(text, more) {
   return text + more;
 }
 
-/** @param {string} body Some routes send errors as text, and others as JSON. */
-function parseErrorMessage(body) {
-  let message;
+/**
+ * Only inline JSON and data types can have large integers, so other documents need no search for them.
+ * @param {string} text
+ */
+function parseDocument(text) {
+  const document = JSON.parse(text);
+  const hasNumbers = (/** @type {Result} */ result) => "json" in result || "type" in result || "siblings" in result;
+  return hasNumbers(document) || document.objects?.some(hasNumbers) ? parseJson(text, document) : document;
+}
+
+/**
+ * @param {string} body Riak's paths, proxies and a node that refuses a connection send text instead of JSON.
+ * @returns {Pick<Result, "error" | "code" | "siblings">}
+ */
+function parseError(body) {
+  let document;
   try {
-    message = body.includes("{") ? String(JSON.parse(body).error ?? body) : body;
+    document = parseDocument(body);
   } catch {
-    message = body;
+    document = {};
   }
-  return message.trim().slice(0, MAX_MESSAGE_LENGTH);
+
+  const { error = body, code, siblings } = document;
+  return { error: String(error).trim().slice(0, MAX_MESSAGE_LENGTH), code, siblings };
 }
 
 /**

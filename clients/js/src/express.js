@@ -65,7 +65,7 @@ export class CartwheelStore extends session.Store {
       // express-session's automatic save follows the headers, so only an incomplete response tells the visitor of a failure.
       // If the response was streamed, only the name of express-session's callback reveals that save.
       const isAutomatic = (!wasSent || callback?.name === "onsave") && response?.headersSent && !response.writableEnded;
-      if (isAutomatic && error.status === 413) response.destroy();
+      if (isAutomatic && error.httpStatus === 413) response.destroy();
       // After an error, Express closes the connection, which may already carry another request. A logout is too common for that.
       if (!isAutomatic || !(error instanceof LogoutError)) throw error;
       console.warn(`Could not save the web session. ${error.message}`);

@@ -38,6 +38,8 @@ export interface WireRequest {
 export interface WireResponse {
   status: number;
   header(lowerCaseName: string): string | undefined;
+  /** Returns the names in lower case. */
+  headerNames(): Iterable<string>;
   read(): Promise<{ done?: boolean; value?: Uint8Array }>;
   /** Reads the whole body, which is cheaper than a series of reads. The callback must not throw. */
   consume(onChunk: (chunk: Uint8Array) => void): Promise<void>;
@@ -48,8 +50,8 @@ export interface Transport {
   resends: boolean;
   /** The transport treats the path segments "." and ".." as relative, even if they are percent-encoded. */
   resolvesDots: boolean;
-  /** An unusual header costs an additional request. */
-  hasPreflights: boolean;
+  /** The transport undoes the Content-Encoding of a response. */
+  decompresses: boolean;
   send(endpoint: URL, request: WireRequest): Promise<WireResponse>;
   closeIdle?(endpoint: URL): void;
   close?(): void;
@@ -59,6 +61,10 @@ export interface Metadata {
   content_type?: string;
   content_encoding?: string;
   expires?: string;
+  meta?: Record<string, string>;
+  /** The terms of each index header, which may be joined as in that header. */
+  indexes?: Record<string, string[]>;
+  link?: string;
 }
 
 /** A read or write of one key. It can be sent as a request of its own, or as a line of a batch. */
@@ -73,9 +79,11 @@ export interface Operation extends Metadata {
   if_none_match?: string;
   /** The client has just generated the request id, so no earlier call can have sent it. */
   hasNewId?: boolean;
-  /** The key has a data type. */
-  isTyped?: boolean;
+  /** The segment of the path before the key. The default is "keys", and "counters" has Riak's counters. */
+  route?: Route;
 }
+
+export type Route = "keys" | "datatypes" | "counters";
 
 /** A read asks for the value as the body, for a JSON document that can describe every key, or only for the context. */
 export type ReadForm = "raw" | "json" | "context";
@@ -83,7 +91,9 @@ export type ReadForm = "raw" | "json" | "context";
 export interface StoredValue extends Metadata {
   type?: string;
   value?: unknown;
+  json?: unknown;
   base64?: string;
+  last_modified?: string;
   /** The value, if it came as the body of a response. */
   bytes?: Uint8Array;
 }
@@ -107,15 +117,18 @@ export interface Result extends StoredValue {
 
   endpoint?: string;
   cause?: unknown;
-  /** A raw read has found a key that only the JSON form can describe, such as a key with siblings. */
+  /** A raw read has found a key that only the JSON form can describe, such as a data type. */
   needsJson?: boolean;
   neverSent?: boolean;
   retryAfter?: number;
-  page?: Page;
-  props?: Record<string, unknown>;
+  document?: Document;
 }
 
-export interface Page {
+/** The response to a request that is not about one key. */
+export interface Document {
+  props?: Record<string, unknown>;
+  indexes?: Record<string, { state: string; inherited?: boolean; also_own?: boolean }>;
+  count?: number;
   buckets?: string[];
   keys?: string[];
   objects?: Result[];

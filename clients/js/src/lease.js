@@ -1,20 +1,38 @@
 // Holds a lock. The values and their timing are those of the Go client, so that clients in all languages can share a lock.
 
+import { checkOptions } from "./arguments.js";
 import { randomId } from "./encoding.js";
 import { CartwheelError, ConditionError, LeaseLostError, UnknownOutcomeError } from "./errors.js";
 import { sleep, withTimeout } from "./timing.js";
 
 /** @import * as api from "./api.js" */
 
+// Timers stop while the machine is suspended, so the lease looks at the clocks at least this often.
+const CLOCK_CHECK_INTERVAL = 1000;
 const KEY_CHANGED = "the key has expired, or another client has changed it";
+
+/** @typedef {{monotonic: number, wall: number}} Instant */
+
+/** @returns {Instant} */
+function now() {
+  return { monotonic: performance.now(), wall: Date.now() };
+}
+
+/**
+ * The monotonic clock stops while the machine is suspended, and the wall clock can be set back, so the longer time counts.
+ * @param {Instant} instant
+ */
+function timeSince({ monotonic, wall }) {
+  return Math.max(performance.now() - monotonic, Date.now() - wall);
+}
 
 /** Makes the writes of one holder to the key of a lock. */
 export class Claim {
   #bucket;
   /** The server counts the ttl from the attempt that it applies, which is no earlier than this time. */
-  #sentAt = 0;
-  /** When the first write with an unknown outcome was sent that would replace the version. */
-  #unknownSince = Infinity;
+  #sentAt = { monotonic: 0, wall: 0 };
+  /** @type {Instant | undefined} When the first write with an unknown outcome was sent that would replace the version. */
+  #unknownSince;
   /** @type {bigint | undefined} The version of the latest write that is known to be applied. */
   version;
   token = 0n;
@@ -33,16 +51,16 @@ export class Claim {
   }
 
   get mayHold() {
-    return this.version !== undefined || this.#unknownSince !== Infinity;
+    return this.version !== undefined || this.#unknownSince !== undefined;
   }
 
   get timeToRenewal() {
-    return this.#sentAt + this.ttl / 3 - performance.now();
+    return this.ttl / 3 - timeSince(this.#sentAt);
   }
 
   /** The last tenth of the ttl is a margin for differences between clocks, and for the holder to react. */
   get timeLeft() {
-    return this.#sentAt + this.ttl * 0.9 - performance.now();
+    return this.ttl * 0.9 - timeSince(this.#sentAt);
   }
 
   /**
@@ -55,19 +73,19 @@ export class Claim {
     // A renewal names the version that it replaces, so that a delayed acquisition cannot pass for it.
     const value = version ? `${this.owner} renews ${version}` : this.owner;
     const condition = version ? { ifVersion: version } : { ifAbsent: true };
-    const sentAt = performance.now();
+    const sentAt = now();
     try {
       const written = await this.#bucket.put(key, value, { ...condition, ttl, signal });
       this.#recordWrite(written.version, sentAt);
       return true;
     } catch (error) {
       const isUnknown = error instanceof UnknownOutcomeError;
-      if (isUnknown) this.#unknownSince = Math.min(this.#unknownSince, sentAt);
+      if (isUnknown) this.#unknownSince ??= sentAt;
       // A key that has forgotten its older writes reports a false condition with 409.
-      const conditionFailed = error instanceof ConditionError || (isUnknown && error.status === 409);
+      const conditionFailed = error instanceof ConditionError || (isUnknown && error.httpStatus === 409);
       if (!conditionFailed) throw error;
     }
-    if (this.#unknownSince === Infinity) return false;
+    if (!this.#unknownSince) return false;
     const current = await this.#bucket.fetch(key, { signal });
     if (current.value !== value) return false;
     this.#recordWrite(current.version, this.#unknownSince);
@@ -94,14 +112,14 @@ export class Claim {
 
   /**
    * @param {bigint | undefined} version
-   * @param {number} sentAt
+   * @param {Instant} sentAt
    */
   #recordWrite(version, sentAt) {
     if (!version) throw new CartwheelError(`The lock "${this.key}" has no version. Check whether a proxy removes X-Cartwheel-Version.`);
     this.token ||= version;
     this.version = version;
     this.#sentAt = sentAt;
-    this.#unknownSince = Infinity;
+    this.#unknownSince = undefined;
   }
 }
 
@@ -138,14 +156,16 @@ export class Lease {
     return !this.signal.aborted;
   }
 
-  async release() {
+  /** @type {api.Lease["release"]} */
+  async release(options = {}) {
+    checkOptions(options, ["signal"]);
     const { reason } = this.signal;
     const loss = reason instanceof LeaseLostError ? reason : undefined;
     this.#ended.abort(new CartwheelError(`The lock "${this.#claim.key}" has been released.`));
     await this.#background;
     const isRepeated = this.#releaseWasSent;
     this.#releaseWasSent = true;
-    const wasFound = await this.#claim.release().catch((error) => {
+    const wasFound = await this.#claim.release(options.signal).catch((error) => {
       throw loss ?? error;
     });
     if (loss) throw loss;
@@ -172,7 +192,7 @@ export class Lease {
   /** @param {AbortSignal} clientClosed */
   async #watchExpiry(clientClosed) {
     while (this.held) {
-      await sleep(this.#claim.timeLeft, this.signal, clientClosed);
+      await sleep(Math.min(this.#claim.timeLeft, CLOCK_CHECK_INTERVAL), this.signal, clientClosed);
       if (clientClosed.aborted) this.#lose("the client has been closed");
     }
   }

@@ -2,39 +2,23 @@
 
 import { checkInteger, checkName, checkNumber } from "./arguments.js";
 import { Call } from "./call.js";
-import { builtInType, escapeName, formatJson, randomId, toByteString, toUtf8 } from "./encoding.js";
-import { RequestError } from "./errors.js";
+import { builtInType, escapeName, formatJson, randomId, toBase64, toUtf8 } from "./encoding.js";
 import { encodeValue } from "./values.js";
 
 /** @import * as api from "./api.js" */
-/** @import { Operation, Params, ReadForm, Request, Result } from "./internal.js" */
+/** @import { Operation, Params, ReadForm, Request, Route } from "./internal.js" */
 
 const METHODS = { get: "GET", put: "PUT", delete: "DELETE", update: "POST" };
-
-// Only the write quorum decides whether a put succeeds. If its read of the context returns 503, the put tries the next of these
-// options, and finally writes without a context. The values that it has not seen become siblings.
-export const CONTEXT_READS = [{}, { r: 1, pr: 0 }];
-
-const MAX_SIBLING_RETRIES = 10;
-
-/**
- * Reports whether a put that has read its own context should read it again, because concurrent writes have reached the key's
- * limit of siblings. A RequestError proves that no attempt was applied.
- * @param {unknown} error
- * @param {number} retries The number of earlier retries.
- */
-export function needsNewContext(error, retries) {
-  const isSiblingLimit = error instanceof RequestError && error.code === "too_many_siblings";
-  return isSiblingLimit && retries < MAX_SIBLING_RETRIES;
-}
+const META_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 
 /**
  * @param {string} key
+ * @param {Route} [route]
  * @returns {Operation}
  */
-export function getOperation(key) {
+export function getOperation(key, route) {
   checkName("key", key);
-  return { op: "get", key };
+  return { op: "get", key, route };
 }
 
 /**
@@ -44,39 +28,47 @@ export function getOperation(key) {
  * @returns {Operation}
  */
 export function putOperation(key, value, options) {
-  return { op: "put", ...writeFields(key, options), ...encodeValue(value, options.contentType) };
+  const operation = Object.assign(writeOperation("put", key, options), encodeValue(value, options.contentType));
+  if (options.meta !== undefined) operation.meta = copyMeta(options.meta);
+  if (options.ttl === "never") operation.expires = undefined;
+  return operation;
 }
 
 /**
  * @param {string} key
  * @param {api.DeleteOptions} options
- * @returns {Operation}
  */
 export function deleteOperation(key, options) {
-  return { op: "delete", ...writeFields(key, options) };
+  if (options.context === "") throw new TypeError("The context of a delete must not be empty. Omit it to delete the current value.");
+  return writeOperation("delete", key, options);
 }
 
 /**
  * @param {string} key
  * @param {unknown} update
  * @param {api.WriteOptions & api.Expiry} options
+ * @param {Route} [route]
  * @returns {Operation}
  */
-export function updateOperation(key, update, options) {
-  return { op: "update", ...writeFields(key, options), update: structuredClone(update), isTyped: true };
+export function updateOperation(key, update, options, route) {
+  return Object.assign(writeOperation("update", key, options), { update: structuredClone(update), route });
 }
 
 /**
+ * @param {Operation["op"]} op
  * @param {string} key
  * @param {api.PutOptions} options
+ * @returns {Operation}
  */
-function writeFields(key, options) {
+function writeOperation(op, key, options) {
   const { context, requestId, ifVersion, ifAbsent, ttl } = options;
   checkName("key", key);
   if (requestId !== undefined) checkName("request id", requestId);
+  if (context !== undefined && typeof context !== "string") throw new TypeError('The option "context" must be a string.');
   // The version of a missing or ordinary key is undefined, which must not mean "no condition".
   if ("ifVersion" in options) checkInteger('option "ifVersion"', ifVersion);
   return {
+    op,
     key,
     context,
     request_id: requestId ?? randomId(),
@@ -85,6 +77,26 @@ function writeFields(key, options) {
     if_none_match: ifAbsent || Number(ifVersion) === 0 ? "*" : undefined,
     expires: formatExpiry(ttl),
   };
+}
+
+/**
+ * Rejects what an HTTP header cannot carry unchanged.
+ * @param {Record<string, string>} meta
+ */
+function copyMeta(meta) {
+  if (builtInType(meta) !== "Object") throw new TypeError('The option "meta" must be an object of strings.');
+
+  const fields = Object.entries(meta).map(([name, value]) => {
+    if (!META_NAME.test(name)) throw new TypeError(`"${name}" is not a valid name for metadata. Use letters, digits and dashes.`);
+
+    const isValid = typeof value === "string" && value === value.trim() && !/[^\t -~\x80-\uffff]/.test(value);
+    if (!isValid) throw new TypeError(`The metadata "${name}" must be a string without control characters or surrounding spaces.`);
+    return [name.toLowerCase(), value];
+  });
+
+  const copy = Object.fromEntries(fields);
+  if (Object.keys(copy).length < fields.length) throw new TypeError("The names of metadata must differ in more than their case.");
+  return copy;
 }
 
 /** @param {number | Date | "never" | undefined} ttl */
@@ -101,36 +113,38 @@ function isConditional({ if_match, if_none_match }) {
 }
 
 /**
+ * Reports whether the node decides what a put or delete replaces, by reading the key.
+ * @param {Operation} operation
+ */
+export function replacesCurrent(operation) {
+  return ["put", "delete"].includes(operation.op) && operation.context === undefined && !isConditional(operation);
+}
+
+/**
+ * Reports whether a put replaces nothing. Only Riak's paths offer that to a client that has no context.
+ * @param {Operation} operation
+ */
+export function addsSibling(operation) {
+  return operation.op === "put" && operation.context === "" && !isConditional(operation);
+}
+
+/**
  * Reports whether a write has the same effect whenever it is executed, and has no condition that a retry could fail.
  * @param {Operation} operation
  */
 function isRepeatable(operation) {
-  return operation.op === "put" && !isConditional(operation);
-}
-
-/** @param {Operation} operation */
-export function needsContext(operation) {
-  return operation.context === undefined && !isConditional(operation);
+  return operation.op === "put" && operation.context !== undefined && !isConditional(operation);
 }
 
 /**
- * Returns the context with which an unconditional write replaces the values of a read.
- * @param {Result} read
- */
-export function contextToOverwrite({ receipt, context }) {
-  // A linearizable key would treat the context as a condition. Its read has no receipt until its type is created.
-  return receipt === undefined || receipt.includes("consistency=linearizable") ? "" : context;
-}
-
-/**
- * Returns the quorum parameters that apply to the operations, because the server warns about the others.
+ * Returns the quorum parameters that apply to the operations, because the server rejects the others.
  * @param {Operation[]} operations
  * @param {api.Quorums} quorums
  * @returns {Params}
  */
 export function quorumParams(operations, { r, pr, w, pw, dw, sloppyQuorum, consistency }) {
   const writes = operations.some(({ op }) => op !== "get");
-  const reads = operations.some(({ op }) => op !== "put");
+  const reads = operations.some(({ op, context }) => op !== "put" || context === undefined);
   return {
     r: reads ? r : undefined,
     pr: reads ? pr : undefined,
@@ -167,21 +181,22 @@ export class KeyCall extends Call {
   tokens;
   /** @type {ReadForm} */
   form = "json";
+  #cachedFields = "";
 
   /**
    * @param {{type: string, name: string, path: string}} bucket
    * @param {Operation} operation
    */
   constructor(bucket, operation) {
-    super(`${operation.op} ${bucket.name}/${operation.key}`, operation.request_id);
+    super(`${operation.op} ${bucket.name}/${operation.key}`, { isWrite: operation.op !== "get", requestId: operation.request_id });
     this.operation = operation;
     this.bucket = bucket;
-    this.keyPath = `${bucket.path}/keys/${escapeName(operation.key)}`;
-    this.path = operation.isTyped ? `${bucket.path}/datatypes/${escapeName(operation.key)}` : this.keyPath;
+    this.context = operation.context;
   }
 
-  get context() {
-    return this.operation.context ?? "";
+  /** The name of the key in a session. */
+  get keyPath() {
+    return `${this.bucket.path}/keys/${escapeName(this.operation.key)}`;
   }
 
   get #session() {
@@ -194,9 +209,10 @@ export class KeyCall extends Call {
    * @returns {Request}
    */
   toRequest(params, attempt) {
-    const { operation } = this;
-    const { op, request_id } = operation;
+    const { operation, bucket, form } = this;
+    const { op, key, request_id, route = "keys" } = operation;
     const isPlainId = request_id && /^[0-9a-f]{32}$/i.test(request_id);
+    const [prefix, vendor] = addsSibling(operation) ? ["", "Riak"] : ["/v1", "Cartwheel"];
     /** @type {Params} */
     const headers = {
       "X-Cartwheel-Request-Id": isPlainId ? request_id : undefined,
@@ -204,28 +220,51 @@ export class KeyCall extends Call {
       "X-Cartwheel-Attempt": attempt,
       "X-Cartwheel-Session": this.#session,
       "X-Cartwheel-Expires": operation.expires,
-      "X-Riak-Vclock": operation.context || undefined,
+      "X-Cartwheel-Context": operation.context || undefined,
       "Content-Type": op === "update" ? "application/json" : operation.content_type,
+      "Content-Encoding": operation.content_encoding,
       "If-Match": operation.if_match && `"${operation.if_match}"`,
-      "If-None-Match": this.form === "context" ? "*" : operation.if_none_match,
+      "If-None-Match": operation.if_none_match,
+      Link: operation.link,
     };
+    for (const [name, value] of Object.entries(operation.meta ?? {})) headers[`X-${vendor}-Meta-${name}`] = value;
+    for (const [name, terms] of Object.entries(operation.indexes ?? {})) headers[`X-${vendor}-Index-${name}`] = terms.join(", ");
+
+    const needsFormat = op === "get" && route === "keys" && form === "json";
     return {
-      method: METHODS[op],
-      path: this.path,
-      params: op === "get" && !operation.isTyped && this.form !== "raw" ? { ...params, format: "json" } : params,
+      method: form === "context" ? "HEAD" : METHODS[op],
+      path: `${prefix}${bucket.path}/${route}/${escapeName(key)}`,
+      params: needsFormat ? { ...params, format: "json", inline_json: false } : params,
       headers,
       body: op === "update" ? toUtf8(formatJson(operation.update)) : operation.body,
-      kind: `${op === "get" ? "read" : "write"} ${this.bucket.type}`,
-      bucketPath: this.bucket.path,
+      kind: `${op === "get" ? "read" : "write"} ${bucket.type}`,
+      bucketPath: bucket.path,
       isRepeatableWrite: attempt === 1 && isRepeatable(operation) && !Object.values(params).includes("local_quorum"),
     };
   }
 
+  /** An upper bound for the bytes of the batch line, without its session tokens. */
+  get lineSize() {
+    const { body = [] } = this.operation;
+    return 3 * this.#fields.length + Math.ceil(body.length / 3) * 4 + ',"base64":""}\n'.length;
+  }
+
   toLine() {
-    const { body, ...fields } = this.operation;
-    if (!fields.context) delete fields.context;
-    delete fields.hasNewId;
-    delete fields.isTyped;
-    return `${formatJson({ ...fields, base64: body && btoa(toByteString(body)), session: this.#session })}\n`;
+    const { body } = this.operation;
+    const session = this.tokens ? `,"session":${JSON.stringify(this.#session)}` : "";
+    const value = body ? `,"base64":"${toBase64(body)}"` : "";
+    return `${this.#fields}${session}${value}}\n`;
+  }
+
+  /** The start of the batch line. */
+  get #fields() {
+    if (this.#cachedFields) return this.#cachedFields;
+
+    const { op, key, context, request_id, if_match, if_none_match, expires, update } = this.operation;
+    const { content_type, content_encoding, meta, indexes, link } = this.operation;
+    const write = { op, key, context: context || undefined, request_id, if_match, if_none_match, expires };
+    const fields = Object.assign(write, { content_type, content_encoding, meta, indexes, link, update });
+    this.#cachedFields = (op === "update" ? formatJson(fields) : JSON.stringify(fields)).slice(0, -1);
+    return this.#cachedFields;
   }
 }

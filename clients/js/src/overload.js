@@ -8,7 +8,7 @@ const PAUSE_PER_REFUSAL = 50;
 const PAUSES_PER_TIMEOUT = 4;
 
 /**
- * @param {{status?: number, code?: string}} failure A result or an error.
+ * @param {Result} result
  * @returns {boolean}
  */
 export function isOverloaded({ status, code }) {
@@ -45,14 +45,4 @@ export class Refusals {
     const pause = isBusy ? this.#retryAfter : (this.count - 1) * PAUSE_PER_REFUSAL;
     return Math.min(pause, this.#retryAfter, timeout / PAUSES_PER_TIMEOUT) * (1 + random / 2);
   }
-}
-
-/**
- * Reports whether a put goes on after a failed read of its context. More reads and siblings would feed an overload.
- * @param {{status?: number, code?: string, outcome?: string}} failure A result or an error.
- * @returns {boolean}
- */
-export function allowsWeakerRead(failure) {
-  const wasNotStarted = isOverloaded(failure) && failure.outcome === "not-applied";
-  return failure.status === 503 && !wasNotStarted;
 }

@@ -1,38 +1,52 @@
 // Lists and index queries. They use pages instead of streams, because any node can repeat a page that was cut off.
 
-import { checkName, checkNumber, checkOptions } from "./arguments.js";
-import { Call, isSuccess } from "./call.js";
-import { escapeName } from "./encoding.js";
-import { PartialResultError } from "./errors.js";
+import { checkInteger, checkName, checkNumber, checkOptions } from "./arguments.js";
+import { Call } from "./call.js";
+import { escapeName, unescapeName } from "./encoding.js";
+import { PartialResultError, RequestError } from "./errors.js";
+import { typePath } from "./remote.js";
+import { listedEntry } from "./values.js";
 
 /** @import * as api from "./api.js" */
-/** @import { Cluster, Codec } from "./cluster.js" */
-/** @import { Exchange } from "./exchange.js" */
-/** @import { Page, Params, Result } from "./internal.js" */
+/** @import { Cluster } from "./cluster.js" */
+/** @import { Document, Params } from "./internal.js" */
 /** @import { RemoteBucket } from "./remote.js" */
-/** @typedef {"buckets" | "keys" | "objects"} Field */
 /**
- * @typedef {object} Listing
+ * @typedef {object} Source
  * @property {string} action
  * @property {string} path
  * @property {Params} params
+ * @property {"buckets" | "keys"} field The field of a page that has the names.
  * @property {string} sizeParam
- * @property {number} [limit]
- * @property {boolean} [allowEmpty]
- * @property {AbortSignal} [signal]
+ */
+/**
+ * @template T
+ * @typedef {(size: number, continuation: string | undefined) => Promise<api.Page<T> & {gaps?: api.Gap[]}>} PageReader
  */
 
 const PAGE_SIZE = 1000;
+const LIST_OPTIONS = ["prefix", "start", "limit", "signal"];
+
+/**
+ * @param {Cluster} cluster
+ * @param {api.ListOptions & {type?: string}} options
+ */
+export function bucketListing(cluster, options) {
+  checkOptions(options, ["type", ...LIST_OPTIONS]);
+  const { type = "default", prefix, start } = options;
+  const path = `${typePath(type)}/buckets`;
+  const params = { prefix, start };
+  return new Pager(cluster, { action: "list the buckets", path, params, field: "buckets", sizeParam: "limit" }, options).names();
+}
 
 /**
  * @param {RemoteBucket} bucket
  * @param {api.ListOptions} options
- * @returns {Listing}
  */
-export function keyListing({ name, path }, options) {
-  checkOptions(options, ["prefix", "limit", "signal"]);
-  const { prefix, limit, signal } = options;
-  return { action: `list the keys of ${name}`, path: `${path}/keys`, params: { keys: true, prefix }, sizeParam: "limit", limit, signal };
+export function keyListing({ cluster, name, path }, options) {
+  checkOptions(options, LIST_OPTIONS);
+  const params = { prefix: options.prefix, start: options.start };
+  return new Pager(cluster, { action: `list the keys of ${name}`, path: `${path}/keys`, params, field: "keys", sizeParam: "limit" }, options);
 }
 
 /**
@@ -40,9 +54,8 @@ export function keyListing({ name, path }, options) {
  * @param {string} index
  * @param {api.Match} match
  * @param {api.QueryOptions} options
- * @returns {Listing}
  */
-export function indexListing({ name, path }, index, match, options) {
+export function indexListing({ cluster, name, path }, index, match, options) {
   checkOptions(options, ["partial", "allowEmpty", "limit", "signal"]);
   checkName("index", index);
   const terms = typeof match === "object" ? [match.from, match.to] : [match];
@@ -50,77 +63,155 @@ export function indexListing({ name, path }, index, match, options) {
     if (typeof term !== "number" && typeof term !== "bigint") checkName("term", term);
     return escapeName(String(term));
   });
-  return {
+
+  /** @type {Source} */
+  const source = {
     action: `query the index ${index} of ${name}`,
     path: `${path}/index/${escapeName(index)}/${segments.join("/")}`,
     params: { partial: options.partial || undefined },
+    field: "keys",
     sizeParam: "max_results",
-    limit: options.limit,
-    allowEmpty: options.allowEmpty,
-    signal: options.signal,
   };
+  const isAlwaysDeclared = /_num$/i.test(index);
+  return new Pager(cluster, source, { ...options, allowEmpty: options.allowEmpty && !isAlwaysDeclared });
 }
 
 /**
- * Yields the items of all pages. Names and terms are still percent-encoded.
- * @template {Field} F
- * @param {Cluster} cluster
- * @param {Listing} listing
- * @param {F} field The field of a page that has the items.
- * @returns {AsyncGenerator<NonNullable<Page[F]>[number], void>}
+ * @param {RemoteBucket} bucket
+ * @param {api.CountOptions} options
  */
-export async function* readPages(cluster, { action, path, params, sizeParam, limit = Infinity, allowEmpty, signal }, field) {
-  checkNumber("limit", limit, 0);
-  /** @type {Map<number, api.Gap>} */
-  const gaps = new Map();
-  /** @type {Params} */
-  const pageParams = { ...params, encoding: "url", values: field === "objects" || undefined };
-  /** @type {Codec<Call>} */
-  const codec = {
-    toRequest: () => ({ method: "GET", path, params: pageParams }),
-    async readResults(exchange, _, results) {
-      results.push(await readPage(exchange, field, !allowEmpty && !pageParams.continuation));
-    },
-  };
-  for (let remaining = limit; remaining > 0; ) {
-    pageParams[sizeParam] = Math.min(remaining, PAGE_SIZE);
-    const { page = {}, warning } = await cluster.run(new Call(action), codec, signal);
-    cluster.warn(warning);
-    cluster.warn(page.warning);
-    for (const gap of page.gaps ?? []) gaps.set(gap.partition, gap);
-    for (const item of page[field] ?? []) {
-      cluster.throwIfAborted(signal);
-      yield item;
-      remaining--;
+export async function countKeys({ cluster, name, path }, options) {
+  checkOptions(options, ["prefix", "signal"]);
+  const request = { method: "GET", path: `/v1${path}/keys`, params: { keys: "count", prefix: options.prefix } };
+  const { count } = await cluster.runJson(new Call(`count the keys of ${name}`), request, "count", options.signal);
+  return Number(count);
+}
+
+/** Reads the names or the entries of one list or query. */
+class Pager {
+  #cluster;
+  #source;
+  #options;
+
+  /**
+   * @param {Cluster} cluster
+   * @param {Source} source
+   * @param {api.QueryOptions} options
+   */
+  constructor(cluster, source, options) {
+    const { limit = Infinity } = options;
+    checkNumber("limit", limit, 0);
+    if (limit !== Infinity) checkInteger('option "limit"', limit);
+    this.#cluster = cluster;
+    this.#source = source;
+    this.#options = { ...options, limit };
+  }
+
+  names() {
+    const { field } = this.#source;
+    return this.#toListing(async (size, after) => {
+      const { [field]: names = [], continuation, gaps } = await this.#request(field, {}, size, after);
+      return { items: names.map(unescapeName), continuation, gaps };
+    });
+  }
+
+  /**
+   * @template T
+   * @param {RemoteBucket} bucket
+   * @param {api.BucketOptions<T>["merge"]} merge
+   */
+  entries(bucket, merge) {
+    return this.#toListing(async (size, after) => {
+      const params = { values: true, inline_json: false, resolve: await bucket.readRule(this.#options.signal) };
+      const { objects = [], continuation, gaps } = await this.#request("objects", params, size, after);
+      const entries = objects.map((object) => listedEntry(object, merge));
+      return { items: entries.filter(({ exists }) => exists), continuation, gaps };
+    });
+  }
+
+  /**
+   * @template T
+   * @param {PageReader<T>} readPage
+   * @returns {api.Listing<T>}
+   */
+  #toListing(readPage) {
+    const page = (/** @type {string | null | undefined} */ after) => this.#readOnePage(readPage, after ?? undefined);
+    return Object.assign(this.#readAllPages(readPage), { page });
+  }
+
+  /**
+   * @template T
+   * @param {PageReader<T>} readPage
+   * @param {string | undefined} after
+   */
+  async #readOnePage(readPage, after) {
+    const { limit } = this.#options;
+    checkNumber("limit", limit, 1);
+    const { gaps = [], ...page } = await readPage(limit === Infinity ? PAGE_SIZE : limit, after);
+    this.#throwIfPartial(gaps, page);
+    return page;
+  }
+
+  /**
+   * @template T
+   * @param {PageReader<T>} readPage
+   * @returns {AsyncGenerator<T, void>}
+   */
+  async *#readAllPages(readPage) {
+    /** @type {Map<number, api.Gap>} */
+    const gaps = new Map();
+    /** @type {string | undefined} */
+    let after;
+    for (let remaining = this.#options.limit; remaining > 0; ) {
+      const page = await readPage(Math.min(remaining, PAGE_SIZE), after);
+      for (const gap of page.gaps ?? []) gaps.set(gap.partition, gap);
+      for (const item of page.items) {
+        this.#cluster.throwIfAborted(this.#options.signal);
+        yield item;
+      }
+
+      remaining -= page.items.length;
+      after = page.continuation;
+      if (!after) break;
     }
-    if (!page.continuation) break;
-    pageParams.continuation = page.continuation;
+    this.#throwIfPartial([...gaps.values()]);
   }
-  if (gaps.size > 0) {
-    const sorted = [...gaps.values()].sort((a, b) => a.partition - b.partition);
-    const message = `Could not ${action} in ${gaps.size} of its partitions, so results may be missing or outdated: ${sorted[0].reason}`;
-    throw new PartialResultError(message, { gaps: sorted });
-  }
-}
 
-/**
- * @param {Exchange} exchange
- * @param {Field} field
- * @param {boolean} indexMustExist
- * @returns {Promise<Result>}
- */
-async function readPage(exchange, field, indexMustExist) {
-  const head = await exchange.send();
-  if (!isSuccess(head)) return head;
-  /** @type {Page} */
-  const page = await exchange.readJson();
-  if (!Array.isArray(page[field])) throw new Error(`the response has no list of ${field}`);
-  // A node only warns of an undeclared index.
-  const warned = { ...head, code: exchange.header("x-cartwheel-error-code"), error: head.warning };
-  if (indexMustExist && warned.code === "unknown_index") {
-    const error = `${head.warning} If the name is correct and the index may be empty, pass allowEmpty: true.`;
-    return { ...warned, status: 400, code: "unknown_index", error };
+  /**
+   * @param {keyof Document} field
+   * @param {Params} extraParams
+   * @param {number} size
+   * @param {string | undefined} continuation
+   * @returns {Promise<Document>}
+   */
+  async #request(field, extraParams, size, continuation) {
+    const { action, path, params, sizeParam } = this.#source;
+    const request = { method: "GET", path: `/v1${path}`, params: { ...params, ...extraParams, encoding: "url", [sizeParam]: size, continuation } };
+    const call = new Call(action);
+    try {
+      return await this.#cluster.runJson(call, request, field, this.#options.signal);
+    } catch (error) {
+      if (!(error instanceof RequestError && error.code === "unknown_index")) throw error;
+
+      // An index of headers vanishes with its last entry, which can also happen between two pages.
+      if (this.#options.allowEmpty || continuation) {
+        this.#cluster.warn(call.result.error);
+        return {};
+      }
+      error.message += " If this is an index of headers that may be empty, pass allowEmpty: true.";
+      throw error;
+    }
   }
-  const failedRead = page.objects?.find((object) => !isSuccess(object));
-  return { ...head, ...failedRead, page };
+
+  /**
+   * @param {api.Gap[]} gaps
+   * @param {api.Page<unknown>} [page]
+   */
+  #throwIfPartial(gaps, page) {
+    if (gaps.length === 0) return;
+
+    gaps.sort((a, b) => a.partition - b.partition);
+    const failure = `Could not ${this.#source.action} in ${gaps.length} of its partitions`;
+    throw new PartialResultError(`${failure}, so results may be missing or outdated: ${gaps[0].reason}`, { gaps, page });
+  }
 }

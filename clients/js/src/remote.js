@@ -1,15 +1,17 @@
 import { checkName } from "./arguments.js";
-import { Call, isSuccess } from "./call.js";
+import { isSuccess } from "./call.js";
 import { escapeName, isDotSegment, toUtf8 } from "./encoding.js";
-import { KeyCall, attemptNumber, getOperation, quorumParams } from "./operations.js";
+import { KeyCall, addsSibling, attemptNumber, getOperation, quorumParams, replacesCurrent } from "./operations.js";
+import { readProperties } from "./properties.js";
 import { readKeyResponse } from "./response.js";
 import { MAX_TOKENS_PER_REQUEST } from "./session.js";
-import { couldWrite, missedDefaultQuorum, toleratesStaleReads } from "./stale-reads.js";
 
 /** @import * as api from "./api.js" */
 /** @import { Cluster, Codec } from "./cluster.js" */
 /** @import { Operation, Params, Result } from "./internal.js" */
 /** @import { SessionTokens } from "./session.js" */
+
+const CONTEXT_READ = { r: 1, pr: 0 };
 
 /** @param {string} type */
 export function typePath(type) {
@@ -25,6 +27,10 @@ export class RemoteBucket {
   isUrgent = false;
   /** @type {string | undefined} The rule with which the server merges siblings for a read. */
   resolve;
+  /** The caller merges siblings. */
+  hasMerge = false;
+  /** The caller has named the bucket type. */
+  hasChosenType = true;
 
   /**
    * @param {Cluster} cluster
@@ -43,6 +49,30 @@ export class RemoteBucket {
     this.#quorums = quorums;
   }
 
+  get hasSession() {
+    return this.#session !== undefined;
+  }
+
+  /**
+   * Returns the rule for the parameter "resolve". A merge function must see the siblings that a bucket property would hide, but
+   * a consistent type rejects the parameter.
+   * @param {AbortSignal | undefined} signal
+   */
+  async readRule(signal) {
+    if (this.resolve || !this.hasMerge) return this.resolve;
+    return (await this.isConsistent(signal)) ? undefined : "siblings";
+  }
+
+  /** @param {AbortSignal | undefined} signal */
+  async isConsistent(signal) {
+    const known = this.cluster.consistentTypes;
+    if (!known.has(this.type)) {
+      const { consistent } = await readProperties(this, signal);
+      known.set(this.type, consistent === true);
+    }
+    return known.get(this.type);
+  }
+
   /**
    * Runs one operation, and returns its result or throws its error.
    * @param {Operation} operation
@@ -57,57 +87,16 @@ export class RemoteBucket {
    * Reads a key, if possible with its value as the body of the response.
    * @param {string} key
    * @param {api.CallOptions} options
+   * @param {string | undefined} resolve
    */
-  read(key, options) {
+  read(key, options, resolve) {
     const call = new KeyCall(this, getOperation(key));
     call.form = "raw";
-    return this.#runCall(call, options);
+    return this.#runCall(call, options, { resolve });
   }
 
   /**
-   * Reads a key, if necessary from one replica, provided that the values which this read misses would stay as siblings.
-   * @param {string} key
-   * @param {api.CallOptions} options
-   */
-  async readForUpdate(key, options) {
-    const read = new KeyCall(this, getOperation(key));
-    read.form = "raw";
-    try {
-      return await this.#runCall(read, options);
-    } catch (error) {
-      const params = this.#params([read, new KeyCall(this, { op: "put", key })], options);
-      if (!missedDefaultQuorum(error, params)) throw error;
-
-      const properties = await this.#readProperties(options.signal).catch((cause) => {
-        this.cluster.throwIfAborted(options.signal);
-        throw Object.assign(error, { cause });
-      });
-      if (!toleratesStaleReads(properties, params)) throw error;
-      if (!couldWrite(read.result, properties, params)) throw error;
-    }
-
-    return this.read(key, { ...options, r: 1 });
-  }
-
-  /** @param {AbortSignal | undefined} signal */
-  async #readProperties(signal) {
-    /** @type {Codec<Call>} */
-    const codec = {
-      toRequest: () => ({ method: "GET", path: `${this.path}/props`, params: {} }),
-      async readResults(exchange, _, results) {
-        const head = await exchange.send();
-        const body = head.status === 200 ? await exchange.readJson() : {};
-        results.push({ ...head, props: body.props });
-      },
-    };
-
-    const { props = {}, warning } = await this.cluster.run(new Call(`read the properties of ${this.name}`), codec, signal);
-    this.cluster.warn(warning);
-    return props;
-  }
-
-  /**
-   * Returns the options for the read before a delete or remove. Unless the caller has chosen otherwise, that read needs a
+   * Returns the options for the read before a remove. Unless the caller has chosen otherwise, that read needs a
    * majority of the owners, because a value that it misses would survive.
    * @param {api.CallOptions} options
    * @returns {api.CallOptions}
@@ -116,17 +105,6 @@ export class RemoteBucket {
     const { r, pr, consistency } = this.#quorumsFor(options);
     const hasChosen = pr !== undefined || consistency === "eventual" || ["1", "one"].includes(String(r));
     return hasChosen ? options : { ...options, pr: "quorum" };
-  }
-
-  /**
-   * Reads the status and the context of a key. The result may lack the values.
-   * @param {string} key
-   * @param {api.CallOptions} options
-   */
-  readContext(key, options) {
-    const call = new KeyCall(this, getOperation(key));
-    if (!this.cluster.transport.hasPreflights) call.form = "context";
-    return this.#runCall(call, options);
   }
 
   /**
@@ -155,9 +133,37 @@ export class RemoteBucket {
    * @param {api.CallOptions} options
    */
   async runBatch(calls, options) {
-    const replaced = await Promise.all(calls.map((call) => this.#attachTokens(call, options.signal)));
-    await this.cluster.runAll(calls, this.#batchCodec(this.#params(calls, options)), options.signal);
-    calls.forEach((call, i) => this.#finish(call, replaced[i]));
+    const { signal } = options;
+    const replaced = this.#session ? await Promise.all(calls.map((call) => this.#attachTokens(call, signal))) : [];
+    const params = this.#params(calls, options);
+    if (calls.some(({ isWrite }) => !isWrite)) params.resolve = await this.readRule(signal);
+
+    await this.cluster.runAll(calls, this.#batchCodec(params), signal);
+    calls.forEach((call, i) => this.#finish(call, replaced[i] ?? []));
+    await this.#readContextsForRepeats(calls, signal);
+  }
+
+  /**
+   * Gives a context to each put or delete that has none and whose outcome is unknown. Without a context, a repeat of the call
+   * could replace the writes that have followed it. If the only attempt to read fails, a put gets the empty context.
+   * @param {KeyCall[]} calls
+   * @param {AbortSignal | undefined} signal
+   */
+  async #readContextsForRepeats(calls, signal) {
+    const writes = calls.filter((call) => call.hasUnknownOutcome && replacesCurrent(call.operation));
+    if (writes.length === 0) return;
+
+    // A consistent type rejects these quorums, which is right, because its keys would treat a context as a condition.
+    const reads = writes.map(({ operation }) => new KeyCall(this, getOperation(operation.key)));
+    reads[0].form = "context";
+    const codec = reads.length === 1 ? this.#codecFor(reads[0], CONTEXT_READ) : this.#batchCodec(CONTEXT_READ);
+    if (!signal?.aborted) await this.cluster.runAll(reads, { ...codec, retries: 0 }, signal);
+
+    for (const [i, write] of writes.entries()) {
+      const { result } = reads[i];
+      const fallback = write.operation.op === "put" ? "" : undefined;
+      write.context = isSuccess(result) && result.context ? result.context : fallback;
+    }
   }
 
   /**
@@ -166,9 +172,7 @@ export class RemoteBucket {
    */
   #params(calls, options) {
     const operations = calls.map((call) => call.operation);
-    const params = quorumParams(operations, this.#quorumsFor(options));
-    if (this.resolve && operations.some(({ op }) => op === "get")) params.resolve = this.resolve;
-    return params;
+    return quorumParams(operations, this.#quorumsFor(options));
   }
 
   /**
@@ -187,10 +191,20 @@ export class RemoteBucket {
    * @param {Params} params
    * @param {AbortSignal | undefined} signal
    */
-  #send(call, params, signal) {
+  async #send(call, params, signal) {
+    await this.cluster.runAll([call], this.#codecFor(call, params), signal);
+    if (call.hasUnknownOutcome) await this.#readContextsForRepeats([call], signal);
+    return this.cluster.resultOf(call, signal);
+  }
+
+  /**
+   * @param {KeyCall} call
+   * @param {Params} params
+   */
+  #codecFor({ operation }, params) {
     // A batch has its keys in the body, where a browser leaves them alone.
-    const needsBatch = this.cluster.transport.resolvesDots && isDotSegment(call.operation.key);
-    return this.cluster.run(call, needsBatch ? this.#batchCodec(params) : this.#singleCodec(params), signal);
+    const needsBatch = this.cluster.transport.resolvesDots && isDotSegment(operation.key);
+    return needsBatch ? this.#batchCodec(params) : this.#singleCodec(params);
   }
 
   /**
@@ -216,10 +230,11 @@ export class RemoteBucket {
    * @param {KeyCall} call
    * @param {string[]} replaced
    */
-  #finish({ keyPath, result }, replaced) {
+  #finish(call, replaced) {
+    const { result } = call;
     this.cluster.warn(result.warning);
     // A failure only repeats the request's tokens. Storing them would keep an unsatisfiable token from expiring.
-    if (result.session && result.status < 500 && result.status !== 400) this.#session?.replace(keyPath, replaced, result.session);
+    if (result.session && result.status < 500 && result.status !== 400) this.#session?.replace(call.keyPath, replaced, result.session);
   }
 
   /**
@@ -227,15 +242,16 @@ export class RemoteBucket {
    * @returns {Codec<KeyCall>}
    */
   #singleCodec(params) {
+    const { transport } = this.cluster;
     return {
       isUrgent: this.isUrgent,
       toRequest: ([call], attempt) => {
         // A raw response has the value's metadata in its headers, which may be what a proxy or a browser has rejected.
         if (call.form === "raw" && attempt > 1) call.form = "json";
-        return call.toRequest(params, attemptNumber([call], attempt, this.cluster.transport.resends));
+        return call.toRequest(params, attemptNumber([call], attempt, transport.resends));
       },
       async readResults(exchange, [call], results) {
-        const result = await readKeyResponse(exchange, call.form);
+        const result = await readKeyResponse(exchange, call, transport);
         if (!result.needsJson) checkSessionToken(call, result);
         results.push(result);
       },
@@ -252,8 +268,8 @@ export class RemoteBucket {
       isUrgent: this.isUrgent,
       toRequest: (calls, attempt) => ({
         method: "POST",
-        path: `${this.path}/batch`,
-        params,
+        path: `${addsSibling(calls[0].operation) ? "" : "/v1"}${this.path}/batch`,
+        params: { ...params, inline_json: false },
         headers: {
           "Content-Type": "application/x-ndjson",
           "X-Cartwheel-Attempt": attemptNumber(calls, attempt, cluster.transport.resends),
@@ -268,15 +284,15 @@ export class RemoteBucket {
           results.push(...calls.map(() => head));
           return;
         }
-        const remaining = [...calls];
         for await (const line of exchange.readLines()) {
-          const call = remaining.shift();
+          const call = calls.at(results.length);
           const isMalformedLine = line.key === undefined && line.status === 400;
           if (!call || (line.key !== call.operation.key && !isMalformedLine)) {
             throw new Error("the results do not match the operations of the batch");
           }
           checkSessionToken(call, line);
-          results.push({ ...line, endpoint: head.endpoint });
+          line.endpoint = head.endpoint;
+          results.push(line);
         }
       },
     };

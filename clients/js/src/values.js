@@ -1,14 +1,14 @@
 // Conversions between JavaScript values and stored values.
 
 import { parseVersion } from "./call.js";
-import { formatJson, fromBase64, fromUtf8, parseJson, toUtf8 } from "./encoding.js";
+import { formatJson, fromBase64, fromUtf8, parseJson, toUtf8, unescapeName } from "./encoding.js";
 import { CartwheelError, SiblingsError } from "./errors.js";
 
 /** @import * as api from "./api.js" */
 /** @import { Result, StoredValue } from "./internal.js" */
 
-const JSON_TYPE = /^application\/([^;]*\+)?json\s*(;|$)/i;
-const TEXT_TYPE = /^text\/|^application\/x-www-form-urlencoded/i; // The second type is the default of curl.
+export const JSON_TYPE = /^application\/([^;]*\+)?json\s*(;|$)/i;
+export const TEXT_TYPE = /^text\/|^application\/x-www-form-urlencoded/i; // The second type is the default of curl.
 
 /** @param {unknown} value */
 function defaultContentType(value) {
@@ -33,8 +33,9 @@ export function encodeValue(value, contentType = defaultContentType(value)) {
  * @param {string} key
  * @param {StoredValue} stored
  */
-function decodeValue(key, { type, value = "", base64, bytes, content_type = "", content_encoding }) {
+function decodeValue(key, { type, value = "", json, base64, bytes, content_type = "", content_encoding }) {
   if (type) return value;
+  if (json !== undefined) return content_encoding ? toUtf8(formatJson(json)) : json;
   if (base64 !== undefined) bytes = fromBase64(base64); // Large text can arrive in base64 too.
   const isJson = JSON_TYPE.test(content_type);
   if (content_encoding || !(isJson || TEXT_TYPE.test(content_type))) return bytes ?? toUtf8(String(value));
@@ -53,7 +54,45 @@ function decodeValue(key, { type, value = "", base64, bytes, content_type = "", 
  * @param {StoredValue} b
  */
 function areIdentical(a, b) {
-  return a.value === b.value && a.base64 === b.base64 && a.content_type === b.content_type && a.content_encoding === b.content_encoding;
+  const haveSameBytes = a.value === b.value && a.base64 === b.base64 && formatJson([a.json]) === formatJson([b.json]);
+  return haveSameBytes && a.content_type === b.content_type && a.content_encoding === b.content_encoding;
+}
+
+/**
+ * Returns the values that a read has found.
+ * @param {Result} result
+ * @returns {StoredValue[]}
+ */
+export function storedValues(result) {
+  return result.siblings ?? (result.status === 200 ? [result] : []);
+}
+
+/**
+ * The times have a resolution of one second. Within that second, the later sibling in the list counts as the newer one.
+ * @param {StoredValue[]} values The list must not be empty.
+ */
+export function newestOf(values) {
+  const timeOf = (/** @type {StoredValue} */ { last_modified = "" }) => Date.parse(last_modified);
+  return values.reduce((newest, value) => (timeOf(value) < timeOf(newest) ? newest : value));
+}
+
+/**
+ * Returns the expiry time of the value that lives longest, or undefined if one of the values never expires.
+ * @param {StoredValue[]} values
+ */
+export function lastExpiry(values) {
+  if (values.length === 0 || values.some(({ expires }) => expires === undefined)) return undefined;
+  return new Date(Math.max(...values.map(({ expires = "" }) => Date.parse(expires))));
+}
+
+/**
+ * Returns the first time at which one of the siblings expires while another remains.
+ * @param {StoredValue[]} values
+ * @param {Date | undefined} last See lastExpiry.
+ */
+function firstPartialExpiry(values, last) {
+  const times = values.map(({ expires = "" }) => Date.parse(expires)).filter((time) => time < (last?.getTime() ?? Infinity));
+  return times.length > 0 ? new Date(Math.min(...times)) : undefined;
 }
 
 /**
@@ -77,15 +116,16 @@ export class Entry {
    * @param {api.BucketOptions<T>["merge"]} [merge]
    */
   constructor(key, result, merge) {
-    this.#stored = result.status === 200 ? [result] : (result.siblings ?? []);
+    this.#stored = storedValues(result);
     this.#merge = merge;
     this.key = key;
     this.exists = this.#stored.length > 0;
     this.context = result.context ?? "";
     this.version = parseVersion(result.version);
     this.term = result.term;
-    const times = [result.refresh_at, ...this.#stored.map(({ expires }) => expires)].filter((time) => time !== undefined);
-    this.expires = times.length > 0 ? new Date(Math.min(...times.map(Date.parse))) : undefined;
+    this.meta = (this.exists && newestOf(this.#stored).meta) || {};
+    this.expires = lastExpiry(this.#stored);
+    this.refreshAt = result.refresh_at ? new Date(result.refresh_at) : result.siblings && firstPartialExpiry(this.#stored, this.expires);
   }
 
   /** @returns {T[]} */
@@ -108,4 +148,15 @@ export class Entry {
     this.#merged ??= this.#merge([...values]);
     return this.#merged;
   }
+}
+
+/**
+ * Returns the entry for a result of a list, query or feed, whose key and term are percent-encoded.
+ * @template T
+ * @param {Result} result
+ * @param {api.BucketOptions<T>["merge"]} merge
+ */
+export function listedEntry(result, merge) {
+  result.term &&= unescapeName(result.term);
+  return new Entry(unescapeName(result.key ?? ""), result, merge);
 }
