@@ -9,6 +9,7 @@ import { encodeValue } from "./values.js";
 /** @import { Operation, Params, ReadForm, Request, Route } from "./internal.js" */
 
 const METHODS = { get: "GET", put: "PUT", delete: "DELETE", update: "POST" };
+const HEXADECIMAL_ID = /^[0-9a-f-]{32,36}$/i;
 const META_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 
 /**
@@ -158,6 +159,15 @@ export function quorumParams(operations, { r, pr, w, pw, dw, sloppyQuorum, consi
 }
 
 /**
+ * Reports whether a node finds an earlier call with the write's request id only if it searches. That includes a put with a
+ * context, because the earlier call may have had none.
+ * @param {Operation} operation
+ */
+function needsSearch(operation) {
+  return operation.op === "update" || (isRepeatable(operation) && HEXADECIMAL_ID.test(operation.request_id ?? ""));
+}
+
+/**
  * Returns the value of X-Cartwheel-Attempt. The number 1 promises that no node has seen the request ids, a higher number makes
  * the server look for an earlier attempt, and no number leaves the question open.
  * @param {KeyCall[]} calls
@@ -168,7 +178,7 @@ export function attemptNumber(calls, attempt, resends) {
   if (calls.some((call) => call.maybeApplied)) return attempt;
   const writes = calls.map((call) => call.operation).filter(({ op }) => op !== "get");
   const repeatable = writes.filter(({ hasNewId }) => !hasNewId);
-  if (repeatable.some(({ op }) => op === "update")) return 2;
+  if (repeatable.some(needsSearch)) return 2;
   return resends || repeatable.length > 0 || writes.length === 0 ? undefined : 1;
 }
 

@@ -10,6 +10,7 @@ import * as browser from "../src/browser.js";
 import * as node from "../src/node.js";
 import { collect, endpoints, needsCluster } from "./helpers.js";
 
+const highest = (siblings) => siblings.toSorted().at(-1);
 const LONG = 600_000;
 const uniqueName = () => `js-${crypto.randomUUID()}`;
 
@@ -77,7 +78,7 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
 
     test("keys may have any character", async () => {
       const name = `${uniqueName()}/+ é`;
-      const bucket = db.bucket(name);
+      const bucket = db.bucket(name, { merge: highest });
       const keys = [".", "..", "%2E", "a/../b", "a+b c", "?#&\\", "\0\n", "😀💀", "__proto__"].sort();
       for (const key of keys) {
         await bucket.put(key, key);
@@ -104,19 +105,19 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
 
     test("quorums reach the server, and cause no warnings", async () => {
       warnings.length = 0;
-      const bucket = db.bucket(uniqueName(), { r: 2, pr: 1, w: "all", pw: 1 });
+      const bucket = db.bucket(uniqueName(), { r: 2, pr: 1, w: "all", pw: 1, merge: highest });
       await bucket.put("k", 1);
       await bucket.update("k", (n) => n + 1);
       await bucket.delete("k");
       assert.deepEqual(warnings, []);
-      await assert.rejects(bucket.get("k", { r: 4 }), { name: "RequestError", status: 400 });
-      await assert.rejects(oneNode.bucket(uniqueName(), { w: "all" }).put("k", 1, { w: 4 }), { name: "RequestError", status: 400 });
+      await assert.rejects(bucket.get("k", { r: 4 }), { name: "RequestError", httpStatus: 400 });
+      await assert.rejects(oneNode.bucket(uniqueName(), { w: "all" }).put("k", 1, { w: 4 }), { name: "RequestError", httpStatus: 400 });
     });
 
     test("a missing bucket type is not a missing key", async () => {
       const bucket = db.bucket("b", { type: "notfound" });
-      await assert.rejects(bucket.get("k"), { name: "RequestError", status: 404 });
-      await assert.rejects(collect(bucket.keys()), { name: "RequestError", status: 404 });
+      await assert.rejects(bucket.get("k"), { name: "RequestError", httpStatus: 404 });
+      await assert.rejects(collect(bucket.keys()), { name: "RequestError", httpStatus: 404 });
     });
 
     test("values expire", async () => {
@@ -138,6 +139,175 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
         return value + 1;
       });
       assert.deepEqual(new Set((await plain.fetch("k")).values), new Set([4, 10]));
+    });
+
+    test("update refuses a bucket in which it could lose a change, before it calls the function", async () => {
+      const name = uniqueName();
+      for (const resolve of [undefined, "lww", "siblings"]) {
+        await assert.rejects(db.bucket(name, { resolve }).update("k", assert.fail), { name: "RequestError", message: /"merge".*"consistent"/ });
+      }
+
+      await db.bucket(name).setProperties({ allow_mult: false });
+      await assert.rejects(db.bucket(name, { merge: highest }).update("k", assert.fail), { name: "RequestError", message: /allow_mult/ });
+    });
+
+    test("update sees the siblings that a bucket property hides, or lets the node merge them", async () => {
+      const name = uniqueName();
+      const bucket = db.bucket(name, { w: "all" });
+      await bucket.setProperties({ resolve: "lww" });
+      for (const key of ["a", "b"]) await bucket.batch().put(key, [1]).put(key, [2], { context: "" }).exec();
+
+      const append = (list) => [...list, 3];
+      assert.deepEqual(await db.bucket(name, { merge: (lists) => lists.flat().sort() }).update("a", append), [1, 2, 3]);
+      assert.deepEqual(await db.bucket(name, { resolve: "union" }).update("b", append), [1, 2, 3]);
+    });
+
+    for (const type of ["default", "consistent"]) {
+      test(`update keeps the attributes of a value, and can change its expiry time, in the ${type} type`, async () => {
+        const name = uniqueName();
+        const bucket = db.bucket(name, { type, merge: highest });
+        const path = `/v1/types/${type}/buckets/${name}/keys/k`;
+        const attributes = async () => {
+          const response = await fetch(`${endpoints[0]}${path}?format=json`);
+          const { content_type, expires, meta, indexes, link } = await response.json();
+          return { content_type, expires, meta, indexes, link };
+        };
+        await putWithoutClient(path, "1", {
+          "Content-Type": "application/vnd.count+json",
+          "X-Cartwheel-Expires": "+1h",
+          "X-Cartwheel-Meta-Author": "Ren\xc3\xa9",
+          "X-Cartwheel-Index-tag_bin": "a,b, c",
+          Link: '</buckets/b/keys/other>; riaktag="next"',
+        });
+        const before = await attributes();
+
+        assert.equal(await bucket.update("k", (n) => n + 1), 2);
+        assert.deepEqual(await attributes(), before);
+
+        await bucket.update("k", (n) => n, { ttl: 86_400_000 });
+        assert.ok((await bucket.fetch("k")).expires > new Date(before.expires));
+
+        await bucket.update("k", (n) => n, { ttl: "never" });
+        assert.deepEqual(await attributes(), { ...before, expires: undefined });
+      });
+    }
+
+    test("update keeps a content type and an encoding only if they fit the new value", async () => {
+      const name = uniqueName();
+      const bucket = db.bucket(name, { merge: highest });
+      const gzip = { "Content-Type": "text/csv", "Content-Encoding": "gzip" };
+      for (const [body, headers, value, type, encoding] of [
+        ["a", { "Content-Type": "text/csv" }, "b", "text/csv"],
+        ["a", { "Content-Type": "text/csv; charset=iso-8859-1" }, "é", "text/csv; charset=utf-8"],
+        ["a", { "Content-Type": "text/csv" }, { a: 1 }, "application/json"],
+        ["a", { "Content-Type": "text/csv" }, Uint8Array.of(255), "application/octet-stream"],
+        ["a", { "Content-Type": "image/png" }, Uint8Array.of(255), "image/png"],
+        ["a", { "Content-Type": "application/x-www-form-urlencoded" }, "", "text/plain; charset=utf-8"],
+        [gzipSync("a"), gzip, new Uint8Array(gzipSync("b")), "text/csv", "gzip"],
+        [gzipSync("a"), gzip, "b", "text/csv"],
+      ]) {
+        await putWithoutClient(`/v1/buckets/${name}/keys/k`, body, headers);
+        await bucket.update("k", () => value);
+
+        const stored = await (await fetch(`${endpoints[0]}/v1/buckets/${name}/keys/k?format=json`)).json();
+        assert.deepEqual([stored.content_type, stored.content_encoding, await bucket.get("k")], [type, encoding, value]);
+      }
+    });
+
+    test("siblings expire with the last of them, and update keeps that time", async () => {
+      const bucket = db.bucket(uniqueName(), { merge: highest, w: "all" });
+      const [early, late] = [1, 2].map((n) => new Date(Date.now() + n * LONG));
+      await bucket.put("k", 1, { ttl: late, meta: { by: "anna" } });
+      await bucket.put("k", 2, { ttl: early, meta: { by: "anna" }, context: "" });
+      const times = async () => bucket.fetch("k").then(({ expires, refreshAt, meta }) => [expires, refreshAt, meta]);
+      assert.deepEqual(await times(), [late, early, { by: "anna" }]);
+
+      await bucket.update("k", (n) => n + 1);
+      assert.deepEqual(await times(), [late, undefined, { by: "anna" }]);
+
+      await bucket.put("k", 4, { context: "" });
+      await bucket.update("k", (n) => n + 1);
+      assert.equal((await bucket.fetch("k")).expires, undefined);
+    });
+
+    test("the context of a missing key spares a newer value", async () => {
+      const name = uniqueName();
+      const bucket = db.bucket(name, { w: "all" });
+      const { context } = await db.bucket(name, { merge: highest }).fetch("k");
+      assert.equal((await bucket.fetch("k")).context, context);
+      await bucket.put("k", "newer");
+
+      await bucket.delete("k", { context });
+      await bucket.put("k", "older", { context });
+      assert.deepEqual((await bucket.fetch("k")).values.sort(), ["newer", "older"]);
+    });
+
+    test("metadata is written and read in every form of request", async () => {
+      const bucket = db.bucket(uniqueName());
+      const meta = { Author: "René 😀", empty: "" };
+      await bucket.put("single", 1, { meta });
+      await bucket.put("sibling", 1, { meta, context: "" });
+      await bucket.batch().put("batch", 1, { meta }).put("batch-sibling", 1, { meta, context: "" }).exec();
+
+      const entries = [await bucket.fetch("batch"), ...(await collect(bucket.entries()))];
+      assert.deepEqual(entries.map((entry) => entry.meta), Array(5).fill({ author: "René 😀", empty: "" }));
+    });
+
+    test("lists and queries have pages, a start and a count", async () => {
+      const bucket = db.bucket(uniqueName());
+      await ["a", "b+", "c", "d"].reduce((batch, key) => batch.put(key, { n: 1 }), bucket.batch()).exec();
+      await bucket.declareIndex("n_int", "/n");
+
+      const options = { limit: 3 };
+      const listings = [bucket.keys(options), bucket.entries(options), bucket.queryKeys("n_int", 1, options), bucket.query("n_int", 1, options)];
+      for (const listing of listings) {
+        const first = await listing.page(null);
+        const second = await listing.page(first.continuation);
+        const keys = [first, second].map(({ items }) => items.map((item) => item.key ?? item));
+        assert.deepEqual([...keys, second.continuation], [["a", "b+", "c"], ["d"], undefined]);
+        assert.equal(encodeURIComponent(first.continuation), first.continuation);
+      }
+
+      assert.deepEqual(await collect(bucket.keys({ start: "b+", limit: 2 })), ["b+", "c"]);
+      assert.deepEqual([await bucket.count(), await bucket.count({ prefix: "b+" })], [4, 1]);
+    });
+
+    test("indexes are declared and dropped one by one", async () => {
+      const bucket = db.bucket(uniqueName());
+      await bucket.put("k", { a: "x", b: "y" });
+      await bucket.declareIndex("a_bin", "/a");
+      await bucket.declareIndex("ab_bin", ["/a", "/b"]);
+      assert.deepEqual(await collect(bucket.queryKeys("ab_bin", "x|y")), ["k"]);
+
+      await bucket.dropIndex("ab_bin");
+      assert.deepEqual((await bucket.properties()).indexes, { a_bin: "/a" });
+      await assert.rejects(bucket.dropIndex("ab_bin"), { name: "RequestError", code: "unknown_index" });
+      await assert.rejects(bucket.setProperties({ alow_mult: false }), { name: "RequestError", code: "invalid_properties" });
+    });
+
+    test("Riak's counter needs its type, and never seems to be zero", async () => {
+      const name = uniqueName();
+      const counter = db.counter(name, "k", { type: "default" });
+      assert.equal(await counter.increment(2n ** 60n, { ttl: LONG }), 2n ** 60n);
+      assert.equal(await counter.get(), 2n ** 60n);
+      await assert.rejects(db.counter(name, "k").get(), { name: "RequestError", message: /type: "default"/ });
+      assert.equal(await db.counter(name, "k", { type: "counters" }).get(), 0);
+
+      await db.bucket(name).put("plain", 1);
+      assert.equal(await counter.delete(), true);
+      for (const key of ["k", "plain", ".."]) assert.equal(await db.counter(name, key).get(), 0);
+    });
+
+    test("a feed applies the bucket's rule, and keeps large integers", async () => {
+      const name = uniqueName();
+      const bucket = db.bucket(name, { w: "all" });
+      await bucket.batch().put("k", 1).put("k", 2, { context: "" }).put("large", [2n ** 60n]).put("null", null).exec();
+
+      for (const options of [{ resolve: "max" }, { merge: highest }]) {
+        const events = await collect(db.bucket(name, options).watch({ since: "all", enable: true, follow: false }));
+        const values = events.filter(({ exists }) => exists).map(({ key, value }) => [key, value]);
+        assert.deepEqual(Object.fromEntries(values), { k: 2, large: [2n ** 60n], null: null });
+      }
     });
 
     test("a merge function receives identical siblings", async () => {
@@ -194,7 +364,7 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
       assert.equal(value, 3);
       const written = await bucket.put("k", 4, { ifVersion: version });
       await assert.rejects(bucket.delete("k", { ifVersion: version }), { name: "ConditionError", version: written.version });
-      await assert.rejects(oneNode.bucket(name).put("k", 1, { ifAbsent: true }), { name: "RequestError", status: 400 });
+      await assert.rejects(oneNode.bucket(name).put("k", 1, { ifAbsent: true }), { name: "RequestError", httpStatus: 400 });
     });
 
     test("counters have 64 bits, and count a named event once", async () => {
@@ -229,7 +399,7 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
       const bucket = db.bucket(uniqueName());
       const keys = Array.from({ length: 1001 }, (_, i) => String(i)).sort();
       const batch = bucket.batch();
-      for (const key of keys) batch.put(key, key, { context: "" });
+      for (const key of keys) batch.put(key, key);
       const results = await batch.get("7").exec();
       assert.equal(results.at(-1).value, "7");
       assert.deepEqual(await collect(bucket.keys()), keys);
@@ -311,6 +481,6 @@ test("TLS and tokens", { skip: !secureEndpoint && "set CARTWHEEL_TEST_SECURE_END
   const events = await collect(open({ tls, token, retries: 3 }).watch({ since: "all", enable: true, follow: false }));
   assert.equal(events.find(({ key }) => key === "k").value, 1);
   assert.equal(await open({ tls: { ca: [tls.ca, String(tls.ca)] }, token, retries: 3 }).get("k"), 1);
-  await assert.rejects(open({ tls }).get("k"), { name: "AuthError", status: 401 });
+  await assert.rejects(open({ tls }).get("k"), { name: "AuthError", httpStatus: 401 });
   await assert.rejects(open({ token }).put("k", 2, { context: "" }), { name: "UnavailableError", message: /Check the option "tls"/ });
 });

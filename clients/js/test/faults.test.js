@@ -19,11 +19,10 @@ const lines = (...objects) => respond(200, objects.map((object) => `${JSON.strin
 const drop = (response) => response.destroy();
 const stored = respond(204, "", { "X-Cartwheel-Version": "9007199254740993" });
 const withCode = (code) => ({ "X-Cartwheel-Error-Code": code });
-const missing = respond(404, "not found\n", withCode("not_found"));
+const missing = respond(404, '{"code":"not_found","error":"not found"}', { "X-Cartwheel-Context": "none" });
 const plainText = (body, headers) => respond(200, body, { "Content-Type": "text/plain", ...headers });
 const notReady = respond(503, "this node is not ready", withCode("not_ready"));
-const noQuorum = respond(503, "R-value unsatisfied: 1/2");
-const found = lines({ key: "k", status: 200, context: "seen", receipt: "n=3" });
+const found = respond(200, '{"context":"seen"}', { "X-Cartwheel-Context": "seen" });
 const notApplied = respond(503, "no majority", { "X-Cartwheel-Outcome": "not-applied" });
 const conditionFailed = respond(412, "precondition failed", { "X-Cartwheel-Outcome": "not-applied" });
 const loginPage = (response) => response.end("{}");
@@ -40,7 +39,8 @@ async function setUp(t, script, { createClient = node.createClient, ...options }
     const body = await text(request);
     const { pathname, searchParams } = new URL(request.url, "http://127.0.0.1");
     const step = script[requests.length] ?? drop;
-    requests.push({ method: request.method, endpoint: pathname[1], params: Object.fromEntries(searchParams), body, ...request.headers });
+    const params = Object.fromEntries(searchParams);
+    requests.push({ method: request.method, endpoint: pathname[1], path: pathname.slice(2), params, body, ...request.headers });
     step(response, requests);
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -87,67 +87,84 @@ test("a write that must not be repeated has no request id", async (t) => {
   await assert.rejects(bucket.update("k", String), expected);
 });
 
-test("a put needs no read quorum", async (t) => {
-  for (const context of ["seen", undefined]) {
-    const reads = [noQuorum, context ? found : noQuorum];
-    const { bucket, sent } = await setUp(t, [...reads, stored, ...reads, lines({ key: "k", status: 204 })], { retries: 0 });
-    await bucket.put("k", 1, { w: 1 });
-    assert.equal(sent("params").at(-2).r, "1");
-    assert.equal(sent("x-riak-vclock").at(-1), context);
-    await bucket.batch().put("k", 1).exec({ w: 1 });
-    assert.equal(sent("params").at(-2).r, "1");
-    assert.equal(JSON.parse(sent("body").at(-1)).context, context);
-  }
+test("a put, a delete and a batch without a context are one request each", async (t) => {
+  const results = lines(...["a", "b", "c", "d", "e"].map((key) => ({ key, status: 204 })));
+  const { db, bucket, sent } = await setUp(t, [stored, missing, stored, results]);
+
+  await bucket.put("k", 1);
+  assert.equal(await bucket.delete("k"), false);
+  assert.equal(await db.set("b", "k").delete(), true);
+  await ["a", "b", "c", "d", "e"].reduce((batch, key) => batch.put(key, new Uint8Array(1e6)), bucket.batch()).exec();
+
+  assert.deepEqual(sent("method"), ["PUT", "DELETE", "DELETE", "POST"]);
+  assert.deepEqual(sent("path"), ["/v1/buckets/b/keys/k", "/v1/buckets/b/keys/k", "/v1/types/sets/buckets/b/keys/k", "/v1/buckets/b/batch"]);
+  assert.deepEqual(sent("x-cartwheel-attempt"), ["1", "1", "1", "1"]);
 });
 
-test("a put is not sent if no node responds to its read", async (t) => {
-  const { bucket, sent } = await setUp(t, [drop, drop], { retries: 0 });
-  await assert.rejects(bucket.put("k", 1), { name: "UnavailableError" });
-  await assert.rejects(bucket.batch().put("k", 1).exec(), ({ results }) => results[0].name === "UnavailableError");
-  assert.deepEqual(sent("method"), ["GET", "POST"]);
+test("a batch stays below the node's limit", async (t) => {
+  const reply = (response, requests) => {
+    const keys = requests.at(-1).body.trim().split("\n").map((line) => JSON.parse(line).key);
+    lines(...keys.map((key) => ({ key, status: 204 })))(response);
+  };
+  const { bucket, sent } = await setUp(t, [reply, reply]);
+
+  const batch = bucket.batch();
+  for (let i = 0; i < 1000; i++) batch.put(`${"€".repeat(1000)}${i}`, new Uint8Array(4100));
+  await batch.exec();
+
+  assert.deepEqual(sent("body").map((body) => Buffer.byteLength(body) <= 8 * 2 ** 20), [true, true]);
 });
 
-for (const [title, put, accepted] of [
-  ["a put", (bucket, options) => bucket.put("k", 1, options), stored],
-  ["a put in a batch", (bucket, options) => bucket.batch().put("k", 1, options).exec(), lines({ key: "k", status: 204 })],
-]) {
-  const tooMany = respond(409, "the object has too many siblings", withCode("too_many_siblings"));
-
-  test(`${title} reads its context again after too many siblings`, async (t) => {
-    const { bucket, sent } = await setUp(t, [found, tooMany, lines({ key: "k", status: 200, context: "newer", receipt: "n=3" }), accepted]);
-    await put(bucket);
-    assert.equal(sent("x-riak-vclock")[3] ?? JSON.parse(sent("body")[3]).context, "newer");
-  });
-
-  test(`${title} gives up after too many siblings if it has a context, may have been applied, or has no retries left`, async (t) => {
-    for (const [script, options] of [[[tooMany], { context: "" }], [[found, drop, tooMany]], [Array(11).fill([found, tooMany]).flat()]]) {
-      const { bucket, sent } = await setUp(t, script);
-      await assert.rejects(put(bucket, options), (error) => (error.cause ?? error).status === 409);
-      assert.equal(sent("method").length, script.length);
+test("a token needs TLS, a loopback address or an explicit choice", () => {
+  const token = "secret"; // Only a call would connect.
+  for (const endpoints of [["https://a.invalid", "http://b.invalid"], "http://127.0.0.1.invalid", "http://localhost.invalid"]) {
+    for (const { createClient } of [node, browser]) {
+      assert.throws(() => createClient({ endpoints, token }), { name: "TypeError", message: /allowInsecureToken/ });
+      assert.throws(() => createClient({ endpoints, token, allowInsecureToken: "false" }), TypeError);
+      assert.doesNotThrow(() => createClient({ endpoints, token, allowInsecureToken: true }));
+      assert.doesNotThrow(() => createClient({ endpoints }));
     }
-  });
-}
-
-test("the code of an error takes precedence over its message", async (t) => {
-  const conflict = (code, message) => respond(409, message, { "X-Cartwheel-Error-Code": code });
-  const script = [found, conflict("too_many_siblings", "reworded"), found, conflict("wrong_data_type", "has too many siblings")];
-  const { bucket, sent } = await setUp(t, script);
-  await assert.rejects(bucket.put("k", 1), { code: "wrong_data_type" });
-  assert.equal(sent("method").length, script.length);
+  }
+  assert.doesNotThrow(() => node.createClient({ endpoints: ["https://a.invalid", "http://localhost", "http://127.0.0.2", "http://[::1]"], token }));
 });
 
-test("a token for remote endpoints without TLS causes one warning", async () => {
-  for (const [endpoints, token, count] of [
-    [["http://a.invalid", "http://b.invalid"], "secret", 1],
-    ["http://127.0.0.1.invalid", "secret", 1],
-    [["https://a.invalid", "http://localhost", "http://127.0.0.2", "http://[::1]"], "secret", 0],
-    ["http://a.invalid", undefined, 0],
-  ]) {
-    const warnings = [];
-    node.createClient({ endpoints, token, onWarning: (message) => warnings.push(message) }); // Only a call would connect.
-    await sleep(0);
-    assert.equal(warnings.length, count, String(endpoints));
+test("an error has no field that Express sends to the visitor", async (t) => {
+  const { bucket } = await setUp(t, [respond(401, '{"code":"unauthenticated","error":"no token"}')]);
+  const error = await bucket.get("k").catch((thrown) => thrown);
+  assert.deepEqual([error.httpStatus, error.code, error.status, error.statusCode], [401, "unauthenticated", undefined, undefined]);
+});
+
+test("an increment whose total is unknown returns undefined", async (t) => {
+  const { db } = await setUp(t, [stored]);
+  assert.equal(await db.counter("b", "k").increment(), undefined);
+});
+
+test("a counter does not read as zero if the search for Riak's counter fails", async (t) => {
+  const { db } = await setUp(t, [missing, notReady, missing, respond(403), missing], { retries: 0 });
+  await assert.rejects(db.counter("b", "k").get(), { name: "UnavailableError" });
+  assert.equal(await db.counter("b", "k").get(), 0);
+  assert.equal(await db.counter("b", "k", { type: "counters" }).get(), 0);
+});
+
+test("an unconfirmed change of properties has an unknown outcome", async (t) => {
+  const { bucket } = await setUp(t, [respond(503, '{"code":"change_unconfirmed","error":"saved"}'), notReady]);
+  await assert.rejects(bucket.setProperties({ ttl: 0 }), { name: "UnknownOutcomeError", message: /Repeat the call\./ });
+});
+
+test("declareIndex waits for the index, and cannot replace the declarations of an older node", async (t) => {
+  const state = (name) => lines({ indexes: { age_int: { state: name } } });
+  const { bucket, advance, sent } = await setUp(t, [stored, state("building"), state("ready")]);
+
+  let isDeclared = false;
+  const declaring = bucket.declareIndex("Age_int", "/age").finally(() => (isDeclared = true));
+  while (!isDeclared) {
+    await sleep(1);
+    if (sent("method").length === 2) advance(1);
   }
+  await declaring;
+
+  assert.deepEqual(sent("method"), ["PUT", "GET", "GET"]);
+  assert.deepEqual(Object.values(JSON.parse(sent("body")[0]).indexes), ["/age", null]);
 });
 
 test("headers survive instrumentation that copies them, as OpenTelemetry does", async (t) => {
@@ -167,11 +184,50 @@ test("objects of another realm are recognized", async (t) => {
 });
 
 test("an unknown outcome has the context for the repeated write", async (t) => {
-  const { db, bucket } = await setUp(t, [found, drop, found, drop, found, drop], { retries: 0 });
+  const conflict = respond(409, "", { "X-Cartwheel-Context": "seen" });
+  const { db, bucket, sent } = await setUp(t, [drop, found, drop, conflict, drop, found, found, drop], { retries: 0 });
   const expected = { name: "UnknownOutcomeError", context: "seen" };
+
   await assert.rejects(bucket.put("k", 1), expected);
-  await assert.rejects(db.set("b", "k").remove("tea"), expected);
+  await assert.rejects(bucket.delete("k"), expected);
   await assert.rejects(bucket.batch().put("k", 1).exec(), ({ results }) => results[0].context === "seen");
+  await assert.rejects(db.set("b", "k").remove("tea"), expected);
+
+  assert.deepEqual(sent("method"), ["PUT", "HEAD", "DELETE", "HEAD", "POST", "HEAD", "GET", "POST"]);
+  assert.equal(sent("params")[1].r, "1");
+});
+
+test("if one attempt cannot read that context, a repeated put replaces nothing", async (t) => {
+  const { bucket, sent } = await setUp(t, []);
+  await assert.rejects(bucket.put("k", 1), { name: "UnknownOutcomeError", context: "" });
+  await assert.rejects(bucket.delete("k"), { name: "UnknownOutcomeError", context: undefined });
+  await assert.rejects(bucket.put("k", 1, { context: "own" }), { name: "UnknownOutcomeError", context: "own" });
+  assert.deepEqual(sent("method"), ["PUT", "PUT", "HEAD", "DELETE", "DELETE", "HEAD", "PUT", "PUT"]);
+});
+
+test("a put that is repeated with a context makes the node look for its first call", async (t) => {
+  const { bucket, sent } = await setUp(t, [drop, found, stored], { retries: 0 });
+  const { requestId, context } = await bucket.put("k", 1).catch((error) => error);
+  await bucket.put("k", 1, { requestId, context });
+  assert.deepEqual(sent("x-cartwheel-attempt"), ["1", undefined, "2"]);
+});
+
+test("a batch reads the contexts for its unknown outcomes in one request", async (t) => {
+  const written = lines({ key: "x", status: 503 }, { key: "y", status: 204 }, { key: "z", status: 503 });
+  const read = lines({ key: "x", status: 409, context: "cx", siblings: [] }, { key: "z", status: 404, context: "cz" });
+  const { bucket, sent } = await setUp(t, [written, read], { retries: 0 });
+
+  const { results } = await bucket.batch().put("x", 1).put("y", 1).delete("z").exec().catch((error) => error);
+
+  assert.deepEqual(results.map((result) => result?.context), ["cx", undefined, "cz"]);
+  assert.equal(sent("method").length, 2);
+});
+
+test("no context is read after the signal has ended the call", async (t) => {
+  const controller = new AbortController();
+  const { bucket, sent } = await setUp(t, [() => controller.abort()]);
+  await assert.rejects(bucket.put("k", 1, { signal: controller.signal }), { name: "UnknownOutcomeError", context: "" });
+  assert.deepEqual(sent("method"), ["PUT"]);
 });
 
 test("an abort hides no write that was sent", async (t) => {
@@ -184,7 +240,7 @@ test("an abort hides no write that was sent", async (t) => {
 });
 
 test("a value comes as the body, even after large headers and an informational response", async (t) => {
-  const value = plainText("tea", { "X-Riak-Meta-Large": "x".repeat(70_000) });
+  const value = plainText("tea", { "X-Cartwheel-Meta-Large": "x".repeat(70_000) });
   const { bucket, sent } = await setUp(t, [(response) => response.writeEarlyHints({ link: "</a>; rel=preload" }, () => value(response))]);
   assert.equal(await bucket.get("k"), "tea");
   assert.deepEqual(Object.keys(sent("params")[0]), ["timeout"]);
@@ -222,18 +278,6 @@ for (const [runtime, { createClient }] of Object.entries({ node, browser })) {
     await assert.rejects(bucket.get("k"), { name: "UnavailableError" });
   });
 }
-
-test("a read fails if it cannot fetch the siblings that it has found", async (t) => {
-  const { bucket } = await setUp(t, [respond(300, "Siblings:\n"), drop, drop]);
-  await assert.rejects(bucket.get("k"), { name: "UnavailableError" });
-});
-
-test("a put does not download the value that it replaces", async (t) => {
-  const { bucket, sent } = await setUp(t, [respond(304, "", { "X-Riak-Vclock": "seen" }), stored]);
-  await bucket.put("k", 1);
-  assert.deepEqual(sent("if-none-match"), ["*", undefined]);
-  assert.deepEqual(sent("x-riak-vclock"), [undefined, "seen"]);
-});
 
 test("a response that hangs times out", async (t) => {
   const hangInBody = (response) => response.writeHead(200, { "X-Cartwheel-Receipt": "n=3" }).write("{");
@@ -299,16 +343,16 @@ test("an exported session sends its token, and rejects a response without one", 
 
 test("a batch resends its failed and missing lines before later lines with their keys", async (t) => {
   const done = (key) => ({ key, status: 204 });
-  const { bucket, sent } = await setUp(t, [lines({ key: "x", status: 503 }, done("y")), lines(done("x"), done("z")), lines(done("x"))]);
-  await bucket.batch().increment("x").delete("x").increment("y").increment("z").exec();
+  const { db, sent } = await setUp(t, [lines({ key: "x", status: 503 }, done("y")), lines(done("x"), done("z")), lines(done("x"))]);
+  await db.bucket("b", { type: "counters" }).batch().increment("x").delete("x").increment("y").increment("z").exec();
   const [first, second, third] = sent("body").map((body) => body.trim().split("\n"));
   assert.deepEqual(second, [first[0], first[2]]);
   assert.equal(JSON.parse(third[0]).op, "delete");
 });
 
 test("a batch tells the lines that it has sent from the others", async (t) => {
-  const { bucket } = await setUp(t, [drop, drop]);
-  const batch = bucket.batch().increment("x").increment("x");
+  const { db } = await setUp(t, [drop, drop]);
+  const batch = db.bucket("b", { type: "counters" }).batch().increment("x").increment("x");
   const { results } = await batch.exec().catch((error) => error);
   assert.deepEqual([results[0].name, results[1].name], ["UnknownOutcomeError", "UnavailableError"]);
 });
@@ -332,21 +376,36 @@ test("a partial query yields its results, and then throws the gaps of all pages"
   assert.ok(sent("params").every(({ partial }) => partial === "true"));
 });
 
+test("a partial page is in its error", async (t) => {
+  const { bucket } = await setUp(t, [lines({ keys: ["a"], gaps: [{ partition: 1, reason: "down" }], continuation: "c" })]);
+  const page = bucket.queryKeys("n_int", 1, { partial: true }).page();
+  await assert.rejects(page, { name: "PartialResultError", page: { items: ["a"], continuation: "c" } });
+});
+
 test("a query of an unknown index throws, unless the index vanishes after the first page", async (t) => {
-  const empty = (headers) => respond(200, '{"objects":[]}', headers);
-  const olderNode = empty({ "X-Cartwheel-Warning": 'no value has an index header of that name. Did you mean "m_int"?' });
-  const newerNode = empty({ "X-Cartwheel-Warning": "Any text.", "X-Cartwheel-Error-Code": "unknown_index" });
-  const { bucket } = await setUp(t, [newerNode, olderNode, lines({ objects: [], continuation: "c" }), olderNode]);
-  await assert.rejects(collect(bucket.query("n_int", 1)), { name: "RequestError", status: 400, message: /Any text/ });
-  await assert.rejects(collect(bucket.query("n_int", 1)), { name: "RequestError", status: 400 });
+  const unknown = respond(400, '{"code":"unknown_index","error":"Any text."}');
+  const { bucket } = await setUp(t, [unknown, lines({ objects: [], continuation: "c" }), unknown, unknown, unknown]);
+  await assert.rejects(collect(bucket.query("n_int", 1)), { name: "RequestError", httpStatus: 400, message: /Any text.*allowEmpty/ });
   assert.deepEqual(await collect(bucket.query("n_int", 1)), []);
+  assert.deepEqual(await collect(bucket.query("n_int", 1, { allowEmpty: true })), []);
+  await assert.rejects(collect(bucket.query("n_num", 1, { allowEmpty: true })), { code: "unknown_index" });
 });
 
 test("a feed resumes from its last complete cursor, and does not turn the feed on again", async (t) => {
   const { bucket, sent } = await setUp(t, [respond(200, '{"cursor":"c1"}\n{"cursor":"c'), drop, lines({ status: 410, error: "gone" })]);
-  await assert.rejects(collect(bucket.watch({ enable: true })), { name: "FeedGoneError", status: 410 });
+  await assert.rejects(collect(bucket.watch({ enable: true })), { name: "FeedGoneError", httpStatus: 410 });
   assert.deepEqual(sent("method"), ["POST", "GET", "GET"]);
   assert.equal(sent("params")[2].since, "c1");
+});
+
+test("only a feed with the option resolve fails at a node of the PreviousRelease", async (t) => {
+  const rejection = respond(400, JSON.stringify({ error: '"resolve" is not a parameter of a change feed.' }));
+  const { db, sent } = await setUp(t, [rejection, rejection, lines({ cursor: "c", caught_up: true })]);
+
+  await assert.rejects(collect(db.bucket("b", { resolve: "lww" }).watch()), { name: "RequestError" });
+  await collect(db.bucket("b", { merge: String }).watch({ follow: false }));
+
+  assert.deepEqual(sent("params").map(({ resolve }) => resolve), ["lww", "siblings", undefined]);
 });
 
 test("a feed that breaks off before its first cursor is gone", async (t) => {
@@ -379,12 +438,23 @@ test("a lock is left to an older waiter", async (t) => {
 });
 
 test("a lease has an exact token, and ends on time even if no timer has run", async (t) => {
+  t.mock.method(Date, "now", () => 1e12);
   const { db, clock } = await setUp(t, [missing, stored, stored]);
   const lease = await db.acquire("b", "k", { ttl: 1000 });
   assert.deepEqual([lease.token, lease.held], [9007199254740993n, true]);
   clock.now += 900;
   assert.equal(lease.held, false);
   await assert.rejects(lease.release(), { name: "LeaseLostError" });
+});
+
+test("a lease ends while its machine is suspended", async (t) => {
+  const wallClock = t.mock.method(Date, "now", () => 1e12);
+  const { db } = await setUp(t, [missing, stored]);
+  const lease = await db.acquire("b", "k", { ttl: 600_000 });
+  assert.equal(lease.held, true);
+
+  wallClock.mock.mockImplementation(() => 1e12 + 600_000);
+  assert.equal(lease.held, false);
 });
 
 test("invalid arguments send nothing", async (t) => {
@@ -403,6 +473,20 @@ test("invalid arguments send nothing", async (t) => {
     () => bucket.put("k", 1, { ifVersion: undefined }),
     () => bucket.put("k", 1, { ttl: 0 }),
     () => bucket.put("k", 1, { context: "a\nb" }),
+    () => bucket.put("k", 1, { context: null }),
+    () => bucket.put("k", 1, { meta: { "a b": "c" } }),
+    () => bucket.put("k", 1, { meta: { a: " b" } }),
+    () => bucket.put("k", 1, { meta: { a: 1 } }),
+    () => bucket.put("k", 1, { meta: { a: "1", A: "2" } }),
+    () => bucket.put("k", 1, { meta: new Map() }),
+    () => bucket.delete("k", { context: "" }),
+    () => bucket.batch().delete("k", { context: "" }),
+    () => db.set("b", "k").delete({ context: "" }),
+    () => bucket.batch().increment("k"),
+    () => bucket.keys({ limit: 1.5 }),
+    () => bucket.keys({ limit: 0 }).page(),
+    () => bucket.declareIndex("a_bin", null),
+    () => bucket.setProperties([]),
     () => bucket.query("a_bin", { from: "a" }),
     () => db.bucket("..").get("k"),
     () => db.counter("b", "k").increment(2 ** 53),

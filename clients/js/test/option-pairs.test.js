@@ -19,10 +19,16 @@ const BUCKET_OPTIONS = optionsOf((options) => createClient().bucket("b", options
 const OPERATION_OPTIONS = { get: [], put: PUT_OPTIONS, delete: DELETE_OPTIONS };
 const SHARED_OPTIONS = [...CLIENT_OPTIONS, ...BUCKET_OPTIONS, ...CALL_OPTIONS, "session", "batch"];
 
+const NO_EFFECT = /these parameters have no effect/;
+
 // These are the only errors that are allowed. The first row applies of which a case has all words.
 const REFUSALS = [
   { words: ["ifAbsent", "default"], reason: /consistent bucket type/ },
   { words: ["ifVersion", "default"], reason: /consistent bucket type/ },
+  ...["r", "pr"].flatMap((name) => ["get", "delete"].map((operation) => ({ words: [name, operation, "consistent"], reason: NO_EFFECT }))),
+  ...["w", "pw", "dw"].flatMap((name) => ["put", "delete"].map((operation) => ({ words: [name, operation, "consistent"], reason: NO_EFFECT }))),
+  { words: ["sloppyQuorum", "consistent"], reason: NO_EFFECT },
+  { words: ["resolve", "get", "consistent"], reason: NO_EFFECT },
 ];
 
 /**
@@ -62,6 +68,7 @@ function optionValues({ pair, type }, current) {
     ...baseSettings(isSecure(pair)),
     endpoints: isSecure(pair) ? [secureEndpoint] : endpoints,
     timeout: 50_000,
+    allowInsecureToken: true,
     retries: 0,
     type,
     merge: (siblings) => siblings.sort().join(),
@@ -80,6 +87,7 @@ function optionValues({ pair, type }, current) {
     ifAbsent: true,
     ttl: 3_600_000,
     contentType: "text/html",
+    meta: { author: "anna" },
   };
 }
 
@@ -118,10 +126,10 @@ async function call(testCase, current) {
  */
 async function check(testCase, db) {
   const { pair, operation, type } = testCase;
-  const witness = db.bucket("js-pairs", { type, pr: "all", pw: "all" });
+  const witness = db.bucket("js-pairs", type === "consistent" ? { type } : { pr: "all", pw: "all" });
   const key = crypto.randomUUID();
   const before = pair.includes("ifAbsent") ? undefined : "old";
-  if (before) await witness.put(key, before, { context: "" });
+  if (before) await witness.put(key, before);
   const current = await witness.fetch(key);
 
   const refusal = REFUSALS.find(({ words }) => words.every((word) => [...pair, operation, type].includes(word)));
@@ -140,6 +148,7 @@ async function check(testCase, db) {
   const after = await witness.fetch(key);
   assert.deepEqual(after.values, operation === "put" ? ["new"] : []);
   assert.equal(after.expires !== undefined, pair.includes("ttl"));
+  assert.deepEqual(after.meta, pair.includes("meta") ? { author: "anna" } : {});
 }
 
 for (const [operation, ownOptions] of Object.entries(OPERATION_OPTIONS)) {

@@ -79,7 +79,7 @@ for (const [name, put] of [
   ["UnavailableError", (bucket) => bucket.put("k", 1)],
   ["BatchError", (bucket) => bucket.batch().put("k", 1).exec()],
 ]) {
-  test(`a put whose read is refused writes nothing, and throws ${name}`, limited, async (t) => {
+  test(`a put that every node refuses reads no context, and throws ${name}`, limited, async (t) => {
     const { bucket, visited } = await setUp(t, ["a", "b"], /./);
     await assert.rejects(put(bucket), { name });
     assert.deepEqual(visited, ["a", "b"]);

@@ -6,7 +6,7 @@ export async function run(endpoint) {
   const db = createClient({ endpoints: endpoint, timeout: 60_000 });
   const seen = {};
 
-  const bucket = db.session().bucket("browser");
+  const bucket = db.session().bucket("browser", { merge: (siblings) => Math.max(...siblings) });
   for (const key of ["..", "a+b/é"]) {
     await bucket.put(key, 1);
     await bucket.update(key, (n) => n + 1);

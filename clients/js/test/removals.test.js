@@ -18,9 +18,7 @@ const PR_BY_OPTIONS = [
 
 /** @type {Record<string, (db: Client, options: CallOptions) => Promise<unknown>>} */
 const CALLS = {
-  "deleting a key": (db, options) => db.bucket("b").delete("k", options),
-  "deleting a key with the quorums of its bucket": (db, options) => db.bucket("b", options).delete("k"),
-  "deleting a set": (db, options) => db.set("b", "k").delete(options),
+  "removing an element with the quorums of its set": (db, options) => db.set("b", "k", options).remove("tea"),
   "removing an element": (db, options) => db.set("b", "k").remove("tea", options),
   "removing a field": (db, options) => db.map("b", "k").remove("tea_flag", options),
 };

@@ -35,7 +35,7 @@ let bareRequests = 0;
  * @returns {Promise<Uint8Array>}
  */
 function sendBare(method, key, body) {
-  const url = `${endpoints[bareRequests++ % endpoints.length]}/buckets/${bucketName}/keys/${key}`;
+  const url = `${endpoints[bareRequests++ % endpoints.length]}/v1/buckets/${bucketName}/keys/${key}`;
   const headers = body && { "Content-Type": "application/octet-stream", "X-Cartwheel-Expires": `+${TTL}ms` };
   return new Promise((resolve, reject) => {
     const request = http.request(url, { method, headers, agent }, (response) => {
@@ -55,7 +55,7 @@ function sendBare(method, key, body) {
  */
 async function prepare({ method, size }) {
   const value = new Uint8Array(randomBytes(size));
-  if (method === "PUT") return [() => bucket.put(randomUUID(), value, { context: "", ttl: TTL }), () => sendBare("PUT", randomUUID(), value)];
+  if (method === "PUT") return [() => bucket.put(randomUUID(), value, { ttl: TTL }), () => sendBare("PUT", randomUUID(), value)];
   await bucket.put("value", value, { ttl: TTL, w: "all" });
   assert.deepEqual(await bucket.get("value"), value);
   return [() => bucket.get("value"), () => sendBare("GET", "value")];
