@@ -9,6 +9,8 @@ export interface ClientOptions {
   endpoints?: string | readonly string[] | undefined;
   /** The bearer token, if the cluster requires one. */
   token?: string | undefined;
+  /** A token needs `https` or loopback endpoints, unless this option is `true`. Set it only if the network itself is encrypted. */
+  allowInsecureToken?: boolean | undefined;
   /** The trusted CA and the client's certificate, in PEM format. Only Node.js supports this option. */
   tls?: { ca?: Pem; cert?: Pem; key?: Pem } | undefined;
   /**
@@ -28,7 +30,8 @@ export interface Database {
   /** Returns a bucket whose values have the type `T`. The client does not check that type at run time. */
   bucket<T = unknown>(name: string, options?: BucketOptions<T>): Bucket<T>;
   /** Lists the buckets that contain a key. */
-  buckets(options?: ListOptions & { type?: string }): AsyncGenerator<string, void>;
+  buckets(options?: ListOptions & { type?: string }): Listing<string>;
+  /** Riak's counters need `type: "default"`. Without a type, a read that finds only such a counter throws a `RequestError`. */
   counter(bucket: string, key: string, options?: TypeOptions): Counter;
   set(bucket: string, key: string, options?: TypeOptions): StringSet;
   map(bucket: string, key: string, options?: TypeOptions): FieldMap;
@@ -72,13 +75,13 @@ export interface TypeOptions extends Quorums {
 }
 
 export interface BucketOptions<T> extends TypeOptions {
-  /** Combines the values of concurrent writes. The result must not depend on their order. */
+  /** Combines the values of concurrent writes, instead of the bucket property `resolve`. The result must not depend on their order. */
   merge?: (siblings: T[]) => T;
   /**
-   * The rule with which the server merges siblings for a read. `lww` returns the latest value. The default is the bucket property
-   * `resolve`. The change feed always follows that property.
+   * The rule with which the server merges siblings for reads, lists and feeds. `lww` returns the latest value. The default is the
+   * bucket property `resolve`.
    */
-  resolve?: "lww" | "siblings" | (string & {}) | undefined;
+  resolve?: "lww" | "union" | "max" | "json_merge" | "siblings" | (string & {}) | undefined;
 }
 
 export interface Abortable {
@@ -89,7 +92,10 @@ export interface Abortable {
 export interface CallOptions extends Quorums, Abortable {}
 
 export interface WriteOptions {
-  /** The context of an earlier read. The write replaces or removes only what that read returned. `""` is no context. */
+  /**
+   * The context of an earlier read. The write replaces or removes only what that read returned. With `""`, a put replaces nothing
+   * and adds a sibling, and a delete throws a `TypeError`.
+   */
   context?: string | undefined;
   /**
    * Identifies the write, so that a repeated call is applied once. Pass `UnknownOutcomeError.requestId`, or name the event,
@@ -100,8 +106,8 @@ export interface WriteOptions {
 
 export interface Expiry {
   /**
-   * The lifetime of the value, the time at which it expires, or "never". Without this option, an operation on a counter,
-   * set or map keeps the expiry time, and a put does not.
+   * The lifetime of the value, the time at which it expires, or "never". Without this option, `update` and an operation on a
+   * counter, set or map keep the expiry time, and a put does not.
    */
   ttl?: number | Date | "never" | undefined;
 }
@@ -115,11 +121,32 @@ export interface PutOptions extends DeleteOptions, Expiry {
   /** The key must have no value. This condition needs a consistent bucket type. */
   ifAbsent?: boolean | undefined;
   contentType?: string | undefined;
+  /** Your own metadata. Its names are stored in lower case. */
+  meta?: Record<string, string> | undefined;
 }
 
-export interface ListOptions extends Abortable {
+export interface CountOptions extends Abortable {
   prefix?: string | undefined;
+}
+
+export interface ListOptions extends CountOptions {
+  /** The list begins at or after this name. */
+  start?: string | undefined;
+  /** The most results of the whole iteration, or of each call of `page`. */
   limit?: number | undefined;
+}
+
+/** The sorted results of a list or query. An iteration reads as many pages as it needs. */
+export interface Listing<T> extends AsyncGenerator<T, void> {
+  /** Sends one request for at most `limit` results, or 1,000 by default. Without a continuation, it returns the first page. */
+  page(continuation?: string | null): Promise<Page<T>>;
+}
+
+export interface Page<T> {
+  /** A page can be short or empty although more results follow. */
+  items: T[];
+  /** Text for the next call of `page`, which is safe in a URL. It is `undefined` on the last page. */
+  continuation: string | undefined;
 }
 
 export type Term = string | number | bigint;
@@ -127,6 +154,7 @@ export type Term = string | number | bigint;
 export type Match = Term | { from: Term; to: Term };
 
 export interface QueryOptions extends Abortable {
+  /** The most results of the whole iteration, or of each call of `page`. */
   limit?: number | undefined;
   /** If some partitions cannot be read, the query yields the remaining results and then throws a `PartialResultError`. */
   partial?: boolean | undefined;
@@ -147,25 +175,37 @@ export interface WatchOptions extends Abortable {
 export interface Bucket<T> {
   /** Returns the value, or `undefined` if the key has none. */
   get(key: string, options?: CallOptions): Promise<T | undefined>;
-  /** Returns the value with its context, version and expiry time. */
+  /** Returns the value with its context, version, metadata and expiry time. */
   fetch(key: string, options?: CallOptions): Promise<Entry<T>>;
-  /** Replaces the value. Without a context or a condition, `put` reads the key first. `context: ""` skips that read. */
+  /** Replaces the value and all of its attributes. */
   put(key: string, value: T, options?: PutOptions & CallOptions): Promise<{ version: bigint | undefined }>;
   /** Deletes the key. Returns `false` if the key was found to have no value. */
   delete(key: string, options?: DeleteOptions & CallOptions): Promise<boolean>;
   /**
-   * Reads the key, and writes and returns the result of `change`. In a consistent bucket type, the update is atomic, and starts
-   * again up to 100 times if another client was faster. Elsewhere, concurrent updates become siblings.
+   * Reads the key, and writes and returns the result of `change`. The value keeps its expiry time, metadata and index terms, and
+   * its content type if that type fits the new value.
    *
-   * If the read misses the default quorum in a bucket that shows siblings, the update reads one replica. `change` may then get an
-   * old value or `undefined`, and the missed values stay as siblings. `r: "quorum"` prevents that.
-   * If too few nodes have replied for the write as well, the update throws an `UnavailableError` and writes nothing.
+   * In a consistent bucket type, the update is atomic, and starts again up to 100 times if another client was faster. Elsewhere,
+   * concurrent updates become siblings, so the bucket must keep siblings, and needs `merge` or a `resolve` option that merges them.
+   * Otherwise the update throws a `RequestError` before it calls `change`.
    */
   update(key: string, change: (current: T | undefined) => T | Promise<T>, options?: CallOptions & Expiry): Promise<T>;
-  keys(options?: ListOptions): AsyncGenerator<string, void>;
-  entries(options?: ListOptions): AsyncGenerator<Entry<T>, void>;
+  keys(options?: ListOptions): Listing<string>;
+  entries(options?: ListOptions): Listing<Entry<T>>;
+  /** Counts the keys. */
+  count(options?: CountOptions): Promise<number>;
   /** Queries a secondary index, such as `email_bin`. A key comes once for each matching term. */
-  query(index: string, match: Match, options?: QueryOptions): AsyncGenerator<Entry<T>, void>;
+  query(index: string, match: Match, options?: QueryOptions): Listing<Entry<T>>;
+  /** Works like `query`, but downloads no values. */
+  queryKeys(index: string, match: Match, options?: QueryOptions): Listing<string>;
+  /** Indexes the fields of JSON values that one or more JSON Pointers select, and waits until the index is ready. */
+  declareIndex(name: string, pointers: string | readonly string[], options?: Abortable): Promise<void>;
+  /** Removes an index. Throws a `RequestError` if the bucket does not declare the index, or inherits it from its type. */
+  dropIndex(name: string, options?: Abortable): Promise<void>;
+  /** Returns the bucket's properties, with the names and units of the HTTP API. */
+  properties(options?: Abortable): Promise<Record<string, unknown>>;
+  /** Changes the given properties, such as `{ n_val: 5, ttl: "30m" }`. After an `UnknownOutcomeError`, repeat the call. */
+  setProperties(properties: Record<string, unknown>, options?: Abortable): Promise<void>;
   batch(): Batch<T>;
   /** Follows the change feed, which starts when the iteration does. After a failure, the feed resumes at another node. */
   watch(options?: WatchOptions): AsyncGenerator<Entry<T> | Cursor, void>;
@@ -178,13 +218,18 @@ export interface Entry<T> {
   readonly exists: boolean;
   /** The only value or the merged siblings. Throws a `SiblingsError` if the siblings differ and the bucket has no `merge`. */
   readonly value: T | undefined;
-  /** All siblings. The array is empty if the key has no value. */
+  /** All siblings, or none if the key has no value. Identical siblings may count as one unless the bucket has `merge`. */
   readonly values: T[];
+  /** A missing key has a context too, unless it is a counter, set or map. */
   readonly context: string;
+  /** The metadata of the value, or of its newest sibling. */
+  readonly meta: Record<string, string>;
   /** Only keys of a consistent bucket type have a version. */
   readonly version: bigint | undefined;
-  /** When the value, or the first of its siblings, expires. The change feed has no event at that time. */
+  /** When the value, or the last of its siblings, expires. The change feed has no event at that time. */
   readonly expires: Date | undefined;
+  /** When the expiry of a sibling can change the value, also without an event. A cache must read the key again at that time. */
+  readonly refreshAt: Date | undefined;
   /** The term that an index query matched. */
   readonly term: string | undefined;
 }
@@ -204,6 +249,7 @@ export interface Batch<T> {
   get(key: string): Batch<T>;
   put(key: string, value: T, options?: PutOptions): Batch<T>;
   delete(key: string, options?: DeleteOptions): Batch<T>;
+  /** Like `apply`, this method needs a bucket that was opened with a type, such as `counters`. */
   increment(key: string, amount?: Integer, options?: WriteOptions & Expiry): Batch<T>;
   /** Adds an operation on a data type, in the JSON form of the HTTP API, such as `{ add: "tea" }`. */
   apply(key: string, operation: object, options?: WriteOptions & Expiry): Batch<T>;
@@ -224,8 +270,11 @@ export interface DataType<T> {
 }
 
 export interface Counter extends DataType<Integer> {
-  /** Adds an amount, which is 1 by default and may be negative, and returns the new value. */
-  increment(amount?: Integer, options?: OperationOptions): Promise<Integer>;
+  /**
+   * Adds an amount, which is 1 by default and may be negative, and returns the new value. The result is `undefined` if the amount
+   * was added but the node cannot tell the total, for example because the counter has just expired.
+   */
+  increment(amount?: Integer, options?: OperationOptions): Promise<Integer | undefined>;
 }
 
 export interface StringSet extends DataType<string[]> {
@@ -276,13 +325,13 @@ export interface Lease {
   /** Is aborted when the lease is lost or released. */
   readonly signal: AbortSignal;
   /** Ends the lease and deletes the lock. Throws a `LeaseLostError` if the lease had been lost. */
-  release(): Promise<void>;
+  release(options?: Abortable): Promise<void>;
 }
 
 /** The base class of all errors, except that an invalid argument causes a `TypeError`. */
 export class CartwheelError extends Error {
-  /** The HTTP status of the response that caused the error, if there was one. Express forwards it unless you handle the error. */
-  readonly status: number | undefined;
+  /** The HTTP status of the response that caused the error, if there was one. */
+  readonly httpStatus: number | undefined;
   /** The cause that the node has named, such as `"unknown_type"`. */
   readonly code: string | undefined;
 }
@@ -290,7 +339,7 @@ export class CartwheelError extends Error {
 export class UnavailableError extends CartwheelError {}
 /** The write may have been applied, or may be applied later. */
 export class UnknownOutcomeError extends CartwheelError {
-  /** Pass this id to the repeated call. It is `undefined` if repeating is not safe, so that you must read the key and decide. */
+  /** Pass this id to the repeated call. If a write of a key has no id, repeating is not safe, so read the key and decide. */
   readonly requestId: string | undefined;
   /** Pass this context too. A newly read context could make the repeated call replace later writes. */
   readonly context: string | undefined;
@@ -320,6 +369,8 @@ export class BatchError extends CartwheelError {
 /** A query with `partial` has yielded its results, which may be incomplete or outdated. */
 export class PartialResultError extends CartwheelError {
   readonly gaps: Gap[];
+  /** The results, if the error comes from `page`. */
+  readonly page: Page<unknown> | undefined;
 }
 
 export interface Gap {

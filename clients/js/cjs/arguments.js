@@ -4,7 +4,7 @@ const QUORUM_OPTIONS = ["r", "pr", "w", "pw", "dw", "sloppyQuorum", "consistency
 const CALL_OPTIONS = [...QUORUM_OPTIONS, "signal"];
 const WRITE_OPTIONS = ["context", "requestId"];
 const DELETE_OPTIONS = [...WRITE_OPTIONS, "ifVersion"];
-const PUT_OPTIONS = [...DELETE_OPTIONS, "ifAbsent", "ttl", "contentType"];
+const PUT_OPTIONS = [...DELETE_OPTIONS, "ifAbsent", "ttl", "contentType", "meta"];
 function checkOptions(options, known) {
   if (typeof options !== "object" || options === null || Array.isArray(options)) {
     throw new TypeError(`Expected an object with any of the options ${known.join(", ")}.`);

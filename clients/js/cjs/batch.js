@@ -1,25 +1,12 @@
 // Code generated from src/batch.js by "npm run generate". DO NOT EDIT.
 "use strict";
 const { CALL_OPTIONS, DELETE_OPTIONS, PUT_OPTIONS, WRITE_OPTIONS, checkInteger, checkOptions } = require("./arguments.js");
-const { isSuccess } = require("./call.js");
-const { toUtf8 } = require("./encoding.js");
+const { checkText } = require("./encoding.js");
 const { BatchError, UnavailableError } = require("./errors.js");
-const {
-  CONTEXT_READS,
-  KeyCall,
-  contextToOverwrite,
-  deleteOperation,
-  getOperation,
-  needsContext,
-  needsNewContext,
-  putOperation,
-  updateOperation,
-} = require("./operations.js");
-const { allowsWeakerRead } = require("./overload.js");
-const { backoff, sleep } = require("./timing.js");
+const { KeyCall, addsSibling, deleteOperation, getOperation, putOperation, updateOperation } = require("./operations.js");
 const { Entry } = require("./values.js");
 const MAX_LINES = 1000;
-const MAX_BYTES = 4 * 2 ** 20; // Half of the server's limit leaves room for contexts and session tokens.
+const MAX_BYTES = 8 * 2 ** 20;
 class Batch {
   #remote;
   #merge;
@@ -45,6 +32,9 @@ class Batch {
   }
   apply(key, operation, options = {}) {
     checkOptions(options, [...WRITE_OPTIONS, "ttl"]);
+    if (!this.#remote.hasChosenType) {
+      throw new TypeError('An operation on a data type needs a bucket type. Open the bucket with type: "counters", or with type: "default" for Riak\'s counters.');
+    }
     return this.#add(updateOperation(key, operation, options));
   }
   async exec(options = {}) {
@@ -61,32 +51,18 @@ class Batch {
     });
   }
   #add(operation) {
-    toUtf8(operation.key); // This call rejects a key that JSON cannot carry.
+    checkText(operation.key);
     this.#calls.push(new KeyCall(this.#remote, operation));
     return this;
   }
   async #send(calls, options) {
-    const requests = splitIntoRequests(calls);
+    const requests = splitIntoRequests(calls, this.#remote.hasSession ? MAX_BYTES / 2 : MAX_BYTES); // Session tokens need room too.
     try {
-      for (let retries = 0; requests.length > 0; ) {
+      while (requests.length > 0) {
         const [request] = requests;
-        const puts = request.filter(({ operation }) => operation.op === "put" && needsContext(operation));
-        const failedPuts = await this.#readContexts(puts, options);
-        const ready = request.filter((call) => !failedPuts.has(call));
-        if (ready.length > 0) await this.#remote.runBatch(ready, options);
+        await this.#remote.runBatch(request, options);
         requests.shift();
         if (request.every(({ result }) => result.status === 0)) throw request[0].result.cause;
-        const refused = puts.filter((put) => needsNewContext(put.toError(), retries));
-        if (refused.length === 0) {
-          retries = 0;
-          continue;
-        }
-        for (const put of refused) {
-          put.restart();
-          put.operation.context = undefined;
-        }
-        requests.unshift(refused);
-        await sleep(backoff(retries++), options.signal, this.#remote.cluster.closed);
       }
       return new Map();
     } catch (cause) {
@@ -94,33 +70,18 @@ class Batch {
       return new Map(requests.flat().map((call) => [call, error]));
     }
   }
-  async #readContexts(puts, options) {
-    const failed = new Set();
-    for (const quorums of CONTEXT_READS) {
-      if (puts.length === 0) break;
-      const reads = puts.map(({ operation }) => new KeyCall(this.#remote, getOperation(operation.key)));
-      await this.#remote.runBatch(reads, { ...options, ...quorums });
-      for (const [i, { result }] of reads.entries()) {
-        if (isSuccess(result)) {
-          puts[i].operation.context = contextToOverwrite(result);
-        } else if (!allowsWeakerRead(result)) {
-          puts[i].result = result;
-          failed.add(puts[i]);
-        }
-      }
-      puts = puts.filter((_, i) => allowsWeakerRead(reads[i].result));
-    }
-    return failed;
-  }
 }
-function splitIntoRequests(calls) {
+function splitIntoRequests(calls, maxBytes) {
   const requests = [];
   const lastRequestOfKey = new Map();
   for (const call of calls) {
-    const bytes = toUtf8(call.toLine()).length;
+    const bytes = call.lineSize;
+    const addsSiblings = addsSibling(call.operation);
+    const fits = (/** @type {(typeof requests)[number]} */ request) =>
+      request.addsSiblings === addsSiblings && request.calls.length < MAX_LINES && request.bytes + bytes <= maxBytes;
     let i = (lastRequestOfKey.get(call.operation.key) ?? -1) + 1;
-    while (i < requests.length && (requests[i].calls.length === MAX_LINES || requests[i].bytes + bytes > MAX_BYTES)) i++;
-    requests[i] ??= { calls: [], bytes: 0 };
+    while (i < requests.length && !fits(requests[i])) i++;
+    requests[i] ??= { calls: [], bytes: 0, addsSiblings };
     requests[i].calls.push(call);
     requests[i].bytes += bytes;
     lastRequestOfKey.set(call.operation.key, i);

@@ -10,9 +10,9 @@ function isNotReady(result) {
   return ["not_ready", "starting"].includes(result.code ?? "");
 }
 function isSuccess(result) {
-  const { status, error } = result;
-  if (status === 404) return error === undefined || result.code === "not_found";
-  return status >= 200 && status <= 300;
+  const { status, error, code, siblings } = result;
+  if (status === 404) return error === undefined || code === "not_found";
+  return (status >= 200 && status < 300) || siblings !== undefined;
 }
 function mayTakeEffect(result, resends) {
   if (result.neverSent) return false;
@@ -23,33 +23,34 @@ function mayTakeEffect(result, resends) {
 class Call {
   result = { status: 0, neverSent: true };
   maybeApplied = false;
-  constructor(action, requestId) {
+  context;
+  constructor(action, { isWrite = false, requestId } = {}) {
     this.action = action;
+    this.isWrite = isWrite;
     this.requestId = requestId;
   }
-  get context() {
-    return "";
-  }
   record(result, resends) {
-    if (this.requestId && mayTakeEffect(result, resends)) this.maybeApplied = true;
-    const hasMissedQuorum = !this.requestId && this.result.code === "quorum_not_reached";
-    if (hasMissedQuorum && (isNotReady(result) || [502, 504].includes(result.status))) return;
+    if (this.isWrite && mayTakeEffect(result, resends)) this.maybeApplied = true;
     if (result.status !== 0 || this.result.status === 0) this.result = result;
   }
   restart() {
     this.result = { status: 0, neverSent: true };
   }
+  get hasUnknownOutcome() {
+    const { status, outcome } = this.result;
+    const coversAllAttempts = status === 412 && outcome === "not-applied";
+    return this.maybeApplied && !isSuccess(this.result) && !coversAllAttempts;
+  }
   toError() {
     if (isSuccess(this.result)) return undefined;
-    const { status, outcome, version, cause } = this.result;
-    const details = { status: status || undefined, code: this.result.code, cause };
+    const { status, version, code, cause } = this.result;
+    const details = { httpStatus: status || undefined, code, cause };
     const reason = describeFailure(this.result);
-    const coversAllAttempts = status === 412 && outcome === "not-applied";
-    if (this.maybeApplied && !coversAllAttempts) {
-      const isForgotten = status === 409 && outcome === "unknown";
+    if (this.hasUnknownOutcome) {
+      const isForgotten = status === 409 && this.result.outcome === "unknown";
       const requestId = isForgotten ? undefined : this.requestId;
-      const advice = isForgotten ? "Read the key and decide." : `Repeat the call with the requestId "${requestId}" and this error's context.`;
-      const message = `The request to ${this.action} may or may not have been applied. ${advice} ${reason}`;
+      const repeat = requestId ? `Repeat the call with the requestId "${requestId}" and this error's context.` : "Repeat the call.";
+      const message = `The request to ${this.action} may or may not have been applied. ${isForgotten ? "Read the key and decide." : repeat} ${reason}`;
       return new UnknownOutcomeError(message, { ...details, requestId, context: this.context });
     }
     const failure = `Could not ${this.action}.`;
@@ -57,8 +58,7 @@ class Call {
       const advice = TLS_ERROR_CODE.test(Object(cause).code)
         ? 'Nothing was changed. Check the option "tls", the certificate of the node, and that the node serves https.'
         : "Nothing was changed, so you can try again.";
-      const error = new UnavailableError(`${failure} ${advice} ${reason}`, details);
-      return Object.defineProperty(error, "outcome", { value: outcome }); // See allowsWeakerRead.
+      return new UnavailableError(`${failure} ${advice} ${reason}`, details);
     }
     if ([412, 428].includes(status)) return new ConditionError(`${failure} ${reason}`, { ...details, version: parseVersion(version) });
     if ([401, 403, 426].includes(status)) return new AuthError(`${failure} ${reason}`, details);

@@ -4,11 +4,10 @@ const { QUORUM_OPTIONS, checkOptions } = require("./arguments.js");
 const { Bucket } = require("./bucket.js");
 const { Cluster } = require("./cluster.js");
 const { Counter, FieldMap, StringSet } = require("./datatypes.js");
-const { unescapeName } = require("./encoding.js");
 const { LeaseLostError } = require("./errors.js");
 const { acquireLock } = require("./lock.js");
-const { readPages } = require("./pages.js");
-const { RemoteBucket, typePath } = require("./remote.js");
+const { bucketListing } = require("./pages.js");
+const { RemoteBucket } = require("./remote.js");
 const { SessionTokens } = require("./session.js");
 class Database {
   #cluster;
@@ -22,17 +21,15 @@ class Database {
     const { merge, resolve, ...typeOptions } = options;
     const remote = this.#remote("default", name, typeOptions);
     remote.resolve = resolve;
+    remote.hasMerge = merge !== undefined;
     return new Bucket(remote, merge);
   }
-  async *buckets(options = {}) {
-    checkOptions(options, ["type", "prefix", "limit", "signal"]);
-    const { type = "default", prefix, limit, signal } = options;
-    const path = `${typePath(type)}/buckets`;
-    const listing = { action: "list the buckets", path, params: { buckets: true, prefix }, sizeParam: "limit", limit, signal };
-    for await (const name of readPages(this.#cluster, listing, "buckets")) yield unescapeName(name);
+  buckets(options = {}) {
+    return bucketListing(this.#cluster, options);
   }
   counter(bucket, key, options = {}) {
-    return new Counter(this.#remote("counters", bucket, options), key);
+    const remote = this.#remote("counters", bucket, options);
+    return new Counter(remote, key, remote.hasChosenType ? undefined : this.#remote("default", bucket, options));
   }
   set(bucket, key, options = {}) {
     return new StringSet(this.#remote("sets", bucket, options), key);
@@ -64,7 +61,9 @@ class Database {
   #remote(defaultType, name, options) {
     checkOptions(options, ["type", ...QUORUM_OPTIONS]);
     const { type = defaultType, ...quorums } = options;
-    return new RemoteBucket(this.#cluster, this.#tokens, type, name, quorums);
+    const remote = new RemoteBucket(this.#cluster, this.#tokens, type, name, quorums);
+    remote.hasChosenType = options.type !== undefined;
+    return remote;
   }
 }
 class Session extends Database {

@@ -2,7 +2,7 @@
 "use strict";
 const { checkNumber, checkOptions } = require("./arguments.js");
 const { Attempt } = require("./attempt.js");
-const { isRetriable } = require("./call.js");
+const { isRetriable, isSuccess } = require("./call.js");
 const { CartwheelError, UnavailableError } = require("./errors.js");
 const { Exchange } = require("./exchange.js");
 const { Health } = require("./health.js");
@@ -12,14 +12,15 @@ const { Queue } = require("./queue.js");
 const { MAX_DELAY, backoff, sleep } = require("./timing.js");
 const MAX_CONCURRENT_CALLS = 128;
 const URGENT_TIMEOUT = 400;
-const LOOPBACK = /^((.+\.)?localhost|127(\.\d+){3}|\[::1\])$/;
+const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/;
 class Cluster {
   #onWarning;
   #queue = new Queue(MAX_CONCURRENT_CALLS);
   #closer = new AbortController();
   closed = this.#closer.signal;
+  consistentTypes = new Map([["default", false]]);
   constructor(options, transport) {
-    checkOptions(options, ["endpoints", "token", "tls", "timeout", "retries", "onWarning"]);
+    checkOptions(options, ["endpoints", "token", "allowInsecureToken", "tls", "timeout", "retries", "onWarning"]);
     const { endpoints = "http://127.0.0.1:8098", token, tls, timeout = 10_000, retries = 3, onWarning } = options;
     checkNumber("timeout", timeout, 1, MAX_DELAY);
     checkNumber("retries", retries, 0);
@@ -37,7 +38,12 @@ class Cluster {
     this.hasDefaultTimeout = options.timeout === undefined;
     this.retries = retries;
     const exposed = this.token && urls.find(({ protocol, hostname }) => protocol === "http:" && !LOOPBACK.test(hostname));
-    if (exposed) this.warn(`The token is sent to ${exposed.origin} without encryption. Use https endpoints.`);
+    if (exposed && options.allowInsecureToken !== true) {
+      throw new TypeError(
+        `The token would be sent to ${exposed.origin} without encryption. ` +
+          "Use https endpoints, or pass allowInsecureToken: true if the network itself is encrypted.",
+      );
+    }
   }
   warn(message) {
     if (message) queueMicrotask(() => this.#onWarning(message));
@@ -52,10 +58,29 @@ class Cluster {
   }
   async run(call, codec, signal) {
     await this.runAll([call], codec, signal);
+    return this.resultOf(call, signal);
+  }
+  resultOf(call, signal) {
     const error = call.toError();
     if (error instanceof UnavailableError) this.throwIfAborted(signal);
     if (error) throw error;
     return call.result;
+  }
+  async runJson(call, request, field, signal) {
+    const codec = {
+      toRequest: () => request,
+      async readResults(exchange, _, results) {
+        const head = await exchange.send();
+        const document = head.status === 200 ? await exchange.readJson() : {};
+        if (field && isSuccess(head) && document[field] === undefined) throw new Error(`the response has no field "${field}"`);
+        const failedRead = document.objects?.find((object) => !isSuccess(object));
+        results.push({ ...head, ...failedRead, document });
+      },
+    };
+    const { document = {}, warning } = await this.run(call, codec, signal);
+    this.warn(warning);
+    this.warn(document.warning);
+    return document;
   }
   async runAll(calls, codec, signal) {
     if (codec.isUrgent) return this.#attemptWithRetries(calls, codec, signal);
@@ -73,7 +98,7 @@ class Cluster {
     const refusals = new Refusals();
     let pending = calls;
     const { health, timeout } = this;
-    let retries = this.retries;
+    let retries = codec.retries ?? this.retries;
     let hasLostConnection = false;
     let previous;
     for (let number = 1; ; number++) {

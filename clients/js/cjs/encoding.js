@@ -3,17 +3,21 @@
 const OPAQUE_TYPES = ["Map", "Set", "Promise", "Blob", "File", "ArrayBuffer"];
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const NodeBuffer = globalThis.Buffer; // Where this class exists, it converts base64 many times faster than btoa and atob.
 function builtInType(value) {
   return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
 function randomId() {
-  return toHex(crypto.getRandomValues(new Uint8Array(16)));
+  return crypto.randomUUID?.().replaceAll("-", "") ?? toHex(crypto.getRandomValues(new Uint8Array(16)));
 }
 function toHex(bytes) {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
-function toUtf8(text) {
+function checkText(text) {
   if (/\p{Surrogate}/u.test(text)) throw new TypeError("The text has half of a surrogate pair, which UTF-8 cannot encode.");
+}
+function toUtf8(text) {
+  checkText(text);
   return encoder.encode(text);
 }
 function fromUtf8(bytes) {
@@ -39,11 +43,16 @@ function toByteString(bytes) {
   for (let i = 0; i < bytes.length; i += step) text += Reflect.apply(String.fromCharCode, undefined, bytes.subarray(i, i + step));
   return text;
 }
-function fromBase64(base64) {
-  const text = atob(base64);
+function fromByteString(text) {
   const bytes = new Uint8Array(text.length);
   for (let i = 0; i < bytes.length; i++) bytes[i] = text.charCodeAt(i);
   return bytes;
+}
+function toBase64(bytes) {
+  return NodeBuffer ? NodeBuffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64") : btoa(toByteString(bytes));
+}
+function fromBase64(base64) {
+  return NodeBuffer ? new Uint8Array(NodeBuffer.from(base64, "base64")) : fromByteString(atob(base64));
 }
 const RAW_BYTE_BASE = 0xdc00;
 function escapeName(name) {
@@ -67,8 +76,7 @@ function unescapeName(escaped) {
 function isDotSegment(name) {
   return name === "." || name === "..";
 }
-function parseJson(text) {
-  const rounded = JSON.parse(text);
+function parseJson(text, rounded = JSON.parse(text)) {
   if (!/\d{16}/.test(text)) return rounded;
   const marker = randomId();
   let inString = false;
@@ -102,4 +110,4 @@ function proxyAdvice(target) {
   if (!path.includes("%2F")) return "";
   return "; this client has sent a slash in a name as %2F, so check that no proxy decodes, redirects or refuses %2F";
 }
-module.exports = { builtInType, randomId, toHex, toUtf8, fromUtf8, concatBytes, toByteString, fromBase64, escapeName, unescapeName, isDotSegment, parseJson, formatJson, proxyAdvice };
+module.exports = { builtInType, randomId, toHex, checkText, toUtf8, fromUtf8, concatBytes, toByteString, fromByteString, toBase64, fromBase64, escapeName, unescapeName, isDotSegment, parseJson, formatJson, proxyAdvice };

@@ -2,9 +2,9 @@
 "use strict";
 class CartwheelError extends Error {
   name = "CartwheelError";
-  constructor(message, { status, code, cause } = {}) {
+  constructor(message, { httpStatus, code, cause } = {}) {
     super(message, cause === undefined ? undefined : { cause });
-    this.status = status;
+    this.httpStatus = httpStatus; // Express would send a field named "status" to the visitor.
     this.code = code;
   }
 }
@@ -35,6 +35,7 @@ class PartialResultError extends CartwheelError {
   constructor(message, details) {
     super(message, details);
     this.gaps = details.gaps;
+    this.page = details.page;
   }
 }
 class UnavailableError extends CartwheelError {

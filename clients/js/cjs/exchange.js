@@ -60,14 +60,17 @@ class Exchange {
       throw new Error(`the response with the status ${status} does not come from a Cartwheel node${advice}`);
     }
     const text = status === 200 ? "" : await this.#readText();
+    const { error, code, siblings } = status > 300 ? parseError(text) : {};
     const result = {
       status,
       endpoint: this.#origin,
-      error: status > 300 ? parseErrorMessage(text) : undefined,
-      code: header("x-cartwheel-error-code"),
-      context: header("x-riak-vclock"),
+      error,
+      code: code ?? header("x-cartwheel-error-code"),
+      siblings,
+      context: header("x-cartwheel-context"),
       version: header("x-cartwheel-version"),
       expires: header("x-cartwheel-expires"),
+      refresh_at: header("x-cartwheel-refresh-at"),
       receipt: header("x-cartwheel-receipt"),
       outcome: header("x-cartwheel-outcome") ?? (header("x-cartwheel-refused") === "true" ? "not-applied" : undefined),
       session: header("x-cartwheel-session"),
@@ -79,6 +82,9 @@ class Exchange {
   }
   header(lowerCaseName) {
     return this.#response?.header(lowerCaseName);
+  }
+  headerNames() {
+    return this.#response?.headerNames() ?? [];
   }
   async readBytes() {
     const chunks = [];
@@ -95,7 +101,7 @@ class Exchange {
     return concatBytes(chunks);
   }
   async readJson() {
-    return parseJson(await this.#readText());
+    return parseDocument(await this.#readText());
   }
   async *readLines() {
     let unfinished = "";
@@ -105,7 +111,7 @@ class Exchange {
       unfinished = lines.pop() ?? "";
       for (const line of lines) {
         this.#scope.throwIfAborted();
-        if (line !== "") yield parseJson(line);
+        if (line !== "") yield parseDocument(line);
       }
     }
   }
@@ -152,14 +158,20 @@ function appendBounded(text, more) {
   if (text.length + more.length > MAX_TEXT_LENGTH) throw new Error(`the response has more than ${MAX_TEXT_LENGTH} characters`);
   return text + more;
 }
-function parseErrorMessage(body) {
-  let message;
+function parseDocument(text) {
+  const document = JSON.parse(text);
+  const hasNumbers = (/** @type {Result} */ result) => "json" in result || "type" in result || "siblings" in result;
+  return hasNumbers(document) || document.objects?.some(hasNumbers) ? parseJson(text, document) : document;
+}
+function parseError(body) {
+  let document;
   try {
-    message = body.includes("{") ? String(JSON.parse(body).error ?? body) : body;
+    document = parseDocument(body);
   } catch {
-    message = body;
+    document = {};
   }
-  return message.trim().slice(0, MAX_MESSAGE_LENGTH);
+  const { error = body, code, siblings } = document;
+  return { error: String(error).trim().slice(0, MAX_MESSAGE_LENGTH), code, siblings };
 }
 function formatQuery(params, query) {
   for (const name of Object.keys(params)) {

@@ -42,7 +42,7 @@ class CartwheelStore extends session.Store {
     const wasSent = response?.headersSent;
     const saved = this.#save(id, data).catch((error) => {
       const isAutomatic = (!wasSent || callback?.name === "onsave") && response?.headersSent && !response.writableEnded;
-      if (isAutomatic && error.status === 413) response.destroy();
+      if (isAutomatic && error.httpStatus === 413) response.destroy();
       if (!isAutomatic || !(error instanceof LogoutError)) throw error;
       console.warn(`Could not save the web session. ${error.message}`);
     });

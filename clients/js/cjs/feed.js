@@ -14,6 +14,7 @@ class Feed {
   #remote;
   #options;
   #since;
+  #resolve;
   #wasAccepted = false;
   #hasYielded = false;
   #allowedBlockedTime = MIN_BLOCKED_TIME;
@@ -27,6 +28,7 @@ class Feed {
   async *lines() {
     const { cluster, name } = this.#remote;
     const { signal, follow } = this.#options;
+    this.#resolve = await this.#remote.readRule(signal);
     const tried = new Set();
     let refusals = new Refusals();
     let hasHadResponse = false;
@@ -39,6 +41,11 @@ class Feed {
       if (!failure) return;
       if (this.#wasAccepted || failure.status !== 0) hasHadResponse = true;
       cluster.throwIfAborted(signal);
+      const lacksParameter = failure.status === 400 && failure.error?.startsWith('"resolve" is not a parameter');
+      if (lacksParameter && this.#resolve !== this.#remote.resolve) {
+        this.#resolve = undefined;
+        continue;
+      }
       const retriesForever = this.#wasAccepted && follow;
       this.#throwIfFinal(failure, retriesForever || failures < cluster.retries);
       if (isOverloaded(failure)) {
@@ -57,12 +64,12 @@ class Feed {
   }
   #throwIfFinal(failure, hasRetries) {
     const { name } = this.#remote;
-    const { status } = failure;
+    const { status, code } = failure;
     if (status === 410 || (this.#hasYielded && ["now", "all"].includes(this.#since))) {
       const message = `Changes of ${name} may be missing. Watch again with since: "all". ${describeFailure(failure)}`;
-      throw new FeedGoneError(message, { status: status || undefined });
+      throw new FeedGoneError(message, { httpStatus: status || undefined });
     }
-    if (status === 409) throw new RequestError(`The change feed of ${name} is off. Turn it on with enable: true.`, { status });
+    if (status === 409) throw new RequestError(`The change feed of ${name} is off. Turn it on with enable: true.`, { httpStatus: status, code });
     if (hasRetries && (isRetriable(failure) || status >= 500)) return;
     const call = new Call(`watch ${name}`);
     call.record(failure, false);
@@ -73,8 +80,8 @@ class Feed {
     const { enable, prefix, follow, signal } = this.#options;
     const request = {
       method: enable && !this.#wasAccepted ? "POST" : "GET", // A reconnection must not turn on a feed that was turned off.
-      path: `${path}/changes`,
-      params: { since: this.#since, prefix, follow, values: true, encoding: "url" },
+      path: `/v1${path}/changes`,
+      params: { since: this.#since, prefix, follow, values: true, resolve: this.#resolve, encoding: "url" },
       isFeed: true,
     };
     const exchange = new Exchange(cluster, endpoint, signal, request);

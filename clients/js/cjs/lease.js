@@ -1,13 +1,21 @@
 // Code generated from src/lease.js by "npm run generate". DO NOT EDIT.
 "use strict";
+const { checkOptions } = require("./arguments.js");
 const { randomId } = require("./encoding.js");
 const { CartwheelError, ConditionError, LeaseLostError, UnknownOutcomeError } = require("./errors.js");
 const { sleep, withTimeout } = require("./timing.js");
+const CLOCK_CHECK_INTERVAL = 1000;
 const KEY_CHANGED = "the key has expired, or another client has changed it";
+function now() {
+  return { monotonic: performance.now(), wall: Date.now() };
+}
+function timeSince({ monotonic, wall }) {
+  return Math.max(performance.now() - monotonic, Date.now() - wall);
+}
 class Claim {
   #bucket;
-  #sentAt = 0;
-  #unknownSince = Infinity;
+  #sentAt = { monotonic: 0, wall: 0 };
+  #unknownSince;
   version;
   token = 0n;
   constructor(bucket, key, ttl, owner = `${randomId()} client=javascript`) {
@@ -17,30 +25,30 @@ class Claim {
     this.owner = owner;
   }
   get mayHold() {
-    return this.version !== undefined || this.#unknownSince !== Infinity;
+    return this.version !== undefined || this.#unknownSince !== undefined;
   }
   get timeToRenewal() {
-    return this.#sentAt + this.ttl / 3 - performance.now();
+    return this.ttl / 3 - timeSince(this.#sentAt);
   }
   get timeLeft() {
-    return this.#sentAt + this.ttl * 0.9 - performance.now();
+    return this.ttl * 0.9 - timeSince(this.#sentAt);
   }
   async write(signal) {
     const { key, ttl, version } = this;
     const value = version ? `${this.owner} renews ${version}` : this.owner;
     const condition = version ? { ifVersion: version } : { ifAbsent: true };
-    const sentAt = performance.now();
+    const sentAt = now();
     try {
       const written = await this.#bucket.put(key, value, { ...condition, ttl, signal });
       this.#recordWrite(written.version, sentAt);
       return true;
     } catch (error) {
       const isUnknown = error instanceof UnknownOutcomeError;
-      if (isUnknown) this.#unknownSince = Math.min(this.#unknownSince, sentAt);
-      const conditionFailed = error instanceof ConditionError || (isUnknown && error.status === 409);
+      if (isUnknown) this.#unknownSince ??= sentAt;
+      const conditionFailed = error instanceof ConditionError || (isUnknown && error.httpStatus === 409);
       if (!conditionFailed) throw error;
     }
-    if (this.#unknownSince === Infinity) return false;
+    if (!this.#unknownSince) return false;
     const current = await this.#bucket.fetch(key, { signal });
     if (current.value !== value) return false;
     this.#recordWrite(current.version, this.#unknownSince);
@@ -63,7 +71,7 @@ class Claim {
     this.token ||= version;
     this.version = version;
     this.#sentAt = sentAt;
-    this.#unknownSince = Infinity;
+    this.#unknownSince = undefined;
   }
 }
 class Lease {
@@ -84,14 +92,15 @@ class Lease {
   get held() {
     return !this.signal.aborted;
   }
-  async release() {
+  async release(options = {}) {
+    checkOptions(options, ["signal"]);
     const { reason } = this.signal;
     const loss = reason instanceof LeaseLostError ? reason : undefined;
     this.#ended.abort(new CartwheelError(`The lock "${this.#claim.key}" has been released.`));
     await this.#background;
     const isRepeated = this.#releaseWasSent;
     this.#releaseWasSent = true;
-    const wasFound = await this.#claim.release().catch((error) => {
+    const wasFound = await this.#claim.release(options.signal).catch((error) => {
       throw loss ?? error;
     });
     if (loss) throw loss;
@@ -114,7 +123,7 @@ class Lease {
   }
   async #watchExpiry(clientClosed) {
     while (this.held) {
-      await sleep(this.#claim.timeLeft, this.signal, clientClosed);
+      await sleep(Math.min(this.#claim.timeLeft, CLOCK_CHECK_INTERVAL), this.signal, clientClosed);
       if (clientClosed.aborted) this.#lose("the client has been closed");
     }
   }

@@ -50,7 +50,7 @@ async function tryClaim(claim, signal) {
       if (!(cause instanceof UnavailableError || cause instanceof UnknownOutcomeError)) throw cause;
       if (attempt === MAX_FAILURES) {
         const message = `Could not acquire the lock "${claim.key}". Try again later. A failed write may block the lock for one ttl.`;
-        throw new UnavailableError(message, { cause, status: cause.status });
+        throw new UnavailableError(message, { cause, httpStatus: cause.httpStatus });
       }
     }
     await sleep(backoff(attempt), signal);
@@ -91,7 +91,7 @@ class Reservation {
     this.#rewriteAt = performance.now() + RESERVATION_TTL / 2;
     this.#wasWritten = true;
     await tryBriefly(this.#cluster, "reserve a lock", (signal) =>
-      this.#bucket.put(this.#key, this.#ticket, { context: "", ttl: RESERVATION_TTL, signal }),
+      this.#bucket.put(this.#key, this.#ticket, { ttl: RESERVATION_TTL, signal }),
     );
   }
   async withdraw() {

@@ -16,7 +16,7 @@ function createTransport(tls = {}) {
   return {
     resends: false,
     resolvesDots: false,
-    hasPreflights: false,
+    decompresses: false,
     send(endpoint, { method, target, headers, body, scope, isBackground, onSent }) {
       const { origin } = endpoint;
       const pool = pools.get(origin) ?? createPool(endpoint, credentials);
@@ -58,6 +58,7 @@ function toWireResponse(response) {
   return {
     status: response.statusCode ?? 0,
     header: (name) => headers[name]?.toString(),
+    headerNames: () => Object.keys(headers),
     read: () => (chunks ??= response[Symbol.asyncIterator]()).next(),
     consume: (onChunk) =>
       new Promise((resolve, reject) => {

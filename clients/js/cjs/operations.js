@@ -2,35 +2,36 @@
 "use strict";
 const { checkInteger, checkName, checkNumber } = require("./arguments.js");
 const { Call } = require("./call.js");
-const { builtInType, escapeName, formatJson, randomId, toByteString, toUtf8 } = require("./encoding.js");
-const { RequestError } = require("./errors.js");
+const { builtInType, escapeName, formatJson, randomId, toBase64, toUtf8 } = require("./encoding.js");
 const { encodeValue } = require("./values.js");
 const METHODS = { get: "GET", put: "PUT", delete: "DELETE", update: "POST" };
-const CONTEXT_READS = [{}, { r: 1, pr: 0 }];
-const MAX_SIBLING_RETRIES = 10;
-function needsNewContext(error, retries) {
-  const isSiblingLimit = error instanceof RequestError && error.code === "too_many_siblings";
-  return isSiblingLimit && retries < MAX_SIBLING_RETRIES;
-}
-function getOperation(key) {
+const HEXADECIMAL_ID = /^[0-9a-f-]{32,36}$/i;
+const META_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
+function getOperation(key, route) {
   checkName("key", key);
-  return { op: "get", key };
+  return { op: "get", key, route };
 }
 function putOperation(key, value, options) {
-  return { op: "put", ...writeFields(key, options), ...encodeValue(value, options.contentType) };
+  const operation = Object.assign(writeOperation("put", key, options), encodeValue(value, options.contentType));
+  if (options.meta !== undefined) operation.meta = copyMeta(options.meta);
+  if (options.ttl === "never") operation.expires = undefined;
+  return operation;
 }
 function deleteOperation(key, options) {
-  return { op: "delete", ...writeFields(key, options) };
+  if (options.context === "") throw new TypeError("The context of a delete must not be empty. Omit it to delete the current value.");
+  return writeOperation("delete", key, options);
 }
-function updateOperation(key, update, options) {
-  return { op: "update", ...writeFields(key, options), update: structuredClone(update), isTyped: true };
+function updateOperation(key, update, options, route) {
+  return Object.assign(writeOperation("update", key, options), { update: structuredClone(update), route });
 }
-function writeFields(key, options) {
+function writeOperation(op, key, options) {
   const { context, requestId, ifVersion, ifAbsent, ttl } = options;
   checkName("key", key);
   if (requestId !== undefined) checkName("request id", requestId);
+  if (context !== undefined && typeof context !== "string") throw new TypeError('The option "context" must be a string.');
   if ("ifVersion" in options) checkInteger('option "ifVersion"', ifVersion);
   return {
+    op,
     key,
     context,
     request_id: requestId ?? randomId(),
@@ -39,6 +40,18 @@ function writeFields(key, options) {
     if_none_match: ifAbsent || Number(ifVersion) === 0 ? "*" : undefined,
     expires: formatExpiry(ttl),
   };
+}
+function copyMeta(meta) {
+  if (builtInType(meta) !== "Object") throw new TypeError('The option "meta" must be an object of strings.');
+  const fields = Object.entries(meta).map(([name, value]) => {
+    if (!META_NAME.test(name)) throw new TypeError(`"${name}" is not a valid name for metadata. Use letters, digits and dashes.`);
+    const isValid = typeof value === "string" && value === value.trim() && !/[^\t -~\x80-\uffff]/.test(value);
+    if (!isValid) throw new TypeError(`The metadata "${name}" must be a string without control characters or surrounding spaces.`);
+    return [name.toLowerCase(), value];
+  });
+  const copy = Object.fromEntries(fields);
+  if (Object.keys(copy).length < fields.length) throw new TypeError("The names of metadata must differ in more than their case.");
+  return copy;
 }
 function formatExpiry(ttl) {
   if (ttl === undefined || ttl === "never") return ttl;
@@ -49,18 +62,18 @@ function formatExpiry(ttl) {
 function isConditional({ if_match, if_none_match }) {
   return Boolean(if_match || if_none_match);
 }
+function replacesCurrent(operation) {
+  return ["put", "delete"].includes(operation.op) && operation.context === undefined && !isConditional(operation);
+}
+function addsSibling(operation) {
+  return operation.op === "put" && operation.context === "" && !isConditional(operation);
+}
 function isRepeatable(operation) {
-  return operation.op === "put" && !isConditional(operation);
-}
-function needsContext(operation) {
-  return operation.context === undefined && !isConditional(operation);
-}
-function contextToOverwrite({ receipt, context }) {
-  return receipt === undefined || receipt.includes("consistency=linearizable") ? "" : context;
+  return operation.op === "put" && operation.context !== undefined && !isConditional(operation);
 }
 function quorumParams(operations, { r, pr, w, pw, dw, sloppyQuorum, consistency }) {
   const writes = operations.some(({ op }) => op !== "get");
-  const reads = operations.some(({ op }) => op !== "put");
+  const reads = operations.some(({ op, context }) => op !== "put" || context === undefined);
   return {
     r: reads ? r : undefined,
     pr: reads ? pr : undefined,
@@ -71,61 +84,82 @@ function quorumParams(operations, { r, pr, w, pw, dw, sloppyQuorum, consistency 
     consistency: operations.some(isConditional) ? "linearizable" : consistency,
   };
 }
+function needsSearch(operation) {
+  return operation.op === "update" || (isRepeatable(operation) && HEXADECIMAL_ID.test(operation.request_id ?? ""));
+}
 function attemptNumber(calls, attempt, resends) {
   if (calls.some((call) => call.maybeApplied)) return attempt;
   const writes = calls.map((call) => call.operation).filter(({ op }) => op !== "get");
   const repeatable = writes.filter(({ hasNewId }) => !hasNewId);
-  if (repeatable.some(({ op }) => op === "update")) return 2;
+  if (repeatable.some(needsSearch)) return 2;
   return resends || repeatable.length > 0 || writes.length === 0 ? undefined : 1;
 }
 class KeyCall extends Call {
   tokens;
   form = "json";
+  #cachedFields = "";
   constructor(bucket, operation) {
-    super(`${operation.op} ${bucket.name}/${operation.key}`, operation.request_id);
+    super(`${operation.op} ${bucket.name}/${operation.key}`, { isWrite: operation.op !== "get", requestId: operation.request_id });
     this.operation = operation;
     this.bucket = bucket;
-    this.keyPath = `${bucket.path}/keys/${escapeName(operation.key)}`;
-    this.path = operation.isTyped ? `${bucket.path}/datatypes/${escapeName(operation.key)}` : this.keyPath;
+    this.context = operation.context;
   }
-  get context() {
-    return this.operation.context ?? "";
+  get keyPath() {
+    return `${this.bucket.path}/keys/${escapeName(this.operation.key)}`;
   }
   get #session() {
     return this.tokens && (this.tokens.join(",") || "new");
   }
   toRequest(params, attempt) {
-    const { operation } = this;
-    const { op, request_id } = operation;
+    const { operation, bucket, form } = this;
+    const { op, key, request_id, route = "keys" } = operation;
     const isPlainId = request_id && /^[0-9a-f]{32}$/i.test(request_id);
+    const [prefix, vendor] = addsSibling(operation) ? ["", "Riak"] : ["/v1", "Cartwheel"];
     const headers = {
       "X-Cartwheel-Request-Id": isPlainId ? request_id : undefined,
       "Idempotency-Key": isPlainId ? undefined : request_id,
       "X-Cartwheel-Attempt": attempt,
       "X-Cartwheel-Session": this.#session,
       "X-Cartwheel-Expires": operation.expires,
-      "X-Riak-Vclock": operation.context || undefined,
+      "X-Cartwheel-Context": operation.context || undefined,
       "Content-Type": op === "update" ? "application/json" : operation.content_type,
+      "Content-Encoding": operation.content_encoding,
       "If-Match": operation.if_match && `"${operation.if_match}"`,
-      "If-None-Match": this.form === "context" ? "*" : operation.if_none_match,
+      "If-None-Match": operation.if_none_match,
+      Link: operation.link,
     };
+    for (const [name, value] of Object.entries(operation.meta ?? {})) headers[`X-${vendor}-Meta-${name}`] = value;
+    for (const [name, terms] of Object.entries(operation.indexes ?? {})) headers[`X-${vendor}-Index-${name}`] = terms.join(", ");
+    const needsFormat = op === "get" && route === "keys" && form === "json";
     return {
-      method: METHODS[op],
-      path: this.path,
-      params: op === "get" && !operation.isTyped && this.form !== "raw" ? { ...params, format: "json" } : params,
+      method: form === "context" ? "HEAD" : METHODS[op],
+      path: `${prefix}${bucket.path}/${route}/${escapeName(key)}`,
+      params: needsFormat ? { ...params, format: "json", inline_json: false } : params,
       headers,
       body: op === "update" ? toUtf8(formatJson(operation.update)) : operation.body,
-      kind: `${op === "get" ? "read" : "write"} ${this.bucket.type}`,
-      bucketPath: this.bucket.path,
+      kind: `${op === "get" ? "read" : "write"} ${bucket.type}`,
+      bucketPath: bucket.path,
       isRepeatableWrite: attempt === 1 && isRepeatable(operation) && !Object.values(params).includes("local_quorum"),
     };
   }
+  get lineSize() {
+    const { body = [] } = this.operation;
+    return 3 * this.#fields.length + Math.ceil(body.length / 3) * 4 + ',"base64":""}\n'.length;
+  }
   toLine() {
-    const { body, ...fields } = this.operation;
-    if (!fields.context) delete fields.context;
-    delete fields.hasNewId;
-    delete fields.isTyped;
-    return `${formatJson({ ...fields, base64: body && btoa(toByteString(body)), session: this.#session })}\n`;
+    const { body } = this.operation;
+    const session = this.tokens ? `,"session":${JSON.stringify(this.#session)}` : "";
+    const value = body ? `,"base64":"${toBase64(body)}"` : "";
+    return `${this.#fields}${session}${value}}\n`;
+  }
+  get #fields() {
+    if (this.#cachedFields) return this.#cachedFields;
+    const { op, key, context, request_id, if_match, if_none_match, expires, update } = this.operation;
+    const { content_type, content_encoding, meta, indexes, link } = this.operation;
+    const write = { op, key, context: context || undefined, request_id, if_match, if_none_match, expires };
+    const fields = Object.assign(write, { content_type, content_encoding, meta, indexes, link, update });
+    this.#cachedFields = (op === "update" ? formatJson(fields) : JSON.stringify(fields)).slice(0, -1);
+    return this.#cachedFields;
   }
 }
-module.exports = { CONTEXT_READS, needsNewContext, getOperation, putOperation, deleteOperation, updateOperation, needsContext, contextToOverwrite, quorumParams, attemptNumber, KeyCall };
+module.exports = { getOperation, putOperation, deleteOperation, updateOperation, replacesCurrent, addsSibling, quorumParams, attemptNumber, KeyCall };

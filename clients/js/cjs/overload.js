@@ -20,8 +20,4 @@ class Refusals {
     return Math.min(pause, this.#retryAfter, timeout / PAUSES_PER_TIMEOUT) * (1 + random / 2);
   }
 }
-function allowsWeakerRead(failure) {
-  const wasNotStarted = isOverloaded(failure) && failure.outcome === "not-applied";
-  return failure.status === 503 && !wasNotStarted;
-}
-module.exports = { isOverloaded, Refusals, allowsWeakerRead };
+module.exports = { isOverloaded, Refusals };

@@ -1,12 +1,13 @@
 // Code generated from src/remote.js by "npm run generate". DO NOT EDIT.
 "use strict";
 const { checkName } = require("./arguments.js");
-const { Call, isSuccess } = require("./call.js");
+const { isSuccess } = require("./call.js");
 const { escapeName, isDotSegment, toUtf8 } = require("./encoding.js");
-const { KeyCall, attemptNumber, getOperation, quorumParams } = require("./operations.js");
+const { KeyCall, addsSibling, attemptNumber, getOperation, quorumParams, replacesCurrent } = require("./operations.js");
+const { readProperties } = require("./properties.js");
 const { readKeyResponse } = require("./response.js");
 const { MAX_TOKENS_PER_REQUEST } = require("./session.js");
-const { couldWrite, missedDefaultQuorum, toleratesStaleReads } = require("./stale-reads.js");
+const CONTEXT_READ = { r: 1, pr: 0 };
 function typePath(type) {
   checkName("bucket type", type);
   return type === "default" ? "" : `/types/${escapeName(type)}`;
@@ -16,6 +17,8 @@ class RemoteBucket {
   #quorums;
   isUrgent = false;
   resolve;
+  hasMerge = false;
+  hasChosenType = true;
   constructor(cluster, session, type, name, quorums) {
     checkName("bucket name", name);
     this.cluster = cluster;
@@ -25,53 +28,33 @@ class RemoteBucket {
     this.#session = session;
     this.#quorums = quorums;
   }
+  get hasSession() {
+    return this.#session !== undefined;
+  }
+  async readRule(signal) {
+    if (this.resolve || !this.hasMerge) return this.resolve;
+    return (await this.isConsistent(signal)) ? undefined : "siblings";
+  }
+  async isConsistent(signal) {
+    const known = this.cluster.consistentTypes;
+    if (!known.has(this.type)) {
+      const { consistent } = await readProperties(this, signal);
+      known.set(this.type, consistent === true);
+    }
+    return known.get(this.type);
+  }
   run(operation, options, extraParams) {
     return this.#runCall(new KeyCall(this, operation), options, extraParams);
   }
-  read(key, options) {
+  read(key, options, resolve) {
     const call = new KeyCall(this, getOperation(key));
     call.form = "raw";
-    return this.#runCall(call, options);
-  }
-  async readForUpdate(key, options) {
-    const read = new KeyCall(this, getOperation(key));
-    read.form = "raw";
-    try {
-      return await this.#runCall(read, options);
-    } catch (error) {
-      const params = this.#params([read, new KeyCall(this, { op: "put", key })], options);
-      if (!missedDefaultQuorum(error, params)) throw error;
-      const properties = await this.#readProperties(options.signal).catch((cause) => {
-        this.cluster.throwIfAborted(options.signal);
-        throw Object.assign(error, { cause });
-      });
-      if (!toleratesStaleReads(properties, params)) throw error;
-      if (!couldWrite(read.result, properties, params)) throw error;
-    }
-    return this.read(key, { ...options, r: 1 });
-  }
-  async #readProperties(signal) {
-    const codec = {
-      toRequest: () => ({ method: "GET", path: `${this.path}/props`, params: {} }),
-      async readResults(exchange, _, results) {
-        const head = await exchange.send();
-        const body = head.status === 200 ? await exchange.readJson() : {};
-        results.push({ ...head, props: body.props });
-      },
-    };
-    const { props = {}, warning } = await this.cluster.run(new Call(`read the properties of ${this.name}`), codec, signal);
-    this.cluster.warn(warning);
-    return props;
+    return this.#runCall(call, options, { resolve });
   }
   optionsBeforeRemoval(options) {
     const { r, pr, consistency } = this.#quorumsFor(options);
     const hasChosen = pr !== undefined || consistency === "eventual" || ["1", "one"].includes(String(r));
     return hasChosen ? options : { ...options, pr: "quorum" };
-  }
-  readContext(key, options) {
-    const call = new KeyCall(this, getOperation(key));
-    if (!this.cluster.transport.hasPreflights) call.form = "context";
-    return this.#runCall(call, options);
   }
   async #runCall(call, options, extraParams) {
     const replaced = this.#session ? await this.#attachTokens(call, options.signal) : [];
@@ -87,24 +70,44 @@ class RemoteBucket {
     }
   }
   async runBatch(calls, options) {
-    const replaced = await Promise.all(calls.map((call) => this.#attachTokens(call, options.signal)));
-    await this.cluster.runAll(calls, this.#batchCodec(this.#params(calls, options)), options.signal);
-    calls.forEach((call, i) => this.#finish(call, replaced[i]));
+    const { signal } = options;
+    const replaced = this.#session ? await Promise.all(calls.map((call) => this.#attachTokens(call, signal))) : [];
+    const params = this.#params(calls, options);
+    if (calls.some(({ isWrite }) => !isWrite)) params.resolve = await this.readRule(signal);
+    await this.cluster.runAll(calls, this.#batchCodec(params), signal);
+    calls.forEach((call, i) => this.#finish(call, replaced[i] ?? []));
+    await this.#readContextsForRepeats(calls, signal);
+  }
+  async #readContextsForRepeats(calls, signal) {
+    const writes = calls.filter((call) => call.hasUnknownOutcome && replacesCurrent(call.operation));
+    if (writes.length === 0) return;
+    const reads = writes.map(({ operation }) => new KeyCall(this, getOperation(operation.key)));
+    reads[0].form = "context";
+    const codec = reads.length === 1 ? this.#codecFor(reads[0], CONTEXT_READ) : this.#batchCodec(CONTEXT_READ);
+    if (!signal?.aborted) await this.cluster.runAll(reads, { ...codec, retries: 0 }, signal);
+    for (const [i, write] of writes.entries()) {
+      const { result } = reads[i];
+      const fallback = write.operation.op === "put" ? "" : undefined;
+      write.context = isSuccess(result) && result.context ? result.context : fallback;
+    }
   }
   #params(calls, options) {
     const operations = calls.map((call) => call.operation);
-    const params = quorumParams(operations, this.#quorumsFor(options));
-    if (this.resolve && operations.some(({ op }) => op === "get")) params.resolve = this.resolve;
-    return params;
+    return quorumParams(operations, this.#quorumsFor(options));
   }
   #quorumsFor(options) {
     const defaults = options.consistency ? {} : this.#quorums;
     const overrides = Object.entries(options).filter(([, value]) => value !== undefined);
     return overrides.length > 0 ? { ...defaults, ...Object.fromEntries(overrides) } : defaults;
   }
-  #send(call, params, signal) {
-    const needsBatch = this.cluster.transport.resolvesDots && isDotSegment(call.operation.key);
-    return this.cluster.run(call, needsBatch ? this.#batchCodec(params) : this.#singleCodec(params), signal);
+  async #send(call, params, signal) {
+    await this.cluster.runAll([call], this.#codecFor(call, params), signal);
+    if (call.hasUnknownOutcome) await this.#readContextsForRepeats([call], signal);
+    return this.cluster.resultOf(call, signal);
+  }
+  #codecFor({ operation }, params) {
+    const needsBatch = this.cluster.transport.resolvesDots && isDotSegment(operation.key);
+    return needsBatch ? this.#batchCodec(params) : this.#singleCodec(params);
   }
   async #attachTokens(call, signal) {
     if (!this.#session) return [];
@@ -118,19 +121,21 @@ class RemoteBucket {
     }
     return stored;
   }
-  #finish({ keyPath, result }, replaced) {
+  #finish(call, replaced) {
+    const { result } = call;
     this.cluster.warn(result.warning);
-    if (result.session && result.status < 500 && result.status !== 400) this.#session?.replace(keyPath, replaced, result.session);
+    if (result.session && result.status < 500 && result.status !== 400) this.#session?.replace(call.keyPath, replaced, result.session);
   }
   #singleCodec(params) {
+    const { transport } = this.cluster;
     return {
       isUrgent: this.isUrgent,
       toRequest: ([call], attempt) => {
         if (call.form === "raw" && attempt > 1) call.form = "json";
-        return call.toRequest(params, attemptNumber([call], attempt, this.cluster.transport.resends));
+        return call.toRequest(params, attemptNumber([call], attempt, transport.resends));
       },
       async readResults(exchange, [call], results) {
-        const result = await readKeyResponse(exchange, call.form);
+        const result = await readKeyResponse(exchange, call, transport);
         if (!result.needsJson) checkSessionToken(call, result);
         results.push(result);
       },
@@ -142,8 +147,8 @@ class RemoteBucket {
       isUrgent: this.isUrgent,
       toRequest: (calls, attempt) => ({
         method: "POST",
-        path: `${this.path}/batch`,
-        params,
+        path: `${addsSibling(calls[0].operation) ? "" : "/v1"}${this.path}/batch`,
+        params: { ...params, inline_json: false },
         headers: {
           "Content-Type": "application/x-ndjson",
           "X-Cartwheel-Attempt": attemptNumber(calls, attempt, cluster.transport.resends),
@@ -158,15 +163,15 @@ class RemoteBucket {
           results.push(...calls.map(() => head));
           return;
         }
-        const remaining = [...calls];
         for await (const line of exchange.readLines()) {
-          const call = remaining.shift();
+          const call = calls.at(results.length);
           const isMalformedLine = line.key === undefined && line.status === 400;
           if (!call || (line.key !== call.operation.key && !isMalformedLine)) {
             throw new Error("the results do not match the operations of the batch");
           }
           checkSessionToken(call, line);
-          results.push({ ...line, endpoint: head.endpoint });
+          line.endpoint = head.endpoint;
+          results.push(line);
         }
       },
     };

@@ -1,7 +1,7 @@
 // Code generated from src/values.js by "npm run generate". DO NOT EDIT.
 "use strict";
 const { parseVersion } = require("./call.js");
-const { formatJson, fromBase64, fromUtf8, parseJson, toUtf8 } = require("./encoding.js");
+const { formatJson, fromBase64, fromUtf8, parseJson, toUtf8, unescapeName } = require("./encoding.js");
 const { CartwheelError, SiblingsError } = require("./errors.js");
 const JSON_TYPE = /^application\/([^;]*\+)?json\s*(;|$)/i;
 const TEXT_TYPE = /^text\/|^application\/x-www-form-urlencoded/i; // The second type is the default of curl.
@@ -16,8 +16,9 @@ function encodeValue(value, contentType = defaultContentType(value)) {
   const isText = typeof value === "string" && !JSON_TYPE.test(contentType);
   return { content_type: contentType, body: toUtf8(isText ? value : formatJson(value, { keepsNumbers: true })) };
 }
-function decodeValue(key, { type, value = "", base64, bytes, content_type = "", content_encoding }) {
+function decodeValue(key, { type, value = "", json, base64, bytes, content_type = "", content_encoding }) {
   if (type) return value;
+  if (json !== undefined) return content_encoding ? toUtf8(formatJson(json)) : json;
   if (base64 !== undefined) bytes = fromBase64(base64); // Large text can arrive in base64 too.
   const isJson = JSON_TYPE.test(content_type);
   if (content_encoding || !(isJson || TEXT_TYPE.test(content_type))) return bytes ?? toUtf8(String(value));
@@ -31,7 +32,23 @@ function decodeValue(key, { type, value = "", base64, bytes, content_type = "", 
   }
 }
 function areIdentical(a, b) {
-  return a.value === b.value && a.base64 === b.base64 && a.content_type === b.content_type && a.content_encoding === b.content_encoding;
+  const haveSameBytes = a.value === b.value && a.base64 === b.base64 && formatJson([a.json]) === formatJson([b.json]);
+  return haveSameBytes && a.content_type === b.content_type && a.content_encoding === b.content_encoding;
+}
+function storedValues(result) {
+  return result.siblings ?? (result.status === 200 ? [result] : []);
+}
+function newestOf(values) {
+  const timeOf = (/** @type {StoredValue} */ { last_modified = "" }) => Date.parse(last_modified);
+  return values.reduce((newest, value) => (timeOf(value) < timeOf(newest) ? newest : value));
+}
+function lastExpiry(values) {
+  if (values.length === 0 || values.some(({ expires }) => expires === undefined)) return undefined;
+  return new Date(Math.max(...values.map(({ expires = "" }) => Date.parse(expires))));
+}
+function firstPartialExpiry(values, last) {
+  const times = values.map(({ expires = "" }) => Date.parse(expires)).filter((time) => time < (last?.getTime() ?? Infinity));
+  return times.length > 0 ? new Date(Math.min(...times)) : undefined;
 }
 class Entry {
   kind = "entry";
@@ -40,15 +57,16 @@ class Entry {
   #values;
   #merged;
   constructor(key, result, merge) {
-    this.#stored = result.status === 200 ? [result] : (result.siblings ?? []);
+    this.#stored = storedValues(result);
     this.#merge = merge;
     this.key = key;
     this.exists = this.#stored.length > 0;
     this.context = result.context ?? "";
     this.version = parseVersion(result.version);
     this.term = result.term;
-    const times = [result.refresh_at, ...this.#stored.map(({ expires }) => expires)].filter((time) => time !== undefined);
-    this.expires = times.length > 0 ? new Date(Math.min(...times.map(Date.parse))) : undefined;
+    this.meta = (this.exists && newestOf(this.#stored).meta) || {};
+    this.expires = lastExpiry(this.#stored);
+    this.refreshAt = result.refresh_at ? new Date(result.refresh_at) : result.siblings && firstPartialExpiry(this.#stored, this.expires);
   }
   get values() {
     this.#values ??= this.#stored.map((stored) => decodeValue(this.key, stored));
@@ -68,4 +86,8 @@ class Entry {
     return this.#merged;
   }
 }
-module.exports = { encodeValue, Entry };
+function listedEntry(result, merge) {
+  result.term &&= unescapeName(result.term);
+  return new Entry(unescapeName(result.key ?? ""), result, merge);
+}
+module.exports = { JSON_TYPE, TEXT_TYPE, encodeValue, storedValues, newestOf, lastExpiry, Entry, listedEntry };

@@ -82,7 +82,7 @@ export function fromByteString(text) {
 
 /** @param {Uint8Array} bytes */
 export function toBase64(bytes) {
-  return NodeBuffer ? NodeBuffer.from(bytes).toString("base64") : btoa(toByteString(bytes));
+  return NodeBuffer ? NodeBuffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64") : btoa(toByteString(bytes));
 }
 
 /** @param {string} base64 */
