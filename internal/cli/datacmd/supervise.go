@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"runtime"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -59,8 +60,10 @@ func (v supervisor) runGroup(child *exec.Cmd, signals <-chan os.Signal) (code in
 	if err != nil {
 		return 0, fmt.Errorf("start the command: %w", err)
 	}
-	exited := make(chan error, 1)
-	go func() { exited <- child.Wait() }()
+	defer func() { err = errors.Join(err, session.close()) }()
+
+	exited := make(chan commandResult, 1)
+	go func() { exited <- session.waitForCommand() }()
 	var graceEnded, poll <-chan time.Time
 	var hasExited, wasInterrupted, hasReported bool
 	for {
@@ -81,7 +84,7 @@ func (v supervisor) runGroup(child *exec.Cmd, signals <-chan os.Signal) (code in
 		case <-graceEnded:
 			signalSession(session, syscall.SIGKILL)
 		case result := <-exited:
-			code, err = exitCodeOf(result)
+			code, err = result.code, result.err
 			hasExited, poll = true, time.Tick(groupPollInterval)
 		case <-poll:
 			if !hasReported && isSessionRunning(session) {
@@ -101,14 +104,47 @@ func (v supervisor) runGroup(child *exec.Cmd, signals <-chan os.Signal) (code in
 }
 
 // processSession identifies the session of a command, and the process group in which the command has started.
-type processSession struct{ id, commandGroup int }
+type processSession struct {
+	id, commandGroup int
+	leader           *os.File // the socket to the session's leader, or nil if the command is the leader
+	waitForLeader    func() error
+}
+
+// commandResult has a command's exit code as a shell reports it, unless waiting for the command has failed.
+type commandResult struct {
+	code int
+	err  error
+}
+
+// waitForCommand blocks until the command has exited. If the leader exits without a report, its own exit code counts.
+func (s processSession) waitForCommand() (result commandResult) {
+	if s.leader != nil {
+		if _, err := fmt.Fscanln(s.leader, &result.code); err == nil {
+			return result
+		}
+	}
+
+	result.code, result.err = exitCodeOf(s.waitForLeader())
+	return result
+}
+
+// close makes the leader exit, and waits for that.
+func (s processSession) close() error {
+	if s.leader == nil {
+		return nil
+	}
+
+	closeErr := s.leader.Close()
+	_, waitErr := exitCodeOf(s.waitForLeader())
+	return errors.Join(closeErr, waitErr)
+}
 
 // startLeader starts a child that has childAttributes.
 func startLeader(child *exec.Cmd) (processSession, error) {
 	if err := child.Start(); err != nil {
 		return processSession{}, err
 	}
-	return processSession{id: child.Process.Pid, commandGroup: child.Process.Pid}, nil
+	return processSession{id: child.Process.Pid, commandGroup: child.Process.Pid, waitForLeader: sync.OnceValue(child.Wait)}, nil
 }
 
 // isSessionRunning reports whether a process of the session has not exited yet. It checks the command's group first, so that

@@ -16,8 +16,8 @@ func childAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// listOtherGroups returns the process groups of a session besides that of its command, as far as /proc shows them. Programs
-// such as timeout create those groups.
+// listOtherGroups returns the process groups of a session besides those of its leader and its command, as far as /proc shows
+// them. Programs such as timeout create those groups.
 func listOtherGroups(session processSession) (groups []int) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -30,7 +30,7 @@ func listOtherGroups(session processSession) (groups []int) {
 		}
 		// Read the group first, because a process that calls setsid in between must not be listed. An error means that it is gone.
 		group, err := unix.Getpgid(pid)
-		if err != nil || group == session.commandGroup || slices.Contains(groups, group) {
+		if err != nil || group == session.id || group == session.commandGroup || slices.Contains(groups, group) {
 			continue
 		}
 		if id, err := unix.Getsid(pid); err == nil && id == session.id {

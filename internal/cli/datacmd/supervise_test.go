@@ -23,18 +23,20 @@ type supervised struct {
 	code      int
 }
 
+// newPipe returns a pipe that is closed at the end of the test.
+func newPipe(t *testing.T) (r, w *os.File) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _, _ = r.Close(), w.Close() }) // An end may be closed already.
+	return r, w
+}
+
 // startSupervised returns when the script has printed "ready".
 func startSupervised(t *testing.T, script string) *supervised {
-	pipe := func() (r, w *os.File) {
-		r, w, err := os.Pipe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _, _ = r.Close(), w.Close() }) // An end may be closed already.
-		return r, w
-	}
-	childInput, input := pipe()
-	output, childOutput := pipe()
+	childInput, input := newPipe(t)
+	output, childOutput := newPipe(t)
 	child := exec.Command("sh", "-c", "echo $$; "+script)
 	child.Stdout, child.ExtraFiles = childOutput, []*os.File{childInput}
 	s := &supervised{t: t, input: input, signals: make(chan os.Signal, 2),
