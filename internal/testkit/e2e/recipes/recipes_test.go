@@ -140,6 +140,23 @@ func TestRecipesWithAwkwardData(t *testing.T) {
 		mustPaste(t, g.url, constants+"curl -fsS $MAPS/datatypes/views")
 	})
 
+	t.Run("the queue runs late and failed jobs", func(t *testing.T) {
+		constants, code := queue.load(t)
+		const (
+			addLateJob = `curl -fsS -X PUT $JOBS/a -d late` + "\n"
+			// The recipe fails to run a job without content.
+			addBrokenJobs = `curl -fsS -X PUT "$JOBS/{b,c}" -H 'Content-Type: text/plain' -d ''` + "\n"
+			repairJobs    = `curl -fsS -X PUT "$JOBS/{b,c}" -d repaired` + "\n"
+			addJob        = `curl -fsS -X PUT $JOBS/d -d punctual` + "\n"
+		)
+
+		commands := constants + addBrokenJobs + addJob + code + "work\n" + addLateJob + repairJobs + "work; work; work; curl -fsS $JOBS"
+		got := mustPaste(t, startGateway(t, node).url, commands)
+		if want := "running: punctual\nrunning: late\nrunning: repaired\nrunning: repaired\n" + `{"keys":[]}`; got != want {
+			t.Errorf("the output is %q, want %q", got, want)
+		}
+	})
+
 	t.Run("the queue treats keys and jobs as text", func(t *testing.T) {
 		constants, code := queue.load(t)
 		for _, text := range []string{"*", "a b", "a[$(touch ran)]", "`touch ran`", "?prefix=a#", "{a,b}"} {
