@@ -25,10 +25,11 @@ echo '1. Configure the bucket, so that reads merge the fields of concurrent writ
 echo '   a session expires 30 minutes after its last write.'
 request 204 --request PUT --header "$json" --data '{"resolve":"json_merge","ttl":"30m"}' "$endpoint/v1/buckets/sessions/props"
 
-echo '2. Start a session. The server generates a key of 130 random bits, which serves as the session id.'
-echo '   If the response is lost, a retry with the same Idempotency-Key does not create a'
-echo '   second session.'
-create=(--request POST --header "$json" --header "Idempotency-Key: create-$$-$RANDOM" --data '{"user":"anna"}')
+echo '2. Start a session. If the response is lost, a retry with the same Idempotency-Key does not'
+echo '   create a second session. The server derives the session id from that key, so the key'
+echo '   is a secret of 128 random bits.'
+secret=$(od -An -N16 -tx1 /dev/urandom | tr -d ' ')
+create=(--request POST --header "$json" --header "Idempotency-Key: ${secret:?}" --data '{"user":"anna"}')
 request 201 "${create[@]}" "$endpoint/v1/buckets/sessions/keys"
 path=$(header Location)
 request 201 "${create[@]}" "$there/v1/buckets/sessions/keys"
