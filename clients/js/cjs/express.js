@@ -5,55 +5,41 @@ const { nextTick } = require("node:process");
 const session = require("express-session");
 const { checkNumber, checkOptions } = require("./arguments.js");
 const { ConditionError, UnavailableError, UnknownOutcomeError } = require("./errors.js");
-const { hasNewValues, isUpToDate, mergeKeepingRemovals, mergeSession } = require("./express-rules.js");
+const { hasNewValues, isUpToDate, mergeSession } = require("./express-rules.js");
 const { backoff, sleep } = require("./timing.js");
 const ONE_DAY = 86_400_000;
 const MAX_TTL = 36_500 * ONE_DAY; // A node rejects longer lifetimes.
 const MAX_ATTEMPTS = 100;
 const MAX_UNKNOWN_OUTCOMES = 3;
-class LogoutError extends Error {}
+class SessionEndedError extends Error {}
 class CartwheelStore extends session.Store {
   #bucket;
   #ttl;
-  #loginFields;
-  #removalWins;
-  #hasWarned = false;
   #snapshots = new WeakMap();
   #writes = new Map();
+  #requests = new Set();
   constructor(client, options = {}) {
     super();
     if (typeof client?.bucket !== "function") throw new TypeError("The first argument must be a client from createClient.");
-    checkOptions(options, ["bucket", "ttl", "loginFields", "removalWins"]);
-    const { bucket = "express-sessions", ttl = ONE_DAY, loginFields, removalWins = false } = options;
-    if (loginFields !== undefined && !Array.isArray(loginFields)) throw new TypeError("loginFields must be an array of names.");
-    if (typeof removalWins !== "boolean") throw new TypeError("removalWins must be true or false.");
-    if (removalWins && loginFields) throw new TypeError("Set either loginFields or removalWins, which protects every field.");
+    checkOptions(options, ["bucket", "ttl"]);
+    const { bucket = "express-sessions", ttl = ONE_DAY } = options;
     checkNumber("ttl", ttl, 1, Number.MAX_SAFE_INTEGER);
     this.#bucket = client.bucket(bucket, { type: "consistent", consistency: "linearizable" });
     this.#ttl = ttl;
-    this.#loginFields = loginFields;
-    this.#removalWins = removalWins;
   }
   get(id, callback) {
     report("load", this.#load(id), callback);
   }
   set(id, data, callback) {
-    const response = Object(data).req?.res;
-    const wasSent = response?.headersSent;
-    const saved = this.#save(id, data).catch((error) => {
-      const isAutomatic = (!wasSent || callback?.name === "onsave") && response?.headersSent && !response.writableEnded;
-      if (isAutomatic && error.httpStatus === 413) response.destroy();
-      if (!isAutomatic || !(error instanceof LogoutError)) throw error;
-      console.warn(`Could not save the web session. ${error.message}`);
-    });
-    report("save", saved, callback);
+    report("save", holdResponse(Object(data).req, this.#save(id, data), callback), callback);
   }
   touch(id, data, callback) {
     report("extend", this.#extend(id, data), callback);
   }
   destroy(id, callback) {
-    const remove = () => retry(() => this.#bucket.delete(keyOf(id)));
-    report("delete", this.#enqueue(id, remove), callback);
+    const removed = this.#enqueue(id, () => retry(() => this.#bucket.delete(keyOf(id))));
+    const logouts = [...this.#requests].filter((request) => request.sessionID === id && !request.session);
+    report("delete", logouts.reduce((write, request) => holdResponse(request, write, callback), removed), callback);
   }
   all(callback) {
     report("list", this.#forEach(({ value }) => JSON.parse(String(value))), callback);
@@ -68,6 +54,11 @@ class CartwheelStore extends session.Store {
     const created = super.createSession(request, data);
     const snapshot = this.#snapshots.get(data);
     if (snapshot) this.#snapshots.set(created, snapshot);
+    const response = openResponseOf(request);
+    if (response && !this.#requests.has(request)) {
+      this.#requests.add(request);
+      response.once("close", () => this.#requests.delete(request));
+    }
     return created;
   }
   async #forEach(visit) {
@@ -81,21 +72,18 @@ class CartwheelStore extends session.Store {
     const text = await this.#bucket.get(keyOf(id));
     if (text === undefined) return null;
     const [data, fields] = [JSON.parse(text), JSON.parse(text)];
-    this.#snapshots.set(data, { id, fields, loaded: fields });
+    this.#snapshots.set(data, { id, fields });
     return data;
   }
   async #save(id, data) {
     const fields = toFields(data);
-    const marks = this.#removalWins ? {} : markFields(data);
+    const marks = markFields(data);
     await this.#enqueue(id, async () => {
       const before = this.#snapshotOf(id, data) ?? { id, fields: await retry(() => this.#create(id, fields)) };
       this.#snapshots.set(data, before); // Even if the update fails, the session must not be created again.
       const assigned = Object.keys(marks).filter((name) => before.marks && before.marks[name] !== marks[name]);
-      const refused = await retry(() => this.#update(id, { ...before, assigned }, fields));
-      const pending = (/** @type {object | undefined} */ old) => Object.fromEntries(refused.map((name) => [name, Object(old)[name]]));
-      const saved = { fields: { ...fields, ...pending(before.fields) }, marks: { ...marks, ...pending(before.marks) } };
-      this.#snapshots.set(data, { ...before, ...saved });
-      if (refused.length > 0) throw new LogoutError("Another request has changed a field, which may be a logout. See the option loginFields.");
+      await retry(() => this.#update(id, { fields: before.fields, assigned }, fields));
+      this.#snapshots.set(data, { id, fields, marks });
     });
   }
   async #extend(id, data) {
@@ -118,31 +106,17 @@ class CartwheelStore extends session.Store {
   async #update(id, before, after) {
     const { key, value, version, expires } = await this.#bucket.fetch(keyOf(id));
     if (value === undefined) {
-      if (this.#removalWins) return [];
-      if (hasNewValues(before, after) && this.#lifetimeOf(after) > 0) throw new LogoutError("The session has expired or was destroyed.");
-      return [];
+      if (hasNewValues(before, after) && this.#lifetimeOf(after) > 0) throw new SessionEndedError("The session has expired or was destroyed.");
+      return;
     }
     const stored = JSON.parse(value);
-    const { merged, refused, restored } = this.#removalWins
-      ? mergeKeepingRemovals(before.fields, after, stored)
-      : mergeSession(before, after, stored, this.#loginFields);
-    if (restored.length > 0) this.#warnOfRestoredField(restored[0]);
+    const merged = mergeSession(before, after, stored);
     const ttl = this.#lifetimeOf(merged);
     if (ttl <= 0) {
       await this.#bucket.delete(key, { ifVersion: version });
     } else if (!isUpToDate(stored, (expires?.getTime() ?? Infinity) - Date.now(), merged, ttl)) {
       await this.#bucket.put(key, JSON.stringify(merged), { ifVersion: version, ttl });
     }
-    return refused;
-  }
-  #warnOfRestoredField(name) {
-    if (this.#hasWarned) return;
-    this.#hasWarned = true;
-    console.warn(
-      `A save is restoring the web session's field ${JSON.stringify(name)}, which another request has cleared. This could undo a logout. ` +
-        "List the login's fields in CartwheelStore's option loginFields, or set removalWins. " +
-        "Both need a logout that removes the field instead of setting it to false. This warning appears only once.",
-    );
   }
   async #enqueue(id, write) {
     const done = this.#awaitWrites(id).then(write);
@@ -166,6 +140,26 @@ class CartwheelStore extends session.Store {
   }
   #lifetimeOf({ cookie }) {
     return Math.min(cookie.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttl, MAX_TTL);
+  }
+}
+function openResponseOf(request) {
+  const response = Object(request).res;
+  return response?.cork && !response.writableEnded && !response.destroyed ? response : undefined;
+}
+async function holdResponse(request, write, callback) {
+  const response = openResponseOf(request);
+  if (!response) return write;
+  const mayBeAutomatic = !response.headersSent || ["onsave", "ondestroy"].includes(callback?.name ?? "");
+  response.cork();
+  try {
+    await write;
+  } catch (error) {
+    const isAutomatic = mayBeAutomatic && response.headersSent && !response.writableEnded;
+    if (isAutomatic && error instanceof SessionEndedError) return; // The end of the session would have discarded the changes anyway.
+    if (isAutomatic) response.destroy();
+    throw error;
+  } finally {
+    if (openResponseOf(request)) response.uncork();
   }
 }
 function keyOf(id) {

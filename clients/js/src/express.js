@@ -6,9 +6,10 @@ import { nextTick } from "node:process";
 import session from "express-session";
 import { checkNumber, checkOptions } from "./arguments.js";
 import { ConditionError, UnavailableError, UnknownOutcomeError } from "./errors.js";
-import { hasNewValues, isUpToDate, mergeKeepingRemovals, mergeSession } from "./express-rules.js";
+import { hasNewValues, isUpToDate, mergeSession } from "./express-rules.js";
 import { backoff, sleep } from "./timing.js";
 
+/** @import { ServerResponse } from "node:http" */
 /** @import * as api from "./api.js" */
 /** @import * as declared from "./express-api.js" */
 /** @import { Fields, Snapshot } from "./express-rules.js" */
@@ -18,20 +19,19 @@ const MAX_TTL = 36_500 * ONE_DAY; // A node rejects longer lifetimes.
 const MAX_ATTEMPTS = 100;
 const MAX_UNKNOWN_OUTCOMES = 3;
 
-class LogoutError extends Error {}
+class SessionEndedError extends Error {}
 
 /** @implements {declared.CartwheelStore} */
 export class CartwheelStore extends session.Store {
   /** @type {api.Bucket<string>} Sessions are stored as text, so that JSON.parse decodes them as in other stores. */
   #bucket;
   #ttl;
-  #loginFields;
-  #removalWins;
-  #hasWarned = false;
   /** @type {WeakMap<object, Snapshot & {id: string, marks?: Record<string, unknown>}>} */
   #snapshots = new WeakMap();
   /** @type {Map<string, Promise<unknown>>} The last write of each session that has writes in flight. */
   #writes = new Map();
+  /** @type {Set<{sessionID: string, session?: unknown}>} The requests in flight that have loaded a session. */
+  #requests = new Set();
 
   /**
    * @param {api.Database} client
@@ -40,16 +40,11 @@ export class CartwheelStore extends session.Store {
   constructor(client, options = {}) {
     super();
     if (typeof client?.bucket !== "function") throw new TypeError("The first argument must be a client from createClient.");
-    checkOptions(options, ["bucket", "ttl", "loginFields", "removalWins"]);
-    const { bucket = "express-sessions", ttl = ONE_DAY, loginFields, removalWins = false } = options;
-    if (loginFields !== undefined && !Array.isArray(loginFields)) throw new TypeError("loginFields must be an array of names.");
-    if (typeof removalWins !== "boolean") throw new TypeError("removalWins must be true or false.");
-    if (removalWins && loginFields) throw new TypeError("Set either loginFields or removalWins, which protects every field.");
+    checkOptions(options, ["bucket", "ttl"]);
+    const { bucket = "express-sessions", ttl = ONE_DAY } = options;
     checkNumber("ttl", ttl, 1, Number.MAX_SAFE_INTEGER);
     this.#bucket = client.bucket(bucket, { type: "consistent", consistency: "linearizable" });
     this.#ttl = ttl;
-    this.#loginFields = loginFields;
-    this.#removalWins = removalWins;
   }
 
   /** @type {declared.CartwheelStore["get"]} */
@@ -59,18 +54,7 @@ export class CartwheelStore extends session.Store {
 
   /** @type {declared.CartwheelStore["set"]} */
   set(id, data, callback) {
-    const response = Object(data).req?.res;
-    const wasSent = response?.headersSent;
-    const saved = this.#save(id, data).catch((error) => {
-      // express-session's automatic save follows the headers, so only an incomplete response tells the visitor of a failure.
-      // If the response was streamed, only the name of express-session's callback reveals that save.
-      const isAutomatic = (!wasSent || callback?.name === "onsave") && response?.headersSent && !response.writableEnded;
-      if (isAutomatic && error.httpStatus === 413) response.destroy();
-      // After an error, Express closes the connection, which may already carry another request. A logout is too common for that.
-      if (!isAutomatic || !(error instanceof LogoutError)) throw error;
-      console.warn(`Could not save the web session. ${error.message}`);
-    });
-    report("save", saved, callback);
+    report("save", holdResponse(Object(data).req, this.#save(id, data), callback), callback);
   }
 
   /** @type {declared.CartwheelStore["touch"]} */
@@ -80,8 +64,10 @@ export class CartwheelStore extends session.Store {
 
   /** @type {declared.CartwheelStore["destroy"]} */
   destroy(id, callback) {
-    const remove = () => retry(() => this.#bucket.delete(keyOf(id)));
-    report("delete", this.#enqueue(id, remove), callback);
+    const removed = this.#enqueue(id, () => retry(() => this.#bucket.delete(keyOf(id))));
+    // With `unset: "destroy"`, express-session deletes the session as the response ends, and does not say for which request.
+    const logouts = [...this.#requests].filter((request) => request.sessionID === id && !request.session);
+    report("delete", logouts.reduce((write, request) => holdResponse(request, write, callback), removed), callback);
   }
 
   /** @type {declared.CartwheelStore["all"]} */
@@ -104,6 +90,12 @@ export class CartwheelStore extends session.Store {
     const created = super.createSession(request, data);
     const snapshot = this.#snapshots.get(data);
     if (snapshot) this.#snapshots.set(created, snapshot);
+
+    const response = openResponseOf(request);
+    if (response && !this.#requests.has(request)) {
+      this.#requests.add(request);
+      response.once("close", () => this.#requests.delete(request));
+    }
     return created;
   }
 
@@ -125,7 +117,7 @@ export class CartwheelStore extends session.Store {
     const text = await this.#bucket.get(keyOf(id));
     if (text === undefined) return null;
     const [data, fields] = [JSON.parse(text), JSON.parse(text)];
-    this.#snapshots.set(data, { id, fields, loaded: fields });
+    this.#snapshots.set(data, { id, fields });
     return data;
   }
 
@@ -135,17 +127,13 @@ export class CartwheelStore extends session.Store {
    */
   async #save(id, data) {
     const fields = toFields(data);
-    const marks = this.#removalWins ? {} : markFields(data);
+    const marks = markFields(data);
     await this.#enqueue(id, async () => {
       const before = this.#snapshotOf(id, data) ?? { id, fields: await retry(() => this.#create(id, fields)) };
       this.#snapshots.set(data, before); // Even if the update fails, the session must not be created again.
       const assigned = Object.keys(marks).filter((name) => before.marks && before.marks[name] !== marks[name]);
-      const refused = await retry(() => this.#update(id, { ...before, assigned }, fields));
-      // The next save repeats only the refused fields, because a logout may remove the stored ones.
-      const pending = (/** @type {object | undefined} */ old) => Object.fromEntries(refused.map((name) => [name, Object(old)[name]]));
-      const saved = { fields: { ...fields, ...pending(before.fields) }, marks: { ...marks, ...pending(before.marks) } };
-      this.#snapshots.set(data, { ...before, ...saved });
-      if (refused.length > 0) throw new LogoutError("Another request has changed a field, which may be a logout. See the option loginFields.");
+      await retry(() => this.#update(id, { fields: before.fields, assigned }, fields));
+      this.#snapshots.set(data, { id, fields, marks });
     });
   }
 
@@ -180,7 +168,6 @@ export class CartwheelStore extends session.Store {
   }
 
   /**
-   * Returns the names of the fields that were not stored completely.
    * @param {string} id
    * @param {Snapshot} before
    * @param {Fields} after
@@ -188,36 +175,18 @@ export class CartwheelStore extends session.Store {
   async #update(id, before, after) {
     const { key, value, version, expires } = await this.#bucket.fetch(keyOf(id));
     if (value === undefined) {
-      if (this.#removalWins) return [];
-      if (hasNewValues(before, after) && this.#lifetimeOf(after) > 0) throw new LogoutError("The session has expired or was destroyed.");
-      return [];
+      if (hasNewValues(before, after) && this.#lifetimeOf(after) > 0) throw new SessionEndedError("The session has expired or was destroyed.");
+      return;
     }
-    const stored = JSON.parse(value);
-    const { merged, refused, restored } = this.#removalWins
-      ? mergeKeepingRemovals(before.fields, after, stored)
-      : mergeSession(before, after, stored, this.#loginFields);
-    // The warning precedes the write, because a write with an unknown outcome can also restore the field.
-    if (restored.length > 0) this.#warnOfRestoredField(restored[0]);
 
+    const stored = JSON.parse(value);
+    const merged = mergeSession(before, after, stored);
     const ttl = this.#lifetimeOf(merged);
     if (ttl <= 0) {
       await this.#bucket.delete(key, { ifVersion: version });
     } else if (!isUpToDate(stored, (expires?.getTime() ?? Infinity) - Date.now(), merged, ttl)) {
       await this.#bucket.put(key, JSON.stringify(merged), { ifVersion: version, ttl });
     }
-    return refused;
-  }
-
-  /** @param {string} name */
-  #warnOfRestoredField(name) {
-    if (this.#hasWarned) return;
-
-    this.#hasWarned = true;
-    console.warn(
-      `A save is restoring the web session's field ${JSON.stringify(name)}, which another request has cleared. This could undo a logout. ` +
-        "List the login's fields in CartwheelStore's option loginFields, or set removalWins. " +
-        "Both need a logout that removes the field instead of setting it to false. This warning appears only once.",
-    );
   }
 
   /**
@@ -259,6 +228,42 @@ export class CartwheelStore extends session.Store {
   /** @param {Fields} fields */
   #lifetimeOf({ cookie }) {
     return Math.min(cookie.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttl, MAX_TTL);
+  }
+}
+
+/**
+ * Returns a request's HTTP response, unless that response has ended. A WebSocket has none.
+ * @param {unknown} request
+ * @returns {ServerResponse | undefined}
+ */
+function openResponseOf(request) {
+  const response = Object(request).res;
+  return response?.cork && !response.writableEnded && !response.destroyed ? response : undefined;
+}
+
+/**
+ * Holds back a request's response during a write. express-session writes the status before its automatic save has finished, so
+ * only a closed connection can tell the visitor that this save has failed.
+ * @param {unknown} request
+ * @param {Promise<void>} write
+ * @param {Function} [callback]
+ */
+async function holdResponse(request, write, callback) {
+  const response = openResponseOf(request);
+  if (!response) return write;
+
+  // If the response is being streamed, only the name of express-session's callback reveals an automatic write.
+  const mayBeAutomatic = !response.headersSent || ["onsave", "ondestroy"].includes(callback?.name ?? "");
+  response.cork();
+  try {
+    await write;
+  } catch (error) {
+    const isAutomatic = mayBeAutomatic && response.headersSent && !response.writableEnded;
+    if (isAutomatic && error instanceof SessionEndedError) return; // The end of the session would have discarded the changes anyway.
+    if (isAutomatic) response.destroy();
+    throw error;
+  } finally {
+    if (openResponseOf(request)) response.uncork();
   }
 }
 
@@ -309,8 +314,7 @@ async function retry(write) {
 }
 
 /**
- * Passes a result to a callback. Errors are wrapped, because Express would send their `status` to the visitor, and
- * express-session would take the `code` ENOENT for a missing session.
+ * Passes a result to a callback. Errors are wrapped, because express-session would take the `code` ENOENT for a missing session.
  * @template T
  * @param {string} action
  * @param {Promise<T>} result

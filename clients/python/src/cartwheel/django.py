@@ -11,9 +11,7 @@ import copy
 import functools
 import hashlib
 import itertools
-import logging
 import random
-import threading
 import time
 from collections.abc import Callable, Iterable
 from typing import Any
@@ -28,19 +26,15 @@ from . import Client, ConditionError, Entry, UnknownOutcomeError
 __all__ = ["SessionStore"]
 
 _Fields = dict[str, Any]
-_Comparison = Callable[[str, Any, Any], bool]
 
 _MAX_ATTEMPTS = 100
 _MAX_UNKNOWN_OUTCOMES = 3
 _MAX_EXPIRY_SLACK = 60  # seconds
 _MARKER_TTL = 60  # seconds
 _MAX_TTL = 36500 * 86400  # A node rejects longer lifetimes.
-_LOGIN_SETTING = "CARTWHEEL_SESSION_LOGIN_FIELDS"
-_REMOVAL_SETTING = "CARTWHEEL_SESSION_REMOVAL_WINS"
-_AUTH_FIELDS = ("_auth_user_id", "_auth_user_backend", "_auth_user_hash")
+_UNSUPPORTED_SETTINGS = ("CARTWHEEL_SESSION_LOGIN_FIELDS", "CARTWHEEL_SESSION_REMOVAL_WINS")
 
 _default_client = functools.cache(Client)
-_first_warning = threading.Lock()  # The thread that warns of a restored field acquires this lock and never releases it.
 
 
 def _key_of(session_key: str) -> str:
@@ -49,10 +43,14 @@ def _key_of(session_key: str) -> str:
 
 
 class _WatchedFields(_Fields):
-    """Records assignments, because comparing values would miss a notice that is assigned a second time."""
+    """The fields of a session, with a `snapshot` from when they were loaded or saved.
 
-    def __init__(self, fields: _Fields, assigned: Iterable[str] = ()) -> None:
+    Assignments are recorded, because comparing values would miss a notice that is assigned a second time.
+    """
+
+    def __init__(self, fields: _Fields, snapshot: _Fields, assigned: Iterable[str] = ()) -> None:
         super().__init__(fields)
+        self.snapshot = snapshot
         self.assigned = set(assigned)
 
     def __setitem__(self, name: str, value: Any) -> None:
@@ -62,44 +60,6 @@ class _WatchedFields(_Fields):
     def update(self, *args: Any, **fields: Any) -> None:
         for name, value in dict(*args, **fields).items():
             self[name] = value
-
-
-def _without_removed(guarded: Any, before: Any, own: Any, stored: Any, refused: list[str], is_same: _Comparison) -> Any:
-    """Return `own` without the guarded entries, at any depth, that another request has removed or set to None.
-
-    The names of those entries that `own` has changed are appended to `refused`.
-    """
-    if not all(isinstance(value, dict) for value in (guarded, before, own, stored)):
-        return own
-    kept = {}
-    for name, value in own.items():
-        versions = guarded.get(name), before.get(name), value
-        if stored.get(name) is not None or any(version is None for version in versions):
-            kept[name] = _without_removed(*versions, stored.get(name), refused, is_same)
-            continue
-        if not is_same(name, value, before[name]):
-            refused.append(name)
-        if name in stored:
-            kept[name] = None
-    return kept
-
-
-def _apply_removals(before: Any, own: Any, stored: Any) -> Any:
-    """Return `own` with every removal that another request has made, at any depth.
-
-    Unlike in `_without_removed`, not even None replaces a removed entry.
-    """
-    if not all(isinstance(value, dict) for value in (before, own, stored)):
-        return own
-
-    kept = {}
-    for name, value in own.items():
-        was_removed = before.get(name) is not None and stored.get(name) is None
-        if not was_removed:
-            kept[name] = _apply_removals(before.get(name), value, stored.get(name))
-        elif name in stored:
-            kept[name] = None
-    return kept
 
 
 def _is_cleared(value: Any) -> bool:
@@ -116,20 +76,6 @@ def _restores_value(before: Any, own: Any, stored: Any) -> bool:
         return False
 
     return any(_restores_value(before.get(name), value, stored.get(name)) for name, value in own.items())
-
-
-def _warn_of_restored_field(before: _Fields, changes: _Fields, stored: _Fields) -> None:
-    for name, value in changes.items():
-        is_restored = name != "_messages" and _restores_value(before.get(name), value, stored.get(name))
-        if is_restored and _first_warning.acquire(blocking=False):
-            logging.getLogger(__name__).warning(
-                "A save is restoring the session field %r, which another request has cleared. This could undo a "
-                "logout. List the login's fields in %s, or set %s. Both need a logout that removes the field "
-                "instead of setting it to False. This warning appears only once.",
-                name,
-                _LOGIN_SETTING,
-                _REMOVAL_SETTING,
-            )
 
 
 def _needs_new_expiry(entry: Entry, ttl: float, now: float) -> bool:
@@ -155,27 +101,19 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
     """The session of one request. The inherited asynchronous methods run these methods in a thread."""
 
     _session_key: str | None
-    _session_cache: _Fields
+    _session_cache: _Fields  # A plain dict, as after `clear`, replaces all stored fields.
 
     def __init__(self, session_key: str | None = None) -> None:
         super().__init__(session_key)
         client = getattr(settings, "CARTWHEEL_CLIENT", None) or _default_client()
         if not isinstance(client, Client):
             raise ImproperlyConfigured(f"CARTWHEEL_CLIENT must be a cartwheel.Client, not {type(client)}")
-        if isinstance(getattr(settings, _LOGIN_SETTING, None), str):
-            raise ImproperlyConfigured(f"{_LOGIN_SETTING} must be a list of names")
-
-        self._removal_wins = getattr(settings, _REMOVAL_SETTING, False)
-        if not isinstance(self._removal_wins, bool):
-            raise ImproperlyConfigured(f"{_REMOVAL_SETTING} must be True or False")
-        if self._removal_wins and getattr(settings, _LOGIN_SETTING, None) is not None:
-            raise ImproperlyConfigured(f"Set either {_LOGIN_SETTING} or {_REMOVAL_SETTING}, which protects every field")
+        for setting in _UNSUPPORTED_SETTINGS:
+            if hasattr(settings, setting):
+                raise ImproperlyConfigured(f"Remove the setting {setting}. A save never restores a removed field.")
 
         name = getattr(settings, "CARTWHEEL_SESSION_BUCKET", "django-sessions")
         self._bucket = client.bucket(name, type="consistent", consistency="linearizable")
-        # The fields when they were loaded or saved. With None, the next save replaces all stored fields.
-        self._snapshot: _Fields | None = None
-        self._loaded: _Fields = {}
         self._remains: _Fields | None = None  # The last stored fields, if this object has ended its session.
 
     def encode(self, session_dict: _Fields) -> Any:
@@ -189,12 +127,7 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         if fields is None:
             self._session_key = None  # A visitor must not choose the key of a new session.
             fields = {}
-        self._snapshot = self._loaded = self._copy(fields)
-        return _WatchedFields(fields)
-
-    def clear(self) -> None:
-        super().clear()
-        self._snapshot, self._loaded = None, {}
+        return _WatchedFields(fields, self._copy(fields))
 
     def create(self) -> None:
         def save_under_new_key() -> None:
@@ -205,7 +138,7 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         self.modified = True
 
     def save(self, must_create: bool = False) -> None:
-        """Store the changed fields, and extend the expiry. Raise UpdateError if that would undo a logout."""
+        """Store the changed fields, and extend the expiry. Raise UpdateError if that would undo a removal."""
         cache = self._get_session(no_load=must_create)
         assigned, fields = set(getattr(cache, "assigned", ())), self._copy(cache)
         if self.session_key is None:
@@ -218,18 +151,19 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
                 self._bucket.put(key, self.encode({}), if_absent=True, ttl=max(self._lifetime_of({}), 1))
             except ConditionError as error:
                 raise CreateError from error
-            self._snapshot, self._remains = {}, None
+            self._session_cache, self._remains = _WatchedFields(cache, {}), None
         if self._remains is not None and self._lifetime_of(self._remains) <= 0:
             self.cycle_key()  # Django can save a session after set_expiry(-1), but a deleted key must stay deleted.
             return
         _retry(lambda: self._update(key, fields))
+        cache = self._session_cache
         unsaved = set(getattr(cache, "assigned", ())) - assigned  # Another task can assign fields during `asave`.
-        self._snapshot, self._session_cache = fields, _WatchedFields(self._session_cache, unsaved)
+        self._session_cache = _WatchedFields(cache, fields, unsaved)
 
     def delete(self, session_key: str | None = None) -> None:
         if session_key is None:
             session_key = self.session_key
-        if session_key == self.session_key and self._snapshot is not None and self._remains is None:
+        if session_key == self.session_key and self._snapshot() is not None and self._remains is None:
             self._remains = self._read()
         if session_key is not None:
             _retry(functools.partial(self._bucket.delete, _key_of(session_key)))
@@ -255,6 +189,10 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
     def clear_expired(cls) -> None:
         """Do nothing, because the cluster removes expired sessions."""
 
+    def _snapshot(self) -> _Fields | None:
+        cache = getattr(self, "_session_cache", None)
+        return cache.snapshot if isinstance(cache, _WatchedFields) else None
+
     def _read(self) -> _Fields | None:
         text = None if self.session_key is None else self._bucket.get(_key_of(self.session_key))
         return dict(self.decode(text)) if isinstance(text, str) else None
@@ -268,7 +206,7 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         if old == marker:
             return  # An attempt with an unknown outcome has succeeded.
         stored = self.decode(old) if isinstance(old, str) else source._remains
-        if stored is not None or source._snapshot is None:
+        if stored is not None or source._snapshot() is None:
             current = source._merge(self._copy(fields), stored or {})
         elif old is not None and isinstance(self._bucket.get(old["moved_to"]), str):
             current = fields  # The old cookie must not give access to the fields under the other request's new key.
@@ -278,8 +216,7 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         self._session_cache = {
             name: fields[name] if name in fields and fields[name] == value else value for name, value in current.items()
         }
-        self._snapshot = self._remains = None
-        self._loaded = self._copy(current)
+        self._remains = None
         self.save()
         if isinstance(old, str):
             self._bucket.put(old_key, marker, if_version=entry.version, ttl=_MARKER_TTL)
@@ -299,55 +236,28 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
             self._bucket.put(key, self.encode(merged), if_version=entry.version, ttl=ttl)
 
     def _merge(self, after: _Fields, stored: _Fields) -> _Fields:
-        """Apply this object's changes to `stored`."""
-        before = self._snapshot
-        if before is None:
+        """Apply this object's changes to `stored`. Raise UpdateError if that would undo another request's removal."""
+        cache = self._session_cache
+        if not isinstance(cache, _WatchedFields):
             return after
+
+        before = cache.snapshot
         changes = {
             name: value
             for name, value in after.items()
-            if name not in before or self._has_changed(name, before[name], value)
+            if name in cache.assigned or name not in before or self._has_changed(name, before[name], value)
         }
-
-        if self._removal_wins:
-            kept = _apply_removals(before | {"_messages": None}, changes, stored)
-        else:
-            kept = self._guard_logout(before, after, changes, stored)
+        for name, value in changes.items():
+            if name != "_messages" and _restores_value(before.get(name), value, stored.get(name)):
+                raise UpdateError(
+                    f"Another request has removed the session field {name!r} or a part of it. "
+                    "Load the session into a new SessionStore before you set that field."
+                )
 
         # django.contrib.messages removes its field after showing the messages, which must not discard a newer message.
         has_new_message = stored.get("_messages") != before.get("_messages")
         removed = before.keys() - after.keys() - ({"_messages"} if has_new_message else set())
-        return {**{name: value for name, value in stored.items() if name not in removed}, **kept}
-
-    def _guard_logout(self, before: _Fields, after: _Fields, changes: _Fields, stored: _Fields) -> _Fields:
-        """Return the changed and assigned fields that may be stored, or raise UpdateError."""
-        assigned = getattr(self._session_cache, "assigned", ())
-        login_fields = getattr(settings, _LOGIN_SETTING, _AUTH_FIELDS if _AUTH_FIELDS[0] in before else None)
-        guarded = {}
-        if login_fields is None:
-            guarded = before | {name: self._loaded.get(name) for name in assigned}
-        elif any(
-            before.get(name) is not None and not self._is_same(name, before[name], stored.get(name))
-            for name in login_fields
-        ):
-            guarded = before
-        guarded = guarded | {"_messages": None}
-        # Repeating the old value of a guarded field would undo a logout that has set the field to False.
-        changes = changes | {name: after[name] for name in after if name in assigned and guarded.get(name) is None}
-        refused: list[str] = []
-        kept: _Fields = _without_removed(guarded, before, changes, stored, refused, self._is_same)
-        merged = stored | kept
-        lost = [name for name in after if name in assigned and not self._is_same(name, merged.get(name), after[name])]
-        if refused or lost:
-            problem = "A session field was not saved, because another request has changed it, which may be a logout."
-            if login_fields is not None or before is not self._loaded:
-                raise UpdateError(problem)
-            # Programs for 0.8.0 rely on the success of a request's first save.
-            logging.getLogger(__name__).warning("%s List the login's fields in %s.", problem, _LOGIN_SETTING)
-
-        if login_fields is None:
-            _warn_of_restored_field(before, kept, stored)
-        return kept
+        return {**{name: value for name, value in stored.items() if name not in removed}, **changes}
 
     def _has_changed(self, name: str, old: Any, new: Any) -> bool:
         """Compare two values of a field in serialized form, where 1 is not True."""
@@ -358,14 +268,6 @@ class SessionStore(SessionBase):  # type: ignore[misc]  # Django has no type hin
         # The output of marshal also depends on reference counts, which a mere read can change.
         is_built_in = type(new) in (list, dict, tuple, set, str, int, float, bytes)
         return not (is_built_in and repr(old) == repr(new) and old == new)
-
-    def _is_same(self, name: str, first: Any, second: Any) -> bool:
-        """Compare two values of a field. NaN and objects without `__eq__` equal their copies only when serialized."""
-        if first is None or second is None:
-            return first is second
-
-        serialize = self.serializer().dumps
-        return bool(serialize({name: first}) == serialize({name: second}) or first == second)
 
     def _lifetime_of(self, fields: _Fields) -> float:
         return min(float(self.get_expiry_age(expiry=fields.get("_session_expiry"))), _MAX_TTL)

@@ -38,7 +38,7 @@ func TestWebSessionsInALastingOutage(t *testing.T) {
 		inParallel(func(worker int) {
 			for i := worker; i < len(visitors); i += parallelRequests {
 				results[i].existing = get(s.apps[0]+"set=item", visitors[i].cookie)
-				login := get(s.apps[0]+"set=user", "") // Express sends its status before it saves the session.
+				login := get(s.apps[0]+"set=user", "")
 				results[i].created = get(s.apps[0]+"read", login.cookie)
 			}
 		})

@@ -48,7 +48,11 @@ func TestWebSessionsWhileANodeIsKilled(t *testing.T) {
 						lost.Add(1)
 					}
 				})
-				if s.framework != "django" || r.status != http.StatusBadRequest {
+				restoresLogin := logout == "unset=user" && late == "set=user"
+				savesEndedSession := logout != "unset=user" && s.framework == "django"
+				if s.isRefusal(r) != (restoresLogin || savesEndedSession) {
+					t.Errorf("%s during %s has returned %+v", late, logout, r)
+				} else if !s.isRefusal(r) {
 					v.expectOK(r)
 				}
 				if fields := v.visit("read"); fields["user"] != nil || logout != "unset=user" && len(fields) > 0 {
@@ -102,24 +106,24 @@ func TestSessionStoresMatchTheFrameworksOwn(t *testing.T) {
 	}
 }
 
-// TestRemovedFieldsExampleOfTheManual compares the manual's table with the table that each store produces.
-func TestRemovedFieldsExampleOfTheManual(t *testing.T) {
-	const header = "| `user` is a login field | `removalWins` | No login field is known |\n|---|---|---|---|---|\n"
-	_, rest, found := strings.Cut(lab.ReadFile(t, "docs/reference/session-stores.md"), header)
-	if !found {
-		t.Fatalf("the manual has no table with the columns %q", header)
-	}
-	want, _, _ := strings.Cut(rest, "\n\n")
+func TestFailedLogoutFailsTheRequest(t *testing.T) {
+	oneNode := func(t *testing.T) []*e2e.Node { return startNodes(t, 1) }
+	forEachFramework(t, oneNode, func(t *testing.T, s *site) {
+		for steps, method := range map[string]string{"unset=user": "PUT", "drop": "DELETE"} {
+			v := s.logIn(t)
+			v.setTrap(method, func(w http.ResponseWriter, _ *http.Request, _ http.Handler) {
+				http.Error(w, "rejected", http.StatusForbidden)
+			})
 
-	for language, program := range map[string]string{"js": "node express_removals.mjs", "python": "python django_removals.py"} {
-		t.Run(language, func(t *testing.T) {
-			dir := installedProject(t, language)
-			got := run(t, dir, program+` "$1"`, "http://"+startNodes(t, 1)[0].HTTP)
-			if strings.TrimSpace(got) != want {
-				t.Errorf("the store's results are\n%s\nbut the manual has\n%s", got, want)
+			want := map[string]int{"express": 0, "django": http.StatusInternalServerError}[s.framework]
+			if r := get(s.apps[0]+steps, v.cookie); r.status != want {
+				t.Errorf("%s has returned %+v, want the status %d", steps, r, want)
 			}
-		})
-	}
+			if v.visit("read")["user"] == nil {
+				t.Errorf("%s has logged the visitor out although the write was rejected", steps)
+			}
+		}
+	})
 }
 
 func TestOversizedSessionFailsTheRequest(t *testing.T) {

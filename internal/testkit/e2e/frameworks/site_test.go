@@ -103,6 +103,7 @@ func get(target, cookie string) response {
 		return response{body: err.Error()}
 	}
 	request.Header.Set("Cookie", cookie)
+	request.Close = true // Go would repeat a request if a reused connection were closed without a response.
 	r, err := lab.HTTP.Do(request)
 	if err != nil {
 		return response{body: err.Error()}
@@ -138,6 +139,11 @@ func (v *visitor) expectOK(r response) response {
 		v.t.Errorf("a request has failed: %+v", r)
 	}
 	return r
+}
+
+// isRefusal reports whether a response is the framework's way to tell the visitor of a refused save.
+func (s *site) isRefusal(r response) bool {
+	return r.status == map[string]int{"express": 0, "django": http.StatusBadRequest}[s.framework]
 }
 
 // visit sends a request to the first process, and returns the session's fields before the steps.
@@ -206,12 +212,14 @@ func (v *visitor) hoursLeft() int {
 	return int(time.Until(stored.Expires).Round(time.Hour).Hours())
 }
 
-// expectNoErrors fails if a handler or store has failed. Express can report a failed save only after it has sent status 200.
+// expectNoErrors fails if a handler or store has failed, except for a save that would have restored a removed field.
 func (s *site) expectNoErrors(t *testing.T) {
 	t.Helper()
 	for _, p := range s.processes {
-		if output := p.Stderr.String(); strings.Contains(output, "Error") {
-			t.Errorf("the application has logged an error:\n%s", output)
+		for line := range strings.Lines(p.Stderr.String()) {
+			if strings.Contains(line, "Error") && !strings.Contains(line, "Another request has removed the field") {
+				t.Errorf("the application has logged an error: %s", line)
+			}
 		}
 	}
 }

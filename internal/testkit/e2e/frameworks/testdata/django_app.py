@@ -32,7 +32,7 @@ def view(request: HttpRequest, steps: str) -> JsonResponse:
                 del session[name]
             case ["hours", hours]:
                 session.set_expiry(int(hours) * HOUR)
-            case ["logout"]:
+            case ["logout" | "drop"]:
                 session.flush()
             case ["rotate"]:
                 session.cycle_key()

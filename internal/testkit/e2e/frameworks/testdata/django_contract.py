@@ -3,7 +3,6 @@
 import marshal
 import pickle
 import sys
-import threading
 import unittest
 from collections.abc import Callable
 from typing import Any
@@ -141,40 +140,44 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
         other["auth"]["seen"] = 2
         logout["auth"] = {"role": None, "seen": 1}
         logout.save()
-        other.save()
-        self.assertEqual(self.stored()["auth"], {"role": None, "seen": 2})
+        self.assert_refused(other)
 
-    def test_long_lived_object_repeats_a_notice(self) -> None:
-        for notice in ("a", "b", "b"):
-            self.session["notice"] = notice
-            self.session.save()
-            page = SessionStore(self.key)
-            self.assertEqual(page.pop("notice"), notice)
-            page.save()
+    def test_long_lived_object_repeats_a_removed_notice_only_after_a_reload(self) -> None:
+        self.session["notice"] = "a"
+        self.session.save()
+        self.replace({})
+        self.session["notice"] = "a"
+        self.assert_refused(self.session)
 
-    def test_unknown_login_stays_removed(self) -> None:
+        self.session.load()  # This returns the stored fields, but the object keeps its own.
+        self.assert_refused(self.session)
+
+        reloaded = SessionStore(self.key)
+        reloaded["notice"] = "a"
+        reloaded.save()
+        self.assertEqual(self.stored(), {"notice": "a"})
+
+    def test_refused_save_stores_nothing(self) -> None:
         self.other.update({"user": 2, "theme": "dark"})
+        del self.other["cart"]
         del self.session["user"]
         self.session.save()
-        with self.assertLogs("cartwheel.django"):
-            self.other.save()
-        for user in (2, 3):
+        self.assert_refused(self.other)
+        for user in (1, 2):
             self.other["user"] = user
-            self.assertRaises(UpdateError, self.other.save)
-        self.assertEqual(self.stored(), {"cart": [], "theme": "dark"})
+            self.assert_refused(self.other)
 
-    @override_settings(CARTWHEEL_SESSION_LOGIN_FIELDS=["user"])
-    def test_named_login_guards_fields_only_after_a_logout(self) -> None:
-        self.other["cart"] = ["tea"]
-        del self.session["cart"]
-        self.session.save()
-        self.other.save()
-        self.assertEqual(self.stored(), {"user": 1, "cart": ["tea"]})
-        self.session.clear()
-        self.session.save()
-        self.other["cart"] = ["rum"]
-        self.assertRaises(UpdateError, self.other.save)
-        self.assertEqual(self.stored(), {})
+    def test_withdrawn_permission_stays_removed(self) -> None:
+        self.replace({"_auth_user_id": "1", "admin_until": 1})
+        late = SessionStore(self.key)
+        late["theme"] = "dark"
+        self.replace({"_auth_user_id": "1"})
+        late.save()
+
+        late["admin_until"] = 2
+        self.assertRaisesRegex(UpdateError, "admin_until", late.save)
+        self.assertRaisesRegex(UpdateError, "admin_until", late.cycle_key)
+        self.assertEqual(self.stored(), {"_auth_user_id": "1", "theme": "dark"})
 
     def test_assignment_does_not_undo_a_logout(self) -> None:
         for login, logout, late in (
@@ -204,32 +207,14 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
 
         self.session["notice"] = "a"
         self.session.save()
-        self.replace({})
+        self.replace({"notice": "b"})
         self.session["count"] = 1
         with mock.patch.object(self.session, "encode", assign):
             self.session.save()
         self.session.save()
         self.assertEqual(self.stored(), {"count": 1, "notice": "a"})
 
-    @override_settings(CARTWHEEL_SESSION_REMOVAL_WINS=True)
-    def test_removal_wins(self) -> None:
-        login = {"_auth_user_id": "1"}
-        self.replace({**login, "admin": 1, "token": 1, "cart": {"tea": 1, "rum": 1}, "_messages": "old", "old": 1})
-        late = SessionStore(self.key)
-        del late["old"]
-        self.replace({**login, "cart": {"rum": 1}, "old": 1})
-
-        for count, save in enumerate((late.save, late.save, late.cycle_key), start=2):
-            late.update({"admin": count, "token": None, "cart": {"tea": count, "rum": count}, "_messages": "new"})
-            with self.assertNoLogs("cartwheel.django"):
-                save()
-            stored = SessionStore(late.session_key).load()
-            self.assertEqual(stored, {**login, "cart": {"rum": count}, "_messages": "new"})
-
-        SessionStore(late.session_key).flush()
-        self.assertRaises(UpdateError, late.save)
-
-    @override_settings(SESSION_SERIALIZER="__main__.MarshalSerializer", CARTWHEEL_SESSION_LOGIN_FIELDS=["user"])
+    @override_settings(SESSION_SERIALIZER="__main__.MarshalSerializer")
     def test_reading_a_field_does_not_restore_it(self) -> None:
         first = SessionStore()
         first.update({"user": 1, "cart": [["tea"]]})
@@ -243,32 +228,6 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
 
         self.assertEqual(SessionStore(first.session_key).load(), {"user": 1, "favourite": ["tea"]})
 
-    def test_restored_field_warns_once(self) -> None:
-        for own, remaining, count in (
-            ({"auth": {"user": 1}}, {"auth": {}}, 1),
-            ({"is_logged_in": True}, {"is_logged_in": False}, 1),
-            ({"count": 1}, {"count": 0}, 0),
-            ({"_messages": "a"}, {}, 0),
-            ({"_auth_user_id": "1", "notice": 1}, {"_auth_user_id": "1"}, 0),
-        ):
-            with (
-                self.subTest(own=own),
-                mock.patch("cartwheel.django._first_warning", threading.Lock()),
-                mock.patch("logging.Logger.warning") as warning,
-            ):
-                for _ in range(2):
-                    self.replace({})
-                    socket = SessionStore(self.key)
-                    socket.update(own)
-                    socket.save()
-
-                    self.replace(remaining)
-                    socket.update(own)
-                    socket.save()
-                    self.assertEqual(self.stored(), own)
-                    self.assertEqual(warning.call_count, count)
-
-    @override_settings(CARTWHEEL_SESSION_LOGIN_FIELDS=["user"])
     def test_values_that_differ_from_their_copies(self) -> None:
         for serializer, value in (
             (settings.SESSION_SERIALIZER, float("nan")),
@@ -277,25 +236,18 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
         ):
             with self.subTest(serializer=serializer), override_settings(SESSION_SERIALIZER=serializer):
                 first = SessionStore()
-                first.update({"user": value, "cart": 1, "state": {"old": value, "seen": 1}})
+                first.update({"user": value, "cart": 1})
                 first.save()
 
-                # The login is unchanged, so the cart can return.
+                # An unchanged value that was removed is no reason to refuse the save.
                 late = SessionStore(first.session_key)
                 late.update({"cart": 2, "score": value})
-                del first["cart"]
-                first.save()
-                late.save()
-
-                # After a logout, an unchanged value that was removed is no reason to refuse the save.
                 del first["user"]
-                del first["state"]["old"]
                 first.save()
-                late["state"]["seen"] = 2
                 late.save()
 
-                stored = late.decode(late.encode(SessionStore(late.session_key).load()))
-                self.assertEqual(repr(stored), repr({"state": {"seen": 2}, "cart": 2, "score": value}))
+                stored = SessionStore(late.session_key).load()
+                self.assertEqual(repr(stored), repr({"cart": 2, "score": value}))
 
     def replace(self, fields: dict[str, Any]) -> None:
         self.other.clear()
@@ -391,12 +343,9 @@ class EngineTest(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(list(settings.CARTWHEEL_CLIENT.buckets(type="consistent")), ["logins"])
         with mock.patch.object(settings, "CARTWHEEL_CLIENT", "a URL"):
             self.assertRaises(ImproperlyConfigured, SessionStore)
-        with override_settings(CARTWHEEL_SESSION_LOGIN_FIELDS="user"):
-            self.assertRaises(ImproperlyConfigured, SessionStore)
-        with override_settings(CARTWHEEL_SESSION_REMOVAL_WINS="False"):
-            self.assertRaisesRegex(ImproperlyConfigured, "True or False", SessionStore)
-        with override_settings(CARTWHEEL_SESSION_REMOVAL_WINS=True, CARTWHEEL_SESSION_LOGIN_FIELDS=["user"]):
-            self.assertRaisesRegex(ImproperlyConfigured, "either", SessionStore)
+        for name, value in (("CARTWHEEL_SESSION_LOGIN_FIELDS", ["user"]), ("CARTWHEEL_SESSION_REMOVAL_WINS", False)):
+            with override_settings(**{name: value}):
+                self.assertRaisesRegex(ImproperlyConfigured, f"Remove the setting {name}", SessionStore)
 
 
 settings.configure(

@@ -1,7 +1,7 @@
 """Runs random operations on our engine and on Django's database engine. The arguments are the URL of a node and a seed.
 
 The results must be equal, with one exception. An outdated object overwrites all fields in Django's engine, whereas ours
-must keep the fields that the object has not changed.
+must keep the fields that the object has not changed, and must refuse to restore a removed field.
 """
 
 import random
@@ -16,7 +16,6 @@ from django.conf import settings
 from django.contrib.sessions.backends import db
 from django.contrib.sessions.backends.base import UpdateError
 from django.core.management import call_command
-from django.test import override_settings
 
 ENGINES = (SessionStore, db.SessionStore)
 NAMES = ("notice", "cart", "state")
@@ -26,7 +25,7 @@ FIELD_OPERATIONS = ("assign", "assign", "update", "remove", "remove", "resave")
 OTHER_OPERATIONS = ("expire", "expire", "cycle_key", "delete and cycle_key", "clear", "flush")
 
 
-def apply(session: Any, operation: str, name: str, value: Any, expiry: Any, login: str) -> str:
+def apply(session: Any, operation: str, name: str, value: Any, expiry: Any) -> str:
     match operation:
         case "assign":
             session[name] = value
@@ -41,15 +40,20 @@ def apply(session: Any, operation: str, name: str, value: Any, expiry: Any, logi
             session.cycle_key()
         case "cycle_key" | "clear" | "flush":
             getattr(session, operation)()
-    session.setdefault(login, "1")
+    session.setdefault("user", "1")
     try:
         session.save()
     except UpdateError:
-        return "ended"
+        return "refused"
     return "saved"
 
 
-def run_sequence(rng: random.Random, login: str) -> None:
+def paths_of(name: str, value: Any) -> set[str]:
+    inner = {f"{name}.{key}" for key in value} if isinstance(value, dict) else set()
+    return set() if value is None else {name} | inner
+
+
+def run_sequence(rng: random.Random) -> None:
     cookies: list[str | None] = [None, None]
     pairs: dict[int, list[Any]] = {}  # The objects in slot 0 last for one step.
     for _ in range(40):
@@ -63,9 +67,16 @@ def run_sequence(rng: random.Random, login: str) -> None:
         operation = rng.choice(FIELD_OPERATIONS + (() if is_outdated else OTHER_OPERATIONS))
         name, value, expiry = rng.choice(NAMES), rng.choice(VALUES), rng.choice(EXPIRIES)
         step = (slot, operation, name, value, expiry)
-        results = [apply(session, *step[1:], login) for session in pair]
+        removed = paths_of(name, held.get(name)) - paths_of(name, before.get(name))
+        if is_outdated and operation in ("assign", "update") and removed & paths_of(name, value):
+            assert apply(ours, *step[1:]) == "refused", (step, held, before)
+            assert SessionStore(ours.session_key).load() == before, step
+            del pairs[slot]
+            continue
+
+        results = [apply(session, *step[1:]) for session in pair]
         assert results[0] == results[1], (step, results)
-        if results[0] == "ended":
+        if results[0] == "refused":
             del pairs[slot]
             continue
         cookies = [session.session_key for session in pair]
@@ -91,7 +102,5 @@ settings.configure(
 django.setup()
 call_command("migrate", verbosity=0)
 generator = random.Random(int(sys.argv[2]))
-for _ in range(10):
-    run_sequence(generator, "_auth_user_id")
-    with override_settings(CARTWHEEL_SESSION_LOGIN_FIELDS=["user"]):
-        run_sequence(generator, "user")
+for _ in range(20):
+    run_sequence(generator)

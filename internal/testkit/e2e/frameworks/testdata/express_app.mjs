@@ -10,7 +10,7 @@ import { CartwheelStore } from "cartwheel-client/express";
 const HOUR = 3_600_000;
 const [port, ...endpoints] = process.argv.slice(2);
 const store = new CartwheelStore(createClient({ endpoints }));
-const options = { store, secret: "test", rolling: true, saveUninitialized: false, cookie: { maxAge: 10 * HOUR } };
+const options = { store, secret: "test", rolling: true, saveUninitialized: false, unset: "destroy", cookie: { maxAge: 10 * HOUR } };
 
 /** @type {Record<string, (data: session.Session & Record<string, any>, argument: string) => unknown>} */
 const steps = {
@@ -35,7 +35,8 @@ app.use(async (req, res) => {
   const loaded = { ...req.session, cookie: undefined };
   for (const step of req.path.slice(1).split("/")) {
     const [name, argument] = step.split("=");
-    await steps[name](req.session, argument);
+    if (name === "drop") req.session = null;
+    else await steps[name](req.session, argument);
   }
   res.json(loaded);
 });

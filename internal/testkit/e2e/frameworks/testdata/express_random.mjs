@@ -1,7 +1,8 @@
 // Runs random operations on our store and on express-session's MemoryStore. The arguments are the URL of a node and a seed.
 //
 // The results must be equal, with one exception. An outdated object overwrites or recreates the whole session in a MemoryStore,
-// whereas our store must keep the fields that the object has not changed, and must not recreate a session.
+// whereas our store must keep the fields that the object has not changed, and must not recreate a session or restore a
+// removed field.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual, promisify } from "node:util";
@@ -25,19 +26,18 @@ const pick = (choices) => choices[createHash("sha256").update(`${seed} ${draws++
 const call = (object, method, ...args) => promisify(object[method]).apply(object, args);
 /** @type {(data: any) => Record<string, unknown> | undefined} */
 const fieldsOf = (data) => (data ? JSON.parse(JSON.stringify({ ...data, cookie: undefined })) : undefined);
+/** @type {(name: string, value: any) => string[]} */
+const pathsOf = (name, value) => (value == null ? [] : [name, ...Object.keys(value.tea ? value : {}).map((inner) => `${name}.${inner}`)]);
 
-/**
- * @param {session.Store[]} stores Our store and the reference.
- * @param {object} login
- */
-async function runSequence(stores, login) {
+/** @param {session.Store[]} stores Our store and the reference. */
+async function runSequence(stores) {
   const read = (/** @type {string} */ id) => Promise.all(stores.map((store) => call(store, "get", id)));
   const slots = new Map(); // The objects in slot 0 last for one step.
   let id = "";
   for (let step = 0; step < 40; step++) {
     if (!(await read(id))[1]) {
       id = `id${draws}`;
-      for (const store of stores) await call(store, "set", id, { cookie: new session.Cookie(), ...login });
+      for (const store of stores) await call(store, "set", id, { cookie: new session.Cookie(), user: 1 });
     }
     const slot = pick([0, 1, 2]);
     if (slot === 0 || !slots.has(slot)) slots.set(slot, { pair: await Promise.all(stores.map((store) => call(store, "load", id))) });
@@ -59,14 +59,17 @@ async function runSequence(stores, login) {
       }),
     );
     const context = JSON.stringify({ slot, operation, name, value, maxAge, held, before, error: results[0].reason?.message });
-    assert.equal(results[0].status, !before && isChange && operation === "assign" && value !== null ? "rejected" : "fulfilled", context);
+    const [heldPaths, storedPaths] = [pathsOf(name, held[name]), pathsOf(name, before?.[name])];
+    const isAssigned = isChange && operation === "assign";
+    const isRefused = isAssigned && pathsOf(name, value).some((path) => !before || (heldPaths.includes(path) && !storedPaths.includes(path)));
+    assert.equal(results[0].status, isRefused ? "rejected" : "fulfilled", context);
     slots.set(slot, { pair, hasSaved: hasSaved || !["touch", "destroy", "clear"].includes(operation) });
-    if (!before || (operation === "expire" && maxAge < 0)) slots.delete(slot);
+    if (!before || isRefused || (operation === "expire" && maxAge < 0)) slots.delete(slot);
     if (!before) {
       await call(stores[1], "destroy", pair[1].id);
     } else if (isOutdated) {
       const [, saved] = await read(id);
-      await call(stores[1], "set", id, { ...before, ...(isChange && { [name]: saved[name] }), cookie: saved.cookie });
+      await call(stores[1], "set", id, { ...before, ...(isChange && !isRefused && { [name]: saved[name] }), cookie: saved.cookie });
     }
     const [got, want] = (await read(pair[1].id)).map(fieldsOf);
     assert.deepEqual(got, want, `${context} stored ${JSON.stringify(got)} instead of ${JSON.stringify(want)}`);
@@ -78,7 +81,6 @@ async function runSequence(stores, login) {
 }
 
 for (let i = 0; i < 20; i++) {
-  const [options, login] = i % 2 ? [{ loginFields: ["user"] }, { user: 1 }] : [{}, { passport: { user: 1 } }];
-  await runSequence([new CartwheelStore(db, { bucket: `sequence${i}`, ...options }), new session.MemoryStore()], login);
+  await runSequence([new CartwheelStore(db, { bucket: `sequence${i}` }), new session.MemoryStore()]);
 }
 db.close();

@@ -9,6 +9,7 @@ const put = jest.spyOn(Object.getPrototypeOf(bucket), "put");
 const store = new CartwheelStore(db, { bucket: "logins" });
 const [get, load, set, touch, destroy] = ["get", "load", "set", "touch", "destroy"].map((name) => promisify(store[name]).bind(store));
 const cookie = {};
+const REFUSAL = "Another request has removed the field";
 
 jest.setTimeout(120_000);
 beforeEach(() => put.mockClear());
@@ -42,7 +43,7 @@ test("a change of passport's user does not undo a logout", async () => {
   delete logout.passport.user;
   await set("passport", logout);
   refresh.passport.user.token = "new";
-  await expect(set("passport", refresh)).rejects.toThrow("may be a logout");
+  await expect(set("passport", refresh)).rejects.toThrow(REFUSAL);
   const login = await load("passport");
   expect(login.passport).toEqual({});
   login.passport.user = 2;
@@ -50,46 +51,48 @@ test("a change of passport's user does not undo a logout", async () => {
   expect((await get("passport")).passport).toEqual({ user: 2 });
 });
 
-test("a removal inside a field stays, but a new flash message is kept", async () => {
-  await set("nested", { cookie, auth: { user: 1, role: "admin", seen: 1 }, flash: { info: ["old"] } });
+test("a removal inside a field refuses the save, but a new flash message is kept", async () => {
+  await set("nested", { cookie, auth: { role: "admin", seen: 1 }, flash: { info: ["old"] } });
   const [logout, other] = [await load("nested"), await load("nested")];
   await set("nested", Object.assign(logout, { auth: { role: null, seen: 1 }, flash: {} }));
-  other.auth.seen = 2;
   other.flash.info.push("new");
   await set("nested", other);
+
+  other.auth.seen = 2;
+  await expect(set("nested", other)).rejects.toThrow(REFUSAL);
   const { auth, flash } = await get("nested");
-  expect([auth, flash]).toEqual([{ role: null, seen: 2 }, { info: ["old", "new"] }]);
+  expect([auth, flash]).toEqual([{ role: null, seen: 1 }, { info: ["old", "new"] }]);
 });
 
-test("a long-lived object repeats a notice", async () => {
+test("a long-lived object repeats a removed notice only after a reload", async () => {
   await set("socket", { cookie, user: 1 });
-  const socket = await load("socket");
-  for (const notice of ["a", "b", "b"]) {
-    await set("socket", Object.assign(socket, { notice }));
-    const page = await load("socket");
-    expect(page.notice).toBe(notice);
-    delete page.notice;
-    await set("socket", page);
-  }
+  const { req } = await load("socket");
+  await set("socket", Object.assign(req.session, { notice: "a" }));
+  await set("socket", { cookie, user: 1 });
+  await expect(set("socket", Object.assign(req.session, { notice: "a" }))).rejects.toThrow(REFUSAL);
+
+  await promisify(req.session.reload).call(req.session);
+  await set("socket", Object.assign(req.session, { notice: "a" }));
+  expect(await get("socket")).toHaveProperty("notice", "a");
 });
 
-test("a login in unknown fields stays removed, however often it is assigned", async () => {
+test("a login stays removed, however often it is assigned", async () => {
   await set("custom", { cookie, user: 1 });
   const socket = await load("custom");
   await set("custom", { cookie });
   await set("custom", socket);
-  for (const user of [1, 2, 3]) await expect(set("custom", Object.assign(socket, { user }))).rejects.toThrow("may be a logout");
+  for (const user of [1, 2, 3]) await expect(set("custom", Object.assign(socket, { user }))).rejects.toThrow(REFUSAL);
   expect(await get("custom")).not.toHaveProperty("user");
 });
 
-test("with passport, other fields are guarded only after a logout", async () => {
-  await set("cart", { cookie, passport: { user: 1 }, cart: ["old"] });
-  const shopper = await load("cart");
-  await set("cart", { cookie, passport: { user: 1 } });
-  await set("cart", Object.assign(shopper, { cart: ["tea"] }));
-  expect((await get("cart")).cart).toEqual(["tea"]);
-  await set("cart", { cookie, passport: {} });
-  await expect(set("cart", Object.assign(shopper, { cart: ["rum"] }))).rejects.toThrow("may be a logout");
+test("a withdrawn permission stays removed while the user is logged in", async () => {
+  await set("admin", { cookie, passport: { user: 1 }, adminUntil: 1 });
+  const late = await load("admin");
+  await set("admin", { cookie, passport: { user: 1 } });
+  await set("admin", Object.assign(late, { theme: "dark" }));
+
+  await expect(set("admin", Object.assign(late, { adminUntil: 2 }))).rejects.toThrow(`${REFUSAL} "adminUntil"`);
+  expect(await get("admin")).toEqual({ cookie: expect.any(Object), passport: { user: 1 }, theme: "dark" });
 });
 
 test("a second logout succeeds after the first has destroyed the session", async () => {
@@ -101,16 +104,13 @@ test("a second logout succeeds after the first has destroyed the session", async
   expect(await get("twice")).toBeNull();
 });
 
-test("a refused save does not repeat the fields that it has stored", async () => {
-  await set("partial", { cookie, cart: 1 });
+test("a refused save stores nothing", async () => {
+  await set("partial", { cookie, cart: 1, old: 1 });
   const socket = await load("partial");
-  await set("partial", { cookie });
-  await set("partial", Object.assign(socket, { cart: 2, user: 1 })).catch(() => {});
-  expect(await get("partial")).toHaveProperty("user");
-  await set("partial", { cookie });
-  const outcome = await set("partial", socket).catch((error) => error.message);
-  expect(await get("partial")).not.toHaveProperty("user");
-  expect(outcome).toMatch("may be a logout");
+  await set("partial", { cookie, old: 1 });
+  delete socket.old;
+  await expect(set("partial", Object.assign(socket, { cart: 2, user: 1 }))).rejects.toThrow(REFUSAL);
+  expect(await get("partial")).toEqual({ cookie, old: 1 });
 });
 
 test.each([
@@ -125,7 +125,7 @@ test.each([
   assign(socket);
   const outcome = await set(id, socket).catch((error) => error.message);
   expect(await get(id)).toEqual({ cookie, ...logout });
-  expect(outcome).toMatch("may be a logout");
+  expect(outcome).toMatch(REFUSAL);
 });
 
 test("a change inside the object's own login does not undo a logout", async () => {
@@ -135,13 +135,13 @@ test("a change inside the object's own login does not undo a logout", async () =
   socket.user.token = "new";
   const outcome = await set("own", socket).catch((error) => error.message);
   expect(await get("own")).toEqual({ cookie });
-  expect(outcome).toMatch("may be a logout");
+  expect(outcome).toMatch(REFUSAL);
 });
 
 test.each(["after a deletion", "during a save"])("a notice is repeated %s", async (id) => {
   const socket = { cookie, notice: "a" };
   await set(id, socket);
-  await set(id, { cookie });
+  await set(id, { cookie, notice: "b" });
   if (id === "after a deletion") {
     delete socket.notice;
     socket.notice = "a";
@@ -156,27 +156,55 @@ test.each(["after a deletion", "during a save"])("a notice is repeated %s", asyn
   expect(await get(id)).toHaveProperty("notice", "a");
 });
 
-test("a logout does not abort a streamed response", async () => {
+/**
+ * Serves one request with a handler, and returns the response, or "closed" if there is none.
+ * @param {import("express").RequestHandler} handler
+ */
+async function visit(handler) {
   const app = require("express")().set("env", "test");
   app.use(require("express-session")({ store, secret: "test", resave: false, saveUninitialized: false }));
-  app.get("/", async (req, res) => {
+  app.get("/", async (req, res, next) => {
     req.session.user = 1;
     await promisify(req.session.save).call(req.session);
+    await handler(req, res, next);
+  });
+  const errors = [];
+  app.use((error, req, res, next) => errors.push(error) && next(error));
+
+  const server = await new Promise((resolve) => app.listen(0, "127.0.0.1", function () { resolve(this); }));
+  try {
+    const response = await fetch(`http://127.0.0.1:${server.address().port}`, { redirect: "manual" }).catch(() => null);
+    const outcome = response ? `${response.status} ${await response.text()}` : "closed";
+    await new Promise(setImmediate);
+    return { outcome, errors: errors.map(({ message }) => message) };
+  } finally {
+    server.close().closeAllConnections();
+  }
+}
+
+test("a logout does not abort a streamed response", async () => {
+  const result = await visit(async (req, res) => {
     await destroy(req.sessionID);
     req.session.seen = 1;
     res.write("first");
     res.end("last");
   });
-  const errors = [];
-  app.use((error, req, res, next) => errors.push(error) && next(error));
-  const server = await new Promise((resolve) => app.listen(0, "127.0.0.1", function () { resolve(this); }));
-  try {
-    expect(await (await fetch(`http://127.0.0.1:${server.address().port}`)).text()).toBe("firstlast");
-    await new Promise(setImmediate);
-    expect(errors).toEqual([]);
-  } finally {
-    server.close().closeAllConnections();
-  }
+  expect(result).toEqual({ outcome: "200 firstlast", errors: [] });
+});
+
+test.each([
+  ["a body", (req, res) => res.send("done"), "closed"],
+  ["a redirect", (req, res) => res.redirect("/next"), "closed"],
+  ["no body", (req, res) => res.status(204).end(), "closed"],
+  ["a stream", (req, res) => res.write("first") && res.end("last"), "closed"],
+  ["its own error page", (req, res) => req.session.save((error) => res.status(error ? 409 : 200).send("sorry")), "409 sorry"],
+])("after a refused save, a handler with %s does not report success", async (_, respond, expected) => {
+  const { outcome } = await visit(async (req, res) => {
+    await set(req.sessionID, { cookie });
+    req.session.user = 2;
+    respond(req, res);
+  });
+  expect(outcome).toBe(expected);
 });
 
 test("a late copy of the first write brings no login back", async () => {
@@ -202,60 +230,9 @@ test("a session that is up to date is not written", async () => {
   expect(put).not.toHaveBeenCalled();
 });
 
-/** @param {import("cartwheel-client/express").StoreOptions} options */
-function openStore(options) {
-  const other = new CartwheelStore(db, { bucket: "logins", ...options });
-  return { load: promisify(other.load).bind(other), set: promisify(other.set).bind(other) };
-}
-
-test("removalWins keeps every removal, and stores the other changes", async () => {
-  const other = openStore({ removalWins: true });
-  const passport = { user: 1 };
-  await set("wins", { cookie, passport, admin: 1, token: 1, cart: { tea: 1, rum: 1 }, flash: { info: ["old"] }, old: 1 });
-  const late = await other.load("wins");
-  await set("wins", { cookie, passport, cart: { rum: 1 }, flash: {}, old: 1 });
-
-  delete late.old;
-  for (const count of [2, 3]) {
-    await other.set("wins", Object.assign(late, { admin: count, token: null, cart: { tea: count, rum: count }, flash: { info: ["new"] } }));
-    expect(await get("wins")).toEqual({ cookie: expect.any(Object), passport, cart: { rum: count }, flash: { info: ["new"] } });
-  }
-  expect(Object.getOwnPropertyDescriptor(late, "admin")).toHaveProperty("value", 3);
-
-  await destroy("wins");
-  await other.set("wins", Object.assign(late, { admin: 4 }));
-  expect(await get("wins")).toBeNull();
-});
-
-test.each([
-  ["a nested login", { auth: { user: 1 } }, { auth: {} }, 1],
-  ["a flag", { isLoggedIn: true }, { isLoggedIn: false }, 1],
-  ["a changed field", { count: 1 }, { count: 0 }, 0],
-  ["a message", { flash: { info: ["a"] } }, {}, 0],
-  ["a notice with passport", { passport: { user: 1 }, notice: 1 }, { passport: { user: 1 } }, 0],
-])("the number of warnings for repeating %s", async (name, own, remaining, count) => {
-  const id = `warning for ${name}`;
-  const other = openStore({});
-  const socket = { cookie, ...own };
-  await other.set(id, socket);
-
-  const warn = jest.spyOn(console, "warn").mockImplementation(() => {});
-  try {
-    for (let round = 0; round < 2; round++) {
-      await set(id, { cookie, ...remaining });
-      await other.set(id, Object.assign(socket, own));
-      expect(await get(id)).toEqual({ cookie, ...own });
-      expect(warn).toHaveBeenCalledTimes(count);
-    }
-  } finally {
-    warn.mockRestore();
-  }
-});
-
 test("wrong arguments are rejected", () => {
   expect(() => new CartwheelStore({ client: db })).toThrow("must be a client");
   expect(() => new CartwheelStore(db, { prefix: "a" })).toThrow("no option");
-  expect(() => new CartwheelStore(db, { loginFields: "user" })).toThrow("must be an array");
-  expect(() => new CartwheelStore(db, { removalWins: "false" })).toThrow("true or false");
-  expect(() => new CartwheelStore(db, { removalWins: true, loginFields: ["user"] })).toThrow("either");
+  expect(() => new CartwheelStore(db, { loginFields: ["user"] })).toThrow("no option");
+  expect(() => new CartwheelStore(db, { removalWins: true })).toThrow("no option");
 });

@@ -4,7 +4,7 @@ import { createClient } from "cartwheel-client";
 import { CartwheelStore } from "cartwheel-client/express";
 
 const db = createClient();
-session({ store: new CartwheelStore(db, { ttl: 1000, removalWins: true }), secret: "test", resave: false, saveUninitialized: false });
+session({ store: new CartwheelStore(db, { ttl: 1000 }), secret: "test", resave: false, saveUninitialized: false });
 
 export function misuse(): void {
   // @ts-expect-error The bucket holds numbers.
