@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -28,51 +27,41 @@ type tool struct {
 	require func(t *testing.T) // skips the test if a program is missing; may be nil
 	// put writes the text "second" to the key "k", which already has a value. query searches the misspelt index nmae_bin
 	// for "Ann". count adds 5 to the counter "c".
-	put, query, count action
-	// A tool whose default differs from /v1 must name these options in its messages.
-	putOption, countOption    string
+	put, query, count         action
 	emptyIndexOption          string // lets the query succeed; "" if the tool has no such option
 	offersOnlyDeclaredIndexes bool   // the tool has no query in a bucket without declarations
 }
 
 // newTools has the tools that need only a URL. The build tag browser adds the web console.
-var newTools = []func(url string) tool{curlTool, commandTool, pythonTool, javaScriptTool}
+var newTools = []func(url string) tool{curlTool, commandTool}
 
-// TestToolsAgreeWithV1 sends a second write, a misspelt index and a counter through every tool. Each result must be that
-// of /v1, or its message must name an option that gives that result.
+// TestToolsAgreeWithV1 sends a second write, a misspelt index and a counter through the tools other than the client packages.
+// Each result must be that of /v1.
 func TestToolsAgreeWithV1(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	url := c.urls[0]
-	tools := []tool{goTool(c.admin)}
 	for _, newTool := range newTools {
-		tools = append(tools, newTool(url))
-	}
-	for _, tool := range tools {
+		tool := newTool(url)
 		t.Run(tool.name, func(t *testing.T) {
 			if tool.require != nil {
 				tool.require(t)
 			}
 			// agree runs an action in a new bucket, and then expects a value at a path below /v1.
-			agree := func(do action, option, path, want string) {
+			agree := func(do action, path, want string) {
 				t.Helper()
-				for _, given := range []string{"", option} {
-					bucket := client.Bucket{Name: client.NewRequestID()}
-					_, err := c.admin.Put(t.Context(), bucket.Key("k"), textValue("first"), client.PutOptions{})
-					must(t, err)
-					o := do(t, bucket.Name, given)
-					got, err := lab.Get(url + "/v1" + fmt.Sprintf(path, bucket.Name))
-					switch {
-					case !o.failed && err == nil && strings.Contains(string(got), want):
-						return
-					case o.failed || given == option || !strings.Contains(o.message, option):
-						t.Errorf("with the option %q, the outcome is %+v, and /v1 returns %q (error: %v) instead of %q", given, o, got, err, want)
-						return
-					}
+				bucket := client.Bucket{Name: client.NewRequestID()}
+				_, err := c.admin.Put(t.Context(), bucket.Key("k"), textValue("first"), client.PutOptions{})
+				must(t, err)
+
+				o := do(t, bucket.Name, "")
+				got, err := lab.Get(url + "/v1" + fmt.Sprintf(path, bucket.Name))
+				if o.failed || err != nil || !strings.Contains(string(got), want) {
+					t.Errorf("the outcome is %+v, and /v1 returns %q (error: %v) instead of %q", o, got, err, want)
 				}
 			}
-			agree(tool.put, tool.putOption, "/buckets/%s/keys/k", "second")
-			agree(tool.count, tool.countOption, "/types/counters/buckets/%s/datatypes/c", `"value":5`)
+			agree(tool.put, "/buckets/%s/keys/k", "second")
+			agree(tool.count, "/types/counters/buckets/%s/datatypes/c", `"value":5`)
 
 			users := client.Bucket{Name: client.NewRequestID()}
 			_, err := c.admin.Put(t.Context(), users.Key("k"), client.Value{ContentType: "application/json", Body: []byte(`{"name":"Ann"}`)}, client.PutOptions{})
@@ -133,58 +122,9 @@ func commandTool(url string) tool {
 		}
 	}
 	return tool{
-		name: "command",
-		put:  command("put %s k second"), putOption: "--replace",
+		name:  "command",
+		put:   command("put %s k second"),
 		query: command("query %s nmae_bin Ann"), emptyIndexOption: "--allow-empty",
-		count: command("incr %s c 5"), countOption: "--type counters",
-	}
-}
-
-// goTool always sets Replace and the bucket type, because a successful call of the Go client has no message.
-func goTool(c *client.Client) tool {
-	result := func(_ any, err error) outcome { return outcome{err != nil, fmt.Sprint(err)} }
-	return tool{
-		name: "go", emptyIndexOption: "AllowEmpty",
-		put: func(t *testing.T, bucket, _ string) outcome {
-			return result(c.Put(t.Context(), client.Key{Bucket: bucket, Key: "k"}, textValue("second"), client.PutOptions{Replace: true}))
-		},
-		query: func(t *testing.T, bucket, option string) outcome {
-			return result(c.QueryPage(t.Context(), client.Bucket{Name: bucket}, client.IndexQuery{Index: "nmae_bin", From: "Ann", AllowEmpty: option != ""}))
-		},
-		count: func(t *testing.T, bucket, _ string) outcome {
-			return result(c.Increment(t.Context(), client.Key{Type: "counters", Bucket: bucket, Key: "c"}, 5, client.ApplyOptions{}))
-		},
-	}
-}
-
-func pythonTool(url string) tool {
-	python := func(statement string) action {
-		return func(t *testing.T, bucket, option string) outcome {
-			statement := strings.Replace(statement, "OPTION", option, 1)
-			return runProgram(t, "python3", "-c", fmt.Sprintf("import cartwheel\ndb = cartwheel.Client(%q, timeout=60)\n"+statement, url, bucket))
-		}
-	}
-	return tool{
-		name: "python", require: e2e.RequirePython,
-		put:   python(`db.bucket(%q).put("k", "second")`),
-		query: python(`list(db.bucket(%q).query("nmae_bin", "Ann", OPTION))`), emptyIndexOption: "allow_empty=True",
-		count: python(`db.counter(%q, "c").increment(5)`),
-	}
-}
-
-func javaScriptTool(url string) tool {
-	node := func(statement string) action {
-		return func(t *testing.T, bucket, option string) outcome {
-			statement := strings.Replace(statement, "OPTION", option, 1)
-			const prelude = "import { createClient } from %q; const db = createClient({ endpoints: [%q], timeout: 60000 });"
-			module := "file://" + filepath.Join(lab.Root, "clients/js/src/node.js")
-			return runProgram(t, "node", "--input-type=module", "-e", fmt.Sprintf(prelude+statement+"; db.close();", module, url, bucket))
-		}
-	}
-	return tool{
-		name: "javascript", require: e2e.RequireNodeJS,
-		put:   node(`await db.bucket(%q).put("k", "second")`),
-		query: node(`for await (const hit of db.bucket(%q).query("nmae_bin", "Ann", { OPTION })) console.log(hit)`), emptyIndexOption: "allowEmpty: true",
-		count: node(`await db.counter(%q, "c").increment(5)`),
+		count: command("incr %s c 5"),
 	}
 }

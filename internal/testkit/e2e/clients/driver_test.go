@@ -3,10 +3,12 @@ package clients
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"cartwheel/internal/testkit/e2e"
 )
@@ -27,36 +29,95 @@ var languages = []language{
 	{name: "javascript", interpreter: "node", program: "clients/js/test/driver.js"},
 }
 
-// request is one call of a client. goDriver.execute defines the operations.
+// request is one call of a client. goDriver.execute defines the operations. An empty field leaves the client's default.
 type request struct {
-	Op          string   `json:"op"`
-	Type        string   `json:"type"`
-	Bucket      string   `json:"bucket"`
-	Key         string   `json:"key,omitempty"`
-	Keys        []string `json:"keys,omitempty"`
-	Value       string   `json:"value,omitempty"`
-	IfAbsent    bool     `json:"if_absent,omitempty"`
-	RequestID   string   `json:"request_id,omitempty"`
-	Consistency string   `json:"consistency,omitempty"`
-	R           string   `json:"r,omitempty"`
-	W           string   `json:"w,omitempty"`
-	Since       string   `json:"since,omitempty"`
-	TTLMillis   int      `json:"ttl_ms,omitempty"`
+	Op             string `json:"op"`
+	Type           string `json:"type,omitempty"`
+	Bucket         string `json:"bucket,omitempty"`
+	Key            string `json:"key,omitempty"`
+	DeadlineMillis int    `json:"deadline_ms,omitempty"`
+
+	// Python and JavaScript pass these options to the bucket.
+	Consistency string `json:"consistency,omitempty"`
+	R           string `json:"r,omitempty"`
+	W           string `json:"w,omitempty"`
+	Resolve     string `json:"resolve,omitempty"`
+	Merge       bool   `json:"merge,omitempty"` // sort the siblings, and join them with "+"
+
+	// These fields belong to writes.
+	Value     string            `json:"value,omitempty"`
+	JSON      json.RawMessage   `json:"json,omitempty"` // replaces Value
+	Context   *string           `json:"context,omitempty"`
+	IfAbsent  bool              `json:"if_absent,omitempty"`
+	IfVersion *uint64           `json:"if_version,omitempty,string"`
+	RequestID string            `json:"request_id,omitempty"`
+	TTLMillis int               `json:"ttl_ms,omitempty"` // may be never
+	Meta      map[string]string `json:"meta,omitempty"`
+	Batch     []request         `json:"batch,omitempty"`
+
+	// These fields belong to lists, queries and feeds. A query matches the term Value, or the range from Value to End.
+	Prefix       string `json:"prefix,omitempty"`
+	Start        string `json:"start,omitempty"`
+	Limit        int    `json:"limit,omitempty"`
+	Page         bool   `json:"page,omitempty"` // read one page instead of iterating
+	Continuation string `json:"continuation,omitempty"`
+	Index        string `json:"index,omitempty"`
+	End          string `json:"end,omitempty"`
+	AllowEmpty   bool   `json:"allow_empty,omitempty"`
+	Since        string `json:"since,omitempty"`
+
+	Pointers   []string       `json:"pointers,omitempty"`
+	Properties map[string]any `json:"properties,omitempty"`
+
+	// These fields belong to the operation "connect", which replaces the driver's client.
+	Endpoint      string `json:"endpoint,omitempty"`
+	Token         string `json:"token,omitempty"`
+	AllowInsecure bool   `json:"allow_insecure,omitempty"`
 }
 
-// reply is the result of a request.
+// never is the TTLMillis that clears an expiry time.
+const never = -1
+
+// reply is the result of a request. It shows a value that is not text as compact JSON.
 type reply struct {
-	Values   []string `json:"values"`
-	Keys     []string `json:"keys"`
-	Key      string   `json:"key"`
-	Cursor   string   `json:"cursor"`
-	CaughtUp bool     `json:"caught_up"`
-	Token    uint64   `json:"token,string"`
-	Held     bool     `json:"held"`
+	// These fields describe one key.
+	Key       string            `json:"key"`
+	Values    []string          `json:"values"`
+	Context   *string           `json:"context"` // also set by an unknown outcome
+	Version   uint64            `json:"version,string"`
+	Meta      map[string]string `json:"meta"`
+	Expires   time.Time         `json:"expires"`
+	RefreshAt time.Time         `json:"refresh_at"`
+
+	Found   bool    `json:"found"`   // a delete has found a value
+	Count   *int64  `json:"count"`   // a counter's total, or the number of keys
+	Changes int     `json:"changes"` // how often an update has called its function, even if the update failed
+	Results []reply `json:"results"` // the results of a batch, which may be errors
+
+	Keys         []string       `json:"keys"` // Results has their entries, if the request has asked for values
+	Continuation *string        `json:"continuation"`
+	Cursor       string         `json:"cursor"`
+	CaughtUp     bool           `json:"caught_up"`
+	Properties   map[string]any `json:"properties"`
+	Token        uint64         `json:"token,string"`
+	Held         bool           `json:"held"`
 
 	Error     string `json:"error"` // one of the results of errorKind
 	Message   string `json:"message"`
+	Status    int    `json:"status"` // the HTTP status of the error "rejected"
 	RequestID string `json:"request_id"`
+}
+
+func (r request) String() string { return toJSON(r) }
+func (r reply) String() string   { return toJSON(r) }
+
+// toJSON returns the start of a value's JSON encoding, for the message of a test.
+func toJSON(value any) string {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err.Error()
+	}
+	return fmt.Sprintf("%.1500s", text)
 }
 
 // driver controls one client, which uses one bucket name in all bucket types.
@@ -102,10 +163,7 @@ func clientEnvironment() []string {
 // try returns the reply to a request, which may be an error.
 func (d *driver) try(req request) reply {
 	req.Bucket = d.bucket
-	if req.Type == "" {
-		req.Type = "default"
-	}
-	return d.send(req)
+	return d.send(req).firstError()
 }
 
 // do returns the reply to a request that must succeed.
@@ -120,6 +178,27 @@ func (d *driver) expectError(kind string, req request) reply {
 	r := d.try(req)
 	if r.Error != kind {
 		d.t.Fatalf("the request %+v has the error %q, want %q: %+v", req, r.Error, kind, r)
+	}
+	return r
+}
+
+// doBatch returns the results of a batch whose operations must all succeed.
+func (d *driver) doBatch(bucketType string, operations ...request) []reply {
+	d.t.Helper()
+	return d.do(batch(bucketType, operations...)).Results
+}
+
+func batch(bucketType string, operations ...request) request {
+	return request{Op: "batch", Type: bucketType, Batch: operations}
+}
+
+// firstError returns the reply with the first error of its batch, if there is one.
+func (r reply) firstError() reply {
+	for _, result := range r.Results {
+		if result.Error != "" {
+			result.Results = r.Results
+			return result
+		}
 	}
 	return r
 }

@@ -1,10 +1,14 @@
 package clients
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,67 +22,113 @@ type goDriver struct {
 	client    *client.Client
 	nextEvent func() (client.Event, error, bool)
 	lease     *client.Lease
+	changes   int // the calls of the latest update's function
 }
 
 func (g *goDriver) send(req request) reply {
-	r, err := g.execute(req)
-	if err == nil {
-		return r
+	ctx := g.ctx
+	if req.DeadlineMillis > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, millis(req.DeadlineMillis))
+		defer cancel()
 	}
-	r = reply{Error: errorKind(req, err), Message: err.Error()}
-	if unknown, ok := errors.AsType[*client.IndeterminateError](err); ok {
-		r.RequestID = unknown.RequestID + unknown.IdempotencyKey // Only one of them is set.
+
+	g.changes = 0
+	r, err := g.execute(ctx, req)
+	if err != nil {
+		r = errorReply(req, err)
 	}
+	r.Changes = g.changes
 	return r
 }
 
-func (g *goDriver) execute(req request) (r reply, err error) {
+func (g *goDriver) execute(ctx context.Context, req request) (r reply, err error) {
 	bucket := client.Bucket{Type: req.Type, Name: req.Bucket}
 	key := bucket.Key(req.Key)
+	read := client.GetOptions{Quorum: req.quorum(), Resolve: req.Resolve}
+	apply := client.ApplyOptions{RequestID: req.RequestID, TTL: req.ttl()}
+
 	switch req.Op {
-	case "put":
-		opts := client.PutOptions{Conditions: client.Conditions{IfAbsent: req.IfAbsent}, RequestID: req.RequestID}
-		_, err = g.client.Put(g.ctx, key, textValue(req.Value), opts)
-	case "replace":
-		_, err = g.client.Put(g.ctx, key, textValue(req.Value), client.PutOptions{Replace: true})
-	case "update":
-		appendValue := func(old client.Value, _ bool) (client.Value, error) {
-			return textValue(string(old.Body) + req.Value), nil
+	case "connect":
+		cfg := client.Config{Endpoints: []string{req.Endpoint}, Token: req.Token, AllowInsecureToken: req.AllowInsecure}
+		c, err := client.New(cfg)
+		if err != nil {
+			return reply{Error: "argument", Message: err.Error()}, nil
 		}
-		_, err = g.client.Update(g.ctx, key, appendValue, client.UpdateOptions{Quorum: client.Quorum{R: req.R, W: req.W, Consistency: req.Consistency}})
-	case "delete":
-		_, err = g.client.Delete(g.ctx, key, client.DeleteOptions{})
-	case "batch_get":
-		err = g.runBatch(bucket, req.Keys, client.BatchOp{Kind: client.BatchGet})
+		g.t.Cleanup(c.Close)
+		g.client = c
+
 	case "get":
-		r.Values, err = readValues(g.ctx, g.client, key, client.Quorum{Consistency: req.Consistency})
+		value, err := g.client.GetValue(ctx, key, read)
+		if errors.Is(err, client.ErrNotFound) {
+			return r, nil
+		}
+		return reply{Values: []string{string(value.Body)}}, err
+	case "fetch":
+		return readReply(g.client.Get(ctx, key, read))
+	case "put", "put_user":
+		opts := client.PutOptions{Quorum: req.quorum(), Conditions: req.conditions(), RequestID: req.RequestID}
+		opts.Context, opts.AddSibling = req.context(), req.addsSibling()
+		_, err = g.client.Put(ctx, key, req.value(), opts)
+	case "delete":
+		opts := client.DeleteOptions{Quorum: req.quorum(), Conditions: req.conditions(), Context: req.context(), RequestID: req.RequestID}
+		if _, err = g.client.Delete(ctx, key, opts); errors.Is(err, client.ErrNotFound) {
+			return r, nil
+		}
+		r.Found = true
+	case "update":
+		return g.update(ctx, key, req)
+	case "batch":
+		return g.runBatch(ctx, bucket, req)
+	case "get_user":
+		return g.getUser(ctx, key)
+
+	case "counter":
+		value, err := g.client.GetTyped(ctx, key, client.TypedGetOptions{})
+		if errors.Is(err, client.ErrNotFound) {
+			return reply{Count: new(int64(0))}, nil
+		}
+		return totalReply(value, err)
 	case "increment":
-		_, err = g.client.Increment(g.ctx, key, 1, client.ApplyOptions{RequestID: req.RequestID})
-	case "batch_increment":
-		err = g.runBatch(bucket, req.Keys, client.BatchOp{Kind: client.BatchUpdate, Update: client.RawOp("1")})
-	case "keys":
-		for name, err := range g.client.Keys(g.ctx, bucket, client.ListOptions{}) {
-			if err != nil {
-				return r, err
-			}
-			r.Keys = append(r.Keys, name)
+		apply.ReturnValue = true
+		return totalReply(g.client.Increment(ctx, key, 1, apply))
+	case "add":
+		_, err = g.client.Apply(ctx, key, client.SetOp{Add: []string{req.Value}}, apply)
+	case "remove":
+		_, err = g.client.Apply(ctx, key, client.SetOp{Remove: []string{req.Value}}, apply)
+	case "set_register":
+		_, err = g.client.Apply(ctx, key, client.RawOp(fmt.Sprintf(`{"update":{"name_register":%q}}`, req.Value)), apply)
+
+	case "keys", "entries", "query", "query_keys":
+		return g.list(ctx, bucket, req)
+	case "count":
+		count, err := g.client.Count(ctx, bucket, client.ListOptions{Prefix: req.Prefix})
+		return reply{Count: &count}, err
+	case "declare_index":
+		if err = g.client.DeclareIndex(ctx, client.BucketScope(bucket), req.Index, req.Pointers...); err == nil {
+			err = g.client.AwaitIndex(ctx, client.BucketScope(bucket), req.Index, nil)
 		}
-	case "query":
-		for hit, err := range g.client.Query(g.ctx, bucket, client.IndexQuery{Index: "tag_bin", From: req.Value}) {
-			if err != nil {
-				return r, err
-			}
-			r.Keys = append(r.Keys, hit.Key.Key)
-		}
+	case "drop_index":
+		err = g.client.DropIndex(ctx, client.BucketScope(bucket), req.Index)
+	case "properties":
+		r.Properties, err = g.client.Properties(ctx, bucket)
+	case "set_properties":
+		err = g.client.SetProperties(ctx, bucket, req.Properties)
+
 	case "watch":
-		next, stop := iter.Pull2(g.client.Watch(g.ctx, bucket, client.WatchOptions{Since: req.Since, Values: true}))
+		next, stop := iter.Pull2(g.client.Watch(g.ctx, bucket, client.WatchOptions{Since: req.Since, Values: true, Resolve: req.Resolve}))
 		g.nextEvent = next
 		g.t.Cleanup(stop)
 	case "next":
 		event, err, _ := g.nextEvent() // A feed ends only with an error.
-		return reply{Key: event.Key.Key, Cursor: event.Cursor, CaughtUp: event.CaughtUp}, err
+		if event.Object != nil {
+			r = entryReply(event.Object)
+		}
+		r.Key, r.Cursor, r.CaughtUp = event.Key.Key, event.Cursor, event.CaughtUp
+		return r, err
+
 	case "lock":
-		lease, err := g.client.TryLock(g.ctx, key, time.Duration(req.TTLMillis)*time.Millisecond)
+		lease, err := g.client.TryLock(ctx, key, req.ttl())
 		if err != nil {
 			return r, err
 		}
@@ -88,31 +138,217 @@ func (g *goDriver) execute(req request) (r reply, err error) {
 	case "held":
 		r.Held = g.lease.Err() == nil
 	case "unlock":
-		err = g.lease.Unlock(g.ctx)
+		err = g.lease.Unlock(ctx)
 	default:
-		err = fmt.Errorf("unknown operation %q", req.Op)
+		g.t.Errorf("unknown operation %q", req.Op)
 	}
 	return r, err
 }
 
-func (g *goDriver) runBatch(bucket client.Bucket, keys []string, op client.BatchOp) error {
-	var ops []client.BatchOp
-	for _, key := range keys {
-		op.Key = key
-		ops = append(ops, op)
+// update replaces the value with req.JSON, or else appends req.Value to a text or to a JSON array.
+func (g *goDriver) update(ctx context.Context, key client.Key, req request) (reply, error) {
+	change := func(old client.Value, exists bool) (client.Value, error) {
+		g.changes++
+		value := client.Value{Body: append(slices.Clone(old.Body), req.Value...), TTL: req.ttl()}
+		switch {
+		case req.JSON != nil:
+			value.Body = req.JSON
+		case !exists:
+			value.ContentType = "text/plain"
+		case old.ContentType == "application/json":
+			value.Body = fmt.Appendf(nil, "%s,%q]", strings.TrimSuffix(string(old.Body), "]"), req.Value)
+		}
+		return value, nil
 	}
-	results, err := g.client.BatchDo(g.ctx, bucket, ops, client.BatchOptions{})
-	for _, result := range results {
-		if !errors.Is(result.Err, client.ErrNotFound) {
-			err = errors.Join(err, result.Err)
+
+	opts := client.UpdateOptions{Quorum: req.quorum(), Resolve: req.Resolve}
+	if req.Merge {
+		opts.Resolve = ""
+		opts.Merge = func(siblings []client.Value) (client.Value, error) {
+			texts := entryReply(&client.Object{Values: siblings}).Values
+			slices.Sort(texts)
+			return client.Value{Body: []byte(strings.Join(texts, "+"))}, nil
 		}
 	}
-	return err
+	return readReply(g.client.Update(ctx, key, change, opts))
+}
+
+func (g *goDriver) getUser(ctx context.Context, key client.Key) (reply, error) {
+	value, err := g.client.GetValue(ctx, key, client.GetOptions{})
+	if err != nil {
+		return reply{}, err
+	}
+
+	var user struct {
+		Name string
+		Age  int
+	}
+	err = json.Unmarshal(value.Body, &user)
+	return reply{Values: []string{fmt.Sprintf("%s is %d", user.Name, user.Age)}}, err
+}
+
+func (g *goDriver) runBatch(ctx context.Context, bucket client.Bucket, req request) (r reply, err error) {
+	kinds := map[string]client.BatchKind{"fetch": client.BatchGet, "put": client.BatchPut, "delete": client.BatchDelete, "increment": client.BatchUpdate}
+	var ops []client.BatchOp
+	for _, line := range req.Batch {
+		op := client.BatchOp{Kind: kinds[line.Op], Key: line.Key, Context: line.context(), RequestID: line.RequestID}
+		op.IfAbsent, op.IfVersion = line.IfAbsent, line.IfVersion
+		switch line.Op {
+		case "put":
+			op.Value = line.value()
+		case "increment":
+			op.Update, op.Value.TTL = client.RawOp("1"), line.ttl()
+		}
+		ops = append(ops, op)
+	}
+
+	opts := client.BatchOptions{Quorum: req.quorum(), AddSibling: slices.ContainsFunc(req.Batch, request.addsSibling)}
+	results, err := g.client.BatchDo(ctx, bucket, ops, opts)
+	if len(results) == 0 {
+		return r, err
+	}
+
+	for i, result := range results {
+		line, err := readReply(result.Object, result.Err)
+		if err != nil {
+			line = errorReply(req.Batch[i], err)
+			line.RequestID = result.RequestID
+		}
+		r.Results = append(r.Results, line)
+	}
+	return r, nil
+}
+
+// list runs a list or a query.
+func (g *goDriver) list(ctx context.Context, bucket client.Bucket, req request) (r reply, err error) {
+	list := client.ListOptions{Prefix: req.Prefix, Start: req.Start, Limit: req.Limit, Continuation: req.Continuation, Resolve: req.Resolve}
+	query := client.IndexQuery{
+		Index: req.Index, From: req.Value, To: req.End, Values: req.Op == "query",
+		Limit: req.Limit, Continuation: req.Continuation, AllowEmpty: req.AllowEmpty,
+	}
+
+	var names client.Page
+	var hits client.HitPage
+	switch {
+	case req.Op == "keys" && req.Page:
+		names, err = g.client.KeysPage(ctx, bucket, list)
+	case req.Op == "keys":
+		names.Names, err = collect(g.client.Keys(ctx, bucket, list))
+	case req.Op == "entries" && req.Page:
+		hits, err = g.client.ObjectsPage(ctx, bucket, list)
+	case req.Op == "entries":
+		hits.Hits, err = collect(g.client.Objects(ctx, bucket, list))
+	case req.Page:
+		hits, err = g.client.QueryPage(ctx, bucket, query)
+	default:
+		hits.Hits, err = collect(g.client.Query(ctx, bucket, query))
+	}
+
+	r.Keys = names.Names
+	for _, hit := range hits.Hits {
+		r.Keys = append(r.Keys, hit.Key.Key)
+		if hit.Object != nil {
+			r.Results = append(r.Results, entryReply(hit.Object))
+		}
+	}
+	if continuation := cmp.Or(names.Continuation, hits.Continuation); continuation != "" {
+		r.Continuation = &continuation
+	}
+	return r, err
+}
+
+func collect[T any](items iter.Seq2[T, error]) (all []T, err error) {
+	for item, err := range items {
+		if err != nil {
+			return all, err
+		}
+		all = append(all, item)
+	}
+	return all, nil
+}
+
+func millis(n int) time.Duration { return time.Duration(n) * time.Millisecond }
+
+func (r request) ttl() time.Duration {
+	if r.TTLMillis == never {
+		return client.Never
+	}
+	return millis(r.TTLMillis)
+}
+
+func (r request) quorum() client.Quorum {
+	return client.Quorum{Consistency: r.Consistency, R: r.R, W: r.W}
+}
+
+func (r request) conditions() client.Conditions {
+	return client.Conditions{IfAbsent: r.IfAbsent, IfVersion: r.IfVersion}
+}
+
+func (r request) context() string {
+	if r.Context == nil {
+		return ""
+	}
+	return *r.Context
+}
+
+func (r request) addsSibling() bool { return r.Context != nil && *r.Context == "" }
+
+func (r request) value() client.Value {
+	value := textValue(r.Value)
+	if r.JSON != nil {
+		value = client.Value{ContentType: "application/json", Body: r.JSON}
+	}
+	value.Meta, value.TTL = r.Meta, r.ttl()
+	return value
+}
+
+func textValue(text string) client.Value {
+	return client.Value{ContentType: "text/plain", Body: []byte(text)}
+}
+
+// readReply converts the result of a read, for which a missing key is no error.
+func readReply(object *client.Object, err error) (reply, error) {
+	if missing, isMissing := errors.AsType[*client.NotFoundError](err); isMissing {
+		return reply{Context: &missing.Context}, nil
+	}
+	if err != nil {
+		return reply{}, err
+	}
+	return entryReply(object), nil
+}
+
+func entryReply(object *client.Object) reply {
+	r := reply{Context: &object.Context, Version: object.Version, RefreshAt: object.RefreshAt}
+	for _, value := range object.Values {
+		r.Values = append(r.Values, string(value.Body))
+		r.Meta, r.Expires = value.Meta, value.Expires
+	}
+	return r
+}
+
+// totalReply converts a counter. The reply has no count if the node could not tell the total.
+func totalReply(value *client.TypedValue, err error) (reply, error) {
+	if err != nil || value.Type == "" {
+		return reply{}, err
+	}
+	total, err := value.Counter()
+	return reply{Count: &total}, err
+}
+
+func errorReply(req request, err error) reply {
+	r := reply{Error: errorKind(req, err), Message: err.Error()}
+	if unknown, ok := errors.AsType[*client.IndeterminateError](err); ok {
+		r.RequestID = unknown.RequestID + unknown.IdempotencyKey // Only one of them is set.
+	}
+	if rejection, ok := errors.AsType[*client.StatusError](err); ok {
+		r.Status = rejection.Status
+	}
+	return r
 }
 
 // errorKind returns the name that all drivers use for an error. A write is "unavailable" only if no attempt was applied.
 func errorKind(req request, err error) string {
-	isWrite := req.Op == "put" || req.Op == "increment" || req.Op == "batch_increment"
+	isWrite := req.Op == "put" || req.Op == "increment"
 	quorumErr, missedQuorum := errors.AsType[*client.QuorumError](err)
 	switch {
 	case errors.Is(err, client.ErrLeaseLost):
@@ -121,32 +357,19 @@ func errorKind(req request, err error) string {
 		return "locked"
 	case errors.Is(err, client.ErrGone):
 		return "gone"
+	case errors.As(err, new(*client.SiblingsError)):
+		return "siblings"
 	case errors.As(err, new(*client.IndeterminateError)),
 		isWrite && missedQuorum && !quorumErr.NotApplied && !errors.Is(err, client.ErrNotReady):
 		return "unknown"
 	case errors.Is(err, client.ErrPrecondition):
 		return "condition"
-	case missedQuorum, errors.Is(err, client.ErrUnreachable), errors.As(err, new(*client.ListError)), errors.As(err, new(*client.QueryError)):
+	case errors.Is(err, client.ErrBadRequest), errors.Is(err, client.ErrWrongType), errors.Is(err, client.ErrUndeclaredIndex),
+		errors.Is(err, client.ErrNotFound):
+		return "rejected"
+	case missedQuorum, errors.Is(err, client.ErrUnreachable), errors.Is(err, context.DeadlineExceeded),
+		errors.As(err, new(*client.ListError)), errors.As(err, new(*client.QueryError)):
 		return "unavailable"
 	}
 	return "other"
-}
-
-func textValue(text string) client.Value {
-	return client.Value{ContentType: "text/plain", Body: []byte(text)}
-}
-
-// readValues returns all siblings of a key, and none if the key is missing.
-func readValues(ctx context.Context, c *client.Client, key client.Key, quorum client.Quorum) (values []string, err error) {
-	object, err := c.Get(ctx, key, client.GetOptions{Quorum: quorum, Resolve: client.ResolveSiblings})
-	if errors.Is(err, client.ErrNotFound) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	for _, value := range object.Values {
-		values = append(values, string(value.Body))
-	}
-	return values, nil
 }

@@ -1,5 +1,5 @@
-// Package clients tests the Go, Python and JavaScript clients against real clusters. One set of scenarios runs all three
-// clients through the same faults. The package also runs the tests that the Python and JavaScript packages have of their own.
+// Package clients tests the Go, Python and JavaScript clients against real clusters. All clients run the same table of
+// scenarios, which is in scenarios_test.go. The package also runs the tests that the Python and JavaScript packages have of their own.
 package clients
 
 import (

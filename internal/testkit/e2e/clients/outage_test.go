@@ -16,16 +16,6 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// strictBuckets has the properties with which an update must not rely on one replica.
-var strictBuckets = map[string]map[string]any{
-	"last-write-wins": {"allow_mult": false, "last_write_wins": true},
-	"no-siblings":     {"allow_mult": false},
-	"hidden-siblings": {"resolve": "lww"},
-	"own-quorum":      {"r": 2},
-	"two-owners":      {"pw": 2},
-	"no-fallbacks":    {"sloppy_quorum": false},
-}
-
 // TestLastingOutage runs every client while two of five nodes are down, and no connection is reset.
 func TestLastingOutage(t *testing.T) {
 	t.Parallel()
@@ -38,9 +28,6 @@ func TestLastingOutage(t *testing.T) {
 
 	must(t, c.admin.SetTypeProperties(t.Context(), "counters", map[string]any{"datatype": "counter"}))
 	must(t, c.admin.SetTypeProperties(t.Context(), "consistent", map[string]any{"consistent": true}))
-	for name, props := range strictBuckets {
-		must(t, c.admin.SetProperties(t.Context(), client.Bucket{Name: name}, props))
-	}
 
 	for _, node := range nodes[3:] {
 		node.Kill()
@@ -53,43 +40,11 @@ func TestLastingOutage(t *testing.T) {
 	var group sync.WaitGroup
 	for name, run := range map[string]func(*scenario){
 		"calls": callsInOutage, "updates": updatesInOutage, "feed": feedInOutage, "return": lastEndpointFails,
-		"slow": onlySlowEndpointWorks, "sibling": updateKeepsMissedValue,
+		"slow": onlySlowEndpointWorks,
 	} {
 		group.Go(func() { t.Run(name, func(t *testing.T) { c.forEachLanguage(t, run) }) })
 	}
 	group.Wait()
-}
-
-// With two of three nodes down, an update that needs a second replica fails and changes nothing.
-func TestUpdateWithOneNodeLeft(t *testing.T) {
-	t.Parallel()
-	nodes := lab.StartCluster(t, 3, "--partitions", "8", "--durability", "os")
-	c := &cluster{urls: []string{"http://" + nodes[0].HTTP}}
-	c.admin = newGoClient(t, c.urls)
-
-	for name, props := range map[string]map[string]any{"w1": {"w": 1}, "dw2": {"w": 1, "dw": 2}} {
-		must(t, c.admin.SetProperties(t.Context(), client.Bucket{Name: name}, props))
-	}
-	for _, node := range nodes[1:] {
-		node.Kill()
-	}
-	nodes[0].AwaitAlive(t, 1)
-
-	c.forEachLanguage(t, func(s *scenario) {
-		d := s.connect(s.urls...)
-		key := client.NewRequestID() // The languages share the buckets.
-
-		for _, refused := range []struct{ bucket, w string }{{"plain", ""}, {"w1", "all"}, {"dw2", ""}} {
-			d.bucket = refused.bucket
-			d.expectError("unavailable", request{Op: "update", Key: key, Value: "milk", W: refused.w})
-		}
-
-		for bucket, w := range map[string]string{"plain": "1", "w1": ""} {
-			d.bucket = bucket
-			d.do(request{Op: "update", Key: key, Value: "tea", W: w})
-			s.expectStrings(d.do(request{Op: "get", Key: key, Consistency: "eventual"}).Values, "tea")
-		}
-	})
 }
 
 // outageEndpoint is a proxy whose fault also applies to probes.
@@ -179,14 +134,14 @@ func callsInOutage(s *scenario) {
 	cart := s.keyWithOneOwner("default", "cart")
 	lock := s.keyWithOneOwner("consistent", "lock")
 	working := []request{
-		{Op: "update", Key: cart, Value: "tea"},
+		{Op: "update", Key: cart, Value: "tea", Merge: true, R: "1"},
 		{Op: "get", Key: cart},
+		{Op: "put", Key: s.keyWithOneOwner("default", "sibling"), Value: "tea", Context: new("")},
 		{Op: "put", Key: s.keyWithOneOwner("default", "put"), Value: "tea"},
-		{Op: "replace", Key: s.keyWithOneOwner("default", "replace"), Value: "tea"},
 		increment(s.keyWithOneOwner("counters", "likes")),
-		{Op: "batch_increment", Type: "counters", Keys: []string{s.keyWithOneOwner("counters", "batch")}},
+		batch("counters", increment(s.keyWithOneOwner("counters", "batch"))),
 	}
-	deletion := []request{{Op: "delete", Key: cart}}
+	deletion := []request{{Op: "delete", Key: cart, R: "1"}}
 	for _, req := range slices.Concat(working, working, deletion) { // The keys are new at first.
 		if r := try(req); r.Error != "" {
 			s.Errorf("the request %+v has failed: %s", req, r.Message)
@@ -203,9 +158,9 @@ func callsInOutage(s *scenario) {
 	missing := s.keyWithOneOwner("default", "missing")
 	expectFailures(
 		request{Op: "get", Key: missing},
-		request{Op: "batch_get", Keys: []string{missing}},
+		batch("default", request{Op: "fetch", Key: missing}),
 		request{Op: "keys"},
-		request{Op: "query", Value: "tea"},
+		request{Op: "query", Index: "tag_bin", Value: "tea"},
 		request{Op: "get", Type: "consistent", Key: lock},
 		request{Op: "lock", Type: "consistent", Key: lock, TTLMillis: 60_000},
 		claim(lock),
@@ -227,59 +182,23 @@ func callsInOutage(s *scenario) {
 	})
 }
 
-// updatesInOutage checks that an update reads one replica only if a missed value would stay visible.
+// updatesInOutage checks that an update reads one replica only on request, and then keeps the values that it has missed.
 func updatesInOutage(s *scenario) {
 	d, p := s.connectThroughProxy(s.urls...)
+	d.expectError("unavailable", appendText("consistent", s.keyWithOneOwner("consistent", "cart"), "tea"))
+
 	key := s.keyWithOneOwner("default", "cart")
-	update := request{Op: "update", Key: key, Value: "tea"}
-	d.expectError("unavailable", request{Op: "update", Key: key, Value: "tea", R: "quorum"})
-	d.expectError("unavailable", request{Op: "update", Key: key, Value: "tea", Consistency: "quorum"})
-	d.expectError("unavailable", request{Op: "update", Type: "consistent", Key: s.keyWithOneOwner("consistent", "cart"), Value: "tea"})
+	update := appendText("default", key, "tea")
+	s.expect("the calls of a failed update's function", d.expectError("unavailable", update).Changes, 0)
 
-	p.inject(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
-		if strings.HasSuffix(r.URL.Path, "/props") {
-			http.Error(w, "forbidden", http.StatusForbidden)
-			return
-		}
-		node.ServeHTTP(w, r)
-	})
-	d.expectError("unavailable", update)
-
-	// The 502 of a proxy must not hide the missed quorum.
-	badGateway := func(w http.ResponseWriter, _ *http.Request, _ http.Handler) { w.WriteHeader(http.StatusBadGateway) }
-	p.inject(noFault, badGateway, badGateway, badGateway, noFault)
+	other := s.connectInGo()
+	p.inject(beforeFirstWrite(func() {
+		s.expectOutcome(other.try(request{Op: "put", Key: key, Value: "milk", Context: new("")}), "")
+	}))
+	update.R = "1"
 	d.do(update)
-	d.do(update)
-	s.expectStrings(d.do(request{Op: "get", Key: key}).Values, "teatea")
 
-	for name := range strictBuckets {
-		s.bucket, d.bucket = name, name
-		d.expectError("unavailable", request{Op: "update", Key: s.keyWithOneOwner("default", name), Value: "tea"})
-	}
-}
-
-// updateKeepsMissedValue stores a value just after an update has read one replica.
-func updateKeepsMissedValue(s *scenario) {
-	d, p := s.connectThroughProxy(s.urls...)
-	key := s.keyWithOneOwner("default", "cart")
-	storeOnce := sync.OnceFunc(func() {
-		if _, err := s.admin.Put(s.Context(), s.key("default", key), textValue("milk"), client.PutOptions{}); err != nil {
-			s.Error(err)
-		}
-	})
-
-	var hasReadOneReplica atomic.Bool
-	p.inject(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
-		if hasReadOneReplica.Load() {
-			storeOnce()
-		} else if r.URL.Query().Get("r") == "1" {
-			hasReadOneReplica.Store(true)
-		}
-		node.ServeHTTP(w, r)
-	})
-	d.do(request{Op: "update", Key: key, Value: "tea"})
-
-	values := d.do(request{Op: "get", Key: key}).Values
+	values := d.do(request{Op: "fetch", Key: key, R: "1"}).Values
 	slices.Sort(values)
 	s.expectStrings(values, "milk", "tea")
 }

@@ -45,7 +45,7 @@ func overload(s *scenario) {
 	// Behind a load balancer, the only endpoint gets the retry.
 	d, p = s.connectThroughProxy(s.urls[0])
 	p.inject(refuse, noFault)
-	d.do(request{Op: "batch_increment", Type: "counters", Keys: []string{"likes"}})
+	d.doBatch("counters", increment("likes"))
 	s.expectCount("likes", 2)
 
 	d, p = s.connectThroughProxy(s.urls...)

@@ -1,14 +1,17 @@
 package clients
 
 import (
+	"bytes"
 	"io"
 	"log"
 	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 )
 
@@ -22,7 +25,23 @@ type proxy struct {
 	script   []fault  // the faults of the next requests
 	fallback fault    // the fault of all requests after the script
 	attempts []string // the attempt numbers of the requests since the last call of inject
+	paths    []string // the methods and paths of those requests
+
+	downloaded atomic.Int64 // the bytes in the bodies of their responses
 }
+
+// countingWriter counts the bytes of a response's body.
+type countingWriter struct {
+	http.ResponseWriter
+	bytes *atomic.Int64
+}
+
+func (w countingWriter) Write(b []byte) (int, error) {
+	w.bytes.Add(int64(len(b)))
+	return w.ResponseWriter.Write(b)
+}
+
+func (w countingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // fault handles a request in place of the node.
 type fault func(w http.ResponseWriter, r *http.Request, node http.Handler)
@@ -48,11 +67,41 @@ func truncateResponse(w http.ResponseWriter, r *http.Request, node http.Handler)
 	_, _ = w.Write(response.Body.Bytes()[:response.Body.Len()/2]) // A failure only truncates the body further.
 }
 
+// onWrites applies a fault to the requests that write, and passes on the others.
+func onWrites(f fault) fault {
+	return func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			panic(http.ErrAbortHandler)
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+
+		isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+		isBatchOfReads := strings.HasSuffix(r.URL.Path, "/batch") && !bytes.Contains(body, []byte(`"request_id"`))
+		if isRead || isBatchOfReads {
+			node.ServeHTTP(w, r)
+			return
+		}
+		f(w, r, node)
+	}
+}
+
+// beforeFirstWrite delays the first write until interfere has returned.
+func beforeFirstWrite(interfere func()) fault {
+	once := sync.OnceFunc(interfere)
+	return onWrites(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		once()
+		node.ServeHTTP(w, r)
+	})
+}
+
 func startProxy(t *testing.T, nodes ...string) *proxy {
 	p := &proxy{unused: nodes, fallback: noFault}
 	for range nodes {
 		node := forwardTo(sync.OnceValue(p.takeNode))
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { p.nextFault(r)(w, r, node) }))
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			p.nextFault(r)(countingWriter{w, &p.downloaded}, r, node)
+		}))
 		t.Cleanup(server.Close)
 		p.endpoints = append(p.endpoints, server.URL)
 	}
@@ -89,6 +138,8 @@ func (p *proxy) inject(faults ...fault) {
 	p.script = faults[:last]
 	p.fallback = faults[last]
 	p.attempts = nil
+	p.paths = nil
+	p.downloaded.Store(0)
 }
 
 func (p *proxy) nextFault(r *http.Request) fault {
@@ -98,6 +149,7 @@ func (p *proxy) nextFault(r *http.Request) fault {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.attempts = append(p.attempts, r.Header.Get("X-Cartwheel-Attempt"))
+	p.paths = append(p.paths, r.Method+" "+r.URL.Path)
 	if len(p.script) == 0 {
 		return p.fallback
 	}
@@ -111,4 +163,11 @@ func (p *proxy) attemptNumbers() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return strings.Join(p.attempts, " ")
+}
+
+// requests returns the method and the path of each request since the last call of inject.
+func (p *proxy) requests() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.paths)
 }

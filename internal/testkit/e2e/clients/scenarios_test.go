@@ -1,35 +1,88 @@
 package clients
 
 import (
-	"context"
-	"errors"
-	"fmt"
-	"net/http"
-	"net/http/httptest"
-	"slices"
-	"strings"
 	"testing"
-	"time"
 
-	"cartwheel/client"
 	"cartwheel/internal/testkit/e2e"
 )
 
-// awkwardKey has the characters that a client must escape in a path.
-const awkwardKey = "a+b c/d?e#f%41&é"
+// scenarios is the behaviour that all clients share. Each row runs with Go, Python, asyncio and JavaScript.
+//
+// A row runs on a single node, where no replica can be late, unless it needs several nodes.
+var scenarios = []struct {
+	name  string
+	nodes int
+	run   func(*scenario)
+}{
+	{"second put", 1, secondPut},
+	{"explicit sibling", 1, explicitSibling},
+	{"context of a missing key", 1, contextOfMissingKey},
+	{"delete", 1, deleteResults},
+	{"conditions", 1, conditions},
+	{"metadata", 1, metadata},
+	{"typed values", 1, typedValues},
 
-// TestScenarios runs every client through the same faults.
-func TestScenarios(t *testing.T) {
+	{"update needs a merge", 1, updateNeedsMerge},
+	{"update in a lossy bucket", 1, updateInLossyBucket},
+	{"racing atomic updates", 1, racingAtomicUpdates},
+	{"racing merged updates", 1, racingMergedUpdates},
+	{"update sees hidden siblings", 1, updateSeesHiddenSiblings},
+	{"update keeps attributes", 1, updateKeepsAttributes},
+	{"update changes the expiry", 1, updateChangesExpiry},
+	{"update of an expiring value", 1, updateOfExpiringValue},
+	{"update of siblings", 1, updateOfSiblings},
+	{"update matches the content type", 1, updateMatchesContentType},
+
+	{"default counter", 1, defaultCounter},
+	{"Riak counter", 1, riakCounter},
+	{"unknown total", 1, unknownTotal},
+	{"expiry of data types", 1, expiryOfDataTypes},
+
+	{"lists", 1, lists},
+	{"pages", 1, pages},
+	{"indexes", 1, indexes},
+	{"properties", 1, properties},
+	{"feed with resolve", 1, feedWithResolve},
+
+	{"requests per call", 1, requestsPerCall},
+	{"deadline", 1, deadline},
+	{"token over plain HTTP", 1, tokenOverPlainHTTP},
+	{"repeat of an applied write", 1, repeatOfAppliedWrite},
+	{"repeat with a context", 1, repeatWithContext},
+
+	{"lost response", 3, lostResponse},
+	{"late first attempt", 3, lateFirstAttempt},
+	{"late unsafe write", 3, lateUnsafeWrite},
+	{"overload", 3, overload},
+	{"feed gone", 3, feedGone},
+	{"stolen lock", 3, stolenLock},
+	{"lost lease", 3, lostLease},
+	{"killed node", 3, killedNode},
+}
+
+// runScenarios runs the rows of the table that need a cluster of this size.
+func (c *cluster) runScenarios(t *testing.T) {
+	for _, row := range scenarios {
+		if row.nodes == len(c.urls) {
+			t.Run(row.name, func(t *testing.T) { c.forEachLanguage(t, row.run) })
+		}
+	}
+}
+
+func TestScenariosOnOneNode(t *testing.T) {
+	t.Parallel()
+	node := lab.StartCluster(t, 1, "--partitions", "8", "--durability", "os")[0]
+	c := &cluster{urls: []string{"http://" + node.HTTP}}
+	c.admin = newGoClient(t, c.urls)
+	c.runScenarios(t)
+}
+
+// TestScenariosOnThreeNodes ends with the scenarios that change the cluster for all languages at once.
+func TestScenariosOnThreeNodes(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	t.Run("lost response", func(t *testing.T) { c.forEachLanguage(t, lostResponse) })
-	t.Run("late first attempt", func(t *testing.T) { c.forEachLanguage(t, lateFirstAttempt) })
-	t.Run("late unsafe write", func(t *testing.T) { c.forEachLanguage(t, lateUnsafeWrite) })
-	t.Run("overload", func(t *testing.T) { c.forEachLanguage(t, overload) })
-	t.Run("feed gone", func(t *testing.T) { c.forEachLanguage(t, feedGone) })
-	t.Run("stolen lock", func(t *testing.T) { c.forEachLanguage(t, stolenLock) })
-	t.Run("lost lease", func(t *testing.T) { c.forEachLanguage(t, lostLease) })
-	t.Run("killed node", func(t *testing.T) { c.forEachLanguage(t, killedNode) })
+	c.runScenarios(t)
+
 	t.Run("joining node", func(t *testing.T) {
 		joiner := lab.NewNode(t, "n4", t.TempDir(), "--staged", "--join", e2e.Addr(c.Port+1))
 		joiner.Start(t)
@@ -49,268 +102,4 @@ func TestScenarios(t *testing.T) {
 		must(t, c.Chaos("heal"))
 		c.AwaitHealthy(t)
 	})
-}
-
-// lostResponse checks that a write is applied once, however many of its responses are lost.
-func lostResponse(s *scenario) {
-	d, p := s.connectThroughProxy(s.urls...)
-	for _, write := range []request{{Op: "put", Key: awkwardKey, Value: "tea"}, increment("once"), claim("anna")} {
-		p.inject(loseResponse, noFault)
-		d.do(write)
-		if got := p.attemptNumbers(); !strings.HasPrefix(got, "1 2") {
-			s.Errorf("the attempts of %+v have the numbers %q, want 1 and 2", write, got)
-		}
-	}
-	s.expectValue(awkwardKey, "tea")
-	s.expectCount("once", 1)
-	d.expectError("condition", claim("anna"))
-
-	// The error has the id with which the caller can settle the write.
-	for _, write := range []request{increment("repeated"), claim("bert")} {
-		p.inject(loseResponse)
-		write.RequestID = d.expectError("unknown", write).RequestID
-		p.inject(noFault)
-		d.do(write)
-	}
-	s.expectCount("repeated", 1)
-
-	keys := []string{"a", "b", "c", "d"}
-	p.inject(loseResponse, truncateResponse, noFault)
-	d.do(request{Op: "batch_increment", Type: "counters", Keys: keys})
-	for _, key := range keys {
-		s.expectCount(key, 1)
-	}
-
-	p.inject(truncateResponse)
-	if r := d.try(request{Op: "keys", Type: "counters"}); r.Error == "" {
-		s.Errorf("the truncated list %q was returned as complete", r.Keys)
-	}
-}
-
-// killedNode kills a node that serves a feed, between its execution of a write and its response.
-func killedNode(s *scenario) {
-	s.cluster = startCluster(s.T) // A new cluster starts sooner than a killed node recovers.
-	s.setFeed("1h")
-	watcher, _ := s.connectThroughProxy(s.urls...)
-	watcher.do(request{Op: "watch", Since: "all"})
-	watcher.catchUp()
-
-	d, p := s.connectThroughProxy(s.urls...)
-	killed := make(chan error, 1)
-	p.inject(func(_ http.ResponseWriter, r *http.Request, node http.Handler) {
-		node.ServeHTTP(httptest.NewRecorder(), r)
-		killed <- s.Chaos("kill", "n1")
-		panic(http.ErrAbortHandler)
-	}, noFault)
-	d.do(increment("likes"))
-	must(s.T, <-killed)
-	d.do(increment("likes"))
-	s.connect(s.urls[0]).expectError("unavailable", increment("likes"))
-	s.expectCount("likes", 2)
-
-	d.do(request{Op: "put", Key: awkwardKey, Value: "tea"})
-	e2e.Eventually(s.T, e2e.ShortTimeout, "the feed continues at another node", func() error {
-		if r := watcher.do(request{Op: "next"}); r.Key != awkwardKey {
-			return fmt.Errorf("the latest event is %+v", r)
-		}
-		return nil
-	})
-}
-
-// joiningNode checks that a node that is not yet a member is never taken for an empty cluster.
-func joiningNode(s *scenario, joiner string) {
-	s.put("cart", "tea")
-	alone := s.connect(joiner)
-	for _, req := range []request{{Op: "get", Key: "cart"}, {Op: "keys"}, increment("likes"), claim("anna")} {
-		alone.expectError("unavailable", req)
-	}
-
-	d, _ := s.connectThroughProxy(joiner, s.urls[0])
-	s.expectStrings(d.do(request{Op: "get", Key: "cart"}).Values, "tea")
-	s.expectStrings(d.do(request{Op: "keys"}).Keys, "cart")
-
-	// The joining node's refusal says nothing about the attempt before it.
-	d, p := s.connectThroughProxy(s.urls[0], joiner)
-	p.inject(loseResponse, noFault, loseRequest)
-	d.expectError("unknown", increment("likes"))
-	s.expectCount("likes", 1)
-}
-
-// partition runs while the first node is cut off from the other two.
-func partition(s *scenario) {
-	d, _ := s.connectThroughProxy(s.urls...)
-	d.do(request{Op: "put", Key: "cart", Value: "tea"})
-	d.do(claim("anna"))
-	read := request{Op: "get", Key: "cart", Consistency: "quorum"}
-	s.expectStrings(d.do(read).Values, "tea")
-
-	d, _ = s.connectThroughProxy(s.urls...)
-	d.do(request{Op: "batch_increment", Type: "counters", Keys: []string{"likes"}})
-	s.expectCount("likes", 1)
-
-	minority, p := s.connectThroughProxy(s.urls[0])
-	minority.expectError("unavailable", read)
-	minority.expectError("unavailable", request{Op: "keys"})
-	minority.expectError("unavailable", claim("bert"))
-	minority.expectError("unknown", request{Op: "put", Key: "other", Value: "jam"})
-
-	// The outcome "not-applied" describes only the latest attempt.
-	p.inject(loseResponse, noFault)
-	minority.expectError("unknown", claim("bert"))
-}
-
-// feedGone checks that a client reports a gap in the feed instead of skipping it.
-func feedGone(s *scenario) {
-	s.setFeed("1h")
-	d := s.connect(s.urls...)
-	d.do(request{Op: "watch", Since: "all"})
-	_, cursor := d.catchUp()
-	s.setFeed("0")
-	s.put("missed", "tea")
-	s.setFeed("1h")
-
-	d.do(request{Op: "watch", Since: cursor})
-	r := d.try(request{Op: "next"})
-	for r.Cursor != "" && !r.CaughtUp {
-		r = d.try(request{Op: "next"})
-	}
-	if r.Error != "gone" {
-		s.Fatalf("the feed continues after a gap with %+v", r)
-	}
-	d.do(request{Op: "watch", Since: "all"})
-	keys, _ := d.catchUp()
-	s.expectStrings(slices.Compact(keys), "missed")
-}
-
-// stolenLock checks that a holder whose lock was deleted neither reports success nor releases the next holder's lock.
-func stolenLock(s *scenario) {
-	d := s.connect(s.urls...)
-	lock := request{Op: "lock", Type: "consistent", Key: "job", TTLMillis: 3_600_000}
-	d.do(lock)
-	d.do(request{Op: "unlock"})
-	token := d.do(lock).Token
-	if !d.do(request{Op: "held"}).Held {
-		s.Error("a new lease is not held")
-	}
-	_, err := s.admin.Delete(s.Context(), s.key("consistent", "job"), client.DeleteOptions{})
-	must(s.T, err)
-	rival := s.takeLock("job", token)
-	d.expectError("lease_lost", request{Op: "unlock"})
-	d.expectError("locked", lock)
-	must(s.T, rival.Unlock(s.Context()))
-}
-
-// lostLease checks that a holder that cannot renew its lease gives up before another client acquires the lock.
-func lostLease(s *scenario) {
-	d, p := s.connectThroughProxy(s.urls...)
-	var token uint64
-	e2e.Eventually(s.T, e2e.ShortTimeout, "the lock is acquired", func() error { // A busy machine can be too slow for this lease.
-		r := d.try(request{Op: "lock", Type: "consistent", Key: "job", TTLMillis: 1000})
-		if r.Error != "" {
-			return errors.New(r.Message)
-		}
-		token = r.Token
-		return nil
-	})
-	p.inject(loseRequest)
-	rival := s.takeLock("job", token)
-	if d.do(request{Op: "held"}).Held {
-		s.Error("two clients hold the lock")
-	}
-	p.inject(noFault)
-	d.expectError("lease_lost", request{Op: "unlock"})
-	must(s.T, rival.Unlock(s.Context()))
-}
-
-func increment(key string) request { return request{Op: "increment", Type: "counters", Key: key} }
-
-// claim returns a linearizable write that succeeds only if the key has no value.
-func claim(key string) request {
-	return request{Op: "put", Type: "consistent", Key: key, Value: "taken", IfAbsent: true}
-}
-
-// scenario is the run of one scenario with one language, in buckets of its own.
-type scenario struct {
-	*testing.T
-	*cluster
-	language language
-	bucket   string
-}
-
-func (c *cluster) forEachLanguage(t *testing.T, run func(*scenario)) {
-	for _, l := range languages {
-		t.Run(l.name, func(t *testing.T) {
-			switch l.interpreter {
-			case "python3":
-				e2e.RequirePython(t)
-			case "node":
-				e2e.RequireNodeJS(t)
-			}
-			run(&scenario{T: t, cluster: c, language: l, bucket: strings.ReplaceAll(t.Name(), "/", "-")})
-		})
-	}
-}
-
-func (s *scenario) connect(endpoints ...string) *driver {
-	return s.language.startDriver(s.T, s.bucket, endpoints)
-}
-
-// connectThroughProxy starts a client whose first request goes to the first of the nodes.
-func (s *scenario) connectThroughProxy(nodes ...string) (*driver, *proxy) {
-	p := startProxy(s.T, nodes...)
-	return s.connect(p.endpoints...), p
-}
-
-func (s *scenario) key(bucketType, key string) client.Key {
-	return client.Key{Type: bucketType, Bucket: s.bucket, Key: key}
-}
-
-func (s *scenario) put(key, value string) {
-	s.Helper()
-	_, err := s.admin.Put(s.Context(), s.key("default", key), textValue(value), client.PutOptions{Quorum: client.Quorum{W: "all"}})
-	must(s.T, err)
-}
-
-// setFeed sets how long the bucket's feed keeps changes. "0" turns the feed off.
-func (s *scenario) setFeed(retention string) {
-	s.Helper()
-	must(s.T, s.admin.SetProperties(s.Context(), client.Bucket{Name: s.bucket}, map[string]any{"changes": retention}))
-}
-
-// takeLock waits for a lock, and checks that its fencing token is higher than that of the previous holder.
-func (s *scenario) takeLock(key string, previous uint64) *client.Lease {
-	s.Helper()
-	ctx, cancel := context.WithTimeout(s.Context(), e2e.ShortTimeout)
-	defer cancel()
-	lease, err := s.admin.Lock(ctx, s.key("consistent", key), time.Hour)
-	must(s.T, err)
-	if previous == 0 || lease.Token() <= previous {
-		s.Errorf("the fencing token %d follows %d", lease.Token(), previous)
-	}
-	return lease
-}
-
-func (s *scenario) expectValue(key, want string) {
-	s.Helper()
-	values, err := readValues(s.Context(), s.admin, s.key("default", key), client.Quorum{R: "all"})
-	must(s.T, err)
-	s.expectStrings(values, want)
-}
-
-func (s *scenario) expectCount(key string, want int64) {
-	s.Helper()
-	value, err := s.admin.GetTyped(s.Context(), s.key("counters", key), client.TypedGetOptions{})
-	must(s.T, err)
-	got, err := value.Counter()
-	must(s.T, err)
-	if got != want {
-		s.Errorf("the counter %s is %d, want %d", key, got, want)
-	}
-}
-
-func (s *scenario) expectStrings(got []string, want ...string) {
-	s.Helper()
-	if !slices.Equal(got, want) {
-		s.Errorf("got %q, want %q", got, want)
-	}
 }

@@ -1,54 +1,14 @@
 package clients
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"cartwheel/client"
 	"cartwheel/internal/testkit/e2e"
 )
-
-func TestReplaceInGo(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t)
-	session := c.admin.Session()
-	for _, typ := range []string{"default", "consistent"} {
-		key := client.Key{Type: typ, Bucket: "b", Key: "a/../+ \xff"}
-		put := func(value client.Value, opts client.PutOptions) {
-			t.Helper()
-			_, err := session.Put(t.Context(), key, value, opts)
-			must(t, err)
-		}
-		put(textValue("one"), client.PutOptions{})
-		put(textValue("two"), client.PutOptions{})
-		first := client.PutOptions{Replace: true, RequestID: client.NewRequestID()}
-		put(textValue("three"), first)
-		last := client.Value{ContentType: "application/json", Body: []byte(`{ "n": 4 }`), Meta: map[string]string{"by": "ann"}, TTL: time.Hour}
-		put(last, client.PutOptions{Replace: true})
-		put(textValue("three"), first) // A late retry must not replace the later value.
-		obj, err := session.Get(t.Context(), key, client.GetOptions{Resolve: client.ResolveSiblings})
-		must(t, err)
-		if v := obj.Values[0]; obj.Siblings || obj.Context == "" || string(v.Body) != string(last.Body) || v.Meta["by"] != "ann" || v.Expires.IsZero() {
-			t.Errorf("%s: got %+v", typ, obj)
-		}
-		if _, err := session.Put(t.Context(), key, last, client.PutOptions{Replace: true, ReturnBody: true}); !errors.Is(err, client.ErrBadRequest) {
-			t.Errorf("%s: with ReturnBody: %v", typ, err)
-		}
-	}
-	for typ, want := range map[string]func(error) bool{
-		"counters": func(err error) bool { return errors.Is(err, client.ErrWrongType) },
-		"nosuch":   func(err error) bool { return errors.As(err, new(*client.StatusError)) },
-	} {
-		if _, err := c.admin.Put(t.Context(), client.Key{Type: typ, Bucket: "b", Key: "k"}, textValue("v"), client.PutOptions{Replace: true}); !want(err) {
-			t.Errorf("%s: %v", typ, err)
-		}
-	}
-}
 
 // TestCommandExplainsSurprises runs command lines in order. Each must print the given text to standard error, or nothing.
 func TestCommandExplainsSurprises(t *testing.T) {
