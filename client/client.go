@@ -60,6 +60,8 @@ type Config struct {
 	// Token is sent as a bearer token with every request. To protect the token, [New] then requires
 	// https for every endpoint that is not on the local host.
 	Token string
+	// AllowInsecureToken lets the client send Token over plain HTTP to any host. Set it only if the network itself is encrypted.
+	AllowInsecureToken bool
 	// Timeout is the time limit of one attempt. The client sends the limit to the server, and waits
 	// two more seconds for the server's response. The default is 15 seconds, or a minute for writing a
 	// value above 1 MiB. To limit a whole call including its retries, use a context with a deadline.
@@ -160,7 +162,7 @@ func New(cfg Config) (*Client, error) {
 				"because the client checks each new connection to a member"))
 		}
 	}
-	problems = append(problems, checkToken(cfg.Token, bases)...)
+	problems = append(problems, checkToken(cfg, bases)...)
 	if err := errors.Join(problems...); err != nil {
 		return nil, err
 	}
@@ -251,14 +253,18 @@ func newTransport(tlsConfig *tls.Config) *http.Transport {
 
 // checkToken returns an error if the token is not a valid header value, and otherwise one error for
 // each remote endpoint that would receive the token unencrypted.
-func checkToken(token string, bases []string) []error {
-	if token == "" {
+func checkToken(cfg Config, bases []string) []error {
+	if cfg.Token == "" {
 		return nil
 	}
 	// The errors must not contain the token, because they may be logged.
-	if strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
+	if strings.ContainsFunc(cfg.Token, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
 		return []error{errors.New("client: the token contains a character that is not allowed in an HTTP header")}
 	}
+	if cfg.AllowInsecureToken {
+		return nil
+	}
+
 	var problems []error
 	for _, base := range bases {
 		u, err := url.Parse(base)

@@ -52,7 +52,7 @@ func (m RouteMember) Identify(ctx context.Context, conn net.Conn) error {
 // AllowsToken reports whether the token, which may be empty, can be sent to the member without being exposed. That
 // requires TLS, unless the member is on the local host.
 func (m RouteMember) AllowsToken(token string, usesTLS bool) bool {
-	return usesTLS || len(checkToken(token, []string{"http://" + m.HTTP})) == 0
+	return usesTLS || len(checkToken(Config{Token: token}, []string{"http://" + m.HTTP})) == 0
 }
 
 // requestIdentity returns the id of the node at the other end of conn, whose address is host.
