@@ -3,6 +3,7 @@
 package ui
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -78,7 +79,7 @@ func (n *fakeNode) serveObject(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	h := w.Header()
-	h.Set("Content-Type", "text/plain")
+	h.Set("Content-Type", cmp.Or(v.header.Get("Content-Type"), "text/plain"))
 	h.Set("X-Cartwheel-Context", fmt.Sprint("c", v.version))
 	h.Set("ETag", fmt.Sprintf(`"v%d"`, v.version))
 	h.Set("X-Cartwheel-Meta-Owner", v.header.Get("X-Cartwheel-Meta-Owner"))

@@ -91,20 +91,21 @@ func TestUnconfirmedPropertiesAreNotReportedAsFailed(t *testing.T) {
 	expectText(b, ".props .error", "The change has been saved, but is not confirmed: n3 is down")
 }
 
-// The test holds back the frames, so that the input arrives after a read and before the form is drawn again.
-func TestInputJustAfterAReadIsKept(t *testing.T) {
-	s := httptest.NewServer(&fakeNode{values: map[string]*storedValue{"/v1/buckets/b/keys/k": {body: "old"}}})
-	defer s.Close()
-
-	b := browser.Open(t)
-	b.Navigate(s.URL+"/ui/#/data/b/k", "textarea")
+// holdFrames stops the console from drawing, until the test calls release() in the page.
+func holdFrames(b *browser.Browser) {
 	browser.Eval[bool](b, `(() => {
 	  const request = requestAnimationFrame, frames = [];
 	  window.requestAnimationFrame = (frame) => frames.push(frame);
 	  window.release = () => { window.requestAnimationFrame = request; frames.forEach((frame) => frame()); return true; };
-	  import("./object.js").then((module) => module.reloadObject()).then((isRead) => { window.isRead = isRead; });
 	  return true;
 	})()`)
+}
+
+// The test holds back the frames, so that the input arrives after a read and before the form is drawn again.
+func TestInputJustAfterAReadIsKept(t *testing.T) {
+	b, _ := openEditor(t)
+	holdFrames(b)
+	startRead(b)
 	b.WaitUntil("the read", "isRead", waitTimeout)
 
 	enter(b, "textarea", "typed")

@@ -14,19 +14,6 @@ const MAX_ROWS = 6, MAX_SUPERSEDED = 3;
 /** @type {(dot: import("./replicas.js").Dot) => string} */
 const dotId = ({ run, epoch, counter }) => `${run}.${epoch}.${counter}`;
 
-/** @type {Map<string, string[]>} For each write made in this console, the dots that it superseded. A vector clock does not record that. */
-const supersededBy = new Map();
-
-/**
- * Remembers which versions a write of this console has superseded.
- * @param {?Explanation} before
- * @param {?Explanation} after
- */
-export function recordWrite(before, after) {
-  const earlier = before?.live || [], added = (after?.live || []).filter((version) => !earlier.some((old) => old.vtag === version.vtag));
-  if (added.length === 1) supersededBy.set(dotId(added[0].dot), earlier.map((version) => dotId(version.dot)));
-}
-
 /**
  * Places the writes of each actor in the vector clock on a row.
  * @param {Explanation} explanation
@@ -69,7 +56,7 @@ export function causalityPanel(explanation, lastWriteWins) {
     edges.push(svg("path", { class: `edge ${style}`, d: `M${from[0] - 12} ${from[1]}C${from[0] - 34} ${from[1]} ${to[0] + 34} ${to[1]} ${to[0] + 11} ${to[1]}` }));
   const latestSuperseded = rows.flatMap((row) => row.superseded.slice(0, 1)).map(dotId);
   for (const { dot } of live) {
-    const position = positions.get(dotId(dot)), ancestors = supersededBy.get(dotId(dot)) ?? (live.length === 1 && !lastWriteWins ? latestSuperseded : []);
+    const position = positions.get(dotId(dot)), ancestors = live.length === 1 && !lastWriteWins ? latestSuperseded : [];
     for (const ancestor of ancestors) addEdge(position, positions.get(ancestor));
     addEdge(next, position, "next");
   }

@@ -1,7 +1,6 @@
 // The form that writes or deletes a key. Unsaved changes survive navigation and failed requests.
 
 import { curlCommand, dataLink, describeFailure, describeReceipt, isLinearizable, sendRequest } from "./api.js";
-import { recordWrite } from "./causality.js";
 import { confirmAction } from "./confirm.js";
 import { canCompress, charsetOf, compress, encodeText, restoreLineEndings } from "./content.js";
 import { commandBox, h, memo } from "./dom.js";
@@ -10,7 +9,7 @@ import { keepFocusNearby } from "./focus.js";
 import { formatBytes, formatName } from "./format.js";
 import { isJSON, mergeMetadata, suggestMerge } from "./merge.js";
 import { scheduleRender, zoneQuorums } from "./state.js";
-import { renderingOf, textOf } from "./values.js";
+import { renderingOf } from "./values.js";
 
 /**
  * @typedef {import("./object.js").OpenObject} OpenObject
@@ -27,8 +26,9 @@ import { renderingOf, textOf } from "./values.js";
  * @property {boolean} blind Whether the write is sent without a context.
  * @property {boolean} [needsChoice] Whether the user must choose a sibling before anything can be written.
  * @property {string[]} seenTags The ETags of the values that the key had when the draft was created.
- * @property {number} edits Counts the changes that have not been written.
- * @property {boolean} [hasInput] Whether the user has changed the text or chosen a file.
+ * @property {OpenObject["read"]} read The read from which the unchanged fields come.
+ * @property {Partial<Draft>} changes The fields that the user has changed.
+ * @property {number} edits The number of the latest change, or 0. The numbers rise across all drafts.
  * @property {string} [notEditable] Why the value cannot be edited as text.
  * @property {File} [file] The value to write instead of the text.
  * @property {Value} [source] The only value of the key, or the sibling that the user has chosen.
@@ -39,47 +39,39 @@ import { renderingOf, textOf } from "./values.js";
 /** A textarea becomes slow with more characters than this. */
 const MAX_EDITED_CHARACTERS = 64 << 10;
 
-/** @type {Map<string, Draft>} The drafts with unsaved changes, by path. */
-const unsaved = new Map();
-
-/** @type {Set<string>} The paths of the keys for which a request is in flight. */
-const sending = new Set();
-
 /** The quorums of writes and deletes. An empty string means the bucket's default. They stay when the user opens another key. */
 const quorums = { w: "", dw: "" };
 
-let draftsCreated = 0;
-
-addEventListener("beforeunload", (event) => { if (unsaved.size || sending.size) event.preventDefault(); });
-
-/** @type {(path: string) => ?Draft} */
-export const savedDraft = (path) => unsaved.get(path) || null;
+let draftsCreated = 0, editsMade = 0;
 
 /**
- * @param {import("./merge.js").Suggestion} content
- * @param {Value[]} sources The values that the content was made from.
- * @param {Value[]} [seen] All values of the key.
+ * @param {OpenObject["read"]} read
+ * @param {Value[]} [sources] The values that the content is made from.
  * @returns {Draft}
  */
-function newDraft(content, sources, seen = sources) {
+function newDraft(read, sources = read.values) {
+  const content = suggestMerge(sources);
   const notEditable = sources.some((value) => renderingOf(value).binary) ? "binary" : content.text.length > MAX_EDITED_CHARACTERS ? "too large" : "";
   const shown = { ...content, ...(notEditable && !content.needsChoice && { text: "", origin: "", notEditable }) };
-  return { ...shown, initial: shown, source: sources.length === 1 ? sources[0] : undefined, seenTags: seen.map((value) => value.tag),
-    id: String(++draftsCreated), ttl: "", keepExpiry: true, blind: false, edits: 0 };
+  return { ...shown, initial: shown, source: sources.length === 1 ? sources[0] : undefined, read, seenTags: read.values.map((value) => value.tag),
+    id: String(++draftsCreated), ttl: "", keepExpiry: true, blind: false, changes: {}, edits: 0 };
 }
 
 /**
- * Returns the draft that follows a new read. If the user has changed only options, they apply to the new value, because a write
- * of the old bytes would undo another client's change.
+ * Returns the draft for the latest read. The fields that the user has not changed follow that read, because a write of the old
+ * bytes, type or encoding would undo another client's change.
  * @type {(object: OpenObject) => ?Draft}
  */
-export function draftAfterRead({ draft, path, read: { values } }) {
+export function draftAfterRead({ draft, read }) {
   if (!draft?.edits) return null;
-  if (draft.hasInput || draft.isChosen) return draft;
+  if (draft.isChosen || draft.read === read) return draft;
 
-  const { ttl, keepExpiry, blind, edits, type, initial } = draft;
-  unsaved.set(path, { ...newDraft(suggestMerge(values), values), ttl, keepExpiry, blind, edits, ...(type !== initial.type && { type }) });
-  return unsaved.get(path);
+  const { changes, edits } = draft, latest = newDraft(read);
+  const hasInput = "text" in changes || changes.file;
+  if (!hasInput) return { ...latest, ...changes, changes, edits };
+
+  const { text, type, initial, source, notEditable } = latest, isSameKind = source && notEditable === draft.notEditable;
+  return isSameKind ? Object.assign(draft, { text, type, initial, source, read }, changes) : draft;
 }
 
 /**
@@ -89,8 +81,8 @@ export function draftAfterRead({ draft, path, read: { values } }) {
  * @param {Partial<Draft>} [change]
  */
 function editDraft(object, draft, change) {
-  object.draft = Object.assign(draft, change, { edits: draft.edits + 1 });
-  unsaved.set(object.path, draft);
+  object.draft = Object.assign(draft, change, { changes: { ...draft.changes, ...change }, edits: ++editsMade });
+  object.draft = draftAfterRead(object);
   object.outcome = null;
   scheduleRender();
 }
@@ -103,8 +95,7 @@ function editDraft(object, draft, change) {
  */
 export function chooseSibling(object, sibling, label) {
   const previous = object.draft?.previous || (object.draft?.edits ? object.draft : undefined);
-  const draft = newDraft({ text: textOf(sibling) ?? "", type: sibling.type, origin: `This is a copy of ${label}. You can edit it before you write it.` }, [sibling], object.read.values);
-  object.draft = { ...draft, isChosen: true, previous };
+  object.draft = { ...newDraft(object.read, [sibling]), origin: `This is a copy of ${label}.`, isChosen: true, previous };
   if (previous) editDraft(object, object.draft);
   scheduleRender();
 }
@@ -210,18 +201,16 @@ function writeQuestion(object, { note, forecast, command }) {
  * @type {(object: OpenObject, run: () => Promise<OpenObject["outcome"]>) => Promise<void>}
  */
 async function exclusively(object, run) {
-  sending.add(object.path);
+  object.isSending = true;
   scheduleRender();
-  try { object.outcome = await run(); } finally { sending.delete(object.path); }
+  try { object.outcome = await run(); } finally { object.isSending = false; }
 }
 
 /** @type {(object: OpenObject, response: import("./api.js").ApiResponse) => Promise<OpenObject["outcome"]>} Reloads the object after a success. */
 async function outcomeOf(object, response) {
   if (response.status !== 204) return { ok: false, text: describeConflict(response) || describeFailure(response) };
 
-  const before = object.explanation;
   !isLinearizable(response) && await object.load("?r=all") || await object.load();
-  recordWrite(before, object.explanation);
   return { ok: true, text: describeReceipt(response, "write") };
 }
 
@@ -234,11 +223,11 @@ async function deleteKey(object) {
 
 /** @type {(object: OpenObject) => Promise<void>} */
 async function writeDraft(object) {
-  const draft = currentDraft(object), plan = planWrite(object), { headers, body, encoding, needsCompression } = plan;
+  const draft = currentDraft(object), { edits } = draft;
+  const plan = planWrite(object), { headers, body, encoding, needsCompression } = plan;
   if (!plan.isValid || !await confirmAction({ ...writeQuestion(object, plan), place: object.place })) return;
 
   await exclusively(object, async () => {
-    const { edits } = draft;
     await object.readBucket();
     const isAsConfirmed = object.draft === draft && planWrite(object).forecast.text === plan.forecast.text;
     if (!isAsConfirmed) return { ok: false, text: "Nothing was written, because the value or its expiry time has just changed. Check the form, and write again." };
@@ -249,19 +238,13 @@ async function writeDraft(object) {
     if (!object.readError && !object.read.values.length) return { ok: false, text: "The value was written, but has already expired or been deleted. Your edits are kept." };
     if (object.draft?.edits > edits) return { ok: false, text: "The write succeeded, but your later changes have not been written yet." };
 
-    discardDraft(object);
+    object.draft = null;
     return outcome;
   });
 }
 
 /** @type {(object: OpenObject) => Draft} Creates the object's draft if it has none, as is the case after a read. */
-const currentDraft = (object) => object.draft ||= newDraft(suggestMerge(object.read.values), object.read.values);
-
-/** @param {OpenObject} object */
-function discardDraft(object) {
-  unsaved.delete(object.path);
-  object.draft = null;
-}
+const currentDraft = (object) => object.draft ||= newDraft(object.read);
 
 /** @type {(response: import("./api.js").ApiResponse) => string} Describes a failed condition in a consistent type, and returns "" for any other failure. */
 function describeConflict(response) {
@@ -276,7 +259,7 @@ function valueField(object) {
   if (file) return h("p", {}, `The new value is the file “${formatName(file.name)}” (${formatBytes(file.size)}).`);
   if (draft.notEditable) return h("p", {}, `This value is ${draft.notEditable} and cannot be edited as text.${draft.source ? " A write keeps its bytes, unless you choose a file." : ""}`);
   const rows = Math.min(12, Math.max(3, draft.text.split("\n", 12).length + 1));
-  const oninput = ({ currentTarget }) => editDraft(object, draft, { text: restoreLineEndings(currentTarget, draft.text, draft.initial.text), hasInput: true });
+  const oninput = ({ currentTarget }) => editDraft(object, draft, { text: restoreLineEndings(currentTarget, draft.text, draft.initial.text) });
   return memo([draft, rows], () => h("textarea", { "data-key": draft.id, rows, dir: "auto", spellcheck: "false", "aria-label": "New value", oninput }, draft.text));
 }
 
@@ -286,7 +269,7 @@ function fileField(object) {
   const guessType = (file) => file ? file.type || "application/octet-stream" : draft.initial.type;
   function onchange({ currentTarget: { files: [file] } }) {
     const needsType = !read.values.length && draft.type === guessType(draft.file);
-    editDraft(object, draft, { file, hasInput: true, ...(needsType && { type: guessType(file) }) });
+    editDraft(object, draft, { file, ...(needsType && { type: guessType(file) }) });
   }
   return h("label", {}, "Use a file as the value", h("input", { type: "file", "data-key": draft.id, onchange }));
 }
@@ -319,14 +302,14 @@ export const checkbox = (checked, onchange, label, help) => h("label", { class: 
 
 /** @type {(object: OpenObject, canWrite: boolean) => HTMLElement} */
 function actionButtons(object, canWrite) {
-  const { draft, outcome, place, read: { values } } = object, isSending = sending.has(object.path);
+  const { draft, outcome, place, isSending, read: { values } } = object;
   const button = (label, action, style, disabled) => h("button", { type: "button", class: style, disabled: disabled || isSending, onclick: () => keepFocusNearby(action) }, label);
   return h("div", { class: "actions" },
     button(values.length > 1 ? "Resolve siblings" : "Write", () => writeDraft(object), "main", !canWrite),
     values.length > 0 && button("Delete…", () => deleteKey(object)),
     !values.length && place.type === "default" && !draft.edits && h("a", { href: dataLink("counters", place.bucket, place.key) }, "Create a counter instead"),
     draft.previous ? button("Restore my changes", () => editDraft(object, draft.previous), "quiet")
-      : draft.edits > 0 && button("Discard my changes", () => discardDraft(object), "quiet"),
+      : draft.edits > 0 && button("Discard my changes", () => { object.draft = null; }, "quiet"),
     isSending ? h("span", { role: "status", class: "soft" }, "Sending…") : outcome && h("span", { role: "status", class: outcome.ok ? "done" : "error" }, outcome.text));
 }
 
@@ -351,7 +334,7 @@ export function editorPanel(object) {
     error ? h("p", { class: "error" }, error) : !!note && h("p", { class: "soft" }, note),
     forecastView(forecast),
     !draft.ttl && currentExpiry(object) && checkbox(draft.keepExpiry, (keepExpiry) => editDraft(object, draft, { keepExpiry }), "Keep the current expiry time"),
-    headers.has("X-Cartwheel-Context") && checkbox(!draft.blind, (checked) => { draft.blind = !checked; }, "Send the context", contextHelp),
+    headers.has("X-Cartwheel-Context") && checkbox(!draft.blind, (checked) => editDraft(object, draft, { blind: !checked }), "Send the context", contextHelp),
     actionButtons(object, isValid),
     isValid && commandBox(command));
 }

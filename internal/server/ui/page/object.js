@@ -4,9 +4,9 @@ import { decodeJSON, describeFailure, describeReceipt, errorMessage, isLineariza
 import { causalityPanel } from "./causality.js";
 import { COUNTER_CONTENT_TYPE, fetchBucket, legacyCounter, readTyped } from "./datatypes.js";
 import { h, memo } from "./dom.js";
-import { chooseSibling, draftAfterRead, editorPanel, savedDraft } from "./editor.js";
+import { chooseSibling, draftAfterRead, editorPanel } from "./editor.js";
 import { durationLabel } from "./props.js";
-import { fetchExplanation, replicasPanel } from "./replicas.js";
+import { fetchExplanation, holds, replicasPanel } from "./replicas.js";
 import { scheduleRender, state } from "./state.js";
 import { typedPanel } from "./typed.js";
 import { Updater } from "./updates.js";
@@ -45,8 +45,9 @@ async function readValues(path, query, isConsistent) {
 export class OpenObject {
   /**
    * The last successful read, or else the first failed one. The read of a data type has "typed" instead of values.
+   * "before" is the state of the replicas just before the read.
    * @type {?(import("./api.js").ApiResponse & {values: import("./values.js").Value[], resolveRule?: string,
-   *   typed?: ?import("./datatypes.js").TypedValue, versions?: ?string})}
+   *   typed?: ?import("./datatypes.js").TypedValue, before: OpenObject["explanation"]})}
    */
   read = null;
   /** @type {import("./datatypes.js").DataType | undefined} The data type of that read. */
@@ -61,13 +62,23 @@ export class OpenObject {
   explainedAt = 0;
   /** @type {?{ok: boolean, text: string}} The outcome of the last write or delete. */
   outcome = null;
+  /** @type {?import("./editor.js").Draft} */
+  draft = null;
+  /** Whether a write, an update or a delete is in flight. */
+  isSending = false;
+  #maxQuorum = Infinity;
+  #readsStarted = 0;
+  #shownRead = 0;
 
   /** @param {import("./data.js").Place} place */
   constructor(place) {
     this.place = place;
     this.path = keyPath(place.bucket, place.key, place.type);
-    /** @type {?import("./editor.js").Draft} */
-    this.draft = savedDraft(this.path);
+  }
+
+  /** @returns {boolean} Whether the user would lose a change or its outcome with this instance. */
+  get isUnfinished() {
+    return !!this.draft?.edits || this.isSending || this.updater.isBlocked;
   }
 
   /**
@@ -76,15 +87,22 @@ export class OpenObject {
    * @returns {Promise<boolean>} Whether the read succeeded.
    */
   async load(query = "") {
-    const [{ dataType, ...response }] = await Promise.all([this.#fetch(query), this.inspectReplicas()]);
+    const number = ++this.#readsStarted, { r, w } = this.quorums;
+    const [bucket, before] = await Promise.all([this.readBucket(), this.inspectReplicas()]);
+    const { dataType, ...response } = bucket.failure ?? await this.#fetch(bucket, query);
     if (response.status === 401) return false; // the key is read again after the user signs in
+    if (number < this.#shownRead) return true;
+
     // The first inspection did not know N, so its quorums may have been too large.
-    if (!this.read && response.receipt?.n < Math.max(quorums.r, quorums.w)) await this.inspectReplicas(response);
+    this.#maxQuorum = response.receipt?.n ?? this.#maxQuorum;
+    if (!before && this.#maxQuorum < Math.max(r, w)) return this.load(query);
+
     const ok = isConclusive(response);
+    if (ok) this.#shownRead = number;
     this.readError = ok ? "" : errorMessage(response);
     if (ok || !this.read) {
       this.dataType = dataType;
-      this.read = { values: [], ...response, versions: versionsOf(this.explanation) };
+      this.read = { values: [], ...response, before };
       this.draft = draftAfterRead(this);
     }
     scheduleRender();
@@ -93,12 +111,11 @@ export class OpenObject {
 
   /**
    * Reads the key as a data type if it has one, and otherwise as plain values.
+   * @param {Awaited<ReturnType<typeof fetchBucket>>} bucket
    * @param {string} query
    * @returns {Promise<Partial<OpenObject["read"]> & {dataType?: import("./datatypes.js").DataType}>}
    */
-  async #fetch(query) {
-    const { dataType, props, failure } = await this.readBucket();
-    if (failure) return failure;
+  async #fetch({ dataType, props }, query) {
     if (dataType) return { ...await readTyped(dataType, query), dataType };
     const response = await readValues(this.path, query, props?.consistent), { values } = response, counter = legacyCounter(this.path);
     if (isMissing(response) && this.updater.isBlocked) return { ...response, typed: {}, dataType: counter };
@@ -117,32 +134,37 @@ export class OpenObject {
     return bucket;
   }
 
-  /** @type {(read?: ?import("./api.js").ApiResponse) => Promise<void>} Fetches the state of each replica from /cluster/explain. */
-  async inspectReplicas(read = this.read) {
+  /** @returns {Promise<OpenObject["explanation"]>} Fetches the state of each replica. */
+  async inspectReplicas() {
     this.explainedAt = Date.now();
-    this.explanation = await fetchExplanation(this.place, this.quorums(read));
+    this.explanation = await fetchExplanation(this.place, this.quorums);
     scheduleRender();
+    return this.explanation;
   }
 
-  /**
-   * @param {?import("./api.js").ApiResponse} [read] The response that reports N.
-   * @returns {import("./replicas.js").Quorums} The user's quorums, limited to N, because a node rejects larger ones.
-   */
-  quorums(read = this.read) {
-    const n = Number(read?.receipt?.n ?? Infinity);
-    return { ...quorums, r: Math.min(quorums.r, n), w: Math.min(quorums.w, n) };
+  /** @returns {typeof quorums} The user's quorums, limited to N, because a node rejects larger ones. */
+  get quorums() {
+    return { ...quorums, r: Math.min(quorums.r, this.#maxQuorum), w: Math.min(quorums.w, this.#maxQuorum) };
   }
 }
 
 /** @type {OpenObject} */
 let object;
 
+/** @type {OpenObject[]} The open key and the unfinished ones, whose changes keep the context that they are based on. */
+let objects = [];
+
+addEventListener("beforeunload", (event) => { if (objects.some((other) => other.isUnfinished)) event.preventDefault(); });
+
 /** @param {import("./data.js").Place} place */
 export function openObject(place) {
   const opened = new OpenObject(place);
-  // A user who returns to unsaved changes continues with the read, and so the context, that the changes are based on.
-  if (opened.path !== object?.path || !object.draft?.edits && !object.updater.busy) object = opened;
-  if (!object.read) object.load();
+  objects = objects.filter((other) => other.isUnfinished);
+  object = objects.find(({ path }) => path === opened.path) ?? opened;
+  if (object !== opened) return;
+
+  objects.push(opened);
+  opened.load();
 }
 
 /** Reads the open key again, and keeps unsaved changes. */
@@ -167,19 +189,20 @@ function describeRead() {
   return receipt?.expired ? "The value of this key has expired." : "This key has been deleted.";
 }
 
-/** @type {(explanation: ?import("./replicas.js").Explanation) => ?string} Identifies the versions that the replicas have. */
-const versionsOf = (explanation) => explanation && explanation.live.filter((version) => !version.deleted).map((version) => version.vtag).sort().join();
+/** @type {(explanation: OpenObject["explanation"]) => string} Identifies the versions that the replicas have. */
+const versionsOf = (explanation) => explanation.live.filter((version) => !version.deleted).map((version) => version.vtag).sort().join();
 
 /** @returns {boolean} Whether the replicas now have other values than the last read returned. */
 function hasChanged() {
   const { explanation, read } = object;
   if (!explanation || !isConclusive(read)) return false;
-  if (object.dataType) return !object.updater.busy && read.versions != null && read.versions !== versionsOf(explanation);
+  if (object.dataType) return !object.isSending && !!read.before && versionsOf(read.before) !== versionsOf(explanation);
   const visible = (read.receipt?.lossy ? explanation.live.slice(-1) : explanation.live).filter((version) => !version.deleted);
   const shown = visible.filter(({ vtag }) => read.values.some((value) => value.tag.startsWith(vtag)));
-  // A read returns only one of several identical siblings. The replicas report the size of each value, but not its bytes.
-  const mayBeCopy = ({ vtag, bytes }) => read.versions?.includes(vtag) && shown.some((version) => version.bytes === bytes);
-  return shown.length !== read.values.length || !visible.every((version) => shown.includes(version) || mayBeCopy(version));
+  // A read returns only one of several identical siblings, and it cannot have missed a version that every owner had.
+  const owners = read.before?.owners.filter((owner) => !owner.error) ?? [];
+  const isCopy = (version) => owners.length > 0 && owners.every((owner) => holds(owner, version));
+  return shown.length !== read.values.length || !visible.every((version) => shown.includes(version) || isCopy(version));
 }
 
 /** @returns {HTMLElement} */
@@ -206,6 +229,6 @@ export function objectView() {
     h("div", { class: "halves" },
       h("div", { class: "stack" }, editor,
         !dataType && !isLinearizable(read) && explanation?.live.length > 0 && memo([explanation, state.nodes], () => causalityPanel(explanation, !!read.receipt?.lossy))),
-      explanation && replicasPanel(explanation, object.quorums(), {
-        path, dataType, joinsSiblings, linearizable: isLinearizable(read), draft: object.draft, setQuorums, read: (query) => object.load(query) })));
+      explanation && replicasPanel(explanation, object.quorums, {
+        path, dataType, joinsSiblings, linearizable: isLinearizable(read), setQuorums, read: (query) => object.load(query) })));
 }

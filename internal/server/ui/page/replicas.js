@@ -51,6 +51,9 @@ export async function fetchExplanation({ type, bucket, key }, { r, w, strict }) 
   return explanation && { ...explanation, ...mergeReplicas(explanation), n: Math.min(explanation.n, explanation.n_val) };
 }
 
+/** @type {(owner: Owner, version: Version) => boolean} */
+export const holds = (owner, { vtag }) => !!owner.siblings?.some((held) => held.vtag === vtag);
+
 /**
  * Merges the replicas as a read of all of them would.
  * @param {{owners: Owner[]}} explanation
@@ -58,8 +61,8 @@ export async function fetchExplanation({ type, bucket, key }, { r, w, strict }) 
  */
 export function mergeReplicas({ owners }) {
   const clock = new Map(), live = new Map(), reachable = owners.filter((owner) => !owner.error);
-  const supersedes = (owner, { dot, vtag }) => (owner.clock || []).some((entry) => entry.run === dot.run && entry.epoch === dot.epoch && entry.counter >= dot.counter)
-    && !(owner.siblings || []).some((version) => version.vtag === vtag);
+  const covers = (entry, dot) => entry.run === dot.run && entry.epoch === dot.epoch && entry.counter >= dot.counter;
+  const supersedes = (owner, version) => owner.clock?.some((entry) => covers(entry, version.dot)) && !holds(owner, version);
   for (const owner of reachable) {
     for (const entry of owner.clock || []) {
       const actor = `${entry.run}.${entry.epoch}`;
@@ -129,7 +132,7 @@ function predictRead({ read: { ok, perhaps, got, want, may_miss: mayMiss }, owne
  */
 export function replicaDiagram({ owners, preference, live, partition }, { contacted, fallbacks }) {
   const contentsOf = (owner) => owner.error || !isUp(owner.name) ? "" : owner.missing ? "empty"
-    : live.filter((version) => owner.siblings?.some((held) => held.vtag === version.vtag)).map((version) => version.deleted ? "×" : version.letter).join(" ") || "stale";
+    : live.filter((version) => holds(owner, version)).map((version) => version.deleted ? "×" : version.letter).join(" ") || "stale";
   const nodes = preference.slice(0, Math.max(owners.length, 7)).map((name, i) => {
     const owner = owners[i], contents = owner ? contentsOf(owner) : "";
     const role = !isUp(name) ? "unavailable" : contacted.includes(name) ? "contacted" : fallbacks.includes(name) ? "fallback" : owner ? "idle" : "other";
@@ -151,14 +154,13 @@ export function replicaDiagram({ owners, preference, live, partition }, { contac
  * @param {import("./datatypes.js").DataType} [object.dataType]
  * @param {boolean} [object.joinsSiblings] Whether a read returns the siblings as one value.
  * @param {boolean} [object.linearizable] Whether the key is in a consistent type, where quorums have no effect.
- * @param {?import("./editor.js").Draft} object.draft The value for the example of a write.
  * @param {(change: Partial<Quorums>) => void} object.setQuorums
  * @param {(query: string) => void} object.read
  * @returns {HTMLElement}
  */
-export function replicasPanel(explanation, { mode, r, w, strict }, { path, dataType, joinsSiblings, linearizable, draft, setQuorums, read }) {
+export function replicasPanel(explanation, { mode, r, w, strict }, { path, dataType, joinsSiblings, linearizable, setQuorums, read }) {
   const { n, partition, owners } = explanation, prediction = predictOutcome(explanation, mode, joinsSiblings);
-  const query = `?${mode === "read" ? `r=${r}` : `w=${w}`}${strictQuery(strict)}`;
+  const query = `?r=${r}${strictQuery(strict)}`;
   const slider = (name, value, sliderMode) => h("label", { class: "slider" }, h("span", {}, h("b", {}, `${name.toUpperCase()} = ${value}`), ` ${sliderMode} quorum`),
     h("input", { type: "range", min: 1, max: n, value, oninput: (event) => setQuorums({ [name]: Number(event.currentTarget.value), mode: sliderMode }) }));
   const placement = [h("h2", {}, "Replicas"),
@@ -174,8 +176,6 @@ export function replicasPanel(explanation, { mode, r, w, strict }, { path, dataT
       h("span", {}, "Strict quorum (fallback nodes do not count)")),
     h("p", { class: "soft" }, r + w > n ? `R + W > N, so a read sees the latest acknowledged write${explanation.per_zone ? " of its own zone" : ""}${strict ? "" : ", unless fallback nodes were part of a quorum"}.`
       : "R + W ≤ N, so a read may miss the latest write."),
-    mode === "read" && h("div", { class: "actions" }, h("button", { type: "button", onclick: () => read(query) }, `Read with R = ${r}`)),
-    mode !== "read" && !dataType && h("p", { class: "soft" }, "This command overwrites the value and its metadata."),
-    mode === "read" ? commandBox(curlCommand("GET", (dataType?.path ?? path) + query, { flags: "-si" }))
-      : !dataType && commandBox(curlCommand("PUT", path + query, { headers: { "Content-Type": draft?.type || "text/plain" }, body: draft?.text ?? "" })));
+    mode === "read" && [h("div", { class: "actions" }, h("button", { type: "button", onclick: () => read(query) }, `Read with R = ${r}`)),
+      commandBox(curlCommand("GET", (dataType?.path ?? path) + query, { flags: "-si" }))]);
 }

@@ -220,12 +220,12 @@ const VIEWS = {
  * @param {import("./object.js").OpenObject} object
  * @returns {HTMLElement}
  */
-export function typedPanel({ dataType: { name, legacy }, read: { typed: { value, expires } }, updater }) {
+export function typedPanel({ dataType: { name, legacy }, read: { typed: { value, expires } }, updater, isSending }) {
   const label = `${legacy ? "Riak 1.4 " : ""}${TYPE_LABELS[name]}`, exists = value != null;
   return h("section", { class: "typed" },
     h("div", { class: "bar" }, h("h2", {}, exists ? label[0].toUpperCase() + label.slice(1) : `Create a ${label}`, exists && h("small", {}, sizeOf(name, value))),
       !!expires && h("small", { title: expires }, `Expires ${formatDate(expires)}`)),
-    h("fieldset", { class: "item", disabled: updater.isBlocked || updater.forecast.isError, "aria-busy": String(updater.busy) },
+    h("fieldset", { class: "item", disabled: updater.isBlocked || updater.forecast.isError, "aria-busy": String(isSending) },
       VIEWS[name]({ updater, fields: [], budget: { rows: MAX_EXPANDED_ROWS } }, value)),
     legacy && h("p", { class: "soft" }, "Create new counters in the bucket type ", h("a", { href: dataLink("counters") }, "counters"), ", where a PUT cannot replace them."),
     updater.outcomeView());

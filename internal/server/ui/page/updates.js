@@ -13,11 +13,6 @@ import { scheduleRender } from "./state.js";
  * @typedef {{request: Request, id: string, attempts: number, onApplied?: () => void}} Update
  */
 
-/** @type {Map<string, Update>} The updates that are in flight or whose outcome is unknown, by the path of the key. */
-const unfinished = new Map();
-
-addEventListener("beforeunload", (event) => { if (unfinished.size) event.preventDefault(); });
-
 /** @returns {string} A page that is served without TLS cannot use crypto.randomUUID. */
 const newRequestID = () => Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
 
@@ -31,7 +26,8 @@ export class Updater {
   controls = new Map();
   ttl = "";
   keepExpiry = true;
-  busy = false;
+  /** @type {?Update} The update that is in flight, or whose outcome is unknown. */
+  #unfinished = null;
 
   /** @param {OpenObject} object */
   constructor(object) {
@@ -40,7 +36,7 @@ export class Updater {
 
   /** @returns {boolean} Whether an update must be retried or abandoned before the next one. */
   get isBlocked() {
-    return !this.busy && unfinished.has(this.object.path);
+    return !this.object.isSending && !!this.#unfinished;
   }
 
   /** @returns {boolean} Whether an update without a TTL can either keep or clear the expiry time. A bucket's TTL would replace it. */
@@ -82,42 +78,43 @@ export class Updater {
    * @param {() => void} [onApplied]
    */
   async send(request, question, onApplied) {
-    if (this.busy || this.isBlocked) return;
+    if (this.object.isSending || this.isBlocked) return;
     const expiry = request.method === "POST" && this.forecast.text;
     const update = { request, id: newRequestID(), attempts: 0, onApplied }, command = curlCommand(request.method, request.url, nextAttempt(update));
     if (!await confirmAction({ ...question, details: [...question.details, expiry], place: this.object.place, command })) return;
-    unfinished.set(this.object.path, update);
+    this.#unfinished = update;
     this.#attempt();
   }
 
   /** Sends the unfinished update, and then reloads the value. */
   async #attempt() {
-    const { object } = this, update = unfinished.get(object.path);
-    if (this.busy || !update) return;
+    const { object } = this, update = this.#unfinished;
+    if (object.isSending || !update) return;
     const { method, url, headers, body } = nextAttempt(update);
     update.attempts++;
-    this.busy = true;
+    object.isSending = true;
     scheduleRender();
     const response = await sendRequest(method, url, { headers, body }), { status } = response;
     const absent = method === "DELETE" && isMissing(response), ok = status === 200 || status === 204 || absent;
     // A rejected retry says nothing about the earlier attempts.
     const rejected = status >= 400 && status < 500 && update.attempts === 1;
-    if ((ok || rejected) && unfinished.get(object.path) === update) unfinished.delete(object.path);
+    if (ok || rejected) this.#unfinished = null;
     if (ok) {
+      this.keepExpiry = true;
       update.onApplied?.();
       await object.load("?r=all") || await object.load();
     }
     object.outcome = { ok, text: absent ? "The key had no value to delete." : ok ? describeReceipt(response, "write") : describeFailure(response) };
-    this.busy = false;
+    object.isSending = false;
     scheduleRender();
   }
 
   /** @returns {HTMLElement} The outcome of the last update, with the choices for an unknown outcome. */
   outcomeView() {
-    const { outcome, path } = this.object;
-    const abandon = () => { unfinished.delete(path); this.object.outcome = null; this.object.load(); };
+    const { outcome, isSending } = this.object;
+    const abandon = () => { this.#unfinished = null; this.object.outcome = null; this.object.load(); };
     return h("div", { class: "outcome", role: "status" },
-      this.busy ? h("p", { class: "soft" }, "Sending…") : outcome && h("p", { class: outcome.ok ? "done" : "error" }, outcome.text),
+      isSending ? h("p", { class: "soft" }, "Sending…") : outcome && h("p", { class: outcome.ok ? "done" : "error" }, outcome.text),
       this.isBlocked && [h("p", {}, "The outcome of the last update is unknown. A retry sends the same request id, so the update is applied only once."),
         h("div", { class: "actions" }, h("button", { type: "button", class: "main", onclick: () => this.#attempt() }, "Retry"), h("button", { type: "button", onclick: abandon }, "Do not retry"))]);
   }
@@ -129,8 +126,8 @@ export class Updater {
 
   /** @returns {HTMLElement} The options of the updates, the button that deletes the key, and the command for the read or the retry. */
   optionsPanel() {
-    const { read: { typed, receipt }, dataType, explanation, path } = this.object;
-    const { method, url, ...request } = this.isBlocked ? nextAttempt(unfinished.get(path)) : { method: "GET", url: dataType.path };
+    const { read: { typed, receipt }, dataType, explanation } = this.object;
+    const { method, url, ...request } = this.isBlocked ? nextAttempt(this.#unfinished) : { method: "GET", url: dataType.path };
     const oninput = (event) => { this.ttl = event.currentTarget.value; scheduleRender(); };
     return h("section", { class: "update-options" }, h("h2", {}, "Update options"),
       h("fieldset", { disabled: this.isBlocked },

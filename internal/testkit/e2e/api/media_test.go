@@ -46,7 +46,7 @@ func (p *console) checkLargeValuesInConsole(node *e2e.Node) {
 	p.click("media")
 	p.setField(".settings [data-key=max_value_bytes]", "8000000")
 	p.confirm()
-	p.awaitText("The change was saved")
+	p.awaitText("The change has been saved")
 
 	p.mustPut(node.HTTP, "/buckets/media/keys/large", strings.Repeat("\xfe", 8_000_000))
 	p.mustPut(node.HTTP, "/buckets/media/keys/large", strings.Repeat("long ", 1_600_000))
